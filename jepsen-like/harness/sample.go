@@ -14,7 +14,7 @@ const (
 	// what an election takes at least.
 	samplePeriod = 100 * time.Millisecond
 	// restingSample is one look in so many while the run rests.
-	restingSample = 10
+	restingSample = 50
 	// sampleTimeout is how long a node may take to answer: of what it says later,
 	// nobody knows from which moment it is.
 	sampleTimeout = samplePeriod / 2
