@@ -28,12 +28,9 @@ type notice struct {
 	index, term uint64
 }
 
-// notices is the follower's half: it hands the newest notice to the engine as
-// soon as the log has the entry.
-type notices struct {
-	logs   *logStore
-	inject func(notice)
-	// news wakes run; it has room for one.
+// newestNotice keeps the newest of the notices that it is given, for one goroutine.
+type newestNotice struct {
+	// news wakes that goroutine; it has room for one.
 	news chan struct{}
 
 	mu struct {
@@ -42,12 +39,10 @@ type notices struct {
 	}
 }
 
-func newNotices(logs *logStore, inject func(notice)) *notices {
-	return &notices{logs: logs, inject: inject, news: make(chan struct{}, 1)}
-}
+func newNewestNotice() *newestNotice { return &newestNotice{news: make(chan struct{}, 1)} }
 
-// learn takes a notice. It never waits; of several the newest counts.
-func (c *notices) learn(news notice) {
+// learn takes a notice. It never waits.
+func (c *newestNotice) learn(news notice) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if news.index <= c.mu.newest.index {
@@ -58,6 +53,24 @@ func (c *notices) learn(news notice) {
 	case c.news <- struct{}{}:
 	default:
 	}
+}
+
+func (c *newestNotice) newest() notice {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.mu.newest
+}
+
+// notices is the follower's half: it hands the newest notice to the engine as
+// soon as the log has the entry.
+type notices struct {
+	*newestNotice
+	logs   *logStore
+	inject func(notice)
+}
+
+func newNotices(logs *logStore, inject func(notice)) *notices {
+	return &notices{newestNotice: newNewestNotice(), logs: logs, inject: inject}
 }
 
 // run hands over the notices until ctx ends.
@@ -76,9 +89,7 @@ func (c *notices) run(ctx context.Context) {
 // notice takes its place.
 func (c *notices) deliver(ctx context.Context) {
 	for {
-		c.mu.Lock()
-		newest := c.mu.newest
-		c.mu.Unlock()
+		newest := c.newest()
 		last, stored := c.logs.last()
 		if last >= newest.index {
 			c.inject(newest)
@@ -112,31 +123,17 @@ func (c notice) request() *raft.AppendEntriesRequest {
 // follower. One message is under way at a time; what is committed meanwhile
 // goes with the next.
 type announcer struct {
-	send func(ctx context.Context, index, term uint64)
-	// news holds the newest entry that is not announced yet.
-	news chan [2]uint64
+	*newestNotice
+	send func(context.Context, notice)
 	// stop ends run.
 	stop context.CancelFunc
-}
-
-func newAnnouncer(send func(ctx context.Context, index, term uint64)) *announcer {
-	return &announcer{send: send, news: make(chan [2]uint64, 1)}
-}
-
-// announce is called by one goroutine (the proposer's) and never waits.
-func (a *announcer) announce(index, term uint64) {
-	select {
-	case <-a.news:
-	default:
-	}
-	a.news <- [2]uint64{index, term}
 }
 
 func (a *announcer) run(ctx context.Context) {
 	for {
 		select {
-		case entry := <-a.news:
-			a.send(ctx, entry[0], entry[1])
+		case <-a.news:
+			a.send(ctx, a.newest())
 		case <-ctx.Done():
 			return
 		}
@@ -146,20 +143,22 @@ func (a *announcer) run(ctx context.Context) {
 // announceTo returns an announcer to one member. An announcement that does not
 // arrive in time is no loss: the engine's next heartbeat-like message says so.
 func (n *Node) announceTo(member string) *announcer {
-	return newAnnouncer(func(ctx context.Context, index, term uint64) {
+	return &announcer{newestNotice: newNewestNotice(), send: func(ctx context.Context, news notice) {
 		ctx, cancel := context.WithTimeout(ctx, n.cfg.HeartbeatTimeout)
 		defer cancel()
-		if _, err := n.transport.Call(ctx, member, kindCommitted, encodeNumbers(index, term)); err != nil {
+		if _, err := n.transport.Call(ctx, member, kindCommitted, encodeNumbers(news.index, news.term)); err != nil {
 			n.log.Debug("commit notice not delivered", "member", member, "error", err)
 		}
-	})
+	}}
 }
 
-// keepAnnouncers has one announcer run for each other member.
+// keepAnnouncers has one announcer run for each other member, and tells them of the
+// entries that do not pass the proposer: barriers and configurations.
 func (n *Node) keepAnnouncers(ctx context.Context) {
 	running := make(map[string]*announcer)
 	for {
-		configuration, _, changed := n.members.committed()
+		configuration, index, changed := n.members.committed()
+		_, own, leaderChanged := n.leadership.current()
 		for id, announcer := range running {
 			if _, member := serverOf(configuration, id); !member {
 				announcer.stop()
@@ -176,8 +175,13 @@ func (n *Node) keepAnnouncers(ctx context.Context) {
 		}
 		all := slices.Collect(maps.Values(running))
 		n.announcers.Store(&all)
+		// While the term lasts, all that is committed from its barrier on is of that term.
+		if own.term > 0 && own.term == n.raft.CurrentTerm() {
+			n.announceCommitted(max(own.barrier, index), own.term)
+		}
 		select {
 		case <-changed:
+		case <-leaderChanged:
 		case <-ctx.Done():
 			return
 		}
@@ -191,7 +195,7 @@ func (n *Node) announceCommitted(index, term uint64) {
 		return // this node has just started
 	}
 	for _, announcer := range *announcers {
-		announcer.announce(index, term)
+		announcer.learn(notice{leader: n.cfg.ID, index: index, term: term})
 	}
 }
 

@@ -437,7 +437,7 @@
 //	watchQuotas         warns of quotas that are nearly taken while this node leads
 //	keepSession         lets the cluster hear of this node while it has
 //	                    ephemeral items
-//	keepAnnouncers      follows who the other members are
+//	keepAnnouncers      follows who the other members are, announces barriers and configurations
 //	announcer.run       one for each other member: sends commit notices
 //	keepAddress         has the log say where this node is, when it has moved
 //	keepVoters          gives votes to members while this node leads; with one for

@@ -301,6 +301,8 @@ func (n *Node) raftConfig(notify chan<- bool) *raft.Config {
 	cfg.HeartbeatTimeout = n.cfg.HeartbeatTimeout
 	cfg.ElectionTimeout = n.cfg.ElectionTimeout
 	cfg.LeaderLeaseTimeout = cfg.HeartbeatTimeout / 2
+	// That often an idle leader repeats its commit index, for who has missed the notice.
+	cfg.CommitTimeout = min(cfg.HeartbeatTimeout, DefaultHeartbeatTimeout) / 4
 	cfg.MaxAppendEntries = appendedEntries
 	cfg.TrailingLogs = n.cfg.TrailingLogs
 	// Snapshots are ours to trigger: see snapshotter.

@@ -1,0 +1,47 @@
+package cluster_test
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// TestCommitOfTheEnginesOwnEntriesIsKnownAtOnce: no write follows them that would tell of it.
+func TestCommitOfTheEnginesOwnEntriesIsKnownAtOnce(t *testing.T) {
+	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
+		knownAfter := func(entry string, err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			want := v.nodes[v.leader()].Status().CommitIndex
+			for id, node := range v.nodes {
+				if got := node.Status().CommitIndex; got != want {
+					t.Errorf("after %s, %s knows of commits up to %d, the leader up to %d", entry, id, got, want)
+				}
+			}
+		}
+		comeToRest()
+		knownAfter("the barrier of a new leader", v.nodes[v.leader()].TransferLeadership(within(t, time.Minute), v.follower()))
+		comeToRest()
+		knownAfter("a change of the members", v.nodes[v.leader()].DemoteMember(within(t, time.Minute), v.follower()))
+	})
+}
+
+// TestIdleLeaderSendsLittleButHeartbeats, of which there are seven a second.
+func TestIdleLeaderSendsLittleButHeartbeats(t *testing.T) {
+	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
+		comeToRest()
+		var messages atomic.Int64
+		v.net.Latency(v.leader(), v.follower(), func(int) time.Duration {
+			messages.Add(1)
+			return 0
+		})
+		time.Sleep(time.Minute)
+		if rate := messages.Load() / 60; rate < 5 || rate > 12 {
+			t.Errorf("%d messages a second to a follower, want about 10", rate)
+		}
+	})
+}
