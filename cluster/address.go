@@ -20,6 +20,9 @@ func (n *Node) keepAddress(ctx context.Context) {
 		written := string(server.Address)
 		if known && leader != "" && written != n.cfg.Advertise && (written != n.cfg.ID || leader != agreed) {
 			_, err := n.change(ctx, change{Action: actMove, Member: n.cfg.ID, Address: n.cfg.Advertise})
+			if ctx.Err() != nil {
+				return
+			}
 			if err != nil {
 				n.log.Warn("the cluster does not know yet where this member is", "address", n.cfg.Advertise, "error", err)
 				sleep(ctx, joinPause)

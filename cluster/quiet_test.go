@@ -78,3 +78,21 @@ func TestLogTellsOfAnOutageOnce(t *testing.T) {
 		}
 	})
 }
+
+// TestMemberThatIsClosedDoesNotWarnOfItsAddress, which it tells each new leader.
+func TestMemberThatIsClosedDoesNotWarnOfItsAddress(t *testing.T) {
+	var log logged
+	quiet := func(cfg *cluster.Config) { cfg.Logger = cluster.Slog(slog.New(slog.NewJSONHandler(&log, nil))) }
+	inVirtualTime(t, 3, quiet, func(t *testing.T, v *virtual) {
+		comeToRest()
+		leader, id := v.leader(), v.follower()
+		v.stop(id)
+		v.net.Delay(id, leader, 200*time.Millisecond)
+		v.start(id)
+		v.leader()
+		v.stop(id)
+		if said := log.take(); slices.Contains(said, "WARN the cluster does not know yet where this member is") {
+			t.Errorf("it says %q", said)
+		}
+	})
+}
