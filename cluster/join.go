@@ -111,14 +111,14 @@ func (n *Node) enter(by admission) error {
 // vote stores the term in which this member was admitted, or may take part again, and
 // a vote for the leader of that. It may have been a member before, under the same id,
 // and have voted: so no leader of an earlier term can win it over, and none counts it
-// twice.
+// twice. The term of the vote comes last: by that a start takes all of it for stored.
 func (c changed) vote(stable raft.StableStore) error {
 	return errors.Join(
 		stable.SetUint64(keyTerm, c.Term),
 		stable.Set(keyVotedFor, []byte(c.Leader)),
-		stable.SetUint64(keyVoteTerm, c.Term),
 		stable.SetUint64(keyAdmittedTerm, c.Term),
 		stable.SetUint64(keyAdmittedIndex, c.Index),
+		stable.SetUint64(keyVoteTerm, c.Term),
 	)
 }
 

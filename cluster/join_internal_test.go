@@ -1,0 +1,34 @@
+package cluster
+
+import (
+	"testing"
+
+	"github.com/hashicorp/raft"
+)
+
+// dyingStable stores so many numbers, and no more.
+type dyingStable struct {
+	raft.StableStore
+	left int
+}
+
+func (s *dyingStable) SetUint64(key []byte, value uint64) error {
+	if s.left--; s.left < 0 {
+		return nil
+	}
+	return s.StableStore.SetUint64(key, value)
+}
+
+// TestMemberThatDiesWhileItIsAdmittedElectsNoOldLog: who has a vote takes part at its next
+// start, and must know by then with which entry it was admitted.
+func TestMemberThatDiesWhileItIsAdmittedElectsNoOldLog(t *testing.T) {
+	for stored := range 5 {
+		stable := &dyingStable{raft.NewInmemStore(), stored}
+		if err := (changed{Leader: "a", Term: 3, Index: 9}).vote(stable); err != nil {
+			t.Fatal(err)
+		}
+		if voted, _ := stable.GetUint64(keyVoteTerm); voted > 0 && !precedes(3, 8, stable) {
+			t.Errorf("after %d writes it takes part, and would elect a log without its entry", stored)
+		}
+	}
+}
