@@ -188,11 +188,13 @@
 //     TestPromisesHoldUnderRandomFaults.
 //
 //   - An instance that the cluster has removed learns so and stops, with
-//     [ErrRemoved], and disturbs nobody before. One that has not the token of the
+//     [ErrRemoved], and disturbs nobody before: those who know a leader take neither
+//     writes nor entries from it. One that has not the token of the
 //     cluster does not get in.
 //
 //     Held by TestMemberThatWasRemovedWhileItWasAwayLearnsSo,
 //     TestMemberThatWasRemovedFindsTheOthersByDiscovery,
+//     TestRemovedMemberNeitherWritesNorLeads,
 //     TestMemberIsRemovedWhileItRuns, TestJoiningIsDenied,
 //     TestTwoInstancesWithOneNameAreNotTakenForOne, TestFolderOfAnotherClusterDoesNotJoin.
 //

@@ -66,3 +66,17 @@ func (n *Node) BeginTransfer(to string) {
 func (n *Node) BeginAddMember(id, address string) {
 	n.startOnEngine(func() { _ = n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(address), 0, 0).Error() })
 }
+
+// Forward sends a command to another node as if that were this one's leader.
+func (n *Node) Forward(ctx context.Context, to string, command []byte) error {
+	_, err := n.transport.Call(ctx, to, kindForward, fsm.AppendList(nil, [][]byte{command}))
+	return err
+}
+
+// ClaimTerm tells another node, by the engine's connection and by a commit notice, that
+// this one leads in a term.
+func (n *Node) ClaimTerm(ctx context.Context, to string, term uint64) {
+	claim := notice{leader: n.cfg.ID, term: term}.request()
+	_ = n.raftTransport.NetworkTransport.AppendEntries(raft.ServerID(to), raft.ServerAddress(to), claim, new(raft.AppendEntriesResponse))
+	_, _ = n.transport.Call(ctx, to, kindCommitted, encodeNumbers(1, term))
+}

@@ -105,8 +105,10 @@ func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 }
 
 // Leave removes this node from the cluster, and closes it: for an instance that
-// will not come back. Its data folder cannot be used any more.
+// will not come back. Its data folder cannot be used any more. What lives with its
+// session (Ephemeral) ends first, also if the removal then fails: only members write.
 func (n *Node) Leave(ctx context.Context) error {
+	n.leaveSession()
 	if err := n.RemoveMember(ctx, n.cfg.ID); err != nil {
 		return err
 	}

@@ -127,9 +127,9 @@ func (n *Node) open(ctx context.Context) error {
 		Listen:  n.cfg.Listen,
 		Cluster: n.identity.ClusterID,
 		ID:      n.cfg.ID,
-		// Who is no member yet, or none any more, has questions to ask: see
-		// raftTransport.introduce and watchRemoval.
+		// Who is no member yet, or none any more, has questions to ask: see stranger.go.
 		Known:        func(string) bool { return true },
+		Heeded:       n.members.heeds,
 		Resolve:      n.members.address,
 		Alternatives: n.members.addresses,
 		Logger:       n.log.Named("transport"),
@@ -329,13 +329,13 @@ func (n *Node) assemble(notify <-chan bool) {
 	n.notices = newNotices(n.stores.stored, func(news notice) {
 		n.raftTransport.inject(n.life.ctx, news.request())
 	})
-	n.transport.Handle(kindForward, n.serveForward)
-	n.transport.Handle(kindReadIndex, n.serveReadIndex)
+	n.transport.Handle(kindForward, n.members.only(n.serveForward))
+	n.transport.Handle(kindReadIndex, n.members.only(n.serveReadIndex))
 	n.transport.Handle(kindTerm, n.serveTerm)
-	n.transport.Handle(kindCommitted, n.serveCommitted)
+	n.transport.Handle(kindCommitted, n.members.only(n.serveCommitted))
 	n.transport.Handle(kindLevel, n.serveLevel)
-	n.transport.Handle(kindCheckpoint, n.serveCheckpoint)
-	n.transport.Handle(kindReport, n.serveReport)
+	n.transport.Handle(kindCheckpoint, n.members.only(n.serveCheckpoint))
+	n.transport.Handle(kindReport, n.members.only(n.serveReport))
 	n.transport.Handle(kindChange, n.serveChange)
 	n.transport.Handle(kindStanding, n.serveStanding)
 	n.transport.Handle(kindMember, n.serveMember)

@@ -90,6 +90,11 @@ type Config struct {
 	// Resolve finds it. It is called from many goroutines and must not wait.
 	Known func(id string) bool
 
+	// Heeded reports whether what a peer sends now reaches Raft; nil means: that of all
+	// who may connect. It is asked for all that comes, so that a connection ends when its
+	// peer is no member any more. It is called as Known is.
+	Heeded func(id string) bool
+
 	// Logger receives one line for each change in the relation to a peer; nil
 	// means no log.
 	Logger hclog.Logger
@@ -169,6 +174,9 @@ func (c Config) withDefaults() Config {
 	if c.Known == nil && c.Resolve != nil {
 		resolve := c.Resolve
 		c.Known = func(id string) bool { _, ok := resolve(id); return ok }
+	}
+	if c.Heeded == nil {
+		c.Heeded = func(string) bool { return true }
 	}
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()

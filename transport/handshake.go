@@ -189,7 +189,7 @@ func (t *Transport) examine(c *conn, p preface) error {
 		return refuse(refusedNode, "this node is %q, not %q", t.cfg.ID, p.to)
 	case p.from == t.cfg.ID:
 		return refuse(refusedPeer, "two nodes have the id %q", p.from)
-	case !t.cfg.Known(p.from):
+	case !t.cfg.Known(p.from), p.stream == streamRaft && !t.cfg.Heeded(p.from):
 		return refuse(refusedPeer, "%q is not a member here", p.from)
 	case p.stream == streamRaft && t.streamLayer() == nil:
 		return refuse(refusedBusy, "raft is not running here")

@@ -61,9 +61,12 @@ func (l *streamLayer) Accept() (net.Conn, error) {
 // Close makes.
 type raftConn struct{ *conn }
 
-// Read reads as the connection does.
+// Read reads as the connection does, as long as its peer is heeded.
 func (c raftConn) Read(b []byte) (int, error) {
 	n, err := c.conn.Read(b)
+	if !c.t.cfg.Heeded(c.peer) { // which was set before Raft got the connection
+		return 0, io.EOF
+	}
 	if errors.Is(err, net.ErrClosed) {
 		err = io.EOF
 	}
