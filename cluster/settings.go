@@ -31,10 +31,13 @@ func (n *Node) SetSettings(ctx context.Context, settings Settings) error {
 func (n *Node) Settings() Settings {
 	chosen := n.progress.now().Chosen()
 	return Settings{
-		KeyBytes:   cmp.Or(chosen.KeyBytes, tree.MaxKeyBytes),
-		Depth:      cmp.Or(chosen.Depth, tree.MaxDepth),
-		ValueBytes: cmp.Or(chosen.ValueBytes, tree.MaxValueBytes),
-		Watches:    chosen.Watches,
-		Voters:     cmp.Or(chosen.Voters, max(3, len(n.identity.Members))),
+		KeyBytes:     cmp.Or(chosen.KeyBytes, tree.MaxKeyBytes),
+		Depth:        cmp.Or(chosen.Depth, tree.MaxDepth),
+		ValueBytes:   cmp.Or(chosen.ValueBytes, tree.MaxValueBytes),
+		CommandBytes: cmp.Or(chosen.CommandBytes, fsm.MaxCommandBytes),
+		Operations:   cmp.Or(chosen.Operations, fsm.MaxOperations),
+		Sessions:     cmp.Or(chosen.Sessions, fsm.MaxSessions),
+		Watches:      chosen.Watches,
+		Voters:       cmp.Or(chosen.Voters, max(3, len(n.identity.Members))),
 	}
 }

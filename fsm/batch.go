@@ -105,7 +105,7 @@ func (b *batch) command(data []byte, index uint64) Answer {
 	}
 	switch command.Kind {
 	case KindOpenSession:
-		return b.answer(Answer{Detail: b.sessions.open(index)})
+		return b.answer(Answer{Detail: b.sessions.open(index, cmp.Or(b.draft.agreed().limits.Sessions, MaxSessions))})
 	case KindResolve:
 		return b.resolve(command.Header)
 	case KindTick:

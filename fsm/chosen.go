@@ -14,6 +14,14 @@ type Settings struct {
 	// a path with the levels of what is written there, and length of a string or bytes.
 	// Where they are not chosen the limits of package tree hold, which none can exceed.
 	KeyBytes, Depth, ValueBytes int
+	// CommandBytes and Operations are the greatest size of a write as it stands in the
+	// log, and number of operations in the way that it takes; at most MaxCommandBytes and
+	// MaxOperations. A write that only removes, or is about lives or settings, may have more.
+	CommandBytes, Operations int
+	// Sessions is how many sessions the cluster remembers, 16 to MaxSessions: when one more
+	// is opened, those end that were silent for longest. It should be well above the number
+	// of members, since the answers that a session had in doubt end with it.
+	Sessions int
 	// Watches is the greatest number of watch streams that each member has open over
 	// HTTP. It is not decided here.
 	Watches int
@@ -31,12 +39,15 @@ var settingRules = [...]struct {
 	{"key_bytes", 1, tree.MaxKeyBytes},
 	{"depth", 1, tree.MaxDepth},
 	{"value_bytes", 1, tree.MaxValueBytes},
+	{"command_bytes", 1, MaxCommandBytes},
+	{"operations", 1, MaxOperations},
+	{"sessions", 16, MaxSessions},
 	{"watches", 1, math.MaxInt32},
 	{"voters", 3, 7},
 }
 
 func (s *Settings) fields() [len(settingRules)]*int {
-	return [...]*int{&s.KeyBytes, &s.Depth, &s.ValueBytes, &s.Watches, &s.Voters}
+	return [...]*int{&s.KeyBytes, &s.Depth, &s.ValueBytes, &s.CommandBytes, &s.Operations, &s.Sessions, &s.Watches, &s.Voters}
 }
 
 // Value returns the settings as OpSettings takes them: those that are chosen.
@@ -68,7 +79,7 @@ func settingsOf(value tree.Value) (Settings, error) {
 	}
 	switch {
 	case known == 0 || value.Kind() != tree.Object || value.Len() != known:
-		return Settings{}, fmt.Errorf("%w: settings are key_bytes, depth, value_bytes, watches and voters, and these are %v", tree.ErrInvalid, value)
+		return Settings{}, fmt.Errorf("%w: settings are key_bytes, depth, value_bytes, command_bytes, operations, sessions, watches and voters, and these are %v", tree.ErrInvalid, value)
 	case s.Voters > 0 && s.Voters%2 == 0:
 		return Settings{}, fmt.Errorf("%w: %d voters bear no more failures than %d: choose an odd number", tree.ErrInvalid, s.Voters, s.Voters-1)
 	}

@@ -1,11 +1,28 @@
 package fsm
 
-// settingsCommand has the operation that chooses all settings.
+import "testing"
+
+// settingsCommand has the operation that chooses settings.
 func settingsCommand() Command {
 	chosen := Settings{KeyBytes: 100, Depth: 16, ValueBytes: 65536, Watches: 200, Voters: 5}
 	return Command{
 		Kind:        KindApply,
 		Header:      Header{Session: 4096, Sequence: 300, Floor: 7},
 		Transaction: Transaction{Operations: []Operation{{Kind: OpSettings, Value: chosen.Value()}}},
+	}
+}
+
+func TestFewerSessionsAreKeptWhenTheSettingsSaySo(t *testing.T) {
+	m := New(nil)
+	busy := opened(t, m, 1)
+	for index := range uint64(30) {
+		opened(t, m, 2+index)
+	}
+	fewer := []Operation{{Kind: OpSettings, Value: Settings{Sessions: 16}.Value()}}
+	applied(t, m, commandLog(40, EncodeRaise(1)))
+	applied(t, m, commandLog(41, applyCommand(Header{busy, 1, 1}, nil, fewer)))
+	opened(t, m, 42)
+	if kept := m.sessions.sessions; len(kept) != 16 || kept[busy] == nil {
+		t.Errorf("%d sessions are kept, want 16 with the one that has just written", len(kept))
 	}
 }

@@ -75,7 +75,7 @@
 // numbers its commands from 1 and may have many of them on their way, in any
 // order; Header.Floor says which answers it no longer needs. A session is opened
 // by a command, never closed, ended when it was silent for [SessionTTL] on the
-// replicated clock, and evicted when [MaxSessions] are open and it was silent for
+// replicated clock, and evicted when [Settings].Sessions are open and it was silent for
 // longest. Its commands are then refused with
 // [ErrUnknownSession], and were either applied or not: the instance that has
 // just lost its session cannot tell. Whoever knows the number of a command may

@@ -7,10 +7,10 @@ import (
 	"example.com/gstate/tree"
 )
 
-// operateWithinLimits makes an operation of a command, if the settings of the cluster allow
-// what it writes.
-func (d *Draft) operateWithinLimits(o Operation) (result tree.Value, err error) {
-	if err := d.agreed().limits.check(o); err != nil {
+// operateWithinLimits makes one of so many operations of a command, if the settings of the
+// cluster allow what it writes.
+func (d *Draft) operateWithinLimits(o Operation, operations int) (result tree.Value, err error) {
+	if err := d.agreed().limits.check(o, Settings{CommandBytes: d.size, Operations: operations}); err != nil {
 		return tree.Value{}, err
 	}
 	return d.operate(o)
@@ -19,19 +19,20 @@ func (d *Draft) operateWithinLimits(o Operation) (result tree.Value, err error) 
 // check returns a *limitError if what an operation writes is beyond the settings. What is
 // there may be, since they were greater: it can still be removed, and all that is about
 // lives passes. Operations for when an item leaves are looked at when they are given.
-func (s Settings) check(o Operation) error {
-	if s.KeyBytes == 0 && s.Depth == 0 && s.ValueBytes == 0 {
+// has is what the command as a whole needs.
+func (s Settings) check(o Operation, has Settings) error {
+	if s == (Settings{}) {
 		return nil
 	}
 	for _, leave := range o.Leave {
-		if err := s.check(leave); err != nil {
+		if err := s.check(leave, has); err != nil {
 			return err
 		}
 	}
 	if !o.Kind.grows() || o.Kind == OpDifference {
 		return nil
 	}
-	has := writtenBy(o)
+	has.includeWritten(o)
 	for i, limit := range s.fields() {
 		if got := *has.fields()[i]; *limit > 0 && got > *limit {
 			return &limitError{settingRules[i].name, int64(got), int64(*limit)}
@@ -40,17 +41,15 @@ func (s Settings) check(o Operation) error {
 	return nil
 }
 
-// writtenBy returns the least settings that allow what an operation writes.
-func writtenBy(o Operation) Settings {
-	var has Settings
+// includeWritten raises the settings to what an operation writes.
+func (s *Settings) includeWritten(o Operation) {
 	for _, key := range o.Path {
-		has.KeyBytes = max(has.KeyBytes, len(key))
+		s.KeyBytes = max(s.KeyBytes, len(key))
 	}
 	if o.Kind == OpCreate {
-		has.KeyBytes = max(has.KeyBytes, len(createdKey(0, 0)))
+		s.KeyBytes = max(s.KeyBytes, len(createdKey(0, 0)))
 	}
-	has.include(o.Value, len(o.valuePath()))
-	return has
+	s.include(o.Value, len(o.valuePath()))
 }
 
 // include raises the settings to what a value needs that stands beneath so many keys.

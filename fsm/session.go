@@ -69,15 +69,15 @@ func newSessionTable() *sessionTable {
 	return &sessionTable{sessions: make(map[uint64]*session)}
 }
 
-// open adds a session and returns its number. A full table first loses the
-// session that was silent for longest.
+// open adds a session and returns its number. A table that would have more than most
+// first loses the sessions that were silent for longest.
 //
 // The number comes from the entry's index, because an index is never used
 // twice, not even should a table be taken back to an earlier state: an instance
 // that goes on with a session opened since must not meet a new one of the same
 // number, whose answers it would take for its own.
-func (t *sessionTable) open(index uint64) uint64 {
-	if len(t.sessions) >= MaxSessions {
+func (t *sessionTable) open(index uint64, most int) uint64 {
+	for len(t.sessions) >= most {
 		delete(t.sessions, t.oldest())
 	}
 	t.last = max(t.last+1, index*sessionsPerEntry)

@@ -119,7 +119,7 @@ func (d *Draft) operateAll(operations []Operation, first int, answer Answer) Ans
 		undo, before = d.undo()
 	}
 	for i, operation := range operations {
-		result, err := d.operateWithinLimits(operation)
+		result, err := d.operateWithinLimits(operation, len(operations))
 		if err != nil {
 			undo()
 			return Answer{Code: codeOf(err), At: uint32(first + i + 1), Else: answer.Else, Results: limitValue(err)}

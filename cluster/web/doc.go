@@ -305,8 +305,8 @@
 //	PUT /v1/quotas    {"path":"users","items":1000,"bytes":1048576,"children":100} sets one; what is left
 //	                  out is not limited, and with the path alone there is none any more
 //	GET /v1/settings  what administrators have chosen for the cluster, and what holds else
-//	PUT /v1/settings  {"key_bytes":256,"depth":16,"value_bytes":65536,"watches":200,"voters":5} changes
-//	                  those that are named
+//	PUT /v1/settings  {"key_bytes":256,"depth":16,"value_bytes":65536,"command_bytes":262144,
+//	                  "operations":128,"sessions":256,"watches":200,"voters":5} changes those that are named
 //	GET /metrics      what the node measures, as Prometheus reads it; OPERATING.md has a table
 //	GET /healthz      200 while the node runs: a liveness probe
 //	GET /readyz       200 when it knows a leader and has caught up: a readiness probe

@@ -10,11 +10,14 @@ import (
 
 // settings is cluster.Settings as JSON.
 type settings struct {
-	KeyBytes   int `json:"key_bytes"`
-	Depth      int `json:"depth"`
-	ValueBytes int `json:"value_bytes"`
-	Watches    int `json:"watches"`
-	Voters     int `json:"voters"`
+	KeyBytes     int `json:"key_bytes"`
+	Depth        int `json:"depth"`
+	ValueBytes   int `json:"value_bytes"`
+	CommandBytes int `json:"command_bytes"`
+	Operations   int `json:"operations"`
+	Sessions     int `json:"sessions"`
+	Watches      int `json:"watches"`
+	Voters       int `json:"voters"`
 }
 
 // settings answers with the settings that hold.
@@ -39,10 +42,11 @@ func (h *handler) setSettings(ctx context.Context, c *call) error {
 
 // parseSettings reads settings, of which those that are left out are 0.
 func parseSettings(body []byte) (cluster.Op, error) {
-	read, err := parseFields(body, "key_bytes", "depth", "value_bytes", "watches", "voters")
+	read, err := parseFields(body, "key_bytes", "depth", "value_bytes", "command_bytes", "operations", "sessions", "watches", "voters")
 	var chosen cluster.Settings
 	for name, setting := range map[string]*int{
 		"key_bytes": &chosen.KeyBytes, "depth": &chosen.Depth, "value_bytes": &chosen.ValueBytes,
+		"command_bytes": &chosen.CommandBytes, "operations": &chosen.Operations, "sessions": &chosen.Sessions,
 		"watches": &chosen.Watches, "voters": &chosen.Voters,
 	} {
 		if err == nil && read.has(name) {

@@ -10,10 +10,10 @@ func TestSettings(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		handler := web.Handler(node, web.Config{MaxWatches: 50})
 		for _, e := range []exchange{
-			{name: "none chosen", request: "GET /v1/settings", status: 200, want: `{"key_bytes":1024,"depth":64,"value_bytes":1048576,"watches":50,"voters":3}`},
+			{name: "none chosen", request: "GET /v1/settings", status: 200, want: `{"key_bytes":1024,"depth":64,"value_bytes":1048576,"command_bytes":4194304,"operations":4096,"sessions":1024,"watches":50,"voters":3}`},
 			{name: "some chosen", request: `PUT /v1/settings {"value_bytes":4,"watches":60}`, status: 200, want: `{"revision":3}`},
-			{name: "others chosen", request: `PUT /v1/settings {"voters":5,"depth":3}`, status: 200, want: `{"revision":3}`},
-			{name: "what holds", request: "GET /v1/settings", status: 200, want: `{"key_bytes":1024,"depth":3,"value_bytes":4,"watches":50,"voters":5}`},
+			{name: "others chosen", request: `PUT /v1/settings {"voters":5,"depth":3,"command_bytes":900,"operations":8,"sessions":70}`, status: 200, want: `{"revision":3}`},
+			{name: "what holds", request: "GET /v1/settings", status: 200, want: `{"key_bytes":1024,"depth":3,"value_bytes":4,"command_bytes":900,"operations":8,"sessions":70,"watches":50,"voters":5}`},
 			{name: "exceeded", request: `PUT /v1/state/new "01234"`, status: 413, code: "too_large", path: "new", says: "its value_bytes is 5, and the settings of the cluster allow 4"},
 			{name: "no number", request: `PUT /v1/settings {"voters":"5"}`, status: 400, code: "invalid", says: "voters"},
 			{name: "out of bounds", request: `PUT /v1/settings {"key_bytes":2000}`, status: 400, code: "invalid", says: "the setting key_bytes is 2000, allowed are 1 to 1024"},

@@ -11,11 +11,14 @@ import (
 
 // clusterSettings are what administrators choose for the cluster as a whole.
 type clusterSettings struct {
-	KeyBytes   int `json:"key_bytes,omitempty"`
-	Depth      int `json:"depth,omitempty"`
-	ValueBytes int `json:"value_bytes,omitempty"`
-	Watches    int `json:"watches,omitempty"`
-	Voters     int `json:"voters,omitempty"`
+	KeyBytes     int `json:"key_bytes,omitempty"`
+	Depth        int `json:"depth,omitempty"`
+	ValueBytes   int `json:"value_bytes,omitempty"`
+	CommandBytes int `json:"command_bytes,omitempty"`
+	Operations   int `json:"operations,omitempty"`
+	Sessions     int `json:"sessions,omitempty"`
+	Watches      int `json:"watches,omitempty"`
+	Voters       int `json:"voters,omitempty"`
 }
 
 // newSettingsCommand returns the command that shows the settings and changes them.
@@ -38,6 +41,9 @@ removed. The greatest limits are those that hold where none was chosen.`,
 	cmd.Flags().IntVar(&chosen.KeyBytes, "key-bytes", 0, "the greatest `length` of a key")
 	cmd.Flags().IntVar(&chosen.Depth, "depth", 0, "the greatest `number` of keys in a path, with the levels of the value there")
 	cmd.Flags().IntVar(&chosen.ValueBytes, "value-bytes", 0, "the greatest `length` of a string or bytes")
+	cmd.Flags().IntVar(&chosen.CommandBytes, "command-bytes", 0, "the greatest `size` of one write")
+	cmd.Flags().IntVar(&chosen.Operations, "operations", 0, "the greatest `number` of operations in one write")
+	cmd.Flags().IntVar(&chosen.Sessions, "sessions", 0, "the `number` of sessions that are remembered: each start of a member has one")
 	cmd.Flags().IntVar(&chosen.Watches, "watches", 0, "the greatest `number` of watches over HTTP on each member")
 	cmd.Flags().IntVar(&chosen.Voters, "voters", 0, "the `number` of voters that is kept up: 3, 5 or 7")
 	flags.register(cmd)
@@ -83,6 +89,9 @@ func (c *calling) showSettings(cmd *cobra.Command) error {
 		fmt.Sprintf("key-bytes\t%d", holds.KeyBytes),
 		fmt.Sprintf("depth\t%d", holds.Depth),
 		fmt.Sprintf("value-bytes\t%d", holds.ValueBytes),
+		fmt.Sprintf("command-bytes\t%d", holds.CommandBytes),
+		fmt.Sprintf("operations\t%d", holds.Operations),
+		fmt.Sprintf("sessions\t%d", holds.Sessions),
 		fmt.Sprintf("watches\t%d", holds.Watches),
 		fmt.Sprintf("voters\t%d", holds.Voters),
 	})
