@@ -31,7 +31,7 @@
 // figures, each of which is better when it is greater, or when it is less.
 //
 //	writes        acknowledged writes of 128 bytes over 10,000 keys, at 1 to 1,024
-//	              writers on all nodes, and on followers alone
+//	              writers on all nodes, on one follower, and on the leader; each changes its item
 //	reads         linearizable reads by 256 readers on all nodes; reads of what a node has
 //	watch         from the acknowledgement of a write on one node to its event on another
 //	fan-out       the same until all of 1,000 watchers on the other nodes are told

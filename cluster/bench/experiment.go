@@ -131,29 +131,39 @@ func (d Done) figures(name string) []Figure {
 	}
 }
 
-func writes(ctx context.Context, f *fleet, o Options) (all []Figure, err error) {
+// place is where clients are, and how the names of figures say so.
+type place struct {
+	name    string
+	numbers []int
+}
+
+// places returns where writers are, one place after the other.
+func (f *fleet) places(ctx context.Context) ([]place, error) {
 	everywhere, err := f.everywhere(ctx)
+	if err != nil || f.system == engineSystem {
+		return []place{{"", everywhere}}, err
+	}
+	leader, followers, err := f.apart(ctx)
 	if err != nil {
 		return nil, err
 	}
-	followers, err := f.followers(ctx)
+	return []place{{"", everywhere}, {" on a follower", followers[:1]}, {" on the leader", []int{leader}}}, nil
+}
+
+func writes(ctx context.Context, f *fleet, o Options) (all []Figure, err error) {
+	places, err := f.places(ctx)
 	if err != nil {
 		return nil, err
 	}
 	load := Load{Kind: Writes, Lasts: o.Lasts, Keys: keys, Bytes: valueBytes}
 	for _, load.Clients = range o.Writers {
-		done, err := f.load(ctx, everywhere, load)
-		if err != nil {
-			return nil, err
+		for _, at := range places {
+			done, err := f.load(ctx, at.numbers, load)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, done.figures(fmt.Sprintf("writes, %d writers%s", load.Clients, at.name))...)
 		}
-		all = append(all, done.figures(fmt.Sprintf("writes, %d writers", load.Clients))...)
-		if f.system == engineSystem {
-			continue
-		}
-		if done, err = f.load(ctx, followers[:1], load); err != nil {
-			return nil, err
-		}
-		all = append(all, done.figures(fmt.Sprintf("writes, %d writers on a follower", load.Clients))...)
 	}
 	return all, nil
 }

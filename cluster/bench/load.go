@@ -2,7 +2,8 @@ package main
 
 import (
 	"context"
-	"fmt"
+	"math/rand/v2"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -58,54 +59,83 @@ func (w *Worker) Run(load Load, done *Done) error {
 	defer cancel()
 	var clients sync.WaitGroup
 	results := make([]client, load.Clients)
+	all := &latencies{histogram: newHistogram()}
 	began := time.Now()
 	for i := range results {
+		results[i].latencies = all
 		clients.Go(func() { results[i].run(ctx, w.member, load, i, began.Add(load.Lasts)) })
 	}
 	clients.Wait()
 	done.Took = time.Since(began)
-	all := newHistogram()
 	for _, c := range results {
 		done.Operations += c.done
 		if done.Failed += c.failed; c.err != nil {
 			done.Error = c.err.Error()
 		}
-		all.Merge(c.latencies)
 	}
-	done.Latencies = all.Export()
+	done.Latencies = all.histogram.Export()
 	return nil
+}
+
+// latencies are those of all clients, who bring them in lots. A histogram for each of a
+// thousand would take 200 MB, and much of the time that is measured.
+type latencies struct {
+	sync.Mutex
+	histogram *hdrhistogram.Histogram
+}
+
+const latencyLot = 128
+
+func (l *latencies) add(lot []time.Duration) {
+	l.Lock()
+	defer l.Unlock()
+	for _, latency := range lot {
+		l.histogram.RecordValue(max(int64(latency), leastLatency))
+	}
 }
 
 // client is one that makes operations.
 type client struct {
 	done, failed int
 	err          error
-	latencies    *hdrhistogram.Histogram
+	latencies    *latencies
 }
 
 func (c *client) run(ctx context.Context, member system.Member, load Load, number int, until time.Time) {
-	c.latencies = newHistogram()
-	value := strings.Repeat("v", load.Bytes)
+	filler := strings.Repeat("v", load.Bytes)
+	lot := make([]time.Duration, 0, latencyLot)
 	for at := time.Now(); at.Before(until); {
 		key := keyOf((number*7919 + c.done) % load.Keys)
-		err := operate(ctx, member, load.Kind, key, value)
+		err := operate(ctx, member, load.Kind, key, filler)
 		now := time.Now()
 		if err != nil {
 			c.failed, c.err = c.failed+1, err
 		} else {
 			c.done++
-			c.latencies.RecordValue(max(int64(now.Sub(at)), leastLatency))
+			lot = append(lot, now.Sub(at))
+		}
+		if len(lot) == latencyLot {
+			c.latencies.add(lot)
+			lot = lot[:0]
 		}
 		at = now
 	}
+	c.latencies.add(lot)
 }
 
-func keyOf(number int) string { return fmt.Sprint("key-", number) }
+func keyOf(number int) string { return "key-" + strconv.Itoa(number) }
 
-func operate(ctx context.Context, member system.Member, kind Kind, key, value string) (err error) {
+// fresh returns a value as long as filler that no key has yet. To write what stands there
+// already is no change for gstate, and costs it less than it does the others.
+func fresh(filler string) string {
+	mark := strconv.FormatUint(rand.Uint64(), 32)
+	return mark + filler[min(len(mark), len(filler)):]
+}
+
+func operate(ctx context.Context, member system.Member, kind Kind, key, filler string) (err error) {
 	switch kind {
 	case Writes:
-		err = member.Write(ctx, key, value)
+		err = member.Write(ctx, key, fresh(filler))
 	case Reads:
 		_, err = member.Read(ctx, key)
 	default:

@@ -1,0 +1,34 @@
+package main
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"example.com/gstate/cluster/bench/system"
+)
+
+// remembering is a member that keeps all values that were written.
+type remembering struct {
+	system.Member
+	values map[string]bool
+}
+
+func (r remembering) Write(_ context.Context, _, value string) error {
+	r.values[value] = true
+	return nil
+}
+
+func TestEachWriteChangesItsItem(t *testing.T) {
+	member := remembering{values: map[string]bool{}}
+	c := client{latencies: &latencies{histogram: newHistogram()}}
+	c.run(t.Context(), member, Load{Kind: Writes, Keys: 1, Bytes: valueBytes}, 0, time.Now().Add(50*time.Millisecond))
+	if len(member.values) != c.done {
+		t.Errorf("%d writes had %d values", c.done, len(member.values))
+	}
+	for value := range member.values {
+		if len(value) != valueBytes {
+			t.Fatalf("a value of %d bytes, want %d", len(value), valueBytes)
+		}
+	}
+}
