@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"example.com/gstate/tree"
 )
@@ -26,13 +27,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // EncodeEntry packs encoded commands into one entry.
 func EncodeEntry(commands [][]byte) []byte {
-	size := entryHeaderBytes + binary.MaxVarintLen64
-	for _, command := range commands {
-		size += binary.MaxVarintLen64 + len(command)
-	}
-	entry := make([]byte, entryHeaderBytes, size)
+	entry := AppendList(make([]byte, entryHeaderBytes), commands)
 	entry[0] = entryVersion
-	entry = AppendList(entry, commands)
 	binary.LittleEndian.PutUint32(entry[1:], crc32.Checksum(entry[entryHeaderBytes:], castagnoli))
 	return entry
 }
@@ -57,7 +53,11 @@ func DecodeEntry(entry []byte) ([][]byte, error) {
 // before it, to dst. It is also the form in which they travel between
 // instances.
 func AppendList(dst []byte, commands [][]byte) []byte {
-	dst = binary.AppendUvarint(dst, uint64(len(commands)))
+	size := binary.MaxVarintLen32
+	for _, command := range commands {
+		size += binary.MaxVarintLen32 + len(command)
+	}
+	dst = binary.AppendUvarint(slices.Grow(dst, size), uint64(len(commands)))
 	for _, command := range commands {
 		dst = binary.AppendUvarint(dst, uint64(len(command)))
 		dst = append(dst, command...)
