@@ -399,20 +399,25 @@ func TestWritesEndWhenNoDeliveryCanBeStarted(t *testing.T) {
 	})
 }
 
-func TestReadersThatGiveUpAreForgotten(t *testing.T) {
+// TestReadersShareTheRoundThatBeginsAfterThem, and never get the answer of one that had begun.
+func TestReadersShareTheRoundThatBeginsAfterThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithCancel(t.Context())
-		reads := &readIndexes{ask: func(ctx context.Context) (uint64, error) { <-ctx.Done(); return 0, context.Cause(ctx) }}
-		reads.start = func(f func(context.Context)) bool { go f(ctx); return true }
+		answers := make(chan uint64)
+		reads := &readIndexes{ask: func(context.Context) (uint64, error) { return <-answers, nil }}
+		reads.start = func(f func(context.Context)) bool { go f(t.Context()); return true }
+		read := func(want uint64) {
+			if got, err := reads.await(t.Context()); got != want || err != nil {
+				t.Errorf("the answer of round %d, %v, want that of round %d", got, err, want)
+			}
+		}
+		go read(1)
+		synctest.Wait()
 		for range 100 {
-			given, giveUp := context.WithTimeout(ctx, time.Millisecond)
-			reads.await(given)
-			giveUp()
+			go read(2)
 		}
-		if n := len(reads.mu.waiting); n != 0 {
-			t.Errorf("%d readers that have given up are kept", n)
-		}
-		cancel()
+		synctest.Wait()
+		answers <- 1
+		answers <- 2
 		synctest.Wait()
 	})
 }

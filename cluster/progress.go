@@ -93,5 +93,8 @@ func (p *progress) await(ctx context.Context, done func(fsm.State) bool) (fsm.St
 
 // awaitIndex waits until the entry with this index is applied here.
 func (p *progress) awaitIndex(ctx context.Context, index uint64) (fsm.State, error) {
+	if state := p.state.Load(); state.Index >= index {
+		return *state, nil // without the lock, at which all readers of a round would queue
+	}
 	return p.await(ctx, func(s fsm.State) bool { return s.Index >= index })
 }

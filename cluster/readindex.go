@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -44,8 +44,8 @@ type readIndexes struct {
 
 	mu struct {
 		sync.Mutex
-		// waiting are the readers for the next round.
-		waiting []chan indexAnswer
+		// next is the round that has not begun, nil while nobody waits for one.
+		next *round
 		// asking says that a round is under way.
 		asking bool
 	}
@@ -58,75 +58,61 @@ type confirmation struct {
 	index uint64
 }
 
-type indexAnswer struct {
+// round is one answer for any number of readers, of whom it keeps nothing.
+type round struct {
+	// done is closed when index and err are set.
+	done  chan struct{}
 	index uint64
 	err   error
 }
 
 // await returns the index of a round that began after the call.
 func (r *readIndexes) await(ctx context.Context) (uint64, error) {
-	reader := make(chan indexAnswer, 1)
-	r.join(reader)
+	next := r.join()
+	if next == nil {
+		return 0, ErrClosed
+	}
 	select {
-	case answer := <-reader:
-		return answer.index, answer.err
+	case <-next.done:
+		return next.index, next.err
 	case <-ctx.Done():
-		r.leave(reader)
 		return 0, context.Cause(ctx)
 	}
 }
 
-// leave takes a reader that has given up out of the next round.
-func (r *readIndexes) leave(reader chan indexAnswer) {
+// join returns the next round, and starts it if none is under way. It returns nil
+// when the node has ended.
+func (r *readIndexes) join() *round {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.mu.waiting = slices.DeleteFunc(r.mu.waiting, func(other chan indexAnswer) bool { return other == reader })
+	r.mu.asking = r.mu.asking || r.start(r.rounds)
+	if r.mu.asking && r.mu.next == nil {
+		r.mu.next = &round{done: make(chan struct{})}
+	}
+	return r.mu.next
 }
 
-// join puts a reader into the next round, and starts it if none is under way.
-func (r *readIndexes) join(reader chan indexAnswer) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.mu.waiting = append(r.mu.waiting, reader)
-	if r.mu.asking {
-		return
-	}
-	r.mu.asking = r.start(r.rounds)
-	if !r.mu.asking {
-		r.answerAll(r.takeLocked(), indexAnswer{err: ErrClosed})
-	}
-}
-
-// rounds makes rounds as long as there are readers.
+// rounds makes rounds as long as there are readers. Those of one round are woken
+// together: letting them run once has them share the next one, too.
 func (r *readIndexes) rounds(ctx context.Context) {
-	for {
-		r.mu.Lock()
-		readers := r.takeLocked()
-		r.mu.asking = len(readers) > 0
-		r.mu.Unlock()
-		if len(readers) == 0 {
-			return
-		}
+	for present := r.take(); present != nil; present = r.take() {
 		began := time.Now()
-		index, err := r.ask(ctx)
-		if err == nil {
-			r.confirmed.Store(&confirmation{at: began, index: index})
+		present.index, present.err = r.ask(ctx)
+		if present.err == nil {
+			r.confirmed.Store(&confirmation{at: began, index: present.index})
 		}
-		r.answerAll(readers, indexAnswer{index: index, err: err})
+		close(present.done)
+		runtime.Gosched()
 	}
 }
 
-func (r *readIndexes) takeLocked() []chan indexAnswer {
-	readers := r.mu.waiting
-	r.mu.waiting = nil
-	return readers
-}
-
-// answerAll hands an answer to readers that were taken. Each has room for it.
-func (r *readIndexes) answerAll(readers []chan indexAnswer, answer indexAnswer) {
-	for _, reader := range readers {
-		reader <- answer
-	}
+// take begins the next round, or returns nil if nobody waits.
+func (r *readIndexes) take() *round {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	next := r.mu.next
+	r.mu.next, r.mu.asking = nil, next != nil
+	return next
 }
 
 // askReadIndex makes attempts until one gives an answer or ctx ends.
