@@ -80,3 +80,6 @@ func (n *Node) ClaimTerm(ctx context.Context, to string, term uint64) {
 	_ = n.raftTransport.NetworkTransport.AppendEntries(raft.ServerID(to), raft.ServerAddress(to), claim, new(raft.AppendEntriesResponse))
 	_, _ = n.transport.Call(ctx, to, kindCommitted, encodeNumbers(1, term))
 }
+
+// TakeSnapshot takes one now.
+func (n *Node) TakeSnapshot() error { return n.raft.Snapshot().Error() }

@@ -353,7 +353,10 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 	}
 	return &snapshotSink{SnapshotSink: sink, began: time.Now(), stored: func(made snapshotMade) error {
 		s.log.made.Store(&made)
-		return s.log.stored(index, term)
+		if err := s.log.stored(index, term); err != nil {
+			return err
+		}
+		return removeSuperseded(s.dir, sink.ID())
 	}}, nil
 }
 

@@ -16,9 +16,6 @@ import (
 )
 
 const (
-	// snapshotsKept is two: the newest, and the one before, from which a member
-	// can start if the newest is damaged and the log still reaches back to it.
-	snapshotsKept = 2
 	// cachedEntries is how many recent entries are kept in memory for
 	// followers. An entry is at most a few MiB, and mostly a few KiB.
 	cachedEntries = 128
@@ -49,7 +46,7 @@ func (n *Node) openStores(engine *Engine) (*stores, error) {
 	dir := n.cfg.Dir
 	s := &stores{logs: engine.Logs, stable: engine.Stable, snapshots: engine.Snapshots, close: func() error { return nil }}
 	if s.snapshots == nil {
-		snapshots, err := raft.NewFileSnapshotStoreWithLogger(dir, snapshotsKept, n.engineLog)
+		snapshots, err := raft.NewFileSnapshotStoreWithLogger(dir, allSnapshots, n.engineLog)
 		if err != nil {
 			return nil, fmt.Errorf("snapshots: %w", err)
 		}

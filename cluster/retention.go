@@ -1,0 +1,50 @@
+package cluster
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+)
+
+// The engine's store removes old snapshots by what their meta.json says, which has no
+// checksum: where a flipped bit has made the id empty, it removes the folder of them all,
+// and one that it cannot read it keeps for ever. So it is told to keep all, and they are
+// removed here, by the names of their folders.
+
+const (
+	// snapshotsKept is two: the newest, and the one before, from which a member
+	// can start if the newest is damaged and the log still reaches back to it.
+	snapshotsKept = 2
+	// allSnapshots is how many the engine's store is told to keep.
+	allSnapshots = math.MaxInt
+)
+
+// removeSuperseded removes the snapshots that are not kept before the one with this id, which
+// has just been completed. dir is the data folder, or empty where the store is not ours.
+func removeSuperseded(dir, id string) error {
+	if dir == "" {
+		return nil
+	}
+	entries, err := os.ReadDir(filepath.Join(dir, snapshotsFolder))
+	var ids []string
+	for _, entry := range entries {
+		if _, _, complete := parseSnapshotID(entry.Name()); complete {
+			ids = append(ids, entry.Name())
+		}
+	}
+	slices.SortFunc(ids, compareSnapshots)
+	for _, old := range ids[:max(0, slices.Index(ids, id)+1-snapshotsKept)] {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, snapshotsFolder, old)))
+	}
+	return err
+}
+
+// compareSnapshots orders ids as the engine does, the oldest first.
+func compareSnapshots(a, b string) int {
+	indexA, termA, _ := parseSnapshotID(a)
+	indexB, termB, _ := parseSnapshotID(b)
+	return cmp.Or(cmp.Compare(termA, termB), cmp.Compare(indexA, indexB), cmp.Compare(a, b))
+}
