@@ -83,3 +83,11 @@ func (n *Node) ClaimTerm(ctx context.Context, to string, term uint64) {
 
 // TakeSnapshot takes one now.
 func (n *Node) TakeSnapshot() error { return n.raft.Snapshot().Error() }
+
+// LoseTransfer has this node stand for election as after a transfer of leadership, and then
+// hear that another has won.
+func (n *Node) LoseTransfer(ctx context.Context, winner string) {
+	term := n.raft.CurrentTerm() + 1
+	n.raftTransport.inject(ctx, &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}})
+	n.raftTransport.inject(ctx, notice{leader: winner, term: term}.request())
+}

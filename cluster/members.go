@@ -108,7 +108,9 @@ func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 // will not come back. Its data folder cannot be used any more. What lives with its
 // session (Ephemeral) ends first, also if the removal then fails: only members write.
 func (n *Node) Leave(ctx context.Context) error {
-	n.leaveSession()
+	if err := n.endSession(ctx); err != nil {
+		return &Error{Operation: "leave", Err: err}
+	}
 	if err := n.RemoveMember(ctx, n.cfg.ID); err != nil {
 		return err
 	}

@@ -72,6 +72,22 @@ func (n *Node) leaveSession() {
 	}
 }
 
+// endSession is leaveSession for a node that cannot try again later. It makes attempts
+// until ctx ends, or no leader is found for as long as a write waits.
+func (n *Node) endSession(ctx context.Context) error {
+	for attempt := 0; n.life.ctx.Err() == nil; attempt++ {
+		if _, leased := n.progress.now().SessionTTL(n.outbox.session()); !leased {
+			return nil
+		}
+		if _, err := n.awaitLeaderBriefly(ctx); err != nil {
+			return err
+		}
+		n.leaveSession()
+		n.pause(ctx, attempt)
+	}
+	return ErrClosed
+}
+
 // commandSession makes one attempt to have a command about this node's session
 // applied, and waits until it is applied here.
 func (n *Node) commandSession(ctx context.Context, kind fsm.Kind) error {

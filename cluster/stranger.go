@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/hashicorp/raft"
+
 	"example.com/gstate/transport"
 )
 
@@ -14,10 +16,11 @@ import (
 
 // heeds reports whether this node listens to a peer. Its list may be older than the
 // leader's, and lack the leader itself. So while it knows no leader it listens to all: else
-// it would never hear of those who have joined while it was away.
+// it would never hear of those who have joined while it was away. A candidate knows none,
+// though the engine may remember one for as long as it is that.
 func (m *membership) heeds(id string) bool {
 	engine := m.engine.Load()
-	if engine == nil {
+	if engine == nil || engine.State() == raft.Candidate {
 		return true
 	}
 	_, leader := engine.LeaderWithID()

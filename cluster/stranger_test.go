@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -39,29 +40,41 @@ func TestRemovedMemberNeitherWritesNorLeads(t *testing.T) {
 
 // TestMemberFollowsALeaderThatJoinedWhileItWasAway, and that is not in its list.
 func TestMemberFollowsALeaderThatJoinedWhileItWasAway(t *testing.T) {
-	inVirtualTime(t, 3, withToken, func(t *testing.T, v *virtual) {
-		v.leadBy("a")
-		v.stop("c")
-		v.joined("d")
-		ctx := within(t, time.Minute)
-		if err := v.nodes["a"].PromoteMember(ctx, "d"); err != nil {
-			t.Fatal(err)
-		}
-		if err := v.nodes["a"].TransferLeadership(ctx, "d"); err != nil {
-			t.Fatal(err)
-		}
-		v.start("c")
-		v.set("c", 1)
-	})
+	for _, candidate := range []bool{false, true} {
+		inVirtualTime(t, 3, withToken, func(t *testing.T, v *virtual) {
+			v.leadBy("a")
+			comeToRest()
+			ctx := within(t, time.Hour)
+			v.net.Partition([]string{"a", "b", "d"}, []string{"c"})
+			if candidate {
+				v.nodes["c"].LoseTransfer(ctx, "b")
+			}
+			v.joined("d")
+			if err := errors.Join(v.nodes["a"].PromoteMember(ctx, "d"), v.nodes["a"].TransferLeadership(ctx, "d")); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Minute)
+			v.net.HealAll()
+			time.Sleep(time.Minute)
+			if leader, _ := v.nodes["c"].Leader(); leader != "d" {
+				t.Errorf("c follows %q; it was a candidate: %v", leader, candidate)
+			}
+		})
+	}
 }
 
-// TestMemberThatLeavesTakesItsEphemeralItemsAlong, while it may still write.
+// TestMemberThatLeavesTakesItsEphemeralItemsAlong, while it may still write, also when it
+// has to wait for a leader.
 func TestMemberThatLeavesTakesItsEphemeralItemsAlong(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		ctx, leader, leaving := within(t, time.Minute), v.nodes[v.leader()], v.nodes[v.follower()]
 		if _, err := leaving.Apply(ctx, cluster.Set(path("here"), 1), cluster.Ephemeral(path("here"), time.Hour)); err != nil {
 			t.Fatal(err)
 		}
+		id := v.follower()
+		v.net.Isolate(id)
+		time.Sleep(5 * time.Second)
+		time.AfterFunc(2*time.Second, v.net.HealAll)
 		if err := leaving.Leave(ctx); err != nil {
 			t.Fatal(err)
 		}
