@@ -407,7 +407,8 @@
 // refused with ErrBusy. A transaction reads 4,096 items and queries at most.
 // All state is in memory on every member: quotas bound it ([Node.SetQuota]), for the
 // whole tree and for parts of it. The log warns from four fifths of one on. Lower limits
-// of keys, depth and values are chosen for the whole cluster with [Node.SetSettings].
+// of keys, depth, values, writes and sessions are chosen for the whole cluster with
+// [Node.SetSettings].
 //
 // A node remembers the last 8,192 changes, or as many as take 32 MiB of memory with
 // what they have replaced and removed, for watches of every change and those that go

@@ -105,7 +105,7 @@ func (b *batch) command(data []byte, index uint64) Answer {
 	}
 	switch command.Kind {
 	case KindOpenSession:
-		return b.answer(Answer{Detail: b.sessions.open(index, cmp.Or(b.draft.agreed().limits.Sessions, MaxSessions))})
+		return b.openSession(index)
 	case KindResolve:
 		return b.resolve(command.Header)
 	case KindTick:
@@ -134,6 +134,17 @@ func (b *batch) command(data []byte, index uint64) Answer {
 		*claimed = slot{answered: true, answer: b.execute(command)}
 	}
 	return claimed.answer
+}
+
+// openSession opens a session, in the place of others where the settings allow no more.
+func (b *batch) openSession(index uint64) Answer {
+	if most := b.draft.agreed().limits.Sessions; most > 0 {
+		b.sessions.trim(most-1, func(session uint64) bool {
+			_, keeps := b.draft.lives.get(sessionKey(session))
+			return keeps
+		})
+	}
+	return b.answer(Answer{Detail: b.sessions.open(index)})
 }
 
 // execute makes a command that is made once.

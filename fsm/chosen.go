@@ -16,11 +16,11 @@ type Settings struct {
 	KeyBytes, Depth, ValueBytes int
 	// CommandBytes and Operations are the greatest size of a write as it stands in the
 	// log, and number of operations in the way that it takes; at most MaxCommandBytes and
-	// MaxOperations. A write that only removes, or is about lives or settings, may have more.
+	// MaxOperations. One that writes no value, now or when an item leaves, may have more.
 	CommandBytes, Operations int
 	// Sessions is how many sessions the cluster remembers, 16 to MaxSessions: when one more
-	// is opened, those end that were silent for longest. It should be well above the number
-	// of members, since the answers that a session had in doubt end with it.
+	// is opened, those end that were silent for longest and keep no items. It should be well
+	// above the number of members, since the answers that a session had in doubt end with it.
 	Sessions int
 	// Watches is the greatest number of watch streams that each member has open over
 	// HTTP. It is not decided here.

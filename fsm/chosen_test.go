@@ -15,14 +15,17 @@ func settingsCommand() Command {
 func TestFewerSessionsAreKeptWhenTheSettingsSaySo(t *testing.T) {
 	m := New(nil)
 	busy := opened(t, m, 1)
+	keeper := opened(t, m, 2)
+	kept := []Operation{set(t, "a", `1`), {Kind: OpEphemeral, Path: parsePath(t, "a"), Value: parseValue(t, `5000`)}}
+	applied(t, m, commandLog(3, applyCommand(Header{keeper, 1, 1}, nil, kept)))
 	for index := range uint64(30) {
-		opened(t, m, 2+index)
+		opened(t, m, 4+index)
 	}
 	fewer := []Operation{{Kind: OpSettings, Value: Settings{Sessions: 16}.Value()}}
 	applied(t, m, commandLog(40, EncodeRaise(1)))
 	applied(t, m, commandLog(41, applyCommand(Header{busy, 1, 1}, nil, fewer)))
 	opened(t, m, 42)
-	if kept := m.sessions.sessions; len(kept) != 16 || kept[busy] == nil {
-		t.Errorf("%d sessions are kept, want 16 with the one that has just written", len(kept))
+	if left := m.sessions.sessions; len(left) != 16 || left[busy] == nil || left[keeper] == nil {
+		t.Errorf("%d sessions are left, want 16 with the one that has just written and the one that keeps an item", len(left))
 	}
 }

@@ -97,7 +97,8 @@
 // would leave there counts, and what frees room always passes.
 //
 // [Settings] are what administrators choose for the cluster ([OpSettings]): lower limits of
-// keys, depth and values, which are decided here, and numbers for who runs the replicas.
+// keys, depth, values, commands and sessions, which are decided here, and numbers for
+// who runs the replicas.
 //
 // With each batch the machine tells its changes ([State].Changes): of each revision
 // the writes, the reasons, and the items that no operation has removed. It keeps

@@ -69,15 +69,15 @@ func newSessionTable() *sessionTable {
 	return &sessionTable{sessions: make(map[uint64]*session)}
 }
 
-// open adds a session and returns its number. A table that would have more than most
-// first loses the sessions that were silent for longest.
+// open adds a session and returns its number. A full table first loses the
+// session that was silent for longest.
 //
 // The number comes from the entry's index, because an index is never used
 // twice, not even should a table be taken back to an earlier state: an instance
 // that goes on with a session opened since must not meet a new one of the same
 // number, whose answers it would take for its own.
-func (t *sessionTable) open(index uint64, most int) uint64 {
-	for len(t.sessions) >= most {
+func (t *sessionTable) open(index uint64) uint64 {
+	if len(t.sessions) >= MaxSessions {
 		delete(t.sessions, t.oldest())
 	}
 	t.last = max(t.last+1, index*sessionsPerEntry)
@@ -91,13 +91,24 @@ func (t *sessionTable) tick(now uint64) {
 	maps.DeleteFunc(t.sessions, func(_ uint64, s *session) bool { return now-s.seen >= SessionTTL })
 }
 
-// oldest returns the number of the session used least recently. Equal uses
-// (one entry) are told apart by number, since the order of a map is not one.
+// oldest returns the number of the session used least recently.
 func (t *sessionTable) oldest() uint64 {
-	oldest := slices.MinFunc(slices.Collect(maps.Values(t.sessions)), func(a, b *session) int {
-		return cmp.Or(cmp.Compare(a.used, b.used), cmp.Compare(a.id, b.id))
-	})
-	return oldest.id
+	return slices.MinFunc(slices.Collect(maps.Values(t.sessions)), compareUse).id
+}
+
+// trim ends the sessions used least recently until most are left, but none that is spared.
+func (t *sessionTable) trim(most int, spared func(session uint64) bool) {
+	for _, s := range slices.SortedFunc(maps.Values(t.sessions), compareUse) {
+		if len(t.sessions) > most && !spared(s.id) {
+			delete(t.sessions, s.id)
+		}
+	}
+}
+
+// compareUse orders sessions by their last use. Equal uses (one entry) are told apart by
+// number, since the order of a map is not one.
+func compareUse(a, b *session) int {
+	return cmp.Or(cmp.Compare(a.used, b.used), cmp.Compare(a.id, b.id))
 }
 
 // claim finds the slot for a command. The code is CodeOK when the slot may be

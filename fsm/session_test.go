@@ -28,17 +28,17 @@ func TestFrozenSessionsStayAsTheyAre(t *testing.T) {
 		{"when a gap is answered", func(table *sessionTable, id uint64) { claimed(t, table, Header{id, 1, 1}, 9) }},
 		{"when answers are forgotten", func(table *sessionTable, id uint64) { claimed(t, table, Header{id, 3, 3}, 9) }},
 		{"when only the use is noted", func(table *sessionTable, id uint64) { claimed(t, table, Header{id, 2, 1}, 9) }},
-		{"when another session is opened", func(table *sessionTable, _ uint64) { table.open(9, MaxSessions) }},
+		{"when another session is opened", func(table *sessionTable, _ uint64) { table.open(9) }},
 		{"when the session is evicted", func(table *sessionTable, _ uint64) {
 			for range MaxSessions {
-				table.open(9, MaxSessions)
+				table.open(9)
 			}
 		}},
 	}
 	for _, test := range changes {
 		t.Run(test.name, func(t *testing.T) {
 			table := newSessionTable()
-			id := table.open(1, MaxSessions)
+			id := table.open(1)
 			claimed(t, table, Header{id, 2, 1}, 2)
 			frozen := table.freeze()
 			before := frozen.append(nil)
@@ -57,7 +57,7 @@ func TestFrozenSessionsStayAsTheyAre(t *testing.T) {
 
 func TestSessionIsCopiedOncePerSnapshot(t *testing.T) {
 	table := newSessionTable()
-	id := table.open(1, MaxSessions)
+	id := table.open(1)
 	frozen := table.freeze()
 	first := table.owned(id)
 	if first == frozen.sessions[0] {
@@ -78,9 +78,9 @@ func TestEvictionDoesNotDependOnTheOrderOfAMap(t *testing.T) {
 	for range 20 {
 		table := newSessionTable()
 		for range MaxSessions {
-			table.open(1, MaxSessions)
+			table.open(1)
 		}
-		table.open(2, MaxSessions)
+		table.open(2)
 		if table.sessions[sessionsPerEntry] != nil || len(table.sessions) != MaxSessions {
 			t.Fatalf("%d sessions are left, the one with the lowest number among them", len(table.sessions))
 		}
@@ -90,12 +90,12 @@ func TestEvictionDoesNotDependOnTheOrderOfAMap(t *testing.T) {
 // An old state takes the table back, while instances go on.
 func TestSessionNumbersAreNeverGivenTwice(t *testing.T) {
 	table := newSessionTable()
-	table.open(5, MaxSessions)
+	table.open(5)
 	backup := table.freeze().append(nil)
 	given := map[uint64]bool{}
 	for index := uint64(6); index < 20; index++ {
-		given[table.open(index, MaxSessions)] = true
-		given[table.open(index, MaxSessions)] = true
+		given[table.open(index)] = true
+		given[table.open(index)] = true
 	}
 	d := decoder{rest: backup}
 	old := decodeSessions(&d, 0)
@@ -103,7 +103,7 @@ func TestSessionNumbersAreNeverGivenTwice(t *testing.T) {
 		t.Fatal(d.err)
 	}
 	for index := uint64(20); index < 40; index++ {
-		if id := old.open(index, MaxSessions); given[id] {
+		if id := old.open(index); given[id] {
 			t.Fatalf("entry %d opened session %d, which another instance may have", index, id)
 		}
 	}
@@ -113,7 +113,7 @@ func TestManySessionsOfOneEntryHaveDifferentNumbers(t *testing.T) {
 	table := newSessionTable()
 	last := uint64(0)
 	for range 3 * sessionsPerEntry {
-		id := table.open(1, MaxSessions)
+		id := table.open(1)
 		if id <= last {
 			t.Fatalf("session %d after session %d", id, last)
 		}
@@ -122,14 +122,14 @@ func TestManySessionsOfOneEntryHaveDifferentNumbers(t *testing.T) {
 	if len(table.sessions) != MaxSessions {
 		t.Errorf("%d sessions, want %d", len(table.sessions), MaxSessions)
 	}
-	if id := table.open(2, MaxSessions); id <= last {
+	if id := table.open(2); id <= last {
 		t.Errorf("session %d after session %d", id, last)
 	}
 }
 
 func TestForgottenAnswersGiveTheirMemoryBack(t *testing.T) {
 	table := newSessionTable()
-	id := table.open(1, MaxSessions)
+	id := table.open(1)
 	for sequence := uint64(1); sequence < 4*MaxWindow; sequence++ {
 		claimed(t, table, Header{id, sequence, max(sequence, 8) - 7}, 2)
 	}
