@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"sync"
+	"time"
 )
 
 // A member that has no log is here for the first time, or has lost it: nobody can tell.
@@ -14,7 +15,9 @@ import (
 // newcomer is what such a member has heard from the others.
 type newcomer struct {
 	founders int
-	mu       struct {
+	// met says that one more without a log has spoken; it has room for one.
+	met chan struct{}
+	mu  struct {
 		sync.Mutex
 		// alike are those that have no log either.
 		alike map[string]bool
@@ -40,7 +43,7 @@ func (n *Node) classify() error {
 		n.members.settled.Store(true)
 		return nil
 	}
-	c := &newcomer{founders: len(n.identity.Members)}
+	c := &newcomer{founders: len(n.identity.Members), met: make(chan struct{}, 1)}
 	c.mu.alike = make(map[string]bool)
 	n.members.newcomer.Store(c)
 	return nil
@@ -55,8 +58,12 @@ func (c *newcomer) hear(id string, log bool) {
 	defer c.mu.Unlock()
 	if log {
 		c.mu.formed = true
-	} else {
+	} else if !c.mu.alike[id] {
 		c.mu.alike[id] = true
+		select {
+		case c.met <- struct{}{}:
+		default:
+		}
 	}
 }
 
@@ -91,7 +98,11 @@ func (n *Node) introduceSelf(ctx context.Context) {
 			n.members.admit()
 			return
 		}
-		sleep(ctx, joinPause)
+		select {
+		case <-c.met: // they would else form the cluster without this one
+		case <-time.After(joinPause):
+		case <-ctx.Done():
+		}
 	}
 }
 

@@ -96,3 +96,24 @@ func TestMemberThatIsClosedDoesNotWarnOfItsAddress(t *testing.T) {
 		}
 	})
 }
+
+// TestFounderThatComesFirstIsNotTakenForOneThatLostItsDisk, though the others elect a leader
+// sooner than it would ask them again.
+func TestFounderThatComesFirstIsNotTakenForOneThatLostItsDisk(t *testing.T) {
+	var log logged
+	quick := func(cfg *cluster.Config) {
+		cfg.HeartbeatTimeout, cfg.ElectionTimeout = 200*time.Millisecond, 200*time.Millisecond
+		cfg.Logger = cluster.Slog(slog.New(slog.NewJSONHandler(&log, nil)))
+	}
+	inVirtualTime(t, 0, quick, func(t *testing.T, v *virtual) {
+		v.peers = []cluster.Peer{{ID: "a", Address: "a:7000"}, {ID: "b", Address: "b:7000"}, {ID: "c", Address: "c:7000"}}
+		v.start("a")
+		time.Sleep(100 * time.Millisecond)
+		v.start("b")
+		v.start("c")
+		v.leader()
+		if said := strings.Join(log.take(), "\n"); strings.Contains(said, "this member has none") {
+			t.Errorf("they say:\n%s", said)
+		}
+	})
+}
