@@ -58,6 +58,7 @@ var refusals = map[refusal]error{
 	"not found": ErrNotFound,
 	"exists":    ErrExists,
 	"majority":  ErrMajority,
+	"level":     ErrLevel,
 	"denied":    ErrJoinDenied,
 }
 
@@ -215,6 +216,9 @@ func (n *Node) makeSo(ctx context.Context, c change) error {
 				return err
 			}
 			continue
+		}
+		if err := n.allKnowChanges(ctx, c); err != nil {
+			return err
 		}
 		if err := n.commitStep(ctx, index, next); err != nil {
 			return err

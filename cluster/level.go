@@ -81,6 +81,22 @@ func (n *Node) awaitLevel(ctx context.Context, level fsm.Level) error {
 	return fmt.Errorf("%w: the cluster is at feature level %d until all members run a release that knows level %d: %w", ErrLevel, n.progress.now().Level, level, err)
 }
 
+// allKnowChanges refuses a change of the members while one that is to stay runs a release
+// before level 1: it would take its next snapshot for damaged, and never start again. One
+// that is silent is no reason, or a founder that never came could not be replaced.
+func (n *Node) allKnowChanges(ctx context.Context, c change) error {
+	if n.progress.now().Level > 0 {
+		return nil
+	}
+	members, err := n.askLevels(ctx)
+	for _, member := range members {
+		if member.err == nil && member.level == 0 && (c.Action != actRemove || c.Member != member.id) {
+			return fmt.Errorf("%w: member %s runs a release that knows no changes of the members: upgrade it first", ErrLevel, member.id)
+		}
+	}
+	return err
+}
+
 // memberLevel is what a member has answered: the highest feature level that it
 // knows.
 type memberLevel struct {

@@ -127,3 +127,16 @@ func TestEarlierReleaseSaysWhyItStopsAtALaterLevel(t *testing.T) {
 		})
 	}
 }
+
+// TestMembersDoNotChangeBesideAReleaseThatWouldNotStartAgain, but that one may be removed.
+func TestMembersDoNotChangeBesideAReleaseThatWouldNotStartAgain(t *testing.T) {
+	upgradeInVirtualTime(t, "b", func(t *testing.T, v *virtual) {
+		v.leadBy("a")
+		if err := v.nodes["c"].DemoteMember(within(t, time.Minute), "c"); !errors.Is(err, cluster.ErrLevel) {
+			t.Errorf("%v, want %v", err, cluster.ErrLevel)
+		}
+		if err := v.nodes["c"].RemoveMember(within(t, time.Minute), "b"); err != nil {
+			t.Error(err)
+		}
+	})
+}
