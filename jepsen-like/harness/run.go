@@ -198,7 +198,7 @@ func (h *Harness) disturb(ctx context.Context) (healed time.Time) {
 	defer stop()
 	var others sync.WaitGroup
 	others.Go(func() {
-		h.failure = h.schedule().Run(working)
+		h.failure = h.schedule(ctx).Run(working)
 		healed = time.Now()
 		if h.failure != nil {
 			stop()
@@ -211,13 +211,14 @@ func (h *Harness) disturb(ctx context.Context) (healed time.Time) {
 	return healed
 }
 
-func (h *Harness) schedule() nemesis.Schedule {
+func (h *Harness) schedule(ctx context.Context) nemesis.Schedule {
 	return nemesis.Schedule{
-		Faults: h.faults,
-		Nodes:  h.cluster.IDs(),
-		Period: h.config.Period,
-		Rests:  h.rests,
-		Random: func(kind nemesis.Kind) *rand.Rand { return h.random(nemesisStream + uint64(kind[0])) },
+		Faults:      h.faults,
+		Nodes:       h.cluster.IDs(),
+		Period:      h.config.Period,
+		Rests:       h.rests,
+		Interrupted: func() bool { return ctx.Err() != nil },
+		Random:      func(kind nemesis.Kind) *rand.Rand { return h.random(nemesisStream + uint64(kind[0])) },
 		FindLeader: func(ctx context.Context) string {
 			return h.client.Leader(ctx, h.cluster.IDs())
 		},

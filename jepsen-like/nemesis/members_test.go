@@ -115,6 +115,21 @@ func TestMembersAreCompleteWhenARunEnds(t *testing.T) {
 	})
 }
 
+func TestAnInterruptedRunDoesNotWaitForAMajority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMachines()
+		m.idle.Store(true)
+		schedule := schedule(t, m, 1, func(history.Function, string, string) {}, "kill")
+		schedule.Faults, schedule.Interrupted = nemesis.OfMembers(m), func() bool { return true }
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		began := time.Now()
+		if err := schedule.Run(ended); err != nil || time.Since(began) > 0 {
+			t.Errorf("it ends after %v, with %v", time.Since(began), err)
+		}
+	})
+}
+
 // soundWhenHealed is a fault, without which the cluster has a majority again.
 type soundWhenHealed struct {
 	nemesis.Nemesis

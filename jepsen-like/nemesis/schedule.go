@@ -39,6 +39,9 @@ type Schedule struct {
 	Period time.Duration
 	// Rests reports whether no fault is to begin now. Those that last go on.
 	Rests func() bool
+	// Interrupted reports whether nobody will look at the cluster any more. Faults are
+	// healed then, but not completed: without a majority that would take minutes.
+	Interrupted func() bool
 	// Random returns the source that decides everything that is drawn for a
 	// kind: how long the faults of one take does not change those of another.
 	Random func(Kind) *rand.Rand
@@ -192,7 +195,7 @@ func (s Schedule) heal() error {
 	}
 	healed := len(problems) == 0
 	for _, fault := range s.Faults {
-		if c, ok := fault.(Completer); ok && healed {
+		if c, ok := fault.(Completer); ok && healed && !s.Interrupted() {
 			problems = append(problems, c.Complete())
 		}
 	}

@@ -22,10 +22,11 @@ func schedule(t *testing.T, m *machines, seed uint64, record func(history.Functi
 	}
 	return nemesis.Schedule{
 		Faults: faults, Nodes: m.ids, Period: time.Second,
-		Random:     func(nemesis.Kind) *rand.Rand { return rand.New(rand.NewPCG(seed, 0)) },
-		Rests:      func() bool { return false },
-		FindLeader: func(context.Context) string { return "b" },
-		Record:     record,
+		Random:      func(nemesis.Kind) *rand.Rand { return rand.New(rand.NewPCG(seed, 0)) },
+		Interrupted: func() bool { return false },
+		Rests:       func() bool { return false },
+		FindLeader:  func(context.Context) string { return "b" },
+		Record:      record,
 	}
 }
 
