@@ -184,6 +184,21 @@ func sealMembers(dir, id string, configuration raft.Configuration, index uint64)
 	return writeDurably(path, []byte(sumMembers(configuration, index)))
 }
 
+// readBack checks a snapshot in the data folder that has just been written, before the log
+// and older ones are given up for it, and removes one that is damaged. The engine's store
+// compares the file with the checksum of what was written when it opens it.
+func (s *snapshotStore) readBack(id string) error {
+	if s.dir == "" {
+		return nil
+	}
+	_, content, err := s.SnapshotStore.Open(id)
+	if err != nil {
+		err = fmt.Errorf("snapshot %s is not read back as it was written: %w", id, err)
+		return errors.Join(err, os.RemoveAll(filepath.Join(s.dir, snapshotsFolder, id)))
+	}
+	return content.Close()
+}
+
 // readContent reads the state, which says itself with which entry it ends. The
 // engine counts its own entries, too, which the state machine does not see.
 func readContent(store raft.SnapshotStore, meta *raft.SnapshotMeta) (*verifiedSnapshot, error) {

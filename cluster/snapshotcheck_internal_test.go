@@ -163,3 +163,30 @@ func TestLogMustReplaceADamagedSnapshot(t *testing.T) {
 		})
 	}
 }
+
+// TestSnapshotThatIsDamagedWhileItIsWrittenIsNotKept: the engine compacts its log only after
+// a Close without an error.
+func TestSnapshotThatIsDamagedWhileItIsWrittenIsNotKept(t *testing.T) {
+	dir := t.TempDir()
+	files, err := raft.NewFileSnapshotStoreWithLogger(dir, allSnapshots, hclog.NewNullLogger())
+	log, logErr := newSnapshotLog(raft.NewInmemStore(), snapshots{})
+	if err := errors.Join(err, logErr); err != nil {
+		t.Fatal(err)
+	}
+	store := &snapshotStore{SnapshotStore: files, log: log, dir: dir}
+	sink, err := store.Create(raft.SnapshotVersionMax, 7, 1, raft.Configuration{}, 1, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	content := make([]byte, 1<<16) // more than the store buffers
+	_, err = sink.Write(content)
+	content[9] = 1
+	state := filepath.Join(dir, snapshotsFolder, sink.ID()+unfinishedSuffix, "state.bin")
+	if err := errors.Join(err, os.WriteFile(state, content, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	err = sink.Close()
+	if kept, _ := store.List(); err == nil || len(kept) > 0 {
+		t.Errorf("it is completed with the error %v, and %d are kept", err, len(kept))
+	}
+}

@@ -352,6 +352,9 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 		}
 	}
 	return &snapshotSink{SnapshotSink: sink, began: time.Now(), stored: func(made snapshotMade) error {
+		if err := s.readBack(sink.ID()); err != nil {
+			return err
+		}
 		s.log.made.Store(&made)
 		if err := s.log.stored(index, term); err != nil {
 			return err
@@ -365,6 +368,7 @@ type snapshotSink struct {
 	raft.SnapshotSink
 	began  time.Time
 	bytes  int
+	closed bool
 	stored func(made snapshotMade) error
 }
 
@@ -375,8 +379,12 @@ func (s *snapshotSink) Write(data []byte) (int, error) {
 	return n, err
 }
 
-// Close implements raft.SnapshotSink.
+// Close implements raft.SnapshotSink. The engine calls it again after the state machine.
 func (s *snapshotSink) Close() error {
+	if s.closed {
+		return nil
+	}
+	s.closed = true
 	if err := s.SnapshotSink.Close(); err != nil {
 		return err
 	}
