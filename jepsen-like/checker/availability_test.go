@@ -50,6 +50,9 @@ func TestAvailability(t *testing.T) {
 		{"a long gap with a parted network", append(parted(3, 8), acknowledged(1), invoked(2), acknowledged(15)), 0},
 		{"a gap that is too long with a parted network", append(parted(3, 8), acknowledged(1), invoked(2), acknowledged(17)), 1},
 		{"a long gap after the network was parted", append(parted(3, 8), acknowledged(9), invoked(10), acknowledged(20)), 1},
+		{"a long gap while a node is deceived, and so cut off", []history.Event{
+			acknowledged(1), invoked(2), fault("deception", 3*time.Second, ""), fault("deception-end", 8*time.Second, ""), acknowledged(15),
+		}, 0},
 		{"a long gap by a slow clock", append(slow(3, 5), acknowledged(1), invoked(2), acknowledged(20)), 0},
 		{"a gap that is too long even then", append(slow(3, 5), acknowledged(1), invoked(2), acknowledged(22)), 1},
 		{"a long gap after a slow clock", append(slow(3, 5), acknowledged(7), invoked(8), acknowledged(18)), 1},

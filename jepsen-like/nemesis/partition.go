@@ -20,10 +20,17 @@ const (
 	PartitionOneWayName = "partition-one-way"
 )
 
-// Parts reports whether the event is the start of a partition.
+// The names of two faults that simulated runs alone have. Both cut all links from a node.
+const (
+	DeceptionName   = "deception"
+	LostRepliesName = "lost-replies"
+)
+
+// Parts reports whether the event is the start of a fault that parts the network.
 func Parts(event history.Event) bool {
 	switch event.Function {
-	case PartitionOneName, PartitionHalvesName, PartitionRingName, PartitionBridgeName, PartitionOneWayName, PartitionFlappingName:
+	case PartitionOneName, PartitionHalvesName, PartitionRingName, PartitionBridgeName, PartitionOneWayName, PartitionFlappingName,
+		DeceptionName, LostRepliesName:
 		return true
 	}
 	return false

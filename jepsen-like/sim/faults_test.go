@@ -62,7 +62,7 @@ type lostReplies struct {
 	before uint64
 }
 
-func (r *lostReplies) Name() string       { return "lost-replies" }
+func (r *lostReplies) Name() string       { return nemesis.LostRepliesName }
 func (r *lostReplies) Kind() nemesis.Kind { return nemesis.Network }
 func (r *lostReplies) Available() error   { return nil }
 
@@ -94,7 +94,7 @@ type deception struct {
 	before uint64
 }
 
-func (d *deception) Name() string       { return "deception" }
+func (d *deception) Name() string       { return nemesis.DeceptionName }
 func (d *deception) Kind() nemesis.Kind { return nemesis.Network }
 func (d *deception) Available() error   { return nil }
 
