@@ -12,6 +12,10 @@ import (
 // A change of the members is asked for as what is to be so, on any node; the
 // leader makes it so. To ask again does no harm, and so each way of losing an
 // answer ends with the same question to the next leader.
+//
+// But a request that was given up may wait in the network, and come when the member that
+// it names has been replaced by one of the same name. So a request says which members it
+// was made for, and when they have changed since, the leader has it repeated.
 
 // change is what is to be so of one member.
 type change struct {
@@ -23,6 +27,9 @@ type change struct {
 	Empty bool `json:"empty,omitempty"`
 	// Instance is, for actRenew, the Node.instance that asks.
 	Instance string `json:"instance,omitempty"`
+	// Since is the index of a configuration that was committed before the request was
+	// sent. 0: it holds whenever it comes.
+	Since uint64 `json:"since,omitempty"`
 }
 
 type action string
@@ -37,10 +44,12 @@ const (
 	actRenew    action = "renew"    // a majority has an entry that was written without it: see renewal.go
 )
 
-// changed is the leader's answer: Refusal is empty when it is so now.
+// changed is the leader's answer: without Refusal and Outdated it is so now.
 type changed struct {
-	Refusal refusal `json:"refusal,omitempty"`
-	Text    string  `json:"text,omitempty"`
+	// Outdated says that nothing was done, since Index is after change.Since.
+	Outdated bool    `json:"outdated,omitempty"`
+	Refusal  refusal `json:"refusal,omitempty"`
+	Text     string  `json:"text,omitempty"`
 	// Leader is the one that has made it so, and Term its term.
 	Leader string `json:"leader,omitempty"`
 	Term   uint64 `json:"term,omitempty"`
@@ -135,7 +144,14 @@ func (n *Node) changeAt(ctx context.Context, leader string, c change) (changed, 
 	}
 	ctx, cancel := n.leadership.whileLeads(ctx, leader)
 	defer cancel()
-	return n.askChange(ctx, leader, c)
+	_, known, _ := n.members.committed()
+	for c.Since = max(known, 1); ; {
+		result, err := n.askChange(ctx, leader, c)
+		if err != nil || !result.Outdated {
+			return result, err
+		}
+		c.Since = result.Index
+	}
 }
 
 // askChange asks another member for a change, which must lead.
@@ -186,6 +202,9 @@ func (n *Node) lead(ctx context.Context, c change) (changed, error) {
 	_, own, _ := n.leadership.current()
 	if own.term == 0 {
 		return changed{}, errNotLeading
+	}
+	if _, index, _ := n.members.committed(); c.Since != 0 && c.Since < index {
+		return changed{Outdated: true, Index: index}, nil
 	}
 	err := n.makeSo(ctx, c)
 	if reason := refusalOf(err); reason != "" {

@@ -62,7 +62,8 @@ func (n *Node) Members() []Member {
 // They wait until ctx ends, but for a leader only as long as Config.LeaderWait,
 // after which the error is ErrNoLeader. ErrMajority, ErrNotFound, ErrInvalid,
 // ErrExists and ErrLevel say that nothing was changed; with another error the change
-// may yet be made. One change is made at a time.
+// may yet be made, but not after one that is asked for later has changed the members.
+// One change is made at a time.
 
 // AddMember makes an instance a member that has no vote, which is what
 // Config.Join does by itself. It may be called before the instance runs.

@@ -37,9 +37,8 @@ func TestVoterThatAnotherHasNotHeardOfIsElected(t *testing.T) {
 	})
 }
 
-// TestLeaderThatIsElectedAgainDuringItsOldTransferServes: the engine still
-// takes the old transfer for under way, and refuses whatever is written, until the
-// message of that has ended.
+// TestLeaderThatIsElectedAgainDuringItsOldTransferServes: the message of the old
+// transfer is not answered yet.
 func TestLeaderThatIsElectedAgainDuringItsOldTransferServes(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		v.leadBy("a")
@@ -310,6 +309,30 @@ func TestReplacedLeaderDoesNotTakeAMemberForRemoved(t *testing.T) {
 		}
 		if err := v.nodes[old].RemoveMember(within(t, time.Second), "d"); err == nil {
 			t.Error("a leader that was replaced says that a member is removed which is one")
+		}
+	})
+}
+
+// TestRemovalThatComesLateSparesTheSuccessor: the request was given up, and waits in the
+// network while the member is replaced by one of the same name.
+func TestRemovalThatComesLateSparesTheSuccessor(t *testing.T) {
+	inVirtualTime(t, 3, withToken, func(t *testing.T, v *virtual) {
+		v.leadBy("a")
+		leader, d := v.nodes["a"], cluster.Peer{ID: "d", Address: "d:7000"}
+		if err := v.nodes["b"].AddMember(within(t, time.Minute), d); err != nil {
+			t.Fatal(err)
+		}
+		v.net.Delay("b", "a", 300*time.Millisecond)
+		if err := v.nodes["b"].RemoveMember(within(t, 100*time.Millisecond), "d"); err == nil {
+			t.Fatal("the request was not held up")
+		}
+		ctx := within(t, 100*time.Millisecond)
+		if err := errors.Join(leader.RemoveMember(ctx, "d"), leader.AddMember(ctx, d)); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		if members := leader.Members(); len(members) != 4 {
+			t.Errorf("the new d is removed: %v", members)
 		}
 	})
 }
