@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"sync"
 	"time"
 
@@ -19,6 +20,8 @@ type contacts struct {
 	mu struct {
 		sync.Mutex
 		of map[raft.ServerID]*contact
+		// stored fires when a member has told of its log.
+		stored signal
 	}
 }
 
@@ -64,6 +67,7 @@ func (c *contacts) note(id raft.ServerID, index uint64, err error) {
 	member.answered, member.failing, member.told = time.Now(), time.Time{}, false
 	if index > 0 {
 		member.index = index
+		c.mu.stored.fire()
 	}
 }
 
@@ -97,4 +101,21 @@ func (c *contacts) of(id string) (answered time.Time, index uint64) {
 		return member.answered, member.index
 	}
 	return time.Time{}, 0
+}
+
+// await waits until a member has said that its log reaches an index, or ctx ends.
+func (c *contacts) await(ctx context.Context, id string, index uint64) error {
+	for ctx.Err() == nil {
+		c.mu.Lock()
+		stored := c.mu.stored.wait()
+		c.mu.Unlock()
+		if _, last := c.of(id); last >= index {
+			return nil
+		}
+		select {
+		case <-stored:
+		case <-ctx.Done():
+		}
+	}
+	return context.Cause(ctx)
 }

@@ -56,10 +56,9 @@ func (n *Node) Watched() (queries, matched int, kept bool) {
 // Result returns what Value was made from.
 func (e Event) Result() *tree.Result { return e.result }
 
-// BeginTransfer has the engine transfer leadership, without a look at whether the
-// other one answers.
+// BeginTransfer transfers leadership without a look at whether the other one answers.
 func (n *Node) BeginTransfer(to string) {
-	n.raft.LeadershipTransferToServer(raft.ServerID(to), raft.ServerAddress(to))
+	n.start(func(ctx context.Context) { _ = n.yield(ctx, to) })
 }
 
 // BeginAddMember writes a change of the members without waiting for anything.

@@ -125,8 +125,8 @@ func (l *leadership) refresh() bool {
 // that the barrier is of this term.
 func (l *leadership) prepare() {
 	term := l.raft.CurrentTerm()
-	barrier, err := l.barrier()
-	if err != nil || l.raft.State() != raft.Leader || l.raft.CurrentTerm() != term {
+	barrier := l.raft.Barrier(0)
+	if barrier.Error() != nil || l.raft.State() != raft.Leader || l.raft.CurrentTerm() != term {
 		return
 	}
 	l.mu.Lock()
@@ -136,25 +136,6 @@ func (l *leadership) prepare() {
 		l.mu.changed.fire()
 	}
 }
-
-// barrier waits for a barrier. One that is refused because of a transfer of
-// leadership is tried again: the engine may still take one of a former term of
-// this node's for under way, and would leave the cluster with a leader that takes
-// no writes.
-func (l *leadership) barrier() (raft.Future, error) {
-	for {
-		barrier := l.raft.Barrier(0)
-		err := barrier.Error()
-		if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
-			return barrier, err
-		}
-		time.Sleep(transferPause)
-	}
-}
-
-// transferPause is how often a barrier is tried that a transfer is in the way of:
-// that ends, by the engine's own limit, after an election timeout.
-const transferPause = 10 * time.Millisecond
 
 func (l *leadership) endReign() {
 	l.mu.Lock()

@@ -3,12 +3,8 @@ package cluster
 import (
 	"context"
 	"errors"
-	"fmt"
-	"slices"
 	"sync"
 	"time"
-
-	"github.com/hashicorp/raft"
 )
 
 // lifetime owns the goroutines of a node and its end.
@@ -118,64 +114,6 @@ func (n *Node) Close() error {
 	n.handOver()
 	n.stop()
 	return nil
-}
-
-// handOver transfers leadership, if this node has it, to a member that answers.
-// The engine's own wait for the outcome may hang (hashicorp/raft#696), so it is
-// not used: the transfer has succeeded when another leads.
-func (n *Node) handOver() {
-	if _, own, _ := n.leadership.current(); own.term == 0 || len(n.members.voters()) == 1 {
-		return
-	}
-	if err := n.transfer(n.life.ctx, ""); err != nil {
-		n.log.Warn("leadership not handed over", "error", err)
-	}
-}
-
-// transfer makes a voter the leader in this node's place, or any that answers if
-// the id is empty. It waits for an election timeout at most.
-func (n *Node) transfer(ctx context.Context, to string) error {
-	if to == n.cfg.ID {
-		return nil
-	}
-	voters := n.members.voters()
-	if to != "" {
-		if !slices.Contains(voters, to) {
-			return fmt.Errorf("%w: the cluster has no voter %q", ErrNotFound, to)
-		}
-		voters = []string{to}
-	}
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.ElectionTimeout)
-	defer cancel()
-	successor, err := n.successor(ctx, voters)
-	if err != nil {
-		return err
-	}
-	n.raft.LeadershipTransferToServer(raft.ServerID(successor), raft.ServerAddress(successor))
-	return n.leadership.awaitOther(ctx, n.cfg.ID)
-}
-
-// successor returns the first of the voters that answers a request.
-func (n *Node) successor(ctx context.Context, voters []string) (string, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	answers := make(chan string, len(voters))
-	for _, voter := range voters {
-		if voter == n.cfg.ID {
-			continue
-		}
-		n.start(func(context.Context) {
-			if _, err := n.transport.Call(ctx, voter, kindTerm, nil); err == nil {
-				answers <- voter
-			}
-		})
-	}
-	select {
-	case voter := <-answers:
-		return voter, nil
-	case <-ctx.Done():
-		return "", fmt.Errorf("no other voter answers: %w", context.Cause(ctx))
-	}
 }
 
 // stop ends everything once, and waits for the end in any case.

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -38,6 +39,8 @@ type proposer struct {
 	entries chan entry
 	// committed is told of the last entry when nothing follows it.
 	committed func(index, term uint64)
+	// holds is how many want that nothing is proposed.
+	holds atomic.Int32
 
 	// commits is how long entries took from the proposal to the answer, once for
 	// each command in them, and sizes is how many these were.
@@ -61,6 +64,7 @@ type proposed struct {
 
 // entry is what went into one Raft entry.
 type entry struct {
+	// future is nil if the proposer was held.
 	future    raft.ApplyFuture
 	proposals []*proposal
 	began     time.Time
@@ -114,10 +118,24 @@ func (p *proposer) run(ctx context.Context) {
 		if batch, left = p.gather(ctx, left); batch == nil {
 			return
 		}
-		began := time.Now()
-		future := p.raft.Apply(encodeEntry(batch), 0)
-		p.entries <- entry{future: future, proposals: batch, began: began}
+		next := entry{proposals: batch, began: time.Now()}
+		if p.holds.Load() == 0 {
+			next.future = p.raft.Apply(encodeEntry(batch), 0)
+		}
+		p.entries <- next
 	}
+}
+
+var errHeld = certainError{errors.New("the leader is handing over")}
+
+// hold refuses all proposals until release is called. It returns when those before are
+// answered, its patience is over, or ctx ends.
+func (p *proposer) hold(ctx context.Context, patience time.Duration) (release func()) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	p.holds.Add(1)
+	_, _ = p.propose(ctx, nil) // is refused in its turn
+	return func() { p.holds.Add(-1) }
 }
 
 // gather waits for one proposal and takes all that wait beside it, as long as
@@ -159,10 +177,10 @@ func encodeEntry(batch []*proposal) []byte {
 // run has ended. The engine answers every future, at the latest when it stops.
 func (p *proposer) collect() {
 	for entry := range p.entries {
-		err := entry.future.Error()
+		err := entry.await()
 		<-p.slots
 		if err != nil {
-			entry.fail(engineError(err))
+			entry.fail(err)
 			continue
 		}
 		applied := entry.future.Response().(fsm.Applied)
@@ -173,6 +191,14 @@ func (p *proposer) collect() {
 			p.committed(applied.Index, applied.Term)
 		}
 	}
+}
+
+// await waits until the entry is applied, or says why it may not be.
+func (e entry) await() error {
+	if e.future == nil {
+		return errHeld
+	}
+	return engineError(e.future.Error())
 }
 
 func (e entry) fail(err error) {
@@ -207,11 +233,11 @@ func certain(err error) bool {
 	return ok
 }
 
-// engineError tells the engine's refusals, which come before the entry is
+// engineError tells the engine's refusal, which comes before the entry is
 // appended, from its other errors, which leave the outcome open: in
 // particular ErrLeadershipLost does not say whether the entry is committed.
 func engineError(err error) error {
-	if errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) {
+	if errors.Is(err, raft.ErrNotLeader) {
 		return certainError{err}
 	}
 	return err

@@ -83,12 +83,11 @@ func TestCommandOfALaterReleaseIsNotProposed(t *testing.T) {
 
 func TestWhichErrorsOfTheEngineAreCertain(t *testing.T) {
 	for err, want := range map[error]bool{
-		raft.ErrNotLeader:                    true,
-		raft.ErrLeadershipTransferInProgress: true,
-		raft.ErrLeadershipLost:               false,
-		raft.ErrAbortedByRestore:             false,
-		raft.ErrRaftShutdown:                 false,
-		raft.ErrEnqueueTimeout:               false,
+		raft.ErrNotLeader:        true,
+		raft.ErrLeadershipLost:   false,
+		raft.ErrAbortedByRestore: false,
+		raft.ErrRaftShutdown:     false,
+		raft.ErrEnqueueTimeout:   false,
 	} {
 		if got := engineError(err); certain(got) != want || !errors.Is(got, err) {
 			t.Errorf("%v is certain: %v, want %v", err, certain(got), want)

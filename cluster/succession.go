@@ -8,8 +8,6 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/hashicorp/raft"
-
 	"example.com/gstate/transport"
 )
 
@@ -46,7 +44,7 @@ func (n *Node) attend(ctx context.Context, leader string) {
 			attempt = 0 // it has answered until now
 		}
 		if errors.Is(err, syscall.ECONNREFUSED) && n.succeeds(ctx) {
-			n.raftTransport.inject(ctx, &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}})
+			n.raftTransport.inject(ctx, timeoutNow())
 		}
 		n.pause(ctx, attempt)
 	}
@@ -93,6 +91,9 @@ func (n *Node) serveSucceed(ctx context.Context, from string, body []byte) ([]by
 		return nil, err
 	}
 	leader, _, _ := n.leadership.current()
+	if leader == "" {
+		return nil, ErrNoLeader // the heartbeat timeout is over here, and an election under way
+	}
 	if _, err := n.transport.Call(ctx, leader, kindTerm, nil); !errors.Is(err, syscall.ECONNREFUSED) {
 		return nil, fmt.Errorf("the leader %q is not known to be dead here", leader)
 	}

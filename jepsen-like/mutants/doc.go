@@ -71,7 +71,7 @@
 //	retry after a failed fsync             latch.go, guard          20b  cluster.TestFirstFailedWriteIsTheLast
 //	leader with a hung disk (raft#503)     latch.go, the watchdog   21   cluster.TestLeaderWhoseDiskHangsIsReplaced
 //	InstallSnapshot livelock (raft#697)    snapshotlog.go, accept   22   cluster.TestMemberWhoseLogContradictsASnapshotCatchesUp
-//	transfer that does not end (raft#696)  lifetime.go, handOver    25   cluster.TestLeaderThatClosesIsNotHeldUpByItsTransfer
+//	transfer that does not end (raft#696)  transfer.go, yield       25   cluster.TestLeaderThatClosesIsNotHeldUpByItsTransfer
 //
 // # Example
 //

@@ -1,0 +1,102 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/hashicorp/raft"
+)
+
+// A leader transfers its leadership in these steps (Ongaro's dissertation, 3.10):
+//
+//  1. It finds a voter that answers and keeps up with the log. Writes go on meanwhile.
+//  2. It takes no more writes, and waits until that voter has the whole log.
+//  3. It tells the voter to stand for election at once.
+//
+// After an election timeout it takes writes again, whatever has become of that. The
+// engine's own transfer is not used, for it has no such bound: the second one to a member
+// that stores nothing refuses all writes until that member is back (hashicorp/raft#696).
+
+// handOver transfers leadership, if this node has it.
+func (n *Node) handOver() {
+	if _, own, _ := n.leadership.current(); own.term == 0 || len(n.members.voters()) == 1 {
+		return
+	}
+	if err := n.transfer(n.life.ctx, ""); err != nil {
+		n.log.Warn("leadership not handed over", "error", err)
+	}
+}
+
+// transfer makes a voter the leader in this node's place, or any if the id is empty. It
+// waits for an election timeout at most.
+func (n *Node) transfer(ctx context.Context, to string) error {
+	if to == n.cfg.ID {
+		return nil
+	}
+	voters := n.members.voters()
+	if to != "" {
+		if !slices.Contains(voters, to) {
+			return fmt.Errorf("%w: the cluster has no voter %q", ErrNotFound, to)
+		}
+		voters = []string{to}
+	}
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.ElectionTimeout)
+	defer cancel()
+	successor, err := n.successor(ctx, voters)
+	if err != nil {
+		return err
+	}
+	return n.yield(ctx, successor)
+}
+
+// successor returns the first of the voters that answers, and has stored what is in the
+// log now: one whose disk hangs answers, too.
+func (n *Node) successor(ctx context.Context, voters []string) (string, error) {
+	ctx, cancel := n.leadership.whileLeads(ctx, n.cfg.ID)
+	defer cancel()
+	goal := n.raft.LastIndex()
+	fit := make(chan string, len(voters))
+	for _, voter := range voters {
+		if voter == n.cfg.ID {
+			continue
+		}
+		n.start(func(context.Context) {
+			_, err := n.transport.Call(ctx, voter, kindTerm, nil)
+			if err == nil && n.raftTransport.contacts.await(ctx, voter, goal) == nil {
+				fit <- voter
+			}
+		})
+	}
+	select {
+	case voter := <-fit:
+		return voter, nil
+	case <-ctx.Done():
+		return "", fmt.Errorf("no voter that could take over answers and has entry %d: %w", goal, context.Cause(ctx))
+	}
+}
+
+// yield takes steps 2 and 3, and waits until another member leads.
+func (n *Node) yield(ctx context.Context, successor string) error {
+	leading, cancel := n.leadership.whileLeads(ctx, n.cfg.ID)
+	defer cancel()
+	// It may be this node's own disk that the last writes wait for.
+	release := n.proposer.hold(leading, n.cfg.ElectionTimeout/4)
+	defer release()
+	if err := n.raftTransport.contacts.await(leading, successor, n.raft.LastIndex()); err != nil {
+		return fmt.Errorf("%q has not stored the last entries: %w", successor, err)
+	}
+	n.start(func(context.Context) {
+		err := n.raftTransport.TimeoutNow(raft.ServerID(successor), raft.ServerAddress(successor), timeoutNow(), new(raft.TimeoutNowResponse))
+		if err != nil {
+			n.log.Debug("the successor has not answered", "member", successor, "error", err)
+		}
+	})
+	return n.leadership.awaitOther(ctx, n.cfg.ID)
+}
+
+// timeoutNow returns the message that makes a voter stand for election, in which the others
+// vote though they know a leader.
+func timeoutNow() *raft.TimeoutNowRequest {
+	return &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+}
