@@ -130,9 +130,9 @@ var keyAdmittedTerm, keyAdmittedIndex = []byte("AdmittedTerm"), []byte("Admitted
 // it: it may have forgotten that voters were replaced, and take those of another time for
 // a majority.
 func precedes(term, index uint64, stable raft.StableStore) bool {
-	of, _ := stable.GetUint64(keyAdmittedTerm) // it has none if it has formed the cluster
-	at, _ := stable.GetUint64(keyAdmittedIndex)
-	return term < of || term == of && index < at
+	of, termErr := stable.GetUint64(keyAdmittedTerm) // it has none if it has formed the cluster
+	at, indexErr := stable.GetUint64(keyAdmittedIndex)
+	return term < of || term == of && index < at || errors.Is(errors.Join(termErr, indexErr), ErrCorrupt)
 }
 
 // serveJoin answers an instance that would like to be a member.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -30,5 +31,21 @@ func TestMemberThatDiesWhileItIsAdmittedElectsNoOldLog(t *testing.T) {
 		if voted, _ := stable.GetUint64(keyVoteTerm); voted > 0 && !precedes(3, 8, stable) {
 			t.Errorf("after %d writes it takes part, and would elect a log without its entry", stored)
 		}
+	}
+}
+
+func TestMemberWhoseAdmissionIsDamagedElectsNobodyAndStops(t *testing.T) {
+	var stopped error
+	stable := &stableStore{raft.NewInmemStore(), &latch{failed: func(err error) { stopped = err }}}
+	if err := (changed{Leader: "a", Term: 3, Index: 9}).vote(stable); err != nil {
+		t.Fatal(err)
+	}
+	sealed, _ := stable.StableStore.Get(keyAdmittedTerm)
+	sealed[len(sealed)-1] ^= 1
+	if !precedes(3, 8, stable) {
+		t.Error("it would elect a log without its entry")
+	}
+	if !errors.Is(stopped, ErrCorrupt) {
+		t.Errorf("it stops with %v", stopped)
 	}
 }

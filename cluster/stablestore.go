@@ -16,6 +16,7 @@ import (
 // Numbers are stored as values, so that both are sealed.
 type stableStore struct {
 	raft.StableStore
+	// latch is closed also by a value that is damaged. It is nil where nothing is written.
 	latch *latch
 }
 
@@ -34,7 +35,11 @@ func (s *stableStore) Get(key []byte) ([]byte, error) {
 	if err != nil || sealed == nil {
 		return nil, err
 	}
-	return unsealValue(key, sealed)
+	value, err := unsealValue(key, sealed)
+	if err != nil && s.latch != nil {
+		err = s.latch.close(err)
+	}
+	return value, err
 }
 
 // SetUint64 implements raft.StableStore.
