@@ -37,7 +37,7 @@ func benchmarkWrites(b *testing.B, nodes []*cluster.Node, writers int) {
 	b.ReportAllocs()
 	b.ResetTimer()
 	share(b, writers, func(w, i int) error {
-		key := fmt.Sprintf("key-%d", i%10_000)
+		key := fmt.Sprintf("key-%d", i*7919%10_000) // far from the one before, as those of many writers are
 		_, err := nodes[w%len(nodes)].Set(b.Context(), path("bench", key), value+fmt.Sprint(i))
 		return err
 	})

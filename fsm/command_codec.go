@@ -3,6 +3,7 @@ package fsm
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"example.com/gstate/tree"
 )
@@ -37,12 +38,15 @@ func EncodeBody(t Transaction) ([]byte, error) {
 	if err := t.Validate(); err != nil {
 		return nil, err
 	}
-	body := appendBody(nil, t)
+	body := appendBody(make([]byte, 0, usualBodyBytes), t)
 	if len(body) > MaxCommandBytes-headerBytesMax {
 		return nil, fmt.Errorf("%w: a command of %d bytes, the limit is %d", tree.ErrTooLarge, len(body)+headerBytesMax, MaxCommandBytes)
 	}
 	return body, nil
 }
+
+// usualBodyBytes is room for most bodies, which would grow five times from nothing.
+const usualBodyBytes = 192
 
 func appendBody(dst []byte, t Transaction) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(t.Conditions)))
@@ -98,7 +102,7 @@ const headerBytesMax = 2 + 3*binary.MaxVarintLen64
 // EncodeBody, EncodePart or EncodeRestore, and is empty for other kinds; a tick is
 // encoded by EncodeTick.
 func AppendCommand(dst []byte, kind Kind, header Header, body []byte) []byte {
-	dst = append(dst, byte(kind), commandVersion)
+	dst = append(slices.Grow(dst, headerBytesMax+len(body)), byte(kind), commandVersion)
 	dst = binary.AppendUvarint(dst, header.Session)
 	dst = binary.AppendUvarint(dst, header.Sequence)
 	dst = binary.AppendUvarint(dst, header.Floor)

@@ -152,7 +152,7 @@ func forget(r *record) {
 
 // forgetSums takes the sums out of p and all beneath it.
 func forgetSums(p *page) {
-	p.sum, p.size = digestSum{}, 0
+	p.sum, p.size, p.pending = digestSum{}, 0, 1<<len(p.records)-1
 	for _, beneath := range p.pages {
 		forgetSums(beneath)
 	}

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
+	"math/bits"
 )
 
 // Digest identifies a tree: its content, all metadata and its revision, but
@@ -27,6 +28,25 @@ type digestSum [2]uint64
 func (s *digestSum) add(other digestSum) {
 	s[0] += other[0]
 	s[1] += other[1]
+}
+
+// subtract takes other away from s.
+func (s *digestSum) subtract(other digestSum) {
+	s[0] -= other[0]
+	s[1] -= other[1]
+}
+
+// carriesSum reports whether p has the sum of the published page that it was copied from,
+// but for the pending records: it has the same keys, and no pages beneath it. The other
+// records, which are spread over the memory, need not be read again then.
+func (p *page) carriesSum() bool { return p.heads != nil && p.pages == nil }
+
+// withdraw takes records[i], which is about to be replaced, out of the sum.
+func (p *page) withdraw(i int) {
+	if p.carriesSum() && p.pending&(1<<i) == 0 {
+		p.sum.subtract(p.records[i].digest.lanes())
+		p.pending |= 1 << i
+	}
 }
 
 // lanes is d as a sum of one.
@@ -83,9 +103,11 @@ func (d *digester) page(p *page) digestSum {
 	if p.size > 0 {
 		return p.sum
 	}
-	for _, r := range p.records {
-		contribution := d.record(r)
-		p.sum.add(contribution.lanes())
+	if !p.carriesSum() {
+		p.sum, p.pending = digestSum{}, 1<<len(p.records)-1
+	}
+	for ; p.pending != 0; p.pending &= p.pending - 1 {
+		p.sum.add(d.record(p.records[bits.TrailingZeros64(p.pending)]).lanes())
 	}
 	size := len(p.records)
 	for _, beneath := range p.pages {

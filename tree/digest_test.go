@@ -1,6 +1,9 @@
 package tree
 
-import "testing"
+import (
+	"math/rand/v2"
+	"testing"
+)
 
 func TestDigestDependsOnContentMetadataAndRevisionOnly(t *testing.T) {
 	build := func(names ...string) *Tree {
@@ -91,5 +94,32 @@ func TestDigestsAreComputedWhenATreeIsPublished(t *testing.T) {
 	check(t, tr)
 	if now, _ := tr.Get(Path{"c"}); now != untouched {
 		t.Error("what was not touched is not shared")
+	}
+}
+
+// TestDigestOfManyChildrenIsThatFromScratch: sums that are carried from page to page stay
+// right through writes, removals, marks and the ways back to them.
+func TestDigestOfManyChildrenIsThatFromScratch(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	e := New().Edit()
+	mark := e.Mark()
+	for i := range 20_000 {
+		p := Path{"wide", indexKey(random.IntN(200))}
+		switch random.IntN(40) {
+		case 0:
+			must(t, e.Delete(p))
+		case 1, 2, 3:
+			mark = e.Mark()
+		case 4:
+			e.Rollback(mark)
+		case 5, 6:
+			published := e.Tree()
+			forget(published.root)
+			if want := newTree(published.root, published.revision).Digest(); published.Digest() != want {
+				t.Fatalf("after %d steps the digest is %v, want %v", i, published.Digest(), want)
+			}
+		default:
+			must(t, e.Set(p, IntValue(int64(i))))
+		}
 	}
 }

@@ -25,15 +25,16 @@ type page struct {
 	sum     digestSum // of the contributions of all records here and beneath, once size is set
 	size    int       // how many records those are; 0 until they are summed up
 	heads   *heads    // of the records' keys; nil for few records, and since one came or went
+	pending uint64    // while carriesSum: a bit for each record that is missing from sum
 }
 
 // own returns p when o owns it, else a copy that o owns, with room for one more
-// record. Its sum has to be computed anew either way.
+// record. Its sum has to be completed either way.
 func (p *page) own(o *owner) *page {
 	if p.owner == o {
 		return p
 	}
-	c := &page{owner: o, records: make([]*record, len(p.records), len(p.records)+1), heads: p.heads}
+	c := &page{owner: o, records: make([]*record, len(p.records), len(p.records)+1), sum: p.sum, heads: p.heads, pending: p.pending}
 	copy(c.records, p.records)
 	if p.pages != nil {
 		c.pages = make([]*page, len(p.pages), len(p.pages)+1)
@@ -140,6 +141,7 @@ func (p *page) put(o *owner, r *record) (self *page, added bool) {
 	i, found := p.search(r.key)
 	switch {
 	case found:
+		p.withdraw(i)
 		p.records[i] = r
 	case p.pages == nil:
 		p.records, p.heads = slices.Insert(p.records, i, r), nil

@@ -99,6 +99,8 @@ func (s *scanner) path() (p Path) {
 	n := s.uvarint()
 	if n > MaxDepth {
 		s.fail(fmt.Errorf("path has %d keys, limit %d: %w", n, MaxDepth, ErrTooLarge))
+	} else if n > 0 {
+		p = make(Path, 0, n)
 	}
 	for ; n > 0 && s.err == nil; n-- {
 		p = append(p, s.key())
