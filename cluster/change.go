@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -113,10 +114,14 @@ func (n *Node) change(ctx context.Context, c change) (changed, error) {
 	defer cancel(nil)
 	defer context.AfterFunc(n.life.ctx, func() { cancel(ErrClosed) })()
 	var last error
+	first := "" // the leader that was asked first
 	for attempt := 0; ; attempt++ {
 		leader, err := n.awaitLeaderBriefly(ctx)
 		if err != nil {
 			return changed{}, errors.Join(err, last)
+		}
+		if first = cmp.Or(first, leader); leader != first && c == (change{Action: actTransfer}) {
+			return changed{Leader: leader}, nil // any other was to lead
 		}
 		result, err := n.changeAt(ctx, leader, c)
 		if err == nil {
@@ -223,18 +228,14 @@ func (n *Node) makeSo(ctx context.Context, c change) error {
 	case actRenew:
 		return n.writeRenewal(ctx, c)
 	}
-	for confirmed := false; ; confirmed = true {
+	for stepped := false; ; stepped = true {
 		configuration, index, _ := n.members.committed()
 		next, err := n.nextStep(ctx, configuration, c)
-		if err != nil || next == nil && confirmed {
+		if err != nil || next == nil && stepped {
 			return err
 		}
 		if next == nil {
-			// A leader that was replaced, and has not noticed, may take for so what is not any more.
-			if _, err := n.confirm(ctx); err != nil {
-				return err
-			}
-			continue
+			return n.confirmMembers(ctx, index)
 		}
 		if err := n.allKnowChanges(ctx, c); err != nil {
 			return err
@@ -244,6 +245,18 @@ func (n *Node) makeSo(ctx context.Context, c change) error {
 		}
 		n.log.Info("members changed", "change", c.Action, "member", c.Member, "address", c.Address)
 	}
+}
+
+// confirmMembers returns nil if the configuration with this index is the committed one: a
+// leader that was replaced, and has not noticed, may take for so what is not any more.
+func (n *Node) confirmMembers(ctx context.Context, index uint64) error {
+	if _, err := n.confirm(ctx); err != nil {
+		return err
+	}
+	if _, now, _ := n.members.committed(); now != index {
+		return errors.New("the members have changed meanwhile")
+	}
+	return nil
 }
 
 // step is one change of the engine's configuration, which must be the one with

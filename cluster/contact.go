@@ -83,13 +83,14 @@ func (c *contacts) missed(id raft.ServerID, member *contact, err error) {
 	}
 }
 
-// lastEntry returns the index of the last entry that a member has after a message
-// which it has answered.
+// lastEntry returns how far a member has the leader's log after a message which it has
+// answered: exactly if it has taken it, and else at most. Its own log may be longer, with
+// entries of a former leader. A heartbeat tells nothing, which is 0.
 func lastEntry(message *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) uint64 {
-	if n := len(message.Entries); answer.Success && n > 0 {
-		return message.Entries[n-1].Index
+	if answer.Success {
+		return message.PrevLogEntry + uint64(len(message.Entries))
 	}
-	return answer.LastLog // as it was before the message
+	return min(answer.LastLog, max(message.PrevLogEntry, 1)-1)
 }
 
 // of returns when a member has answered last, and its last entry then. Both are zero if

@@ -11,7 +11,6 @@ import (
 	"slices"
 
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
@@ -231,9 +230,7 @@ func (f *Folder) readVote(stable *stableStore) {
 		*number, problem = stable.GetUint64([]byte(key))
 		err = cmp.Or(err, problem)
 	}
-	if !errors.Is(err, raftboltdb.ErrKeyNotFound) { // as long as it has not voted
-		f.damaged(err)
-	}
+	f.damaged(err)
 }
 
 // readEntries passes on the entries, and applies those that follow the snapshot up

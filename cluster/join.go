@@ -132,7 +132,7 @@ var keyAdmittedTerm, keyAdmittedIndex = []byte("AdmittedTerm"), []byte("Admitted
 func precedes(term, index uint64, stable raft.StableStore) bool {
 	of, termErr := stable.GetUint64(keyAdmittedTerm) // it has none if it has formed the cluster
 	at, indexErr := stable.GetUint64(keyAdmittedIndex)
-	return term < of || term == of && index < at || errors.Is(errors.Join(termErr, indexErr), ErrCorrupt)
+	return term < of || term == of && index < at || termErr != nil || indexErr != nil
 }
 
 // serveJoin answers an instance that would like to be a member.

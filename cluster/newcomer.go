@@ -38,8 +38,10 @@ func (n *Node) classify() error {
 		return err
 	}
 	voted, err := n.stores.stable.GetUint64(keyVoteTerm)
-	votes := err == nil && voted > 0 // a store may have an error for what it has not
-	if last > formationIndex || votes || len(n.identity.Members) == 1 {
+	if err != nil {
+		return err
+	}
+	if last > formationIndex || voted > 0 || len(n.identity.Members) == 1 {
 		n.members.settled.Store(true)
 		return nil
 	}

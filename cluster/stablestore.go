@@ -16,7 +16,7 @@ import (
 // Numbers are stored as values, so that both are sealed.
 type stableStore struct {
 	raft.StableStore
-	// latch is closed also by a value that is damaged. It is nil where nothing is written.
+	// latch is closed also by a value that cannot be read. It is nil where nothing is written.
 	latch *latch
 }
 
@@ -29,15 +29,17 @@ func (s *stableStore) Set(key, value []byte) error {
 	return nil
 }
 
-// Get implements raft.StableStore.
+// Get implements raft.StableStore. What was never set is nil, and no error.
 func (s *stableStore) Get(key []byte) ([]byte, error) {
-	sealed, err := s.StableStore.Get(key)
-	if err != nil || sealed == nil {
-		return nil, err
+	value, err := s.StableStore.Get(key)
+	if err != nil && err.Error() == "not found" { // by which the engine knows it, too
+		return nil, nil
 	}
-	value, err := unsealValue(key, sealed)
+	if err == nil && value != nil {
+		value, err = unsealValue(key, value)
+	}
 	if err != nil && s.latch != nil {
-		err = s.latch.close(err)
+		return nil, s.latch.close(err)
 	}
 	return value, err
 }

@@ -18,18 +18,20 @@ import (
 // engine's own transfer is not used, for it has no such bound: the second one to a member
 // that stores nothing refuses all writes until that member is back (hashicorp/raft#696).
 
-// handOver transfers leadership, if this node has it.
+// handOver transfers leadership, if this node has it. It waits for an election timeout at
+// most.
 func (n *Node) handOver() {
 	if _, own, _ := n.leadership.current(); own.term == 0 || len(n.members.voters()) == 1 {
 		return
 	}
-	if err := n.transfer(n.life.ctx, ""); err != nil {
+	ctx, cancel := context.WithTimeout(n.life.ctx, n.cfg.ElectionTimeout)
+	defer cancel()
+	if _, err := n.lead(ctx, change{Action: actTransfer}); err != nil {
 		n.log.Warn("leadership not handed over", "error", err)
 	}
 }
 
-// transfer makes a voter the leader in this node's place, or any if the id is empty. It
-// waits for an election timeout at most.
+// transfer makes a voter the leader in this node's place, or any if the id is empty.
 func (n *Node) transfer(ctx context.Context, to string) error {
 	if to == n.cfg.ID {
 		return nil
@@ -41,13 +43,19 @@ func (n *Node) transfer(ctx context.Context, to string) error {
 		}
 		voters = []string{to}
 	}
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.ElectionTimeout)
+	attempt, cancel := context.WithTimeout(ctx, n.cfg.ElectionTimeout)
 	defer cancel()
-	successor, err := n.successor(ctx, voters)
+	successor, err := n.successor(attempt, voters)
 	if err != nil {
 		return err
 	}
-	return n.yield(ctx, successor)
+	if err = n.yield(attempt, successor); err != nil {
+		// The writers have their turn before the next attempt.
+		leading, cancel := n.leadership.whileLeads(ctx, n.cfg.ID)
+		defer cancel()
+		sleep(leading, n.cfg.ElectionTimeout)
+	}
+	return err
 }
 
 // successor returns the first of the voters that answers, and has stored what is in the

@@ -62,3 +62,42 @@ func TestLeaderWhoseSuccessorVanishesTakesWritesAgain(t *testing.T) {
 		}
 	})
 }
+
+// TestFailingTransfersLeaveTimeForWrites: nothing is written that would show the leader that
+// the disk hangs, unless the writers get their turn.
+func TestFailingTransfersLeaveTimeForWrites(t *testing.T) {
+	tune, disks := onFailingDisks()
+	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
+		v.leadBy("a")
+		v.set("b", 1)
+		time.Sleep(time.Minute)
+		hang := make(chan struct{})
+		disks["c"].hang.Store(&hang)
+		defer close(hang)
+		transferred := make(chan error, 1)
+		go func() { transferred <- v.nodes["a"].TransferLeadership(within(t, 10*time.Second), "c") }()
+		time.Sleep(10 * time.Millisecond)
+		if _, err := v.nodes["b"].Set(within(t, 1500*time.Millisecond), path("n"), 2); err != nil {
+			t.Error(err)
+		}
+		<-transferred
+	})
+}
+
+func TestTransferToAnyVoterIsMadeOnce(t *testing.T) {
+	inVirtualTime(t, 3, withToken, func(t *testing.T, v *virtual) {
+		old := v.leader()
+		asker := v.joined("d")
+		for _, voter := range []string{"a", "b", "c"} {
+			v.net.Delay(voter, "d", time.Millisecond)
+		}
+		v.net.Delay(old, "d", 20*time.Millisecond) // its answer comes after the news
+		term := v.nodes[old].Status().Term
+		if err := asker.TransferLeadership(within(t, time.Second), ""); err != nil {
+			t.Fatal(err)
+		}
+		if now := v.nodes[v.leader()].Status(); now.Term != term+1 || now.ID == old {
+			t.Errorf("%s leads in term %d, after %s in term %d", now.ID, now.Term, old, term)
+		}
+	})
+}
