@@ -30,10 +30,11 @@ type Recovery struct {
 // Recover makes one member the whole of a new cluster, after a majority of the
 // voters was lost for good. cfg is the configuration with which the member was opened;
 // it must not run. Afterwards it is opened with itself alone in Peers. With dry it only
-// finds out and changes nothing.
+// finds out and changes nothing. If this member alone has begun the former cluster,
+// cfg.Cluster must be a new name.
 //
-// The new cluster has the items that this member has, with what is left of their
-// leases, at a greater revision; not what lived with instances, nor their sessions:
+// The new cluster has the settings, quotas and items that this member has, with what is left
+// of their leases, at a greater revision; not what lived with instances, nor their sessions:
 // writes whose outcome was unknown stay so. Lost is what was acknowledged by members
 // that are gone and had not arrived here; writes at the end of this member's log that
 // were never acknowledged are there. So choose the member that has most: Inspect each.
@@ -73,13 +74,13 @@ func (r *Recovery) read(cfg Config) (err error) {
 	if len(r.Folder.Damage) > 0 {
 		return fmt.Errorf("%w: %w", ErrCorrupt, errors.Join(r.Folder.Damage...))
 	}
-	if r.Folder.ID != cfg.ID || r.Folder.Cluster != cfg.Cluster {
-		return fmt.Errorf("%w: %s is that of member %q of cluster %q", ErrWrongIdentity, cfg.Dir, r.Folder.ID, r.Folder.Cluster)
-	}
 	// Members of two clusters with one id would take each other for their own.
-	next := newIdentity(Config{ID: cfg.ID, Cluster: cfg.Cluster, Peers: alone(cfg)})
-	if next.ClusterID == r.Folder.ClusterID {
-		return fmt.Errorf("%w: this member alone has begun its cluster; restore a backup into one with another name instead", ErrInvalid)
+	mustRename := r.Folder.ClusterID == newIdentity(Config{ID: cfg.ID, Cluster: r.Folder.Cluster, Peers: alone(cfg)}).ClusterID
+	switch renames := cfg.Cluster != r.Folder.Cluster; {
+	case r.Folder.ID != cfg.ID, renames && !mustRename:
+		return fmt.Errorf("%w: %s is that of member %q of cluster %q", ErrWrongIdentity, cfg.Dir, r.Folder.ID, r.Folder.Cluster)
+	case mustRename && !renames:
+		return fmt.Errorf("%w: this member alone has begun its cluster: give the new one another name than %q, that it never had", ErrInvalid, cfg.Cluster)
 	}
 	return nil
 }
@@ -205,5 +206,8 @@ func (r *Recovery) fill(ctx context.Context, cfg Config, dir string) error {
 	defer node.Close()
 	state := r.Folder.state
 	_, err = node.Restore(ctx, Backup{Cluster: cfg.Cluster, Time: time.Now(), Tree: state.Tree, lives: state.Lasting()}, nil)
+	if chosen := state.Chosen(); err == nil && chosen != (Settings{}) {
+		err = node.SetSettings(ctx, chosen)
+	}
 	return err
 }

@@ -165,3 +165,29 @@ func TestInterruptedRecoveryIsRepeated(t *testing.T) {
 		}
 	})
 }
+
+func TestSoleFounderIsRecoveredUnderAnotherNameWithItsSettings(t *testing.T) {
+	tune, _ := onDisk(t)
+	name := "first"
+	inVirtualTime(t, 1, func(cfg *cluster.Config) { tune(cfg); withToken(cfg); cfg.Cluster = name }, func(t *testing.T, v *virtual) {
+		ctx := within(t, time.Hour)
+		if err := errors.Join(v.join("d").PromoteMember(ctx, "d"), v.nodes["a"].SetSettings(ctx, cluster.Settings{Depth: 7})); err != nil {
+			t.Fatal(err)
+		}
+		v.set("a", 1)
+		want := v.nodes["a"].Tree().Root().Value()
+		v.stop("d")
+		v.stop("a")
+		name = "second"
+		if _, err := cluster.Recover(ctx, v.configOf("a"), false); err != nil {
+			t.Fatal(err)
+		}
+		got, err := v.start("a").Read(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if settings := v.nodes["a"].Settings(); !got.Root().Value().Equal(want) || settings.Depth != 7 {
+			t.Errorf("it has %v and %+v", got.Root().Value(), settings)
+		}
+	})
+}
