@@ -10,7 +10,9 @@ import (
 
 // The leader keeps up the number of voters: members that are ready get the votes
 // that are missing, and that of a voter that is dead for long goes to one of them.
-// One change is made at a time, and none that the rules of step.go refuse.
+// One change is made at a time, and none that the rules of step.go refuse. That is why
+// this is not hashicorp/raft-autopilot, whose ideas it follows: that changes the engine's
+// configuration by itself, past those rules and the changes that people ask for.
 
 const (
 	// surveyPause is how often the leader asks all members how far they are.

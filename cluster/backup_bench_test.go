@@ -25,9 +25,10 @@ func BenchmarkBackup(b *testing.B) {
 	nodes := openReal(b, 3, nil)
 	file := filepath.Join(b.TempDir(), "backup")
 	restore := func(key string) time.Duration {
+		backup, reports := manyItems(b, key, items), 0
 		began := time.Now()
-		if _, err := nodes[0].Restore(b.Context(), manyItems(b, key, items), nil); err != nil {
-			b.Fatal(err)
+		if _, err := nodes[0].Restore(b.Context(), backup, func(_, _ int64) { reports++ }); err != nil || reports < 10 {
+			b.Fatalf("%v, after %d reports of progress", err, reports)
 		}
 		return time.Since(began)
 	}

@@ -9,8 +9,8 @@ import (
 )
 
 func TestDNSReturnsAddressesWithThePort(t *testing.T) {
-	found, err := cluster.DNS("127.0.0.1:7000")(t.Context())
-	if err != nil || !slices.Equal(found, []string{"127.0.0.1:7000"}) {
+	found, err := cluster.DNS("localhost:7000")(t.Context())
+	if err != nil || !slices.Contains(found, "127.0.0.1:7000") {
 		t.Errorf("found %q, %v", found, err)
 	}
 	if _, err := cluster.DNS("127.0.0.1")(t.Context()); !errors.Is(err, cluster.ErrInvalid) {

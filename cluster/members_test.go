@@ -301,3 +301,21 @@ func TestLeadershipIsTransferredToTheMemberThatIsNamed(t *testing.T) {
 		}
 	})
 }
+
+func TestTwoDozenNonvotersFollowAndHoldUpNoWrite(t *testing.T) {
+	inVirtualTime(t, 3, withToken, func(t *testing.T, v *virtual) {
+		leader := v.leader()
+		var readers []string
+		for i := range 24 {
+			readers = append(readers, fmt.Sprint("r", i))
+			v.join(readers[i], func(cfg *cluster.Config) { cfg.Nonvoter = true })
+		}
+		v.set(readers[23], 1)
+		v.net.Partition([]string{"a", "b", "c"}, readers)
+		if _, err := v.nodes[leader].Set(within(t, time.Millisecond), path("n"), 2); err != nil {
+			t.Errorf("without them: %v", err)
+		}
+		v.net.HealAll()
+		v.converged()
+	})
+}

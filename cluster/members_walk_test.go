@@ -12,8 +12,9 @@ import (
 
 // TestClusterLivesThroughItsYears walks through what happens to a cluster in its time,
 // under load: two members join, one dies for good and is replaced, all are restarted
-// one after the other, the cluster shrinks, and all members move. No acknowledged write
-// is lost, and until they move writes never stand still for longer than an election.
+// one after the other, the cluster shrinks, and all members move, one after the other and
+// then at once. No acknowledged write is lost, and until all are stopped for that writes never
+// stand still for longer than an election.
 func TestClusterLivesThroughItsYears(t *testing.T) {
 	tune := func(cfg *cluster.Config) {
 		withToken(cfg)
@@ -54,6 +55,12 @@ func TestClusterLivesThroughItsYears(t *testing.T) {
 		}
 		w.stop("e")
 		v.awaitMembers("a* b* d*")
+
+		for i, id := range []string{"a", "b", "d"} {
+			w.stop(id)
+			v.peers[i].Address = v.peers[i].ID + ":8000"
+			w.back(id, "8000")
+		}
 
 		measured()
 		for _, id := range []string{"a", "b", "d"} {
