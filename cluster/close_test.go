@@ -170,3 +170,19 @@ func TestLeaderThatClosesIsNotHeldUpByItsTransfer(t *testing.T) {
 		}
 	})
 }
+
+func TestMemberWhoseDiskHangsWithANewTermEnds(t *testing.T) {
+	tune, disks := onFailingDisks()
+	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
+		v.leadBy("a")
+		defer v.hangDisk(disks["c"])()
+		if err := v.nodes["a"].TransferLeadership(within(t, time.Minute), "b"); err != nil {
+			t.Fatal(err)
+		}
+		select {
+		case <-v.nodes["c"].Done():
+		case <-time.After(2 * time.Minute):
+			t.Error("it waits for the heartbeat that has brought the term")
+		}
+	})
+}

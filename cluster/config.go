@@ -41,6 +41,9 @@ const (
 	DefaultTrailingBytes = 64 << 20
 	// DefaultDiskLow is room for some snapshots of a small state: time to act.
 	DefaultDiskLow = 256 << 20
+	// DefaultDiskFull is room for what the log takes in the second between two looks at the
+	// disk, at some ten thousand writes.
+	DefaultDiskFull = 32 << 20
 )
 
 // Config says who a node is and where it finds the others. A zero field means
@@ -122,6 +125,12 @@ type Config struct {
 	// DiskLow is how many free bytes at Dir are too few: the log says so, and
 	// Status. Zero means DefaultDiskLow.
 	DiskLow uint64
+	// DiskFull is below how many free bytes this member stores nothing more: it does not
+	// lead, is not ready, refuses writes with ErrBusy, and goes on by itself when there is
+	// room. Zero means DefaultDiskFull, or DiskLow if that is less.
+	DiskFull uint64
+	// freeBytes looks at the disk.
+	freeBytes func(dir string) (free uint64, ok bool)
 
 	// Network is where connections come from. Nil means TCP in plain text, and only
 	// between addresses of this machine. Between machines give a transport.TLS, by
@@ -170,6 +179,10 @@ func (c Config) withDefaults() Config {
 	c.TrailingLogs = cmp.Or(c.TrailingLogs, DefaultTrailingLogs)
 	c.TrailingBytes = cmp.Or(c.TrailingBytes, DefaultTrailingBytes)
 	c.DiskLow = cmp.Or(c.DiskLow, DefaultDiskLow)
+	c.DiskFull = cmp.Or(c.DiskFull, min(DefaultDiskFull, c.DiskLow))
+	if c.freeBytes == nil {
+		c.freeBytes = freeBytes
+	}
 	own, _ := c.peer(c.ID)
 	c.Advertise = cmp.Or(c.Advertise, own.Address)
 	c.Listen = cmp.Or(c.Listen, c.Advertise)

@@ -34,7 +34,7 @@ func mustSay(t *testing.T, err error, messages []string) {
 
 // TestEachDiskFaultOfTheGuideHasATest that names it.
 func TestEachDiskFaultOfTheGuideHasATest(t *testing.T) {
-	tests := readText(t, "cluster/open_test.go") + readText(t, "cluster/damage_test.go")
+	tests := readText(t, "cluster/open_test.go") + readText(t, "cluster/damage_test.go") + readText(t, "cluster/room_test.go")
 	faults := diskFaults(t)
 	for fault := range faults {
 		if !strings.Contains(tests, `"`+fault+`"`) {

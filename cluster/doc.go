@@ -458,7 +458,7 @@
 //	askRenewal          one for each other member while this one comes back without
 //	                    its log
 //	snapshotter.run     takes snapshots
-//	watchRoom           tells of a disk that becomes full
+//	watchRoom           tells of a disk that becomes full, and has the member stand aside
 //	successor           one for each other member while leadership is handed over
 //	stopEngine          while the node closes, with one that awaits answers
 //	catchUp             until this node is up to date for the first time

@@ -90,3 +90,8 @@ func (n *Node) LoseTransfer(ctx context.Context, winner string) {
 	n.raftTransport.inject(ctx, &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}})
 	n.raftTransport.inject(ctx, notice{leader: winner, term: term}.request())
 }
+
+// MeasureDiskBy lets a function say how many bytes are free.
+func (c *Config) MeasureDiskBy(free func() uint64) {
+	c.freeBytes = func(string) (uint64, bool) { return free(), true }
+}

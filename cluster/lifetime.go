@@ -145,7 +145,6 @@ func (n *Node) teardown() error {
 	var problems []error
 	if n.raftTransport != nil {
 		problems = append(problems, n.raftTransport.Close())
-		n.raftTransport.stopHeartbeats()
 	}
 	if n.transport != nil {
 		problems = append(problems, n.transport.Close())
@@ -166,6 +165,7 @@ func (n *Node) stopEngine() error {
 	go func() {
 		var problems []error
 		if n.raft != nil {
+			n.raftTransport.stopHeartbeats()
 			n.awaitAnswers()
 			problems = append(problems, n.raft.Shutdown().Error())
 		}

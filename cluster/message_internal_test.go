@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
+	"github.com/hashicorp/go-hclog"
 
 	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
@@ -115,14 +115,11 @@ func FuzzRequestOfAMember(f *testing.F) {
 		kindForward: fsm.AppendList(nil, [][]byte{fsm.EncodeTick(1)}), kindReadIndex: nil, kindTerm: nil, kindCommitted: encodeNumbers(1, 1),
 		kindLevel: nil, kindCheckpoint: nil, kindStanding: nil, kindMember: []byte("a:1"), kindReport: nil, kindLog: nil,
 		kindChange: []byte(`{"action":"add","member":"b","address":"b:1","empty":true}`), kindInstance: []byte("a"),
-		kindJoin: []byte(`{"cluster":"gstate","id":"b","address":"b:1","token":"t"}`),
+		kindSucceed: encodeNumbers(1, 1), kindJoin: []byte(`{"cluster":"gstate","id":"b","address":"b:1","token":"t"}`),
 	} {
 		f.Add(byte(kind), body)
 	}
-	logs := raft.NewInmemStore()
-	node, err := Open(f.Context(), Config{ID: "a", Peers: []Peer{{"a", "a:7000"}}, JoinToken: "t", Network: memnet.New().Host("a"), Tune: func(e *Engine) {
-		e.Logs, e.Stable, e.Snapshots = logs, logs, raft.NewInmemSnapshotStore()
-	}})
+	node, err := Open(f.Context(), inMemory(memnet.New(), Peer{"a", "a:7000"}))
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -137,6 +134,28 @@ func FuzzRequestOfAMember(f *testing.F) {
 		_, _ = node.serveJoin(ctx, "b", body)
 		if err := node.Err(); err != nil {
 			t.Errorf("the node has stopped: %v", err)
+		}
+	})
+}
+
+// FuzzAnswerOfAMember reads anything as a report, and as the answer to a change or to an
+// application.
+func FuzzAnswerOfAMember(f *testing.F) {
+	f.Add((&MemberReport{Role: RoleLeader, Term: 3}).encode())
+	f.Add([]byte(`{"leader":"b","term":2,"index":5,"founders":["b"],"members":{"b":"b:1"}}`))
+	f.Add([]byte(`{"refusal":"exists","text":"so"}`))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		var report MemberReport
+		if report.decode(data) == nil && new(MemberReport).decode(report.encode()) != nil {
+			t.Errorf("%x is read as %+v, which is no report", data, report)
+		}
+		var answer admission
+		if json.Unmarshal(data, &answer) != nil || answer.err() != nil {
+			return
+		}
+		n := &Node{members: new(membership), log: hclog.NewNullLogger()}
+		if n.enter(answer) == nil && (len(n.identity.Members) == 0 || n.admission.Term == 0) {
+			t.Errorf("%q admits to no cluster", data)
 		}
 	})
 }

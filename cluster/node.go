@@ -117,6 +117,7 @@ func (n *Node) open(ctx context.Context) error {
 	if err := n.openFolder(engine); err != nil {
 		return err
 	}
+	n.lookAtRoom()
 	if n.cfg.joins() && !n.identity.Formed && !n.identity.Rejoins {
 		if err := n.join(ctx); err != nil {
 			return err
@@ -144,7 +145,7 @@ func (n *Node) open(ctx context.Context) error {
 			return err
 		}
 	}
-	n.raftTransport = newRaftTransport(t, n.stores, n.members, n.engineLog,
+	n.raftTransport = newRaftTransport(t, n.stores, n.members, &n.room, n.engineLog,
 		&contacts{log: n.log, patience: n.cfg.HeartbeatTimeout})
 	if err := n.openRaft(engine); err != nil {
 		return err

@@ -427,8 +427,9 @@ func (d *failingDisk) StoreLogs(logs []*raft.Log) error {
 // StoreLog is not left to the store below, which has one of its own.
 func (d *failingDisk) StoreLog(log *raft.Log) error { return d.StoreLogs([]*raft.Log{log}) }
 
-func (d *failingDisk) SetUint64(key []byte, value uint64) error {
-	return d.write(func() error { return d.InmemStore.SetUint64(key, value) })
+// Set stores terms, too: a node seals them as values.
+func (d *failingDisk) Set(key, value []byte) error {
+	return d.write(func() error { return d.InmemStore.Set(key, value) })
 }
 
 // TestMemberThatEndedWhileFormingFormsAtTheNextStart stops at each of the

@@ -175,7 +175,7 @@ func (o *outbox) enqueue(w *write) error {
 		return o.mu.err
 	}
 	if len(o.mu.queue) >= queuedWrites || o.mu.bytes+len(w.body) > queuedBytes {
-		return fmt.Errorf("%w: %d writes of %d bytes, the limits are %d and %d", ErrBusy, len(o.mu.queue), o.mu.bytes, queuedWrites, queuedBytes)
+		return fmt.Errorf("%w: too many writes are waiting: %d writes of %d bytes, the limits are %d and %d", ErrBusy, len(o.mu.queue), o.mu.bytes, queuedWrites, queuedBytes)
 	}
 	o.mu.queue = append(o.mu.queue, w)
 	o.mu.bytes += len(w.body)

@@ -126,7 +126,7 @@ func (p *proposer) run(ctx context.Context) {
 	}
 }
 
-var errHeld = certainError{errors.New("the leader is handing over")}
+var errHeld = certainError{errors.New("the leader is handing over, or its disk is full")}
 
 // hold refuses all proposals until release is called. It returns when those before are
 // answered, its patience is over, or ctx ends.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -29,15 +30,18 @@ type raftTransport struct {
 	stable   raft.StableStore
 	contacts *contacts
 	members  *membership
+	room     *room
 	// engine is set when the engine has started.
 	engine atomic.Pointer[raft.Raft]
 
 	heartbeats struct {
-		sync.RWMutex
+		sync.Mutex
 		// stopped ends the fast path of heartbeats, which runs on goroutines
 		// that nobody waits for: after the engine is shut down it would write
 		// to a closed store.
 		stopped bool
+		// handled are those that the engine has now.
+		handled sync.WaitGroup
 	}
 }
 
@@ -60,12 +64,13 @@ const (
 	rpcsInFlight = 1
 )
 
-func newRaftTransport(t *transport.Transport, stores *stores, members *membership, logger hclog.Logger, contacts *contacts) *raftTransport {
+func newRaftTransport(t *transport.Transport, stores *stores, members *membership, room *room, logger hclog.Logger, contacts *contacts) *raftTransport {
 	return &raftTransport{
 		log:     stores.covered,
 		own:     stores.parallel,
 		stable:  stores.stable,
 		members: members,
+		room:    room,
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream:                t.StreamLayer(),
 			ServerAddressProvider: byID{},
@@ -107,29 +112,41 @@ func (t *raftTransport) run(ctx context.Context) {
 }
 
 func (t *raftTransport) pass(ctx context.Context, request raft.RPC) {
-	switch message := request.Command.(type) {
-	case *raft.AppendEntriesRequest:
-		if err := t.own.settle(ctx); err != nil {
-			request.Respond(nil, err)
-			return
-		}
-		t.log.accept(message, t.engine.Load().AppliedIndex())
-	case *raft.RequestVoteRequest:
-		if !t.considers(&message.RPCHeader, message.LastLogTerm, message.LastLogIndex) {
-			request.Respond(nil, errUnsettled)
-			return
-		}
-	case *raft.RequestPreVoteRequest:
-		if !t.considers(&message.RPCHeader, message.LastLogTerm, message.LastLogIndex) {
-			request.Respond(nil, errUnsettled)
-			return
-		}
+	if err := t.admit(ctx, request.Command); err != nil {
+		request.Respond(nil, err)
+		return
 	}
 	select {
 	case t.requests <- request:
 	case <-ctx.Done():
 		request.Respond(nil, raft.ErrTransportShutdown)
 	}
+}
+
+// admit prepares a message for the engine, or returns why that must not see it.
+func (t *raftTransport) admit(ctx context.Context, message any) error {
+	switch message := message.(type) {
+	case *raft.AppendEntriesRequest:
+		if len(message.Entries) > 0 && t.room.full.Load() {
+			return errDiskFull
+		}
+		if err := cmp.Or(checkAppend(message), t.own.settle(ctx)); err != nil {
+			return err
+		}
+		t.log.accept(message, t.engine.Load().AppliedIndex())
+	case *raft.InstallSnapshotRequest:
+		if t.room.full.Load() {
+			return errDiskFull
+		}
+		return checkConfiguration(message.Configuration)
+	case *raft.RequestVoteRequest:
+		return t.consider(&message.RPCHeader, message.LastLogTerm, message.LastLogIndex)
+	case *raft.RequestPreVoteRequest:
+		return t.consider(&message.RPCHeader, message.LastLogTerm, message.LastLogIndex)
+	case *raft.TimeoutNowRequest:
+		return t.mayStand() // else its new term would depose the leader for nothing
+	}
+	return nil
 }
 
 // errUnsettled is why a member that has just joined elects nobody. It has no vote, but
@@ -199,6 +216,9 @@ func (t *raftTransport) mayStand() error {
 	if t.log.tainted() {
 		return errTainted
 	}
+	if t.room.full.Load() {
+		return errDiskFull
+	}
 	last, of, err := t.log.lastEntry()
 	if t.members.newcomer.Load() != nil || precedes(of, last, t.stable) {
 		return errUnsettled
@@ -247,12 +267,11 @@ func (t *raftTransport) inject(ctx context.Context, request any) {
 // SetHeartbeatHandler implements raft.Transport.
 func (t *raftTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(func(heartbeat raft.RPC) {
-		t.heartbeats.RLock()
-		defer t.heartbeats.RUnlock()
-		if t.heartbeats.stopped {
+		if !t.beginHeartbeat() {
 			heartbeat.Respond(nil, raft.ErrTransportShutdown)
 			return
 		}
+		defer t.heartbeats.handled.Done()
 		if t.members.newcomer.Load() != nil {
 			heartbeat.Respond(nil, errUnsettled)
 			return
@@ -261,21 +280,33 @@ func (t *raftTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	})
 }
 
-// stopHeartbeats waits for those under way and refuses all later ones.
-func (t *raftTransport) stopHeartbeats() {
+// beginHeartbeat counts one as handled, unless they are stopped.
+func (t *raftTransport) beginHeartbeat() bool {
 	t.heartbeats.Lock()
 	defer t.heartbeats.Unlock()
-	t.heartbeats.stopped = true
+	if !t.heartbeats.stopped {
+		t.heartbeats.handled.Add(1)
+	}
+	return !t.heartbeats.stopped
 }
 
-// considers reports whether this member may vote for a candidate whose log ends with this
+// stopHeartbeats refuses all later ones and waits for those under way. One that brings a
+// new term waits for the disk.
+func (t *raftTransport) stopHeartbeats() {
+	t.heartbeats.Lock()
+	t.heartbeats.stopped = true
+	t.heartbeats.Unlock()
+	t.heartbeats.handled.Wait()
+}
+
+// consider returns nil if this member may vote for a candidate whose log ends with this
 // entry.
-func (t *raftTransport) considers(candidate *raft.RPCHeader, term, index uint64) bool {
+func (t *raftTransport) consider(candidate *raft.RPCHeader, term, index uint64) error {
 	if !t.members.settled.Load() || precedes(term, index, t.stable) {
-		return false
+		return errUnsettled
 	}
 	t.introduce(candidate, term, index)
-	return true
+	return nil
 }
 
 // introduce lets the engine consider a candidate that is no voter as far as this

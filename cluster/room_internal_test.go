@@ -9,7 +9,7 @@ import (
 
 func TestDiskThatBecomesFullIsToldOnce(t *testing.T) {
 	var out strings.Builder
-	n := &Node{cfg: Config{Dir: t.TempDir(), DiskLow: 1}, log: hclog.New(&hclog.LoggerOptions{Output: &out})}
+	n := &Node{cfg: Config{Dir: t.TempDir(), DiskLow: 1, freeBytes: freeBytes}, log: hclog.New(&hclog.LoggerOptions{Output: &out})}
 	if _, ok := freeBytes(n.cfg.Dir); !ok {
 		t.Log("this system does not tell")
 		return

@@ -47,7 +47,7 @@ func (s *snapshotter) due() bool {
 		s.bytes, s.at = 0, time.Now()
 	}
 	s.index = max(s.index, s.node.stores.covered.newest())
-	if state.Index <= s.index || state.Err != nil {
+	if state.Index <= s.index || state.Err != nil || s.node.room.full.Load() {
 		return false
 	}
 	cfg := s.node.cfg

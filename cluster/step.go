@@ -182,5 +182,5 @@ func (n *Node) serveStanding(context.Context, string, []byte) ([]byte, error) {
 	if !n.members.settled.Load() {
 		return encodeNumbers(0, 0), nil
 	}
-	return encodeNumbers(n.raft.AppliedIndex(), number(!n.cfg.Nonvoter)), nil
+	return encodeNumbers(n.raft.AppliedIndex(), number(!n.cfg.Nonvoter && !n.room.full.Load())), nil
 }

@@ -374,7 +374,7 @@
 //	too_large         413     a limit is exceeded, and the detail names it; also the end of a watch
 //	quota             507     a quota would be exceeded; the detail names it
 //	level             409     a member runs a release that could not read the write; the detail names it
-//	busy              429     too many writes or watches; Retry-After says when to try again
+//	busy              429     too many writes or watches, or a full disk; Retry-After says when to try again
 //	no_leader         503     no majority, or an election under way
 //	not_ready         503     /readyz only: the node has yet to catch up
 //	closed            503     the node has ended, or the request was ended with its server

@@ -228,3 +228,15 @@ func TestPageThatHasGivenItsNameThisAddressIsRefused(t *testing.T) {
 		}
 	}
 }
+
+// FuzzAuthorize: no header without the token gives any rights.
+func FuzzAuthorize(f *testing.F) {
+	for _, header := range []string{"", "Bearer", "bearer  x ", "Basic b3BzOg==", "Bearer " + policy.SumOf(token).String(), "Bearer " + token[1:]} {
+		f.Add(header)
+	}
+	f.Fuzz(func(t *testing.T, header string) {
+		if _, err := parse(t, example).Authorize(withToken(header)); err == nil && !strings.Contains(header, token) {
+			t.Errorf("%q is let in", header)
+		}
+	})
+}

@@ -1,0 +1,42 @@
+package cluster
+
+import (
+	"fmt"
+
+	"github.com/hashicorp/raft"
+)
+
+// The engine stores what a leader sends, and panics when it comes to an entry that it cannot
+// read: that ends the process that we are embedded in, and again at each start. So what is
+// malformed is refused before. A member that sends well-formed lies is not guarded against.
+
+// checkAppend returns nil if the entries follow each other, and the engine can read them.
+func checkAppend(message *raft.AppendEntriesRequest) error {
+	for i, entry := range message.Entries {
+		index := message.PrevLogEntry + 1 + uint64(i)
+		if entry == nil || entry.Index != index {
+			return fmt.Errorf("%w: the leader's message lacks entry %d", ErrCorrupt, index)
+		}
+		switch entry.Type {
+		case raft.LogCommand, raft.LogNoop, raft.LogBarrier:
+		case raft.LogConfiguration:
+			if err := checkConfiguration(entry.Data); err != nil {
+				return err
+			}
+		default:
+			return fmt.Errorf("%w: the leader's entry %d is of type %d", ErrCorrupt, index, entry.Type)
+		}
+	}
+	return nil
+}
+
+// checkConfiguration returns nil if the engine can decode a configuration.
+func checkConfiguration(data []byte) (err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("%w: the leader's list of the members: %v", ErrCorrupt, cause)
+		}
+	}()
+	raft.DecodeConfiguration(data)
+	return nil
+}

@@ -1,0 +1,69 @@
+package cluster_test
+
+import (
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"example.com/gstate/cluster"
+)
+
+// fillable returns disks of which those of some members are full while the flag is set.
+func fillable(fills func(id string) bool) (tune func(*cluster.Config), full *atomic.Bool) {
+	full = new(atomic.Bool)
+	return func(cfg *cluster.Config) {
+		cfg.MeasureDiskBy(func() uint64 {
+			if full.Load() && fills(cfg.ID) {
+				return cluster.DefaultDiskFull - 1
+			}
+			return 1 << 40
+		})
+	}, full
+}
+
+func TestLeaderWhoseDiskFillsStandsAsideUntilThereIsRoom(t *testing.T) {
+	tune, full := fillable(func(id string) bool { return id == "a" })
+	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
+		v.leadBy("a")
+		v.set("a", 1)
+		a := v.nodes["a"]
+		before := a.Tree().Revision()
+		full.Store(true)
+		time.Sleep(2 * time.Second)
+		v.set("b", 2)
+		time.Sleep(time.Minute)
+		status := a.Status()
+		if status.Role != cluster.RoleFollower || status.Ready || status.Revision != before {
+			t.Errorf("with a full disk after revision %d: %+v", before, status)
+		}
+		mustSay(t, status.NotReady, diskFaults(t)["a disk that fills up"])
+		if _, err := a.Set(within(t, time.Second), path("n"), 3); !errors.Is(err, cluster.ErrBusy) {
+			t.Errorf("a write there: %v, want ErrBusy", err)
+		}
+		full.Store(false)
+		time.Sleep(2 * time.Second)
+		v.set("a", 4)
+		v.converged()
+	})
+}
+
+func TestClusterWhoseDisksAreAllFullIsReadAndGoesOn(t *testing.T) {
+	for _, size := range []int{1, 3} {
+		tune, full := fillable(func(string) bool { return true })
+		inVirtualTime(t, size, tune, func(t *testing.T, v *virtual) {
+			v.set(v.leader(), 1)
+			full.Store(true)
+			time.Sleep(time.Minute)
+			for id, node := range v.nodes {
+				if _, err := node.Read(within(t, time.Second)); err != nil {
+					t.Errorf("a linearizable read on %s of %d: %v", id, size, err)
+				}
+			}
+			full.Store(false)
+			time.Sleep(5 * time.Second)
+			v.set("a", 2)
+			v.converged()
+		})
+	}
+}
