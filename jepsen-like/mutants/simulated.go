@@ -37,7 +37,7 @@ func (s simulated) Run(ctx context.Context, patch Patch, seed uint64) (Run, erro
 	if err != nil {
 		return Run{}, err
 	}
-	given.Seed, given.Virtual = seed, s.virtual
+	given.Seed, given.Virtual = seed, max(given.Virtual, s.virtual) // a fault may need longer
 	attempt, err := s.program.Run(ctx, given)
 	if err != nil {
 		return Run{}, err
