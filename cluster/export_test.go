@@ -15,6 +15,7 @@ func OpenRelease(ctx context.Context, cfg Config, known fsm.Level) (*Node, error
 	node, err := openAt(ctx, cfg, known)
 	if err == nil && known == 0 {
 		node.transport.Handle(kindLevel, nil)
+		node.transport.Handle(kindReadInTerm, nil)
 	}
 	return node, err
 }

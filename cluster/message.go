@@ -36,6 +36,7 @@ import (
 //	               that has no log
 //	kindInstance   an id                     Node.instance of the member that has it, and of
 //	                                         others nothing; for guests
+//	kindReadInTerm the term of who asks      an index
 const (
 	kindForward    transport.Kind = 1  // commands for the leader: forward.go
 	kindReadIndex  transport.Kind = 2  // how far a linearizable read must wait: readindex.go
@@ -52,6 +53,7 @@ const (
 	kindSucceed    transport.Kind = 14 // who takes the place of one that has: succession.go
 	kindLog        transport.Kind = 15 // whether the cluster is formed: newcomer.go
 	kindInstance   transport.Kind = 16 // which instance has an id: renewal.go
+	kindReadInTerm transport.Kind = 17 // kindReadIndex, of a member that tells its term: readindex.go
 )
 
 // The statuses of an answer to kindForward.

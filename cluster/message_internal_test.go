@@ -115,7 +115,7 @@ func FuzzRequestOfAMember(f *testing.F) {
 		kindForward: fsm.AppendList(nil, [][]byte{fsm.EncodeTick(1)}), kindReadIndex: nil, kindTerm: nil, kindCommitted: encodeNumbers(1, 1),
 		kindLevel: nil, kindCheckpoint: nil, kindStanding: nil, kindMember: []byte("a:1"), kindReport: nil, kindLog: nil,
 		kindChange: []byte(`{"action":"add","member":"b","address":"b:1","empty":true}`), kindInstance: []byte("a"),
-		kindSucceed: encodeNumbers(1, 1), kindJoin: []byte(`{"cluster":"gstate","id":"b","address":"b:1","token":"t"}`),
+		kindReadInTerm: encodeNumbers(2), kindSucceed: encodeNumbers(1, 1), kindJoin: []byte(`{"cluster":"gstate","id":"b","address":"b:1","token":"t"}`),
 	} {
 		f.Add(byte(kind), body)
 	}

@@ -332,6 +332,7 @@ func (n *Node) assemble(notify <-chan bool) {
 	})
 	n.transport.Handle(kindForward, n.members.only(n.serveForward))
 	n.transport.Handle(kindReadIndex, n.members.only(n.serveReadIndex))
+	n.transport.Handle(kindReadInTerm, n.members.only(n.serveReadInTerm))
 	n.transport.Handle(kindTerm, n.serveTerm)
 	n.transport.Handle(kindCommitted, n.members.only(n.serveCommitted))
 	n.transport.Handle(kindLevel, n.serveLevel)

@@ -128,6 +128,48 @@ func TestLateAnswerConfirmsADeposedLeaderByVerifyLeaderButNotByRead(t *testing.T
 	})
 }
 
+func TestReadOnOneOfThreeVotersTakesOneRoundTrip(t *testing.T) {
+	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
+		v.leadBy("a")
+		v.set("b", 1)
+		v.net.Delay("a", "b", 10*time.Millisecond)
+		v.net.Delay("a", "c", 10*time.Millisecond)
+		if _, err := v.nodes["b"].Read(within(t, 15*time.Millisecond)); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// TestDeposedLeaderAndItsLastFollowerConfirmNoRead: they are no majority where there are five
+// voters, or the follower is none.
+func TestDeposedLeaderAndItsLastFollowerConfirmNoRead(t *testing.T) {
+	tune := func(cfg *cluster.Config) {
+		withToken(cfg)
+		if cfg.ID == "a" || cfg.ID == "d" {
+			cfg.HeartbeatTimeout, cfg.ElectionTimeout = time.Minute, time.Minute
+		}
+	}
+	for _, voters := range []int{3, 5} {
+		inVirtualTime(t, voters, tune, func(t *testing.T, v *virtual) {
+			if voters == 3 {
+				v.joined("d")
+			}
+			if err := v.nodes[v.leader()].TransferLeadership(within(t, time.Minute), "a"); err != nil {
+				t.Fatal(err)
+			}
+			v.set("d", 1)
+			v.net.Partition([]string{"a", "d"}, []string{"b", "c", "e"})
+			v.set("b", 2)
+			if leader, _ := v.nodes["d"].Leader(); leader != "a" || v.nodes["a"].Status().Role != cluster.RoleLeader {
+				t.Fatal("they have noticed: the schedule tests nothing")
+			}
+			if read, err := v.nodes["d"].Read(within(t, time.Second)); err == nil {
+				t.Errorf("with %d voters it has read revision %d", voters, read.Revision())
+			}
+		})
+	}
+}
+
 func TestReadAtWaitsForTheRevision(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/transport"
 )
 
 // A linearizable read asks: up to which entry must I have applied? (Raft
@@ -27,6 +29,10 @@ import (
 //  4. It waits until it has applied the noted index.
 //
 // The reader, on any node, then waits until it has applied the same entry.
+//
+// What step 3 needs is that the terms were looked at after the read began. So a voter sends
+// its own along with the question, and where it and the leader are a majority, nobody else is
+// asked: one round trip in the place of two.
 
 // errNotLeading is the answer of a node that does not lead, or not yet.
 var errNotLeading = errors.New("this node does not lead, or has not applied its first entry as leader")
@@ -137,13 +143,41 @@ func (n *Node) readIndexFrom(ctx context.Context, leader string) (uint64, error)
 	}
 	ctx, cancel := n.leadership.whileLeads(ctx, leader)
 	defer cancel()
-	response, err := n.transport.Call(ctx, leader, kindReadIndex, nil)
+	response, err := n.callReadIndex(ctx, leader)
 	if err != nil {
 		return 0, err
 	}
 	var index uint64
 	err = decodeNumbers(response, &index)
 	return index, err
+}
+
+// callReadIndex puts the question, with this node's term if that may be believed and the
+// leader's release takes it.
+func (n *Node) callReadIndex(ctx context.Context, leader string) ([]byte, error) {
+	if n.members.settled.Load() {
+		response, err := n.transport.Call(ctx, leader, kindReadInTerm, encodeNumbers(n.raft.CurrentTerm()))
+		if !errors.Is(err, transport.ErrNoHandler) {
+			return response, err
+		}
+	}
+	return n.transport.Call(ctx, leader, kindReadIndex, nil)
+}
+
+// serveReadInTerm is serveReadIndex for a node that has told its term.
+func (n *Node) serveReadInTerm(ctx context.Context, from string, body []byte) ([]byte, error) {
+	var term uint64
+	if err := decodeNumbers(body, &term); err != nil {
+		return nil, err
+	}
+	_, own, _ := n.leadership.current()
+	commit, voters := n.raft.CommitIndex(), n.members.voters()
+	enough := len(voters) <= 3 && slices.Contains(voters, from) && slices.Contains(voters, n.cfg.ID)
+	if !enough || own.term == 0 || max(term, n.raft.CurrentTerm()) > own.term {
+		return n.serveReadIndex(ctx, from, nil)
+	}
+	index, err := n.awaitCommitted(ctx, own, commit)
+	return encodeNumbers(index), err
 }
 
 // serveReadIndex lets another node's readers take part in this one's rounds.
@@ -167,6 +201,11 @@ func (n *Node) confirm(ctx context.Context) (uint64, error) {
 	if err := n.askTerms(ctx, n.members.voters(), own.term); err != nil {
 		return 0, err
 	}
+	return n.awaitCommitted(ctx, own, commit)
+}
+
+// awaitCommitted is step 4.
+func (n *Node) awaitCommitted(ctx context.Context, own reign, commit uint64) (uint64, error) {
 	// The state machine sees all entries but the engine's own, and of those
 	// the barrier is the last of this term.
 	state, err := n.progress.await(ctx, func(s fsm.State) bool { return max(s.Index, own.barrier) >= commit })
