@@ -125,9 +125,10 @@ type Config struct {
 	// DiskLow is how many free bytes at Dir are too few: the log says so, and
 	// Status. Zero means DefaultDiskLow.
 	DiskLow uint64
-	// DiskFull is below how many free bytes this member stores nothing more: it does not
-	// lead, is not ready, refuses writes with ErrBusy, and goes on by itself when there is
-	// room. Zero means DefaultDiskFull, or DiskLow if that is less.
+	// DiskFull is below how many free bytes this member stores nothing more: it hands over
+	// leadership, is not ready, and refuses writes with ErrBusy; its watches and linearizable
+	// reads wait for what others write. It goes on by itself when there is room.
+	// Zero means DefaultDiskFull, or DiskLow if that is less.
 	DiskFull uint64
 	// freeBytes looks at the disk.
 	freeBytes func(dir string) (free uint64, ok bool)

@@ -87,7 +87,7 @@ func (n *Node) diskMetrics() []Metric {
 		gauge("gstate_log_entries", "Entries in the log.", n.stores.entries()),
 		gauge("gstate_log_file_bytes", "Size of the log's files.", n.logFileBytes()),
 		gauge("gstate_disk_free_bytes", "Room that is left where the data folder is, 0 if that cannot be told.", status.DiskFree),
-		state("gstate_disk_low", "1 while that is less than the limit at which this node warns. A full disk stops it.", status.DiskLow),
+		state("gstate_disk_low", "1 while that is less than the limit at which this node warns. With a full disk it stores nothing.", status.DiskLow),
 		gauge("gstate_commit_index", "Last entry that this node knows to be committed.", status.CommitIndex),
 		gauge("gstate_applied_index", "Last entry with writes that this node has applied.", status.AppliedIndex),
 		gauge("gstate_snapshot_index", "Last entry that a snapshot on this node covers.", status.SnapshotIndex),

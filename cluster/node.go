@@ -324,7 +324,7 @@ func (n *Node) assemble(notify <-chan bool) {
 	n.leadership = newLeadership(n.raft, notify, n.log)
 	n.leadership.answering = n.answering
 	n.proposer = newProposer(n.raft, n.announceCommitted)
-	n.outbox = newOutbox(n, n.cfg.LeaderWait)
+	n.outbox = newOutbox(n, &n.room, n.cfg.LeaderWait)
 	n.outbox.trace = n.cfg.Trace
 	n.readIndex.ask, n.readIndex.start = n.askReadIndex, n.start
 	n.notices = newNotices(n.stores.stored, func(news notice) {

@@ -41,6 +41,8 @@ type outbox struct {
 	slots chan struct{}
 	// queued wakes run; it has room for one.
 	queued chan struct{}
+	// room is that of the node: with a full disk it would not apply what it has written.
+	room *room
 	// trace is Config.Trace.
 	trace func(ctx context.Context, write WriteTrace)
 
@@ -110,9 +112,10 @@ const (
 	writeAbandoned
 )
 
-func newOutbox(cluster router, leaderWait time.Duration) *outbox {
+func newOutbox(cluster router, room *room, leaderWait time.Duration) *outbox {
 	return &outbox{
 		cluster:    cluster,
+		room:       room,
 		leaderWait: leaderWait,
 		slots:      make(chan struct{}, batchesInFlight),
 		queued:     make(chan struct{}, 1),
@@ -173,6 +176,9 @@ func (o *outbox) enqueue(w *write) error {
 	defer o.mu.Unlock()
 	if o.mu.err != nil {
 		return o.mu.err
+	}
+	if o.room.full.Load() {
+		return fmt.Errorf("%w: %w", ErrBusy, errDiskFull)
 	}
 	if len(o.mu.queue) >= queuedWrites || o.mu.bytes+len(w.body) > queuedBytes {
 		return fmt.Errorf("%w: too many writes are waiting: %d writes of %d bytes, the limits are %d and %d", ErrBusy, len(o.mu.queue), o.mu.bytes, queuedWrites, queuedBytes)

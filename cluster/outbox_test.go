@@ -70,7 +70,7 @@ func accepted(commands []fsm.Command) (proposed, error) {
 // withOutbox runs a test on an outbox in virtual time.
 func withOutbox(t *testing.T, router *scripted, test func(t *testing.T, o *outbox)) {
 	synctest.Test(t, func(t *testing.T) {
-		o := newOutbox(router, time.Second)
+		o := newOutbox(router, new(room), time.Second)
 		ctx, cancel := context.WithCancelCause(context.Background())
 		go o.run(ctx, func(deliver func()) bool { go deliver(); return true })
 		test(t, o)
@@ -215,7 +215,7 @@ func TestWriteThatNobodyWaitsForIsResolved(t *testing.T) {
 }
 
 func TestOldestDoubtIsForgottenFirst(t *testing.T) {
-	o := newOutbox(&scripted{}, time.Second)
+	o := newOutbox(&scripted{}, new(room), time.Second)
 	for i := range doubtedWrites + 2 {
 		o.remember(&write{id: WriteID{1, uint64(i)}})
 	}
@@ -325,7 +325,7 @@ func TestWindowOfTheStateMachineIsNotExceeded(t *testing.T) {
 func TestFullQueueRefusesAtOnce(t *testing.T) {
 	router := &scripted{attempt: func(_ int, commands []fsm.Command) (proposed, error) { return accepted(commands) }}
 	synctest.Test(t, func(t *testing.T) {
-		o := newOutbox(router, time.Second) // nobody sends
+		o := newOutbox(router, new(room), time.Second) // nobody sends
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		for range queuedBytes / (1 << 20) {
@@ -391,7 +391,7 @@ func TestWriteBehindFullSlotsIsRefusedWithoutALeader(t *testing.T) {
 
 func TestWritesEndWhenNoDeliveryCanBeStarted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := newOutbox(&scripted{}, time.Second)
+		o := newOutbox(&scripted{}, new(room), time.Second)
 		go o.run(t.Context(), func(func()) bool { return false })
 		if _, err := o.write(context.Background(), setBody(t)); !errors.Is(err, ErrClosed) || errors.Is(err, ErrOutcomeUnknown) {
 			t.Errorf("%v, want ErrClosed", err)

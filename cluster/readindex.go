@@ -217,11 +217,16 @@ var errNoMajority = errors.New("no majority of the voters has confirmed the lead
 // askTerms asks voters, this node perhaps among them, for their present term, and
 // returns nil as soon as a majority is at most in the given term.
 func (n *Node) askTerms(ctx context.Context, voters []string, term uint64) error {
+	return n.askMajority(ctx, voters, func(ctx context.Context, voter string) error { return n.askTerm(ctx, voter, term) })
+}
+
+// askMajority asks voters at once, and returns nil as soon as ask has for a majority.
+func (n *Node) askMajority(ctx context.Context, voters []string, ask func(ctx context.Context, voter string) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	answers := make(chan error, len(voters))
 	for _, voter := range voters {
-		asked := n.start(func(context.Context) { answers <- n.askTerm(ctx, voter, term) })
+		asked := n.start(func(context.Context) { answers <- ask(ctx, voter) })
 		if !asked {
 			return ErrClosed
 		}

@@ -60,7 +60,7 @@ func (n *Node) lookAtRoom() (full bool) {
 	n.room.full.Store(full)
 	switch was := n.room.low.Swap(low); {
 	case low && !was:
-		n.log.Warn("disk is low: a full one stops this member", "folder", n.cfg.Dir, "free_bytes", free, "limit", n.cfg.DiskLow)
+		n.log.Warn("disk is low: with a full one this member stores nothing", "folder", n.cfg.Dir, "free_bytes", free, "limit", n.cfg.DiskLow)
 	case was && !low:
 		n.log.Info("disk has room again", "folder", n.cfg.Dir, "free_bytes", free)
 	}

@@ -48,7 +48,8 @@ func TestLeaderWhoseDiskFillsStandsAsideUntilThereIsRoom(t *testing.T) {
 	})
 }
 
-func TestClusterWhoseDisksAreAllFullIsReadAndGoesOn(t *testing.T) {
+// Whether there is a leader meanwhile depends on who notices first.
+func TestClusterWhoseDisksAreAllFullGoesOnWithRoom(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		tune, full := fillable(func(string) bool { return true })
 		inVirtualTime(t, size, tune, func(t *testing.T, v *virtual) {
@@ -56,8 +57,8 @@ func TestClusterWhoseDisksAreAllFullIsReadAndGoesOn(t *testing.T) {
 			full.Store(true)
 			time.Sleep(time.Minute)
 			for id, node := range v.nodes {
-				if _, err := node.Read(within(t, time.Second)); err != nil {
-					t.Errorf("a linearizable read on %s of %d: %v", id, size, err)
+				if _, err := node.Set(within(t, time.Second), path("n"), 0); !errors.Is(err, cluster.ErrBusy) {
+					t.Errorf("a write on %s of %d: %v, want ErrBusy", id, size, err)
 				}
 			}
 			full.Store(false)
@@ -66,4 +67,36 @@ func TestClusterWhoseDisksAreAllFullIsReadAndGoesOn(t *testing.T) {
 			v.converged()
 		})
 	}
+}
+
+func TestFullLeaderHandsOverToNoMemberThatIsFull(t *testing.T) {
+	tune, full := fillable(func(id string) bool { return id == "a" || id == "b" })
+	inVirtualTime(t, 5, tune, func(t *testing.T, v *virtual) {
+		v.leadBy("a")
+		for _, slower := range []string{"c", "d", "e"} {
+			v.net.Delay(slower, "a", 5*time.Millisecond)
+		}
+		time.Sleep(time.Minute)
+		full.Store(true)
+		time.Sleep(2 * time.Second)
+		if _, err := v.nodes["c"].Set(within(t, 10*time.Second), path("n"), 1); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestFullVoterIsNoPartOfAMajorityAndIsReplaced(t *testing.T) {
+	tune, full := fillable(func(id string) bool { return id == "c" })
+	inVirtualTime(t, 3, func(cfg *cluster.Config) { tune(cfg); withToken(cfg); cfg.ReplaceAfter = 15 * time.Second }, func(t *testing.T, v *virtual) {
+		v.leadBy("a")
+		v.joined("d")
+		full.Store(true)
+		time.Sleep(2 * time.Second)
+		if err := v.nodes["a"].RemoveMember(within(t, 5*time.Second), "b"); !errors.Is(err, cluster.ErrMajority) {
+			t.Errorf("without b: %v, want ErrMajority", err)
+		}
+		time.Sleep(time.Minute)
+		full.Store(false)
+		v.awaitMembers("a* b* c d*")
+	})
 }

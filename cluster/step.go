@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/hashicorp/raft"
+
+	"example.com/gstate/transport"
 )
 
 // nextStep returns the next step towards a change, nil when it is so. It refuses
@@ -148,11 +150,22 @@ func (n *Node) awaitCaughtUp(ctx context.Context, id string) error {
 	}
 }
 
-// majorityAnswers asks the voters as a linearizable read does.
+// majorityAnswers returns nil if a majority of the voters could store an entry of this leader.
 func (n *Node) majorityAnswers(ctx context.Context, voters []string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, n.cfg.ElectionTimeout, errNoMajority)
 	defer cancel()
-	return n.askTerms(ctx, voters, n.raft.CurrentTerm())
+	return n.askMajority(ctx, voters, n.canStore)
+}
+
+// canStore returns nil if a member answers, knows no later term than this one, and has room.
+func (n *Node) canStore(ctx context.Context, id string) error {
+	if err := n.askTerm(ctx, id, n.raft.CurrentTerm()); err != nil {
+		return err
+	}
+	if _, err := n.askStanding(ctx, id); !errors.Is(err, transport.ErrNoHandler) {
+		return err
+	}
+	return nil // its release does not tell
 }
 
 // standing is how far a member is.
@@ -177,10 +190,14 @@ func (n *Node) askStanding(ctx context.Context, id string) (standing, error) {
 	return standing{applied: applied, votes: votes == 1}, err
 }
 
-// serveStanding tells how far this node is.
+// serveStanding tells how far this node is. With a full disk it is of no more use than one
+// that is silent.
 func (n *Node) serveStanding(context.Context, string, []byte) ([]byte, error) {
+	if n.room.full.Load() {
+		return nil, errDiskFull
+	}
 	if !n.members.settled.Load() {
 		return encodeNumbers(0, 0), nil
 	}
-	return encodeNumbers(n.raft.AppliedIndex(), number(!n.cfg.Nonvoter && !n.room.full.Load())), nil
+	return encodeNumbers(n.raft.AppliedIndex(), number(!n.cfg.Nonvoter)), nil
 }

@@ -70,8 +70,7 @@ func (n *Node) successor(ctx context.Context, voters []string) (string, error) {
 			continue
 		}
 		n.start(func(context.Context) {
-			_, err := n.transport.Call(ctx, voter, kindTerm, nil)
-			if err == nil && n.raftTransport.contacts.await(ctx, voter, goal) == nil {
+			if n.canStore(ctx, voter) == nil && n.raftTransport.contacts.await(ctx, voter, goal) == nil {
 				fit <- voter
 			}
 		})

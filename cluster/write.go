@@ -76,9 +76,6 @@ func (n *Node) Decide(ctx context.Context, transaction Transaction) (Result, err
 	if err != nil {
 		return Result{}, writeError(command.Operations, err)
 	}
-	if n.room.full.Load() {
-		return Result{}, writeError(command.Operations, fmt.Errorf("%w: %w", ErrBusy, errDiskFull))
-	}
 	if err := n.awaitLevel(ctx, command.Level()); err != nil {
 		return Result{}, writeError(command.Operations, err)
 	}

@@ -82,6 +82,8 @@ func (c *runConfig) register(cmd *cobra.Command) (settings []string) {
 		"take a snapshot when entries have waited so long for one")
 	flags.Uint64Var(&c.node.TrailingLogs, "trailing-logs", cluster.DefaultTrailingLogs,
 		"log entries kept after a snapshot for members that are behind")
+	flags.Uint64Var(&c.node.DiskLow, "disk-low", cluster.DefaultDiskLow, "free `bytes` below which this member warns")
+	flags.Uint64Var(&c.node.DiskFull, "disk-full", cluster.DefaultDiskFull, "free `bytes` below which it stores nothing until there is room")
 	flags.StringVar(&c.logLevel, "log-level", "info",
 		"least `level` to log: trace, debug, info, warn, error or off")
 	flags.BoolVar(&c.logJSON, "log-json", false, "log in JSON, one object a line")

@@ -8,8 +8,8 @@ import (
 // FullDiskName is the name of FullDisk.
 const FullDiskName = "full-disk"
 
-// FullDisk fills the disk of a node. The node goes on as long as it finds room in
-// its files, and must end by itself when it does not. Make one with NewFullDisk.
+// FullDisk fills the disk of a node. The node waits for room if it notices in time,
+// and ends by itself if a write fails first. Make one with NewFullDisk.
 type FullDisk struct {
 	hinder
 	// ran says whether the target ran when it was hit.

@@ -54,7 +54,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: The disk of {{ $labels.instance }} is nearly full. A full one stops the member.
+          summary: The disk of {{ $labels.instance }} is nearly full. With a full one the member stores nothing.
       - alert: GstateWritesFail
         expr: sum by (instance, reason) (rate(gstate_write_failures_total{reason=~"busy|no_leader|outcome_unknown"}[5m])) > 0
         for: 5m

@@ -124,7 +124,7 @@ tests:
         alertname: GstateDiskLow
         exp_alerts:
           - exp_labels: { severity: critical, instance: a }
-            exp_annotations: { summary: The disk of a is nearly full. A full one stops the member. }
+            exp_annotations: { summary: The disk of a is nearly full. With a full one the member stores nothing. }
 
   - name: a certificate has to be renewed
     interval: 1h
