@@ -40,8 +40,7 @@ type proposer struct {
 	// committed is told of the last entry when nothing follows it.
 	committed func(index, term uint64)
 	// holds is how many want that nothing is proposed.
-	holds   atomic.Int32
-	company company
+	holds atomic.Int32
 
 	// commits is how long entries took from the proposal to the answer, once for
 	// each command in them, and sizes is how many these were.
@@ -123,7 +122,6 @@ func (p *proposer) run(ctx context.Context) {
 		if p.holds.Load() == 0 {
 			next.future = p.raft.Apply(encodeEntry(batch), 0)
 		}
-		p.company.proposed()
 		p.entries <- next
 	}
 }
@@ -140,48 +138,31 @@ func (p *proposer) hold(ctx context.Context, patience time.Duration) (release fu
 	return func() { p.holds.Add(-1) }
 }
 
-// gather waits for one proposal and takes those that join it (see company), as long as
+// gather waits for one proposal and takes all that wait beside it, as long as
 // they fit. left is the one that did not.
 func (p *proposer) gather(ctx context.Context, first *proposal) (batch []*proposal, left *proposal) {
 	if first == nil {
 		select {
 		case first = <-p.proposals:
-			p.company.came(len(first.commands))
 		case <-ctx.Done():
 			return nil, nil
 		}
 	}
 	batch = append(batch, first)
 	commands, bytes := len(first.commands), first.bytes
-	for next := p.more(ctx, commands, bytes); next != nil; next = p.more(ctx, commands, bytes) {
-		p.company.came(len(next.commands))
-		commands += len(next.commands)
-		bytes += next.bytes
-		if commands > entryCommands || bytes > entryBytes {
-			return batch, next
-		}
-		batch = append(batch, next)
-	}
-	return batch, nil
-}
-
-// more returns another proposal for an entry of this size, or nil when that is to go as it is.
-func (p *proposer) more(ctx context.Context, commands, bytes int) *proposal {
-	for len(p.proposals) == 0 {
-		landed, over := p.company.wait(commands, bytes)
-		if landed == nil && over == nil {
-			return nil
-		}
+	for {
 		select {
 		case next := <-p.proposals:
-			return next
-		case <-landed:
-		case <-over:
-		case <-ctx.Done():
-			return nil
+			commands += len(next.commands)
+			bytes += next.bytes
+			if commands > entryCommands || bytes > entryBytes {
+				return batch, next
+			}
+			batch = append(batch, next)
+		default:
+			return batch, nil
 		}
 	}
-	return <-p.proposals
 }
 
 func encodeEntry(batch []*proposal) []byte {
@@ -197,7 +178,6 @@ func encodeEntry(batch []*proposal) []byte {
 func (p *proposer) collect() {
 	for entry := range p.entries {
 		err := entry.await()
-		p.company.answered(entry.commands(), time.Since(entry.began))
 		<-p.slots
 		if err != nil {
 			entry.fail(err)
@@ -219,13 +199,6 @@ func (e entry) await() error {
 		return errHeld
 	}
 	return engineError(e.future.Error())
-}
-
-func (e entry) commands() (n int) {
-	for _, proposal := range e.proposals {
-		n += len(proposal.commands)
-	}
-	return n
 }
 
 func (e entry) fail(err error) {
