@@ -57,7 +57,7 @@ func TestSizesThatMemoryDependsOn(t *testing.T) {
 	if size := unsafe.Sizeof(children{}); size != 48 {
 		t.Errorf("children have %d bytes, want 48, a size class", size)
 	}
-	if size := unsafe.Sizeof(page{}); size != 88 {
-		t.Errorf("a page has %d bytes, want 88, which take 96", size)
+	if size := unsafe.Sizeof(page{}); size != 96 {
+		t.Errorf("a page has %d bytes, want 96", size)
 	}
 }
