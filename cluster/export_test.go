@@ -88,7 +88,7 @@ func (n *Node) TakeSnapshot() error { return n.raft.Snapshot().Error() }
 // hear that another has won.
 func (n *Node) LoseTransfer(ctx context.Context, winner string) {
 	term := n.raft.CurrentTerm() + 1
-	n.raftTransport.inject(ctx, &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}})
+	n.raftTransport.inject(ctx, timeoutNow())
 	n.raftTransport.inject(ctx, notice{leader: winner, term: term}.request())
 }
 

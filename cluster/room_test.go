@@ -82,6 +82,9 @@ func TestFullLeaderHandsOverToNoMemberThatIsFull(t *testing.T) {
 		if _, err := v.nodes["c"].Set(within(t, 10*time.Second), path("n"), 1); err != nil {
 			t.Error(err)
 		}
+		if leader, _ := v.nodes["c"].Leader(); leader == "a" || leader == "b" {
+			t.Errorf("%s leads with a full disk", leader)
+		}
 	})
 }
 
