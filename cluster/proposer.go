@@ -177,13 +177,12 @@ func encodeEntry(batch []*proposal) []byte {
 // run has ended. The engine answers every future, at the latest when it stops.
 func (p *proposer) collect() {
 	for entry := range p.entries {
-		err := entry.await()
+		applied, err := entry.await()
 		<-p.slots
 		if err != nil {
 			entry.fail(err)
 			continue
 		}
-		applied := entry.future.Response().(fsm.Applied)
 		p.commits.took(time.Since(entry.began), len(applied.Answers))
 		p.sizes.observe(uint64(len(applied.Answers)), 1)
 		entry.answer(applied)
@@ -193,12 +192,17 @@ func (p *proposer) collect() {
 	}
 }
 
-// await waits until the entry is applied, or says why it may not be.
-func (e entry) await() error {
+// await waits until the entry is applied, or says why it may not be. That the engine has no
+// error does not prove the commit: see parallelLog.
+func (e entry) await() (fsm.Applied, error) {
 	if e.future == nil {
-		return errHeld
+		return fsm.Applied{}, errHeld
 	}
-	return engineError(e.future.Error())
+	if err := e.future.Error(); err != nil {
+		return fsm.Applied{}, engineError(err)
+	}
+	applied := e.future.Response().(fsm.Applied)
+	return applied, applied.Err
 }
 
 func (e entry) fail(err error) {
@@ -209,10 +213,6 @@ func (e entry) fail(err error) {
 
 // answer gives each proposal its share of the answers.
 func (e entry) answer(applied fsm.Applied) {
-	if applied.Err != nil {
-		e.fail(applied.Err)
-		return
-	}
 	answers := applied.Answers
 	for _, proposal := range e.proposals {
 		n := len(proposal.commands)

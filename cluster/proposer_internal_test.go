@@ -108,3 +108,27 @@ func TestTickOfAnotherMemberIsNotProposed(t *testing.T) {
 		t.Errorf("error %v, certain %v, %d proposals", err, certain(err), len(n.proposer.proposals))
 	}
 }
+
+// appliedFuture is what the engine returns for an entry that it has given to the machine.
+type appliedFuture struct{ applied fsm.Applied }
+
+func (f appliedFuture) Error() error  { return nil }
+func (f appliedFuture) Response() any { return f.applied }
+func (f appliedFuture) Index() uint64 { return f.applied.Index }
+
+// TestFollowerIsNotToldToShowAnEntryThatTheLeaderFailedToStore: the engine takes it for
+// committed as soon as one of two others has it, and the next leader may be the third.
+func TestFollowerIsNotToldToShowAnEntryThatTheLeaderFailedToStore(t *testing.T) {
+	for failure, want := range map[error]uint64{nil: 7, errDiskHangs: 0} {
+		var announced uint64
+		p := newProposer(nil, func(index, _ uint64) { announced = index })
+		writer := &proposal{result: make(chan proposed, 1)}
+		p.slots <- struct{}{}
+		p.entries <- entry{future: appliedFuture{fsm.Applied{Index: 7, Term: 2, Err: failure}}, proposals: []*proposal{writer}}
+		close(p.entries)
+		p.collect()
+		if result := <-writer.result; announced != want || result.index != want || result.err != failure {
+			t.Errorf("with failure %v entry %d is announced, and the writer is told %+v", failure, announced, result)
+		}
+	}
+}
