@@ -516,6 +516,7 @@
 //	delivery.go          it is numbered, and sent with others until answered
 //	forward.go           the batch goes to the leader, over package transport
 //	proposer.go          the leader packs batches into an entry for the engine
+//	company.go           lets a small one wait for the writers of the last
 //	parallellog.go       and writes it to its disk while the others write it to theirs
 //	fsm/batch.go         every member applies the committed entry
 //	fsm/transaction.go   conditions and operations are decided on the tree:

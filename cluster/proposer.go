@@ -40,7 +40,8 @@ type proposer struct {
 	// committed is told of the last entry when nothing follows it.
 	committed func(index, term uint64)
 	// holds is how many want that nothing is proposed.
-	holds atomic.Int32
+	holds   atomic.Int32
+	company company
 
 	// commits is how long entries took from the proposal to the answer, once for
 	// each command in them, and sizes is how many these were.
@@ -122,6 +123,7 @@ func (p *proposer) run(ctx context.Context) {
 		if p.holds.Load() == 0 {
 			next.future = p.raft.Apply(encodeEntry(batch), 0)
 		}
+		p.company.proposed()
 		p.entries <- next
 	}
 }
@@ -138,31 +140,48 @@ func (p *proposer) hold(ctx context.Context, patience time.Duration) (release fu
 	return func() { p.holds.Add(-1) }
 }
 
-// gather waits for one proposal and takes all that wait beside it, as long as
+// gather waits for one proposal and takes those that join it (see company), as long as
 // they fit. left is the one that did not.
 func (p *proposer) gather(ctx context.Context, first *proposal) (batch []*proposal, left *proposal) {
 	if first == nil {
 		select {
 		case first = <-p.proposals:
+			p.company.came(len(first.commands))
 		case <-ctx.Done():
 			return nil, nil
 		}
 	}
 	batch = append(batch, first)
 	commands, bytes := len(first.commands), first.bytes
-	for {
+	for next := p.more(ctx, commands, bytes); next != nil; next = p.more(ctx, commands, bytes) {
+		p.company.came(len(next.commands))
+		commands += len(next.commands)
+		bytes += next.bytes
+		if commands > entryCommands || bytes > entryBytes {
+			return batch, next
+		}
+		batch = append(batch, next)
+	}
+	return batch, nil
+}
+
+// more returns another proposal for an entry of this size, or nil when that is to go as it is.
+func (p *proposer) more(ctx context.Context, commands, bytes int) *proposal {
+	for len(p.proposals) == 0 {
+		landed, over := p.company.wait(commands, bytes)
+		if over == nil {
+			return nil
+		}
 		select {
 		case next := <-p.proposals:
-			commands += len(next.commands)
-			bytes += next.bytes
-			if commands > entryCommands || bytes > entryBytes {
-				return batch, next
-			}
-			batch = append(batch, next)
-		default:
-			return batch, nil
+			return next
+		case <-landed:
+		case <-over:
+		case <-ctx.Done():
+			return nil
 		}
 	}
+	return <-p.proposals
 }
 
 func encodeEntry(batch []*proposal) []byte {
@@ -178,6 +197,7 @@ func encodeEntry(batch []*proposal) []byte {
 func (p *proposer) collect() {
 	for entry := range p.entries {
 		applied, err := entry.await()
+		p.company.answered(entry.commands(), time.Since(entry.began))
 		<-p.slots
 		if err != nil {
 			entry.fail(err)
@@ -203,6 +223,13 @@ func (e entry) await() (fsm.Applied, error) {
 	}
 	applied := e.future.Response().(fsm.Applied)
 	return applied, applied.Err
+}
+
+func (e entry) commands() (n int) {
+	for _, proposal := range e.proposals {
+		n += len(proposal.commands)
+	}
+	return n
 }
 
 func (e entry) fail(err error) {

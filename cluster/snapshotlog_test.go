@@ -68,7 +68,7 @@ func TestEntriesThatWereNeverCommittedAreNeverShown(t *testing.T) {
 				var lost sync.WaitGroup
 				for i := range 8 {
 					lost.Go(func() { v.nodes[old].Set(within(t, 2*time.Second), path("false", fmt.Sprint(i)), i) })
-					time.Sleep(time.Millisecond)
+					time.Sleep(20 * time.Millisecond) // one entry each
 				}
 				lost.Wait()
 				time.Sleep(3 * time.Second)
