@@ -1,11 +1,17 @@
 package nemesis
 
+import "slices"
+
 // UpgradeName is the name of Upgrade.
 const UpgradeName = "upgrade"
 
 // downgradeEvery is how many times a node that has the newer program is hit to one at
 // which it gets the older one again.
 const downgradeEvery = 4
+
+// lastRestarts is how often the last node with the older program is started with that again:
+// time for the others to lead beside it.
+const lastRestarts = 2
 
 // Releases is what upgrades are made of: services that have two programs. All nodes
 // begin with the older one.
@@ -24,7 +30,7 @@ type Releases interface {
 func OfReleases(releases Releases) []Nemesis { return []Nemesis{NewUpgrade(releases)} }
 
 // Upgrade ends a node in order and starts it with the newer program, so that nodes of
-// both work together until the last one is hit. Now and then one goes back, which is
+// both work together until the last one has it. Now and then one goes back, which is
 // possible until all have had the newer program at once: what is written after that, the
 // older one refuses. Make one with NewUpgrade.
 type Upgrade struct {
@@ -32,6 +38,8 @@ type Upgrade struct {
 	releases Releases
 	// back says that the target got the older program.
 	back bool
+	// kept counts up to lastRestarts.
+	kept int
 }
 
 // NewUpgrade returns the nemesis.
@@ -54,6 +62,9 @@ func (u *Upgrade) Available() error {
 func (u *Upgrade) Start(target Target) (string, error) {
 	u.ran = u.releases.Running(target.Node)
 	u.back = target.Random.IntN(downgradeEvery) == 0 && u.releases.Upgraded(target.Node)
+	if u.kept < lastRestarts && u.isLast(target.Node) {
+		u.back, u.kept = true, u.kept+1
+	}
 	if err := u.releases.End(target.Node); err != nil {
 		return "", err
 	}
@@ -62,6 +73,11 @@ func (u *Upgrade) Start(target Target) (string, error) {
 	}
 	_, err := u.releases.Open(target.Node)
 	return effectIf(u.back, "back"), err
+}
+
+// isLast reports whether a node is the only one with the older program.
+func (u *Upgrade) isLast(id string) bool {
+	return slices.Equal(slices.DeleteFunc(slices.Clone(u.releases.IDs()), u.releases.Upgraded), []string{id})
 }
 
 // Stop says what has become of it.

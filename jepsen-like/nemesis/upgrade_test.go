@@ -29,3 +29,19 @@ func TestUpgradesGoBackNowAndThenAndEndWithTheNewerProgram(t *testing.T) {
 		t.Errorf("error %v, the older program is on %v", err, m.former)
 	}
 }
+
+func TestLastNodeKeepsTheOlderProgramForAWhile(t *testing.T) {
+	m := newMachines()
+	upgrade := named(t, m, "upgrade")
+	for hits, node := range []string{"a", "b", "c", "c", "c"} {
+		if !m.former[node] {
+			t.Fatalf("%s has the newer program after %d faults", node, hits)
+		}
+		if _, err := upgrade.Start(nemesis.Target{Node: node, Random: rand.New(rand.NewPCG(1, 0))}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if m.former["c"] {
+		t.Error("the last node keeps the older program for good")
+	}
+}
