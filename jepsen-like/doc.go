@@ -283,7 +283,8 @@
 // it by simulated runs or by runs of real processes: until the checker finds it
 // that must, three times with other seeds. The same runs are made of the sound
 // system, where everything that is found is a false alarm. The status is 1 when a
-// bug was not found each time, or anything in the sound system.
+// bug was not found each time, or anything in the sound system; the folder of such a
+// run of real processes is kept.
 //
 // # Growing it
 //

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -30,7 +31,7 @@ type realRuns struct {
 // Build makes the program of the nodes.
 func (r realRuns) Build(ctx context.Context, dir string, changes ...overlay.Set) (mutants.Program, error) {
 	program, err := nodes.Build(ctx, dir, changes...)
-	return realProgram{realRuns: r, dir: dir, program: program, others: new(others)}, err
+	return realProgram{realRuns: r, dir: dir, program: program, others: new(others), sound: len(changes) == 0}, err
 }
 
 type realProgram struct {
@@ -38,6 +39,8 @@ type realProgram struct {
 	dir     string
 	program nodes.Program
 	others  *others
+	// sound says that no bug is planted.
+	sound bool
 }
 
 // others are the programs of former releases, by their commit.
@@ -59,7 +62,7 @@ func (o *others) build(ctx context.Context, dir, commit string) (path string, er
 	return path, err
 }
 
-// Run makes a run. It leaves nothing behind.
+// Run makes a run. It leaves nothing behind, unless it finds something in the sound system.
 func (p realProgram) Run(ctx context.Context, patch mutants.Patch, seed uint64) (run mutants.Run, err error) {
 	dir, err := os.MkdirTemp(p.dir, fmt.Sprintf("seed-%d-", seed))
 	if err != nil {
@@ -87,6 +90,12 @@ func (p realProgram) Run(ctx context.Context, patch mutants.Patch, seed uint64) 
 		run.Command += " -other-commit " + patch.Other
 	}
 	run.Rules, run.Finding = broken(verdict)
+	if p.sound && len(run.Rules) > 0 {
+		// A run of real processes does not repeat itself: this may be the only trace of a bug.
+		kept := filepath.Join(os.TempDir(), "jepsen-like-alarm-"+filepath.Base(dir))
+		run.Finding = fmt.Sprintf("kept in %s: %s", kept, run.Finding)
+		return run, os.Rename(dir, kept)
+	}
 	return run, nil
 }
 
