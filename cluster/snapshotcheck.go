@@ -93,7 +93,8 @@ func (s *snapshots) findUnlisted(dir string, listed map[string]bool) error {
 
 // removeUnfinished removes the snapshots that former processes have begun and not
 // finished. The engine's store passes over them and keeps them for ever: a disk
-// that was full when a snapshot was taken would stay so. dir may be empty.
+// that was full when a snapshot was taken would stay so. The names of the others are flushed:
+// a process may have ended before it did that, and the log is cut for them. dir may be empty.
 func removeUnfinished(dir string) error {
 	if dir == "" {
 		return nil
@@ -104,7 +105,7 @@ func removeUnfinished(dir string) error {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, snapshotsFolder, entry.Name())))
 		}
 	}
-	if err != nil {
+	if err = errors.Join(err, syncFolder(filepath.Join(dir, snapshotsFolder))); err != nil {
 		return fmt.Errorf("snapshots: %w", err)
 	}
 	return nil

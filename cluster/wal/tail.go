@@ -2,6 +2,7 @@ package wal
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"os"
@@ -30,8 +31,8 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// checkTail looks at the last segment of a log that nobody uses.
-func checkTail(dir string) error {
+// recoverTail checks the last segment of a log that nobody uses, and sees that it is on disk.
+func recoverTail(dir string) error {
 	segments, err := filepath.Glob(filepath.Join(dir, "*.wal"))
 	if err != nil || len(segments) == 0 {
 		return err
@@ -44,7 +45,27 @@ func checkTail(dir string) error {
 	if at := damage(content); at > 0 {
 		return fmt.Errorf("%w: %s: what was written at byte %d is damaged, and later writes follow it", cluster.ErrCorrupt, path, at)
 	}
-	return nil
+	return rewrite(path, content[:soundBytes(content)])
+}
+
+// rewrite writes the beginning of a file again as it is, and flushes it and its name. What a
+// process wrote last may be in the system's cache alone, and the engine tells its leader that
+// it has stored all that it can read. A flush is not enough: after one has failed, Linux takes
+// the pages for written.
+func rewrite(path string, content []byte) error {
+	file, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, err = file.Write(content)
+	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
+		return err
+	}
+	dir, err := os.Open(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
 }
 
 // damage returns where the first write begins that is not as it was made though

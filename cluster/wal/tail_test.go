@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -187,5 +188,22 @@ func TestTornWriteWhoseDataLooksLikeLaterWritesIsNoDamage(t *testing.T) {
 	defer store.Close()
 	if last, err := store.LastIndex(); err != nil || last != 20 {
 		t.Errorf("the log ends with entry %d, error %v", last, err)
+	}
+}
+
+// TestEntriesThatMayNeverHaveBeenFlushedAreWrittenAgainAtTheStart, and stay as they are.
+func TestEntriesThatMayNeverHaveBeenFlushedAreWrittenAgainAtTheStart(t *testing.T) {
+	dir, path, _ := segmentOf(t)
+	before := time.Unix(1, 0)
+	if err := os.Chtimes(path, before, before); err != nil {
+		t.Fatal(err)
+	}
+	store := openStore(t, dir)
+	defer store.Close()
+	if info, err := os.Stat(path); err != nil || !info.ModTime().After(before) {
+		t.Errorf("the segment was not written, error %v", err)
+	}
+	if last, err := store.LastIndex(); last != 20 || err != nil {
+		t.Errorf("the last entry is %d, error %v", last, err)
 	}
 }

@@ -37,7 +37,7 @@ func open(dir string, log hclog.Logger) (cluster.LogStore, error) {
 	if err := checkLock(dir); err != nil {
 		return nil, err
 	}
-	if err := checkTail(dir); err != nil {
+	if err := recoverTail(dir); err != nil {
 		return nil, err
 	}
 	meta := new(metadb.BoltMetaDB)
