@@ -165,7 +165,6 @@ func (n *Node) stopEngine() error {
 	go func() {
 		var problems []error
 		if n.raft != nil {
-			n.raftTransport.stopHeartbeats()
 			n.awaitAnswers()
 			problems = append(problems, n.raft.Shutdown().Error())
 		}

@@ -5,13 +5,11 @@ import (
 	"io"
 	"net"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/fsm"
-	"example.com/gstate/transport"
 	"example.com/gstate/transport/memnet"
 )
 
@@ -35,7 +33,6 @@ func engineMessages() (messages [][]byte) {
 	engine := raft.NewNetworkTransport(wire, 1, 0, io.Discard)
 	defer engine.Close()
 	keep := func(error) { messages = append(messages, bytes.Clone(wire.sent.Next(wire.sent.Len()))) }
-	from := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("b"), Addr: []byte("b")}
 	members := raft.EncodeConfiguration(formationOf([]string{"a", "b"}))
 	for _, entry := range []*raft.Log{
 		{Index: 2, Term: 9, Data: fsm.EncodeEntry([][]byte{fsm.EncodeTick(1)})},
@@ -45,15 +42,15 @@ func engineMessages() (messages [][]byte) {
 		{Index: 7, Term: 9, Type: raft.LogNoop},
 		nil,
 	} {
-		message := &raft.AppendEntriesRequest{RPCHeader: from, Term: 9, PrevLogEntry: 1, PrevLogTerm: 1, Entries: []*raft.Log{entry}, LeaderCommitIndex: 7}
+		message := &raft.AppendEntriesRequest{RPCHeader: fromPuppet, Term: 9, PrevLogEntry: 1, PrevLogTerm: 1, Entries: []*raft.Log{entry}, LeaderCommitIndex: 7}
 		keep(engine.AppendEntries("a", "a", message, new(raft.AppendEntriesResponse)))
 	}
 	for _, configuration := range [][]byte{members, members[:5]} {
-		message := &raft.InstallSnapshotRequest{RPCHeader: from, SnapshotVersion: 1, Term: 9, LastLogIndex: 7, LastLogTerm: 9, Configuration: configuration, Size: 5}
+		message := &raft.InstallSnapshotRequest{RPCHeader: fromPuppet, SnapshotVersion: 1, Term: 9, LastLogIndex: 7, LastLogTerm: 9, Configuration: configuration, Size: 5}
 		keep(engine.InstallSnapshot("a", "a", message, new(raft.InstallSnapshotResponse), bytes.NewBufferString("state")))
 	}
-	keep(engine.RequestVote("a", "a", &raft.RequestVoteRequest{RPCHeader: from, Term: 9, LastLogTerm: 8}, new(raft.RequestVoteResponse)))
-	keep(engine.RequestPreVote("a", "a", &raft.RequestPreVoteRequest{RPCHeader: from, Term: 9}, new(raft.RequestPreVoteResponse)))
+	keep(engine.RequestVote("a", "a", &raft.RequestVoteRequest{RPCHeader: fromPuppet, Term: 9, LastLogTerm: 8}, new(raft.RequestVoteResponse)))
+	keep(engine.RequestPreVote("a", "a", &raft.RequestPreVoteRequest{RPCHeader: fromPuppet, Term: 9}, new(raft.RequestPreVoteResponse)))
 	keep(engine.TimeoutNow("a", "a", timeoutNow(), new(raft.TimeoutNowResponse)))
 	return messages
 }
@@ -65,30 +62,14 @@ func FuzzEngineStream(f *testing.F) {
 		f.Add(message)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		synctest.Test(t, func(t *testing.T) {
-			network := memnet.New()
-			node, err := Open(t.Context(), inMemory(network, Peer{"a", "a:7000"}, Peer{"b", "b:7000"}))
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer node.Close()
-			synctest.Wait()
-			node.members.newcomer.Store(nil) // as if it had met b
-			node.members.settled.Store(true)
-			peer, err := transport.Open(t.Context(), transport.Config{
-				Network: network.Host("b"), Listen: "b:7000", Cluster: node.identity.ClusterID, ID: "b", Resolve: node.members.address,
-			})
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer peer.Close()
-			conn, err := peer.StreamLayer().Dial("a", time.Second)
+		withPuppet(t, func(t *testing.T, _ *Node, b puppet) {
+			conn, err := b.stream.Dial("a", time.Second)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer conn.Close()
 			go conn.Write(data)
-			synctest.Wait()
+			time.Sleep(10 * flushTime)
 		})
 	})
 }

@@ -3,8 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"errors"
-	"slices"
+	"io"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,7 +17,7 @@ import (
 // raftTransport is the engine's own network transport over our port, with some
 // additions: requests of this node's own making (commit notices) can be put
 // among those from the network; messages and elections respect what snapshotLog
-// knows of the log; and heartbeats can be stopped for good.
+// knows of the log; and heartbeats take their turn with all other messages.
 //
 // Members are addressed by their ids: transport finds the present address at each
 // dial.
@@ -33,16 +32,8 @@ type raftTransport struct {
 	room     *room
 	// engine is set when the engine has started.
 	engine atomic.Pointer[raft.Raft]
-
-	heartbeats struct {
-		sync.Mutex
-		// stopped ends the fast path of heartbeats, which runs on goroutines
-		// that nobody waits for: after the engine is shut down it would write
-		// to a closed store.
-		stopped bool
-		// handled are those that the engine has now.
-		handled sync.WaitGroup
-	}
+	// heartbeats has room for one that is answered, and that the engine has not seen.
+	heartbeats chan raft.RPC
 }
 
 const (
@@ -79,8 +70,9 @@ func newRaftTransport(t *transport.Transport, stores *stores, members *membershi
 			MaxRPCsInFlight:       rpcsInFlight,
 			Logger:                logger,
 		}),
-		requests: make(chan raft.RPC),
-		contacts: contacts,
+		requests:   make(chan raft.RPC),
+		heartbeats: make(chan raft.RPC, 1),
+		contacts:   contacts,
 	}
 }
 
@@ -97,18 +89,42 @@ func (t *raftTransport) Consumer() <-chan raft.RPC { return t.requests }
 
 // run passes on the requests from the network until ctx ends.
 func (t *raftTransport) run(ctx context.Context) {
+	var skipping sync.WaitGroup // ends with the connections
+	defer skipping.Wait()
 	for {
 		select {
 		case request := <-t.NetworkTransport.Consumer():
-			if t.members.newcomer.Load() != nil {
+			switch snapshot, is := request.Command.(*raft.InstallSnapshotRequest); {
+			case t.members.newcomer.Load() != nil:
 				request.Respond(nil, errUnsettled)
-				continue
+			case is && t.reaches(ctx, snapshot):
+				skipping.Go(func() {
+					_, err := io.Copy(io.Discard, request.Reader)
+					request.Respond(&raft.InstallSnapshotResponse{Term: snapshot.Term, Success: true}, err)
+				})
+			default:
+				t.pass(ctx, request)
 			}
-			t.pass(ctx, request)
+		case heartbeat := <-t.heartbeats:
+			t.pass(ctx, heartbeat)
 		case <-ctx.Done():
 			return
 		}
 	}
+}
+
+// reaches reports whether this member has the last entry of a snapshot, and lets it apply
+// its own log up to there if so (Raft, figure 13, step 6). The engine would install the
+// snapshot, keep the entries after it, and forget the changes of the members among them.
+func (t *raftTransport) reaches(ctx context.Context, snapshot *raft.InstallSnapshotRequest) bool {
+	answer, ok := t.inject(ctx, &raft.AppendEntriesRequest{
+		RPCHeader:         snapshot.RPCHeader,
+		Term:              snapshot.Term,
+		PrevLogEntry:      snapshot.LastLogIndex,
+		PrevLogTerm:       snapshot.LastLogTerm,
+		LeaderCommitIndex: snapshot.LastLogIndex,
+	}).(*raft.AppendEntriesResponse)
+	return ok && answer.Success
 }
 
 func (t *raftTransport) pass(ctx context.Context, request raft.RPC) {
@@ -140,7 +156,7 @@ func (t *raftTransport) admit(ctx context.Context, message any) error {
 		}
 		return checkConfiguration(message.Configuration)
 	case *raft.RequestVoteRequest:
-		return t.consider(&message.RPCHeader, message.LastLogTerm, message.LastLogIndex)
+		return cmp.Or(t.consider(&message.RPCHeader, message.LastLogTerm, message.LastLogIndex), t.checkRepeated(message))
 	case *raft.RequestPreVoteRequest:
 		return t.consider(&message.RPCHeader, message.LastLogTerm, message.LastLogIndex)
 	case *raft.TimeoutNowRequest:
@@ -148,12 +164,6 @@ func (t *raftTransport) admit(ctx context.Context, message any) error {
 	}
 	return nil
 }
-
-// errUnsettled is why a member that has just joined elects nobody. It has no vote, but
-// may have had one before it lost its folder, and who has missed that would count it: a
-// candidate that lacks acknowledged entries could win with the votes of some that have
-// forgotten them.
-var errUnsettled = errors.New("this member has just joined, and does not know yet what the others have written")
 
 // redialPause is how often a leader tries a member that it cannot reach.
 const redialPause = 100 * time.Millisecond
@@ -166,6 +176,10 @@ const redialPause = 100 * time.Millisecond
 // It sends no more entries than firstEntries says. The engine reads from args
 // how far the member is after it, and goes on from there.
 func (t *raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if engine := t.engine.Load(); engine != nil && engine.CurrentTerm() > args.Term {
+		// The message was put together without a lock: parts of it may be a successor's.
+		return raft.ErrLeadershipLost
+	}
 	message := t.bounded(args)
 	for {
 		err := t.NetworkTransport.AppendEntries(id, target, &message, resp)
@@ -208,44 +222,6 @@ func (t *raftTransport) leads(term uint64) bool {
 	return engine != nil && engine.State() == raft.Leader && engine.CurrentTerm() == term
 }
 
-// errTainted keeps this node from being elected; see snapshotLog.
-var errTainted = errors.New("this node's log contradicts its snapshot, and is about to be mended by the leader")
-
-// mayStand returns why this node must not be elected.
-func (t *raftTransport) mayStand() error {
-	if t.log.tainted() {
-		return errTainted
-	}
-	if t.room.full.Load() {
-		return errDiskFull
-	}
-	last, of, err := t.log.lastEntry()
-	if t.members.newcomer.Load() != nil || precedes(of, last, t.stable) {
-		return errUnsettled
-	}
-	return err
-}
-
-// RequestVote implements raft.Transport.
-func (t *raftTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	if err := t.mayStand(); err != nil {
-		return err
-	}
-	err := t.NetworkTransport.RequestVote(id, target, args, resp)
-	t.heard(id, 0, err)
-	return err
-}
-
-// RequestPreVote implements raft.WithPreVote.
-func (t *raftTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	if err := t.mayStand(); err != nil {
-		return err
-	}
-	err := t.NetworkTransport.RequestPreVote(id, target, args, resp)
-	t.heard(id, 0, err)
-	return err
-}
-
 // heard notes the outcome of a message, unless it failed since this node ends or the
 // member was removed.
 func (t *raftTransport) heard(id raft.ServerID, index uint64, err error) {
@@ -254,77 +230,15 @@ func (t *raftTransport) heard(id raft.ServerID, index uint64, err error) {
 	}
 }
 
-// inject lets the engine handle a request of this node's own making.
-func (t *raftTransport) inject(ctx context.Context, request any) {
-	answer := make(chan raft.RPCResponse, 1)
-	t.pass(ctx, raft.RPC{Command: request, RespChan: answer})
+// inject lets the engine handle a request of this node's own making, and returns its
+// answer: nil if there is none.
+func (t *raftTransport) inject(ctx context.Context, request any) any {
+	answers := make(chan raft.RPCResponse, 1)
+	t.pass(ctx, raft.RPC{Command: request, RespChan: answers})
 	select {
-	case <-answer:
+	case answer := <-answers:
+		return answer.Response
 	case <-ctx.Done():
-	}
-}
-
-// SetHeartbeatHandler implements raft.Transport.
-func (t *raftTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
-	t.NetworkTransport.SetHeartbeatHandler(func(heartbeat raft.RPC) {
-		if !t.beginHeartbeat() {
-			heartbeat.Respond(nil, raft.ErrTransportShutdown)
-			return
-		}
-		defer t.heartbeats.handled.Done()
-		if t.members.newcomer.Load() != nil {
-			heartbeat.Respond(nil, errUnsettled)
-			return
-		}
-		handle(heartbeat)
-	})
-}
-
-// beginHeartbeat counts one as handled, unless they are stopped.
-func (t *raftTransport) beginHeartbeat() bool {
-	t.heartbeats.Lock()
-	defer t.heartbeats.Unlock()
-	if !t.heartbeats.stopped {
-		t.heartbeats.handled.Add(1)
-	}
-	return !t.heartbeats.stopped
-}
-
-// stopHeartbeats refuses all later ones and waits for those under way. One that brings a
-// new term waits for the disk.
-func (t *raftTransport) stopHeartbeats() {
-	t.heartbeats.Lock()
-	t.heartbeats.stopped = true
-	t.heartbeats.Unlock()
-	t.heartbeats.handled.Wait()
-}
-
-// consider returns nil if this member may vote for a candidate whose log ends with this
-// entry.
-func (t *raftTransport) consider(candidate *raft.RPCHeader, term, index uint64) error {
-	if !t.members.settled.Load() || precedes(term, index, t.stable) {
-		return errUnsettled
-	}
-	t.introduce(candidate, term, index)
-	return nil
-}
-
-// introduce lets the engine consider a candidate that is no voter as far as this
-// node has heard, if its log is newer than this node's: it may have been made one
-// by an entry that did not come here. When those who have that entry are gone, but
-// for the candidate, only this vote can make a leader again, and the engine would
-// refuse it for ever. Whether the candidate gets it is for Raft's rules to say. One
-// that was removed has no newer log, and stays refused.
-//
-// The engine looks for the candidate's id alone among the voters, and knows it by
-// its address else; so it is shown the id of one that is there.
-func (t *raftTransport) introduce(candidate *raft.RPCHeader, term, index uint64) {
-	configuration := t.members.latest()
-	voters := votersOf(configuration)
-	if len(voters) == 0 || slices.Contains(voters, string(candidate.ID)) {
-		return
-	}
-	if last, of, err := t.log.lastEntry(); err == nil && (term > of || term == of && index > last) {
-		candidate.ID = []byte(voters[0])
+		return nil
 	}
 }

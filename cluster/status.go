@@ -85,7 +85,7 @@ func (n *Node) Status() Status {
 		Level:         uint64(state.Level),
 		KnownLevel:    uint64(n.known),
 		Items:         state.Tree.Len(),
-		CommitIndex:   n.raft.CommitIndex(),
+		CommitIndex:   n.stores.parallel.safe(n.raft.CommitIndex()),
 		AppliedIndex:  state.Index,
 		SnapshotIndex: n.stores.covered.newest(),
 		DiskFree:      n.room.free.Load(),

@@ -1,0 +1,184 @@
+package cluster
+
+import (
+	"io"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/fsm"
+	"example.com/gstate/transport"
+	"example.com/gstate/transport/memnet"
+)
+
+// puppet is the member b, which says to the member a what a test wants.
+type puppet struct {
+	t      *testing.T
+	stream raft.StreamLayer
+	wire   *raft.NetworkTransport
+}
+
+var fromPuppet = raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("b"), Addr: []byte("b")}
+
+// slowVotes takes flushTime to store a term or a vote.
+type slowVotes struct{ raft.StableStore }
+
+const flushTime = 10 * time.Millisecond
+
+func (s slowVotes) Set(key, value []byte) error {
+	time.Sleep(flushTime)
+	return s.StableStore.Set(key, value)
+}
+
+// withPuppet runs a test in virtual time with a follower that has entry 1, of term 1.
+func withPuppet(t *testing.T, test func(t *testing.T, a *Node, b puppet)) {
+	synctest.Test(t, func(t *testing.T) {
+		network := memnet.New()
+		cfg := inMemory(network, Peer{"a", "a:7000"}, Peer{"b", "b:7000"})
+		tune := cfg.Tune
+		cfg.Tune = func(e *Engine) { tune(e); e.Stable = slowVotes{e.Stable} }
+		a, err := Open(t.Context(), cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer a.Close()
+		synctest.Wait()
+		a.members.newcomer.Store(nil) // as if it had met b
+		a.members.settled.Store(true)
+		peer, err := transport.Open(t.Context(), transport.Config{
+			Network: network.Host("b"), Listen: "b:7000", Cluster: a.identity.ClusterID, ID: "b", Resolve: a.members.address,
+			Known: func(string) bool { return true },
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer peer.Close()
+		b := puppet{t: t, stream: peer.StreamLayer()}
+		b.wire = raft.NewNetworkTransport(b.stream, 0, time.Minute, io.Discard)
+		defer b.wire.Close()
+		test(t, a, b)
+	})
+}
+
+// send sends entries or a heartbeat, and waits until all that follows from it is done.
+func (b puppet) send(message raft.AppendEntriesRequest) {
+	b.t.Helper()
+	message.RPCHeader = fromPuppet
+	if err := b.wire.AppendEntries("a", "a", &message, new(raft.AppendEntriesResponse)); err != nil {
+		b.t.Fatal(err)
+	}
+	time.Sleep(4 * flushTime)
+}
+
+// elected reports whether the puppet gets the vote, with a log that ends in a term.
+func (b puppet) elected(term, lastTerm uint64) bool {
+	var vote raft.RequestVoteResponse
+	err := b.wire.RequestVote("a", "a", &raft.RequestVoteRequest{RPCHeader: fromPuppet, Term: term, LastLogTerm: lastTerm, LastLogIndex: 1}, &vote)
+	return err == nil && vote.Granted
+}
+
+// agree says yes to everything until the test ends.
+func (b puppet) agree() {
+	for {
+		select {
+		case request := <-b.wire.Consumer():
+			switch message := request.Command.(type) {
+			case *raft.RequestVoteRequest:
+				request.Respond(&raft.RequestVoteResponse{Term: message.Term, Granted: true}, nil)
+			case *raft.AppendEntriesRequest:
+				request.Respond(&raft.AppendEntriesResponse{Term: message.Term, Success: true}, nil)
+			}
+		case <-b.t.Context().Done():
+			return
+		}
+	}
+}
+
+// TestTermDoesNotGoBackAfterAVote: else the member goes on acknowledging the entries of a
+// leader whose successor it has elected.
+func TestTermDoesNotGoBackAfterAVote(t *testing.T) {
+	withPuppet(t, func(t *testing.T, a *Node, b puppet) {
+		vote := make(chan bool)
+		go func() { vote <- b.elected(9, 1) }()
+		time.Sleep(flushTime / 2)
+		b.send(raft.AppendEntriesRequest{Term: 8})
+		if granted, term := <-vote, a.raft.CurrentTerm(); !granted || term != 9 {
+			t.Errorf("voted in term 9: %v, and is in term %d", granted, term)
+		}
+	})
+}
+
+// TestDeposedLeaderWritesNoEntryInTheTermOfItsSuccessor: it would take that entry for the
+// successor's own with the same index, and apply it.
+func TestDeposedLeaderWritesNoEntryInTheTermOfItsSuccessor(t *testing.T) {
+	withPuppet(t, func(t *testing.T, a *Node, b puppet) {
+		go b.agree()
+		a.raftTransport.inject(t.Context(), timeoutNow())
+		time.Sleep(5 * flushTime)
+		if a.raft.State() != raft.Leader {
+			t.Fatal("it was not elected")
+		}
+		b.send(raft.AppendEntriesRequest{Term: 9})
+		refusal := a.raft.Apply(fsm.EncodeEntry([][]byte{fsm.EncodeTick(1)}), 0).Error()
+		if index, term, err := a.stores.covered.lastEntry(); term == 9 || err != nil || refusal != raft.ErrNotLeader {
+			t.Errorf("entry %d is of term %d (%v), and the write ended with %v", index, term, err, refusal)
+		}
+	})
+}
+
+// TestDeposedLeaderSendsNothingThatItMayHaveFromItsSuccessor: entries, or a commit index.
+func TestDeposedLeaderSendsNothingThatItMayHaveFromItsSuccessor(t *testing.T) {
+	withPuppet(t, func(t *testing.T, a *Node, b puppet) {
+		go b.agree()
+		b.send(raft.AppendEntriesRequest{Term: 9})
+		for term, want := range map[uint64]bool{8: false, 9: true} {
+			var answer raft.AppendEntriesResponse
+			if err := a.raftTransport.AppendEntries("b", "b", &raft.AppendEntriesRequest{Term: term}, &answer); answer.Success != want {
+				t.Errorf("in term 9 a message of term %d has arrived: %v, error %v", term, answer.Success, err)
+			}
+		}
+	})
+}
+
+func TestVoteThatACrashHasTornElectsNobodyWithAnOlderLog(t *testing.T) {
+	withPuppet(t, func(t *testing.T, a *Node, b puppet) {
+		if !b.elected(2, 1) {
+			t.Fatal("no vote for an equal log")
+		}
+		b.send(raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 1, PrevLogTerm: 1, Entries: []*raft.Log{{Index: 2, Term: 3, Type: raft.LogNoop}}})
+		if err := a.stores.stable.SetUint64(keyVoteTerm, 9); err != nil { // the first half of a vote for another
+			t.Fatal(err)
+		}
+		if older, newer := b.elected(9, 1), b.elected(9, 4); older || !newer {
+			t.Errorf("a vote for an older log: %v, for a newer one: %v", older, newer)
+		}
+	})
+}
+
+func TestLateSnapshotTakesNoChangeOfTheMembersBack(t *testing.T) {
+	withPuppet(t, func(t *testing.T, a *Node, b puppet) {
+		tick := &raft.Log{Index: 2, Term: 9, Data: fsm.EncodeEntry([][]byte{fsm.EncodeTick(1)})}
+		b.send(raft.AppendEntriesRequest{Term: 9, PrevLogEntry: 1, PrevLogTerm: 1, Entries: []*raft.Log{tick}, LeaderCommitIndex: 2})
+		taken := a.raft.Snapshot()
+		if err := taken.Error(); err != nil {
+			t.Fatal(err)
+		}
+		meta, state, err := taken.Open()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer state.Close()
+		three := &raft.Log{Index: 3, Term: 9, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(formationOf([]string{"a", "b", "c"}))}
+		b.send(raft.AppendEntriesRequest{Term: 9, PrevLogEntry: 2, PrevLogTerm: 9, Entries: []*raft.Log{three}})
+		var answer raft.InstallSnapshotResponse
+		err = b.wire.InstallSnapshot("a", "a", &raft.InstallSnapshotRequest{
+			RPCHeader: fromPuppet, SnapshotVersion: meta.Version, Term: 9, LastLogIndex: 2, LastLogTerm: 9, Size: meta.Size,
+			Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex,
+		}, &answer, state)
+		if voters := a.members.voters(); err != nil || !answer.Success || len(voters) != 3 {
+			t.Errorf("the voters are %v; success %v, error %v", voters, answer.Success, err)
+		}
+	})
+}
