@@ -2,9 +2,11 @@ package cluster
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -40,7 +42,7 @@ type Recovery struct {
 // were never acknowledged are there. So choose the member that has most: Inspect each.
 //
 // It refuses with ErrMajorityLives if members that make a majority together with this
-// one are running. It asks all other voters, at the addresses that the log or cfg.Peers
+// one are running, also if a certificate is refused. It asks all other voters, at the addresses that the log or cfg.Peers
 // has, and is ErrInvalid where there is none. The former members do no harm should they
 // come back: they belong to another cluster, and both refuse each other. But clients
 // that reach them see the old one: keep them off.
@@ -131,7 +133,16 @@ func answers(ctx context.Context, t *transport.Transport, id string) bool {
 	defer cancel()
 	_, err := t.Call(ctx, id, kindTerm, nil)
 	_, refused := errors.AsType[*transport.RemoteError](err)
-	return err == nil || refused
+	return err == nil || refused || turnedAway(err)
+}
+
+// turnedAway reports whether a call has failed although somebody is there: one side does not
+// accept the other, or its certificate.
+func turnedAway(err error) bool {
+	network, _ := errors.AsType[*net.OpError](err)
+	return errors.Is(err, transport.ErrUnknownPeer) || errors.Is(err, transport.ErrVersion) || errors.Is(err, transport.ErrBusy) ||
+		errors.As(err, new(x509.CertificateInvalidError)) || errors.As(err, new(x509.UnknownAuthorityError)) ||
+		network != nil && network.Op == "remote error" // an alert of TLS has no type that could be asked for
 }
 
 // findable returns what is known of where the voters are. There must be an address of

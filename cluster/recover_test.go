@@ -6,10 +6,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/transport"
+	"example.com/gstate/transport/certs"
 )
 
 // onDisk gives the members of a cluster in virtual time real folders.
@@ -190,4 +193,44 @@ func TestSoleFounderIsRecoveredUnderAnotherNameWithItsSettings(t *testing.T) {
 			t.Errorf("it has %v and %+v", got.Root().Value(), settings)
 		}
 	})
+}
+
+func TestExpiredCertificateMakesNoSecondClusterBesideALivingOne(t *testing.T) {
+	for name, expired := range map[string][]string{"its own": {"a"}, "those of the others": {"b", "c"}} {
+		t.Run(name, func(t *testing.T) {
+			folders, _ := onDisk(t)
+			secure := withCertificates(t, expired)
+			inVirtualTime(t, 3, func(cfg *cluster.Config) { folders(cfg); secure(cfg) }, func(t *testing.T, v *virtual) {
+				v.set("a", 1)
+				v.stop("a")
+				cfg := v.configOf("a")
+				time.Sleep(2 * time.Minute)
+				if _, err := cluster.Recover(within(t, time.Minute), cfg, true); !errors.Is(err, cluster.ErrMajorityLives) {
+					t.Errorf("beside two members that run: %v", err)
+				}
+			})
+		})
+	}
+}
+
+// withCertificates lets members speak TLS. The certificates of some are good for a minute.
+func withCertificates(t *testing.T, brief []string) func(*cluster.Config) {
+	authority := sync.OnceValues(certs.NewAuthority) // in virtual time
+	return func(cfg *cluster.Config) {
+		issuer, err := authority()
+		if err != nil {
+			t.Fatal(err)
+		}
+		request := certs.Request{Name: certs.Member(cfg.ID)}
+		if slices.Contains(brief, cfg.ID) {
+			request.NotAfter = time.Now().Add(time.Minute)
+		}
+		root, rootErr := issuer.Pair()
+		pair, pairErr := issuer.Issue(request)
+		own, err := certs.ParseCredentials(pair, root.Certificate)
+		if err := errors.Join(rootErr, pairErr, err); err != nil {
+			t.Fatal(err)
+		}
+		cfg.Network = transport.TLS{Network: cfg.Network, Credentials: func() certs.Credentials { return own }}
+	}
 }
