@@ -251,7 +251,7 @@
 // membership, also that of an instance that is gone, and [Node.Leave] this node's own.
 // Any node takes these calls, and each may be repeated.
 //
-// The leader sees to it that there are three voters, or as many as have formed the
+// The leader sees to it that there are at least three voters, or as many as have formed the
 // cluster, or as [Node.SetSettings] says: a member without a vote that has been up to
 // date for ten seconds gets one that is missing, and that of a voter that is silent for
 // [Config].ReplaceAfter. A member that has moved tells the others its new address by

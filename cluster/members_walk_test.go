@@ -37,6 +37,9 @@ func TestClusterLivesThroughItsYears(t *testing.T) {
 		v.join("e")
 		v.awaitMembers("a* b* c* d e")
 
+		if err := v.nodes["a"].TransferLeadership(within(t, time.Minute), "c"); err != nil {
+			t.Fatal(err)
+		}
 		v.net.Crash("c")
 		w.stop("c")
 		v.awaitMembers("a* b* c d* e")
@@ -75,7 +78,7 @@ func TestClusterLivesThroughItsYears(t *testing.T) {
 		stop()
 		clients.Wait()
 		w.check()
-		if w.longest > 5*time.Second {
+		if w.longest > 2*cluster.DefaultHeartbeatTimeout+cluster.DefaultElectionTimeout {
 			t.Errorf("writes stood still for %v", w.longest)
 		}
 	})

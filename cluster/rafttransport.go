@@ -3,8 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"io"
-	"sync"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -89,19 +88,14 @@ func (t *raftTransport) Consumer() <-chan raft.RPC { return t.requests }
 
 // run passes on the requests from the network until ctx ends.
 func (t *raftTransport) run(ctx context.Context) {
-	var skipping sync.WaitGroup // ends with the connections
-	defer skipping.Wait()
 	for {
 		select {
 		case request := <-t.NetworkTransport.Consumer():
 			switch snapshot, is := request.Command.(*raft.InstallSnapshotRequest); {
 			case t.members.newcomer.Load() != nil:
 				request.Respond(nil, errUnsettled)
-			case is && t.reaches(ctx, snapshot):
-				skipping.Go(func() {
-					_, err := io.Copy(io.Discard, request.Reader)
-					request.Respond(&raft.InstallSnapshotResponse{Term: snapshot.Term, Success: true}, err)
-				})
+			case is:
+				t.install(ctx, request, snapshot)
 			default:
 				t.pass(ctx, request)
 			}
@@ -111,20 +105,6 @@ func (t *raftTransport) run(ctx context.Context) {
 			return
 		}
 	}
-}
-
-// reaches reports whether this member has the last entry of a snapshot, and lets it apply
-// its own log up to there if so (Raft, figure 13, step 6). The engine would install the
-// snapshot, keep the entries after it, and forget the changes of the members among them.
-func (t *raftTransport) reaches(ctx context.Context, snapshot *raft.InstallSnapshotRequest) bool {
-	answer, ok := t.inject(ctx, &raft.AppendEntriesRequest{
-		RPCHeader:         snapshot.RPCHeader,
-		Term:              snapshot.Term,
-		PrevLogEntry:      snapshot.LastLogIndex,
-		PrevLogTerm:       snapshot.LastLogTerm,
-		LeaderCommitIndex: snapshot.LastLogIndex,
-	}).(*raft.AppendEntriesResponse)
-	return ok && answer.Success
 }
 
 func (t *raftTransport) pass(ctx context.Context, request raft.RPC) {
@@ -160,6 +140,10 @@ func (t *raftTransport) admit(ctx context.Context, message any) error {
 	case *raft.RequestPreVoteRequest:
 		return t.consider(&message.RPCHeader, message.LastLogTerm, message.LastLogIndex)
 	case *raft.TimeoutNowRequest:
+		if t.engine.Load().State() != raft.Follower {
+			// A candidate would go on storing changes of the members, and count votes as before.
+			return errors.New("this member leads, or stands for election already")
+		}
 		return t.mayStand() // else its new term would depose the leader for nothing
 	}
 	return nil
@@ -176,8 +160,7 @@ const redialPause = 100 * time.Millisecond
 // It sends no more entries than firstEntries says. The engine reads from args
 // how far the member is after it, and goes on from there.
 func (t *raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if engine := t.engine.Load(); engine != nil && engine.CurrentTerm() > args.Term {
-		// The message was put together without a lock: parts of it may be a successor's.
+	if t.over(args.Term) {
 		return raft.ErrLeadershipLost
 	}
 	message := t.bounded(args)
@@ -216,6 +199,13 @@ func firstEntries(entries []*raft.Log) []*raft.Log {
 	return entries
 }
 
+// over reports whether this node is in a later term. The engine puts messages together
+// without a lock, so that parts of one may then be a successor's.
+func (t *raftTransport) over(term uint64) bool {
+	engine := t.engine.Load()
+	return engine != nil && engine.CurrentTerm() > term
+}
+
 // leads reports whether this node still leads in the term.
 func (t *raftTransport) leads(term uint64) bool {
 	engine := t.engine.Load()
@@ -233,12 +223,19 @@ func (t *raftTransport) heard(id raft.ServerID, index uint64, err error) {
 // inject lets the engine handle a request of this node's own making, and returns its
 // answer: nil if there is none.
 func (t *raftTransport) inject(ctx context.Context, request any) any {
+	answer, _ := t.ask(ctx, raft.RPC{Command: request})
+	return answer.Response
+}
+
+// ask passes a request on and waits for the answer. It is false when ctx ends before.
+func (t *raftTransport) ask(ctx context.Context, request raft.RPC) (raft.RPCResponse, bool) {
 	answers := make(chan raft.RPCResponse, 1)
-	t.pass(ctx, raft.RPC{Command: request, RespChan: answers})
+	request.RespChan = answers
+	t.pass(ctx, request)
 	select {
 	case answer := <-answers:
-		return answer.Response
+		return answer, true
 	case <-ctx.Done():
-		return nil
+		return raft.RPCResponse{}, false
 	}
 }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"io"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,12 +34,18 @@ func (s slowVotes) Set(key, value []byte) error {
 }
 
 // withPuppet runs a test in virtual time with a follower that has entry 1, of term 1.
-func withPuppet(t *testing.T, test func(t *testing.T, a *Node, b puppet)) {
+func withPuppet(t *testing.T, test func(t *testing.T, a *Node, b puppet), tunes ...func(*Engine)) {
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New()
 		cfg := inMemory(network, Peer{"a", "a:7000"}, Peer{"b", "b:7000"})
-		tune := cfg.Tune
-		cfg.Tune = func(e *Engine) { tune(e); e.Stable = slowVotes{e.Stable} }
+		tunes := append([]func(*Engine){cfg.Tune}, tunes...)
+		cfg.SnapshotAge = time.Minute
+		cfg.Tune = func(e *Engine) {
+			for _, tune := range tunes {
+				tune(e)
+			}
+			e.Stable = slowVotes{e.Stable}
+		}
 		a, err := Open(t.Context(), cfg)
 		if err != nil {
 			t.Fatal(err)
@@ -179,6 +186,68 @@ func TestLateSnapshotTakesNoChangeOfTheMembersBack(t *testing.T) {
 		}, &answer, state)
 		if voters := a.members.voters(); err != nil || !answer.Success || len(voters) != 3 {
 			t.Errorf("the voters are %v; success %v, error %v", voters, answer.Success, err)
+		}
+	})
+}
+
+// halfSnapshot begins to send a snapshot, and then stands still until the test ends.
+func (b puppet) halfSnapshot() {
+	state, sending := io.Pipe()
+	b.t.Cleanup(func() { sending.Close() })
+	go b.wire.InstallSnapshot("a", "a", &raft.InstallSnapshotRequest{
+		RPCHeader: fromPuppet, SnapshotVersion: 1, Term: 8, LastLogIndex: 7, LastLogTerm: 8, Size: 1 << 20,
+		Configuration: raft.EncodeConfiguration(formationOf([]string{"a", "b"})),
+	}, new(raft.InstallSnapshotResponse), state)
+	go sending.Write(make([]byte, 1<<19))
+	time.Sleep(4 * flushTime)
+}
+
+func TestMemberVotesThoughItsLeaderStandsStillWithinASnapshot(t *testing.T) {
+	withPuppet(t, func(t *testing.T, a *Node, b puppet) {
+		b.halfSnapshot()
+		if a.raft.CurrentTerm() != 8 || !b.elected(9, 8) {
+			t.Errorf("no vote within a minute, in term %d", a.raft.CurrentTerm())
+		}
+	})
+}
+
+// heldSnapshots counts the snapshots that are begun, and lets none go on until let is closed.
+type heldSnapshots struct {
+	raft.SnapshotStore
+	begun atomic.Int32
+	let   chan struct{}
+}
+
+func (s *heldSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport) (raft.SnapshotSink, error) {
+	s.begun.Add(1)
+	<-s.let
+	return s.SnapshotStore.Create(v, index, term, c, at, t)
+}
+
+func TestOwnSnapshotDoesNotEndAfterANewerOneOfTheLeader(t *testing.T) {
+	store := &heldSnapshots{SnapshotStore: raft.NewInmemSnapshotStore()}
+	withPuppet(t, func(t *testing.T, a *Node, b puppet) {
+		tick := &raft.Log{Index: 2, Term: 8, Data: fsm.EncodeEntry([][]byte{fsm.EncodeTick(1)})}
+		b.send(raft.AppendEntriesRequest{Term: 8, PrevLogEntry: 1, PrevLogTerm: 1, Entries: []*raft.Log{tick}, LeaderCommitIndex: 2})
+		time.Sleep(a.cfg.SnapshotAge + snapshotCheck)
+		b.halfSnapshot()
+		atOnce := store.begun.Load()
+		close(store.let)
+		time.Sleep(4 * flushTime)
+		if all := store.begun.Load(); atOnce != 1 || all != 2 {
+			t.Errorf("%d snapshots at once, and %d in all", atOnce, all)
+		}
+	}, func(e *Engine) { e.Snapshots, store.let = store, make(chan struct{}) })
+}
+
+func TestCandidateThatWasToldToStandStillGivesWayToItsLeader(t *testing.T) {
+	withPuppet(t, func(t *testing.T, a *Node, b puppet) {
+		time.Sleep(3 * a.cfg.HeartbeatTimeout)
+		before := a.raft.State()
+		a.raftTransport.inject(t.Context(), timeoutNow())
+		b.send(raft.AppendEntriesRequest{Term: 1})
+		if after := a.raft.State(); before != raft.Candidate || after != raft.Follower {
+			t.Errorf("%v, and then %v", before, after)
 		}
 	})
 }

@@ -35,6 +35,8 @@ type snapshotLog struct {
 	// made is the snapshot that was completed last, never nil. Before the first of
 	// this process it has the time of the start, and the size of the one before.
 	made atomic.Pointer[snapshotMade]
+	// busy has a token while a snapshot is taken or installed.
+	busy chan struct{}
 
 	mu struct {
 		sync.Mutex
@@ -53,7 +55,7 @@ type snapshotLog struct {
 // the log leads from there to where the damaged one was. Else it would have
 // lost what it has acknowledged.
 func newSnapshotLog(logs raft.LogStore, from snapshots) (*snapshotLog, error) {
-	s := &snapshotLog{LogStore: logs}
+	s := &snapshotLog{LogStore: logs, busy: make(chan struct{}, 1)}
 	s.made.Store(&snapshotMade{at: time.Now()})
 	s.mu.index, s.mu.term = from.index, from.term
 	if from.damage != nil {
@@ -71,6 +73,18 @@ func newSnapshotLog(logs raft.LogStore, from snapshots) (*snapshotLog, error) {
 		return s, err
 	}
 	return s, s.forget(max(last, s.mu.index))
+}
+
+// alone takes or installs a snapshot when no other is under way, unless ctx ends before. The
+// engine takes the one that ends last for the newest: were that its own, it would later send
+// a follower the other one for ever, not knowing what precedes its log.
+func (s *snapshotLog) alone(ctx context.Context, snapshot func()) {
+	select {
+	case s.busy <- struct{}{}:
+		defer func() { <-s.busy }()
+		snapshot()
+	case <-ctx.Done():
+	}
 }
 
 // bounds returns the first and the last index of the log, 0 when it is empty.
@@ -133,7 +147,7 @@ func (s *snapshotLog) tainted() bool {
 // stored is called when a snapshot is complete, before the engine uses it. One
 // that the log does not go with came from the leader, and nothing is done until
 // the state machine has taken it: it may turn out to be unreadable, and the log is
-// still needed. Meanwhile this node may complete one of its own.
+// still needed.
 func (s *snapshotLog) stored(index, term uint64) error {
 	_, matches, err := s.compare(index, term)
 	if err != nil {

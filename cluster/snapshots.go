@@ -30,9 +30,11 @@ func (s *snapshotter) run(ctx context.Context) {
 	for {
 		select {
 		case <-ticker.C:
-			if s.due() {
-				s.take()
-			}
+			s.node.stores.covered.alone(ctx, func() {
+				if s.due() {
+					s.take()
+				}
+			})
 		case <-ctx.Done():
 			return
 		}

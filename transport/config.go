@@ -105,7 +105,8 @@ type Config struct {
 
 	// SilenceTimeout is how long a request connection may be silent before it
 	// is closed; zero means DefaultSilenceTimeout. The dialling side sends a
-	// ping every quarter of it.
+	// ping every quarter of it. A connection of Raft may be so long silent within
+	// a request.
 	SilenceTimeout time.Duration
 
 	// MaxBodyBytes is the largest body of a request or response that this node

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -50,7 +51,7 @@ type streamLayer struct {
 func (l *streamLayer) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.arrived:
-		return raftConn{c}, nil
+		return &raftConn{conn: c}, nil
 	case <-l.ctx.Done():
 		return nil, fmt.Errorf("raft stream: %w", ErrClosed)
 	}
@@ -59,11 +60,26 @@ func (l *streamLayer) Accept() (net.Conn, error) {
 // raftConn is an accepted connection as Raft's reader sees it. That logs every
 // end of a connection but io.EOF as an error, also the end that this node's own
 // Close makes.
-type raftConn struct{ *conn }
+type raftConn struct {
+	*conn
+	// begun says that a request has begun, and is not answered.
+	begun atomic.Bool
+}
 
-// Read reads as the connection does, as long as its peer is heeded.
-func (c raftConn) Read(b []byte) (int, error) {
+// Write writes an answer, after which the peer may be silent for any time.
+func (c *raftConn) Write(b []byte) (int, error) {
+	c.begun.Store(false)
+	return c.conn.Write(b)
+}
+
+// Read reads as the connection does, as long as its peer is heeded, and is not silent within
+// a request for Config.SilenceTimeout: Raft does nothing else while it reads a snapshot.
+func (c *raftConn) Read(b []byte) (int, error) {
+	if c.begun.Load() {
+		defer time.AfterFunc(c.t.cfg.SilenceTimeout, func() { c.Close() }).Stop()
+	}
 	n, err := c.conn.Read(b)
+	c.begun.Store(true)
 	if !c.t.cfg.Heeded(c.peer) { // which was set before Raft got the connection
 		return 0, io.EOF
 	}
