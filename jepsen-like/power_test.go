@@ -19,7 +19,7 @@ func TestAcknowledgedWritesOutlivePowerCutsOfAllNodes(t *testing.T) {
 	config.Nemeses = []string{nemesis.PowerCutAllName}
 	result, printed, err := onRealNodes(t, config)
 	if errors.Is(err, disk.ErrUnavailable) {
-		return
+		t.Skip("NOT RUN: ", err)
 	}
 	// A machine that is busy may see too few writes to say anything.
 	if err != nil || result.Outcome() == harness.Violation {

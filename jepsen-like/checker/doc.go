@@ -76,7 +76,7 @@
 //     they all mostly say so, that is Undecided. The last result is the one that a query
 //     gives.
 //   - Digests: two trees of one revision have one digest, all the while.
-//   - Resources: memory, descriptors and threads of a node stay beneath a bound, and
+//   - Resources: memory, descriptors, threads and goroutines of a node stay beneath a bound, and
 //     in one life do not grow on and on.
 //
 // Witness, Revisions and Items rest on what the cluster promises of revisions: they are dense,

@@ -54,6 +54,7 @@ func TestResources(t *testing.T) {
 			}
 		}, 0},
 		{"files grow", func(second int, s *history.Sample) { s.Files += 2 * second }, 1},
+		{"goroutines grow", func(second int, s *history.Sample) { s.Goroutines += 10 * second }, 1},
 		{"threads grow", func(second int, s *history.Sample) { s.Threads += second }, 1},
 		{"files grow while it warms up", func(second int, s *history.Sample) { s.Files += min(200, 20*second) }, 0},
 		{"files grow from life to life", func(second int, s *history.Sample) { s.Start, s.Files = 1+second/20, s.Files+2*second }, 0},

@@ -13,19 +13,21 @@ import (
 // end, far above what a node of a run takes.
 const (
 	maxMemory         = 256 << 20
-	memoryPerRevision = 16 << 10
+	memoryPerRevision = 4 << 10
 	maxFiles          = 256
 	maxThreads        = 128
+	maxGoroutines     = 2000
 )
 
 // How much more a node may take later in its life than before, when it has run for
 // warmUp, and then for longer than steady.
 const (
-	warmUp         = 10 * time.Second
-	steady         = 20 * time.Second
-	maxMoreMemory  = 64 << 20
-	maxMoreFiles   = 48
-	maxMoreThreads = 24
+	warmUp            = 10 * time.Second
+	steady            = 20 * time.Second
+	maxMoreMemory     = 64 << 20
+	maxMoreFiles      = 48
+	maxMoreThreads    = 24
+	maxMoreGoroutines = 200
 )
 
 // Resources checks what the nodes have taken of the machine: never more than a
@@ -47,7 +49,8 @@ func Resources(events []history.Event) []Finding {
 			order = append(order, at)
 		}
 		lives[at] = append(lives[at], event)
-		if event.Files > maxFiles || event.Threads > maxThreads || event.Memory > memoryAt(maxMemory, event.TreeRevision) {
+		if event.Files > maxFiles || event.Threads > maxThreads || event.Goroutines > maxGoroutines ||
+			event.Memory > memoryAt(maxMemory, event.TreeRevision) {
 			findings = append(findings, resourcesFinding(event, "node %s takes too much: %s", event.Node, usageOf(event)))
 		}
 	}
@@ -78,6 +81,7 @@ func growth(looks []history.Event) []Finding {
 		{"memory", func(e history.Event) int64 { return e.Memory }, memoryAt(maxMoreMemory, uint64(max(0, revisions)))},
 		{"files", func(e history.Event) int64 { return int64(e.Files) }, maxMoreFiles},
 		{"threads", func(e history.Event) int64 { return int64(e.Threads) }, maxMoreThreads},
+		{"goroutines", func(e history.Event) int64 { return int64(e.Goroutines) }, maxMoreGoroutines},
 	} {
 		if least(after, taken.of)-median(before, taken.of) > taken.more {
 			last := len(looks) - 1
@@ -110,8 +114,8 @@ func least(events []history.Event, of func(history.Event) int64) int64 {
 }
 
 func usageOf(event history.Event) string {
-	return fmt.Sprintf("%d MiB, %d files and %d threads at %v and revision %d",
-		event.Memory>>20, event.Files, event.Threads, event.Time.Round(time.Millisecond), event.TreeRevision)
+	return fmt.Sprintf("%d MiB, %d files, %d threads and %d goroutines at %v and revision %d",
+		event.Memory>>20, event.Files, event.Threads, event.Goroutines, event.Time.Round(time.Millisecond), event.TreeRevision)
 }
 
 func resourcesFinding(event history.Event, text string, values ...any) Finding {

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 
 	"example.com/gstate/jepsen-like/history"
 )
@@ -130,4 +131,15 @@ func numberOf(value json.RawMessage) (int64, error) {
 		number = field
 	}
 	return number, nil
+}
+
+// Goroutines returns how many a node has, by its metrics. It waits until ctx ends.
+func (c *Client) Goroutines(ctx context.Context, node string) (count int, err error) {
+	_, metrics, err := c.send(ctx, http.MethodGet, node, "/metrics", nil, nil)
+	if err != nil {
+		return 0, err
+	}
+	_, rest, _ := strings.Cut(string(metrics), "\ngstate_go_goroutines ")
+	_, err = fmt.Sscan(rest, &count)
+	return count, err
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -27,13 +28,12 @@ type place struct {
 	dir  string
 }
 
-// newPlace returns nothing where there can be no disk. Then the error has to say
-// so: that is all there is to test.
+// newPlace ends the test where there can be no disk.
 func newPlace(t *testing.T) *place {
 	t.Helper()
 	room, err := disk.NewRoom()
 	if errors.Is(err, disk.ErrUnavailable) {
-		return nil
+		t.Skip("NOT RUN: ", err)
 	}
 	must(t, err)
 	t.Cleanup(func() { must(t, room.Close()) })
@@ -41,7 +41,7 @@ func newPlace(t *testing.T) *place {
 	must(t, os.Mkdir(p.dir, 0o755))
 	p.disk, err = room.Make(p.dir)
 	if errors.Is(err, disk.ErrUnavailable) {
-		return nil
+		t.Skip("NOT RUN: ", err)
 	}
 	must(t, err)
 	t.Cleanup(func() { must(t, p.disk.Close()) })
@@ -83,9 +83,6 @@ func (p *place) has(name string) bool {
 
 func TestADiskThatWasShutDownHasWhatWasFlushedAndNothingElse(t *testing.T) {
 	p := newPlace(t)
-	if p == nil {
-		return
-	}
 	must(t, p.write("flushed", true))
 	must(t, p.write("written", false))
 	must(t, p.disk.ShutDown())
@@ -103,9 +100,6 @@ func TestADiskThatWasShutDownHasWhatWasFlushedAndNothingElse(t *testing.T) {
 
 func TestADiskThatIsPluggedInAnewWithoutAShutDownHasAllThatWasWritten(t *testing.T) {
 	p := newPlace(t)
-	if p == nil {
-		return
-	}
 	must(t, p.write("written", false))
 	must(t, p.disk.Replug())
 	if !p.has("written") {
@@ -115,9 +109,6 @@ func TestADiskThatIsPluggedInAnewWithoutAShutDownHasAllThatWasWritten(t *testing
 
 func TestAFullDiskTakesNothingUntilItIsFreed(t *testing.T) {
 	p := newPlace(t)
-	if p == nil {
-		return
-	}
 	must(t, p.disk.Fill())
 	if err := p.write("more", true); err == nil || !strings.Contains(err.Error(), "no space left") {
 		t.Errorf("a full disk takes a write, error %v", err)
@@ -128,9 +119,6 @@ func TestAFullDiskTakesNothingUntilItIsFreed(t *testing.T) {
 
 func TestAPowerCutMakesNoRoomAndTakesNone(t *testing.T) {
 	p := newPlace(t)
-	if p == nil {
-		return
-	}
 	cut := func() {
 		must(t, p.disk.ShutDown())
 		must(t, p.disk.Replug())
@@ -149,9 +137,6 @@ func TestAPowerCutMakesNoRoomAndTakesNone(t *testing.T) {
 
 func TestNobodyElseSeesTheDisks(t *testing.T) {
 	p := newPlace(t)
-	if p == nil {
-		return
-	}
 	must(t, p.write("file", true))
 	if entries, err := os.ReadDir(p.dir); err != nil || len(entries) > 0 {
 		t.Errorf("outside of the room the disk is seen: %v, %v", entries, err)
@@ -160,9 +145,6 @@ func TestNobodyElseSeesTheDisks(t *testing.T) {
 
 func TestAFrozenDiskHoldsWritesUpUntilItIsThawed(t *testing.T) {
 	p := newPlace(t)
-	if p == nil {
-		return
-	}
 	if err := disk.CanFreeze(); err != nil {
 		if err := p.disk.Freeze(); !errors.Is(err, disk.ErrUnavailable) {
 			t.Errorf("got %v, want %v", err, disk.ErrUnavailable)
@@ -185,7 +167,7 @@ func TestAFrozenDiskHoldsWritesUpUntilItIsThawed(t *testing.T) {
 
 func TestAnotherFreezeFollowsAThaw(t *testing.T) {
 	p := newPlace(t)
-	if p == nil || disk.CanFreeze() != nil {
+	if disk.CanFreeze() != nil {
 		return
 	}
 	for range 3 {
@@ -199,9 +181,6 @@ func TestAnotherFreezeFollowsAThaw(t *testing.T) {
 
 func TestTheContentOfADiskOutlivesManyPowerCuts(t *testing.T) {
 	p := newPlace(t)
-	if p == nil {
-		return
-	}
 	for i := range 20 {
 		must(t, p.write(fmt.Sprint("flushed", i), true))
 		must(t, p.write(fmt.Sprint("written", i), false))
@@ -213,5 +192,18 @@ func TestTheContentOfADiskOutlivesManyPowerCuts(t *testing.T) {
 					i+1, j, p.has(fmt.Sprint("flushed", j)), p.has(fmt.Sprint("written", j)))
 			}
 		}
+	}
+}
+
+func TestADeadDiskFailsReadsToo(t *testing.T) {
+	p := newPlace(t)
+	must(t, p.write("file", true))
+	must(t, p.disk.ShutDown())
+	err := p.room.Do(func() error {
+		_, err := os.ReadFile(filepath.Join(p.dir, "file"))
+		return err
+	})
+	if !errors.Is(err, syscall.EIO) {
+		t.Errorf("a read ends with %v", err)
 	}
 }

@@ -91,11 +91,12 @@ func usage(events []history.Event) string {
 		most.Memory = max(most.Memory, event.Memory)
 		most.Files = max(most.Files, event.Files)
 		most.Threads = max(most.Threads, event.Threads)
+		most.Goroutines = max(most.Goroutines, event.Goroutines)
 	}
 	if most == (history.Usage{}) {
 		return "not to be seen here"
 	}
-	return fmt.Sprintf("no node took more than %d MiB, %d files and %d threads", most.Memory>>20, most.Files, most.Threads)
+	return fmt.Sprintf("no node took more than %d MiB, %d files, %d threads and %d goroutines", most.Memory>>20, most.Files, most.Threads, most.Goroutines)
 }
 
 // listFaults names the faults, how often each was made, how often it had an

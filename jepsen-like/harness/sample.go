@@ -15,6 +15,8 @@ const (
 	samplePeriod = 100 * time.Millisecond
 	// restingSample is one look in so many while the run rests.
 	restingSample = 50
+	// countingSample is one look in so many at which a node is asked for its goroutines.
+	countingSample = 10
 	// sampleTimeout is how long a node may take to answer: of what it says later,
 	// nobody knows from which moment it is.
 	sampleTimeout = samplePeriod / 2
@@ -39,6 +41,7 @@ type measured interface {
 func (h *Harness) watchNodes(ctx context.Context) {
 	ticks := time.NewTicker(samplePeriod)
 	defer ticks.Stop()
+	ids, goroutines := h.cluster.IDs(), map[string]int{}
 	for n := 0; ; n++ {
 		select {
 		case <-ctx.Done():
@@ -51,7 +54,19 @@ func (h *Harness) watchNodes(ctx context.Context) {
 		starts := h.starts()
 		sample := h.sample(ctx)
 		h.samples = append(h.samples, sample)
-		h.look(sample, starts)
+		h.look(sample, starts, goroutines)
+		if _, ok := h.cluster.(measured); ok && n%countingSample < len(ids) {
+			h.count(ctx, ids[n%countingSample], goroutines)
+		}
+	}
+}
+
+// count notes the goroutines of a node, if it tells them in time.
+func (h *Harness) count(ctx context.Context, id string, goroutines map[string]int) {
+	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
+	defer cancel()
+	if count, err := h.client.Goroutines(ctx, id); err == nil {
+		goroutines[id] = count
 	}
 }
 
@@ -65,7 +80,7 @@ func (h *Harness) starts() map[string]int {
 }
 
 // look records a sample of the nodes that were not started anew meanwhile.
-func (h *Harness) look(sample Sample, starts map[string]int) {
+func (h *Harness) look(sample Sample, starts, goroutines map[string]int) {
 	for _, id := range h.cluster.IDs() {
 		status, answered := sample.Statuses[id]
 		if !answered || starts[id] != h.cluster.Starts(id) {
@@ -75,7 +90,7 @@ func (h *Harness) look(sample Sample, starts map[string]int) {
 		if m, ok := h.cluster.(measured); ok {
 			seen.Usage = m.Usage(id)
 		}
-		seen.Start = starts[id]
+		seen.Start, seen.Goroutines = starts[id], goroutines[id]
 		h.recorder.Look(id, seen)
 	}
 }

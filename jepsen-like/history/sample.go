@@ -29,10 +29,11 @@ type Usage struct {
 	Start int `json:"start,omitempty"`
 	// Memory is what of it is in use, in bytes.
 	Memory int64 `json:"memory,omitempty"`
-	// Files counts open descriptors. Threads stands for goroutines, which cannot
-	// be seen from outside: one that blocks in the system has a thread.
-	Files   int `json:"files,omitempty"`
-	Threads int `json:"threads,omitempty"`
+	// Files counts open descriptors. Goroutines is the node's own word, a second old
+	// at most while it answers.
+	Files      int `json:"files,omitempty"`
+	Threads    int `json:"threads,omitempty"`
+	Goroutines int `json:"goroutines,omitempty"`
 }
 
 // SettledAt returns the event from which on the cluster had recovered from all

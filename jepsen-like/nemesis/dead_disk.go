@@ -5,7 +5,8 @@ const DeadDiskName = "dead-disk"
 
 // DeadDisk lets every write of a node fail until its disk is plugged in again,
 // with what it had flushed. The node must end by itself, and not say of anything
-// that it has stored it: what it reads may still be there, in memory. Make one
+// that it has stored it: what it has mapped may still be there, in memory,
+// while other reads of a real disk fail, too. Make one
 // with NewDeadDisk.
 type DeadDisk struct {
 	brief

@@ -26,7 +26,7 @@
 // undoes whatever it may have done, to any node. There are these:
 //
 //	kill, kill-all            SIGKILL of one node, or of all at once
-//	pause, long-pause         SIGSTOP, for a part of the period or for several
+//	pause, long-pause         SIGSTOP or the freezer, for a part of the period or for several
 //	starve                    a node gets a twentieth of a processor
 //	restart, rolling-restart  SIGTERM under load, of one node or of all in turn
 //	succession                a node is started while its predecessor still ends

@@ -36,8 +36,9 @@ func OfReleases(releases Releases) []Nemesis { return []Nemesis{NewUpgrade(relea
 type Upgrade struct {
 	operator
 	releases Releases
-	// back says that the target got the older program.
-	back bool
+	// back says that the target got the older program, and wentBack that any has: the
+	// first one that can does.
+	back, wentBack bool
 	// kept counts up to lastRestarts.
 	kept int
 }
@@ -61,18 +62,20 @@ func (u *Upgrade) Available() error {
 // Start gives the node its program.
 func (u *Upgrade) Start(target Target) (string, error) {
 	u.ran = u.releases.Running(target.Node)
-	u.back = target.Random.IntN(downgradeEvery) == 0 && u.releases.Upgraded(target.Node)
-	if u.kept < lastRestarts && u.isLast(target.Node) {
-		u.back, u.kept = true, u.kept+1
+	u.back = (target.Random.IntN(downgradeEvery) == 0 || !u.wentBack) && u.releases.Upgraded(target.Node)
+	u.wentBack = u.wentBack || u.back
+	keeps := u.kept < lastRestarts && u.isLast(target.Node)
+	if keeps {
+		u.kept++
 	}
 	if err := u.releases.End(target.Node); err != nil {
 		return "", err
 	}
-	if err := u.releases.Install(target.Node, !u.back); err != nil {
+	if err := u.releases.Install(target.Node, !u.back && !keeps); err != nil {
 		return "", err
 	}
 	_, err := u.releases.Open(target.Node)
-	return effectIf(u.back, "back"), err
+	return effectIf(u.back, "back") + effectIf(keeps, "not yet"), err
 }
 
 // isLast reports whether a node is the only one with the older program.

@@ -27,3 +27,6 @@ func awaitStop(p *os.Process) error {
 		}
 	}
 }
+
+// detached lets a child outlive the process group of the harness.
+func detached() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }

@@ -13,3 +13,6 @@ func attributes() *syscall.SysProcAttr { return nil }
 // awaitStop waits for nothing: a process that was sent SIGSTOP stands still a
 // moment later.
 func awaitStop(*os.Process) error { return nil }
+
+// detached asks for nothing: only Linux has the freezer that needs it.
+func detached() *syscall.SysProcAttr { return nil }

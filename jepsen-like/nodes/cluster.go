@@ -202,6 +202,7 @@ func (c *Cluster) watch(n *node, p *process) {
 	_ = p.command.Wait()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	_ = p.thaw() // of an error nothing follows for a process that is gone
 	switch p {
 	case n.process:
 		n.process = nil
@@ -259,8 +260,11 @@ func (c *Cluster) Resume(id string) error { return c.signal(id, resume, false) }
 
 func (c *Cluster) signal(id string, send func(*os.Process) error, paused bool) error {
 	return c.with(id, func(n *node) error {
-		if n.process == nil {
+		if n.process == nil || n.process.freezer != nil && paused {
 			return nil
+		}
+		if n.process.freezer != nil {
+			return n.process.thaw()
 		}
 		if err := ignoreEnded(send(n.process.command.Process)); err != nil {
 			return err

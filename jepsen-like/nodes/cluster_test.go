@@ -90,17 +90,35 @@ func TestAPausedNodeAnswersWhenItIsResumed(t *testing.T) {
 	for range 2 {
 		must(t, cluster.Pause("a"))
 	}
-	guests["a"].send("ping")
+	answersWhenResumed(t, cluster, guests["a"])
+}
+
+func TestAFrozenNodeIsResumedOrKilledAndLeavesNoControlGroup(t *testing.T) {
+	cluster, _, guests := running(t, 1)
+	if !cluster.Freeze("a") {
+		t.Skip("NOT RUN: this machine has no freezer that may be used")
+	}
+	answersWhenResumed(t, cluster, guests["a"])
+	if !cluster.Freeze("a") || cluster.Running("a") { // the group has the same name again
+		t.Error("it was not frozen a second time")
+	}
+	must(t, cluster.Kill("a"))
+	guests["a"].awaitEnd()
+}
+
+func answersWhenResumed(t *testing.T, cluster *nodes.Cluster, a *guest) {
+	t.Helper()
+	a.send("ping")
 	// This is the one place that has to wait to see that nothing happens.
-	must(t, guests["a"].connection.SetReadDeadline(time.Now().Add(100*time.Millisecond)))
-	if n, err := guests["a"].connection.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
+	must(t, a.connection.SetReadDeadline(time.Now().Add(100*time.Millisecond)))
+	if n, err := a.connection.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Fatalf("a paused node answers: %d bytes, %v", n, err)
 	}
-	must(t, guests["a"].connection.SetReadDeadline(time.Time{}))
+	must(t, a.connection.SetReadDeadline(time.Time{}))
 	for range 2 {
 		must(t, cluster.Resume("a"))
 	}
-	guests["a"].awaitPong()
+	a.awaitPong()
 }
 
 func TestAPausedNodeCanBeKilledAndStarted(t *testing.T) {

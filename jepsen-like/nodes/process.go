@@ -18,6 +18,8 @@ type process struct {
 	excuse Excuse
 	// paused is set from Pause to Resume.
 	paused bool
+	// freezer is set as well where Freeze has paused it.
+	freezer *freezer
 	// outdated says that the others may have written what its release does not know.
 	outdated bool
 	// ended is closed when the process has ended and its node knows it.

@@ -32,7 +32,7 @@ var promises = map[string]string{
 	"locks":         "Tokens rise, and only the last holder of a lock writes under it.",
 	"watches":       "A watch tells each change once, in order and rightly, from node to node, or says that it has left some out.",
 	"digests":       "Nodes of one revision have one digest, all the while.",
-	"resources":     "A node does not take more and more memory, descriptors or threads.",
+	"resources":     "A node does not take more and more memory, descriptors, threads or goroutines.",
 	"contract":      "Each answer is one of the HTTP contract, and none tells of a fault of the node.",
 	"crash":         "A node ends only when it is killed.",
 }

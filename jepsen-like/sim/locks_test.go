@@ -20,6 +20,8 @@ func TestLocksHaveOneHolder(t *testing.T) {
 const (
 	// locksInUse are so few that there are always some who wait.
 	locksInUse = 5
+	// elections is how many of them are won by a campaign: the same rules hold for a leader.
+	elections = 2
 	// lockTTL is as short as can be.
 	lockTTL = recipe.MinTTL
 )
@@ -78,7 +80,9 @@ func (l *locks) step(c *client, n node) {
 		return
 	}
 	take := mutex.Lock
-	if c.random.IntN(4) == 0 {
+	if tries := c.random.IntN(4) == 0; lock < elections {
+		take = func(ctx context.Context) (*recipe.Held, error) { return campaign(ctx, c, gate, lock) }
+	} else if tries {
 		take = mutex.TryLock
 	}
 	ctx, cancel := c.patience()
@@ -91,6 +95,19 @@ func (l *locks) step(c *client, n node) {
 		return
 	}
 	l.use(c, n, gate, l.granted(c, n, lock, held))
+}
+
+// campaign waits until the client is elected.
+func campaign(ctx context.Context, c *client, by recipe.Node, lock int) (*recipe.Held, error) {
+	election, err := recipe.NewElection(by, lockPath(lock), lockTTL)
+	if err != nil {
+		return nil, err
+	}
+	leadership, err := election.Campaign(ctx, c.process)
+	if err != nil {
+		return nil, err
+	}
+	return leadership.Held, nil
 }
 
 // use works under a lock, and gives it back.
