@@ -30,6 +30,7 @@ func TestProtectedMemberServesWhomItKnows(t *testing.T) {
 	secret := filepath.Join(dir, "billing.token")
 	sum := runProgram(t.Context(), "", "token", secret)
 	rules := file(t, "policy.json", `{"ops": {"certificate": "ops", "may": {"": "admin"}}, "billing": {"token": "`+strings.TrimSpace(sum.stdout)+`", "may": {"invoices": "write"}}}`)
+	t.Setenv("GSTATE_JOIN_TOKEN", "open-sesame")
 	node := startProgram(t, append(single(t, t.TempDir()), "--certs", filepath.Join(dir, "member-a"), "--policy", rules, "--log-level", "trace")...)
 	url := node.await(t, `ready: (https://\S+) `)[0]
 
@@ -60,7 +61,7 @@ func TestProtectedMemberServesWhomItKnows(t *testing.T) {
 	if strings.Contains(log, "[WARN]  node.http") {
 		t.Errorf("strangers can fill the log: %s", log)
 	}
-	for _, text := range []string{token, "PRIVATE KEY", "wrong", strings.TrimPrefix(policy.SumOf(token).String(), "sha256:")} {
+	for _, text := range []string{token, "open-sesame", "PRIVATE KEY", "wrong", strings.TrimPrefix(policy.SumOf(token).String(), "sha256:")} {
 		if strings.Contains(log, text) {
 			t.Errorf("the log has %q", text)
 		}

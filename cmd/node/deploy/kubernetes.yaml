@@ -74,6 +74,8 @@ spec:
               value: gstate-0=gstate-0.gstate:7000,gstate-1=gstate-1.gstate:7000,gstate-2=gstate-2.gstate:7000
             - name: GSTATE_CERTS
               value: /certs/$(GSTATE_ID)
+            - name: GSTATE_JOIN_TOKEN
+              valueFrom: { secretKeyRef: { name: gstate-join, key: token, optional: true } }
           ports:
             - { name: members, containerPort: 7000 }
             - { name: http, containerPort: 8000 }
