@@ -2,11 +2,9 @@ package cluster
 
 import (
 	"context"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -132,17 +130,8 @@ func answers(ctx context.Context, t *transport.Transport, id string) bool {
 	ctx, cancel := context.WithTimeout(ctx, recoverPatience)
 	defer cancel()
 	_, err := t.Call(ctx, id, kindTerm, nil)
-	_, refused := errors.AsType[*transport.RemoteError](err)
-	return err == nil || refused || turnedAway(err)
-}
-
-// turnedAway reports whether a call has failed although somebody is there: one side does not
-// accept the other, or its certificate.
-func turnedAway(err error) bool {
-	network, _ := errors.AsType[*net.OpError](err)
-	return errors.Is(err, transport.ErrUnknownPeer) || errors.Is(err, transport.ErrVersion) || errors.Is(err, transport.ErrBusy) ||
-		errors.As(err, new(x509.CertificateInvalidError)) || errors.As(err, new(x509.UnknownAuthorityError)) ||
-		network != nil && network.Op == "remote error" // an alert of TLS has no type that could be asked for
+	failed, ok := errors.AsType[*transport.CallError](err)
+	return err == nil || ok && failed.Reached()
 }
 
 // findable returns what is known of where the voters are. There must be an address of

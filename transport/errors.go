@@ -110,6 +110,14 @@ func (e *CallError) OutcomeUnknown() bool {
 	return e.Sent && !errors.Is(e.Err, ErrNoHandler)
 }
 
+// Reached reports whether the failure shows that the node runs: it has answered with an
+// error, or one side does not accept the other or its certificate.
+func (e *CallError) Reached() bool {
+	_, answered := errors.AsType[*RemoteError](e.Err)
+	return answered || refusedCertificate(e.To, e.Err) || errors.Is(e.Err, ErrNoHandler) ||
+		errors.Is(e.Err, ErrUnknownPeer) || errors.Is(e.Err, ErrVersion) || errors.Is(e.Err, ErrBusy)
+}
+
 // RemoteError is the error that the handler on the called node returned. Only
 // its text travels; a handler whose callers need more puts it into the body of
 // its response.

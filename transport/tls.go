@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net"
 	"time"
@@ -134,4 +135,17 @@ func confirm(c net.Conn, id string) error {
 		return nil
 	}
 	return certs.Member(id).Confirm(proven.ConnectionState().PeerCertificates[0])
+}
+
+// refusedCertificate reports whether a dial has failed over the certificate of the member
+// with this id, or over this node's own. That of a stranger at its address does not count.
+func refusedCertificate(id string, err error) bool {
+	if foreign, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
+		return certs.Member(id).Confirm(foreign.Cert) == nil
+	}
+	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok {
+		return invalid.Cert.IsCA || certs.Member(id).Confirm(invalid.Cert) == nil
+	}
+	network, ok := errors.AsType[*net.OpError](err)
+	return ok && network.Op == "remote error" // an alert of TLS has no type that could be asked for
 }
