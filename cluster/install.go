@@ -2,25 +2,38 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"io"
+	"sync"
 
 	"github.com/hashicorp/raft"
 )
 
-// install answers a snapshot of the leader. It waits for one that this node is taking: see
-// snapshotLog.alone.
-func (t *raftTransport) install(ctx context.Context, request raft.RPC, snapshot *raft.InstallSnapshotRequest) {
-	t.log.alone(ctx, func() {
-		if t.reaches(ctx, snapshot) {
-			_, err := io.Copy(io.Discard, request.Reader)
-			request.Respond(&raft.InstallSnapshotResponse{Term: snapshot.Term, Success: true}, err)
-			return
-		}
-		// Without an answer the engine may still read from the connection, which is its alone.
-		if answer, ok := t.ask(ctx, request); ok {
-			request.Respond(answer.Response, answer.Error)
-		}
-	})
+var errTaking = errors.New("this member is taking a snapshot of its own")
+
+// install answers a snapshot of the leader. One that is not installed is read to its end on
+// a goroutine of skipping, so that other messages go on.
+func (t *raftTransport) install(ctx context.Context, request raft.RPC, skipping *sync.WaitGroup) {
+	if !t.log.alone.TryLock() {
+		skipping.Go(func() { skip(request, errTaking) }) // the leader sends it again
+		return
+	}
+	defer t.log.alone.Unlock()
+	if t.reaches(ctx, request.Command.(*raft.InstallSnapshotRequest)) {
+		skipping.Go(func() { skip(request, nil) })
+		return
+	}
+	// Without an answer the engine may still read from the connection, which is its alone.
+	if answer, ok := t.ask(ctx, request); ok {
+		request.Respond(answer.Response, answer.Error)
+	}
+}
+
+// skip reads a snapshot for nothing: its sender listens only then.
+func skip(request raft.RPC, refusal error) {
+	_, err := io.Copy(io.Discard, request.Reader)
+	err = errors.Join(refusal, err)
+	request.Respond(&raft.InstallSnapshotResponse{Success: err == nil}, err)
 }
 
 // reaches reports whether this member has the last entry of a snapshot, and lets it apply

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -88,14 +89,16 @@ func (t *raftTransport) Consumer() <-chan raft.RPC { return t.requests }
 
 // run passes on the requests from the network until ctx ends.
 func (t *raftTransport) run(ctx context.Context) {
+	var skipping sync.WaitGroup // ends with the connections
+	defer skipping.Wait()
 	for {
 		select {
 		case request := <-t.NetworkTransport.Consumer():
-			switch snapshot, is := request.Command.(*raft.InstallSnapshotRequest); {
+			switch _, snapshot := request.Command.(*raft.InstallSnapshotRequest); {
 			case t.members.newcomer.Load() != nil:
 				request.Respond(nil, errUnsettled)
-			case is:
-				t.install(ctx, request, snapshot)
+			case snapshot:
+				t.install(ctx, request, &skipping)
 			default:
 				t.pass(ctx, request)
 			}

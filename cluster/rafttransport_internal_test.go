@@ -232,8 +232,12 @@ func TestOwnSnapshotDoesNotEndAfterANewerOneOfTheLeader(t *testing.T) {
 		time.Sleep(a.cfg.SnapshotAge + snapshotCheck)
 		b.halfSnapshot()
 		atOnce := store.begun.Load()
+		if b.send(raft.AppendEntriesRequest{Term: 8}); a.raft.State() != raft.Follower {
+			t.Error("it hears no heartbeat meanwhile")
+		}
 		close(store.let)
-		time.Sleep(4 * flushTime)
+		synctest.Wait()
+		b.halfSnapshot()
 		if all := store.begun.Load(); atOnce != 1 || all != 2 {
 			t.Errorf("%d snapshots at once, and %d in all", atOnce, all)
 		}

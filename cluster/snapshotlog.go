@@ -35,8 +35,10 @@ type snapshotLog struct {
 	// made is the snapshot that was completed last, never nil. Before the first of
 	// this process it has the time of the start, and the size of the one before.
 	made atomic.Pointer[snapshotMade]
-	// busy has a token while a snapshot is taken or installed.
-	busy chan struct{}
+	// alone is held while a snapshot is taken or installed, and never waited for. The engine
+	// takes the one that ends last for the newest: were that its own, it would later send a
+	// follower the other one for ever, not knowing what precedes its log.
+	alone sync.Mutex
 
 	mu struct {
 		sync.Mutex
@@ -55,7 +57,7 @@ type snapshotLog struct {
 // the log leads from there to where the damaged one was. Else it would have
 // lost what it has acknowledged.
 func newSnapshotLog(logs raft.LogStore, from snapshots) (*snapshotLog, error) {
-	s := &snapshotLog{LogStore: logs, busy: make(chan struct{}, 1)}
+	s := &snapshotLog{LogStore: logs}
 	s.made.Store(&snapshotMade{at: time.Now()})
 	s.mu.index, s.mu.term = from.index, from.term
 	if from.damage != nil {
@@ -73,18 +75,6 @@ func newSnapshotLog(logs raft.LogStore, from snapshots) (*snapshotLog, error) {
 		return s, err
 	}
 	return s, s.forget(max(last, s.mu.index))
-}
-
-// alone takes or installs a snapshot when no other is under way, unless ctx ends before. The
-// engine takes the one that ends last for the newest: were that its own, it would later send
-// a follower the other one for ever, not knowing what precedes its log.
-func (s *snapshotLog) alone(ctx context.Context, snapshot func()) {
-	select {
-	case s.busy <- struct{}{}:
-		defer func() { <-s.busy }()
-		snapshot()
-	case <-ctx.Done():
-	}
 }
 
 // bounds returns the first and the last index of the log, 0 when it is empty.

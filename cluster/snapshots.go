@@ -30,11 +30,10 @@ func (s *snapshotter) run(ctx context.Context) {
 	for {
 		select {
 		case <-ticker.C:
-			s.node.stores.covered.alone(ctx, func() {
-				if s.due() {
-					s.take()
-				}
-			})
+			if alone := &s.node.stores.covered.alone; s.due() && alone.TryLock() {
+				s.take()
+				alone.Unlock()
+			}
 		case <-ctx.Done():
 			return
 		}
