@@ -231,6 +231,9 @@ func (n *Node) makeSo(ctx context.Context, c change) error {
 	for stepped := false; ; stepped = true {
 		configuration, index, _ := n.members.committed()
 		next, err := n.nextStep(ctx, configuration, c)
+		if refusalOf(err) != "" {
+			return cmp.Or(n.confirmMembers(ctx, index), err)
+		}
 		if err != nil || next == nil && stepped {
 			return err
 		}

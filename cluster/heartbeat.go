@@ -26,8 +26,14 @@ func (t *raftTransport) answerHeartbeat(request raft.RPC) {
 		request.Respond(nil, errUnsettled)
 		return
 	}
-	term := engine.CurrentTerm()
-	present := request.Command.(*raft.AppendEntriesRequest).Term >= term
+	term, heard := engine.CurrentTerm(), request.Command.(*raft.AppendEntriesRequest).Term
+	if heard > term {
+		select {
+		case t.later <- heard:
+		default:
+		}
+	}
+	present := heard >= term
 	if present {
 		select {
 		case t.heartbeats <- raft.RPC{Command: request.Command, RespChan: make(chan raft.RPCResponse, 1)}:

@@ -20,6 +20,9 @@ type leadership struct {
 	elected <-chan bool
 	// observed wakes run when the engine has seen another leader.
 	observed chan raft.Observation
+	// later brings terms in which another leads. The engine may be waiting for its disk, and
+	// hear of them long after.
+	later <-chan uint64
 	// answering tells how many of the voters are in touch, this one included.
 	answering func() (answering, voters int)
 	log       hclog.Logger
@@ -90,6 +93,10 @@ func (l *leadership) run(ctx context.Context, spawn func(func())) {
 			l.endReign()
 			if won {
 				spawn(l.prepare)
+			}
+		case term := <-l.later:
+			if _, own, _ := l.current(); own.term > 0 && own.term < term {
+				l.endReign()
 			}
 		case <-l.observed:
 		case <-ctx.Done():

@@ -336,3 +336,39 @@ func TestRemovalThatComesLateSparesTheSuccessor(t *testing.T) {
 		}
 	})
 }
+
+// TestReplacedLeaderRefusesNothingByTheMembersThatItKnew: an instance that is refused for
+// good does not start.
+func TestReplacedLeaderRefusesNothingByTheMembersThatItKnew(t *testing.T) {
+	tune, disks := onFailingDisks()
+	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
+		old, letGo := v.holdUpLeader(disks)
+		defer letGo()
+		v.net.Isolate(old)
+		if err := v.nodes[v.besides(old)].AddMember(within(t, time.Minute), cluster.Peer{ID: "d", Address: "d:7000"}); err != nil {
+			t.Fatal(err)
+		}
+		if err := v.nodes[old].DemoteMember(within(t, 3*time.Second), "d"); err == nil || errors.Is(err, cluster.ErrNotFound) {
+			t.Errorf("of a member that it has not heard of it says: %v", err)
+		}
+	})
+}
+
+func TestLeaderWhoseDiskHangsStopsLeadingWhenItHearsItsSuccessor(t *testing.T) {
+	tune, disks := onFailingDisks()
+	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
+		old, letGo := v.holdUpLeader(disks)
+		defer letGo()
+		v.net.Isolate(old)
+		v.set(v.besides(old), 1)
+		v.net.HealAll()
+		for leader, err := range v.nodes[old].ObserveLeader(within(t, 12*time.Second)) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			if leader.Term == 0 {
+				return
+			}
+		}
+	})
+}

@@ -322,7 +322,7 @@ const appendedEntries = 16
 // assemble connects the parts above the engine.
 func (n *Node) assemble(notify <-chan bool) {
 	n.leadership = newLeadership(n.raft, notify, n.log)
-	n.leadership.answering = n.answering
+	n.leadership.answering, n.leadership.later = n.answering, n.raftTransport.later
 	n.proposer = newProposer(n.raft, n.announceCommitted)
 	n.outbox = newOutbox(n, &n.room, n.cfg.LeaderWait)
 	n.outbox.trace = n.cfg.Trace

@@ -34,6 +34,8 @@ type raftTransport struct {
 	engine atomic.Pointer[raft.Raft]
 	// heartbeats has room for one that is answered, and that the engine has not seen.
 	heartbeats chan raft.RPC
+	// later has room for the term of one, if that is after the engine's.
+	later chan uint64
 }
 
 const (
@@ -72,6 +74,7 @@ func newRaftTransport(t *transport.Transport, stores *stores, members *membershi
 		}),
 		requests:   make(chan raft.RPC),
 		heartbeats: make(chan raft.RPC, 1),
+		later:      make(chan uint64, 1),
 		contacts:   contacts,
 	}
 }
