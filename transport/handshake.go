@@ -108,7 +108,7 @@ func (t *Transport) dialAt(ctx context.Context, address string, p preface) (*con
 	limits, err := introduce(ctx, c, p)
 	if err != nil {
 		c.Close()
-		return nil, terms{}, fmt.Errorf("handshake at %s: %w", address, err)
+		return nil, terms{}, fmt.Errorf("handshake at %s: %w", address, afterProof(raw, err))
 	}
 	return c, limits, nil
 }

@@ -146,6 +146,20 @@ func refusedCertificate(id string, err error) bool {
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok {
 		return invalid.Cert.IsCA || certs.Member(id).Confirm(invalid.Cert) == nil
 	}
-	network, ok := errors.AsType[*net.OpError](err)
-	return ok && network.Op == "remote error" // an alert of TLS has no type that could be asked for
+	_, proven := errors.AsType[provenError](err)
+	return proven && !errors.Is(err, ErrWrongCluster)
+}
+
+// provenError is a failure after the other end has shown that it is the member. In TLS 1.3
+// it refuses this node's certificate only then, and its alert may be lost with the connection.
+type provenError struct{ error }
+
+func (e provenError) Unwrap() error { return e.error }
+
+// afterProof marks the error of a confirmed connection, if that has a certificate.
+func afterProof(c net.Conn, err error) error {
+	if _, proven := c.(provenConn); proven {
+		return provenError{err}
+	}
+	return err
 }
