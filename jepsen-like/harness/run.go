@@ -28,7 +28,7 @@ type Cluster interface {
 	nemesis.Nodes
 	// Addresses returns the base URL of each node, by id.
 	Addresses() map[string]string
-	// Starts returns how often a node was started so far.
+	// Starts returns how often a node was started so far, 0 while two of its lives overlap.
 	Starts(id string) int
 	// Crashes returns the nodes that have ended without being killed.
 	Crashes() []nodes.Crash

@@ -83,7 +83,7 @@ func (h *Harness) starts() map[string]int {
 func (h *Harness) look(sample Sample, starts, goroutines map[string]int) {
 	for _, id := range h.cluster.IDs() {
 		status, answered := sample.Statuses[id]
-		if !answered || starts[id] != h.cluster.Starts(id) {
+		if !answered || starts[id] == 0 || starts[id] != h.cluster.Starts(id) {
 			continue
 		}
 		seen := history.Sample{Role: status.Role, Term: status.Term, TreeRevision: status.Revision, Digest: status.Digest}

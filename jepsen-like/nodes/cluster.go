@@ -156,12 +156,15 @@ func (c *Cluster) Running(id string) bool {
 	return running && err == nil
 }
 
-// Starts returns how often the node was started so far.
+// Starts returns how often the node was started so far, which tells its lives apart. It is 0
+// while a predecessor still ends: either of the two may answer.
 func (c *Cluster) Starts(id string) int {
 	starts := 0
 	// An unknown node was never started.
 	_ = c.with(id, func(n *node) error {
-		starts = n.starts
+		if n.predecessor == nil {
+			starts = n.starts
+		}
 		return nil
 	})
 	return starts

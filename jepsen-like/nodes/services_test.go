@@ -81,6 +81,21 @@ func TestASuccessorThatHasOpenedItsFolderHasNoExcuse(t *testing.T) {
 	wantOnlyCrash(t, cluster, h.next(t), "a successor ends by itself")
 }
 
+// TestAnswerOfAPredecessorIsNotTakenForOneOfItsSuccessor, which may begin at an older revision.
+func TestAnswerOfAPredecessorIsNotTakenForOneOfItsSuccessor(t *testing.T) {
+	cluster, _, _ := running(t, 1)
+	if !canEnd(t, cluster) {
+		return
+	}
+	must(t, cluster.Pause("a")) // so that it does not end yet
+	must(t, cluster.Succeed("a"))
+	both := cluster.Starts("a")
+	must(t, cluster.Kill("a"))
+	if after := cluster.Starts("a"); both != 0 || after != 2 {
+		t.Errorf("life %d beside the predecessor, and %d after it", both, after)
+	}
+}
+
 func TestSucceedStartsANodeThatDoesNotRun(t *testing.T) {
 	cluster, h, guests := running(t, 1)
 	must(t, cluster.Kill("a"))
