@@ -64,7 +64,7 @@ func manyItems(tb testing.TB, key string, items int) cluster.Backup {
 // written each second, on three nodes with real files. Each has to have what the writes up to
 // its revision have left, by what their callers were told.
 func BenchmarkBackupUnderWrites(b *testing.B) {
-	const writers, wanted, items = 400, 20_000, 100_000
+	const writers, wanted, items = 5000, 20_000, 100_000
 	nodes := openReal(b, 3, nil)
 	ctx, stop := context.WithCancel(b.Context())
 	told := make([][]toldWrite, writers)
