@@ -422,7 +422,8 @@
 // trees and events never change. These goroutines belong to a node, which
 // starts them, and waits for their end when it closes, in lifetime.go:
 //
-//	raftTransport.run   passes requests of other members to the engine
+//	raftTransport.run   passes requests and heartbeats of other members to the engine, and
+//	                    waits for those that skip a snapshot, which end with their connection
 //	leadership.run      follows who leads; with one for each election won
 //	proposer.run        packs waiting commands into entries
 //	proposer.collect    hands out the answers of entries, in order

@@ -299,15 +299,8 @@ func TestFolderOfAnotherClusterDoesNotJoin(t *testing.T) {
 // TestReplacedLeaderDoesNotTakeAMemberForRemoved: its disk hangs, and it goes on as a leader. It
 // has never heard of the member, which others took for removed then, and removed its folder.
 func TestReplacedLeaderDoesNotTakeAMemberForRemoved(t *testing.T) {
-	tune, disks := onFailingDisks()
-	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
-		old, letGo := v.holdUpLeader(disks)
-		defer letGo()
-		v.net.Isolate(old)
-		if err := v.nodes[v.besides(old)].AddMember(within(t, time.Minute), cluster.Peer{ID: "d", Address: "d:7000"}); err != nil {
-			t.Fatal(err)
-		}
-		if err := v.nodes[old].RemoveMember(within(t, time.Second), "d"); err == nil {
+	withReplacedLeader(t, func(t *testing.T, old *cluster.Node) {
+		if err := old.RemoveMember(within(t, time.Second), "d"); err == nil {
 			t.Error("a leader that was replaced says that a member is removed which is one")
 		}
 	})
@@ -340,15 +333,8 @@ func TestRemovalThatComesLateSparesTheSuccessor(t *testing.T) {
 // TestReplacedLeaderRefusesNothingByTheMembersThatItKnew: an instance that is refused for
 // good does not start.
 func TestReplacedLeaderRefusesNothingByTheMembersThatItKnew(t *testing.T) {
-	tune, disks := onFailingDisks()
-	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
-		old, letGo := v.holdUpLeader(disks)
-		defer letGo()
-		v.net.Isolate(old)
-		if err := v.nodes[v.besides(old)].AddMember(within(t, time.Minute), cluster.Peer{ID: "d", Address: "d:7000"}); err != nil {
-			t.Fatal(err)
-		}
-		if err := v.nodes[old].DemoteMember(within(t, 3*time.Second), "d"); err == nil || errors.Is(err, cluster.ErrNotFound) {
+	withReplacedLeader(t, func(t *testing.T, old *cluster.Node) {
+		if err := old.DemoteMember(within(t, 3*time.Second), "d"); err == nil || errors.Is(err, cluster.ErrNotFound) {
 			t.Errorf("of a member that it has not heard of it says: %v", err)
 		}
 	})
@@ -370,5 +356,20 @@ func TestLeaderWhoseDiskHangsStopsLeadingWhenItHearsItsSuccessor(t *testing.T) {
 				return
 			}
 		}
+	})
+}
+
+// withReplacedLeader runs a test with a leader whose disk hangs, and that has heard neither of
+// its successor nor of the new member d.
+func withReplacedLeader(t *testing.T, test func(t *testing.T, old *cluster.Node)) {
+	tune, disks := onFailingDisks()
+	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
+		old, letGo := v.holdUpLeader(disks)
+		defer letGo()
+		v.net.Isolate(old)
+		if err := v.nodes[v.besides(old)].AddMember(within(t, time.Minute), cluster.Peer{ID: "d", Address: "d:7000"}); err != nil {
+			t.Fatal(err)
+		}
+		test(t, v.nodes[old])
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -94,9 +95,15 @@ func TestAPausedNodeAnswersWhenItIsResumed(t *testing.T) {
 }
 
 func TestAFrozenNodeIsResumedOrKilledAndLeavesNoControlGroup(t *testing.T) {
+	// Asked apart from Freeze, so that a broken one does not pass for a machine without.
+	const probe = `root=$(findmnt -fnt cgroup2 -o TARGET) && group=$root$(sed -n 's/^0:://p' /proc/self/cgroup)/probe-$$ &&
+		mkdir "$group" && trap 'rmdir "$group"' EXIT && echo 0 >"$group/cgroup.freeze" && sh -c 'echo $$ >"$0/cgroup.procs"' "$group"`
+	if err := exec.Command("sh", "-c", probe).Run(); err != nil {
+		t.Skip("NOT RUN: this machine has no freezer that may be used: ", err)
+	}
 	cluster, _, guests := running(t, 1)
 	if !cluster.Freeze("a") {
-		t.Skip("NOT RUN: this machine has no freezer that may be used")
+		t.Fatal("it was not frozen")
 	}
 	answersWhenResumed(t, cluster, guests["a"])
 	if !cluster.Freeze("a") || cluster.Running("a") { // the group has the same name again
