@@ -247,3 +247,36 @@ func TestOpenWithAStoreOfItsOwnIsTheSameAtEveryStart(t *testing.T) {
 		open(t, cfg).Close()
 	}
 }
+
+// TestLogThatIsLostWhileItIsOpenStopsTheNodeAndNotTheProcess: it is read through a memory
+// map, where what a disk cannot read is a signal, as is what a file no longer has.
+func TestLogThatIsLostWhileItIsOpenStopsTheNodeAndNotTheProcess(t *testing.T) {
+	head := int64(2 * os.Getpagesize())
+	for name, damage := range map[string]func(*os.File) error{
+		"unreadable": func(log *os.File) error { return log.Truncate(head) },
+		"overwritten": func(log *os.File) error {
+			_, err := log.WriteAt(make([]byte, 1<<20), head)
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cfg := alone(t)
+			node := open(t, cfg)
+			if _, err := node.Set(within(t, time.Minute), path("n"), 1); err != nil {
+				t.Fatal(err)
+			}
+			log, err := os.OpenFile(filepath.Join(cfg.Dir, "raft.db"), os.O_WRONLY, 0)
+			if err = errors.Join(err, damage(log), log.Close()); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := node.Set(within(t, time.Minute), path("n"), 2); err == nil {
+				t.Fatal("a write was acknowledged")
+			}
+			<-node.Done()
+			mustSay(t, node.Err(), diskFaults(t)["a log that is lost while it is open"])
+			if item, _ := node.Tree().Get(path("n")); item.Value().Int() != 1 {
+				t.Errorf("a local read gives %v", item.Value())
+			}
+		})
+	}
+}

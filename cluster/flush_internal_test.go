@@ -18,7 +18,7 @@ func TestLogIsFlushedWithEachWrite(t *testing.T) {
 	}
 	defer s.close()
 	for name, store := range map[string]any{"log": s.logs, "stable state": s.stable} {
-		if reflect.ValueOf(store).Elem().FieldByName("conn").Elem().FieldByName("NoSync").Bool() {
+		if reflect.ValueOf(store.(*mappedStore).below).Elem().FieldByName("conn").Elem().FieldByName("NoSync").Bool() {
 			t.Errorf("the %s is not flushed", name)
 		}
 	}

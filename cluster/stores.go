@@ -24,8 +24,8 @@ const (
 )
 
 // stores are the engine's three stores and what closes them. The log is, from
-// the engine down: snapshotLog, a cache of recent entries, parallelLog, logStore, the
-// file.
+// the engine down: snapshotLog, a cache of recent entries, parallelLog, logStore,
+// mappedStore, the file.
 type stores struct {
 	logs      raft.LogStore
 	stable    raft.StableStore
@@ -124,7 +124,8 @@ func (s *stores) openBolt(path string, from snapshots, formed bool, log hclog.Lo
 	if err != nil {
 		return errors.Join(boltError(path, err), unlock())
 	}
-	s.take(bolt, func() error { return errors.Join(bolt.Close(), unlock()) })
+	mapped := &mappedStore{below: bolt, path: path}
+	s.take(mapped, func() error { return errors.Join(mapped.Close(), unlock()) })
 	return nil
 }
 

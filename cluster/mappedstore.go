@@ -1,0 +1,80 @@
+package cluster
+
+import (
+	"fmt"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+)
+
+// mappedStore gives errors to a store that reads its file through a memory map, as bbolt does.
+// There a sector that cannot be read is a SIGBUS, and a page that has rotted a panic: either
+// would end the process that we are embedded in.
+//
+// The first of them is final, since it may have left a lock of the store taken. Close then
+// waits as it does for a disk that hangs.
+type mappedStore struct {
+	below LogStore
+	path  string
+	fault atomic.Pointer[error]
+}
+
+// use makes one call of the store below.
+func (s *mappedStore) use(call func() error) (err error) {
+	if fault := s.fault.Load(); fault != nil {
+		return *fault
+	}
+	if cause := catchFaults(func() error { err = call(); return nil }); cause != nil {
+		fault := fmt.Errorf("%s cannot be read, since the disk fails or the file was changed: %w", s.path, cause)
+		s.fault.Store(&fault)
+		return fault
+	}
+	return err
+}
+
+// readMapped is use for a call with a result.
+func readMapped[T any](s *mappedStore, call func() (T, error)) (result T, err error) {
+	err = s.use(func() (err error) {
+		result, err = call()
+		return err
+	})
+	return result, err
+}
+
+// The methods below implement LogStore.
+
+func (s *mappedStore) FirstIndex() (uint64, error) { return readMapped(s, s.below.FirstIndex) }
+
+func (s *mappedStore) LastIndex() (uint64, error) { return readMapped(s, s.below.LastIndex) }
+
+func (s *mappedStore) GetLog(index uint64, entry *raft.Log) error {
+	return s.use(func() error { return s.below.GetLog(index, entry) })
+}
+
+func (s *mappedStore) StoreLog(entry *raft.Log) error { return s.StoreLogs([]*raft.Log{entry}) }
+
+func (s *mappedStore) StoreLogs(entries []*raft.Log) error {
+	return s.use(func() error { return s.below.StoreLogs(entries) })
+}
+
+func (s *mappedStore) DeleteRange(first, last uint64) error {
+	return s.use(func() error { return s.below.DeleteRange(first, last) })
+}
+
+func (s *mappedStore) Set(key, value []byte) error {
+	return s.use(func() error { return s.below.Set(key, value) })
+}
+
+func (s *mappedStore) Get(key []byte) ([]byte, error) {
+	return readMapped(s, func() ([]byte, error) { return s.below.Get(key) })
+}
+
+func (s *mappedStore) SetUint64(key []byte, value uint64) error {
+	return s.use(func() error { return s.below.SetUint64(key, value) })
+}
+
+func (s *mappedStore) GetUint64(key []byte) (uint64, error) {
+	return readMapped(s, func() (uint64, error) { return s.below.GetUint64(key) })
+}
+
+func (s *mappedStore) Close() error { return s.below.Close() }
