@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -277,6 +278,65 @@ func TestLogThatIsLostWhileItIsOpenStopsTheNodeAndNotTheProcess(t *testing.T) {
 			if item, _ := node.Tree().Get(path("n")); item.Value().Int() != 1 {
 				t.Errorf("a local read gives %v", item.Value())
 			}
+		})
+	}
+}
+
+// TestMemberCatchesUpThoughTheLeadersSnapshotHasRotted: the engine would try the same file
+// for ever, or send what its meta.json says now.
+func TestMemberCatchesUpThoughTheLeadersSnapshotHasRotted(t *testing.T) {
+	describe := func(was, now string) func(string) error {
+		return func(snapshot string) error {
+			file := filepath.Join(snapshot, "meta.json")
+			text, err := os.ReadFile(file)
+			if !bytes.Contains(text, []byte(was)) {
+				return fmt.Errorf("no %s in %s, error %v", was, text, err)
+			}
+			return os.WriteFile(file, bytes.Replace(text, []byte(was), []byte(now), 1), 0o600)
+		}
+	}
+	for name, damage := range map[string]func(snapshot string) error{
+		"gone":    os.RemoveAll,
+		"state":   func(snapshot string) error { return os.Truncate(filepath.Join(snapshot, "state.bin"), 9) },
+		"no JSON": describe(`{`, `[`),
+		"id":      describe(`"ID":"`, `"ID":"x`),
+		"index":   describe(`"Index":`, `"Index":9`),
+		"size":    describe(`"Size":`, `"Size":9`),
+		"members": describe(`"Suffrage":0`, `"Suffrage":1`),
+	} {
+		t.Run(name, func(t *testing.T) {
+			folders, dir := onDisk(t)
+			tune := func(cfg *cluster.Config) {
+				folders(cfg)
+				cfg.SnapshotAge, cfg.TrailingLogs = 2*time.Minute, 1
+			}
+			inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
+				v.leadBy("a")
+				v.stop("c")
+				for i := range 100 {
+					v.set("a", i)
+				}
+				time.Sleep(2*time.Minute + time.Second)
+				snapshots, _ := filepath.Glob(filepath.Join(dir("a"), "snapshots", "*"))
+				if len(snapshots) != 1 {
+					t.Fatalf("the snapshots are %q", snapshots)
+				}
+				if err := damage(snapshots[0]); err != nil {
+					t.Fatal(err)
+				}
+				v.start("c")
+				v.converged()
+				synctest.Wait()
+				if got, most := v.nodes["c"].Status().SnapshotIndex, v.nodes["a"].Status().AppliedIndex; got == 0 || got > most {
+					t.Errorf("it was sent a snapshot up to entry %d, of %d", got, most)
+				}
+				if members := v.nodes["c"].Members(); !members[0].Voter {
+					t.Errorf("it was sent the members %+v", members)
+				}
+				v.stop("a")
+				v.start("a")
+				v.converged()
+			})
 		})
 	}
 }

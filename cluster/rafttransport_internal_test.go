@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"io"
 	"sync/atomic"
 	"testing"
@@ -145,6 +146,10 @@ func TestDeposedLeaderSendsNothingThatItMayHaveFromItsSuccessor(t *testing.T) {
 			if err := a.raftTransport.AppendEntries("b", "b", &raft.AppendEntriesRequest{Term: term}, &answer); answer.Success != want {
 				t.Errorf("in term 9 a message of term %d has arrived: %v, error %v", term, answer.Success, err)
 			}
+		}
+		err := a.raftTransport.InstallSnapshot("b", "b", &raft.InstallSnapshotRequest{Term: 8}, new(raft.InstallSnapshotResponse), new(bytes.Buffer))
+		if err != raft.ErrLeadershipLost {
+			t.Errorf("in term 9 a snapshot of term 8 was sent, error %v", err)
 		}
 	})
 }

@@ -29,6 +29,8 @@ type snapshots struct {
 	damaged map[string]bool
 	// verified is the newest that can be read.
 	verified *verifiedSnapshot
+	// founders are the members of one that has no seal.
+	founders raft.Configuration
 }
 
 // verifiedSnapshot is the content of a snapshot that was read to its end.
@@ -55,7 +57,7 @@ func (s *snapshots) found(index, term uint64, problem error) {
 // seal. dir is the folder of the engine's own store, or empty: that store passes over
 // what it cannot list.
 func readSnapshots(store raft.SnapshotStore, founders raft.Configuration, dir string) (snapshots, error) {
-	all := snapshots{damaged: make(map[string]bool)}
+	all := snapshots{damaged: make(map[string]bool), founders: founders}
 	list, err := store.List()
 	if err != nil {
 		return all, fmt.Errorf("snapshots: %w", err)
@@ -63,7 +65,7 @@ func readSnapshots(store raft.SnapshotStore, founders raft.Configuration, dir st
 	listed := make(map[string]bool)
 	for _, meta := range list {
 		listed[meta.ID] = true
-		problem := all.check(store, meta, founders, dir)
+		problem := all.check(store, meta, dir)
 		all.damaged[meta.ID] = problem != nil
 		index, term := meta.Index, meta.Term
 		if named, of, ok := parseSnapshotID(meta.ID); ok {
@@ -126,10 +128,10 @@ func parseSnapshotID(id string) (index, term uint64, ok bool) {
 }
 
 // check returns what is wrong with a snapshot, or nil.
-func (s *snapshots) check(store raft.SnapshotStore, meta *raft.SnapshotMeta, founders raft.Configuration, dir string) error {
+func (s *snapshots) check(store raft.SnapshotStore, meta *raft.SnapshotMeta, dir string) error {
 	err := checkMeta(meta)
 	if err == nil && dir != "" {
-		err = checkMembers(meta, founders, filepath.Join(dir, snapshotsFolder, meta.ID))
+		err = checkMembers(meta, s.founders, filepath.Join(dir, snapshotsFolder, meta.ID))
 	}
 	if err == nil && s.verified == nil {
 		s.verified, err = readContent(store, meta)
@@ -198,6 +200,23 @@ func (s *snapshotStore) readBack(id string) error {
 		return errors.Join(err, os.RemoveAll(filepath.Join(s.dir, snapshotsFolder, id)))
 	}
 	return content.Close()
+}
+
+// recheck checks the meta.json of a snapshot in the data folder once more, before another
+// member is told what it says.
+func (s *snapshotStore) recheck(meta *raft.SnapshotMeta) error {
+	if s.dir == "" {
+		return nil
+	}
+	own := filepath.Join(s.dir, snapshotsFolder, meta.ID)
+	state, err := os.Stat(filepath.Join(own, "state.bin"))
+	if err == nil && state.Size() != meta.Size {
+		err = fmt.Errorf("its state.bin has %d bytes, not %d", state.Size(), meta.Size)
+	}
+	if err = errors.Join(err, checkMeta(meta), checkMembers(meta, s.founders, own)); err != nil {
+		return fmt.Errorf("%w: snapshot %s: %w", ErrCorrupt, meta.ID, err)
+	}
+	return nil
 }
 
 // readContent reads the state, which says itself with which entry it ends. The

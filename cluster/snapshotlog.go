@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -306,92 +305,4 @@ func metaOf(source io.ReadCloser) (*raft.SnapshotMeta, error) {
 			return nil, fmt.Errorf("a snapshot of unknown origin, read by %T", source)
 		}
 	}
-}
-
-// snapshotStore is the engine's view of the snapshots: it tells the log of each
-// new one, and does not show those that were found damaged at the start. The
-// engine would believe what such a one says about itself.
-type snapshotStore struct {
-	raft.SnapshotStore
-	log *snapshotLog
-	// damaged holds their ids.
-	damaged map[string]bool
-	// dir is the folder of the engine's own store, or empty.
-	dir string
-}
-
-// snapshotMade is what is measured of a snapshot, one of this node's own or one of
-// the leader's.
-type snapshotMade struct {
-	at    time.Time
-	took  time.Duration
-	bytes int
-}
-
-// List implements raft.SnapshotStore.
-func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
-	list, err := s.SnapshotStore.List()
-	list = slices.DeleteFunc(list, func(meta *raft.SnapshotMeta) bool { return s.damaged[meta.ID] })
-	return list, err
-}
-
-// Open implements raft.SnapshotStore.
-func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	meta, source, err := s.SnapshotStore.Open(id)
-	if err != nil {
-		return nil, nil, err
-	}
-	return meta, &snapshotSource{source, meta}, nil
-}
-
-// Create implements raft.SnapshotStore.
-func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
-	sink, err := s.SnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
-	if err != nil {
-		return nil, err
-	}
-	if s.dir != "" {
-		if err := sealMembers(s.dir, sink.ID(), configuration, configurationIndex); err != nil {
-			return nil, errors.Join(err, sink.Cancel())
-		}
-	}
-	return &snapshotSink{SnapshotSink: sink, began: time.Now(), stored: func(made snapshotMade) error {
-		if err := s.readBack(sink.ID()); err != nil {
-			return err
-		}
-		s.log.made.Store(&made)
-		if err := s.log.stored(index, term); err != nil {
-			return err
-		}
-		return removeSuperseded(s.dir, sink.ID())
-	}}, nil
-}
-
-// snapshotSink calls stored when the snapshot is complete.
-type snapshotSink struct {
-	raft.SnapshotSink
-	began  time.Time
-	bytes  int
-	closed bool
-	stored func(made snapshotMade) error
-}
-
-// Write implements raft.SnapshotSink.
-func (s *snapshotSink) Write(data []byte) (int, error) {
-	n, err := s.SnapshotSink.Write(data)
-	s.bytes += n
-	return n, err
-}
-
-// Close implements raft.SnapshotSink. The engine calls it again after the state machine.
-func (s *snapshotSink) Close() error {
-	if s.closed {
-		return nil
-	}
-	s.closed = true
-	if err := s.SnapshotSink.Close(); err != nil {
-		return err
-	}
-	now := time.Now()
-	return s.stored(snapshotMade{at: now, took: now.Sub(s.began), bytes: s.bytes})
 }

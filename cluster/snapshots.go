@@ -40,15 +40,20 @@ func (s *snapshotter) run(ctx context.Context) {
 	}
 }
 
-// due reports whether a threshold is reached. A snapshot that came from the
-// leader in the meantime counts as one of ours.
+// due reports whether a threshold is reached, or the last snapshot is missed. One that came
+// from the leader in the meantime counts as one of ours.
 func (s *snapshotter) due() bool {
 	state := s.node.progress.now()
 	if state.Bytes < s.bytes {
 		s.bytes, s.at = 0, time.Now()
 	}
 	s.index = max(s.index, s.node.stores.covered.newest())
-	if state.Index <= s.index || state.Err != nil || s.node.room.full.Load() {
+	switch {
+	case state.Err != nil || s.node.room.full.Load():
+		return false
+	case s.node.stores.checked.missed.Load():
+		return true
+	case state.Index <= s.index:
 		return false
 	}
 	cfg := s.node.cfg

@@ -36,6 +36,8 @@ type stores struct {
 	stored   *logStore
 	parallel *parallelLog
 	covered  *snapshotLog
+	// checked is snapshots, once it is guarded.
+	checked *snapshotStore
 	// verified is the newest of the snapshots, until the state machine has it.
 	verified *verifiedSnapshot
 }
@@ -185,7 +187,8 @@ func (s *stores) guard(from snapshots, folder string, failed func(error)) error 
 		return err
 	}
 	s.stored, s.parallel, s.covered, s.logs = stored, parallel, covered, covered
-	s.snapshots = &snapshotStore{SnapshotStore: s.snapshots, log: covered, damaged: from.damaged, dir: folder}
+	s.checked = &snapshotStore{SnapshotStore: s.snapshots, log: covered, damaged: from.damaged, founders: from.founders, dir: folder}
+	s.snapshots = s.checked
 	list, err := s.snapshots.List()
 	if len(list) > 0 {
 		covered.made.Store(&snapshotMade{at: time.Now(), bytes: int(list[0].Size)})
