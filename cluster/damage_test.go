@@ -274,7 +274,7 @@ func TestLogThatIsLostWhileItIsOpenStopsTheNodeAndNotTheProcess(t *testing.T) {
 				t.Fatal("a write was acknowledged")
 			}
 			<-node.Done()
-			mustSay(t, node.Err(), diskFaults(t)["a log that is lost while it is open"])
+			mustSay(t, node.Err(), diskFaults(t)["a log that becomes unreadable"])
 			if item, _ := node.Tree().Get(path("n")); item.Value().Int() != 1 {
 				t.Errorf("a local read gives %v", item.Value())
 			}

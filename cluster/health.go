@@ -12,6 +12,8 @@ func (n *Node) unready(s Status) error {
 		return fmt.Errorf("%w: it has stopped by itself: %v", ErrClosed, s.Err)
 	case s.Role == RoleStopped:
 		return ErrClosed
+	case n.room.gone.Load():
+		return fmt.Errorf("%w: %w", ErrNotReady, errLogRemoved)
 	case n.room.full.Load():
 		return fmt.Errorf("%w: %w: %d bytes are free, and %d needed", ErrNotReady, errDiskFull, s.DiskFree, n.cfg.DiskFull)
 	case s.Leader == "":

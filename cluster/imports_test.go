@@ -25,6 +25,7 @@ var allowed = map[string][]string{
 	"cluster/recipe": {"cluster", "tree"},
 	"cluster/wal": {
 		"cluster", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft-wal", "github.com/hashicorp/raft-wal/metadb",
+		"github.com/hashicorp/raft-wal/types",
 		"go.etcd.io/bbolt", "go.etcd.io/bbolt/errors",
 	},
 	"cluster/web":        {"cluster", "tree"},

@@ -40,12 +40,16 @@ func (l *latch) guard(change func() error) error {
 	if err != nil {
 		return err
 	}
-	watchdog := time.AfterFunc(diskPatience, func() { l.close(errDiskHangs) })
-	defer watchdog.Stop()
+	defer l.watchdog(diskPatience).Stop()
 	if err = change(); err != nil {
 		err = l.close(err)
 	}
 	return err
+}
+
+// watchdog closes the latch unless it is stopped in time.
+func (l *latch) watchdog(patience time.Duration) *time.Timer {
+	return time.AfterFunc(patience, func() { l.close(errDiskHangs) })
 }
 
 func (l *latch) close(cause error) error {

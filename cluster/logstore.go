@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -29,6 +30,8 @@ type logStore struct {
 	latch *latch
 	// writes is how long entries took to be stored and flushed.
 	writes histogram
+	// deleting and deleted count the calls of DeleteRange that have begun, and ended.
+	deleting, deleted atomic.Uint64
 
 	mu struct {
 		sync.Mutex
@@ -101,7 +104,10 @@ func (s *logStore) trailing(entries, bytes uint64) uint64 {
 func (s *logStore) GetLog(index uint64, entry *raft.Log) error {
 	err := s.LogStore.GetLog(index, entry)
 	if errors.Is(err, raft.ErrLogNotFound) {
-		return err
+		if !s.hasHole(index) {
+			return err
+		}
+		err = fmt.Errorf("%w: it is missing from the middle of the log", ErrCorrupt)
 	}
 	if err == nil {
 		err = unsealEntry(index, entry)
@@ -112,11 +118,25 @@ func (s *logStore) GetLog(index uint64, entry *raft.Log) error {
 	return nil
 }
 
+// hasHole reports whether the log reaches over an index and lacks its entry, as when a bit of
+// the key has flipped. Beside a deletion that cannot be told.
+func (s *logStore) hasHole(index uint64) bool {
+	deleted := s.deleted.Load()
+	last, _ := s.last()
+	first, err := s.LogStore.FirstIndex()
+	if err != nil || first == 0 || index < first || index > last {
+		return false
+	}
+	return errors.Is(s.LogStore.GetLog(index, new(raft.Log)), raft.ErrLogNotFound) && s.deleting.Load() == deleted
+}
+
 // DeleteRange implements raft.LogStore. The head of the log is deleted piece by
 // piece from its beginning, so that a crash between two pieces leaves no gap.
 // The tail, which conflicts with the leader's log, goes at once. The engine
 // also asks to delete from an empty log, with 0 as its first index.
 func (s *logStore) DeleteRange(first, last uint64) error {
+	s.deleting.Add(1)
+	defer s.deleted.Add(1)
 	end, _ := s.last()
 	first, last = max(first, 1), min(last, end)
 	if first > last {

@@ -105,3 +105,19 @@ func TestFirstFailedWriteIsTheLast(t *testing.T) {
 		t.Errorf("%d failures were told, want 1", len(*failures))
 	}
 }
+
+// TestEntryThatIsMissingFromTheMiddleIsDamage: told that there is none, the engine panics.
+func TestEntryThatIsMissingFromTheMiddleIsDamage(t *testing.T) {
+	below, store, failures := storeOf(t, 9)
+	if err := errors.Join(store.DeleteRange(1, 2), below.DeleteRange(5, 5)); err != nil {
+		t.Fatal(err)
+	}
+	for _, index := range []uint64{2, 10} {
+		if err := store.GetLog(index, new(raft.Log)); err != raft.ErrLogNotFound {
+			t.Errorf("entry %d: %v", index, err)
+		}
+	}
+	if err := store.GetLog(5, new(raft.Log)); !errors.Is(err, ErrCorrupt) || errors.Is(err, raft.ErrLogNotFound) || len(*failures) != 1 {
+		t.Errorf("entry 5: %v, and the node was told %v", err, *failures)
+	}
+}

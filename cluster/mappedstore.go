@@ -7,9 +7,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// mappedStore gives errors to a store that reads its file through a memory map, as bbolt does.
-// There a sector that cannot be read is a SIGBUS, and a page that has rotted a panic: either
-// would end the process that we are embedded in.
+// mappedStore gives errors to a store that reads a file through a memory map, as bbolt does, also
+// within raft-wal. There a sector that cannot be read is a SIGBUS, and a page that has
+// rotted a panic: either would end the process that we are embedded in.
 //
 // The first of them is final, since it may have left a lock of the store taken. Close then
 // waits as it does for a disk that hangs.

@@ -177,8 +177,8 @@ func (o *outbox) enqueue(w *write) error {
 	if o.mu.err != nil {
 		return o.mu.err
 	}
-	if o.room.full.Load() {
-		return fmt.Errorf("%w: %w", ErrBusy, errDiskFull)
+	if err := o.room.refusal(); err != nil {
+		return fmt.Errorf("%w: %w", ErrBusy, err)
 	}
 	if len(o.mu.queue) >= queuedWrites || o.mu.bytes+len(w.body) > queuedBytes {
 		return fmt.Errorf("%w: too many writes are waiting: %d writes of %d bytes, the limits are %d and %d", ErrBusy, len(o.mu.queue), o.mu.bytes, queuedWrites, queuedBytes)

@@ -129,16 +129,18 @@ func (t *raftTransport) pass(ctx context.Context, request raft.RPC) {
 func (t *raftTransport) admit(ctx context.Context, message any) error {
 	switch message := message.(type) {
 	case *raft.AppendEntriesRequest:
-		if len(message.Entries) > 0 && t.room.full.Load() {
-			return errDiskFull
+		if len(message.Entries) > 0 {
+			if err := t.room.refusal(); err != nil {
+				return err
+			}
 		}
 		if err := cmp.Or(checkAppend(message), t.own.settle(ctx)); err != nil {
 			return err
 		}
 		t.log.accept(message, t.engine.Load().AppliedIndex())
 	case *raft.InstallSnapshotRequest:
-		if t.room.full.Load() {
-			return errDiskFull
+		if err := t.room.refusal(); err != nil {
+			return err
 		}
 		return checkConfiguration(message.Configuration)
 	case *raft.RequestVoteRequest:

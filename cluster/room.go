@@ -3,6 +3,9 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io/fs"
+	"os"
 	"sync/atomic"
 	"time"
 )
@@ -11,49 +14,87 @@ import (
 // watermarks before that. Below Config.DiskLow the member warns. Below Config.DiskFull it
 // stands aside until there is room again: it hands over leadership, stores neither entries
 // nor snapshots, and refuses writes. It still votes, and serves what it has.
+//
+// So it does when its log is removed: writes to the open file would succeed, and be gone at
+// the next start. It does not stop, since its memory may be the last copy of the state.
 
 // roomCheck is how often the free room of the data folder's disk is looked at.
 const roomCheck = time.Second
 
-var errDiskFull = errors.New("this member's disk is full, and it stores nothing until there is room")
+var (
+	errDiskFull   = errors.New("this member's disk is full, and it stores nothing until there is room")
+	errLogRemoved = errors.New("this member's log was removed from its data folder, and it stores nothing more: take a backup before it ends")
+)
 
 // room knows how much is free where the data folder is.
 type room struct {
 	// free is in bytes, 0 if that cannot be told.
 	free      atomic.Uint64
 	low, full atomic.Bool
+	// log is the path of the log, empty if that is not in the data folder.
+	log  string
+	gone atomic.Bool
+}
+
+// refusal returns why this member stores nothing, or nil.
+func (r *room) refusal() error {
+	switch {
+	case r.gone.Load():
+		return errLogRemoved
+	case r.full.Load():
+		return errDiskFull
+	}
+	return nil
 }
 
 // watchRoom looks at the disk until ctx ends.
 func (n *Node) watchRoom(ctx context.Context) {
 	for ; ctx.Err() == nil; sleep(ctx, roomCheck) {
-		if n.lookAtRoom() {
+		if n.mustStandAside() {
 			n.standAside(ctx)
 		}
 	}
 }
 
-// standAside keeps this node from writing as a leader for as long as its disk is full.
+// standAside keeps this node from writing as a leader for as long as it can store nothing.
 func (n *Node) standAside(ctx context.Context) {
-	n.log.Error("disk is full: this member stores nothing until there is room", "folder", n.cfg.Dir, "free_bytes", n.room.free.Load(), "limit", n.cfg.DiskFull)
+	n.log.Error("member stands aside", "error", n.room.refusal(), "folder", n.cfg.Dir, "free_bytes", n.room.free.Load(), "limit", n.cfg.DiskFull)
 	release := n.proposer.hold(ctx, 0)
 	defer release()
-	for n.lookAtRoom() {
+	for n.mustStandAside() {
 		// It fails where this node does not lead, and while no other can.
 		_, _ = n.lead(ctx, change{Action: actTransfer})
 		if sleep(ctx, roomCheck); ctx.Err() != nil {
 			return
 		}
 	}
-	n.log.Info("disk is not full any more: this member goes on", "folder", n.cfg.Dir, "free_bytes", n.room.free.Load())
+	n.log.Info("member goes on", "folder", n.cfg.Dir, "free_bytes", n.room.free.Load())
+}
+
+// mustStandAside looks at the disk, and reports whether this member can store nothing.
+func (n *Node) mustStandAside() bool {
+	if n.room.log != "" {
+		_, err := os.Stat(n.room.log)
+		n.room.gone.Store(errors.Is(err, fs.ErrNotExist))
+	}
+	n.lookAtRoom()
+	return n.room.refusal() != nil
+}
+
+// roomForSnapshot returns why a snapshot may grow no more: it must not take the room of the log.
+func (n *Node) roomForSnapshot() error {
+	if free, ok := n.cfg.freeBytes(n.cfg.Dir); ok && free < n.cfg.DiskFull+2*snapshotStride {
+		return fmt.Errorf("the disk has no room for the snapshot: %d bytes are left, and %d are kept for the log", free, n.cfg.DiskFull)
+	}
+	return nil
 }
 
 // lookAtRoom notes what is free, and logs when that becomes scarce, and when there is
 // enough again.
-func (n *Node) lookAtRoom() (full bool) {
+func (n *Node) lookAtRoom() {
 	free, ok := n.cfg.freeBytes(n.cfg.Dir)
 	if !ok {
-		return n.room.full.Load()
+		return
 	}
 	low, full := free < n.cfg.DiskLow, free < n.cfg.DiskFull
 	n.room.free.Store(free)
@@ -64,5 +105,4 @@ func (n *Node) lookAtRoom() (full bool) {
 	case was && !low:
 		n.log.Info("disk has room again", "folder", n.cfg.Dir, "free_bytes", free)
 	}
-	return full
 }

@@ -2,6 +2,10 @@ package cluster_test
 
 import (
 	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -101,5 +105,52 @@ func TestFullVoterIsNoPartOfAMajorityAndIsReplaced(t *testing.T) {
 		time.Sleep(time.Minute)
 		full.Store(false)
 		v.awaitMembers("a* b* c d*")
+	})
+}
+
+func TestMembersWhoseFoldersAreRemovedAcknowledgeNothingAndGiveABackup(t *testing.T) {
+	folders, dir := onDisk(t)
+	inVirtualTime(t, 3, folders, func(t *testing.T, v *virtual) {
+		v.set("a", 1)
+		if err := os.RemoveAll(dir("")); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * time.Second)
+		for id, node := range v.nodes {
+			if _, err := node.Set(within(t, time.Second), path("n"), 2); !errors.Is(err, cluster.ErrBusy) {
+				t.Errorf("a write on %s: %v, want ErrBusy", id, err)
+			}
+			mustSay(t, node.Status().NotReady, diskFaults(t)["a log that is removed while it is open"])
+			if backup, err := node.Backup(t.Context(), io.Discard); err != nil || backup.Tree.Revision() != 1 {
+				t.Errorf("a backup of %s has revision %d, error %v", id, backup.Tree.Revision(), err)
+			}
+		}
+	})
+}
+
+func TestSnapshotDoesNotTakeTheLastRoomOfTheLog(t *testing.T) {
+	folders, dir := onDisk(t)
+	var free atomic.Uint64
+	free.Store(cluster.DefaultDiskFull + 1<<20)
+	tune := func(cfg *cluster.Config) {
+		folders(cfg)
+		cfg.SnapshotAge = 10 * time.Second
+		cfg.MeasureDiskBy(free.Load)
+	}
+	inVirtualTime(t, 1, tune, func(t *testing.T, v *virtual) {
+		for _, key := range []string{"x", "y", "z"} {
+			if _, err := v.nodes["a"].Set(within(t, time.Minute), path(key), strings.Repeat(key, 1<<20)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(12500 * time.Millisecond)
+		if left, _ := filepath.Glob(filepath.Join(dir("a"), "snapshots", "*")); len(left) > 0 {
+			t.Errorf("with room for a third of one there are %q", left)
+		}
+		v.set("a", 1)
+		free.Store(1 << 40)
+		if time.Sleep(2 * time.Second); v.nodes["a"].Status().SnapshotIndex == 0 {
+			t.Error("with room none is taken")
+		}
 	})
 }

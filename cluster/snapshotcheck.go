@@ -116,6 +116,9 @@ func removeUnfinished(dir string) error {
 // unfinishedSuffix is at the end of the name of a snapshot that is being written.
 const unfinishedSuffix = ".tmp"
 
+// stateFile has the content of a snapshot, in its folder.
+const stateFile = "state.bin"
+
 // snapshotsFolder is where the engine's store keeps them.
 const snapshotsFolder = "snapshots"
 
@@ -209,7 +212,7 @@ func (s *snapshotStore) recheck(meta *raft.SnapshotMeta) error {
 		return nil
 	}
 	own := filepath.Join(s.dir, snapshotsFolder, meta.ID)
-	state, err := os.Stat(filepath.Join(own, "state.bin"))
+	state, err := os.Stat(filepath.Join(own, stateFile))
 	if err == nil && state.Size() != meta.Size {
 		err = fmt.Errorf("its state.bin has %d bytes, not %d", state.Size(), meta.Size)
 	}

@@ -20,6 +20,8 @@ type snapshotter struct {
 	at           time.Time
 	// trailing is how many entries may stay behind one, however small.
 	trailing uint64
+	// again is when the next may be tried after one has failed.
+	again time.Time
 }
 
 // run looks at the thresholds until ctx ends.
@@ -49,7 +51,7 @@ func (s *snapshotter) due() bool {
 	}
 	s.index = max(s.index, s.node.stores.covered.newest())
 	switch {
-	case state.Err != nil || s.node.room.full.Load():
+	case state.Err != nil || s.node.room.refusal() != nil || time.Now().Before(s.again):
 		return false
 	case s.node.stores.checked.missed.Load():
 		return true
@@ -63,8 +65,8 @@ func (s *snapshotter) due() bool {
 		time.Since(s.at) >= cfg.SnapshotAge
 }
 
-// take makes a snapshot. When it fails the next check tries again: the log
-// only grows meanwhile.
+// take makes a snapshot. When it fails it is tried again, for a tenth of the time at most:
+// the log only grows meanwhile.
 func (s *snapshotter) take() {
 	state, began := s.node.progress.now(), time.Now()
 	err := s.boundLog()
@@ -75,6 +77,7 @@ func (s *snapshotter) take() {
 	case errors.Is(err, raft.ErrNothingNewToSnapshot), errors.Is(err, raft.ErrRaftShutdown):
 		return
 	case err != nil:
+		s.again = began.Add(10 * time.Since(began))
 		s.node.log.Error("snapshot not taken", "entry", state.Index, "error", err)
 		return
 	}

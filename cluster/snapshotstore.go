@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -18,6 +20,10 @@ import (
 type snapshotStore struct {
 	raft.SnapshotStore
 	log *snapshotLog
+	// latch is closed by a write that hangs. One that fails costs the snapshot alone.
+	latch *latch
+	// room returns why a snapshot may grow no more.
+	room func() error
 	// damaged holds the ids of those that were at the start, and rotted of those that
 	// could not be opened since.
 	damaged map[string]bool
@@ -74,53 +80,94 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 
 // Create implements raft.SnapshotStore.
 func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
-	sink, err := s.SnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
+	defer s.latch.watchdog(diskPatience).Stop()
+	below, err := s.SnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
 	if err != nil {
 		return nil, err
 	}
+	sink := &snapshotSink{SnapshotSink: below, store: s, index: index, term: term, began: time.Now()}
 	if s.dir != "" {
 		if err := sealMembers(s.dir, sink.ID(), configuration, configurationIndex); err != nil {
 			return nil, errors.Join(err, sink.Cancel())
 		}
 	}
-	return &snapshotSink{SnapshotSink: sink, began: time.Now(), stored: func(made snapshotMade) error {
-		if err := s.readBack(sink.ID()); err != nil {
-			return err
-		}
-		s.log.made.Store(&made)
-		s.missed.Store(false)
-		if err := s.log.stored(index, term); err != nil {
-			return err
-		}
-		return removeSuperseded(s.dir, sink.ID())
-	}}, nil
+	return sink, nil
 }
 
-// snapshotSink calls stored when the snapshot is complete.
+// snapshotStride is after how many bytes of a snapshot the free room is looked at, and how many
+// the slowest disk that does not hang is taken to flush in a second.
+const snapshotStride = 2 << 20
+
+// snapshotSink is a snapshot that is being written, up to the entry with index and term.
 type snapshotSink struct {
 	raft.SnapshotSink
-	began  time.Time
-	bytes  int
-	closed bool
-	stored func(made snapshotMade) error
+	store       *snapshotStore
+	index, term uint64
+	began       time.Time
+	bytes       int
+	ended       bool
 }
 
 // Write implements raft.SnapshotSink.
 func (s *snapshotSink) Write(data []byte) (int, error) {
+	defer s.store.latch.watchdog(diskPatience).Stop()
+	if (s.bytes+len(data))/snapshotStride > s.bytes/snapshotStride {
+		if err := s.store.room(); err != nil {
+			return 0, err
+		}
+	}
 	n, err := s.SnapshotSink.Write(data)
 	s.bytes += n
 	return n, err
 }
 
-// Close implements raft.SnapshotSink. The engine calls it again after the state machine.
+// Close implements raft.SnapshotSink.
 func (s *snapshotSink) Close() error {
-	if s.closed {
+	return s.end(func() error {
+		if err := s.SnapshotSink.Close(); err != nil {
+			return errors.Join(err, s.discard())
+		}
+		return s.complete()
+	})
+}
+
+// Cancel implements raft.SnapshotSink.
+func (s *snapshotSink) Cancel() error {
+	return s.end(func() error { return errors.Join(s.SnapshotSink.Cancel(), s.discard()) })
+}
+
+// end makes the first Close or Cancel, both of which flush. The engine calls them again after
+// the state machine.
+func (s *snapshotSink) end(how func() error) error {
+	if s.ended {
 		return nil
 	}
-	s.closed = true
-	if err := s.SnapshotSink.Close(); err != nil {
+	s.ended = true
+	defer s.store.latch.watchdog(diskPatience + time.Duration(s.bytes/snapshotStride)*time.Second).Stop()
+	return how()
+}
+
+// complete makes a snapshot that is on disk the newest.
+func (s *snapshotSink) complete() error {
+	made := &snapshotMade{at: time.Now(), took: time.Since(s.began), bytes: s.bytes}
+	if err := s.store.readBack(s.ID()); err != nil {
 		return err
 	}
-	now := time.Now()
-	return s.stored(snapshotMade{at: now, took: now.Sub(s.began), bytes: s.bytes})
+	s.store.log.made.Store(made)
+	s.store.missed.Store(false)
+	if err := s.store.log.stored(s.index, s.term); err != nil {
+		return err
+	}
+	return removeSuperseded(s.store.dir, s.ID())
+}
+
+// discard gives the room of an unfinished snapshot back. After a failed write the engine's
+// store leaves the file where it is, and open: so it is emptied first.
+func (s *snapshotSink) discard() error {
+	if s.store.dir == "" {
+		return nil
+	}
+	own := filepath.Join(s.store.dir, snapshotsFolder, s.ID()+unfinishedSuffix)
+	_ = os.Truncate(filepath.Join(own, stateFile), 0) // mostly it is gone
+	return os.RemoveAll(own)
 }

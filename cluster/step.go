@@ -193,8 +193,8 @@ func (n *Node) askStanding(ctx context.Context, id string) (standing, error) {
 // serveStanding tells how far this node is. With a full disk it is of no more use than one
 // that is silent.
 func (n *Node) serveStanding(context.Context, string, []byte) ([]byte, error) {
-	if n.room.full.Load() {
-		return nil, errDiskFull
+	if err := n.room.refusal(); err != nil {
+		return nil, err
 	}
 	if !n.members.settled.Load() {
 		return encodeNumbers(0, 0), nil

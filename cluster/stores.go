@@ -63,6 +63,7 @@ func (n *Node) openStores(engine *Engine) (*stores, error) {
 		return nil, err
 	}
 	if s.logs == nil || s.stable == nil {
+		n.room.log = filepath.Join(dir, n.cfg.Storage.name())
 		if err := s.openLog(n.cfg.Storage, dir, from, n.identity.Formed, n.log); err != nil {
 			return nil, err
 		}
@@ -72,7 +73,7 @@ func (n *Node) openStores(engine *Engine) (*stores, error) {
 		}
 	}
 	s.verified = from.verified
-	if err := s.guard(from, folder, n.fail); err != nil {
+	if err := s.guard(from, folder, n.fail, n.roomForSnapshot); err != nil {
 		return nil, errors.Join(err, s.close())
 	}
 	return s, nil
@@ -87,7 +88,7 @@ func (s *stores) openLog(storage *Storage, dir string, from snapshots, formed bo
 	if err != nil {
 		return errors.Join(from.damage, err)
 	}
-	s.take(store, store.Close)
+	s.take(&mappedStore{below: store, path: filepath.Join(dir, storage.Name)}, store.Close)
 	return nil
 }
 
@@ -165,7 +166,7 @@ func boltOptions(readOnly bool) *bbolt.Options {
 }
 
 // guard wraps the stores for the engine.
-func (s *stores) guard(from snapshots, folder string, failed func(error)) error {
+func (s *stores) guard(from snapshots, folder string, failed func(error), room func() error) error {
 	latch := &latch{failed: failed}
 	s.stable = &stableStore{StableStore: s.stable, latch: latch}
 	stored, err := newLogStore(s.logs, latch)
@@ -187,7 +188,10 @@ func (s *stores) guard(from snapshots, folder string, failed func(error)) error 
 		return err
 	}
 	s.stored, s.parallel, s.covered, s.logs = stored, parallel, covered, covered
-	s.checked = &snapshotStore{SnapshotStore: s.snapshots, log: covered, damaged: from.damaged, founders: from.founders, dir: folder}
+	s.checked = &snapshotStore{
+		SnapshotStore: s.snapshots, log: covered, latch: latch, room: room,
+		damaged: from.damaged, founders: from.founders, dir: folder,
+	}
 	s.snapshots = s.checked
 	list, err := s.snapshots.List()
 	if len(list) > 0 {

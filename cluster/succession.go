@@ -102,7 +102,7 @@ func (n *Node) serveSucceed(ctx context.Context, from string, body []byte) ([]by
 		return nil, err
 	}
 	newer := cmp.Or(cmp.Compare(of, term), cmp.Compare(last, index), cmp.Compare(from, n.cfg.ID)) > 0
-	if newer && !n.room.full.Load() || !slices.Contains(n.members.voters(), from) {
+	if newer && n.room.refusal() == nil || !slices.Contains(n.members.voters(), from) {
 		return nil, fmt.Errorf("member %q is no voter, or has an older log than this one", from)
 	}
 	return nil, nil

@@ -24,8 +24,8 @@ func (t *raftTransport) mayStand() error {
 	if t.log.tainted() {
 		return errTainted
 	}
-	if t.room.full.Load() {
-		return errDiskFull
+	if err := t.room.refusal(); err != nil {
+		return err
 	}
 	last, of, err := t.log.lastEntry()
 	if t.members.newcomer.Load() != nil || precedes(of, last, t.stable) {

@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	raftwal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/metadb"
+	"github.com/hashicorp/raft-wal/types"
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
 
@@ -40,7 +42,7 @@ func open(dir string, log hclog.Logger) (cluster.LogStore, error) {
 	if err := recoverTail(dir); err != nil {
 		return nil, err
 	}
-	meta := new(metadb.BoltMetaDB)
+	meta := new(segmentList)
 	wal, err := raftwal.Open(dir, raftwal.WithLogger(log), raftwal.WithMetaStore(meta), raftwal.WithSegmentSize(segmentBytes))
 	if errors.Is(err, raftwal.ErrCorrupt) {
 		err = fmt.Errorf("%w: %w", cluster.ErrCorrupt, err)
@@ -49,6 +51,21 @@ func open(dir string, log hclog.Logger) (cluster.LogStore, error) {
 		return nil, errors.Join(err, meta.Close())
 	}
 	return wal, nil
+}
+
+// segmentList is the library's file of that list, a memory map. The node makes errors of the
+// faults within its own calls; a new segment is begun on a goroutine of the library.
+type segmentList struct{ metadb.BoltMetaDB }
+
+// CommitState implements types.MetaStore.
+func (l *segmentList) CommitState(state types.PersistentState) (err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("%w: %s cannot be read: %v", cluster.ErrCorrupt, metadb.FileName, cause)
+		}
+	}()
+	return l.BoltMetaDB.CommitState(state)
 }
 
 // view opens a copy of the log in a folder, since the library writes into what it

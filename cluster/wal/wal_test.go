@@ -277,3 +277,21 @@ func alter(t *testing.T, dir string, index uint64) {
 		t.Fatal(err)
 	}
 }
+
+func TestListOfSegmentsThatCannotBeReadStopsTheNodeAndNotTheProcess(t *testing.T) {
+	dir := t.TempDir()
+	node, err := openNode(t, dir, wal.Storage)
+	if err != nil {
+		t.Fatal(err)
+	}
+	list := filepath.Join(dir, wal.Storage.Name, "wal-meta.db")
+	if err := errors.Join(node.WaitReady(t.Context()), os.Truncate(list, int64(2*os.Getpagesize()))); err != nil {
+		t.Fatal(err)
+	}
+	for i := 0; i < 20 && err == nil; i++ { // more than a segment
+		_, err = node.Set(t.Context(), tree.Path{"large"}, strings.Repeat("x", tree.MaxValueBytes))
+	}
+	if node.Err() == nil {
+		t.Errorf("it goes on, and the last write has the error %v", err)
+	}
+}
