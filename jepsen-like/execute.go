@@ -97,8 +97,8 @@ func onProcesses(ctx context.Context, config options, program nodes.Program, dir
 	return v, report.Write(dir, record, v)
 }
 
-// spares are a fourth node and a fifth, where there are three.
-const spares = 2
+// spares are a fourth node and a fifth, where there are three, and the victim.
+const spares = 3
 
 // members are real processes with who changes that they are members.
 type members struct {
@@ -106,8 +106,15 @@ type members struct {
 	*client.Operator
 }
 
+// Spares implements nemesis.Members.
+func (m members) Spares() []string { return m.Cluster.Spares()[:spares-1] }
+
+// Victim implements nemesis.OpenFiles.
+func (m members) Victim() string { return m.Cluster.Spares()[spares-1] }
+
 // faultsOf returns every fault of real processes, which the client reaches.
 func faultsOf(processes *nodes.Cluster, c *client.Client) []nemesis.Nemesis {
+	changing := members{processes, c.Operator(processes.IDs())}
 	return slices.Concat(nemesis.OfNodes(processes), nemesis.OfServices(processes), nemesis.OfFiles(processes), nemesis.OfDisks(processes),
-		nemesis.OfReleases(processes), nemesis.OfMembers(members{processes, c.Operator(processes.IDs())}), nemesis.OfClocks(processes), nemesis.OfNetwork(processes.Links()))
+		nemesis.OfReleases(processes), nemesis.OfMembers(changing), nemesis.OfOpenFiles(changing), nemesis.OfClocks(processes), nemesis.OfNetwork(processes.Links()))
 }

@@ -41,6 +41,8 @@
 //	move, move-all            a node comes back at another address, or all at once do
 //	bit-flips, torn-tail,     a stopped node's file is damaged or removed: the node
 //	lost-file                 must refuse to start, and gets its files back
+//	read-errors               a member without a vote joins, and its files are cut short
+//	                          while it uses them
 //	power-cut, power-cut-all  what was not flushed is gone
 //	dead-disk, full-disk      every write fails; those that need room fail
 //	failed-flushes            flushes fail, and then the power is cut
@@ -69,7 +71,7 @@
 // not. So a fault never makes one forget what it has flushed. An old copy of a
 // folder is never put back, and no folder is emptied as a whole, unless the cluster has
 // removed the member before: such a node waits for a majority of the others, and with a
-// second one there would be none. Files are damaged on one node at a time, while it
+// second one there would be none. A voter's files are damaged on one node at a time, while it
 // stands still; if the node refuses them, as it must, it gets the originals back.
 // If it takes them it goes on with them, and whatever is wrong must be seen by the
 // checkers.
@@ -94,7 +96,7 @@
 // A nemesis has a file of its own. What it needs of the nodes is a small
 // interface, as Nodes is: real processes and simulated nodes both have it. Add it
 // to the function that returns all of that interface: OfNodes, OfServices, OfFiles,
-// OfDisks, OfReleases, OfMembers, OfNetwork or OfClocks.
+// OfDisks, OfReleases, OfMembers, OfOpenFiles, OfNetwork or OfClocks.
 //
 // # Example
 //

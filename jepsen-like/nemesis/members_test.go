@@ -141,3 +141,21 @@ func (s soundWhenHealed) Heal() error {
 	s.m.idle.Store(false)
 	return err
 }
+
+// cuttable are machines whose victim stops when its files are cut.
+type cuttable struct{ *machines }
+
+func (c cuttable) Victim() string      { return "d" }
+func (c cuttable) Cut(id string) error { return c.Kill(id) }
+
+func TestReadErrorsHitAMemberThatNeverVotes(t *testing.T) {
+	m := newMachines()
+	fault := nemesis.NewReadErrors(cuttable{m})
+	if _, err := fault.Start(nemesis.Target{Node: "b"}); err != nil {
+		t.Fatal(err)
+	}
+	effect, err := fault.Stop(nemesis.Target{Node: "b"})
+	if want := "join d; dismiss d; kill d; remove d"; err != nil || effect != "stopped" || m.steps() != want {
+		t.Errorf("effect %q, error %v, steps %q, want %q", effect, err, m.steps(), want)
+	}
+}

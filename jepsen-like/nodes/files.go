@@ -1,11 +1,15 @@
 package nodes
 
 import (
+	"context"
 	"errors"
+	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"example.com/gstate/jepsen-like/files"
 )
@@ -57,6 +61,34 @@ func (c *Cluster) Damage(id, name string, change func([]byte) []byte) error {
 		}
 		return os.WriteFile(path, change(content), 0o600)
 	})
+}
+
+// Cut cuts all files of a running node down to two pages. Through a memory map that is what a
+// disk is which cannot read the rest. It fails unless the node answers within a second.
+func (c *Cluster) Cut(id string) error {
+	n, err := c.node(id)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	if opened, err := c.awaitAnswer(ctx, n); !opened {
+		return errors.Join(err, fmt.Errorf("node %s has not opened its folder", id))
+	}
+	return c.inFolders(func() error { return filepath.WalkDir(n.dir, cutShort) })
+}
+
+// cutShort passes over what is gone meanwhile.
+func cutShort(path string, _ fs.DirEntry, _ error) error {
+	left := int64(2 * os.Getpagesize())
+	file, err := os.Stat(path)
+	if err == nil && file.Mode().IsRegular() && file.Size() > left {
+		err = os.Truncate(path, left)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
 }
 
 // Repair puts a stopped node's files back as they were before the first Damage.
