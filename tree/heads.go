@@ -1,22 +1,25 @@
 package tree
 
-import (
-	"slices"
-	"strings"
-)
+import "slices"
 
 // heads tell where in a page a key may stand, by numbers that lie side by side: each
 // stands for the first bytes that may differ from one key of the page to the next.
 // The keys themselves are spread over the memory, and a search that reads one for
 // each comparison spends most of its time waiting for them.
 //
-// Heads are made when a page is published, and never change.
+// Heads are made when a page is published, and never change. They have no pointers, so
+// that the collector passes over them.
 type heads struct {
-	// common is what all keys of the page begin with: it is not part of their
-	// numbers. It is empty where there is an index, which its length orders first.
-	common  string
+	// common[:length] is what all keys of the page begin with, as far as it fits into a size
+	// class of 576 bytes: it is not part of their numbers. It is empty where there is an
+	// index, which its length orders first.
+	length  uint8
+	common  [71]byte
 	numbers [maxRecords]uint64
 }
+
+// headBytes is how many bytes of a key its number has.
+const headBytes = 7
 
 // headsOf returns the heads of a page with these records, or nil where there are so
 // few that they are not worth their memory.
@@ -26,7 +29,7 @@ func headsOf(records []*record) *heads {
 	}
 	h := new(heads)
 	if first := records[0].key; !isIndex(first) {
-		h.common = first[:commonBytes(first, records[len(records)-1].key)]
+		h.length = uint8(copy(h.common[:], first[:commonBytes(first, records[len(records)-1].key)]))
 	}
 	for i, r := range records {
 		h.numbers[i] = h.number(r.key)
@@ -35,32 +38,39 @@ func headsOf(records []*record) *heads {
 }
 
 // search returns the bounds of the records, of n in all, that have the same number as
-// key. Where none has, both bounds are the place at which it would stand.
-func (h *heads) search(key string, n int) (low, high int) {
-	if h.common != "" {
-		order := strings.Compare(key[:min(len(key), len(h.common))], h.common)
-		switch {
-		case isIndex(key) || order < 0:
-			return 0, 0
-		case order > 0:
-			return n, n
+// key. Where none has, both bounds are the place at which it would stand. whole says that
+// the number has all of the key, so that no other key has it.
+func (h *heads) search(key string, n int) (low, high int, whole bool) {
+	if common := h.common[:h.length]; len(common) > 0 {
+		switch begin := key[:min(len(key), len(common))]; {
+		case isIndex(key):
+			return 0, 0, false
+		case begin == string(common):
+		case begin < string(common):
+			return 0, 0, false
+		default:
+			return n, n, false
 		}
 	}
 	number := h.number(key)
 	low, _ = slices.BinarySearch(h.numbers[:n], number)
 	for high = low; high < n && h.numbers[high] == number; high++ {
 	}
-	return low, high
+	return low, high, len(key)-int(h.length) <= headBytes
 }
 
 // number returns the number of a key that begins with what is common. When it is less
-// than that of another key, then so is the key; equal numbers say nothing.
+// than that of another key, then so is the key.
 func (h *heads) number(key string) uint64 {
-	const other = 1 << 63 // beside indices, which come first
-	if isIndex(key) {
-		return uint64(min(len(key), 127))<<56 | firstBytes(key)>>8
+	const other, longest = 1 << 63, 127 // indices come first, by their lengths
+	if !isIndex(key) {
+		rest := key[h.length:]
+		return other | firstBytes(rest)>>8<<7 | uint64(min(len(rest), headBytes+1))
 	}
-	return other | firstBytes(key[len(h.common):])>>1
+	if len(key) >= longest {
+		return longest << 56
+	}
+	return uint64(len(key))<<56 | firstBytes(key)>>8
 }
 
 // firstBytes returns the first eight bytes of s, or what there is, as a number that

@@ -12,7 +12,7 @@ import (
 func headKeys(random *rand.Rand) []string {
 	long := strings.Repeat("9", 130)
 	keys := []string{"0", "00", "01", "9", "10", "1234567", "12345678", "12345679", "123456780", long, long + "1", long + "2"}
-	prefix := strings.Repeat("common/", random.Intn(4))
+	prefix := strings.Repeat("common/", random.Intn(4)*random.Intn(5))
 	for range 300 {
 		key := []byte(prefix)
 		for range 1 + random.Intn(12) {
@@ -45,6 +45,23 @@ func TestHeadsFindWhatTheKeysFind(t *testing.T) {
 				t.Fatalf("%q is at %d, %v, want %d, %v, in keys from %q to %q",
 					key, got, found, want, there, records[0].key, records[len(records)-1].key)
 			}
+		}
+	}
+}
+
+// TestVeryLongIndicesAreFound: from some length on their numbers cannot tell which is longer,
+// and were ordered by their first digits.
+func TestVeryLongIndicesAreFound(t *testing.T) {
+	edit := New().Edit()
+	var keys []string
+	for i := range maxRecords {
+		keys = append(keys, strings.Repeat(indexKey(9-i%9), 110+i))
+		must(t, edit.Set(Path{keys[i]}, Value{}))
+	}
+	published := edit.Tree()
+	for _, key := range keys {
+		if _, ok := published.Get(Path{key}); !ok {
+			t.Errorf("the key of %d digits is not found", len(key))
 		}
 	}
 }

@@ -48,7 +48,10 @@ func (p *page) own(o *owner) *page {
 func (p *page) search(key string) (i int, found bool) {
 	low, high := 0, len(p.records)
 	if p.heads != nil {
-		low, high = p.heads.search(key, high)
+		var whole bool
+		if low, high, whole = p.heads.search(key, high); whole {
+			return low, low < high
+		}
 	}
 	for low < high {
 		middle := (low + high) / 2
