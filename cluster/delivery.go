@@ -84,6 +84,11 @@ func (o *outbox) next(ctx context.Context) bool {
 // there is a leader again; the writes that wait behind them are refused in
 // time.
 func (o *outbox) takeSlot(ctx context.Context) bool {
+	select {
+	case o.slots <- struct{}{}:
+		return true // as mostly, and without a timer
+	default:
+	}
 	ticker := time.NewTicker(max(o.leaderWait/10, time.Millisecond))
 	defer ticker.Stop()
 	for {

@@ -18,6 +18,7 @@ type batch struct {
 	state    State
 	draft    *Draft
 	sessions *sessionTable
+	decoder  commandDecoder
 }
 
 // run applies the entries and takes the new tree. An error is a broken
@@ -93,7 +94,7 @@ func (b *batch) check(data []byte) error {
 // that the same command got before. One that cannot be decoded is refused; it
 // uses up no sequence, since its header cannot be believed.
 func (b *batch) command(data []byte, index uint64) Answer {
-	command, err := DecodeCommand(data)
+	command, err := b.decoder.decode(data)
 	if err != nil {
 		return b.answer(Answer{Code: codeOf(err)})
 	}

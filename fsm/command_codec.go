@@ -155,7 +155,16 @@ func CheckKind(command []byte, level Level) error {
 // DecodeCommand is the inverse of AppendCommand. It never panics; an error
 // wraps tree.ErrVersion, tree.ErrCorrupt, tree.ErrInvalid or tree.ErrTooLarge.
 // The command shares no memory with data.
-func DecodeCommand(data []byte) (Command, error) {
+func DecodeCommand(data []byte) (Command, error) { return new(commandDecoder).decode(data) }
+
+// commandDecoder decodes one command after the other in the same memory.
+type commandDecoder struct {
+	decoder
+	operations []Operation
+}
+
+// decode is DecodeCommand, but the list of Operations holds only until the next call.
+func (c *commandDecoder) decode(data []byte) (Command, error) {
 	if err := CheckKind(data, KnownLevel); err != nil {
 		return Command{}, err
 	}
@@ -163,22 +172,23 @@ func DecodeCommand(data []byte) (Command, error) {
 		return Command{}, fmt.Errorf("%w: a command of %d bytes, the limit is %d", tree.ErrTooLarge, len(data), MaxCommandBytes)
 	}
 	command := Command{Kind: Kind(data[0])}
-	d := decoder{rest: data[2:]}
+	c.decoder = decoder{rest: data[2:]}
+	d := &c.decoder
 	command.Header = Header{Session: d.uvarint(), Sequence: d.uvarint(), Floor: d.uvarint()}
 	switch command.Kind {
 	case KindApply:
-		command.Transaction = decodeTransaction(&d)
+		command.Transaction = c.transaction()
 	case KindTick:
 		command.Elapsed = d.uvarint()
 	case KindRaise:
 		command.Raise = Level(d.uvarint())
 	case KindStage:
-		command.Part = decodePart(&d)
+		command.Part = decodePart(d)
 	case KindRestore:
 		command.Parts = Parts{Restore: d.uvarint(), Count: d.uvarint()}
-		command.Transaction = decodeTransaction(&d)
+		command.Transaction = c.transaction()
 	case KindCheckpoint:
-		command.Agreed = decodeCheckpoint(&d)
+		command.Agreed = decodeCheckpoint(d)
 	}
 	if err := d.end(); err != nil {
 		return Command{}, fmt.Errorf("command: %w", err)
@@ -186,12 +196,14 @@ func DecodeCommand(data []byte) (Command, error) {
 	return command, command.Validate()
 }
 
-func decodeTransaction(d *decoder) Transaction {
+func (c *commandDecoder) transaction() Transaction {
+	d := &c.decoder
 	t := Transaction{
 		Conditions: decodeList(d, MaxOperations, decodeCondition),
-		Operations: decodeList(d, MaxOperations, decodeOperation),
+		Operations: decodeListInto(c.operations, d, MaxOperations, decodeOperation),
 		HasElse:    d.flag(),
 	}
+	c.operations = t.Operations
 	if t.HasElse {
 		t.Else = decodeList(d, MaxOperations, decodeOperation)
 	}

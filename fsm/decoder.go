@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"slices"
 
 	"example.com/gstate/tree"
 )
@@ -138,6 +139,11 @@ const unlimited = math.MaxUint64
 // decodeList reads a count and that many elements, each of at least one byte. A
 // count beyond the limit is refused before memory is taken.
 func decodeList[T any](d *decoder, limit uint64, element func(*decoder) T) []T {
+	return decodeListInto(nil, d, limit, element)
+}
+
+// decodeListInto is decodeList in the memory of a list that is not needed any more.
+func decodeListInto[T any](former []T, d *decoder, limit uint64, element func(*decoder) T) []T {
 	n := d.uvarint()
 	if n > limit {
 		d.fail(fmt.Errorf("%w: a list of %d, the limit is %d: %w", tree.ErrCorrupt, n, limit, tree.ErrTooLarge))
@@ -145,7 +151,7 @@ func decodeList[T any](d *decoder, limit uint64, element func(*decoder) T) []T {
 	if n == 0 || d.err != nil {
 		return nil
 	}
-	list := make([]T, 0, min(n, listCapacityMax))
+	list := slices.Grow(former[:0], int(min(n, listCapacityMax)))
 	for range n {
 		list = append(list, element(d))
 		if d.err != nil {

@@ -182,7 +182,11 @@ func (s *session) forget(floor uint64) {
 		return
 	}
 	drop := min(floor-s.floor, uint64(len(s.answers)))
-	s.answers = s.answers[drop:]
+	if rest := s.answers[drop:]; uint64(len(rest)) > drop {
+		s.answers = rest
+	} else {
+		s.answers = slices.Delete(s.answers, 0, int(drop)) // few are moved, and the room is used again
+	}
 	s.floor = floor
 }
 
