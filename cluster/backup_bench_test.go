@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -60,22 +59,50 @@ func manyItems(tb testing.TB, key string, items int) cluster.Backup {
 	return cluster.Backup{Tree: edit.Tree()}
 }
 
-// BenchmarkBackupUnderWrites takes backups of 100,000 items of 128 bytes while 20,000 are
-// written each second, on three nodes with real files. Each has to have what the writes up to
-// its revision have left, by what their callers were told.
+// BenchmarkBackupUnderWrites takes backups of 100,000 items of 128 bytes, one after the other,
+// while writers try 25,000 writes a second, on three nodes with real files. It reports how many
+// were made during the backups. Each has to have what the writes up to its revision have left,
+// by what their callers were told.
 func BenchmarkBackupUnderWrites(b *testing.B) {
-	const writers, wanted, items = 5000, 20_000, 100_000
+	const items = 100_000
 	nodes := openReal(b, 3, nil)
-	ctx, stop := context.WithCancel(b.Context())
+	stop := writeAtRate(b, nodes, items, 25_000)
+	defer stop()
+	before, err := nodes[0].ReadAt(b.Context(), items)
+	if err != nil {
+		b.Fatal(err)
+	}
+	dir, taken := b.TempDir(), make(map[string]tree.Digest)
+	for b.Loop() {
+		file := filepath.Join(dir, fmt.Sprint(len(taken)))
+		taken[file] = backUpTo(b, nodes[len(taken)%3], file)
+	}
+	b.ReportMetric(float64(nodes[0].Tree().Revision()-before.Revision())/b.Elapsed().Seconds(), "writes/s")
+	told := stop()
+	for file, digest := range taken {
+		content, fileErr := os.ReadFile(file)
+		read, err := cluster.ReadBackup(bytes.NewReader(content))
+		if err := cmp.Or(fileErr, err); err != nil || read.Tree.Digest() != digest {
+			b.Fatalf("a backup is not read with its digest %v: %v", digest, err)
+		}
+		mustBeAfter(b, read.Tree, told)
+	}
+}
+
+// writeAtRate changes so many items in turn, at most rate a second, until stop is called. That
+// returns the writes by their revisions.
+func writeAtRate(b *testing.B, nodes []*cluster.Node, items, rate int) (stop func() []toldWrite) {
+	const writers = 5000
+	ctx, cancel := context.WithCancel(b.Context())
 	told := make([][]toldWrite, writers)
 	var writing sync.WaitGroup
 	began := time.Now()
 	for w := range writers {
 		writing.Go(func() {
-			for i := 0; ctx.Err() == nil; i++ {
-				time.Sleep(time.Until(began.Add(time.Duration(i) * writers * time.Second / wanted)))
-				key, value := fmt.Sprint(w, "-", i%(items/writers)), fmt.Sprintf("%128d", i)
-				revision, err := nodes[w%3].Set(b.Context(), path("items", key), value)
+			for i := w; ctx.Err() == nil; i += writers {
+				time.Sleep(time.Until(began.Add(time.Duration(i) * time.Second / time.Duration(rate))))
+				key, value := fmt.Sprint(w, "-", i%items/writers), fmt.Sprintf("%128d", i)
+				revision, err := nodes[w%len(nodes)].Set(b.Context(), path("items", key), value)
 				if err != nil {
 					b.Error(err)
 					return
@@ -84,29 +111,12 @@ func BenchmarkBackupUnderWrites(b *testing.B) {
 			}
 		})
 	}
-	time.Sleep(items / wanted * time.Second)
-	var taken []cluster.Backup
-	var took time.Duration
-	for b.Loop() {
-		var file bytes.Buffer
-		from := time.Now()
-		wrote, err := nodes[len(taken)%3].Backup(b.Context(), &file)
-		took += time.Since(from)
-		read, readErr := cluster.ReadBackup(&file)
-		if err := errors.Join(err, readErr); err != nil || read.Tree.Digest() != wrote.Tree.Digest() {
-			b.Fatalf("read with digest %v, %v, want %v", read.Tree.Digest(), err, wrote.Tree.Digest())
-		}
-		taken = append(taken, read)
-	}
-	stop()
-	writing.Wait()
-	lasted := time.Since(began)
-	all := slices.Concat(told...)
-	slices.SortFunc(all, func(a, b toldWrite) int { return cmp.Compare(a.revision, b.revision) })
-	b.ReportMetric(float64(len(all))/lasted.Seconds(), "writes/s")
-	b.ReportMetric(took.Seconds()/float64(b.N), "s/backup")
-	for _, backup := range taken {
-		mustBeAfter(b, backup.Tree, all)
+	return func() []toldWrite {
+		cancel()
+		writing.Wait()
+		all := slices.Concat(told...)
+		slices.SortFunc(all, func(a, b toldWrite) int { return cmp.Compare(a.revision, b.revision) })
+		return all
 	}
 }
 
@@ -136,10 +146,11 @@ func mustBeAfter(b *testing.B, got *tree.Tree, writes []toldWrite) {
 	}
 }
 
-func backUpTo(tb testing.TB, node *cluster.Node, name string) {
+func backUpTo(tb testing.TB, node *cluster.Node, name string) tree.Digest {
+	var wrote cluster.Backup
 	file, err := os.Create(name)
 	if err == nil {
-		_, err = node.Backup(tb.Context(), file)
+		wrote, err = node.Backup(tb.Context(), file)
 	}
 	if err == nil {
 		err = file.Sync()
@@ -150,6 +161,7 @@ func backUpTo(tb testing.TB, node *cluster.Node, name string) {
 	if err != nil {
 		tb.Fatal(err)
 	}
+	return wrote.Tree.Digest()
 }
 
 // longestWrite writes until done is closed.
