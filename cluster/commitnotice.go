@@ -188,7 +188,15 @@ func (n *Node) keepAnnouncers(ctx context.Context) {
 	}
 }
 
-// announceCommitted tells all other members. See proposer.committed.
+// announceLast tells of a committed entry that this node has proposed and stored, if nothing
+// follows it. It is not applied here yet, so that all members do that at the same time.
+func (n *Node) announceLast(entry *raft.Log) {
+	if n.raftTransport.leads(entry.Term) && n.raftTransport.engine.Load().LastIndex() == entry.Index {
+		n.announceCommitted(entry.Index, entry.Term)
+	}
+}
+
+// announceCommitted tells all other members.
 func (n *Node) announceCommitted(index, term uint64) {
 	announcers := n.announcers.Load()
 	if announcers == nil {

@@ -27,7 +27,7 @@ func TestSmallEntryWaitsForTheWritersOfTheLastOne(t *testing.T) {
 		"a large one meanwhile": {3, ms, []time.Duration{500 * us}, companyBytes, 500 * us},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			p, began := newProposer(nil, nil), time.Now()
+			p, began := newProposer(nil), time.Now()
 			p.company.proposed()
 			time.AfterFunc(test.took, func() { p.company.answered(test.last, test.took) })
 			for _, at := range test.come {

@@ -216,7 +216,10 @@ func (n *Node) startRaft(engine *Engine) error {
 			return err
 		}
 	}
-	n.applier = &restoredMachine{Machine: n.machine, log: stores.covered, own: stores.parallel, members: n.members, verified: stores.verified}
+	n.applier = &restoredMachine{
+		Machine: n.machine, log: stores.covered, own: stores.parallel, members: n.members,
+		committed: n.announceLast, verified: stores.verified,
+	}
 	stores.verified = nil
 	logs := startLog{stores.logs, n.members}
 	err := catchFaults(func() (err error) {
@@ -323,7 +326,7 @@ const appendedEntries = 16
 func (n *Node) assemble(notify <-chan bool) {
 	n.leadership = newLeadership(n.raft, notify, n.log)
 	n.leadership.answering, n.leadership.later = n.answering, n.raftTransport.later
-	n.proposer = newProposer(n.raft, n.announceCommitted)
+	n.proposer = newProposer(n.raft)
 	n.outbox = newOutbox(n, &n.room, n.cfg.LeaderWait)
 	n.outbox.trace = n.cfg.Trace
 	n.readIndex.ask, n.readIndex.start = n.askReadIndex, n.start

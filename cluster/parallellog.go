@@ -15,7 +15,7 @@ import (
 //
 //   - the state machine waits for them (restoredMachine),
 //   - others are told no commit index beyond them (raftTransport.AppendEntries),
-//   - a commit notice is for what the state machine has applied (entry.await),
+//   - a commit notice is for what the state machine may apply,
 //   - and a leader that was replaced has written them before it tells its successor
 //     what its log has (raftTransport.pass).
 //

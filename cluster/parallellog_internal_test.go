@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -212,4 +213,25 @@ func TestNobodyActsOnWhatALeaderHasNotWritten(t *testing.T) {
 			t.Errorf("with a broken disk entry %d is applied", machine.State().Index)
 		}
 	})
+}
+
+// TestFollowerIsNotToldToShowAnEntryThatTheLeaderFailedToStore: the engine takes it for
+// committed as soon as one of two others has it, and the next leader may be the third.
+func TestFollowerIsNotToldToShowAnEntryThatTheLeaderFailedToStore(t *testing.T) {
+	for failure, want := range map[error]uint64{nil: 2, errDiskHangs: 0} {
+		withParallelLog(t, func(t *testing.T, log *parallelLog, disk *heldStore) {
+			if err := log.StoreLogs(commands(2, 2)); err != nil {
+				t.Fatal(err)
+			}
+			var announced atomic.Uint64
+			machine := &restoredMachine{Machine: fsm.New(nil), own: log, committed: func(entry *raft.Log) { announced.Store(entry.Index) }}
+			applied := ended(func() { machine.ApplyBatch(commands(2, 2)) })
+			if applied() || announced.Load() != 0 {
+				t.Error("it is announced before it is stored")
+			}
+			if disk.let <- failure; !applied() || announced.Load() != want {
+				t.Errorf("with failure %v entry %d is announced", failure, announced.Load())
+			}
+		})
+	}
 }

@@ -37,8 +37,6 @@ type proposer struct {
 	// from run to collect.
 	slots   chan struct{}
 	entries chan entry
-	// committed is told of the last entry when nothing follows it.
-	committed func(index, term uint64)
 	// holds is how many want that nothing is proposed.
 	holds   atomic.Int32
 	company company
@@ -71,13 +69,12 @@ type entry struct {
 	began     time.Time
 }
 
-func newProposer(engine *raft.Raft, committed func(index, term uint64)) *proposer {
+func newProposer(engine *raft.Raft) *proposer {
 	return &proposer{
 		raft:      engine,
 		proposals: make(chan *proposal, proposalsQueued),
 		slots:     make(chan struct{}, entriesInFlight),
 		entries:   make(chan entry, entriesInFlight),
-		committed: committed,
 	}
 }
 
@@ -206,9 +203,6 @@ func (p *proposer) collect() {
 		p.commits.took(time.Since(entry.began), len(applied.Answers))
 		p.sizes.observe(uint64(len(applied.Answers)), 1)
 		entry.answer(applied)
-		if len(p.entries) == 0 && len(p.proposals) == 0 {
-			p.committed(applied.Index, applied.Term)
-		}
 	}
 }
 

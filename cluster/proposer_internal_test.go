@@ -56,7 +56,7 @@ func TestEntryTakesWhatWaitsUpToItsLimits(t *testing.T) {
 		"not one that goes beyond": {[]*proposal{proposalOf(entryCommands-1, 1), proposalOf(2, 1)}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := newProposer(nil, nil)
+			p := newProposer(nil)
 			for _, waiting := range test.waiting {
 				p.proposals <- waiting
 			}
@@ -73,7 +73,7 @@ func TestEntryTakesWhatWaitsUpToItsLimits(t *testing.T) {
 
 // TestCommandOfALaterReleaseIsNotProposed: it would stop every member.
 func TestCommandOfALaterReleaseIsNotProposed(t *testing.T) {
-	p := newProposer(nil, nil)
+	p := newProposer(nil)
 	command := fsm.AppendCommand(nil, 255, fsm.Header{}, nil)
 	_, err := p.propose(t.Context(), [][]byte{command})
 	if !errors.Is(err, ErrVersion) || !certain(err) || len(p.proposals) > 0 {
@@ -97,7 +97,7 @@ func TestWhichErrorsOfTheEngineAreCertain(t *testing.T) {
 
 // TestTickOfAnotherMemberIsNotProposed: time is the leader's alone to tell.
 func TestTickOfAnotherMemberIsNotProposed(t *testing.T) {
-	n := &Node{proposer: newProposer(nil, nil)}
+	n := &Node{proposer: newProposer(nil)}
 	n.progress.publish(fsm.New(nil).State())
 	body := fsm.AppendList(nil, [][]byte{fsm.AppendCommand(nil, fsm.KindOpenSession, fsm.Header{}, nil), fsm.EncodeTick(1000)})
 	answer, err := n.serveForward(t.Context(), "b", body)
@@ -116,19 +116,16 @@ func (f appliedFuture) Error() error  { return nil }
 func (f appliedFuture) Response() any { return f.applied }
 func (f appliedFuture) Index() uint64 { return f.applied.Index }
 
-// TestFollowerIsNotToldToShowAnEntryThatTheLeaderFailedToStore: the engine takes it for
-// committed as soon as one of two others has it, and the next leader may be the third.
-func TestFollowerIsNotToldToShowAnEntryThatTheLeaderFailedToStore(t *testing.T) {
+func TestWriterIsToldOfAnEntryThatTheLeaderFailedToStore(t *testing.T) {
 	for failure, want := range map[error]uint64{nil: 7, errDiskHangs: 0} {
-		var announced uint64
-		p := newProposer(nil, func(index, _ uint64) { announced = index })
+		p := newProposer(nil)
 		writer := &proposal{result: make(chan proposed, 1)}
 		p.slots <- struct{}{}
 		p.entries <- entry{future: appliedFuture{fsm.Applied{Index: 7, Term: 2, Err: failure}}, proposals: []*proposal{writer}}
 		close(p.entries)
 		p.collect()
-		if result := <-writer.result; announced != want || result.index != want || result.err != failure {
-			t.Errorf("with failure %v entry %d is announced, and the writer is told %+v", failure, announced, result)
+		if result := <-writer.result; result.index != want || result.err != failure {
+			t.Errorf("with failure %v the writer is told %+v", failure, result)
 		}
 	}
 }

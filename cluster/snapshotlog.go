@@ -243,6 +243,8 @@ type restoredMachine struct {
 	log     *snapshotLog
 	own     *parallelLog
 	members *membership
+	// committed is told of the last entry of a batch before that is applied.
+	committed func(*raft.Log)
 	// verified was read before the engine started, so that it need not be read again when
 	// the engine asks for it.
 	verified *verifiedSnapshot
@@ -255,6 +257,9 @@ type restoredMachine struct {
 func (m *restoredMachine) ApplyBatch(logs []*raft.Log) []any {
 	if err := m.own.await(context.Background(), logs[len(logs)-1].Index); err != nil {
 		m.Machine.Stop(err)
+	}
+	if m.Machine.State().Err == nil {
+		m.committed(logs[len(logs)-1])
 	}
 	began := time.Now()
 	responses := m.Machine.ApplyBatch(logs)
