@@ -127,7 +127,8 @@ type Config struct {
 	DiskLow uint64
 	// DiskFull is below how many free bytes this member stores nothing more: it hands over
 	// leadership, is not ready, and refuses writes with ErrBusy; its watches and linearizable
-	// reads wait for what others write. It goes on by itself when there is room.
+	// reads wait for what others write. It goes on by itself when there is room. A snapshot
+	// that would leave less is given up.
 	// Zero means DefaultDiskFull, or DiskLow if that is less.
 	DiskFull uint64
 	// freeBytes looks at the disk.

@@ -37,8 +37,8 @@ var (
 	// ErrLevel: the write needs a feature level that the cluster is not at yet,
 	// since some members run an earlier release; the text names one.
 	ErrLevel = errors.New("not all members can read this yet")
-	// ErrBusy: too many writes wait on this instance, or its disk is full. Try again
-	// later, or on another one.
+	// ErrBusy: too many writes wait on this instance, its disk is full or its log was
+	// removed. Try again later, or on another one.
 	ErrBusy = errors.New("busy")
 	// ErrNoLeader: no leader is known, since a majority of the members cannot
 	// be reached or has not elected one yet. Try again later.

@@ -125,7 +125,7 @@ func (p *proposer) run(ctx context.Context) {
 	}
 }
 
-var errHeld = certainError{errors.New("the leader is handing over, or its disk is full")}
+var errHeld = certainError{errors.New("the leader is handing over, or can store nothing")}
 
 // hold refuses all proposals until release is called. It returns when those before are
 // answered, its patience is over, or ctx ends.

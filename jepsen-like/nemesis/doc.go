@@ -68,8 +68,8 @@
 // # What is legal
 //
 // A node that has lost what it had acknowledged may do harm: it votes as if it had
-// not. So a fault never makes one forget what it has flushed. An old copy of a
-// folder is never put back, and no folder is emptied as a whole, unless the cluster has
+// not. So a fault never makes a voter forget what it has flushed. An old copy of a
+// folder is never put back, and no voter's is emptied as a whole, unless the cluster has
 // removed the member before: such a node waits for a majority of the others, and with a
 // second one there would be none. A voter's files are damaged on one node at a time, while it
 // stands still; if the node refuses them, as it must, it gets the originals back.

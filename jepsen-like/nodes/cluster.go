@@ -212,7 +212,7 @@ func (c *Cluster) watch(n *node, p *process) {
 	case n.predecessor:
 		n.predecessor = nil
 	}
-	if p.hasRefused() {
+	if p.hasRefused() && !n.spare {
 		c.mu.hindered++
 	}
 	switch {
