@@ -40,6 +40,10 @@ const (
 	// headerTimeout ends connections that open and then say nothing.
 	headerTimeout = 5 * time.Second
 
+	// bodyTimeout is how long a body may take that no handler reads: the server skips it
+	// before it sends a refusal.
+	bodyTimeout = 10 * time.Second
+
 	// idleTimeout is longer than the pause between the requests of a client
 	// that polls each minute.
 	idleTimeout = 2 * time.Minute
@@ -148,7 +152,7 @@ func serve(ctx context.Context, config *runConfig, out, logs io.Writer) error {
 }
 
 // newServer returns an HTTP server of a member. It has no deadline for whole
-// requests and answers, because watches have no end: the handlers have their own
+// answers, because watches have no end: the handlers have their own
 // for what they read and write.
 func newServer(handler http.Handler, shield shield, logger hclog.Logger) *http.Server {
 	return &http.Server{
@@ -156,6 +160,7 @@ func newServer(handler http.Handler, shield shield, logger hclog.Logger) *http.S
 		TLSConfig:         shield.https,
 		ConnState:         newVisitors(maxVisitors).note,
 		ReadHeaderTimeout: headerTimeout,
+		ReadTimeout:       bodyTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ErrorLog:          log.New(visitorLog{logger}, "", 0),

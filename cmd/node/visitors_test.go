@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"net"
@@ -9,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"example.com/gstate/transport/memnet"
 )
@@ -69,4 +72,53 @@ func TestSilentConnectionsKeepNobodyOut(t *testing.T) {
 			t.Errorf("%d connections are counted after the end, %d of them waiting", known.mu.open, len(known.mu.waiting))
 		}
 	})
+}
+
+// sendRaw sends the head of a request to the server of a member, and reads until the
+// connection ends, for a minute at most.
+func sendRaw(t *testing.T, handler http.HandlerFunc, head string) (answer []byte, err error) {
+	synctest.Test(t, func(t *testing.T) {
+		network := memnet.New()
+		listener, failed := network.Host("server").Listen(t.Context(), "server:80")
+		if failed != nil {
+			t.Fatal(failed)
+		}
+		server := newServer(handler, shield{}, hclog.NewNullLogger())
+		go server.Serve(listener)
+		defer time.Sleep(time.Second) // a server lingers on connections that it gave up
+		defer server.Close()
+		c, failed := network.Host("client").Dial(t.Context(), "server:80")
+		if failed != nil {
+			t.Fatal(failed)
+		}
+		defer c.Close()
+		c.SetDeadline(time.Now().Add(time.Minute))
+		io.WriteString(c, head+"\r\nHost: server\r\n\r\n")
+		answer, err = io.ReadAll(c)
+	})
+	return answer, err
+}
+
+func TestStrangerWhoseBodyNeverComesKeepsNoConnection(t *testing.T) {
+	for _, head := range []string{
+		"PUT /x HTTP/1.1\r\nContent-Length: 1",
+		"PUT /x HTTP/1.1\r\nTransfer-Encoding: chunked",
+		"PUT /x HTTP/1.1\r\nContent-Length: 1\r\nExpect: nonsense",
+		"OPTIONS * HTTP/1.1\r\nContent-Length: 1",
+	} {
+		if _, err := sendRaw(t, http.NotFound, head); err != nil {
+			t.Errorf("%q: %v", head, err)
+		}
+	}
+}
+
+func TestWatchOutlastsTheTimeOfABody(t *testing.T) {
+	answer, err := sendRaw(t, func(w http.ResponseWriter, r *http.Request) {
+		if time.Sleep(3 * bodyTimeout); r.Context().Err() == nil {
+			io.WriteString(w, "event")
+		}
+	}, "GET /watch HTTP/1.1\r\nConnection: close")
+	if !bytes.HasSuffix(answer, []byte("event")) {
+		t.Errorf("%q, %v", answer, err)
+	}
 }
