@@ -96,7 +96,8 @@ type Condition struct {
 
 // MaxQueryWork is how many items the queries of a command's conditions may look at
 // together, as tree.Query.EvalWithin counts them: every replica does that before it
-// applies anything else. Below feature level 1 each of them may.
+// applies anything else. Below feature level 1 each of them may, and below 2 an item
+// counts as one however large.
 const MaxQueryWork = 1 << 18
 
 // String returns what is demanded, without the path: "unmodified since 7".

@@ -27,7 +27,8 @@ type Level uint64
 //	level   what was added
 //	1       the level itself, the restore of backups, checkpoints, quotas, settings, and one
 //	        MaxQueryWork for all conditions of a command
-const KnownLevel Level = 1
+//	2       large items count for more in MaxQueryWork
+const KnownLevel Level = 2
 
 // LevelError is why a replica stops whose release is too old for its cluster.
 type LevelError struct {

@@ -80,3 +80,17 @@ func TestQueriesOfConditionsShareTheirWork(t *testing.T) {
 		}
 	}
 }
+
+// TestConditionsOnLargeValuesHoldUpNoReplica, from level 2 on: earlier releases count items alone.
+func TestConditionsOnLargeValuesHoldUpNoReplica(t *testing.T) {
+	at, large := tree.Path{"large"}, tree.BytesValue(make([]byte, tree.MaxValueBytes))
+	many := slices.Repeat([]Condition{{Kind: CondResult, Query: tree.Subtree(at), Sum: SumResult(large, true)}}, 65)
+	for level, want := range map[Level]Code{1: CodeOK, 2: CodeTooLarge} {
+		m := New(nil)
+		session := opened(t, m, 1)
+		applied(t, m, commandLog(2, applyCommand(Header{session, 1, 1}, nil, []Operation{{Kind: OpSet, Path: at, Value: large}}), EncodeRaise(level)))
+		if answers := applied(t, m, commandLog(3, applyCommand(Header{session, 2, 1}, many, nil))); answers[0].Code != want {
+			t.Errorf("level %d: %v, want code %d", level, answers[0], want)
+		}
+	}
+}

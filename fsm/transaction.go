@@ -187,10 +187,14 @@ func (d *Draft) decide(c Condition) (code Code, detail uint64) {
 // decideResult is decide for a condition on the result of a query at the item,
 // which need not be there.
 func (d *Draft) decideResult(c Condition, item tree.Item) (code Code, detail uint64) {
-	if levelIn(d.settings) == 0 {
+	level, eval := levelIn(d.settings), d.edit.EvalWithin
+	if level < 1 {
 		d.work = MaxQueryWork
 	}
-	result, exists, err := d.edit.EvalWithin(c.Query, &d.work)
+	if level < 2 {
+		eval = d.edit.EvalWithinItems
+	}
+	result, exists, err := eval(c.Query, &d.work)
 	switch {
 	case err != nil:
 		return CodeTooLarge, 0

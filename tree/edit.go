@@ -143,7 +143,17 @@ func (e *Edit) Eval(q Query) (Value, bool) { return q.eval(e.root) }
 // EvalWithin is Eval with the limit of Query.EvalWithin. What it looks at is taken from
 // work, so that several queries can share it; after an error nothing is left.
 func (e *Edit) EvalWithin(q Query, work *int) (v Value, exists bool, err error) {
-	run := evaluation{root: e.root, limited: true, left: *work}
+	return e.evalWithin(q, work, false)
+}
+
+// EvalWithinItems is EvalWithin where an item counts as one however large it is, as it did in
+// former releases: for logs that these have written. It does not bound the result.
+func (e *Edit) EvalWithinItems(q Query, work *int) (v Value, exists bool, err error) {
+	return e.evalWithin(q, work, true)
+}
+
+func (e *Edit) evalWithin(q Query, work *int, weightless bool) (v Value, exists bool, err error) {
+	run := evaluation{root: e.root, limited: true, left: *work, weightless: weightless}
 	v, exists, err = run.limitedQuery(q)
 	*work = max(run.left, 0)
 	return v, exists, err

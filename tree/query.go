@@ -83,7 +83,8 @@ func (q Query) Path() Path { return slices.Clone(q.at) }
 func (q Query) Eval(t *Tree) (Value, bool) { return q.eval(t.root) }
 
 // EvalWithin is Eval with a limit on its work: the number of items that it looks
-// at, each as often as it does. Beyond it the error wraps ErrTooLarge. The work
+// at, each as often as it does. What is large counts as one item for each 256 bytes, so
+// that the limit bounds the result too. Beyond it the error wraps ErrTooLarge. The work
 // is the same for equal trees.
 func (q Query) EvalWithin(t *Tree, work int) (v Value, exists bool, err error) {
 	e := evaluation{root: t.root, limited: true, left: work}
@@ -110,6 +111,8 @@ type evaluation struct {
 	anchors map[*shape]anchored // what the shapes under "#" gave; made when first needed
 	limited bool
 	left    int // of the work, if it is limited; less than 0 when it is used up
+	// weightless lets an item count as one, however large.
+	weightless bool
 
 	indexes  []Index
 	followed *[]Path // where links led, if that is asked for
@@ -130,6 +133,36 @@ func (e *evaluation) spend(work int) bool {
 		e.left -= work
 	}
 	return e.left >= 0
+}
+
+// itemBytes is how many bytes are as much work as an item.
+const itemBytes = 256
+
+// weigh takes the work by which a key and a value exceed the items that they were counted as.
+// In memory a result shares them, but links and "#" repeat them when it is written out.
+func (e *evaluation) weigh(key string, v Value, items int) bool {
+	if e == nil || !e.limited || e.weightless {
+		return true
+	}
+	return e.spend(max((len(key)+v.weight())/itemBytes-items, 0))
+}
+
+// weight returns the bytes of the keys and texts in v. Replicas decide by it, so that unlike
+// its memory it is the same on every architecture.
+func (v Value) weight() (bytes int) {
+	switch v.Kind() {
+	case String, Bytes:
+		return v.Len()
+	case Link:
+		for _, key := range v.target() {
+			bytes += len(key)
+		}
+	case Array, Object:
+		for key, child := range v.children() {
+			bytes += len(key) + child.weight()
+		}
+	}
+	return bytes
 }
 
 // query returns what q reads; it is false when nothing is there.
@@ -158,7 +191,9 @@ func (e *evaluation) whole(r *record) Value {
 	if !e.spend(r.size()) {
 		return Value{}
 	}
-	return r.content()
+	v := r.content()
+	e.weigh("", v, r.size())
+	return v
 }
 
 // form returns what s wants of r, which is no link.
@@ -187,7 +222,7 @@ func (e *evaluation) leaves(r *record) Value {
 		if !e.spend(1) {
 			break
 		}
-		if at := e.target(kid); at != nil && at.isLeaf() {
+		if at := e.target(kid); at != nil && at.isLeaf() && e.weigh(kid.key, at.value, 1) {
 			members = append(members, member{kid.key, at.value})
 		}
 	}
@@ -201,7 +236,7 @@ func (e *evaluation) keys(r *record, which *selection) Value {
 		if !e.spend(1) {
 			break
 		}
-		if e.target(kid) != nil {
+		if e.target(kid) != nil && e.weigh(kid.key, Value{}, 1) {
 			keys = append(keys, StringValue(kid.key))
 		}
 	}
@@ -228,7 +263,7 @@ func (e *evaluation) each(r *record, s *shape) Value {
 		if !e.spend(1) {
 			break
 		}
-		if v, exists := e.shape(kid, s.each); exists {
+		if v, exists := e.shape(kid, s.each); exists && e.weigh(kid.key, Value{}, 1) {
 			members = append(members, member{kid.key, v})
 		}
 	}
@@ -246,7 +281,7 @@ func (e *evaluation) fields(r *record, fields []field) Value {
 		if f.key == anchorKey {
 			members = append(members, member{f.key, e.anchor(f.shape)})
 		} else if kid := r.kids.get(f.key); kid != nil {
-			if v, exists := e.shape(kid, f.shape); exists {
+			if v, exists := e.shape(kid, f.shape); exists && e.weigh(f.key, Value{}, 1) {
 				members = append(members, member{f.key, v})
 			}
 		}

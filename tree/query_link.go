@@ -52,6 +52,7 @@ func (o operand) find(e *evaluation, child *record) (f finding) {
 		e.spend(1)
 	} else if e.spend(r.size()) {
 		f.value, f.exists = r.content(), true
+		e.weigh("", f.value, r.size())
 	}
 	return f
 }

@@ -50,8 +50,10 @@ func (m *matching) beneath(r *record, at awaited, path Path) bool {
 func (m *matching) item(kid *record, at awaited, path Path) bool {
 	next, matches := m.pattern.step(at, kid.key)
 	path = append(path, kid.key)
-	if matches && !m.yield(slices.Clone(path), kid.named(path)) {
-		return false
+	if matches {
+		if named := kid.named(path); !m.e.weigh(named.key, Value{}, 1) || !m.yield(slices.Clone(path), named) {
+			return false
+		}
 	}
 	return next == 0 || kid.isLeaf() || m.beneath(kid, next, path)
 }
