@@ -199,7 +199,7 @@
 //     TestTwoInstancesWithOneNameAreNotTakenForOne, TestFolderOfAnotherClusterDoesNotJoin.
 //
 //   - No write leaves more at a path than its quota allows, on whatever instance it is
-//     made. What frees room always passes.
+//     made. What frees room always passes, and with it what [OnLeave] writes.
 //
 //     Held by fsm.TestScriptsGiveTheirOutputs, fsm.TestQuotasHoldForAnyWrites,
 //     TestWriteBeyondAQuotaIsRefusedOnEveryMember.

@@ -204,20 +204,22 @@ func (t *topic) advance(old, new *tree.Tree) {
 	} else {
 		t.shown.Store(next)
 	}
+	elsewhere := next.Follows() && !slices.EqualFunc(next.Reads(), before.Reads(), tree.Path.Equal)
 	for r := range t.readers {
-		r.tell(t, changed, old.Revision())
+		r.tell(t, changed, elsewhere, old.Revision())
 	}
 	t.touched, t.causes = 0, causes{}
 }
 
-// tell passes on what has come after the revision quiet.
-func (r *reader) tell(t *topic, changed bool, quiet uint64) {
+// tell passes on what has come after the revision quiet. elsewhere says that links lead to
+// other paths now, which GuardLinks wants to know.
+func (r *reader) tell(t *topic, changed, elsewhere bool, quiet uint64) {
 	come := t.causes
 	if !changed {
 		come.reasons = 0 // of changes that the query does not see
 	}
 	r.news.causes.add(come)
-	if !changed && !r.every {
+	if !changed && !elsewhere && !r.every {
 		return
 	}
 	if !r.news.any {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -90,6 +91,7 @@ type watchOptions struct {
 	resume             bool
 	since              uint64
 	progress           time.Duration
+	guard              func(reads []tree.Path) error
 }
 
 // EveryChange lets a watch yield each change of the result by itself, in order,
@@ -125,6 +127,14 @@ func Progress(every time.Duration) WatchOption {
 // a copy of their list for each change is too much. Event.Changes takes time for
 // what has changed alone.
 func OnlyChanges() WatchOption { return func(o *watchOptions) { o.onlyChanges = true } }
+
+// GuardLinks ends a watch with the error of allowed, which is given the paths of
+// tree.Result.Reads whenever the query has gone through links. It is for those who watch
+// for a caller with rights: Event.Reads is not enough, since that no event comes tells of
+// what a link leads to, too. allowed runs on the goroutine of the loop.
+func GuardLinks(allowed func(reads []tree.Path) error) WatchOption {
+	return func(o *watchOptions) { o.guard = allowed }
+}
 
 // Watch yields the present result of the query at once, and then each new
 // result: exactly when the result has changed, never for a write beside it,
@@ -208,6 +218,9 @@ func (w *watch) begin(ctx context.Context) error {
 	first := Event{Synced: true}
 	if w.options.resume {
 		old, segments, known := w.resultAt(w.options.since)
+		if err := w.admit(old); err != nil {
+			return err
+		}
 		switch {
 		case !known && w.options.endWhenSlow:
 			return ErrSlow
@@ -260,12 +273,23 @@ func (w *watch) look(ctx context.Context) error {
 // latest yields the present result if it is another one.
 func (w *watch) latest() error {
 	result, present, news := w.node.hub.take(w.reader)
+	if err := w.admit(result.Load()); err != nil {
+		return err
+	}
 	w.untold.add(news.causes)
 	if result.Load().Equal(w.result.Load()) {
 		w.pass(result, present.Revision())
 		return nil
 	}
 	return w.tell(Event{Reasons: w.untold.reasons}, result, present.Revision())
+}
+
+// admit returns why nothing may depend on a result: see GuardLinks.
+func (w *watch) admit(result *tree.Result) error {
+	if w.options.guard == nil || !result.Follows() {
+		return nil
+	}
+	return w.options.guard(result.Reads())
 }
 
 // pass goes on to a result that is equal to the last one. It takes the place of the
@@ -284,7 +308,7 @@ func (w *watch) pass(result *shown, revision uint64) {
 // tell completes an event and yields it.
 func (w *watch) tell(e Event, result *shown, revision uint64) error {
 	e.result, e.Revision = result.Load(), revision
-	if err := e.result.Err(); err != nil {
+	if err := cmp.Or(w.admit(e.result), e.result.Err()); err != nil {
 		return err
 	}
 	if w.told != nil {

@@ -52,6 +52,9 @@ func (w *watch) eachIn(ctx context.Context, segments []segment, after uint64, pr
 // change yields one change, if it is one of the result.
 func (w *watch) change(redo *redo, change fsm.Change) error {
 	next, concerned := redo.next(w.result.Load(), change)
+	if err := w.admit(next); err != nil {
+		return err
+	}
 	if concerned {
 		w.untold.add(causes{expelled: expelledAt(w.query.Path(), change.Expelled)})
 	}

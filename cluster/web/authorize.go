@@ -124,13 +124,13 @@ func (h *handler) examine(c *call, query tree.Query, t *tree.Tree) error {
 	return c.demandReads(query.Reads(t, h.cfg.MaxQueryWork))
 }
 
-// examineEvent does so with an event of a watch. What a caller may do is asked anew,
+// examineWatch does so with what a watch has read. What a caller may do is asked anew,
 // since a watch may last for months.
-func (h *handler) examineEvent(c *call, query tree.Query, event cluster.Event) error {
+func (h *handler) examineWatch(c *call, query tree.Query, reads []tree.Path) error {
 	if err := h.authorize(c, callers); err != nil || c.rights(Read, nil) {
 		return err
 	}
-	return c.demandReads(append([]tree.Path{query.Path()}, event.Reads()...))
+	return c.demandReads(append([]tree.Path{query.Path()}, reads...))
 }
 
 // decide makes a transaction if the caller may.

@@ -3,6 +3,7 @@ package web_test
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -146,6 +147,28 @@ func TestWatchEndsWhenALinkLeadsOutOfTheRights(t *testing.T) {
 			apply(t, node, cluster.Set(tree.Path{"mine", "own"}, tree.LinkValue(tree.Path{"secret"})))
 			const detail = "\"not allowed: the query leads to what the caller may not read, by a link or \\\"#\\\"\"}\n"
 			w.expect(forbidden+detail, "EOF")
+		})
+	}
+}
+
+// TestSilenceOfAWatchDoesNotTellWhatALinkLeadsTo: were it refused only when a condition on a
+// secret holds, the secret could be found by bisection.
+func TestSilenceOfAWatchDoesNotTellWhatALinkLeadsTo(t *testing.T) {
+	const query = `/v1/watch?path=mine&query={%22_%22:%22$key%22,%22where%22:{%22x%22:%22guess%22}}`
+	for _, parameters := range []string{"", "&every=true"} {
+		withSecret(t, func(t *testing.T, node web.Node) {
+			apply(t, node, cluster.Replace(tree.Path{"mine"}, map[string]any{"n": 1}))
+			client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: guest})})
+			w := watch(t, client, query+parameters, asGuest)
+			w.expect("id: 6\ndata: {\"revision\":6,\"result\":[],\"exists\":true,\"synced\":true}\n")
+			apply(t, node, cluster.Set(tree.Path{"mine", "own", "x"}, tree.LinkValue(tree.Path{"secret"})))
+			if frame := w.frame(); !strings.HasPrefix(frame, forbidden) {
+				t.Errorf("with %q the watch goes on: %q", parameters, frame)
+			}
+			apply(t, node, cluster.Delete(tree.Path{"mine", "own"}))
+			if later := watch(t, client, query+parameters+"&since=7", asGuest); later.response.StatusCode != http.StatusForbidden {
+				t.Errorf("with %q it goes on from there: %s", parameters, later.response.Status)
+			}
 		})
 	}
 }

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -99,9 +100,14 @@ func (h *handler) follow(c *call, query tree.Query, since *uint64) error {
 	defer out.wait()
 	defer cancel()
 	told := &teller{resumed: since != nil, deltas: c.options.delta, changes: c.options.changes, onlyChanges: c.options.onlyChanges, onlyRevisions: c.options.onlyRevisions}
-	for event, err := range h.node.Watch(ctx, query, c.options.delivery(since)...) {
-		if err == nil {
-			err = h.examineEvent(c, query, event)
+	var refusal error // as it is told, without the node's words around it
+	guard := cluster.GuardLinks(func(reads []tree.Path) error {
+		refusal = h.examineWatch(c, query, reads)
+		return refusal
+	})
+	for event, err := range h.node.Watch(ctx, query, append(c.options.delivery(since), guard)...) {
+		if err = cmp.Or(refusal, err); err == nil {
+			err = h.examineWatch(c, query, event.Reads())
 		}
 		if err == nil {
 			err = out.open(ctx, cancel)
