@@ -120,6 +120,8 @@ func (c *call) readBackup() (cluster.Backup, error) {
 	case err != nil:
 		return backup, bodyError(err)
 	}
+	// The server reads on, to see whether the client goes away, and would take a timeout for that.
+	_ = body.control.SetReadDeadline(time.Time{})
 	return backup, nil
 }
 

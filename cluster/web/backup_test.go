@@ -11,6 +11,8 @@ import (
 	"net/textproto"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
@@ -96,4 +98,32 @@ func TestABackupThatFailsBreaksTheConnection(t *testing.T) {
 	if n, err := io.Copy(io.Discard, response.Body); err == nil {
 		t.Errorf("%d bytes arrived as if they were all", n)
 	}
+}
+
+// slowRestore gets on each second, for a minute.
+type slowRestore struct{ *fakeNode }
+
+func (slowRestore) Restore(ctx context.Context, _ cluster.Backup, progress func(arrived, total int64), _ ...cluster.Condition) (uint64, error) {
+	for second := range int64(60) {
+		time.Sleep(time.Second)
+		progress(second, 60)
+	}
+	return 1, ctx.Err()
+}
+
+func TestARestoreThatGetsOnOutlastsItsTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var backup bytes.Buffer
+		if _, err := (cluster.Backup{Tree: tree.New()}).WriteTo(&backup); err != nil {
+			t.Fatal(err)
+		}
+		client := serve(t, &http.Server{Handler: web.Handler(slowRestore{newFakeNode()}, web.Config{})})
+		response, err := client.Post("http://server/v1/restore?timeout=5s", "application/octet-stream", &backup)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if body := readAll(t, response.Body); response.StatusCode != http.StatusOK {
+			t.Errorf("status %d: %s", response.StatusCode, body)
+		}
+	})
 }
