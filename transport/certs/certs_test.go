@@ -143,6 +143,27 @@ func TestStoreWithoutItsKeyIsRefused(t *testing.T) {
 	}
 }
 
+// TestStoreWhoseAuthorityIsElsewhereMakesNoOther: nobody would trust what that one signs.
+func TestStoreWhoseAuthorityIsElsewhereMakesNoOther(t *testing.T) {
+	for _, name := range []certs.Name{certs.Member("a"), certs.Client("ops")} {
+		path, store := open(t)
+		issue(t, store, certs.Request{Name: name})
+		authority, safe := filepath.Join(path, "authority"), filepath.Join(t.TempDir(), "authority")
+		if err := os.Rename(authority, safe); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := certs.OpenStore(path); !errors.Is(err, fs.ErrNotExist) {
+			t.Fatalf("with the certificate of %v it is opened with %v", name, err)
+		}
+		if err := os.Rename(safe, authority); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := certs.OpenStore(path); err != nil {
+			t.Errorf("with the authority back: %v", err)
+		}
+	}
+}
+
 // folder opens a folder whose reports are gathered.
 func folder(t *testing.T, path string) (*certs.Folder, *[]error) {
 	t.Helper()

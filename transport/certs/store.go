@@ -28,10 +28,15 @@ type Store struct {
 }
 
 // OpenStore opens a store, and makes it with a new authority where there is none.
+// One that has certificates and lacks their authority is refused with fs.ErrNotExist:
+// their holders would not trust a new one.
 func OpenStore(path string) (*Store, error) {
 	at := filepath.Join(path, authorityFolder)
 	_, err := os.Stat(at)
 	if errors.Is(err, fs.ErrNotExist) {
+		if hasCertificates(path) {
+			return nil, fmt.Errorf("%s: %w: put back the authority that has signed the certificates beside it, or take another folder for a new one", at, fs.ErrNotExist)
+		}
 		err = makeAuthority(at)
 	}
 	if err != nil {
@@ -49,6 +54,12 @@ func OpenStore(path string) (*Store, error) {
 		return nil, fmt.Errorf("folder %s: %w", at, err)
 	}
 	return &Store{path, authority, pair.Certificate}, nil
+}
+
+// hasCertificates reports whether a folder has any that Issue has made.
+func hasCertificates(path string) bool {
+	found, _ := fs.Glob(os.DirFS(path), "*-*/"+CertificateFile) // the pattern is well-formed
+	return len(found) > 0
 }
 
 func makeAuthority(at string) error {
