@@ -75,6 +75,8 @@ func (s *signing) make(cmd *cobra.Command) error {
 	for _, r := range s.requests() {
 		folder, err := store.Issue(r)
 		switch {
+		case err == nil && r.NotAfter.After(store.Ends()):
+			fmt.Fprintf(cmd.OutOrStdout(), "%s: made, good until %s, when the authority ends\n", folder, store.Ends().Local().Format(time.DateOnly))
 		case err == nil:
 			fmt.Fprintf(cmd.OutOrStdout(), "%s: made, good until %s\n", folder, r.NotAfter.Format(time.DateOnly))
 		case errors.Is(err, fs.ErrExist):

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"time"
 )
 
 // authorityFolder is where a Store has the authority, beside the folders of those
@@ -73,6 +74,9 @@ func makeAuthority(at string) error {
 	}
 	return makeFolder(at, map[string][]byte{AuthorityFile: pair.Certificate, authorityKeyFile: pair.Key})
 }
+
+// Ends returns when the authority ends, and with it all that it has signed.
+func (s *Store) Ends() time.Time { return s.authority.certificate.NotAfter }
 
 // Issue signs a certificate and returns the folder that has it: member-a or
 // client-backup, say. A folder that is there already stays as it is, and the

@@ -1,0 +1,24 @@
+package main
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/gstate/transport/certs"
+)
+
+// TestCertsPromisesNoDayAfterTheEndOfTheAuthority, with which each certificate ends.
+func TestCertsPromisesNoDayAfterTheEndOfTheAuthority(t *testing.T) {
+	dir := t.TempDir()
+	said := mustRun(t, "", "certs", "--out", dir, "--client", "ops", "--days", "7300")
+	folder, err := certs.OpenFolder(filepath.Join(dir, "client-ops"), func(error) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ends := folder.Credentials().Certificate.Leaf.NotAfter.Local().Format(time.DateOnly)
+	if !strings.Contains(said, "good until "+ends+", when the authority ends") {
+		t.Errorf("it ends on %s, and certs says %q", ends, said)
+	}
+}
