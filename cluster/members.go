@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -91,8 +92,11 @@ func (n *Node) DemoteMember(ctx context.Context, id string) error {
 }
 
 // ReplaceMember gives the vote of one member to another, and removes the first:
-// PromoteMember, and then RemoveMember.
+// PromoteMember, and then RemoveMember. It is ErrInvalid if both are the same.
 func (n *Node) ReplaceMember(ctx context.Context, old, successor string) error {
+	if old == successor {
+		return &Error{Operation: "replace member", Err: fmt.Errorf("%w: %q cannot be its own successor", ErrInvalid, old)}
+	}
 	if err := n.PromoteMember(ctx, successor); err != nil {
 		return err
 	}

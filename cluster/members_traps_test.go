@@ -373,3 +373,22 @@ func withReplacedLeader(t *testing.T, test func(t *testing.T, old *cluster.Node)
 		test(t, v.nodes[old])
 	})
 }
+
+// TestMemberThatIsToReplaceItselfIsNotRemoved. Another one can replace it, and that may be repeated.
+func TestMemberThatIsToReplaceItselfIsNotRemoved(t *testing.T) {
+	inVirtualTime(t, 3, withToken, func(t *testing.T, v *virtual) {
+		v.leader()
+		d := v.joined("d")
+		if err := d.ReplaceMember(within(t, time.Minute), "c", "c"); !errors.Is(err, cluster.ErrInvalid) {
+			t.Fatalf("c replaces itself with %v, and the members are %s", err, suffrage(d))
+		}
+		v.awaitMembers("a* b* c* d")
+		v.stop("c")
+		for range 2 {
+			if err := d.ReplaceMember(within(t, time.Minute), "c", "d"); err != nil {
+				t.Fatal(err)
+			}
+			v.awaitMembers("a* b* d*")
+		}
+	})
+}
