@@ -37,7 +37,9 @@ type Recovery struct {
 // of their leases, at a greater revision; not what lived with instances, nor their sessions:
 // writes whose outcome was unknown stay so. Lost is what was acknowledged by members
 // that are gone and had not arrived here; writes at the end of this member's log that
-// were never acknowledged are there. So choose the member that has most: Inspect each.
+// were never acknowledged are there. So Inspect each member, and choose the one whose last
+// entry has the highest term, and then the highest index. The revision does not tell: a
+// former leader may have the highest, and lack what was acknowledged after its time.
 //
 // It refuses with ErrMajorityLives if members that make a majority together with this
 // one are running, also if a certificate is refused. It asks all other voters, at the addresses that the log or cfg.Peers

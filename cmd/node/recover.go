@@ -20,8 +20,8 @@ func newRecoverCommand() *cobra.Command {
 		Long: `recover makes a stopped member the whole of a new cluster, with all that it
 has. It takes the settings of run: write recover in its place, and first add
 --dry-run, which says what would happen and changes nothing. Choose the member
-that has most: see inspect. Then start it with run, and with itself alone in
---peers.
+whose last entry has the highest term, and then the highest number, whatever its
+revision: see inspect. Then start it with run, and with itself alone in --peers.
 
 What only lost members had acknowledged is gone. It refuses if enough members
 answer for the cluster to go on by itself. The former folder is kept beside the
