@@ -42,8 +42,15 @@ func (c *children) isArray() bool {
 	return ok && last == c.length-1
 }
 
+// fewChildren are found sooner by asking each whether it has the key than by their order: most
+// keys differ in their lengths.
+const fewChildren = 8
+
 // get returns the child with that key, or nil.
 func (c *children) get(key string) *record {
+	if c.root != nil && c.length <= fewChildren {
+		return c.root.scan(key)
+	}
 	for p := c.root; p != nil; {
 		i, found := p.search(key)
 		if found {

@@ -1,6 +1,9 @@
 package tree
 
-import "slices"
+import (
+	"math"
+	"math/bits"
+)
 
 // heads tell where in a page a key may stand, by numbers that lie side by side: each
 // stands for the first bytes that may differ from one key of the page to the next.
@@ -13,10 +16,15 @@ type heads struct {
 	// common[:length] is what all keys of the page begin with, as far as it fits into a size
 	// class of 576 bytes: it is not part of their numbers. It is empty where there is an
 	// index, which its length orders first.
-	length  uint8
-	common  [71]byte
-	numbers [maxRecords]uint64
+	length uint8
+	common [63]byte
+	// numbers are in rows of one cache line. Behind those of the keys stands one that is
+	// greater than any.
+	numbers [rowLength][rowLength]uint64
 }
+
+// rowLength is the root of maxRecords+1.
+const rowLength = 8
 
 // headBytes is how many bytes of a key its number has.
 const headBytes = 7
@@ -31,11 +39,16 @@ func headsOf(records []*record) *heads {
 	if first := records[0].key; !isIndex(first) {
 		h.length = uint8(copy(h.common[:], first[:commonBytes(first, records[len(records)-1].key)]))
 	}
-	for i, r := range records {
-		h.numbers[i] = h.number(r.key)
+	for i := range uint(maxRecords + 1) {
+		if *h.at(i) = math.MaxUint64; i < uint(len(records)) {
+			*h.at(i) = h.number(records[i].key)
+		}
 	}
 	return h
 }
+
+// at returns the place of the number of a record.
+func (h *heads) at(i uint) *uint64 { return &h.numbers[i/rowLength%rowLength][i%rowLength] }
 
 // search returns the bounds of the records, of n in all, that have the same number as
 // key. Where none has, both bounds are the place at which it would stand. whole says that
@@ -53,10 +66,27 @@ func (h *heads) search(key string, n int) (low, high int, whole bool) {
 		}
 	}
 	number := h.number(key)
-	low, _ = slices.BinarySearch(h.numbers[:n], number)
-	for high = low; high < n && h.numbers[high] == number; high++ {
+	low = h.rank(number)
+	for high = low; *h.at(uint(high)) == number; high++ {
 	}
 	return low, high, len(key)-int(h.length) <= headBytes
+}
+
+// rank returns how many numbers are less than one: it counts the rows that are, and then within
+// the next. A binary search would compare less, but wait for one cache line after the other, and
+// half of its branches would be foreseen wrongly.
+func (h *heads) rank(number uint64) int {
+	const last = rowLength - 1
+	less := func(other uint64) uint64 {
+		_, borrow := bits.Sub64(other, number, 0)
+		return borrow
+	}
+	all := &h.numbers
+	rows := less(all[0][last]) + less(all[1][last]) + less(all[2][last]) + less(all[3][last]) +
+		less(all[4][last]) + less(all[5][last]) + less(all[6][last])
+	row := &all[rows%rowLength]
+	return int(rows*rowLength + less(row[0]) + less(row[1]) + less(row[2]) + less(row[3]) +
+		less(row[4]) + less(row[5]) + less(row[6]))
 }
 
 // number returns the number of a key that begins with what is common. When it is less

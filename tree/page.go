@@ -67,6 +67,16 @@ func (p *page) search(key string) (i int, found bool) {
 	return low, false
 }
 
+// scan returns the record of p itself with that key, or nil.
+func (p *page) scan(key string) *record {
+	for _, r := range p.records {
+		if r.key == key {
+			return r
+		}
+	}
+	return nil
+}
+
 // last returns the record with the greatest key.
 func (p *page) last() *record {
 	for p.pages != nil {
