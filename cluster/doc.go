@@ -469,7 +469,7 @@
 //
 // and those of package transport and of the engine. [Node.Restore] has some of its
 // own while it runs, one for each part on its way. A watch waits on its
-// caller's goroutine.
+// caller's goroutine, and is woken by one of package context when its context ends.
 //
 // # Pitfalls
 //

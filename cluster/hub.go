@@ -63,7 +63,7 @@ type reader struct {
 	// every says that the watch wants to know of each change that can concern it,
 	// and not only of new results.
 	every bool
-	// wake has a token when there is news.
+	// wake has a token when there is news, or the watch is over.
 	wake chan struct{}
 	news news
 }
@@ -101,8 +101,9 @@ func newHub(p *progress) *hub {
 	return h
 }
 
-// run keeps the results up to date until ctx ends.
+// run keeps the results up to date until ctx ends, and then wakes all readers.
 func (h *hub) run(ctx context.Context) {
+	defer h.rouseAll()
 	for ctx.Err() == nil {
 		_, changed, _ := h.progress.next()
 		if !h.advance() {
@@ -111,6 +112,16 @@ func (h *hub) run(ctx context.Context) {
 		select {
 		case <-changed:
 		case <-ctx.Done():
+		}
+	}
+}
+
+func (h *hub) rouseAll() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, t := range h.mu.topics {
+		for r := range t.readers {
+			r.rouse()
 		}
 	}
 }
@@ -129,10 +140,10 @@ func (h *hub) advance() bool {
 
 func (h *hub) advanceLocked() {
 	old := h.mu.tree
-	state, segments, known := h.progress.since(old.Revision())
-	if state.Tree == old {
-		return
+	if h.progress.state.Load().Tree == old {
+		return // without the lock of progress, at which all readers of a change would queue
 	}
+	state, segments, known := h.progress.since(old.Revision())
 	h.mu.tree = state.Tree
 	var touched []*topic
 	if known {
@@ -225,6 +236,11 @@ func (r *reader) tell(t *topic, changed, elsewhere bool, quiet uint64) {
 	if !r.news.any {
 		r.news.any, r.news.quiet = true, quiet
 	}
+	r.rouse()
+}
+
+// rouse wakes the reader. It never waits.
+func (r *reader) rouse() {
 	select {
 	case r.wake <- struct{}{}:
 	default:

@@ -192,6 +192,7 @@ func (w *watch) run(ctx context.Context) error {
 	}
 	w.reader = w.node.hub.join(w.query, w.options.every)
 	defer w.node.hub.leave(w.reader)
+	defer context.AfterFunc(ctx, w.reader.rouse)()
 	if err := w.begin(ctx); err != nil {
 		return err
 	}
@@ -239,27 +240,36 @@ func (w *watch) begin(ctx context.Context) error {
 	return w.tell(first, result, present.Revision())
 }
 
-// await waits for news, or until a mark of progress is due, which it reports.
+// await waits for news, or until a mark of progress is due, which it reports. The ends of ctx
+// and of the node wake the reader as news does: a select over their channels, which all watches
+// share, would take more time than all else that a watch does for an event.
 func (w *watch) await(ctx context.Context) (due bool, err error) {
-	if ctx.Err() != nil {
-		return false, context.Cause(ctx) // also while changes keep coming
+	if err := w.ended(ctx); err != nil {
+		return false, err
 	}
-	var silent <-chan time.Time
-	if w.options.progress > 0 {
-		timer := time.NewTimer(time.Until(w.toldAt.Add(w.options.progress)))
-		defer timer.Stop()
-		silent = timer.C
+	if w.options.progress == 0 {
+		<-w.reader.wake
+		return false, w.ended(ctx)
 	}
+	silent := time.NewTimer(time.Until(w.toldAt.Add(w.options.progress)))
+	defer silent.Stop()
 	select {
 	case <-w.reader.wake:
-		return false, nil
-	case <-silent:
+		return false, w.ended(ctx)
+	case <-silent.C:
 		return true, nil
-	case <-ctx.Done():
-		return false, context.Cause(ctx)
-	case <-w.node.life.ctx.Done():
-		return false, context.Cause(w.node.life.ctx)
 	}
+}
+
+// ended returns why the watch is over, or nil.
+func (w *watch) ended(ctx context.Context) error {
+	switch life := w.node.life.ctx; {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case life.Err() != nil:
+		return context.Cause(life)
+	}
+	return nil
 }
 
 // look yields what has come since the last call.
