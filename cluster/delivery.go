@@ -295,14 +295,19 @@ func (b *batch) abandon(cause error) {
 }
 
 func (b *batch) commands() [][]byte {
-	commands := make([][]byte, len(b.writes))
+	commands, size := make([][]byte, len(b.writes)), 0
+	for _, w := range b.writes {
+		size += fsm.MaxHeaderBytes + len(w.body)
+	}
+	room := make([]byte, 0, size) // for all of them
 	for i, w := range b.writes {
 		if w.state.Load() == writeAbandoned {
 			commands[i] = w.id.resolving()
 			continue
 		}
 		header := fsm.Header{Session: b.session, Sequence: w.id.Sequence, Floor: b.floor}
-		commands[i] = fsm.AppendCommand(nil, w.kind, header, w.body)
+		commands[i] = fsm.AppendCommand(room, w.kind, header, w.body)
+		room = commands[i][len(commands[i]):]
 	}
 	return commands
 }

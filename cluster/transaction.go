@@ -66,16 +66,21 @@ func (t Transaction) Try(on *tree.Tree) (*tree.Tree, Result, error) {
 // be converted.
 func (t Transaction) command() (command fsm.Transaction, err error) {
 	var problems []error
+	note := func(problem error) {
+		if problem != nil {
+			problems = append(problems, problem)
+		}
+	}
 	add := func(c Condition) {
 		command.Conditions = append(command.Conditions, c.condition)
-		problems = append(problems, c.err)
+		note(c.err)
 	}
 	for _, c := range t.If {
 		add(c)
 	}
 	for _, op := range t.Then {
 		command.Operations = append(command.Operations, op.operation)
-		problems = append(problems, op.err)
+		note(op.err)
 		for _, c := range op.conditions {
 			add(c)
 		}
@@ -83,9 +88,9 @@ func (t Transaction) command() (command fsm.Transaction, err error) {
 	command.HasElse = t.Else != nil
 	for _, op := range t.Else {
 		command.Else = append(command.Else, op.operation)
-		problems = append(problems, op.err)
+		note(op.err)
 		if len(op.conditions) > 0 {
-			problems = append(problems, fmt.Errorf("%w: %v in Else has conditions of its own", ErrInvalid, op.operation.Kind))
+			note(fmt.Errorf("%w: %v in Else has conditions of its own", ErrInvalid, op.operation.Kind))
 		}
 	}
 	return command, errors.Join(problems...)

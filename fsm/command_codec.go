@@ -39,8 +39,8 @@ func EncodeBody(t Transaction) ([]byte, error) {
 		return nil, err
 	}
 	body := appendBody(make([]byte, 0, usualBodyBytes), t)
-	if len(body) > MaxCommandBytes-headerBytesMax {
-		return nil, fmt.Errorf("%w: a command of %d bytes, the limit is %d", tree.ErrTooLarge, len(body)+headerBytesMax, MaxCommandBytes)
+	if len(body) > MaxCommandBytes-MaxHeaderBytes {
+		return nil, fmt.Errorf("%w: a command of %d bytes, the limit is %d", tree.ErrTooLarge, len(body)+MaxHeaderBytes, MaxCommandBytes)
 	}
 	return body, nil
 }
@@ -95,14 +95,14 @@ func appendOperations(dst []byte, operations []Operation) []byte {
 	return dst
 }
 
-// headerBytesMax is the greatest size of a command without its body.
-const headerBytesMax = 2 + 3*binary.MaxVarintLen64
+// MaxHeaderBytes is the greatest size of a command without its body.
+const MaxHeaderBytes = 2 + 3*binary.MaxVarintLen64
 
 // AppendCommand appends the encoded command to dst. The body comes from
 // EncodeBody, EncodePart or EncodeRestore, and is empty for other kinds; a tick is
 // encoded by EncodeTick.
 func AppendCommand(dst []byte, kind Kind, header Header, body []byte) []byte {
-	dst = append(slices.Grow(dst, headerBytesMax+len(body)), byte(kind), commandVersion)
+	dst = append(slices.Grow(dst, MaxHeaderBytes+len(body)), byte(kind), commandVersion)
 	dst = binary.AppendUvarint(dst, header.Session)
 	dst = binary.AppendUvarint(dst, header.Sequence)
 	dst = binary.AppendUvarint(dst, header.Floor)

@@ -285,7 +285,7 @@ func TestGreatestBodyIsAccepted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	operations[3] = Operation{Kind: OpSet, Path: tree.Path{"a"}, Value: tree.StringValue(value[:MaxCommandBytes-headerBytesMax-len(body)-8])}
+	operations[3] = Operation{Kind: OpSet, Path: tree.Path{"a"}, Value: tree.StringValue(value[:MaxCommandBytes-MaxHeaderBytes-len(body)-8])}
 	if body, err = EncodeBody(Transaction{Operations: operations}); err != nil {
 		t.Fatal(err)
 	}
