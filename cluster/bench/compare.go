@@ -19,7 +19,7 @@ var errWorse = errors.New("worse than before")
 func compare(args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("bench compare", flag.ContinueOnError)
 	flags.SetOutput(out)
-	against := flags.String("against", engineSystem, "the system to which the ratios are")
+	against := flags.String("against", "raft", "the system to which the ratios are")
 	allowed := flags.Float64("allowed", 0.2, "which part of a ratio may be lost")
 	if err := flags.Parse(args); err != nil {
 		return err

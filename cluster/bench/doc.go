@@ -1,6 +1,7 @@
 // Bench compares gstate with what else there is for the same purpose: embedded etcd,
-// dragonboat, and hashicorp/raft with raft-boltdb alone as the floor. It is a module
-// of its own: nothing of these comes to those who embed gstate.
+// dragonboat, and hashicorp/raft with raft-boltdb alone as the floor, with one write in an
+// entry (raft) or all that wait (raft-packed). It is a module of its own: nothing of these
+// comes to those who embed gstate. README.md has what it has measured.
 //
 //	go run . -rounds 5 -out results
 //
@@ -42,7 +43,7 @@
 //	memory        bytes for each of so many items (-items), and how soon a node that was
 //	              killed has them again, and what is written meanwhile
 //	endurance     whether heap, goroutines and files grow while 256 writers go on, and how
-//	              many nodes have led: with -time 10m
+//	              many terms there were: with -time 10m
 //
 // # Example
 //
@@ -52,7 +53,7 @@
 // # Limits
 //
 // A fleet is on one machine: what a network between machines costs is not in the
-// figures. The floor is written to and read from at its leader alone.
+// figures. The floors are written to and read from at their leader alone.
 //
 // # Concurrency
 //

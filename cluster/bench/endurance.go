@@ -17,20 +17,18 @@ func endurance(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
 	if err != nil {
 		return nil, err
 	}
+	before, err := f.usage(ctx)
+	if err != nil {
+		return nil, err
+	}
 	loaded := make(chan error, 1)
 	go func() {
 		_, err := f.load(ctx, numbers, busy(o.Lasts))
 		loaded <- err
 	}()
 	var most [2]struct{ heap, goroutines, disk float64 }
-	leaders := map[int]bool{}
 	for look := range looks {
 		time.Sleep(o.Lasts / (looks + 1))
-		leader, err := f.leader(ctx)
-		if err != nil {
-			return nil, err
-		}
-		leaders[leader] = true
 		used, err := f.usage(ctx)
 		if err != nil {
 			return nil, err
@@ -39,6 +37,10 @@ func endurance(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
 		half.heap, half.goroutines = max(half.heap, float64(used.Heap)), max(half.goroutines, float64(used.Goroutines))
 		half.disk = max(half.disk, float64(f.stored()))
 	}
+	if err := <-loaded; err != nil {
+		return nil, err
+	}
+	after, err := f.usage(ctx)
 	growth := func(name string, first, second float64) Figure {
 		return Figure{Name: name + " in the second half of a load", Value: 100 * second / first, Unit: "% of the first", Less: true}
 	}
@@ -46,8 +48,8 @@ func endurance(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
 		growth("heap", most[0].heap, most[1].heap),
 		growth("goroutines", most[0].goroutines, most[1].goroutines),
 		growth("disk", most[0].disk, most[1].disk),
-		{Name: "leaders during a load", Value: float64(len(leaders)), Less: true},
-	}, <-loaded
+		{Name: "terms during a load", Value: float64(1 + after.Term - before.Term), Unit: "1 without elections", Less: true},
+	}, err
 }
 
 // stored returns how many bytes the files of all nodes have. One that is removed

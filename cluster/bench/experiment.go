@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
+
+	"example.com/gstate/cluster/bench/system"
 )
 
 // Options are what the experiments do how long.
@@ -59,12 +61,9 @@ const (
 // mostFailed is the share of a load's operations that may fail.
 const mostFailed = 0.01
 
-// engineSystem is the one whose clients have to be where the leader is.
-const engineSystem = "raft"
-
 // everywhere returns the nodes that clients use.
 func (f *fleet) everywhere(ctx context.Context) ([]int, error) {
-	if f.system != engineSystem {
+	if system.Forwards(f.system) {
 		return []int{0, 1, 2}, nil
 	}
 	leader, err := f.leader(ctx)
@@ -140,7 +139,7 @@ type place struct {
 // places returns where writers are, one place after the other.
 func (f *fleet) places(ctx context.Context) ([]place, error) {
 	everywhere, err := f.everywhere(ctx)
-	if err != nil || f.system == engineSystem {
+	if err != nil || !system.Forwards(f.system) {
 		return []place{{"", everywhere}}, err
 	}
 	leader, followers, err := f.apart(ctx)

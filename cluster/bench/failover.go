@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"example.com/gstate/cluster/bench/system"
 )
 
 const (
@@ -30,7 +32,7 @@ func closing(ctx context.Context, f *fleet, _ Options) ([]Figure, error) {
 }
 
 func (f *fleet) gap(ctx context.Context, name string, end func(leader int) error) ([]Figure, error) {
-	if f.system == engineSystem {
+	if !system.Forwards(f.system) {
 		return nil, nil // its clients would have to look for the leader
 	}
 	leader, followers, err := f.apart(ctx)

@@ -21,6 +21,8 @@ type Usage struct {
 	Resident, Heap uint64
 	Processor      time.Duration
 	Goroutines     int
+	// Term is that of Raft; of several nodes, the highest.
+	Term uint64
 }
 
 // idle measures the processor time of nodes that nobody uses.
@@ -68,7 +70,7 @@ func (f *fleet) usage(ctx context.Context) (all Usage, err error) {
 			return Usage{}, err
 		}
 		all.Resident, all.Heap, all.Processor = all.Resident+one.Resident, all.Heap+one.Heap, all.Processor+one.Processor
-		all.Goroutines += one.Goroutines
+		all.Goroutines, all.Term = all.Goroutines+one.Goroutines, max(all.Term, one.Term)
 	}
 	return all, nil
 }
@@ -85,7 +87,7 @@ func (f *fleet) fill(ctx context.Context, items int) error {
 }
 
 // restart kills a follower and starts it again while the others write. It returns how
-// long it took until it had the last item, and then what was written after it had.
+// long it took until it had the first item, the last one, and then what was written after it had.
 func (f *fleet) restart(ctx context.Context, o Options) ([]Figure, error) {
 	leader, followers, err := f.apart(ctx)
 	if err != nil {
@@ -104,10 +106,14 @@ func (f *fleet) restart(ctx context.Context, o Options) ([]Figure, error) {
 	if err := f.start(number); err != nil {
 		return nil, fmt.Errorf("starting again: %w", err)
 	}
+	if err := f.call(ctx, number, "Await", keyOf(0), new(struct{})); err != nil {
+		return nil, err
+	}
+	serves := time.Since(began)
 	if err := f.call(ctx, number, "Await", keyOf(o.Items-1), new(struct{})); err != nil {
 		return nil, err
 	}
-	served := time.Since(began)
+	complete := time.Since(began)
 	const news = "news"
 	if err := f.call(ctx, leader, "Write", Pace{Key: news, Count: 1, Apart: time.Millisecond}, new([]Stamp)); err != nil {
 		return nil, err
@@ -119,7 +125,8 @@ func (f *fleet) restart(ctx context.Context, o Options) ([]Figure, error) {
 	clients.Wait()
 	of := fmt.Sprintf("restart with %d items", o.Items)
 	return []Figure{
-		{Name: of, Value: float64(served.Microseconds()) / 1e3, Unit: "ms", Less: true},
+		{Name: of + ", serves", Value: float64(serves.Microseconds()) / 1e3, Unit: "ms", Less: true},
+		{Name: of + ", has them", Value: float64(complete.Microseconds()) / 1e3, Unit: "ms", Less: true},
 		{Name: of + ", caught up", Value: float64(caughtUp.Microseconds()) / 1e3, Unit: "ms", Less: true},
 		{Name: "writes meanwhile", Value: float64(done.Operations) / done.Took.Seconds(), Unit: "/s"},
 	}, failed

@@ -57,7 +57,7 @@ type plan struct {
 func parse(args []string, out io.Writer) (p plan, err error) {
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.SetOutput(out)
-	systems := flags.String("systems", "gstate,etcd,dragonboat,raft", "what is compared; the first is held against the others")
+	systems := flags.String("systems", "gstate,etcd,dragonboat,raft,raft-packed", "what is compared; the first is held against the others")
 	chosen := flags.String("experiments", "", "which experiments are made (default all)")
 	writers := flags.String("writers", "1,16,64,256,1024", "the numbers of writers")
 	flags.IntVar(&p.rounds, "rounds", 5, "how often each is measured")

@@ -19,7 +19,7 @@ func (w *Worker) Usage(_ struct{}, usage *Usage) error {
 	debug.FreeOSMemory()
 	var memory runtime.MemStats
 	runtime.ReadMemStats(&memory)
-	usage.Heap, usage.Goroutines = memory.HeapAlloc, runtime.NumGoroutine()
+	usage.Heap, usage.Goroutines, usage.Term = memory.HeapAlloc, runtime.NumGoroutine(), w.member.Term()
 	var used syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &used); err != nil {
 		return err

@@ -21,7 +21,8 @@
 // them.
 //
 // etcd, dragonboat and gstate let a client of any node write. The floor does not:
-// its members write where the leader is, and nowhere else.
+// its members write where the leader is, and nowhere else. As "raft" it has an entry for
+// each write, and as "raft-packed" one for all that wait.
 //
 // dragonboat and the floor come with no state and no watches. Theirs is a map with
 // a channel for each watch of a key: the least that does what is measured.

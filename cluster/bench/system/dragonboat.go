@@ -90,6 +90,11 @@ func (b *boat) Leads() bool {
 	return err == nil && known && leader == b.replica
 }
 
+func (b *boat) Term() uint64 {
+	_, term, _, _ := b.host.GetLeaderID(shard) // 0 while it knows no leader
+	return term
+}
+
 func (b *boat) Close() error {
 	b.host.Close()
 	return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	"go.etcd.io/bbolt"
 )
 
 // engine is hashicorp/raft with raft-boltdb and nothing else: one entry for each
@@ -28,9 +29,14 @@ const (
 	patience    = 10 * time.Second
 	// keptSnapshots is the least that the engine takes.
 	keptSnapshots = 1
+	cachedEntries = 128
 )
 
-func openEngine(n Node) (Member, error) {
+func openEngine(n Node) (Member, error) { return newEngine(n, false) }
+
+// newEngine opens one as it comes, or tuned as gstate's is: without a list of free pages on disk,
+// and with recent entries in memory.
+func newEngine(n Node, tuned bool) (*engine, error) {
 	e := &engine{store: newStore()}
 	address, err := net.ResolveTCPAddr("tcp", n.Addresses[n.Number])
 	if err != nil {
@@ -39,23 +45,33 @@ func openEngine(n Node) (Member, error) {
 	if e.transport, err = raft.NewTCPTransport(n.Addresses[n.Number], address, connections, patience, io.Discard); err != nil {
 		return nil, err
 	}
-	if e.log, err = raftboltdb.NewBoltStore(filepath.Join(n.Dir, "raft.db")); err != nil {
+	options := raftboltdb.Options{Path: filepath.Join(n.Dir, "raft.db")}
+	if tuned {
+		options.BoltOptions = &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType}
+	}
+	if e.log, err = raftboltdb.New(options); err != nil {
 		return nil, errors.Join(err, e.transport.Close())
 	}
-	if err := e.start(n); err != nil {
+	if err := e.start(n, tuned); err != nil {
 		return nil, errors.Join(err, e.log.Close(), e.transport.Close())
 	}
 	return e, nil
 }
 
-func (e *engine) start(n Node) error {
+func (e *engine) start(n Node, tuned bool) error {
 	snapshots, err := raft.NewFileSnapshotStore(n.Dir, keptSnapshots, io.Discard)
 	if err != nil {
 		return err
 	}
+	var log raft.LogStore = e.log
+	if tuned {
+		if log, err = raft.NewLogCache(cachedEntries, log); err != nil {
+			return err
+		}
+	}
 	cfg := raft.DefaultConfig()
 	cfg.LocalID, cfg.Logger = raft.ServerID(id(n.Number)), hclog.NewNullLogger()
-	if e.raft, err = raft.NewRaft(cfg, engineMachine{e.store}, e.log, e.log, snapshots, e.transport); err != nil {
+	if e.raft, err = raft.NewRaft(cfg, engineMachine{e.store}, log, e.log, snapshots, e.transport); err != nil {
 		return err
 	}
 	var members raft.Configuration
@@ -69,11 +85,16 @@ func (e *engine) start(n Node) error {
 }
 
 func (e *engine) Write(ctx context.Context, key, value string) error {
-	err := e.raft.Apply(encode(key, value), 0).Error()
+	return errors.Join(e.commit(encode(key, value)), ctx.Err())
+}
+
+// commit waits until an entry is applied here.
+func (e *engine) commit(entry []byte) error {
+	err := e.raft.Apply(entry, 0).Error()
 	if errors.Is(err, raft.ErrNotLeader) {
 		return ErrNotLeader
 	}
-	return errors.Join(err, ctx.Err())
+	return err
 }
 
 // Read asks whether this node still leads, which is not sound by itself, and what is
@@ -93,6 +114,8 @@ func (e *engine) Watch(ctx context.Context, key string, ready func(), told func(
 }
 
 func (e *engine) Leads() bool { return e.raft.State() == raft.Leader }
+
+func (e *engine) Term() uint64 { return e.raft.CurrentTerm() }
 
 func (e *engine) Close() error {
 	return errors.Join(e.raft.Shutdown().Error(), e.transport.Close(), e.log.Close())

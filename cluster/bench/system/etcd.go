@@ -79,6 +79,8 @@ func (e *etcd) Watch(ctx context.Context, key string, ready func(), told func(st
 
 func (e *etcd) Leads() bool { return e.server.Server.Leader() == e.server.Server.MemberID() }
 
+func (e *etcd) Term() uint64 { return e.server.Server.Term() }
+
 func (e *etcd) Close() error {
 	err := e.client.Close()
 	e.server.Close()

@@ -72,4 +72,6 @@ func (g gstate) Watch(ctx context.Context, key string, ready func(), told func(s
 
 func (g gstate) Leads() bool { return g.node.Status().Role == cluster.RoleLeader }
 
+func (g gstate) Term() uint64 { return g.node.Status().Term }
+
 func (g gstate) Close() error { return g.node.Close() }

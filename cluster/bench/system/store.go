@@ -2,12 +2,11 @@ package system
 
 import (
 	"encoding/binary"
+	"encoding/gob"
 	"io"
 	"maps"
 	"slices"
 	"sync"
-
-	"encoding/gob"
 )
 
 // store is the state of those systems that bring none.
@@ -24,20 +23,32 @@ func newStore() *store {
 	return &store{values: map[string]string{}, watchers: map[string][]*watcher{}}
 }
 
-// encode returns a write as a command.
+// encode returns a write as an entry.
 func encode(key, value string) []byte {
-	command := binary.AppendUvarint(make([]byte, 0, len(key)+len(value)+2), uint64(len(key)))
-	return append(append(command, key...), value...)
+	return appendWrite(make([]byte, 0, len(key)+len(value)+4), key, value)
 }
 
-func (s *store) apply(command []byte) {
-	length, n := binary.Uvarint(command)
-	key, value := string(command[n:n+int(length)]), string(command[n+int(length):])
+// appendWrite adds a write to an entry.
+func appendWrite(entry []byte, key, value string) []byte {
+	entry = append(binary.AppendUvarint(entry, uint64(len(key))), key...)
+	return append(binary.AppendUvarint(entry, uint64(len(value))), value...)
+}
+
+func (s *store) apply(entry []byte) {
+	next := func() string {
+		length, n := binary.Uvarint(entry)
+		text := string(entry[n : n+int(length)])
+		entry = entry[n+int(length):]
+		return text
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.values[key] = value
-	for _, w := range s.watchers[key] {
-		w.tell(value)
+	for len(entry) > 0 {
+		key, value := next(), next()
+		s.values[key] = value
+		for _, w := range s.watchers[key] {
+			w.tell(value)
+		}
 	}
 }
 

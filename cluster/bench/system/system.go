@@ -36,6 +36,8 @@ type Member interface {
 	Watch(ctx context.Context, key string, ready func(), told func(value string)) error
 	// Leads reports whether the member is the leader.
 	Leads() bool
+	// Term returns its term of Raft, which rises with each election.
+	Term() uint64
 	// Close ends the member in order.
 	Close() error
 }
@@ -43,13 +45,17 @@ type Member interface {
 // ErrNotLeader: the system wants writes and reads to be made at the leader.
 var ErrNotLeader = errors.New("not the leader, and the system does not forward")
 
+// Forwards reports whether clients of a system may be on any node.
+func Forwards(name string) bool { return name != "raft" && name != "raft-packed" }
+
 // All returns the systems by their names.
 func All() map[string]Open {
 	return map[string]Open{
-		"gstate":     gstateWith(nil),
-		"gstate-wal": gstateWith(wal.Storage),
-		"etcd":       openEtcd,
-		"dragonboat": openDragonboat,
-		"raft":       openEngine,
+		"gstate":      gstateWith(nil),
+		"gstate-wal":  gstateWith(wal.Storage),
+		"etcd":        openEtcd,
+		"dragonboat":  openDragonboat,
+		"raft":        openEngine,
+		"raft-packed": openPacked,
 	}
 }

@@ -109,6 +109,9 @@ func TestEverySystemDoesWhatIsMeasured(t *testing.T) {
 				if m.Leads() {
 					leaders++
 				}
+				if m.Term() == 0 && (m == writer || m == other) {
+					t.Error("a member that has applied a write knows no term")
+				}
 			}
 			if leaders != 1 {
 				t.Errorf("%d members lead", leaders)
