@@ -198,23 +198,30 @@ func TestChangeThatIsTakenBackBeforeTheReaderLooksIsNone(t *testing.T) {
 	})
 }
 
+// TestWatchEndsWithItsContextOrTheNode at once, whatever it waits for, and so does one that begins
+// after that.
 func TestWatchEndsWithItsContextOrTheNode(t *testing.T) {
-	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
-		node := v.nodes[v.leader()]
-		cause := errors.New("enough")
-		ctx, cancel := context.WithCancelCause(t.Context())
-		byContext, byNode := watch(ctx, node, tree.Subtree(nil)), watch(t.Context(), node, tree.Subtree(nil))
-		cancel(cause)
-		<-byContext.done
-		if !errors.Is(byContext.err, cause) {
-			t.Errorf("the context's end: %v", byContext.err)
-		}
-		v.stop("a")
-		<-byNode.done
-		if !errors.Is(byNode.err, cluster.ErrClosed) {
-			t.Errorf("the node's end: %v", byNode.err)
-		}
-	})
+	for _, options := range [][]cluster.WatchOption{nil, {cluster.Progress(time.Hour)}} {
+		inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
+			node := v.nodes[v.leader()]
+			begin := func(ctx context.Context) *watcher { return watch(ctx, node, tree.Subtree(nil), options...) }
+			wantEnd := func(want error, watchers ...*watcher) {
+				t.Helper()
+				for _, w := range watchers {
+					if !errors.Is(w.err, want) {
+						t.Fatalf("with %d options a watch has the error %v, want %v", len(options), w.err, want)
+					}
+				}
+			}
+			cause := errors.New("enough")
+			ctx, cancel := context.WithCancelCause(t.Context())
+			byContext, byNode := begin(ctx), begin(t.Context())
+			cancel(cause)
+			wantEnd(cause, byContext, begin(ctx))
+			v.stop("a")
+			wantEnd(cluster.ErrClosed, byNode, begin(t.Context()))
+		})
+	}
 }
 
 func TestWatchEndsWithItsContextWhileChangesKeepComing(t *testing.T) {

@@ -183,7 +183,7 @@ func BenchmarkEntry(b *testing.B) {
 }
 
 func BenchmarkSnapshot(b *testing.B) {
-	for _, items := range []int{1_000, 10_000, 100_000} {
+	for _, items := range []int{100, 1_000, 10_000, 100_000, 1_000_000} {
 		m, _ := grown(b, items)
 		data := persist(b, m)
 		b.Run(fmt.Sprintf("take %d items", items), func(b *testing.B) {

@@ -52,15 +52,21 @@ func perSize(b *testing.B, run func(b *testing.B, t *Tree, n int)) {
 	}
 }
 
+// BenchmarkGet reads a few items again and again, whose ways stay in the processor's cache,
+// and many, whose ways through a large tree do not.
 func BenchmarkGet(b *testing.B) {
-	perSize(b, func(b *testing.B, t *Tree, n int) {
-		paths := benchPaths(n)
-		for i := 0; b.Loop(); i++ {
-			if _, ok := t.Get(paths[i%len(paths)]); !ok {
-				b.Fatal("missing")
-			}
-		}
-	})
+	for _, count := range []int{16, 1024} {
+		b.Run(fmt.Sprintf("paths=%d", count), func(b *testing.B) {
+			perSize(b, func(b *testing.B, t *Tree, n int) {
+				paths := benchPaths(n)[:count]
+				for i := 0; b.Loop(); i++ {
+					if _, ok := t.Get(paths[i&(count-1)]); !ok {
+						b.Fatal("missing")
+					}
+				}
+			})
+		})
+	}
 }
 
 // BenchmarkSet publishes a tree after each write.
