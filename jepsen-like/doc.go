@@ -188,7 +188,8 @@
 // 5da4d06 is the last commit that knows nothing of levels; it reads the present log and speaks
 // with present nodes until the level rises. The older program goes by the clocks of the
 // system, so such a run has no faults of clocks. Nor does it know that members can change:
-// with replacement, growth and move, name a commit from 7596207 on.
+// it does not start from a snapshot with other members. So with demotion, replacement, growth,
+// no-shows and moves, and with all, name a later commit, such as 30cdce3.
 //
 // Held by jepsen-like/nodes.TestAReleaseThatIsTooOldIsReplacedOnceAllHadTheNewerOne,
 // jepsen-like/nodes.TestAReleaseThatGivesUpBeforeAllHadTheNewerOneHasCrashed.
