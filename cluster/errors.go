@@ -66,7 +66,7 @@ var ErrGivenUp = fsm.ErrGivenUp
 
 // Errors of a change of the members, which was not made.
 var (
-	// ErrMajority: no majority of the voters that there would be answers.
+	// ErrMajority: no majority of the voters that there would be answers and keeps up.
 	ErrMajority = errors.New("it would cost the cluster its majority")
 	// ErrJoinDenied: the cluster does not admit this instance, for another one is
 	// meant or the token is wrong. It is an error of Open, too.

@@ -74,7 +74,8 @@ func (n *Node) AddMember(ctx context.Context, member Peer) error {
 
 // RemoveMember ends a membership for good. The instance learns of it, if it runs,
 // and stops with ErrRemoved. A leader hands over first. ErrMajority is the error
-// when no majority of the voters that are left answers, and for the last voter.
+// when no majority of the voters that are left answers and has stored, within the election
+// timeout, what is committed; and for the last voter.
 func (n *Node) RemoveMember(ctx context.Context, id string) error {
 	return n.changeMember(ctx, "remove member", change{Action: actRemove, Member: id})
 }

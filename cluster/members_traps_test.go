@@ -392,3 +392,24 @@ func TestMemberThatIsToReplaceItselfIsNotRemoved(t *testing.T) {
 		}
 	})
 }
+
+// TestRemovalBesideAHungDiskStopsNoWrites: a voter whose disk hangs answers, and is no part of a
+// majority.
+func TestRemovalBesideAHungDiskStopsNoWrites(t *testing.T) {
+	tune, disks := onFailingDisks()
+	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
+		v.leadBy("a")
+		letGo := sync.OnceFunc(v.hangDisk(disks["c"]))
+		defer letGo()
+		if err := v.nodes["a"].RemoveMember(within(t, 5*time.Second), "b"); !errors.Is(err, cluster.ErrMajority) {
+			t.Errorf("without b: %v, want ErrMajority", err)
+		}
+		if _, err := v.nodes["a"].Set(within(t, time.Second), path("n"), 2); err != nil {
+			t.Fatal(err)
+		}
+		letGo()
+		if err := v.nodes["a"].RemoveMember(within(t, 5*time.Second), "b"); err != nil {
+			t.Errorf("when the disk works again: %v", err)
+		}
+	})
+}

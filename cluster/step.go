@@ -12,7 +12,7 @@ import (
 )
 
 // nextStep returns the next step towards a change, nil when it is so. It refuses
-// what would leave voters of whom no majority answers: nothing could be
+// what would leave voters of whom no majority keeps up: nothing could be
 // committed any more, the way back included.
 func (n *Node) nextStep(ctx context.Context, configuration raft.Configuration, c change) (step, error) {
 	server, known := serverOf(configuration, c.Member)
@@ -154,18 +154,27 @@ func (n *Node) awaitCaughtUp(ctx context.Context, id string) error {
 func (n *Node) majorityAnswers(ctx context.Context, voters []string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, n.cfg.ElectionTimeout, errNoMajority)
 	defer cancel()
-	return n.askMajority(ctx, voters, n.canStore)
+	goal := n.raft.CommitIndex()
+	return n.askMajority(ctx, voters, func(ctx context.Context, voter string) error { return n.canStore(ctx, voter, goal) })
 }
 
-// canStore returns nil if a member answers, knows no later term than this one, and has room.
-func (n *Node) canStore(ctx context.Context, id string) error {
+// canStore returns nil if a member answers, knows no later term than this leader, has room, and
+// stores its log up to goal before ctx ends: one whose disk hangs answers, too.
+func (n *Node) canStore(ctx context.Context, id string, goal uint64) error {
 	if err := n.askTerm(ctx, id, n.raft.CurrentTerm()); err != nil {
 		return err
 	}
-	if _, err := n.askStanding(ctx, id); !errors.Is(err, transport.ErrNoHandler) {
+	// An older release does not tell of its room.
+	if _, err := n.askStanding(ctx, id); err != nil && !errors.Is(err, transport.ErrNoHandler) {
 		return err
 	}
-	return nil // its release does not tell
+	if id == n.cfg.ID {
+		return nil
+	}
+	if err := n.raftTransport.contacts.await(ctx, id, goal); err != nil {
+		return fmt.Errorf("%q has not stored entry %d: %w", id, goal, err)
+	}
+	return nil
 }
 
 // standing is how far a member is.

@@ -59,7 +59,7 @@ func (n *Node) transfer(ctx context.Context, to string) error {
 }
 
 // successor returns the first of the voters that answers, and has stored what is in the
-// log now: one whose disk hangs answers, too.
+// log now.
 func (n *Node) successor(ctx context.Context, voters []string) (string, error) {
 	ctx, cancel := n.leadership.whileLeads(ctx, n.cfg.ID)
 	defer cancel()
@@ -70,7 +70,7 @@ func (n *Node) successor(ctx context.Context, voters []string) (string, error) {
 			continue
 		}
 		n.start(func(context.Context) {
-			if n.canStore(ctx, voter) == nil && n.raftTransport.contacts.await(ctx, voter, goal) == nil {
+			if n.canStore(ctx, voter, goal) == nil {
 				fit <- voter
 			}
 		})
