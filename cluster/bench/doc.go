@@ -22,9 +22,9 @@
 //     Held by TestRoundsGoThereAndBack, TestTheTableHasMediansAndRatios.
 //
 //   - A measurement with an error, or of too little, is no measurement: the program
-//     says so and ends with status 1.
+//     says so and ends with status 1. A system other than the first has three attempts.
 //
-//     Held by TestAFailedMeasurementIsNone.
+//     Held by TestAFailedMeasurementIsNone, TestOnlyAPeerIsMeasuredAgain.
 //
 // # Concepts
 //

@@ -44,8 +44,9 @@ func launch(ctx context.Context, system string) (*fleet, error) {
 		return nil, err
 	}
 	f := &fleet{system: system, dir: dir}
-	if f.addresses, err = freeAddresses(nodes); err == nil {
-		f.clients, err = freeAddresses(nodes)
+	free, err := freeAddresses(2 * nodes) // at once, or one could come twice
+	if err == nil {
+		f.addresses, f.clients = free[:nodes], free[nodes:]
 	}
 	for i := range nodes {
 		if err == nil {

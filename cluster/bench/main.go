@@ -106,6 +106,10 @@ func choose(names string) (chosen []experiment, err error) {
 	return chosen, nil
 }
 
+// peerAttempts is how often an experiment is tried with a system that the first is held against:
+// a bad moment of a peer is not worth the whole run.
+const peerAttempts = 3
+
 // measure makes all experiments with all systems, in turn, each with a fleet of its
 // own.
 func (p plan) measure(ctx context.Context, launch func(context.Context, string) (*fleet, error), out io.Writer) (results, error) {
@@ -114,6 +118,10 @@ func (p plan) measure(ctx context.Context, launch func(context.Context, string) 
 		for _, e := range p.experiments {
 			for _, name := range inTurn(p.systems, round) {
 				figures, err := one(ctx, launch, name, e, p.options)
+				for attempt := 1; err != nil && name != p.systems[0] && attempt < peerAttempts && ctx.Err() == nil; attempt++ {
+					fmt.Fprintf(out, "round %d, %s of %s is made again: %v\n", round+1, e.name, name, err)
+					figures, err = one(ctx, launch, name, e, p.options)
+				}
 				if err != nil {
 					return results{}, fmt.Errorf("round %d, %s of %s: %w", round+1, e.name, name, err)
 				}

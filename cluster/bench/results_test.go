@@ -123,3 +123,21 @@ func TestArgumentsAreNamedThatMeanNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAPeerIsMeasuredAgain(t *testing.T) {
+	for failing, want := range map[string]int{"first": 1, "peer": peerAttempts} {
+		attempts := 0
+		launch := func(_ context.Context, name string) (*fleet, error) {
+			if name != failing {
+				return &fleet{dir: t.TempDir()}, nil
+			}
+			attempts++
+			return nil, errors.New("no fleet")
+		}
+		nothing := func(context.Context, *fleet, Options) ([]Figure, error) { return nil, nil }
+		p := plan{systems: []string{"first", "peer"}, experiments: []experiment{{"nothing", nothing}}, rounds: 1}
+		if _, err := p.measure(t.Context(), launch, new(bytes.Buffer)); err == nil || attempts != want {
+			t.Errorf("%s fails, and has %d attempts, want %d: %v", failing, attempts, want, err)
+		}
+	}
+}
