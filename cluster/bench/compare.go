@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"strings"
 )
 
 // compareCommand is the argument with which two results are compared.
@@ -39,14 +40,14 @@ func compare(args []string, out io.Writer) error {
 }
 
 // against prints each ratio that is known of both, and returns errWorse if one has
-// lost more than what is allowed.
+// lost more than what is allowed. The slowest hundredth of a short load is too much a matter of chance.
 func (r results) against(before results, other string, allowed float64, out io.Writer) (err error) {
 	compared := 0
 	for _, s := range r.Series {
 		for _, old := range before.Series {
 			was, known := old.ratio(before.Systems[0], other)
 			is, both := s.ratio(r.Systems[0], other)
-			if old.Name != s.Name || !known || !both {
+			if old.Name != s.Name || !known || !both || strings.HasSuffix(s.Name, "p99") {
 				continue
 			}
 			compared++

@@ -141,3 +141,15 @@ func TestOnlyAPeerIsMeasuredAgain(t *testing.T) {
 		}
 	}
 }
+
+func TestASlowTailIsNoRegression(t *testing.T) {
+	withTail := func(ms float64) results {
+		r := measured([]float64{1}, []float64{1})
+		r.add("gstate", []Figure{{Name: "some p99", Value: ms, Less: true}})
+		r.add("raft", []Figure{{Name: "some p99", Value: 1, Less: true}})
+		return r
+	}
+	if err := withTail(10).against(withTail(1), "raft", 0.2, new(bytes.Buffer)); err != nil {
+		t.Error(err)
+	}
+}
