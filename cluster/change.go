@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -269,11 +270,31 @@ type step func(engine *raft.Raft, index uint64) raft.IndexFuture
 // commitStep waits until a step is committed, or ctx ends.
 func (n *Node) commitStep(ctx context.Context, index uint64, next step) error {
 	done := make(chan error, 1)
-	n.startOnEngine(func() { done <- next(n.raft, index).Error() })
+	n.startOnEngine(func() {
+		waiting, over := context.WithCancel(n.life.ctx)
+		defer over()
+		n.start(func(context.Context) { n.recount(waiting) })
+		done <- next(n.raft, index).Error()
+	})
 	select {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
 		return context.Cause(ctx)
+	}
+}
+
+// recount proposes an entry without commands now and then, until ctx ends. The engine sends a
+// configuration before it takes it for its own, and drops the acknowledgement of a new voter that
+// comes in between. Where the majority needs that voter, the step is not committed until it
+// acknowledges another entry.
+func (n *Node) recount(ctx context.Context) {
+	for {
+		select {
+		case <-time.After(n.cfg.HeartbeatTimeout / 4):
+			_, _ = n.proposer.propose(ctx, nil) // what fails here fails for the step, too
+		case <-ctx.Done():
+			return
+		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	metrics "github.com/hashicorp/go-metrics/compat"
 
 	"example.com/gstate/cluster"
 )
@@ -35,6 +36,44 @@ func TestVoterThatAnotherHasNotHeardOfIsElected(t *testing.T) {
 		v.set("b", 2)
 		v.converged()
 	})
+}
+
+// TestPromotionThatIsStoredAtOnceIsCommitted: d acknowledges the entry that gives it a vote
+// before the engine counts it as a voter, b is away, and nobody writes.
+func TestPromotionThatIsStoredAtOnceIsCommitted(t *testing.T) {
+	inVirtualTime(t, 2, withToken, func(t *testing.T, v *virtual) {
+		v.leadBy("a")
+		v.joined("d")
+		v.net.Isolate("b")
+		pauseAfterDispatch(t)
+		if err := v.nodes["a"].PromoteMember(within(t, 400*time.Millisecond), "d"); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := v.nodes["d"].Read(within(t, time.Second)); err != nil {
+			t.Errorf("a linearizable read afterwards: %v", err)
+		}
+	})
+}
+
+// pauseAfterDispatch has a leader's engine pause when it has sent entries on their way, until
+// the test ends. All that it calls there is the metrics of the process, so that the test must
+// not be parallel.
+func pauseAfterDispatch(t *testing.T) {
+	use := func(sink metrics.MetricSink) {
+		if _, err := metrics.NewGlobal(&metrics.Config{TimerGranularity: time.Millisecond, FilterDefault: true}, sink); err != nil {
+			t.Fatal(err)
+		}
+	}
+	use(new(pausingSink))
+	t.Cleanup(func() { use(new(metrics.BlackholeSink)) })
+}
+
+type pausingSink struct{ metrics.BlackholeSink }
+
+func (*pausingSink) AddSampleWithLabels(key []string, _ float32, _ []metrics.Label) {
+	if key[len(key)-1] == "dispatchLog" {
+		time.Sleep(time.Millisecond)
+	}
 }
 
 // TestLeaderThatIsElectedAgainDuringItsOldTransferServes: the message of the old
