@@ -154,7 +154,7 @@ func CheckKind(command []byte, level Level) error {
 
 // DecodeCommand is the inverse of AppendCommand. It never panics; an error
 // wraps tree.ErrVersion, tree.ErrCorrupt, tree.ErrInvalid or tree.ErrTooLarge.
-// The command shares no memory with data.
+// The command shares no memory with data, but for the bytes of a Part.
 func DecodeCommand(data []byte) (Command, error) { return new(commandDecoder).decode(data) }
 
 // commandDecoder decodes one command after the other in the same memory.

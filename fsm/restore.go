@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"bytes"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -62,7 +61,7 @@ func EncodePart(p Part) ([]byte, error) {
 
 func decodePart(d *decoder) Part {
 	part := Part{Restore: d.uvarint(), Number: d.uvarint()}
-	part.Bytes = bytes.Clone(d.bytes(uint64(len(d.rest))))
+	part.Bytes = d.bytes(uint64(len(d.rest)))
 	return part
 }
 
@@ -147,7 +146,7 @@ func join(staged tree.Item, parts Parts) (io.Reader, bool) {
 	}
 	readers := make([]io.Reader, 0, list.Len())
 	for _, part := range list.Children() { // by number
-		readers = append(readers, bytes.NewReader(part.Value().Bytes()))
+		readers = append(readers, part.Value().Reader())
 	}
 	return io.MultiReader(readers...), true
 }

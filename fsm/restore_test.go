@@ -2,9 +2,12 @@ package fsm
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -133,6 +136,23 @@ func TestRestoreOfADamagedBackupIsRefused(t *testing.T) {
 	before := m.State().Tree
 	data := encodeBackup(t, smallBackup(t))
 	data[len(data)/2] ^= 1
+	answers := applied(t, m, commandLog(5, restoreCommands(t, openedAbove(t, m, 4), data, nil)...))
+	if last := answers[len(answers)-1]; last.Code != CodeInvalid || m.State().Tree != before {
+		t.Errorf("answered %+v", last)
+	}
+}
+
+// A tree that was damaged in memory is written with sound checksums.
+func TestRestoreOfABackupWithAnotherDigestIsRefused(t *testing.T) {
+	m, backup := smallMachine(t), smallBackup(t)
+	before, digest, data := m.State().Tree, backup.Tree.Digest(), encodeBackup(t, backup)
+	end := bytes.Index(data, digest[:]) + len(digest)
+	data[end-1] ^= 1
+	const trailer = 4 + 8 + 8 + len(digest) // see tree/codec.go
+	binary.BigEndian.PutUint32(data[end:], crc32.Checksum(data[end-trailer:end], castagnoli))
+	if _, err := DecodeBackup(bytes.NewReader(data)); err == nil || !strings.Contains(err.Error(), "digest") {
+		t.Fatalf("read with %v", err)
+	}
 	answers := applied(t, m, commandLog(5, restoreCommands(t, openedAbove(t, m, 4), data, nil)...))
 	if last := answers[len(answers)-1]; last.Code != CodeInvalid || m.State().Tree != before {
 		t.Errorf("answered %+v", last)

@@ -1,5 +1,7 @@
 package tree
 
+import "slices"
+
 // Restore makes all items equal to those of t, as Replace does it for a value:
 // what is equal already is not touched, and keeps its metadata. It is a change
 // of its own. Its revision, which is returned, is greater than every one before
@@ -47,8 +49,13 @@ func (r restorer) parent(old, from *record) *record {
 	itself := old == nil || old.isLeaf() || old.kind() != from.kind() || old.kids.length != from.kids.length
 	beneath := false
 	kids := make([]*record, 0, from.kids.length)
+	var former []*record
+	if old != nil && !old.isLeaf() {
+		former = slices.AppendSeq(make([]*record, 0, old.kids.length), old.kids.all())
+	}
 	for kid := range from.kids.all() {
-		before := old.child(kid.key)
+		var before *record
+		before, former = seek(former, kid.key)
 		next := r.record(before, kid)
 		itself, beneath = itself || before == nil, beneath || next != before
 		kids = append(kids, next)
@@ -63,6 +70,19 @@ func (r restorer) parent(old, from *record) *record {
 	made := r.place(old, from.key, itself)
 	made.value, made.kids = Value{}, newChildren(r.owner, kids, made.modified, array)
 	return made
+}
+
+// seek returns the one of sorted records that has a key, or nil, and those after it.
+func seek(records []*record, key string) (found *record, rest []*record) {
+	for i, r := range records {
+		if r.key == key {
+			return r, records[i+1:]
+		}
+		if CompareKeys(r.key, key) > 0 {
+			return nil, records[i:]
+		}
+	}
+	return nil, nil
 }
 
 // place returns a record for the place of old, or of nothing, without its content.

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"math"
 	"slices"
+	"strings"
 	"unsafe"
 )
 
@@ -188,6 +189,9 @@ func (v Value) Str() string {
 
 // Bytes returns a copy of the content of a Bytes value.
 func (v Value) Bytes() []byte { return []byte(v.rawBytes()) }
+
+// Reader reads the content of a Bytes value, without a copy of it.
+func (v Value) Reader() *strings.Reader { return strings.NewReader(v.rawBytes()) }
 
 // rawBytes is the content of a Bytes value, not copied.
 func (v Value) rawBytes() string {
