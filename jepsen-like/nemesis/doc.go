@@ -10,10 +10,10 @@
 //     TestAllIsWholeWhenAFaultCannotBeMade, TestHealUndoesAFaultOnEveryNode,
 //     TestEveryFaultOfLinksEndsWithSoundLinks.
 //
-//   - What only a sound cluster can end, as the change of its members, is ended when all
-//     is healed.
+//   - What only a cluster with a majority can end, as the change of its members, is ended
+//     when all is healed, and tried for 20 seconds before a fault that lasts longer.
 //
-//     Held by TestMembersAreCompleteWhenARunEnds.
+//     Held by TestMembersAreCompleteWhenARunEnds, TestALongFaultFindsAllVotesGivenBack.
 //
 //   - A fault that came to nothing is not taken for one that was borne.
 //

@@ -42,9 +42,9 @@ func OfMembers(members Members) []Nemesis {
 	}
 }
 
-// Completer is a nemesis that may have begun what only a sound cluster can end.
+// Completer is a nemesis that may have begun what only a cluster with a majority can end.
 type Completer interface {
-	// Complete ends it. All faults are healed then.
+	// Complete ends it. No fault of its kind lasts then.
 	Complete() error
 }
 
@@ -55,7 +55,7 @@ func ChangesMembers(name string) bool {
 
 const (
 	// changeTimeout is how long a change is tried among other faults, and completeTimeout
-	// how long a sound cluster may take for it.
+	// how long when it has to be made.
 	changeTimeout, completeTimeout = 2 * time.Second, 20 * time.Second
 	// changeAgain is the pause after a change was refused.
 	changeAgain = 50 * time.Millisecond

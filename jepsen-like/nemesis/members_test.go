@@ -95,6 +95,28 @@ func TestAVoteThatWasNotGivenBackComesWithTheNextFaultOfMembers(t *testing.T) {
 	}
 }
 
+// TestALongFaultFindsAllVotesGivenBack: the cluster has no majority when a demotion ends, and
+// has one again before the next fault.
+func TestALongFaultFindsAllVotesGivenBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, hung := newMachines(), 0
+		schedule := schedule(t, m, 1, func(function history.Function, _, _ string) {
+			m.idle.Store(function == nemesis.DemotionName)
+			if function == nemesis.LongHungDiskName+nemesis.EndSuffix {
+				if hung++; m.hurt() > 0 {
+					t.Errorf("a disk has hung after %q", m.steps())
+				}
+			}
+		}, "kill")
+		schedule.Faults = []nemesis.Nemesis{nemesis.NewLongHungDisk(m), nemesis.NewDemotion(m)}
+		working, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+		defer cancel()
+		if err := schedule.Run(working); err != nil || hung == 0 || !strings.Contains(m.steps(), "demote") {
+			t.Errorf("%d disks have hung, error %v: %q", hung, err, m.steps())
+		}
+	})
+}
+
 // TestMembersAreCompleteWhenARunEnds, also if the cluster has had no majority since the
 // first one lost its vote.
 func TestMembersAreCompleteWhenARunEnds(t *testing.T) {

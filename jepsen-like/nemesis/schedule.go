@@ -28,6 +28,10 @@ const HealName = "heal"
 // three nodes, half of all faults hit it then.
 const aimed = 4
 
+// longFault is a time for which a cluster may not stand still. Before a fault that lasts longer,
+// those of its kind are completed: with a vote that was not given back it could cost the majority.
+const longFault = 20 * time.Second
+
 // Schedule makes one fault of each kind each period. All fields must be set.
 type Schedule struct {
 	// Faults are drawn with equal chance among those of their kind; Nodes are
@@ -147,6 +151,14 @@ func skip(ticks <-chan time.Time) {
 
 // hit makes one fault and undoes it after its time, or when ctx ends.
 func (l lane) hit(ctx context.Context, p plan) error {
+	if p.hold > longFault {
+		if err := l.complete(); err != nil {
+			return fmt.Errorf("before %s: %w", p.nemesis.Name(), err)
+		}
+		if ctx.Err() != nil || l.Rests() { // that may have taken long
+			return nil
+		}
+	}
 	leader := l.FindLeader(ctx)
 	if p.atLeader && leader != "" {
 		p.target.Node = leader
@@ -193,12 +205,20 @@ func (s Schedule) heal() error {
 			problems = append(problems, fmt.Errorf("heal of %s: %w", fault.Name(), err))
 		}
 	}
-	healed := len(problems) == 0
+	if len(problems) == 0 {
+		problems = append(problems, s.complete())
+	}
+	s.Record(HealName, "", "")
+	return errors.Join(problems...)
+}
+
+// complete ends what faults have left undone for want of a majority.
+func (s Schedule) complete() error {
+	var problems []error
 	for _, fault := range s.Faults {
-		if c, ok := fault.(Completer); ok && healed && !s.Interrupted() {
+		if c, ok := fault.(Completer); ok && !s.Interrupted() {
 			problems = append(problems, c.Complete())
 		}
 	}
-	s.Record(HealName, "", "")
 	return errors.Join(problems...)
 }
