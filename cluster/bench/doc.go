@@ -41,7 +41,7 @@
 //	closing       the same when it is closed in order
 //	idle          processor time of a cluster without clients
 //	memory        bytes for each of so many items (-items), and how soon a node that was
-//	              killed has them again, and what is written meanwhile
+//	              killed has them again, and how many of 20,000 writes a second are made meanwhile
 //	endurance     whether heap, goroutines and files grow while 256 writers go on, and how
 //	              many terms there were: with -time 10m
 //

@@ -14,6 +14,8 @@ const (
 	idleTime = 10 * time.Second
 	// restartTime is how long others write when a node is started again.
 	restartTime = 10 * time.Second
+	// restartWriters write then, restartRate times a second together.
+	restartWriters, restartRate = 2048, 20_000
 )
 
 // Usage is what a process takes.
@@ -101,7 +103,9 @@ func (f *fleet) restart(ctx context.Context, o Options) ([]Figure, error) {
 	defer clients.Wait()
 	var done Done
 	var failed error
-	clients.Go(func() { done, failed = f.load(ctx, []int{leader}, busy(restartTime)) })
+	load := busy(restartTime)
+	load.Clients, load.Apart = restartWriters, restartWriters*time.Second/restartRate
+	clients.Go(func() { done, failed = f.load(ctx, []int{leader}, load) })
 	began := time.Now()
 	if err := f.start(number); err != nil {
 		return nil, fmt.Errorf("starting again: %w", err)

@@ -20,6 +20,9 @@ type Load struct {
 	Lasts   time.Duration
 	// Keys is how many there are, and Bytes the length of a value.
 	Keys, Bytes int
+	// Apart is the time from one operation of a client to its next, on average: what it is late
+	// it makes up for. Zero is as fast as it can.
+	Apart time.Duration
 }
 
 // Kind is a kind of operations.
@@ -104,7 +107,12 @@ type client struct {
 func (c *client) run(ctx context.Context, member system.Member, load Load, number int, until time.Time) {
 	filler := strings.Repeat("v", load.Bytes)
 	lot := make([]time.Duration, 0, latencyLot)
+	first := until.Add(-load.Lasts + load.Apart*time.Duration(number)/time.Duration(max(load.Clients, 1)))
 	for at := time.Now(); at.Before(until); {
+		if due := first.Add(load.Apart * time.Duration(c.done)); due.After(at) {
+			time.Sleep(due.Sub(at))
+			at = time.Now()
+		}
 		key := keyOf((number*7919 + c.done) % load.Keys)
 		err := operate(ctx, member, load.Kind, key, filler)
 		now := time.Now()

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/gstate/cluster/bench/system"
@@ -31,4 +32,15 @@ func TestEachWriteChangesItsItem(t *testing.T) {
 			t.Fatalf("a value of %d bytes, want %d", len(value), valueBytes)
 		}
 	}
+}
+
+func TestAPacedClientKeepsItsRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := client{latencies: &latencies{histogram: newHistogram()}}
+		load := Load{Kind: Writes, Clients: 2, Keys: 1, Bytes: valueBytes, Lasts: time.Second, Apart: 10 * time.Millisecond}
+		c.run(t.Context(), remembering{values: map[string]bool{}}, load, 1, time.Now().Add(load.Lasts))
+		if c.done < 100 || c.done > 101 {
+			t.Errorf("%d writes in a second, want 100", c.done)
+		}
+	})
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"sync"
@@ -13,8 +12,9 @@ import (
 // Stamp is a moment at which a value was acknowledged or told, in nanoseconds of the
 // machine's clock.
 type Stamp struct {
-	Value string
-	At    int64
+	// Number counts the writes of a Pace, and Watcher the watchers of a node, from 0.
+	Number, Watcher int
+	At              int64
 }
 
 // Pace is a series of writes of one key, so far apart.
@@ -32,11 +32,10 @@ func (w *Worker) Write(pace Pace, acknowledged *[]Stamp) error {
 	defer ticks.Stop()
 	for i := range pace.Count {
 		<-ticks.C
-		value := fmt.Sprint("value-", i)
-		if err := w.member.Write(ctx, pace.Key, value); err != nil {
+		if err := w.member.Write(ctx, pace.Key, strconv.Itoa(i)); err != nil {
 			return err
 		}
-		*acknowledged = append(*acknowledged, Stamp{value, time.Now().UnixNano()})
+		*acknowledged = append(*acknowledged, Stamp{Number: i, At: time.Now().UnixNano()})
 	}
 	return nil
 }
@@ -71,18 +70,23 @@ func (w *Worker) Watch(audience Audience, _ *struct{}) error {
 		ready := sync.OnceFunc(begin.Done)
 		go func() {
 			defer ready() // also when the watch ends at once
-			told.fail(w.member.Watch(ctx, key, ready, told.hear))
+			told.fail(w.member.Watch(ctx, key, ready, func(value string) { told.hear(i, value) }))
 		}()
 	}
 	begin.Wait()
 	return nil
 }
 
-func (t *told) hear(value string) {
+func (t *told) hear(watcher int, value string) {
 	at := time.Now().UnixNano()
+	number, err := strconv.Atoi(value)
+	if err != nil {
+		t.fail(err)
+		return
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.stamps = append(t.stamps, Stamp{value, at})
+	t.stamps = append(t.stamps, Stamp{number, watcher, at})
 }
 
 func (t *told) fail(err error) {

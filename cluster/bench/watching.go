@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -57,25 +58,32 @@ func (f *fleet) watchWaits(ctx context.Context, pace Pace, writer int, watching 
 	}
 	// What comes later than this is not waited for: it is missing then.
 	time.Sleep(time.Second)
-	last, heard := map[string]int64{}, map[string]int{}
+	waits = make([]time.Duration, len(acknowledged))
 	for _, number := range watching {
 		var stamps []Stamp
 		if err := f.call(ctx, number, "Told", struct{}{}, &stamps); err != nil {
 			return nil, err
 		}
-		for _, s := range stamps {
-			last[s.Value], heard[s.Value] = max(last[s.Value], s.At), heard[s.Value]+1
+		if err := lengthen(waits, acknowledged, stamps, each); err != nil {
+			return nil, err
 		}
-	}
-	for _, s := range acknowledged {
-		if heard[s.Value] == each*len(watching) {
-			waits = append(waits, time.Duration(max(last[s.Value]-s.At, 0)))
-		}
-	}
-	if len(waits)*10 < len(acknowledged)*9 {
-		return nil, fmt.Errorf("of %d writes only %d were told to all watchers", len(acknowledged), len(waits))
 	}
 	return waits, nil
+}
+
+// lengthen makes each of waits as long as it took until all watchers of one node were told of
+// that write. One that a watcher has passed over counts as told with the next that it has heard.
+func lengthen(waits []time.Duration, acknowledged, told []Stamp, watchers int) error {
+	heard := make([]int, watchers)
+	for _, s := range told {
+		for i := &heard[s.Watcher]; *i <= s.Number; *i++ {
+			waits[*i] = max(waits[*i], time.Duration(s.At-acknowledged[*i].At))
+		}
+	}
+	if least := slices.Min(heard); least < len(acknowledged) {
+		return fmt.Errorf("of %d writes a watcher was told of the first %d alone", len(acknowledged), least)
+	}
+	return nil
 }
 
 // audience is how many watchers there are of one change.
