@@ -17,11 +17,17 @@ import (
 )
 
 // BenchmarkBackup measures backups of a million items of 128 bytes into a file, and their
-// restores into three nodes with other items, real files and fsync. A write that
-// runs beside tells how long the longest has waited.
+// restores, with real files and fsync: the first into a new cluster, the others over as many
+// other items. A write that runs beside these tells how long the longest has waited. One node
+// has the machine for itself, as a member usually has; three share it.
 func BenchmarkBackup(b *testing.B) {
+	for _, members := range []int{1, 3} {
+		b.Run(fmt.Sprint("nodes=", members), func(b *testing.B) { backUpAndRestore(b, openReal(b, members, nil)) })
+	}
+}
+
+func backUpAndRestore(b *testing.B, nodes []*cluster.Node) {
 	const items = 1_000_000
-	nodes := openReal(b, 3, nil)
 	file := filepath.Join(b.TempDir(), "backup")
 	restore := func(key string) time.Duration {
 		backup, reports := manyItems(b, key, items), 0
@@ -31,9 +37,9 @@ func BenchmarkBackup(b *testing.B) {
 		}
 		return time.Since(began)
 	}
-	restore("first")
+	first := restore("first")
 	done, waited := make(chan struct{}), make(chan time.Duration)
-	go func() { waited <- longestWrite(b.Context(), nodes[1], done) }()
+	go func() { waited <- longestWrite(b.Context(), nodes[len(nodes)-1], done) }()
 	var written, restored time.Duration
 	for n := 0; b.Loop(); n++ {
 		began := time.Now()
@@ -43,6 +49,7 @@ func BenchmarkBackup(b *testing.B) {
 	}
 	close(done)
 	b.ReportMetric(written.Seconds()/float64(b.N), "s/backup")
+	b.ReportMetric(first.Seconds(), "s/first-restore")
 	b.ReportMetric(restored.Seconds()/float64(b.N), "s/restore")
 	b.ReportMetric((<-waited).Seconds(), "s/longest-write")
 }

@@ -312,7 +312,7 @@ func (b *batch) commands() [][]byte {
 	return commands
 }
 
-// finish hands out the answers, once this node has applied the entry: so that
+// finish hands out the answers, once this node has applied the batch: so that
 // callers read their own writes here.
 func (o *outbox) finish(ctx context.Context, b *batch, result proposed) {
 	if err := o.cluster.awaitApplied(ctx, result); err != nil {

@@ -426,7 +426,7 @@
 //	                    waits for those that skip a snapshot, which end with their connection
 //	leadership.run      follows who leads; with one for each election won
 //	proposer.run        packs waiting commands into entries
-//	proposer.collect    hands out the answers of entries, in order
+//	proposer.collect    hands out the answers of groups of entries, in order
 //	outbox.run          numbers and sends this node's writes; with one for
 //	                    each batch on its way
 //	readIndexes.rounds  while linearizable reads wait; with one for each voter
@@ -446,7 +446,8 @@
 //	keepAddress         has the log say where this node is, when it has moved
 //	keepVoters          gives votes to members while this node leads; with one for
 //	                    each member that is asked how it is
-//	commitStep          one for each change of the members on its way
+//	commitStep          one for each change of the members on its way; with one
+//	                    that writes an entry when it is late (recount)
 //	watchRemoval        asks the others, while no leader is known, whether this
 //	                    node is still a member; with one for each of them, and for
 //	                    each address to join at
@@ -516,7 +517,7 @@
 //	outbox.go            the command waits in this node's queue
 //	delivery.go          it is numbered, and sent with others until answered
 //	forward.go           the batch goes to the leader, over package transport
-//	proposer.go          the leader packs batches into an entry for the engine
+//	proposer.go          the leader packs batches into entries for the engine
 //	company.go           lets a small one wait for the writers of the last
 //	parallellog.go       and writes it to its disk while the others write it to theirs
 //	fsm/batch.go         every member applies the committed entry

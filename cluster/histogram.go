@@ -57,5 +57,5 @@ func (h *histogram) totals() (count, sum uint64) {
 // times is sample for durations, in seconds: from 64 microseconds to 17 seconds.
 func (h *histogram) times() Sample { return h.sample(6, 24, 1e-6) }
 
-// sizes is sample for the writes in an entry.
+// sizes is sample for the writes in a group.
 func (h *histogram) sizes() Sample { return h.sample(0, 13, 1) }

@@ -30,7 +30,7 @@ func (n *Node) writeMetrics() []Metric {
 		{Name: "gstate_write_failures_total", Help: "Writes made on this node that ended with an error.", Kind: Counter, Label: "reason", Samples: o.failures.samples()},
 		gauge("gstate_queue_writes", "Writes that wait on this node to be sent to the leader.", writes),
 		gauge("gstate_queue_bytes", "Their size.", bytes),
-		distribution("gstate_entry_writes", "Writes that this node, as the leader, has packed into one entry of the log.", n.proposer.sizes.sizes()),
+		distribution("gstate_entry_writes", "Writes that this node, as the leader, has proposed together: one entry of the log, unless they exceed 128 KiB.", n.proposer.sizes.sizes()),
 	}
 }
 

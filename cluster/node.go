@@ -319,7 +319,7 @@ func (n *Node) raftConfig(notify chan<- bool) *raft.Config {
 }
 
 // appendedEntries is how many entries the engine sends in one message. Ours are
-// batches of up to entryBytes, so that its default of 64 would be too much.
+// batches, so that its default of 64 would be too much.
 const appendedEntries = 16
 
 // assemble connects the parts above the engine.

@@ -18,8 +18,8 @@ const (
 	batchBytes    = 1 << 20
 	batchCommands = 1024
 	// batchesInFlight is how many frames may await their answers at once: as
-	// many as the leader has entries in flight, and two that travel.
-	batchesInFlight = entriesInFlight + 2
+	// many as the leader has groups in flight, and two that travel.
+	batchesInFlight = groupsInFlight + 2
 	// queuedWrites and queuedBytes bound what waits on this instance. Beyond
 	// them a write is refused with ErrBusy.
 	queuedWrites = 1 << 16

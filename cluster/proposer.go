@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -12,36 +14,39 @@ import (
 )
 
 const (
-	// entryBytes is the size at which an entry is full: a longer one would
-	// delay the heartbeats behind it on a slow link. One command may exceed it.
-	entryBytes = 1 << 20
-	// entryCommands bounds the work of applying one entry.
-	entryCommands = 8192
-	// entriesInFlight is how many entries may wait for their commit at once.
-	// While they do, new writes gather for the next entry: more in flight
-	// would mean smaller entries and more flushes to disk.
-	entriesInFlight = 4
+	// groupBytes is the size at which a group is full: a larger one would
+	// delay the answers to its first commands. One command may exceed it.
+	groupBytes = 1 << 20
+	// groupCommands bounds the work of applying one group.
+	groupCommands = 8192
+	// groupsInFlight is how many groups may wait for their commit at once.
+	// While they do, new writes gather for the next: more in flight
+	// would mean smaller groups and more flushes to disk.
+	groupsInFlight = 4
+	// entryBytes is how much of a group goes into one entry; one command may exceed it. With
+	// each flush bbolt writes the last three or four entries of its log again, however large.
+	entryBytes = 128 << 10
 	// proposalsQueued is how many batches may wait to be packed. Beyond it
 	// the senders wait, which in turn fills the queue of their instances.
 	proposalsQueued = 256
 )
 
 // proposer packs the commands that wait on the leader into entries. A lone
-// command goes out at once; under load, what gathers while entries are in
-// flight makes the next entry.
+// command goes out at once; under load, what gathers while others are in
+// flight makes the next group, which is one entry unless it is large.
 type proposer struct {
 	raft *raft.Raft
 	// proposals is where batches wait.
 	proposals chan *proposal
-	// slots has room for entriesInFlight; entries carries them in log order
+	// slots has room for groupsInFlight; groups carries them in log order
 	// from run to collect.
-	slots   chan struct{}
-	entries chan entry
+	slots  chan struct{}
+	groups chan group
 	// holds is how many want that nothing is proposed.
 	holds   atomic.Int32
 	company company
 
-	// commits is how long entries took from the proposal to the answer, once for
+	// commits is how long groups took from the proposal to the answer, once for
 	// each command in them, and sizes is how many these were.
 	commits, sizes histogram
 }
@@ -61,10 +66,10 @@ type proposed struct {
 	err         error
 }
 
-// entry is what went into one Raft entry.
-type entry struct {
-	// future is nil if the proposer was held.
-	future    raft.ApplyFuture
+// group is what was proposed together, and is answered together.
+type group struct {
+	// futures are those of its entries: none if the proposer was held.
+	futures   []raft.ApplyFuture
 	proposals []*proposal
 	began     time.Time
 }
@@ -73,8 +78,8 @@ func newProposer(engine *raft.Raft) *proposer {
 	return &proposer{
 		raft:      engine,
 		proposals: make(chan *proposal, proposalsQueued),
-		slots:     make(chan struct{}, entriesInFlight),
-		entries:   make(chan entry, entriesInFlight),
+		slots:     make(chan struct{}, groupsInFlight),
+		groups:    make(chan group, groupsInFlight),
 	}
 }
 
@@ -101,10 +106,10 @@ func (p *proposer) propose(ctx context.Context, commands [][]byte) (proposed, er
 	}
 }
 
-// run packs entries until ctx ends. What is then in the queue was not
+// run packs groups until ctx ends. What is then in the queue was not
 // proposed; its senders watch the same context.
 func (p *proposer) run(ctx context.Context) {
-	defer close(p.entries)
+	defer close(p.groups)
 	var left *proposal
 	for {
 		select {
@@ -116,12 +121,14 @@ func (p *proposer) run(ctx context.Context) {
 		if batch, left = p.gather(ctx, left); batch == nil {
 			return
 		}
-		next := entry{proposals: batch, began: time.Now()}
+		next := group{proposals: batch, began: time.Now()}
 		if p.holds.Load() == 0 {
-			next.future = p.raft.Apply(encodeEntry(batch), 0)
+			for _, commands := range entriesOf(batch) {
+				next.futures = append(next.futures, p.raft.Apply(fsm.EncodeEntry(commands), 0))
+			}
 		}
 		p.company.proposed()
-		p.entries <- next
+		p.groups <- next
 	}
 }
 
@@ -154,7 +161,7 @@ func (p *proposer) gather(ctx context.Context, first *proposal) (batch []*propos
 		p.company.came(len(next.commands))
 		commands += len(next.commands)
 		bytes += next.bytes
-		if commands > entryCommands || bytes > entryBytes {
+		if commands > groupCommands || bytes > groupBytes {
 			return batch, next
 		}
 		batch = append(batch, next)
@@ -162,7 +169,7 @@ func (p *proposer) gather(ctx context.Context, first *proposal) (batch []*propos
 	return batch, nil
 }
 
-// more returns another proposal for an entry of this size, or nil when that is to go as it is.
+// more returns another proposal for a group of this size, or nil when that is to go as it is.
 func (p *proposer) more(ctx context.Context, commands, bytes int) *proposal {
 	for len(p.proposals) == 0 {
 		landed, over := p.company.wait(commands, bytes)
@@ -181,61 +188,83 @@ func (p *proposer) more(ctx context.Context, commands, bytes int) *proposal {
 	return <-p.proposals
 }
 
-func encodeEntry(batch []*proposal) []byte {
+// entriesOf cuts the commands of a group into those of its entries, of which it has at least one.
+func entriesOf(batch []*proposal) (entries [][][]byte) {
 	var commands [][]byte
+	bytes := 0
 	for _, proposal := range batch {
-		commands = append(commands, proposal.commands...)
+		for _, command := range proposal.commands {
+			if bytes += len(command); bytes > entryBytes && len(commands) > 0 {
+				entries, commands, bytes = append(entries, commands), nil, len(command)
+			}
+			commands = append(commands, command)
+		}
 	}
-	return fsm.EncodeEntry(commands)
+	return append(entries, commands)
 }
 
-// collect waits for the entries in log order and hands out the answers, until
+// collect waits for the groups in log order and hands out the answers, until
 // run has ended. The engine answers every future, at the latest when it stops.
 func (p *proposer) collect() {
-	for entry := range p.entries {
-		applied, err := entry.await()
-		p.company.answered(entry.commands(), time.Since(entry.began))
+	for group := range p.groups {
+		applied, err := group.await()
+		p.company.answered(group.commands(), time.Since(group.began))
 		<-p.slots
 		if err != nil {
-			entry.fail(err)
+			group.fail(err)
 			continue
 		}
-		p.commits.took(time.Since(entry.began), len(applied.Answers))
+		p.commits.took(time.Since(group.began), len(applied.Answers))
 		p.sizes.observe(uint64(len(applied.Answers)), 1)
-		entry.answer(applied)
+		group.answer(applied)
 	}
 }
 
-// await waits until the entry is applied, or says why it may not be. That the engine has no
-// error does not prove the commit: see parallelLog.
-func (e entry) await() (fsm.Applied, error) {
-	if e.future == nil {
-		return fsm.Applied{}, errHeld
+// await waits until the entries are applied, and returns the last with the answers of all, or
+// says why one may not be. That the engine has no error does not prove the commit: see
+// parallelLog.
+func (g group) await() (all fsm.Applied, err error) {
+	if len(g.futures) == 0 {
+		return all, errHeld
 	}
-	if err := e.future.Error(); err != nil {
-		return fsm.Applied{}, engineError(err)
+	refused := 0
+	for _, future := range g.futures {
+		failure := future.Error()
+		if failure == nil {
+			applied := future.Response().(fsm.Applied)
+			if all.Answers != nil {
+				applied.Answers = append(slices.Clip(all.Answers), applied.Answers...)
+			}
+			all, failure = applied, applied.Err
+		}
+		if refusedByEngine(failure) {
+			refused++
+		}
+		err = cmp.Or(err, failure)
 	}
-	applied := e.future.Response().(fsm.Applied)
-	return applied, applied.Err
+	if refused == len(g.futures) {
+		return all, certainError{err}
+	}
+	return all, err
 }
 
-func (e entry) commands() (n int) {
-	for _, proposal := range e.proposals {
+func (g group) commands() (n int) {
+	for _, proposal := range g.proposals {
 		n += len(proposal.commands)
 	}
 	return n
 }
 
-func (e entry) fail(err error) {
-	for _, proposal := range e.proposals {
+func (g group) fail(err error) {
+	for _, proposal := range g.proposals {
 		proposal.result <- proposed{err: err}
 	}
 }
 
 // answer gives each proposal its share of the answers.
-func (e entry) answer(applied fsm.Applied) {
+func (g group) answer(applied fsm.Applied) {
 	answers := applied.Answers
-	for _, proposal := range e.proposals {
+	for _, proposal := range g.proposals {
 		n := len(proposal.commands)
 		proposal.result <- proposed{index: applied.Index, term: applied.Term, answers: answers[:n]}
 		answers = answers[n:]
@@ -254,12 +283,7 @@ func certain(err error) bool {
 	return ok
 }
 
-// engineError tells the engine's refusal, which comes before the entry is
+// refusedByEngine tells the engine's refusal, which comes before the entry is
 // appended, from its other errors, which leave the outcome open: in
 // particular ErrLeadershipLost does not say whether the entry is committed.
-func engineError(err error) error {
-	if errors.Is(err, raft.ErrNotLeader) {
-		return certainError{err}
-	}
-	return err
-}
+func refusedByEngine(err error) bool { return errors.Is(err, raft.ErrNotLeader) }

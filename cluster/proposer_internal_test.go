@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -43,17 +44,17 @@ func proposalOf(n, bytes int) *proposal {
 	return &proposal{commands: make([][]byte, n), bytes: n * bytes}
 }
 
-func TestEntryTakesWhatWaitsUpToItsLimits(t *testing.T) {
+func TestGroupTakesWhatWaitsUpToItsLimits(t *testing.T) {
 	for name, test := range map[string]struct {
 		waiting []*proposal
 		taken   int
 	}{
 		"a lone one":               {[]*proposal{proposalOf(1, 10)}, 1},
 		"all that wait":            {[]*proposal{proposalOf(1, 10), proposalOf(5, 10), proposalOf(2, 10)}, 3},
-		"one that is too large":    {[]*proposal{proposalOf(1, 4*entryBytes), proposalOf(1, 10)}, 1},
-		"as many bytes as fit":     {[]*proposal{proposalOf(1, entryBytes/2), proposalOf(1, entryBytes/2), proposalOf(1, 1)}, 2},
-		"as many commands as fit":  {[]*proposal{proposalOf(entryCommands-1, 1), proposalOf(1, 1), proposalOf(1, 1)}, 2},
-		"not one that goes beyond": {[]*proposal{proposalOf(entryCommands-1, 1), proposalOf(2, 1)}, 1},
+		"one that is too large":    {[]*proposal{proposalOf(1, 4*groupBytes), proposalOf(1, 10)}, 1},
+		"as many bytes as fit":     {[]*proposal{proposalOf(1, groupBytes/2), proposalOf(1, groupBytes/2), proposalOf(1, 1)}, 2},
+		"as many commands as fit":  {[]*proposal{proposalOf(groupCommands-1, 1), proposalOf(1, 1), proposalOf(1, 1)}, 2},
+		"not one that goes beyond": {[]*proposal{proposalOf(groupCommands-1, 1), proposalOf(2, 1)}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newProposer(nil)
@@ -62,10 +63,10 @@ func TestEntryTakesWhatWaitsUpToItsLimits(t *testing.T) {
 			}
 			batch, left := p.gather(t.Context(), nil)
 			if len(batch) != test.taken {
-				t.Errorf("%d proposals make the entry, want %d", len(batch), test.taken)
+				t.Errorf("%d proposals make the group, want %d", len(batch), test.taken)
 			}
 			if test.taken < len(test.waiting) && left != test.waiting[test.taken] {
-				t.Error("the next one is not the first of the next entry")
+				t.Error("the next one is not the first of the next group")
 			}
 		})
 	}
@@ -89,7 +90,7 @@ func TestWhichErrorsOfTheEngineAreCertain(t *testing.T) {
 		raft.ErrRaftShutdown:     false,
 		raft.ErrEnqueueTimeout:   false,
 	} {
-		if got := engineError(err); certain(got) != want || !errors.Is(got, err) {
+		if _, got := (group{futures: []raft.ApplyFuture{appliedFuture{err: err}}}).await(); certain(got) != want || !errors.Is(got, err) {
 			t.Errorf("%v is certain: %v, want %v", err, certain(got), want)
 		}
 	}
@@ -109,10 +110,13 @@ func TestTickOfAnotherMemberIsNotProposed(t *testing.T) {
 	}
 }
 
-// appliedFuture is what the engine returns for an entry that it has given to the machine.
-type appliedFuture struct{ applied fsm.Applied }
+// appliedFuture is what the engine returns for an entry: its own error, or the answer of the machine.
+type appliedFuture struct {
+	applied fsm.Applied
+	err     error
+}
 
-func (f appliedFuture) Error() error  { return nil }
+func (f appliedFuture) Error() error  { return f.err }
 func (f appliedFuture) Response() any { return f.applied }
 func (f appliedFuture) Index() uint64 { return f.applied.Index }
 
@@ -121,11 +125,55 @@ func TestWriterIsToldOfAnEntryThatTheLeaderFailedToStore(t *testing.T) {
 		p := newProposer(nil)
 		writer := &proposal{result: make(chan proposed, 1)}
 		p.slots <- struct{}{}
-		p.entries <- entry{future: appliedFuture{fsm.Applied{Index: 7, Term: 2, Err: failure}}, proposals: []*proposal{writer}}
-		close(p.entries)
+		p.groups <- group{futures: []raft.ApplyFuture{appliedFuture{applied: fsm.Applied{Index: 7, Term: 2, Err: failure}}}, proposals: []*proposal{writer}}
+		close(p.groups)
 		p.collect()
 		if result := <-writer.result; result.index != want || result.err != failure {
 			t.Errorf("with failure %v the writer is told %+v", failure, result)
+		}
+	}
+}
+
+func TestLargeGroupIsCutIntoEntries(t *testing.T) {
+	for name, test := range map[string]struct{ sizes, want []int }{
+		"no command":            {nil, []int{0}},
+		"as much as fits":       {[]int{entryBytes - 1, 1}, []int{2}},
+		"a byte more":           {[]int{entryBytes, 1, 1}, []int{1, 2}},
+		"one that is too large": {[]int{2 * entryBytes, 1, 2 * entryBytes}, []int{1, 1, 1}},
+	} {
+		batch := new(proposal)
+		for _, size := range test.sizes {
+			batch.commands = append(batch.commands, make([]byte, size))
+		}
+		var got []int
+		for _, commands := range entriesOf([]*proposal{batch}) {
+			got = append(got, len(commands))
+		}
+		if !slices.Equal(got, test.want) {
+			t.Errorf("%s: entries of %v commands, want %v", name, got, test.want)
+		}
+	}
+}
+
+func TestGroupIsAnsweredAsAWhole(t *testing.T) {
+	applied := func(index uint64) raft.ApplyFuture {
+		return appliedFuture{applied: fsm.Applied{Index: index, Answers: []fsm.Answer{{Revision: index}}}}
+	}
+	all, err := group{futures: []raft.ApplyFuture{applied(7), applied(8)}}.await()
+	if err != nil || all.Index != 8 || len(all.Answers) != 2 || all.Answers[0].Revision != 7 || all.Answers[1].Revision != 8 {
+		t.Errorf("two entries are applied as %+v, %v", all, err)
+	}
+	refused := appliedFuture{err: raft.ErrNotLeader}
+	for name, test := range map[string]struct {
+		futures []raft.ApplyFuture
+		certain bool
+	}{
+		"all are refused":      {[]raft.ApplyFuture{refused, refused}, true},
+		"the last is refused":  {[]raft.ApplyFuture{applied(7), refused}, false},
+		"the first is refused": {[]raft.ApplyFuture{refused, applied(7)}, false},
+	} {
+		if _, err := (group{futures: test.futures}).await(); err == nil || certain(err) != test.certain {
+			t.Errorf("%s: error %v, certain %v", name, err, certain(err))
 		}
 	}
 }

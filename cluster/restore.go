@@ -11,9 +11,13 @@ import (
 	"example.com/gstate/fsm"
 )
 
-// partsInFlight is how many parts of a backup are on their way at once: enough
-// that the log never waits for the next one, and few enough that other writes pass.
-const partsInFlight = 4
+const (
+	// partBytes is the size of a part of a backup: with what is around it, it fills an entry.
+	partBytes = entryBytes - 1<<10
+	// partsInFlight is how many are on their way at once: enough that the log never waits for
+	// the next one, and few enough that other writes pass.
+	partsInFlight = 32
+)
 
 // Restore makes the state of the cluster that of a backup, if all conditions hold,
 // and returns its revision. The cluster may be new or have been in use, and the
@@ -36,7 +40,7 @@ const partsInFlight = 4
 // The backup travels in parts, beside other writes, and takes effect at the end;
 // progress, unless nil, is told after each part how many bytes of how many have
 // arrived. It is called on one goroutine at a time and must not block. Applying the
-// whole takes each member about a second for a million items, in which writes wait.
+// whole takes each member one to two seconds for a million items, in which writes wait.
 //
 // It waits until ctx ends. Errors are those of Apply: with all that do not match
 // ErrOutcomeUnknown nothing has changed. ErrConflict is also that of a restore whose
@@ -125,9 +129,9 @@ type stager struct {
 // Write implements io.Writer.
 func (s *stager) Write(p []byte) (int, error) {
 	for rest := p; len(rest) > 0; {
-		room := min(fsm.MaxPartBytes-len(s.buffer), len(rest))
+		room := min(partBytes-len(s.buffer), len(rest))
 		s.buffer, rest = append(s.buffer, rest[:room]...), rest[room:]
-		if len(s.buffer) < fsm.MaxPartBytes {
+		if len(s.buffer) < partBytes {
 			break
 		}
 		if err := s.flush(); err != nil {
