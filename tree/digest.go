@@ -115,7 +115,7 @@ func (d *digester) page(p *page) digestSum {
 		size += beneath.size
 	}
 	p.size = size
-	if p.heads == nil {
+	if p.heads == nil && size >= minRecords { // for fewer they are not worth their memory
 		p.heads = headsOf(p.records)
 	}
 	return p.sum

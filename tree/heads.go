@@ -29,12 +29,8 @@ const rowLength = 8
 // headBytes is how many bytes of a key its number has.
 const headBytes = 7
 
-// headsOf returns the heads of a page with these records, or nil where there are so
-// few that they are not worth their memory.
+// headsOf returns the heads of a page with these records.
 func headsOf(records []*record) *heads {
-	if len(records) < minRecords {
-		return nil
-	}
 	h := new(heads)
 	if first := records[0].key; !isIndex(first) {
 		h.length = uint8(copy(h.common[:], first[:commonBytes(first, records[len(records)-1].key)]))
@@ -110,10 +106,17 @@ func firstBytes(s string) (number uint64) {
 		return uint64(s[7]) | uint64(s[6])<<8 | uint64(s[5])<<16 | uint64(s[4])<<24 |
 			uint64(s[3])<<32 | uint64(s[2])<<40 | uint64(s[1])<<48 | uint64(s[0])<<56
 	}
+	if n := len(s); n >= 4 { // the first four and the last four, which may overlap
+		return fourBytes(s)<<32 | fourBytes(s[n-4:])<<(uint(64-8*n)%64)
+	}
 	for i := range len(s) {
-		number |= uint64(s[i]) << (56 - 8*i)
+		number |= uint64(s[i]) << (uint(56-8*i) % 64)
 	}
 	return number
+}
+
+func fourBytes(s string) uint64 {
+	return uint64(uint32(s[3]) | uint32(s[2])<<8 | uint32(s[1])<<16 | uint32(s[0])<<24)
 }
 
 // commonBytes returns how many bytes a and b have in common at their beginning.

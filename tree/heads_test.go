@@ -30,15 +30,13 @@ func TestHeadsFindWhatTheKeysFind(t *testing.T) {
 		keys := headKeys(random)
 		from := random.Intn(len(keys) - maxRecords)
 		var records []*record
+		dropped := random.Intn(maxRecords)
 		for _, key := range keys[from : from+maxRecords] {
-			if random.Intn(4) > 0 {
+			if len(records) == 0 || random.Intn(maxRecords) >= dropped {
 				records = append(records, &record{key: key})
 			}
 		}
 		plain, page := &page{records: records}, &page{records: records, heads: headsOf(records)}
-		if page.heads == nil {
-			t.Fatalf("no heads for %d records", len(records))
-		}
 		for _, key := range append(keys, "common", "common/", "common0", "d", "") {
 			want, there := plain.search(key)
 			if got, found := page.search(key); got != want || found != there {

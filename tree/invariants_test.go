@@ -92,7 +92,11 @@ func checkPage(p *page, isRoot bool) (levels int, err error) {
 			return 0, fmt.Errorf("key %q before %q", p.records[i].key, p.records[i+1].key)
 		}
 	}
-	switch want := headsOf(p.records); {
+	var want *heads
+	if p.pages != nil || len(p.records) >= minRecords {
+		want = headsOf(p.records)
+	}
+	switch {
 	case p.heads == nil && (p.size == 0 || want == nil):
 	case p.heads == nil || want == nil || *p.heads != *want:
 		return 0, fmt.Errorf("heads %+v, want %+v", p.heads, want)

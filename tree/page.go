@@ -24,7 +24,7 @@ type page struct {
 	pages   []*page
 	sum     digestSum // of the contributions of all records here and beneath, once size is set
 	size    int       // how many records those are; 0 until they are summed up
-	heads   *heads    // of the records' keys; nil for few records, and since one came or went
+	heads   *heads    // of the records' keys; nil for few records here and beneath, and since one came or went
 	pending uint64    // while carriesSum: a bit for each record that is missing from sum
 }
 
