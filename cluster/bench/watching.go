@@ -130,10 +130,18 @@ func idleWatches(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
 	return []Figure{{Name: "writes beside 100,000 idle watches", Value: 200 * beside / (before + after), Unit: "% of those without"}}, err
 }
 
-// writeRate returns the writes a second of busyWriters.
+// writeRate returns the writes a second of a busy load, when the heap has the size that goes with
+// what is in it now. That watches have just come or gone is not to be measured: new memory is
+// slow at first, and what has become garbage spares the collector for a while.
 func (f *fleet) writeRate(ctx context.Context, o Options) (float64, error) {
 	numbers, err := f.everywhere(ctx)
 	if err != nil {
+		return 0, err
+	}
+	if _, err := f.usage(ctx); err != nil { // collects the garbage
+		return 0, err
+	}
+	if _, err := f.load(ctx, numbers, busy(o.Lasts)); err != nil {
 		return 0, err
 	}
 	done, err := f.load(ctx, numbers, busy(o.Lasts))
