@@ -40,7 +40,7 @@ const (
 // The backup travels in parts, beside other writes, and takes effect at the end;
 // progress, unless nil, is told after each part how many bytes of how many have
 // arrived. It is called on one goroutine at a time and must not block. Applying the
-// whole takes each member one to two seconds for a million items, in which writes wait.
+// whole takes each member about four seconds for a million items, in which writes wait.
 //
 // It waits until ctx ends. Errors are those of Apply: with all that do not match
 // ErrOutcomeUnknown nothing has changed. ErrConflict is also that of a restore whose

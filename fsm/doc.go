@@ -195,7 +195,7 @@
 //     nowhere: where they meet a limit or an item of another kind, they are not
 //     made, and nobody is told.
 //   - A restored backup is decoded and compared with the whole tree in one command:
-//     one to two seconds for a million items, in which nothing else is applied.
+//     about four seconds for a million items, in which nothing else is applied.
 //   - Restore refuses a snapshot that is older than the state ([ErrOlder]):
 //     what readers have seen never goes back. So raft.Restore must not be
 //     called.
