@@ -20,7 +20,7 @@ func build(t *testing.T, folder string) (binary string) {
 		t.Fatal(err)
 	}
 	binary = filepath.Join(t.TempDir(), "overlaid.test")
-	command := exec.CommandContext(t.Context(), "go", "test", "-c", "-o", binary, "-overlay", path, folder)
+	command := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-o", binary, "-overlay", path, folder)
 	if output, err := command.CombinedOutput(); err != nil {
 		t.Fatalf("go test -c %s: %v\n%s", folder, err, output)
 	}

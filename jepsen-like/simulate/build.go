@@ -51,7 +51,7 @@ func Build(ctx context.Context, dir string, changes ...overlay.Set) (Program, er
 	if err != nil {
 		return Program{}, fmt.Errorf("building the simulation: %w", err)
 	}
-	args := []string{"test", "-c", "-overlay", changed, "-o", p.Path, simPackage}
+	args := []string{"test", "-c", "-vet=off", "-overlay", changed, "-o", p.Path, simPackage}
 	output, err := exec.CommandContext(ctx, "go", args...).CombinedOutput()
 	if ctx.Err() != nil {
 		return Program{}, fmt.Errorf("building the simulation: %w", context.Cause(ctx))
