@@ -17,14 +17,15 @@ const (
 	// changeBytes is what any change holds of a tree from before it: what leads to
 	// the item that it has changed.
 	changeBytes = 1 << 10
-	// segmentsRecent is how many of the last segments are what was applied at once:
-	// a reader that is up to date has nothing else to make again.
-	segmentsRecent = 64
-	// segmentChanges is after how many changes another tree is kept before that:
-	// what is between two of them has to be made again.
-	segmentChanges = 256
+	// segmentChanges is after how many changes another tree is kept: what is between two of them
+	// has to be made again. Trees that are near each other share few pages when the writes are
+	// spread, and the collector reads the pages of all.
+	segmentChanges = 1024
 	// segmentBytes is the same by memory.
-	segmentBytes = historyBytes / 32
+	segmentBytes = historyBytes / 16
+	// segmentsRecent is how many of the last segments are what was applied at once, unless
+	// fewer have segmentChanges: a reader that is up to date has nothing else to make again.
+	segmentsRecent = 64
 )
 
 // history is the ring of the last changes.
@@ -33,6 +34,8 @@ type history struct {
 	tree     *tree.Tree
 	changes  int
 	bytes    int
+	// merged is how many of the segments are not recent.
+	merged int
 }
 
 // segment is a tree and changes that were made on it, one after the other.
@@ -61,27 +64,37 @@ func (h *history) add(state fsm.State, bytes int) {
 		h.segments = append(h.segments, segment{h.tree, state.Changes, bytes})
 		h.changes += len(state.Changes)
 		h.bytes += bytes
-		h.merge()
+		for h.crowded() {
+			h.merge()
+		}
 		h.shrink()
 	}
 	h.tree = state.Tree
 }
 
-// merge adds the segment that is no longer recent to the one before, if that has
-// room.
+// crowded reports whether there are enough recent segments without the oldest of them.
+func (h *history) crowded() bool {
+	others, changes := h.segments[h.merged+1:], 0
+	for _, s := range others {
+		changes += len(s.changes)
+	}
+	return len(others) >= segmentsRecent || changes >= segmentChanges
+}
+
+// merge adds the oldest recent segment to the one before, if that has room.
 func (h *history) merge() {
-	place := len(h.segments) - segmentsRecent
-	if place < 1 {
+	place := h.merged
+	if place == 0 || h.segments[place-1].full() {
+		h.merged++
 		return
 	}
 	before, old := &h.segments[place-1], h.segments[place]
-	if len(before.changes) >= segmentChanges || before.bytes >= segmentBytes {
-		return
-	}
 	before.changes = append(before.changes, old.changes...) // readers have shorter slices of it
 	before.bytes += old.bytes
 	h.segments = slices.Delete(h.segments, place, place+1)
 }
+
+func (s segment) full() bool { return len(s.changes) >= segmentChanges || s.bytes >= segmentBytes }
 
 // shrink drops the segments without which there is as much as the bounds say.
 func (h *history) shrink() {
@@ -94,7 +107,7 @@ func (h *history) shrink() {
 		h.changes, h.bytes = changes, bytes
 		surplus++
 	}
-	h.segments = slices.Delete(h.segments, 0, surplus)
+	h.segments, h.merged = slices.Delete(h.segments, 0, surplus), max(h.merged-surplus, 0)
 }
 
 // since returns segments that have all changes after a revision, and perhaps some

@@ -226,3 +226,13 @@ func TestReaderMakesLittleAgain(t *testing.T) {
 		}
 	}
 }
+
+// TestHistoryOfLargeBatchesKeepsFewTrees, each of which the collector has to read.
+func TestHistoryOfLargeBatchesKeepsFewTrees(t *testing.T) {
+	const batch = 256
+	w := newWritten(t)
+	w.batches(100, batch, batch*changeBytes)
+	if kept, most := len(w.history.segments), historyChanges/segmentChanges+segmentChanges/batch; kept > most {
+		t.Errorf("%d trees are kept, want %d at most", kept, most)
+	}
+}
