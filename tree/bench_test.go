@@ -158,7 +158,7 @@ func forget(r *record) {
 
 // forgetSums takes the sums out of p and all beneath it.
 func forgetSums(p *page) {
-	p.sum, p.size, p.pending = digestSum{}, 0, 1<<len(p.records)-1
+	p.sum, p.size, p.summed, p.pending = digestSum{}, 0, false, 1<<max(len(p.records), len(p.pages))-1
 	for _, beneath := range p.pages {
 		forgetSums(beneath)
 	}

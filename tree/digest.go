@@ -36,16 +36,24 @@ func (s *digestSum) subtract(other digestSum) {
 	s[1] -= other[1]
 }
 
-// carriesSum reports whether p has the sum of the published page that it was copied from,
-// but for the pending records: it has the same keys, and no pages beneath it. The other
-// records, which are spread over the memory, need not be read again then.
-func (p *page) carriesSum() bool { return p.heads != nil && p.pages == nil }
+// carriesSum reports whether p has the sum and the size of the published page that it was copied
+// from, but for what is pending: it has the same keys. The other records and pages, which are
+// spread over the memory, need not be read again then.
+func (p *page) carriesSum() bool { return p.heads != nil }
 
-// withdraw takes records[i], which is about to be replaced, out of the sum.
+// withdraw takes records[i] and pages[i], one of which is about to change, out of sum and size.
 func (p *page) withdraw(i int) {
-	if p.carriesSum() && p.pending&(1<<i) == 0 {
+	if !p.carriesSum() || p.pending&(1<<i) != 0 {
+		return
+	}
+	p.pending |= 1 << i
+	if i < len(p.records) {
 		p.sum.subtract(p.records[i].digest.lanes())
-		p.pending |= 1 << i
+		p.size--
+	}
+	if p.pages != nil {
+		p.sum.subtract(p.pages[i].sum)
+		p.size -= p.pages[i].size
 	}
 }
 
@@ -100,25 +108,32 @@ func (d *digester) page(p *page) digestSum {
 	if p == nil {
 		return digestSum{}
 	}
-	if p.size > 0 {
+	if p.summed {
 		return p.sum
 	}
 	if !p.carriesSum() {
-		p.sum, p.pending = digestSum{}, 1<<len(p.records)-1
+		p.sum, p.size, p.pending = digestSum{}, 0, 1<<max(len(p.records), len(p.pages))-1
 	}
 	for ; p.pending != 0; p.pending &= p.pending - 1 {
-		p.sum.add(d.record(p.records[bits.TrailingZeros64(p.pending)]).lanes())
+		d.deposit(p, bits.TrailingZeros64(p.pending))
 	}
-	size := len(p.records)
-	for _, beneath := range p.pages {
-		p.sum.add(d.page(beneath))
-		size += beneath.size
-	}
-	p.size = size
-	if p.heads == nil && size >= minRecords { // for fewer they are not worth their memory
+	p.summed = true
+	if p.heads == nil && p.size >= minRecords { // for fewer they are not worth their memory
 		p.heads = headsOf(p.records)
 	}
 	return p.sum
+}
+
+// deposit is the inverse of page.withdraw.
+func (d *digester) deposit(p *page, i int) {
+	if p.pages != nil {
+		p.sum.add(d.page(p.pages[i]))
+		p.size += p.pages[i].size
+	}
+	if i < len(p.records) {
+		p.sum.add(d.record(p.records[i]).lanes())
+		p.size++
+	}
 }
 
 // hash returns the first 16 bytes of the SHA-256 of buf.

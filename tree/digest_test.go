@@ -123,3 +123,51 @@ func TestDigestOfManyChildrenIsThatFromScratch(t *testing.T) {
 		}
 	}
 }
+
+// TestSumsAreCarriedThroughThreeLevels while pages are split, filled and joined.
+func TestSumsAreCarriedThroughThreeLevels(t *testing.T) {
+	const keys, rounds = 12_000, 60
+	random := rand.New(rand.NewPCG(1, 3))
+	e := New().Edit()
+	for i := range keys / 2 {
+		must(t, e.Set(Path{indexKey(2 * i)}, IntValue(0)))
+	}
+	for round := range rounds {
+		mark, from := e.Mark(), random.IntN(keys)
+		for i := range 150 {
+			switch near := (Path{indexKey(from + i)}); {
+			case i%5 == 0:
+				must(t, e.Set(Path{indexKey(random.IntN(keys))}, IntValue(int64(round))))
+			case round%2 == 0:
+				must(t, e.Set(near, IntValue(int64(round))))
+			default:
+				must(t, e.Delete(near))
+			}
+			if random.IntN(50) == 0 {
+				mark = e.Mark()
+			}
+		}
+		check(t, e.Tree())
+		if round%3 == 0 {
+			e.Rollback(mark)
+		}
+	}
+	if levels, _ := checkPage(e.root.kids.root, true); levels != 3 {
+		t.Errorf("%d levels", levels)
+	}
+}
+
+// TestDigestOfAWriteReadsOnlyItsWay: of the pages beside it, not even the sums.
+func TestDigestOfAWriteReadsOnlyItsWay(t *testing.T) {
+	e := New().Edit()
+	for i := range 1000 {
+		must(t, e.Set(Path{indexKey(i)}, IntValue(0)))
+	}
+	pages := e.Tree().root.kids.root.pages
+	beside := &pages[len(pages)-1].sum
+	must(t, e.Set(Path{"0"}, IntValue(1)))
+	beside[0]++
+	written := e.Tree()
+	beside[0]--
+	check(t, written)
+}

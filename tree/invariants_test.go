@@ -97,9 +97,12 @@ func checkPage(p *page, isRoot bool) (levels int, err error) {
 		want = headsOf(p.records)
 	}
 	switch {
-	case p.heads == nil && (p.size == 0 || want == nil):
+	case p.heads == nil && (!p.summed || want == nil):
 	case p.heads == nil || want == nil || *p.heads != *want:
 		return 0, fmt.Errorf("heads %+v, want %+v", p.heads, want)
+	}
+	if size := len(p.records) + p.countBefore(len(p.pages)); p.count() != size {
+		return 0, fmt.Errorf("size %d, want %d", p.count(), size)
 	}
 	if p.pages == nil {
 		return 1, nil

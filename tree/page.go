@@ -22,10 +22,11 @@ type page struct {
 	owner   *owner
 	records []*record
 	pages   []*page
-	sum     digestSum // of the contributions of all records here and beneath, once size is set
-	size    int       // how many records those are; 0 until they are summed up
-	heads   *heads    // of the records' keys; nil for few records here and beneath, and since one came or went
-	pending uint64    // while carriesSum: a bit for each record that is missing from sum
+	sum     digestSum // of the contributions of all records here and beneath, once summed
+	size    int32     // how many records those are
+	summed  bool
+	heads   *heads // of the records' keys; nil for few records here and beneath, and since one came or went
+	pending uint64 // while carriesSum: bit i says that records[i] and pages[i] are missing from sum and size
 }
 
 // own returns p when o owns it, else a copy that o owns, with room for one more
@@ -34,7 +35,7 @@ func (p *page) own(o *owner) *page {
 	if p.owner == o {
 		return p
 	}
-	c := &page{owner: o, records: make([]*record, len(p.records), len(p.records)+1), sum: p.sum, heads: p.heads, pending: p.pending}
+	c := &page{owner: o, records: make([]*record, len(p.records), len(p.records)+1), sum: p.sum, size: p.size, heads: p.heads, pending: p.pending}
 	copy(c.records, p.records)
 	if p.pages != nil {
 		c.pages = make([]*page, len(p.pages), len(p.pages)+1)
@@ -101,8 +102,8 @@ func (p *page) walk(yield func(*record) bool) bool {
 
 // count returns the number of records here and beneath.
 func (p *page) count() int {
-	if p.size > 0 {
-		return p.size
+	if p.summed {
+		return int(p.size)
 	}
 	return p.countBefore(len(p.pages)) + len(p.records)
 }
@@ -160,6 +161,7 @@ func (p *page) put(o *owner, r *record) (self *page, added bool) {
 		p.records, p.heads = slices.Insert(p.records, i, r), nil
 		added = true
 	default:
+		p.withdraw(i)
 		p.pages[i], added = p.pages[i].put(o, r)
 		if len(p.pages[i].records) > maxRecords {
 			p.split(o, i)
@@ -200,6 +202,7 @@ func (p *page) remove(o *owner, key string) *page {
 		p.pages[i] = p.pages[i].remove(o, p.records[i].key)
 		p.fill(o, i)
 	default:
+		p.withdraw(i)
 		p.pages[i] = p.pages[i].remove(o, key)
 		p.fill(o, i)
 	}

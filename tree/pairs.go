@@ -31,7 +31,7 @@ func (w *pairing) children(a, b *record) bool {
 		taller := left.level() >= right.level()
 		switch {
 		case p != nil && p == q:
-			w.before += p.size
+			w.before += int(p.size)
 			left.skip()
 			right.skip()
 		case p != nil && (taller || q == nil):
