@@ -183,7 +183,7 @@ func TestMemberThatDivergedRejoinsOnlyWhenTold(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer file.Close()
-		if kept, err := fsm.VerifySnapshot(file); err != nil || kept.Tree.Digest() != altered.Digest {
+		if kept, err := fsm.VerifySnapshot(file, nil); err != nil || kept.Tree.Digest() != altered.Digest {
 			t.Errorf("kept is revision %d, with error %v", kept.Tree.Revision(), err)
 		}
 		v.net.Isolate("c")

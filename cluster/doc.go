@@ -465,6 +465,8 @@
 //	stopEngine          while the node closes, with one that awaits answers
 //	catchUp             until this node is up to date for the first time
 //	stop                of a node that has failed by itself
+//	verifySnapshot      while a snapshot is read: one for the digests of each 4,096 leaves
+//	                    (it waits for them itself)
 //	openRaft            one that starts the engine, and may end early with a
 //	                    store that fails
 //

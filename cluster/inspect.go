@@ -183,7 +183,7 @@ func (s *FolderSnapshot) read(dir string, founders raft.Configuration) (fsm.Stat
 	}
 	defer file.Close()
 	counted := &countingReader{source: file}
-	verified, err := fsm.VerifySnapshot(counted)
+	verified, err := verifySnapshot(counted)
 	s.Bytes = counted.bytes
 	return verified.State, err
 }

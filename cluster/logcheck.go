@@ -87,20 +87,21 @@ func checkEntries(store raft.LogStore, snapshot uint64) error {
 	if last > snapshot && first > snapshot+1 {
 		return fmt.Errorf("%w: it begins with entry %d, and the newest snapshot ends with %d", ErrCorrupt, first, snapshot)
 	}
+	var entry raft.Log
 	for index := first; last > 0 && index <= last; index++ {
-		if err := checkEntry(store, index); err != nil {
+		entry = raft.Log{Data: entry.Data[:0]} // the store decodes into it, if it has room
+		if err := checkEntry(store, index, &entry); err != nil {
 			return fmt.Errorf("entry %d: %w", index, err)
 		}
 	}
 	return nil
 }
 
-func checkEntry(store raft.LogStore, index uint64) error {
-	var entry raft.Log
-	if err := store.GetLog(index, &entry); err != nil {
+func checkEntry(store raft.LogStore, index uint64, entry *raft.Log) error {
+	if err := store.GetLog(index, entry); err != nil {
 		return fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
-	if err := unsealEntry(index, &entry); err != nil {
+	if err := unsealEntry(index, entry); err != nil {
 		return err
 	}
 	if entry.Type != raft.LogCommand {

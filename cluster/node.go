@@ -112,7 +112,8 @@ func (n *Node) open(ctx context.Context) error {
 		n.cfg.Tune(engine)
 		engine.Config = cmp.Or(engine.Config, n.raftConfig(notify))
 		engine.Config.LocalID, engine.Config.NotifyCh = raft.ServerID(n.cfg.ID), notify
-		engine.Config.BatchApplyCh = false // a buffered entry would get no answer at the end
+		engine.Config.BatchApplyCh = false             // a buffered entry would get no answer at the end
+		engine.Config.NoSnapshotRestoreOnStart = false // the state is in memory alone
 	}
 	if err := n.openFolder(engine); err != nil {
 		return err
@@ -218,9 +219,8 @@ func (n *Node) startRaft(engine *Engine) error {
 	}
 	n.applier = &restoredMachine{
 		Machine: n.machine, log: stores.covered, own: stores.parallel, members: n.members,
-		committed: n.announceLast, verified: stores.verified,
+		committed: n.announceLast,
 	}
-	stores.verified = nil
 	logs := startLog{stores.logs, n.members}
 	err := catchFaults(func() (err error) {
 		n.raft, err = raft.NewRaft(cfg, n.applier, logs, stores.stable, stores.snapshots, n.raftTransport)

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"sync"
 
 	"github.com/hashicorp/raft"
 
@@ -35,7 +36,7 @@ type snapshots struct {
 
 // verifiedSnapshot is the content of a snapshot that was read to its end.
 type verifiedSnapshot struct {
-	id string
+	meta *raft.SnapshotMeta
 	fsm.Verified
 }
 
@@ -231,7 +232,7 @@ func readContent(store raft.SnapshotStore, meta *raft.SnapshotMeta) (*verifiedSn
 	}
 	defer content.Close()
 	counted := &countingReader{source: content}
-	state, err := fsm.VerifySnapshot(counted)
+	state, err := verifySnapshot(counted)
 	if err != nil {
 		return nil, err
 	}
@@ -241,7 +242,12 @@ func readContent(store raft.SnapshotStore, meta *raft.SnapshotMeta) (*verifiedSn
 	if state.Index > meta.Index || state.Index == meta.Index && state.Term != meta.Term {
 		return nil, fmt.Errorf("its state.bin ends with entry %d of term %d", state.Index, state.Term)
 	}
-	return &verifiedSnapshot{meta.ID, state}, nil
+	return &verifiedSnapshot{meta, state}, nil
+}
+
+// verifySnapshot reads the content of a snapshot, with all processors.
+func verifySnapshot(content io.Reader) (fsm.Verified, error) {
+	return fsm.VerifySnapshot(content, new(sync.WaitGroup))
 }
 
 // countingReader counts the bytes that were read.

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"reflect"
 	"testing"
-	"testing/iotest"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -109,26 +108,32 @@ func noticed(t *testing.T, store raft.SnapshotStore, dir string, want *raft.Snap
 	return false
 }
 
+// unopenable is a store of snapshots that opens none.
+type unopenable struct{ raft.SnapshotStore }
+
+func (unopenable) Open(string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	return nil, nil, io.ErrNoProgress
+}
+
 // TestMemberReadsItsSnapshotOnce when it starts: the state machine takes what was read to
-// check it, and reads whatever comes later.
+// check it, and whoever comes later reads the store.
 func TestMemberReadsItsSnapshotOnce(t *testing.T) {
 	dir, store := snapshotFolder(t)
 	from, err := readSnapshots(store, testMembers, dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	list, err := store.List()
+	checked := &snapshotStore{SnapshotStore: unopenable{store}}
+	checked.verified.Store(from.verified)
+	_, source, err := checked.Open(from.verified.meta.ID)
 	if err != nil {
 		t.Fatal(err)
 	}
-	machine := &restoredMachine{
-		Machine: fsm.New(nil), log: &snapshotLog{LogStore: raft.NewInmemStore()}, members: &membership{}, verified: from.verified,
-	}
-	unreadable := &snapshotSource{io.NopCloser(iotest.ErrReader(io.ErrNoProgress)), list[0]}
-	if err := machine.Restore(unreadable); err != nil || machine.State().Index != 52 {
+	machine := &restoredMachine{Machine: fsm.New(nil), log: &snapshotLog{LogStore: raft.NewInmemStore()}, members: &membership{}}
+	if err := machine.Restore(source); err != nil || machine.State().Index != 52 {
 		t.Errorf("the state is that of entry %d, with error %v", machine.State().Index, err)
 	}
-	if err := machine.Restore(unreadable); !errors.Is(err, io.ErrNoProgress) {
+	if _, _, err := checked.Open(from.verified.meta.ID); !errors.Is(err, io.ErrNoProgress) {
 		t.Errorf("the second time: %v", err)
 	}
 }

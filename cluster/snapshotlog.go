@@ -245,9 +245,6 @@ type restoredMachine struct {
 	members *membership
 	// committed is told of the last entry of a batch before that is applied.
 	committed func(*raft.Log)
-	// verified was read before the engine started, so that it need not be read again when
-	// the engine asks for it.
-	verified *verifiedSnapshot
 	// applies is how long batches of entries took.
 	applies histogram
 }
@@ -274,36 +271,44 @@ func (m *restoredMachine) ApplyBatch(logs []*raft.Log) []any {
 
 // Restore implements raft.FSM.
 func (m *restoredMachine) Restore(source io.ReadCloser) error {
-	meta, err := metaOf(source)
+	snapshot, err := sourceOf(source)
 	if err != nil {
 		return err
 	}
-	if m.verified != nil && m.verified.id == meta.ID {
-		err = m.Machine.Take(m.verified.Verified)
-	} else {
-		err = m.Machine.Restore(source)
-	}
-	m.verified = nil
+	state, err := snapshot.verify()
 	if err != nil {
 		return err
 	}
-	m.members.commit(meta.ConfigurationIndex, meta.Configuration)
-	return m.log.restored(meta.Index, meta.Term)
+	if err := m.Machine.Take(state); err != nil {
+		return err
+	}
+	m.members.commit(snapshot.meta.ConfigurationIndex, snapshot.meta.Configuration)
+	return m.log.restored(snapshot.meta.Index, snapshot.meta.Term)
 }
 
 // snapshotSource is an open snapshot that knows which one it is.
 type snapshotSource struct {
 	io.ReadCloser
 	meta *raft.SnapshotMeta
+	// verified is its content, if that was read before the engine started.
+	verified *fsm.Verified
 }
 
-// metaOf returns which snapshot the engine lets the state machine read: what was
+// verify returns the content.
+func (s *snapshotSource) verify() (fsm.Verified, error) {
+	if s.verified != nil {
+		return *s.verified, nil
+	}
+	return verifySnapshot(s)
+}
+
+// sourceOf returns the snapshot that the engine lets the state machine read: what was
 // completed last may be another one.
-func metaOf(source io.ReadCloser) (*raft.SnapshotMeta, error) {
+func sourceOf(source io.ReadCloser) (*snapshotSource, error) {
 	for {
 		switch s := source.(type) {
 		case *snapshotSource:
-			return s.meta, nil
+			return s, nil
 		case raft.ReadCloserWrapper:
 			source = s.WrappedReadCloser()
 		default:

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -34,6 +35,8 @@ type snapshotStore struct {
 	founders raft.Configuration
 	// dir is the folder of the engine's own store, or empty.
 	dir string
+	// verified is the one from which the engine starts, until it has opened it.
+	verified atomic.Pointer[verifiedSnapshot]
 }
 
 // snapshotMade is what is measured of a snapshot, one of this node's own or one of
@@ -63,12 +66,16 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	return list, err
 }
 
-// Open implements raft.SnapshotStore.
+// Open implements raft.SnapshotStore. The first call is that of the starting engine: what was
+// verified for it is not opened again, for which the store below would read all of it.
 func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	if known := s.verified.Swap(nil); known != nil && known.meta.ID == id {
+		return known.meta, &snapshotSource{io.NopCloser(new(bytes.Buffer)), known.meta, &known.Verified}, nil
+	}
 	meta, source, err := s.SnapshotStore.Open(id)
 	if err == nil {
 		if err = s.recheck(meta); err == nil {
-			return meta, &snapshotSource{source, meta}, nil
+			return meta, &snapshotSource{source, meta, nil}, nil
 		}
 		err = errors.Join(err, source.Close())
 	}

@@ -38,8 +38,6 @@ type stores struct {
 	covered  *snapshotLog
 	// checked is snapshots, once it is guarded.
 	checked *snapshotStore
-	// verified is the newest of the snapshots, until the state machine has it.
-	verified *verifiedSnapshot
 }
 
 // openStores opens in the data folder what engine does not bring along, and
@@ -72,7 +70,6 @@ func (n *Node) openStores(engine *Engine) (*stores, error) {
 			return nil, errors.Join(err, s.close())
 		}
 	}
-	s.verified = from.verified
 	if err := s.guard(from, folder, n.fail, n.roomForSnapshot); err != nil {
 		return nil, errors.Join(err, s.close())
 	}
@@ -192,6 +189,7 @@ func (s *stores) guard(from snapshots, folder string, failed func(error), room f
 		SnapshotStore: s.snapshots, log: covered, latch: latch, room: room,
 		damaged: from.damaged, founders: from.founders, dir: folder,
 	}
+	s.checked.verified.Store(from.verified)
 	s.snapshots = s.checked
 	list, err := s.snapshots.List()
 	if len(list) > 0 {

@@ -1,9 +1,11 @@
 package fsm
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -205,7 +207,13 @@ func BenchmarkSnapshot(b *testing.B) {
 			b.SetBytes(int64(len(data)))
 			b.ReportAllocs()
 			for b.Loop() {
-				restored(b, data)
+				verified, err := VerifySnapshot(bytes.NewReader(data), new(sync.WaitGroup)) // as a node does
+				if err == nil {
+					err = New(nil).Take(verified)
+				}
+				if err != nil {
+					b.Fatal(err)
+				}
 			}
 			b.ReportMetric(float64(b.N*items)/b.Elapsed().Seconds(), "items/s")
 		})

@@ -21,7 +21,7 @@ type Kept struct {
 // CountKept reads a snapshot to its end and counts what it keeps. The errors
 // are those of VerifySnapshot.
 func CountKept(source io.Reader) (Kept, error) {
-	state, table, err := readSnapshot(source)
+	state, table, err := readSnapshot(source, nil)
 	if err != nil {
 		return Kept{}, err
 	}

@@ -119,7 +119,7 @@ var ErrOlder = errors.New("the snapshot is older than the state")
 // this replica does not know stops the machine.
 func (m *Machine) Restore(source io.ReadCloser) error {
 	defer source.Close()
-	verified, err := VerifySnapshot(source)
+	verified, err := VerifySnapshot(source, nil)
 	if err != nil {
 		return err
 	}
@@ -148,13 +148,14 @@ type Verified struct {
 }
 
 // VerifySnapshot reads a snapshot to its end and returns what it has. An error wraps
-// tree.ErrCorrupt or tree.ErrVersion, or is that of source.
-func VerifySnapshot(source io.Reader) (Verified, error) {
-	state, sessions, err := readSnapshot(source)
+// tree.ErrCorrupt or tree.ErrVersion, or is that of source. workers, which may be nil, are
+// those of tree.DecodeWith.
+func VerifySnapshot(source io.Reader, workers tree.Workers) (Verified, error) {
+	state, sessions, err := readSnapshot(source, workers)
 	return Verified{state, sessions}, err
 }
 
-func readSnapshot(source io.Reader) (State, *sessionTable, error) {
+func readSnapshot(source io.Reader, workers tree.Workers) (State, *sessionTable, error) {
 	version, section, err := readHead(source)
 	if err != nil {
 		return State{}, nil, fmt.Errorf("snapshot: %w", err)
@@ -172,10 +173,10 @@ func readSnapshot(source io.Reader) (State, *sessionTable, error) {
 	if state.Level = levelIn(state.Settings); snapshotVersion(state.Level) != version {
 		return State{}, nil, fmt.Errorf("snapshot: %w: feature level %d in version %d", tree.ErrCorrupt, state.Level, version)
 	}
-	if state.Tree, err = tree.Decode(source); err != nil {
+	if state.Tree, err = tree.DecodeWith(source, workers); err != nil {
 		return State{}, nil, fmt.Errorf("snapshot: %w", err)
 	}
-	if state.Lives, err = tree.Decode(source); err != nil {
+	if state.Lives, err = tree.DecodeWith(source, workers); err != nil {
 		return State{}, nil, fmt.Errorf("snapshot: lives: %w", err)
 	}
 	if err := expectEnd(source); err != nil {

@@ -56,7 +56,7 @@ func TestRestoreGivesTheSameMachine(t *testing.T) {
 	if !bytes.Equal(persist(t, again), snapshot) {
 		t.Error("its snapshot differs from the one it was made from")
 	}
-	verified, err := VerifySnapshot(bytes.NewReader(snapshot))
+	verified, err := VerifySnapshot(bytes.NewReader(snapshot), nil)
 	if err != nil || verified.Index != want.Index || verified.Tree.Digest() != want.Tree.Digest() {
 		t.Errorf("verified as %+v with error %v", verified, err)
 	}

@@ -16,8 +16,31 @@ import (
 // with the byte in the stream and the path of the item; and otherwise it is
 // that of r. Whatever r gives, Decode does not panic, and takes memory only in
 // proportion to what it has read.
-func Decode(r io.Reader) (*Tree, error) {
-	d := decoder{blocks: blockReader{r: r}}
+func Decode(r io.Reader) (*Tree, error) { return DecodeWith(r, nil) }
+
+// Workers run functions beside their caller. A *sync.WaitGroup is one.
+type Workers interface {
+	// Go runs a function, now or later.
+	Go(func())
+	// Wait returns when all have ended.
+	Wait()
+}
+
+// alone is the caller as its own worker.
+type alone struct{}
+
+func (alone) Go(work func()) { work() }
+func (alone) Wait()          {}
+
+// DecodeWith is Decode that has workers compute digests while it reads on, which is about half
+// of the work. It waits for them before it returns, also with an error. The result is the same.
+// With nil the caller does it all.
+func DecodeWith(r io.Reader, workers Workers) (*Tree, error) {
+	if workers == nil {
+		workers = alone{}
+	}
+	defer workers.Wait()
+	d := decoder{blocks: blockReader{r: r}, workers: workers}
 	t, err := d.tree()
 	if err != nil {
 		return nil, fmt.Errorf("read tree: %w", err)
@@ -27,8 +50,10 @@ func Decode(r io.Reader) (*Tree, error) {
 
 // decoder builds records from the bottom up.
 type decoder struct {
-	blocks blockReader
-	path   Path // of the item that is being read, for errors
+	blocks  blockReader
+	path    Path // of the item that is being read, for errors
+	workers Workers
+	leaves  []*record // that no worker has yet
 }
 
 // tree reads everything.
@@ -47,6 +72,7 @@ func (d *decoder) tree() (*Tree, error) {
 	if err != nil {
 		return nil, err
 	}
+	d.workers.Wait()
 	return verify(root, end)
 }
 
@@ -88,7 +114,9 @@ func (d *decoder) record(before *record) (*record, error) {
 	}
 	tag := s.byte()
 	if tag != tagArray && tag != tagObject {
-		r.value = s.leaf(tag)
+		if r.value = s.leaf(tag); s.err == nil {
+			d.digestLater(r)
+		}
 		return r, s.err
 	}
 	n := s.uvarint()
@@ -104,6 +132,25 @@ func (d *decoder) record(before *record) (*record, error) {
 	}
 	r.kids = newChildren(nil, kids, r.modified, tag == tagArray)
 	return r, nil
+}
+
+// leavesAtOnce is how many leaves a worker gets: some milliseconds of work. The digests of those
+// that are left over, and of parents, are computed at the end.
+const leavesAtOnce = 4096
+
+// digestLater has a worker compute the digest of a leaf, of which nothing else changes any more.
+func (d *decoder) digestLater(leaf *record) {
+	if d.leaves = append(d.leaves, leaf); len(d.leaves) < leavesAtOnce {
+		return
+	}
+	leaves := d.leaves
+	d.leaves = make([]*record, 0, leavesAtOnce)
+	d.workers.Go(func() {
+		var digester digester
+		for _, leaf := range leaves {
+			digester.record(leaf)
+		}
+	})
 }
 
 // metadata reads the revisions and the version of r. An item has at most one

@@ -11,6 +11,7 @@ import (
 	"math"
 	"os"
 	"strings"
+	"sync"
 	"testing"
 	"testing/iotest"
 )
@@ -271,4 +272,46 @@ func FuzzDecode(f *testing.F) {
 			}
 		}
 	})
+}
+
+// counted are workers that tell how much they were given, and for how much nobody has waited.
+type counted struct {
+	group          sync.WaitGroup
+	given, working int
+}
+
+func (c *counted) Go(work func()) {
+	c.given++
+	c.working++
+	c.group.Go(work)
+}
+
+func (c *counted) Wait() {
+	c.group.Wait()
+	c.working = 0
+}
+
+// TestWorkersDecodeTheSameTree, and none is left at work, also when the encoding is cut short.
+func TestWorkersDecodeTheSameTree(t *testing.T) {
+	e := New().Edit()
+	for i := range 3*leavesAtOnce + 1 {
+		must(t, e.Set(Path{indexKey(i % 3), indexKey(i)}, IntValue(int64(i))))
+	}
+	var encoded bytes.Buffer
+	must(t, e.Tree().Encode(&encoded))
+	for _, missing := range []int{0, 1} {
+		workers := new(counted)
+		got, err := DecodeWith(bytes.NewReader(encoded.Bytes()[:encoded.Len()-missing]), workers)
+		if workers.given != 3 || workers.working != 0 {
+			t.Errorf("%d bytes missing: %d of %d are at work", missing, workers.working, workers.given)
+		}
+		if missing > 0 {
+			if !errors.Is(err, ErrCorrupt) {
+				t.Errorf("cut short: %v", err)
+			}
+			continue
+		}
+		must(t, err)
+		check(t, got)
+	}
 }

@@ -175,7 +175,7 @@
 //
 // Trees, Items of trees, Values, Queries, Results, Indexes and Paths that nobody
 // changes may be used by any number of goroutines at once. An Edit and a Matcher
-// belong to one goroutine at a time.
+// belong to one goroutine at a time. [DecodeWith] hands work to goroutines of its caller.
 //
 //	Held by TestResultsAreUsedByManyAtOnce.
 //
