@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -70,6 +69,8 @@ type round struct {
 	done  chan struct{}
 	index uint64
 	err   error
+	// readers are those who have joined it and still wait, or have not run since it is done.
+	readers sync.WaitGroup
 }
 
 // await returns the index of a round that began after the call.
@@ -78,6 +79,7 @@ func (r *readIndexes) await(ctx context.Context) (uint64, error) {
 	if next == nil {
 		return 0, ErrClosed
 	}
+	defer next.readers.Done()
 	select {
 	case <-next.done:
 		return next.index, next.err
@@ -91,15 +93,18 @@ func (r *readIndexes) await(ctx context.Context) (uint64, error) {
 func (r *readIndexes) join() *round {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.mu.asking = r.mu.asking || r.start(r.rounds)
-	if r.mu.asking && r.mu.next == nil {
+	if r.mu.asking = r.mu.asking || r.start(r.rounds); !r.mu.asking {
+		return nil
+	}
+	if r.mu.next == nil {
 		r.mu.next = &round{done: make(chan struct{})}
 	}
+	r.mu.next.readers.Add(1)
 	return r.mu.next
 }
 
 // rounds makes rounds as long as there are readers. Those of one round are woken
-// together: letting them run once has them share the next one, too.
+// together: letting each of them run has them share the next one, too.
 func (r *readIndexes) rounds(ctx context.Context) {
 	for present := r.take(); present != nil; present = r.take() {
 		began := time.Now()
@@ -108,7 +113,7 @@ func (r *readIndexes) rounds(ctx context.Context) {
 			r.confirmed.Store(&confirmation{at: began, index: present.index})
 		}
 		close(present.done)
-		runtime.Gosched()
+		present.readers.Wait()
 	}
 }
 
