@@ -174,8 +174,8 @@ type watch struct {
 	// result is the last one, of the tree with the revision.
 	result   *shown
 	revision uint64
-	// told is the result of the last event, which toldAt was yielded, and untold what
-	// has come that no event has told of yet.
+	// told is the result of the last event, and untold what has come that no event has told of
+	// yet. toldAt is when that was yielded, if marks of progress go by it.
 	told   *shown
 	toldAt time.Time
 	untold causes
@@ -336,6 +336,8 @@ func (w *watch) tell(e Event, result *shown, revision uint64) error {
 	if !w.yield(e, nil) {
 		return errStopped
 	}
-	w.toldAt = time.Now()
+	if w.options.progress > 0 {
+		w.toldAt = time.Now()
+	}
 	return nil
 }
