@@ -140,7 +140,8 @@ type Config struct {
 	Network transport.Network
 	// Tune, if not nil, may change the engine before it starts. It is the one
 	// place where types of the engine show. Timeouts that it sets hold for the
-	// engine alone; LocalID, NotifyCh and BatchApplyCh stay the node's own.
+	// engine alone; LocalID, NotifyCh, BatchApplyCh and NoSnapshotRestoreOnStart stay the
+	// node's own.
 	Tune func(*Engine)
 }
 

@@ -71,7 +71,24 @@ func checkBoltEntries(path string, snapshot uint64) error {
 		return err
 	}
 	defer store.Close()
-	return checkEntries(store, snapshot)
+	return checkEntries(&recyclingLog{BoltStore: store}, snapshot)
+}
+
+// recyclingLog reads each entry into the memory of those before. Another store might keep what
+// it has returned.
+type recyclingLog struct {
+	*raftboltdb.BoltStore
+	room []byte
+}
+
+// GetLog implements raft.LogStore. The data hold until the next call.
+func (l *recyclingLog) GetLog(index uint64, entry *raft.Log) error {
+	entry.Data = l.room[:0]
+	err := l.BoltStore.GetLog(index, entry)
+	if cap(entry.Data) > cap(l.room) {
+		l.room = entry.Data
+	}
+	return err
 }
 
 // checkEntries decodes all entries, and sees that they follow the snapshot.
@@ -87,21 +104,20 @@ func checkEntries(store raft.LogStore, snapshot uint64) error {
 	if last > snapshot && first > snapshot+1 {
 		return fmt.Errorf("%w: it begins with entry %d, and the newest snapshot ends with %d", ErrCorrupt, first, snapshot)
 	}
-	var entry raft.Log
 	for index := first; last > 0 && index <= last; index++ {
-		entry = raft.Log{Data: entry.Data[:0]} // the store decodes into it, if it has room
-		if err := checkEntry(store, index, &entry); err != nil {
+		if err := checkEntry(store, index); err != nil {
 			return fmt.Errorf("entry %d: %w", index, err)
 		}
 	}
 	return nil
 }
 
-func checkEntry(store raft.LogStore, index uint64, entry *raft.Log) error {
-	if err := store.GetLog(index, entry); err != nil {
+func checkEntry(store raft.LogStore, index uint64) error {
+	var entry raft.Log
+	if err := store.GetLog(index, &entry); err != nil {
 		return fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
-	if err := unsealEntry(index, entry); err != nil {
+	if err := unsealEntry(index, &entry); err != nil {
 		return err
 	}
 	if entry.Type != raft.LogCommand {

@@ -18,7 +18,8 @@ import (
 // proportion to what it has read.
 func Decode(r io.Reader) (*Tree, error) { return DecodeWith(r, nil) }
 
-// Workers run functions beside their caller. A *sync.WaitGroup is one.
+// Workers run functions beside their caller, and are used again after Wait. A *sync.WaitGroup
+// is one, for one caller at a time.
 type Workers interface {
 	// Go runs a function, now or later.
 	Go(func())
