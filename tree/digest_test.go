@@ -134,9 +134,10 @@ func TestSumsAreCarriedThroughThreeLevels(t *testing.T) {
 	}
 	for round := range rounds {
 		mark, from := e.Mark(), random.IntN(keys)
-		for i := range 150 {
+		writes := []int{3, 150}[round/2%2] // few leave the keys of the pages above as they are
+		for i := range writes {
 			switch near := (Path{indexKey(from + i)}); {
-			case i%5 == 0:
+			case i%5 == 4:
 				must(t, e.Set(Path{indexKey(random.IntN(keys))}, IntValue(int64(round))))
 			case round%2 == 0:
 				must(t, e.Set(near, IntValue(int64(round))))
