@@ -6,16 +6,28 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 )
 
 func TestDemoHoldsWithRealProcesses(t *testing.T) {
-	t.Setenv(asProgram, "1") // for the members, which the demo starts from the test binary
-	t.Setenv("GSTATE_LOG_LEVEL", "nonsense that must not reach the members")
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "demo")
-	got := runProgram(t.Context(), "", "demo", "--for", minWriting.String(), "--data", dir)
+	program, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var stdout, stderr strings.Builder
+	demo := exec.CommandContext(t.Context(), program, "demo", "--for", minWriting.String(), "--data", dir)
+	demo.Args[0] = "node"
+	demo.Env = append(os.Environ(), asProgram+"=1", "GSTATE_LOG_LEVEL=nonsense that must not reach the members")
+	demo.Stdout, demo.Stderr = &stdout, &stderr
+	if err := demo.Run(); demo.ProcessState == nil {
+		t.Fatal(err)
+	}
+	got := result{demo.ProcessState.ExitCode(), stdout.String(), stderr.String()}
 	if got.code != exitOK || got.stderr != "" {
 		t.Fatalf("exit status %d, stderr %q, stdout:\n%s", got.code, got.stderr, got.stdout)
 	}

@@ -43,11 +43,14 @@ func matched(pattern, text string) []string {
 	return slices.Compact(found)
 }
 
-// TestAlertsAndDashboardNameMetricsThatExist: those of the table in the operator's
-// guide, which package cluster holds against what nodes measure.
+// TestAlertsAndDashboardNameMetricsThatExist compares the metric names in the
+// deploy files with those that a running node exports.
 func TestAlertsAndDashboardNameMetricsThatExist(t *testing.T) {
 	files := deployed(t)
-	known := matched("(?m)^\\| `(gstate_\\w+)`", textOf(t, "../../OPERATING.md"))
+	var known []string
+	for _, metric := range openLockNode(t).Metrics() {
+		known = append(known, metric.Name)
+	}
 	for _, name := range []string{"alerts.yaml", "alerts_test.yaml", "dashboard.json"} {
 		named := matched(`\b(gstate_\w+)`, files[name])
 		if len(named) < 8 {

@@ -105,6 +105,7 @@ func signalled(t *testing.T, url, script string) (*running, *bufio.Reader) {
 // TestSignalsReachTheCommand has commands that wait in steps: a shell that a
 // signal meets right before it reads would read on, and handle it afterwards.
 func TestSignalsReachTheCommand(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		name   string
 		script string
@@ -193,6 +194,7 @@ func TestSignalWhileTheLockIsGivenBack(t *testing.T) {
 // TestWhatTheCommandLeavesBehindEndsWithIt starts something that would outlive
 // the command.
 func TestWhatTheCommandLeavesBehindEndsWithIt(t *testing.T) {
+	t.Parallel()
 	node := openLockNode(t)
 	holding, lives := signalled(t, node.url, `(trap 'echo TERM >&3; exit' TERM; echo running >&3; sleep 1000 & wait) & read x; exit 0`)
 	holding.input.Close()

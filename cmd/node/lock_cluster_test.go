@@ -29,6 +29,7 @@ func threeMembers(t *testing.T) (members map[string]*running, urls map[string]st
 // TestLockOutlivesTheLeader kills the leader, which all that follows talks to,
 // while one holds the lock and another waits for it.
 func TestLockOutlivesTheLeader(t *testing.T) {
+	t.Parallel()
 	members, urls, leader := threeMembers(t)
 	addresses := urls[leader]
 	for id, url := range urls {

@@ -47,6 +47,7 @@ func arrives(t *testing.T, told <-chan struct{}) {
 }
 
 func TestWritesOfUnknownOutcomeAreResolved(t *testing.T) {
+	t.Parallel()
 	type spoil func(n *lockNode, w http.ResponseWriter, r *http.Request)
 	lost := func(n *lockNode, w http.ResponseWriter, r *http.Request) { n.losing(w, r) }
 	unmade := func(_ *lockNode, w http.ResponseWriter, r *http.Request) { hangUp(w, r) }

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"strings"
@@ -28,6 +29,11 @@ func TestMain(m *testing.M) {
 		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, environmentPrefix) {
 			os.Unsetenv(name)
 		}
+	}
+	// The parallel tests mostly wait for leases and grace periods, so more of
+	// them can run at once than there are CPUs. -parallel overrides this default.
+	if err := flag.Set("test.parallel", "20"); err != nil {
+		panic(err)
 	}
 	os.Exit(m.Run())
 }

@@ -185,6 +185,7 @@ func TestMemberWithoutLeaderSaysSoAgainAndAgain(t *testing.T) {
 }
 
 func TestLoneMemberOfThreeNamesThoseItWaitsFor(t *testing.T) {
+	t.Parallel()
 	addresses, err := freeAddresses(3)
 	if err != nil {
 		t.Fatal(err)
@@ -225,6 +226,7 @@ func TestMemberEndsWithItsInputWhenAskedTo(t *testing.T) {
 }
 
 func TestMemberThatCannotStartSaysWhatToDo(t *testing.T) {
+	t.Parallel()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

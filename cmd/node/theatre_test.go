@@ -7,11 +7,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // TestTheDemoDoesToMembersWhatItsPageAsks runs three real processes, and does each
 // fault to one of them: the others go on, and it comes back.
 func TestTheDemoDoesToMembersWhatItsPageAsks(t *testing.T) {
+	tier.Slow(t)
 	t.Setenv(asProgram, "1")
 	s := &stage{out: io.Discard, dir: t.TempDir(), program: "node"}
 	t.Cleanup(s.stop)

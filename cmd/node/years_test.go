@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // TestClusterOfProcessesLivesThroughItsYears: three members become five, one is
@@ -19,6 +21,7 @@ import (
 // upgrade. Nothing that was acknowledged meanwhile is lost. For how long writes stand still
 // is held in virtual time, by cluster.TestClusterLivesThroughItsYears.
 func TestClusterOfProcessesLivesThroughItsYears(t *testing.T) {
+	tier.Slow(t)
 	t.Setenv("GSTATE_JOIN_TOKEN", "secret")
 	y, left := beginYears(t, "a", "b", "c"), []string{"d", "f", "g"}
 	writes, quit := newLedger(), make(chan struct{})
