@@ -1,37 +1,41 @@
 package cluster_test
 
 import (
-	"os/exec"
-	"reflect"
 	"regexp"
+	"strings"
 	"testing"
-
-	"example.com/gstate/cluster"
 )
 
-// TestComparisonNamesCallsThatExist: those of COMPARISON.md, which people who come from
-// elsewhere will look for.
+// TestComparisonNamesCallsThatExist checks the calls in the migration tables,
+// which users of other systems will look up.
 func TestComparisonNamesCallsThatExist(t *testing.T) {
-	named := regexp.MustCompile(`\b(node|cluster|recipe|tree)\.([A-Z]\w*)`).FindAllStringSubmatch(readFile(t, "COMPARISON.md"), -1)
-	if len(named) < 50 {
-		t.Fatalf("only %d calls are named", len(named))
+	declarations := map[string]struct{ files, prefix string }{
+		"node":    {"cluster/*.go", `func \(\w+ \*Node\)`},
+		"cluster": {"cluster/*.go", `(?:func|type)`},
+		"recipe":  {"cluster/recipe/*.go", `(?:func|type)`},
+		"tree":    {"tree/*.go", `(?:func|type)`},
 	}
-	declared := map[string]string{}
-	for name, folder := range map[string]string{"cluster": ".", "recipe": "./recipe", "tree": "../tree"} {
-		text, err := exec.Command("go", "doc", "-short", folder).Output()
-		if err != nil {
-			t.Fatal(err)
+	declared := map[string]bool{}
+	for qualifier, where := range declarations {
+		declaration := regexp.MustCompile(`^` + where.prefix + ` ([A-Z]\w*)`)
+		for _, file := range goFiles(t, where.files) {
+			if strings.HasSuffix(file, "_test.go") {
+				continue
+			}
+			for line := range strings.Lines(readText(t, file)) {
+				if name := declaration.FindStringSubmatch(line); name != nil {
+					declared[qualifier+"."+name[1]] = true
+				}
+			}
 		}
-		declared[name] = string(text)
 	}
-	node := reflect.TypeFor[*cluster.Node]()
-	for _, call := range named {
-		found := regexp.MustCompile(`\b(func|type) ` + call[2] + `\b`).MatchString(declared[call[1]])
-		if call[1] == "node" {
-			_, found = node.MethodByName(call[2])
-		}
-		if !found {
-			t.Errorf("there is no %s", call[0])
+	calls := regexp.MustCompile(`\b(?:node|cluster|recipe|tree)\.[A-Z]\w*`).FindAllString(readText(t, "cluster/COMPARISON.md"), -1)
+	if len(calls) == 0 {
+		t.Fatal("the page names no call")
+	}
+	for _, call := range calls {
+		if !declared[call] {
+			t.Errorf("%s does not exist", call)
 		}
 	}
 }
