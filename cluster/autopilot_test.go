@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // TestClusterOfOneGrowsToThreeVoters, and to five when that is chosen.
@@ -32,6 +33,7 @@ func TestClusterOfOneGrowsToThreeVoters(t *testing.T) {
 // TestVoteOfADeadMemberGoesToOneThatIsReady, and not to one that wants none. The dead
 // one comes back without a vote.
 func TestVoteOfADeadMemberGoesToOneThatIsReady(t *testing.T) {
+	tier.Slow(t)
 	inVirtualTime(t, 3, withToken, func(t *testing.T, v *virtual) {
 		v.leader()
 		v.joined("d", func(cfg *cluster.Config) { cfg.Nonvoter = true })

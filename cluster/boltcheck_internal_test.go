@@ -12,6 +12,8 @@ import (
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 func checkBytes(content []byte) error {
@@ -64,7 +66,7 @@ func TestLegitimateLogFilesAreAccepted(t *testing.T) {
 // TestLogFilesOfManyHistoriesAreAccepted also shows that a branch's keys are
 // always the first ones of its children, which bbolt nowhere says.
 func TestLogFilesOfManyHistoriesAreAccepted(t *testing.T) {
-	for seed := range uint64(8) {
+	for seed := range uint64(tier.Pick(2, 8)) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		path := filepath.Join(t.TempDir(), fmt.Sprint(seed))
 		store := openPaged(t, path, 1024<<(2*random.IntN(4)))
@@ -95,7 +97,11 @@ func TestEveryByteCounts(t *testing.T) {
 	content := usedFile(t)
 	l := layoutOf(content)
 	path := filepath.Join(t.TempDir(), "raft.db")
+	stride := tier.Pick(11, 1)
 	for n, i := range l.kept {
+		if n%stride != 0 {
+			continue
+		}
 		content[i] ^= 1 << (n % 8)
 		err := checkBytes(content)
 		if err == nil {
@@ -125,7 +131,7 @@ func TestWhatIsAcceptedOpensWithAllItsKeys(t *testing.T) {
 	l := layoutOf(content)
 	random := rand.New(rand.NewPCG(1, 2))
 	accepted := 0
-	for range 5000 {
+	for range tier.Pick(500, 5000) {
 		i, bit := l.kept[random.IntN(len(l.kept))], byte(1)<<random.IntN(8)
 		content[i] ^= bit
 		if checkBytes(content) == nil && checkLog(writeFile(t, content), firstEntry-1) == nil {

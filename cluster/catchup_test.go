@@ -11,14 +11,16 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/transport"
 	"example.com/gstate/tree"
 )
 
-// TestFollowerThatMissed200000WritesCatchesUpThroughASnapshot uses real files
+// TestFollowerThatMissedManyWritesCatchesUpThroughASnapshot uses real files
 // and sockets.
-func TestFollowerThatMissed200000WritesCatchesUpThroughASnapshot(t *testing.T) {
-	const writes, writers = 200_000, 512
+func TestFollowerThatMissedManyWritesCatchesUpThroughASnapshot(t *testing.T) {
+	t.Parallel()
+	writes, writers := tier.Pick[int64](2000, 200_000), tier.Pick(8, 512)
 	var configs []cluster.Config
 	nodes := openReal(t, 3, func(cfg *cluster.Config) {
 		cfg.SnapshotEntries, cfg.TrailingLogs = 100, 10
@@ -42,7 +44,7 @@ func TestFollowerThatMissed200000WritesCatchesUpThroughASnapshot(t *testing.T) {
 	}
 	all.Wait()
 	last := max(nodes[0].Tree().Revision(), nodes[1].Tree().Revision())
-	if last != writes {
+	if last != uint64(writes) {
 		t.Fatalf("%d writes made revision %d", writes, last)
 	}
 
@@ -126,6 +128,7 @@ func (c throttledConn) Write(b []byte) (written int, err error) {
 // TestMemberThatMissedLargeWritesCatchesUpOverASlowLink: the engine gives one
 // message ten seconds, whatever its size, and repeats it then.
 func TestMemberThatMissedLargeWritesCatchesUpOverASlowLink(t *testing.T) {
+	tier.Slow(t)
 	tune := func(cfg *cluster.Config) { cfg.Network, cfg.SnapshotBytes = throttled{cfg.Network, 1 << 20}, 1<<40 }
 	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
 		id := v.follower()

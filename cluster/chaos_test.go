@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // TestPromisesHoldUnderRandomFaults writes to and reads from all nodes while
@@ -18,7 +19,7 @@ import (
 // random, and checks each promise. One seed takes no snapshots, the others all the time;
 // the last has five nodes. The harness makes such runs of many seeds.
 func TestPromisesHoldUnderRandomFaults(t *testing.T) {
-	for seed := range uint64(3) {
+	for seed := range uint64(tier.Pick(1, 3)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			tune := func(cfg *cluster.Config) {
 				if seed > 0 {
@@ -60,7 +61,7 @@ func (c *chaos) run() {
 		clients.Go(func() { c.readLinearizably(ctx, peer.ID) })
 		clients.Go(func() { c.readLocally(ctx, peer.ID) })
 	}
-	for range 25 {
+	for range tier.Pick(6, 25) {
 		time.Sleep(time.Duration(100+c.random.IntN(2500)) * time.Millisecond)
 		c.fault()
 	}
@@ -74,7 +75,7 @@ func (c *chaos) run() {
 // write inserts keys of its own, with contexts that end at once or never.
 func (c *chaos) write(ctx context.Context, id string, w int, random *rand.Rand) {
 	for i := 0; ctx.Err() == nil; i++ {
-		time.Sleep(time.Duration(random.IntN(40)) * time.Millisecond)
+		time.Sleep(time.Duration(random.IntN(tier.Pick(120, 40))) * time.Millisecond)
 		node := c.node(id)
 		if node == nil {
 			continue
@@ -106,7 +107,7 @@ func (c *chaos) tell(key string, revision uint64, err error) {
 }
 
 func (c *chaos) readLinearizably(ctx context.Context, id string) {
-	for ; ctx.Err() == nil; time.Sleep(7 * time.Millisecond) {
+	for ; ctx.Err() == nil; time.Sleep(tier.Pick[time.Duration](40, 7) * time.Millisecond) {
 		node, before := c.node(id), c.newest.Load()
 		if node == nil {
 			continue
@@ -123,7 +124,7 @@ func (c *chaos) readLinearizably(ctx context.Context, id string) {
 func (c *chaos) readLocally(ctx context.Context, id string) {
 	var last *cluster.Node
 	var seen uint64
-	for ; ctx.Err() == nil; time.Sleep(3 * time.Millisecond) {
+	for ; ctx.Err() == nil; time.Sleep(tier.Pick[time.Duration](20, 3) * time.Millisecond) {
 		node := c.node(id)
 		if node == nil {
 			continue
@@ -217,7 +218,7 @@ func (c *chaos) check() {
 			c.t.Errorf("%s was refused, and is there: %v", key, err)
 		}
 	}
-	if len(c.acknowledged) < 500 {
+	if len(c.acknowledged) < tier.Pick(100, 500) {
 		c.t.Errorf("only %d writes were acknowledged: the run says nothing", len(c.acknowledged))
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -240,6 +241,7 @@ func TestLeaseDoesNotEndWithAStandstill(t *testing.T) {
 // TestIdleClusterHardlyWrites: ticks cost an entry each, and are made often only
 // for leases; a checkpoint every ten seconds goes with them.
 func TestIdleClusterHardlyWrites(t *testing.T) {
+	tier.Slow(t)
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
 		grant(t, node, time.Second)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 func TestLeaderThatClosesHandsOverFirst(t *testing.T) {
@@ -96,7 +97,7 @@ func TestNodesCloseUnderLoad(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		v.leader()
 		var done atomic.Int64
-		for round := range 30 {
+		for round := range tier.Pick(6, 30) {
 			id := v.peers[round%3].ID
 			var writers sync.WaitGroup
 			for _, node := range v.nodes {
@@ -124,7 +125,7 @@ func TestNodesCloseUnderLoad(t *testing.T) {
 			v.leader()
 		}
 		v.converged()
-		if done.Load() < 5000 {
+		if done.Load() < tier.Pick[int64](1000, 5000) {
 			t.Errorf("only %d writes were made", done.Load())
 		}
 	})

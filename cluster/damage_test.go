@@ -16,12 +16,14 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/fsm"
 )
 
 // TestMemberWhoseNewestSnapshotIsDamagedDoesNotStartFromAnOlderOne: what came
 // with the snapshot is in no log. The member would show an old state, and
 // answer for entries that it no longer has.
 func TestMemberWhoseNewestSnapshotIsDamagedDoesNotStartFromAnOlderOne(t *testing.T) {
+	t.Parallel()
 	for name, file := range map[string]string{"state": "state.bin", "description": "meta.json"} {
 		t.Run(name, func(t *testing.T) {
 			cfg, newest := installed(t)
@@ -177,7 +179,7 @@ func TestEntryThatRotsStopsTheNodeAndNotTheProcess(t *testing.T) {
 		if err := v.nodes["a"].Err(); !errors.Is(err, cluster.ErrCorrupt) {
 			t.Errorf("it stopped with %v", err)
 		}
-		mustSay(t, v.nodes["a"].Err(), diskFaults(t)["an entry that cannot be read"])
+		mustSay(t, v.nodes["a"].Err(), diskFaults["an entry that cannot be read"])
 		if _, err := v.nodes["b"].Set(within(t, time.Minute), path("n"), "more"); err != nil {
 			t.Error(err)
 		}
@@ -225,6 +227,7 @@ func TestUnfinishedSnapshotsOfFormerProcessesAreRemoved(t *testing.T) {
 // TestSnapshotThatAnotherProcessWritesIsLeftAlone: who does not get the folder
 // removes nothing from it.
 func TestSnapshotThatAnotherProcessWritesIsLeftAlone(t *testing.T) {
+	t.Parallel()
 	cfg := alone(t)
 	open(t, cfg)
 	unfinished := filepath.Join(cfg.Dir, "snapshots", "2-5-1700000000000.tmp")
@@ -263,6 +266,11 @@ func TestLogThatIsLostWhileItIsOpenStopsTheNodeAndNotTheProcess(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			cfg := alone(t)
 			node := open(t, cfg)
+			// A new leader raises the feature level in the background. If that entry is
+			// being stored while the file is damaged, bbolt rewrites the damaged pages.
+			if err := node.AwaitLevel(within(t, time.Minute), fsm.KnownLevel); err != nil {
+				t.Fatal(err)
+			}
 			if _, err := node.Set(within(t, time.Minute), path("n"), 1); err != nil {
 				t.Fatal(err)
 			}
@@ -274,7 +282,7 @@ func TestLogThatIsLostWhileItIsOpenStopsTheNodeAndNotTheProcess(t *testing.T) {
 				t.Fatal("a write was acknowledged")
 			}
 			<-node.Done()
-			mustSay(t, node.Err(), diskFaults(t)["a log that becomes unreadable"])
+			mustSay(t, node.Err(), diskFaults["a log that becomes unreadable"])
 			if item, _ := node.Tree().Get(path("n")); item.Value().Int() != 1 {
 				t.Errorf("a local read gives %v", item.Value())
 			}
@@ -285,6 +293,7 @@ func TestLogThatIsLostWhileItIsOpenStopsTheNodeAndNotTheProcess(t *testing.T) {
 // TestMemberCatchesUpThoughTheLeadersSnapshotHasRotted: the engine would try the same file
 // for ever, or send what its meta.json says now.
 func TestMemberCatchesUpThoughTheLeadersSnapshotHasRotted(t *testing.T) {
+	t.Parallel()
 	describe := func(was, now string) func(string) error {
 		return func(snapshot string) error {
 			file := filepath.Join(snapshot, "meta.json")

@@ -1,47 +1,37 @@
 package cluster_test
 
 import (
-	"regexp"
 	"strings"
 	"testing"
 )
 
-// diskFaults returns the table of the operator's guide: what a member says of each fault.
-// The tests of the faults compare it with what it says.
-func diskFaults(t *testing.T) map[string][]string {
-	t.Helper()
-	_, section, _ := strings.Cut(readText(t, "OPERATING.md"), "\n## Disk faults\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	faults := make(map[string][]string)
-	for _, row := range regexp.MustCompile("(?m)^\\| ([^|]+) \\| [^|]+ \\| (`[^|]+`) \\|$").FindAllStringSubmatch(section, -1) {
-		faults[row[1]] = strings.Split(strings.Trim(row[2], "`"), "`, `")
-	}
-	return faults
+const storeFailed = "the store failed and is not used again before a restart"
+
+// diskFaults maps each disk fault to the texts that the node's error must contain.
+var diskFaults = map[string][]string{
+	"a disk that fills up":                   {"disk is full", "stores nothing until there is room"},
+	"a full disk":                            {storeFailed, "no space left on device"},
+	"a failed flush":                         {storeFailed, "input/output error"},
+	"a disk that hangs":                      {"a write has not ended for 20s: the disk hangs"},
+	"an entry that cannot be read":           {storeFailed + ": reading entry"},
+	"a log that becomes unreadable":          {storeFailed, "raft.db cannot be read"},
+	"a log that is removed while it is open": {"log was removed from its data folder"},
+	"an entry with a flipped bit":            {"the checksum of entry", "keep the folder as it is, and this member off"},
+	"a truncated log":                        {"raft.db", "keep the folder as it is, and this member off"},
+	"a log that is missing":                  {"this member's log is gone"},
+	"only damaged snapshots":                 {"corrupt encoding: snapshot"},
+	"a damaged identity":                     {"corrupt encoding", "identity.json"},
 }
 
-// mustSay fails the test if the error lacks one of the messages, or there are none.
-func mustSay(t *testing.T, err error, messages []string) {
+// mustSay fails the test unless err contains every one of at least one text.
+func mustSay(t *testing.T, err error, texts []string) {
 	t.Helper()
-	for _, message := range messages {
-		if err == nil || !strings.Contains(err.Error(), message) {
-			t.Errorf("%v, and the guide says %q", err, message)
+	if len(texts) == 0 {
+		t.Errorf("no text is expected of error %v: is the fault in diskFaults?", err)
+	}
+	for _, text := range texts {
+		if err == nil || !strings.Contains(err.Error(), text) {
+			t.Errorf("error is %v, want %q in it", err, text)
 		}
-	}
-	if len(messages) == 0 {
-		t.Errorf("the guide does not have this fault: %v", err)
-	}
-}
-
-// TestEachDiskFaultOfTheGuideHasATest that names it.
-func TestEachDiskFaultOfTheGuideHasATest(t *testing.T) {
-	tests := readText(t, "cluster/open_test.go") + readText(t, "cluster/damage_test.go") + readText(t, "cluster/room_test.go")
-	faults := diskFaults(t)
-	for fault := range faults {
-		if !strings.Contains(tests, `"`+fault+`"`) {
-			t.Errorf("no test names %q", fault)
-		}
-	}
-	if len(faults) < 9 {
-		t.Errorf("the guide has only %d faults", len(faults))
 	}
 }

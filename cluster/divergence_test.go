@@ -17,6 +17,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/fsm"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // alter gives a node another state than the others have. The next write lets them
@@ -72,7 +73,7 @@ func TestMemberWhoseStateDiffersStopsAndTheOthersGoOn(t *testing.T) {
 // TestEqualMembersAreNeverTakenForDifferent while they are restarted, cut off and
 // upgraded, lead in turn, and install snapshots: after each few entries there is one.
 func TestEqualMembersAreNeverTakenForDifferent(t *testing.T) {
-	for seed := range uint64(3) {
+	for seed := range uint64(tier.Pick(1, 3)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			often := func(cfg *cluster.Config) { cfg.SnapshotEntries, cfg.TrailingLogs = 5, 1 }
 			inVirtualTime(t, 3, often, func(t *testing.T, v *virtual) {
@@ -80,7 +81,7 @@ func TestEqualMembersAreNeverTakenForDifferent(t *testing.T) {
 				v.stop("b")
 				v.releases = map[string]fsm.Level{"b": 0}
 				v.start("b")
-				for round := range 60 {
+				for round := range tier.Pick(16, 60) {
 					if round == 10 {
 						v.upgrade("b")
 					}
@@ -143,9 +144,10 @@ func TestClusterAtRestWritesNothing(t *testing.T) {
 			}
 			comeToRest()
 			before := v.nodes["a"].Status().CommitIndex
-			time.Sleep(10 * time.Minute)
+			rest := tier.Pick(2*time.Minute, 10*time.Minute)
+			time.Sleep(rest)
 			if after := v.nodes["a"].Status().CommitIndex; after != before {
-				t.Errorf("%d members: %d entries in ten minutes", members, after-before)
+				t.Errorf("%d members: %d entries in %v", members, after-before, rest)
 			}
 		})
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -162,6 +163,7 @@ func TestHistoryThatIsReadStaysAsItWas(t *testing.T) {
 // TestSmallCommandsThatWriteMuchFillNoMemory: each adds one element to an array and
 // has written all of it.
 func TestSmallCommandsThatWriteMuchFillNoMemory(t *testing.T) {
+	tier.Slow(t)
 	const elements, commands = 20_000, 150
 	h := newHubbed(t)
 	many := make([]tree.Value, elements)

@@ -52,6 +52,7 @@ func contentsOf(t *testing.T, dir string) map[string]string {
 }
 
 func TestInspectTellsWhatAFolderHasAndChangesNothing(t *testing.T) {
+	t.Parallel()
 	cfg, node := usedFolder(t)
 	if _, err := cluster.Inspect(cfg.Dir, nil, nil); !errors.Is(err, cluster.ErrInUse) {
 		t.Errorf("a folder in use is inspected with error %v", err)
@@ -85,6 +86,7 @@ func TestInspectTellsWhatAFolderHasAndChangesNothing(t *testing.T) {
 
 // A damaged folder is described, whatever is damaged, and as far as it can be read.
 func TestInspectDescribesADamagedFolder(t *testing.T) {
+	t.Parallel()
 	cfg, node := usedFolder(t)
 	node.Close()
 	for name := range contentsOf(t, cfg.Dir) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -101,7 +102,7 @@ func readAll(t *testing.T, users cluster.Map[user], from *tree.Tree) map[string]
 // past it, and what is no user or no map. Readers that rebuild the map from the
 // changes have at every event what the whole value has, and in the end all of it.
 func TestWatchedMapFollowsTheModel(t *testing.T) {
-	for seed := range uint64(5) {
+	for seed := range uint64(tier.Pick(2, 5)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 				v.leader()

@@ -10,16 +10,14 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/tier"
 )
-
-// churnSeeds is how many runs there are. Each takes about a second.
-const churnSeeds = 2
 
 // TestMembersChangeUnderWritesAndFaults lets instances join, leave and change their
 // suffrage at random, while links are cut and nodes restart, and checks the promises
 // of TestPromisesHoldUnderRandomFaults.
 func TestMembersChangeUnderWritesAndFaults(t *testing.T) {
-	for seed := range uint64(churnSeeds) {
+	for seed := range uint64(tier.Pick(1, 2)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			tune := func(cfg *cluster.Config) {
 				withToken(cfg)
@@ -54,7 +52,7 @@ func (c *churn) run() {
 		clients.Go(func() { c.write(ctx, id, 0, random) })
 		clients.Go(func() { c.readLinearizably(ctx, id) })
 	}
-	for range 15 {
+	for range tier.Pick(6, 15) {
 		time.Sleep(time.Duration(c.random.IntN(1500)) * time.Millisecond)
 		c.change()
 		c.sweep()

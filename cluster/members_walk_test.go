@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // TestClusterLivesThroughItsYears walks through what happens to a cluster in its time,
@@ -16,6 +17,7 @@ import (
 // then at once. No acknowledged write is lost, and until all are stopped for that writes never
 // stand still for longer than an election.
 func TestClusterLivesThroughItsYears(t *testing.T) {
+	tier.Slow(t)
 	tune := func(cfg *cluster.Config) {
 		withToken(cfg)
 		cfg.ReplaceAfter, cfg.SnapshotEntries, cfg.TrailingLogs = 15*time.Second, 200, 20

@@ -100,6 +100,7 @@ func TestOpenIsTheSameCallAtEveryStart(t *testing.T) {
 }
 
 func TestOpenRefuses(t *testing.T) {
+	t.Parallel()
 	cases := map[string]struct {
 		spoil func(t *testing.T, cfg *cluster.Config)
 		want  error
@@ -191,7 +192,7 @@ func TestOpenRefuses(t *testing.T) {
 			if c.want != nil && !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.text) {
 				t.Errorf("%v, want %v with %q in it", err, c.want, c.text)
 			}
-			if messages, ok := diskFaults(t)[name]; ok {
+			if messages, ok := diskFaults[name]; ok {
 				mustSay(t, err, messages)
 			}
 		})
@@ -325,7 +326,7 @@ func TestStoreThatFailsStopsTheNodeAndNotTheProcess(t *testing.T) {
 		if !errors.Is(node.Err(), disk.cause) || node.Status().Role != cluster.RoleStopped {
 			t.Errorf("the node is %v: %v", node.Status().Role, node.Err())
 		}
-		mustSay(t, node.Err(), diskFaults(t)["a full disk"])
+		mustSay(t, node.Err(), diskFaults["a full disk"])
 		if item, ok := node.Tree().Get(path("a")); !ok || item.Modified() != kept {
 			t.Error("a stopped node does not serve its last state")
 		}
@@ -354,7 +355,7 @@ func TestLeaderWhoseDiskHangsIsReplaced(t *testing.T) {
 			t.Errorf("no write for %v", took)
 		}
 		<-v.nodes[old].Done()
-		mustSay(t, v.nodes[old].Err(), diskFaults(t)["a disk that hangs"])
+		mustSay(t, v.nodes[old].Err(), diskFaults["a disk that hangs"])
 		close(hang) // lets the engine end
 	})
 }
@@ -369,7 +370,7 @@ func TestNodeThatCannotStoreItsTermStopsWithoutAPanic(t *testing.T) {
 		if !errors.Is(v.nodes["a"].Err(), disk.cause) {
 			t.Errorf("stopped with %v", v.nodes["a"].Err())
 		}
-		mustSay(t, v.nodes["a"].Err(), diskFaults(t)["a failed flush"])
+		mustSay(t, v.nodes["a"].Err(), diskFaults["a failed flush"])
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -282,6 +283,7 @@ func TestEvictedSession(t *testing.T) {
 // TestWindowOfTheStateMachineIsNotExceeded has one batch stuck while many
 // follow: the state machine would refuse what is too far from it.
 func TestWindowOfTheStateMachineIsNotExceeded(t *testing.T) {
+	tier.Slow(t)
 	var stuck chan struct{} // made in the bubble
 	router := &scripted{attempt: func(number int, commands []fsm.Command) (proposed, error) {
 		if number == 1 {

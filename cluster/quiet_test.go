@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // logged keeps what one node says itself, as its level and message.
@@ -40,6 +41,7 @@ func (l *logged) take() []string {
 // TestLogTellsOfAnOutageOnce: which member is gone, that nobody leads, and how it
 // ends. The engine has its own words for the same, several times a second.
 func TestLogTellsOfAnOutageOnce(t *testing.T) {
+	tier.Slow(t)
 	logs := map[string]*logged{"a": {}, "b": {}, "c": {}}
 	quiet := func(cfg *cluster.Config) {
 		cfg.Logger = cluster.Slog(slog.New(slog.NewJSONHandler(logs[cfg.ID], nil)))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -217,7 +218,7 @@ func TestReadWithoutAMajoritySaysNoLeader(t *testing.T) {
 // write to: each look is at least as new as the one before.
 func TestLocalReadsOfOneNodeNeverGoBack(t *testing.T) {
 	node := openReal(t, 1, nil)[0]
-	ctx := within(t, 2*time.Second)
+	ctx := within(t, tier.Pick(300*time.Millisecond, 2*time.Second))
 	var writers sync.WaitGroup
 	for w := range 32 {
 		writers.Go(func() {

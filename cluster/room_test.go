@@ -41,7 +41,7 @@ func TestLeaderWhoseDiskFillsStandsAsideUntilThereIsRoom(t *testing.T) {
 		if status.Role != cluster.RoleFollower || status.Ready || status.Revision != before {
 			t.Errorf("with a full disk after revision %d: %+v", before, status)
 		}
-		mustSay(t, status.NotReady, diskFaults(t)["a disk that fills up"])
+		mustSay(t, status.NotReady, diskFaults["a disk that fills up"])
 		if _, err := a.Set(within(t, time.Second), path("n"), 3); !errors.Is(err, cluster.ErrBusy) {
 			t.Errorf("a write there: %v, want ErrBusy", err)
 		}
@@ -120,7 +120,7 @@ func TestMembersWhoseFoldersAreRemovedAcknowledgeNothingAndGiveABackup(t *testin
 			if _, err := node.Set(within(t, time.Second), path("n"), 2); !errors.Is(err, cluster.ErrBusy) {
 				t.Errorf("a write on %s: %v, want ErrBusy", id, err)
 			}
-			mustSay(t, node.Status().NotReady, diskFaults(t)["a log that is removed while it is open"])
+			mustSay(t, node.Status().NotReady, diskFaults["a log that is removed while it is open"])
 			if backup, err := node.Backup(t.Context(), io.Discard); err != nil || backup.Tree.Revision() != 1 {
 				t.Errorf("a backup of %s has revision %d, error %v", id, backup.Tree.Revision(), err)
 			}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -100,7 +101,7 @@ func TestEphemeralItemLivesAsLongAsItsInstance(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		v.leader()
 		attend(t, v.nodes["a"])
-		for range 10 {
+		for range tier.Pick(2, 10) {
 			time.Sleep(time.Minute)
 			if !attends(v.nodes["b"]) {
 				t.Fatal("it is gone, and its instance lives")

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // testMembers is the configuration of the snapshots below.
@@ -61,9 +62,10 @@ func TestSnapshotIsNotBelievedWhatItsDescriptionSays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	damaged := 0
+	damaged, bits := 0, tier.Pick(1, 8) // bits flipped in each byte
 	for at := range good {
-		for bit := range 8 {
+		for i := range bits {
+			bit := (at + i) % 8
 			content := bytes.Clone(good)
 			content[at] ^= 1 << bit
 			if err := os.WriteFile(file, content, 0o600); err != nil {
@@ -74,8 +76,8 @@ func TestSnapshotIsNotBelievedWhatItsDescriptionSays(t *testing.T) {
 			}
 		}
 	}
-	if damaged < len(good) {
-		t.Errorf("%d of %d flips were noticed", damaged, 8*len(good))
+	if damaged < bits*len(good)/8 {
+		t.Errorf("%d of %d flips were noticed", damaged, bits*len(good))
 	}
 }
 

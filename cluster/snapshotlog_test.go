@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -54,7 +55,7 @@ func TestMemberWhoseLogContradictsASnapshotCatchesUp(t *testing.T) {
 // before the snapshot. How many good ones come before them decides where the
 // engine's messages of a few entries each end, and so whether they would show.
 func TestEntriesThatWereNeverCommittedAreNeverShown(t *testing.T) {
-	for good := range 17 {
+	for good := 0; good < 17; good += tier.Pick(8, 1) {
 		t.Run(fmt.Sprint(good, " entries before them"), func(t *testing.T) {
 			often := func(cfg *cluster.Config) { cfg.SnapshotEntries, cfg.TrailingLogs = 20, 50 }
 			inVirtualTime(t, 3, often, func(t *testing.T, v *virtual) {

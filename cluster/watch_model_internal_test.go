@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -159,7 +160,7 @@ func (mw *modelWatch) look() {
 // TestWatchesFollowTheModel has watches in all modes, of all forms of queries, which
 // begin, go on and look at any time while commands are applied several at once.
 func TestWatchesFollowTheModel(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range uint64(tier.Pick(8, 40)) {
 		m := &watchModel{hubbed: newHubbed(t), random: rand.New(rand.NewPCG(seed, 5)), trees: []*tree.Tree{tree.New()}}
 		var watches []*modelWatch
 		for range 150 {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -242,7 +243,7 @@ func TestWriteWithoutAMajoritySaysNoLeader(t *testing.T) {
 // of their own while leaders are cut off. An insert that was repeated under
 // another number would be refused with ErrExists, or be there twice.
 func TestRetriesAcrossLeaderChangesApplyOnce(t *testing.T) {
-	for seed := range 5 {
+	for seed := range tier.Pick(1, 5) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 				v.leader()
@@ -265,7 +266,7 @@ func TestRetriesAcrossLeaderChangesApplyOnce(t *testing.T) {
 						})
 					}
 				}
-				for round := range 5 {
+				for round := range tier.Pick(2, 5) {
 					time.Sleep(time.Duration(700+130*seed) * time.Millisecond)
 					victim := v.peers[(round+seed)%3].ID
 					if leader, ok := v.nodes[victim].Leader(); ok {

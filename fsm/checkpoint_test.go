@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -40,7 +41,7 @@ func compared(t *testing.T, logs []*raft.Log) []*raft.Log {
 // TestEqualReplicasNeverDiffer, whether they have applied all entries or came by a
 // snapshot, and in whatever batches: replay fails when one has stopped.
 func TestEqualReplicasNeverDiffer(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range uint64(tier.Pick(6, 30)) {
 		logs := compared(t, planLogs(t, randomPlan(seed, 1500), everything))
 		one := New(nil)
 		want := replay(t, one, logs, 1)

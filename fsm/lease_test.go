@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -45,6 +46,7 @@ func leased(key string, ttl int64) []Operation {
 // TestLeasesOfGoneItemsDoNotPileUp: an item that is removed before its time
 // leaves its lease behind.
 func TestLeasesOfGoneItemsDoNotPileUp(t *testing.T) {
+	tier.Slow(t)
 	l := newLeaser(t)
 	for i := range 500 {
 		l.apply(l.command(leased(fmt.Sprint("stays", i), MaxLease)...))
@@ -114,6 +116,7 @@ func TestGoneItemDoesNotKeepTheClockTicking(t *testing.T) {
 }
 
 func TestClockDoesNotOverflow(t *testing.T) {
+	tier.Slow(t)
 	l := newLeaser(t)
 	for range 1_000_000 {
 		if l.m.State().Clock == clockMax {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -261,8 +262,8 @@ func TestWritesBesideKeepersCostNoMore(t *testing.T) {
 		}
 		return testing.AllocsPerRun(20, func() { draft.Apply(Transaction{Operations: write}) })
 	}
-	if few, many := allocations(10), allocations(5000); many > few+20 {
-		t.Errorf("a write takes %v allocations with 10 keepers, and %v with 5000", few, many)
+	if few, many := allocations(10), allocations(tier.Pick(1000, 5000)); many > few+20 {
+		t.Errorf("a write takes %v allocations with 10 keepers, and %v with many", few, many)
 	}
 }
 
@@ -342,6 +343,7 @@ func TestWritesWithoutLivesPayNothingForThem(t *testing.T) {
 // TestKeptItemsThatAreGoneDoNotPileUp: neither do the lists of those that kept
 // them.
 func TestKeptItemsThatAreGoneDoNotPileUp(t *testing.T) {
+	tier.Slow(t)
 	l := newLeaser(t)
 	l.insert("keeper")
 	most := 0

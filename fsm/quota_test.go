@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -121,6 +122,7 @@ func TestQuotasHoldForAnyWrites(t *testing.T) {
 }
 
 func TestQuotaBeyondTheirGreatestNumberIsRefused(t *testing.T) {
+	tier.Slow(t)
 	m := raised(t, New(nil))
 	session := opened(t, m, 2)
 	quotas := make([]Operation, MaxQuotas)

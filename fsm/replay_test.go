@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // outcome is all that a replica shows of a log.
@@ -60,7 +62,7 @@ func throughSnapshot(t testing.TB, logs []*raft.Log, prefix int) outcome {
 // Replicas get the same log in other batches, and some of them get a part of it
 // as a snapshot. None of that may be seen.
 func TestReplayGivesTheSameOutcome(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range uint64(tier.Pick(6, 30)) {
 		logs := planLogs(t, randomPlan(seed, 3000), everything)
 		want := replay(t, New(nil), logs, 0)
 		t.Run(fmt.Sprintf("seed %d in a second run", seed), func(t *testing.T) {

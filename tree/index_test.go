@@ -5,13 +5,15 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // Random queries of random trees give with indexes what they give without, also with
 // indexes that were brought from tree to tree.
 func TestIndexedQueriesGiveTheSame(t *testing.T) {
 	used := 0
-	for seed := range uint64(300) {
+	for seed := range uint64(tier.Pick(30, 300)) {
 		w := resultWorld{rand.New(rand.NewPCG(seed, 2)), seed%10 == 9}
 		edit := New().Edit()
 		members := map[string]Value{}
@@ -46,7 +48,7 @@ func TestIndexedQueriesGiveTheSame(t *testing.T) {
 			}
 		}
 	}
-	if used < 1000 {
+	if used < tier.Pick(100, 1000) {
 		t.Errorf("an index has helped %d times", used)
 	}
 }

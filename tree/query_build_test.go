@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 func TestShapesInGo(t *testing.T) {
@@ -244,7 +246,7 @@ func (m queryMaker) test() (Condition, any) {
 // written.
 func TestGoJSONAndTextSayTheSame(t *testing.T) {
 	tr := treeOf(t, `{"a":{"b":{"x":1},"10":2},"order":{"a b":{"a":1.5},"b":null},"10":"p","é":[1,{"a":"x"}]}`)
-	for seed := range uint64(5000) {
+	for seed := range uint64(tier.Pick(1000, 5000)) {
 		m := queryMaker{rand.New(rand.NewPCG(seed, 3))}
 		shape, form := m.shape(4)
 		var at Path

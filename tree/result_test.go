@@ -1,6 +1,7 @@
 package tree
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -9,9 +10,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
-var resultSteps = flag.Int("steps", 30_000, "steps of the test that holds kept results against fresh ones")
+var resultSteps = flag.Int("steps", 0, "steps of TestKeptResultsAreFreshOnes; 0 uses the default of the test tier")
 
 // resultWorld makes random trees, writes and queries out of so few keys and values
 // that they meet often.
@@ -197,7 +200,7 @@ type kept struct {
 // for random queries what is kept up to date with what is evaluated afresh.
 func TestKeptResultsAreFreshOnes(t *testing.T) {
 	const steps = 200
-	for seed := range max(*resultSteps/steps, 1) {
+	for seed := range max(cmp.Or(*resultSteps, tier.Pick(4000, 30_000))/steps, 1) {
 		world := resultWorld{rand.New(rand.NewPCG(uint64(seed), 1)), seed%4 == 3}
 		if !t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { keepResults(t, world, steps) }) {
 			return
@@ -410,6 +413,7 @@ func TestResultBecomesAnErrorWhereNothingWas(t *testing.T) {
 // Maps over all beneath inside each other look at an item once for every way to
 // choose them: here at four million.
 func TestResultOfPatternsInsideEachOtherIsLimited(t *testing.T) {
+	tier.Slow(t)
 	edit := New().Edit()
 	must(t, edit.Set(slices.Repeat(Path{"a"}, 40), IntValue(1)))
 	form := `1`

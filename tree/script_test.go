@@ -7,6 +7,8 @@ import (
 	"math/rand"
 	"slices"
 	"testing"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // scriptKeys and scriptValues are what scripts choose from: few keys, so that
@@ -229,7 +231,7 @@ func randomScript(seed int64, n int) []byte {
 }
 
 func TestTreeFollowsTheModel(t *testing.T) {
-	for seed := range int64(100) {
+	for seed := range int64(tier.Pick(15, 100)) {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) { runScript(t, randomScript(seed, 300)) })
 	}
 }
