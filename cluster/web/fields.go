@@ -215,7 +215,9 @@ func (r bodyReader) end() error {
 
 // malformed returns the error of a text that is not JSON.
 func (r bodyReader) malformed(err error) error {
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+	// Since Go 1.27, a truncation that Decoder.More finds is a SyntaxError, which
+	// only its text distinguishes from others.
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || err.Error() == "unexpected end of JSON input" {
 		return invalid("json ends early")
 	}
 	return invalid("near json byte %d: %v", r.decoder.InputOffset(), err)

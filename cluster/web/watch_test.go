@@ -60,6 +60,15 @@ func (w *watcher) frame() string {
 	}
 }
 
+// disconnect closes the stream and waits until the connection is closed. Since
+// Go 1.27 the HTTP client drains a closed body for up to 50 ms first. The wait is
+// far below the keep-alive interval, so a failed write cannot be what ends the watch.
+func (w *watcher) disconnect() {
+	w.response.Body.Close()
+	time.Sleep(100 * time.Millisecond)
+	synctest.Wait()
+}
+
 // expect compares the next frames.
 func (w *watcher) expect(frames ...string) {
 	w.t.Helper()
@@ -324,8 +333,7 @@ func TestAWatchEndsWithItsClient(t *testing.T) {
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
 		w := watch(t, client, "/v1/watch?path=none", nil)
 		w.frame()
-		w.response.Body.Close()
-		synctest.Wait()
+		w.disconnect()
 		if n := node.watching(); n != 0 {
 			t.Errorf("%d watches after the client has left", n)
 		}
@@ -378,8 +386,7 @@ func watchesAreLimited(t *testing.T, configured, chosen int) {
 		if again := refused.check(t, handler).Get("Retry-After"); again != "1" {
 			t.Errorf("Retry-After: %q", again)
 		}
-		first.response.Body.Close()
-		synctest.Wait()
+		first.disconnect()
 		if w := watch(t, client, "/v1/watch?path=none", nil); w.response.StatusCode != 200 {
 			t.Errorf("status %d after another watch has ended", w.response.StatusCode)
 		}

@@ -155,9 +155,10 @@ func (r reader) text() (string, error) {
 	return text, unexpected(err)
 }
 
-// unexpected says what an end of the file means within a value.
+// unexpected reports every truncation as io.ErrUnexpectedEOF. Since Go 1.27, one that
+// Decoder.More finds is a SyntaxError, which only its text distinguishes from others.
 func unexpected(err error) error {
-	if err == io.EOF {
+	if err == io.EOF || err != nil && err.Error() == "unexpected end of JSON input" {
 		return io.ErrUnexpectedEOF
 	}
 	return err
