@@ -8,6 +8,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -198,7 +199,7 @@ func TestRandomFaultsAreMendedAndLoseNothing(t *testing.T) {
 				written <- n
 			}()
 		}
-		c.RandomFaults(time.Minute)
+		c.RandomFaults(tier.Pick(30*time.Second, time.Minute))
 		stop()
 		for range c.IDs() {
 			if n := <-written; n < 100 {

@@ -13,6 +13,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -67,10 +68,10 @@ func pause(ctx context.Context, d time.Duration) {
 // one moment, tokens rise with each grant, and a write under a lock is refused
 // or made while nobody else has it.
 func TestNeverTwoHoldersAcrossPartitions(t *testing.T) {
-	for seed := range uint64(2) {
+	for seed := range tier.Pick[uint64](1, 2) {
 		clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 			random := rand.New(rand.NewPCG(seed, 1))
-			ctx := within(t, 10*time.Minute)
+			ctx := within(t, tier.Pick(4*time.Minute, 10*time.Minute))
 			var g grants
 			var wg sync.WaitGroup
 			for _, id := range append(names, names...) {
@@ -161,7 +162,7 @@ func TestHolderKeepsItAcrossLeaders(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		holder := c.Followers()[0]
 		held := must(mutexOn(t, c.Node(holder)).Lock(within(t, time.Minute)))(t)
-		time.Sleep(10 * time.Minute)
+		time.Sleep(tier.Pick(time.Minute, 10*time.Minute))
 		for range 3 {
 			leader := c.Leader()
 			if leader != holder {

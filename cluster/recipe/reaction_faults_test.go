@@ -13,6 +13,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -21,10 +22,10 @@ import (
 // handled, in order but for repetitions, also when all restart; no two instances are in the function with
 // contexts that are alive; the cursor never goes back.
 func TestReactionMissesNothingInFaults(t *testing.T) {
-	for seed := range uint64(2) {
+	for seed := range tier.Pick[uint64](1, 2) {
 		clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 			life, cancel := context.WithCancelCause(t.Context())
-			writing, stop := context.WithTimeout(life, 10*time.Minute)
+			writing, stop := context.WithTimeout(life, tier.Pick(3*time.Minute, 10*time.Minute))
 			f := &faulty{Cluster: c, t: t, life: life, writing: writing, random: rand.New(rand.NewPCG(seed, 11))}
 			for _, id := range names {
 				f.begin(id)
@@ -33,7 +34,7 @@ func TestReactionMissesNothingInFaults(t *testing.T) {
 			f.disturb(writing)
 			f.restart(names...)
 			stop()
-			time.Sleep(5 * time.Minute)
+			time.Sleep(tier.Pick(time.Minute, 5*time.Minute))
 			cancel(errEnough)
 			f.calls.Wait()
 			f.check(seed)
@@ -207,7 +208,7 @@ func (f *faulty) check(seed uint64) {
 			last = cursor
 		}
 	}
-	if !slices.IsSorted(f.tokens) || f.resets > 0 || len(f.tokens) < 10 || len(order) < 200 {
+	if !slices.IsSorted(f.tokens) || f.resets > 0 || len(f.tokens) < tier.Pick(4, 10) || len(order) < tier.Pick(100, 200) {
 		f.t.Errorf("seed %d: tokens %v, %d resets, %d changes", seed, f.tokens, f.resets, len(order))
 	}
 	f.t.Logf("seed %d: %d changes, %d handled again, %d shifts, the cursor moved %d times",

@@ -15,6 +15,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -407,6 +408,7 @@ func TestReactionBeginsAnewFromTheWhole(t *testing.T) {
 // TestReactionKeepsUpWithTheTree while nothing concerns it: after more changes than
 // nodes remember nothing is missed.
 func TestReactionKeepsUpWithTheTree(t *testing.T) {
+	tier.Slow(t)
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		var r recorder
 		first := react(t, c, "a", r.on("a"))

@@ -12,6 +12,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -54,7 +55,7 @@ func TestReadersShareAndWritersAreNotStarved(t *testing.T) {
 func TestSemaphoreIsNeverOverfull(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		const places = 3
-		ctx := within(t, 5*time.Minute)
+		ctx := within(t, tier.Pick(3*time.Minute, 5*time.Minute))
 		var g grants
 		var wg sync.WaitGroup
 		for i := range 12 {
@@ -118,9 +119,9 @@ func TestBarrierOpensForExactlyItsParties(t *testing.T) {
 		for round := range 3 {
 			wait(within(t, time.Hour), "a", false)
 			wait(within(t, time.Second), "b", true) // gives up
-			time.Sleep(time.Minute)
+			time.Sleep(tier.Pick(2*ttl, time.Minute))
 			wait(within(t, time.Hour), "c", false)
-			time.Sleep(time.Minute)
+			time.Sleep(tier.Pick(2*ttl, time.Minute))
 			synctest.Wait()
 			if passed != 3*round {
 				t.Fatalf("%d have passed of 2 that wait in round %d", passed, round)

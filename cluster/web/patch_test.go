@@ -12,6 +12,7 @@ import (
 
 	jsonpatch "github.com/evanphx/json-patch/v5"
 
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -125,7 +126,7 @@ func TestOneChangeOfALongArrayIsOneStep(t *testing.T) {
 
 // TestPatchesOfRandomValues compares many pairs, most of them related.
 func TestPatchesOfRandomValues(t *testing.T) {
-	for seed := range uint64(3000) {
+	for seed := range tier.Pick[uint64](200, 3000) {
 		random := valuesOf(seed)
 		before, unrelated := random.container(4), random.container(4)
 		related := random.changed(before)
