@@ -83,9 +83,9 @@ func runtimeMetrics() []Metric {
 	}
 	metrics.Read(samples)
 	return []Metric{
-		gauge("gstate_go_goroutines", "Goroutines of the process.", samples[0].Value.Uint64()),
-		gauge("gstate_go_heap_bytes", "Memory of objects that live or are not collected yet.", samples[1].Value.Uint64()),
-		gauge("gstate_go_memory_bytes", "Memory that the Go runtime has taken from the system.", samples[2].Value.Uint64()),
-		counter("gstate_go_gc_cycles_total", "Garbage collections.", samples[3].Value.Uint64()),
+		gauge("gstate_go_goroutines", "Goroutines in the process.", samples[0].Value.Uint64()),
+		gauge("gstate_go_heap_bytes", "Heap memory held by live objects and by dead objects not yet collected.", samples[1].Value.Uint64()),
+		gauge("gstate_go_memory_bytes", "Memory that the Go runtime has mapped from the operating system.", samples[2].Value.Uint64()),
+		counter("gstate_go_gc_cycles_total", "Completed garbage collection cycles.", samples[3].Value.Uint64()),
 	}
 }

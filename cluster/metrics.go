@@ -25,21 +25,21 @@ func (n *Node) writeMetrics() []Metric {
 		stages[i].Label = stage
 	}
 	return []Metric{
-		distribution("gstate_write_seconds", "Time that writes made on this node took until they were applied here.", o.all.times()),
-		{Name: "gstate_write_stage_seconds", Help: "The same by stage. Of commit, the leader tells for the writes of all members.", Kind: Histogram, Label: "stage", Samples: stages},
-		{Name: "gstate_write_failures_total", Help: "Writes made on this node that ended with an error.", Kind: Counter, Label: "reason", Samples: o.failures.samples()},
-		gauge("gstate_queue_writes", "Writes that wait on this node to be sent to the leader.", writes),
-		gauge("gstate_queue_bytes", "Their size.", bytes),
-		distribution("gstate_entry_writes", "Writes that this node, as the leader, has proposed together: one entry of the log, unless they exceed 128 KiB.", n.proposer.sizes.sizes()),
+		distribution("gstate_write_seconds", "Latency of writes submitted on this node, until they are applied on this node.", o.all.times()),
+		{Name: "gstate_write_stage_seconds", Help: "Write latency by stage. The leader reports the commit stage for the writes of all members.", Kind: Histogram, Label: "stage", Samples: stages},
+		{Name: "gstate_write_failures_total", Help: "Writes submitted on this node that failed, by reason.", Kind: Counter, Label: "reason", Samples: o.failures.samples()},
+		gauge("gstate_queue_writes", "Writes queued on this node to be sent to the leader.", writes),
+		gauge("gstate_queue_bytes", "Size in bytes of the writes queued on this node.", bytes),
+		distribution("gstate_entry_writes", "Writes per batch proposed by this node as leader. A batch is one log entry unless it exceeds 128 KiB.", n.proposer.sizes.sizes()),
 	}
 }
 
 func (n *Node) clusterMetrics() []Metric {
 	status := n.Status()
 	lag := Metric{Name: "gstate_member_lag_entries", Kind: Gauge, Label: "member",
-		Help: "Committed entries that another member has yet to store, as the leader knows."}
+		Help: "Committed log entries that a member has not stored yet. Reported by the leader only."}
 	silence := Metric{Name: "gstate_member_silence_seconds", Kind: Gauge, Label: "member",
-		Help: "Time since another member has answered the leader."}
+		Help: "Time since a member last responded to the leader. Reported by the leader only."}
 	for _, member := range n.Members() {
 		if member.Self || status.Leader != n.cfg.ID {
 			continue
@@ -49,12 +49,12 @@ func (n *Node) clusterMetrics() []Metric {
 		silence.Samples = append(silence.Samples, Sample{Label: member.ID, Value: silent.Seconds()})
 	}
 	return []Metric{
-		state("gstate_ready", "1 while this node knows a leader and has caught up with it once.", status.Ready),
-		state("gstate_leading", "1 while this node leads.", status.Role == RoleLeader),
-		gauge("gstate_leaderless_seconds", "Time since this node has known no leader, 0 while it knows one.", n.leadership.leaderless().Seconds()),
-		gauge("gstate_term", "Raft's term. It rises with each election.", status.Term),
-		counter("gstate_leader_changes_total", "Leaders that this node has come to know.", n.leadership.leaders.Load()),
-		counter("gstate_elections_total", "Times that this node heard of no leader and stood for election.", n.leadership.candidacies.Load()),
+		state("gstate_ready", "1 if this node knows a leader, has caught up since it started and can store entries, otherwise 0.", status.Ready),
+		state("gstate_leading", "1 if this node is the leader, otherwise 0.", status.Role == RoleLeader),
+		gauge("gstate_leaderless_seconds", "Time for which this node has had no leader, or 0 if it has one.", n.leadership.leaderless().Seconds()),
+		gauge("gstate_term", "Current Raft term. It increases with each election.", status.Term),
+		counter("gstate_leader_changes_total", "Leader changes seen by this node.", n.leadership.leaders.Load()),
+		counter("gstate_elections_total", "Times this node became a candidate.", n.leadership.candidacies.Load()),
 		lag,
 		silence,
 	}
@@ -70,30 +70,30 @@ func (n *Node) stateMetrics() []Metric {
 	return []Metric{
 		gauge("gstate_revision", "Revision of this node's tree.", now.Tree.Revision()),
 		gauge("gstate_items", "Items in the tree.", now.Tree.Len()),
-		gauge("gstate_state_bytes", "Bytes of their keys and values, as quotas count them. In memory each item takes about 150 more.", now.Tree.Root().Bytes()),
-		gauge("gstate_feature_level", "Feature level of the cluster. It rises when all members run a release that knows the next.", uint64(now.Level)),
-		gauge("gstate_quota_taken_ratio", "How much of a quota is taken, where most is: 1 is all of it.", taken),
-		gauge("gstate_sessions", "Sessions of instances that the cluster remembers.", now.Sessions),
-		gauge("gstate_watches", "Watches, views and indexes on this node.", watches),
-		gauge("gstate_watched_queries", "Different queries that they are about.", queries),
-		distribution("gstate_apply_seconds", "Time that batches of committed entries took to be applied.", n.applier.applies.times()),
+		gauge("gstate_state_bytes", "Size of all keys and values, as counted by quotas. Excludes the memory overhead of each item.", now.Tree.Root().Bytes()),
+		gauge("gstate_feature_level", "Feature level of the cluster. It increases when all members run a release that supports a higher level.", uint64(now.Level)),
+		gauge("gstate_quota_taken_ratio", "Highest usage of any quota, as a fraction of its limit. 1 means full.", taken),
+		gauge("gstate_sessions", "Client sessions in the replicated state.", now.Sessions),
+		gauge("gstate_watches", "Active watches, views and indexes on this node.", watches),
+		gauge("gstate_watched_queries", "Distinct queries among the watches, views and indexes on this node.", queries),
+		distribution("gstate_apply_seconds", "Time to apply a batch of committed log entries.", n.applier.applies.times()),
 	}
 }
 
 func (n *Node) diskMetrics() []Metric {
 	status, made := n.Status(), n.stores.covered.made.Load()
 	return []Metric{
-		distribution("gstate_log_write_seconds", "Time that entries took to be written to the log and flushed to disk.", n.stores.stored.writes.times()),
-		gauge("gstate_log_entries", "Entries in the log.", n.stores.entries()),
-		gauge("gstate_log_file_bytes", "Size of the log's files.", n.logFileBytes()),
-		gauge("gstate_disk_free_bytes", "Room that is left where the data folder is, 0 if that cannot be told.", status.DiskFree),
-		state("gstate_disk_low", "1 while that is less than the limit at which this node warns. With a full disk it stores nothing.", status.DiskLow),
-		gauge("gstate_commit_index", "Last entry that this node knows to be committed.", status.CommitIndex),
-		gauge("gstate_applied_index", "Last entry with writes that this node has applied.", status.AppliedIndex),
-		gauge("gstate_snapshot_index", "Last entry that a snapshot on this node covers.", status.SnapshotIndex),
-		timestamp("gstate_snapshot_timestamp_seconds", "Unix time at which the last snapshot was completed, or of the start.", made.at),
-		gauge("gstate_snapshot_duration_seconds", "Time that it took, 0 before the first since the start.", made.took.Seconds()),
-		gauge("gstate_snapshot_bytes", "Size of the newest snapshot, 0 without one.", made.bytes),
+		distribution("gstate_log_write_seconds", "Time to append entries to the Raft log, including fsync.", n.stores.stored.writes.times()),
+		gauge("gstate_log_entries", "Entries in the Raft log.", n.stores.entries()),
+		gauge("gstate_log_file_bytes", "Size of the Raft log on disk.", n.logFileBytes()),
+		gauge("gstate_disk_free_bytes", "Free space on the file system of the data directory, or 0 if unknown.", status.DiskFree),
+		state("gstate_disk_low", "1 if free disk space is below the warning threshold, otherwise 0.", status.DiskLow),
+		gauge("gstate_commit_index", "Index of the last log entry that this node knows to be committed.", status.CommitIndex),
+		gauge("gstate_applied_index", "Index of the last log entry applied to this node's state machine.", status.AppliedIndex),
+		gauge("gstate_snapshot_index", "Index of the last log entry covered by a snapshot on this node.", status.SnapshotIndex),
+		timestamp("gstate_snapshot_timestamp_seconds", "Unix time of the last completed snapshot, or of the node's start if there has been none since.", made.at),
+		gauge("gstate_snapshot_duration_seconds", "Duration of the last snapshot, or 0 if there has been none since the node started.", made.took.Seconds()),
+		gauge("gstate_snapshot_bytes", "Size of the newest snapshot, or 0 if there is none.", made.bytes),
 	}
 }
 
@@ -115,14 +115,14 @@ func (n *Node) logFileBytes() (size int64) {
 func (n *Node) networkMetrics() []Metric {
 	stats := n.transport.Stats()
 	certificate := Metric{Name: "gstate_certificate_expiry_timestamp_seconds", Kind: Gauge,
-		Help: "Unix time at which this node's certificate ends. There is no value without one."}
+		Help: "Unix time at which this node's TLS certificate expires. Absent without TLS."}
 	if secure, ok := n.cfg.Network.(transport.TLS); ok {
 		certificate = timestamp(certificate.Name, certificate.Help, secure.Expires())
 	}
 	return []Metric{
 		certificate,
-		gauge("gstate_connections", "Connections with other members.", stats.Conns),
-		counter("gstate_received_bytes_total", "Bytes that came from other members.", stats.Received),
-		counter("gstate_sent_bytes_total", "Bytes that went to other members.", stats.Sent),
+		gauge("gstate_connections", "Open connections to other members.", stats.Conns),
+		counter("gstate_received_bytes_total", "Bytes received from other members.", stats.Received),
+		counter("gstate_sent_bytes_total", "Bytes sent to other members.", stats.Sent),
 	}
 }

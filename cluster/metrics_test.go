@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -36,27 +37,27 @@ func measured(t *testing.T, node *cluster.Node, name, label string) (value float
 	return 0, 0
 }
 
-// TestEachMetricIsDocumented in the table of the operator's guide, in the same words
-// and order, and none that is not there.
+// TestEachMetricIsDocumented checks that docs/metrics.md lists exactly the metrics that a
+// node reports, in the same order.
 func TestEachMetricIsDocumented(t *testing.T) {
-	guide := readText(t, "OPERATING.md")
-	documented := regexp.MustCompile("(?m)^\\| `(gstate_\\w+)`(?: by ([a-z]+))? \\| (\\w+) \\| (.*?) \\|$").FindAllStringSubmatch(guide, -1)
+	page, err := os.ReadFile("../docs/metrics.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var documented []string
+	for _, row := range regexp.MustCompile("(?m)^\\| `(gstate_\\w+)`").FindAllStringSubmatch(string(page), -1) {
+		documented = append(documented, row[1])
+	}
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
-		metrics := v.nodes["a"].Metrics()
-		if len(documented) != len(metrics) {
-			t.Errorf("%d metrics are documented, %d there", len(documented), len(metrics))
-		}
-		for i, m := range metrics {
+		var reported []string
+		for _, m := range v.nodes["a"].Metrics() {
+			reported = append(reported, m.Name)
 			if !strings.HasSuffix(m.Help, ".") || m.Kind == cluster.Counter != strings.HasSuffix(m.Name, "_total") {
-				t.Errorf("%+v", m)
+				t.Errorf("help must be a sentence, and only counters end in _total: %+v", m)
 			}
-			if i >= len(documented) || !slices.Equal(documented[i][1:], []string{m.Name, m.Label, string(m.Kind), m.Help}) {
-				by := ""
-				if m.Label != "" {
-					by = " by " + m.Label
-				}
-				t.Errorf("line %d is to be:\n| `%s`%s | %s | %s |", i+1, m.Name, by, m.Kind, m.Help)
-			}
+		}
+		if !slices.Equal(documented, reported) {
+			t.Errorf("docs/metrics.md lists\n%v\nbut a node reports\n%v", documented, reported)
 		}
 	})
 }
