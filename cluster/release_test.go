@@ -1,0 +1,24 @@
+package cluster_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"example.com/gstate/jepsen-like/release"
+)
+
+func TestReleasedMetricsRemain(t *testing.T) {
+	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
+		var names []string
+		for _, metric := range v.nodes[v.leader()].Metrics() {
+			names = append(names, strings.TrimSpace(fmt.Sprint(metric.Name, " ", metric.Kind, " ", metric.Label)))
+			for _, sample := range metric.Samples {
+				if sample.Label != "" {
+					names = append(names, fmt.Sprintf("%s{%s=%q}", metric.Name, metric.Label, sample.Label))
+				}
+			}
+		}
+		release.Check(t, "testdata/released-metrics.txt", names)
+	})
+}

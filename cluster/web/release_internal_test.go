@@ -1,0 +1,42 @@
+package web
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+
+	"example.com/gstate/jepsen-like/release"
+)
+
+func TestReleasedRoutesAndErrorCodesRemain(t *testing.T) {
+	names := []string{"event " + syncedEvent, "event " + progressEvent, "event " + errorEvent}
+	routes := maps.Clone(resources)
+	routes[stateRoot+"/{path}"], routes[membersRoot+"{id}"] = items, oneMember
+	for path, methods := range routes {
+		for method, endpoint := range methods {
+			route := "route " + method + " " + path
+			names = append(names, route)
+			for _, parameter := range endpoint.takes {
+				names = append(names, route+"?"+parameter)
+			}
+		}
+	}
+	for _, known := range append([]outcome{outcomeOf(nil)}, outcomes...) {
+		names = append(names, fmt.Sprint("error ", known.code, " ", known.status))
+	}
+	names = append(names, clauseNames("condition", conditionForms)...)
+	names = append(names, clauseNames("operation", operationForms)...)
+	release.Check(t, "testdata/released.txt", names)
+}
+
+// clauseNames lists the kinds of transaction clauses with their JSON fields.
+func clauseNames[T any](label string, all forms[T]) (names []string) {
+	for kind, form := range all {
+		names = append(names, strings.TrimSpace(label+" "+kind+" "+form.needs))
+		if form.may != "" {
+			names = append(names, label+" "+kind+" ["+form.may+"]")
+		}
+	}
+	return names
+}

@@ -1,0 +1,36 @@
+package main
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/spf13/pflag"
+
+	"example.com/gstate/jepsen-like/release"
+)
+
+func TestReleasedCommandsFlagsAndExitStatusesRemain(t *testing.T) {
+	var names []string
+	for _, command := range allOf(newRootCommand("gstate")) {
+		path := command.CommandPath()
+		names = append(names, path)
+		for _, alias := range command.Aliases {
+			names = append(names, path+" alias "+alias)
+		}
+		command.LocalFlags().VisitAll(func(flag *pflag.Flag) {
+			// A flag may come to accept more forms of its value, so its type is not recorded.
+			name := path + " --" + flag.Name
+			if flag.NoOptDefVal == "" {
+				name += " VALUE"
+			}
+			names = append(names, name)
+			if flag.Shorthand != "" {
+				names = append(names, path+" -"+flag.Shorthand+" is --"+flag.Name)
+			}
+		})
+	}
+	for code, outcome := range outcomes {
+		names = append(names, fmt.Sprint("exit ", outcome.code, " for ", code))
+	}
+	release.Check(t, "testdata/release/names.txt", names)
+}
