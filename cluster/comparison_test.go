@@ -29,7 +29,7 @@ func TestComparisonNamesCallsThatExist(t *testing.T) {
 			}
 		}
 	}
-	calls := regexp.MustCompile(`\b(?:node|cluster|recipe|tree)\.[A-Z]\w*`).FindAllString(readText(t, "cluster/COMPARISON.md"), -1)
+	calls := regexp.MustCompile(`\b(?:node|cluster|recipe|tree)\.[A-Z]\w*`).FindAllString(readText(t, "docs/comparison.md"), -1)
 	if len(calls) == 0 {
 		t.Fatal("the page names no call")
 	}

@@ -14,8 +14,8 @@ func TestReadmeShowsAnExampleThatCompiles(t *testing.T) {
 	if !found || strings.Count(body, "\n") < 10 {
 		t.Fatal("the example is gone")
 	}
-	if !strings.Contains(unindented(readFile(t, "../README.md")), unindented(body)) {
-		t.Error("the README shows another program than Example_embedding")
+	if !strings.Contains(codeOnly(readFile(t, "../README.md")), codeOnly(body)) {
+		t.Error("the program in the README differs from Example_embedding")
 	}
 }
 
@@ -28,11 +28,12 @@ func readFile(t *testing.T, name string) string {
 	return string(content)
 }
 
-// unindented returns the text without the space around its lines.
-func unindented(text string) string {
+// codeOnly returns text without line comments and without the space around its lines.
+func codeOnly(text string) string {
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
-		lines[i] = strings.TrimSpace(line)
+		code, _, _ := strings.Cut(line, "//")
+		lines[i] = strings.TrimSpace(code)
 	}
 	return strings.Join(lines, "\n")
 }
