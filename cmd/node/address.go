@@ -15,7 +15,7 @@ func statePath(p tree.Path) (string, error) {
 	segments := make([]string, len(p))
 	for i, key := range p {
 		if key == "" {
-			return "", fmt.Errorf("path %s has an empty key, which no URL can name: use the path above it", p)
+			return "", fmt.Errorf("path %s has an empty key, which a URL cannot express: use the parent path", p)
 		}
 		segments[i] = segment(key)
 	}

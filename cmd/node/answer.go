@@ -75,9 +75,9 @@ func (e expelled) String() string {
 
 // expelledWhy are the reasons in words.
 var expelledWhy = map[string]string{
-	"lease":   "its time was over",
-	"session": "its node has left",
-	"keeper":  "what kept it was removed",
+	"lease":   "lease expired",
+	"session": "session ended",
+	"keeper":  "owner was removed",
 }
 
 // parseAnswer reads the body of a successful answer. An error of a write means
@@ -86,7 +86,7 @@ var expelledWhy = map[string]string{
 func parseAnswer(body []byte) (answer, error) {
 	var a answer
 	if err := json.Unmarshal(body, &a); err != nil {
-		return answer{}, fmt.Errorf("answer is not understood: %w", err)
+		return answer{}, fmt.Errorf("cannot decode the response: %w", err)
 	}
 	return a, nil
 }

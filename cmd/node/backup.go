@@ -27,7 +27,7 @@ type saving struct {
 
 // register adds the flags to cmd.
 func (s *saving) register(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&s.local, "local", false, "take what the node has now, as from one that has lost the others")
+	cmd.Flags().BoolVar(&s.local, "local", false, "use the node's local state, which works without a quorum but may be stale")
 	s.registerNodes(cmd)
 }
 
@@ -52,11 +52,13 @@ func newBackupCommand() *cobra.Command {
 	var flags saving
 	cmd := &cobra.Command{
 		Use:   "backup FILE|-",
-		Short: "Save the whole state of a running cluster in a file",
-		Long: `backup saves all items at one revision, while the cluster goes on: with what is
-left of their leases, with the quotas, and with every write that was
-acknowledged before. The file is verified, and has its name when it is
-complete; - is standard output. --timeout is how long nothing may have come.`,
+		Short: "Save the state of a running cluster to a file",
+		Long: `backup saves a consistent copy of the state at one revision while the cluster
+keeps running. It contains all items, the remaining time of their leases, the
+quotas, and every write acknowledged before the backup started.
+
+FILE appears only after the backup is complete and verified. Use - for
+standard output. --timeout is the longest time without progress.`,
 		Example:           "  node backup monday.gstate",
 		Args:              arguments("FILE"),
 		ValidArgsFunction: completeFile,
@@ -85,14 +87,15 @@ func aboutBackup(b cluster.Backup) string {
 func newVerifyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify FILE|-",
-		Short: "Read a backup to its end and say what it has",
-		Long: `verify reads a backup as a restore would, and ends with status 1 if a bit of it
-is wrong or its end is missing.`,
+		Short: "Check a backup's integrity and print a summary",
+		Long: `verify reads a whole backup, as restore would, and prints its revision, item
+count and digest. It exits with status 1 if the backup is corrupt or
+truncated.`,
 		Example:           "  node verify monday.gstate",
 		Args:              arguments("FILE"),
 		ValidArgsFunction: completeFile,
 	}
-	asJSON := cmd.Flags().Bool(jsonFlag, false, "print it as JSON")
+	asJSON := cmd.Flags().Bool(jsonFlag, false, "print the summary as JSON")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		b, err := readBackup(args[0], cmd.InOrStdin())
 		if err != nil {
@@ -136,9 +139,8 @@ func newDiffCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "diff OLD NEW",
 		Short: "List the items that differ between two backups",
-		Long: `diff lists the items whose own value differs: those that came with +, those
-that went with -, and those that have another value with ~. It ends with status
-0, whether or not there are any.`,
+		Long: `diff lists the items that were added (+), removed (-) or changed (~) between
+two backups. It exits with status 0 whether or not they differ.`,
 		Example:           "  node diff monday.gstate tuesday.gstate",
 		Args:              arguments("OLD", "NEW"),
 		ValidArgsFunction: completeFile,
@@ -196,16 +198,16 @@ func newExportCommand() *cobra.Command {
 	var from string
 	cmd := &cobra.Command{
 		Use:   "export FILE|-",
-		Short: "Save the whole state as JSON",
-		Long: `export saves what backup does, as JSON for other programs: without leases and
-revisions. Integers and floats, bytes and links stay what they are, so that
-import brings back an equal state.`,
+		Short: "Save the state as JSON",
+		Long: `export saves the same items as backup, as JSON for other programs, without
+leases and revisions. Integers, floats, byte strings and links keep their
+types, so import restores an equal state.`,
 		Example: `  node export - | jq .users
   node export monday.json --from monday.gstate`,
 		Args:              arguments("FILE"),
 		ValidArgsFunction: completeFile,
 	}
-	cmd.Flags().StringVar(&from, "from", "", "take it from the backup in this `file` instead of a node")
+	cmd.Flags().StringVar(&from, "from", "", "read the state from this backup `file` instead of a node")
 	flags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		var exported cluster.Backup
@@ -230,10 +232,10 @@ import brings back an equal state.`,
 func importing(data []byte) (cluster.Backup, error) {
 	value, err := tree.ParseJSON(data)
 	if err != nil {
-		return cluster.Backup{}, err
+		return cluster.Backup{}, locateJSONError(data, err)
 	}
 	if value.Kind() != tree.Object {
-		return cluster.Backup{}, errors.New("the whole state is an object")
+		return cluster.Backup{}, errors.New("the top-level JSON value must be an object")
 	}
 	edit := tree.New().Edit()
 	if err := edit.Set(nil, value); err != nil {

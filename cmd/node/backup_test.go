@@ -41,7 +41,7 @@ func TestBackupIsVerifiedComparedAndRestored(t *testing.T) {
 	if got, want := mustRun(t, "", "diff", monday, tuesday), "~ a.i: 9223372036854775807 -> 8\n- a.n: null\n+ c: []\n+ c.0: 7\n"; got != want {
 		t.Errorf("diff prints\n%swant\n%s", got, want)
 	}
-	runProgram(t.Context(), "", "restore", monday, "--if-empty", "--addr", node.url).check(t, exitConflict, "", "the cluster has items already")
+	runProgram(t.Context(), "", "restore", monday, "--if-empty", "--addr", node.url).check(t, exitConflict, "", "the cluster is not empty")
 	runProgram(t.Context(), "", "restore", monday, "--if-unmodified", "1", "--addr", node.url).check(t, exitConflict, "", "conflict")
 	if got := run("restore", monday, "--if-unmodified", "4"); got != "revision 5, 10 items\n" || !node.Tree().Root().Value().Equal(content) {
 		t.Errorf("restore prints %s, and the state is %v", got, node.Tree().Root().Value())
@@ -65,7 +65,7 @@ func TestExportedStateIsImportedAsItWas(t *testing.T) {
 	if got := node.Tree().Root().Value(); !got.Equal(content) {
 		t.Errorf("imported %v, want %v", got, content)
 	}
-	for text, want := range map[string]string{`[1]`: "the whole state is an object", `{"a":}`: "json byte 5"} {
+	for text, want := range map[string]string{`[1]`: "the top-level JSON value must be an object", `{"a":}`: "line 1, column 6"} {
 		runProgram(t.Context(), text, "import", "-", "--addr", node.url).check(t, exitUsage, "", want)
 	}
 }

@@ -37,7 +37,7 @@ type cable struct {
 	}
 }
 
-var errCut = errors.New("the demo has cut this member off")
+var errCut = errors.New("the demo has disconnected this node")
 
 // newCable returns a cable in front of a network; nil is the library's own choice.
 func newCable(network transport.Network) *cable {

@@ -30,17 +30,18 @@ func newCertsCommand() *cobra.Command {
 	var s signing
 	cmd := &cobra.Command{
 		Use:   "certs",
-		Short: "Make the certificates of members and clients",
-		Long: `certs makes an authority for one cluster, and a folder with a certificate for
-each member and each client. Copy member-a to the machine of member a, and give
-it to 'node run' as --certs; client-ops is for those who call, as theirs. The
-folder "authority" can make further members: keep it off all machines that run
-one.
+		Short: "Create TLS certificates for nodes and clients",
+		Long: `certs creates a certificate authority (CA) for one cluster, and a directory
+with a certificate for each member and each client. Copy member-a to the
+machine of node a and pass it to 'node run' as --certs. Clients pass their
+own directory, such as client-ops, as --certs. The directory "authority"
+holds the CA's key, which can create new members: keep it off the machines
+that run nodes.
 
-What is there already stays as it is, so the same command with a further member
-or client makes what is missing. To renew a certificate, remove its folder, run
-the command again, and copy the files over the former ones: a member that runs
-takes them from then on.`,
+Existing directories are left unchanged, so you can repeat the command to add
+a member or a client. To renew a certificate, remove its directory, run the
+command again, and copy the new files over the old ones. A running node
+reloads them.`,
 		Example: `  node certs --client ops \
     --peers a=10.0.0.1:7001,b=10.0.0.2:7001,c=10.0.0.3:7001
   node run --id a --data ./a --certs certs/member-a --http 10.0.0.1:8001 \
@@ -49,15 +50,15 @@ takes them from then on.`,
 		Args: arguments(),
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&s.out, "out", "certs", "`folder` for all of it")
-	flags.Var((*peerList)(&s.peers), "peers", "members to make certificates for, as for the command run")
-	flags.StringSliceVar(&s.clients, "client", nil, "`names` of clients to make certificates for")
-	flags.StringSliceVar(&s.hosts, "host", nil, "further `names` at which clients reach the members by HTTPS")
-	flags.IntVar(&s.days, "days", int(certs.Valid/(24*time.Hour)), "how long the certificates are good")
+	flags.StringVar(&s.out, "out", "certs", "output `directory`")
+	flags.Var((*peerList)(&s.peers), "peers", "members to create certificates for, in the format of run --peers")
+	flags.StringSliceVar(&s.clients, "client", nil, "`names` of clients to create certificates for")
+	flags.StringSliceVar(&s.hosts, "host", nil, "additional host `names` at which clients reach the nodes over HTTPS")
+	flags.IntVar(&s.days, "days", int(certs.Valid/(24*time.Hour)), "validity period of the certificates, in days")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		switch {
 		case len(s.peers)+len(s.clients) == 0:
-			return usagef(cmd, "neither --peers nor --client is given: nobody needs a certificate")
+			return usagef(cmd, "no certificates requested: set --peers, --client or both")
 		case s.days < 1:
 			return usagef(cmd, "--days %d: want 1 or more", s.days)
 		}
@@ -76,11 +77,11 @@ func (s *signing) make(cmd *cobra.Command) error {
 		folder, err := store.Issue(r)
 		switch {
 		case err == nil && r.NotAfter.After(store.Ends()):
-			fmt.Fprintf(cmd.OutOrStdout(), "%s: made, good until %s, when the authority ends\n", folder, store.Ends().Local().Format(time.DateOnly))
+			fmt.Fprintf(cmd.OutOrStdout(), "%s: created, valid until %s, when the CA expires\n", folder, store.Ends().Local().Format(time.DateOnly))
 		case err == nil:
-			fmt.Fprintf(cmd.OutOrStdout(), "%s: made, good until %s\n", folder, r.NotAfter.Format(time.DateOnly))
+			fmt.Fprintf(cmd.OutOrStdout(), "%s: created, valid until %s\n", folder, r.NotAfter.Format(time.DateOnly))
 		case errors.Is(err, fs.ErrExist):
-			fmt.Fprintf(cmd.OutOrStdout(), "%s: was there already, and stays as it is\n", folder)
+			fmt.Fprintf(cmd.OutOrStdout(), "%s: already exists, left unchanged\n", folder)
 		default:
 			return err
 		}

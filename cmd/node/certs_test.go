@@ -18,7 +18,7 @@ func TestCertsPromisesNoDayAfterTheEndOfTheAuthority(t *testing.T) {
 		t.Fatal(err)
 	}
 	ends := folder.Credentials().Certificate.Leaf.NotAfter.Local().Format(time.DateOnly)
-	if !strings.Contains(said, "good until "+ends+", when the authority ends") {
+	if !strings.Contains(said, "valid until "+ends+", when the CA expires") {
 		t.Errorf("it ends on %s, and certs says %q", ends, said)
 	}
 }

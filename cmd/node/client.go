@@ -63,7 +63,7 @@ func newClient(addresses []string, timeout time.Duration, own credentials) (*cli
 		c.bases = append(c.bases, base)
 	}
 	if len(c.bases) == 0 {
-		return nil, errors.New("no address of a node is given")
+		return nil, errors.New("at least one node address is required")
 	}
 	return c, nil
 }
@@ -97,7 +97,7 @@ func baseURL(address, scheme string) (string, error) {
 	}
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
-		return "", fmt.Errorf("%q is not the address of a node: want http://host:port", address)
+		return "", fmt.Errorf("%q is not a valid node address: want http://host:port", address)
 	}
 	return strings.TrimRight(u.Scheme+"://"+u.Host+u.EscapedPath(), "/"), nil
 }
@@ -178,7 +178,7 @@ func (c *client) ask(ctx context.Context, base string, r request, budget time.Du
 	case err != nil:
 		return nil, &lostError{base: base, write: r.write, err: err}
 	case len(body) > maxAnswerBytes:
-		return nil, fmt.Errorf("answer of %s is larger than %d bytes", base, maxAnswerBytes)
+		return nil, fmt.Errorf("response from %s is larger than %d bytes", base, maxAnswerBytes)
 	case response.StatusCode >= http.StatusMultipleChoices:
 		return nil, readProblem(base, r, response, body)
 	}

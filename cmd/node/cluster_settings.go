@@ -27,25 +27,25 @@ func newSettingsCommand() *cobra.Command {
 	var chosen clusterSettings
 	cmd := &cobra.Command{
 		Use:   "settings",
-		Short: "Show or change the limits and the number of voters of the cluster",
-		Long: `settings shows what holds for the whole cluster. With flags it changes those
-that are named, on all members at once and for good.
+		Short: "Show or change cluster-wide limits and the number of voters",
+		Long: `settings shows the cluster-wide settings. With flags, it changes those
+settings on all nodes at once. The change is persistent and needs no restart.
 
-A write beyond a limit is refused. What was written before stays, and can be
-removed. The greatest limits are those that hold where none was chosen.`,
+A write that exceeds a limit is rejected. Existing items remain and can still
+be removed. The default limits are also the highest allowed.`,
 		Example: `  node settings
   node settings --value-bytes 65536 --watches 200
   node settings --voters 5`,
 		Args: arguments(),
 	}
-	cmd.Flags().IntVar(&chosen.KeyBytes, "key-bytes", 0, "the greatest `length` of a key")
-	cmd.Flags().IntVar(&chosen.Depth, "depth", 0, "the greatest `number` of keys in a path, with the levels of the value there")
-	cmd.Flags().IntVar(&chosen.ValueBytes, "value-bytes", 0, "the greatest `length` of a string or bytes")
-	cmd.Flags().IntVar(&chosen.CommandBytes, "command-bytes", 0, "the greatest `size` of one write")
-	cmd.Flags().IntVar(&chosen.Operations, "operations", 0, "the greatest `number` of operations in one write")
-	cmd.Flags().IntVar(&chosen.Sessions, "sessions", 0, "the `number` of sessions that are remembered: each start of a member has one")
-	cmd.Flags().IntVar(&chosen.Watches, "watches", 0, "the greatest `number` of watches over HTTP on each member")
-	cmd.Flags().IntVar(&chosen.Voters, "voters", 0, "the `number` of voters that is kept up: 3, 5 or 7")
+	cmd.Flags().IntVar(&chosen.KeyBytes, "key-bytes", 0, "maximum `length` of a key, in bytes")
+	cmd.Flags().IntVar(&chosen.Depth, "depth", 0, "maximum `number` of keys in a path, including the nesting of the value")
+	cmd.Flags().IntVar(&chosen.ValueBytes, "value-bytes", 0, "maximum `length` of a string or byte string, in bytes")
+	cmd.Flags().IntVar(&chosen.CommandBytes, "command-bytes", 0, "maximum `size` of one write, in bytes")
+	cmd.Flags().IntVar(&chosen.Operations, "operations", 0, "maximum `number` of operations in one write")
+	cmd.Flags().IntVar(&chosen.Sessions, "sessions", 0, "maximum `number` of sessions retained; every start of a node opens one")
+	cmd.Flags().IntVar(&chosen.Watches, "watches", 0, "maximum `number` of HTTP watches per node")
+	cmd.Flags().IntVar(&chosen.Voters, "voters", 0, "target `number` of voters: 3, 5 or 7")
 	flags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := wantPositive(cmd); err != nil {
@@ -83,7 +83,7 @@ func (c *calling) showSettings(cmd *cobra.Command) error {
 	}
 	var holds clusterSettings
 	if err := json.Unmarshal(body, &holds); err != nil {
-		return fmt.Errorf("settings are not understood: %w", err)
+		return fmt.Errorf("cannot decode the settings: %w", err)
 	}
 	return c.printTable(cmd, body, "SETTING\tVALUE", []string{
 		fmt.Sprintf("key-bytes\t%d", holds.KeyBytes),

@@ -31,13 +31,13 @@ var (
 )
 
 // completeFlags completes the values of those flags whose kind in the help says what they
-// can be: a file, a folder, or one of some words.
+// can be: a file, a directory, or one of some words.
 func completeFlags(cmd *cobra.Command) {
 	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
 		switch kind, _ := pflag.UnquoteUsage(flag); {
 		case kind == "file":
 			completeFlag(cmd, flag.Name, completeFile)
-		case kind == "folder":
+		case kind == "directory":
 			completeFlag(cmd, flag.Name, completeFolder)
 		case strings.Contains(kind, "|"):
 			completeFlag(cmd, flag.Name, cobra.FixedCompletions(strings.Split(kind, "|"), cobra.ShellCompDirectiveNoFileComp))

@@ -24,22 +24,22 @@ func newCompletionCommand() *cobra.Command {
 	names := slices.Sorted(maps.Keys(shells))
 	return &cobra.Command{
 		Use:   "completion SHELL",
-		Short: "Let a shell complete commands, flags, paths and members",
-		Long: `completion prints a script for SHELL: bash, zsh, fish or powershell. With it
-the Tab key completes commands and flags, the paths of items, one level at a
-time, and the ids of members. For these it asks the node that --addr or
-GSTATE_ADDR names, for a second at most.
+		Short: "Print a shell completion script",
+		Long: `completion prints a completion script for SHELL: bash, zsh, fish or
+powershell. The script completes commands, flags, item paths (one level at a
+time) and member IDs. For paths and IDs it queries the node in --addr or
+GSTATE_ADDR, for at most 1 second.
 
-The program has to be found by its name alone: put its folder into PATH. Then
-add the line of your shell to the file, and open a new terminal.
+The program must be in your PATH. Add the line for your shell to its startup
+file, then open a new terminal.
 
   ~/.bashrc     source <(node completion bash)
   ~/.zshrc      source <(node completion zsh)
   config.fish   node completion fish | source
   $PROFILE      node completion powershell | Out-String | Invoke-Expression
 
-bash needs its package bash-completion. zsh needs "autoload -U compinit;
-compinit" before the line.`,
+bash needs the bash-completion package. zsh needs "autoload -U compinit;
+compinit" before that line.`,
 		Example:   `  source <(node completion bash)`,
 		Args:      arguments("SHELL"),
 		ValidArgs: names,

@@ -33,10 +33,12 @@ func (r report) claims() []claim {
 		ids[i] = member.ID
 	}
 	slices.Sort(ids)
-	add("the cluster", r.status.Cluster)
-	add("the list of members", strings.Join(ids, ", "))
-	add(fmt.Sprintf("the leader of term %d", r.status.Term), r.status.Leader)
-	add(fmt.Sprintf("the digest of revision %d", r.status.Revision), r.status.Digest)
+	add("cluster name", r.status.Cluster)
+	if len(ids) > 0 {
+		add("members", "["+strings.Join(ids, ", ")+"]")
+	}
+	add(fmt.Sprintf("the leader of term %d as", r.status.Term), r.status.Leader)
+	add(fmt.Sprintf("the digest of revision %d as", r.status.Revision), r.status.Digest)
 	return claims
 }
 
@@ -55,7 +57,7 @@ func contradictions(reports []report) error {
 				first[c.about] = c
 			case known.says != c.says && !told[c.about]:
 				told[c.about] = true
-				found = append(found, fmt.Errorf("%s is %s to %s, and %s to %s", c.about, known.says, known.by, c.says, c.by))
+				found = append(found, fmt.Errorf("%s reports %s %s, but %s reports %s", known.by, c.about, known.says, c.by, c.says))
 			}
 		}
 	}
@@ -70,7 +72,7 @@ func assess(reports []report) error {
 		return silent(reports)
 	}
 	return &hintedError{
-		err:  errors.Join(fmt.Errorf("the nodes contradict each other: %w", found), silent(reports)),
-		hint: "give --addr the nodes of one cluster alone; if it is one, stop writing and keep its folders as they are",
+		err:  errors.Join(fmt.Errorf("the nodes disagree: %w", found), silent(reports)),
+		hint: "check that --addr lists only nodes of one cluster; if it does, stop writing and preserve the data directories",
 	}
 }

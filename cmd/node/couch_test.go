@@ -61,7 +61,7 @@ func TestTokenIsAPasswordForClientsOfCouchDB(t *testing.T) {
 
 func TestCouchPortIsGuardedAsTheOther(t *testing.T) {
 	got := runProgram(t.Context(), "", append(single(t, t.TempDir()), "--couch", "0.0.0.0:0")...)
-	got.check(t, exitError, "", "HTTP in plain text is for loopback addresses alone; make certificates")
+	got.check(t, exitError, "", "HTTP without TLS is allowed only on loopback addresses; create certificates")
 }
 
 // clientsVariable names a folder whose node_modules has nano of version 6, pouchdb-core
@@ -169,7 +169,7 @@ func TestSampleOfTheOriginalRunsUnchanged(t *testing.T) {
 		}
 	}
 	if stored := len(regexp.MustCompile(`[0-9]{13}`).FindAllString(got.stdout, -1)); stored < 25 || stored-len(told) > 1 {
-		t.Errorf("%d items are stored, and the watcher was told of %d", stored, len(told))
+		t.Errorf("%d items are stored, and the watcher saw %d", stored, len(told))
 	}
 	t.Logf("%d inserts arrived once each", len(told))
 }

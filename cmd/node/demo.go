@@ -26,10 +26,10 @@ const (
 
 var (
 	// errNotHeld is the end of a demo in which a check did not hold.
-	errNotHeld = errors.New("the demo saw something that must not be")
+	errNotHeld = errors.New("the demo found a violated guarantee")
 
 	// errInterrupted is the end of a demo that could not show everything.
-	errInterrupted = errors.New("the demo was interrupted before its end")
+	errInterrupted = errors.New("the demo was interrupted")
 )
 
 // demo are the flags of the demo.
@@ -47,25 +47,25 @@ func newDemoCommand() *cobra.Command {
 	var flags demo
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "Show three real nodes at work, with a crash",
-		Long: `demo starts three members on this machine, each a process of its own with its
-own folder and ports, and plays with them: one instance writes while another
-watches, a stale update is refused, and the leader is killed while writes go
-on. It ends with status 0 only if no acknowledged write was lost, no refused
-one was made, and all three trees are equal.
+		Short: "Run a three-node cluster and crash its leader",
+		Long: `demo starts three nodes on this machine, each in its own process with its own
+data directory and ports. One node writes while another watches, a stale
+update is rejected, and the leader is killed under load. The demo exits with
+status 0 only if no acknowledged write was lost, no rejected write was
+applied, and all three trees are equal.
 
-With --keep the members then stay up to be tried with the other commands, and
-in a browser: its page shows them, and kills, pauses and cuts off any of them.`,
+With --keep, the nodes keep running afterwards. Try the other commands on
+them, or open the web UI to kill, pause and disconnect nodes.`,
 		Example: `  node demo
   node demo --for 1m
   node demo --keep --data ./demo`,
 		Args: arguments(),
 	}
 	cmd.Flags().DurationVar(&flags.writing, "for", defaultWriting,
-		"how long to write while the leader is killed, "+minWriting.String()+" or more")
-	cmd.Flags().BoolVar(&flags.keep, "keep", false, "leave the members running until interrupted")
+		"duration of the leader crash scenario, at least "+minWriting.String())
+	cmd.Flags().BoolVar(&flags.keep, "keep", false, "keep the nodes running until interrupted")
 	cmd.Flags().StringVar(&flags.dir, "data", "",
-		"`folder` for the members' data and logs (default: one that is removed at the end)")
+		"`directory` for the nodes' data and logs (default: a temporary directory)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if flags.writing < minWriting {
 			return usagef(cmd, "--for %v: want %v or more", flags.writing, minWriting)
@@ -84,7 +84,7 @@ func (d *demo) run(cmd *cobra.Command) error {
 	defer release()
 	dir, remove, err := d.folder()
 	if err != nil {
-		return fmt.Errorf("folder for the demo: %w", err)
+		return fmt.Errorf("creating the demo's directory: %w", err)
 	}
 	s := &stage{out: cmd.OutOrStdout(), dir: dir, program: typed(os.Args[0], cmd.Root().Name())}
 	err = d.play(ctx, s)
@@ -95,7 +95,7 @@ func (d *demo) run(cmd *cobra.Command) error {
 	case ctx.Err() != nil && !errors.Is(err, errNotHeld):
 		return errors.Join(errInterrupted, remove())
 	}
-	return &hintedError{err: err, hint: "the logs are " + filepath.Join(dir, "*.log")}
+	return &hintedError{err: err, hint: "see the logs in " + filepath.Join(dir, "*.log")}
 }
 
 // folder makes the folder for the demo, and returns what removes it again, if
@@ -111,7 +111,7 @@ func (d *demo) folder() (dir string, remove func() error, err error) {
 	}
 	entries, err := os.ReadDir(d.dir)
 	if err == nil && len(entries) > 0 {
-		err = &hintedError{err: fmt.Errorf("%s is not empty", d.dir), hint: "give --data a new folder"}
+		err = &hintedError{err: fmt.Errorf("%s is not empty", d.dir), hint: "set --data to a new or empty directory"}
 	}
 	return d.dir, func() error { return nil }, err
 }
@@ -120,8 +120,8 @@ func (d *demo) folder() (dir string, remove func() error, err error) {
 // A scene that cannot go on ends the demo with its error; checks that do not
 // hold are counted, and end it with errNotHeld after the last scene.
 func (d *demo) play(ctx context.Context, s *stage) error {
-	s.say("gstate: three instances of a service share one state tree. Everything below happens in " +
-		"real processes that talk over TCP and keep their data on disk.")
+	s.say("gstate: three nodes share one state tree. Everything below runs in " +
+		"real processes that communicate over TCP and store their data on disk.")
 	if err := s.form(ctx); err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func (d *demo) play(ctx context.Context, s *stage) error {
 		}
 	}
 	if s.broken > 0 {
-		return fmt.Errorf("%w: %d of the checks above", errNotHeld, s.broken)
+		return fmt.Errorf("%w: %d of the checks above failed", errNotHeld, s.broken)
 	}
 	return nil
 }
@@ -157,9 +157,9 @@ func (s *stage) close(kept bool) {
 		return
 	}
 	fmt.Fprintln(s.out)
-	s.say("All of it held: nothing acknowledged was lost, nothing refused was made, and the members agree.")
+	s.say("All checks passed: no acknowledged write was lost, no rejected write was applied, and the nodes agree.")
 	if !kept {
-		s.say("To try them yourself, let them stay: %s demo --keep", s.program)
+		s.say("To keep the cluster running and try it yourself: %s demo --keep", s.program)
 	}
 }
 
@@ -170,15 +170,15 @@ func (s *stage) stayOpen(ctx context.Context) error {
 	signal.Ignore(syscall.SIGPIPE)
 	theatre, err := s.openTheatre()
 	if err != nil {
-		return fmt.Errorf("page of the demo: %w", err)
+		return fmt.Errorf("starting the demo's web UI: %w", err)
 	}
 	defer theatre.close()
 	var bases []string
 	for _, i := range s.instances {
 		bases = append(bases, strings.TrimPrefix(i.base, "http://"))
 	}
-	s.title("The members stay up until you interrupt the demo (Ctrl-C). Try:")
-	s.say("%s in a browser: the live page, with buttons that kill, pause and cut off members", theatre.url)
+	s.title("The nodes keep running until you press Ctrl-C. Try:")
+	s.say("%s in a browser: the web UI, with buttons to kill, pause and disconnect nodes", theatre.url)
 	// What is copied into a shell must stay on its line, however long that is.
 	fmt.Fprintf(s.out, "   export GSTATE_ADDR=%s\n", strings.Join(bases, ","))
 	for _, command := range []string{"status", "top", "tree items", "watch --query 'items[] $key'"} {
@@ -186,6 +186,6 @@ func (s *stage) stayOpen(ctx context.Context) error {
 	}
 	<-ctx.Done()
 	fmt.Fprintln(s.out)
-	s.say("The members are stopping.")
+	s.say("Shutting down the nodes.")
 	return nil
 }

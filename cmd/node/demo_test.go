@@ -33,18 +33,18 @@ func TestDemoHoldsWithRealProcesses(t *testing.T) {
 	}
 	for _, part := range []string{
 		"[ ok ] the cluster was ready after ",
-		"[ ok ] instance c was told of all 8 items, in their order",
-		"[ ok ] 5) It comes after the removal, and is refused: update users.anna: item not found (revision 10).",
-		"[ ok ] 6) No member's tree has changed",
-		"which asks for the keys of all",
-		"A digest is the fingerprint of a whole tree",
+		"[ ok ] node c saw all 8 items, in order",
+		"[ ok ] 5) The update is ordered after the removal, so it is rejected: update users.anna: item not found (revision 10).",
+		"[ ok ] 6) No node's tree has changed",
+		"which selects the keys of all",
+		"A digest is a hash of the whole tree",
 		"is killed (SIGKILL)",
-		"[ ok ] writes went on without ",
-		"is started again. After ",
-		"[ ok ] a has every acknowledged write, no refused one, and nothing else",
-		"[ ok ] all members have the same tree: equal digests at the same revision",
-		"All of it held: nothing acknowledged was lost, nothing refused was made, and the members agree. " +
-			"To try them yourself, let them stay: node demo --keep",
+		"[ ok ] writes continued without ",
+		"is restarted. After ",
+		"[ ok ] a has every acknowledged write, no rejected write, and nothing unexpected",
+		"[ ok ] all nodes have the same tree: equal digests at the same revision",
+		"All checks passed: no acknowledged write was lost, no rejected write was applied, and the nodes agree. " +
+			"To keep the cluster running and try it yourself: node demo --keep",
 	} {
 		if !strings.Contains(onOneLine(got.stdout), part) {
 			t.Errorf("nothing was said of %q in:\n%s", part, got.stdout)
@@ -56,7 +56,7 @@ func TestDemoHoldsWithRealProcesses(t *testing.T) {
 		}
 	}
 	again := runProgram(t.Context(), "", "demo", "--data", dir)
-	again.check(t, exitError, "", dir+" is not empty; give --data a new folder")
+	again.check(t, exitError, "", dir+" is not empty; set --data to a new or empty directory")
 }
 
 // startDemo starts the demo as a process whose temporary folder is dir, and
@@ -68,7 +68,7 @@ func startDemo(t *testing.T, dir string) (demo *running, streams []io.Reader) {
 	demo = startProgram(t, "demo")
 	var members []string
 	for range stageSize {
-		members = append(members, demo.await(t, `member .: (http://.*)$`)[0])
+		members = append(members, demo.await(t, `node .: (http://.*)$`)[0])
 	}
 	demo.await(t, `the cluster was ready`)
 	for _, url := range members {
@@ -120,7 +120,7 @@ func TestInterruptedDemoLeavesNothingBehind(t *testing.T) {
 	demo, streams := startDemo(t, dir)
 	demo.command.Process.Signal(os.Interrupt)
 	checkGone(t, streams, true)
-	if code := demo.wait(); code != exitError || !strings.Contains(demo.stderr.String(), "interrupted before its end") {
+	if code := demo.wait(); code != exitError || !strings.Contains(demo.stderr.String(), "the demo was interrupted") {
 		t.Errorf("exit status %d, stderr %q", code, demo.stderr)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
@@ -132,11 +132,11 @@ func TestDemoThatNobodyReadsLeavesNothingBehind(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("TMPDIR", dir)
 	demo := startProgram(t, "demo")
-	demo.await(t, `Three members form a cluster`)
+	demo.await(t, `Three nodes bootstrap a cluster`)
 	if err := demo.stdout.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if code := demo.wait(); code != exitError || !strings.Contains(demo.stderr.String(), "interrupted before its end") {
+	if code := demo.wait(); code != exitError || !strings.Contains(demo.stderr.String(), "the demo was interrupted") {
 		t.Errorf("exit status %d, stderr %q", code, demo.stderr)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
@@ -148,7 +148,7 @@ func TestDemoThatFailsNamesItsLogs(t *testing.T) {
 	t.Setenv(asProgram, "broken") // for the members
 	dir := filepath.Join(t.TempDir(), "demo")
 	got := runProgram(t.Context(), "", "demo", "--data", dir)
-	if got.code != exitError || !strings.Contains(got.stderr, "member a: the process has ended; the logs are "+dir) {
+	if got.code != exitError || !strings.Contains(got.stderr, "node a: the process exited; see the logs in "+dir) {
 		t.Errorf("exit status %d, stderr %q", got.code, got.stderr)
 	}
 	log, err := os.ReadFile(filepath.Join(dir, "a.log"))

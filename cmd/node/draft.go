@@ -51,21 +51,11 @@ func (d *draft) edit(cmd *cobra.Command) ([]byte, error) {
 			}
 			return text, nil
 		}
-		err = atLine(text, err)
+		err = locateJSONError(text, err)
 		if !confirmed(cmd, fmt.Sprintf("%s: %v\nEdit it again? [Y/n] ", d.file, err)) {
 			return nil, &hintedError{err: err, code: exitUsage}
 		}
 	}
-}
-
-// atLine is an error of tree.ParseJSON with the line in the place of the byte.
-func atLine(text []byte, err error) error {
-	var at int
-	_, what, found := strings.Cut(err.Error(), ": ")
-	if _, unknown := fmt.Sscanf(err.Error(), "json byte %d:", &at); unknown != nil || !found || at > len(text) {
-		return err
-	}
-	return fmt.Errorf("line %d: %s", 1+bytes.Count(text[:at], []byte("\n")), what)
 }
 
 // confirmed asks a question, and reports whether the answer is yes, or nothing. The end
@@ -92,7 +82,7 @@ func openEditor(file string) error {
 	}
 	editor.Stdin, editor.Stdout, editor.Stderr = os.Stdin, os.Stdout, os.Stderr
 	if err := editor.Run(); err != nil {
-		return &hintedError{err: fmt.Errorf("editor %q: %w", name, err), hint: "nothing is written; VISUAL or EDITOR names the editor"}
+		return &hintedError{err: fmt.Errorf("editor %q: %w", name, err), hint: "nothing was written; set VISUAL or EDITOR to your editor"}
 	}
 	return nil
 }
@@ -108,14 +98,14 @@ func (d *draft) kept(path tree.Path, err error) error {
 		return errors.Join(err, os.Remove(d.file))
 	}
 	quoted := "'" + strings.ReplaceAll(path.String(), "'", `'\''`) + "'"
-	hint := fmt.Sprintf("compare it: node get %[1]s | diff %[2]s -; write it: node replace %[1]s - <%[2]s", quoted, d.file)
+	hint := fmt.Sprintf("to compare: node get %[1]s | diff %[2]s -; to overwrite: node replace %[1]s - <%[2]s", quoted, d.file)
 	code, _ := explain(err)
 	switch code {
 	case exitConflict:
-		err = fmt.Errorf("%s has changed meanwhile", path)
+		err = fmt.Errorf("%s was modified while you were editing", path)
 	case exitNotFound:
-		err = fmt.Errorf("%s was removed meanwhile", path)
-		hint = fmt.Sprintf("write it: node insert %s - <%s", quoted, d.file)
+		err = fmt.Errorf("%s was removed while you were editing", path)
+		hint = fmt.Sprintf("to recreate it: node insert %s - <%s", quoted, d.file)
 	}
-	return &hintedError{err: fmt.Errorf("%w; your text is in %s", err, d.file), hint: hint, code: code}
+	return &hintedError{err: fmt.Errorf("%w; your changes are saved in %s", err, d.file), hint: hint, code: code}
 }

@@ -18,13 +18,14 @@ func newEditCommand() *cobra.Command {
 	var flags calling
 	cmd := &cobra.Command{
 		Use:   "edit PATH",
-		Short: "Change a value in your editor",
-		Long: `edit opens the value at PATH as JSON in the editor of VISUAL or EDITOR, and
-makes the item equal to the text when the editor ends. Nothing is written if
-the text is unchanged or empty.
+		Short: "Edit a value in your editor",
+		Long: `edit opens the value at PATH as JSON in $VISUAL or $EDITOR, and overwrites
+the item when the editor exits. Nothing is written if the text is unchanged
+or empty.
 
-If the item has changed meanwhile, the write is refused with status 5. Whenever
-a write fails, the text stays in its file, and the error says where that is.`,
+If the item was modified while you were editing, the write is rejected with
+status 5. If the write fails for any reason, your changes stay in a temporary
+file that the error names.`,
 		Example: `  node edit settings
   EDITOR='code --wait' node edit users.anna`,
 		Args:              arguments("PATH"),
@@ -34,7 +35,7 @@ a write fails, the text stays in its file, and the error says where that is.`,
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		path, err := tree.ParsePath(args[0])
 		if err == nil && len(path) == 0 {
-			err = errors.New("the root cannot be replaced: edit what stands beneath it")
+			err = errors.New("the root cannot be replaced: edit one of its children")
 		}
 		if err != nil {
 			return usagef(cmd, "PATH: %w", err)
@@ -69,7 +70,7 @@ func (c *calling) edit(cmd *cobra.Command, path tree.Path) error {
 			header: http.Header{"If-Match": {strconv.FormatUint(found.Modified, 10)}},
 		})
 	} else if err == nil {
-		_, err = fmt.Fprintln(cmd.OutOrStdout(), "unchanged, nothing is written")
+		_, err = fmt.Fprintln(cmd.OutOrStdout(), "unchanged, nothing was written")
 	}
 	if err != nil {
 		return text.kept(path, err)

@@ -54,7 +54,7 @@ type nothingError struct {
 }
 
 // Error returns what the query has found.
-func (e *nothingError) Error() string { return "nothing is there" }
+func (e *nothingError) Error() string { return "not found" }
 
 // usageError is a command line that cannot be understood, or a value in it that
 // no node would take.
@@ -120,24 +120,24 @@ type outcome struct {
 // stable, as the exit statuses are; what a later release adds counts as
 // exitError.
 var outcomes = map[string]outcome{
-	"not_found":       {exitNotFound, "see what is there with 'node tree'"},
-	"exists":          {exitExists, "change it with 'node update', or do either with 'node set'"},
-	"conflict":        {exitConflict, "read it again with 'node get --json' and decide anew with its \"modified\""},
-	"majority":        {exitConflict, "see with 'node members' who answers, and bring back another voter first"},
-	"wrong_kind":      {exitWrongKind, "look at the item with 'node get': the operation is for another kind"},
-	"given_up":        {exitGivenUp, "make it again, if it is still wanted"},
+	"not_found":       {exitNotFound, "list existing items with 'node tree'"},
+	"exists":          {exitExists, "use 'node update' to change it, or 'node set' to create or change it"},
+	"conflict":        {exitConflict, "read it again with 'node get --json' and retry with its \"modified\" revision"},
+	"majority":        {exitConflict, "check which members are reachable with 'node members', and restore another voter first"},
+	"wrong_kind":      {exitWrongKind, "check the item with 'node get': the operation needs a different type"},
+	"given_up":        {exitGivenUp, "it is safe to retry the write"},
 	"invalid":         {exitUsage, ""},
-	"too_large":       {exitUsage, "split a value over several paths, and let a query ask for less"},
-	"unauthenticated": {exitForbidden, "say who you are with --certs or --token-file"},
-	"forbidden":       {exitForbidden, "the policy of the nodes has to allow it: see 'node token --help'"},
-	"quota":           {exitUnavailable, "remove something there, or raise the quota: see 'node quotas'"},
-	"level":           {exitUnavailable, "upgrade the member that it names: 'node status --json' tells what each knows"},
-	"no_leader":       {exitUnavailable, "a majority of the members must be up: look with 'node status'"},
+	"too_large":       {exitUsage, "split the value across several paths, or narrow the query"},
+	"unauthenticated": {exitForbidden, "authenticate with --certs or --token-file"},
+	"forbidden":       {exitForbidden, "grant the permission in the nodes' policy file: see 'node token --help'"},
+	"quota":           {exitUnavailable, "remove items or raise the quota: see 'node quotas'"},
+	"level":           {exitUnavailable, "upgrade that member: 'node status --json' shows the feature level that each node supports"},
+	"no_leader":       {exitUnavailable, "a quorum of the voters must be up: check with 'node status'"},
 	"busy":            {exitUnavailable, "try again later"},
-	"closed":          {exitUnavailable, "give the --addr of another member"},
-	"timeout":         {exitUnavailable, "try again, or allow more with --timeout"},
-	"outcome_unknown": {exitUnknown, "ask with 'node outcome', or read the item before you write again"},
-	"internal":        {exitError, "look into the log of the node"},
+	"closed":          {exitUnavailable, "set --addr to another node"},
+	"timeout":         {exitUnavailable, "try again, or increase --timeout"},
+	"outcome_unknown": {exitUnknown, "check with 'node outcome', or read the item before you retry"},
+	"internal":        {exitError, "check the node's log"},
 }
 
 // notFound is the outcome of a call that has found nothing at a path.
@@ -157,7 +157,7 @@ func aboveHint(path string) string {
 	if dot < 0 || strings.ContainsFunc(path, special) {
 		return ""
 	}
-	return "see what is there with 'node tree " + path[:dot] + "'"
+	return "list existing items with 'node tree " + path[:dot] + "'"
 }
 
 // slashHint is the next step after nothing was found at a path, the text of one
@@ -175,7 +175,7 @@ func slashHint(path string) string {
 	if len(parted) == 0 {
 		return ""
 	}
-	return "keys are joined by dots: " + parted.String()
+	return "separate keys with dots: " + parted.String()
 }
 
 // outcomeOf classifies the errors of calls to a node. The order counts: that a
@@ -196,13 +196,13 @@ func outcomeOf(err error) outcome {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	switch {
 	case errors.Is(err, cluster.ErrInUse):
-		return outcome{exitError, "stop the member first, or take a copy of its folder"}
+		return outcome{exitError, "stop the node first, or use a copy of its data directory"}
 	case untrusted:
 		return outcome{exitUnavailable, certsHint}
 	case errors.Is(err, context.Canceled): // interrupted by the user, who knows
 		return outcome{code: exitError}
 	case notSent || isLost:
-		return outcome{exitUnavailable, "is a node running there? start one with 'node run', or name it with --addr"}
+		return outcome{exitUnavailable, "is a node running at that address? start one with 'node run', or set --addr"}
 	}
 	return outcome{code: exitError}
 }

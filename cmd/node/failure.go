@@ -79,7 +79,7 @@ func isDecision(err error) bool {
 }
 
 // certsHint is what to do where nodes and caller do not come to speak TLS.
-const certsHint = "give --certs the folder of a client, which 'node certs' makes"
+const certsHint = "set --certs to a client directory created by 'node certs'"
 
 // readProblem makes the error of an answer that is not a success. A failure
 // that does not have the form of a node's answer, such as that of a proxy
@@ -91,9 +91,9 @@ func readProblem(base string, r request, response *http.Response, body []byte) e
 		return &p
 	}
 	if bytes.Contains(body, []byte("HTTP request to an HTTPS server")) { // as net/http says it
-		return &hintedError{err: fmt.Errorf("%s is called by HTTP and wants HTTPS", base), hint: certsHint}
+		return &hintedError{err: fmt.Errorf("%s requires HTTPS, but the request used HTTP", base), hint: certsHint}
 	}
-	err := fmt.Errorf("answered %s, which is not the answer of a gstate node", response.Status)
+	err := fmt.Errorf("returned %s, which is not a gstate response", response.Status)
 	if response.StatusCode >= http.StatusInternalServerError {
 		return &lostError{base: base, write: r.write, err: err}
 	}
@@ -131,7 +131,7 @@ type lostError struct {
 func (e *lostError) Error() string {
 	text := e.base + ": " + causeOf(e.err).Error()
 	if e.write {
-		return "outcome unknown, the answer was lost: " + text
+		return "outcome unknown, the response was lost: " + text
 	}
 	return text
 }

@@ -17,18 +17,18 @@ func newInspectCommand() *cobra.Command {
 	var entries int
 	cmd := &cobra.Command{
 		Use:   "inspect DIR",
-		Short: "Show what the data folder of a stopped member has",
-		Long: `inspect shows the member's identity, its term and vote, snapshots, sessions of
-instances, and the last entries of its log with what they write. It changes
-nothing. The member must not run, or DIR be a copy. If something is damaged, it
-says what and ends with status 1.`,
+		Short: "Show the contents of a stopped node's data directory",
+		Long: `inspect shows a node's identity, term and vote, snapshots, sessions, and the
+last log entries with their writes. It changes nothing. Stop the node first,
+or inspect a copy of DIR. If anything is corrupt, inspect reports it and
+exits with status 1.`,
 		Example: `  node inspect data/a
   node inspect data/a --entries -1 --json | jq .entries`,
 		Args:              arguments("DIR"),
 		ValidArgsFunction: completeFolder,
 	}
-	cmd.Flags().IntVar(&entries, "entries", 20, "show so many of the last entries, -1 for all")
-	cmd.Flags().BoolVar(&asJSON, jsonFlag, false, "print it as one JSON object")
+	cmd.Flags().IntVar(&entries, "entries", 20, "number of log entries to show, from the end; -1 shows all")
+	cmd.Flags().BoolVar(&asJSON, jsonFlag, false, "print one JSON object")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var last []cluster.FolderEntry
 		found, err := cluster.Inspect(args[0], storageOf(args[0]), func(e cluster.FolderEntry) {
@@ -48,7 +48,7 @@ says what and ends with status 1.`,
 			_, err = io.WriteString(cmd.OutOrStdout(), folderText(found, last))
 		}
 		if err == nil && len(found.Damage) > 0 {
-			err = fmt.Errorf("%s is damaged", args[0])
+			err = fmt.Errorf("%s is corrupt", args[0])
 		}
 		return err
 	}
@@ -59,7 +59,7 @@ says what and ends with status 1.`,
 func folderText(f cluster.Folder, entries []cluster.FolderEntry) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { b.WriteString(visible(fmt.Sprintf(format, args...)) + "\n") }
-	line("member %q of cluster %q (%s), formed by %s", f.ID, f.Cluster, f.ClusterID, strings.Join(f.Founders, ", "))
+	line("member %q of cluster %q (%s), initial members %s", f.ID, f.Cluster, f.ClusterID, strings.Join(f.Founders, ", "))
 	line("term %d, voted for %q in term %d", f.Term, f.VotedFor, f.VotedIn)
 	line("state as of entry %d: revision %d, %d items, digest %v", f.Applied, f.Tree.Revision(), f.Tree.Len(), f.Tree.Digest())
 	for _, s := range f.Snapshots {
@@ -70,14 +70,14 @@ func folderText(f cluster.Folder, entries []cluster.FolderEntry) string {
 		line("snapshot up to entry %d of term %d: revision %d, %d items, %s, members %s", s.Index, s.Term, s.Revision, s.Items, byteSize(s.Bytes), strings.Join(s.Members, ", "))
 	}
 	for _, s := range f.Sessions {
-		line("session %d: last used by entry %d, %d answers kept from write %d on", s.ID, s.Used, s.Answers, s.Floor)
+		line("session %d: last used by entry %d, %d results retained from write %d", s.ID, s.Used, s.Answers, s.Floor)
 	}
 	line("log with entries %d to %d", f.First, f.Last)
 	for _, e := range entries {
 		line("%s", entryText(e))
 	}
 	for _, damage := range f.Damage {
-		line("damaged: %v", damage)
+		line("corrupt: %v", damage)
 	}
 	return b.String()
 }

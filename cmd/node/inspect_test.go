@@ -43,7 +43,7 @@ func TestInspectShowsAFolderAndItsDamage(t *testing.T) {
 	if err := os.Truncate(filepath.Join(folder, "raft.db"), 5000); err != nil {
 		t.Fatal(err)
 	}
-	if r := runProgram(t.Context(), "", "inspect", folder); r.code != exitError || !strings.Contains(r.stdout, "\ndamaged: ") {
+	if r := runProgram(t.Context(), "", "inspect", folder); r.code != exitError || !strings.Contains(r.stdout, "\ncorrupt: ") {
 		t.Errorf("of a damaged folder: status %d, %s%s", r.code, r.stdout, r.stderr)
 	}
 	runProgram(t.Context(), "", "inspect", t.TempDir()).check(t, exitError, "", "is no data folder")

@@ -66,7 +66,7 @@ func cast(dir string) ([]*instance, error) {
 func (i *instance) start() (err error) {
 	i.process, err = startProcess(i.log, i.arguments...)
 	if err != nil {
-		return fmt.Errorf("start of member %s: %w", i.id, err)
+		return fmt.Errorf("starting node %s: %w", i.id, err)
 	}
 	return nil
 }
@@ -78,7 +78,7 @@ func (i *instance) waitReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, late)
 	defer cancel()
 	if err := i.process.waitReady(ctx); err != nil {
-		return fmt.Errorf("member %s: %w", i.id, err)
+		return fmt.Errorf("node %s: %w", i.id, err)
 	}
 	return nil
 }
@@ -118,7 +118,7 @@ func (i *instance) query(ctx context.Context, r request, into any) (uint64, erro
 		return answer.Revision, err
 	}
 	if err := json.Unmarshal(answer.Result, into); err != nil {
-		return 0, fmt.Errorf("result of %s is not understood: %w", r.body, err)
+		return 0, fmt.Errorf("cannot decode the result of %s: %w", r.body, err)
 	}
 	return answer.Revision, nil
 }

@@ -48,7 +48,7 @@ func (c *client) children(ctx context.Context, path tree.Path, parameters url.Va
 	}
 	var found listing
 	if err := json.Unmarshal(body, &found); err != nil {
-		return listing{}, fmt.Errorf("list is not understood: %w", err)
+		return listing{}, fmt.Errorf("cannot decode the list of children: %w", err)
 	}
 	found.Item.Children = found.Children
 	return found, nil

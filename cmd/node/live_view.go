@@ -129,7 +129,7 @@ func (v *liveView) goneRows() []row {
 	var rows []row
 	for i, gone := range v.gone {
 		if i == maxGoneRows-1 && len(v.gone) > maxGoneRows {
-			return append(rows, row{rowGone, fmt.Sprintf("and %d more went", len(v.gone)-i)})
+			return append(rows, row{rowGone, fmt.Sprintf("and %d more removed", len(v.gone)-i)})
 		}
 		rows = append(rows, row{rowGone, gone.String()})
 	}

@@ -61,7 +61,7 @@ users: revision 5, unchanged for 2s, from http://n
 `},
 		{"one that went by itself", came(6, `{"anna":{"age":42,"tags":["b"]},"bert":{"age":7.0}}`, expelled{"users.carl", 6, "lease"}), `
 users: revision 6, unchanged for 2s, from http://n
-! users.carl: its time was over
+! users.carl: lease expired
   anna:
     age: 42
     tags:
@@ -120,9 +120,9 @@ func TestLiveViewFitsIntoTheTerminal(t *testing.T) {
 	}{
 		{35, 24, `
 the root: revision 2, unchanged fo…
-! a: its time was over
-! b: what kept it was removed
-! and 2 more went
+! a: lease expired
+! b: owner was removed
+! and 2 more removed
   a: 1
   b: 2
   c: 3
@@ -133,15 +133,15 @@ the root: revision 2, unchanged fo…
 `},
 		{60, 8, `
 the root: revision 2, unchanged for 1m0s, from no node
-! a: its time was over
-! b: what kept it was removed
-! and 2 more went
+! a: lease expired
+! b: owner was removed
+! and 2 more removed
   a: 1
   b: 2
   c: 3
   … 4 more lines, 4 of them changed
 `},
-		{12, 2, "\nthe root: r…\n! a: its ti…\n"},
+		{12, 2, "\nthe root: r…\n! a: lease …\n"},
 		{1, 1, "\n…\n"},
 		{0, 0, "\n…\n"},
 		{-1, -5, "\n…\n"},

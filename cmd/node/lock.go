@@ -36,30 +36,36 @@ func newLockCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "lock [flags] PATH -- COMMAND [ARGS...]",
 		Short: "Run a command while holding a lock",
-		Long: `lock takes the lock at PATH, runs COMMAND, and gives the lock back when COMMAND
-has ended. All who want the lock stand in line, in the order in which they
-came; it is the same lock as recipe.Mutex has at that path. PATH belongs to the
-lock: what else stands beneath it is taken for somebody in line.
+		Long: `lock acquires the lock at PATH, runs COMMAND, and releases the lock when
+COMMAND exits. Waiters acquire the lock in order of arrival. It is the same
+lock as a recipe.Mutex at that path. Store nothing else below PATH: every
+child counts as a queue entry.
 
-COMMAND has GSTATE_LOCK_PATH and GSTATE_LOCK_TOKEN in its environment. A write
-with --if-held "$GSTATE_LOCK_PATH:$GSTATE_LOCK_TOKEN" is refused once another
-has the lock, however late it comes. The token rises with each holder; a store
-outside of the tree is protected by refusing a token less than one it has seen.
+COMMAND gets GSTATE_LOCK_PATH and the fencing token GSTATE_LOCK_TOKEN in its
+environment. A write with --if-held "$GSTATE_LOCK_PATH:$GSTATE_LOCK_TOKEN" is
+rejected once another process holds the lock, however late the write arrives.
+The token increases with each holder. To protect an external store, make it
+reject any token lower than the highest it has seen.
 
-The place in line is a lease that is refreshed three times in each --ttl. When
-lock dies, the next one has the lock about a ttl later. When the lease cannot
-be refreshed, COMMAND gets SIGTERM before another can have the lock, and soon
-after it SIGKILL.
+The queue entry is a lease that is refreshed three times per --ttl. If this
+process dies, the next waiter acquires the lock after about one TTL. If the
+lease cannot be refreshed, COMMAND gets SIGTERM and then SIGKILL before
+another process can acquire the lock.
 
-COMMAND has the input and output of lock, and a process group of its own that
-ends with it; signals are passed to that group. Only in the foreground of a
-terminal it stays in the group of lock, so that it may use the terminal, whose
-Ctrl-C reaches it by itself.
+COMMAND inherits standard input and output. It runs in its own process group,
+which receives forwarded signals and is terminated when COMMAND exits. In the
+foreground of a terminal, COMMAND stays in the current process group instead,
+so that it can use the terminal and receives Ctrl-C directly.
 
-Exit status: that of COMMAND, 128+n if signal n ended it; 124 others had the
-lock for as long as --wait allows, 125 the lock was lost before COMMAND ended,
-126 COMMAND cannot be run, 127 it is not found. Else COMMAND was not started,
-and the status is that of every other command of this program.`,
+Exit status: that of COMMAND, or 128+n if signal n terminated it, or:
+
+  124  the lock was not acquired within --wait
+  125  the lock was lost before COMMAND exited
+  126  COMMAND cannot be run
+  127  COMMAND was not found
+
+If another error prevents COMMAND from starting, the program's usual exit
+statuses apply.`,
 		Example: `  node lock locks.nightly -- ./nightly.sh --full
   node lock locks.nightly --wait 0 -- ./nightly.sh
   node lock locks.deploy --ttl 30s --wait 10m -- sh -c '
@@ -74,9 +80,9 @@ and the status is that of every other command of this program.`,
 		},
 		DisableFlagsInUseLine: true,
 	}
-	cmd.Flags().DurationVar(&flags.ttl, "ttl", recipe.DefaultTTL, "how long others wait when this process dies; 1s at least")
+	cmd.Flags().DurationVar(&flags.ttl, "ttl", recipe.DefaultTTL, "lease duration: how long the lock stays held if this process dies; at least 1s")
 	cmd.Flags().DurationVar(&flags.wait, "wait", 0,
-		"how long to wait for others who have the lock; 0 is not at all (default without a limit)")
+		"maximum time to wait for the lock; 0 does not wait (default: no limit)")
 	flags.registerNodes(cmd)
 	cmd.RunE = flags.run
 	return cmd
@@ -90,7 +96,7 @@ func lockArguments(cmd *cobra.Command, args []string) error {
 	case len(args) == 0 || dash == 0:
 		return usagef(cmd, "lock needs PATH before -- COMMAND: PATH is missing")
 	case dash > 1:
-		return usagef(cmd, "lock needs only PATH before --: %q is too much", args[1])
+		return usagef(cmd, "lock takes only PATH before --: unexpected argument %q", args[1])
 	case len(args) == 1:
 		return usagef(cmd, "lock needs -- COMMAND after PATH: COMMAND is missing")
 	case dash < 0:

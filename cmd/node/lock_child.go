@@ -80,5 +80,5 @@ func (c *child) status() (int, error) {
 	if _, ok := errors.AsType[*exec.ExitError](c.err); ok || c.err == nil {
 		return exitStatus(c.command.ProcessState), nil
 	}
-	return 0, fmt.Errorf("input or output of COMMAND: %w", c.err)
+	return 0, fmt.Errorf("copying the input or output of COMMAND: %w", c.err)
 }

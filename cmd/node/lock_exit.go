@@ -45,13 +45,13 @@ func statusError(status int) error {
 // cannotRun is the error of a command that did not start.
 func cannotRun(err error) error {
 	if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
-		return &hintedError{fmt.Errorf("COMMAND is not found: %w", err), "give its path, or look at PATH", exitNoCommand}
+		return &hintedError{fmt.Errorf("COMMAND not found: %w", err), "use its full path, or check $PATH", exitNoCommand}
 	}
-	return &hintedError{fmt.Errorf("COMMAND cannot be run: %w", err), "look at its rights and its first line", exitCannotRun}
+	return &hintedError{fmt.Errorf("COMMAND cannot be run: %w", err), "check its permissions and its #! line", exitCannotRun}
 }
 
 // lockLost is the error of a lock that did not last as long as the command.
 func lockLost(path tree.Path, cause error) error {
 	return &hintedError{fmt.Errorf("lock %s was lost while COMMAND ran: %w", path, cause),
-		"another may have had it by then: look at what COMMAND has left half done", exitLockLost}
+		"another process may have acquired it: check for work that COMMAND left unfinished", exitLockLost}
 }

@@ -175,7 +175,7 @@ func TestPlaceThatIsLostInLineIsTakenAnew(t *testing.T) {
 		t.Error("the place is the same")
 	}
 	unlock(t, held)
-	(<-waiting).check(t, exitOK, "mine\n", "the place in line was lost, and is taken anew at its end: its item is gone")
+	(<-waiting).check(t, exitOK, "mine\n", "lost the queue entry, rejoining at the end of the queue: its queue entry is gone")
 	node.checkFree(t)
 }
 
@@ -192,7 +192,7 @@ func TestRemovedLockEndsItsCommand(t *testing.T) {
 	}
 	holding.await(t, "terminated")
 	if code := holding.wait(); code != exitLockLost || !strings.Contains(holding.stderr.String(),
-		"lock locks.report was lost while COMMAND ran: its item is gone") {
+		"lock locks.report was lost while COMMAND ran: its queue entry is gone") {
 		t.Errorf("status %d, stderr %s", code, holding.stderr)
 	}
 }
@@ -205,7 +205,7 @@ func TestLockThatWasRemovedIsNotTakenForHeldAtItsEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	io.WriteString(holding.input.(io.Writer), "\n")
-	if code := holding.wait(); code != exitLockLost || !strings.Contains(holding.stderr.String(), "its item is gone") {
+	if code := holding.wait(); code != exitLockLost || !strings.Contains(holding.stderr.String(), "its queue entry is gone") {
 		t.Errorf("status %d, stderr %s", code, holding.stderr)
 	}
 }
@@ -314,7 +314,7 @@ func TestWaiterReadsNoTreeFromBeforeItsPlace(t *testing.T) {
 		}
 		node.handler.ServeHTTP(w, r)
 	})
-	lock(soon(t), server.URL, "--wait", "100ms", "--", "echo", "never").check(t, exitNotGot, "", "not got")
+	lock(soon(t), server.URL, "--wait", "100ms", "--", "echo", "never").check(t, exitNotGot, "", "not acquired")
 	for _, what := range []string{"list", "watch"} {
 		if revision, err := strconv.ParseUint(<-asked, 10, 64); err != nil || revision <= held.Token() {
 			t.Errorf("a %s from revision %d on was asked for, the holder has token %d", what, revision, held.Token())

@@ -22,9 +22,9 @@ const withdrawTime = 2 * time.Second
 
 var (
 	// errWaited is the cause of a waiting that has taken as long as it may.
-	errWaited = errors.New("not got in the time of --wait")
+	errWaited = errors.New("not acquired within --wait")
 	// errPlaceGone: the cluster does not have the item any more.
-	errPlaceGone = errors.New("its item is gone: the lease has ended, or somebody has removed it")
+	errPlaceGone = errors.New("its queue entry is gone: the lease expired or the entry was removed")
 )
 
 // lockLine is the line at the path of a lock, in the form of cluster/recipe:
@@ -56,7 +56,7 @@ func (l *lockLine) enter(ctx context.Context, deadline time.Time) (*place, error
 		case lost == nil || errors.Is(err, errWaited):
 			return nil, fmt.Errorf("lock %s: %w", l.path, err)
 		}
-		l.note("lock %s: the place in line was lost, and is taken anew at its end: %w", l.path, lost)
+		l.note("lock %s: lost the queue entry, rejoining at the end of the queue: %w", l.path, lost)
 	}
 }
 
@@ -79,7 +79,7 @@ func (l *lockLine) stand(ctx context.Context, deadline time.Time) (p *place, los
 // giveUp leaves the line.
 func (l *lockLine) giveUp(p *place) {
 	if err := p.release(); err != nil && !errors.Is(err, errPlaceGone) {
-		l.note("lock %s: the place in line could not be given up, and ends within %v: %w", l.path, l.ttl, err)
+		l.note("lock %s: could not remove the queue entry, which expires within %v: %w", l.path, l.ttl, err)
 	}
 }
 
@@ -180,7 +180,7 @@ func (l *lockLine) list(ctx context.Context, parameters url.Values) ([]standing,
 		Children []standing      `json:"children"`
 	}
 	if err := json.Unmarshal(body, &listed); err != nil {
-		return nil, fmt.Errorf("answer is not understood: %w", err)
+		return nil, fmt.Errorf("cannot decode the response: %w", err)
 	}
 	var values map[string]json.RawMessage
 	_ = json.Unmarshal(listed.Value, &values) // they are for people only
@@ -231,9 +231,9 @@ func (l *lockLine) await(ctx context.Context, p *place, deadline time.Time) erro
 func notGot(before []standing) error {
 	more := ""
 	if others := len(before) - 1; others > 0 {
-		more = fmt.Sprintf(", and %d more stand in line before", others)
+		more = fmt.Sprintf(", with %d more waiting ahead", others)
 	}
-	return &hintedError{fmt.Errorf("%w: %s has it%s", errWaited, before[0].who, more), "try again, or allow more with --wait", exitNotGot}
+	return &hintedError{fmt.Errorf("%w: held by %s%s", errWaited, before[0].who, more), "try again, or increase --wait", exitNotGot}
 }
 
 // before returns who stands before the place in a tree that has the revision,

@@ -47,7 +47,7 @@ func runLocked(
 	case lost == nil && errors.Is(released, errPlaceGone):
 		lost = released
 	case released != nil && lost == nil:
-		note("lock %s could not be given back, and ends within %v: %w", path, held.ttl, released)
+		note("lock %s could not be released and expires within %v: %w", path, held.ttl, released)
 	}
 	if lost != nil {
 		return lockLost(path, lost)

@@ -35,9 +35,9 @@ func TestLockEndsWithTheStatusOfItsCommand(t *testing.T) {
 		{"a status of this program's own", []string{"sh", "-c", "exit 124"}, 124, "", ""},
 		{"a signal", []string{"sh", "-c", "kill -TERM $$"}, 128 + 15, "", ""},
 		{"a kill", []string{"sh", "-c", "kill -KILL $$"}, 128 + 9, "", ""},
-		{"no such command", []string{"no-such-command"}, 127, "", `COMMAND is not found: exec: "no-such-command"`},
-		{"no such file", []string{script + "s"}, 127, "", "COMMAND is not found: "},
-		{"a file whose shell is not there", []string{script}, 127, "", "COMMAND is not found: "},
+		{"no such command", []string{"no-such-command"}, 127, "", `COMMAND not found: exec: "no-such-command"`},
+		{"no such file", []string{script + "s"}, 127, "", "COMMAND not found: "},
+		{"a file whose shell is not there", []string{script}, 127, "", "COMMAND not found: "},
 		{"a file that is no program", []string{plain}, 126, "", "COMMAND cannot be run: "},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -172,7 +172,7 @@ func TestLockThatIsNotGotInTime(t *testing.T) {
 			node := openLockNode(t)
 			held := node.mutex(t)
 			lock(soon(t), node.url, "--wait", wait, "--", "echo", "never").
-				check(t, exitNotGot, "", "node: lock locks.report: not got in the time of --wait: "+held.Path()[2]+" has it; try again")
+				check(t, exitNotGot, "", "node: lock locks.report: not acquired within --wait: held by "+held.Path()[2]+"; try again")
 			if node.places() != 1 {
 				t.Errorf("%d stand in line, want the holder alone", node.places())
 			}
@@ -191,7 +191,7 @@ func TestLockThatIsNotGotNamesItsHolder(t *testing.T) {
 		t.Fatal(err)
 	}
 	lock(soon(t), node.url, "--wait", "0", "--", "true").
-		check(t, exitNotGot, "", fmt.Sprintf("%s, process %d: sh has it", host, running.command.Process.Pid))
+		check(t, exitNotGot, "", fmt.Sprintf("held by %s, process %d: sh;", host, running.command.Process.Pid))
 	running.input.Close()
 	if code := running.wait(); code != 1 { // read has met the end of its input
 		t.Errorf("status %d, stderr %s", code, running.stderr)
@@ -205,7 +205,7 @@ func TestLockWithNonsenseIsAUsageError(t *testing.T) {
 		{"no command", "a", "lock needs -- COMMAND after PATH: COMMAND is missing"},
 		{"no command behind the dashes", "a --", "COMMAND is missing"},
 		{"no dashes", "a true", `lock needs -- before COMMAND: it is missing before "true"`},
-		{"two paths", "a b -- true", `lock needs only PATH before --: "b" is too much`},
+		{"two paths", "a b -- true", `lock takes only PATH before --: unexpected argument "b"`},
 		{"a path that is none", "a..b -- true", "PATH: path byte 2"},
 		{"a path that no URL can name", `a."" -- true`, "has an empty key"},
 		{"a ttl that is too short", "a --ttl 900ms -- true", "--ttl 900ms: want 1s or more"},

@@ -79,25 +79,25 @@ func TestUsageErrorsNameTheMistakeAndTheHelp(t *testing.T) {
 		{"an unknown command below another", "members promot", `unknown command "promot": did you mean promote?; see: node members --help`},
 		{"a missing path", "get", `get needs PATH: PATH is missing`},
 		{"a missing value", "set users", `set needs PATH and VALUE: VALUE is missing; see: node set --help`},
-		{"too many arguments", "remove a b", `remove needs only PATH: "b" is too much`},
+		{"too many arguments", "remove a b", `remove takes only PATH: unexpected argument "b"`},
 		{"arguments where none belong", "status now", `status takes no arguments, got ["now"]`},
 		{"a dot for the root", "tree .", `PATH: path ".": the root is the empty text`},
 		{"a path that is none", "get a..b", `PATH: path byte 2: key "" must be quoted`},
 		{"a path that no URL can name", `get a.""`, `path a."" has an empty key`},
-		{"a value that is no JSON", "set a hello", `VALUE is not JSON (a text needs its quotes: '"text"')`},
+		{"a value that is no JSON", "set a hello", `VALUE is not valid JSON (a string needs double quotes: '"text"')`},
 		{"a value with a reserved key", `set a {"_":1}`, `VALUE: `},
 		{"a shape that is none", `query [1]`, `SHAPE: query`},
 		{"a query path that is none", `query 1 --path a..b`, `--path: path byte 2`},
 		{"an unknown read level", "get a --read sometimes", `--read sometimes: want local or linearizable`},
 		{"a revision that is no number", "update a 1 --if-unmodified new", `invalid argument "new"`},
-		{"an address that is none", "get a --addr ftp://there", `--addr: "ftp://there" is not the address of a node`},
-		{"no address", "get a --addr=", `--addr: no address of a node is given`},
+		{"an address that is none", "get a --addr ftp://there", `--addr: "ftp://there" is not a valid node address`},
+		{"no address", "get a --addr=", `--addr: at least one node address is required`},
 		{"a timeout too long for a node", "get a --timeout 1h", `--timeout 1h0m0s: want 1ms to 1m0s`},
 		{"watch without a subject", "watch", `watch needs either one PATH or --query`},
 		{"watch with two subjects", `watch a --query 1`, `watch needs either one PATH or --query`},
 		{"watch with a wrong shape", `watch --query [nonsense]`, `--query: query column 10: want one of the operators`},
 		{"a query in JSON with a mistake", `query {"a":{"_":"keys"}}`, `SHAPE: query a._: want 1, "$value" or an object`},
-		{"a query with a path, and another one", `query users{} --path a`, `--path: the shape begins with a path too`},
+		{"a query with a path, and another one", `query users{} --path a`, `--path cannot be combined with a query that starts with a path`},
 		{"watch of a path that is none", `watch a..b`, `PATH: path byte 2`},
 		{"a demo too short to show anything", "demo --for 1s", `--for 1s: want 3s or more`},
 	}
@@ -134,7 +134,7 @@ func TestEveryCommandHasHelpWithAnExample(t *testing.T) {
 
 func TestShellCompletionKnowsCommandsAndReadLevels(t *testing.T) {
 	tests := []struct{ name, args, want string }{
-		{"commands", "__complete in", "insert\tStore a value where nothing stands yet\n"},
+		{"commands", "__complete in", "insert\tCreate an item that must not exist yet\n"},
 		{"read levels", "__complete get --read ", "local\nlinearizable\n"},
 	}
 	for _, test := range tests {

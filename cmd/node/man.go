@@ -16,10 +16,10 @@ import (
 func newManCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "man DIR",
-		Short: "Write the manual pages of all commands into a folder",
-		Long: `man writes a manual page for each command into DIR, which it makes if it is
-missing. They are of section 1: man(1) finds them in the folder man1 of each
-folder in MANPATH, and in that of /usr/local/share/man.`,
+		Short: "Write man pages for all commands to a directory",
+		Long: `man writes a section 1 manual page for each command to DIR, creating DIR if
+needed. man(1) looks for them in the man1 subdirectory of each MANPATH entry
+and of /usr/local/share/man.`,
 		Example: `  node man /usr/local/share/man/man1
   node man pages && man ./pages/node-get.1`,
 		Args:              arguments("DIR"),

@@ -16,13 +16,13 @@ import (
 func newMembersCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "members",
-		Short: "List the members of a cluster, and change them",
-		Long: `members lists who belongs to the cluster, as the node that is asked knows
-it. The leader also knows when each of the others has answered last, and how
-many entries of the log it is behind: give --addr the leader's URL to see that.
+		Short: "List or change the members of a cluster",
+		Long: `members lists the cluster's members, as known to the node that is queried.
+Only the leader knows when each member last responded and how many log
+entries it is behind: set --addr to the leader to see those columns.
 
-The commands below it change the members. Each says what is to be so, on any
-node, returns when that is committed, and may be repeated.`,
+The subcommands change the membership. They work on any node, return when the
+change is committed, and are idempotent.`,
 		Example: `  node members
   node members remove c
   node members promote d`,
@@ -40,10 +40,10 @@ node, returns when that is committed, and may be repeated.`,
 		return flags.printMembers(cmd, request{method: http.MethodGet, path: "/v1/members"})
 	}
 	cmd.AddCommand(
-		newMemberCommand("promote", "Give a member a vote, once it has caught up", http.MethodPatch, `{"voter":true}`),
-		newMemberCommand("demote", "Take the vote of a member away", http.MethodPatch, `{"voter":false}`),
-		newMemberCommand("transfer", "Make a member the leader", http.MethodPatch, `{"leader":true}`),
-		newMemberCommand("remove", "End a membership for good; the member stops if it runs", http.MethodDelete, ""),
+		newMemberCommand("promote", "Make a member a voter, once it has caught up", http.MethodPatch, `{"voter":true}`),
+		newMemberCommand("demote", "Make a member a non-voter", http.MethodPatch, `{"voter":false}`),
+		newMemberCommand("transfer", "Transfer leadership to a member", http.MethodPatch, `{"leader":true}`),
+		newMemberCommand("remove", "Remove a member permanently; its node exits if it is running", http.MethodDelete, ""),
 		newAddMemberCommand(),
 	)
 	return cmd
@@ -69,9 +69,9 @@ func newAddMemberCommand() *cobra.Command {
 	var flags calling
 	cmd := &cobra.Command{
 		Use:   "add ID ADDRESS",
-		Short: "Add a member without a vote",
-		Long: `add makes an instance a member before it runs. An instance that is started with
-'node run --join' becomes one by itself.`,
+		Short: "Add a member as a non-voter",
+		Long: `add registers a member before its node is started. A node started with
+'node run --join' registers itself and does not need this command.`,
 		Args: arguments("ID", "ADDRESS"),
 	}
 	flags.register(cmd)
@@ -90,7 +90,7 @@ func newAddMemberCommand() *cobra.Command {
 func (c *calling) printMembers(cmd *cobra.Command, r request) error {
 	body, err := c.send(cmd, r)
 	if refusal, ok := errors.AsType[*problem](err); ok && refusal.Code == "not_found" {
-		refusal.hint = "see who they are with 'node members'"
+		refusal.hint = "list the members with 'node members'"
 	}
 	if err != nil {
 		return err
@@ -99,7 +99,7 @@ func (c *calling) printMembers(cmd *cobra.Command, r request) error {
 		Members []memberInfo `json:"members"`
 	}
 	if err := json.Unmarshal(body, &known); err != nil {
-		return fmt.Errorf("answer is not understood: %w", err)
+		return fmt.Errorf("cannot decode the response: %w", err)
 	}
 	var rows []string
 	for _, m := range known.Members {

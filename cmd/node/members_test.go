@@ -49,7 +49,7 @@ func TestChangeThatWouldCostTheMajority(t *testing.T) {
 
 func TestUnknownMemberIsLookedForAmongTheMembers(t *testing.T) {
 	node := refuseWith(t, http.StatusNotFound, "not_found", "the cluster has no such member")
-	runProgram(t.Context(), "", "members", "promote", "x", "--addr", node.url).check(t, exitNotFound, "", "see who they are with 'node members'")
+	runProgram(t.Context(), "", "members", "promote", "x", "--addr", node.url).check(t, exitNotFound, "", "list the members with 'node members'")
 }
 
 func TestMemberThatJoinsNeedsNoPeers(t *testing.T) {

@@ -21,7 +21,7 @@ func TestProgramIsCalledWhatItsFileIsCalled(t *testing.T) {
 		args         []string
 	}{
 		{"in a usage error", "gstate: get needs PATH: PATH is missing; see: gstate get --help", []string{"/opt/gstate", "get"}},
-		{"in a hint", "gstate: get a: item not found; see what is there with 'gstate tree'",
+		{"in a hint", "gstate: get a: item not found; list existing items with 'gstate tree'",
 			[]string{"./gstate", "get", "a", "--addr", missing.url}},
 		{"on Windows", "gstate: unknown command", []string{"gstate.exe", "frobnicate"}},
 	}

@@ -15,12 +15,14 @@ func newOutcomeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "outcome ID",
 		Short: "Find out whether a write of unknown outcome was applied",
-		Long: `outcome asks for the outcome of a write that ended with status 7, by the id in
-its error. Any member can tell, also when the one that was asked then is gone.
+		Long: `outcome resolves a write that exited with status 7. ID is the write ID from
+that error. Any node can resolve it, even if the node that received the write
+is down.
 
-From then on the outcome is certain: a write that has not been applied never
-will be (status 9). A write that was refused ends with the status of its
-refusal. Status 7 says that the cluster knows nothing of it any more.`,
+The result is final. Status 0 means that the write was applied. Status 9
+means that it was not applied and never will be. A rejected write gives the
+status of its rejection. Status 7 means that the cluster no longer has a
+record of the write.`,
 		Example: "  node outcome 2048-17",
 		Args:    arguments("ID"),
 	}

@@ -81,7 +81,7 @@ func (f *plights) do(member, fault string, on bool) error {
 	case fault == "traffic":
 		f.write(on)
 	case p == nil:
-		return errors.New("no member is named " + member)
+		return errors.New("no such node: " + member)
 	case fault == "kill" && on != p.Killed:
 		return p.kill(on)
 	case fault == "pause" && p.Paused != nil && !p.Killed && on != *p.Paused:

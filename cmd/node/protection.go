@@ -33,19 +33,19 @@ type protection struct {
 
 // register adds the settings to flags.
 func (p *protection) register(flags *pflag.FlagSet) {
-	flags.StringVar(&p.certs, "certs", "", "`folder` with this member's certificate, as the command certs makes it: TLS on both ports")
-	flags.StringVar(&p.policy, "policy", "", "`file` that says who may do what over HTTP (default: who has a client certificate, everything)")
-	flags.BoolVar(&p.plaintext, "insecure-plaintext", false, "without --certs, speak plain text with other machines too")
-	flags.BoolVar(&p.anonymous, "insecure-anonymous", false, "let whoever reaches the HTTP port read and write everything")
+	flags.StringVar(&p.certs, "certs", "", "`directory` with this node's certificate, created by the certs command; enables TLS on all ports")
+	flags.StringVar(&p.policy, "policy", "", "policy `file` with the permissions of HTTP clients (default: any client certificate has full access)")
+	flags.BoolVar(&p.plaintext, "insecure-plaintext", false, "without --certs, allow unencrypted connections on non-loopback addresses")
+	flags.BoolVar(&p.anonymous, "insecure-anonymous", false, "give every client that can reach the HTTP port full access")
 }
 
 // check reports settings that contradict each other.
 func (p *protection) check() error {
 	switch {
 	case p.certs != "" && p.plaintext:
-		return errors.New("--insecure-plaintext contradicts --certs: leave one of them out")
+		return errors.New("--insecure-plaintext conflicts with --certs: remove one of them")
 	case p.policy != "" && p.anonymous:
-		return errors.New("--insecure-anonymous contradicts --policy: leave one of them out")
+		return errors.New("--insecure-anonymous conflicts with --policy: remove one of them")
 	}
 	return nil
 }
@@ -66,12 +66,12 @@ func (p *protection) shield(logger hclog.Logger) (s shield, err error) {
 		s.network = transport.Plaintext
 	}
 	if p.certs != "" {
-		folder, err := certs.OpenFolder(p.certs, warn(logger, "certificate cannot be read again"))
+		folder, err := certs.OpenFolder(p.certs, warn(logger, "failed to reload the certificate"))
 		if err != nil {
-			return s, &hintedError{err: err, hint: "--certs wants a folder that 'node certs' has made"}
+			return s, &hintedError{err: err, hint: "set --certs to a member directory created by 'node certs'"}
 		}
 		if end := folder.Credentials().Certificate.Leaf.NotAfter; time.Until(end) < renewal {
-			logger.Warn("certificate has to be renewed: without a good one no other member connects", "end", end)
+			logger.Warn("certificate must be renewed: peers reject an expired certificate", "end", end)
 		}
 		s.network, s.https = transport.TLS{Credentials: folder.Credentials}, certs.ServerConfig(folder.Credentials)
 	}
@@ -86,9 +86,9 @@ func (p *protection) authorization(logger hclog.Logger) (func(*http.Request) (we
 	case p.anonymous:
 		return nil, nil
 	case p.policy != "":
-		file, err := policy.OpenFile(p.policy, warn(logger, "policy cannot be read again"))
+		file, err := policy.OpenFile(p.policy, warn(logger, "failed to reload the policy"))
 		if err != nil {
-			return nil, &hintedError{err: err, hint: "--policy wants a file as 'node token --help' shows it"}
+			return nil, &hintedError{err: err, hint: "see 'node token --help' for the format of the --policy file"}
 		}
 		return file.Authorize, nil
 	case p.certs != "":
@@ -104,8 +104,8 @@ func warn(logger hclog.Logger, text string) func(error) {
 
 // Why a member does not serve HTTP at an address.
 var (
-	errPlainHTTP     = errors.New("HTTP in plain text is for loopback addresses alone")
-	errAnonymousHTTP = errors.New("HTTP without --certs or --policy is for loopback addresses alone")
+	errPlainHTTP     = errors.New("HTTP without TLS is allowed only on loopback addresses")
+	errAnonymousHTTP = errors.New("HTTP without --certs or --policy is allowed only on loopback addresses")
 )
 
 // guard refuses a listener that others than this machine's would reach unprotected.

@@ -24,7 +24,7 @@ func file(t *testing.T, name, text string) string {
 func TestProtectedMemberServesWhomItKnows(t *testing.T) {
 	dir := t.TempDir()
 	made := runProgram(t.Context(), "", "certs", "--out", dir, "--peers", "a=127.0.0.1:7001", "--client", "ops", "--days", "10")
-	if made.code != exitOK || strings.Count(made.stdout, ": made") != 2 {
+	if made.code != exitOK || strings.Count(made.stdout, ": created") != 2 {
 		t.Fatalf("%+v", made)
 	}
 	secret := filepath.Join(dir, "billing.token")
@@ -44,10 +44,10 @@ func TestProtectedMemberServesWhomItKnows(t *testing.T) {
 	call(ops, "set", "users.anna", "1").check(t, exitOK, "revision 1\n", "")
 	call(billing, "set", "invoices.7", "1").check(t, exitOK, "revision 2\n", "")
 	call(billing, "get", "users.anna").check(t, exitForbidden, "", `right to read "users.anna"`)
-	runProgram(t.Context(), "", "get", "users", "--addr", url).check(t, exitUnavailable, "", "unknown authority; give --certs the folder of a client")
-	runProgram(t.Context(), "", "get", "users", "--addr", strings.TrimPrefix(url, "https://")).check(t, exitError, "", "wants HTTPS; give --certs")
+	runProgram(t.Context(), "", "get", "users", "--addr", url).check(t, exitUnavailable, "", "unknown authority; set --certs to a client directory")
+	runProgram(t.Context(), "", "get", "users", "--addr", strings.TrimPrefix(url, "https://")).check(t, exitError, "", "used HTTP; set --certs")
 	t.Setenv("GSTATE_TOKEN", "wrong")
-	call(ops, "get", "invoices").check(t, exitForbidden, "", "no such token; say who you are")
+	call(ops, "get", "invoices").check(t, exitForbidden, "", "; authenticate with --certs")
 
 	_ = node.command.Process.Signal(os.Interrupt)
 	if code := node.wait(); code != exitOK {
@@ -66,20 +66,20 @@ func TestProtectedMemberServesWhomItKnows(t *testing.T) {
 			t.Errorf("the log has %q", text)
 		}
 	}
-	if !strings.Contains(log, "certificate has to be renewed") {
+	if !strings.Contains(log, "certificate must be renewed") {
 		t.Errorf("the log does not say that the certificate ends in 10 days: %s", log)
 	}
 }
 
 func TestUnprotectedMemberStaysOnItsMachine(t *testing.T) {
 	tests := []struct{ name, flags, stderr string }{
-		{"HTTP in plain text", "--http 0.0.0.0:0", "HTTP in plain text is for loopback addresses alone; make certificates"},
-		{"HTTP for everybody", "--http 0.0.0.0:0 --insecure-plaintext", "without --certs or --policy is for loopback addresses alone"},
-		{"members in plain text", "--listen 0.0.0.0:0", "plain text is for loopback addresses alone"},
-		{"a contradiction of certificates", "--certs x --insecure-plaintext", "--insecure-plaintext contradicts --certs"},
-		{"a contradiction of rights", "--policy x --insecure-anonymous", "--insecure-anonymous contradicts --policy"},
-		{"certificates that are not there", "--certs nowhere", "no such file or directory; --certs wants a folder that 'node certs' has made"},
-		{"a policy that is not there", "--policy nowhere", "no such file or directory; --policy wants"},
+		{"HTTP in plain text", "--http 0.0.0.0:0", "HTTP without TLS is allowed only on loopback addresses; create certificates"},
+		{"HTTP for everybody", "--http 0.0.0.0:0 --insecure-plaintext", "without --certs or --policy is allowed only on loopback addresses"},
+		{"members in plain text", "--listen 0.0.0.0:0", "; create certificates with 'node certs'"},
+		{"a contradiction of certificates", "--certs x --insecure-plaintext", "--insecure-plaintext conflicts with --certs"},
+		{"a contradiction of rights", "--policy x --insecure-anonymous", "--insecure-anonymous conflicts with --policy"},
+		{"certificates that are not there", "--certs nowhere", "no such file or directory; set --certs to a member directory created by 'node certs'"},
+		{"a policy that is not there", "--policy nowhere", "no such file or directory; see 'node token --help'"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -93,14 +93,14 @@ func TestUnprotectedMemberStaysOnItsMachine(t *testing.T) {
 
 func TestSecretsAreNeverOverwritten(t *testing.T) {
 	path := file(t, "token", "old\n")
-	runProgram(t.Context(), "", "token", path).check(t, exitError, "", "file exists; choose another name")
+	runProgram(t.Context(), "", "token", path).check(t, exitError, "", "file exists; choose another file name")
 	if token, err := readToken(path); token != "old" || err != nil {
 		t.Errorf("%q, %v", token, err)
 	}
 	dir := t.TempDir()
 	for want, run := range []string{"first", "second"} {
 		got := runProgram(t.Context(), "", "certs", "--out", dir, "--client", "ops")
-		if strings.Contains(got.stdout, "stays as it is") != (want == 1) {
+		if strings.Contains(got.stdout, "left unchanged") != (want == 1) {
 			t.Errorf("the %s run: %+v", run, got)
 		}
 	}

@@ -25,31 +25,31 @@ func newQuotasCommand() *cobra.Command {
 	var none bool
 	cmd := &cobra.Command{
 		Use:   "quotas [PATH]",
-		Short: "Show or set how much may stand at a path",
-		Long: `quotas shows all quotas, and how much of them is taken: items at all levels
-beneath the path, bytes of keys and values, and children.
+		Short: "Show quotas and their usage, or set a quota",
+		Long: `quotas lists all quotas with their usage: items at all levels below the path,
+bytes of keys and values, and direct children.
 
-With PATH it sets the quota there, to the limits that are given and no others;
---none takes it away. A write that would leave more is refused from then on.
-What leaves no more than there was passes, and so do removals.`,
+With PATH, it replaces the quota at that path with the given limits; --none
+removes the quota. A write that would exceed a quota is rejected. Removals,
+and writes that do not increase usage, are always allowed.`,
 		Example: `  node quotas
   node quotas users --items 100000 --bytes 67108864
   node quotas users --none`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 1 {
-				return usagef(cmd, "quotas needs only PATH: %q is too much", args[1])
+				return usagef(cmd, "quotas takes only PATH: unexpected argument %q", args[1])
 			}
 			if set := limits != (usage{}); len(args) == 1 && set == none || len(args) == 0 && (set || none) {
-				return usagef(cmd, "to set a quota takes PATH, and limits or --none")
+				return usagef(cmd, "setting a quota needs PATH and either limits or --none")
 			}
 			return nil
 		},
 		ValidArgsFunction: flags.completePath,
 	}
-	cmd.Flags().Uint64Var(&limits.Items, "items", 0, "the greatest `number` of items beneath PATH")
-	cmd.Flags().Uint64Var(&limits.Bytes, "bytes", 0, "the greatest `number` of bytes")
-	cmd.Flags().Uint64Var(&limits.Children, "children", 0, "the greatest `number` of children")
-	cmd.Flags().BoolVar(&none, "none", false, "take the quota away")
+	cmd.Flags().Uint64Var(&limits.Items, "items", 0, "maximum `number` of items below PATH, at all levels")
+	cmd.Flags().Uint64Var(&limits.Bytes, "bytes", 0, "maximum `number` of bytes in keys and values")
+	cmd.Flags().Uint64Var(&limits.Children, "children", 0, "maximum `number` of direct children")
+	cmd.Flags().BoolVar(&none, "none", false, "remove the quota")
 	flags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
@@ -87,14 +87,14 @@ func (c *calling) showQuotas(cmd *cobra.Command) error {
 		} `json:"quotas"`
 	}
 	if err := json.Unmarshal(body, &answer); err != nil {
-		return fmt.Errorf("quotas are not understood: %w", err)
+		return fmt.Errorf("cannot decode the quotas: %w", err)
 	}
 	var rows []string
 	for _, q := range answer.Quotas {
 		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s\t%.0f%%", cmp.Or(visible(q.Path), "(root)"),
 			taken(q.Usage.Items, q.Quota.Items), taken(q.Usage.Bytes, q.Quota.Bytes), taken(q.Usage.Children, q.Quota.Children), 100*q.Share))
 	}
-	return c.printTable(cmd, body, "PATH\tITEMS\tBYTES\tCHILDREN\tTAKEN", rows)
+	return c.printTable(cmd, body, "PATH\tITEMS\tBYTES\tCHILDREN\tUSED", rows)
 }
 
 // taken is a number with its limit, if it has one.

@@ -33,8 +33,8 @@ type reading struct {
 func (r *reading) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&r.level, "read", readLocal,
-		"local: what the node has now; linearizable: with every write that was acknowledged before")
-	flags.Uint64Var(&r.revision, "at-revision", 0, "wait until the node has at least this `revision`")
+		"read `level`: local (the node's copy, possibly stale) or linearizable (includes every acknowledged write)")
+	flags.Uint64Var(&r.revision, "at-revision", 0, "wait until the node has applied at least this `revision`")
 	r.calling.register(cmd)
 	completeFlag(cmd, "read", cobra.FixedCompletions([]string{readLocal, readLinearizable}, cobra.ShellCompDirectiveNoFileComp))
 }
@@ -79,10 +79,12 @@ func newGetCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "get PATH",
 		Short: "Print the value at a path",
-		Long: `get prints the whole value at PATH as JSON; if nothing stands there, it ends
-with status 3. With --json it prints the node's answer, which also has the
-revision of the tree and, as "modified", the revision to give to
---if-unmodified of a later write.`,
+		Long: `get prints the value at PATH as JSON. It exits with status 3 if PATH does not
+exist.
+
+With --json it prints the full response, which includes the tree's revision
+and the item's "modified" revision. Pass the latter to --if-unmodified of a
+write for a compare-and-swap.`,
 		Example: `  node get users.anna
   node get users.anna --json
   node get settings.motd --raw
@@ -123,27 +125,28 @@ func newQueryCommand() *cobra.Command {
 	var at string
 	cmd := &cobra.Command{
 		Use:   "query SHAPE|-",
-		Short: "Print the part of the tree that has a shape",
-		Long: `query prints what of the tree a shape selects. If nothing is there, it ends
-with status 3. A shape is text or JSON (1, or an object).
+		Short: "Query the tree",
+		Long: `query prints the part of the tree that the query SHAPE selects. It exits with
+status 3 if the queried path does not exist. SHAPE is text or JSON.
 
   users.anna                   the whole value at a path; . is the root
-  users.anna {name, age}       some of its children, {} all that are leaves
-  users[] {name}               for each child, as a list; [] $key for the list
-                               of keys, [] $count for their number
+  users.anna {name, age}       selected children; {} selects all leaves
+  users[] {name}               a list with one element per child; [] $key
+                               lists the keys, [] $count counts them
   users[age >= 18 and (role = "admin" or boss missing)] {name}
-                               of some: = != < <= > >= in prefix exists missing
+                               filter: = != < <= > >= in prefix exists missing
   users[order team, -age offset 20 limit 10 keyed]
-                               in an order, - from the greatest down; keyed
-                               for an object by keys
-  users[match *.tags.**]       of what matches beneath: * is one key, ** any
-                               number of keys
+                               sort (- is descending) and paginate; keyed
+                               returns an object instead of a list
+  users[match *.tags.**]       descendants that match a pattern: * is one key,
+                               ** is any number of keys
 
-Values are JSON. A key that would be read as something else stands in quotes.
-Shells take quotes, $ and * away: write the whole shape in single quotes.
-In JSON: 1 or {} for leaves, {"key": SHAPE} for some children, {"_": SHAPE} for
-each child, {"_": "$key"} for the keys, with "where", "order" and so on beside
-"_".`,
+Values are JSON. Quote a key that would otherwise be parsed as syntax. Put
+the whole query in single quotes, so that the shell leaves ", $ and * alone.
+
+The JSON form is 1 or an object: 1 or {} selects the leaves, {"key": SHAPE}
+selected children, {"_": SHAPE} each child, and {"_": "$key"} the keys.
+Options such as "where" and "order" go next to "_".`,
 		Example: `  node query 'users[age >= 18 order -age limit 10] {name}'
   node query 'items[] $key'
   node query '[match **.password] $key'
@@ -151,7 +154,7 @@ each child, {"_": "$key"} for the keys, with "where", "order" and so on beside
 		Args:              arguments("SHAPE"),
 		ValidArgsFunction: flags.completePath,
 	}
-	cmd.Flags().StringVar(&at, "path", "", "apply the shape to what stands at this `path` instead of the root")
+	cmd.Flags().StringVar(&at, "path", "", "evaluate the query at this `path` instead of the root")
 	flags.register(cmd)
 	completeFlag(cmd, "path", flags.completePathFlag)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -184,7 +187,7 @@ func queryRequest(cmd *cobra.Command, shape, at string) (tree.Query, request, er
 		return tree.Query{}, request{}, usagef(cmd, "SHAPE: %w", err)
 	}
 	if at != "" && len(query.Path()) > 0 {
-		return tree.Query{}, request{}, usagef(cmd, "--path: the shape begins with a path too")
+		return tree.Query{}, request{}, usagef(cmd, "--path cannot be combined with a query that starts with a path")
 	}
 	path, err := tree.ParsePath(at)
 	if err != nil {

@@ -76,10 +76,10 @@ func TestQueryPrintsTheResult(t *testing.T) {
 		{"at a path", `{"revision":9,"result":{},"exists":true}`,
 			[]string{"1", "--path", "users.anna"}, "", `{"query":1,"path":"users.anna"}`, exitOK, "{}\n", ""},
 		{"which is nothing", `{"revision":9,"result":null,"exists":false}`,
-			[]string{"1", "--path", "a"}, "", `{"query":1,"path":"a"}`, exitNotFound, "", "node: nothing is there"},
+			[]string{"1", "--path", "a"}, "", `{"query":1,"path":"a"}`, exitNotFound, "", "node: not found"},
 		{"which is nothing, as JSON", `{"revision":9,"result":null,"exists":false}`,
 			[]string{"1", "--json"}, "", `{"query":1}`, exitNotFound,
-			`{"revision":9,"result":null,"exists":false}` + "\n", "node: nothing is there"},
+			`{"revision":9,"result":null,"exists":false}` + "\n", "node: not found"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -125,7 +125,7 @@ func TestReadsGoOnWithTheNextAddress(t *testing.T) {
 		{"when the node is closed",
 			func(t *testing.T) string { return refuseWith(t, 503, "closed", "node is closed").url }, exitOK},
 		{"when a proxy answers", func(t *testing.T) string { return answerWith(t, 502, "<html>").url }, exitOK},
-		{"but not when the answer is that nothing is there",
+		{"but not when the answer is that not found",
 			func(t *testing.T) string { return refuseWith(t, 404, "not_found", "item not found").url }, exitNotFound},
 		{"but not when the request is wrong",
 			func(t *testing.T) string { return refuseWith(t, 400, "invalid", "invalid").url }, exitUsage},
@@ -147,7 +147,7 @@ func TestReadsGoOnWithTheNextAddress(t *testing.T) {
 func TestRefusalOfOneNodeSaysMoreThanSilenceOfAnother(t *testing.T) {
 	first := refuseWith(t, 503, "no_leader", "no leader is known to a")
 	got := runProgram(t.Context(), "", "get", "a", "--addr", first.url+","+nobody(t))
-	got.check(t, exitUnavailable, "", "node: no leader is known to a; a majority")
+	got.check(t, exitUnavailable, "", "node: no leader is known to a; a quorum")
 }
 
 func TestSilentNodeLeavesTimeForTheNext(t *testing.T) {
@@ -162,8 +162,8 @@ func TestSilentNodeLeavesTimeForTheNext(t *testing.T) {
 
 func TestAnswerThatIsNoneIsAnError(t *testing.T) {
 	tests := []struct{ name, body, stderr string }{
-		{"no JSON", "hello", "answer is not understood"},
-		{"another form", `{"revision":"soon"}`, "answer is not understood"},
+		{"no JSON", "hello", "cannot decode the response"},
+		{"another form", `{"revision":"soon"}`, "cannot decode the response"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

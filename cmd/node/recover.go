@@ -16,22 +16,27 @@ func newRecoverCommand() *cobra.Command {
 	var config runConfig
 	cmd := &cobra.Command{
 		Use:   "recover",
-		Short: "Begin anew with one member when the majority is lost for good",
-		Long: `recover makes a stopped member the whole of a new cluster, with all that it
-has. It takes the settings of run: write recover in its place, and first add
---dry-run, which says what would happen and changes nothing. Choose the member
-whose last entry has the highest term, and then the highest number, whatever its
-revision: see inspect. Then start it with run, and with itself alone in --peers.
+		Short: "Force a new one-node cluster after permanent loss of quorum",
+		Long: `recover turns a stopped node into a new one-node cluster that keeps all of
+that node's data. Use it only when a quorum is permanently lost: writes that
+only the lost members stored are gone, even if they were acknowledged.
 
-What only lost members had acknowledged is gone. It refuses if enough members
-answer for the cluster to go on by itself. The former folder is kept beside the
-new one. Members of the former cluster and the new one refuse each other.`,
+  1. Stop all surviving nodes. With 'node inspect', find the node whose last
+     log entry has the highest term, and then the highest index. Do not
+     choose by revision.
+  2. Run recover with that node's settings (it takes the same flags as run),
+     first with --dry-run and then without.
+  3. Start the node with only itself in --peers, and let new nodes join.
+
+recover refuses to run if enough members are reachable to form a quorum. It
+keeps the old data directory next to the new one. Members of the old and the
+new cluster reject each other's connections.`,
 		Example: `  node recover --dry-run --id a --data data/a \
     --peers a=127.0.0.1:7001,b=127.0.0.1:7002,c=127.0.0.1:7003`,
 		Args: arguments(),
 	}
 	settings := config.register(cmd)
-	dry := cmd.Flags().Bool("dry-run", false, "only say what would happen")
+	dry := cmd.Flags().Bool("dry-run", false, "report what would happen and change nothing")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := config.fill(cmd, settings); err != nil {
 			return err
@@ -55,13 +60,13 @@ new one. Members of the former cluster and the new one refuse each other.`,
 // recoveryText says what was done, or would be.
 func recoveryText(r cluster.Recovery) string {
 	f := r.Folder
-	text := fmt.Sprintf("member %s has %d items at revision %d, as of entry %d of the log\n", f.ID, f.Tree.Len(), f.Tree.Revision(), f.Applied)
+	text := fmt.Sprintf("member %s has %d items at revision %d, as of log entry %d\n", f.ID, f.Tree.Len(), f.Tree.Revision(), f.Applied)
 	if len(r.Answered) > 0 {
-		text += fmt.Sprintf("%s answer, and are no majority: stop them\n", strings.Join(r.Answered, ", "))
+		text += fmt.Sprintf("reachable, but not a quorum: %s; stop them\n", strings.Join(r.Answered, ", "))
 	}
-	text += fmt.Sprintf("%s do not answer: what only they have acknowledged is lost\n", strings.Join(r.Silent, ", "))
+	text += fmt.Sprintf("unreachable: %s; writes that only they stored are lost\n", strings.Join(r.Silent, ", "))
 	if r.Former == "" {
-		return text + "nothing was changed; without --dry-run it becomes a cluster by itself\n"
+		return text + "nothing was changed; run again without --dry-run to create a one-node cluster\n"
 	}
-	return text + fmt.Sprintf("it is a cluster by itself now: run it with itself alone in --peers; the former folder is %s\n", r.Former)
+	return text + fmt.Sprintf("created a one-node cluster: start it with only this member in --peers; the old data directory is saved as %s\n", r.Former)
 }

@@ -37,11 +37,11 @@ func recoverFrom(t *testing.T, storage string) {
 	}
 	settings := []string{"--storage", storage, "--id", "a", "--data", folder, "--peers", (*peerList)(&peers).String()}
 	planned := mustRun(t, "", append([]string{"recover", "--dry-run"}, settings...)...)
-	if !strings.Contains(planned, "b, c do not answer") || !strings.Contains(planned, "nothing was changed") {
+	if !strings.Contains(planned, "unreachable: b, c;") || !strings.Contains(planned, "nothing was changed") {
 		t.Errorf("it would do this:\n%s", planned)
 	}
 	done := mustRun(t, "", append([]string{"recover"}, settings...)...)
-	if _, err := os.Stat(folder + ".former"); err != nil || !strings.Contains(done, "it is a cluster by itself now") {
+	if _, err := os.Stat(folder + ".former"); err != nil || !strings.Contains(done, "created a one-node cluster") {
 		t.Errorf("%v, and it has done this:\n%s", err, done)
 	}
 	runProgram(t.Context(), "", append([]string{"recover"}, settings...)...).check(t, exitError, "", "this member alone has begun its cluster")

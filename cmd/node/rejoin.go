@@ -13,14 +13,17 @@ import (
 func newRejoinCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "rejoin DIR",
-		Short: "Let a member go on that has stopped because its state differed",
-		Long: `rejoin lets the member with the data folder DIR open again after it has stopped
-because its state differed from that of the majority. It must not be running.
+		Short: "Allow a node to restart after its state diverged",
+		Long: `rejoin allows the node with data directory DIR to start again after it
+stopped because its state diverged from the majority's. The node must not be
+running.
 
-The member begins with the state of the leader, as soon as a majority of the
-voters answers, itself aside. While another instance of it runs, 'node run' ends
-with the address of that. What it had stands in the folder DIR/diverged.former,
-which 'node inspect' reads: look at it, and report it.`,
+At its next start, the node receives the leader's state as soon as a quorum
+of voters, not counting itself, is reachable. If another process is running
+under the same ID, 'node run' exits and prints that process's address.
+
+The diverged state is kept in DIR/diverged.former. Examine it with
+'node inspect' and include it in a bug report.`,
 		Example:           "  node rejoin ./c",
 		Args:              arguments("DIR"),
 		ValidArgsFunction: completeFolder,
@@ -28,7 +31,7 @@ which 'node inspect' reads: look at it, and report it.`,
 			if err := cluster.Rejoin(args[0]); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintln(cmd.OutOrStdout(), "the member may be started again")
+			_, err := fmt.Fprintln(cmd.OutOrStdout(), "the node can now be restarted")
 			return err
 		},
 	}

@@ -17,6 +17,6 @@ func TestRejoinLetsAMemberThatDivergedOpenAgain(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(dir, "diverged"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	runProgram(t.Context(), "", "rejoin", dir).check(t, exitOK, "the member may be started again\n", "")
+	runProgram(t.Context(), "", "rejoin", dir).check(t, exitOK, "the node can now be restarted\n", "")
 	runProgram(t.Context(), "", "rejoin").check(t, exitUsage, "", "DIR is missing")
 }

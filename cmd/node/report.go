@@ -20,7 +20,7 @@ func printReports(out io.Writer, reports []report, asJSON bool) error {
 	if asJSON {
 		text, err := json.Marshal(map[string]any{"nodes": reports})
 		if err != nil {
-			return fmt.Errorf("status is not understood: %w", err)
+			return fmt.Errorf("cannot encode the status: %w", err)
 		}
 		_, err = fmt.Fprintln(out, string(text))
 		return err
@@ -40,9 +40,9 @@ func printNotes(out io.Writer, reports []report) error {
 	var notes strings.Builder
 	ids, failed := unheard(reports)
 	if len(ids) > 0 {
-		fmt.Fprintf(&notes, "no report from %s", strings.Join(ids, ", "))
+		fmt.Fprintf(&notes, "no status from %s", strings.Join(ids, ", "))
 		if len(ids) > failed {
-			notes.WriteString(": give --addr the URLs of all nodes to see them")
+			notes.WriteString(": list all nodes in --addr to see them")
 		}
 		notes.WriteByte('\n')
 	}
@@ -59,7 +59,7 @@ func printNotes(out io.Writer, reports []report) error {
 func (r report) row() string {
 	s, address := r.status, strings.TrimPrefix(r.URL, "http://") // --addr takes it so, too
 	if r.err != nil {
-		return "?\tsilent\t\t\t\t\t\t\t" + address
+		return "?\tunknown\t\t\t\t\t\t\t" + address
 	}
 	ready := "no"
 	if s.Ready {
@@ -104,5 +104,5 @@ func silent(reports []report) error {
 	if len(failed) == 0 || len(reports) == 1 {
 		return errors.Join(failed...)
 	}
-	return fmt.Errorf("%d of %d nodes did not answer: %w", len(failed), len(reports), errors.Join(failed...))
+	return fmt.Errorf("%d of %d nodes did not respond: %w", len(failed), len(reports), errors.Join(failed...))
 }

@@ -15,11 +15,12 @@ import (
 // restoreHelp is what restore and import say of what they do to a cluster.
 const restoreHelp = `
 
-All else that is there is removed, and so are items that live with an instance,
-such as locks that are held. It is one write: all or nothing, and who watches
-sees one step. Revisions go on rising, so that stale writes are refused.
---timeout is how long nothing may have got on; if the answer is lost, the
-status is 7.`
+All other items are removed. So are ephemeral items, such as held locks. The
+replacement is one atomic write, and watchers see it as one change. Revisions
+keep increasing, so stale writes are still rejected.
+
+--timeout is the longest time without progress. If the response is lost, the
+exit status is 7.`
 
 // restoring are the flags of the commands that replace the whole state.
 type restoring struct {
@@ -31,8 +32,8 @@ type restoring struct {
 
 // register adds the flags to cmd.
 func (r *restoring) register(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&r.empty, "if-empty", false, "only if there is no item")
-	cmd.Flags().Uint64Var(&r.unmodified, "if-unmodified", 0, "only if nothing was changed after this `revision`")
+	cmd.Flags().BoolVar(&r.empty, "if-empty", false, "proceed only if the cluster has no items")
+	cmd.Flags().Uint64Var(&r.unmodified, "if-unmodified", 0, "proceed only if nothing changed after this `revision`")
 	r.calling.register(cmd)
 }
 
@@ -58,7 +59,7 @@ func (r *restoring) replace(cmd *cobra.Command, b cluster.Backup) error {
 	body, err := nodes.upload(cmd.Context(), call, data, shown.show)
 	shown.end()
 	if refusal, ok := err.(*problem); ok && r.empty && !r.json && refusal.Code == "conflict" {
-		return &hintedError{errors.New("the cluster has items already"), "see them with 'node tree', or replace them without --if-empty", exitConflict}
+		return &hintedError{errors.New("the cluster is not empty"), "list its items with 'node tree', or omit --if-empty to replace them", exitConflict}
 	}
 	if err != nil {
 		return err
@@ -75,9 +76,9 @@ func newRestoreCommand() *cobra.Command {
 	var flags restoring
 	cmd := &cobra.Command{
 		Use:   "restore FILE|-",
-		Short: "Make the state of a cluster that of a backup",
-		Long: `restore verifies a backup and makes the state of a cluster, new or in use, that
-of it. Leases go on with what was left of them.` + restoreHelp,
+		Short: "Replace the cluster's state with a backup",
+		Long: `restore verifies a backup and replaces the state of a new or running cluster
+with it. Leases resume with the time they had left.` + restoreHelp,
 		Example: `  node restore monday.gstate --if-empty
   node restore monday.gstate --if-unmodified 8120`,
 		Args:              arguments("FILE"),
@@ -99,9 +100,9 @@ func newImportCommand() *cobra.Command {
 	var flags restoring
 	cmd := &cobra.Command{
 		Use:   "import FILE|-",
-		Short: "Make the state of a cluster that of a JSON file",
-		Long: `import makes the state of a cluster that of a JSON object, such as export has
-written. To add to what is there, use set.` + restoreHelp,
+		Short: "Replace the cluster's state with a JSON file",
+		Long: `import replaces the cluster's state with a JSON object, such as one written
+by export. To merge into the existing state, use set.` + restoreHelp,
 		Example:           "  node import monday.json --if-empty",
 		Args:              arguments("FILE"),
 		ValidArgsFunction: completeFile,

@@ -36,20 +36,24 @@ func newRootCommand(name string) *cobra.Command {
 	root := &cobra.Command{
 		Use:     name,
 		Version: buildVersion(),
-		Short:   "A member of a gstate cluster, and the tool to look at one",
-		Long: `This program runs the members of a gstate cluster: services whose instances
-share one state tree, kept equal by Raft. It also reads, writes and watches
-the tree over HTTP.
+		Short:   "Server and command-line client for gstate clusters",
+		Long: `This program runs the nodes of a gstate cluster, which share one state tree
+replicated by Raft. It is also a client that reads, writes and watches the
+tree over HTTP.
 
-Paths are keys joined by dots, such as users.anna.age. A key that has a dot or
-another special character in it is quoted, and the shell must leave the quotes
-alone: 'users."anna@example.com"'. The empty path "" is the root. Values are
-JSON.
+A path is a list of keys separated by dots, such as users.anna.age. Quote a
+key that contains a dot or another special character, and protect the quotes
+from the shell: 'users."anna@example.com"'. The empty path "" is the root.
+Values are JSON.
 
-Exit status: 0 done, 1 other error, 2 wrong usage or value, 3 not found, 4
-exists already, 5 conflict, 6 no node could serve it and nothing was written,
-7 outcome of a write unknown, 8 wrong kind of item, 9 not applied for good,
-10 not allowed. lock ends with the status of its command.`,
+Exit status (lock returns the status of its command):
+
+  0  success                   6  unavailable; nothing was written
+  1  other error               7  outcome of the write is unknown
+  2  invalid usage or value    8  wrong type of item
+  3  not found                 9  the write was not applied and never will be
+  4  already exists           10  not authenticated, or permission denied
+  5  conflict`,
 		Example: `  node demo
   node run --id solo --data ./solo --peers solo=127.0.0.1:7000
   node set users.anna '{"age": 41}'
@@ -72,9 +76,9 @@ exists already, 5 conflict, 6 no node could serve it and nothing was written,
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), "Flags.FlagUsages", fmt.Sprintf("Flags.FlagUsagesWrapped %d", usualWidth)))
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return usagef(cmd, "%w", err) })
 	root.AddGroup(&cobra.Group{ID: groupServe, Title: "Run nodes:"})
-	root.AddGroup(&cobra.Group{ID: groupWork, Title: "Work with the tree:"})
-	root.AddGroup(&cobra.Group{ID: groupCopy, Title: "Copy the whole state:"})
-	root.AddGroup(&cobra.Group{ID: groupMend, Title: "Look after data folders:"})
+	root.AddGroup(&cobra.Group{ID: groupWork, Title: "Read and write the tree:"})
+	root.AddGroup(&cobra.Group{ID: groupCopy, Title: "Back up and restore:"})
+	root.AddGroup(&cobra.Group{ID: groupMend, Title: "Inspect and repair data directories:"})
 	addCommands(root, groupServe, newDemoCommand(), newRunCommand(), newStatusCommand(), newTopCommand(), newMembersCommand(), newCertsCommand(), newTokenCommand())
 	addCommands(root, groupWork, newGetCommand(), newTreeCommand(), newQueryCommand(), newWatchCommand())
 	addCommands(root, groupWork, newWriteCommands()...)
@@ -132,7 +136,7 @@ func arguments(names ...string) cobra.PositionalArgs {
 		case len(args) < len(names):
 			return usagef(cmd, "%s needs %s: %s is missing", cmd.Name(), strings.Join(names, " and "), names[len(args)])
 		}
-		return usagef(cmd, "%s needs only %s: %q is too much", cmd.Name(), strings.Join(names, " and "), args[len(names)])
+		return usagef(cmd, "%s takes only %s: unexpected argument %q", cmd.Name(), strings.Join(names, " and "), args[len(names)])
 	}
 }
 
@@ -158,7 +162,7 @@ const jsonFlag = "json"
 // register adds the flags to cmd.
 func (c *calling) register(cmd *cobra.Command) {
 	c.registerNodes(cmd)
-	cmd.Flags().BoolVar(&c.json, jsonFlag, false, "print the whole answer as JSON, on stderr also a node's refusal")
+	cmd.Flags().BoolVar(&c.json, jsonFlag, false, "print the full response as JSON, and errors from a node as JSON on stderr")
 }
 
 // registerNodes adds those of the flags to cmd that say whom to call.
@@ -166,10 +170,10 @@ func (c *calling) registerNodes(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringSliceVar(&c.addresses, "addr", []string{defaultAddress}, "`URL`s of nodes, tried in order (GSTATE_ADDR)")
 	flags.Lookup("addr").DefValue = defaultAddress // without the brackets of a list
-	flags.StringVar(&c.certs, "certs", "", "`folder` with the caller's certificate, or with ca.crt alone, to call by HTTPS (GSTATE_CERTS)")
-	flags.StringVar(&c.tokenFile, "token-file", "", "`file` with the caller's token (GSTATE_TOKEN_FILE, or the token itself in GSTATE_TOKEN)")
+	flags.StringVar(&c.certs, "certs", "", "`directory` with the client certificate, or with only ca.crt; enables HTTPS (GSTATE_CERTS)")
+	flags.StringVar(&c.tokenFile, "token-file", "", "`file` with the client's token (GSTATE_TOKEN_FILE, or the token itself in GSTATE_TOKEN)")
 	flags.DurationVar(&c.timeout, "timeout", defaultTimeout,
-		"how long the call may take, over all addresses; 1m at most (GSTATE_TIMEOUT)")
+		"timeout for the request across all addresses; at most 1m (GSTATE_TIMEOUT)")
 }
 
 // client returns the client that the flags and the environment describe. The

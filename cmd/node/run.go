@@ -58,38 +58,39 @@ func newRunCommand() *cobra.Command {
 	var config runConfig
 	cmd := &cobra.Command{
 		Use:   "run",
-		Short: "Run one member of a cluster",
-		Long: `run opens a member in its data folder and serves the tree over HTTP until it
-gets SIGTERM, SIGINT or SIGHUP; it then hands over leadership and ends with
-status 0. Start it on every member with the same --peers, in any order, as
-often as you like.
+		Short: "Run a node",
+		Long: `run starts a node and serves the tree over HTTP. On SIGTERM, SIGINT or SIGHUP
+it transfers leadership and exits with status 0. To bootstrap a cluster,
+start every node with the same --peers, in any order. Use the same command
+for every restart.
 
-It prints one line when the member knows a leader and has caught up. Each flag
-can also be given as an environment variable (--snapshot-age as
-GSTATE_SNAPSHOT_AGE) or in a settings file (--config), in this order of
-precedence.
+run prints one line when the node knows a leader and has caught up. Every
+flag can also be set by an environment variable (--snapshot-age is
+GSTATE_SNAPSHOT_AGE) or in a config file (--config). Flags override the
+environment, which overrides the file.
 
-Without --certs the member speaks plain text, with this machine alone, and lets
-all on it do everything. With them both ports speak TLS: the members prove who
-they are, and callers need a client certificate, or what --policy says.
+Without --certs, the node uses no TLS, accepts only loopback addresses, and
+gives every local client full access. With --certs, all ports use TLS: nodes
+authenticate each other, and clients need a certificate or a token listed in
+--policy.
 
-A settings file is a JSON object with the names of flags as keys, such as this
-cluster.json for the last example:
+A config file is a JSON object whose keys are flag names. This is the
+cluster.json used in the examples:
 
 ` + settingsExample,
-		Example: `  # a cluster of one
+		Example: `  # a one-node cluster
   node run --id solo --data ./solo --peers solo=127.0.0.1:7000
 
-  # a and b of a cluster of three on one machine
+  # nodes a and b of a three-node cluster on one machine
   node run --id a --data ./a --http 127.0.0.1:8001 \
     --peers a=127.0.0.1:7001,b=127.0.0.1:7002,c=127.0.0.1:7003
   node run --id b --data ./b --http 127.0.0.1:8002 \
     --peers a=127.0.0.1:7001,b=127.0.0.1:7002,c=127.0.0.1:7003
 
-  # and c, with the settings file above
+  # node c, with the config file above
   GSTATE_ID=c node run --config cluster.json
 
-  # one more, when all have the same GSTATE_JOIN_TOKEN
+  # a fourth node; all nodes need the same GSTATE_JOIN_TOKEN
   node run --id d --data ./d --http 127.0.0.1:8004 \
     --join 127.0.0.1:7001 --advertise 127.0.0.1:7004`,
 		Args: arguments(),
@@ -198,7 +199,7 @@ func (m *member) serve(ctx context.Context, out io.Writer) error {
 			failed = context.Cause(working)
 		}
 	case <-m.node.Done():
-		failed = fmt.Errorf("member stopped by itself: %w", m.node.Err())
+		failed = fmt.Errorf("node stopped unexpectedly: %w", m.node.Err())
 	}
 	stop(nil)
 	failed = errors.Join(failed, m.shutdown())
@@ -233,7 +234,7 @@ func (m *member) remind(ctx context.Context) {
 		ids = append(ids, known.ID)
 	}
 	remindUntil(ctx, func() bool { _, ok := m.node.Leader(); return ok }, func() {
-		m.logger.Warn("no leader yet: waiting for a majority of " + strings.Join(ids, ", "))
+		m.logger.Warn("no leader yet: waiting for a quorum of " + strings.Join(ids, ", "))
 	})
 }
 
@@ -265,13 +266,13 @@ func (m *member) shutdown() error {
 	err := m.node.Shutdown(ctx)
 	draining.Wait()
 	if err != nil {
-		return fmt.Errorf("orderly stop: %w", err)
+		return fmt.Errorf("graceful shutdown: %w", err)
 	}
 	return nil
 }
 
 // secureHint is what to do where plain text would leave the machine.
-const secureHint = "make certificates with 'node certs' and give --certs, or ask for it with --insecure-plaintext"
+const secureHint = "create certificates with 'node certs' and set --certs, or allow unencrypted traffic with --insecure-plaintext"
 
 // explainStart adds to an error of the start what the operator can do about it.
 // The first match counts: cluster's own error for an address in use wraps the
@@ -281,18 +282,18 @@ func explainStart(err error, config *runConfig) error {
 		err  error
 		hint string
 	}{
-		{cluster.ErrInUse, "stop the node that uses it, or give this one a --data of its own"},
-		{cluster.ErrAddressInUse, "choose another --listen, and the same address in --peers on every member"},
-		{syscall.EADDRINUSE, "choose another --http, or --couch"},
+		{cluster.ErrInUse, "stop the node that uses it, or choose another --data"},
+		{cluster.ErrAddressInUse, "choose another --listen address, and use it in --peers on every node"},
+		{syscall.EADDRINUSE, "choose another --http or --couch address"},
 		{transport.ErrPlaintext, secureHint},
 		{errPlainHTTP, secureHint},
-		{errAnonymousHTTP, "say who may call with --certs or --policy, or let everybody with --insecure-anonymous"},
-		{cluster.ErrRemoved, "to come back it joins with --join and an empty --data"},
-		{cluster.ErrJoinDenied, "give it the --cluster and the GSTATE_JOIN_TOKEN of the members"},
-		{cluster.ErrWrongIdentity, "start it with the --id and --cluster that made the folder, or give it another --data"},
-		{cluster.ErrVersion, "start the later release that wrote the folder"},
-		{cluster.ErrCorrupt, "keep the folder as it is and this member off; a majority of the others goes on without it"},
-		{fs.ErrPermission, "give this user the right to write to --data " + config.node.Dir},
+		{errAnonymousHTTP, "require authentication with --certs or --policy, or disable it with --insecure-anonymous"},
+		{cluster.ErrRemoved, "to add the node again, start it with --join and an empty --data directory"},
+		{cluster.ErrJoinDenied, "use the same --cluster and GSTATE_JOIN_TOKEN as the existing members"},
+		{cluster.ErrWrongIdentity, "use the --id and --cluster that created the data directory, or choose another --data"},
+		{cluster.ErrVersion, "run the newer release that wrote this data directory"},
+		{cluster.ErrCorrupt, "leave the node stopped and preserve its data directory; the cluster continues while the other nodes have a quorum"},
+		{fs.ErrPermission, "give this user write permission on --data " + config.node.Dir},
 	} {
 		if errors.Is(err, known.err) {
 			return &hintedError{err: err, hint: known.hint}

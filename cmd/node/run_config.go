@@ -52,26 +52,26 @@ func (c *runConfig) register(cmd *cobra.Command) (settings []string) {
 	c.node.LeaderWait = web.MaxTimeout
 	flags := pflag.NewFlagSet("settings", pflag.ContinueOnError)
 	flags.SortFlags = false
-	flags.StringVar(&c.node.ID, "id", "", "`name` of this member; --peers has it too")
-	flags.StringVar(&c.node.Dir, "data", "", "data `folder`; one node at a time uses it")
+	flags.StringVar(&c.node.ID, "id", "", "unique `name` of this node, as listed in --peers")
+	flags.StringVar(&c.node.Dir, "data", "", "data `directory`; only one node can use it at a time")
 	flags.Var(storageFlag{&c.node.Storage}, "storage",
-		"how the log is kept: in a file of bolt, or in a write-ahead log, which answers a lone write sooner; a data folder keeps what it was made with")
-	flags.Var((*peerList)(&c.node.Peers), "peers", "all members with their addresses, the same on every one")
-	flags.StringSliceVar(&c.node.Join, "join", nil, "`address`es of members of a running cluster, to become one of them; no --peers then")
-	flags.StringVar(&c.node.JoinToken, "join-token", "", "`secret` that all members have in common, so that others can join; better in GSTATE_JOIN_TOKEN")
-	flags.StringVar(&c.node.Advertise, "advertise", "", "`address` at which the other members reach this one (default: this member's in --peers)")
-	flags.BoolVar(&c.node.Nonvoter, "nonvoter", false, "stay without a vote after --join")
+		"log storage: a bbolt file, or a write-ahead log with lower single-write latency; fixed when the data directory is created")
+	flags.Var((*peerList)(&c.node.Peers), "peers", "initial members and their peer addresses, the same on every node")
+	flags.StringSliceVar(&c.node.Join, "join", nil, "peer `address`es of a running cluster to join; use instead of --peers")
+	flags.StringVar(&c.node.JoinToken, "join-token", "", "shared `secret` that lets nodes join, the same on every node; prefer GSTATE_JOIN_TOKEN")
+	flags.StringVar(&c.node.Advertise, "advertise", "", "`address` at which peers reach this node (default: its address in --peers)")
+	flags.BoolVar(&c.node.Nonvoter, "nonvoter", false, "with --join, remain a non-voter")
 	flags.DurationVar(&c.node.ReplaceAfter, "replace-after", cluster.DefaultReplaceAfter,
-		"silence of a voter after which its vote goes to another member")
-	flags.StringVar(&c.node.Listen, "listen", "", "`address` to listen on for the other members (default: --advertise)")
+		"how long a voter may be unreachable before a non-voter replaces it")
+	flags.StringVar(&c.node.Listen, "listen", "", "`address` to listen on for peers (default: --advertise)")
 	flags.StringVar(&c.http, "http", defaultHTTP, "`address` to serve HTTP on")
 	c.page = pageRead
-	flags.Var(&c.page, "page", "what the live page at / is for: read, write or off")
-	flags.StringVar(&c.couch, "couch", "", "`address` to serve clients of CouchDB on, such as 127.0.0.1:5984 (default: none)")
+	flags.Var(&c.page, "page", "mode of the web UI at /: read, write or off")
+	flags.StringVar(&c.couch, "couch", "", "`address` to serve the CouchDB API on, such as 127.0.0.1:5984 (default: disabled)")
 	c.protection.register(flags)
-	flags.StringVar(&c.node.Cluster, "cluster", cluster.DefaultCluster, "`name` of the cluster, the same on every member")
+	flags.StringVar(&c.node.Cluster, "cluster", cluster.DefaultCluster, "`name` of the cluster, the same on every node")
 	flags.DurationVar(&c.node.HeartbeatTimeout, "heartbeat", cluster.DefaultHeartbeatTimeout,
-		"silence of the leader after which a member calls an election")
+		"time without contact from the leader before a follower starts an election")
 	flags.DurationVar(&c.node.ElectionTimeout, "election", 0,
 		"how long a candidate waits for votes (default: the greater of 1s and --heartbeat)")
 	flags.Uint64Var(&c.node.SnapshotEntries, "snapshot-entries", cluster.DefaultSnapshotEntries,
@@ -79,18 +79,18 @@ func (c *runConfig) register(cmd *cobra.Command) (settings []string) {
 	flags.Uint64Var(&c.node.SnapshotBytes, "snapshot-bytes", cluster.DefaultSnapshotBytes,
 		"take a snapshot after this many bytes of log entries")
 	flags.DurationVar(&c.node.SnapshotAge, "snapshot-age", cluster.DefaultSnapshotAge,
-		"take a snapshot when entries have waited so long for one")
+		"take a snapshot when log entries have waited this long for one")
 	flags.Uint64Var(&c.node.TrailingLogs, "trailing-logs", cluster.DefaultTrailingLogs,
-		"log entries kept after a snapshot for members that are behind")
-	flags.Uint64Var(&c.node.DiskLow, "disk-low", cluster.DefaultDiskLow, "free `bytes` below which this member warns")
-	flags.Uint64Var(&c.node.DiskFull, "disk-full", cluster.DefaultDiskFull, "free `bytes` below which it stores nothing until there is room")
+		"log entries to retain after a snapshot, for followers that are behind")
+	flags.Uint64Var(&c.node.DiskLow, "disk-low", cluster.DefaultDiskLow, "log a warning when free disk space falls below this many `bytes`")
+	flags.Uint64Var(&c.node.DiskFull, "disk-full", cluster.DefaultDiskFull, "stop storing writes while free disk space is below this many `bytes`")
 	flags.StringVar(&c.logLevel, "log-level", "info",
-		"least `level` to log: trace, debug, info, warn, error or off")
-	flags.BoolVar(&c.logJSON, "log-json", false, "log in JSON, one object a line")
+		"minimum log `level`: trace, debug, info, warn, error or off")
+	flags.BoolVar(&c.logJSON, "log-json", false, "log in JSON, one object per line")
 	flags.VisitAll(func(flag *pflag.Flag) { settings = append(settings, flag.Name) })
 	cmd.Flags().AddFlagSet(flags)
-	cmd.Flags().StringVar(&c.file, "config", "", "settings `file`: a JSON object with the names of these flags as keys")
-	cmd.Flags().BoolVar(&c.untilInputEnds, "until-input-ends", false, "stop when standard input ends")
+	cmd.Flags().StringVar(&c.file, "config", "", "config `file`: a JSON object whose keys are the names of these flags")
+	cmd.Flags().BoolVar(&c.untilInputEnds, "until-input-ends", false, "shut down when standard input is closed")
 	slices.Sort(settings)
 	return settings
 }
@@ -120,20 +120,20 @@ func (c *runConfig) fill(cmd *cobra.Command, settings []string) error {
 func (c *runConfig) check(cmd *cobra.Command) error {
 	switch {
 	case c.node.ID == "":
-		return usagef(cmd, "--id is missing: give this member a name, such as --id a")
+		return usagef(cmd, "--id is required: give this node a name, such as --id a")
 	case c.node.Dir == "":
-		return usagef(cmd, "--data is missing: give this member a folder of its own")
+		return usagef(cmd, "--data is required: give this node its own data directory")
 	case hclog.LevelFromString(c.logLevel) == hclog.NoLevel:
 		return usagef(cmd, "--log-level %s: want trace, debug, info, warn, error or off", c.logLevel)
 	case len(c.node.Join) > 0 && c.node.Advertise == "":
-		return usagef(cmd, "--advertise is missing: give the address at which the others reach this member")
+		return usagef(cmd, "--advertise is required with --join: set the address at which peers reach this node")
 	case len(c.node.Join) > 0 && c.node.JoinToken == "":
 		return usagef(cmd, "--join needs the cluster's token: set GSTATE_JOIN_TOKEN")
 	case len(c.node.Join) > 0:
 	case len(c.node.Peers) == 0:
-		return usagef(cmd, "--peers is missing: give every member, such as --peers %s=127.0.0.1:7001", c.node.ID)
+		return usagef(cmd, "--peers or --join is required: list all initial members, such as --peers %s=127.0.0.1:7001", c.node.ID)
 	case !slices.ContainsFunc(c.node.Peers, func(p cluster.Peer) bool { return p.ID == c.node.ID }):
-		return usagef(cmd, "--id %s is not among --peers %s: correct one of them", c.node.ID, (*peerList)(&c.node.Peers))
+		return usagef(cmd, "--id %s is not listed in --peers %s: correct one of them", c.node.ID, (*peerList)(&c.node.Peers))
 	}
 	if err := errors.Join(c.protection.check(), c.node.Validate()); err != nil {
 		return usagef(cmd, "%w", err)
@@ -179,7 +179,7 @@ func (l *peerList) Set(text string) error {
 			return fmt.Errorf("%q: want id=host:port", pair)
 		}
 		if slices.ContainsFunc(*l, func(known cluster.Peer) bool { return known.ID == id }) {
-			return errors.New("member " + id + " is there twice")
+			return errors.New("member " + id + " is listed twice")
 		}
 		*l = append(*l, cluster.Peer{ID: id, Address: address})
 	}

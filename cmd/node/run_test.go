@@ -192,7 +192,7 @@ func TestLoneMemberOfThreeNamesThoseItWaitsFor(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	logs := &awaitedText{text: "no leader yet: waiting for a majority of a, b, c\n", then: cancel}
+	logs := &awaitedText{text: "no leader yet: waiting for a quorum of a, b, c\n", then: cancel}
 	code := run(ctx, []string{"node", "run", "--id", "b", "--data", t.TempDir(), "--http", "127.0.0.1:0",
 		"--peers", "a=" + addresses[0] + ",b=" + addresses[1] + ",c=" + addresses[2]}, strings.NewReader(""), io.Discard, logs)
 	if text := logs.written.String(); code != exitOK || !strings.Contains(text, logs.text) || strings.Count(text, "\n") > 15 {
@@ -246,7 +246,7 @@ func TestMemberThatCannotStartSaysWhatToDo(t *testing.T) {
 		args         []string
 	}{
 		{"the folder is in use", "in use: " + dir + "; stop the node that uses it", single(t, dir)},
-		{"the folder is another cluster's", "start it with the --id and --cluster that made the folder", single(t, foreign)},
+		{"the folder is another cluster's", "use the --id and --cluster that created the data directory", single(t, foreign)},
 		{"the folder is a file", file, single(t, file)},
 		{"the address is in use", "; choose another --listen", append(single(t, t.TempDir()), "--listen", taken)},
 		{"the HTTP address is in use", "; choose another --http", append(single(t, t.TempDir()), "--http", taken)},

@@ -30,8 +30,8 @@ const (
 // became of each write is in the ledger then, and nobody writes any more. When
 // ctx ends, so do the writes.
 func (s *stage) crash(ctx context.Context, writing time.Duration, writes *ledger) error {
-	s.title("The leader is killed while writes go on")
-	s.say("%d writers at each of the instances insert jobs for %v.", writersEach, writing)
+	s.title("The leader is killed under load")
+	s.say("%d writers on each node insert jobs for %v.", writersEach, writing)
 	leader, err := s.leader(ctx)
 	if err != nil {
 		return err
@@ -71,7 +71,7 @@ func (s *stage) killAndReturn(ctx context.Context, leader *instance, writing tim
 		return err
 	}
 	after := writes.acknowledged()
-	s.check(after > before, "writes went on without %s: %d more were acknowledged", leader.id, after-before)
+	s.check(after > before, "writes continued without %s: %d more were acknowledged", leader.id, after-before)
 	return s.comeBack(ctx, leader, writing*3/8)
 }
 
@@ -91,7 +91,7 @@ func (s *stage) goOnWithout(ctx context.Context, killed *instance, long time.Dur
 		return err
 	}
 	took := time.Since(begin)
-	s.say("%v later the other two have elected %s and go on.", took.Round(time.Millisecond), status.Leader)
+	s.say("%v later, the other two nodes have elected %s.", took.Round(time.Millisecond), status.Leader)
 	if err := writes.awaitNext(ctx, callTimeout); err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (s *stage) comeBack(ctx context.Context, killed *instance, long time.Durati
 		return err
 	}
 	took := time.Since(begin)
-	s.say("%s is started again. After %v it has caught up, from its disk and from the others.",
+	s.say("%s is restarted. After %v it has caught up from its own log and the leader.",
 		killed.id, took.Round(time.Millisecond))
 	return pause(ctx, long-took)
 }

@@ -11,7 +11,7 @@ const formLimit = 5 * time.Second
 
 // form starts the members and waits until all are ready.
 func (s *stage) form(ctx context.Context) (err error) {
-	s.title("Three members form a cluster")
+	s.title("Three nodes bootstrap a cluster")
 	if s.instances, err = cast(s.dir); err != nil {
 		return err
 	}
@@ -20,7 +20,7 @@ func (s *stage) form(ctx context.Context) (err error) {
 		if err := i.start(); err != nil {
 			return err
 		}
-		s.say("member %s: %s", i.id, i.base)
+		s.say("node %s: %s", i.id, i.base)
 	}
 	for _, i := range s.instances {
 		if err := i.waitReady(ctx); err != nil {
@@ -32,7 +32,7 @@ func (s *stage) form(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	s.say("They have elected %s to put writes in order. Any member takes reads and writes.", status.Leader)
+	s.say("They elected %s as the leader, which orders writes. Any node accepts reads and writes.", status.Leader)
 	s.check(took < formLimit, "the cluster was ready after %v", took.Round(time.Millisecond))
 	return nil
 }

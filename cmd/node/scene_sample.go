@@ -39,10 +39,10 @@ type sighting struct {
 // missed.
 func (s *stage) sample(ctx context.Context) error {
 	writer, watcher := s.instances[0], s.instances[2]
-	s.title("One instance writes, another is told")
-	s.say("Instance %s inserts items.<time> on and on; each write makes the next revision of the tree.", writer.id)
-	s.say("Instance %s watches with the query %s, which asks for the keys of all "+
-		"items: it gets the whole result at first, then each new one.", watcher.id, sampleQuery)
+	s.title("One node writes, another watches")
+	s.say("Node %s keeps inserting items.<time>; each write creates the next revision of the tree.", writer.id)
+	s.say("Node %s watches the query %s, which selects the keys of all "+
+		"items. It receives the current result, then each new result.", watcher.id, sampleQuery)
 	ctx, cancel := context.WithCancel(ctx)
 	sightings := watcher.sight(ctx)
 	defer func() {
@@ -55,7 +55,7 @@ func (s *stage) sample(ctx context.Context) error {
 		return err
 	}
 	s.check(slices.Equal(inserted, last.keys),
-		"instance %s was told of all %d items, in their order", watcher.id, len(inserted))
+		"node %s saw all %d items, in order", watcher.id, len(inserted))
 	return nil
 }
 
@@ -85,7 +85,7 @@ func (s *stage) insertAndSee(
 			s.checkSighting(watcher, last, seen)
 			last = seen
 		case <-late:
-			return nil, last, fmt.Errorf("instance %s was told of %d items, where %d were inserted",
+			return nil, last, fmt.Errorf("node %s saw %d items, but %d were inserted",
 				watcher.id, len(last.keys), len(inserted))
 		}
 	}
@@ -101,16 +101,16 @@ func (s *stage) insertItem(ctx context.Context, writer *instance) (key string, e
 	if err != nil {
 		return "", fmt.Errorf("insert of %s: %w", path, err)
 	}
-	s.say("%s inserts %s, which makes revision %d", writer.id, path, revision)
+	s.say("%s inserts %s at revision %d", writer.id, path, revision)
 	return key, nil
 }
 
 // checkSighting tells a result, and says so aloud only when it does not come
 // after the last one: no member may show a watcher an older state again.
 func (s *stage) checkSighting(watcher *instance, last, seen sighting) {
-	s.say("%s is told the keys at revision %d: %d of them", watcher.id, seen.revision, len(seen.keys))
+	s.say("%s sees revision %d, keys: %d", watcher.id, seen.revision, len(seen.keys))
 	if seen.revision < last.revision || len(seen.keys) < len(last.keys) {
-		s.check(false, "a result never goes back behind the last one")
+		s.check(false, "a watch never returns to an older result")
 	}
 }
 

@@ -18,31 +18,31 @@ import (
 func (s *stage) staleUpdate(ctx context.Context) error {
 	first, second := s.instances[0], s.instances[1]
 	user := tree.Path{"users", "anna"}
-	s.title("A stale update is refused, in six steps")
+	s.title("A stale update is rejected")
 
 	revision, err := first.write(ctx, http.MethodPost, user, `{"name":"Anna","age":41}`)
 	if err != nil {
 		return fmt.Errorf("insert of %s: %w", user, err)
 	}
-	s.say("1) Instance %s inserts %s: revision %d.", first.id, user, revision)
+	s.say("1) Node %s inserts %s: revision %d.", first.id, user, revision)
 
 	shown, err := second.show(ctx, user, revision)
 	if err != nil {
 		return err
 	}
-	s.say("2) Instance %s reads %s and shows it in a form.", second.id, shown)
+	s.say("2) Node %s reads %s and shows it in a form.", second.id, shown)
 
 	if revision, err = first.write(ctx, http.MethodDelete, user, ""); err != nil {
 		return fmt.Errorf("remove of %s: %w", user, err)
 	}
-	s.say("3) Instance %s removes %s: revision %d. The form still shows the user.", first.id, user, revision)
+	s.say("3) Node %s removes %s: revision %d. The form still shows the user.", first.id, user, revision)
 
 	// What every member has now is what it must still have in the end.
 	before, err := s.settle(ctx)
 	if err != nil {
 		return err
 	}
-	s.say("4) Instance %s, which has not looked again, saves the form: an update with age 42.", second.id)
+	s.say("4) Node %s saves the form without reading again: an update with age 42.", second.id)
 	_, err = second.write(ctx, http.MethodPatch, user, `{"age":42}`)
 	return s.staleOutcome(ctx, err, before)
 }
@@ -51,16 +51,16 @@ func (s *stage) staleUpdate(ctx context.Context) error {
 // before what the members had.
 func (s *stage) staleOutcome(ctx context.Context, err error, before []view) error {
 	refusal, refused := errors.AsType[*problem](err)
-	s.check(refused && refusal.Code == "not_found", "5) It comes after the removal, and is refused: %v.", err)
+	s.check(refused && refusal.Code == "not_found", "5) The update is ordered after the removal, so it is rejected: %v.", err)
 	after, err := s.settle(ctx)
 	if err != nil {
 		return err
 	}
-	s.say("   A digest is the fingerprint of a whole tree: equal ones mean equal trees.")
+	s.say("   A digest is a hash of the whole tree: equal digests mean equal trees.")
 	for _, v := range after {
 		s.say("   %s", v)
 	}
 	unchanged := slices.EqualFunc(before, after, view.sameTree)
-	s.check(unchanged, "6) No member's tree has changed: revisions and digests are as before the update.")
+	s.check(unchanged, "6) No node's tree has changed: revisions and digests are the same as before the update.")
 	return nil
 }

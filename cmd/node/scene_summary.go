@@ -14,10 +14,10 @@ import (
 // have one and the same tree.
 func (s *stage) summarize(ctx context.Context, writes *ledger) error {
 	account := writes.account()
-	s.title("What became of the writes")
-	s.say("%d were acknowledged: every member must have them.", len(account.acknowledged))
-	s.say("%d were refused, most because the member they were sent to was down: no member may have them.", len(account.refused))
-	s.say("%d are unknown: they were sent, and the crash took their answer. Made or not, both is right.", len(account.unknown))
+	s.title("Every write is checked on every node")
+	s.say("%d were acknowledged: every node must have them.", len(account.acknowledged))
+	s.say("%d were rejected, mostly because their node was down: no node may have them.", len(account.refused))
+	s.say("%d have an unknown outcome: the response was lost in the crash, so either result is correct.", len(account.unknown))
 	s.say("The longest time without an acknowledged write was %v.", account.pause.Round(time.Millisecond))
 	views, err := s.settle(ctx)
 	if err != nil {
@@ -31,10 +31,10 @@ func (s *stage) summarize(ctx context.Context, writes *ledger) error {
 		return err
 	}
 	for n, i := range s.instances {
-		s.check(audits[n].holds(account), "%s has every acknowledged write, no refused one, and nothing else", i.id)
+		s.check(audits[n].holds(account), "%s has every acknowledged write, no rejected write, and nothing unexpected", i.id)
 	}
 	equal := !slices.ContainsFunc(views, func(v view) bool { return !v.sameTree(views[0]) })
-	s.check(equal, "all members have the same tree: equal digests at the same revision")
+	s.check(equal, "all nodes have the same tree: equal digests at the same revision")
 	return nil
 }
 
@@ -58,7 +58,7 @@ func (s *stage) audit(ctx context.Context, account account) ([]audit, error) {
 // told.
 func (s *stage) table(account account, views []view, audits []audit) error {
 	table := tabwriter.NewWriter(s.out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "\n   MEMBER\tREVISION\tDIGEST\tACKNOWLEDGED\tREFUSED\tUNKNOWN\tOTHER")
+	fmt.Fprintln(table, "\n   NODE\tREVISION\tDIGEST\tACKNOWLEDGED\tREJECTED\tUNKNOWN\tOTHER")
 	for n, v := range views {
 		found := audits[n]
 		fmt.Fprintf(table, "   %s\t%d\t%s\t%d of %d\t%d of %d\t%d of %d\t%d\n", v.id, v.revision, v.digest[:min(len(v.digest), digestColumns)],

@@ -45,9 +45,9 @@ func TestScenesHoldOnAClusterThatKeepsItsPromises(t *testing.T) {
 			}
 		}
 		for _, part := range []string{
-			"[ ok ] instance c was told of all 8 items, in their order",
-			"2) Instance b reads {\"age\":41,\"name\":\"Anna\"}",
-			"[ ok ] 5) It comes after the removal, and is refused: update users.anna: item not found.",
+			"[ ok ] node c saw all 8 items, in order",
+			"2) Node b reads {\"age\":41,\"name\":\"Anna\"}",
+			"[ ok ] 5) The update is ordered after the removal, so it is rejected: update users.anna: item not found.",
 			"600 of 600 0 of 0 0 of 0 0",
 		} {
 			if !strings.Contains(onOneLine(said.String()), part) {
@@ -65,10 +65,10 @@ func TestScenesCatchAClusterThatBreaksAPromise(t *testing.T) {
 	}{
 		{"a stale update is accepted", faults{staleUpdates: true}, []string{"5) ", "6) "}},
 		{"a refused update leaves a trace", faults{quietly: true}, []string{"6) "}},
-		{"a watcher is told something else", faults{renames: true}, []string{"instance c was told"}},
+		{"a watcher is told something else", faults{renames: true}, []string{"node c saw"}},
 		{"an acknowledged write is lost", faults{forgets: "a-000007"}, []string{"b has every"}},
 		{"there is a write that nobody made", faults{invents: "x-000001"}, []string{"b has every"}},
-		{"a member has another tree", faults{differs: true}, []string{"all members have"}},
+		{"a member has another tree", faults{differs: true}, []string{"all nodes have"}},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -118,7 +118,7 @@ func TestSampleEndsWhenTheWatcherIsNotTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := newMemory(faults{mutes: true}).stage()
 		err := s.sample(t.Context())
-		if err == nil || err.Error() != "instance c was told of 0 items, where 8 were inserted" {
+		if err == nil || err.Error() != "node c saw 0 items, but 8 were inserted" {
 			t.Errorf("error %v", err)
 		}
 	})
@@ -137,7 +137,7 @@ func TestAuditFindsWhatMustNotBe(t *testing.T) {
 		{"an acknowledged write has another value", map[string]string{"a": "a", "b": "a"}, false},
 		{"a refused write was made", map[string]string{"a": "a", "b": "b", "r": "r"}, false},
 		{"something nobody wrote is there", map[string]string{"a": "a", "b": "b", "x": "x"}, false},
-		{"nothing is there", nil, false},
+		{"not found", nil, false},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -82,15 +82,15 @@ func fromEnvironment() source {
 func fromFile(path string, names []string) (source, error) {
 	texts, err := readSettings(path)
 	if err != nil {
-		return source{}, fmt.Errorf("settings file %s: %w", path, err)
+		return source{}, fmt.Errorf("config file %s: %w", path, err)
 	}
 	for _, key := range slices.Sorted(maps.Keys(texts)) {
 		if !slices.Contains(names, key) {
-			return source{}, fmt.Errorf("settings file %s: %q is no setting: want one of %s", path, key, strings.Join(names, ", "))
+			return source{}, fmt.Errorf("config file %s: unknown setting %q: want one of %s", path, key, strings.Join(names, ", "))
 		}
 	}
 	return source{
-		label:  func(flag string) string { return fmt.Sprintf("settings file %s: %q", path, flag) },
+		label:  func(flag string) string { return fmt.Sprintf("config file %s: %q", path, flag) },
 		lookup: func(flag string) (string, bool) { text, ok := texts[flag]; return text, ok },
 	}, nil
 }
@@ -106,10 +106,10 @@ func readSettings(path string) (map[string]string, error) {
 	decoder.UseNumber()
 	var values map[string]any
 	if err := decoder.Decode(&values); err != nil {
-		return nil, fmt.Errorf("not a JSON object: %w", err)
+		return nil, fmt.Errorf("not a JSON object: %w", locateJSONError(data, err))
 	}
 	if _, err := decoder.Token(); err != io.EOF {
-		return nil, errors.New("something follows the JSON object")
+		return nil, errors.New("unexpected data after the JSON object")
 	}
 	texts := make(map[string]string, len(values))
 	for key, value := range values {

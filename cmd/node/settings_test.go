@@ -124,23 +124,23 @@ func TestLogTimesHaveOneWidth(t *testing.T) {
 func TestWrongSettingsAreNamed(t *testing.T) {
 	const good = "--data=d --id=a --peers=a=127.0.0.1:7001"
 	tests := []struct{ name, args, file, environment, want string }{
-		{"no id", "--data=d --peers=a=h:1", "", "", "--id is missing"},
-		{"no folder", "--id=a --peers=a=h:1", "", "", "--data is missing"},
-		{"no peers", "--id=a --data=d", "", "", "--peers is missing: give every member, such as --peers a=127.0.0.1:7001"},
-		{"a member that is no peer", "--id=x --data=d --peers=a=h:1,b=h:2", "", "", "--id x is not among --peers a=h:1,b=h:2"},
+		{"no id", "--data=d --peers=a=h:1", "", "", "--id is required"},
+		{"no folder", "--id=a --peers=a=h:1", "", "", "--data is required"},
+		{"no peers", "--id=a --data=d", "", "", "--peers or --join is required: list all initial members, such as --peers a=127.0.0.1:7001"},
+		{"a member that is no peer", "--id=x --data=d --peers=a=h:1,b=h:2", "", "", "--id x is not listed in --peers a=h:1,b=h:2"},
 		{"a peer without address", "--id=a --data=d --peers=a", "", "", `"a": want id=host:port`},
-		{"a peer twice", "--id=a --data=d --peers=a=h:1,a=h:2", "", "", "member a is there twice"},
+		{"a peer twice", "--id=a --data=d --peers=a=h:1,a=h:2", "", "", "member a is listed twice"},
 		{"a peer at no host", "--id=a --data=d --peers=a=:7001", "", "", "names no host that others can dial"},
 		{"a log level that is none", good + " --log-level=loud", "", "", "--log-level loud: want trace"},
 		{"a heartbeat that is too short", good + " --heartbeat=1us", "", "", "HeartbeatTimeout is 1µs"},
 		{"a variable that is no duration", good, "", "soon", "environment variable GSTATE_SNAPSHOT_AGE: invalid"},
-		{"an unknown key in the file", good, `{"snapshots": 1}`, "", `"snapshots" is no setting: want one of advertise, certs, cluster, couch, data`},
-		{"the file naming a file", good, `{"config": "x"}`, "", `"config" is no setting`},
+		{"an unknown key in the file", good, `{"snapshots": 1}`, "", `"snapshots": want one of advertise, certs, cluster, couch, data`},
+		{"the file naming a file", good, `{"config": "x"}`, "", `unknown setting "config"`},
 		{"a list in the file", good, `{"peers": ["a"]}`, "", `"peers": want a string, a number`},
 		{"a number for an address in the file", good, `{"peers": {"a": 1}}`, "", `"peers": "a": want a string`},
 		{"a wrong value in the file", good, `{"snapshot-age": 5}`, "", `"snapshot-age": invalid argument "5"`},
 		{"a file that is no object", good, `[]`, "", "not a JSON object"},
-		{"a file with two objects", good, `{} {}`, "", "something follows the JSON object"},
+		{"a file with two objects", good, `{} {}`, "", "unexpected data after the JSON object"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -160,7 +160,7 @@ func TestWrongSettingsAreNamed(t *testing.T) {
 	}
 	t.Run("a file that is missing", func(t *testing.T) {
 		_, err := settled(t, "--config", "no/such/file")
-		if err == nil || !strings.Contains(err.Error(), "settings file no/such/file: no such file") {
+		if err == nil || !strings.Contains(err.Error(), "config file no/such/file: no such file") {
 			t.Errorf("error %v", err)
 		}
 	})

@@ -108,5 +108,5 @@ func (s *stage) named(id string) (*instance, error) {
 			return i, nil
 		}
 	}
-	return nil, errors.New("no member is named " + id)
+	return nil, errors.New("no such node: " + id)
 }

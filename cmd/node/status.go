@@ -16,12 +16,13 @@ func newStatusCommand() *cobra.Command {
 	var flags calling
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show the members of a cluster",
-		Long: `status asks every address of --addr and prints what each node says of itself.
-Two nodes with equal revisions have equal digests. Ends with status 6 if an
-address did not answer, and with status 1 if nodes contradict each other: in
-the name of the cluster, in its members, in the leader of a term, or in the
-digest of a revision.`,
+		Short: "Show the status of each node",
+		Long: `status queries every address in --addr and prints the status that each node
+reports. Nodes at the same revision have the same digest.
+
+It exits with status 6 if an address does not respond. It exits with status 1
+if nodes disagree about the cluster name, the members, the leader of a term
+or the digest of a revision.`,
 		Example: `  node status --addr 127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003
   node status --json`,
 		Args: arguments(),
@@ -147,7 +148,7 @@ func (c *client) fetch(ctx context.Context, path string, into any) (json.RawMess
 		return nil, err
 	}
 	if err := json.Unmarshal(body, into); err != nil {
-		return nil, fmt.Errorf("answer to %s is not understood: %w", path, err)
+		return nil, fmt.Errorf("cannot decode the response to %s: %w", path, err)
 	}
 	return body, nil
 }

@@ -45,7 +45,7 @@ func TestStatusShowsWhatEachMemberSays(t *testing.T) {
 		"MEMBER ROLE LEADER TERM READY REVISION DIGEST ITEMS ADDRESS",
 		"a leader a 3 yes 17 0123456 4 " + host(a.url),
 		"b stopped - 3 no 9 fedcba9 2 " + host(b.url),
-		"no report from c: give --addr the URLs of all nodes to see them",
+		"no status from c: list all nodes in --addr to see them",
 		"b has stopped: disk is full",
 	}
 	if rows := fields(got.stdout); !equalLines(rows, want) {
@@ -56,11 +56,11 @@ func TestStatusShowsWhatEachMemberSays(t *testing.T) {
 func TestStatusOfAMissingMemberIsAnErrorAfterTheTable(t *testing.T) {
 	a, missing := statusOf(t, statusA), nobody(t)
 	got := runProgram(t.Context(), "", "status", "--addr", a.url+","+missing)
-	want := "node: 1 of 2 nodes did not answer: " + missing + ": dial tcp"
+	want := "node: 1 of 2 nodes did not respond: " + missing + ": dial tcp"
 	if got.code != exitUnavailable || !strings.HasPrefix(got.stderr, want) {
 		t.Errorf("exit status %d, stderr %q", got.code, got.stderr)
 	}
-	if rows := fields(got.stdout); len(rows) != 4 || rows[2] != "? silent "+host(missing) {
+	if rows := fields(got.stdout); len(rows) != 4 || rows[2] != "? unknown "+host(missing) {
 		t.Errorf("table:\n%s", got.stdout)
 	}
 }
@@ -71,9 +71,9 @@ func TestStatusShowsEachMemberOnceWhenOthersAreUnreachable(t *testing.T) {
 	want := []string{
 		"MEMBER ROLE LEADER TERM READY REVISION DIGEST ITEMS ADDRESS",
 		"a leader a 3 yes 17 0123456 4 " + host(a.url),
-		"? silent " + host(first),
-		"? silent " + host(second),
-		"no report from b, c",
+		"? unknown " + host(first),
+		"? unknown " + host(second),
+		"no status from b, c",
 	}
 	if rows := fields(got.stdout); got.code != exitUnavailable || !equalLines(rows, want) {
 		t.Errorf("exit status %d, table:\n%s", got.code, got.stdout)
@@ -101,15 +101,15 @@ func TestStatusWarnsOfNodesThatContradictEachOther(t *testing.T) {
 		{"of whom one knows no leader", answer("b", "shop", "", 3, 17, "0123"), members, ""},
 		{"who name their members in another order", answer("b", "shop", "a", 3, 17, "0123"), `[{"id":"b"},{"id":"a"}]`, ""},
 		{"in the leader", answer("b", "shop", "b", 3, 16, "4567"), members,
-			"the leader of term 3 is a to a, and b to b; give --addr"},
+			"a reports the leader of term 3 as a, but b reports b; check that --addr"},
 		{"in the digest", answer("b", "shop", "a", 3, 17, "4567"), members,
-			"the digest of revision 17 is 0123 to a, and 4567 to b"},
+			"a reports the digest of revision 17 as 0123, but b reports 4567"},
 		{"in the name of the cluster", answer("b", "depot", "a", 3, 17, "0123"), members,
-			"the cluster is shop to a, and depot to b"},
+			"a reports cluster name shop, but b reports depot"},
 		{"in the members", answer("b", "shop", "a", 3, 17, "0123"), `[{"id":"b"},{"id":"c"}]`,
-			"the list of members is a, b to a, and b, c to b"},
+			"a reports members [a, b], but b reports [b, c]"},
 		{"in two things", answer("b", "depot", "b", 3, 16, "4567"), members,
-			"the cluster is shop to a, and depot to b; the leader of term 3 is a to a, and b to b"},
+			"a reports cluster name shop, but b reports depot; a reports the leader of term 3 as a, but b reports b"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -119,7 +119,7 @@ func TestStatusWarnsOfNodesThatContradictEachOther(t *testing.T) {
 				t.Errorf("exit status %d, stderr %q", got.code, got.stderr)
 			}
 			if test.want != "" && (got.code != exitError ||
-				!strings.HasPrefix(got.stderr, "node: the nodes contradict each other: "+test.want)) {
+				!strings.HasPrefix(got.stderr, "node: the nodes disagree: "+test.want)) {
 				t.Errorf("exit status %d, stderr %q, want %q", got.code, got.stderr, test.want)
 			}
 		})
@@ -146,7 +146,7 @@ func TestContradictionIsToldBeforeSilence(t *testing.T) {
 	a, b := statusOf(t, statusA), statusOf(t, strings.Replace(statusA, `"leader":"a"`, `"leader":"b"`, 1))
 	missing := nobody(t)
 	got := runProgram(t.Context(), "", "status", "--addr", a.url+","+b.url+","+missing)
-	want := "the leader of term 3 is a to a, and b to a; 1 of 3 nodes did not answer: " + missing
+	want := "a reports the leader of term 3 as a, but a reports b; 1 of 3 nodes did not respond: " + missing
 	if got.code != exitError || !strings.Contains(got.stderr, want) {
 		t.Errorf("exit status %d, stderr %q", got.code, got.stderr)
 	}

@@ -23,7 +23,7 @@ const streamPause = 200 * time.Millisecond
 
 // errSilent is the cause of a stream that was given up because nothing came,
 // neither a result nor a comment.
-var errSilent = errors.New("the stream has been silent for too long")
+var errSilent = errors.New("timed out waiting for data from the node")
 
 // watch yields the present result of what query asks for, and then each new
 // one. When a stream breaks, it goes on with the next address from where it was,

@@ -18,7 +18,7 @@ import (
 const stopPatience = shutdownTimeout + 2*time.Second
 
 // errEnded is the cause of waiting for a process that is gone.
-var errEnded = errors.New("the process has ended")
+var errEnded = errors.New("the process exited")
 
 // process is a child that runs this same program. It ends with this process,
 // however that dies: it watches its standard input, whose other end is here,
@@ -47,7 +47,7 @@ type process struct {
 func startProcess(logPath string, args ...string) (*process, error) {
 	program, err := os.Executable()
 	if err != nil {
-		return nil, fmt.Errorf("this program's own file: %w", err)
+		return nil, fmt.Errorf("locating this executable: %w", err)
 	}
 	log, err := os.OpenFile(logPath, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {

@@ -121,7 +121,7 @@ func TestMemberDoesNotComeBackWhileTheDemoStops(t *testing.T) {
 	plights := newPlights([]*instance{dead})
 	plights.mu.members["a"].Killed = true
 	plights.undo()
-	if err := plights.do("a", "kill", false); err == nil || !strings.Contains(err.Error(), "no member is named a") {
+	if err := plights.do("a", "kill", false); err == nil || !strings.Contains(err.Error(), "no such node: a") {
 		t.Errorf("it was started: %v", err)
 	}
 }

@@ -16,10 +16,10 @@ import (
 func newTokenCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "token FILE",
-		Short: "Make a token for a caller, and its sum for the policy",
-		Long: `token writes a new token to FILE, which must not be there and which nobody else
-can read, and prints its sum. The sum stands in the policy of the members, the
-file that 'node run' gets as --policy, and is no secret:
+		Short: "Create a client token and print its SHA-256 hash",
+		Long: `token writes a new token to FILE and prints the token's SHA-256 hash. FILE
+must not exist and is created readable only by its owner. The hash is not
+secret. Put it in the policy file that 'node run' reads with --policy:
 
   {
     "ops":     {"certificate": "ops", "may": {"": "admin"}},
@@ -27,12 +27,13 @@ file that 'node run' gets as --policy, and is no secret:
                 "may": {"invoices": "write", "users": "read"}}
   }
 
-Rights are read, write and admin, each with those before it, for the item at a
-path and all beneath it. What is not named is refused. Members take a policy
-that was changed at once.
+The permissions are read, write and admin; each includes the ones before it.
+A permission covers the item at a path and all its descendants. Everything
+else is denied. Nodes reload the policy file when it changes.
 
-The caller gives the file as --token-file, or the token as GSTATE_TOKEN, and as
---certs a folder with a copy of the members' ca.crt: it needs no certificate.`,
+The client passes the file as --token-file, or the token in GSTATE_TOKEN. It
+needs no certificate: its --certs directory holds only a copy of the
+cluster's ca.crt.`,
 		Example: `  node token billing.token
   node get invoices --token-file billing.token --certs billing`,
 		Args: arguments("FILE"),
@@ -51,7 +52,7 @@ The caller gives the file as --token-file, or the token as GSTATE_TOKEN, and as
 func writeSecret(path, text string) error {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return &hintedError{err: err, hint: "choose another name, or remove it if nobody uses it"}
+		return &hintedError{err: err, hint: "choose another file name, or remove the file if its token is not in use"}
 	}
 	if err != nil {
 		return err

@@ -16,21 +16,22 @@ func newTopCommand() *cobra.Command {
 	var every time.Duration
 	cmd := &cobra.Command{
 		Use:   "top",
-		Short: "Show how busy the members of a cluster are, while it goes on",
-		Long: `top shows all members: their roles, how many revisions they are behind, the
-writes made on each in a second and how long those took, and how long each
-takes to answer. Below stand the stages of a write, as the nodes of --addr
-tell, and the children of the root that have most beneath them. Of commit the
-leader alone tells.
+		Short: "Show live load and latency of a cluster",
+		Long: `top shows each member's role, how many revisions it is behind, its write rate
+and mean write latency, and its round-trip time. Below that it shows the
+latency of each write stage, as reported by the nodes in --addr, and the
+top-level items with the most descendants. Only the leader reports the commit
+stage.
 
-On a terminal it is drawn in place until you interrupt it. Everywhere else, and
-with --once, it is printed once, after a look that takes as long as --every.`,
+On a terminal, the display refreshes until you interrupt it. Otherwise, or
+with --once, top samples for one --every interval, prints the result and
+exits.`,
 		Example: `  node top
   node top --once --every 10s`,
 		Args: arguments(),
 	}
-	cmd.Flags().BoolVar(&once, "once", false, "print it once on a terminal too")
-	cmd.Flags().DurationVar(&every, "every", time.Second, "the `time` between two looks")
+	cmd.Flags().BoolVar(&once, "once", false, "print one sample and exit, even on a terminal")
+	cmd.Flags().DurationVar(&every, "every", time.Second, "`interval` between samples")
 	flags.registerNodes(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if every < 100*time.Millisecond {

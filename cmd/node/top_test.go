@@ -53,7 +53,7 @@ func TestTopShowsWhatHasHappenedSinceTheLastLook(t *testing.T) {
 		}
 		shown := look()
 		expect(shown, leader, "leader", "yes", "0", "-", "-")
-		if title := view.title(); !strings.HasPrefix(title, leader+" leads, term ") {
+		if title := view.title(); !strings.HasPrefix(title, "leader "+leader+", term ") {
 			t.Errorf("the title is %s", title)
 		}
 		expect(shown, followers[0], "follower", "yes", "0", "-", "-")
@@ -71,7 +71,7 @@ func TestTopShowsWhatHasHappenedSinceTheLastLook(t *testing.T) {
 		c.Partition(followers[1])
 		shown = look()
 		expect(shown, followers[0], "follower", "yes", "0", "0")
-		expect(shown, followers[1], "silent", "-")
+		expect(shown, followers[1], "unreachable", "-")
 		c.Heal()
 		c.Advance(10 * time.Second)
 		expect(look(), followers[1], "follower", "yes", "0", "0")
@@ -86,7 +86,7 @@ func TestTopIsDrawnInPlace(t *testing.T) {
 		if err := liveTop(clientOf(c, "a").samples(ctx, time.Second), screen); err != nil {
 			t.Error(err)
 		}
-		if text := out.String(); strings.Count(text, "a leads, term") != 2 || !strings.Contains(text, "\r\x1b[3A") || !strings.HasSuffix(text, wrapOn+showCursor) {
+		if text := out.String(); strings.Count(text, "leader a, term") != 2 || !strings.Contains(text, "\r\x1b[3A") || !strings.HasSuffix(text, wrapOn+showCursor) {
 			t.Errorf("the terminal was told %q", text)
 		}
 	})
@@ -102,8 +102,8 @@ func TestTopIsPrintedOnceWhereNoTerminalIs(t *testing.T) {
 		io.Copy(w, bytes.NewReader([]byte(`{"members":[{"id":"a","voter":true,"role":"leader","term":2,"ready":true,"revision":3,"items":9},{"id":"b","error":"gone"}]}`)))
 	})
 	got := runProgram(t.Context(), "", "top", "--every", "100ms", "--addr", node.url)
-	if got.code != exitOK || !strings.HasPrefix(got.stdout, "a leads, term 2, revision 3, 9 items\n\nMEMBER  ROLE") || strings.Count(got.stdout, "MEMBER") != 1 {
+	if got.code != exitOK || !strings.HasPrefix(got.stdout, "leader a, term 2, revision 3, 9 items\n\nMEMBER  ROLE") || strings.Count(got.stdout, "MEMBER") != 1 {
 		t.Errorf("%+v", got)
 	}
-	runProgram(t.Context(), "", "top", "--addr", nobody(t)).check(t, exitUnavailable, "", "is a node running there?")
+	runProgram(t.Context(), "", "top", "--addr", nobody(t)).check(t, exitUnavailable, "", "is a node running at that address?")
 }

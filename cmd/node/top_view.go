@@ -61,7 +61,7 @@ func (v *topView) title() string {
 	leader, latest := "no leader", v.latest()
 	for _, m := range v.now.members {
 		if m.Role == "leader" && m.Term >= latest.Term {
-			leader = m.ID + " leads"
+			leader = "leader " + m.ID
 		}
 	}
 	return fmt.Sprintf("%s, term %d, revision %d, %d items", leader, latest.Term, latest.Revision, latest.Items)
@@ -72,7 +72,7 @@ func (v *topView) members() string {
 	var rows []string
 	for _, m := range v.now.members {
 		if m.Error != "" {
-			rows = append(rows, m.ID+"\tsilent\t-\t-\t-\t-\t-")
+			rows = append(rows, m.ID+"\tunreachable\t-\t-\t-\t-\t-")
 			continue
 		}
 		role, ready := m.Role, "no"

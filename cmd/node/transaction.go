@@ -19,19 +19,19 @@ func newTransactionCommand() *cobra.Command {
 	var flags calling
 	cmd := &cobra.Command{
 		Use:   "transaction [FILE|JSON|-]",
-		Short: "Make several writes under conditions, all or none",
-		Long: `transaction sends what FILE holds: a JSON object of conditions ("if") and of
-operations, "then" for the case that all of them hold, and "else" for the
-other one. It is decided in one step, by all members alike; the operations of
-the branch are made together, or none is. Without FILE, or with -, it reads
-standard input; an argument that begins with { is the object itself.
+		Short: "Apply several writes atomically, with conditions",
+		Long: `transaction sends the JSON object in FILE. If all conditions in "if" hold,
+the operations in "then" are applied; otherwise those in "else" are.
+Conditions and operations are evaluated in one atomic step: either the whole
+branch is applied or none of it. Without FILE, or with -, the object is read
+from standard input. An argument that starts with { is the object itself.
 
-Without "else", a condition that does not hold ends it with the status of its
-kind: 3 not found, 4 exists already, 5 conflict. With "else" the status is 0,
-and the first line says that else was made. Each line after it is what one
-operation gave, by its place: a sum, an index, a new key.
+Without "else", a failed condition sets the exit status: 3 not found, 4
+already exists, 5 conflict. With "else" the status is 0, and the first line
+of output says if the else branch ran. The following lines give the result of
+each operation that has one, by position: a sum, an index or a new key.
 
-A PATH is a text, or an array of keys: ["users", "anna@example.com"].
+A PATH is a string, or an array of keys: ["users", "anna@example.com"].
 
   if         {"exists": PATH}, {"missing": PATH}, {"equals": PATH, "value": V},
              {"unmodified": PATH, "since": REVISION}, item-unmodified,
@@ -44,14 +44,14 @@ A PATH is a text, or an array of keys: ["users", "anna@example.com"].
              {"on-leave": PATH, "make": [OPERATION, ...]}
 
 ` + writeHelp,
-		Example: `  # 30 from Anna to Bert, if Anna's account is as it was at revision 17
+		Example: `  # transfer 30 to Bert if Anna's account is unchanged since revision 17
   node transaction '{
     "if":   [{"unmodified": "accounts.anna", "since": 17},
              {"exists": "accounts.bert"}],
     "then": [{"add": "accounts.anna", "value": -30},
              {"add": "accounts.bert", "value": 30}]}'
 
-  # take the job, or else stand in line for it
+  # claim the job, or else join its wait list
   node transaction --json <<'END'
   {"if":   [{"missing": "jobs.nightly"}],
    "then": [{"set": "jobs.nightly", "value": "worker-7"}],
@@ -59,7 +59,7 @@ A PATH is a text, or an array of keys: ["users", "anna@example.com"].
   END`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 1 {
-				return usagef(cmd, "transaction needs only FILE: %q is too much", args[1])
+				return usagef(cmd, "transaction takes only FILE: unexpected argument %q", args[1])
 			}
 			return nil
 		},
@@ -84,7 +84,7 @@ func readTransaction(cmd *cobra.Command, arg string) ([]byte, error) {
 	}
 	var text json.RawMessage
 	if err := json.Unmarshal(body, &text); err != nil {
-		return nil, usagef(cmd, "transaction is not JSON: %w", err)
+		return nil, usagef(cmd, "transaction is not valid JSON: %w", locateJSONError(body, err))
 	}
 	return body, nil
 }
@@ -102,7 +102,7 @@ func transactionInput(cmd *cobra.Command, arg string) ([]byte, error) {
 	defer file.Close()
 	body, err := io.ReadAll(io.LimitReader(file, maxInputBytes+1))
 	if err == nil && len(body) > maxInputBytes {
-		err = fmt.Errorf("%s has more than %d bytes", arg, maxInputBytes)
+		err = fmt.Errorf("%s is larger than %d bytes", arg, maxInputBytes)
 	}
 	return body, err
 }
@@ -140,7 +140,7 @@ func (c *calling) transact(cmd *cobra.Command, r request) error {
 	}
 	var d decision
 	if err := json.Unmarshal(body, &d); err != nil {
-		return fmt.Errorf("answer is not understood: %w", err)
+		return fmt.Errorf("cannot decode the response: %w", err)
 	}
 	return c.printAnswer(cmd, body, d.text())
 }

@@ -99,11 +99,11 @@ func TestTransactionThatCannotBeReadIsAUsageError(t *testing.T) {
 	}{
 		{"no file", "", []string{"nowhere.json"}, "FILE: open nowhere.json"},
 		{"a folder", "", []string{t.TempDir()}, "is a directory"},
-		{"a file that is too large", "", []string{large}, "large.json has more than 8388608 bytes"},
+		{"a file that is too large", "", []string{large}, "large.json is larger than 8388608 bytes"},
 		{"an empty input", " \n", nil, "standard input is empty"},
-		{"no JSON", "", []string{"{set: a}"}, "transaction is not JSON: invalid character 's'"},
-		{"two transactions", "{} {}", nil, "transaction is not JSON"},
-		{"two files", "", []string{"a", "b"}, `needs only FILE: "b" is too much`},
+		{"no JSON", "", []string{"{set: a}"}, "transaction is not valid JSON: line 1, column 2: invalid character 's'"},
+		{"two transactions", "{} {}", nil, "transaction is not valid JSON"},
+		{"two files", "", []string{"a", "b"}, `takes only FILE: unexpected argument "b"`},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			got := runProgram(t.Context(), test.stdin, append([]string{"transaction"}, test.args...)...)

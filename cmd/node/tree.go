@@ -22,26 +22,27 @@ func newTreeCommand() *cobra.Command {
 	var depth, limit int
 	cmd := &cobra.Command{
 		Use:   "tree [PATH]",
-		Short: "Show what stands at a path as a tree",
-		Long: `tree shows what stands at PATH, or the whole tree, with an item on each line. A
-number in brackets is that of the items beneath, at all levels; … behind it
-says that they are not shown. Long values are cut: get prints them.
+		Short: "Show the items at a path as a tree",
+		Long: `tree shows the items at PATH, or the whole tree, one item per line. A number
+in parentheses counts an item's descendants; a following … means that they
+are not shown. Long values are truncated: use get to print them.
 
-Only what is shown is loaded, so that a large tree costs no more than a small
-one. It is that of one moment, unless more than 1000 items are shown.`,
+Only the displayed items are fetched, so a large tree costs no more than a
+small one. The output is a consistent snapshot unless it has more than 1000
+items.`,
 		Example: `  node tree
   node tree users -L 1
   node tree users.anna --limit 1000`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 1 {
-				return usagef(cmd, "tree needs only PATH: %q is too much", args[1])
+				return usagef(cmd, "tree takes only PATH: unexpected argument %q", args[1])
 			}
 			return nil
 		},
 		ValidArgsFunction: flags.completePath,
 	}
-	cmd.Flags().IntVarP(&depth, "depth", "L", tree.MaxDepth, "show so many `levels` beneath PATH")
-	cmd.Flags().IntVar(&limit, "limit", 20, "show at most so many children of an item, up to 1000")
+	cmd.Flags().IntVarP(&depth, "depth", "L", tree.MaxDepth, "number of `levels` to show below PATH")
+	cmd.Flags().IntVar(&limit, "limit", 20, "maximum number of children to show per item, up to 1000")
 	flags.registerNodes(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		path, err := tree.ParsePath(strings.Join(args, ""))

@@ -42,7 +42,7 @@ func TestTreeShowsWhatStandsThere(t *testing.T) {
 			runProgram(t.Context(), "", append(strings.Fields("tree --addr "+url), strings.Fields(test.args)...)...).check(t, exitOK, test.want, "")
 		})
 	}
-	runProgram(t.Context(), "", "tree", "users.carl", "--addr", url).check(t, exitNotFound, "", "nothing is there")
+	runProgram(t.Context(), "", "tree", "users.carl", "--addr", url).check(t, exitNotFound, "", "not found")
 }
 
 // TestTreeAsksForWhatOneAnswerHasNoRoomFor: all 60 times 40 items are drawn.

@@ -12,7 +12,7 @@ import (
 func newVersionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "version",
-		Short:   "Print what this program was built from",
+		Short:   "Print the version",
 		Example: "  node version",
 		Args:    arguments(),
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -41,24 +41,23 @@ func newWatchCommand() *cobra.Command {
 	var flags watching
 	cmd := &cobra.Command{
 		Use:   "watch [PATH]",
-		Short: "Print a result, and each new one when it changes",
-		Long: `watch prints what stands at PATH, or the result of --query, and again each
-time it has changed. A result that changes faster than it is printed is
-printed in its latest form. What was removed by no write to it is named, with
-the reason. When a node goes away, the next address is taken; when none is
-left, watch ends with status 6.
+		Short: "Watch a path or a query and print each new result",
+		Long: `watch prints the value at PATH, or the result of --query, and prints it again
+whenever it changes. If changes arrive faster than they can be printed, only
+the latest result is printed. Items removed automatically, for example by
+lease expiry, are listed with the reason. If a node fails, watch resumes at
+the next address; if none is reachable, it exits with status 6. It exits with
+status 0 when interrupted.
 
-With --every no change is left out, also not when the next address is taken;
---since goes on from a revision that was printed before. Where a node does
-not remember so far back, the line says that changes may have been missed.
---changes adds what has changed, item by item, and --json also the reasons.
+--every prints every change, even across a switch to another node. --since
+resumes after a revision printed earlier. If the node no longer retains that
+revision, the output says that changes may have been missed. --changes adds
+the changed items, and --json also adds the reasons.
 
-On a terminal the result is a tree that is drawn in place: + is before lines
-that have come since the result before, - before those that went, and ! before
-why items went. What the terminal has no room for is counted. Everywhere else,
-and with --plain, --json, --every, --since or --changes, each result is one
-line. NO_COLOR turns colours off.
-Ends with status 0 when it is interrupted.`,
+On a terminal, the result is a tree that is redrawn in place: + marks new
+lines, - marks removed lines, and ! marks automatic removals. Lines that do
+not fit are counted. Otherwise, or with --plain, --json, --every, --since or
+--changes, each result is one line. NO_COLOR disables colors.`,
 		Example: `  node watch users
   node watch --query 'items[] $key' --json
   node watch --query 'jobs[state = "waiting" order created limit 5]'
@@ -92,12 +91,12 @@ Ends with status 0 when it is interrupted.`,
 // register adds the flags to cmd.
 func (w *watching) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&w.shape, "query", "", "watch the result of this `shape`, as the query command takes it, instead of a path")
-	flags.Uint64Var(&w.count, "count", 0, "end after this many results (0: never)")
-	flags.BoolVar(&w.plain, "plain", false, "print a line for each result on a terminal too")
-	flags.BoolVar(&w.every, "every", false, "print each change, however fast they come")
-	flags.Uint64Var(&w.since, sinceFlag, 0, "print only what has changed since this `revision`")
-	flags.BoolVar(&w.changes, "changes", false, "print also which items have changed, and from what to what")
+	flags.StringVar(&w.shape, "query", "", "watch this `query` instead of a path; see the query command for the syntax")
+	flags.Uint64Var(&w.count, "count", 0, "exit after this many results (0: never)")
+	flags.BoolVar(&w.plain, "plain", false, "print one line per result, even on a terminal")
+	flags.BoolVar(&w.every, "every", false, "print every change instead of only the latest result")
+	flags.Uint64Var(&w.since, sinceFlag, 0, "print only changes after this `revision`")
+	flags.BoolVar(&w.changes, "changes", false, "also print the changed items with their old and new values")
 	w.calling.register(cmd)
 }
 
@@ -181,7 +180,7 @@ func (w *watching) print(cmd *cobra.Command, event answer) error {
 		event.Revision, event.found(), event.Result, event.Synced, event.Reset, event.Reasons, event.Expelled, event.Changes,
 	})
 	if err != nil {
-		return fmt.Errorf("result is not understood: %w", err)
+		return fmt.Errorf("cannot encode the result: %w", err)
 	}
 	return w.printAnswer(cmd, line, "")
 }

@@ -43,7 +43,7 @@ func TestWatchSaysWhyItemsWent(t *testing.T) {
 		return fmt.Sprintf(`id: 9`+"\n"+`data: {"revision":9,"result":null,"exists":false,"expelled":[{"path":"users.a","revision":8,"reason":%q}]}`+"\n\n", reason)
 	}
 	for reason, words := range map[string]string{
-		"lease": "its time was over", "session": "its node has left", "keeper": "what kept it was removed",
+		"lease": "lease expired", "session": "session ended", "keeper": "owner was removed",
 	} {
 		node := streaming(t, gone(reason), gone(reason))
 		runProgram(t.Context(), "", "watch", "--addr", node.url, "users", "--count", "1").
@@ -140,7 +140,7 @@ func TestInterruptedWatchEndsWell(t *testing.T) {
 func TestDamagedStreamIsAnError(t *testing.T) {
 	node := streaming(t, "data: {\"revision\":\n\n")
 	got := runProgram(t.Context(), "", "watch", "a", "--addr", node.url)
-	if got.code != exitUnavailable || !strings.Contains(got.stderr, "not understood") {
+	if got.code != exitUnavailable || !strings.Contains(got.stderr, "cannot decode") {
 		t.Errorf("exit status %d, stderr %q", got.code, got.stderr)
 	}
 }

@@ -38,40 +38,41 @@ type verb struct {
 var verbs = []verb{
 	{
 		name: "set", method: http.MethodPut, value: true,
-		short: "Merge a value into what stands at a path",
-		long: `set merges VALUE into what stands at PATH: objects key by key, everything else
-by replacing it. What is missing is created.`,
+		short: "Merge a value into an item, creating it if needed",
+		long: `set merges VALUE into the item at PATH, creating missing items. Objects are
+merged key by key, so keys that VALUE omits keep their values. Any other
+value replaces the old one. To overwrite an object, use replace.`,
 		example: `  node set users.anna '{"name": "Anna", "age": 41}'
   node set settings.motd '"good morning"'
   generate | node set config -`,
 	},
 	{
 		name: "insert", method: http.MethodPost, value: true,
-		short: "Store a value where nothing stands yet",
-		long: `insert stores VALUE at PATH if nothing stands there; else it ends with status
-4.`,
+		short: "Create an item that must not exist yet",
+		long: `insert creates the item at PATH with VALUE. It exits with status 4 if PATH
+already exists.`,
 		example: `  node insert locks.nightly '{"by": "worker-7"}'`,
 	},
 	{
 		name: "update", method: http.MethodPatch, value: true,
 		short: "Merge a value into an item that must exist",
-		long: `update merges VALUE into what stands at PATH, as set does; if nothing stands
-there, because another instance has removed it, it ends with status 3.`,
+		long: `update merges VALUE into the item at PATH, like set. It exits with status 3
+if PATH does not exist, for example because another client removed it.`,
 		example: `  node update users.anna '{"age": 42}'
   node update users.anna '{"age": 42}' --if-unmodified 17`,
 	},
 	{
 		name: "replace", method: http.MethodPut, query: url.Values{"replace": {"true"}}, value: true,
-		short: "Make an item that must exist equal to a value",
-		long: `replace makes what stands at PATH equal to VALUE: what VALUE does not mention
-is removed. If nothing stands there, it ends with status 3.`,
+		short: "Overwrite an item that must exist",
+		long: `replace overwrites the item at PATH with VALUE, removing keys that VALUE
+omits. It exits with status 3 if PATH does not exist.`,
 		example: `  node replace config - <config.json`,
 	},
 	{
 		name: "remove", method: http.MethodDelete,
-		short: "Remove an item with everything beneath it",
-		long: `remove removes what stands at PATH; if nothing stands there, it ends with
-status 3.`,
+		short: "Remove an item and its descendants",
+		long: `remove deletes the item at PATH and its descendants. It exits with status 3
+if PATH does not exist.`,
 		example: `  node remove users.anna`,
 	},
 }
@@ -101,7 +102,7 @@ func newWriteCommand(v verb) *cobra.Command {
 		ValidArgsFunction: flags.completePath,
 	}
 	cmd.Flags().Uint64Var(&unmodified, "if-unmodified", 0,
-		"write only if nothing at or beneath PATH was changed after this `revision`")
+		"compare-and-swap: write only if nothing at or below PATH changed after this `revision`")
 	held := registerIfHeld(cmd)
 	completeFlag(cmd, ifHeldFlag, flags.completePathFlag)
 	if v.value {
@@ -141,12 +142,13 @@ func withParameter(query url.Values, name, value string) url.Values {
 // What the help of every write has at its end, and that of every write with a
 // value before it.
 const (
-	valueHelp = `VALUE is JSON; - reads it from standard input, and a negative number needs --
-before it.
+	valueHelp = `VALUE is JSON. Use - to read it from standard input. Put -- before a negative
+number.
 
 `
-	writeHelp = `With several addresses the next one is tried only if the write certainly did
-not arrive; if its answer is lost, the status is 7, and it is not repeated.`
+	writeHelp = `With several addresses, the next one is tried only if the write certainly did
+not arrive. If the response is lost, the write is not retried and the exit
+status is 7.`
 )
 
 // writeRequest makes the request of a verb from its arguments, reading standard
@@ -172,8 +174,9 @@ func readValue(cmd *cobra.Command, arg string) ([]byte, error) {
 		return nil, usagef(cmd, "VALUE: %w", err)
 	}
 	if _, err := tree.ParseJSON(data); err != nil {
+		err = locateJSONError(data, err)
 		if !json.Valid(data) {
-			return nil, usagef(cmd, `VALUE is not JSON (a text needs its quotes: '"text"'): %w`, err)
+			return nil, usagef(cmd, `VALUE is not valid JSON (a string needs double quotes: '"text"'): %w`, err)
 		}
 		return nil, usagef(cmd, "VALUE: %w", err)
 	}
@@ -191,7 +194,7 @@ func readInput(arg string, stdin io.Reader) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case len(data) > maxInputBytes:
-		return nil, fmt.Errorf("standard input has more than %d bytes", maxInputBytes)
+		return nil, fmt.Errorf("standard input is larger than %d bytes", maxInputBytes)
 	case len(bytes.TrimSpace(data)) == 0:
 		return nil, errors.New("standard input is empty")
 	}

@@ -20,7 +20,7 @@ type ifHeld struct{ text string }
 func registerIfHeld(cmd *cobra.Command) *ifHeld {
 	held := new(ifHeld)
 	cmd.Flags().StringVar(&held.text, ifHeldFlag, "",
-		"write only if the item at a path is still the one with this token, as the command lock gives them: `PATH:TOKEN`")
+		"write only if the lock is still held: `PATH:TOKEN`, as exported by the lock command")
 	return held
 }
 
@@ -43,7 +43,7 @@ func (h *ifHeld) add(cmd *cobra.Command, query url.Values) (url.Values, error) {
 		return nil, usagef(cmd, "--%s: %w", ifHeldFlag, err)
 	}
 	if _, err := strconv.ParseUint(h.text[colon+1:], 10, 64); err != nil {
-		return nil, usagef(cmd, "--%s %q: the token is no whole number", ifHeldFlag, h.text)
+		return nil, usagef(cmd, "--%s %q: the token must be a non-negative integer", ifHeldFlag, h.text)
 	}
 	return withParameter(query, ifHeldFlag, h.text), nil
 }

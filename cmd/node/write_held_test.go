@@ -39,7 +39,7 @@ func TestWriteUnderNoLockIsAUsageError(t *testing.T) {
 		{"nothing", "", `--if-held "": want PATH:TOKEN`},
 		{"variables that are empty", ":", `--if-held ":": the path is empty`},
 		{"no token", "locks.K", `--if-held "locks.K": want PATH:TOKEN`},
-		{"a token that is none", "locks.K:first", `--if-held "locks.K:first": the token is no whole number`},
+		{"a token that is none", "locks.K:first", `--if-held "locks.K:first": the token must be a non-negative integer`},
 		{"a path that is none", "locks..K:1", `--if-held: path byte 6`},
 	} {
 		t.Run(test.name, func(t *testing.T) {

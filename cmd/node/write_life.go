@@ -16,10 +16,10 @@ type life struct {
 
 func (l *life) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.DurationVar(&l.ttl, "ttl", 0, "remove the item after so long, unless it is given another `time` before")
-	flags.StringVar(&l.keeper, "while", "", "remove the item when the one at this `path` is removed")
+	flags.DurationVar(&l.ttl, "ttl", 0, "remove the item after this `duration`, unless the TTL is renewed")
+	flags.StringVar(&l.keeper, "while", "", "remove the item when its owner, the item at this `path`, is removed")
 	flags.DurationVar(&l.ephemeral, "ephemeral", 0,
-		"remove the item when the node that takes the write is stopped, or was silent for this `time`")
+		"remove the item when the node that handles the write shuts down or is unreachable for this `duration`")
 }
 
 // addTo returns the parameters of a write with those of the flags that were

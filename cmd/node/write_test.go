@@ -74,19 +74,19 @@ func TestExitStatusTellsRefusalsApart(t *testing.T) {
 		exit   int
 		hint   string
 	}{
-		{"not_found", 404, exitNotFound, "see what is there"},
-		{"exists", 409, exitExists, "change it with 'node update'"},
+		{"not_found", 404, exitNotFound, "list existing items"},
+		{"exists", 409, exitExists, "use 'node update'"},
 		{"conflict", 412, exitConflict, "read it again"},
-		{"wrong_kind", 409, exitWrongKind, "for another kind"},
-		{"given_up", 410, exitGivenUp, "if it is still wanted"},
+		{"wrong_kind", 409, exitWrongKind, "needs a different type"},
+		{"given_up", 410, exitGivenUp, "safe to retry"},
 		{"invalid", 400, exitUsage, ""},
-		{"too_large", 413, exitUsage, "split a value"},
-		{"no_leader", 503, exitUnavailable, "a majority of the members must be up"},
+		{"too_large", 413, exitUsage, "split the value"},
+		{"no_leader", 503, exitUnavailable, "a quorum of the voters must be up"},
 		{"busy", 429, exitUnavailable, "try again later"},
-		{"closed", 503, exitUnavailable, "another member"},
+		{"closed", 503, exitUnavailable, "another node"},
 		{"timeout", 504, exitUnavailable, "--timeout"},
-		{"outcome_unknown", 504, exitUnknown, "ask with 'node outcome'"},
-		{"internal", 500, exitError, "log of the node"},
+		{"outcome_unknown", 504, exitUnknown, "check with 'node outcome'"},
+		{"internal", 500, exitError, "the node's log"},
 		{"from_a_later_release", 418, exitError, ""},
 	}
 	for _, test := range tests {
@@ -117,20 +117,20 @@ func TestWriteIsSentOnce(t *testing.T) {
 			func(*testing.T) string { return "http://nowhere.invalid:1" }, exitOK, true, ""},
 		{"and not repeated when the answer is lost",
 			func(t *testing.T) string { return script(t, hangUp).url },
-			exitUnknown, false, "outcome unknown, the answer was lost: http://"},
+			exitUnknown, false, "outcome unknown, the response was lost: http://"},
 		{"and not repeated when the node refuses it",
 			func(t *testing.T) string { return unavailable(t).url }, exitUnavailable, false, "no leader"},
 		{"and not repeated when a proxy answers for the node",
 			func(t *testing.T) string { return answerWith(t, http.StatusBadGateway, "<html>").url },
 			exitUnknown, false, "502 Bad Gateway"},
 		{"and not taken for made when the answer is no node's",
-			func(t *testing.T) string { return answerWith(t, http.StatusOK, "<html>").url }, exitUnknown, false, "not understood"},
+			func(t *testing.T) string { return answerWith(t, http.StatusOK, "<html>").url }, exitUnknown, false, "cannot decode"},
 		{"and not followed to another place",
 			func(t *testing.T) string {
 				return script(t, func(w http.ResponseWriter, r *http.Request) {
 					http.Redirect(w, r, "/elsewhere", http.StatusTemporaryRedirect)
 				}).url
-			}, exitError, false, "307 Temporary Redirect, which is not the answer of a gstate node"},
+			}, exitError, false, "307 Temporary Redirect, which is not a gstate response"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -183,12 +183,12 @@ func TestRefusalOfANodeIsJSONWhenAskedFor(t *testing.T) {
 
 func TestSlashInAPathThatIsNotFoundIsExplained(t *testing.T) {
 	tests := []struct{ name, path, hint string }{
-		{"between keys", `"users/anna"`, "keys are joined by dots: users.anna"},
-		{"before and behind them", `"/users/anna/"`, "keys are joined by dots: users.anna"},
-		{"beside a dot", `"users/anna@example.com".age`, `keys are joined by dots: users."anna@example.com".age`},
-		{"alone", `"/"`, "see what is there with 'node tree'"},
-		{"nowhere", "users.anna", "see what is there with 'node tree users'"},
-		{"nowhere, beneath a key that a shell would read", "a;b.c", "see what is there with 'node tree'"},
+		{"between keys", `"users/anna"`, "separate keys with dots: users.anna"},
+		{"before and behind them", `"/users/anna/"`, "separate keys with dots: users.anna"},
+		{"beside a dot", `"users/anna@example.com".age`, `separate keys with dots: users."anna@example.com".age`},
+		{"alone", `"/"`, "list existing items with 'node tree'"},
+		{"nowhere", "users.anna", "list existing items with 'node tree users'"},
+		{"nowhere, beneath a key that a shell would read", "a;b.c", "list existing items with 'node tree'"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -197,7 +197,7 @@ func TestSlashInAPathThatIsNotFoundIsExplained(t *testing.T) {
 			got.check(t, exitNotFound, "", "get: item not found; "+test.hint)
 			queried := answerWith(t, 200, `{"revision":9,"result":null,"exists":false}`)
 			got = runProgram(t.Context(), "", "query", "1", "--path", test.path, "--addr", queried.url)
-			got.check(t, exitNotFound, "", "nothing is there; "+test.hint)
+			got.check(t, exitNotFound, "", "not found; "+test.hint)
 		})
 	}
 }
@@ -210,5 +210,5 @@ func TestEmptyInputIsNamed(t *testing.T) {
 
 func TestOversizeInputIsRefusedHere(t *testing.T) {
 	input := `"` + strings.Repeat("x", maxInputBytes) + `"`
-	runProgram(t.Context(), input, "set", "a", "-").check(t, exitUsage, "", "standard input has more than 8388608 bytes")
+	runProgram(t.Context(), input, "set", "a", "-").check(t, exitUsage, "", "standard input is larger than 8388608 bytes")
 }

@@ -1,4 +1,4 @@
-# An image with nothing but the program. It is built in the root of the repository.
+# An image that contains only the program. Build it from the repository root.
 FROM golang:1.26 AS build
 WORKDIR /gstate
 COPY . .
@@ -6,7 +6,7 @@ RUN CGO_ENABLED=0 go build -trimpath -o /out/gstate ./cmd/node && mkdir /out/dat
 
 FROM scratch
 COPY --from=build /out/gstate /gstate
-# A volume takes over the owner of the folder that it covers.
+# A new volume inherits the owner of the directory that it is mounted on.
 COPY --from=build --chown=65532:65532 /out/data /data
 USER 65532:65532
 ENV GSTATE_DATA=/data/member GSTATE_LISTEN=:7000 GSTATE_HTTP=:8000 GSTATE_LOG_JSON=true

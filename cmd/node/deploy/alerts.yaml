@@ -1,5 +1,6 @@
-# Rules for Prometheus. OPERATING.md says of each what to do. They expect the members
-# to be scraped as the job "gstate".
+# Prometheus alerting rules. docs/operations.md has a runbook section for each
+# alert, under the alert's name. The rules expect the nodes to be scraped as the
+# job "gstate".
 groups:
   - name: gstate
     rules:
@@ -7,31 +8,31 @@ groups:
         expr: min by (job) (gstate_leaderless_seconds) > 15
         labels: { severity: critical }
         annotations:
-          summary: No member knows a leader. Nothing can be written.
+          summary: The cluster has no leader and cannot accept writes.
       - alert: GstateMemberDown
         expr: up{job="gstate"} == 0
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: Member {{ $labels.instance }} does not answer.
+          summary: Node {{ $labels.instance }} is down or cannot be scraped.
       - alert: GstateMemberNotReady
         expr: gstate_ready == 0
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: Member {{ $labels.instance }} runs, and is not ready.
+          summary: Node {{ $labels.instance }} is running but not ready.
       - alert: GstateMemberSilent
         expr: gstate_member_silence_seconds > 15
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: The leader has not heard of {{ $labels.member }} for {{ $value | humanizeDuration }}.
+          summary: The leader has had no contact with {{ $labels.member }} for {{ $value | humanizeDuration }}.
       - alert: GstateMemberBehind
         expr: gstate_member_lag_entries > 1000
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: Member {{ $labels.member }} is {{ $value }} entries behind, and does not catch up.
+          summary: Member {{ $labels.member }} is {{ $value }} log entries behind and is not catching up.
       - alert: GstateLeaderChanges
         expr: max by (job) (increase(gstate_leader_changes_total[1h])) > 5
         labels: { severity: warning }
@@ -42,37 +43,37 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: One of a hundred writes on {{ $labels.instance }} takes more than {{ $value | humanizeDuration }}.
+          summary: The p99 write latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}.
       - alert: GstateSlowDisk
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(gstate_log_write_seconds_bucket[5m]))) > 0.25
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} to flush.
+          summary: The p99 log fsync latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}.
       - alert: GstateDiskLow
         expr: gstate_disk_low == 1
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: The disk of {{ $labels.instance }} is nearly full. With a full one the member stores nothing.
+          summary: The disk of {{ $labels.instance }} is nearly full. When it is full, the node stops storing writes.
       - alert: GstateWritesFail
         expr: sum by (instance, reason) (rate(gstate_write_failures_total{reason=~"busy|no_leader|outcome_unknown"}[5m])) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "Writes on {{ $labels.instance }} fail: {{ $labels.reason }}."
+          summary: "Writes on {{ $labels.instance }} are failing: {{ $labels.reason }}."
       - alert: GstateQuota
         expr: max by (job) (gstate_quota_taken_ratio) > 0.8
         labels: { severity: warning }
         annotations:
-          summary: A quota is taken to {{ $value | humanizePercentage }}. Writes that exceed it are refused.
+          summary: A quota is {{ $value | humanizePercentage }} used. Writes that exceed it are rejected.
       - alert: GstateNoSnapshot
         expr: time() - gstate_snapshot_timestamp_seconds > 3 * 3600 and gstate_applied_index > gstate_snapshot_index
         labels: { severity: warning }
         annotations:
-          summary: Member {{ $labels.instance }} has taken no snapshot for {{ $value | humanizeDuration }}. Its log grows.
+          summary: Node {{ $labels.instance }} has not taken a snapshot for {{ $value | humanizeDuration }}, so its log is growing.
       - alert: GstateCertificateEnds
         expr: gstate_certificate_expiry_timestamp_seconds - time() < 21 * 86400
         labels: { severity: warning }
         annotations:
-          summary: The certificate of {{ $labels.instance }} is good for {{ $value | humanizeDuration }} more.
+          summary: The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.

@@ -1,9 +1,9 @@
-# What the rules make of figures: promtool test rules alerts_test.yaml
+# Unit tests of the alerting rules: promtool test rules alerts_test.yaml
 rule_files: [alerts.yaml]
 evaluation_interval: 15s
 
 tests:
-  - name: nobody leads
+  - name: no leader
     interval: 15s
     input_series:
       - { series: 'gstate_leaderless_seconds{job="gstate", instance="a"}', values: '0 15 30 45' }
@@ -14,9 +14,9 @@ tests:
         alertname: GstateNoLeader
         exp_alerts:
           - exp_labels: { severity: critical, job: gstate }
-            exp_annotations: { summary: No member knows a leader. Nothing can be written. }
+            exp_annotations: { summary: The cluster has no leader and cannot accept writes. }
 
-  - name: one member is cut off, and the others have a leader
+  - name: one node is partitioned while the others have a leader
     interval: 15s
     input_series:
       - { series: 'gstate_leaderless_seconds{job="gstate", instance="a"}', values: '0x20' }
@@ -29,14 +29,14 @@ tests:
         alertname: GstateMemberNotReady
         exp_alerts:
           - exp_labels: { severity: warning, job: gstate, instance: b }
-            exp_annotations: { summary: 'Member b runs, and is not ready.' }
+            exp_annotations: { summary: 'Node b is running but not ready.' }
       - eval_time: 5m
         alertname: GstateMemberSilent
         exp_alerts:
           - exp_labels: { severity: critical, job: gstate, instance: a, member: b }
-            exp_annotations: { summary: The leader has not heard of b for 5m 0s. }
+            exp_annotations: { summary: The leader has had no contact with b for 5m 0s. }
 
-  - name: a member is started again, and another is down
+  - name: one node restarts and another stays down
     interval: 15s
     input_series:
       - { series: 'up{job="gstate", instance="a"}', values: '1 0 0 1x20' }
@@ -46,9 +46,9 @@ tests:
         alertname: GstateMemberDown
         exp_alerts:
           - exp_labels: { severity: critical, job: gstate, instance: b }
-            exp_annotations: { summary: Member b does not answer. }
+            exp_annotations: { summary: Node b is down or cannot be scraped. }
 
-  - name: a member cannot follow
+  - name: a follower falls behind
     interval: 1m
     input_series:
       - { series: 'gstate_member_lag_entries{instance="a", member="b"}', values: '2000x10' }
@@ -58,9 +58,9 @@ tests:
         alertname: GstateMemberBehind
         exp_alerts:
           - exp_labels: { severity: warning, instance: a, member: b }
-            exp_annotations: { summary: 'Member b is 2000 entries behind, and does not catch up.' }
+            exp_annotations: { summary: 'Member b is 2000 log entries behind and is not catching up.' }
 
-  - name: leaders come and go, as all members see
+  - name: frequent leader changes
     interval: 1m
     input_series:
       - { series: 'gstate_leader_changes_total{job="gstate", instance="a"}', values: '1+1x60' }
@@ -73,7 +73,7 @@ tests:
           - exp_labels: { severity: warning, job: gstate }
             exp_annotations: { summary: The leader has changed 60 times in an hour. }
 
-  - name: writes and flushes are slow
+  - name: slow writes and fsyncs
     interval: 1m
     input_series:
       - { series: 'gstate_write_seconds_bucket{instance="a", le="0.524288"}', values: '0x30' }
@@ -87,14 +87,14 @@ tests:
         alertname: GstateSlowWrites
         exp_alerts:
           - exp_labels: { severity: warning, instance: a }
-            exp_annotations: { summary: One of a hundred writes on a takes more than 1.043s. }
+            exp_annotations: { summary: The p99 write latency on a is 1.043s. }
       - eval_time: 20m
         alertname: GstateSlowDisk
         exp_alerts:
           - exp_labels: { severity: warning, instance: a }
-            exp_annotations: { summary: The disk of a takes 521.7ms to flush. }
+            exp_annotations: { summary: The p99 log fsync latency on a is 521.7ms. }
 
-  - name: writes fail, and others are refused as they should be
+  - name: failed writes alert, but ordinary rejections do not
     interval: 1m
     input_series:
       - { series: 'gstate_write_failures_total{instance="a", reason="busy"}', values: '0+60x30' }
@@ -104,9 +104,9 @@ tests:
         alertname: GstateWritesFail
         exp_alerts:
           - exp_labels: { severity: warning, instance: a, reason: busy }
-            exp_annotations: { summary: 'Writes on a fail: busy.' }
+            exp_annotations: { summary: 'Writes on a are failing: busy.' }
 
-  - name: a disk is nearly full, so that there are no snapshots
+  - name: a nearly full disk prevents snapshots
     interval: 5m
     input_series:
       - { series: 'gstate_disk_low{instance="a"}', values: '1x60' }
@@ -119,14 +119,14 @@ tests:
         alertname: GstateNoSnapshot
         exp_alerts:
           - exp_labels: { severity: warning, instance: a }
-            exp_annotations: { summary: Member a has taken no snapshot for 4h 0m 0s. Its log grows. }
+            exp_annotations: { summary: 'Node a has not taken a snapshot for 4h 0m 0s, so its log is growing.' }
       - eval_time: 10m
         alertname: GstateDiskLow
         exp_alerts:
           - exp_labels: { severity: critical, instance: a }
-            exp_annotations: { summary: The disk of a is nearly full. With a full one the member stores nothing. }
+            exp_annotations: { summary: 'The disk of a is nearly full. When it is full, the node stops storing writes.' }
 
-  - name: a certificate has to be renewed
+  - name: a certificate is about to expire
     interval: 1h
     input_series:
       - { series: 'gstate_certificate_expiry_timestamp_seconds{instance="a"}', values: '1900800x48' } # 22 days
@@ -136,4 +136,4 @@ tests:
         alertname: GstateCertificateEnds
         exp_alerts:
           - exp_labels: { severity: warning, instance: a }
-            exp_annotations: { summary: The certificate of a is good for 20d 0h 0m 0s more. }
+            exp_annotations: { summary: The certificate of a expires in 20d 0h 0m 0s. }

@@ -1,7 +1,8 @@
-# Three members on one machine, to try containers. In earnest each member has a
-# machine of its own: one that fails must not take a second member with it.
+# A three-node cluster on one machine, for trying out the image. In production,
+# run each node on its own machine so that one failure cannot stop two nodes.
 #
-# The certificates are those of OPERATING.md, in the folder "certs" beside this file.
+# Create the certificates in the directory "certs" next to this file, as described
+# in docs/operations.md.
 name: gstate
 
 x-member: &member
@@ -9,7 +10,7 @@ x-member: &member
   build:
     context: ../../..
     dockerfile: cmd/node/deploy/Dockerfile
-  # The keys of the certificates can be read by whoever has made them alone.
+  # The private keys are readable only by the user who created them.
   user: "0"
   restart: unless-stopped
   stop_grace_period: 30s

@@ -1,6 +1,6 @@
-# Three members. Each has a name and an address that stay (gstate-0.gstate), a volume
-# of its own, and a machine of its own. The secrets with the certificates are made
-# first: see OPERATING.md.
+# A three-node cluster. Each pod has a stable name and address (gstate-0.gstate),
+# its own volume and its own machine. Create the certificate secrets first: see
+# docs/operations.md.
 apiVersion: v1
 kind: Service
 metadata:
@@ -8,14 +8,14 @@ metadata:
   labels: { app: gstate }
 spec:
   clusterIP: None
-  # Members have to find each other before any of them is ready.
+  # Nodes must be able to find each other before any of them is ready.
   publishNotReadyAddresses: true
   selector: { app: gstate }
   ports:
     - { name: members, port: 7000 }
     - { name: http, port: 8000 }
 ---
-# For callers: only members that are ready.
+# The service for clients: it routes only to ready nodes.
 apiVersion: v1
 kind: Service
 metadata:
@@ -26,7 +26,7 @@ spec:
   ports:
     - { name: http, port: 8000 }
 ---
-# A drain of machines takes one member at a time, and waits until it is back.
+# Draining machines evicts one pod at a time and waits until it is ready again.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -43,8 +43,8 @@ metadata:
 spec:
   serviceName: gstate
   replicas: 3
-  # All at once: none is ready before two are there. An update still takes one at a
-  # time, and waits until it is ready.
+  # Start all pods at once, because none is ready until two are running. A rolling
+  # update still replaces one pod at a time and waits until it is ready.
   podManagementPolicy: Parallel
   selector:
     matchLabels: { app: gstate }
@@ -79,17 +79,18 @@ spec:
           ports:
             - { name: members, containerPort: 7000 }
             - { name: http, containerPort: 8000 }
-          # Whether the process is to be started again. It says no when the member has
-          # stopped, never because others are missing.
+          # Fails only if this node has stopped, never because other nodes are
+          # down.
           livenessProbe:
             httpGet: { path: /healthz, port: http, scheme: HTTPS }
             periodSeconds: 10
             failureThreshold: 6
-          # Whether it may get traffic: it knows a leader, and has caught up.
+          # Succeeds when the node knows a leader and has caught up.
           readinessProbe:
             httpGet: { path: /readyz, port: http, scheme: HTTPS }
             periodSeconds: 2
-          # Reading the log after a crash may take longer than a probe waits.
+          # Reading the log after a crash can take longer than the liveness probe
+          # allows.
           startupProbe:
             httpGet: { path: /healthz, port: http, scheme: HTTPS }
             periodSeconds: 5

@@ -1,15 +1,16 @@
-// Command flags is a web service whose feature flags are changed while it runs: on
-// any of its three instances, and at once on all.
+// Command flags is a web service with feature flags that can be changed at run
+// time. A change on any of its three instances takes effect on all of them.
 //
 //	go run ./cmd/node/examples/flags
 //
-// starts all three. Then ask one, change a flag on another, and ask again:
+// starts all three instances. Query one, change a flag on another, and query
+// again:
 //
 //	curl 'http://127.0.0.1:8001/?user=anna'
 //	curl -X PATCH -d '{"newCheckout": 100}' http://127.0.0.1:8002/flags
 //	curl 'http://127.0.0.1:8001/?user=anna'
 //
-// With an argument it runs one instance: go run ./cmd/node/examples/flags a
+// With an argument, it runs one instance: go run ./cmd/node/examples/flags a
 package main
 
 import (
@@ -36,11 +37,12 @@ func main() {
 	})
 }
 
-// flags are those of the service. An older release passes over fields that it does
-// not know, and keeps them when it changes others.
+// flags are the service's feature flags. An older release ignores fields that it
+// does not know, and preserves them when it changes other fields.
 type flags struct {
 	Greeting string `json:"greeting"`
-	// NewCheckout is for so many users in a hundred, always the same ones.
+	// NewCheckout is the percentage of users who see the new checkout. A user always
+	// falls in the same group.
 	NewCheckout int `json:"newCheckout"`
 }
 
@@ -48,17 +50,17 @@ var defaults = flags{Greeting: "Hello"}
 
 func (f flags) validate() error {
 	if f.Greeting == "" || f.NewCheckout < 0 || f.NewCheckout > 100 {
-		return errors.New("greeting must not be empty, and newCheckout is 0 to 100")
+		return errors.New("greeting must not be empty, and newCheckout must be between 0 and 100")
 	}
 	return nil
 }
 
-// service is one instance.
+// service is one instance of the service.
 type service struct {
 	id     string
 	node   *cluster.Node
 	shared cluster.Ref[flags]
-	// live is what requests read: the last flags that were good.
+	// live holds the last valid flags. Requests read it.
 	live atomic.Pointer[flags]
 }
 
@@ -75,14 +77,14 @@ func (s *service) handler() http.Handler {
 	return mux
 }
 
-// follow keeps live up to date until ctx ends or the node is closed.
+// follow keeps live up to date until ctx is canceled or the node is closed.
 func (s *service) follow(ctx context.Context) {
 	if err := s.begin(ctx); err != nil {
-		log.Printf("%s goes on without the first flags: %v", s.id, err)
+		log.Printf("%s could not write the default flags: %v", s.id, err)
 	}
 	for event, err := range s.shared.Watch(ctx) {
 		if errors.Is(err, cluster.ErrWrongKind) {
-			log.Printf("%s keeps its flags: %v", s.id, err) // the watch goes on
+			log.Printf("%s ignores invalid flags: %v", s.id, err) // the watch continues
 			continue
 		}
 		if err != nil {
@@ -95,7 +97,7 @@ func (s *service) follow(ctx context.Context) {
 	}
 }
 
-// begin writes the first flags, unless another instance has.
+// begin writes the default flags, unless another instance already has.
 func (s *service) begin(ctx context.Context) error {
 	if err := s.node.WaitReady(ctx); err != nil {
 		return err
@@ -107,9 +109,9 @@ func (s *service) begin(ctx context.Context) error {
 	return err
 }
 
-// page shows what the flags do for a user.
+// page renders the page for a user according to the flags.
 func (s *service) page(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Content-Type", "text/plain; charset=utf-8") // or a browser may take the greeting for a page
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8") // so that a browser does not render the greeting as HTML
 	live, user := s.live.Load(), r.FormValue("user")
 	fmt.Fprintf(w, "%s %s, this is instance %s.\n", live.Greeting, user, s.id)
 	hash := fnv.New32a()
@@ -119,8 +121,8 @@ func (s *service) page(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// change changes the flags that the request names. Update calls the function again
-// if somebody else was faster, so that no change of others is lost.
+// change updates the flags named in the request. Update calls the function again
+// after a concurrent write, so no other change is lost.
 func (s *service) change(w http.ResponseWriter, r *http.Request) {
 	wanted, err := io.ReadAll(http.MaxBytesReader(w, r.Body, 1<<16))
 	if err != nil {

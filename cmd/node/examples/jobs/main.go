@@ -1,14 +1,14 @@
-// Command jobs makes a report every second, on three instances: the one that leads
-// plans them, and each makes those that nobody else has. When an instance dies,
-// another one leads, and what it had begun is done by another.
+// Command jobs produces one report per second on three instances. The elected
+// leader schedules the jobs, and every instance takes jobs from a shared queue. If
+// an instance dies, the others take over its leadership and unfinished job.
 //
 //	go run ./cmd/node/examples/jobs
 //
-// starts all three, and any of them lists the reports:
+// starts all three instances. Any of them lists the reports:
 //
 //	curl http://127.0.0.1:8001/
 //
-// To kill one, start each in a terminal of its own:
+// To be able to kill one instance, start each in its own terminal:
 //
 //	go run ./cmd/node/examples/jobs a
 package main
@@ -31,16 +31,16 @@ import (
 )
 
 const (
-	// period is the time from one report to the next.
+	// period is the interval between reports.
 	period = time.Second
-	// ttl is how long nobody leads, or has a job, when the instance has died that
-	// did. A report must not take longer.
+	// ttl is how long a dead instance keeps its leadership or its job. A report must
+	// not take longer than this.
 	ttl = 5 * time.Second
-	// kept is how long a report can be read.
+	// kept is how long a report is retained.
 	kept = time.Hour
 )
 
-// Where things stand in the tree.
+// Paths in the tree.
 var (
 	leaderPath  = tree.Path{"leader"}
 	queuePath   = tree.Path{"queue"}
@@ -58,12 +58,12 @@ func main() {
 	})
 }
 
-// report is what a job makes.
+// report is the result of a job.
 type report struct {
 	By string `json:"by"`
 }
 
-// runner is one instance.
+// runner is one instance of the service.
 type runner struct {
 	id       string
 	node     *cluster.Node
@@ -84,7 +84,8 @@ func newRunner(id string, node *cluster.Node) (*runner, error) {
 	return &runner{id, node, election, queue, cluster.NewMap[report](node, reportsPath)}, nil
 }
 
-// run plans, when it is this instance's turn, and works, until ctx ends.
+// run schedules jobs while this instance is the leader, and processes jobs, until
+// ctx is canceled.
 func (r *runner) run(ctx context.Context) {
 	var both sync.WaitGroup
 	both.Go(func() { r.untilTheEnd(ctx, "planning", r.plan) })
@@ -92,7 +93,7 @@ func (r *runner) run(ctx context.Context) {
 	both.Wait()
 }
 
-// untilTheEnd calls f again when it has failed, while there is sense in it.
+// untilTheEnd retries f until ctx is canceled or the node is closed.
 func (r *runner) untilTheEnd(ctx context.Context, what string, f func(context.Context) error) {
 	for {
 		err := f(ctx)
@@ -103,11 +104,11 @@ func (r *runner) untilTheEnd(ctx context.Context, what string, f func(context.Co
 	}
 }
 
-// plan puts a job into the queue each period while this instance leads. The context
-// ends before another one does.
+// plan enqueues one job per period while this instance is the leader. The
+// callback's context is canceled before another instance becomes the leader.
 func (r *runner) plan(ctx context.Context) error {
 	return r.election.RunWhileLeader(ctx, r.id, func(ctx context.Context, _ uint64) error {
-		log.Printf("%s leads", r.id)
+		log.Printf("%s is the leader", r.id)
 		ticker := time.NewTicker(period)
 		defer ticker.Stop()
 		for {
@@ -123,9 +124,9 @@ func (r *runner) plan(ctx context.Context) error {
 	})
 }
 
-// planNext plans the job after the last one. That it is the last one now is noted in
-// the same write, so that the next leader leaves none out. It may plan one again whose
-// write had an unknown outcome; work can bear that.
+// planNext enqueues the next job and records its number in the same write, so that
+// the next leader skips none. After a write with an unknown outcome, a job may be
+// enqueued twice; do handles such duplicates.
 func (r *runner) planNext(ctx context.Context) error {
 	last, err := cluster.NewRef[int](r.node, plannedPath).Get()
 	if err != nil {
@@ -135,7 +136,8 @@ func (r *runner) planNext(ctx context.Context) error {
 	return err
 }
 
-// work does one job after the other, and finishes the last one when ctx has ended.
+// work processes jobs one at a time. When ctx is canceled, it finishes the current
+// job first.
 func (r *runner) work(ctx context.Context) error {
 	for {
 		job, err := r.queue.Take(ctx)
@@ -148,8 +150,8 @@ func (r *runner) work(ctx context.Context) error {
 	}
 }
 
-// do makes a report. It is stored in the same write that takes the job off the
-// queue: both are done once, or neither.
+// do produces a report. One write both stores the report and removes the job from
+// the queue, so either both happen exactly once or neither does.
 func (r *runner) do(ctx context.Context, job *recipe.Task) error {
 	ctx, cancel := context.WithTimeout(ctx, ttl)
 	defer cancel()
@@ -157,16 +159,16 @@ func (r *runner) do(ctx context.Context, job *recipe.Task) error {
 	at, made := reportsPath.Child(number), r.make(job.Context())
 	err := job.Ack(ctx, cluster.Insert(at, made), cluster.Expire(at, kept))
 	if errors.Is(err, cluster.ErrExists) {
-		err = job.Ack(ctx) // it was planned twice, and is done
+		err = job.Ack(ctx) // a duplicate of a finished job
 	}
 	if err != nil {
 		return fmt.Errorf("report %s: %w", number, err)
 	}
-	log.Printf("%s has made report %s", r.id, number)
+	log.Printf("%s finished report %s", r.id, number)
 	return nil
 }
 
-// make stands for the work, which ends early when the job is another's.
+// make simulates the work. It stops early if this instance loses the job.
 func (r *runner) make(ctx context.Context) report {
 	select {
 	case <-time.After(rand.N(2 * time.Second)):
@@ -175,7 +177,7 @@ func (r *runner) make(ctx context.Context) report {
 	return report{By: r.id}
 }
 
-// list answers with all reports, from this instance's memory.
+// list responds with all reports, read from this instance's local state.
 func (r *runner) list(w http.ResponseWriter, _ *http.Request) {
 	for entry, err := range r.reports.All() {
 		if err != nil {

@@ -1,5 +1,5 @@
 // Package local runs the instances of an example on this machine: all three in one
-// process, or those that the command line names, each in a terminal of its own.
+// process, or only those named on the command line.
 package local
 
 import (
@@ -18,26 +18,26 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// Service is what an instance does with its node. A nil Work is none.
+// Service is the application that an instance runs on its node.
 type Service struct {
 	Handler http.Handler
-	// Work goes on beside the requests until ctx ends.
+	// Work runs in the background until ctx is canceled. It may be nil.
 	Work func(ctx context.Context)
 }
 
-// peers are the members of the cluster: the same list on every instance.
+// peers are the cluster's initial members. Every instance uses the same list.
 var peers = []cluster.Peer{
 	{ID: "a", Address: "127.0.0.1:7001"},
 	{ID: "b", Address: "127.0.0.1:7002"},
 	{ID: "c", Address: "127.0.0.1:7003"},
 }
 
-// addresses are where the instances serve HTTP.
+// addresses are the HTTP addresses of the instances.
 var addresses = map[string]string{"a": "127.0.0.1:8001", "b": "127.0.0.1:8002", "c": "127.0.0.1:8003"}
 
-// Main is the main function of the example with this name. It makes a service for
-// each instance and runs them until it is interrupted. What they have stored is
-// there again at the next start.
+// Main is the main function of the named example. It creates a service for each
+// instance and runs them until the process is interrupted. Their data persists
+// across restarts.
 func Main(name string, service func(id string, node *cluster.Node) Service) {
 	log.SetFlags(log.Ltime)
 	ids := os.Args[1:]
@@ -57,7 +57,7 @@ func Main(name string, service func(id string, node *cluster.Node) Service) {
 	instances.Wait()
 }
 
-// run is one instance, as it would be a process of its own in production.
+// run runs one instance. In production, each would be a separate process.
 func run(ctx context.Context, name, id string, service func(id string, node *cluster.Node) Service) error {
 	node, err := cluster.Open(ctx, cluster.Config{
 		ID:    id,
@@ -67,7 +67,7 @@ func run(ctx context.Context, name, id string, service func(id string, node *clu
 	if err != nil {
 		return err
 	}
-	defer node.Close() // hands over leadership
+	defer node.Close() // transfers leadership
 
 	s := service(id, node)
 	ctx, stop := context.WithCancel(ctx)
@@ -80,7 +80,7 @@ func run(ctx context.Context, name, id string, service func(id string, node *clu
 	return serve(ctx, id, &http.Server{Addr: addresses[id], Handler: s.Handler, ReadHeaderTimeout: 10 * time.Second})
 }
 
-// serve answers requests until ctx ends, and finishes those under way.
+// serve handles requests until ctx is canceled, then waits for those in flight.
 func serve(ctx context.Context, id string, server *http.Server) error {
 	failed := make(chan error, 1)
 	go func() { failed <- server.ListenAndServe() }()
@@ -93,7 +93,7 @@ func serve(ctx context.Context, id string, server *http.Server) error {
 	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	if err := server.Shutdown(ending); err != nil {
-		return fmt.Errorf("requests under way: %w", errors.Join(err, server.Close()))
+		return fmt.Errorf("waiting for requests in flight: %w", errors.Join(err, server.Close()))
 	}
 	return nil
 }

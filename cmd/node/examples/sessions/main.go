@@ -1,15 +1,17 @@
-// Command sessions is a web application with three instances that share its login
-// sessions: who has logged in on one is known on all, also when that one is gone.
+// Command sessions is a web application whose three instances share login
+// sessions. A user who logs in on one instance is logged in on all of them, even
+// after that instance fails.
 //
 //	go run ./cmd/node/examples/sessions
 //
-// starts all three. Then log in on one, and look at another:
+// starts all three instances. Log in on one, then use another:
 //
 //	curl -c jar -d user=anna http://127.0.0.1:8001/login
 //	curl -b jar http://127.0.0.1:8002/
 //	curl -b jar -X POST http://127.0.0.1:8003/logout
 //
-// With an argument it runs one instance, so that another one can be killed:
+// With an argument, it runs one instance, so that you can kill instances
+// separately:
 //
 //	go run ./cmd/node/examples/sessions a
 package main
@@ -47,11 +49,11 @@ func newApplication(id string, node *cluster.Node, idle time.Duration) http.Hand
 
 const cookieName = "session"
 
-// login opens a session. There is no password in an example.
+// login creates a session. The example does not check a password.
 func (a *application) login(w http.ResponseWriter, r *http.Request) {
 	user := r.FormValue("user")
 	if user == "" {
-		http.Error(w, "who are you? Send user=NAME", http.StatusBadRequest)
+		http.Error(w, "missing form field: send user=NAME", http.StatusBadRequest)
 		return
 	}
 	token, err := a.sessions.open(r.Context(), user)
@@ -63,7 +65,7 @@ func (a *application) login(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintf(w, "Welcome, %s.\n", user)
 }
 
-// page greets whoever has logged in, on whatever instance.
+// page greets a user who has logged in on any instance.
 func (a *application) page(w http.ResponseWriter, r *http.Request) {
 	s, err := a.sessions.find(r.Context(), token(r))
 	switch {
@@ -76,7 +78,7 @@ func (a *application) page(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// logout ends the session on all instances.
+// logout deletes the session on all instances.
 func (a *application) logout(w http.ResponseWriter, r *http.Request) {
 	if err := a.sessions.end(r.Context(), token(r)); err != nil {
 		unavailable(w, err)
@@ -86,7 +88,7 @@ func (a *application) logout(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintln(w, "Goodbye.")
 }
 
-// token returns what the browser has sent of its session, or nothing.
+// token returns the request's session token, or "" if it has none.
 func token(r *http.Request) string {
 	cookie, err := r.Cookie(cookieName)
 	if err != nil {
@@ -95,8 +97,8 @@ func token(r *http.Request) string {
 	return cookie.Value
 }
 
-// unavailable answers when there is no majority of the instances, or the client is
-// gone.
+// unavailable responds with status 503. It is used when the cluster has no quorum
+// or the request was canceled.
 func unavailable(w http.ResponseWriter, err error) {
 	http.Error(w, "try again later: "+err.Error(), http.StatusServiceUnavailable)
 }

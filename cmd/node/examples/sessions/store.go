@@ -12,29 +12,29 @@ import (
 	"example.com/gstate/tree"
 )
 
-// errNoSession: the token is of no session, or of one that has ended.
+// errNoSession means that the token is unknown or its session has expired.
 var errNoSession = errors.New("no session")
 
-// session is what the instances know of a login.
+// session is the shared state of one login.
 type session struct {
 	User string `json:"user"`
 }
 
-// store has the sessions of all instances. One ends by itself when it was not used
-// for the idle time; half of that is certain.
+// store holds the sessions of all instances. An unused session expires after at
+// most the idle time, and after no less than half of it.
 type store struct {
 	node *cluster.Node
 	idle time.Duration
 }
 
-// at returns the handle of a session. Its key is a hash, so that whoever can read
-// the state learns no token.
+// at returns the handle of a session. The key is a hash of the token, so that
+// reading the state does not reveal tokens.
 func (s store) at(token string) cluster.Ref[session] {
 	sum := sha256.Sum256([]byte(token))
 	return cluster.NewRef[session](s.node, tree.Path{"sessions", hex.EncodeToString(sum[:])})
 }
 
-// open begins a session and returns its token.
+// open creates a session and returns its token.
 func (s store) open(ctx context.Context, user string) (token string, err error) {
 	token = rand.Text()
 	path := s.at(token).Path()
@@ -42,13 +42,13 @@ func (s store) open(ctx context.Context, user string) (token string, err error) 
 	return token, err
 }
 
-// find returns the session of a token, and lets it live on.
+// find returns the session for a token and extends its lifetime.
 func (s store) find(ctx context.Context, token string) (session, error) {
 	if token == "" {
 		return session{}, errNoSession
 	}
 	ref := s.at(token)
-	found, err := ref.Get() // from this instance's memory
+	found, err := ref.Get() // local read
 	if err == nil && !found.Exists {
 		found, err = s.ask(ctx, ref)
 	}
@@ -61,8 +61,8 @@ func (s store) find(ctx context.Context, token string) (session, error) {
 	return found.Value, nil
 }
 
-// ask looks once more for a session that another instance may have opened a moment
-// ago: Read has all that was acknowledged to anybody.
+// ask repeats the lookup with a linearizable read, which sees a session that
+// another instance created a moment ago.
 func (s store) ask(ctx context.Context, ref cluster.Ref[session]) (cluster.Entry[session], error) {
 	now, err := s.node.Read(ctx)
 	if err != nil {
@@ -71,9 +71,9 @@ func (s store) ask(ctx context.Context, ref cluster.Ref[session]) (cluster.Entry
 	return ref.GetFrom(now)
 }
 
-// renew gives a session its idle time once more, if half of it has passed: most
-// requests write nothing. It reports false when the session has just ended. After
-// any other error the session keeps the time that it has.
+// renew resets the session's TTL once half of it has passed, so most requests
+// write nothing. It reports false if the session has just expired. After any other
+// error, the session keeps its current TTL.
 func (s store) renew(ctx context.Context, path tree.Path) bool {
 	if left, _ := s.node.Lease(path); left > s.idle/2 {
 		return true
@@ -82,7 +82,7 @@ func (s store) renew(ctx context.Context, path tree.Path) bool {
 	return !errors.Is(err, cluster.ErrNotFound)
 }
 
-// end ends a session, whether or not it is there.
+// end deletes a session. It succeeds if the session does not exist.
 func (s store) end(ctx context.Context, token string) error {
 	_, err := s.at(token).Delete(ctx)
 	return err

@@ -1,0 +1,18 @@
+package main
+
+import "testing"
+
+func TestJSONErrorsNameLineAndColumn(t *testing.T) {
+	const broken = "{\n  \"größe\": oops\n}"
+	file := settingsFile(t, broken)
+	for _, args := range [][]string{
+		{"set", "a", "-"},
+		{"import", file},
+		{"transaction", file},
+		{"run", "--config", file},
+	} {
+		t.Run(args[0], func(t *testing.T) {
+			runProgram(t.Context(), broken, args...).check(t, exitUsage, "", ": line 2, column 12: ")
+		})
+	}
+}
