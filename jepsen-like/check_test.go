@@ -11,6 +11,7 @@ import (
 
 	"example.com/gstate/jepsen-like/harness"
 	"example.com/gstate/jepsen-like/report"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // savedHistories is where the histories of bugs that were found are kept, each in
@@ -19,6 +20,7 @@ import (
 const savedHistories = "testdata"
 
 func TestHistoriesOfBugsAreStillViolations(t *testing.T) {
+	tier.Slow(t)
 	records, err := filepath.Glob(filepath.Join(savedHistories, "*", harness.RecordFile+"*"))
 	if err != nil || len(records) == 0 {
 		t.Fatalf("no histories in %s, error %v", savedHistories, err)
@@ -107,6 +109,7 @@ func copied(t *testing.T, name string) string {
 // TestAKeptRunOfRealNodesCanBeCheckedAgain: it is kept in any case, though most
 // such short runs are void.
 func TestAKeptRunOfRealNodesCanBeCheckedAgain(t *testing.T) {
+	tier.Slow(t)
 	parent := t.ArtifactDir()
 	var out bytes.Buffer
 	args := strings.Fields("-time 2s -seed 1 -nemesis kill -keep")

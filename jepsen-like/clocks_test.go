@@ -10,11 +10,13 @@ import (
 	"example.com/gstate/jepsen-like/nemesis"
 	"example.com/gstate/jepsen-like/overlay"
 	"example.com/gstate/jepsen-like/overlay/skew"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // TestLeasesDoNotGoByWallClocks that jump and strobe on real nodes. Where no clock can
 // be changed, the run has to say so.
 func TestLeasesDoNotGoByWallClocks(t *testing.T) {
+	tier.Slow(t)
 	config := seedOne(t)
 	config.Time, config.Period = 5*time.Second, 500*time.Millisecond
 	config.Workloads = []string{"leases", "locks"}

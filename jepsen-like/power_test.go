@@ -9,11 +9,13 @@ import (
 	"example.com/gstate/jepsen-like/disk"
 	"example.com/gstate/jepsen-like/harness"
 	"example.com/gstate/jepsen-like/nemesis"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // TestAcknowledgedWritesOutlivePowerCutsOfAllNodes on disks that lose what was not
 // flushed. Where there are none, the run has to say so.
 func TestAcknowledgedWritesOutlivePowerCutsOfAllNodes(t *testing.T) {
+	tier.Slow(t)
 	config := seedOne(t)
 	config.Time, config.Period = 9*time.Second, 2*time.Second
 	config.Nemeses = []string{nemesis.PowerCutAllName}

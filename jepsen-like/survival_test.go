@@ -13,6 +13,7 @@ import (
 	"example.com/gstate/jepsen-like/harness"
 	"example.com/gstate/jepsen-like/nemesis"
 	"example.com/gstate/jepsen-like/network"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // seedOne returns a run of seed 1, whose folder is that of the test's artifacts.
@@ -37,6 +38,7 @@ func onRealNodes(t *testing.T, config options) (result harness.Verdict, printed 
 // acknowledged is lost and all nodes agree. If it fails, the folder of the run
 // outlives the test only with go test -artifacts.
 func TestFiveThousandWritesSurviveKillsEverySecond(t *testing.T) {
+	tier.Slow(t)
 	config := seedOne(t)
 	config.Time = time.Minute
 	config.Writes = 5000
@@ -58,6 +60,7 @@ func TestFiveThousandWritesSurviveKillsEverySecond(t *testing.T) {
 // TestWritesSurvivePartitions: the same with cut and slow links in place of
 // kills. These faults are possible on every machine.
 func TestWritesSurvivePartitions(t *testing.T) {
+	tier.Slow(t)
 	config := seedOne(t)
 	config.Writes = 2000
 	config.Nemeses = []string{

@@ -54,7 +54,11 @@ data: {"code":"slow"}
 		if err != nil {
 			t.Fatal(err)
 		}
-		got = append(got, fmt.Sprintf("%s %d %s %v %s %s", event.Name, event.Revision, event.Result, event.Synced, event.Changes, event.Code))
+		var changes []string
+		for _, change := range event.Changes {
+			changes = append(changes, fmt.Sprintf("{%s %s %s}", change.Path, string(change.Old), string(change.New)))
+		}
+		got = append(got, fmt.Sprintf("%s %d %s %v %s %s", event.Name, event.Revision, string(event.Result), event.Synced, changes, event.Code))
 	}
 	want := []string{
 		` 7 {"set":{"s1":4}} true [] `,

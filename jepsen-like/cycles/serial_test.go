@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // serial makes histories as a store does that runs one transaction at a time.
@@ -106,7 +108,7 @@ func TestPlantedCorruptionsAreFound(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			planted := 0
-			for seed := range uint64(200) {
+			for seed := range uint64(tier.Pick(10, 200)) {
 				p := &planting{rand.New(rand.NewPCG(seed, 3)), serialHistory(seed, 120, 6, 3)}
 				if !plant(p) {
 					continue
@@ -116,7 +118,7 @@ func TestPlantedCorruptionsAreFound(t *testing.T) {
 					t.Fatalf("seed %d: nothing was found", seed)
 				}
 			}
-			if planted < 100 {
+			if planted < tier.Pick(5, 100) {
 				t.Errorf("it was planted %d times only", planted)
 			}
 		})

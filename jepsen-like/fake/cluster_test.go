@@ -214,7 +214,7 @@ func TestAWatchTellsOnFromARevision(t *testing.T) {
 		next := func(want string) {
 			t.Helper()
 			event, err := stream.Next()
-			if got := fmt.Sprintf("%s %d %s %v %v", event.Name, event.Revision, event.Result, event.Synced, err); got != want {
+			if got := fmt.Sprintf("%s %d %s %v %v", event.Name, event.Revision, string(event.Result), event.Synced, err); got != want {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		}
@@ -247,7 +247,7 @@ func TestAWatchOfOnlyChangesHasNoLaterResult(t *testing.T) {
 		}
 		ask(t, nodes, "b", history.Insert, nil)
 		next, err := stream.Next()
-		if got := fmt.Sprintf("%s %+v %v", next.Result, next.Reasons, len(next.Changes)); err != nil || got != " [write] 1" {
+		if got := fmt.Sprintf("%s %+v %v", string(next.Result), next.Reasons, len(next.Changes)); err != nil || got != " [write] 1" {
 			t.Errorf("got %q, %v, want one change without a result", got, err)
 		}
 	})

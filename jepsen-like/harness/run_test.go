@@ -18,6 +18,7 @@ import (
 	"example.com/gstate/jepsen-like/fake"
 	"example.com/gstate/jepsen-like/history"
 	"example.com/gstate/jepsen-like/nemesis"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/jepsen-like/workload"
 )
 
@@ -54,7 +55,7 @@ func (r fakeRun) run(t *testing.T) (got outcome) {
 	// on two at a time (golang/go#78156).
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	config := Config{
-		Time: 6 * time.Second, Calm: time.Second, Seed: 1, Clients: 8, Rate: DefaultRate, Period: time.Second,
+		Time: 6 * time.Second, Calm: time.Second, Seed: 1, Clients: 8, Rate: tier.Pick(DefaultRate/3, DefaultRate), Period: time.Second,
 		Workloads: []string{workload.Every}, Nemeses: []string{nemesis.KillName, nemesis.PauseName},
 	}
 	if r.change != nil {
@@ -91,7 +92,7 @@ func (r fakeRun) run(t *testing.T) (got outcome) {
 }
 
 func TestARunOnACorrectClusterPasses(t *testing.T) {
-	for _, names := range []string{"kill", "pause", "kill,pause"} {
+	for _, names := range tier.Pick([]string{"kill,pause"}, []string{"kill", "pause", "kill,pause"}) {
 		t.Run("with "+names, func(t *testing.T) {
 			got := fakeRun{change: func(c *Config) { c.Nemeses = strings.Split(names, ",") }}.run(t)
 			if got.err != nil || got.verdict.Outcome() != Pass {
@@ -157,8 +158,11 @@ func TestARunFindsEveryBug(t *testing.T) {
 	for _, bug := range []fake.Bug{fake.StuckNode, fake.EndlessLease, fake.Orphans, fake.LostSession} {
 		calm[bug] = checker.StaleMax + time.Second
 	}
-	for _, bug := range fake.Bugs() {
+	for i, bug := range fake.Bugs() {
 		t.Run(string(bug), func(t *testing.T) {
+			if i >= 2 {
+				tier.Slow(t)
+			}
 			want := expected[bug]
 			got := fakeRun{bug: bug, change: func(c *Config) {
 				c.Workloads, c.Rate, c.Calm = strings.Split(want.workloads, ","), DefaultRate/2, max(c.Calm, calm[bug])
@@ -183,6 +187,7 @@ func TestARunFindsEveryBug(t *testing.T) {
 }
 
 func TestARunEndsWhenAllWritesAreInvoked(t *testing.T) {
+	tier.Slow(t)
 	got := fakeRun{change: func(c *Config) { c.Time, c.Writes = time.Hour, 3000 }}.run(t)
 	if got.err != nil || got.verdict.Outcome() != Pass {
 		t.Fatalf("verdict %v, error %v\n%s", got.verdict, got.err, got.printed)

@@ -14,6 +14,7 @@ import (
 
 	"example.com/gstate/jepsen-like/fake"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // save writes a run to a folder, as it is kept.
@@ -35,6 +36,7 @@ func write(t *testing.T, path, text string) {
 }
 
 func TestASavedRunIsJudgedAsItWas(t *testing.T) {
+	tier.Slow(t)
 	for _, bug := range []fake.Bug{
 		fake.None, fake.LostWrite, fake.StaleUpdate, fake.StaleValue, fake.ForkedFeed, fake.Diverged, fake.NeverReady, fake.Crashing,
 	} {

@@ -19,6 +19,7 @@ import (
 	"testing"
 
 	"example.com/gstate/jepsen-like/overlay"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // root is the folder of the module.
@@ -55,6 +56,7 @@ func TestAllBugsOfTheListArePlanted(t *testing.T) {
 
 // TestEachPatchFitsTheSources: it still applies, and what comes of it compiles.
 func TestEachPatchFitsTheSources(t *testing.T) {
+	tier.Slow(t)
 	exports := exportData(t)
 	for _, patch := range allPatches(t) {
 		t.Run(patch.File, func(t *testing.T) {

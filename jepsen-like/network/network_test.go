@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"example.com/gstate/jepsen-like/nemesis"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // eachWay runs a test in both ways that have faults. Where there can be no
@@ -200,6 +201,7 @@ func TestWhatIsUnderWayArrivesWhenItsLinkIsHealed(t *testing.T) {
 }
 
 func TestADialMeetsACutInEitherDirection(t *testing.T) {
+	tier.Slow(t)
 	for _, cut := range [][2]string{{"a", "b"}, {"b", "a"}} {
 		eachWay(t, func(t *testing.T, n Network) {
 			link(t, n, cut[0], cut[1], nemesis.Link{Cut: true})

@@ -15,6 +15,7 @@ import (
 
 	"example.com/gstate/jepsen-like/overlay"
 	"example.com/gstate/jepsen-like/overlay/skew"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // watchmaker is a process that tells what its clocks show whenever it is asked.
@@ -110,6 +111,7 @@ func (w watchmaker) order(order string, answers ...any) {
 func about(got, want time.Duration) bool { return (got - want).Abs() < time.Minute }
 
 func TestAProcessGoesByItsClock(t *testing.T) {
+	tier.Slow(t)
 	w := startWatchmaker(t)
 	for _, test := range []struct {
 		name            string
@@ -134,6 +136,7 @@ func TestAProcessGoesByItsClock(t *testing.T) {
 // TestTimersGoByTheRate: on clocks that go twice and half as fast, a timer and a
 // ticker take their time as those clocks tell it.
 func TestTimersGoByTheRate(t *testing.T) {
+	tier.Slow(t)
 	w := startWatchmaker(t)
 	for _, rate := range []float64{1, -0.5} {
 		if err := w.clock.Set(skew.Skew{Rate: rate}); err != nil {
@@ -147,6 +150,7 @@ func TestTimersGoByTheRate(t *testing.T) {
 }
 
 func TestAProcessWithoutAClockGoesByTheSystem(t *testing.T) {
+	tier.Slow(t)
 	binary := buildWatchmaker(t)
 	for name, test := range map[string]struct {
 		environment []string

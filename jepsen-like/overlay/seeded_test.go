@@ -9,6 +9,7 @@ import (
 
 	"example.com/gstate/jepsen-like/overlay"
 	"example.com/gstate/jepsen-like/overlay/seeded"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // build compiles the tests of a package with the sets for simulated nodes. All
@@ -31,6 +32,7 @@ func build(t *testing.T, folder string) (binary string) {
 // of maps, selects, timers and waiting goroutines, and random numbers. It is the
 // same whatever the process has done before, and whether garbage is collected.
 func TestABubbleRepeatsFromItsSeed(t *testing.T) {
+	tier.Slow(t)
 	binary := build(t, "./testdata/draws")
 	draws := func(arguments ...string) map[string]string {
 		command := exec.CommandContext(t.Context(), binary, arguments...)
@@ -68,6 +70,7 @@ func bySource(output string) map[string]string {
 // TestASeededBubbleWantsItsEnvironment: with another one a run would repeat
 // mostly, which is worse than never.
 func TestASeededBubbleWantsItsEnvironment(t *testing.T) {
+	tier.Slow(t)
 	command := exec.CommandContext(t.Context(), build(t, "./testdata/draws"))
 	command.Env = append(append(os.Environ(), seeded.Environment()...), "GOMAXPROCS=2")
 	output, err := command.CombinedOutput()

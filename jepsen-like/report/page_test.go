@@ -18,6 +18,7 @@ import (
 	"example.com/gstate/jepsen-like/harness"
 	"example.com/gstate/jepsen-like/history"
 	"example.com/gstate/jepsen-like/nodes"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/jepsen-like/workload"
 )
 
@@ -78,6 +79,7 @@ func TestThePageOfARunThatPassesSaysSo(t *testing.T) {
 }
 
 func TestEveryBugIsDrawn(t *testing.T) {
+	tier.Slow(t)
 	for _, bug := range fake.Bugs() {
 		t.Run(string(bug), func(t *testing.T) {
 			dir := t.TempDir()

@@ -6,10 +6,12 @@ import (
 	"sync"
 	"testing"
 
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
 func TestRoomsAreNotOverbooked(t *testing.T) {
+	tier.Slow(t)
 	holds(t, "bookings")
 }
 

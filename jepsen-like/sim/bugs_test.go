@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -25,6 +26,7 @@ const seedsForBug = 50
 
 // TestPlantedBugsAreFound shows that the checkers are not blind.
 func TestPlantedBugsAreFound(t *testing.T) {
+	tier.Slow(t)
 	newLists := func() workload { return &lists{} }
 	newLooseLists := func() workload { return &lists{once: true} }
 	newBookings := func() workload { return &bookings{} }

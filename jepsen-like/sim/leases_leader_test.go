@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -15,6 +16,7 @@ import (
 // change of leader: beside the time without one, the clock loses what the old
 // leader had not told yet. The changes come at all times between two ticks.
 func TestLeasesLoseASecondWithALeader(t *testing.T) {
+	tier.Slow(t)
 	for name, change := range map[string]func(w *world, leader string){
 		"cut off": func(w *world, leader string) { w.net.Isolate(leader) },
 		"crash":   func(w *world, leader string) { w.crash(leader, "", time.Second) },
@@ -26,7 +28,7 @@ func TestLeasesLoseASecondWithALeader(t *testing.T) {
 				w := openWorld(t, shortRun(*first), none, soakConfig)
 				defer w.stopAll()
 				most := time.Duration(0)
-				for i := range 3 * *seeds {
+				for i := range 3 * seedCount() {
 					late := w.leaseAcross(t, i, func(leader string) { change(w, leader) })
 					if most = max(most, late); late > time.Second+lateMax {
 						t.Errorf("change %d: the lease ended %v late", i, late)

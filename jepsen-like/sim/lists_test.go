@@ -8,10 +8,12 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/jepsen-like/cycles"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
 func TestTransactionsAreStrictlySerializable(t *testing.T) {
+	tier.Slow(t)
 	holds(t, "lists")
 }
 

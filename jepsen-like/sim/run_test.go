@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -14,13 +15,16 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/jepsen-like/overlay/seeded"
 	"example.com/gstate/jepsen-like/swarm"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 var (
-	seeds   = flag.Int("seeds", 3, "how many seeds each workload is run with")
+	seeds   = flag.Int("seeds", 0, "number of seeds for each workload; 0 uses the default of the test tier")
 	first   = flag.Uint64("first", 1, "the first of the seeds")
 	showLog = flag.Bool("log", false, "show the log of the nodes of a run that failed")
 )
+
+func seedCount() int { return cmp.Or(*seeds, tier.Pick(1, 3)) }
 
 // workload is what clients do, and what must be true of it. It is used for one
 // run.
@@ -119,7 +123,7 @@ var kinds = map[string]runKind{
 
 // holds runs a workload with all seeds, and wants nothing to be wrong.
 func holds(t *testing.T, name string) {
-	for i := range uint64(*seeds) {
+	for i := range uint64(seedCount()) {
 		seed := *first + i
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()

@@ -10,6 +10,7 @@ import (
 
 	"example.com/gstate/jepsen-like/simulate"
 	"example.com/gstate/jepsen-like/swarm"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // playWith makes a run of nodes that have a bug.
@@ -25,6 +26,7 @@ var busy = swarm.Run{
 }
 
 func TestASimulationFindsPlantedBugs(t *testing.T) {
+	tier.Slow(t)
 	for _, test := range []struct{ bug, kind, faults, rule string }{
 		{"stale-reads", swarm.Service, "kill,deception", "revisions"},
 		{"stale-reads", "registers", "crash,cut", "registers"},
@@ -47,6 +49,7 @@ func TestASimulationFindsPlantedBugs(t *testing.T) {
 // TestAFailedSimulationIsMadeSmaller: each conditional write shows the bug, so
 // that nothing else is needed.
 func TestAFailedSimulationIsMadeSmaller(t *testing.T) {
+	tier.Slow(t)
 	const bug = "ignored-conflicts"
 	run := busy
 	run.Seed, run.Kind, run.Nemeses = 1, swarm.Service, []string{"kill", "pause"}

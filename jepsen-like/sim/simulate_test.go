@@ -46,7 +46,7 @@ func TestSimulate(t *testing.T) {
 	if _, known := plantedBugs[*planted]; !known {
 		t.Fatalf("-plant is %q, want one of %q", *planted, slices.Sorted(maps.Keys(plantedBugs)))
 	}
-	for i := range uint64(*seeds) {
+	for i := range uint64(seedCount()) {
 		drawn := swarm.Draw(*first+i, given.Kind, menu()).Lasting(given.Virtual)
 		run := menu().Within(given.Over(drawn))
 		t.Run(fmt.Sprint("seed ", run.Seed), func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/fsm"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 var soakTime = flag.Duration("soak", 10*time.Minute, "for how long, in virtual time, the soak has load")
@@ -18,6 +19,7 @@ var soakTime = flag.Duration("soak", 10*time.Minute, "for how long, in virtual t
 // leader each minute and restarts of instances, and measures it at rest after
 // each tenth of the time: whatever piles up shows.
 func TestSoakLeavesNothingBehind(t *testing.T) {
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := openWorld(t, shortRun(1), none, soakConfig)
 		defer w.stopAll()

@@ -7,12 +7,14 @@ import (
 	"time"
 
 	"example.com/gstate/jepsen-like/swarm"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // TestSimulatedNodesHaveClocksOfTheirOwn runs the test of that in a program that has
 // them. Then a node that trusts in its wall clock is found, and by no other fault
 // than that of its clock.
 func TestSimulatedNodesHaveClocksOfTheirOwn(t *testing.T) {
+	tier.Slow(t)
 	program := buildReal(t)
 	command := exec.CommandContext(t.Context(), program.Path, "-test.run", "^TestANodeHasItsOwnClocks$")
 	if output, err := command.CombinedOutput(); err != nil {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"example.com/gstate/jepsen-like/swarm"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // TestARunUnderFaultsOfDisksClocksAndMembersRepeats makes a run of the real simulation twice:
@@ -12,6 +13,7 @@ import (
 // see their clocks jump and go wrong, are replaced and move, and nobody notices but in the
 // time that it takes.
 func TestARunUnderFaultsOfDisksClocksAndMembersRepeats(t *testing.T) {
+	tier.Slow(t)
 	program := buildReal(t)
 	run := swarm.Run{
 		Seed: 1, Kind: swarm.Service, Virtual: 15 * time.Second, Rate: 60, Period: time.Second, Disks: swarm.Files,
