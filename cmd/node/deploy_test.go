@@ -68,10 +68,11 @@ func TestAlertsAndDashboardNameMetricsThatExist(t *testing.T) {
 	}
 }
 
-// TestGuideSaysOfEachAlarmWhatToDo, and of none that there is not.
+// TestGuideSaysOfEachAlarmWhatToDo checks that the alerts and the runbook
+// sections of the operations page have the same names.
 func TestGuideSaysOfEachAlarmWhatToDo(t *testing.T) {
 	alarms := matched(`alert: (\w+)`, deployed(t)["alerts.yaml"])
-	explained := matched(`(?m)^### (Gstate\w+)$`, textOf(t, "../../OPERATING.md"))
+	explained := matched(`(?m)^### (Gstate\w+)$`, textOf(t, operationsPage))
 	if len(alarms) == 0 || !slices.Equal(alarms, explained) {
 		t.Errorf("alarms %v, explained are %v", alarms, explained)
 	}
@@ -90,28 +91,6 @@ func TestDeployedSettingsAreThoseOfTheProgram(t *testing.T) {
 		}
 		if strings.HasSuffix(name, ".yaml") && strings.Contains(text, "\t") {
 			t.Errorf("%s has a tab, which YAML does not allow", name)
-		}
-	}
-}
-
-// TestGuideHasCommandsThatTheProgramTakes: each one, on a line of its own or in the text, is
-// parsed by the command that it names, with its flags and arguments.
-func TestGuideHasCommandsThatTheProgramTakes(t *testing.T) {
-	lines := regexp.MustCompile("(?m)^ {4,}.*?\\./gstate (.*)$|`(?:\\./)?gstate ([^`]*)`").FindAllStringSubmatch(textOf(t, "../../OPERATING.md"), -1)
-	if len(lines) < 12 {
-		t.Errorf("only %d commands are found", len(lines))
-	}
-	for _, line := range lines {
-		text := line[1] + line[2]
-		command, args, err := newRootCommand("gstate").Find(strings.Fields(text))
-		if err == nil {
-			err = command.ParseFlags(args)
-		}
-		if err == nil {
-			err = command.ValidateArgs(command.Flags().Args())
-		}
-		if err != nil || !command.Runnable() {
-			t.Errorf("gstate %s: %v", text, err)
 		}
 	}
 }

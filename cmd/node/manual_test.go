@@ -1,0 +1,88 @@
+package main
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/pflag"
+)
+
+// The pages of the manual that describe this program.
+const (
+	operationsPage = "../../docs/operations.md"
+	cliPage        = "../../docs/cli.md"
+)
+
+var (
+	// shownCommand matches a call of the program on its own line or in inline
+	// code, up to a pipe or a comment.
+	shownCommand = regexp.MustCompile("(?m)^ *(?:\\w+=\\S+ )?gstate ([^#\\n]*)|`gstate ([^`\\\\]*)")
+	// shellWord matches one argument, which may be quoted.
+	shellWord = regexp.MustCompile(`'[^']*'|"[^"]*"|\S+`)
+)
+
+// shownCommands returns the arguments of each call of the program on a page.
+func shownCommands(page string) (calls [][]string) {
+	page = strings.NewReplacer("\\\n", " ", "$PEERS", "a=127.0.0.1:7001").Replace(page)
+	for _, match := range shownCommand.FindAllStringSubmatch(page, -1) {
+		args := shellWord.FindAllString(match[1]+match[2], -1)
+		for i, arg := range args {
+			args[i] = strings.Trim(arg, "'")
+		}
+		calls = append(calls, args)
+	}
+	return calls
+}
+
+// TestGuideHasCommandsThatTheProgramTakes parses the flags and arguments of
+// every command that the manual shows.
+func TestGuideHasCommandsThatTheProgramTakes(t *testing.T) {
+	for _, page := range []string{operationsPage, cliPage} {
+		calls := shownCommands(textOf(t, page))
+		if len(calls) < 12 {
+			t.Errorf("%s: found only %d commands", page, len(calls))
+		}
+		for _, call := range calls {
+			command, args, err := newRootCommand("gstate").Find(call)
+			if err == nil {
+				command.InitDefaultHelpFlag()
+				err = command.ParseFlags(args)
+			}
+			// Prose may name a command without its arguments.
+			if err == nil && len(args) > 0 {
+				err = command.ValidateArgs(command.Flags().Args())
+			}
+			if err == nil && !command.HasParent() && command.Flags().NArg() > 0 {
+				err = unknownCommand(command, command.Flags().Arg(0))
+			}
+			if err != nil {
+				t.Errorf("%s: gstate %s: %v", page, strings.Join(call, " "), err)
+			}
+		}
+	}
+}
+
+func TestCLIPageListsEveryCommand(t *testing.T) {
+	listed := matched("(?m)^\\| `([a-z]+)[ `]", textOf(t, cliPage))
+	for _, command := range newRootCommand("gstate").Commands() {
+		if !slices.Contains(listed, command.Name()) {
+			t.Errorf("%s has no row for the command %s", cliPage, command.Name())
+		}
+	}
+}
+
+func TestCLIPageListsExactlyTheFlagsOfRun(t *testing.T) {
+	_, reference, _ := strings.Cut(textOf(t, cliPage), "\n## Flags of run\n")
+	var flags []string
+	newRunCommand().Flags().VisitAll(func(flag *pflag.Flag) {
+		if !flag.Hidden {
+			flags = append(flags, flag.Name)
+		}
+	})
+	slices.Sort(flags)
+	if listed := matched("(?m)^\\| `--([a-z-]+)`", reference); !slices.Equal(listed, flags) {
+		t.Errorf("%s lists the flags %v, want %v", cliPage, listed, flags)
+	}
+}
