@@ -5,9 +5,11 @@ import (
 	"time"
 
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 func TestTheClientsGoOnWhenTheFaultsAreOver(t *testing.T) {
+	tier.Slow(t)
 	const calm = 3 * time.Second
 	got := fakeRun{change: func(c *Config) { c.Calm = calm }}.run(t)
 	settled, ok := history.SettledAt(got.events)
@@ -29,6 +31,7 @@ func TestTheClientsGoOnWhenTheFaultsAreOver(t *testing.T) {
 }
 
 func TestTheNodesAreLookedAtAllTheWhile(t *testing.T) {
+	tier.Slow(t)
 	got := fakeRun{}.run(t)
 	looks, starts := map[string]int{}, map[string]map[int]bool{}
 	for _, event := range got.events {
@@ -57,6 +60,7 @@ func TestTheNodesAreLookedAtAllTheWhile(t *testing.T) {
 }
 
 func TestAnAnswerNamesTheLifeOfItsNode(t *testing.T) {
+	tier.Slow(t)
 	known, unknown := 0, 0
 	for _, call := range history.Calls(fakeRun{}.run(t).events) {
 		switch {

@@ -6,11 +6,13 @@ import (
 	"time"
 
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/jepsen-like/workload"
 )
 
 // TestARunThatRestsBeginsNothingMeanwhile, and goes on afterwards.
 func TestARunThatRestsBeginsNothingMeanwhile(t *testing.T) {
+	tier.Slow(t)
 	const quiet = 8 * time.Second
 	got := fakeRun{change: func(c *Config) {
 		c.Time, c.Quiet = busyTime+2*quiet, quiet

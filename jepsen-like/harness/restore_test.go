@@ -5,9 +5,11 @@ import (
 	"testing"
 
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 func TestABackupIsRestoredAtTheEnd(t *testing.T) {
+	tier.Slow(t)
 	got := fakeRun{}.run(t)
 	if got.err != nil || got.verdict.Outcome() != Pass || got.record.Back == nil || !strings.Contains(got.printed, "one was restored") {
 		t.Fatalf("verdict %v, error %v, back %v\n%s", got.verdict, got.err, got.record.Back, got.printed)

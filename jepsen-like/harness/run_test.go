@@ -55,7 +55,7 @@ func (r fakeRun) run(t *testing.T) (got outcome) {
 	// on two at a time (golang/go#78156).
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	config := Config{
-		Time: 6 * time.Second, Calm: time.Second, Seed: 1, Clients: 8, Rate: tier.Pick(DefaultRate/3, DefaultRate), Period: time.Second,
+		Time: 6 * time.Second, Calm: time.Second, Seed: 1, Clients: 8, Rate: DefaultRate, Period: time.Second,
 		Workloads: []string{workload.Every}, Nemeses: []string{nemesis.KillName, nemesis.PauseName},
 	}
 	if r.change != nil {
@@ -209,6 +209,7 @@ func TestARunEndsWhenAllWritesAreInvoked(t *testing.T) {
 }
 
 func TestARunWithoutFaultsIsVoid(t *testing.T) {
+	tier.Slow(t)
 	got := fakeRun{change: func(c *Config) { c.Period = time.Hour }}.run(t)
 	if got.err != nil || got.verdict.Outcome() != Void || !strings.Contains(got.printed, "void: no fault was made") {
 		t.Errorf("verdict %v, error %v\n%s", got.verdict, got.err, got.printed)
@@ -312,6 +313,7 @@ func TestAClusterThatDoesNotFormIsABrokenHarness(t *testing.T) {
 }
 
 func TestEveryProcessWaitsForItsAnswer(t *testing.T) {
+	tier.Slow(t)
 	got := fakeRun{}.run(t)
 	waiting, over := map[int]bool{}, map[int]bool{}
 	unknown := 0
@@ -334,6 +336,7 @@ func TestEveryProcessWaitsForItsAnswer(t *testing.T) {
 }
 
 func TestTheHistoryFileHoldsTheWholeRun(t *testing.T) {
+	tier.Slow(t)
 	got := fakeRun{change: func(c *Config) { c.Time = 2 * time.Second }}.run(t)
 	lines := json.NewDecoder(strings.NewReader(got.file))
 	for i, want := range got.events {

@@ -79,6 +79,7 @@ func undrawn(v Verdict) Verdict {
 }
 
 func TestACompressedHistoryIsLoaded(t *testing.T) {
+	tier.Slow(t)
 	got := fakeRun{change: func(c *Config) { c.Time = 2 * time.Second }}.run(t)
 	dir := save(t, got)
 	var packed bytes.Buffer
@@ -99,6 +100,7 @@ func TestACompressedHistoryIsLoaded(t *testing.T) {
 }
 
 func TestLoadSaysWhatIsWrong(t *testing.T) {
+	tier.Slow(t)
 	got := fakeRun{change: func(c *Config) { c.Time = 2 * time.Second }}.run(t)
 	for _, test := range []struct {
 		name string
@@ -144,6 +146,7 @@ func TestLoadSaysWhatIsWrong(t *testing.T) {
 }
 
 func TestSamplesShowTheNodesAllThroughTheRun(t *testing.T) {
+	tier.Slow(t)
 	samples := fakeRun{}.run(t).record.Samples
 	leaders, answers, silent := 0, map[string]int{}, 0
 	for i, sample := range samples {

@@ -11,10 +11,12 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
 func TestRegistersAreLinearizable(t *testing.T) {
+	tier.Slow(t)
 	holds(t, "registers")
 }
 
