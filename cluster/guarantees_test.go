@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	slashed "path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +16,38 @@ import (
 
 // module is the root directory of the module.
 var module = os.DirFS("..")
+
+// TestDocumentationNamesTestsThatExist checks that each guarantee in docs/guarantees.md
+// names a test, and that each named test exists. The package is not checked, so tests can move.
+func TestDocumentationNamesTestsThatExist(t *testing.T) {
+	declared := map[string]bool{}
+	for _, file := range goFiles(t, "*_test.go") {
+		for _, function := range strings.Split(readText(t, file), "\nfunc ")[1:] {
+			name, _, _ := strings.Cut(function, "(")
+			declared[name] = true
+		}
+	}
+	testName := regexp.MustCompile(`\b(?:Test|Fuzz)[A-Z]\w*`)
+	rows := 0
+	for line := range strings.Lines(readText(t, "docs/guarantees.md")) {
+		if !strings.HasPrefix(line, "| ") || strings.HasSuffix(line, "| tests |\n") {
+			continue
+		}
+		rows++
+		names := testName.FindAllString(line, -1)
+		if len(names) == 0 {
+			t.Errorf("this guarantee names no test: %s", line)
+		}
+		for _, name := range names {
+			if !declared[name] {
+				t.Errorf("docs/guarantees.md names %s, which does not exist", name)
+			}
+		}
+	}
+	if rows == 0 {
+		t.Error("docs/guarantees.md has no table of guarantees")
+	}
+}
 
 // TestReplicatedPackagesDependOnNothingOutside checks that tree and fsm stay
 // deterministic: no clock, randomness, operating system or goroutine.
