@@ -9,8 +9,8 @@ import (
 // A member that has no log is here for the first time, or has lost it: nobody can tell.
 // As long as a majority of those who form the cluster has none either, nothing was ever
 // acknowledged. Until it has heard so, it neither votes nor takes entries; and if it hears
-// of a log it first has the leader write an entry for it: see renewal.go. DESIGN.md has
-// what may come between.
+// of a log it first has the leader write an entry for it: see renewal.go.
+// docs/architecture.md lists the cases.
 
 // newcomer is what such a member has heard from the others.
 type newcomer struct {

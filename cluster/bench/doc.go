@@ -1,7 +1,7 @@
 // Bench compares gstate with what else there is for the same purpose: embedded etcd,
 // dragonboat, and hashicorp/raft with raft-boltdb alone as the floor, with one write in an
 // entry (raft) or all that wait (raft-packed). It is a module of its own: nothing of these
-// comes to those who embed gstate. README.md has what it has measured.
+// comes to those who embed gstate. docs/performance.md has the results.
 //
 //	go run . -rounds 5 -out results
 //

@@ -63,7 +63,7 @@
 //
 // # Known failures of the engine
 //
-// Around the engine stand guards (cluster/DESIGN.md), each with a test that fails
+// Around the engine stand guards (docs/architecture.md), each with a test that fails
 // without it. That it does is tried with the bug that takes the guard away:
 //
 //	failure                                guard                    bug  test
