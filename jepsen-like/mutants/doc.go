@@ -6,7 +6,7 @@
 //   - Each of the twenty bugs of the list is there, fits the present sources, and
 //     compiles.
 //
-//     Held by TestAllBugsOfTheListArePlanted, TestEachPatchFitsTheSources.
+//     Held by TestAllBugsOfTheListArePlanted, TestEachPatchApplies, TestEachPatchCompiles.
 //
 //   - A bug counts as found only if the checker that must find it has broken a rule
 //     of its own, in every try. One that was found by another checker alone, or in

@@ -54,8 +54,18 @@ func TestAllBugsOfTheListArePlanted(t *testing.T) {
 	}
 }
 
-// TestEachPatchFitsTheSources: it still applies, and what comes of it compiles.
-func TestEachPatchFitsTheSources(t *testing.T) {
+func TestEachPatchApplies(t *testing.T) {
+	for _, patch := range allPatches(t) {
+		t.Run(patch.File, func(t *testing.T) {
+			changed := map[string]string{}
+			for _, edit := range patch.Set.Edits {
+				apply(t, changed, edit)
+			}
+		})
+	}
+}
+
+func TestEachPatchCompiles(t *testing.T) {
 	tier.Slow(t)
 	exports := exportData(t)
 	for _, patch := range allPatches(t) {
