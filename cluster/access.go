@@ -7,13 +7,13 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Access returns what a caller must be allowed who makes the transaction: to read
-// the items at and beneath the paths in reads, since its outcome tells something of
-// them, and to write those in writes. It is for services that know their callers;
-// a node itself refuses nobody.
+// Access returns the permissions that a caller needs for the transaction: read
+// access to the subtrees in reads, because the outcome reveals information about
+// them, and write access to the subtrees in writes. It is for services that
+// authorize their own clients; a [Node] checks no permissions.
 //
-// Where the query of a Matches leads by links is known only when it is decided, so
-// one with a shape reads the whole tree.
+// A [Matches] condition on anything but a plain subtree requires read access to the
+// whole tree, because the targets of links are not known until it is evaluated.
 func (t Transaction) Access() (reads, writes []tree.Path) {
 	conditions := slices.Clone(t.If)
 	for _, op := range slices.Concat(t.Then, t.Else) {

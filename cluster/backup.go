@@ -10,31 +10,32 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Backup is the user's copy of a cluster's state at one revision: what Node.Backup
-// has written or ReadBackup has read, and what Node.Restore brings back. It has all
-// items, with what is left of their leases and what else they live with, and all quotas.
-// It has no sessions of instances and nothing of Raft's: it belongs to no member.
+// Backup is a copy of a cluster's state at one revision. [Node.Backup] and
+// [ReadBackup] return one, and [Node.Restore] restores it. It contains all items
+// with their remaining TTLs and other lifetime rules, and all quotas. It contains
+// no sessions, settings or Raft state, so unlike a Raft snapshot it is not tied to
+// a member or a cluster.
 //
-// A Backup of a Tree alone is complete: its items live until they are removed.
+// A Backup with only Tree set is valid; its items never expire.
 type Backup struct {
-	// Cluster is the name of the cluster that it is from.
+	// Cluster is the name of the cluster that the backup was taken from.
 	Cluster string
-	// Time is when it was taken, by the clock of the member that took it.
+	// Time is when the backup was taken, by the clock of the node that took it.
 	Time time.Time
-	// Tree has the items. Its Revision, Len and Digest are those of the backup, and
-	// tree.Diff compares it with another one.
+	// Tree holds the items, and gives the backup's revision, size and digest. Use
+	// [tree.Diff] to compare two backups.
 	Tree *tree.Tree
 
 	lives []fsm.Operation
 }
 
-// Backup writes the state of this node, as Tree gives it, to w: one consistent
-// moment, whatever is written meanwhile. It streams, in pieces of some 64 KiB, and
-// never waits for other members, so that a member that has lost the others can
-// still be backed up; call Read first to have every write that was acknowledged.
+// Backup streams a consistent copy of this node's current state to w, in chunks of
+// about 64 KiB, and returns the backup that it wrote. Concurrent writes do not
+// affect it. It does not contact other members, so it works without a quorum; call
+// [Node.Read] first to include every acknowledged write.
 //
-// It returns what it has written. The error is that of w, or the cause of ctx; what
-// was written before it is not a backup, and ReadBackup says so.
+// The error is that of w or the cause of ctx, not an [*Error]. After an error the
+// output is incomplete, and [ReadBackup] rejects it.
 func (n *Node) Backup(ctx context.Context, w io.Writer) (Backup, error) {
 	state := n.progress.now()
 	b := Backup{Cluster: n.cfg.Cluster, Time: time.Now(), Tree: state.Tree, lives: state.Lasting()}
@@ -42,8 +43,8 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (Backup, error) {
 	return b, err
 }
 
-// WriteTo writes the backup in a form that ReadBackup reads, and implements
-// io.WriterTo. It returns the number of bytes. The error is that of w.
+// WriteTo implements [io.WriterTo]. It writes the backup in the format that
+// [ReadBackup] reads, and returns the number of bytes written and any error from w.
 func (b Backup) WriteTo(w io.Writer) (int64, error) {
 	counting := &countingWriter{target: w}
 	taken := uint64(min(max(b.Time.UnixMilli(), 0), math.MaxInt64))
@@ -51,10 +52,10 @@ func (b Backup) WriteTo(w io.Writer) (int64, error) {
 	return counting.bytes, err
 }
 
-// ReadBackup reads a backup to its end, and verifies all of it: every byte has a
-// checksum, and the tree its digest. An error matches ErrCorrupt, also when the end
-// is missing, or ErrVersion when a later release has written it; or it is that of r.
-// Whatever r gives, it takes memory only in proportion to that.
+// ReadBackup reads a whole backup from r and verifies its checksums and the tree's
+// digest. It uses memory proportional to the input, even if the input is malformed.
+// The error matches [ErrCorrupt] if the backup is damaged or truncated and
+// [ErrVersion] if a newer release wrote it, or it comes from r.
 func ReadBackup(r io.Reader) (Backup, error) {
 	read, err := fsm.DecodeBackup(r)
 	if err != nil {

@@ -103,9 +103,9 @@ func tickDue(state fsm.State, last time.Time) (due <-chan time.Time, stop func()
 	return timer.C, func() { timer.Stop() }
 }
 
-// Lease returns how long the item at the path may still live, on the replicated
-// clock and as far as this node knows; it is false when the item has no lease.
-// The item itself lives a little longer: see Expire. It never waits.
+// Lease returns the remaining TTL of the item at path, according to this node's
+// copy of the replicated clock. ok is false if the item has no lease. The item may
+// live slightly longer; see [Expire]. Lease does not block.
 func (n *Node) Lease(path tree.Path) (left time.Duration, ok bool) {
 	milliseconds, ok := n.progress.now().Lease(path)
 	return time.Duration(milliseconds) * time.Millisecond, ok

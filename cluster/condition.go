@@ -7,64 +7,75 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Condition is a demand on the state that is decided when the write is
-// applied, at the same place in the order of writes on every instance.
-// Exists, Missing, Unmodified, ItemUnmodified, Equals, Matches and Held make
-// one.
+// Condition is a precondition of a write, and the basis of compare-and-swap. Every
+// member evaluates it when the write is applied, at the same position in the Raft
+// log. See [Exists], [Missing], [Unmodified], [ItemUnmodified], [Equals], [Matches]
+// and [Held].
 type Condition struct {
 	condition fsm.Condition
 	// err is why the value could not be converted.
 	err error
 }
 
-// Exists demands that an item stands at path: else ErrNotFound.
+// Exists returns a condition that holds if an item exists at path. Otherwise the
+// write fails with [ErrNotFound].
 func Exists(path tree.Path) Condition {
 	return Condition{condition: fsm.Condition{Kind: fsm.CondExists, Path: slices.Clone(path)}}
 }
 
-// Missing demands that nothing stands at path: else ErrExists.
+// Missing returns a condition that holds if no item exists at path. Otherwise the
+// write fails with [ErrExists].
 func Missing(path tree.Path) Condition {
 	return Condition{condition: fsm.Condition{Kind: fsm.CondMissing, Path: slices.Clone(path)}}
 }
 
-// Unmodified demands that an item stands at path (else ErrNotFound) and that
-// neither it nor anything beneath it was changed after revision since (else
-// ErrConflict). An item that was removed and inserted again was changed.
+// Unmodified returns a compare-and-swap condition on a revision. It holds if the
+// item at path exists and neither it nor any descendant has changed after revision
+// since. The write fails with [ErrNotFound] if the item is missing, and with
+// [ErrConflict] if it has changed or was deleted and recreated.
 //
-// since is the Revision of the tree that the decision was made on, or the
-// Newest of the item in it; its Modified leaves out what is beneath. A revision
-// that the state has not reached yet is ErrConflict too: it is a mistake, or
-// that of another cluster.
+// For since, pass [tree.Tree.Revision] of the tree that was read,
+// [tree.Item.Newest] of the item, or [Entry].Revision. Do not pass
+// [tree.Item.Modified], which ignores changes to descendants. A revision that the
+// cluster has not reached also fails with ErrConflict.
 func Unmodified(path tree.Path, since uint64) Condition {
 	return Condition{condition: fsm.Condition{Kind: fsm.CondUnmodified, Path: slices.Clone(path), Revision: since}}
 }
 
-// Equals demands that an item stands at path (else ErrNotFound) and that its
-// whole value equals value (else ErrConflict).
+// Equals returns a compare-and-swap condition on a value. It holds if the whole
+// value at path equals value. The write fails with [ErrNotFound] if the item is
+// missing, and with [ErrConflict] if the value differs.
 func Equals(path tree.Path, value any) Condition {
 	converted, err := tree.ValueOf(value)
 	return Condition{condition: fsm.Condition{Kind: fsm.CondEquals, Path: slices.Clone(path), Value: converted}, err: err}
 }
 
-// ItemUnmodified is Unmodified for the item at path alone: of an object or
-// array, that no child came or went. What its children hold does not count.
+// ItemUnmodified is like [Unmodified], but ignores changes inside the item's
+// children. For an object or array, it holds if no child was added or removed after
+// revision since. The write fails with [ErrNotFound] if the item is missing, and
+// with [ErrConflict] if it has changed.
 func ItemUnmodified(path tree.Path, since uint64) Condition {
 	return Condition{condition: fsm.Condition{Kind: fsm.CondItemUnmodified, Path: slices.Clone(path), Revision: since}}
 }
 
-// Held demands that the item at path (else ErrNotFound) is the one that was
-// created by revision token (else ErrConflict). Whoever inserts an item as a
-// lock has in the revision of that write a fencing token: a write under Held is
-// refused once the lock was released and taken again, however late it comes.
+// Held returns a fencing condition. It holds if the item at path was created at
+// revision token. The write fails with [ErrNotFound] if the item is missing, and
+// with [ErrConflict] if it was created at another revision.
+//
+// When an item is inserted as a lock, the revision of that write is a fencing
+// token: a write guarded by Held is rejected once the lock has been released or has
+// changed hands, however late the write arrives.
 func Held(path tree.Path, token uint64) Condition {
 	return Condition{condition: fsm.Condition{Kind: fsm.CondHeld, Path: slices.Clone(path), Revision: token}}
 }
 
-// Matches demands that the query gives exactly this result: else ErrConflict.
-// It is evaluated when the write is applied, which takes time for all that it
-// looks at, on every member: up to fsm.MaxQueryWork items for all conditions of the
-// write, else ErrTooLarge.
-// Elements that came since the caller looked count.
+// Matches returns a condition that holds if query evaluates to exactly result.
+// Otherwise the write fails with [ErrConflict], also if elements were added to the
+// result after the caller read it.
+//
+// Every member evaluates the query when it applies the write. The conditions of one
+// write may visit at most [fsm.MaxQueryWork] items in total; beyond that the write
+// fails with [ErrTooLarge].
 func Matches(query tree.Query, result any) Condition {
 	converted, err := tree.ValueOf(result)
 	return Condition{condition: fsm.Condition{Kind: fsm.CondResult, Query: query, Sum: fsm.SumResult(converted, true)}, err: err}

@@ -16,151 +16,180 @@ import (
 	"example.com/gstate/transport"
 )
 
-// Defaults of Config. The timeouts are the engine's own: long enough for a
-// loaded machine, so that no election happens that no fault caused.
+// Defaults for the zero fields of [Config].
 const (
-	DefaultCluster          = "gstate"
+	// DefaultCluster is the default cluster name.
+	DefaultCluster = "gstate"
+	// DefaultHeartbeatTimeout is the default of hashicorp/raft, long enough that a
+	// heavily loaded machine does not cause spurious elections.
 	DefaultHeartbeatTimeout = time.Second
-	DefaultElectionTimeout  = time.Second
-	// DefaultLeaderWait is some elections long: a write that finds no leader
-	// for that time has met a lost majority and not a change of leader.
+	// DefaultElectionTimeout is the default of hashicorp/raft.
+	DefaultElectionTimeout = time.Second
+	// DefaultLeaderWait spans several elections, so that ErrNoLeader indicates a
+	// lost quorum rather than an ordinary leader change.
 	DefaultLeaderWait = 5 * time.Second
-	// DefaultReplaceAfter is longer than a machine takes to start anew.
+	// DefaultReplaceAfter is longer than a machine takes to reboot.
 	DefaultReplaceAfter = 10 * time.Minute
-	// DefaultSnapshotEntries bounds the entries a restart replays. An entry
-	// is a batch, so these are up to some million writes.
+	// DefaultSnapshotEntries limits the log entries replayed at a restart. An entry
+	// is a batch, so this can be millions of writes.
 	DefaultSnapshotEntries = 16384
-	// DefaultSnapshotBytes bounds the same by size: a log of fat entries.
+	// DefaultSnapshotBytes limits the size of the log replayed at a restart.
 	DefaultSnapshotBytes = 64 << 20
-	// DefaultSnapshotAge lets a log with few writes shrink at last.
+	// DefaultSnapshotAge ensures that a rarely written log is eventually compacted.
 	DefaultSnapshotAge = time.Hour
-	// DefaultTrailingLogs is how far a member may fall behind and still catch
-	// up from the log alone, without a whole snapshot.
+	// DefaultTrailingLogs is how many entries a member may lag and still catch up
+	// from the log instead of a snapshot.
 	DefaultTrailingLogs = 10240
-	// DefaultTrailingBytes bounds the same by size, and with it the disk.
+	// DefaultTrailingBytes limits the disk space of the trailing entries.
 	DefaultTrailingBytes = 64 << 20
-	// DefaultDiskLow is room for some snapshots of a small state: time to act.
+	// DefaultDiskLow leaves space for several snapshots of a small state, and so
+	// gives an operator time to react.
 	DefaultDiskLow = 256 << 20
-	// DefaultDiskFull is room for what the log takes in the second between two looks at the
-	// disk, at some ten thousand writes.
+	// DefaultDiskFull covers the log's growth in the second between two checks of
+	// free space, at tens of thousands of writes per second.
 	DefaultDiskFull = 32 << 20
 )
 
-// Config says who a node is and where it finds the others. A zero field means
-// its default; ID, Peers and Dir have none.
+// Config configures a node. ID, Dir, and one of Peers, Join and Discover are
+// required. Every other field has a default, which its zero value selects.
 type Config struct {
-	// ID is the stable name of this member, of 1 to 255 bytes; Peers has it
-	// too.
+	// ID is the member's stable name: 1 to 255 bytes of UTF-8. Unless the node joins
+	// an existing cluster, Peers must include it.
 	ID string
-	// Cluster is the name of the cluster, of at most 223 bytes, the same on
-	// every member; zero means DefaultCluster. Members of different clusters
-	// refuse each other.
+	// Cluster is the cluster's name: at most 223 bytes, and the same on every
+	// member. Members of different clusters reject each other. The default is
+	// DefaultCluster.
 	Cluster string
-	// Peers are the members that form the cluster, this one included: the same
-	// list on every one. Once the cluster is formed its members are those that it
-	// says itself (Node.Members), and Peers only tells where some of them are. It
-	// may be empty with Join.
+	// Peers lists the initial members that bootstrap the cluster, including this
+	// one. All of them must use the same IDs; nodes bootstrapped with different
+	// lists reject each other. After bootstrap the membership is stored in the Raft
+	// log (see [Node.Members]) and Peers only supplies addresses, so adding an entry
+	// does not add a member: use Join. Peers may be empty if Join or Discover is
+	// set.
 	Peers []Peer
-	// Join are addresses of members of a running cluster, of which one that
-	// answers is enough. With it this instance does not form a cluster but becomes
-	// a member of that one, at its first start; later starts are the same call.
+	// Join lists addresses of members of a running cluster; one reachable address is
+	// enough. If it is set, the node joins that cluster on its first start instead
+	// of bootstrapping a new one. Later starts can use the same Config. Join
+	// requires JoinToken and an Advertise address.
 	Join []string
-	// Discover, if not nil, returns further addresses to join at: see DNS. It is
-	// called until one of them answers, and waits until ctx ends at the longest.
+	// Discover, if not nil, returns more addresses to join; see [DNS]. It is called
+	// repeatedly until one of them responds, and must return when ctx is done.
+	//
+	// --
 	Discover func(ctx context.Context) ([]string, error)
-	// JoinToken is a secret that all members and those who join have in common.
-	// Members without one admit nobody. It is sent as it is, so that a network
-	// that others can read needs transport.TLS.
+	// JoinToken is a secret shared by all members and by joining nodes. A member
+	// without a token rejects all join requests. The token is sent as it is, so use
+	// transport.TLS on an untrusted network.
 	JoinToken string
-	// Advertise is where the other members reach this one; zero means its address
-	// in Peers. A member that has moved tells the others by itself.
+	// Advertise is the host:port at which other members reach this node. The default
+	// is the node's address in Peers. If it changes between starts, the node updates
+	// the cluster automatically.
 	Advertise string
-	// ReplaceAfter is how long a voter may be silent before its vote goes to
-	// another member, if one is ready for it; zero means DefaultReplaceAfter. One is
-	// that was up to date for as long, or for ten seconds. The leader's own counts.
+	// ReplaceAfter is how long a voter may be unreachable before the leader demotes
+	// it and promotes an eligible non-voter. A non-voter is eligible once it has
+	// been caught up for 10 s, or for ReplaceAfter if that is shorter. Only the
+	// leader's value is used. The default is DefaultReplaceAfter.
 	ReplaceAfter time.Duration
-	// Nonvoter keeps this instance without a vote when it has joined: it has all
-	// the state, and costs the others nothing but the traffic.
+	// Nonvoter prevents the automatic promotion of this node to a voter after it
+	// joins. A non-voter (a learner in etcd) replicates the whole state but does not
+	// count toward the quorum.
 	Nonvoter bool
-	// Dir is the data folder. It is made if it is missing, for its owner alone
-	// (mode 0700), and used by one node at a time. It may be empty only if Tune
-	// gives all three stores.
+	// Dir is the data directory. It is created with mode 0700 if it is missing, and
+	// only one node can use it at a time. It may be empty only if Tune supplies all
+	// three stores.
 	Dir string
-	// Storage is how the log is kept in Dir, the same at every start; nil means in one
-	// file of bbolt. Package cluster/wal has another one.
+	// Storage selects how the Raft log is stored in Dir, and must be the same at
+	// every start. Nil means a single bbolt file. Package cluster/wal provides an
+	// alternative.
 	Storage *Storage
-	// Listen is the address of the one port; zero means Advertise.
+	// Listen is the address on which the node accepts connections from other
+	// members. The default is Advertise.
 	Listen string
-	// Logger receives one line for each change of state; nil means no log.
+	// Logger receives a line for each change of the node's state. Nil disables
+	// logging. Use [Slog] to adapt a *slog.Logger.
 	Logger hclog.Logger
 
-	// Trace, if not nil, is told of each write that was made on this node, when it
-	// has ended. See WriteTrace.
+	// Trace, if not nil, is called when a write submitted on this node completes.
+	// See [WriteTrace].
+	//
+	// --
 	Trace func(ctx context.Context, write WriteTrace)
 
-	// HeartbeatTimeout is how long a follower hears nothing before it calls an
-	// election, 10 ms at least; zero means DefaultHeartbeatTimeout. A cluster
-	// of one member has nobody to hear from, and does not wait so long; nor do the
-	// others when only the leader's process has died, and not its machine.
+	// HeartbeatTimeout is how long a follower waits without contact from the leader
+	// before it starts an election. The minimum is 10 ms and the default is
+	// DefaultHeartbeatTimeout. The wait is skipped in a cluster with one voter, and
+	// when the leader's process has died but its host still refuses connections.
 	HeartbeatTimeout time.Duration
-	// ElectionTimeout is how long a candidate waits for votes; zero means
-	// DefaultElectionTimeout. It is not less than HeartbeatTimeout.
+	// ElectionTimeout is how long a candidate waits for votes. It must be at least
+	// HeartbeatTimeout. The default is the larger of DefaultElectionTimeout and
+	// HeartbeatTimeout.
 	ElectionTimeout time.Duration
-	// LeaderWait is how long a write that has not been sent yet waits for a
-	// leader before ErrNoLeader; zero means DefaultLeaderWait. The caller's
-	// context may end the wait earlier.
+	// LeaderWait is how long an unsent write waits for a leader before it fails with
+	// ErrNoLeader. The caller's context can end the wait earlier. The default is
+	// DefaultLeaderWait.
 	LeaderWait time.Duration
 
-	// SnapshotEntries, SnapshotBytes and SnapshotAge each trigger a snapshot:
-	// so many entries, bytes of entries, or time with any entry since the last
-	// one. Zero means DefaultSnapshotEntries, ...Bytes and ...Age.
+	// SnapshotEntries is the number of log entries since the last snapshot that
+	// triggers a new one. The default is DefaultSnapshotEntries.
 	SnapshotEntries uint64
-	SnapshotBytes   uint64
-	SnapshotAge     time.Duration
-	// TrailingLogs and TrailingBytes are how many entries stay in the log after
-	// a snapshot, for members that are behind, and how many bytes of them; zero
-	// means DefaultTrailingLogs and ...Bytes. The last megabyte always stays.
-	TrailingLogs  uint64
+	// SnapshotBytes is the size of the log entries since the last snapshot that
+	// triggers a new one. The default is DefaultSnapshotBytes.
+	SnapshotBytes uint64
+	// SnapshotAge is the time since the last snapshot that triggers a new one, if
+	// anything was logged meanwhile. The default is DefaultSnapshotAge.
+	SnapshotAge time.Duration
+	// TrailingLogs is the most entries kept in the log after a snapshot, so that
+	// lagging members can catch up from the log. The default is DefaultTrailingLogs.
+	TrailingLogs uint64
+	// TrailingBytes limits the size of those trailing entries, but never to less
+	// than the last megabyte. The default is DefaultTrailingBytes.
 	TrailingBytes uint64
-	// DiskLow is how many free bytes at Dir are too few: the log says so, and
-	// Status. Zero means DefaultDiskLow.
+	// DiskLow is the free space in Dir, in bytes, below which the node logs a
+	// warning and sets Status.DiskLow. The default is DefaultDiskLow.
 	DiskLow uint64
-	// DiskFull is below how many free bytes this member stores nothing more: it hands over
-	// leadership, is not ready, and refuses writes with ErrBusy; its watches and linearizable
-	// reads wait for what others write. It goes on by itself when there is room. A snapshot
-	// that would leave less is given up.
-	// Zero means DefaultDiskFull, or DiskLow if that is less.
+	// DiskFull is the free space in Dir, in bytes, below which the node stops
+	// storing entries, like etcd's NOSPACE alarm. The node then transfers
+	// leadership, reports that it is not ready and rejects writes with ErrBusy; its
+	// watches and linearizable reads stall on newer writes. It resumes automatically
+	// when space is freed. A snapshot that would cross this threshold is abandoned.
+	// The default is the smaller of DefaultDiskFull and DiskLow.
 	DiskFull uint64
-	// freeBytes looks at the disk.
+	// freeBytes returns the free space in a directory. Tests replace it.
 	freeBytes func(dir string) (free uint64, ok bool)
 
-	// Network is where connections come from. Nil means TCP in plain text, and only
-	// between addresses of this machine. Between machines give a transport.TLS, by
-	// which members prove who they are, or transport.Plaintext.
+	// Network provides the connections between members. Nil means plaintext TCP,
+	// restricted to addresses of this machine. Between machines use transport.TLS,
+	// which authenticates members by certificate (see package transport/certs), or
+	// opt out with transport.Plaintext.
 	Network transport.Network
-	// Tune, if not nil, may change the engine before it starts. It is the one
-	// place where types of the engine show. Timeouts that it sets hold for the
-	// engine alone; LocalID, NotifyCh, BatchApplyCh and NoSnapshotRestoreOnStart stay the
-	// node's own.
+	// Tune, if not nil, can change the hashicorp/raft configuration and stores
+	// before Raft starts. Timeouts that it sets affect only Raft, not the rest of
+	// the node. Changes to LocalID, NotifyCh, BatchApplyCh and
+	// NoSnapshotRestoreOnStart are ignored.
+	//
+	// --
 	Tune func(*Engine)
 }
 
-// Peer is a member and where it can be reached.
+// Peer identifies a member and its address.
 type Peer struct {
+	// ID is the member's Config.ID.
 	ID string
-	// Address is a host and a port. The host may be a name: it is resolved at
-	// each dial.
+	// Address is host:port. A host name is resolved on every dial.
 	Address string
 }
 
-// Engine is what Config.Tune may change: the configuration of
-// github.com/hashicorp/raft, and the stores under it. A store that is nil
-// after Tune is opened in Config.Dir; one that Tune sets is not closed by the
-// node.
+// Engine holds the hashicorp/raft configuration and stores that [Config].Tune can
+// change. A store that Tune leaves nil is opened in Config.Dir. The node does not
+// close a store that Tune supplies.
 type Engine struct {
-	Config    *raft.Config
-	Logs      raft.LogStore
-	Stable    raft.StableStore
+	// Config is the Raft configuration, filled in from the node's Config.
+	Config *raft.Config
+	// Logs stores the Raft log.
+	Logs raft.LogStore
+	// Stable stores the current term and vote.
+	Stable raft.StableStore
+	// Snapshots stores the Raft snapshots.
 	Snapshots raft.SnapshotStore
 }
 
@@ -208,8 +237,8 @@ func (c Config) peer(id string) (Peer, bool) {
 	return Peer{}, false
 }
 
-// Validate reports everything that is wrong with the configuration at once.
-// The error wraps ErrInvalid.
+// Validate checks the configuration and reports all problems in one error, which
+// matches [ErrInvalid]. [Open] calls it.
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	problems := append(c.peerProblems(), c.joinProblems()...)

@@ -6,9 +6,10 @@ import (
 	"net"
 )
 
-// DNS returns a function for Config.Discover that looks a name up each time, and
-// returns all its addresses with the port: that of a headless service of
-// Kubernetes, say, as "gstate.default.svc:7000".
+// DNS returns a function for [Config].Discover that resolves the host in address on
+// every call, and returns all its IP addresses with the given port. It suits a
+// Kubernetes headless service, such as "gstate.default.svc:7000". The function
+// fails with [ErrInvalid] if address is not host:port.
 func DNS(address string) func(ctx context.Context) ([]string, error) {
 	return func(ctx context.Context) ([]string, error) {
 		host, port, err := net.SplitHostPort(address)

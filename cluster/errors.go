@@ -8,89 +8,105 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Error is a refused or failed call. Its fields are Operation (what was
-// refused, such as "update"), Path, Revision (of the change that a condition
-// found, else of the tree that refused, 0 without one) and Err, a cause that
-// matches one of the errors below: see fsm.Error. It is the same whether the
-// call was decided on this instance or on another.
+// Error describes a failed call. Operation names what failed, such as "update", and
+// Path is where. Revision is the revision of the conflicting change if a condition
+// found one, otherwise that of the tree that rejected the call, or 0. Err is the
+// cause; test it with [errors.Is] against this package's error variables. A
+// rejected write has the same Error on whichever node it was submitted.
 type Error = fsm.Error
 
-// Errors of a write that was certainly not applied, and never will be.
+// Errors that mean that a write was not applied and never will be.
 var (
-	// ErrNotFound: an item that must be there is missing. An update of what
-	// another instance has removed ends so, whatever the caller still sees.
+	// ErrNotFound means that a required item or member does not exist. It reflects
+	// the state when the write was applied, even if the caller's local tree still
+	// has the item.
 	ErrNotFound = tree.ErrNotFound
-	// ErrExists: an item that must be missing is there.
+	// ErrExists means that an item or member already exists.
 	ErrExists = tree.ErrExists
-	// ErrConflict: a condition did not hold when the write was applied.
+	// ErrConflict means that a condition did not hold when the write was applied: a
+	// compare-and-swap failed. Read again and retry.
 	ErrConflict = fsm.ErrConflict
-	// ErrWrongKind: an operation met an item of a kind that it is not for, or a
-	// typed handle (Ref, Map) one that is not of its type.
+	// ErrWrongKind means that an item has the wrong kind for an operation, such as
+	// Add on a string, or cannot be decoded as the type of a Ref or Map.
 	ErrWrongKind = fsm.ErrWrongKind
-	// ErrInvalid: the input is wrong, and would be at any time.
+	// ErrInvalid means that the input is invalid. Retrying does not help.
 	ErrInvalid = tree.ErrInvalid
-	// ErrTooLarge: a limit is exceeded; the text names it.
+	// ErrTooLarge means that a limit was exceeded. The message names the limit.
 	ErrTooLarge = tree.ErrTooLarge
-	// ErrQuota: the write would leave more at a path than its quota allows. A
-	// *QuotaError is in the chain.
+	// ErrQuota means that the write would exceed a quota. The error chain contains a
+	// *QuotaError.
 	ErrQuota = fsm.ErrQuota
-	// ErrLevel: the write needs a feature level that the cluster is not at yet,
-	// since some members run an earlier release; the text names one.
+	// ErrLevel means that the call needs a higher feature level than the cluster
+	// has, because a member runs an older release or is unreachable. The message
+	// names the member.
 	ErrLevel = errors.New("not all members can read this yet")
-	// ErrBusy: too many writes wait on this instance, its disk is full or its log was
-	// removed. Try again later, or on another one.
+	// ErrBusy means that this node cannot accept writes: 65,536 writes or 64 MiB are
+	// already queued, its disk is full, or its Raft log was deleted. Retry later or
+	// on another node.
 	ErrBusy = errors.New("busy")
-	// ErrNoLeader: no leader is known, since a majority of the members cannot
-	// be reached or has not elected one yet. Try again later.
+	// ErrNoLeader means that no leader is known, because a quorum is unreachable or
+	// an election is in progress. Retry later.
 	ErrNoLeader = errors.New("no leader")
-	// ErrNotReady: the node has yet to catch up with its leader (Status.NotReady).
+	// ErrNotReady appears in Status.NotReady when the node has not caught up with
+	// the leader yet, or cannot store entries.
 	ErrNotReady = errors.New("not ready")
-	// ErrClosed: this node was closed, or has stopped (Node.Err says why).
+	// ErrClosed means that the node was closed or has failed. Node.Err returns the
+	// cause of a failure.
 	ErrClosed = errors.New("node is closed")
 )
 
-// ErrSlow is an error of Node.Watch with EndWhenSlow: changes may have been missed.
-// The reader was behind by more than the node remembers, asked for changes since a
-// revision before that, or a snapshot of another member was installed meanwhile.
+// ErrSlow ends a watch with [EndWhenSlow] that may have missed changes, like etcd's
+// ErrCompacted. The consumer fell behind the node's change history, [Since] named a
+// revision older than that history, or the node installed a snapshot from the
+// leader.
 var ErrSlow = errors.New("watch is too far behind: changes may have been missed")
 
-// ErrOutcomeUnknown: the caller's context ended, or the node was closed, while
-// the write was on its way: it may have been applied, or may be yet. No other
-// error leaves that open. The cause is wrapped too, and an *UnknownOutcome is
-// in the chain: with its ID, Node.Outcome finds out.
+// ErrOutcomeUnknown means that a write may have been applied, or may still be. It
+// occurs when the context is done or the node is closed while the write is in
+// flight, or when the write's session is evicted before a retry. Every other write
+// error means that the write was not applied.
+//
+// The error chain also contains the cause and an [*UnknownOutcome]. Pass its ID to
+// [Node.Outcome] to resolve the write.
 var ErrOutcomeUnknown = errors.New("outcome unknown: the write may or may not be applied")
 
-// ErrGivenUp is an error of Node.Outcome: the write was not applied when its
-// outcome was asked for, and never will be.
+// ErrGivenUp is returned by [Node.Outcome] for a write that was not applied and
+// never will be. It is safe to submit the write again.
 var ErrGivenUp = fsm.ErrGivenUp
 
-// Errors of a change of the members, which was not made.
+// Errors that mean that a membership change was not made.
 var (
-	// ErrMajority: no majority of the voters that there would be answers and keeps up.
+	// ErrMajority means that the change would lose the quorum: a majority of the
+	// resulting voters is not reachable and caught up.
 	ErrMajority = errors.New("it would cost the cluster its majority")
-	// ErrJoinDenied: the cluster does not admit this instance, for another one is
-	// meant or the token is wrong. It is an error of Open, too.
+	// ErrJoinDenied means that the cluster rejected a join request because the
+	// cluster name or the join token is wrong. Open returns it.
 	ErrJoinDenied = errors.New("may not join")
 )
 
-// ErrRemoved is why a node stops that the cluster has removed, and an error of Open
-// with its data folder.
+// ErrRemoved means that this member was removed from the cluster. [Node.Err]
+// returns it after the node stops for that reason, and [Open] returns it for the
+// member's data directory.
 var ErrRemoved = errors.New("removed from the cluster")
 
-// Errors of Open.
+// Errors returned by [Open].
 var (
-	// ErrInUse: another process, or another node of this one, has the folder.
+	// ErrInUse means that another node, in this or another process, has the data
+	// directory open.
 	ErrInUse = errors.New("data folder is in use")
-	// ErrAddressInUse: another process listens on the address.
+	// ErrAddressInUse means that the listen address is already in use.
 	ErrAddressInUse = transport.ErrAddressInUse
-	// ErrWrongIdentity: the folder belongs to another node or cluster, or to a
-	// cluster of other members.
+	// ErrWrongIdentity means that the data directory belongs to another member ID or
+	// another cluster.
 	ErrWrongIdentity = errors.New("data folder belongs to another member")
-	// ErrDiverged: this member's state differs from that of the majority. It is also
-	// in Node.Err. Rejoin lets the member open again.
+	// ErrDiverged means that this member's state differs from the quorum's, which
+	// indicates a bug or a hardware fault. The node stops, Node.Err returns the
+	// error, and the state is saved in the subdirectory "diverged" for inspection.
+	// Open fails until Rejoin is called.
 	ErrDiverged = fsm.ErrDiverged
-	// ErrCorrupt: the folder's log or snapshot is damaged.
+	// ErrCorrupt means that the Raft log, a snapshot or a backup is damaged.
 	ErrCorrupt = tree.ErrCorrupt
-	// ErrVersion: the folder, or an entry, was written by a later release.
+	// ErrVersion means that the data was written by a newer release, in a format or
+	// at a feature level that this release does not support.
 	ErrVersion = tree.ErrVersion
 )

@@ -7,19 +7,19 @@ import (
 	"example.com/gstate/tree"
 )
 
-// AddIndex lets Eval find children of the item at path by a field, instead of looking
-// at all of them: a field of each child, as tree.ParsePath reads its path, or "" for
-// the child itself. Conditions that compare it with a value, and an order by it with a
-// limit, use the index; what a query gives is the same as without.
+// AddIndex indexes the children of the item at path by field, so that [Node.Eval]
+// need not scan them all. field is a path within each child, in the syntax of
+// [tree.ParsePath], or "" for the child's own value. The index serves conditions
+// that compare the field with a value, and ordering by the field with a limit. It
+// never changes a query's result, and is not used while there are links under path.
 //
-// The index is local to this instance, and nothing of it is in the log: a service adds
-// it at each start. Making it takes time for all the children, keeping it up to date
-// for those that change, and its memory is some hundred bytes a child. While there are
-// links beneath the item it is of no use. The index goes with the call of remove,
-// which may be called more than once.
+// The index is local and not persisted: add it at each start. Building it takes
+// time proportional to the number of children, maintaining it takes time
+// proportional to the changes, and it uses a few hundred bytes per child. Call
+// remove, which is idempotent, to drop it.
 //
-// Errors match ErrInvalid or ErrTooLarge, when no item can stand at the path or the
-// field.
+// The error matches [ErrInvalid] or [ErrTooLarge] if path or field is not a valid
+// path.
 func (n *Node) AddIndex(path tree.Path, field string) (remove func(), err error) {
 	query, err := tree.IndexQuery(path, field)
 	if err != nil {
@@ -30,9 +30,10 @@ func (n *Node) AddIndex(path tree.Path, field string) (remove func(), err error)
 	return sync.OnceFunc(func() { n.hub.removeIndex(r) }), nil
 }
 
-// Eval returns what the query reads from this node's state, as query.Eval(n.Tree())
-// does, with the help of the indexes that were added. It never waits for other
-// instances. Writes that returned on this node are in it.
+// Eval evaluates query on this node's current state, like query.Eval(n.Tree()), but
+// uses the indexes from [Node.AddIndex]. exists is false if the query finds
+// nothing. The result includes every write that has returned on this node. Eval
+// does not contact other members.
 func (n *Node) Eval(query tree.Query) (v tree.Value, exists bool) {
 	t, indexes := n.hub.indexed()
 	if t == nil {

@@ -16,71 +16,83 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Folder is what Inspect has found in the data folder of a member.
+// Folder describes the contents of a data directory, as read by [Inspect].
 type Folder struct {
-	// ID, Cluster and ClusterID are the member's identity, and Founders the ids of
-	// those that formed the cluster. They are empty if there is none that can be
-	// read.
+	// ID, Cluster and ClusterID identify the member and its cluster. They are empty
+	// if the identity file cannot be read.
+	//
+	// --
 	ID, Cluster, ClusterID string
-	Founders               []string
-	// Term is the last one that the member knew, VotedFor the id of whom it has
-	// voted for last, and VotedIn in which term.
-	Term     uint64
+	// Founders are the IDs of the initial members that bootstrapped the cluster.
+	Founders []string
+	// Term is the last Raft term that the member stored.
+	Term uint64
+	// VotedFor is the ID of the candidate that the member last voted for.
 	VotedFor string
-	VotedIn  uint64
-	// Snapshots has them all, the newest first.
+	// VotedIn is the term of that vote.
+	VotedIn uint64
+	// Snapshots lists all snapshots, newest first.
 	Snapshots []FolderSnapshot
-	// First and Last are the entries of the log, 0 when it is empty.
+	// First and Last are the first and last log indexes, or 0 if the log is empty.
 	First, Last uint64
-	// Tree is the state that the newest snapshot and the entries after it give, up
-	// to Applied. The last of these may never have been committed.
-	Tree    *tree.Tree
+	// Tree is the newest readable snapshot with the following log entries applied.
+	// The last of those entries may never have been committed.
+	Tree *tree.Tree
+	// Applied is the index of the last entry applied to Tree.
 	Applied uint64
-	// Members are those of the last configuration that the folder has. Those who
-	// formed the cluster have no address there: it is in Config.Peers.
+	// Members is the last membership configuration in the directory. Initial members
+	// may have no address here, because theirs come from Config.Peers.
 	Members []Member
-	// Sessions are those of instances, as of then.
+	// Sessions are the client sessions as of Applied.
 	Sessions []fsm.Session
-	// Damage says what cannot be read, one error for each place.
+	// Damage has one error for each part that cannot be read.
 	Damage []error
 
 	state         fsm.State
 	configuration raft.Configuration
 }
 
-// FolderSnapshot is one of Raft's snapshots in a data folder.
+// FolderSnapshot describes a Raft snapshot in a data directory.
 type FolderSnapshot struct {
-	// Name is that of its folder. Index and Term are those of its last entry.
-	Name        string
+	// Name is the name of the snapshot's directory.
+	Name string
+	// Index and Term identify the last log entry that the snapshot covers.
 	Index, Term uint64
-	// Members are the ids of the members as of then.
+	// Members are the member IDs as of that entry.
 	Members []string
-	// Bytes, Revision and Items are of its state; Err is why it cannot be read.
-	Bytes    int64
+	// Bytes is the size of the encoded state.
+	Bytes int64
+	// Revision is the revision of the snapshot's tree.
 	Revision uint64
-	Items    int
-	Err      error
+	// Items is the number of items in the snapshot's tree.
+	Items int
+	// Err is the reason the snapshot cannot be read, or nil.
+	Err error
 
 	configuration raft.Configuration
 }
 
-// FolderEntry is an entry of the log in a data folder.
+// FolderEntry describes a Raft log entry in a data directory.
 type FolderEntry struct {
+	// Index and Term identify the entry.
 	Index, Term uint64
-	// Kind is "command", or one of the engine's own: "configuration", "noop"...
+	// Kind is "command", "configuration", "noop" or "barrier".
 	Kind string
-	// Commands are texts for people, one for each command of the entry.
+	// Commands has a human-readable description of each command in the entry.
 	Commands []string
-	// Bytes is the size of the entry, and Err why it cannot be read.
+	// Bytes is the size of the entry's data.
 	Bytes int
-	Err   error
+	// Err is the reason the entry cannot be read, or nil.
+	Err error
 }
 
-// Inspect reads the data folder of a member that does not run, or a copy of one, and
-// changes nothing in it. storage is that of the member's Config. It passes each entry
-// of the log to entry, in order, unless that is nil. What is damaged is told in the
-// result. An error means that nothing can be said: it matches ErrInUse when a node has
-// the folder, or fs.ErrNotExist when there is no log and no identity.
+// Inspect reads the data directory of a stopped member, or a copy of one, without
+// modifying it. storage is the member's [Config].Storage. If entry is not nil, it
+// is called for each log entry in order.
+//
+// Corruption is reported in [Folder].Damage, not as an error. The error matches
+// [ErrInUse] if a node has the directory open, or [fs.ErrNotExist] if dir has
+// neither a log nor an identity file.
 func Inspect(dir string, storage *Storage, entry func(FolderEntry)) (Folder, error) {
 	if entry == nil {
 		entry = func(FolderEntry) {}

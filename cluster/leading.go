@@ -5,20 +5,21 @@ import (
 	"iter"
 )
 
-// Leader is who leads the cluster, as a node knows it.
+// Leader describes the cluster's leader as seen by one node.
 type Leader struct {
-	// ID is the leader's, empty while none is known.
+	// ID is the leader's ID, or empty if no leader is known.
 	ID string
-	// Term is not 0 while the node that was asked leads itself and has applied
-	// everything that was committed before: the term of its leadership. Each
-	// leadership, of whatever member, has a higher one than all before it.
+	// Term is non-zero only if the observing node is itself the leader and has
+	// applied all earlier commits. It is then the Raft term, which is higher for
+	// each successive leader.
 	Term uint64
 }
 
-// ObserveLeader yields who leads, at once and whenever that has changed. What was
-// so only for a moment may be left out; what is so now never is. Any number of
-// loops may run beside each other. It waits until ctx ends or the node is closed,
-// and then yields an *Error, last.
+// ObserveLeader returns an iterator that yields the current leader immediately and
+// then after each change. Brief intermediate states may be skipped, but the latest
+// state never is. Any number of loops may run concurrently. The iterator blocks
+// between changes; when ctx is done or the node is closed, it yields a final
+// [*Error].
 func (n *Node) ObserveLeader(ctx context.Context) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
 		var last Leader
@@ -44,25 +45,24 @@ func (n *Node) ObserveLeader(ctx context.Context) iter.Seq2[Leader, error] {
 	}
 }
 
-// WhileLeading runs the function while this node leads the cluster, and again
-// whenever it has lost that and won once more: for work that one instance does for
-// all. The function begins when the node has applied everything that was committed
-// before, and gets the term of the leadership. Its context ends with ctx, with the
-// leadership and with the node, and it must then return soon: until it has, it is
-// not run again. WhileLeading returns what the function has returned while the node
-// led; or an *Error with the cause when ctx ends or the node is closed. It may be
-// called any number of times.
+// WhileLeading calls run each time this node becomes the Raft leader. Use it for
+// work that one node does for the whole cluster, such as cleanup. run starts after
+// the node has applied all earlier commits, and receives the Raft term. Its context
+// is canceled when ctx is done, leadership is lost or the node is closed. run must
+// then return promptly, because it is not called again until it has.
 //
-// That the function runs on one instance alone is likely and not certain. One that
-// was replaced learns of it late when it was cut off or stood still, and its
-// function runs for that moment beside that of its successor. What must not happen
-// twice needs a condition where it takes effect. In the tree that is any condition
-// on what was read. For things outside it is the term, if they remember the highest
-// that they have seen and refuse lower ones.
+// WhileLeading blocks until run returns while the node is still the leader, and
+// returns run's result. If ctx is done or the node is closed first, it returns an
+// [*Error] with the cause. It may be called any number of times.
 //
-// The leader of the cluster has more to do than the others, and changes with its
-// needs. recipe.Election chooses among candidates of the service's own, holds for a
-// given time, and gives a fencing token that writes to the tree can be bound to.
+// Mutual exclusion is not guaranteed: a partitioned or paused leader learns late
+// that it was deposed, and its run can briefly overlap with its successor's. Guard
+// writes to the tree with a [Condition]. For external systems, use the term as a
+// fencing token: they must reject a term lower than the highest they have seen.
+//
+// The Raft leader is the busiest node, and changes whenever the cluster needs it
+// to. To elect a leader among the service's own candidates, with a lease and a
+// fencing token for writes, use recipe.Election.
 func (n *Node) WhileLeading(ctx context.Context, run func(ctx context.Context, term uint64) error) error {
 	for leader, err := range n.ObserveLeader(ctx) {
 		if err != nil {

@@ -10,28 +10,33 @@ import (
 	"example.com/gstate/tree"
 )
 
-// The operations below say how long an item lives, and what follows from its
-// end. All of it belongs to the item, and not to its path: it ends with the
-// item, and does not hold for another that is inserted later. Other writes leave
-// it alone. The item must be there: else ErrNotFound.
+// The operations in this file control an item's lifetime. Their effects attach to
+// the item, not its path: they end when the item is deleted, and other writes leave
+// them unchanged.
 
-// Written is the path that stands, in the operations below, for the item that
-// the operation before has written. So an item of Create, whose key is not known
-// before, gets a lease with the write that makes it:
+// Written is a placeholder path for [Expire], [Persist], [KeepWhile], [Ephemeral]
+// and [OnLeave]. It refers to the item written by the preceding operation of the
+// same write. Use it with [Create], whose key is not known in advance:
 //
 //	node.Apply(ctx, Create(jobs, job), Expire(Written, time.Minute))
 var Written tree.Path
 
-// Expire gives the item at path a lease: it is removed when the time has
-// passed, unless it was granted another one before. A write of an item with its
-// lease is Apply(ctx, Insert(path, value), Expire(path, ttl)).
+// Expire returns an operation that gives the item at path a lease: the item is
+// deleted after ttl, which is rounded up to a millisecond. Another Expire renews
+// the lease and [Persist] cancels it. Other writes to the item keep the lease, and
+// deleting the item ends it. The operation fails with [ErrNotFound] if the item
+// does not exist. To create an item and its lease atomically:
 //
-// The time is counted on the clock of the cluster, which stands still while
-// there is no leader. The item never lives shorter than that; longer by the
-// time without a leader, by up to a second for each change of leader, and by up
-// to a quarter of a second for the leader's ticks. Restarts of all members take
-// nothing away. A fraction of a millisecond counts as a whole one. While there
-// are leases the leader writes an entry to the log each second.
+//	node.Apply(ctx, Insert(path, value), Expire(path, ttl))
+//
+// The TTL is a lower bound. It runs on a replicated clock that pauses while there
+// is no leader, so the item can outlive it by the time without a leader, plus up to
+// 1 s per leader change, plus up to 250 ms of clock granularity. Restarting all
+// members does not shorten a lease. While any lease exists, the leader writes a log
+// entry at least once a second.
+//
+// The clock follows the leader's monotonic clock. If that runs fast, leases are
+// shorter in proportion; a forward jump shortens them by at most 2 s.
 func Expire(path tree.Path, ttl time.Duration) Op {
 	return newOp(fsm.OpExpire, path, milliseconds(ttl))
 }
@@ -44,43 +49,47 @@ func milliseconds(d time.Duration) int64 {
 	return int64(whole)
 }
 
-// Persist lets the item at path live until it is removed: it ends its lease, if
-// it has one, and undoes KeepWhile and Ephemeral.
+// Persist returns an operation that makes the item at path permanent, by undoing
+// [Expire], [KeepWhile] and [Ephemeral]. It fails with [ErrNotFound] if the item
+// does not exist.
 func Persist(path tree.Path) Op { return bareOp(fsm.OpPersist, path) }
 
-// KeepWhile lets the item at path live with the one at keeper, which must be
-// there too, and with any others that it was given before: when one of them is
-// removed, whatever removes it, the item is removed in the same revision. It may
-// keep others in turn. When more than 1,024 are to go, the rest of them goes in
-// the next revisions, up to 20,000 a second; until its turn one of them may still
-// be read, and is spared if Persist frees it. What others let go meanwhile waits
-// behind them.
+// KeepWhile returns an operation that makes the item at path depend on the item at
+// keeper, similar to an owner reference in Kubernetes. When the keeper is deleted
+// for any reason, the item is deleted in the same revision. Repeated calls add
+// keepers, and deleting any one of them deletes the item. Deletions cascade. The
+// operation fails with [ErrNotFound] unless both items exist.
+//
+// If more than 1,024 dependents must be deleted at once, the rest follow in later
+// revisions, at up to 20,000 per second, and later cascades queue behind them.
+// Until its turn a dependent remains readable, and [Persist] can still save it.
 func KeepWhile(path, keeper tree.Path) Op {
 	op := bareOp(fsm.OpKeepWhile, path)
 	op.operation.Keeper = slices.Clone(keeper)
 	return op
 }
 
-// MinSessionTTL is the shortest time after which an instance may be taken for
-// gone.
+// MinSessionTTL is the shortest TTL that [Ephemeral] accepts.
 const MinSessionTTL = time.Second
 
-// Ephemeral lets the item at path live with the session of the instance that
-// makes the write: it is removed when this node is closed, and when the cluster
-// has not heard of the node for ttl, which must be MinSessionTTL at least and
-// longer than an election takes. Until then the node lets itself be heard in the
-// background, three times in each ttl, while it has such items.
+// Ephemeral returns an operation that ties the item at path to the session of the
+// writing node, like an ephemeral node in ZooKeeper. The item is deleted when the
+// node is closed, or when the cluster has had no keepalive from the node for ttl.
+// While it owns ephemeral items, the node sends three keepalives per ttl in the
+// background. Time is measured as for [Expire].
 //
-// A write that is under way when the node is closed may come after that: its item
-// is then removed after ttl.
+// ttl should be longer than an election. The operation fails with [ErrInvalid] if
+// ttl is less than [MinSessionTTL], and with [ErrNotFound] if the item does not
+// exist.
 //
-// A session has one ttl, that of the last Ephemeral. One that is over takes away
-// the items and nothing else; the next Ephemeral begins anew. A new session,
-// such as that of an instance that was started again, takes an item over by
-// another Ephemeral. The time is counted as that of Expire.
+// A session has one TTL, set by its latest Ephemeral. Expiry only deletes the
+// items: the node keeps working, and its next Ephemeral starts a new lease. Another
+// session, such as that of a restarted node, takes an item over by applying
+// Ephemeral to it. If a write is still in flight when the node closes, its item may
+// be deleted only after ttl.
 //
-// A node that is cut off does not see that its items are gone: what must end for
-// it before it ends for others is a matter for package recipe.
+// A partitioned node does not see that its items have expired. For locks, where the
+// holder must stop before others take over, use package recipe.
 func Ephemeral(path tree.Path, ttl time.Duration) Op {
 	op := newOp(fsm.OpEphemeral, path, milliseconds(ttl))
 	if ttl < MinSessionTTL {
@@ -89,17 +98,18 @@ func Ephemeral(path tree.Path, ttl time.Duration) Op {
 	return op
 }
 
-// OnLeave gives the item at path operations that are made when it leaves: when
-// it is removed by whatever write, when its lease is over, and with its session
-// or another keeper. They take the place of any that it has; none takes them
-// back. So an instance says what is to be done when it leaves or dies:
+// OnLeave returns an operation that registers ops to be applied when the item at
+// path is deleted for any reason: by a write, by lease or session expiry, or with
+// its keeper. They replace any operations registered before, and an empty list
+// clears them. OnLeave fails with [ErrNotFound] if the item does not exist. This
+// example counts nodes that shut down or crash:
 //
 //	node.Apply(ctx, Insert(me, info), Ephemeral(me, ttl), OnLeave(me, Add(left, 1)))
 //
-// They are made all or none, in the revision that removes the item, after what
-// it keeps is removed. Nobody is told if they are refused. They are at most 64
-// and one MiB together, without conditions, and none is a KeepWhile, an
-// Ephemeral or an OnLeave.
+// The operations are applied atomically in the revision that deletes the item,
+// after its dependents are deleted. If one fails, none is applied and no error is
+// reported. There may be at most 64, totaling 1 MiB. They cannot have conditions,
+// or include KeepWhile, Ephemeral or OnLeave.
 func OnLeave(path tree.Path, ops ...Op) Op {
 	op := bareOp(fsm.OpOnLeave, path)
 	for _, later := range ops {
@@ -112,24 +122,24 @@ func OnLeave(path tree.Path, ops ...Op) Op {
 	return op
 }
 
-// Expelled tells of an item that was removed by no operation on it, when, and
-// why. The revision is that of the change that removed it.
+// Expelled describes an item that was deleted automatically, because its lease or
+// session expired or its keeper was deleted. It has the item's Path, the Revision
+// that deleted it, and the Reason.
 type Expelled = fsm.Expelled
 
-// Reason says why something has changed, or why an item was removed by no
-// operation on it.
+// Reason is the cause of a change or of an automatic deletion.
 type Reason = fsm.Reason
 
-// The reasons.
+// Values of [Reason].
 const (
-	// ReasonLease: its lease was over.
+	// ReasonLease means that the item's lease expired; see Expire.
 	ReasonLease = fsm.ReasonLease
-	// ReasonSession: the session of its instance has ended (Ephemeral).
+	// ReasonSession means that the owning node's session ended; see Ephemeral.
 	ReasonSession = fsm.ReasonSession
-	// ReasonKeeper: the item that it lived with was removed (KeepWhile).
+	// ReasonKeeper means that the item's keeper was deleted; see KeepWhile.
 	ReasonKeeper = fsm.ReasonKeeper
-	// ReasonWrite: a write of one operation.
+	// ReasonWrite means a write with one operation.
 	ReasonWrite = fsm.ReasonWrite
-	// ReasonTransaction: a write of several operations.
+	// ReasonTransaction means a write with several operations.
 	ReasonTransaction = fsm.ReasonTransaction
 )

@@ -81,33 +81,39 @@ func (n *Node) fail(cause error) {
 	}
 }
 
-// Err returns why the node has stopped by itself: nil while it runs, and after
-// Close.
+// Err returns the error that made the node stop on its own, such as a disk failure,
+// [ErrRemoved] or [ErrDiverged]. It returns nil while the node is healthy, and
+// after an ordinary [Node.Close].
 func (n *Node) Err() error {
 	n.life.mu.Lock()
 	defer n.life.mu.Unlock()
 	return n.life.mu.err
 }
 
-// Done returns a channel that is closed when the node has ended: after Close,
-// or by itself, and then Err says why.
+// Done returns a channel that is closed when the node has stopped, either through
+// [Node.Close] or because it failed. In the latter case [Node.Err] returns the
+// cause.
 func (n *Node) Done() <-chan struct{} { return n.done }
 
-// Shutdown ends the node gracefully, and is how a service should end it: it
-// refuses new writes, waits for those under way, and then does what Close does.
-// When ctx ends it no longer waits for writes. The error is always nil.
+// Shutdown stops the node gracefully, and is the recommended way to stop it. It
+// rejects new writes, waits until in-flight writes finish or ctx is done, and then
+// calls [Node.Close]. It is idempotent and always returns nil.
 func (n *Node) Shutdown(ctx context.Context) error {
 	n.outbox.close(ErrClosed)
 	n.outbox.drain(ctx)
 	return n.Close()
 }
 
-// Close ends the node now. It first ends what lives with its session (Ephemeral),
-// and if it leads hands over leadership; each may take up to the election
-// timeout. Writes under way end with ErrClosed, or with ErrOutcomeUnknown if they
-// were sent. It returns when the node has ended and nothing that it started is
-// left, unless the disk hangs: the log says so, and the rest ends with the disk.
-// The error is always nil. Further calls wait for the end too.
+// Close stops the node without waiting for in-flight writes; see also
+// [Node.Shutdown]. It first deletes the node's [Ephemeral] items and, if the node
+// is the leader, transfers leadership. Each step can take up to the election
+// timeout. Pending writes fail with [ErrClosed], or with [ErrOutcomeUnknown] if
+// they were already sent.
+//
+// Close blocks until all of the node's goroutines have exited. If the disk hangs,
+// Close logs an error and returns, and the remaining goroutines exit when the disk
+// responds. Close is idempotent and always returns nil; concurrent calls also block
+// until the node has stopped.
 func (n *Node) Close() error {
 	n.outbox.close(ErrClosed)
 	n.leaveSession()

@@ -9,74 +9,91 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Map is the object at a path, each child of which is a T by its key. Nothing at
-// the path is an empty map; anything but an object is an error that wraps
-// ErrWrongKind. What is said of a Ref holds for it and for each of its entries.
+// Map is a typed handle for the object at a path, whose children are each decoded
+// as a T. A missing item is an empty map, and an item that is not an object gives
+// [ErrWrongKind]. A Map holds no data and is safe for concurrent use. Entries are
+// encoded and decoded as described for [Ref].
+//
+// Methods that write take optional conditions, block until the write is applied on
+// this node or ctx is done, and return the tree's revision after the write. See
+// [Node.Apply] for their errors.
 type Map[T any] struct {
 	node *Node
 	path tree.Path
 }
 
-// NewMap returns the handle for the map at a path, at which nothing need stand.
+// NewMap returns a handle for the map at path. The item need not exist.
 func NewMap[T any](node *Node, path tree.Path) Map[T] {
 	return Map[T]{node: node, path: slices.Clone(path)}
 }
 
-// Path returns the path, for conditions and operations. The caller owns it.
+// Path returns a copy of the map's path, for use in conditions and operations.
 func (m Map[T]) Path() tree.Path { return slices.Clone(m.path) }
 
-// Ref returns the handle for one entry, with which it takes part in transactions.
+// Ref returns a handle for the entry with the given key. Use it to read and write
+// the entry in a transaction.
 func (m Map[T]) Ref(key string) Ref[T] { return Ref[T]{node: m.node, path: m.path.Child(key)} }
 
-// Get returns the entry as this node has it. It never waits.
+// Get returns the entry for key from this node's local state, without blocking. A
+// missing entry has Exists set to false and is not an error. The error matches
+// [ErrWrongKind] if the entry cannot be decoded as a T.
 func (m Map[T]) Get(key string) (Entry[T], error) { return m.Ref(key).Get() }
 
-// Set makes the entry equal to value, as Ref.Set does.
+// Set creates or overwrites the entry for key. Unlike [Node.Set], it does not
+// merge. It blocks and returns as [Ref.Set] does.
 func (m Map[T]) Set(ctx context.Context, key string, value T, conditions ...Condition) (uint64, error) {
 	return m.Ref(key).Set(ctx, value, conditions...)
 }
 
-// Insert adds an entry that may not be there yet, as Ref.Insert does.
+// Insert creates the entry for key, and fails with [ErrExists] if it already
+// exists. It blocks and returns as [Ref.Insert] does.
 func (m Map[T]) Insert(ctx context.Context, key string, value T, conditions ...Condition) (uint64, error) {
 	return m.Ref(key).Insert(ctx, value, conditions...)
 }
 
-// Create adds an entry under a new key, which it returns, as the operation of the
-// same name does: the entries stand in the order of their creation.
+// Create adds an entry under a generated key, and returns the key and the revision.
+// Generated keys sort in order of creation; see [Create]. It blocks and fails as
+// [Node.Apply] does.
 func (m Map[T]) Create(ctx context.Context, value T, conditions ...Condition) (key string, revision uint64, err error) {
 	result, err := m.node.Apply(ctx, Create(m.path, value).If(conditions...))
 	return result.Value(0).Str(), result.Revision, err
 }
 
-// Update writes what change makes of the entry, as Ref.Update does.
+// Update atomically replaces the entry for key with the result of change, which is
+// called again after a conflict. It fails with [ErrNotFound] if the entry does not
+// exist. See [Ref.Update] for details.
 func (m Map[T]) Update(ctx context.Context, key string, change func(T) (T, error), conditions ...Condition) (uint64, error) {
 	return m.Ref(key).Update(ctx, change, conditions...)
 }
 
-// Remove removes the entry, which must be there, as Ref.Remove does.
+// Remove deletes the entry for key, and fails with [ErrNotFound] if it does not
+// exist. It blocks and returns as [Ref.Remove] does.
 func (m Map[T]) Remove(ctx context.Context, key string, conditions ...Condition) (uint64, error) {
 	return m.Ref(key).Remove(ctx, conditions...)
 }
 
-// Delete removes the entry if it is there, as Ref.Delete does.
+// Delete deletes the entry for key, and succeeds if it does not exist. It blocks
+// and returns as [Ref.Delete] does.
 func (m Map[T]) Delete(ctx context.Context, key string, conditions ...Condition) (uint64, error) {
 	return m.Ref(key).Delete(ctx, conditions...)
 }
 
-// Len returns the number of entries that this node has, also of those that are no
-// T. It never waits.
+// Len returns the number of entries in this node's local state, including any that
+// cannot be decoded as a T. It does not block. The error matches [ErrWrongKind] if
+// the item is not an object.
 func (m Map[T]) Len() (int, error) {
 	item, err := m.item(m.node.Tree())
 	return item.Len(), err
 }
 
-// All returns an iterator over the entries that this node has at the time of the
-// call, in the order of their keys, each decoded as the loop comes to it. It never
-// waits. With an entry that is no T comes an error, and the loop goes on with the
-// next one.
+// All returns an iterator over the entries in this node's local state at the time
+// of the call, in key order. It decodes entries lazily and does not block. An entry
+// that cannot be decoded as a T is yielded with [ErrWrongKind], and the iteration
+// continues.
 func (m Map[T]) All() iter.Seq2[Entry[T], error] { return m.AllFrom(m.node.Tree()) }
 
-// AllFrom is All from a tree of the caller's: see Ref.GetFrom.
+// AllFrom is like [Map.All], but reads from t. Pass a tree from [Node.Read] for a
+// linearizable read.
 func (m Map[T]) AllFrom(t *tree.Tree) iter.Seq2[Entry[T], error] {
 	return func(yield func(Entry[T], error) bool) {
 		item, err := m.item(t)

@@ -8,41 +8,44 @@ import (
 	"example.com/gstate/tree"
 )
 
-// MapEvent is one event of a watched Map.
+// MapEvent is an event from [Map.Watch].
 type MapEvent[T any] struct {
 	Event
-	// Whole says that Changes are all entries, and that what the reader has had
-	// before is void: in the first event, unless Since goes on from an earlier one,
-	// and where Reset is set.
+	// Whole reports that Changes lists all entries, so the consumer must discard its
+	// earlier state. It is set in the first event, unless the watch resumes with
+	// Since, and whenever Reset is set.
 	Whole bool
-	// Changes are the entries that differ from those of the event before, each
-	// once, in the order of their keys. There may be none.
+	// Changes lists each entry that differs from the previous event once, in key
+	// order. It may be empty.
 	Changes []MapChange[T]
 }
 
-// MapChange is how one entry has changed: put, if Is, else removed.
+// MapChange describes a change to one entry of a [Map]: a put if Is is true,
+// otherwise a deletion.
 type MapChange[T any] struct {
+	// Key is the entry's key.
 	Key string
-	// Old is the entry in the event before, if it Was in it. The two have nothing
-	// in common, so that a reader may keep and change both.
+	// Old is the previous value, if Was is true. It shares no memory with New, so
+	// the consumer may keep and modify both.
 	Old T
+	// Was reports whether the entry existed in the previous event.
 	Was bool
-	// New is the entry now, if it Is there.
+	// New is the current value, if Is is true.
 	New T
-	Is  bool
+	// Is reports whether the entry exists now.
+	Is bool
 }
 
-// Watch yields all entries at once, and then in each event what has been put and
-// removed, as Node.Watch does with the same options, of which OnlyChanges leaves out
-// no more than the value of Event. Only what has changed is decoded, the old and the
-// new value of an entry once each.
+// Watch returns an iterator that yields all entries immediately, and then the
+// entries that were put or deleted. It blocks between events and takes the same
+// options as [Node.Watch]; [OnlyChanges] omits only Event.Value. Only changed
+// entries are decoded, once each for the old and the new value.
 //
-// An entry that is no T counts as one that is not there: what was a T before is
-// removed, and put when it is one again. Before the event that has brought it comes
-// an error, which wraps ErrWrongKind and names the entry, with the event but
-// without Changes; and likewise where the map as a whole is no object. The watch
-// goes on, so that one bad write does not end it: a reader takes note of the error
-// and goes on too. With any other error the watch has ended.
+// An entry that cannot be decoded as a T is treated as absent. The iterator first
+// yields an error that matches [ErrWrongKind] and names the entry, together with
+// the event without Changes, and then yields the event itself. The same happens if
+// the item is not an object. These errors do not end the watch, so that one bad
+// write cannot stop it. Any other error is final.
 func (m Map[T]) Watch(ctx context.Context, options ...WatchOption) iter.Seq2[MapEvent[T], error] {
 	return func(yield func(MapEvent[T], error) bool) {
 		for event, err := range m.node.Watch(ctx, tree.Subtree(m.path), options...) {

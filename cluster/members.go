@@ -8,29 +8,29 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Member is one instance of the cluster.
+// Member describes one member of the cluster.
 type Member struct {
-	// ID is its stable name.
+	// ID is the member's stable name, its Config.ID.
 	ID string
-	// Address is where this node last knew it, empty if it knows no address.
+	// Address is the member's last known address, or empty if none is known.
 	Address string
-	// Voter says that it takes part in elections and majorities. Others have all
-	// the state, serve reads and pass on writes, and their number costs no vote.
+	// Voter reports whether the member votes and counts toward the quorum.
+	// Non-voters also replicate the whole state, serve reads and forward writes.
 	Voter bool
-	// Leader says that this node takes it for the leader.
+	// Leader reports whether the local node regards this member as the leader.
 	Leader bool
-	// Self says that it is the node that was asked.
+	// Self reports whether this member is the local node.
 	Self bool
-	// LastContact is when it last answered, zero if it never has, and Behind how many
-	// committed entries it has yet to store. Only the leader knows them, of the others:
-	// else both are zero.
+	// LastContact is when the member last responded to the leader, or zero if it
+	// never has. Only the leader sets it, and only for other members.
 	LastContact time.Time
-	Behind      uint64
+	// Behind is the number of committed entries that the member has not stored yet.
+	// Only the leader sets it, and only for other members.
+	Behind uint64
 }
 
-// Members returns the instances of the cluster, as far as this node has heard,
-// in the order in which they joined. A change of them is told when it is
-// committed. It never waits for another node.
+// Members returns the members in the latest committed configuration known to this
+// node, in the order in which they joined. It does not contact other members.
 func (n *Node) Members() []Member {
 	configuration, _, _ := n.members.committed()
 	leader, _, _ := n.leadership.current()
@@ -55,45 +55,61 @@ func (n *Node) Members() []Member {
 	return members
 }
 
-// The methods below change the members. They may be called on any node, and each
-// says what is to be so: when it is so already a majority only confirms it, and after
-// an error they may be called again. They return when the change is committed, and
-// Members has it here.
-//
-// They wait until ctx ends, but for a leader only as long as Config.LeaderWait,
-// after which the error is ErrNoLeader. ErrMajority, ErrNotFound, ErrInvalid,
-// ErrExists and ErrLevel say that nothing was changed; with another error the change
-// may yet be made, but not after one that is asked for later has changed the members.
-// One change is made at a time.
+// Each membership request names a desired state, so it is idempotent. The comment
+// on AddMember describes the behavior that the methods below share.
 
-// AddMember makes an instance a member that has no vote, which is what
-// Config.Join does by itself. It may be called before the instance runs.
+// AddMember adds a non-voting member, which need not be running yet. A node opened
+// with [Config].Join is added automatically.
+//
+// Like all membership changes, AddMember is idempotent, can be called on any node,
+// and can be retried after an error. The leader makes one change at a time. The
+// call blocks until the change is committed or ctx is done, and then up to an
+// election timeout until this node's [Node.Members] shows it. It fails with
+// [ErrNoLeader] if there is no leader for Config.LeaderWait.
+//
+// After [ErrMajority], [ErrNotFound], [ErrInvalid], [ErrExists] or [ErrLevel], the
+// change was not made. After any other error it may still take effect, but never
+// after a later request has changed the membership.
 func (n *Node) AddMember(ctx context.Context, member Peer) error {
 	return n.changeMember(ctx, "add member", change{Action: actAdd, Member: member.ID, Address: member.Address})
 }
 
-// RemoveMember ends a membership for good. The instance learns of it, if it runs,
-// and stops with ErrRemoved. A leader hands over first. ErrMajority is the error
-// when no majority of the voters that are left answers and has stored, within the election
-// timeout, what is committed; and for the last voter.
+// RemoveMember permanently removes a member, whether or not it is running. A
+// running member stops with [ErrRemoved], and a leader first transfers leadership.
+// Removing an unknown ID succeeds. Reuse the ID only when the old node can no
+// longer restart with its data directory; otherwise two nodes would vote as one
+// member.
+//
+// It fails with [ErrMajority] for the last voter, and unless a quorum of the
+// remaining voters responds and has stored all committed entries within the
+// election timeout. See [Node.AddMember] for blocking and other errors.
 func (n *Node) RemoveMember(ctx context.Context, id string) error {
 	return n.changeMember(ctx, "remove member", change{Action: actRemove, Member: id})
 }
 
-// PromoteMember gives a member a vote. It waits until the member has caught up.
+// PromoteMember makes a non-voter a voter, after waiting for it to catch up. It
+// fails with [ErrNotFound] for an unknown ID, and with [ErrMajority] if the new set
+// of voters would have no reachable quorum. See [Node.AddMember] for blocking and
+// other errors.
+//
+// The leader also promotes non-voters automatically, once they have been caught up
+// for 10 s, while there are fewer voters than Settings.Voters.
 func (n *Node) PromoteMember(ctx context.Context, id string) error {
 	return n.changeMember(ctx, "promote member", change{Action: actPromote, Member: id})
 }
 
-// DemoteMember takes the vote of a member away, which goes on without one. Where there
-// are fewer voters then than Settings.Voters, the leader gives it back after some seconds,
-// unless the member has Config.Nonvoter. The errors are those of RemoveMember.
+// DemoteMember makes a voter a non-voter. If that leaves fewer voters than
+// Settings.Voters, the leader promotes the member again after some seconds, unless
+// it has [Config].Nonvoter set. It fails with [ErrNotFound] for an unknown ID, and
+// with [ErrMajority] as [Node.RemoveMember] does. See [Node.AddMember] for blocking
+// and other errors.
 func (n *Node) DemoteMember(ctx context.Context, id string) error {
 	return n.changeMember(ctx, "demote member", change{Action: actDemote, Member: id})
 }
 
-// ReplaceMember gives the vote of one member to another, and removes the first:
-// PromoteMember, and then RemoveMember. It is ErrInvalid if both are the same.
+// ReplaceMember promotes successor and then removes old. It blocks and fails as
+// [Node.PromoteMember] and [Node.RemoveMember] do; if the removal fails, the
+// promotion remains. It fails with [ErrInvalid] if the two IDs are equal.
 func (n *Node) ReplaceMember(ctx context.Context, old, successor string) error {
 	if old == successor {
 		return &Error{Operation: "replace member", Err: fmt.Errorf("%w: %q cannot be its own successor", ErrInvalid, old)}
@@ -104,15 +120,17 @@ func (n *Node) ReplaceMember(ctx context.Context, old, successor string) error {
 	return n.RemoveMember(ctx, old)
 }
 
-// TransferLeadership makes a voter the leader, or, with an empty id, any voter but
-// the present leader that answers.
+// TransferLeadership makes the voter id the leader or, if id is empty, any other
+// reachable voter. It fails with [ErrNotFound] if id is not a voter. It retries
+// until leadership has moved or ctx is done. See [Node.AddMember] for other errors.
 func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 	return n.changeMember(ctx, "transfer leadership", change{Action: actTransfer, Member: id})
 }
 
-// Leave removes this node from the cluster, and closes it: for an instance that
-// will not come back. Its data folder cannot be used any more. What lives with its
-// session (Ephemeral) ends first, also if the removal then fails: only members write.
+// Leave permanently removes this node from the cluster and closes it. Its data
+// directory cannot be used again. The node's [Ephemeral] items are deleted first,
+// because only members can write, and stay deleted if the removal fails. Leave
+// blocks and fails as [Node.RemoveMember] does.
 func (n *Node) Leave(ctx context.Context) error {
 	if err := n.endSession(ctx); err != nil {
 		return &Error{Operation: "leave", Err: err}

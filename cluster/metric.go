@@ -5,24 +5,28 @@ import (
 	"time"
 )
 
-// Metric is something that a node measures, with its present values. It is made for
-// any system that collects such: names, kinds and units are those of Prometheus.
+// Metric is one of a node's metrics with its current samples. Names, kinds and
+// units follow Prometheus conventions, but any monitoring system can use them.
 type Metric struct {
-	// Name ends with the unit: seconds, bytes, and _total for what only rises.
+	// Name is the metric's name, such as gstate_write_seconds. The names of counters
+	// end in _total.
 	Name string
-	// Help says what it is, in a sentence.
+	// Help is a short description.
 	Help string
+	// Kind is the metric's type.
 	Kind MetricKind
-	// Label names what tells the samples apart, such as member. It is empty where
-	// there is one sample alone.
-	Label   string
+	// Label is the name of the label that distinguishes the samples, such as
+	// "member". It is empty if the metric has no label.
+	Label string
+	// Samples has one sample per label value. It may be empty.
 	Samples []Sample
 }
 
-// MetricKind says how a metric is to be read.
+// MetricKind is the type of a metric, as defined by Prometheus.
 type MetricKind string
 
-// The kinds. Counters and histograms begin at 0 when the node is opened.
+// Values of [MetricKind]. A node's counters and histograms start at 0 when it is
+// opened.
 const (
 	Counter   MetricKind = "counter"
 	Gauge     MetricKind = "gauge"
@@ -33,17 +37,19 @@ const (
 type Sample struct {
 	// Label is the value of the metric's label.
 	Label string
-	// Value is that of a counter or gauge, and the sum of all that a histogram has
-	// counted.
+	// Value is the value of a counter or gauge, or the sum of a histogram's
+	// observations.
 	Value float64
-	// Buckets are those of a histogram, with rising bounds. The last one has no
-	// bound, and the count of all.
+	// Buckets are a histogram's cumulative buckets, in ascending order. The last has
+	// the bound +Inf and counts all observations.
 	Buckets []Bucket
 }
 
-// Bucket is how many of the counted values are not above a bound.
+// Bucket is a cumulative histogram bucket.
 type Bucket struct {
-	UpTo  float64
+	// UpTo is the inclusive upper bound.
+	UpTo float64
+	// Count is the number of observations less than or equal to UpTo.
 	Count uint64
 }
 

@@ -9,10 +9,9 @@ import (
 	"example.com/gstate/transport"
 )
 
-// Metrics returns what this node measures, always the same metrics in the same
-// order. OPERATING.md documents them one by one. They cost each batch of writes about
-// half a microsecond (BenchmarkMeasuring). It waits for no other node, and may be called at
-// any time, also when the node has ended.
+// Metrics returns this node's metrics, always the same ones in the same order;
+// docs/metrics.md lists them. It does not contact other members, and may be called
+// after the node has stopped. Package cluster/web serves the metrics to Prometheus.
 func (n *Node) Metrics() []Metric {
 	return slices.Concat(n.writeMetrics(), n.clusterMetrics(), n.stateMetrics(), n.diskMetrics(), n.networkMetrics(), runtimeMetrics())
 }

@@ -18,8 +18,8 @@ import (
 	"example.com/gstate/transport"
 )
 
-// Node is one instance's member of the cluster. All methods are safe for
-// concurrent use, also while and after the node is closed.
+// Node is a running member of a cluster, created by [Open]. All methods are safe
+// for concurrent use, including during and after [Node.Close].
 type Node struct {
 	cfg      Config
 	identity identity
@@ -64,19 +64,25 @@ type Node struct {
 	done     chan struct{}
 }
 
-// Open starts a member of the cluster that cfg describes, and returns as soon
-// as it runs: it does not wait for the other members, since they may be
-// waiting for this one. WaitReady does. Only an instance that joins a cluster
-// (Config.Join), or begins anew (Rejoin), first waits until that has admitted it. One whose
-// folder is empty while the others have a log takes part when a majority of them answers. ctx
-// bounds that, and taking the address; reading the data folder takes as long as it takes.
-// When ctx ends later, the node goes on: Shutdown or Close ends it.
+// Open starts a node and returns once it is running. It does not wait for a quorum,
+// because the other members may be waiting for this one; use [Node.WaitReady] for
+// that. The same call bootstraps a new cluster from [Config].Peers, joins an
+// existing one through Config.Join, and restarts a member.
 //
-// Open is the same call at the first start and at each restart, on all members
-// at once, and after the loss of a disk. An error leaves nothing behind that runs. It matches ErrInvalid,
-// ErrInUse, ErrAddressInUse, ErrWrongIdentity, ErrCorrupt, ErrVersion, ErrRemoved or
-// ErrDiverged, when it joins ErrJoinDenied, ErrExists or the context's own, or is one of
-// the operating system.
+// A node that is joining, or rejoining after [Rejoin], blocks until the cluster
+// admits it. ctx bounds that wait and binding the listen address, but not reading
+// the data directory. Once Open has returned, ctx has no effect: stop the node with
+// [Node.Shutdown] or [Node.Close].
+//
+// An initial member that has lost its data directory can be opened with an empty
+// one, and takes part again once a quorum of the other voters responds. A voter
+// that joined later must be removed and join again. Never put back an old copy of a
+// data directory: the member would vote as if it had not acknowledged newer writes.
+//
+// After an error nothing is left running. The error matches [ErrInvalid],
+// [ErrInUse], [ErrAddressInUse], [ErrWrongIdentity], [ErrCorrupt], [ErrVersion],
+// [ErrRemoved], [ErrDiverged] or the cause of ctx, or comes from the operating
+// system. Joining can also fail with [ErrJoinDenied], [ErrExists] or [ErrLevel].
 func Open(ctx context.Context, cfg Config) (*Node, error) { return openAt(ctx, cfg, fsm.KnownLevel) }
 
 // openAt is Open for a node that knows the feature levels up to one.
@@ -350,8 +356,7 @@ func (n *Node) assemble(notify <-chan bool) {
 	n.transport.HandleGuests(kindJoin, n.serveJoin)
 }
 
-// startAll starts all goroutines that live as long as the node: the table in
-// doc.go lists them.
+// startAll starts the goroutines that run for the lifetime of the node.
 func (n *Node) startAll() {
 	n.start(n.raftTransport.run)
 	n.start(func(ctx context.Context) { n.leadership.run(ctx, n.startOnEngine) })
@@ -393,9 +398,9 @@ func (n *Node) catchUp(ctx context.Context) {
 	_ = n.WaitReady(ctx) // else the node has ended
 }
 
-// WaitReady waits until a leader is known and this node has applied what was
-// committed when it was called. It waits until ctx ends, which may be for ever
-// while a majority is missing; the error is that of Read.
+// WaitReady blocks until a leader is known and this node has applied everything
+// that was committed before the call. Without a quorum it blocks until ctx is done.
+// It fails as [Node.Read] does.
 func (n *Node) WaitReady(ctx context.Context) error {
 	if _, err := n.Read(ctx); err != nil {
 		return err

@@ -7,11 +7,18 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Op is one operation of a write, with the conditions under which it may be
-// made. Set, Insert, Update, Replace, Remove and Delete make one, and so do the
-// atomic ones: Add, Min, Max, Append, Union, Difference and Create. Those of
-// life.go say how long an item lives. If adds conditions. A value that cannot be
-// stored is reported by the write.
+// Op is one operation of a write, with optional conditions. Creating an Op changes
+// nothing: pass it to [Node.Apply], [Tx.Do] or a [Transaction].
+//
+//   - [Set], [Insert], [Update], [Replace], [Remove] and [Delete] write and delete
+//     items.
+//   - [Add], [Min], [Max], [Append], [Union], [Difference] and [Create] are atomic
+//     read-modify-write operations, which need no condition or retry.
+//   - [Expire], [Persist], [Ephemeral], [KeepWhile] and [OnLeave] control an item's
+//     lifetime.
+//
+// Values are converted by [tree.ValueOf] when the Op is created. A conversion error
+// is returned by the write that uses the Op.
 type Op struct {
 	operation  fsm.Operation
 	conditions []Condition
@@ -19,28 +26,33 @@ type Op struct {
 	err error
 }
 
-// Set merges value into what stands at path: objects key by key, everything
-// else by replacing. What is missing is created. Setting what is there
-// already is no change. The empty path is the root.
+// Set returns an operation that merges value into the item at path, creating the
+// item and its parents if they are missing. Objects are merged key by key; any
+// other value, including an array, replaces what was there. Writing the current
+// value changes nothing. The empty path is the root.
 //
-// In Set and the operations below, value is converted by tree.ValueOf.
+// To overwrite an object instead of merging into it, use [Replace] or [Ref.Set].
 func Set(path tree.Path, value any) Op { return newOp(fsm.OpSet, path, value) }
 
-// Insert is Set where nothing may stand at path yet: else ErrExists.
+// Insert returns an operation that creates the item at path, and any missing
+// parents. It fails with [ErrExists] if the item already exists.
 func Insert(path tree.Path, value any) Op { return newOp(fsm.OpInsert, path, value) }
 
-// Update is Set where something must stand at path: else ErrNotFound.
+// Update returns an operation that merges value into the existing item at path, as
+// [Set] does. It fails with [ErrNotFound] if the item does not exist.
 func Update(path tree.Path, value any) Op { return newOp(fsm.OpUpdate, path, value) }
 
-// Replace makes the value at path equal to value: what value does not mention
-// is removed. Something must stand at path: else ErrNotFound.
+// Replace returns an operation that overwrites the existing item at path with
+// value. Object keys that value omits are deleted. It fails with [ErrNotFound] if
+// the item does not exist. The root cannot be replaced.
 func Replace(path tree.Path, value any) Op { return newOp(fsm.OpReplace, path, value) }
 
-// Remove removes the item at path and everything beneath it. Something must
-// stand at path: else ErrNotFound.
+// Remove returns an operation that deletes the item at path and all its
+// descendants. It fails with [ErrNotFound] if the item does not exist.
 func Remove(path tree.Path) Op { return bareOp(fsm.OpRemove, path) }
 
-// Delete is Remove that is content when nothing stands at path.
+// Delete returns an operation that deletes the item at path and all its
+// descendants. Unlike [Remove], it succeeds if the item does not exist.
 func Delete(path tree.Path) Op { return bareOp(fsm.OpDelete, path) }
 
 func newOp(kind fsm.OperationKind, path tree.Path, value any) Op {
@@ -50,48 +62,58 @@ func newOp(kind fsm.OperationKind, path tree.Path, value any) Op {
 	return op
 }
 
-// bareOp keeps a copy of the path: a caller may build the next one in the same
-// memory, as append does.
+// bareOp returns an operation without a value. It copies path, because the caller
+// may reuse the backing array, as append does.
 func bareOp(kind fsm.OperationKind, path tree.Path) Op {
 	return Op{operation: fsm.Operation{Kind: kind, Path: slices.Clone(path)}}
 }
 
-// If returns the operation with further conditions. The conditions of all
-// operations of a write are decided before any of its operations is made.
+// If returns a copy of the operation with conditions added. All conditions of a
+// write are evaluated before its first operation is applied, and one that fails
+// rejects the whole write.
 func (o Op) If(conditions ...Condition) Op {
 	o.conditions = append(o.conditions[:len(o.conditions):len(o.conditions)], conditions...)
 	return o
 }
 
-// The atomic operations below compute what they write from what stands there
-// when the write is applied. They cannot go stale, and need no retry. What they
-// give is in Result.Values. An item of another kind ends with ErrWrongKind.
+// The operations below compute their result from the stored value at apply time, so
+// they cannot be stale.
 
-// Add adds a number to the one at path. Where nothing stands it counts as zero.
-// It gives the sum. An integer does not become a float: to an integer only
-// integers are added, and a sum beyond 64 bits is ErrTooLarge.
+// Add returns an operation that atomically adds number to the number at path. A
+// missing item counts as 0. The sum is returned in [Result.Value].
+//
+// It fails with [ErrWrongKind] if the item is not a number, or if a float is added
+// to an integer, and with [ErrTooLarge] if the sum overflows 64 bits.
 func Add(path tree.Path, number any) Op { return newOp(fsm.OpAdd, path, number) }
 
-// Min keeps the lesser of the number at path and the given one, which stays
-// where nothing stands. It gives the number kept.
+// Min returns an operation that atomically stores the smaller of number and the
+// number at path, or number if the item is missing. The stored number is returned
+// in [Result.Value]. It fails with [ErrWrongKind] if the item is not a number.
 func Min(path tree.Path, number any) Op { return newOp(fsm.OpMin, path, number) }
 
-// Max is Min for the greater one.
+// Max returns an operation that atomically stores the larger of number and the
+// number at path, or number if the item is missing. The stored number is returned
+// in [Result.Value]. It fails with [ErrWrongKind] if the item is not a number.
 func Max(path tree.Path, number any) Op { return newOp(fsm.OpMax, path, number) }
 
-// Append adds an element to the end of the array at path. Where nothing stands
-// there will be an array. It gives the element's index.
+// Append returns an operation that atomically appends element to the array at path,
+// creating the array if it is missing. The element's index is returned in
+// [Result.Value]. It fails with [ErrWrongKind] if the item is not an array.
 func Append(path tree.Path, element any) Op { return newOp(fsm.OpAppend, path, element) }
 
-// Union adds those elements to the end of the array at path that it does not
-// have, each once. Where nothing stands there will be an array.
+// Union returns an operation that atomically appends to the array at path each of
+// the elements that the array does not already contain. It creates the array if it
+// is missing, and fails with [ErrWrongKind] if the item is not an array.
 func Union(path tree.Path, elements ...any) Op { return newOp(fsm.OpUnion, path, elements) }
 
-// Difference removes from the array at path all that is equal to one of the
-// elements. Where nothing stands it does nothing.
+// Difference returns an operation that atomically removes all occurrences of the
+// elements from the array at path. It does nothing if the item is missing, and
+// fails with [ErrWrongKind] if the item is not an array.
 func Difference(path tree.Path, elements ...any) Op { return newOp(fsm.OpDifference, path, elements) }
 
-// Create inserts value beneath path, under a new key that is greater than all
-// that Create has made there before, also those of items that are gone. It
-// gives the key. So the children of path stand in the order of their creation.
+// Create returns an operation that inserts value as a child of path under a
+// generated key, which is returned in [Result.Value]. The key sorts after every key
+// that Create has generated there before, including those of deleted items, so the
+// children are ordered by creation. Later operations in the same write can refer to
+// the new item as [Written].
 func Create(path tree.Path, value any) Op { return newOp(fsm.OpCreate, path, value) }

@@ -10,18 +10,19 @@ import (
 	"example.com/gstate/fsm"
 )
 
-// WriteID names one write among all that any instance ever made. It holds as
-// long as the session of its instance does.
+// WriteID identifies a write uniquely within a cluster. [Node.Outcome] can resolve
+// it only while the writing node's session exists.
 type WriteID struct {
-	// Session is the replicated session of the instance, and Sequence the
-	// number of the write in it.
+	// Session identifies the writing node's session, and Sequence is the write's
+	// number in that session.
 	Session, Sequence uint64
 }
 
-// String returns the id as text, such as "2048-17".
+// String returns the ID as text, such as "2048-17".
 func (id WriteID) String() string { return fmt.Sprintf("%d-%d", id.Session, id.Sequence) }
 
-// ParseWriteID is the inverse of String. The error matches ErrInvalid.
+// ParseWriteID parses the output of [WriteID.String]. The error matches
+// [ErrInvalid].
 func ParseWriteID(text string) (WriteID, error) {
 	session, sequence, _ := strings.Cut(text, "-")
 	var id WriteID
@@ -39,14 +40,16 @@ func (id WriteID) resolving() []byte {
 	return fsm.AppendCommand(nil, fsm.KindResolve, fsm.Header{Session: id.Session, Sequence: id.Sequence}, nil)
 }
 
-// UnknownOutcome is the error of a write that may or may not be applied. It
-// matches ErrOutcomeUnknown and its cause.
+// UnknownOutcome is the error of a write that may or may not have been applied. It
+// matches [ErrOutcomeUnknown] and its cause.
 type UnknownOutcome struct {
-	ID  WriteID
+	// ID identifies the write for Node.Outcome.
+	ID WriteID
+	// Err is the cause, such as context.DeadlineExceeded or ErrClosed.
 	Err error
 }
 
-// Error says which write it is, and why its outcome is not known.
+// Error returns a message with the write's ID and the cause.
 func (e *UnknownOutcome) Error() string {
 	return fmt.Sprintf("%v (id %v): %v", ErrOutcomeUnknown, e.ID, e.Err)
 }
@@ -54,16 +57,19 @@ func (e *UnknownOutcome) Error() string {
 // Unwrap returns ErrOutcomeUnknown and the cause.
 func (e *UnknownOutcome) Unwrap() []error { return []error{ErrOutcomeUnknown, e.Err} }
 
-// Outcome finds out what has become of a write that ended with an
-// *UnknownOutcome. It may be asked on any instance, also when the one that made
-// the write is gone. From then on the outcome is certain: a write that has not
-// been applied never will be.
+// Outcome resolves a write that failed with an [*UnknownOutcome]. It can be called
+// on any node, even if the writing node is gone. The result is final: a write that
+// has not been applied is canceled, and never will be applied.
 //
-// It returns what the write would have: its result, or the error with which it
-// was refused, which matches a sentinel but does not say where. ErrGivenUp says
-// that it was not applied. ErrOutcomeUnknown is left when the cluster knows of
-// the write no more, because its session was evicted or has gone on without it;
-// or when ctx ends, until which Outcome waits, and then it may be asked again.
+// If the write was applied, Outcome returns its result. If it was rejected, Outcome
+// returns an error that matches the same error variable but has no path. If it was
+// canceled, the error matches [ErrGivenUp].
+//
+// Outcome blocks until ctx is done or the node is closed; it then fails with
+// [ErrOutcomeUnknown] and can be retried. It also fails with ErrOutcomeUnknown if
+// the result is no longer retained. The writing node retains its last 4,096
+// unresolved writes. Other nodes can resolve a write until its session is evicted
+// or has moved past it.
 func (n *Node) Outcome(ctx context.Context, id WriteID) (Result, error) {
 	answer, err := n.outcome(ctx, id)
 	if err == nil {

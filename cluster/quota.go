@@ -9,48 +9,55 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Quota is the most that may stand at a path: Items at all levels beneath it, Bytes
-// of keys and values (8 for a number), with those of the item itself, and Children. A
-// zero field is no limit, and the zero Quota none at all.
+// Quota limits the subtree at a path. Items limits the descendants at all levels,
+// Children the direct children, and Bytes the size of keys and values, including
+// the item's own (a number counts as 8 bytes). A zero field means no limit.
 type Quota = fsm.Quota
 
-// Usage is how much stands at a path, counted as in a Quota.
+// Usage is the size of a subtree, in the units of a [Quota].
 type Usage = fsm.Usage
 
-// QuotaError is the cause of a write that was refused with ErrQuota: the Path of the
-// quota, What it is about, what there Would be, and the Limit.
+// QuotaError gives the details of [ErrQuota]: the quota's Path, What was exceeded
+// ("items", "bytes" or "children"), the usage that the write Would have caused, and
+// the Limit.
 type QuotaError = fsm.QuotaError
 
-// QuotaUse is a quota and how much of it is taken.
+// QuotaUse is a quota with its current usage.
 type QuotaUse struct {
-	Path  tree.Path
+	// Path is the root of the limited subtree.
+	Path tree.Path
+	// Quota holds the limits.
 	Quota Quota
+	// Usage is the subtree's current size.
 	Usage Usage
 }
 
-// Share returns how much of the quota is taken, where most is: 1 is all of it.
+// Share returns the highest ratio of usage to limit among the quota's limits. 1
+// means that the quota is full.
 func (q QuotaUse) Share() float64 { return q.Quota.Share(q.Usage) }
 
-// SetQuota sets the quota of a path, whatever stands there, or takes it away. From
-// then on a write that would leave more there is refused with ErrQuota, on every
-// instance alike. One that leaves no more than there was passes, also where the quota
-// is exceeded already: so do removals, and whatever is about leases. Of a transaction
-// the result counts, and not its steps.
+// SetQuota returns an operation that sets the quota for path, which need not exist.
+// The zero [Quota] removes the quota. A cluster can have 1,024 quotas.
 //
-// What is written because an item leaves ([OnLeave]) is not refused, and neither is a
-// restore: it brings the quotas of the backup back, beside those of other paths. There
-// may be 1,024 quotas.
+// A write that would exceed a quota fails with [ErrQuota]. Only the final state of
+// a transaction counts. A write that does not increase usage, such as a deletion or
+// a lease operation, succeeds even if the quota is already exceeded. The leader
+// logs a warning when a quota is 80% full.
+//
+// [OnLeave] operations and restores are exempt. A restore brings back the backup's
+// quotas, and keeps those of other paths.
 func SetQuota(path tree.Path, quota Quota) Op { return newOp(fsm.OpQuota, path, quota.Value()) }
 
-// SetQuota makes the operation of the same name. It waits and fails as Apply does, and
-// with ErrLevel while a member runs a release that knows no quotas.
+// SetQuota sets the quota for path, or removes it if quota is zero; see [SetQuota]
+// for the rules. It blocks and fails as [Node.Apply] does, and fails with
+// [ErrLevel] while a member runs a release without quotas.
 func (n *Node) SetQuota(ctx context.Context, path tree.Path, quota Quota) error {
 	_, err := n.write(ctx, SetQuota(path, quota))
 	return err
 }
 
-// Quotas returns all quotas in the order of their paths, and how much of them is taken
-// on this node. It never waits.
+// Quotas returns all quotas in path order, with their usage in this node's local
+// state. It does not block.
 func (n *Node) Quotas() []QuotaUse {
 	state := n.progress.now()
 	var all []QuotaUse

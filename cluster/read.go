@@ -9,15 +9,16 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Tree returns this node's state, as one consistent moment that never changes:
-// it can be kept and read without locks. It never waits and never fails, also
-// without a leader and after Close; it may be behind other instances. Writes
-// made through this node are in it as soon as they return.
+// Tree returns this node's current state as an immutable, consistent tree, which
+// can be kept and read without locks. It never blocks or fails, even without a
+// leader or after Close. The tree includes every write that has returned on this
+// node, but may lag behind other nodes; use [Node.Read] for a linearizable read.
 func (n *Node) Tree() *tree.Tree { return n.progress.state.Load().Tree }
 
-// ReadAt returns this node's state as soon as it has reached the revision. It
-// waits until ctx ends, and for ever if there never is such a revision; the
-// error then matches the context's cause, or ErrClosed.
+// ReadAt blocks until this node has reached at least the given revision, and
+// returns its current tree. It does not read historical revisions. Use it to read a
+// write made on another node. If ctx is done or the node is closed first, the error
+// matches the cause of ctx or [ErrClosed].
 func (n *Node) ReadAt(ctx context.Context, revision uint64) (*tree.Tree, error) {
 	state, err := n.progress.await(ctx, func(s fsm.State) bool { return s.Tree.Revision() >= revision })
 	if err != nil {
@@ -27,10 +28,13 @@ func (n *Node) ReadAt(ctx context.Context, revision uint64) (*tree.Tree, error) 
 	return state.Tree, nil
 }
 
-// Read is the linearizable read, on any node: the state it returns reflects
-// every write that was acknowledged to anybody before the call. It costs one
-// round of messages to a majority, which all reads that wait share, and waits
-// until ctx ends; if no leader is known then, the error matches ErrNoLeader.
+// Read performs a linearizable read on any node: the returned tree includes every
+// write that was acknowledged, on any node, before the call. It costs one round of
+// messages to a quorum, which concurrent reads share.
+//
+// Read blocks until it succeeds, ctx is done or the node is closed. The error
+// matches the cause of ctx or [ErrClosed], and also [ErrNoLeader] if no leader was
+// known.
 func (n *Node) Read(ctx context.Context) (*tree.Tree, error) {
 	index, err := n.readIndex.await(ctx)
 	if err != nil {
@@ -43,11 +47,12 @@ func (n *Node) Read(ctx context.Context) (*tree.Tree, error) {
 	return state.Tree, nil
 }
 
-// ReadWithin returns this node's state if it reflects every write that was
-// acknowledged to anybody longer than the given time ago. It never waits while
-// the node has proof of that, which each linearizable read gives; else it is
-// Read, and gives proof to those that follow. So many reads a second cost one
-// round of messages in each such time. Zero makes it Read.
+// ReadWithin performs a read with bounded staleness: the returned tree includes
+// every write that was acknowledged more than staleness ago. It returns immediately
+// if a linearizable read on this node has confirmed that recently enough, and
+// otherwise blocks and fails as [Node.Read] does. Frequent calls therefore cost one
+// round of messages per staleness interval. With a staleness of 0 it is the same as
+// Read.
 func (n *Node) ReadWithin(ctx context.Context, staleness time.Duration) (*tree.Tree, error) {
 	proof := n.readIndex.confirmed.Load()
 	if proof != nil && time.Since(proof.at) < staleness {

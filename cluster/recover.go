@@ -13,43 +13,48 @@ import (
 	"example.com/gstate/transport"
 )
 
-// ErrMajorityLives is an error of Recover: the cluster is not lost.
+// ErrMajorityLives is returned by [Recover] if a quorum of the voters is still
+// running, so that recovery is unnecessary and unsafe.
 var ErrMajorityLives = errors.New("a majority of the members is there")
 
-// Recovery is what Recover has found out, and done.
+// Recovery reports what [Recover] found and did.
 type Recovery struct {
-	// Folder is what the data folder had.
+	// Folder describes the data directory before recovery.
 	Folder Folder
-	// Answered and Silent are the ids of the other voters, by whether they run.
+	// Answered and Silent are the IDs of the other voters that were reachable and
+	// unreachable, respectively.
 	Answered, Silent []string
-	// Former is where the data folder is now, as it was. It is empty if nothing was
-	// changed.
+	// Former is the path to which the original data directory was moved. It is empty
+	// if nothing was changed.
 	Former string
 }
 
-// Recover makes one member the whole of a new cluster, after a majority of the
-// voters was lost for good. cfg is the configuration with which the member was opened;
-// it must not run. Afterwards it is opened with itself alone in Peers. With dry it only
-// finds out and changes nothing. If this member alone has begun the former cluster,
-// cfg.Cluster must be a new name.
+// Recover bootstraps a new single-member cluster from one surviving member, after
+// the quorum has been lost permanently. It corresponds to etcd's
+// --force-new-cluster. cfg is the member's usual configuration, and the member must
+// be stopped. Afterwards, open it with only itself in Peers. If this member
+// bootstrapped the old cluster alone, cfg.Cluster must be a new name. With dry set,
+// Recover only runs its checks and changes nothing.
 //
-// The new cluster has the settings, quotas and items that this member has, with what is left
-// of their leases, at a greater revision; not what lived with instances, nor their sessions:
-// writes whose outcome was unknown stay so. Lost is what was acknowledged by members
-// that are gone and had not arrived here; writes at the end of this member's log that
-// were never acknowledged are there. So Inspect each member, and choose the one whose last
-// entry has the highest term, and then the highest index. The revision does not tell: a
-// former leader may have the highest, and lack what was acknowledged after its time.
+// The new cluster has this member's items, remaining TTLs, quotas and settings, at
+// a higher revision. Sessions and ephemeral items are dropped, so unknown outcomes
+// can no longer be resolved. Acknowledged writes that never reached this member are
+// lost, and unacknowledged writes at the end of its log are kept. To lose the
+// least, [Inspect] every survivor and choose the one whose last log entry has the
+// highest term, and then the highest index. Do not choose by revision: a deposed
+// leader can have the highest revision and still lack acknowledged writes.
 //
-// It refuses with ErrMajorityLives if members that make a majority together with this
-// one are running, also if a certificate is refused. It asks all other voters, at the addresses that the log or cfg.Peers
-// has, and is ErrInvalid where there is none. The former members do no harm should they
-// come back: they belong to another cluster, and both refuse each other. But clients
-// that reach them see the old one: keep them off.
+// Recover first contacts all other voters, at their addresses in the log or in
+// cfg.Peers, and fails with [ErrInvalid] if one has no address. It fails with
+// [ErrMajorityLives] if the running voters and this member form a quorum; a voter
+// counts as running even if a certificate is rejected. Old members that return
+// later cannot affect the new cluster, but would serve old data to their clients,
+// so keep them stopped.
 //
-// The former folder is kept beside the new one, and an interrupted Recover leaves
-// either of them whole: repeat it. It waits until ctx ends. Other errors are those of
-// Inspect and Open, and ErrCorrupt for a folder that is damaged.
+// The original data directory is kept next to the new one. If Recover is
+// interrupted, one of the two is intact: run it again. Recover blocks until it
+// finishes or ctx is done. It fails with [ErrCorrupt] if the directory is damaged,
+// and can also return the errors of Inspect and [Open].
 func Recover(ctx context.Context, cfg Config, dry bool) (Recovery, error) {
 	var r Recovery
 	if err := cfg.Validate(); err != nil {

@@ -8,44 +8,49 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Ref is one value at a path, as a T: anything that encoding/json reads and
-// writes, or a tree.Value. It holds nothing, so that it can be made anew at any
-// place, and may be used by any number of goroutines.
+// Ref is a typed handle for the value at a path. T can be any type that
+// encoding/json supports, or [tree.Value]. A Ref holds no data, is cheap to create
+// and is safe for concurrent use.
 //
-// An item is read as tree.Value.Decode does: what T has no field for is passed
-// over, since an instance of a newer release may have written it, and fields that
-// are missing stay zero. What is no T is an error that wraps ErrWrongKind, and so
-// is a null, unless T is a pointer, a map, a slice, an interface or has an
-// UnmarshalJSON of its own.
+// Values are decoded by [tree.Value.Decode]. Fields that T lacks are ignored,
+// because a newer release of the service may have written them, and missing fields
+// stay zero. A value that cannot be decoded as a T gives [ErrWrongKind]. So does
+// null, unless T is a pointer, map, slice or interface, or implements
+// json.Unmarshaler.
 //
-// The methods that write take further conditions, wait until ctx ends, and return
-// and fail as Node.Apply does.
+// Methods that write take optional conditions, block until the write is applied on
+// this node or ctx is done, and return the tree's revision after the write. See
+// [Node.Apply] for their errors.
 type Ref[T any] struct {
 	node *Node
 	path tree.Path
 }
 
-// NewRef returns the handle for the value at a path, at which nothing need stand.
-// The root can be read but not written.
+// NewRef returns a handle for the value at path. The item need not exist. A Ref can
+// read the root but not overwrite it.
 func NewRef[T any](node *Node, path tree.Path) Ref[T] {
 	return Ref[T]{node: node, path: slices.Clone(path)}
 }
 
-// Path returns the path, for conditions and operations. The caller owns it.
+// Path returns a copy of the path, for use in conditions and operations.
 func (r Ref[T]) Path() tree.Path { return slices.Clone(r.path) }
 
-// Get returns the value as this node has it. It never waits.
+// Get returns the value from this node's local state, without blocking. A missing
+// item has Exists set to false and is not an error. The error matches
+// [ErrWrongKind] if the value cannot be decoded as a T.
 func (r Ref[T]) Get() (Entry[T], error) { return r.GetFrom(r.node.Tree()) }
 
-// GetFrom is Get from a tree of the caller's: one of Node.Read for a linearizable
-// read, or one from which several values are read as of one moment.
+// GetFrom is like [Ref.Get], but reads from t. Pass a tree from [Node.Read] for a
+// linearizable read, or the same tree to several handles to read them at one
+// revision.
 func (r Ref[T]) GetFrom(t *tree.Tree) (Entry[T], error) {
 	item, _ := t.Get(r.path)
 	return newEntry[T](t, r.Path(), item)
 }
 
-// GetIn returns the value as a transaction sees it; it is false when nothing
-// stands there. All of it counts as read.
+// GetIn returns the value as the transaction sees it, and whether it exists. It
+// adds the item's whole subtree to the transaction's read set. The error matches
+// [ErrWrongKind] if the value cannot be decoded as a T.
 func (r Ref[T]) GetIn(tx *Tx) (value T, exists bool, err error) {
 	stored, exists := tx.Get(r.path)
 	if !exists {
@@ -57,40 +62,45 @@ func (r Ref[T]) GetIn(tx *Tx) (value T, exists bool, err error) {
 	return value, true, err
 }
 
-// Set makes the item equal to value, whether it is there or not. What else stood
-// there is removed: unlike Node.Set it does not merge, so that what is read is
-// what was written.
+// Set creates or overwrites the item, if all conditions hold. Unlike [Node.Set], it
+// does not merge: stored fields that value lacks are deleted. It blocks until the
+// write is applied on this node or ctx is done, and returns the tree's revision.
+// See [Node.Apply] for the errors.
 func (r Ref[T]) Set(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
 	result, err := r.node.Apply(ctx, put(r.path, value, conditions)...)
 	return result.Revision, err
 }
 
-// SetIn is Set as a part of a transaction. The error is that of Tx.Do.
+// SetIn creates or overwrites the item as part of a transaction. It fails as
+// [Tx.Do] does.
 func (r Ref[T]) SetIn(tx *Tx, value T, conditions ...Condition) error {
 	return tx.Do(put(r.path, value, conditions)...)
 }
 
-// Insert writes value where nothing may stand yet: else ErrExists.
+// Insert creates the item, and fails with [ErrExists] if it already exists. It
+// blocks and returns as [Node.Insert] does.
 func (r Ref[T]) Insert(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
 	return r.node.Insert(ctx, r.path, value, conditions...)
 }
 
-// Update writes what change makes of the value. Something must stand there: else
-// ErrNotFound. No write of others is lost: if the item is another one when the
-// write is applied, change is called again, with what stands there then. It must
-// do nothing else that cannot be repeated; when it returns an error, nothing is
-// written, and Update returns that error as it is.
+// Update atomically replaces the value with the result of change, and returns the
+// tree's revision. It is a compare-and-swap loop: if another write modifies the
+// item first, change is called again with the new value, so change must be safe to
+// repeat. If change returns an error, nothing is written and Update returns that
+// error unchanged. Update fails with [ErrNotFound] if the item does not exist.
 //
-// Fields that T does not know stay, except in the elements of arrays, so that
-// instances of an older release remove nothing that newer ones have written.
+// Stored fields that T lacks are preserved, except inside array elements, so that
+// an older release of a service does not delete what a newer one wrote.
 //
-// Update waits and fails as Node.Transact does.
+// Update blocks and fails as [Node.Transact] does.
 func (r Ref[T]) Update(ctx context.Context, change func(T) (T, error), conditions ...Condition) (uint64, error) {
 	result, err := r.node.Transact(ctx, func(tx *Tx) error { return r.UpdateIn(tx, change, conditions...) })
 	return result.Revision, err
 }
 
-// UpdateIn is Update as a part of a transaction.
+// UpdateIn is like [Ref.Update], but runs as part of a transaction. It calls change
+// once, and returns the error of change, [ErrNotFound], [ErrWrongKind] or an error
+// of [Tx.Do].
 func (r Ref[T]) UpdateIn(tx *Tx, change func(T) (T, error), conditions ...Condition) error {
 	stored, exists := tx.Get(r.path)
 	if !exists {
@@ -114,28 +124,32 @@ func (r Ref[T]) UpdateIn(tx *Tx, change func(T) (T, error), conditions ...Condit
 	return tx.Do(put(r.path, keepUnknown[T](stored, known, written), conditions)...)
 }
 
-// Remove removes the item. Something must stand there: else ErrNotFound.
+// Remove deletes the item, and fails with [ErrNotFound] if it does not exist. It
+// blocks and returns as [Node.Remove] does.
 func (r Ref[T]) Remove(ctx context.Context, conditions ...Condition) (uint64, error) {
 	return r.node.Remove(ctx, r.path, conditions...)
 }
 
-// Delete is Remove that is content when nothing stands there.
+// Delete deletes the item, and succeeds if it does not exist. It blocks and returns
+// as [Node.Delete] does.
 func (r Ref[T]) Delete(ctx context.Context, conditions ...Condition) (uint64, error) {
 	return r.node.Delete(ctx, r.path, conditions...)
 }
 
-// RefEvent is one event of a watched Ref.
+// RefEvent is an event from [Ref.Watch].
 type RefEvent[T any] struct {
 	Event
-	// Value is the value, if Exists. That of Event is as it is stored.
+	// Value is the decoded value, if Exists is true. Event.Value is the stored form.
 	Value T
 }
 
-// Watch yields the value at once and whenever it has changed, as Node.Watch does
-// with the same options, of which OnlyChanges leaves out no more than the value of
-// Event; each event is decoded once. A value that is no T gives an
-// error in the place of Value, which wraps ErrWrongKind, and the watch goes on, so
-// that one bad write does not end it. With any other error the watch has ended.
+// Watch returns an iterator that yields the value immediately and then after each
+// change. It blocks between events and takes the same options as [Node.Watch];
+// [OnlyChanges] omits only Event.Value. Each event is decoded once.
+//
+// A value that cannot be decoded as a T is yielded with [ErrWrongKind]. That error
+// does not end the watch, so that one bad write cannot stop it. Any other error is
+// final.
 func (r Ref[T]) Watch(ctx context.Context, options ...WatchOption) iter.Seq2[RefEvent[T], error] {
 	return func(yield func(RefEvent[T], error) bool) {
 		for event, err := range r.node.Watch(ctx, tree.Subtree(r.path), options...) {

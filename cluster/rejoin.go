@@ -16,15 +16,18 @@ import (
 // So it begins with those of the leader, and an empty log. But it may have acknowledged what
 // only one other member has, and must not vote as if it had not: see renewal.go.
 
-// Rejoin lets the member with this data folder open again after it has stopped with
-// ErrDiverged. Its log and snapshots go to the folder "diverged.former", beside the state
-// that it had, where Inspect reads them, and stay there until the next time. Open then
-// waits until a majority of the voters answers, this one aside, and the member begins with
-// the state of the leader. Where another instance with its id runs, Open returns ErrExists
-// and says where. Where Config.Tune brings the stores along, who does so empties them.
+// Rejoin prepares the data directory of a member that stopped with [ErrDiverged],
+// so that it can be opened again. It moves the log, the snapshots and the diverged
+// state to the subdirectory "diverged.former", where [Inspect] can read them until
+// the next Rejoin. If [Config].Tune supplies the stores, the caller must empty
+// them.
 //
-// The error wraps ErrNotFound if there is no member, or it has not diverged. After another one it may be
-// called again.
+// The next [Open] blocks until a quorum of the voters responds, not counting this
+// member, and the member then receives the leader's state. Open fails with
+// [ErrExists] if another node with the same ID is running.
+//
+// The error matches [ErrNotFound] if dir is not a data directory or the member has
+// not diverged. After any other error, Rejoin can be retried.
 func Rejoin(dir string) error {
 	folder, former := filepath.Join(dir, evidenceFolder), filepath.Join(dir, evidenceFormer)
 	if _, err := os.Stat(filepath.Join(dir, identityFile)); errors.Is(err, fs.ErrNotExist) {

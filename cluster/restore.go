@@ -19,33 +19,32 @@ const (
 	partsInFlight = 32
 )
 
-// Restore makes the state of the cluster that of a backup, if all conditions hold,
-// and returns its revision. The cluster may be new or have been in use, and the
-// backup may be of another one. It is one write, decided by consensus: all members
-// make it alike, and a watch of the latest result sees one step.
+// Restore replaces the cluster's state with a backup, if all conditions hold, and
+// returns the new revision. The cluster may be new or in use, and the backup may
+// come from another cluster. The restore is one atomic write, and a watch of the
+// latest result sees it as one change.
 //
-// Items that are equal in both stay what they are; all others are changed by that
-// revision, which is greater than every one that the cluster or the backup has had.
-// So what anybody has read before, in either, is stale where it differs, and
-// conditions on it do not hold. Unmodified(nil, N) restores only if nothing has
-// changed since revision N, and Equals(nil, map[string]any{}) only into an empty
-// cluster.
+// Items that are equal in both states are left untouched. All others change at the
+// new revision, which is higher than any revision of the cluster or the backup, so
+// conditions based on earlier reads of them fail. Pass Unmodified(nil, n) to
+// restore only if nothing has changed since revision n, or Equals(nil,
+// map[string]any{}) to restore only into an empty cluster.
 //
-// Leases go on with what was left of them when the backup was taken, by the
-// cluster's clock. What lived with an instance then (Ephemeral) ends at once, as if
-// the instance had left: nobody knows whether it runs. What lives with one now is
-// gone with all else that the backup does not have; instances that run find that out
-// as they always do.
+// Leases resume with the TTL that remained when the backup was taken. [Ephemeral]
+// items in the backup expire immediately, because their owners may no longer be
+// running. Current ephemeral items are deleted like everything else that the backup
+// lacks.
 //
-// The backup travels in parts, beside other writes, and takes effect at the end;
-// progress, unless nil, is told after each part how many bytes of how many have
-// arrived. It is called on one goroutine at a time and must not block. Applying the
-// whole takes each member about four seconds for a million items, in which writes wait.
+// The backup is uploaded in parts, interleaved with other writes, and takes effect
+// at the end. If progress is not nil, it is called after each part with the bytes
+// uploaded and the total; it is never called concurrently and must not block. Other
+// writes wait while the members apply the backup, which takes seconds per million
+// items.
 //
-// It waits until ctx ends. Errors are those of Apply: with all that do not match
-// ErrOutcomeUnknown nothing has changed. ErrConflict is also that of a restore whose
-// place another one has taken. What has arrived of a restore that did not end is
-// dropped by the next one, or after an hour or more.
+// Restore blocks until it finishes or ctx is done, and fails as [Node.Apply] does:
+// unless the error matches [ErrOutcomeUnknown], nothing has changed. It also fails
+// with [ErrConflict] if another restore supersedes it. The parts of an unfinished
+// restore are discarded by the next restore, or after an hour or more.
 func (n *Node) Restore(ctx context.Context, b Backup, progress func(arrived, total int64), conditions ...Condition) (uint64, error) {
 	command, err := Transaction{If: conditions}.command()
 	if err != nil {

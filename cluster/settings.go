@@ -8,26 +8,29 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Settings are what administrators choose for the cluster as a whole. Each member has
-// them, also one that joins later; a backup has not.
+// Settings holds the cluster-wide limits and the target number of voters; see
+// [fsm.Settings] for the fields. Settings are replicated to every member, including
+// those that join later, but are not part of a [Backup].
 type Settings = fsm.Settings
 
-// SetSettings changes those settings that are not 0, and leaves the others. A write that is
-// beyond the new limits is refused with ErrTooLarge from then on, on every instance alike.
-// What stands there already stays: it is read and removed as before, and whatever is about
-// leases passes.
+// SetSettings returns an operation that changes the non-zero fields of settings and
+// keeps the others. Later writes that exceed the new limits fail with
+// [ErrTooLarge]. Existing items are not affected: they can still be read, deleted
+// and given leases.
 func SetSettings(settings Settings) Op { return newOp(fsm.OpSettings, nil, settings.Value()) }
 
-// SetSettings makes the operation of the same name. It waits and fails as Apply does: with
-// ErrInvalid for a setting that is out of bounds, and with ErrLevel while a member runs a
-// release that knows no settings.
+// SetSettings changes the cluster-wide settings that are non-zero in settings; see
+// [SetSettings]. It blocks and fails as [Node.Apply] does. The error matches
+// [ErrInvalid] if a setting is out of range, and [ErrLevel] while a member runs a
+// release without settings.
 func (n *Node) SetSettings(ctx context.Context, settings Settings) error {
 	_, err := n.write(ctx, SetSettings(settings))
 	return err
 }
 
-// Settings returns the settings that hold, as far as this node has heard. Watches is 0
-// where nobody has chosen it: each member has a limit of its own then. It never waits.
+// Settings returns the effective settings in this node's local state, with defaults
+// filled in. Watches is 0 if it has not been set; each member then uses its own
+// limit. Settings does not block.
 func (n *Node) Settings() Settings {
 	chosen := n.progress.now().Chosen()
 	return Settings{

@@ -8,10 +8,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// Slog returns a logger for Config.Logger that hands each line on to a logger of the
-// standard library, which decides what is written. The attribute "part" says which
-// part of the node speaks, such as gstate.transport. The engine's level of tracing
-// becomes slog.LevelDebug-4.
+// Slog adapts a [slog.Logger] for use as [Config].Logger. The slog handler decides
+// which levels are written. The attribute "part" names the component, such as
+// gstate.transport. hclog's trace level becomes slog.LevelDebug-4.
 func Slog(logger *slog.Logger) hclog.Logger {
 	lines := hclog.NewInterceptLogger(&hclog.LoggerOptions{Level: hclog.Off, Output: io.Discard})
 	lines.RegisterSink(slogSink{logger})

@@ -6,11 +6,11 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Role is what a node is to its cluster at the moment.
+// Role is a node's current Raft role.
 type Role string
 
-// The roles. RoleStopped is that of a closed node, and of one that has
-// stopped by itself: Status.Err and Node.Err say why.
+// Values of [Role]. RoleStopped means that the node was closed or has failed;
+// [Node.Err] returns the cause of a failure.
 const (
 	RoleLeader    Role = "leader"
 	RoleFollower  Role = "follower"
@@ -18,57 +18,58 @@ const (
 	RoleStopped   Role = "stopped"
 )
 
-// Status is what a node knows of itself at one moment.
+// Status is a point-in-time report on one node.
 type Status struct {
-	// ID is the node's id, Cluster the name of its cluster.
+	// ID is the node's ID, and Cluster is the cluster's name.
 	ID, Cluster string
-	Role        Role
-	// Leader is the id of the member that this node takes for the leader,
-	// empty when it knows none.
+	// Role is the node's Raft role.
+	Role Role
+	// Leader is the ID of the leader known to this node, or empty.
 	Leader string
-	// Term is Raft's present term.
+	// Term is the current Raft term.
 	Term uint64
-	// Ready says that this node knows a leader, and has once been up to date
-	// since Open: it may take traffic. How far it is behind now, a linearizable
-	// read tells.
+	// Ready reports whether the node should receive traffic: it knows a leader, has
+	// caught up at least once since Open, and can store entries. It may have fallen
+	// behind since; use Node.Read for a linearizable read.
 	Ready bool
-	// NotReady is why Ready is false, such as "no leader for 4.2s: 1 of 3 voters
-	// answer", and nil when it is true. It matches ErrNoLeader, ErrNotReady or
-	// ErrClosed.
+	// NotReady is the reason that Ready is false, or nil. It matches ErrNoLeader,
+	// ErrNotReady or ErrClosed.
 	NotReady error
-	// Revision and Digest are those of this node's tree. Two nodes with equal
-	// revisions have equal digests.
+	// Revision is the revision of this node's tree.
 	Revision uint64
-	Digest   tree.Digest
-	// Remembered is the earliest revision from which a watch can go on here with every
-	// change told (Since).
+	// Digest is the hash of this node's tree. Nodes at the same revision have the
+	// same digest.
+	Digest tree.Digest
+	// Remembered is the oldest revision from which a watch can resume on this node
+	// without a gap (see Since), like etcd's compact revision.
 	Remembered uint64
-	// Level is the feature level that the cluster is at, and KnownLevel the
-	// highest that this node's release knows: see "Upgrades" in the package
-	// documentation.
+	// Level is the cluster's feature level, and KnownLevel is the highest level that
+	// this release supports. The leader raises Level, irreversibly, once all members
+	// support a higher one.
 	Level, KnownLevel uint64
 	// Items is the number of items in the tree.
 	Items int
-	// CommitIndex and AppliedIndex count entries of the log, not revisions.
+	// CommitIndex and AppliedIndex are the Raft log indexes of the last committed
+	// and the last applied entry. They are not revisions.
 	CommitIndex, AppliedIndex uint64
-	// SnapshotIndex is the last entry that a snapshot on this node covers.
+	// SnapshotIndex is the last log index covered by a snapshot on this node.
 	SnapshotIndex uint64
-	// DiskFree is how many bytes are free where the data folder is, 0 if that
-	// cannot be told, and DiskLow says that they are fewer than Config.DiskLow.
+	// DiskFree is the free space in the data directory, in bytes, or 0 if unknown.
 	DiskFree uint64
-	DiskLow  bool
-	// Err is the reason of RoleStopped, nil after Close.
+	// DiskLow reports whether DiskFree is below Config.DiskLow.
+	DiskLow bool
+	// Err is the error that stopped the node, or nil; see Node.Err.
 	Err error
 }
 
-// Leader returns the id of the member that this node takes for the leader, and
-// whether it knows one. It never waits.
+// Leader returns the ID of the leader known to this node. ok is false if no leader
+// is known. It does not block.
 func (n *Node) Leader() (id string, ok bool) {
 	leader, _, _ := n.leadership.current()
 	return leader, leader != ""
 }
 
-// Status returns what this node knows of itself. It never waits.
+// Status returns this node's current status. It does not contact other members.
 func (n *Node) Status() Status {
 	state := n.progress.now()
 	leader, _, _ := n.leadership.current()

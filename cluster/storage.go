@@ -10,20 +10,22 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Storage is a way to keep the log and the stable state of the engine in the data
-// folder.
+// Storage is a backend for the Raft log and stable state (term and vote) in the
+// data directory. See [Config].Storage and package cluster/wal.
 type Storage struct {
-	// Name is that of its file or folder in Config.Dir, the same at every start.
+	// Name is the backend's file or directory in Config.Dir. It must be the same at
+	// every start.
 	Name string
-	// Open opens it, and makes it if it is missing; the node closes it. An error
-	// matches ErrInUse if another process has it, and ErrCorrupt if it is damaged.
+	// Open opens the store at path, creating it if it is missing. The node closes
+	// it. The error must match ErrInUse if another process has the store open, and
+	// ErrCorrupt if it is damaged.
 	Open func(path string, log hclog.Logger) (LogStore, error)
-	// View opens it for Inspect, with the same errors, and changes nothing in it.
+	// View opens the store read-only for Inspect, with the same errors as Open.
 	View func(path string) (LogStore, error)
 }
 
-// LogStore keeps log and stable state. What a call has stored is on disk when it
-// returns.
+// LogStore stores the Raft log and stable state. Every write must be durable when
+// the call returns.
 type LogStore interface {
 	raft.LogStore
 	raft.StableStore

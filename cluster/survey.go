@@ -7,31 +7,33 @@ import (
 	"time"
 )
 
-// MemberReport is how a member is, in its own words.
+// MemberReport is one member's response to the health poll of [Node.Survey].
 type MemberReport struct {
 	Member
-	// Err is why the member has not answered. It is nil when it has, and the fields
-	// that follow are zero when it is not.
+	// Err is the reason the member did not respond, or nil. If it is set, the fields
+	// below are zero.
 	Err error
-	// RoundTrip is how long its answer took; 0 for the node that was asked.
+	// RoundTrip is the latency of the response, or 0 for the local node.
 	RoundTrip time.Duration
-	// Role, Term, Ready, Revision, Items and DiskLow are those of its Status.
+	// Role, Term, Ready, Revision, Items and DiskLow come from the member's Status.
 	Role     Role
 	Term     uint64
 	Ready    bool
 	Revision uint64
 	Items    int
 	DiskLow  bool
-	// Writes is how many writes were made on the member since it was opened, and
-	// WriteTime how long they took together: two reports give the latency between.
-	Writes    uint64
+	// Writes is the number of writes completed through the member since it was
+	// opened.
+	Writes uint64
+	// WriteTime is the total latency of those writes. The difference between two
+	// reports gives the mean latency over the interval.
 	WriteTime time.Duration
 }
 
-// Survey asks all members how they are, this one included, and returns their reports
-// in the order of Members. It waits for the slowest, until ctx ends or the election
-// timeout is over; a member that has not answered then has that as its error. How far
-// a member is behind shows in the revisions, of which each is some moment old.
+// Survey polls the health of all members, including this one, and returns their
+// reports in the order of [Node.Members]. It blocks until all have responded, ctx
+// is done or the election timeout passes; members that have not responded have Err
+// set. Comparing revisions gives an estimate of each member's lag.
 func (n *Node) Survey(ctx context.Context) []MemberReport {
 	members := n.Members()
 	reports, err := askEach(ctx, n, members, n.askReport)

@@ -2,23 +2,22 @@ package cluster
 
 import "time"
 
-// WriteTrace is the way of one write, for Config.Trace. That is called on the
-// goroutine that has made the write, before the call returns, with the caller's
-// context: whatever that carries, such as the span of a request, is there. So a
-// service makes spans of the times, and a slow one costs this caller alone. A
-// transaction that is repeated is a write each time.
+// WriteTrace holds the timestamps of one write, from which a service can build
+// tracing spans. [Config].Trace receives it on the writer's goroutine, with the
+// writer's context, before the write call returns, so a slow callback delays only
+// that caller. Each attempt of a transaction is a separate write.
 //
-// What happens on the leader is within the time from Sent to Committed. The context
-// does not travel there: the leader packs the writes of all members into one entry.
+// The leader's work lies between Sent and Committed. The context is not propagated
+// to the leader, which batches the writes of all members.
 type WriteTrace struct {
-	// ID is that of the write, zero if it was never sent.
+	// ID identifies the write. It is zero if the write was never sent.
 	ID WriteID
-	// Queued is when the write was made, Sent when it first went to the leader,
-	// Committed when the answer came that a majority has it, and Applied when this
-	// node had applied it. What did not happen, or not before the caller's context
-	// ended, is zero.
+	// Queued is when the write was submitted, Sent when it was first sent to the
+	// leader, Committed when the leader reported the commit, and Applied when this
+	// node had applied it. A time is zero if that stage was not reached before the
+	// caller's context was done.
 	Queued, Sent, Committed, Applied time.Time
-	// Err is why the write failed, nil if it was applied. It matches what the error
-	// of the call does.
+	// Err is nil if the write was applied. Otherwise it matches the same error
+	// variable as the error returned to the caller.
 	Err error
 }

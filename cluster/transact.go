@@ -10,21 +10,20 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Transact runs the function on the state and makes its operations as one
-// write, if all that it has read is still so when the write is applied; else it
-// runs it again, on a newer state. So transactions are strictly serializable:
-// each looks as if it had happened alone, at one moment between the call and
-// the return. The function decides on the instance that calls; into the log go
-// what it read and what it did.
+// Transact runs an optimistic, strictly serializable transaction, like etcd's STM.
+// It calls run on this node's local state, and submits the operations as one atomic
+// write, conditional on everything that run has read being unchanged. After a
+// conflict it calls run again on a newer state, so run must be safe to repeat. A
+// transaction can read at most 4,096 items and queries.
 //
-// The function may run any number of times, and must do nothing else that
-// cannot be repeated. When it returns an error nothing is made, and Transact
-// returns that error as it is, once what the function has read has proved to be
-// current. The same proof is made for a function that makes no operation.
+// If run returns an error, nothing is written. Transact confirms with a
+// linearizable read that run saw current data, retrying if it did not, and then
+// returns that error unchanged. A read-only transaction is confirmed in the same
+// way.
 //
-// Transact waits until ctx ends. Its own errors are those of Apply. When ctx
-// ends between two tries, the error matches ErrConflict and the cause, and
-// nothing is applied.
+// Transact blocks until it finishes or ctx is done, and otherwise fails as
+// [Node.Apply] does. If ctx is done between attempts, nothing was applied, and the
+// error matches both [ErrConflict] and the cause of ctx.
 func (n *Node) Transact(ctx context.Context, run func(tx *Tx) error) (Result, error) {
 	result, base, err := n.attempt(ctx, n.Tree(), run)
 	if base == nil {

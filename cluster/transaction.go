@@ -9,35 +9,38 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Transaction is a write that decides between two ways when it is applied.
+// Transaction is an if/then/else write for [Node.Decide], like etcd's Txn.
 type Transaction struct {
-	// If are the conditions, all decided before any operation is made. Those of
-	// the operations in Then are added.
+	// If lists the conditions. They are evaluated before any operation, together
+	// with the conditions of the operations in Then.
 	If []Condition
-	// Then are the operations for the case that all conditions hold.
+	// Then lists the operations to apply if all conditions hold.
 	Then []Op
-	// Else, unless nil, are those for the other case. They have no conditions
-	// of their own. With nil, conditions that do not hold are an error.
+	// Else lists the operations to apply otherwise; they cannot have conditions of
+	// their own. If Else is nil, a failed condition is an error. If it is empty but
+	// not nil, a failed condition only sets Result.Else.
 	Else []Op
 }
 
-// Result is what a write gives.
+// Result is the result of a successful write.
 type Result struct {
-	// Revision is that of the tree after the write: the write's own, if it
-	// changed anything. This node has it when the call returns.
+	// Revision is the tree's revision after the write, which is new only if the
+	// write changed something. The local node has reached it when the call returns.
 	Revision uint64
-	// Else says that Transaction.Else was made.
+	// Else reports whether the Else branch of a Transaction was applied.
 	Else bool
 	// values has what the operations gave, without nulls at the end.
 	values []tree.Value
 }
 
-// Values returns what the operations of the branch that was made gave, by their
-// places, without the nulls at the end. The caller owns it.
+// Values returns a copy of the values returned by the applied operations, in order;
+// see [Result.Value]. Trailing nulls are omitted, so the slice may be shorter than
+// the list of operations.
 func (r Result) Values() []tree.Value { return slices.Clone(r.values) }
 
-// Value returns what an operation of the branch that was made gave, by its
-// place in it from 0 on. It is null for an operation that gives nothing.
+// Value returns the value returned by the operation with the given zero-based index
+// in the applied branch, such as the sum of an [Add] or the key of a [Create]. It
+// returns null if the operation has no result or the index is out of range.
 func (r Result) Value(place int) tree.Value {
 	if place < 0 || place >= len(r.values) {
 		return tree.NullValue()
@@ -45,10 +48,11 @@ func (r Result) Value(place int) tree.Value {
 	return r.values[place]
 }
 
-// Try makes the transaction on a tree of the caller's, and so tells what it
-// would do there: for tests, and for a look ahead. The tree itself stays as it
-// is, and does not tell what its items live with, nor what they do when they
-// leave. The errors are those of Decide that come from the state or the input.
+// Try is a dry run: it applies the transaction to the given tree, without a
+// cluster, and returns the resulting tree and the result. The input tree is not
+// modified. A tree carries no leases, dependencies or [OnLeave] operations, so
+// existing ones have no effect. The errors are those of [Node.Decide] that depend
+// on the input or the tree.
 func (t Transaction) Try(on *tree.Tree) (*tree.Tree, Result, error) {
 	command, err := t.command()
 	if err == nil {

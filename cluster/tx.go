@@ -8,11 +8,10 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Tx is the view that the function of a transaction has of the state: a tree
-// that nobody else changes, with the operations that the function itself has
-// made. What is read through it is remembered: the transaction is made only if
-// all of it would still be read so when it is applied, and is tried again else.
-// A Tx is used by one goroutine, and not after the function has returned.
+// Tx is a transaction's view of the state in [Node.Transact]: a fixed tree plus the
+// transaction's own writes. Reads are recorded in a read set, and the transaction
+// commits only if none of them has changed. A Tx is not safe for concurrent use,
+// and is invalid after the transaction's function returns.
 type Tx struct {
 	base  *tree.Tree
 	draft *fsm.Draft
@@ -38,20 +37,20 @@ func newTx(base *tree.Tree) *Tx {
 	return &Tx{base: base, draft: fsm.NewView(base), reads: make(map[readKey]fsm.Condition)}
 }
 
-// Revision returns the revision of the tree that the transaction began on.
+// Revision returns the revision of the tree on which this attempt started.
 func (tx *Tx) Revision() uint64 { return tx.base.Revision() }
 
-// Get returns the whole value at the path; it is false when nothing stands
-// there. Everything at and beneath the path counts as read.
+// Get returns the value at path and whether it exists. It adds the whole subtree,
+// or its absence, to the read set.
 func (tx *Tx) Get(path tree.Path) (tree.Value, bool) {
 	tx.readItem(path, fsm.CondUnmodified)
 	item, ok := tx.draft.Get(path)
 	return item.Value(), ok
 }
 
-// Keys returns the keys of the children of the item at the path, in their
-// order, and none when nothing stands there. That no child comes or goes
-// counts as read, but not what the children hold.
+// Keys returns the keys of the children of the item at path, in order, or none if
+// the item does not exist. Adding or removing a child conflicts with this read, but
+// changing a child's contents does not.
 func (tx *Tx) Keys(path tree.Path) []string {
 	tx.readItem(path, fsm.CondItemUnmodified)
 	item, _ := tx.draft.Get(path)
@@ -62,11 +61,12 @@ func (tx *Tx) Keys(path tree.Path) []string {
 	return keys
 }
 
-// Query returns what the query reads. Its result counts as read: a change that
-// the query does not see does not disturb the transaction, and an element that
-// appears in it does. One that looks at more than fsm.MaxQueryWork items finds
-// nothing, and the transaction ends with ErrTooLarge; so it does when all its queries
-// look at more together.
+// Query evaluates query and adds its result to the read set. Any change to the
+// result conflicts, including a new element; other changes do not.
+//
+// A query that visits more than [fsm.MaxQueryWork] items returns nothing, and the
+// transaction fails with [ErrTooLarge]. The transaction also fails if all its
+// queries together exceed that limit.
 func (tx *Tx) Query(query tree.Query) (value tree.Value, exists bool) {
 	for _, array := range tx.moving {
 		tx.readBase(array, fsm.CondUnmodified)
@@ -80,16 +80,16 @@ func (tx *Tx) Query(query tree.Query) (value tree.Value, exists bool) {
 	return tx.draft.Eval(query)
 }
 
-// Do makes operations on the view, and with the transaction. It stops at the
-// first that is refused, and returns its error, which matches ErrNotFound,
-// ErrExists, ErrWrongKind, ErrInvalid or ErrTooLarge. A refused operation
-// changes nothing, and that it was refused counts as read. The conditions of an
-// operation are decided on the view at once: ErrConflict.
+// Do applies ops to the transaction's view and adds them to its write. It stops at
+// the first operation that fails, and returns an error that matches [ErrNotFound],
+// [ErrExists], [ErrWrongKind], [ErrInvalid] or [ErrTooLarge]. An operation's
+// conditions are evaluated on the view immediately, and can also fail with
+// [ErrConflict]. A failed operation changes nothing, but its path is added to the
+// read set.
 //
-// The key that Create takes is known only when the transaction is applied: the
-// view shows another one. What follows from the end of an item (KeepWhile,
-// OnLeave) comes after all operations of the transaction: the view does not show
-// it.
+// The view shows a provisional key for [Create]; the real key is in the [Result].
+// The effects of [KeepWhile] and [OnLeave] follow all operations of the
+// transaction, and are not visible in the view.
 func (tx *Tx) Do(ops ...Op) error {
 	for _, op := range ops {
 		if err := tx.do(op); err != nil {

@@ -9,16 +9,16 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Entry is one item as a typed handle reads it, as it stands in one tree.
+// Entry is an item decoded by a [Ref] or a [Map].
 type Entry[T any] struct {
 	// Key is the last key of the item's path.
 	Key string
-	// Value is the item's value, if Exists: else nothing stands there. A null is
-	// there.
-	Value  T
+	// Value is the decoded value, if Exists is true.
+	Value T
+	// Exists reports whether the item exists. An item whose value is null exists.
 	Exists bool
-	// Revision is the newest one that has changed the item or anything beneath it,
-	// 0 where nothing stands: what Unmodified compares with.
+	// Revision is the last revision that changed the item or any descendant, or 0 if
+	// the item does not exist. Pass it to Unmodified for a compare-and-swap.
 	Revision uint64
 }
 

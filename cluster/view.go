@@ -6,10 +6,9 @@ import (
 	"example.com/gstate/tree"
 )
 
-// View is a value of the service's own that is computed from the result of a query
-// and brought up to date from what has changed in it: a count, a sum, a lookup
-// table. It is local to this instance: nothing of it is in the log, and it is made
-// anew at each start. It may be used by any number of goroutines.
+// View is a materialized view: a value such as a count, a sum or a lookup table
+// that is computed from a query and updated incrementally. It is local to the node
+// and is not persisted. A View is safe for concurrent use.
 type View[S any] struct {
 	node   *Node
 	reduce func(S, Event) S
@@ -27,25 +26,28 @@ type View[S any] struct {
 	}
 }
 
-// NewView returns the view of a query on this node. reduce is given the state so
-// far, at first the zero S, and an event with what has changed (Event.Changes): at first
-// all that is there, as if it had just come, the children of a map one by one. It
-// returns the new state. Get has given the old one to its callers, so what it refers
-// to, such as a map, must be copied to be changed, unless no caller keeps it.
+// NewView returns a view of query on node. Call [View.Close] to release it.
 //
-// reduce runs within Get, on the goroutine of its caller, and only when the result
-// has changed: as one step, however many changes there were. It must not call the
-// view. If it panics the state stays as it was, and the next Get calls it with the
-// same step. So the state stays, too, with its revision, while the query looks at
-// more than tree.MaxAfreshWork items and has no result.
+// reduce receives the previous state, initially the zero S, and an event whose
+// [Event.Changes] lists what changed, and returns the new state. The first event
+// lists everything as added, with the children of a map one by one. Callers of
+// [View.Get] may still hold the previous state, so reduce must copy any map or
+// slice in it before modifying it.
+//
+// reduce runs inside Get, on the caller's goroutine, once for all changes since the
+// previous call, and only if the result has changed. It must not call the view's
+// methods. If it panics, the state is unchanged and the next Get retries. The state
+// and its revision also stay unchanged while the query exceeds
+// [tree.MaxAfreshWork].
 func NewView[S any](node *Node, query tree.Query, reduce func(state S, e Event) S) *View[S] {
 	return &View[S]{node: node, reduce: reduce, reader: node.hub.join(query, false)}
 }
 
-// Get returns the state for this node's present tree, and the tree's revision: it
-// reflects all writes that have returned on this node. It never waits but for
-// another Get, and takes time for what has changed since that. After Close it stays
-// as it was.
+// Get brings the view up to date with this node's local tree, and returns the state
+// and the tree's revision. The state includes every write that has returned on this
+// node. Get does not contact other members: it waits only for concurrent calls, and
+// takes time proportional to the changes since the last one. After [View.Close] it
+// returns the last state.
 func (v *View[S]) Get() (state S, revision uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -79,8 +81,7 @@ func (v *View[S]) event(result *tree.Result, revision uint64) Event {
 	return e
 }
 
-// Close ends the view: nothing is kept up to date for it any more. Further calls do
-// nothing.
+// Close stops maintaining the view and releases its resources. It is idempotent.
 func (v *View[S]) Close() {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -12,35 +12,35 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Event is one result of a watched query.
+// Event is one result of a watched query; see [Node.Watch].
 type Event struct {
-	// Revision is that of a tree for which the query gives the result. It rises
-	// with each event of a watch that tells a change, and never falls: a mark of
-	// progress may repeat it, and so may the event that ends what Since has asked
-	// for.
+	// Revision is a revision at which the query has this result. It increases with
+	// each change and never decreases. A progress event, or the Synced event of a
+	// watch with Since, may repeat it.
 	Revision uint64
-	// Value is the whole result, if Exists: else there is nothing. With OnlyChanges
-	// it is null.
-	Value  tree.Value
+	// Value is the query's whole result, if Exists is true. It is null with
+	// OnlyChanges.
+	Value tree.Value
+	// Exists reports whether the query has a result.
 	Exists bool
-	// Reasons say what has changed the result since the event before, marks of
-	// progress aside. There are none in a first event, and where Reset is set.
+	// Reasons lists the causes of the changes since the previous event, not counting
+	// progress events. It is empty in the first event and when Reset is set.
 	Reasons Reasons
-	// Expelled are the items that were removed by no operation on them since the
-	// event before, as far as they stood at the query's path, beneath or above it,
-	// and went with a change that can concern the query: in the order of their ends.
-	// Of more than 4,096 only the last ones are named. What an installed snapshot
-	// has brought, and what went before a restart, the node has not seen.
+	// Expelled lists the items that were deleted automatically since the previous
+	// event, in order of deletion. It covers items at, below or above the query's
+	// path, deleted by a change that can affect the query. It has at most the last
+	// 4,096, and omits deletions from before a restart or within an installed
+	// snapshot.
 	Expelled []Expelled
-	// Synced is set once in each watch: in the event up to which everything has
-	// been told that was so when the watch began. That is the first event, also
-	// when there is nothing, or with Since the one that ends what was missed.
+	// Synced is set once per watch, when the watch has caught up with the state at
+	// its start. That is the first event, even if the result is empty, or with Since
+	// the event that ends the replay.
 	Synced bool
-	// Reset says that changes may have been missed: more than the node remembers.
-	// The result is the present one.
+	// Reset reports that changes may have been missed, because they are no longer in
+	// the node's history. The event has the current result.
 	Reset bool
-	// Progress marks an event that Progress has asked for: there was no change up
-	// to Revision.
+	// Progress marks a progress notification, requested by the Progress option: the
+	// result has not changed up to Revision.
 	Progress bool
 
 	result, before *tree.Result
@@ -48,9 +48,9 @@ type Event struct {
 	begins bool
 }
 
-// Changes returns in what the result differs from that of the event before in
-// this watch, or with Since from that of the revision given, as
-// tree.Result.Deltas tells it. A first event without Since has none.
+// Changes returns the differences from the previous event's result, in the form of
+// [tree.Result.Deltas]. The first event of a watch with [Since] is compared with
+// the result at that revision. The first event of any other watch has no changes.
 func (e Event) Changes() []tree.Delta {
 	if e.before == nil && !e.begins {
 		return nil
@@ -58,9 +58,10 @@ func (e Event) Changes() []tree.Delta {
 	return e.result.Deltas(e.before)
 }
 
-// Reads returns the paths at and beneath which everything stands that the event
-// tells of, as tree.Result.Reads does, also those of the event before. Where links
-// lead may change with each event.
+// Reads returns the roots of the subtrees that this event and the previous one were
+// computed from; see [tree.Result.Reads]. Use it to authorize delivering the event
+// to a client. If the query follows links, the paths can differ for each event; see
+// also [GuardLinks].
 func (e Event) Reads() []tree.Path {
 	var reads []tree.Path
 	for _, result := range []*tree.Result{e.result, e.before} {
@@ -77,11 +78,10 @@ func (e Event) value() tree.Value {
 	return value
 }
 
-// Reasons say what has made a change: writes, transactions, leases that were
-// over, sessions that have ended, and items that were kept by something that went.
+// Reasons is a set of [Reason] values: the causes of a change.
 type Reasons = fsm.Reasons
 
-// WatchOption changes how a watch delivers.
+// WatchOption configures [Node.Watch], [Ref.Watch] or [Map.Watch].
 type WatchOption func(*watchOptions)
 
 // watchOptions are how a watch delivers.
@@ -94,61 +94,67 @@ type watchOptions struct {
 	guard              func(reads []tree.Path) error
 }
 
-// EveryChange lets a watch yield each change of the result by itself, in order,
-// with its own revision: none is passed over, also when several were applied at
-// once. A reader may be behind by as many changes as the node remembers, 8,192 of
-// the whole tree or 32 MiB of memory; when it falls further behind, or a snapshot of
-// another member is installed here, it gets an event with Reset set.
+// EveryChange makes a watch yield every change of the result separately, in order
+// and with its own revision, instead of coalescing changes.
+//
+// The consumer must keep up with the node's history, which holds the last 8,192
+// changes to the whole tree or 32 MiB, whichever is less. If it falls further
+// behind, or the node installs a snapshot from the leader, it receives an event
+// with Reset set.
 func EveryChange() WatchOption { return func(o *watchOptions) { o.every = true } }
 
-// EndWhenSlow is EveryChange for a reader that must not miss anything: instead of
-// an event with Reset set the watch ends with ErrSlow.
+// EndWhenSlow is like [EveryChange], but the watch ends with [ErrSlow] instead of
+// yielding an event with Reset set. Use it when no change may be missed.
 func EndWhenSlow() WatchOption {
 	return func(o *watchOptions) { o.every, o.endWhenSlow = true, true }
 }
 
-// Since lets a watch go on from a revision: from the last one that was seen, on
-// this node or another. It first waits until this node has that revision. With
-// EveryChange it then yields each change after it; without, the present result as
-// one step, which may be none. If the node does not remember all changes since, the
-// first event has Reset set.
+// Since resumes a watch after the given revision, usually that of the last event
+// seen on this or another node. The watch first waits for this node to reach that
+// revision. With [EveryChange] it then replays each later change; otherwise it
+// yields the current result as one event, which may have no changes. If the node's
+// history does not reach back that far, the first event has Reset set.
 func Since(revision uint64) WatchOption {
 	return func(o *watchOptions) { o.resume, o.since = true, revision }
 }
 
-// Progress asks for an event with Progress set whenever there was no other one for
-// so long: it tells up to which revision nothing has changed. Less than a
-// millisecond is taken as one.
+// Progress requests progress notifications: an event with Progress set whenever
+// there has been no event for the given interval. Its revision tells the consumer
+// how far the result is known to be unchanged. The minimum interval is 1 ms.
 func Progress(every time.Duration) WatchOption {
 	return func(o *watchOptions) { o.progress = max(every, time.Millisecond) }
 }
 
-// OnlyChanges leaves out the value of each event: for results that are so large that
-// a copy of their list for each change is too much. Event.Changes takes time for
-// what has changed alone.
+// OnlyChanges omits Event.Value, for results that are too large to rebuild on every
+// change. [Event.Changes] still works, in time proportional to the change.
 func OnlyChanges() WatchOption { return func(o *watchOptions) { o.onlyChanges = true } }
 
-// GuardLinks ends a watch with the error of allowed, which is given the paths of
-// tree.Result.Reads whenever the query has gone through links. It is for those who watch
-// for a caller with rights: Event.Reads is not enough, since that no event comes tells of
-// what a link leads to, too. allowed runs on the goroutine of the loop.
+// GuardLinks authorizes a watch whose query follows links. Whenever it does,
+// allowed is called on the consumer's goroutine with the paths of
+// [tree.Result.Reads], and an error from allowed ends the watch. Checking
+// [Event.Reads] is not enough for access control, because even the absence of
+// events reveals information about a link's target.
 func GuardLinks(allowed func(reads []tree.Path) error) WatchOption {
 	return func(o *watchOptions) { o.guard = allowed }
 }
 
-// Watch yields the present result of the query at once, and then each new
-// result: exactly when the result has changed, never for a write beside it,
-// never twice. A reader that is slow is not queued for: it gets the latest
-// result when it comes back, and misses those between. Options choose otherwise.
+// Watch returns an iterator that yields the query's current result immediately, and
+// then a new result each time it changes. Use [tree.Subtree] to watch everything
+// under a path. A watch never delays writes.
 //
-// What changes is evaluated on a goroutine of the node, once for all watches of a
-// query, and costs time for what has changed (tree.Result); the value is made out
-// of the last one on the loop's own goroutine. The loop waits between events until
-// ctx ends or the node is closed, and then yields one last time: the zero event
-// with an error, which matches the context's cause, ErrClosed, ErrSlow, or
-// ErrTooLarge when the query comes to look at more than tree.MaxAfreshWork items.
+// By default changes are coalesced: a slow consumer receives only the latest
+// result, and sees nothing of a change that was reverted in the meantime. Use
+// [EveryChange] to receive each change, and [Since] to resume from a revision.
 //
-// tree.Subtree(path) is the query for all that stands at a path.
+// The iterator blocks between events. It ends by yielding the zero Event with an
+// error that matches the cause of ctx, [ErrClosed], [ErrSlow], the error of
+// [GuardLinks], or [ErrTooLarge] if the query visits more than [tree.MaxAfreshWork]
+// items.
+//
+// Watches of the same query share one result, which is updated incrementally. All
+// queries are updated sequentially, so one that follows links over a large part of
+// the tree, and is re-evaluated on each change there, delays the events of the
+// others.
 func (n *Node) Watch(ctx context.Context, query tree.Query, options ...WatchOption) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		w := &watch{node: n, query: query, yield: yield}

@@ -9,39 +9,70 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Set makes the operation of the same name, under the conditions. It returns
-// the revision at which its change can be read, on this node at once; it waits
-// and fails as Apply does.
+// Set merges value into the item at path, creating the item and its parents if they
+// are missing. Objects are merged key by key, so keys that value omits keep their
+// old values. Any other value, including an array, replaces what was there. value
+// is converted by [tree.ValueOf].
+//
+// To overwrite an object instead of merging into it, use [Node.Replace] if the item
+// must already exist, or [Ref.Set], which creates or overwrites it:
+//
+//	rev, err := cluster.NewRef[any](node, path).Set(ctx, value)
+//
+// For a compare-and-swap, pass a condition such as [Unmodified] or [Equals].
+//
+// Set blocks until the write is committed by a quorum and applied on this node, or
+// until ctx is done. It returns the tree's revision after the write. If the error
+// matches [ErrOutcomeUnknown], the write may have been applied; after any other
+// error it was not. See [Node.Apply] for the errors.
 func (n *Node) Set(ctx context.Context, path tree.Path, value any, conditions ...Condition) (uint64, error) {
 	return n.write(ctx, Set(path, value).If(conditions...))
 }
 
-// Insert makes the operation of the same name, and returns and waits as Set
-// does.
+// Insert creates the item at path, and any missing parents, if all conditions hold.
+// It fails with [ErrExists] if the item already exists.
+//
+// Insert blocks until the write is applied on this node or ctx is done, and returns
+// the tree's revision after the write. See [Node.Apply] for other errors.
 func (n *Node) Insert(ctx context.Context, path tree.Path, value any, conditions ...Condition) (uint64, error) {
 	return n.write(ctx, Insert(path, value).If(conditions...))
 }
 
-// Update makes the operation of the same name, and returns and waits as Set
-// does.
+// Update merges value into the existing item at path, if all conditions hold.
+// Object keys that value omits keep their old values; use [Node.Replace] to
+// overwrite. It fails with [ErrNotFound] if the item does not exist.
+//
+// Update blocks until the write is applied on this node or ctx is done, and returns
+// the tree's revision after the write. See [Node.Apply] for other errors.
 func (n *Node) Update(ctx context.Context, path tree.Path, value any, conditions ...Condition) (uint64, error) {
 	return n.write(ctx, Update(path, value).If(conditions...))
 }
 
-// Replace makes the operation of the same name, and returns and waits as Set
-// does.
+// Replace overwrites the existing item at path with value, if all conditions hold.
+// Object keys that value omits are deleted. It fails with [ErrNotFound] if the item
+// does not exist; [Ref.Set] creates or overwrites. The root cannot be replaced.
+//
+// Replace blocks until the write is applied on this node or ctx is done, and
+// returns the tree's revision after the write. See [Node.Apply] for other errors.
 func (n *Node) Replace(ctx context.Context, path tree.Path, value any, conditions ...Condition) (uint64, error) {
 	return n.write(ctx, Replace(path, value).If(conditions...))
 }
 
-// Remove makes the operation of the same name, and returns and waits as Set
-// does.
+// Remove deletes the item at path and all its descendants, if all conditions hold.
+// It fails with [ErrNotFound] if the item does not exist; [Node.Delete] is the
+// idempotent form.
+//
+// Remove blocks until the write is applied on this node or ctx is done, and returns
+// the tree's revision after the write. See [Node.Apply] for other errors.
 func (n *Node) Remove(ctx context.Context, path tree.Path, conditions ...Condition) (uint64, error) {
 	return n.write(ctx, Remove(path).If(conditions...))
 }
 
-// Delete makes the operation of the same name, and returns and waits as Set
-// does.
+// Delete deletes the item at path and all its descendants, if all conditions hold.
+// It is idempotent: unlike [Node.Remove], it succeeds if the item does not exist.
+//
+// Delete blocks until the write is applied on this node or ctx is done, and returns
+// the tree's revision after the write. See [Node.Apply] for the errors.
 func (n *Node) Delete(ctx context.Context, path tree.Path, conditions ...Condition) (uint64, error) {
 	return n.write(ctx, Delete(path).If(conditions...))
 }
@@ -51,13 +82,28 @@ func (n *Node) write(ctx context.Context, op Op) (revision uint64, err error) {
 	return result.Revision, err
 }
 
-// Apply makes the operations as one write: all of them or, when a condition
-// does not hold or an operation is refused, none. It is decided by consensus,
-// in one order for all instances, whatever this one has seen so far.
+// Apply applies ops atomically and in order, as one write. If a condition does not
+// hold or an operation fails, nothing is changed. Conditions are evaluated when the
+// write is applied, in Raft log order, so the outcome does not depend on how
+// current this node is. The node retries across leader changes, and the write is
+// applied at most once.
 //
-// It waits until ctx ends, for the whole way: queue, leader, majority, apply.
-// Every error is an *Error. One that matches ErrOutcomeUnknown leaves open
-// whether the write is applied; with any other it is certainly not.
+// Apply blocks until the write is committed by a quorum and applied on this node,
+// or until ctx is done. An unsent write waits at most [Config].LeaderWait for a
+// leader. Once the write has been sent only ctx bounds the wait, so give ctx a
+// deadline: the quorum may be lost indefinitely.
+//
+// Every error is an [*Error]. If it matches [ErrOutcomeUnknown], the write may have
+// been applied or may still be; call [Node.Outcome] to find out. After any other
+// error the write was not applied and never will be:
+//
+//   - [ErrNotFound], [ErrExists], [ErrConflict] or [ErrWrongKind]: the state did
+//     not allow the write.
+//   - [ErrInvalid], [ErrTooLarge] or [ErrQuota]: the input is invalid or exceeds a
+//     limit, such as [fsm.MaxOperations] or [fsm.MaxCommandBytes].
+//   - [ErrNoLeader], [ErrBusy], [ErrLevel] or [ErrClosed]: the node or the cluster
+//     cannot accept the write now.
+//   - The cause of ctx: it was done before the write was sent.
 func (n *Node) Apply(ctx context.Context, ops ...Op) (Result, error) {
 	if len(ops) == 0 {
 		return Result{}, &Error{Operation: "apply", Err: fmt.Errorf("%w: a write without operations", ErrInvalid)}
@@ -65,8 +111,13 @@ func (n *Node) Apply(ctx context.Context, ops ...Op) (Result, error) {
 	return n.Decide(ctx, Transaction{Then: ops})
 }
 
-// Decide makes one of the two ways of a transaction, decided as Apply is, with
-// the same errors. One without operations asks whether its conditions hold.
+// Decide applies an if/then/else transaction atomically, like etcd's Txn. If all
+// conditions hold it applies Then, and otherwise Else; [Result].Else reports which.
+// If Else is nil, a failed condition is returned as an error. A transaction without
+// operations only checks its conditions.
+//
+// Decide blocks until the write is applied on this node or ctx is done. See
+// [Node.Apply] for the errors.
 func (n *Node) Decide(ctx context.Context, transaction Transaction) (Result, error) {
 	command, err := transaction.command()
 	if err != nil {
