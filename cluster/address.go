@@ -24,7 +24,7 @@ func (n *Node) keepAddress(ctx context.Context) {
 				return
 			}
 			if err != nil {
-				n.log.Warn("the cluster does not know yet where this member is", "address", n.cfg.Advertise, "error", err)
+				n.log.Warn("failed to update this member's address in the cluster; retrying", "address", n.cfg.Advertise, "error", err)
 				sleep(ctx, joinPause)
 				continue
 			}
@@ -61,7 +61,7 @@ func (n *Node) lookForMembers(ctx context.Context) {
 			continue
 		}
 		if found := foundedBy(n.cfg, answer.Founders).ClusterID; found != n.identity.ClusterID {
-			n.log.Error("an address to join at leads to another cluster than that of the data folder", "address", addresses[i], "cluster", found, "folder", n.identity.ClusterID)
+			n.log.Error("join address belongs to a different cluster than the data directory", "address", addresses[i], "cluster", found, "folder", n.identity.ClusterID)
 			continue
 		}
 		n.members.hear(answer.Members)

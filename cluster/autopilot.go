@@ -68,7 +68,7 @@ func (n *Node) correctVoters(ctx context.Context, members []health) {
 		return
 	}
 	if _, err := n.lead(ctx, next); err != nil {
-		n.log.Warn("the voters cannot be changed yet", "change", next.Action, "member", next.Member, "error", err)
+		n.log.Warn("failed to change the voters; retrying", "change", next.Action, "member", next.Member, "error", err)
 	}
 }
 

@@ -59,7 +59,7 @@ func checkBolt(file io.ReaderAt, size int64) error {
 		return err
 	}
 	if held := uint64(size) / uint64(meta.pageBytes); meta.pages > held {
-		return damagedPage(meta.transaction%2, "the meta page says that there are %d pages, and the file holds %d", meta.pages, held)
+		return damagedPage(meta.transaction%2, "meta page declares %d pages, but the file holds %d", meta.pages, held)
 	}
 	c := &boltCheck{file: file, meta: meta, claimed: make([]uint64, meta.pages/64+1)}
 	c.claimed[0] = 1<<0 | 1<<1 // the meta pages
@@ -67,7 +67,7 @@ func checkBolt(file io.ReaderAt, size int64) error {
 		return err
 	}
 	if c.buckets != 0 && c.buckets != len(logBuckets) {
-		return damagedPage(meta.root, "the file has %d buckets of %d", c.buckets, len(logBuckets))
+		return damagedPage(meta.root, "file has %d buckets, expected %d", c.buckets, len(logBuckets))
 	}
 	return c.visitFreelist()
 }
@@ -80,7 +80,7 @@ func (c *boltCheck) visitPage(id uint64, n node) error {
 	}
 	end, err := c.visit(&n)
 	if err == nil && end <= n.end-int64(c.meta.pageBytes) {
-		err = damagedPage(id, "it ends %d bytes before the pages that it fills", n.end-end)
+		err = damagedPage(id, "data ends %d bytes before the end of its pages", n.end-end)
 	}
 	return err
 }
@@ -88,14 +88,14 @@ func (c *boltCheck) visitPage(id uint64, n node) error {
 // enter finds a page and claims what it fills.
 func (c *boltCheck) enter(id uint64, n *node) error {
 	if id < 2 || id >= c.meta.pages {
-		return damagedPage(id, "it is referred to, and there are pages 2 to %d", c.meta.pages-1)
+		return damagedPage(id, "reference is outside the valid pages 2 to %d", c.meta.pages-1)
 	}
 	n.page, n.at, n.end = id, c.offset(id), c.offset(id+1)
 	if err := c.open(n); err != nil {
 		return err
 	}
 	if n.id != id {
-		return damagedPage(id, "it says that it is page %d", n.id)
+		return damagedPage(id, "header has page ID %d", n.id)
 	}
 	n.end += c.offset(uint64(n.overflow))
 	return c.claim(id, n.overflow)
@@ -107,11 +107,11 @@ func (c *boltCheck) visitInline(n node) error {
 		return err
 	}
 	if n.id != 0 || n.flags != leafPage || n.overflow != 0 {
-		return damagedPage(n.page, "bucket %s does not begin as one: %+v", n.bucket, n.pageHeader)
+		return damagedPage(n.page, "bucket %s has an invalid header: %+v", n.bucket, n.pageHeader)
 	}
 	end, err := c.visit(&n)
 	if err == nil && end != n.end {
-		err = damagedPage(n.page, "bucket %s ends %d bytes before its value", n.bucket, n.end-end)
+		err = damagedPage(n.page, "bucket %s ends %d bytes before the end of its value", n.bucket, n.end-end)
 	}
 	return err
 }
@@ -119,11 +119,11 @@ func (c *boltCheck) visitInline(n node) error {
 // open reads the beginning of a page, which has most or all of what is read.
 func (c *boltCheck) open(n *node) error {
 	if n.depth == maxDepth {
-		return damagedPage(n.page, "it is %d pages below the root", n.depth)
+		return damagedPage(n.page, "tree is too deep: %d pages below the root", n.depth)
 	}
 	head := &c.levels[n.depth].head
 	if err := head.fill(c.file, n.at, min(n.end-n.at, windowBytes)); err != nil {
-		return damagedPage(n.page, "it cannot be read: %w", err)
+		return damagedPage(n.page, "read failed: %w", err)
 	}
 	n.pageHeader = parseHeader(head.data)
 	return nil
@@ -134,11 +134,11 @@ func (c *boltCheck) visit(n *node) (end int64, err error) {
 	end = n.at + pageHeaderBytes + int64(n.count)*elementBytes
 	switch {
 	case n.flags != branchPage && n.flags != leafPage:
-		return 0, damagedPage(n.page, "flags %#x are neither a branch's nor a leaf's", n.flags)
+		return 0, damagedPage(n.page, "flags %#x are invalid for a branch or leaf page", n.flags)
 	case n.count == 0:
 		return end, c.visitEmpty(n)
 	case end > n.end:
-		return 0, damagedPage(n.page, "it has no room for %d elements", n.count)
+		return 0, damagedPage(n.page, "page is too small for %d elements", n.count)
 	}
 	var last element
 	for i := range int64(n.count) {
@@ -158,7 +158,7 @@ func (c *boltCheck) visit(n *node) (end int64, err error) {
 func (c *boltCheck) visitEmpty(n *node) error {
 	rest := c.levels[n.depth].head.data[pageHeaderBytes:]
 	if n.flags == branchPage || n.first != nil || len(bytes.Trim(rest, "\x00")) > 0 {
-		return damagedPage(n.page, "it has no elements")
+		return damagedPage(n.page, "page has no elements")
 	}
 	return nil
 }
@@ -204,11 +204,11 @@ func (c *boltCheck) visitChild(n *node, id uint64, below []byte) error {
 func (n *node) checkElement(i int64, e element, data, at int64) error {
 	switch {
 	case at+e.position != data:
-		return damagedPage(n.page, "element %d of %d: its position is %d, not %d", i, n.count, e.position, data-at)
+		return damagedPage(n.page, "element %d of %d: position is %d, expected %d", i, n.count, e.position, data-at)
 	case e.keyBytes == 0 || e.keyBytes > maxKeyBytes:
-		return damagedPage(n.page, "element %d of %d: its key has %d bytes", i, n.count, e.keyBytes)
+		return damagedPage(n.page, "element %d of %d: invalid key length %d", i, n.count, e.keyBytes)
 	case e.keyBytes+e.valueBytes > n.end-data:
-		return damagedPage(n.page, "element %d of %d: its %d and %d bytes go beyond the end", i, n.count, e.keyBytes, e.valueBytes)
+		return damagedPage(n.page, "element %d of %d: key of %d bytes and value of %d bytes exceed the page", i, n.count, e.keyBytes, e.valueBytes)
 	}
 	return nil
 }
@@ -218,11 +218,11 @@ func (n *node) checkElement(i int64, e element, data, at int64) error {
 func (n *node) checkOrder(i int64, key, previous []byte) error {
 	switch {
 	case i == 0 && n.first != nil && !bytes.Equal(key, n.first):
-		return damagedPage(n.page, "its first key is %x, and %x in its parent", key, n.first)
+		return damagedPage(n.page, "first key is %x, but the parent has %x", key, n.first)
 	case i > 0 && bytes.Compare(previous, key) >= 0:
-		return damagedPage(n.page, "element %d of %d: key %x follows %x", i, n.count, key, previous)
+		return damagedPage(n.page, "element %d of %d: key %x is out of order after %x", i, n.count, key, previous)
 	case n.below != nil && bytes.Compare(key, n.below) >= 0:
-		return damagedPage(n.page, "element %d of %d: key %x belongs after %x", i, n.count, key, n.below)
+		return damagedPage(n.page, "element %d of %d: key %x is not below the parent's bound %x", i, n.count, key, n.below)
 	}
 	return nil
 }
@@ -240,13 +240,13 @@ func (c *boltCheck) visitEntry(n *node, e element, value int64) error {
 	key := c.levels[n.depth].previous
 	switch isBucket := e.flags == bucketEntry; {
 	case n.bucket == "" && (!isBucket || !logBuckets[string(key)] || e.valueBytes < bucketBytes):
-		return damagedPage(n.page, "%q with flags %#x and %d bytes is no bucket of a log", key, e.flags, e.valueBytes)
+		return damagedPage(n.page, "%q with flags %#x and %d bytes is not a Raft log bucket", key, e.flags, e.valueBytes)
 	case n.bucket == "":
 		return c.visitBucket(n, string(key), value, value+e.valueBytes)
 	case e.flags != 0:
-		return damagedPage(n.page, "entry %x has the flags %#x", key, e.flags)
+		return damagedPage(n.page, "entry %x has invalid flags %#x", key, e.flags)
 	case n.bucket == "logs" && len(key) != indexBytes:
-		return damagedPage(n.page, "entry %x has a key of %d bytes, not %d", key, len(key), indexBytes)
+		return damagedPage(n.page, "entry %x has a key of %d bytes, expected %d", key, len(key), indexBytes)
 	}
 	return nil
 }
@@ -264,7 +264,7 @@ func (c *boltCheck) visitBucket(n *node, name string, at, end int64) error {
 	case root == 0 && inside >= pageHeaderBytes:
 		return c.visitInline(top)
 	case root == 0 || inside != 0:
-		return damagedPage(n.page, "bucket %s has its root in page %d, and %d bytes here", name, root, inside)
+		return damagedPage(n.page, "bucket %s has root page %d and %d inline bytes", name, root, inside)
 	}
 	return c.visitPage(root, top)
 }
@@ -272,12 +272,12 @@ func (c *boltCheck) visitBucket(n *node, name string, at, end int64) error {
 // claim marks pages that must not have been met before.
 func (c *boltCheck) claim(id uint64, overflow uint32) error {
 	if id >= c.meta.pages || uint64(overflow) >= c.meta.pages-id {
-		return damagedPage(id, "it goes on over %d pages, and there are pages 2 to %d", overflow, c.meta.pages-1)
+		return damagedPage(id, "overflow of %d pages exceeds the valid pages 2 to %d", overflow, c.meta.pages-1)
 	}
 	for p := id; p <= id+uint64(overflow); p++ {
 		word, bit := &c.claimed[p/64], uint64(1)<<(p%64)
 		if *word&bit != 0 {
-			return damagedPage(p, "it is used twice")
+			return damagedPage(p, "page is referenced twice")
 		}
 		*word |= bit
 	}

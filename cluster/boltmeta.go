@@ -38,10 +38,10 @@ func parseMeta(b []byte) boltMeta {
 func readMeta(file io.ReaderAt, id uint64, at int64) (boltMeta, error) {
 	page := make([]byte, pageHeaderBytes+metaBytes)
 	if err := readAll(file, page, at); err != nil {
-		return boltMeta{}, damagedPage(id, "the meta page cannot be read: %w", err)
+		return boltMeta{}, damagedPage(id, "cannot read the meta page: %w", err)
 	}
 	if header := parseHeader(page); header != (pageHeader{id: id, flags: metaPage}) {
-		return boltMeta{}, damagedPage(id, "it does not begin as a meta page: %+v", header)
+		return boltMeta{}, damagedPage(id, "invalid meta page header: %+v", header)
 	}
 	meta := parseMeta(page[pageHeaderBytes:])
 	return meta, meta.check(id)
@@ -50,17 +50,17 @@ func readMeta(file io.ReaderAt, id uint64, at int64) (boltMeta, error) {
 func (m boltMeta) check(id uint64) error {
 	switch {
 	case m.magic != boltMagic:
-		return damagedPage(id, "the meta page has the magic number %#x, not %#x", m.magic, uint32(boltMagic))
+		return damagedPage(id, "meta page has magic number %#x, expected %#x", m.magic, uint32(boltMagic))
 	case m.sum != m.expected:
-		return damagedPage(id, "the checksum of the meta page is wrong")
+		return damagedPage(id, "meta page checksum mismatch")
 	case m.version != boltVersion:
-		return damagedPage(id, "the meta page has version %d, not %d", m.version, boltVersion)
+		return damagedPage(id, "meta page has version %d, expected %d", m.version, boltVersion)
 	case m.pageBytes < minPageBytes || m.pageBytes > maxPageBytes || m.pageBytes&(m.pageBytes-1) != 0:
-		return damagedPage(id, "the meta page says that pages have %d bytes", m.pageBytes)
+		return damagedPage(id, "meta page has invalid page size %d", m.pageBytes)
 	case m.flags != 0:
-		return damagedPage(id, "the meta page has the flags %#x", m.flags)
+		return damagedPage(id, "meta page has invalid flags %#x", m.flags)
 	case m.transaction%2 != id:
-		return damagedPage(id, "the meta page is that of transaction %d, which is in the other one", m.transaction)
+		return damagedPage(id, "transaction %d belongs in the other meta page", m.transaction)
 	}
 	return nil
 }
@@ -81,14 +81,14 @@ func newestMeta(file io.ReaderAt) (boltMeta, error) {
 		return boltMeta{}, err
 	}
 	if one.pageBytes != zero.pageBytes {
-		return boltMeta{}, damagedPage(1, "pages have %d bytes, and %d in page 0", one.pageBytes, zero.pageBytes)
+		return boltMeta{}, damagedPage(1, "page size is %d, but %d in page 0", one.pageBytes, zero.pageBytes)
 	}
 	older, newer := zero, one
 	if zero.transaction > one.transaction {
 		older, newer = one, zero
 	}
 	if newer.transaction != older.transaction+1 {
-		return boltMeta{}, damagedPage(older.transaction%2, "the meta page is of transaction %d, and the other one of %d", older.transaction, newer.transaction)
+		return boltMeta{}, damagedPage(older.transaction%2, "meta pages have non-consecutive transactions %d and %d", older.transaction, newer.transaction)
 	}
 	return newer, nil
 }
@@ -104,7 +104,7 @@ func (c *boltCheck) visitFreelist() error {
 		return err
 	}
 	if n.flags != freelistPage {
-		return damagedPage(n.page, "flags %#x are not a freelist's", n.flags)
+		return damagedPage(n.page, "flags %#x are invalid for a freelist page", n.flags)
 	}
 	return c.visitFree(&n)
 }
@@ -119,7 +119,7 @@ func (c *boltCheck) visitFree(n *node) error {
 		at, count = at+8, binary.NativeEndian.Uint64(raw)
 	}
 	if count > uint64(n.end-at)/8 {
-		return damagedPage(n.page, "it has no room for %d free pages", count)
+		return damagedPage(n.page, "freelist is too small for %d free pages", count)
 	}
 	for ; count > 0; at, count = at+8, count-1 {
 		raw, err := c.read(n, at, 8)

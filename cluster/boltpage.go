@@ -117,10 +117,10 @@ func (c *boltCheck) read(n *node, at, count int64) ([]byte, error) {
 		return part, nil
 	}
 	if at+count > n.end {
-		return nil, damagedPage(n.page, "it ends before byte %d", at+count-n.at)
+		return nil, damagedPage(n.page, "page ends before byte %d", at+count-n.at)
 	}
 	if err := l.tail.fill(c.file, at, min(n.end-at, max(count, keyWindowBytes))); err != nil {
-		return nil, damagedPage(n.page, "it cannot be read: %w", err)
+		return nil, damagedPage(n.page, "read failed: %w", err)
 	}
 	return l.tail.part(at, count), nil
 }

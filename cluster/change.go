@@ -172,7 +172,7 @@ func (n *Node) askChange(ctx context.Context, leader string, c change) (changed,
 	}
 	var result changed
 	if err := json.Unmarshal(response, &result); err != nil {
-		return changed{}, fmt.Errorf("%w: the leader's answer: %w", ErrCorrupt, err)
+		return changed{}, fmt.Errorf("%w: decoding the leader's response: %w", ErrCorrupt, err)
 	}
 	return result, nil
 }
@@ -180,7 +180,7 @@ func (n *Node) askChange(ctx context.Context, leader string, c change) (changed,
 // serveChange makes the changes that other members ask for.
 func (n *Node) serveChange(ctx context.Context, from string, body []byte) ([]byte, error) {
 	if !n.members.has(from) {
-		return nil, fmt.Errorf("%q is no member", from)
+		return nil, fmt.Errorf("%q is not a member", from)
 	}
 	var c change
 	if err := json.Unmarshal(body, &c); err != nil {
@@ -247,7 +247,7 @@ func (n *Node) makeSo(ctx context.Context, c change) error {
 		if err := n.commitStep(ctx, index, next); err != nil {
 			return err
 		}
-		n.log.Info("members changed", "change", c.Action, "member", c.Member, "address", c.Address)
+		n.log.Info("membership changed", "change", c.Action, "member", c.Member, "address", c.Address)
 	}
 }
 
@@ -258,7 +258,7 @@ func (n *Node) confirmMembers(ctx context.Context, index uint64) error {
 		return err
 	}
 	if _, now, _ := n.members.committed(); now != index {
-		return errors.New("the members have changed meanwhile")
+		return errors.New("membership changed concurrently")
 	}
 	return nil
 }

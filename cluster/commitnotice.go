@@ -147,7 +147,7 @@ func (n *Node) announceTo(member string) *announcer {
 		ctx, cancel := context.WithTimeout(ctx, n.cfg.HeartbeatTimeout)
 		defer cancel()
 		if _, err := n.transport.Call(ctx, member, kindCommitted, encodeNumbers(news.index, news.term)); err != nil {
-			n.log.Debug("commit notice not delivered", "member", member, "error", err)
+			n.log.Debug("failed to send commit notification", "member", member, "error", err)
 		}
 	}}
 }

@@ -243,10 +243,10 @@ func (c Config) Validate() error {
 	c = c.withDefaults()
 	problems := append(c.peerProblems(), c.joinProblems()...)
 	if c.Dir == "" && c.Tune == nil {
-		problems = append(problems, errors.New("field Dir is empty"))
+		problems = append(problems, errors.New("field Dir is empty; set it to the data directory"))
 	}
 	if c.HeartbeatTimeout < raftTimeoutMin {
-		problems = append(problems, fmt.Errorf("HeartbeatTimeout is %v, the least is %v", c.HeartbeatTimeout, raftTimeoutMin))
+		problems = append(problems, fmt.Errorf("HeartbeatTimeout is %v, the minimum is %v", c.HeartbeatTimeout, raftTimeoutMin))
 	}
 	if c.ElectionTimeout < c.HeartbeatTimeout {
 		problems = append(problems, fmt.Errorf("ElectionTimeout %v is less than HeartbeatTimeout %v", c.ElectionTimeout, c.HeartbeatTimeout))
@@ -270,7 +270,7 @@ const clusterNameMax = transport.MaxNameBytes - 32
 func (c Config) peerProblems() []error {
 	var problems []error
 	if !utf8.ValidString(c.Cluster) {
-		problems = append(problems, fmt.Errorf("field Cluster %q is not UTF-8", c.Cluster))
+		problems = append(problems, fmt.Errorf("field Cluster %q is not valid UTF-8", c.Cluster))
 	}
 	if len(c.Cluster) > clusterNameMax {
 		problems = append(problems, fmt.Errorf("field Cluster has %d bytes, the limit is %d", len(c.Cluster), clusterNameMax))
@@ -284,11 +284,11 @@ func (c Config) peerProblems() []error {
 			problems = append(problems, fmt.Errorf("peer %w", err))
 		}
 		if seen[peer.ID] {
-			problems = append(problems, fmt.Errorf("peer %q is there twice", peer.ID))
+			problems = append(problems, fmt.Errorf("peer %q is listed twice", peer.ID))
 		}
 		seen[peer.ID] = true
 		if former, taken := at[peer.Address]; taken && peer.ID != former {
-			problems = append(problems, fmt.Errorf("peers %q and %q have one address, %s", former, peer.ID, peer.Address))
+			problems = append(problems, fmt.Errorf("peers %q and %q have the same address %s", former, peer.ID, peer.Address))
 		}
 		at[peer.Address] = peer.ID
 		if err := checkAddress(peer.Address); err != nil {
@@ -311,7 +311,7 @@ func (c Config) joinProblems() []error {
 		problems = append(problems, fmt.Errorf("field Advertise: %w", err))
 	}
 	if c.JoinToken == "" {
-		problems = append(problems, errors.New("field JoinToken is empty, and Join needs that of the cluster"))
+		problems = append(problems, errors.New("field JoinToken is empty; joining requires the cluster's token"))
 	}
 	for _, address := range c.Join {
 		if err := checkAddress(address); err != nil {
@@ -323,10 +323,10 @@ func (c Config) joinProblems() []error {
 
 func checkID(id string) error {
 	if !utf8.ValidString(id) {
-		return fmt.Errorf("id %q is not UTF-8", id)
+		return fmt.Errorf("id %q is not valid UTF-8", id)
 	}
 	if id == "" || len(id) > transport.MaxNameBytes {
-		return fmt.Errorf("id %q has %d bytes, allowed are 1 to %d", id, len(id), transport.MaxNameBytes)
+		return fmt.Errorf("id %q has %d bytes, must have 1 to %d", id, len(id), transport.MaxNameBytes)
 	}
 	return nil
 }
@@ -338,7 +338,7 @@ func checkAddress(address string) error {
 		return fmt.Errorf("address %q is not host:port", address)
 	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		return fmt.Errorf("address %q names no host that others can dial; give the address that they reach it at, and Listen for where it listens", address)
+		return fmt.Errorf("address %q has no host that other members can dial; give a reachable address, and set Listen to bind to all interfaces", address)
 	}
 	return nil
 }

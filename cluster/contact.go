@@ -62,7 +62,7 @@ func (c *contacts) note(id raft.ServerID, index uint64, err error) {
 		return
 	}
 	if member.told {
-		c.log.Info("member answers again", "member", string(id), "after", time.Since(member.failing).Round(time.Millisecond))
+		c.log.Info("member is reachable again", "member", string(id), "after", time.Since(member.failing).Round(time.Millisecond))
 	}
 	member.answered, member.failing, member.told = time.Now(), time.Time{}, false
 	if index > 0 {
@@ -79,7 +79,7 @@ func (c *contacts) missed(id raft.ServerID, member *contact, err error) {
 	}
 	if !member.told && time.Since(member.failing) >= c.patience {
 		member.told = true
-		c.log.Warn("member does not answer", "member", string(id), "error", err)
+		c.log.Warn("member is unreachable", "member", string(id), "error", err)
 	}
 }
 

@@ -29,7 +29,7 @@ func TestOutageDuringAFormerLeadershipIsForgotten(t *testing.T) {
 		outage()
 		c.note("b", 8, nil)
 		text := out.String()
-		if strings.Count(text, "member does not answer") != 2 || strings.Count(text, "member answers again") != 1 {
+		if strings.Count(text, "member is unreachable") != 2 || strings.Count(text, "member is reachable again") != 1 {
 			t.Errorf("the log says\n%s", text)
 		}
 	})

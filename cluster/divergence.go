@@ -57,7 +57,7 @@ func (n *Node) agreedCheckpoint(ctx context.Context, index uint64) fsm.Checkpoin
 	}
 	agreed, differ := agreement(noted, index)
 	if differ && agreed.Index == 0 {
-		n.log.Error("members have different states, and no majority agrees on one", "entry", index, "members", voters, "checkpoints", fmt.Sprint(noted))
+		n.log.Error("members have diverged, and no quorum agrees on one state", "entry", index, "members", voters, "checkpoints", fmt.Sprint(noted))
 	}
 	return agreed
 }

@@ -128,7 +128,7 @@ func TestMembersGoOnWhenNoMajorityAgrees(t *testing.T) {
 			}
 		}
 		v.stopAll()
-		if !strings.Contains(log.String(), "no majority agrees") {
+		if !strings.Contains(log.String(), "no quorum agrees") {
 			t.Errorf("the log says %q", log.String())
 		}
 	})

@@ -39,7 +39,7 @@ var (
 	// ErrLevel means that the call needs a higher feature level than the cluster
 	// has, because a member runs an older release or is unreachable. The message
 	// names the member.
-	ErrLevel = errors.New("not all members can read this yet")
+	ErrLevel = errors.New("not supported by all members yet")
 	// ErrBusy means that this node cannot accept writes: 65,536 writes or 64 MiB are
 	// already queued, its disk is full, or its Raft log was deleted. Retry later or
 	// on another node.
@@ -78,10 +78,10 @@ var ErrGivenUp = fsm.ErrGivenUp
 var (
 	// ErrMajority means that the change would lose the quorum: a majority of the
 	// resulting voters is not reachable and caught up.
-	ErrMajority = errors.New("it would cost the cluster its majority")
+	ErrMajority = errors.New("the change would lose the quorum")
 	// ErrJoinDenied means that the cluster rejected a join request because the
 	// cluster name or the join token is wrong. Open returns it.
-	ErrJoinDenied = errors.New("may not join")
+	ErrJoinDenied = errors.New("join denied")
 )
 
 // ErrRemoved means that this member was removed from the cluster. [Node.Err]
@@ -93,12 +93,12 @@ var ErrRemoved = errors.New("removed from the cluster")
 var (
 	// ErrInUse means that another node, in this or another process, has the data
 	// directory open.
-	ErrInUse = errors.New("data folder is in use")
+	ErrInUse = errors.New("data directory is in use")
 	// ErrAddressInUse means that the listen address is already in use.
 	ErrAddressInUse = transport.ErrAddressInUse
 	// ErrWrongIdentity means that the data directory belongs to another member ID or
 	// another cluster.
-	ErrWrongIdentity = errors.New("data folder belongs to another member")
+	ErrWrongIdentity = errors.New("data directory belongs to another member")
 	// ErrDiverged means that this member's state differs from the quorum's, which
 	// indicates a bug or a hardware fault. The node stops, Node.Err returns the
 	// error, and the state is saved in the subdirectory "diverged" for inspection.

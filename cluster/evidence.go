@@ -61,7 +61,7 @@ func (n *Node) keepEvidence() error {
 		err = n.writeState(filepath.Join(folder, evidenceState))
 	}
 	if err != nil {
-		return fmt.Errorf("keeping the state that differs: %w", err)
+		return fmt.Errorf("saving the diverged state: %w", err)
 	}
 	return nil
 }
@@ -86,7 +86,7 @@ func checkEvidence(dir string) error {
 		err = json.Unmarshal(content, &found)
 	}
 	if err != nil {
-		return fmt.Errorf("%w, and its report cannot be read: %w", ErrDiverged, err)
+		return fmt.Errorf("%w; cannot read the divergence report: %w", ErrDiverged, err)
 	}
-	return fmt.Errorf("%w, as entry %d has shown: %s has what it had; look at it, and then call 'node rejoin %s'", ErrDiverged, found.Entry, filepath.Dir(path), dir)
+	return fmt.Errorf("%w at log entry %d: the diverged state is saved in %s; inspect it, then run 'node rejoin %s'", ErrDiverged, found.Entry, filepath.Dir(path), dir)
 }

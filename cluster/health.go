@@ -9,19 +9,19 @@ import (
 func (n *Node) unready(s Status) error {
 	switch {
 	case s.Role == RoleStopped && s.Err != nil:
-		return fmt.Errorf("%w: it has stopped by itself: %v", ErrClosed, s.Err)
+		return fmt.Errorf("%w: it stopped after a failure: %v", ErrClosed, s.Err)
 	case s.Role == RoleStopped:
 		return ErrClosed
 	case n.room.gone.Load():
 		return fmt.Errorf("%w: %w", ErrNotReady, errLogRemoved)
 	case n.room.full.Load():
-		return fmt.Errorf("%w: %w: %d bytes are free, and %d needed", ErrNotReady, errDiskFull, s.DiskFree, n.cfg.DiskFull)
+		return fmt.Errorf("%w: %w (%d bytes free, %d required)", ErrNotReady, errDiskFull, s.DiskFree, n.cfg.DiskFull)
 	case s.Leader == "":
 		answering, voters := n.answering()
-		return fmt.Errorf("%w for %v: %d of %d voters answer, this one included, and %d are needed",
+		return fmt.Errorf("%w for %v: %d of %d voters are reachable, including this node; a quorum is %d",
 			ErrNoLeader, n.leadership.leaderless().Round(100*time.Millisecond), answering, voters, voters/2+1)
 	case !n.caughtUp.Load():
-		return fmt.Errorf("%w: it has yet to catch up with leader %s: entry %d is committed, as far as it knows, and %d is applied",
+		return fmt.Errorf("%w: catching up with leader %s: commit index is %d, applied index is %d",
 			ErrNotReady, s.Leader, s.CommitIndex, s.AppliedIndex)
 	}
 	return nil

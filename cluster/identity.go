@@ -65,7 +65,7 @@ func foundedBy(cfg Config, members []string) identity {
 // it has the log.
 func claimFolder(cfg Config) (identity, error) {
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
-		return identity{}, fmt.Errorf("data folder: %w", err)
+		return identity{}, fmt.Errorf("data directory: %w", err)
 	}
 	path := filepath.Join(cfg.Dir, identityFile)
 	content, err := os.ReadFile(path)
@@ -73,7 +73,7 @@ func claimFolder(cfg Config) (identity, error) {
 		return writeIdentity(path, newIdentity(cfg), cfg.Storage)
 	}
 	if err != nil {
-		return identity{}, fmt.Errorf("data folder: %w", err)
+		return identity{}, fmt.Errorf("data directory: %w", err)
 	}
 	found, err := parseIdentity(content)
 	if err != nil {
@@ -91,7 +91,7 @@ func claimFolder(cfg Config) (identity, error) {
 	logPath := filepath.Join(cfg.Dir, cfg.Storage.name())
 	log, err := os.Stat(logPath)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && log.Size() == 0 {
-		return identity{}, fmt.Errorf("%w: %s: %w, or Config.Storage is not the one it was made with", ErrCorrupt, logPath, errLogGone)
+		return identity{}, fmt.Errorf("%w: %s: %w, or Config.Storage differs from the one that created it", ErrCorrupt, logPath, errLogGone)
 	}
 	return found, nil
 }
@@ -122,20 +122,20 @@ func anew(path string, found, now identity) (identity, error) {
 
 // errLogGone is why a member does not start: it may have acknowledged what
 // nobody else has, and must not vote as if it had not.
-var errLogGone = errors.New("this member's log is gone")
+var errLogGone = errors.New("this member's Raft log is missing")
 
 func (i identity) check(cfg Config) error {
 	if i.Format != identityFormat {
-		return fmt.Errorf("%w: data folder %s has format %d", ErrVersion, cfg.Dir, i.Format)
+		return fmt.Errorf("%w: data directory %s has format %d", ErrVersion, cfg.Dir, i.Format)
 	}
 	if i.ID != cfg.ID || i.Cluster != cfg.Cluster {
-		return fmt.Errorf("%w: %s is that of member %q of cluster %q, and this is %q of %q", ErrWrongIdentity, cfg.Dir, i.ID, i.Cluster, cfg.ID, cfg.Cluster)
+		return fmt.Errorf("%w: %s belongs to member %q of cluster %q, but the configuration is for %q of %q", ErrWrongIdentity, cfg.Dir, i.ID, i.Cluster, cfg.ID, cfg.Cluster)
 	}
 	if i.Removed {
-		return fmt.Errorf("%w: %s is that of %q, which is no member any more: give it an empty folder and Join to come back", ErrRemoved, cfg.Dir, i.ID)
+		return fmt.Errorf("%w: %s belongs to %q, which is no longer a member; to add it again, join with an empty data directory", ErrRemoved, cfg.Dir, i.ID)
 	}
 	if i.Formed && i.ClusterID != foundedBy(cfg, i.Members).ClusterID {
-		return fmt.Errorf("%w: %s: cluster_id %q is not that of these members", ErrCorrupt, filepath.Join(cfg.Dir, identityFile), i.ClusterID)
+		return fmt.Errorf("%w: %s: cluster_id %q does not match the initial members", ErrCorrupt, filepath.Join(cfg.Dir, identityFile), i.ClusterID)
 	}
 	return nil
 }
@@ -146,7 +146,7 @@ func (i identity) check(cfg Config) error {
 func writeIdentity(path string, i identity, storage *Storage) (identity, error) {
 	for _, log := range []string{logFile, storage.name()} {
 		if _, err := os.Stat(filepath.Join(filepath.Dir(path), log)); err == nil {
-			return identity{}, fmt.Errorf("%w: %s has the log %s, but no %s", ErrCorrupt, filepath.Dir(path), log, identityFile)
+			return identity{}, fmt.Errorf("%w: %s has the Raft log %s, but no %s", ErrCorrupt, filepath.Dir(path), log, identityFile)
 		}
 	}
 	return i, i.write(path)
@@ -201,7 +201,7 @@ func (i identity) write(path string) error {
 		return fmt.Errorf("identity: %w", err)
 	}
 	if err := writeDurably(path, append(content, '\n')); err != nil {
-		return fmt.Errorf("data folder: %w", err)
+		return fmt.Errorf("data directory: %w", err)
 	}
 	return nil
 }

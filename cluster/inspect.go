@@ -120,7 +120,7 @@ func (f *Folder) readIdentity(dir string, storage *Storage) error {
 	content, err := os.ReadFile(filepath.Join(dir, identityFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		if _, noLog := os.Stat(filepath.Join(dir, storage.name())); noLog != nil {
-			return fmt.Errorf("%s is no data folder: %w", dir, noLog)
+			return fmt.Errorf("%s is not a data directory: %w", dir, noLog)
 		}
 	}
 	if err != nil {
@@ -256,7 +256,7 @@ func (f *Folder) readEntries(store raft.LogStore, machine *fsm.Machine, entry fu
 	}
 	whole := f.First <= f.snapshotEnd()+1
 	if !whole {
-		f.damaged(fmt.Errorf("%w: the log begins with entry %d, and the newest snapshot that can be read ends with %d", ErrCorrupt, f.First, f.snapshotEnd()))
+		f.damaged(fmt.Errorf("%w: the log starts at entry %d, but the newest readable snapshot ends at %d", ErrCorrupt, f.First, f.snapshotEnd()))
 	}
 	for index := f.First; index <= f.Last; index++ {
 		log, read := readEntry(store, index)

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-var errTaking = errors.New("this member is taking a snapshot of its own")
+var errTaking = errors.New("this member is busy taking its own snapshot")
 
 // install answers a snapshot of the leader. One that is not installed is read to its end on
 // a goroutine of skipping, so that other messages go on.

@@ -52,7 +52,7 @@ func (n *Node) join(ctx context.Context) error {
 			}
 		}
 		if first {
-			n.log.Warn("cannot join yet, and tries again", "addresses", addresses, "error", err)
+			n.log.Warn("failed to join the cluster; retrying", "addresses", addresses, "error", err)
 		}
 		select {
 		case <-time.After(joinPause):
@@ -68,7 +68,7 @@ func (n *Node) joinAddresses(ctx context.Context) ([]string, error) {
 	}
 	found, err := n.cfg.Discover(ctx)
 	if found = append(found, n.cfg.Join...); len(found) == 0 && err == nil {
-		err = errors.New("Config.Discover has found no address")
+		err = errors.New("Config.Discover returned no addresses")
 	}
 	return found, err
 }
@@ -87,7 +87,7 @@ func (n *Node) apply(ctx context.Context, address string, member bool) (admissio
 	}
 	var answer admission
 	if err := json.Unmarshal(response, &answer); err != nil {
-		return admission{}, fmt.Errorf("%w: the answer of %s: %w", ErrCorrupt, address, err)
+		return admission{}, fmt.Errorf("%w: decoding the response from %s: %w", ErrCorrupt, address, err)
 	}
 	return answer, answer.err()
 }
@@ -99,7 +99,7 @@ const joinPatience = 15 * time.Second
 // enter takes over what the cluster has said.
 func (n *Node) enter(by admission) error {
 	if len(by.Founders) == 0 || by.Term == 0 || by.Leader == "" {
-		return fmt.Errorf("%w: the answer to a new member lacks the cluster's founders or its leader", ErrCorrupt)
+		return fmt.Errorf("%w: the join response lacks the initial members or the leader", ErrCorrupt)
 	}
 	n.admission = &by
 	n.identity = foundedBy(n.cfg, by.Founders)
@@ -142,7 +142,7 @@ func (n *Node) serveJoin(ctx context.Context, from string, body []byte) ([]byte,
 		return nil, err
 	}
 	if err := n.checkApplication(from, a); err != nil {
-		n.log.Warn("an instance may not join", "id", from, "error", err)
+		n.log.Warn("rejected join request", "id", from, "error", err)
 		return json.Marshal(admission{changed: changed{Refusal: refusalOf(err), Text: err.Error()}})
 	}
 	if a.Member {
@@ -178,13 +178,13 @@ func (n *Node) checkApplication(from string, a application) error {
 	given, want := sha256.Sum256([]byte(a.Token)), sha256.Sum256([]byte(n.cfg.JoinToken))
 	switch {
 	case a.Cluster != n.cfg.Cluster:
-		return fmt.Errorf("%w: this is the cluster %q, not %q", ErrJoinDenied, n.cfg.Cluster, a.Cluster)
+		return fmt.Errorf("%w: this is cluster %q, not %q", ErrJoinDenied, n.cfg.Cluster, a.Cluster)
 	case n.cfg.JoinToken == "":
-		return fmt.Errorf("%w: member %q admits nobody, since it has no JoinToken", ErrJoinDenied, n.cfg.ID)
+		return fmt.Errorf("%w: member %q has no JoinToken and accepts no join requests", ErrJoinDenied, n.cfg.ID)
 	case subtle.ConstantTimeCompare(given[:], want[:]) != 1:
-		return fmt.Errorf("%w: the JoinToken is not that of the cluster", ErrJoinDenied)
+		return fmt.Errorf("%w: JoinToken does not match the cluster's", ErrJoinDenied)
 	case from != a.ID:
-		return fmt.Errorf("%w: the application of %q is for %q", ErrInvalid, from, a.ID)
+		return fmt.Errorf("%w: peer %q sent a join request for %q", ErrInvalid, from, a.ID)
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 // heartbeats go on (hashicorp/raft#503).
 const diskPatience = 20 * time.Second
 
-var errDiskHangs = fmt.Errorf("a write has not ended for %v: the disk hangs", diskPatience)
+var errDiskHangs = fmt.Errorf("disk is hung: a write has not completed in %v", diskPatience)
 
 // latch makes the first failed write of a store final: what a failed fsync has
 // left on disk cannot be known before it is read back, at the next start. A
@@ -56,7 +56,7 @@ func (l *latch) close(cause error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.err == nil {
-		l.mu.err = fmt.Errorf("the store failed and is not used again before a restart: %w", cause)
+		l.mu.err = fmt.Errorf("storage failed and is disabled until restart: %w", cause)
 		l.mu.closed.fire()
 		l.failed(l.mu.err)
 	}

@@ -87,7 +87,7 @@ func (l *leadership) run(ctx context.Context, spawn func(func())) {
 		case <-alone.C:
 			if leader, _, _ := l.current(); leader == "" {
 				answering, voters := l.answering()
-				l.log.Warn("no leader: a majority of the voters is needed", "answering", answering, "voters", voters)
+				l.log.Warn("no leader: an election needs a quorum of the voters", "answering", answering, "voters", voters)
 			}
 		case won := <-l.elected:
 			l.endReign()
@@ -122,7 +122,7 @@ func (l *leadership) refresh() bool {
 	l.changeTenure()
 	if id != "" {
 		l.leaders.Add(1)
-		l.log.Info("leader is known", "leader", string(id))
+		l.log.Info("new leader", "leader", string(id))
 	}
 	return true
 }

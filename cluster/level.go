@@ -78,7 +78,7 @@ func (n *Node) awaitLevel(ctx context.Context, level fsm.Level) error {
 			err = ended
 		}
 	}
-	return fmt.Errorf("%w: the cluster is at feature level %d until all members run a release that knows level %d: %w", ErrLevel, n.progress.now().Level, level, err)
+	return fmt.Errorf("%w: the cluster stays at feature level %d until all members support level %d: %w", ErrLevel, n.progress.now().Level, level, err)
 }
 
 // allKnowChanges refuses a change of the members while one that is to stay runs a release
@@ -91,7 +91,7 @@ func (n *Node) allKnowChanges(ctx context.Context, c change) error {
 	members, err := n.askLevels(ctx)
 	for _, member := range members {
 		if member.err == nil && member.level == 0 && (c.Action != actRemove || c.Member != member.id) {
-			return fmt.Errorf("%w: member %s runs a release that knows no changes of the members: upgrade it first", ErrLevel, member.id)
+			return fmt.Errorf("%w: member %s runs a release without membership changes; upgrade it first", ErrLevel, member.id)
 		}
 	}
 	return err
@@ -105,7 +105,7 @@ type memberLevel struct {
 	err   error
 }
 
-var errSilent = errors.New("does not answer")
+var errSilent = errors.New("is unreachable")
 
 // lacking returns why the members cannot be at a feature level, or nil. One that
 // does not know it goes before one that does not answer.
@@ -115,7 +115,7 @@ func lacking(members []memberLevel, level fsm.Level) error {
 		if member.err != nil {
 			silent = fmt.Errorf("member %s %w: %w", member.id, errSilent, member.err)
 		} else if member.level < level {
-			return fmt.Errorf("member %s does not", member.id)
+			return fmt.Errorf("member %s runs an older release", member.id)
 		}
 	}
 	return silent

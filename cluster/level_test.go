@@ -69,12 +69,12 @@ func TestWriteThatNeedsALevelNamesTheMemberThatDoesNotKnowIt(t *testing.T) {
 		v.leader()
 		began := time.Now()
 		err := v.nodes["a"].AwaitLevel(within(t, time.Minute), 1)
-		if !errors.Is(err, cluster.ErrLevel) || !strings.HasSuffix(err.Error(), "member b does not") || time.Since(began) > time.Second {
+		if !errors.Is(err, cluster.ErrLevel) || !strings.HasSuffix(err.Error(), "member b runs an older release") || time.Since(began) > time.Second {
 			t.Errorf("after %v: %v", time.Since(began), err)
 		}
 		v.stop("b")
 		err = v.nodes["a"].AwaitLevel(within(t, time.Minute), 1)
-		if !errors.Is(err, cluster.ErrLevel) || !strings.Contains(err.Error(), "member b does not answer") {
+		if !errors.Is(err, cluster.ErrLevel) || !strings.Contains(err.Error(), "member b is unreachable") {
 			t.Error(err)
 		}
 		delete(v.releases, "b")

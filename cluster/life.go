@@ -93,7 +93,7 @@ const MinSessionTTL = time.Second
 func Ephemeral(path tree.Path, ttl time.Duration) Op {
 	op := newOp(fsm.OpEphemeral, path, milliseconds(ttl))
 	if ttl < MinSessionTTL {
-		op.err = fmt.Errorf("%w: a session that may be silent for %v, the least is %v", ErrInvalid, ttl, MinSessionTTL)
+		op.err = fmt.Errorf("%w: session TTL is %v, the minimum is %v", ErrInvalid, ttl, MinSessionTTL)
 	}
 	return op
 }
@@ -116,7 +116,7 @@ func OnLeave(path tree.Path, ops ...Op) Op {
 		op.operation.Leave = append(op.operation.Leave, later.operation)
 		op.err = errors.Join(op.err, later.err)
 		if len(later.conditions) > 0 {
-			op.err = errors.Join(op.err, fmt.Errorf("%w: %v in OnLeave has conditions", ErrInvalid, later.operation.Kind))
+			op.err = errors.Join(op.err, fmt.Errorf("%w: %v in OnLeave cannot have conditions", ErrInvalid, later.operation.Kind))
 		}
 	}
 	return op

@@ -75,7 +75,7 @@ func (n *Node) fail(cause error) {
 		return
 	}
 	l.mu.err = cause
-	n.log.Error("member stops", "id", n.cfg.ID, "error", cause)
+	n.log.Error("member is stopping after a fatal error", "id", n.cfg.ID, "error", cause)
 	if l.mu.begun {
 		go n.stop() // ends with Done
 	}
@@ -130,7 +130,7 @@ func (n *Node) stop() {
 	n.life.mu.Unlock()
 	if first {
 		if err := n.teardown(); err != nil {
-			n.log.Error("member did not end cleanly", "error", err)
+			n.log.Error("member did not stop cleanly", "error", err)
 		}
 		n.log.Info("member stopped", "id", n.cfg.ID)
 		close(n.done)
@@ -185,7 +185,7 @@ func (n *Node) stopEngine() error {
 	case err := <-ended:
 		return err
 	case <-timer.C:
-		return errors.New("the engine does not end: it waits for its disk")
+		return errors.New("timed out waiting for Raft to shut down: it is blocked on disk I/O")
 	}
 }
 
@@ -203,7 +203,7 @@ func (n *Node) awaitAnswers() {
 	select {
 	case <-answered:
 	case <-timer.C:
-		n.log.Warn("the engine does not answer, and is shut down as it is")
+		n.log.Warn("timed out waiting for pending Raft operations; shutting down anyway")
 	}
 }
 

@@ -102,7 +102,7 @@ func checkEntries(store raft.LogStore, snapshot uint64) error {
 		return err
 	}
 	if last > snapshot && first > snapshot+1 {
-		return fmt.Errorf("%w: it begins with entry %d, and the newest snapshot ends with %d", ErrCorrupt, first, snapshot)
+		return fmt.Errorf("%w: the log starts at entry %d, but the newest snapshot ends at %d", ErrCorrupt, first, snapshot)
 	}
 	for index := first; last > 0 && index <= last; index++ {
 		if err := checkEntry(store, index); err != nil {

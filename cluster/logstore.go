@@ -107,7 +107,7 @@ func (s *logStore) GetLog(index uint64, entry *raft.Log) error {
 		if !s.hasHole(index) {
 			return err
 		}
-		err = fmt.Errorf("%w: it is missing from the middle of the log", ErrCorrupt)
+		err = fmt.Errorf("%w: entry is missing from the middle of the log", ErrCorrupt)
 	}
 	if err == nil {
 		err = unsealEntry(index, entry)

@@ -119,6 +119,6 @@ func (m Map[T]) item(t *tree.Tree) (tree.Item, error) {
 }
 
 func (m Map[T]) wrongKind(operation string, revision uint64, kind tree.Kind) error {
-	err := fmt.Errorf("%w: a map is an object, and this is of kind %v", ErrWrongKind, kind)
+	err := fmt.Errorf("%w: a Map requires an object, found %v", ErrWrongKind, kind)
 	return &Error{Operation: operation, Path: m.Path(), Revision: revision, Err: err}
 }

@@ -25,7 +25,7 @@ func (s *mappedStore) use(call func() error) (err error) {
 		return *fault
 	}
 	if cause := catchFaults(func() error { err = call(); return nil }); cause != nil {
-		fault := fmt.Errorf("%s cannot be read, since the disk fails or the file was changed: %w", s.path, cause)
+		fault := fmt.Errorf("cannot read %s: the disk is failing or the file was modified: %w", s.path, cause)
 		s.fault.Store(&fault)
 		return fault
 	}

@@ -112,7 +112,7 @@ func (n *Node) DemoteMember(ctx context.Context, id string) error {
 // promotion remains. It fails with [ErrInvalid] if the two IDs are equal.
 func (n *Node) ReplaceMember(ctx context.Context, old, successor string) error {
 	if old == successor {
-		return &Error{Operation: "replace member", Err: fmt.Errorf("%w: %q cannot be its own successor", ErrInvalid, old)}
+		return &Error{Operation: "replace member", Err: fmt.Errorf("%w: cannot replace member %q with itself", ErrInvalid, old)}
 	}
 	if err := n.PromoteMember(ctx, successor); err != nil {
 		return err

@@ -140,10 +140,10 @@ func TestJoiningIsDenied(t *testing.T) {
 			want error
 			text string
 		}{
-			"with a wrong token":   {func(cfg *cluster.Config) { cfg.JoinToken = "a guess" }, cluster.ErrJoinDenied, "JoinToken is not that"},
+			"with a wrong token":   {func(cfg *cluster.Config) { cfg.JoinToken = "a guess" }, cluster.ErrJoinDenied, "JoinToken does not match"},
 			"to another cluster":   {func(cfg *cluster.Config) { cfg.Cluster = "blue" }, cluster.ErrJoinDenied, `"gstate", not "blue"`},
 			"as a voter":           {func(cfg *cluster.Config) { cfg.ID = "b" }, cluster.ErrExists, "remove the member first"},
-			"at another's address": {func(cfg *cluster.Config) { cfg.Advertise = "b:7000" }, cluster.ErrInvalid, `that of the member "b"`},
+			"at another's address": {func(cfg *cluster.Config) { cfg.Advertise = "b:7000" }, cluster.ErrInvalid, `already used by member "b"`},
 		} {
 			cfg := cluster.Config{
 				ID: "d", Advertise: "d:7000", Listen: "d:7000", Join: []string{"a:7000"}, JoinToken: joinToken,

@@ -329,7 +329,7 @@ func TestFolderOfAnotherClusterDoesNotJoin(t *testing.T) {
 			node.Close()
 		}
 		v.awaitMembers("a* b* c*")
-		if !strings.Contains(log.String(), "leads to another cluster") {
+		if !strings.Contains(log.String(), "belongs to a different cluster") {
 			t.Errorf("the log says %q", log.String())
 		}
 	})

@@ -79,17 +79,17 @@ func encodeForwarded(result proposed, err error) []byte {
 
 func decodeForwarded(body []byte) (proposed, error) {
 	if len(body) == 0 {
-		return proposed{}, fmt.Errorf("%w: the leader's answer is empty", ErrCorrupt)
+		return proposed{}, fmt.Errorf("%w: empty response from the leader", ErrCorrupt)
 	}
 	status, rest := body[0], body[1:]
 	switch status {
 	case forwardOK:
 	case forwardRefused:
-		return proposed{}, certainError{fmt.Errorf("the leader refused: %s", rest)}
+		return proposed{}, certainError{fmt.Errorf("rejected by the leader: %s", rest)}
 	case forwardUnknown:
-		return proposed{}, fmt.Errorf("the leader cannot tell: %s", rest)
+		return proposed{}, fmt.Errorf("the leader could not confirm the commit: %s", rest)
 	default:
-		return proposed{}, fmt.Errorf("%w: the leader's answer has status %d", ErrCorrupt, status)
+		return proposed{}, fmt.Errorf("%w: unknown status %d in the leader's response", ErrCorrupt, status)
 	}
 	var result proposed
 	rest, err := consumeNumbers(rest, &result.index, &result.term)
@@ -113,7 +113,7 @@ func encodeNumbers(numbers ...uint64) []byte {
 func decodeNumbers(body []byte, numbers ...*uint64) error {
 	rest, err := consumeNumbers(body, numbers...)
 	if err == nil && len(rest) > 0 {
-		err = fmt.Errorf("%w: a member's message has %d bytes too many", ErrCorrupt, len(rest))
+		err = fmt.Errorf("%w: peer message has %d trailing bytes", ErrCorrupt, len(rest))
 	}
 	return err
 }
@@ -124,7 +124,7 @@ func consumeNumbers(body []byte, numbers ...*uint64) (rest []byte, err error) {
 	for _, number := range numbers {
 		value, size := binary.Uvarint(body)
 		if size <= 0 || size > 1 && body[size-1] == 0 {
-			return nil, fmt.Errorf("%w: a member's message has no number where one must be", ErrCorrupt)
+			return nil, fmt.Errorf("%w: peer message has a missing or malformed number", ErrCorrupt)
 		}
 		*number, body = value, body[size:]
 	}

@@ -242,7 +242,7 @@ func TestNodeThatIsNotReadySaysWhy(t *testing.T) {
 		v.net.Isolate(leader)
 		time.Sleep(20 * time.Second)
 		why := node.Status().NotReady
-		if !errors.Is(why, cluster.ErrNoLeader) || !strings.Contains(why.Error(), "1 of 3 voters answer, this one included, and 2 are needed") {
+		if !errors.Is(why, cluster.ErrNoLeader) || !strings.Contains(why.Error(), "1 of 3 voters are reachable, including this node; a quorum is 2") {
 			t.Errorf("one that is cut off: %v", why)
 		}
 		v.net.HealAll()
@@ -256,7 +256,7 @@ func TestNodeThatIsNotReadySaysWhy(t *testing.T) {
 		}
 		alone := v.start(leader)
 		time.Sleep(3 * time.Second)
-		if why := alone.Status().NotReady; why == nil || !strings.Contains(why.Error(), "1 of 3 voters answer") {
+		if why := alone.Status().NotReady; why == nil || !strings.Contains(why.Error(), "1 of 3 voters are reachable") {
 			t.Errorf("one that has never heard of the others: %v", why)
 		}
 	})

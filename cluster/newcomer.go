@@ -135,7 +135,7 @@ func (n *Node) serveLog(_ context.Context, from string, _ []byte) ([]byte, error
 
 // comeBack lets a newcomer take part in a cluster that is formed.
 func (n *Node) comeBack(ctx context.Context) {
-	n.log.Warn("the cluster has a log, and this member has none: it takes part when a majority of the others answers")
+	n.log.Warn("this member has no Raft log, but the cluster exists; waiting for a quorum of the other voters to readmit it")
 	renewed, err := n.renew(ctx, n.others())
 	if err == nil {
 		err = renewed.vote(n.stores.stable)
@@ -152,5 +152,5 @@ func (n *Node) comeBack(ctx context.Context) {
 		return
 	}
 	n.members.admit()
-	n.log.Info("takes part, and gets the log of the others", "leader", renewed.Leader)
+	n.log.Info("readmitted to the cluster; catching up from the leader", "leader", renewed.Leader)
 }

@@ -170,7 +170,7 @@ func (n *Node) openFolder(engine *Engine) (err error) {
 		n.identity, err = claimFolder(n.cfg)
 		err = cmp.Or(err, checkEvidence(n.cfg.Dir))
 	} else if !engine.ownStores() {
-		err = fmt.Errorf("%w configuration: Dir is empty, and Tune has not given all stores", ErrInvalid)
+		err = fmt.Errorf("%w configuration: Dir is empty, and Tune did not supply all three stores", ErrInvalid)
 	}
 	if err != nil {
 		return err
@@ -213,7 +213,7 @@ func (n *Node) startRaft(engine *Engine) error {
 		return started != nil && started.State() == raft.Leader
 	}
 	if err := n.form(cfg); err != nil {
-		return fmt.Errorf("forming the cluster: %w", err)
+		return fmt.Errorf("bootstrapping the cluster: %w", err)
 	}
 	if err := n.classify(); err != nil {
 		return err
@@ -233,7 +233,7 @@ func (n *Node) startRaft(engine *Engine) error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("starting from the data folder: %w", cmp.Or(n.Err(), err))
+		return fmt.Errorf("starting from the data directory: %w", cmp.Or(n.Err(), err))
 	}
 	n.members.engine.Store(n.raft)
 	return n.electLone()

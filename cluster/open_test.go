@@ -70,7 +70,7 @@ func TestConfigurationErrorsAreAllReportedAtOnce(t *testing.T) {
 	if !errors.Is(err, cluster.ErrInvalid) {
 		t.Fatalf("%v, want ErrInvalid", err)
 	}
-	for _, part := range []string{`"d" is not in Peers`, `"a" is there twice`, `peers "a" and "c" have one address`, `"localhost" is not host:port`, `"0.0.0.0:7002" names no host`, `peer id ""`, "Dir is empty", "HeartbeatTimeout is 1ms", "ElectionTimeout 1µs"} {
+	for _, part := range []string{`"d" is not in Peers`, `"a" is listed twice`, `peers "a" and "c" have the same address`, `"localhost" is not host:port`, `"0.0.0.0:7002" has no host`, `peer id ""`, "Dir is empty", "HeartbeatTimeout is 1ms", "ElectionTimeout 1µs"} {
 		if !strings.Contains(err.Error(), part) {
 			t.Errorf("the error does not say %q:\n%v", part, err)
 		}
@@ -153,11 +153,11 @@ func TestOpenRefuses(t *testing.T) {
 		"a log that has become empty": {func(t *testing.T, cfg *cluster.Config) {
 			written(t, *cfg, 1)
 			truncate(t, filepath.Join(cfg.Dir, "raft.db"), 1<<40)
-		}, cluster.ErrCorrupt, "log is gone"},
+		}, cluster.ErrCorrupt, "log is missing"},
 		"a log that is missing": {func(t *testing.T, cfg *cluster.Config) {
 			written(t, *cfg, 1)
 			remove(t, cfg.Dir, "raft.db")
-		}, cluster.ErrCorrupt, "log is gone"},
+		}, cluster.ErrCorrupt, "log is missing"},
 		"an entry with a flipped bit": {func(t *testing.T, cfg *cluster.Config) {
 			written(t, *cfg, 3)
 			flip(t, filepath.Join(cfg.Dir, "raft.db"), "xxxxxxxxxxxxxxxx")
@@ -165,7 +165,7 @@ func TestOpenRefuses(t *testing.T) {
 		"a log whose first entries are missing": {func(t *testing.T, cfg *cluster.Config) {
 			written(t, *cfg, 3)
 			forget(t, filepath.Join(cfg.Dir, "raft.db"), 1, 2)
-		}, cluster.ErrCorrupt, "begins with entry 3"},
+		}, cluster.ErrCorrupt, "starts at entry 3"},
 		"only damaged snapshots": {func(t *testing.T, cfg *cluster.Config) {
 			snapshotted(t, *cfg)
 			spoilSnapshots(t, *cfg, func(file string) { flip(t, file, "xxxxxxxxxxxxxxxx") })
@@ -470,7 +470,7 @@ func TestMemberThatHasVotedAndLostItsLogIsNotFormedAnew(t *testing.T) {
 	if err == nil {
 		node.Close()
 	}
-	if !errors.Is(err, cluster.ErrCorrupt) || !strings.Contains(err.Error(), "log is gone") {
+	if !errors.Is(err, cluster.ErrCorrupt) || !strings.Contains(err.Error(), "log is missing") {
 		t.Errorf("%v, want ErrCorrupt", err)
 	}
 }

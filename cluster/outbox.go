@@ -181,7 +181,7 @@ func (o *outbox) enqueue(w *write) error {
 		return fmt.Errorf("%w: %w", ErrBusy, err)
 	}
 	if len(o.mu.queue) >= queuedWrites || o.mu.bytes+len(w.body) > queuedBytes {
-		return fmt.Errorf("%w: too many writes are waiting: %d writes of %d bytes, the limits are %d and %d", ErrBusy, len(o.mu.queue), o.mu.bytes, queuedWrites, queuedBytes)
+		return fmt.Errorf("%w: write queue is full: %d writes and %d bytes are queued, the limits are %d and %d; retry later", ErrBusy, len(o.mu.queue), o.mu.bytes, queuedWrites, queuedBytes)
 	}
 	o.mu.queue = append(o.mu.queue, w)
 	o.mu.bytes += len(w.body)

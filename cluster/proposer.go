@@ -132,7 +132,7 @@ func (p *proposer) run(ctx context.Context) {
 	}
 }
 
-var errHeld = certainError{errors.New("the leader is handing over, or can store nothing")}
+var errHeld = certainError{errors.New("the leader is transferring leadership or cannot store entries")}
 
 // hold refuses all proposals until release is called. It returns when those before are
 // answered, its patience is over, or ctx ends.

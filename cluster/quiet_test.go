@@ -62,20 +62,20 @@ func TestLogTellsOfAnOutageOnce(t *testing.T) {
 
 		v.stop(first)
 		time.Sleep(20 * time.Minute)
-		says(leader, "WARN member does not answer")
+		says(leader, "WARN member is unreachable")
 		says(second)
 		v.start(first)
 		time.Sleep(time.Minute)
-		says(leader, "INFO member answers again")
+		says(leader, "INFO member is reachable again")
 		says(second)
 
 		v.stop(first)
 		v.stop(second)
 		time.Sleep(20 * time.Minute)
-		says(leader, "WARN member does not answer", "WARN member does not answer", "WARN no leader: a majority of the voters is needed")
+		says(leader, "WARN member is unreachable", "WARN member is unreachable", "WARN no leader: an election needs a quorum of the voters")
 		v.start(second)
 		time.Sleep(time.Minute)
-		if got := logs[leader].take(); len(got) == 0 || len(got) > 2 || got[len(got)-1] != "INFO leader is known" {
+		if got := logs[leader].take(); len(got) == 0 || len(got) > 2 || got[len(got)-1] != "INFO new leader" {
 			t.Errorf("when the majority is back, %s says %q", leader, got)
 		}
 	})
@@ -93,7 +93,7 @@ func TestMemberThatIsClosedDoesNotWarnOfItsAddress(t *testing.T) {
 		v.start(id)
 		v.leader()
 		v.stop(id)
-		if said := log.take(); slices.Contains(said, "WARN the cluster does not know yet where this member is") {
+		if said := log.take(); slices.Contains(said, "WARN failed to update this member's address in the cluster; retrying") {
 			t.Errorf("it says %q", said)
 		}
 	})
@@ -114,7 +114,7 @@ func TestFounderThatComesFirstIsNotTakenForOneThatLostItsDisk(t *testing.T) {
 		v.start("b")
 		v.start("c")
 		v.leader()
-		if said := strings.Join(log.take(), "\n"); strings.Contains(said, "this member has none") {
+		if said := strings.Join(log.take(), "\n"); strings.Contains(said, "this member has no Raft log") {
 			t.Errorf("they say:\n%s", said)
 		}
 	})

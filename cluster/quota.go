@@ -96,7 +96,7 @@ func (n *Node) watchQuotas(ctx context.Context) {
 			}
 			path := quota.Path.String()
 			if near[path] = true; !warned[path] {
-				n.log.Warn("quota is nearly taken", "path", path, "taken", fmt.Sprintf("%.0f%%", 100*quota.Share()))
+				n.log.Warn("quota is nearly full", "path", path, "taken", fmt.Sprintf("%.0f%%", 100*quota.Share()))
 			}
 		}
 		warned = near

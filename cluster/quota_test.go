@@ -65,7 +65,7 @@ func TestLogWarnsOnceOfAQuotaThatIsNearlyTaken(t *testing.T) {
 			time.Sleep(time.Minute)
 		}
 		v.stop("a")
-		if warnings := strings.Count(log.String(), "quota is nearly taken: path="); warnings != 2 {
+		if warnings := strings.Count(log.String(), "quota is nearly full: path="); warnings != 2 {
 			t.Errorf("%d warnings: %s", warnings, log.String())
 		}
 	})

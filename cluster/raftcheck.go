@@ -15,7 +15,7 @@ func checkAppend(message *raft.AppendEntriesRequest) error {
 	for i, entry := range message.Entries {
 		index := message.PrevLogEntry + 1 + uint64(i)
 		if entry == nil || entry.Index != index {
-			return fmt.Errorf("%w: the leader's message lacks entry %d", ErrCorrupt, index)
+			return fmt.Errorf("%w: AppendEntries request lacks entry %d", ErrCorrupt, index)
 		}
 		switch entry.Type {
 		case raft.LogCommand, raft.LogNoop, raft.LogBarrier:
@@ -24,7 +24,7 @@ func checkAppend(message *raft.AppendEntriesRequest) error {
 				return err
 			}
 		default:
-			return fmt.Errorf("%w: the leader's entry %d is of type %d", ErrCorrupt, index, entry.Type)
+			return fmt.Errorf("%w: entry %d from the leader has unknown type %d", ErrCorrupt, index, entry.Type)
 		}
 	}
 	return nil
@@ -34,7 +34,7 @@ func checkAppend(message *raft.AppendEntriesRequest) error {
 func checkConfiguration(data []byte) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
-			err = fmt.Errorf("%w: the leader's list of the members: %v", ErrCorrupt, cause)
+			err = fmt.Errorf("%w: decoding the leader's membership configuration: %v", ErrCorrupt, cause)
 		}
 	}()
 	raft.DecodeConfiguration(data)

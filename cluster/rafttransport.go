@@ -150,7 +150,7 @@ func (t *raftTransport) admit(ctx context.Context, message any) error {
 	case *raft.TimeoutNowRequest:
 		if t.engine.Load().State() != raft.Follower {
 			// A candidate would go on storing changes of the members, and count votes as before.
-			return errors.New("this member leads, or stands for election already")
+			return errors.New("this member is already the leader or a candidate")
 		}
 		return t.mayStand() // else its new term would depose the leader for nothing
 	}

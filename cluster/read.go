@@ -22,7 +22,7 @@ func (n *Node) Tree() *tree.Tree { return n.progress.state.Load().Tree }
 func (n *Node) ReadAt(ctx context.Context, revision uint64) (*tree.Tree, error) {
 	state, err := n.progress.await(ctx, func(s fsm.State) bool { return s.Tree.Revision() >= revision })
 	if err != nil {
-		err = fmt.Errorf("revision %d is not reached: %w", revision, err)
+		err = fmt.Errorf("waiting for revision %d: %w", revision, err)
 		return nil, &Error{Operation: "read", Revision: state.Tree.Revision(), Err: err}
 	}
 	return state.Tree, nil

@@ -34,7 +34,7 @@ import (
 // asked: one round trip in the place of two.
 
 // errNotLeading is the answer of a node that does not lead, or not yet.
-var errNotLeading = errors.New("this node does not lead, or has not applied its first entry as leader")
+var errNotLeading = errors.New("this node is not the leader, or has not applied the first entry of its term")
 
 // readIndexes answers that question for all readers that wait on this node
 // with one round. A reader takes part only in a round that begins after it
@@ -217,7 +217,7 @@ func (n *Node) awaitCommitted(ctx context.Context, own reign, commit uint64) (ui
 	return state.Index, err
 }
 
-var errNoMajority = errors.New("no majority of the voters has confirmed the leader in time")
+var errNoMajority = errors.New("timed out waiting for a quorum to confirm the leader")
 
 // askTerms asks voters, this node perhaps among them, for their present term, and
 // returns nil as soon as a majority is at most in the given term.
@@ -271,7 +271,7 @@ func (n *Node) askTerm(ctx context.Context, voter string, term uint64) error {
 		}
 	}
 	if present > term {
-		return fmt.Errorf("member %s is in term %d, after %d", voter, present, term)
+		return fmt.Errorf("member %s is in term %d, newer than %d", voter, present, term)
 	}
 	return nil
 }

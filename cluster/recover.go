@@ -15,7 +15,7 @@ import (
 
 // ErrMajorityLives is returned by [Recover] if a quorum of the voters is still
 // running, so that recovery is unnecessary and unsafe.
-var ErrMajorityLives = errors.New("a majority of the members is there")
+var ErrMajorityLives = errors.New("a quorum of the members is still running")
 
 // Recovery reports what [Recover] found and did.
 type Recovery struct {
@@ -85,9 +85,9 @@ func (r *Recovery) read(cfg Config) (err error) {
 	mustRename := r.Folder.ClusterID == newIdentity(Config{ID: cfg.ID, Cluster: r.Folder.Cluster, Peers: alone(cfg)}).ClusterID
 	switch renames := cfg.Cluster != r.Folder.Cluster; {
 	case r.Folder.ID != cfg.ID, renames && !mustRename:
-		return fmt.Errorf("%w: %s is that of member %q of cluster %q", ErrWrongIdentity, cfg.Dir, r.Folder.ID, r.Folder.Cluster)
+		return fmt.Errorf("%w: %s belongs to member %q of cluster %q", ErrWrongIdentity, cfg.Dir, r.Folder.ID, r.Folder.Cluster)
 	case mustRename && !renames:
-		return fmt.Errorf("%w: this member alone has begun its cluster: give the new one another name than %q, that it never had", ErrInvalid, cfg.Cluster)
+		return fmt.Errorf("%w: this member bootstrapped cluster %q alone; give the recovered cluster a name that has not been used before", ErrInvalid, cfg.Cluster)
 	}
 	return nil
 }
@@ -123,7 +123,7 @@ func (r *Recovery) askOthers(ctx context.Context, cfg Config) error {
 		}
 	}
 	if present > voters/2 {
-		return fmt.Errorf("%w: %s of %d voters answer; start this member instead, or end those if they have lost their disks", ErrMajorityLives, strings.Join(r.Answered, ", "), voters)
+		return fmt.Errorf("%w: %s of %d voters responded; start this member normally, or stop those members first if they have lost their data", ErrMajorityLives, strings.Join(r.Answered, ", "), voters)
 	}
 	return ctx.Err()
 }
@@ -148,7 +148,7 @@ func (r *Recovery) findable(cfg Config) (*membership, error) {
 	members.commit(1, r.Folder.configuration)
 	for _, id := range members.voters() {
 		if _, ok := members.address(id); !ok {
-			return nil, fmt.Errorf("%w: no address is known of %q: name it in Peers, so that it can be asked", ErrInvalid, id)
+			return nil, fmt.Errorf("%w: no address is known for voter %q; add it to Peers so that it can be checked", ErrInvalid, id)
 		}
 	}
 	return members, nil
@@ -171,7 +171,7 @@ func resume(dir string, dry bool) error {
 		return nil // there is no folder at all, which is told by who reads it
 	}
 	if dry {
-		return fmt.Errorf("%s is gone, and %s there: a recovery was interrupted, repeat it: %w", dir, former, fs.ErrNotExist)
+		return fmt.Errorf("%s is missing but %s exists: a recovery was interrupted; run it again: %w", dir, former, fs.ErrNotExist)
 	}
 	return os.Rename(former, dir)
 }
@@ -182,20 +182,20 @@ func (r *Recovery) begin(ctx context.Context, cfg Config) error {
 	dir := filepath.Clean(cfg.Dir)
 	made, former := dir+recoveringSuffix, dir+formerSuffix
 	if _, err := os.Lstat(former); err == nil {
-		return fmt.Errorf("%w: %s is there from a former recovery: put it elsewhere first", ErrInvalid, former)
+		return fmt.Errorf("%w: %s remains from an earlier recovery; move it elsewhere first", ErrInvalid, former)
 	}
 	if err := os.RemoveAll(made); err != nil {
 		return err
 	}
 	if err := r.fill(ctx, cfg, made); err != nil {
-		return errors.Join(fmt.Errorf("making the new cluster: %w", err), os.RemoveAll(made))
+		return errors.Join(fmt.Errorf("creating the new cluster: %w", err), os.RemoveAll(made))
 	}
 	if err := os.Rename(dir, former); err != nil {
 		return err
 	}
 	r.Former = former
 	if err := replaceFile(made, dir); err != nil {
-		return fmt.Errorf("%w: repeat the recovery", err)
+		return fmt.Errorf("%w; run the recovery again", err)
 	}
 	return nil
 }

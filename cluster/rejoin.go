@@ -31,10 +31,10 @@ import (
 func Rejoin(dir string) error {
 	folder, former := filepath.Join(dir, evidenceFolder), filepath.Join(dir, evidenceFormer)
 	if _, err := os.Stat(filepath.Join(dir, identityFile)); errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%w: %s is not the data folder of a member: it has no %s", ErrNotFound, dir, identityFile)
+		return fmt.Errorf("%w: %s is not a data directory: it has no %s", ErrNotFound, dir, identityFile)
 	}
 	if _, err := os.Stat(folder); errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%w: %s: this member has not stopped because its state differs", ErrNotFound, folder)
+		return fmt.Errorf("%w: %s: this member has not diverged", ErrNotFound, folder)
 	}
 	err := markRejoining(dir, folder)
 	if err == nil {
@@ -93,7 +93,7 @@ func (n *Node) rejoin(ctx context.Context) error {
 		return err
 	}
 	n.admission = &admission{changed: renewed}
-	n.log.Info("begins anew with the state of the others", "leader", renewed.Leader)
+	n.log.Info("rejoined the cluster; fetching the state from the leader", "leader", renewed.Leader)
 	return nil
 }
 
@@ -106,7 +106,7 @@ func (n *Node) formerMembers() []string {
 	}
 	had, err := Inspect(filepath.Join(n.cfg.Dir, evidenceFormer), n.cfg.Storage, nil)
 	if err != nil {
-		n.log.Warn("the members are not known any more but by the configuration", "error", err)
+		n.log.Warn("cannot read the previous membership; using only the configured peers", "error", err)
 	}
 	for _, member := range had.Members {
 		known[member.ID] = cmp.Or(member.Address, known[member.ID])

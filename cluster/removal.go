@@ -22,9 +22,9 @@ func (n *Node) watchRemoval(ctx context.Context) {
 			continue
 		}
 		if err := n.noteRemoval(); err != nil {
-			n.log.Error("the removal could not be noted in the data folder", "error", err)
+			n.log.Error("failed to record the removal in the data directory", "error", err)
 		}
-		n.fail(fmt.Errorf("%w: %q is no member any more", ErrRemoved, n.cfg.ID))
+		n.fail(fmt.Errorf("%w: %q is no longer a member", ErrRemoved, n.cfg.ID))
 		return
 	}
 }

@@ -28,12 +28,12 @@ func (n *Node) renew(ctx context.Context, others []string) (changed, error) {
 			problems = append(problems, answer.err.Error())
 		}
 		if first {
-			n.log.Warn("cannot begin anew before a majority of the other voters answers, and tries again", "answers", problems)
+			n.log.Warn("readmission needs a quorum of the other voters; retrying", "answers", problems)
 		}
 		select {
 		case <-time.After(joinPause):
 		case <-ctx.Done():
-			return changed{}, fmt.Errorf("beginning anew: %w: the others answer %q", context.Cause(ctx), problems)
+			return changed{}, fmt.Errorf("waiting for readmission: %w; responses: %q", context.Cause(ctx), problems)
 		}
 	}
 }
@@ -84,7 +84,7 @@ func (n *Node) checkInstance(ctx context.Context, c change) error {
 	})
 	for i, instance := range instances {
 		if instance != "" && instance != c.Instance {
-			return fmt.Errorf("%w: the member %q runs at %s: end that one first, or give this instance a name of its own", ErrExists, c.Member, addresses[i])
+			return fmt.Errorf("%w: member %q is already running at %s; stop it first, or give this node a different ID", ErrExists, c.Member, addresses[i])
 		}
 	}
 	return nil

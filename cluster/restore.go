@@ -83,7 +83,7 @@ func (n *Node) Restore(ctx context.Context, b Backup, progress func(arrived, tot
 // stagingError says that the parts of a restore are not there, if the answer does.
 func stagingError(answer fsm.Answer) error {
 	if answer.Code == fsm.CodeNotFound && answer.At == 0 {
-		return fmt.Errorf("%w: another restore has taken the place of this one", ErrConflict)
+		return fmt.Errorf("%w: another restore has superseded this one", ErrConflict)
 	}
 	return nil
 }

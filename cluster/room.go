@@ -22,8 +22,8 @@ import (
 const roomCheck = time.Second
 
 var (
-	errDiskFull   = errors.New("this member's disk is full, and it stores nothing until there is room")
-	errLogRemoved = errors.New("this member's log was removed from its data folder, and it stores nothing more: take a backup before it ends")
+	errDiskFull   = errors.New("this member's disk is full; it stores nothing until space is freed")
+	errLogRemoved = errors.New("this member's Raft log was deleted from its data directory, so it cannot store entries; take a backup before stopping it")
 )
 
 // room knows how much is free where the data folder is.
@@ -58,7 +58,7 @@ func (n *Node) watchRoom(ctx context.Context) {
 
 // standAside keeps this node from writing as a leader for as long as it can store nothing.
 func (n *Node) standAside(ctx context.Context) {
-	n.log.Error("member stands aside", "error", n.room.refusal(), "folder", n.cfg.Dir, "free_bytes", n.room.free.Load(), "limit", n.cfg.DiskFull)
+	n.log.Error("member stopped accepting writes", "error", n.room.refusal(), "folder", n.cfg.Dir, "free_bytes", n.room.free.Load(), "limit", n.cfg.DiskFull)
 	release := n.proposer.hold(ctx, 0)
 	defer release()
 	for n.mustStandAside() {
@@ -68,7 +68,7 @@ func (n *Node) standAside(ctx context.Context) {
 			return
 		}
 	}
-	n.log.Info("member goes on", "folder", n.cfg.Dir, "free_bytes", n.room.free.Load())
+	n.log.Info("member resumed accepting writes", "folder", n.cfg.Dir, "free_bytes", n.room.free.Load())
 }
 
 // mustStandAside looks at the disk, and reports whether this member can store nothing.
@@ -84,7 +84,7 @@ func (n *Node) mustStandAside() bool {
 // roomForSnapshot returns why a snapshot may grow no more: it must not take the room of the log.
 func (n *Node) roomForSnapshot() error {
 	if free, ok := n.cfg.freeBytes(n.cfg.Dir); ok && free < n.cfg.DiskFull+2*snapshotStride {
-		return fmt.Errorf("the disk has no room for the snapshot: %d bytes are left, and %d are kept for the log", free, n.cfg.DiskFull)
+		return fmt.Errorf("not enough disk space for the snapshot: %d bytes are free, and %d are reserved for the log", free, n.cfg.DiskFull)
 	}
 	return nil
 }
@@ -101,8 +101,8 @@ func (n *Node) lookAtRoom() {
 	n.room.full.Store(full)
 	switch was := n.room.low.Swap(low); {
 	case low && !was:
-		n.log.Warn("disk is low: with a full one this member stores nothing", "folder", n.cfg.Dir, "free_bytes", free, "limit", n.cfg.DiskLow)
+		n.log.Warn("disk space is low; this member will reject writes when the disk is full", "folder", n.cfg.Dir, "free_bytes", free, "limit", n.cfg.DiskLow)
 	case was && !low:
-		n.log.Info("disk has room again", "folder", n.cfg.Dir, "free_bytes", free)
+		n.log.Info("disk space has recovered", "folder", n.cfg.Dir, "free_bytes", free)
 	}
 }

@@ -21,7 +21,7 @@ func TestDiskThatBecomesFullIsToldOnce(t *testing.T) {
 			t.Errorf("with a limit of %d the disk is low: %v, free: %d", limit, low, n.room.free.Load())
 		}
 	}
-	if log := out.String(); strings.Count(log, "disk is low") != 1 || strings.Count(log, "disk has room again") != 1 {
+	if log := out.String(); strings.Count(log, "disk space is low") != 1 || strings.Count(log, "disk space has recovered") != 1 {
 		t.Errorf("the log is\n%s", log)
 	}
 }

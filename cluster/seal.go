@@ -31,10 +31,10 @@ func sealedEntry(entry *raft.Log) *raft.Log {
 // checksum off.
 func unsealEntry(index uint64, entry *raft.Log) error {
 	if entry.Index != index {
-		return fmt.Errorf("%w: entry %d says that it is entry %d", ErrCorrupt, index, entry.Index)
+		return fmt.Errorf("%w: entry %d contains index %d", ErrCorrupt, index, entry.Index)
 	}
 	if !bytes.Equal(entry.Extensions, sumEntry(entry)) {
-		return fmt.Errorf("%w: the checksum of entry %d is wrong", ErrCorrupt, entry.Index)
+		return fmt.Errorf("%w: checksum mismatch in entry %d", ErrCorrupt, entry.Index)
 	}
 	entry.Extensions = nil
 	return nil
@@ -58,7 +58,7 @@ func sealedValue(key, value []byte) []byte {
 // unsealValue is the inverse of sealedValue.
 func unsealValue(key, sealed []byte) ([]byte, error) {
 	if len(sealed) < sealBytes || !bytes.Equal(sealed, sealedValue(key, sealed[sealBytes:])) {
-		return nil, fmt.Errorf("%w: the checksum of %s is wrong", ErrCorrupt, key)
+		return nil, fmt.Errorf("%w: checksum mismatch in %s", ErrCorrupt, key)
 	}
 	return sealed[sealBytes:], nil
 }

@@ -68,7 +68,7 @@ func (n *Node) leaveSession() {
 	ctx, cancel := context.WithTimeout(n.life.ctx, n.cfg.ElectionTimeout)
 	defer cancel()
 	if err := n.commandSession(ctx, fsm.KindLeave); err != nil {
-		n.log.Warn("what this member keeps is left to its lease", "error", err)
+		n.log.Warn("failed to end the session; its ephemeral items remain until the TTL expires", "error", err)
 	}
 }
 
@@ -98,7 +98,7 @@ func (n *Node) commandSession(ctx context.Context, kind fsm.Kind) error {
 	command := fsm.AppendCommand(nil, kind, fsm.Header{Session: n.outbox.session()}, nil)
 	result, err := n.route(ctx, leader, [][]byte{command})
 	if err == nil && len(result.answers) != 1 {
-		err = errors.New("the leader has not answered")
+		err = errors.New("the leader's response has no result")
 	}
 	if err != nil {
 		return err

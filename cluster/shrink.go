@@ -54,7 +54,7 @@ func shrinkLog(path string, from int64) (unlock func() error, err error) {
 		err = replaceFile(dense, path)
 	}
 	if err != nil {
-		return unlock, errors.Join(fmt.Errorf("copying %s without its free pages: %w", path, err), db.Close(), removeFile(dense))
+		return unlock, errors.Join(fmt.Errorf("compacting %s: %w", path, err), db.Close(), removeFile(dense))
 	}
 	return db.Close, file.Truncate(0)
 }

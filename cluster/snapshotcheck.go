@@ -88,7 +88,7 @@ func (s *snapshots) findUnlisted(dir string, listed map[string]bool) error {
 	}
 	for _, entry := range entries {
 		if index, term, ok := parseSnapshotID(entry.Name()); ok && !listed[entry.Name()] {
-			s.found(index, term, fmt.Errorf("%w: snapshot %s: its meta.json cannot be read", ErrCorrupt, entry.Name()))
+			s.found(index, term, fmt.Errorf("%w: snapshot %s: cannot read meta.json", ErrCorrupt, entry.Name()))
 		}
 	}
 	return err
@@ -150,10 +150,10 @@ func (s *snapshots) check(store raft.SnapshotStore, meta *raft.SnapshotMeta, dir
 // elsewhere, since the engine's store has no checksum over it.
 func checkMeta(meta *raft.SnapshotMeta) error {
 	if index, term, ok := parseSnapshotID(meta.ID); ok && (index != meta.Index || term != meta.Term) {
-		return fmt.Errorf("its meta.json says that it ends with entry %d of term %d", meta.Index, meta.Term)
+		return fmt.Errorf("meta.json has last entry %d of term %d, which does not match the snapshot's name", meta.Index, meta.Term)
 	}
 	if meta.Version != raft.SnapshotVersionMax || meta.ConfigurationIndex > meta.Index {
-		return fmt.Errorf("its meta.json has version %d and the members as of entry %d", meta.Version, meta.ConfigurationIndex)
+		return fmt.Errorf("meta.json has an invalid version (%d) or configuration index (%d)", meta.Version, meta.ConfigurationIndex)
 	}
 	return nil
 }
@@ -168,13 +168,13 @@ func checkMembers(meta *raft.SnapshotMeta, founders raft.Configuration, dir stri
 	seal, err := os.ReadFile(filepath.Join(dir, membersSeal))
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && !reflect.DeepEqual(meta.Configuration, founders):
-		return fmt.Errorf("its meta.json lists the members %v, not %v", meta.Configuration.Servers, founders.Servers)
+		return fmt.Errorf("meta.json lists members %v, expected %v", meta.Configuration.Servers, founders.Servers)
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case err != nil:
 		return err
 	case string(seal) != sumMembers(meta.Configuration, meta.ConfigurationIndex):
-		return fmt.Errorf("its meta.json lists the members %v as of entry %d, and %s is of others", meta.Configuration.Servers, meta.ConfigurationIndex, membersSeal)
+		return fmt.Errorf("meta.json lists members %v at entry %d, which does not match the checksum in %s", meta.Configuration.Servers, meta.ConfigurationIndex, membersSeal)
 	}
 	return nil
 }
@@ -200,7 +200,7 @@ func (s *snapshotStore) readBack(id string) error {
 	}
 	_, content, err := s.SnapshotStore.Open(id)
 	if err != nil {
-		err = fmt.Errorf("snapshot %s is not read back as it was written: %w", id, err)
+		err = fmt.Errorf("snapshot %s failed verification after it was written: %w", id, err)
 		return errors.Join(err, os.RemoveAll(filepath.Join(s.dir, snapshotsFolder, id)))
 	}
 	return content.Close()
@@ -215,7 +215,7 @@ func (s *snapshotStore) recheck(meta *raft.SnapshotMeta) error {
 	own := filepath.Join(s.dir, snapshotsFolder, meta.ID)
 	state, err := os.Stat(filepath.Join(own, stateFile))
 	if err == nil && state.Size() != meta.Size {
-		err = fmt.Errorf("its state.bin has %d bytes, not %d", state.Size(), meta.Size)
+		err = fmt.Errorf("state.bin has %d bytes, expected %d", state.Size(), meta.Size)
 	}
 	if err = errors.Join(err, checkMeta(meta), checkMembers(meta, s.founders, own)); err != nil {
 		return fmt.Errorf("%w: snapshot %s: %w", ErrCorrupt, meta.ID, err)
@@ -237,10 +237,10 @@ func readContent(store raft.SnapshotStore, meta *raft.SnapshotMeta) (*verifiedSn
 		return nil, err
 	}
 	if counted.bytes != meta.Size {
-		return nil, fmt.Errorf("its state.bin has %d bytes, not %d", counted.bytes, meta.Size)
+		return nil, fmt.Errorf("state.bin has %d bytes, expected %d", counted.bytes, meta.Size)
 	}
 	if state.Index > meta.Index || state.Index == meta.Index && state.Term != meta.Term {
-		return nil, fmt.Errorf("its state.bin ends with entry %d of term %d", state.Index, state.Term)
+		return nil, fmt.Errorf("state.bin ends at entry %d of term %d, which does not match meta.json", state.Index, state.Term)
 	}
 	return &verifiedSnapshot{meta, state}, nil
 }

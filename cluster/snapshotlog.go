@@ -96,7 +96,7 @@ func (s *snapshotLog) compare(index, term uint64) (last uint64, matches bool, er
 	err = s.LogStore.GetLog(index, &entry)
 	if errors.Is(err, raft.ErrLogNotFound) {
 		if first <= index && index <= last {
-			err = fmt.Errorf("%w: the log has entries %d to %d, but not %d", ErrCorrupt, first, last, index)
+			err = fmt.Errorf("%w: the log has entries %d to %d, but entry %d is missing", ErrCorrupt, first, last, index)
 			return last, false, err
 		}
 		return last, first > index || last == 0, nil
@@ -312,7 +312,7 @@ func sourceOf(source io.ReadCloser) (*snapshotSource, error) {
 		case raft.ReadCloserWrapper:
 			source = s.WrappedReadCloser()
 		default:
-			return nil, fmt.Errorf("a snapshot of unknown origin, read by %T", source)
+			return nil, fmt.Errorf("unexpected snapshot reader of type %T", source)
 		}
 	}
 }

@@ -78,7 +78,7 @@ func (s *snapshotter) take() {
 		return
 	case err != nil:
 		s.again = began.Add(10 * time.Since(began))
-		s.node.log.Error("snapshot not taken", "entry", state.Index, "error", err)
+		s.node.log.Error("failed to take snapshot", "entry", state.Index, "error", err)
 		return
 	}
 	s.index, s.bytes, s.at = state.Index, state.Bytes, began

@@ -61,7 +61,7 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	})
 	if newest > 0 && (len(list) == 0 || list[0].Index < newest) {
 		s.missed.Store(true)
-		return nil, errors.Join(err, fmt.Errorf("the snapshot up to entry %d is damaged or gone, and another is taken", newest))
+		return nil, errors.Join(err, fmt.Errorf("the snapshot at entry %d is damaged or missing; taking a new one", newest))
 	}
 	return list, err
 }

@@ -56,7 +56,7 @@ func (s *stableStore) GetUint64(key []byte) (uint64, error) {
 		return 0, err
 	}
 	if len(value) != 8 {
-		return 0, fmt.Errorf("%w: %s has %d bytes, and is a number", ErrCorrupt, key, len(value))
+		return 0, fmt.Errorf("%w: %s has %d bytes, expected an 8-byte number", ErrCorrupt, key, len(value))
 	}
 	return binary.BigEndian.Uint64(value), nil
 }

@@ -42,7 +42,7 @@ func (n *Node) nextStep(ctx context.Context, configuration raft.Configuration, c
 		demote := func(e *raft.Raft, index uint64) raft.IndexFuture { return e.DemoteVoter(server.ID, index, 0) }
 		return demote, n.canLose(ctx, configuration, c.Member)
 	}
-	return nil, fmt.Errorf("%w: the leader does not know the change %q: it runs another release", ErrInvalid, c.Action)
+	return nil, fmt.Errorf("%w: the leader runs a different release and does not support membership change %q", ErrInvalid, c.Action)
 }
 
 // stepToAdd first gives the addresses of those who formed the cluster to the log:
@@ -57,13 +57,13 @@ func (n *Node) stepToAdd(ctx context.Context, configuration raft.Configuration, 
 		address, _ := n.members.address(id)
 		switch {
 		case id == c.Member && server.Suffrage == raft.Voter && c.Empty:
-			return nil, fmt.Errorf("%w: %q is a voter of this cluster, and has a log that this one has not: if its data folder is lost, remove the member first", ErrExists, id)
+			return nil, fmt.Errorf("%w: %q is already a voter, but the joining node has no log; if its data directory was lost, remove the member first", ErrExists, id)
 		case id == c.Member && address == c.Address:
 			return nil, nil
 		case id == c.Member && c.Empty && answers(ctx, n.transport, id):
-			return nil, fmt.Errorf("%w: a member %q runs at %s: give this instance a name of its own", ErrExists, id, address)
+			return nil, fmt.Errorf("%w: member %q is already running at %s; give this node a different ID", ErrExists, id, address)
 		case id != c.Member && address == c.Address:
-			return nil, fmt.Errorf("%w: the address %s of %q is that of the member %q", ErrInvalid, address, c.Member, id)
+			return nil, fmt.Errorf("%w: address %s of %q is already used by member %q", ErrInvalid, address, c.Member, id)
 		case id != c.Member && string(server.Address) == id && address != "" && address != id:
 			unwritten = moveTo(server.ID, address)
 		}
@@ -91,7 +91,7 @@ func (n *Node) stepToMove(configuration raft.Configuration, server raft.Server, 
 	}
 	for _, other := range configuration.Servers {
 		if string(other.Address) == address {
-			return nil, fmt.Errorf("member %q is still known at %s, where %q is now", other.ID, address, server.ID)
+			return nil, fmt.Errorf("member %q is still registered at %s, the new address of %q", other.ID, address, server.ID)
 		}
 	}
 	return moveTo(server.ID, address), nil
@@ -109,7 +109,7 @@ func (n *Node) canLose(ctx context.Context, configuration raft.Configuration, id
 		return fmt.Errorf("%w: %q is the only voter", ErrMajority, id)
 	}
 	if err := n.majorityAnswers(ctx, rest); err != nil {
-		return fmt.Errorf("%w: without %q the voters are %q, and: %w", ErrMajority, id, rest, err)
+		return fmt.Errorf("%w: without %q the voters would be %q: %w", ErrMajority, id, rest, err)
 	}
 	if id != n.cfg.ID {
 		return nil
@@ -127,7 +127,7 @@ func (n *Node) canPromote(ctx context.Context, configuration raft.Configuration,
 	}
 	voters := append(votersOf(configuration), id)
 	if err := n.majorityAnswers(ctx, voters); err != nil {
-		return fmt.Errorf("%w: with %q the voters are %q, and: %w", ErrMajority, id, voters, err)
+		return fmt.Errorf("%w: with %q the voters would be %q: %w", ErrMajority, id, voters, err)
 	}
 	return nil
 }

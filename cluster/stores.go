@@ -114,7 +114,7 @@ func (s *stores) openBolt(path string, from snapshots, formed bool, log hclog.Lo
 	}
 	unlock, err := shrinkLog(path, shrunkFrom)
 	if err != nil {
-		log.Warn("log file keeps its size", "error", err)
+		log.Warn("failed to compact the log file", "error", err)
 	}
 	var bolt *raftboltdb.BoltStore
 	err = catchFaults(func() (err error) {
@@ -217,7 +217,7 @@ func boltError(path string, err error) error {
 	case errors.Is(err, ErrVersion):
 		return fmt.Errorf("log %s: %w", path, err)
 	case errors.Is(err, berrors.ErrInvalid), errors.Is(err, berrors.ErrChecksum), errors.Is(err, berrors.ErrVersionMismatch), errors.Is(err, ErrCorrupt):
-		return fmt.Errorf("%w: log %s: %w; keep the folder as it is, and this member off, while a majority of the others goes on", ErrCorrupt, path, err)
+		return fmt.Errorf("%w: log %s: %w; leave this member stopped and its data directory unchanged while a quorum of the others keeps running", ErrCorrupt, path, err)
 	}
 	return fmt.Errorf("log: %w", err)
 }

@@ -31,7 +31,7 @@ func (m *membership) heeds(id string) bool {
 func (m *membership) only(serve transport.Handler) transport.Handler {
 	return func(ctx context.Context, from string, body []byte) ([]byte, error) {
 		if !m.heeds(from) {
-			return nil, fmt.Errorf("%q is no member", from)
+			return nil, fmt.Errorf("%q is not a member", from)
 		}
 		return serve(ctx, from, body)
 	}

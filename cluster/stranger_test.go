@@ -24,7 +24,7 @@ func TestRemovedMemberNeitherWritesNorLeads(t *testing.T) {
 		if err := v.nodes[leader].RemoveMember(ctx, id); err != nil {
 			t.Fatal(err)
 		}
-		if err := removed.Forward(ctx, leader, command); err == nil || !strings.Contains(err.Error(), "is no member") {
+		if err := removed.Forward(ctx, leader, command); err == nil || !strings.Contains(err.Error(), "is not a member") {
 			t.Errorf("a write of who was removed: %v", err)
 		}
 		term := v.nodes[leader].Status().Term

@@ -95,7 +95,7 @@ func (n *Node) serveSucceed(ctx context.Context, from string, body []byte) ([]by
 		return nil, ErrNoLeader // the heartbeat timeout is over here, and an election under way
 	}
 	if _, err := n.transport.Call(ctx, leader, kindTerm, nil); !errors.Is(err, syscall.ECONNREFUSED) {
-		return nil, fmt.Errorf("the leader %q is not known to be dead here", leader)
+		return nil, fmt.Errorf("this member cannot confirm that leader %q is down", leader)
 	}
 	last, of, err := n.lastEntry(ctx)
 	if err != nil {
@@ -103,7 +103,7 @@ func (n *Node) serveSucceed(ctx context.Context, from string, body []byte) ([]by
 	}
 	newer := cmp.Or(cmp.Compare(of, term), cmp.Compare(last, index), cmp.Compare(from, n.cfg.ID)) > 0
 	if newer && n.room.refusal() == nil || !slices.Contains(n.members.voters(), from) {
-		return nil, fmt.Errorf("member %q is no voter, or has an older log than this one", from)
+		return nil, fmt.Errorf("member %q is not a voter, or has an older log than this member", from)
 	}
 	return nil, nil
 }

@@ -95,7 +95,7 @@ func (r *MemberReport) decode(body []byte) error {
 		return err
 	}
 	if role >= uint64(len(reportRoles)) {
-		return fmt.Errorf("%w: a member's role is %d", ErrCorrupt, role)
+		return fmt.Errorf("%w: unknown member role %d", ErrCorrupt, role)
 	}
 	r.Role, r.Ready, r.Items, r.DiskLow = reportRoles[role], ready != 0, int(items), diskLow != 0
 	r.WriteTime = time.Duration(microseconds) * time.Microsecond

@@ -94,7 +94,7 @@ func (t Transaction) command() (command fsm.Transaction, err error) {
 		command.Else = append(command.Else, op.operation)
 		note(op.err)
 		if len(op.conditions) > 0 {
-			note(fmt.Errorf("%w: %v in Else has conditions of its own", ErrInvalid, op.operation.Kind))
+			note(fmt.Errorf("%w: %v in Else cannot have conditions", ErrInvalid, op.operation.Kind))
 		}
 	}
 	return command, errors.Join(problems...)

@@ -27,7 +27,7 @@ func (n *Node) handOver() {
 	ctx, cancel := context.WithTimeout(n.life.ctx, n.cfg.ElectionTimeout)
 	defer cancel()
 	if _, err := n.lead(ctx, change{Action: actTransfer}); err != nil {
-		n.log.Warn("leadership not handed over", "error", err)
+		n.log.Warn("failed to transfer leadership", "error", err)
 	}
 }
 
@@ -79,7 +79,7 @@ func (n *Node) successor(ctx context.Context, voters []string) (string, error) {
 	case voter := <-fit:
 		return voter, nil
 	case <-ctx.Done():
-		return "", fmt.Errorf("no voter that could take over answers and has entry %d: %w", goal, context.Cause(ctx))
+		return "", fmt.Errorf("no other voter is reachable and has stored entry %d: %w", goal, context.Cause(ctx))
 	}
 }
 
@@ -96,7 +96,7 @@ func (n *Node) yield(ctx context.Context, successor string) error {
 	n.start(func(context.Context) {
 		err := n.raftTransport.TimeoutNow(raft.ServerID(successor), raft.ServerAddress(successor), timeoutNow(), new(raft.TimeoutNowResponse))
 		if err != nil {
-			n.log.Debug("the successor has not answered", "member", successor, "error", err)
+			n.log.Debug("leadership transfer target did not respond", "member", successor, "error", err)
 		}
 	})
 	return n.leadership.awaitOther(ctx, n.cfg.ID)

@@ -42,7 +42,7 @@ func newEntry[T any](t *tree.Tree, path tree.Path, item tree.Item) (Entry[T], er
 func decode[T any](v tree.Value) (T, error) {
 	var value, zero T
 	if v.Kind() == tree.Null && !takesNull[T]() {
-		return zero, fmt.Errorf("%w: null is no %T", ErrWrongKind, zero)
+		return zero, fmt.Errorf("%w: cannot decode null into %T", ErrWrongKind, zero)
 	}
 	if err := v.Decode(&value); err != nil {
 		return zero, fmt.Errorf("%w: %w", ErrWrongKind, err)

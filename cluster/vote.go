@@ -14,10 +14,10 @@ import (
 // may have had one before it lost its folder, and who has missed that would count it: a
 // candidate that lacks acknowledged entries could win with the votes of some that have
 // forgotten them.
-var errUnsettled = errors.New("this member has just joined, and does not know yet what the others have written")
+var errUnsettled = errors.New("this member has just joined and has not caught up with the log")
 
 // errTainted keeps this node from being elected; see snapshotLog.
-var errTainted = errors.New("this node's log contradicts its snapshot, and is about to be mended by the leader")
+var errTainted = errors.New("this node's log conflicts with its snapshot; waiting for the leader to repair it")
 
 // mayStand returns why this node must not be elected.
 func (t *raftTransport) mayStand() error {
@@ -64,7 +64,7 @@ func (t *raftTransport) checkRepeated(request *raft.RequestVoteRequest) error {
 	}
 	index, term, err := t.log.lastEntry()
 	if cmp.Or(cmp.Compare(request.LastLogTerm, term), cmp.Compare(request.LastLogIndex, index)) < 0 {
-		return errors.New("this member has voted in that term, and has a newer log than the candidate")
+		return errors.New("this member has already voted in that term, and has a newer log than the candidate")
 	}
 	return err
 }

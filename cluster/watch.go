@@ -168,7 +168,7 @@ func (n *Node) Watch(ctx context.Context, query tree.Query, options ...WatchOpti
 }
 
 // errStopped says that the reader of a watch wants no more.
-var errStopped = errors.New("the reader has stopped")
+var errStopped = errors.New("the consumer stopped the watch")
 
 // watch is one loop over the results of a query.
 type watch struct {
@@ -193,7 +193,7 @@ func (w *watch) run(ctx context.Context) error {
 	if w.options.resume {
 		reached := func(s fsm.State) bool { return s.Tree.Revision() >= w.options.since }
 		if _, err := w.node.progress.await(ctx, reached); err != nil {
-			return fmt.Errorf("revision %d is not reached: %w", w.options.since, err)
+			return fmt.Errorf("waiting for revision %d: %w", w.options.since, err)
 		}
 	}
 	w.reader = w.node.hub.join(w.query, w.options.every)

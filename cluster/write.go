@@ -106,7 +106,7 @@ func (n *Node) write(ctx context.Context, op Op) (revision uint64, err error) {
 //   - The cause of ctx: it was done before the write was sent.
 func (n *Node) Apply(ctx context.Context, ops ...Op) (Result, error) {
 	if len(ops) == 0 {
-		return Result{}, &Error{Operation: "apply", Err: fmt.Errorf("%w: a write without operations", ErrInvalid)}
+		return Result{}, &Error{Operation: "apply", Err: fmt.Errorf("%w: a write needs at least one operation", ErrInvalid)}
 	}
 	return n.Decide(ctx, Transaction{Then: ops})
 }

@@ -134,7 +134,7 @@ func TestFailureSaysWhatAPersonNeeds(t *testing.T) {
 	report := strings.Join(failed.logged, "\n")
 	for _, want := range []string{
 		"CLUSTERTEST_SEED=7", leader + ": leader in term 2", ", paused\n", ": killed\n", "s paused ", "s killed ",
-		"the last lines of a:", "the last lines of b:", "the last lines of c:", "leader is known: leader=" + leader,
+		"the last lines of a:", "the last lines of b:", "the last lines of c:", "new leader: leader=" + leader,
 	} {
 		if !strings.Contains(report, want) {
 			t.Errorf("nothing is said of %q in\n%s", want, report)

@@ -52,7 +52,7 @@ func TestItemsThatAreWrittenToLiveWithOthersGoWithThem(t *testing.T) {
 func TestLifeThatCannotBe(t *testing.T) {
 	for _, e := range []exchange{
 		{name: "no duration", request: `PUT /v1/state/a?ephemeral=yes 1`, status: 400, code: "invalid", says: `ephemeral "yes"`},
-		{name: "too short a silence", request: `PUT /v1/state/a?ephemeral=10ms 1`, status: 400, code: "invalid", says: "the least is 1s"},
+		{name: "too short a silence", request: `PUT /v1/state/a?ephemeral=10ms 1`, status: 400, code: "invalid", says: "the minimum is 1s"},
 		{name: "no path", request: `PUT /v1/state/a?while=a..b 1`, status: 400, code: "invalid", says: "parameter while"},
 		{name: "of the root", request: `PUT /v1/state/?ephemeral=10s {}`, status: 400, code: "invalid", says: "root"},
 		{name: "of what is removed", request: `DELETE /v1/state/users?while=a`, status: 400, code: "invalid", says: `"while" is unknown`},

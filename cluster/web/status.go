@@ -97,5 +97,5 @@ func closed(reason error) error {
 	if reason == nil {
 		return cluster.ErrClosed
 	}
-	return fmt.Errorf("%w: it has stopped by itself: %v", cluster.ErrClosed, reason)
+	return fmt.Errorf("%w: it stopped after a failure: %v", cluster.ErrClosed, reason)
 }

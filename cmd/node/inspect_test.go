@@ -46,5 +46,5 @@ func TestInspectShowsAFolderAndItsDamage(t *testing.T) {
 	if r := runProgram(t.Context(), "", "inspect", folder); r.code != exitError || !strings.Contains(r.stdout, "\ncorrupt: ") {
 		t.Errorf("of a damaged folder: status %d, %s%s", r.code, r.stdout, r.stderr)
 	}
-	runProgram(t.Context(), "", "inspect", t.TempDir()).check(t, exitError, "", "is no data folder")
+	runProgram(t.Context(), "", "inspect", t.TempDir()).check(t, exitError, "", "is not a data directory")
 }

@@ -14,7 +14,7 @@ func TestOutcomeAsksWithTheID(t *testing.T) {
 }
 
 func TestOutcomeOfWhatIsNoID(t *testing.T) {
-	runProgram(t.Context(), "", "outcome", "17").check(t, exitUsage, "", `ID: invalid: "17" is no id of a write`)
+	runProgram(t.Context(), "", "outcome", "17").check(t, exitUsage, "", `ID: invalid: "17" is not a write ID`)
 }
 
 func TestOutcomeIsAskedOfTheNextAddressWhenAnAnswerIsLost(t *testing.T) {

@@ -44,5 +44,5 @@ func recoverFrom(t *testing.T, storage string) {
 	if _, err := os.Stat(folder + ".former"); err != nil || !strings.Contains(done, "created a one-node cluster") {
 		t.Errorf("%v, and it has done this:\n%s", err, done)
 	}
-	runProgram(t.Context(), "", append([]string{"recover"}, settings...)...).check(t, exitError, "", "this member alone has begun its cluster")
+	runProgram(t.Context(), "", append([]string{"recover"}, settings...)...).check(t, exitError, "", "this member bootstrapped cluster")
 }

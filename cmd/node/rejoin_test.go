@@ -8,12 +8,12 @@ import (
 
 func TestRejoinLetsAMemberThatDivergedOpenAgain(t *testing.T) {
 	dir := t.TempDir()
-	runProgram(t.Context(), "", "rejoin", dir).check(t, exitError, "", dir+" is not the data folder of a member")
+	runProgram(t.Context(), "", "rejoin", dir).check(t, exitError, "", dir+" is not a data directory")
 	const identity = `{"format":1,"id":"c","cluster":"gstate","cluster_id":"gstate/1","members":["c"],"formed":true}`
 	if err := os.WriteFile(filepath.Join(dir, "identity.json"), []byte(identity), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	runProgram(t.Context(), "", "rejoin", dir).check(t, exitError, "", "has not stopped because its state differs")
+	runProgram(t.Context(), "", "rejoin", dir).check(t, exitError, "", "has not diverged")
 	if err := os.Mkdir(filepath.Join(dir, "diverged"), 0o700); err != nil {
 		t.Fatal(err)
 	}

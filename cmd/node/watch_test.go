@@ -110,7 +110,7 @@ func TestWatchGoesOnFromARevision(t *testing.T) {
 	watched("--since", "2", "--every", "--changes", "--count", "2").check(t, exitOK, "revision 3: 2 (n: 1 -> 2)\nrevision 4: 3 (n: 2 -> 3)\n", "")
 	watched("--since", "2", "--changes", "--count", "1").check(t, exitOK, "revision 4: 3 (n: 1 -> 3)\n", "")
 	watched("--since", "3", "--every", "--json", "--count", "1").check(t, exitOK, `{"revision":4,"exists":true,"result":3,"reasons":["write"]}`+"\n", "")
-	watched("--since", "5", "--timeout", "100ms").check(t, exitUnavailable, "", "revision 5 is not reached")
+	watched("--since", "5", "--timeout", "100ms").check(t, exitUnavailable, "", "waiting for revision 5")
 }
 
 func TestWatchThatIsRefusedDoesNotGoOn(t *testing.T) {

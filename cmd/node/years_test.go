@@ -186,7 +186,7 @@ func (y *years) join(id string) {
 // awaitRemoved waits until the process of a member that was removed has ended.
 func (y *years) awaitRemoved(id string) {
 	y.t.Helper()
-	if code := y.running[id].wait(); code == exitOK || !strings.Contains(y.running[id].stderr.String(), "is no member any more") {
+	if code := y.running[id].wait(); code == exitOK || !strings.Contains(y.running[id].stderr.String(), "is no longer a member") {
 		y.t.Errorf("%s was removed and has ended with status %d: %s", id, code, y.running[id].stderr)
 	}
 }
