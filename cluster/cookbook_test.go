@@ -1,8 +1,8 @@
 package cluster_test
 
-// The cookbook: ten things that services do. This file has what the instances of a
-// service share, cookbook_work_test.go work and goods, and cookbook_web_test.go what
-// stands before and behind a web service.
+// The cookbook has ten common uses. This file covers shared configuration and
+// discovery, cookbook_work_test.go jobs and inventory, and cookbook_web_test.go web
+// services.
 
 import (
 	"context"
@@ -20,9 +20,9 @@ import (
 	"example.com/gstate/tree"
 )
 
-// openInstances opens the nodes of the three instances of a service, here in one
-// process, with a network and disks in memory. Example shows what a service has
-// instead: one node, a folder and TCP.
+// openInstances opens a three-node cluster in one process, with an in-memory
+// network and stores. A real service has one node per process, a data directory and
+// TCP; see Example.
 func openInstances() (nodes [3]*cluster.Node, closeAll func()) {
 	peers := []cluster.Peer{{ID: "a", Address: "a:7000"}, {ID: "b", Address: "b:7000"}, {ID: "c", Address: "c:7000"}}
 	network, ctx := memnet.New(), context.Background()
@@ -50,7 +50,7 @@ func openInstances() (nodes [3]*cluster.Node, closeAll func()) {
 	}
 }
 
-// must returns the result of a call that only a broken example can make fail.
+// must returns result, and exits if err is not nil.
 func must[T any](result T, err error) T {
 	if err != nil {
 		log.Fatal(err)
@@ -58,11 +58,11 @@ func must[T any](result T, err error) T {
 	return result
 }
 
-// Feature flags: every instance follows one struct and keeps the last good one at
-// hand for its requests. A change made on any instance reaches all of them without
-// a restart. One that is no such struct is told as ErrWrongKind; the watch goes on,
-// and so does what was good before. Instances change over some fractions of a
-// millisecond apart: what must change everywhere at once is no flag.
+// Feature flags: every instance watches one struct and keeps the last valid value
+// for its requests. A change made on any instance reaches all of them without a
+// restart. A malformed value is reported as ErrWrongKind; the watch continues, and
+// the last valid value stays in use. Instances do not switch at exactly the same
+// moment, so do not use a flag for a change that must be simultaneous.
 func Example_featureFlags() {
 	type features struct {
 		NewCheckout bool `json:"newCheckout"`
@@ -78,7 +78,7 @@ func Example_featureFlags() {
 	follow := func(instance int) {
 		for event, err := range cluster.NewRef[features](nodes[instance], tree.Path{"features"}).Watch(ctx) {
 			if errors.Is(err, cluster.ErrWrongKind) {
-				continue // and tell somebody
+				continue // and report it
 			}
 			if err != nil {
 				return // the node is closed, or ctx has ended
@@ -86,7 +86,7 @@ func Example_featureFlags() {
 			value := event.Value
 			live[instance].Store(&value)
 			if value.NewCheckout {
-				return // only here, where the example ends
+				return // ends the example
 			}
 		}
 	}
@@ -108,12 +108,11 @@ func Example_featureFlags() {
 	// {NewCheckout:true UploadLimit:10}
 }
 
-// A presence list: each instance lists the users that are connected to it. An entry
-// goes when the user does, and at the latest when the instance that wrote it was
-// silent for the ttl; a watch can tell the two apart. Who has come back on another
-// instance is not removed by the former one, which demands that the entry is its own.
-// For that ttl a user is listed whose instance has died. To list the instances
-// themselves there is recipe.Members.
+// Presence: each instance lists the users connected to it. An entry is deleted when
+// the user disconnects, or when the instance's session expires, and a watch can
+// tell the two apart. The deletion is conditional, so an instance cannot remove a
+// user who has reconnected elsewhere. The users of a crashed instance stay listed
+// for up to the TTL. To list the instances themselves, use recipe.Members.
 func Example_presence() {
 	type presence struct {
 		Instance string `json:"instance"`
@@ -164,11 +163,10 @@ func Example_presence() {
 	// bert was lost with an instance
 }
 
-// Configuration that people edit: a new value is validated before it is written,
-// refused if another was saved since its editor was opened, and kept beside the
-// former one, to which a rollback returns. The two are one write, so that the former
-// value is always the one before. Validation belongs to the program: instances of an
-// older release validate by older rules.
+// Editable configuration: a new value is validated before it is written, and is
+// rejected if another was saved since the editor was opened. The previous value is
+// saved for rollback in the same transaction. Validation is the service's job, so
+// instances of an older release validate by their older rules.
 func Example_configuration() {
 	type pool struct {
 		Min int `json:"min"`
@@ -211,10 +209,10 @@ func Example_configuration() {
 	// rolled back: {Min:2 Max:10}
 }
 
-// A service catalogue: services name what they need by links, so that one query
-// gives all of it as it is now, and a watch of that query tells when something moves.
-// A condition on a query keeps what is still needed from being removed. A link is a
-// name: if what it leads to is removed without that condition, it reads as missing.
+// Service catalog: services refer to their dependencies by links, so one query
+// resolves them all and a watch of it reports when one moves. A condition on a
+// query prevents deleting a service that is still needed. A link is only a path: if
+// its target is deleted without that condition, it reads as missing.
 func Example_serviceCatalogue() {
 	node, closeNode := exampleNode()
 	defer closeNode()

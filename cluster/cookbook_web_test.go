@@ -18,17 +18,17 @@ import (
 	"example.com/gstate/tree"
 )
 
-// A routing table: a View compiles the routes into what a proxy looks up for each
-// request, and brings it up to date from what has changed. It has all writes that
-// have returned on its instance. Requests that are under way read the table that they
-// were given, so a new one is made, in which only the hosts that have changed are new.
+// Routing table: a View compiles the routes into a lookup table for a proxy, and
+// updates it incrementally. It includes every write that has returned on its node.
+// In-flight requests still read the previous table, so each update makes a new one
+// that shares the unchanged hosts.
 func Example_routingTable() {
 	type route struct {
 		Host    string `json:"host"`
 		Prefix  string `json:"prefix"`
 		Backend string `json:"backend"`
 	}
-	type table map[string][]route // of each host, the longest prefix first
+	type table map[string][]route // by host, longest prefix first
 	node, closeNode := exampleNode()
 	defer closeNode()
 	ctx := context.Background()
@@ -46,7 +46,7 @@ func Example_routingTable() {
 				others := slices.Clone(next[old.Host])
 				next[old.Host] = slices.DeleteFunc(others, func(r route) bool { return r == old })
 			}
-			if change.Is && change.New.Decode(&now) == nil { // else it is no route
+			if change.Is && change.New.Decode(&now) == nil { // skip malformed routes
 				next[now.Host] = append(slices.Clone(next[now.Host]), now)
 				slices.SortFunc(next[now.Host], func(a, b route) int { return cmp.Compare(len(b.Prefix), len(a.Prefix)) })
 			}
@@ -72,11 +72,11 @@ func Example_routingTable() {
 	// 10.0.0.1 10.0.0.3
 }
 
-// Web sessions: any instance serves any user, reads sessions at memory speed, and
-// lets a session live for half an hour after it was used. Only use in the second half
-// of that time writes, so a session may end after fifteen minutes of silence. One
-// opened on another instance a moment ago may not be here yet, so a miss is asked of
-// the cluster. Whoever logs out everywhere misses no session that is opened meanwhile.
+// Web sessions: any instance serves any user and reads sessions from memory. A
+// session has a 30-minute lease, which is renewed only in its second half, so it
+// can expire after 15 idle minutes. A session just opened on another instance may
+// not have arrived yet, so a miss is retried with a linearizable read. Logging out
+// everywhere is a transaction, so it cannot miss a session opened concurrently.
 func Example_webSessions() {
 	type session struct {
 		User   string `json:"user"`
@@ -86,7 +86,7 @@ func Example_webSessions() {
 	nodes, closeAll := openInstances()
 	defer closeAll()
 	ctx := context.Background()
-	at := func(token string) tree.Path { // who reads the tree learns no token
+	at := func(token string) tree.Path { // store only a hash of the token
 		sum := sha256.Sum256([]byte(token))
 		return tree.Path{"sessions", hex.EncodeToString(sum[:])}
 	}
@@ -104,8 +104,8 @@ func Example_webSessions() {
 		if left, _ := node.Lease(at(token)); found.Exists && left < idle/2 {
 			_, err := node.Apply(ctx, cluster.Expire(at(token), idle))
 			if errors.Is(err, cluster.ErrNotFound) {
-				return session{}, false // it has just ended
-			} // any other error leaves it the time that it has
+				return session{}, false // it has just expired
+			} // after any other error the old lease remains
 		}
 		return found.Value, found.Exists
 	}
@@ -138,12 +138,12 @@ func Example_webSessions() {
 	// { } false
 }
 
-// A change feed: one instance brings each change into another system, such as a
-// search index, which keeps the revision up to which it has come in the transaction
-// that writes a change. So whoever goes on, here or on another instance, misses none,
-// and makes none twice. A feed that is behind by more than the node remembers gets
-// all there is as one event, and replaces what it has. recipe.Election chooses the
-// instance; should two run at once, the other system refuses the lesser revision.
+// Change feed: one instance copies each change into another system, such as a
+// search index, which stores the revision in the same transaction as the change.
+// Any instance can then resume without gaps or duplicates. A feed that has fallen
+// behind the node's history receives the whole state as one event, and replaces its
+// copy. Use recipe.Election to choose the instance; if two overlap, the other
+// system rejects the lower revision.
 func Example_changeFeed() {
 	type product struct {
 		Name string `json:"name"`
@@ -156,7 +156,7 @@ func Example_changeFeed() {
 	must(shop.Insert(ctx, "8", product{"Stove"}))
 	must(shop.Set(ctx, "7", product{"Tent for two"}))
 
-	type index struct { // it stands for the other system
+	type index struct { // stands in for the other system
 		revision uint64
 		names    map[string]string
 	}
@@ -165,7 +165,7 @@ func Example_changeFeed() {
 		products := cluster.NewMap[product](node, tree.Path{"products"})
 		for event, err := range products.Watch(ctx, cluster.EveryChange(), cluster.Since(search.revision)) {
 			if errors.Is(err, cluster.ErrWrongKind) {
-				continue // a product that is none; the index does not have it
+				continue // a malformed product is left out of the index
 			}
 			if err != nil {
 				log.Fatal(err)
@@ -183,7 +183,7 @@ func Example_changeFeed() {
 			}
 			search.revision = event.Revision // committed with the above
 			if event.Revision >= until {
-				return // only here: the instance crashes, or the example ends
+				return // simulates a crash, or ends the example
 			}
 		}
 	}

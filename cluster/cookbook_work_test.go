@@ -13,12 +13,12 @@ import (
 	"example.com/gstate/tree"
 )
 
-// A job board: workers on all instances take the most urgent job that nobody has. A
-// transaction in which another was faster runs again and finds the next one, so that
-// two never take the same. A job whose worker dies is free again after the ttl; what
-// that worker finishes later is refused. Each take looks at all waiting jobs, on
-// every member: a board is for hundreds. Without priorities take recipe.Queue, which
-// also counts deliveries.
+// Job board: workers on all instances claim the most urgent unclaimed job. A
+// transaction that loses a race runs again and finds the next job, so no job is
+// claimed twice. If a worker dies, its job is released after the TTL, and a late
+// completion is rejected. Each claim scans all waiting jobs on every member, so
+// this suits hundreds of jobs. Without priorities, use recipe.Queue, which also
+// counts deliveries.
 func Example_jobBoard() {
 	nodes, closeAll := openInstances()
 	defer closeAll()
@@ -32,8 +32,8 @@ func Example_jobBoard() {
 
 	take := func(node *cluster.Node, worker string) (job string, token uint64) {
 		for job == "" {
-			// A new watch begins with what is there now. One that is kept would be
-			// silent about a job that was taken and is back before it looks.
+			// Start a new watch each time. A long-lived one coalesces changes, and
+			// would miss a job that was claimed and released in between.
 			for event, err := range node.Watch(ctx, next) {
 				if err != nil {
 					log.Fatal(err)
@@ -75,11 +75,11 @@ func Example_jobBoard() {
 	// a has done invoices
 }
 
-// Inventory: an order takes several articles or none, and holds them while the
-// customer pays. A reservation that is not paid in time runs out and gives all of it
-// back, whichever instance has made it and whether that lives or not; one that has
-// run out cannot be paid any more. What it gives back belongs to the item: it must
-// be taken off before a reservation is removed for another reason.
+// Inventory: an order reserves all of its articles or none, and holds them while
+// the customer pays. An unpaid reservation expires and returns the stock, even if
+// the instance that made it is gone, and can then no longer be paid. The OnLeave
+// operations run on any deletion, so payment clears them before it deletes the
+// reservation.
 func Example_inventory() {
 	node, closeNode := exampleNode()
 	defer closeNode()
@@ -125,7 +125,7 @@ func Example_inventory() {
 			log.Fatal(err)
 		}
 		if event.Value == 1 {
-			break // what 7003 held is back
+			break // order 7003 has expired
 		}
 	}
 	fmt.Println(errors.Is(pay("7003", one), cluster.ErrNotFound), must(stock.Get("stove")).Value)
@@ -136,10 +136,10 @@ func Example_inventory() {
 	// true 4
 }
 
-// A leaderboard: points are added where they are made, without reading first, and
-// every instance watches the best of them. A write that does not change these wakes
-// nobody, and one that does costs time for the change, not for all players. Of those
-// with equal points, the first by key stands first.
+// Leaderboard: points are added atomically, without a read, and every instance
+// watches the top players. A write that does not affect them wakes no watcher, and
+// one that does costs time proportional to the change, not to the number of
+// players. Ties are ordered by key.
 func Example_leaderboard() {
 	type player struct {
 		Name   string `json:"name"`
@@ -154,7 +154,7 @@ func Example_leaderboard() {
 	}
 	score := func(key string, points int) {
 		path := players.Ref(key).Path().Child("points")
-		must(node.Apply(ctx, cluster.Add(path, points).If(cluster.Exists(path)))) // else it makes a player
+		must(node.Apply(ctx, cluster.Add(path, points).If(cluster.Exists(path)))) // without it, Add would create the player
 	}
 	score("p1", 40)
 	score("p2", 30)

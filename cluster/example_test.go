@@ -42,9 +42,9 @@ func Example_embedding() {
 	}
 }
 
-// A service opens a node in each of its instances. Here the cluster has one
-// member, which nobody dials, so that any port will do; with three, Peers lists
-// all of them and where they are, and is the same on each.
+// A service opens one node in each of its instances. This cluster has a single
+// member, which no peer dials, so any port will do. With three members, Peers lists
+// all of them and is the same on each.
 func Example() {
 	dir, err := os.MkdirTemp("", "gstate")
 	if err != nil {
@@ -75,7 +75,7 @@ func Example() {
 	// Output: update users.anna: item not found (revision 2) true
 }
 
-// A watch yields the present result first, and then each new one.
+// A watch yields the current result first, and then each new result.
 func ExampleNode_Watch() {
 	node, closeNode := exampleNode()
 	defer closeNode()
@@ -104,8 +104,8 @@ func ExampleNode_Watch() {
 	// 2 {"items":["item-1","item-2"]}
 }
 
-// A write that depends on what was read says so with a condition. It is
-// refused when the item has changed meanwhile, wherever that was done.
+// Compare-and-swap: the write is rejected if any node has changed the item since it
+// was read.
 func ExampleUnmodified() {
 	node, closeNode := exampleNode()
 	defer closeNode()
@@ -127,7 +127,7 @@ func ExampleUnmodified() {
 	// true
 }
 
-// exampleNode opens a cluster of one.
+// exampleNode opens a single-member cluster.
 func exampleNode() (node *cluster.Node, closeNode func()) {
 	dir, err := os.MkdirTemp("", "gstate")
 	if err != nil {
@@ -147,8 +147,8 @@ func exampleNode() (node *cluster.Node, closeNode func()) {
 	}
 }
 
-// An instance says that it is there for as long as it lives, takes a job that is
-// free again when it goes, and counts those that have left.
+// An instance registers itself for as long as it runs, and claims a job that is
+// released when it stops. A counter records the departures.
 func ExampleEphemeral() {
 	node, closeNode := exampleNode()
 	defer closeNode()
@@ -172,7 +172,7 @@ func ExampleEphemeral() {
 		if len(event.Expelled) > 0 {
 			break
 		}
-		// Here it says itself that it leaves; else its silence or Close would.
+		// Deregister explicitly. Close or a session timeout has the same effect.
 		if _, err := node.Remove(ctx, me); err != nil {
 			log.Fatal(err)
 		}
@@ -182,8 +182,8 @@ func ExampleEphemeral() {
 	// {"report":{}} [{jobs.report.by 2 keeper}]
 }
 
-// A Ref reads and writes one value as a Go type. Set under a condition is refused
-// when others have written meanwhile; Update looks again and never loses a write.
+// A Ref reads and writes one value as a Go type. A conditional Set fails after a
+// concurrent write, whereas Update retries and never loses one.
 func ExampleRef() {
 	node, closeNode := exampleNode()
 	defer closeNode()
@@ -222,7 +222,7 @@ func ExampleRef() {
 	// true
 }
 
-// A watch of a Map yields all entries first, and then what was put and removed.
+// A watch of a Map yields all entries first, and then the puts and deletions.
 func ExampleMap_Watch() {
 	node, closeNode := exampleNode()
 	defer closeNode()
@@ -244,7 +244,7 @@ func ExampleMap_Watch() {
 	}
 	for event, err := range jobs.Watch(ctx) {
 		if err != nil {
-			fmt.Println(errors.Is(err, cluster.ErrWrongKind)) // the watch goes on
+			fmt.Println(errors.Is(err, cluster.ErrWrongKind)) // the watch continues
 			continue
 		}
 		for _, change := range event.Changes {
@@ -269,8 +269,8 @@ func ExampleMap_Watch() {
 	// 4 removed report running
 }
 
-// One instance sweeps for all. The sweep rests on what it reads, so that one which
-// was replaced in the meantime removes nothing that is in use again.
+// The leader cleans up for the whole cluster. The deletion is conditional, so a
+// deposed leader cannot delete an item that is in use again.
 func ExampleNode_WhileLeading() {
 	node, closeNode := exampleNode()
 	defer closeNode()
@@ -288,7 +288,7 @@ func ExampleNode_WhileLeading() {
 	// Output: <nil> 1
 }
 
-// A service makes spans of the ways of its writes. With OpenTelemetry the hook is
+// Config.Trace turns writes into tracing spans. With OpenTelemetry the callback is:
 //
 //	_, span := tracer.Start(ctx, "gstate write", trace.WithTimestamp(write.Queued))
 //	if !write.Sent.IsZero() {
@@ -297,10 +297,11 @@ func ExampleNode_WhileLeading() {
 //	if !write.Committed.IsZero() {
 //		span.AddEvent("committed", trace.WithTimestamp(write.Committed))
 //	}
-//	span.RecordError(write.Err) // nil is none
+//	span.RecordError(write.Err) // ignores nil
 //	span.End()
 //
-// where ctx has the span of the request that makes the write. Here it prints.
+// ctx carries the span of the request that made the write. This example only
+// prints.
 func ExampleWriteTrace() {
 	cfg := cluster.Config{
 		ID:    "a",
