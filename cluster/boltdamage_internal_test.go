@@ -58,8 +58,8 @@ var damages = map[string]struct {
 	"a long value":         {func(l *layout) { l.put32(l.leaves[3]+16+12, 1<<32-1) }, "exceed the page"},
 	"a longer value":       {func(l *layout) { l.put32(l.leaves[3]+16+12, l.u32(l.leaves[3]+16+12)+1) }, "position is"},
 	"an entry as a bucket": {func(l *layout) { l.put32(l.leaves[3]+16, bucketEntry) }, "has invalid flags 0x1"},
-	"a key twice":          {func(l *layout) { l.copyKey(l.leaves[3]+32, l.leaves[3]+16) }, "follows"},
-	"keys that descend":    {func(l *layout) { l.copyKey(l.leaves[3]+32, l.leaves[2]+16) }, "follows"},
+	"a key twice":          {func(l *layout) { l.copyKey(l.leaves[3]+32, l.leaves[3]+16) }, "is out of order"},
+	"keys that descend":    {func(l *layout) { l.copyKey(l.leaves[3]+32, l.leaves[2]+16) }, "is out of order"},
 	"a key beyond its page": {func(l *layout) {
 		l.copyKey(l.leaves[3]+16*l.u16(l.leaves[3]+10), l.leaves[4]+16)
 	}, "is not below the parent's bound"},
