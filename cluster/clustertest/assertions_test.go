@@ -31,7 +31,7 @@ func TestNothingLost(t *testing.T) {
 		}, ""},
 		{"it never came", func(t testing.TB, c *clustertest.Cluster) {
 			c.Wrote(anna, user{"Anna"}, nil)
-		}, `users.anna.name: is gone, want "Anna"`},
+		}, `users.anna.name: is missing, want "Anna"`},
 		{"another value is there", func(t testing.TB, c *clustertest.Cluster) {
 			write(t, c, cluster.Insert(anna, user{"Annabel"}))
 			c.Wrote(anna, user{"Anna"}, nil)
@@ -61,10 +61,10 @@ func TestNothingLost(t *testing.T) {
 		{"all are named", func(t testing.TB, c *clustertest.Cluster) {
 			c.Wrote(anna, user{"Anna"}, nil)
 			c.Wrote(anton, user{"Anton"}, nil)
-		}, "2 of 2 acknowledged items"},
+		}, "2 of 2 acknowledged writes"},
 		{"an empty object", func(t testing.TB, c *clustertest.Cluster) {
 			c.Wrote(anna, struct{}{}, nil)
-		}, "users.anna: is gone, want {}"},
+		}, "users.anna: is missing, want {}"},
 		{"a write that was refused", func(t testing.TB, c *clustertest.Cluster) {
 			c.Wrote(anna, user{"Anna"}, cluster.ErrExists)
 			c.Removed(anton, cluster.ErrNotFound)
@@ -118,7 +118,7 @@ func TestConvergedNoticesANodeThatIsBehind(t *testing.T) {
 		c.Partition("b")
 		set(t, c.Node(c.Leader()), 1)
 		c.Converged()
-	}).wantFailure(t, "the nodes do not converge: b, at revision 0: ")
+	}).wantFailure(t, "the nodes did not converge: b, at revision 0: ")
 }
 
 // TestFailureSaysWhatAPersonNeeds to see what has happened.
@@ -134,7 +134,7 @@ func TestFailureSaysWhatAPersonNeeds(t *testing.T) {
 	report := strings.Join(failed.logged, "\n")
 	for _, want := range []string{
 		"CLUSTERTEST_SEED=7", leader + ": leader in term 2", ", paused\n", ": killed\n", "s paused ", "s killed ",
-		"the last lines of a:", "the last lines of b:", "the last lines of c:", "new leader: leader=" + leader,
+		"log tail of a:", "log tail of b:", "log tail of c:", "new leader: leader=" + leader,
 	} {
 		if !strings.Contains(report, want) {
 			t.Errorf("nothing is said of %q in\n%s", want, report)
@@ -157,7 +157,7 @@ func TestCallThatWaitsForEverEndsWithTheTest(t *testing.T) {
 		if _, err := c.Node("a").ReadAt(context.Background(), 99); !errors.Is(err, cluster.ErrClosed) {
 			t.Errorf("the call ended with %v", err)
 		}
-	}, alone).wantFailure(t, "waited for 30m0s")
+	}, alone).wantFailure(t, "timed out after 30m0s")
 }
 
 // alone makes each node a cluster of its own, and lets an hour pass quickly.
@@ -173,12 +173,12 @@ func alone(cfg *cluster.Config) {
 func TestWrongUseIsExplained(t *testing.T) {
 	outside := &fakeTB{TB: t}
 	outside.run(func() { clustertest.New(outside, 3) })
-	outside.wantFailure(t, "clustertest.Run does both")
+	outside.wantFailure(t, "use clustertest.Run")
 
-	outcome(t, func(_ testing.TB, c *clustertest.Cluster) { c.Kill("d") }).wantFailure(t, `no node "d", but a, b, c`)
+	outcome(t, func(_ testing.TB, c *clustertest.Cluster) { c.Kill("d") }).wantFailure(t, `unknown node "d"; the nodes are a, b, c`)
 	outcome(t, func(_ testing.TB, c *clustertest.Cluster) {
 		c.Kill("a")
 		c.Kill("b")
 		c.Leader()
-	}).wantFailure(t, "no node leads a majority after 1m0s")
+	}).wantFailure(t, "no leader with a quorum after 1m0s")
 }

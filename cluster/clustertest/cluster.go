@@ -13,9 +13,10 @@ import (
 )
 
 const (
-	// MaxWait is how long a test may take on its virtual clock, beside what Advance
-	// and RandomFaults are told. Then it fails, and its nodes are closed, so that a
-	// call which would wait for ever ends.
+	// MaxWait is how much virtual time a test may use. When it runs out, the test
+	// fails and all nodes are closed, which unblocks calls that would wait forever.
+	// [Cluster.Advance] and [Cluster.RandomFaults] reset the allowance to their
+	// duration plus MaxWait.
 	MaxWait = 30 * time.Minute
 	// patience is how long the kit waits for what a sound cluster does within
 	// some seconds.
@@ -25,12 +26,13 @@ const (
 	latency = 500 * time.Microsecond
 )
 
-// Cluster is some nodes of one cluster in this process, on a network and on disks
-// in memory, and on the virtual clock of a test. Run and New make one.
+// Cluster is a set of nodes in the test process, with an in-memory network,
+// in-memory disks and a virtual clock. Create one with [Run] or [New].
 //
-// All methods may be called from any goroutine, but those that wait for something:
-// Leader, Followers, Restart, RandomFaults, Converged and NothingLost end the test,
-// as testing.T.Fatal does, when it does not come, and so belong to the test's own.
+// Leader, Followers, Restart, Advance, RandomFaults, Converged and NothingLost must
+// be called from the test's goroutine, because they call t.Fatal or synctest.Wait.
+// The other methods are safe for concurrent use. Passing an unknown node ID to any
+// method calls t.Fatal.
 type Cluster struct {
 	t       testing.TB
 	network *memnet.Network
@@ -51,13 +53,15 @@ type Cluster struct {
 	told told
 }
 
-// Run runs a test on a cluster of n nodes, which are open and know their leader.
-// They are named "a", "b", "c" and so on. Each tune may change how a node is
-// opened, also when it is started again.
+// Run starts a cluster of n nodes named "a", "b", "c" and so on, waits until all
+// are ready, and calls test. The tune functions can modify a node's configuration
+// each time the node starts.
 //
-// The test runs in a bubble of testing/synctest: time passes only while all
-// wait, and then at once. When it returns, t.Context ends and the nodes are closed;
-// what it has started must end within a minute after that.
+// The test runs in a [testing/synctest] bubble, where the clock jumps forward
+// whenever all goroutines are blocked. When test returns, t.Context is canceled and
+// the nodes are closed. Goroutines that the test started must exit within one
+// minute of virtual time after that. If the test failed, Run logs each node's
+// status, the faults injected and the end of each node's log.
 func Run(t *testing.T, n int, test func(t *testing.T, c *Cluster), tune ...func(*cluster.Config)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -65,12 +69,14 @@ func Run(t *testing.T, n int, test func(t *testing.T, c *Cluster), tune ...func(
 	})
 }
 
-// New returns what Run gives to its test, for tests that are in a bubble already.
-// It ends the test when it is called outside of one.
+// New starts a cluster as [Run] does, for a test that is already inside
+// [synctest.Test]. It blocks until all nodes are ready and closes them during the
+// test's cleanup. It calls t.Fatal outside a bubble, or if a node does not become
+// ready.
 func New(t testing.TB, n int, tune ...func(*cluster.Config)) *Cluster {
 	t.Helper()
 	if !inBubble() {
-		t.Fatal("clustertest.New was called outside of testing/synctest.Test; clustertest.Run does both")
+		t.Fatal("clustertest.New must be called inside testing/synctest.Test; or use clustertest.Run")
 	}
 	c := &Cluster{t: t, network: memnet.New(), tune: tune, began: time.Now(), seed: seed(), told: told{kept: map[string]promise{}}}
 	c.random = rand.New(rand.NewPCG(c.seed, 0))
@@ -114,7 +120,7 @@ func (c *Cluster) soon() context.Context {
 
 // expire ends a test that takes too long.
 func (c *Cluster) expire() {
-	c.t.Errorf("the test has waited for %v of virtual time: for something that does not come, or without Advance; all nodes are closed now", MaxWait)
+	c.t.Errorf("test timed out after %v of virtual time, closing all nodes: a call is blocked forever, or a long sleep should use Advance", MaxWait)
 	c.close()
 }
 

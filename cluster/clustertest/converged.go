@@ -10,16 +10,18 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Converged waits until all nodes that run have the same revision, with every write
-// that was acknowledged before, and returns their tree. It ends the test when that
-// takes more than a minute, as without a majority, or when their digests differ.
+// Converged blocks until every node that has not been killed or closed is at the
+// same revision, including all writes acknowledged before the call, and returns
+// that tree. It calls t.Fatal if the nodes' digests differ or if they do not
+// converge within one minute of virtual time. Heal partitions and resume paused
+// nodes first.
 func (c *Cluster) Converged() *tree.Tree {
 	c.t.Helper()
 	ctx := c.soon()
 	for {
 		trees, err := c.trees(ctx)
 		if err != nil {
-			c.t.Fatalf("the nodes do not converge: %v", err)
+			c.t.Fatalf("the nodes did not converge: %v", err)
 		}
 		different := slices.ContainsFunc(trees, func(t *tree.Tree) bool { return t.Revision() != trees[0].Revision() })
 		if different {
@@ -44,7 +46,7 @@ func (c *Cluster) trees(ctx context.Context) ([]*tree.Tree, error) {
 		trees = append(trees, t)
 	}
 	if len(trees) == 0 {
-		return nil, errors.New("none runs")
+		return nil, errors.New("no node is running")
 	}
 	return trees, nil
 }

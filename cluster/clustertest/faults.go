@@ -7,17 +7,19 @@ import (
 	"time"
 )
 
-// Partition cuts these nodes off from all others, in the place of any earlier
-// partition. Nothing is lost: what is sent across arrives after Heal.
+// Partition separates the given nodes from the rest, replacing any earlier
+// partition. Nodes on the same side still reach each other. Traffic across the
+// partition is held, and is delivered after [Cluster.Heal].
 func (c *Cluster) Partition(ids ...string) {
 	c.t.Helper()
 	for _, id := range ids {
 		c.member(id)
 	}
-	c.split(ids, "cut off "+strings.Join(ids, ", "))
+	c.split(ids, "partitioned "+strings.Join(ids, ", "))
 }
 
-// Heal ends a partition.
+// Heal removes the partition made by [Cluster.Partition]. It does not wait for
+// nodes to catch up.
 func (c *Cluster) Heal() { c.split(nil, "healed the partition") }
 
 // split cuts all links between these nodes and the others, and heals the rest.
@@ -39,15 +41,17 @@ func (c *Cluster) split(ids []string, what string) {
 	}
 }
 
-// Pause lets nothing come to a node and nothing from it until Resume, as when its
-// process is stopped: connections stay, and what was sent arrives late. The
-// goroutines of the node and of the service on it go on, and see an old state.
+// Pause holds all traffic to and from a node until [Cluster.Resume]. To its peers,
+// the node looks like a stopped process: connections stay open and messages arrive
+// late. The node's own goroutines, and those of the service on it, keep running and
+// see stale state.
 func (c *Cluster) Pause(id string) {
 	c.t.Helper()
 	c.setPaused(id, true)
 }
 
-// Resume ends a Pause.
+// Resume undoes [Cluster.Pause] and delivers the held traffic. It does nothing if
+// the node is not paused.
 func (c *Cluster) Resume(id string) {
 	c.t.Helper()
 	c.setPaused(id, false)
@@ -71,27 +75,27 @@ func (c *Cluster) setPaused(id string, paused bool) {
 	m.paused = paused
 }
 
-// SlowDisk lets each flush of a node's disk take so long from now on; zero makes
-// it quick again. A node ends by itself when one takes 20 seconds.
+// SlowDisk makes each later flush of a node's disk take the given time. Zero
+// removes the delay. By default, a node stops itself if a flush takes 20 s.
 func (c *Cluster) SlowDisk(id string, flush time.Duration) {
 	c.t.Helper()
 	c.member(id).disk.slow(flush)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.note("each flush of %s takes %v", id, flush)
+	c.note("set the disk flush time of %s to %v", id, flush)
 }
 
-// Lag lets everything that other nodes send reach this one so much later: its
-// state is old, and yet it can write. Zero ends that. Take less than half of the
-// heartbeat timeout, which is a second by default: else the node takes the leader
-// for dead.
+// Lag delays all traffic from other nodes to this one by late, so that the node
+// serves stale local reads but can still write. Zero removes the delay. Keep late
+// below half the heartbeat timeout, which is 1 s by default, or the node will
+// consider the leader dead.
 func (c *Cluster) Lag(id string, late time.Duration) {
 	c.t.Helper()
 	c.member(id)
 	c.setDelay(id, latency+late)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.note("%s hears everything %v late", id, late)
+	c.note("delayed traffic to %s by %v", id, late)
 }
 
 // setDelay sets how long everything is under way to a node.
@@ -103,8 +107,9 @@ func (c *Cluster) setDelay(id string, d time.Duration) {
 	}
 }
 
-// Advance lets time pass on the clock that all share, and returns when all that
-// was due has happened.
+// Advance moves the virtual clock forward by d, for example to expire a lease. It
+// returns when everything that became due has run and all other goroutines are
+// blocked again.
 func (c *Cluster) Advance(d time.Duration) {
 	c.overtime.Reset(d + MaxWait)
 	time.Sleep(d)

@@ -51,12 +51,12 @@ func (c *Cluster) member(id string) *member {
 	c.t.Helper()
 	i := slices.IndexFunc(c.members, func(m *member) bool { return m.id == id })
 	if i < 0 {
-		c.t.Fatalf("there is no node %q, but %s", id, strings.Join(c.IDs(), ", "))
+		c.t.Fatalf("unknown node %q; the nodes are %s", id, strings.Join(c.IDs(), ", "))
 	}
 	return c.members[i]
 }
 
-// IDs returns the ids of all nodes, those that are down included.
+// IDs returns the IDs of all nodes in order, including nodes that are down.
 func (c *Cluster) IDs() []string {
 	var ids []string
 	for _, m := range c.members {
@@ -65,8 +65,9 @@ func (c *Cluster) IDs() []string {
 	return ids
 }
 
-// Node returns the node with this id as it was started last. When it was killed
-// or closed since, its calls end with cluster.ErrClosed.
+// Node returns the most recently started node with the given ID. After
+// [Cluster.Kill] or Close, that node's calls fail with [cluster.ErrClosed]. After
+// [Cluster.Restart], call Node again to get the new one.
 func (c *Cluster) Node(id string) *cluster.Node {
 	c.t.Helper()
 	m := c.member(id)
@@ -75,13 +76,16 @@ func (c *Cluster) Node(id string) *cluster.Node {
 	return m.node
 }
 
-// Network returns the network of the nodes, whose hosts have their ids. A service
-// can listen there too, and so is paused and killed with its node. It has finer
-// faults than the cluster, which does not know of them.
+// Network returns the in-memory network, on which each node's host name is its ID.
+// A service that listens on a node's host is paused and disconnected along with
+// that node. The network also offers finer-grained faults, which [Cluster.Leader],
+// [Cluster.Followers] and the failure report do not take into account.
 func (c *Cluster) Network() *memnet.Network { return c.network }
 
-// Restart starts a node on what its disk has, and returns it: one that was killed
-// or has ended, or one that runs, which is closed in order before.
+// Restart starts a node from the contents of its disk and returns the new node. If
+// the old node is still running, Restart first shuts it down gracefully. It does
+// not wait for the new node to become ready, and calls t.Fatal if the node cannot
+// be opened.
 func (c *Cluster) Restart(id string) *cluster.Node {
 	c.t.Helper()
 	m := c.member(id)
@@ -89,7 +93,7 @@ func (c *Cluster) Restart(id string) *cluster.Node {
 	mounted, log := m.disk.mount(), &tail{began: c.began}
 	node, err := cluster.Open(context.Background(), c.config(id, mounted, log))
 	if err != nil {
-		c.t.Fatalf("%s does not start: %v", id, err)
+		c.t.Fatalf("%s failed to start: %v", id, err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -126,8 +130,9 @@ func (c *Cluster) config(id string, mounted *mount, log *tail) cluster.Config {
 	return cfg
 }
 
-// Kill ends a node as a power cut does: at once, without a word to the others, and
-// without what its disk has not flushed.
+// Kill simulates a power failure: the node stops at once, its connections break,
+// and unflushed disk writes are lost. The node stays down until [Cluster.Restart].
+// Killing a node twice has no further effect.
 func (c *Cluster) Kill(id string) {
 	c.t.Helper()
 	m := c.member(id)
@@ -145,8 +150,9 @@ func (c *Cluster) Kill(id string) {
 	c.ending.Go(func() { node.Close() })
 }
 
-// Leader returns the id of the node that leads a majority, and waits until there
-// is one. A leader that was cut off or paused is none, whatever it believes.
+// Leader blocks until a quorum of nodes can reach and agree on a leader, and
+// returns the leader's ID. A paused or isolated former leader does not count.
+// Leader calls t.Fatal if there is no leader within one minute of virtual time.
 func (c *Cluster) Leader() string {
 	c.t.Helper()
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
@@ -154,7 +160,7 @@ func (c *Cluster) Leader() string {
 			return id
 		}
 	}
-	c.t.Fatalf("no node leads a majority after %v", patience)
+	c.t.Fatalf("no leader with a quorum after %v", patience)
 	return ""
 }
 
@@ -178,8 +184,8 @@ func (c *Cluster) leading() string {
 	return ""
 }
 
-// Followers returns the ids of the other nodes that the leader reaches, and waits
-// for a leader as Leader does.
+// Followers waits for a leader as [Cluster.Leader] does, then returns the IDs of
+// the other running nodes that the leader can reach.
 func (c *Cluster) Followers() []string {
 	c.t.Helper()
 	leader := c.member(c.Leader())

@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// SeedVariable names the environment variable with the seed that RandomFaults
-// draws from. Without it the seed is 1, the same in each run.
+// SeedVariable is the environment variable that seeds [Cluster.RandomFaults]. If it
+// is unset or is not a positive integer, the seed is 1. The seed fixes the random
+// choices, but not goroutine scheduling.
 const SeedVariable = "CLUSTERTEST_SEED"
 
 func seed() uint64 {
@@ -29,11 +30,13 @@ var faults = []fault{
 	},
 }
 
-// RandomFaults breaks something for some seconds and mends it, again and again for
-// that long: it partitions, pauses and kills nodes and slows their disks, one at
-// a time, and in half of all cases the leader. Then all is whole again, and it
-// returns. A service on a node that was killed has to be made anew, on what Node
-// returns.
+// RandomFaults injects one fault at a time for at least d of virtual time, and
+// returns when the last fault has been undone. Each fault partitions, pauses or
+// kills one node, or slows its disk, for 1 to 5 s. Half of the faults are aimed at
+// the leader and the rest at a random node.
+//
+// Killed nodes are restarted. A service that used one must be recreated on the new
+// node from [Cluster.Node].
 func (c *Cluster) RandomFaults(d time.Duration) {
 	c.t.Helper()
 	c.overtime.Reset(d + MaxWait)

@@ -59,16 +59,16 @@ func (c *Cluster) report() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var b strings.Builder
-	fmt.Fprintf(&b, "the cluster after %v, with %s=%d\n", time.Since(c.began), SeedVariable, c.seed)
+	fmt.Fprintf(&b, "cluster state after %v, with %s=%d\n", time.Since(c.began), SeedVariable, c.seed)
 	for _, m := range c.members {
 		if m.node != nil {
 			fmt.Fprintln(&b, m)
 		}
 	}
-	fmt.Fprintf(&b, "what was done to it:\n  %s\n", strings.Join(c.done, "\n  "))
+	fmt.Fprintf(&b, "events:\n  %s\n", strings.Join(c.done, "\n  "))
 	for _, m := range c.members {
 		if m.node != nil {
-			fmt.Fprintf(&b, "the last lines of %s:\n  %s\n", m.id, strings.Join(m.log.last(), "\n  "))
+			fmt.Fprintf(&b, "log tail of %s:\n  %s\n", m.id, strings.Join(m.log.last(), "\n  "))
 		}
 	}
 	return b.String()
@@ -87,7 +87,7 @@ func (m *member) String() string {
 		text += ", paused"
 	}
 	if m.away {
-		text += ", cut off"
+		text += ", partitioned"
 	}
 	return text
 }

@@ -28,13 +28,18 @@ type promise struct {
 	at    time.Duration // since the test began
 }
 
-// Wrote notes what a caller was told of a write that makes the item at path this
-// value. Without an error NothingLost wants it there, until it is told otherwise;
-// cluster.ErrOutcomeUnknown says that it may be there, and any other that it is not.
+// Wrote records the outcome of a write of value to path, for [Cluster.NothingLost]
+// to check. It does not write anything. Pass the error that the service returned to
+// its caller:
 //
-// Each field of an object is noted by itself: others may come, and each may be
-// written anew. Callers that write at the same time should have items of their own:
-// the order of their notes need not be that of their writes.
+//   - nil: the value must be in the final state, unless a later record replaces it.
+//   - [cluster.ErrOutcomeUnknown]: the value may or may not be there.
+//   - any other error: nothing is recorded, so earlier records still apply.
+//
+// Each field of an object is recorded separately, so later writes can add or
+// overwrite fields. Give concurrent writers separate paths, because their records
+// may be in a different order than their writes. Wrote fails the test if value
+// cannot be converted to a [tree.Value].
 func (c *Cluster) Wrote(path tree.Path, value any, err error) {
 	c.t.Helper()
 	v, problem := tree.ValueOf(value)
@@ -47,8 +52,10 @@ func (c *Cluster) Wrote(path tree.Path, value any, err error) {
 	})
 }
 
-// Removed notes what a caller was told of a removal of the item at path, as Wrote
-// does.
+// Removed records the outcome of a deletion of path, for [Cluster.NothingLost] to
+// check. If err is nil, path must be absent from the final state unless a later
+// [Cluster.Wrote] recreates it. With [cluster.ErrOutcomeUnknown], it may be absent.
+// Any other error records nothing.
 func (c *Cluster) Removed(path tree.Path, err error) {
 	c.tell([]promise{{path: slices.Clone(path), gone: true}}, err, func(former promise) bool {
 		return former.path.HasPrefix(path)
@@ -84,8 +91,9 @@ func (c *Cluster) tell(promises []promise, err error, over func(former promise) 
 	}
 }
 
-// NothingLost waits as Converged does, and fails the test if what was noted by Wrote
-// and Removed is not so.
+// NothingLost calls [Cluster.Converged], then marks the test as failed if the state
+// contradicts a write recorded by [Cluster.Wrote] or a deletion recorded by
+// [Cluster.Removed]. It lists up to 10 differences.
 func (c *Cluster) NothingLost() {
 	c.t.Helper()
 	state := c.Converged()
@@ -99,7 +107,7 @@ func (c *Cluster) NothingLost() {
 		}
 	}
 	if len(lost) > 0 {
-		c.t.Errorf("%d of %d acknowledged items are not as they were acknowledged:\n  %s",
+		c.t.Errorf("%d of %d acknowledged writes were lost or overwritten:\n  %s",
 			len(lost), len(c.told.kept), strings.Join(lost[:min(len(lost), 10)], "\n  "))
 	}
 }
@@ -119,7 +127,7 @@ func (p promise) broken(state *tree.Tree) string {
 	case p.gone && there:
 		return fmt.Sprintf("is %v, want nothing", item.Value())
 	case !p.gone && !there:
-		return fmt.Sprintf("is gone, want %v", p.value)
+		return fmt.Sprintf("is missing, want %v", p.value)
 	case !p.gone && !item.Value().Equal(p.value):
 		return fmt.Sprintf("is %v, want %v", item.Value(), p.value)
 	}

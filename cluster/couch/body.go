@@ -16,10 +16,11 @@ import (
 )
 
 const (
-	// MaxBodyBytes is the greatest length of a request body. One document has at most
-	// 4 MiB, as every write.
+	// MaxBodyBytes is the size limit of a request body (16 MiB). A larger body gets
+	// status 413. Each document must also fit in one write, 4 MiB.
 	MaxBodyBytes = 16 << 20
-	// MaxDocuments is how many documents a request may name or bring.
+	// MaxDocuments is the maximum number of documents that one request may contain
+	// or name. A request with more gets status 413.
 	MaxDocuments = 1 << 16
 )
 
@@ -46,7 +47,7 @@ func (c *call) readBody(dst any) error {
 		return &refusal{http.StatusRequestEntityTooLarge, "too_large", tooLarge.Error()}
 	}
 	if err != nil {
-		return badRequest("The body ends early: %v", err)
+		return badRequest("Cannot read the request body: %v", err)
 	}
 	return decode(text, dst)
 }
@@ -59,7 +60,7 @@ func decode(text []byte, dst any) error {
 		return badRequest("invalid UTF-8 JSON: %v", err)
 	}
 	if _, err := decoder.Token(); err != io.EOF {
-		return badRequest("invalid UTF-8 JSON: something follows")
+		return badRequest("invalid UTF-8 JSON: unexpected data after the value")
 	}
 	return nil
 }
@@ -106,7 +107,7 @@ func (d database) parseMembers(text json.RawMessage) (own special, content map[s
 			continue
 		}
 		if content[name], err = tree.ValueOf(d.inward(member)); err != nil {
-			return own, nil, fmt.Errorf("member %.60q: %w", name, err)
+			return own, nil, fmt.Errorf("field %.60q: %w", name, err)
 		}
 	}
 	return own, content, nil
@@ -119,7 +120,7 @@ func (d database) parseDocument(text json.RawMessage) (sent, error) {
 	switch {
 	case err != nil:
 	case len(own.Attachments) > 0:
-		err = forbidden("Attachments are not kept here.")
+		err = forbidden("Attachments are not supported.")
 	case own.Revisions != nil:
 		doc.revision, err = newHistory(own.Revisions.Start, own.Revisions.IDs)
 	case own.Rev != "":

@@ -93,7 +93,8 @@ type asked struct {
 }
 
 const (
-	// MinHeartbeat is the least time between the signs of life of a feed.
+	// MinHeartbeat is the shortest "heartbeat" interval that a changes feed
+	// accepts. A shorter one gets status 400.
 	MinHeartbeat = time.Second
 	// defaultFeedTime is CouchDB's, both for the timeout and for heartbeat=true.
 	defaultFeedTime = time.Minute
@@ -137,7 +138,7 @@ func (c *call) askedTimes(a *asked) error {
 		heartbeat, err := c.number("heartbeat", 0)
 		a.heartbeat = time.Duration(heartbeat) * time.Millisecond
 		if err != nil || a.heartbeat < MinHeartbeat {
-			return badRequest("heartbeat %.40q is not a number of milliseconds from %d on", c.query.Get("heartbeat"), MinHeartbeat.Milliseconds())
+			return badRequest("heartbeat %.40q must be a number of milliseconds, at least %d", c.query.Get("heartbeat"), MinHeartbeat.Milliseconds())
 		}
 	}
 	return nil
@@ -150,7 +151,7 @@ func (c *call) askedIDs(a *asked) error {
 		return nil
 	}
 	if filter != "_doc_ids" {
-		return forbidden("filter %.40q: there is _doc_ids alone", filter)
+		return forbidden("filter %.40q is not supported: only _doc_ids is", filter)
 	}
 	var body struct {
 		IDs []string `json:"doc_ids"`

@@ -78,15 +78,15 @@ func TestEndpoints(t *testing.T) {
 			PUT a/db/x {"a":
 			400 {"error":"bad_request",...
 			PUT a/db/x {"a":{"_":1}}
-			400 {"error":"bad_request","reason":"member \"a\":...
+			400 {"error":"bad_request","reason":"field \"a\":...
 			PUT a/db/_x {}
 			400 {"error":"bad_request","reason":"Only reserved document ids may start with underscore."}
 			PUT a/db/x {"_attachments":{"a.txt":{"data":""}}}
-			403 {"error":"forbidden","reason":"Attachments are not kept here."}
+			403 {"error":"forbidden","reason":"Attachments are not supported."}
 			PUT a/db/a.b {}
 			201 {"ok":true,"id":"a.b","rev":"1-#"}
 			PUT a/db/a.b.c {}
-			403 {"error":"forbidden","reason":"\"a.b.c\" is a part of \"a.b\", which is a document or a value."}
+			403 {"error":"forbidden","reason":"Cannot write \"a.b.c\": it would be inside the document or value \"a.b\"."}
 			PUT a/db/doc {"part":{"v":1}}
 			201 {"ok":true,"id":"doc","rev":"1-#"}
 			GET a/db/doc.part
@@ -94,7 +94,7 @@ func TestEndpoints(t *testing.T) {
 			POST a/db/_bulk_get?revs=true {"docs":[{"id":"doc.part"}]}
 			200 {"results":[{"docs":[{"error":{"error":"not_found",...
 			PUT a/db/a {}
-			403 {"error":"forbidden","reason":"\"a\" is no document: there is something else, or documents beneath it."}`},
+			403 {"error":"forbidden","reason":"Cannot write \"a\": its path holds other documents or a value that is not a document."}`},
 		{"lists", `
 			POST a/db/_bulk_docs {"docs":[{"_id":"b.10","n":10},{"_id":"b.9"},{"_id":"a"},{"_id":"_x"},{"_id":"a","n":1}]}
 			201 [{"ok":true,"id":"b.10","rev":"1-#"},{"ok":true,"id":"b.9","rev":"1-#"},{"ok":true,"id":"a","rev":"1-#"},{"id":"_x","error":"bad_request","reason":"Only reserved document ids may start with underscore."},{"id":"a","error":"conflict","reason":"Document update conflict."}]
@@ -179,7 +179,7 @@ func TestEndpoints(t *testing.T) {
 			201 [{"id":"a","error":"bad_request","reason":"Document with new_edits=false has no _rev"},{"id":"b","error":"bad_request","reason":"Invalid revisions: generation 1 with 2 ids"}]`},
 		{"a generation that nobody comes to", `
 			POST a/db/_bulk_docs {"new_edits":false,"docs":[{"_id":"a","_rev":"1125899906842625-b"}]}
-			201 [{"id":"a","error":"bad_request","reason":"Revision 1125899906842625-b is beyond generation 1125899906842624"}]
+			201 [{"id":"a","error":"bad_request","reason":"Revision 1125899906842625-b exceeds the maximum generation, 1125899906842624"}]
 			POST a/db/_bulk_docs {"new_edits":false,"docs":[{"_id":"a","_rev":"1125899906842624-b"}]}
 			201 []
 			PUT a/db/a {"_rev":"1125899906842624-b"}
@@ -395,7 +395,7 @@ func TestCallerHasTheRightsThatItWasGiven(t *testing.T) {
 			return func(_ web.Right, path tree.Path) bool { return path.HasPrefix(mine) }, nil
 		}})
 		client.play(`GET a/db?stranger
-			401 {"error":"unauthorized","reason":"caller is not known: who are you?"}
+			401 {"error":"unauthorized","reason":"authentication failed: who are you?"}
 			PUT a/db/mine.1 {}
 			201 {"ok":true,"id":"mine.1","rev":"1-#"}
 			GET a/db/mine.1

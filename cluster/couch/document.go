@@ -55,7 +55,7 @@ func (d database) checkID(id string) error {
 	case id == "":
 		return badRequest("Document id must not be empty")
 	case strings.HasPrefix(id, "_design/"):
-		return forbidden("There are no design documents here.")
+		return forbidden("Design documents are not supported.")
 	case strings.HasPrefix(id, "_"):
 		return badRequest("Only reserved document ids may start with underscore.")
 	case d.tombstone(id).Validate() != nil:

@@ -73,7 +73,7 @@ func (f *feed) open() error {
 }
 
 // errTold says that the client has all that it wanted.
-var errTold = errors.New("all is told")
+var errTold = errors.New("feed is complete")
 
 // tell sends changes, as many as are wanted.
 func (f *feed) tell(changed []document) error {

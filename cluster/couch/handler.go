@@ -15,42 +15,50 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Node is what the handler asks of the member that it speaks for, a *cluster.Node. The
-// methods mean what they mean there, and are called from many goroutines at once.
+// Node is the subset of [cluster.Node] that the handler uses. Each method must
+// behave like the [cluster.Node] method of the same name and be safe for concurrent
+// use.
 type Node interface {
-	// Decide makes the writes.
+	// Decide commits a transaction.
 	Decide(ctx context.Context, transaction cluster.Transaction) (cluster.Result, error)
-	// Read returns a tree with every write that was acknowledged before.
+	// Read performs a linearizable read: the tree includes every write acknowledged
+	// before the call.
 	Read(ctx context.Context) (*tree.Tree, error)
-	// ReadAt returns this node's tree once it has reached the revision.
+	// ReadAt blocks until the local tree has reached revision, and returns it.
 	ReadAt(ctx context.Context, revision uint64) (*tree.Tree, error)
-	// Watch tells feeds that there is something new.
+	// Watch yields the current result of query, then each change to it.
 	Watch(ctx context.Context, query tree.Query, options ...cluster.WatchOption) iter.Seq2[cluster.Event, error]
 }
 
 var _ Node = (*cluster.Node)(nil)
 
-// Timeout is how long a request may wait for the cluster, feeds aside. It outlasts some
-// elections: clients of CouchDB seldom try again.
+// Timeout is how long a request waits for the cluster. It does not limit how long a
+// changes feed stays open. It spans several leader elections, because CouchDB
+// clients seldom retry.
 const Timeout = 30 * time.Second
 
-// DefaultMaxFeeds bounds what feeds cost.
+// DefaultMaxFeeds is the default for [Config.MaxFeeds].
 const DefaultMaxFeeds = 1024
 
-// Config adjusts a Handler. Its zero value is valid.
+// Config configures a [Handler]. The zero value is valid.
 type Config struct {
-	// Root is the item whose children are the databases; nil is the root of the tree.
+	// Root is the path whose children are served as databases. Nil means the root
+	// of the tree.
 	Root tree.Path
-	// Authorize is that of web.Config. For a feed it is called again before each piece.
+	// Authorize authenticates a request and returns the caller's permissions, under
+	// the same rules as [web.Config.Authorize]. A changes feed calls it again
+	// before each batch of changes. If it is nil, every caller has full access.
 	Authorize func(r *http.Request) (web.Rights, error)
-	// MaxFeeds is the greatest number of feeds that wait for changes at a time; zero or
-	// less means DefaultMaxFeeds.
+	// MaxFeeds limits the number of longpoll and continuous feeds waiting on this
+	// handler. Further feeds get status 429. Zero or less means [DefaultMaxFeeds].
 	MaxFeeds int
 }
 
-// Handler returns an http.Handler that serves the node. It starts no goroutine of its
-// own and needs no closing: its requests end with their clients, their timeouts or the
-// node. It is safe for concurrent use.
+// Handler returns an [http.Handler] that serves node over the CouchDB protocol. To
+// serve it below a prefix, wrap it in [http.StripPrefix].
+//
+// The handler is safe for concurrent use and does not need to be closed. No
+// goroutine outlives its request.
 func Handler(node Node, cfg Config) http.Handler {
 	return &handler{node: node, cfg: cfg, feeds: make(chan struct{}, cmp.Or(max(cfg.MaxFeeds, 0), DefaultMaxFeeds))}
 }
@@ -138,7 +146,7 @@ func (h *handler) authorize(c *call) (err error) {
 // demand refuses a caller who has no such right on an item.
 func (c *call) demand(right web.Right, path tree.Path) error {
 	if !c.rights(right, path) {
-		return forbidden("This needs the right to %v %q.", right, path)
+		return forbidden("This request needs %v permission on %q.", right, path)
 	}
 	return nil
 }

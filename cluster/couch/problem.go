@@ -24,8 +24,8 @@ var (
 	errConflict = &refusal{http.StatusConflict, "conflict", "Document update conflict."}
 	errMissing  = &refusal{http.StatusNotFound, "not_found", "missing"}
 	errDeleted  = &refusal{http.StatusNotFound, "not_found", "deleted"}
-	errMethod   = &refusal{http.StatusMethodNotAllowed, "method_not_allowed", "This resource has no such method here."}
-	errResource = &refusal{http.StatusNotFound, "not_found", "There is no such resource here."}
+	errMethod   = &refusal{http.StatusMethodNotAllowed, "method_not_allowed", "Method not allowed for this resource."}
+	errResource = &refusal{http.StatusNotFound, "not_found", "No such resource."}
 	errFeeds    = &refusal{http.StatusTooManyRequests, "too_many_requests", "Too many feeds are open."}
 	errExists   = &refusal{http.StatusPreconditionFailed, "file_exists", "The database could not be created, the file already exists."}
 )

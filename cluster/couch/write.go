@@ -161,7 +161,7 @@ func (d database) planOne(t *tree.Tree, u update) (cluster.Transaction, string, 
 	}
 	standing, stands := t.Get(at)
 	if stands && !found.item.Exists() && (standing.IsLeaf() || standing.Len() > 0) {
-		return cluster.Transaction{}, "", forbidden("%q is no document: there is something else, or documents beneath it.", u.id)
+		return cluster.Transaction{}, "", forbidden("Cannot write %q: its path holds other documents or a value that is not a document.", u.id)
 	}
 	made := cluster.Transaction{
 		If:   []cluster.Condition{unchanged(t, at), unchanged(t, tombstone)},
@@ -170,7 +170,7 @@ func (d database) planOne(t *tree.Tree, u update) (cluster.Transaction, string, 
 	for _, parent := range parentsOf(u.id) {
 		above, exists := t.Get(d.at(parent))
 		if exists && (above.IsLeaf() || isDocument(above)) {
-			return cluster.Transaction{}, "", forbidden("%q is a part of %q, which is a document or a value.", u.id, parent)
+			return cluster.Transaction{}, "", forbidden("Cannot write %q: it would be inside the document or value %q.", u.id, parent)
 		}
 		made.If = append(made.If, cluster.Missing(d.at(parent).Child(revMember)))
 	}
@@ -242,7 +242,7 @@ func replicated(doc sent) update {
 		case len(theirs.ids) == 0:
 			return next{}, badRequest("Document with new_edits=false has no _rev")
 		case theirs.generation > maxGeneration:
-			return next{}, badRequest("Revision %s is beyond generation %d", theirs.revision(), maxGeneration)
+			return next{}, badRequest("Revision %s exceeds the maximum generation, %d", theirs.revision(), maxGeneration)
 		case ours.has(theirs):
 			return next{}, nil
 		case len(ours.ids) == 0 || theirs.has(ours) || found.deleted() && !doc.deleted:

@@ -19,9 +19,10 @@ const maxParties = 1000
 // metTTLs is for how many ttl the others keep word for a party that is cut off.
 const metTTLs = 4
 
-// Barrier lets parties go on only when n of them have arrived, and then serves
-// the next n. A party that ends or gives up before does not count. All methods
-// may be called at any time from any goroutine.
+// Barrier blocks callers until n of them are waiting, then releases those n
+// together. It is reusable: later callers form the next group. A party that gives
+// up, or whose lease expires, before the group is complete is not counted. A
+// Barrier is safe for concurrent use.
 type Barrier struct {
 	node Node
 	path tree.Path
@@ -32,12 +33,16 @@ type Barrier struct {
 	ttl          time.Duration
 }
 
-// NewBarrier returns the barrier at the path, at which nothing else may stand.
-// All parties must give the same n, of 1000 at most.
+// NewBarrier returns the barrier for n parties stored at path, which must not be
+// used for anything else. All parties must pass the same n. A party that crashes
+// stops counting after about ttl; zero means [DefaultTTL].
+//
+// NewBarrier does not contact the cluster. It returns an error if n is not between
+// 1 and 1,000, node is nil, path is empty or invalid, or ttl is below [MinTTL].
 func NewBarrier(node Node, path tree.Path, n int, ttl time.Duration) (*Barrier, error) {
 	ttl, err := validateLeased(node, path, ttl)
 	if n < 1 || n > maxParties {
-		bad := fmt.Errorf("%w: %d parties, allowed are 1 to %d", cluster.ErrInvalid, n, maxParties)
+		bad := fmt.Errorf("%w: %d parties, must be between 1 and %d", cluster.ErrInvalid, n, maxParties)
 		err = errors.Join(err, bad)
 	}
 	if err != nil {
@@ -50,10 +55,12 @@ func NewBarrier(node Node, path tree.Path, n int, ttl time.Duration) (*Barrier, 
 	}, nil
 }
 
-// Wait waits until n parties wait together, or ctx ends. Without an error
-// exactly n parties have met. With one the others may have met all the same:
-// this party counts when it has been there. One that is cut off then is told
-// when it comes back within four ttl; after that it waits for the next n.
+// Wait blocks until n parties, including this one, are waiting, or until ctx is
+// done. A nil error means that exactly n parties met. After an error, this party
+// may still have been counted and the others released.
+//
+// A party that is disconnected when the barrier opens is released if it reconnects
+// within four TTLs. After that, it waits for the next group.
 func (b *Barrier) Wait(ctx context.Context) error {
 	key := rand.Text()
 	for {

@@ -8,28 +8,35 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Election chooses one leader among the instances that campaign, and another
-// one when it resigns or its lease ends. It has nothing to do with the leader
-// of Raft. All methods may be called at any time from any goroutine.
+// Election elects at most one leader among the instances of a service. Candidates
+// lead in the order in which they campaigned, each until it resigns or loses its
+// lease. The elected leader is unrelated to the Raft leader. An Election is safe
+// for concurrent use.
 type Election struct{ line line }
 
-// Leader is who leads.
+// Leader describes the leader of an [Election]. The zero value means no leader.
 type Leader struct {
-	// Value is what it campaigned with.
+	// Value is the value that the leader passed to [Election.Campaign].
 	Value tree.Value
-	// Token is that of its Leadership.
+	// Token is the fencing token of the leader's [Leadership].
 	Token uint64
 }
 
-// Leadership is held by the leader: as a lock is, with the same Token, Context
-// and Condition.
+// Leadership is held by the winner of an [Election] until it calls
+// [Leadership.Resign] or loses its lease. The embedded [Held] provides its fencing
+// token, context and write condition.
 type Leadership struct{ *Held }
 
 // resignTime is how long RunWhileLeader waits to hand over at its end. The
 // lease does it otherwise.
 const resignTime = time.Second
 
-// NewElection returns the election at the path, as NewMutex returns a lock.
+// NewElection returns the election stored at path, which must not be used for
+// anything else. If the leader crashes, the next candidate takes over after about
+// ttl; zero means [DefaultTTL].
+//
+// NewElection does not contact the cluster. It returns an error if node is nil,
+// path is empty or invalid, or ttl is below [MinTTL].
 func NewElection(node Node, path tree.Path, ttl time.Duration) (*Election, error) {
 	l, err := newLine(node, path, ttl, "campaign")
 	if err != nil {
@@ -38,8 +45,9 @@ func NewElection(node Node, path tree.Path, ttl time.Duration) (*Election, error
 	return &Election{l}, nil
 }
 
-// Campaign waits until this candidate leads or ctx ends, as Mutex.Lock does.
-// value tells others who leads: a name, an address.
+// Campaign blocks until this candidate is the leader or ctx is done. value
+// identifies the candidate to observers, for example by name or address. ctx bounds
+// only the wait, not the leadership. Retries and errors are those of [Mutex.Lock].
 func (e *Election) Campaign(ctx context.Context, value any) (*Leadership, error) {
 	held, err := e.line.enter(ctx, value, (&Mutex{e.line}).first)
 	if err != nil {
@@ -48,13 +56,17 @@ func (e *Election) Campaign(ctx context.Context, value any) (*Leadership, error)
 	return &Leadership{held}, nil
 }
 
-// Resign lets the next candidate lead, as Held.Unlock does.
+// Resign cancels the leadership's context and lets the next candidate lead. It
+// blocks until that is committed or ctx is done, and returns [ErrLost] if the
+// leadership had already ended. After any other error it is safe to call Resign
+// again.
 func (l *Leadership) Resign(ctx context.Context) error {
 	return wrap("resign", l.lease.path, l.lease.end(ctx, "resign"))
 }
 
-// Leader returns who leads; it is false when nobody does. It is a linearizable
-// read, and yet may be over when it returns.
+// Leader returns the current leader; ok is false if there is none. It performs a
+// linearizable read and returns that read's errors. The leader may have changed by
+// the time the call returns.
 func (e *Election) Leader(ctx context.Context) (leader Leader, ok bool, err error) {
 	now, err := e.line.node.Read(ctx)
 	if err != nil {
@@ -73,10 +85,10 @@ func (e *Election) leaderIn(t *tree.Tree) (Leader, bool) {
 	return Leader{Value: places[0].value, Token: places[0].created}, true
 }
 
-// Observe yields who leads, as this instance knows it, at once and whenever it
-// has changed: the zero Leader while nobody does. One that led only for a
-// moment may be left out. It yields an error, last, when ctx ends or the node
-// is closed.
+// Observe yields the current leader according to the local node, then blocks and
+// yields again whenever the leader changes. It yields the zero [Leader] while there
+// is none, and may skip a short-lived leader. When ctx is done or the node stops,
+// it yields an error and ends.
 func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
 		var last Leader
@@ -95,11 +107,15 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 	}
 }
 
-// RunWhileLeader campaigns and runs the function while this instance leads,
-// and again whenever it has lost that and won once more. It returns what run
-// has returned while it led, after resigning; or the cause when ctx ends. The
-// context of run ends with ctx and with the leadership, and run must then
-// return soon: until it has, the instance does not campaign again.
+// RunWhileLeader campaigns with value and, once elected, calls run with the fencing
+// token. run's context is canceled when ctx is done or the leadership is lost, and
+// run must then return promptly.
+//
+// If the leadership was lost, RunWhileLeader discards run's result and campaigns
+// again. If run returns while still leading, RunWhileLeader resigns, waiting up to
+// 1 s for that, and returns run's result. If ctx is done, it resigns and returns an
+// error that wraps the cause of ctx. It also returns any error from
+// [Election.Campaign].
 func (e *Election) RunWhileLeader(
 	ctx context.Context, value any, run func(ctx context.Context, token uint64) error,
 ) error {

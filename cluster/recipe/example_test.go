@@ -20,15 +20,15 @@ type storage struct{ token uint64 }
 
 func (s *storage) write(token uint64, text string) error {
 	if token < s.token {
-		return fmt.Errorf("%q comes too late", text)
+		return fmt.Errorf("%q has a stale token", text)
 	}
 	s.token = token
 	fmt.Println("written:", text)
 	return nil
 }
 
-// A lock protects two things: items of the tree by a condition, and what is
-// elsewhere by the token, which the other side checks.
+// This example fences writes to the tree with a condition, and writes to an
+// external store with the token.
 func ExampleMutex() {
 	node := exampleNode()
 	defer node.Close()
@@ -54,7 +54,7 @@ func ExampleMutex() {
 	}
 	defer second.Unlock(ctx)
 	fmt.Println(outside.write(second.Token(), "second"))
-	// The first one has not noticed that it is not the holder any more.
+	// The first holder has not noticed that it lost the lock.
 	fmt.Println(outside.write(first.Token(), "first again"))
 	_, err = node.Set(ctx, tree.Path{"report"}, "first again", first.Condition())
 	fmt.Println(errors.Is(err, cluster.ErrNotFound))
@@ -65,11 +65,11 @@ func ExampleMutex() {
 	// <nil> context canceled
 	// written: second
 	// <nil>
-	// "first again" comes too late
+	// "first again" has a stale token
 	// true
 }
 
-// Each instance runs this; the function runs on one of them at a time.
+// Every instance runs this code, and the function runs on one of them at a time.
 func ExampleElection_RunWhileLeader() {
 	node := exampleNode()
 	defer node.Close()
@@ -80,7 +80,7 @@ func ExampleElection_RunWhileLeader() {
 	err = election.RunWhileLeader(context.Background(), "instance a", func(ctx context.Context, token uint64) error {
 		leader, _, err := election.Leader(ctx)
 		fmt.Println(leader.Value, "leads:", leader.Token == token)
-		return err // returning ends it; a loss of leadership runs it again
+		return err // returning resigns; after lost leadership the function is called again
 	})
 	fmt.Println(err)
 	// Output:
@@ -88,8 +88,8 @@ func ExampleElection_RunWhileLeader() {
 	// <nil>
 }
 
-// A task is done at least once. What it does to the tree is done exactly once,
-// if it goes with the Ack.
+// A task is delivered at least once. Operations passed to Ack are applied exactly
+// once.
 func ExampleQueue() {
 	node := exampleNode()
 	defer node.Close()
@@ -110,7 +110,7 @@ func ExampleQueue() {
 		}
 		fmt.Println(task.Value(), task.Deliveries())
 		if to, _ := task.Value().Get("to"); to.Str() == "anna" && task.Deliveries() == 1 {
-			fmt.Println(task.Nack(ctx)) // it comes back
+			fmt.Println(task.Nack(ctx)) // the task is redelivered
 			continue
 		}
 		fmt.Println(task.Ack(ctx, cluster.Add(tree.Path{"sent"}, 1)))
@@ -127,8 +127,8 @@ func ExampleQueue() {
 	// 2
 }
 
-// Each instance runs this; the function runs on one of them at a time. Whoever
-// runs it next goes on after the last change that was handled.
+// Every instance runs this code, and the handler runs on one of them at a time. The
+// next run resumes after the last change that was handled.
 func ExampleReaction() {
 	node := exampleNode()
 	defer node.Close()
@@ -143,14 +143,14 @@ func ExampleReaction() {
 		log.Fatal(err)
 	}
 	handle := func(change recipe.Change) {
-		if change.Synced || change.Reset { // the whole, to compare with
-			fmt.Println("to begin with:", change.Value)
+		if change.Synced || change.Reset { // the full result, to reconcile against
+			fmt.Println("initial result:", change.Value)
 		}
 		for _, delta := range change.Changes() {
 			fmt.Println(delta.Path, "is", delta.New)
 		}
 	}
-	// run handles so many events.
+	// run handles the given number of events.
 	run := func(events int) {
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
@@ -159,7 +159,7 @@ func ExampleReaction() {
 			if events--; events == 0 {
 				cancel()
 			}
-			return nil // an error, or a panic, would bring the change again
+			return nil // an error, or a panic, would retry the change
 		})
 		fmt.Println(errors.Is(err, context.Canceled))
 	}
@@ -169,7 +169,7 @@ func ExampleReaction() {
 	write("1002", 40)
 	run(2)
 	// Output:
-	// to begin with: {"1000":20}
+	// initial result: {"1000":20}
 	// true
 	// orders.1001 is 30
 	// orders.1002 is 40

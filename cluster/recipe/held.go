@@ -7,37 +7,43 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Held is a lock, or a place of a semaphore, that this instance has. It is
-// refreshed in the background until Unlock; whoever forgets that keeps it as
-// long as the node lives. All methods may be called at any time from any
-// goroutine.
+// Held is an acquired lock or semaphore permit. A goroutine refreshes its lease
+// until [Held.Unlock] is called, the lease is lost or the node stops, so a Held
+// that is never unlocked blocks others for as long as the node runs. It is safe for
+// concurrent use.
 type Held struct{ lease *lease }
 
-// Token returns the fencing token: a number that is greater than that of every
-// holder before. What lies outside of the tree is protected by refusing a token
-// that is less than the greatest one seen.
+// Token returns the fencing token: the revision at which this holder joined the
+// lock's queue. For an exclusive lock, it is greater than the token of every
+// earlier holder. To protect an external system, send the token with each request
+// and have that system reject tokens lower than the highest it has seen.
 func (h *Held) Token() uint64 { return h.lease.token }
 
-// Path returns where the item stands whose life is that of the lock.
+// Path returns the path of this holder's entry in the tree. The entry is deleted
+// when the lock is released or expires. The caller must not modify the result.
 func (h *Held) Path() tree.Path { return h.lease.path }
 
-// Condition returns the demand that the lock is still held, for writes to the
-// tree: once it is not, they are refused with ErrNotFound or ErrConflict,
-// however late they come.
+// Condition returns a write condition that is true while the lock is held. Once the
+// lock is released or lost, a write with this condition fails with
+// [cluster.ErrNotFound] or [cluster.ErrConflict], however long the write was
+// delayed.
 func (h *Held) Condition() cluster.Condition { return h.lease.held() }
 
-// Context returns a context that ends before another can have the lock: with
-// ErrLost in its cause (context.Cause), or when Unlock is called. It has the
-// values of the context given to Lock, and does not end with it.
+// Context returns a context that is canceled before the lock can pass to another
+// holder: when [Held.Unlock] is called, or when the lease is lost, in which case
+// [context.Cause] matches [ErrLost]. It has the values of the context passed to
+// Lock, but not that context's deadline or cancellation.
 //
-// Its Err looks at the clock. So a program that was paused learns of the end
-// when it asks, even if it asks before timers run again.
+// Its Err method checks the clock, so a process that resumes from a pause sees the
+// expiry even before its timers fire.
 func (h *Held) Context() context.Context { return heldContext{h.lease.ctx, h.lease} }
 
-// Unlock gives the lock back, after it has ended Context. It waits until ctx
-// ends; the lock then ends with its lease at the latest. ErrLost says that it
-// was not held any more. It may be called again after any other error, also
-// after ErrOutcomeUnknown.
+// Unlock cancels [Held.Context], stops refreshing the lease and releases the lock.
+// It blocks until the release is committed or ctx is done. It returns [ErrLost] if
+// the lock had already expired or been released.
+//
+// After any other error, including [cluster.ErrOutcomeUnknown], it is safe to call
+// Unlock again. Otherwise the lock is released when its lease expires.
 func (h *Held) Unlock(ctx context.Context) error {
 	return wrap("unlock", h.lease.path, h.lease.end(ctx, "unlock"))
 }

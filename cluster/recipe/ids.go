@@ -10,11 +10,11 @@ import (
 	"example.com/gstate/tree"
 )
 
-// IDs hands out numbers, from 1 on, that no instance has handed out before, nor
-// will. It reserves them in blocks with one write each: a block that is
-// reserved later has greater numbers. So the numbers of one IDs rise, and those
-// of several are mixed. What is left of a block when its instance ends is never
-// handed out. All methods may be called at any time from any goroutine.
+// IDs generates positive integers that are unique across the cluster and across
+// restarts. It reserves them in blocks, with one write per block, and later blocks
+// have higher numbers. The numbers from one IDs value increase; those from
+// different values interleave. The unused part of a block is lost when the process
+// exits. An IDs is safe for concurrent use.
 type IDs struct {
 	node Node
 	path tree.Path
@@ -26,13 +26,15 @@ type IDs struct {
 // block is the ids from next to last.
 type block struct{ next, last int64 }
 
-// NewIDs returns the source of ids at the path, where the greatest number that
-// is reserved will stand. size is how many are reserved at once: the more, the
-// fewer writes, and the more are left out when an instance ends.
+// NewIDs returns the ID generator stored at path, where the highest reserved number
+// is kept. size is the block size: larger blocks mean fewer writes and larger gaps.
+//
+// NewIDs does not contact the cluster. It returns an error if size is not between 1
+// and [math.MaxInt32], node is nil, or path is empty or invalid.
 func NewIDs(node Node, path tree.Path, size int) (*IDs, error) {
 	err := validate(node, path)
 	if err == nil && (size < 1 || size > math.MaxInt32) {
-		err = fmt.Errorf("%w: a block of %d, allowed are 1 to %d", cluster.ErrInvalid, size, math.MaxInt32)
+		err = fmt.Errorf("%w: block size %d, must be between 1 and %d", cluster.ErrInvalid, size, math.MaxInt32)
 	}
 	if err != nil {
 		return nil, wrap("new ids", path, err)
@@ -42,8 +44,9 @@ func NewIDs(node Node, path tree.Path, size int) (*IDs, error) {
 	return s, nil
 }
 
-// Next returns the next id. It waits, until ctx ends, only for a new block. A
-// block whose write has an unknown outcome is left out.
+// Next returns the next ID. When the current block is used up, it blocks until a
+// new one is reserved or ctx is done. It is safe to call Next again after any
+// error; a block whose reservation had an unknown outcome is skipped.
 func (s *IDs) Next(ctx context.Context) (int64, error) {
 	var b block
 	select {

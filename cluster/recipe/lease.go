@@ -72,7 +72,7 @@ func takeBy(
 	}
 	// The lease outlives the call that has taken it, and its deadline.
 	term := NewTerm(context.WithoutCancel(ctx), ttl, sent, func() error {
-		return fmt.Errorf("%w: it was not refreshed in time", ErrLost)
+		return fmt.Errorf("%w: not refreshed before its deadline", ErrLost)
 	})
 	l := &lease{Term: term, node: node, path: path, token: result.Revision, kept: make(chan struct{})}
 	return l, nil
@@ -162,7 +162,7 @@ func (l *lease) resolve(ctx context.Context, how string) (done bool, err error) 
 	_, err = l.node.Outcome(ctx, open.id)
 	switch {
 	case err == nil && open.how != how:
-		return true, fmt.Errorf("%w: it has ended by %s", ErrLost, open.how)
+		return true, fmt.Errorf("%w: already released by %s", ErrLost, open.how)
 	case err == nil, errors.Is(err, cluster.ErrOutcomeUnknown):
 		return true, err
 	}

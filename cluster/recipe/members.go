@@ -9,24 +9,29 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Members is a directory of the instances that run: each registers itself, and
-// is taken out about the ttl after it was heard of last. All methods may be
-// called at any time from any goroutine.
+// Members is a service registry. Each instance registers itself with
+// [Members.Join], and its entry expires about one TTL after its last refresh. The
+// registry is unrelated to the Raft membership. It is safe for concurrent use.
 type Members struct {
 	node Node
 	path tree.Path
 	ttl  time.Duration
 }
 
-// Member is one entry of the directory.
+// Member is one entry of a [Members] registry.
 type Member struct {
+	// Name is the name that was passed to [Members.Join].
 	Name string
-	// Data is what it has registered with.
+	// Data is the value last passed to [Members.Join] or [Membership.Update].
 	Data tree.Value
 }
 
-// NewMembers returns the directory at the path, at which nothing else may
-// stand. It writes nothing.
+// NewMembers returns the registry stored at path, which must not be used for
+// anything else. An instance that crashes stays listed for about ttl; zero means
+// [DefaultTTL].
+//
+// NewMembers does not contact the cluster. It returns an error if node is nil, path
+// is empty or invalid, or ttl is below [MinTTL].
 func NewMembers(node Node, path tree.Path, ttl time.Duration) (*Members, error) {
 	ttl, err := validateLeased(node, path, ttl)
 	if err != nil {
@@ -35,8 +40,9 @@ func NewMembers(node Node, path tree.Path, ttl time.Duration) (*Members, error) 
 	return &Members{node: node, path: slices.Clone(path), ttl: ttl}, nil
 }
 
-// List returns the members in the order of their names, as a linearizable read
-// does. One that has crashed is there until its lease ends.
+// List returns the registered instances, sorted by name. It performs a linearizable
+// read, and blocks until that read completes or ctx is done. A crashed instance is
+// listed until its lease expires.
 func (m *Members) List(ctx context.Context) ([]Member, error) {
 	now, err := m.node.Read(ctx)
 	if err != nil {
@@ -46,9 +52,9 @@ func (m *Members) List(ctx context.Context) ([]Member, error) {
 	return membersOf(item.Value()), nil
 }
 
-// Watch yields the members, as this instance knows them, at once and whenever
-// they or their data have changed. It yields an error, last, when ctx ends or
-// the node is closed.
+// Watch yields the registered instances according to the local node, sorted by
+// name, then blocks and yields again whenever the list or an instance's data
+// changes. When ctx is done or the node stops, it yields an error and ends.
 func (m *Members) Watch(ctx context.Context) iter.Seq2[[]Member, error] {
 	return func(yield func([]Member, error) bool) {
 		for event, err := range m.node.Watch(ctx, tree.Subtree(m.path)) {

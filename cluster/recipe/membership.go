@@ -11,9 +11,10 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Membership is the entry of this instance in a directory. It is refreshed, and
-// made again after the instance was cut off for long, until Leave, or until
-// another one joins under the same name.
+// Membership is this instance's registration in a [Members] registry. A goroutine
+// refreshes it, and recreates it if it expired during a disconnection, until
+// [Membership.Leave] is called, another instance joins with the same name, or the
+// node stops. It is safe for concurrent use.
 type Membership struct {
 	directory *Members
 	path      tree.Path
@@ -27,9 +28,13 @@ type Membership struct {
 	kept chan struct{}
 }
 
-// Join registers this instance and returns when that is done or ctx ends. Its
-// entry takes the place of one that stands under the name, such as that of an
-// earlier run; if that one still runs, it ends with ErrReplaced.
+// Join registers this instance under name, with data such as its address. It blocks
+// until the registration is committed or ctx is done, and keeps trying while the
+// cluster has no leader. ctx does not limit how long the registration lasts.
+//
+// Join replaces any entry with the same name, such as one left by a previous run.
+// If that entry's owner is still running, its [Membership.Context] is canceled with
+// the cause [ErrReplaced] at its next refresh.
 func (m *Members) Join(ctx context.Context, name string, data any) (*Membership, error) {
 	path := m.path.Child(name)
 	value, err := tree.ValueOf(data)
@@ -70,13 +75,15 @@ func (s *Membership) own() cluster.Condition {
 	return cluster.Equals(s.path.Child("owner"), s.owner)
 }
 
-// Context returns a context that ends when the entry is not refreshed any more:
-// with Leave, or with the cause ErrReplaced, or with that of a closed node.
+// Context returns a context that is canceled when the registration is no longer
+// refreshed: after [Membership.Leave], or with the cause [ErrReplaced] or
+// [cluster.ErrClosed]. A temporary disconnection does not cancel it.
 func (s *Membership) Context() context.Context { return s.ctx }
 
-// Update changes the data. When the entry has been taken out meanwhile, it
-// comes back with the new data. ErrReplaced says that it is another's; after
-// any other error the next refresh brings the data.
+// Update replaces the registration's data, and recreates the entry if it has
+// expired. It blocks until the write is committed or ctx is done. It returns
+// [ErrReplaced] if another instance has taken over the name. If the write fails for
+// another reason, the next background refresh stores the new data.
 func (s *Membership) Update(ctx context.Context, data any) error {
 	value, err := tree.ValueOf(data)
 	if err != nil {
@@ -134,8 +141,9 @@ func (s *Membership) keep() {
 	}
 }
 
-// Leave takes the entry out, and waits for that until ctx ends; else its lease
-// does it. It may be called again. An entry that is another's stays.
+// Leave stops refreshing the registration and deletes it, unless another instance
+// has taken over the name. It blocks until the deletion is committed or ctx is
+// done. If it fails, the entry expires with its lease. Leave is idempotent.
 func (s *Membership) Leave(ctx context.Context) error {
 	s.cancel(nil)
 	<-s.kept

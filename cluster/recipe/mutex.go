@@ -9,16 +9,17 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Mutex is a lock that one instance has at a time. Those that wait for it get
-// it in the order in which they came. It belongs to a path, not to a Go value:
-// all that are made with one path are the same lock. All methods may be called
-// at any time from any goroutine.
+// Mutex is a distributed lock. Waiters acquire it in FIFO order. All Mutex values
+// with the same path refer to the same lock. It is not reentrant: a second Lock by
+// the holder waits like any other. It is safe for concurrent use.
 type Mutex struct{ line line }
 
-// NewMutex returns the lock at the path, at which nothing else may stand: each
-// who holds it or waits for it has an item beneath. A holder that ends without
-// Unlock keeps others out for about the ttl; zero means DefaultTTL. It writes
-// nothing.
+// NewMutex returns the lock stored at path, which must not be used for anything
+// else. If a holder crashes, the lock is released after about ttl; zero means
+// [DefaultTTL].
+//
+// NewMutex does not contact the cluster. It returns an error if node is nil, path
+// is empty or invalid, or ttl is below [MinTTL].
 func NewMutex(node Node, path tree.Path, ttl time.Duration) (*Mutex, error) {
 	l, err := newLine(node, path, ttl, "lock")
 	if err != nil {
@@ -27,10 +28,16 @@ func NewMutex(node Node, path tree.Path, ttl time.Duration) (*Mutex, error) {
 	return &Mutex{l}, nil
 }
 
-// Lock waits until it has the lock or ctx ends; the place in line is then given
-// up in the background. An instance that is cut off for as long as a lease
-// loses its place and stands in line anew. The lock does not end with ctx: see
-// Held.Context.
+// Lock blocks until it acquires the lock or ctx is done. It keeps waiting while the
+// cluster has no leader. A waiter that is disconnected for longer than its lease
+// rejoins the queue at the end.
+//
+// ctx bounds only the wait. Once acquired, the lock is held until [Held.Unlock] or
+// until its lease is lost; do the protected work under [Held.Context].
+//
+// On any error, such as that of ctx, [cluster.ErrClosed] or
+// [cluster.ErrOutcomeUnknown], the caller does not hold the lock. Its queue entry
+// is removed in the background or expires.
 func (m *Mutex) Lock(ctx context.Context) (*Held, error) {
 	return m.line.enter(ctx, true, m.first)
 }
@@ -44,8 +51,10 @@ func (m *Mutex) first(before []place) (tree.Query, bool) {
 	return m.line.watch(before[len(before)-1]), true
 }
 
-// TryLock takes the lock if nobody has it or waits for it: else ErrLocked. It
-// waits for that answer until ctx ends, but never for the lock.
+// TryLock acquires the lock if it is free and has no waiters, and otherwise returns
+// [ErrLocked]. It blocks until the cluster has decided or ctx is done, but does not
+// wait for another holder. Unlike [Mutex.Lock], it does not retry after
+// [cluster.ErrNoLeader] or [cluster.ErrBusy].
 func (m *Mutex) TryLock(ctx context.Context) (*Held, error) {
 	l := m.line
 	path := l.path.Child(rand.Text())

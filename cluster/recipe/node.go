@@ -11,46 +11,55 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Node is what the recipes need of a *cluster.Node.
+// Node is the subset of [cluster.Node] that the recipes use. Each method must
+// behave like the [cluster.Node] method of the same name and be safe for concurrent
+// use.
 type Node interface {
+	// Apply commits ops atomically.
 	Apply(ctx context.Context, ops ...cluster.Op) (cluster.Result, error)
+	// Transact runs an optimistic transaction, and retries it on conflict.
 	Transact(ctx context.Context, run func(tx *cluster.Tx) error) (cluster.Result, error)
+	// Outcome resolves a write that failed with [cluster.ErrOutcomeUnknown].
 	Outcome(ctx context.Context, id cluster.WriteID) (cluster.Result, error)
+	// Watch yields the current result of query, then each change to it.
 	Watch(ctx context.Context, query tree.Query, options ...cluster.WatchOption) iter.Seq2[cluster.Event, error]
+	// Tree returns the local tree without blocking.
 	Tree() *tree.Tree
+	// Read performs a linearizable read.
 	Read(ctx context.Context) (*tree.Tree, error)
+	// Done returns a channel that is closed when the node has stopped.
 	Done() <-chan struct{}
 }
 
 var _ Node = (*cluster.Node)(nil)
 
 const (
-	// DefaultTTL is the lease of a recipe that was given none: long enough to
-	// be refreshed across some elections, short enough to wait for after a
-	// crash.
+	// DefaultTTL is the lease duration used when a recipe's TTL is zero. It is long
+	// enough for a lease to survive several Raft elections.
 	DefaultTTL = 15 * time.Second
-	// MinTTL is the shortest lease. A shorter one would end with each change
-	// of leader, which takes about as long.
+	// MinTTL is the shortest TTL that a recipe accepts. A shorter lease would
+	// expire during every Raft election.
 	MinTTL = time.Second
 )
 
 var (
-	// ErrLost: what was held is not held any more. The lease has ended, or is
-	// so close to its end that this instance cannot rely on it.
-	ErrLost = errors.New("the lease was lost")
-	// ErrLocked: TryLock found the lock held, or others waiting for it.
-	ErrLocked = errors.New("locked")
-	// ErrReplaced: another instance has joined under the same name.
-	ErrReplaced = errors.New("replaced by another of the same name")
+	// ErrLost reports that a lock, leadership or task is no longer held. Its lease
+	// has expired or been removed, or is too close to expiry to rely on.
+	ErrLost = errors.New("lease lost")
+	// ErrLocked is returned by [Mutex.TryLock] if the lock is held or has waiters.
+	ErrLocked = errors.New("already locked")
+	// ErrReplaced reports that another instance has called [Members.Join] with the
+	// same name and taken over the registration.
+	ErrReplaced = errors.New("replaced by another instance with the same name")
 )
 
 // validate refuses what no recipe can work with.
 func validate(node Node, path tree.Path) error {
 	switch {
 	case node == nil:
-		return fmt.Errorf("%w: no node", cluster.ErrInvalid)
+		return fmt.Errorf("%w: node is nil", cluster.ErrInvalid)
 	case len(path) == 0:
-		return fmt.Errorf("%w: an empty path", cluster.ErrInvalid)
+		return fmt.Errorf("%w: path is empty", cluster.ErrInvalid)
 	}
 	return path.Validate()
 }
@@ -62,7 +71,7 @@ func validateLeased(node Node, path tree.Path, ttl time.Duration) (time.Duration
 		ttl = DefaultTTL
 	}
 	if ttl < MinTTL {
-		return 0, fmt.Errorf("%w: a ttl of %v, the least is %v", cluster.ErrInvalid, ttl, MinTTL)
+		return 0, fmt.Errorf("%w: ttl %v is below the minimum of %v", cluster.ErrInvalid, ttl, MinTTL)
 	}
 	return ttl, validate(node, path)
 }

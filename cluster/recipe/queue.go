@@ -11,27 +11,31 @@ import (
 	"example.com/gstate/tree"
 )
 
-// DefaultDeliveries is how often a task is delivered if QueueConfig does not
-// say: often enough for restarts and bad luck, and not for ever.
+// DefaultDeliveries is the default for [QueueConfig.Deliveries].
 const DefaultDeliveries = 10
 
-// QueueConfig says how a queue delivers. A zero field means its default.
+// QueueConfig configures a [Queue]. A zero field takes its default.
 type QueueConfig struct {
-	// TTL is how long a task belongs to whoever took it, unless it extends
-	// that; zero means DefaultTTL.
+	// TTL is the visibility timeout: how long a worker owns a task before it is
+	// redelivered, unless the worker calls [Task.Extend]. It must be at least
+	// [MinTTL]. The default is [DefaultTTL].
 	TTL time.Duration
-	// Deliveries is how often a task is delivered before it becomes a dead
-	// letter; zero means DefaultDeliveries.
+	// Deliveries is how many times a task is delivered before it becomes a dead
+	// letter. The default is [DefaultDeliveries].
 	Deliveries int
-	// DeadLetters is the path for those, each {"value", "deliveries"} under
-	// its key; nil means "dead" beneath the queue.
+	// DeadLetters is the path under which dead letters are stored, each under its
+	// task's key as {"value": ..., "deliveries": n}. The default is the child
+	// "dead" of the queue's path.
 	DeadLetters tree.Path
 }
 
-// Queue hands each task to one worker at a time, at least once, until one has
-// done it. Tasks are handed out in the order in which they were put; those that
-// come back keep their places. All methods may be called at any time from any
-// goroutine.
+// Queue is a work queue with at-least-once delivery. A task is owned by one worker
+// at a time, and is redelivered until it is acknowledged or becomes a dead letter.
+//
+// Tasks are offered in the order in which they were put, and a returned task keeps
+// its position. A worker that loses a race for a task picks among the first 16
+// available, so competing workers can take tasks slightly out of order. A Queue is
+// safe for concurrent use.
 type Queue struct {
 	node Node
 	path tree.Path
@@ -44,15 +48,16 @@ type Queue struct {
 	changes tree.Query
 }
 
-// NewQueue returns the queue at the path, at which nothing else may stand. It
-// writes nothing.
+// NewQueue returns the queue stored at path, which must not be used for anything
+// else. It does not contact the cluster. It returns an error if node is nil, path
+// is empty or invalid, or a field of cfg is out of range.
 func NewQueue(node Node, path tree.Path, cfg QueueConfig) (*Queue, error) {
 	ttl, err := validateLeased(node, path, cfg.TTL)
 	if err == nil {
 		err = cfg.DeadLetters.Validate()
 	}
 	if err == nil && cfg.Deliveries < 0 {
-		err = fmt.Errorf("%w: %d deliveries", cluster.ErrInvalid, cfg.Deliveries)
+		err = fmt.Errorf("%w: Deliveries is %d, must not be negative", cluster.ErrInvalid, cfg.Deliveries)
 	}
 	if err != nil {
 		return nil, wrap("new queue", path, err)
@@ -72,18 +77,24 @@ func NewQueue(node Node, path tree.Path, cfg QueueConfig) (*Queue, error) {
 	return q, nil
 }
 
-// Put adds a task at the end and returns its key. The operations are made with it as
-// one write: the task is there if what it follows from is. It waits until ctx ends.
-// With ErrOutcomeUnknown cluster.Node.Outcome tells whether it was put: to call Put
-// again could put it twice.
+// Put appends a task with the given value and returns its key. Any ops are
+// committed atomically with the task, as in the outbox pattern. Put blocks until
+// the write is committed or ctx is done.
+//
+// After [cluster.ErrOutcomeUnknown], calling Put again could add the task twice.
+// Pass the write ID in the error to [cluster.Node.Outcome] instead.
 func (q *Queue) Put(ctx context.Context, value any, ops ...cluster.Op) (key string, err error) {
 	task := map[string]any{"value": value, "deliveries": 0}
 	result, err := q.node.Apply(ctx, append([]cluster.Op{cluster.Create(q.tasks, task)}, ops...)...)
 	return result.Value(0).Str(), wrap("put", q.path, err)
 }
 
-// Take waits for a task that nobody has, until ctx ends. A task that has been
-// delivered often enough becomes a dead letter when a Take comes upon it.
+// Take blocks until it has claimed an available task or ctx is done. It keeps
+// waiting while the cluster has no leader. Finish the task with [Task.Ack] or
+// [Task.Nack] within the queue's TTL.
+//
+// When Take finds a task that has used up its deliveries, it moves that task to the
+// dead letters and continues.
 func (q *Queue) Take(ctx context.Context) (*Task, error) {
 	for {
 		task, err := q.takeAny(ctx)

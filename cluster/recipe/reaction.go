@@ -12,21 +12,20 @@ import (
 	"example.com/gstate/tree"
 )
 
-// ReactionConfig says how a reaction runs. A zero field means its default.
+// ReactionConfig configures a [Reaction]. A zero field takes its default.
 type ReactionConfig struct {
-	// TTL is about how long nobody reacts after a crash; zero means DefaultTTL.
+	// TTL is the lease of the active instance, and so roughly the failover time
+	// after a crash. It must be at least [MinTTL]. The default is [DefaultTTL].
 	TTL time.Duration
-	// Failed is told of each error of the function, and of each panic with its
-	// stack; nil means that log/slog is. It is called before the function is run
-	// again.
+	// Failed is called before each retry with the handler's error, or with an error
+	// that holds its panic and stack trace. The default logs to [log/slog].
 	Failed func(change Change, err error)
 }
 
-// Reaction runs a function for each change of a query's result, on one instance at
-// a time of all that call OnLeader. How far it has come, the cursor, stands at
-// "cursor" beneath its path, as a revision, and whoever takes over goes on from
-// there. All methods may be called at any
-// time from any goroutine.
+// Reaction calls a handler for each change to a query's result, in order and at
+// least once. Of all instances that call [Reaction.OnLeader], one is active at a
+// time. Its progress is stored in the tree as a cursor, from which the next
+// instance resumes. A Reaction is safe for concurrent use.
 type Reaction struct {
 	node     Node
 	path     tree.Path
@@ -36,32 +35,38 @@ type Reaction struct {
 	failed   func(Change, error)
 }
 
-// Change is an event that a reaction is run for: one change of the result, with its
-// own Revision. A first event, with Synced set, and one with Reset set are no
-// change, but the whole result at that Revision.
+// Change is the event passed to a [Reaction]'s handler. Normally it describes one
+// change to the query's result, with that change's own Revision. If Synced or Reset
+// is set, it holds the whole result at Revision instead, and the handler must
+// reconcile against it.
 type Change struct {
 	cluster.Event
 	leads *Leadership
 }
 
-// Token returns the fencing token: greater than that of every instance that reacted
-// before, and the same for all changes until another one reacts.
+// Token returns the active instance's fencing token. It stays the same until the
+// instance loses its lease or stops, and is greater than that of every previously
+// active instance.
 func (c Change) Token() uint64 { return c.leads.Token() }
 
-// Condition returns the demand that no other instance has taken over, for writes to
-// the tree: see Held.Condition.
+// Condition returns a write condition that is true while this instance is the
+// active one. Afterwards, a write with the condition fails with
+// [cluster.ErrNotFound] or [cluster.ErrConflict].
 func (c Change) Condition() cluster.Condition { return c.leads.Condition() }
 
-// NewReaction returns the reaction at the path, at which nothing else may stand.
-// All instances must give the same query, and it must not read there. It writes
-// nothing.
+// NewReaction returns the reaction to query stored at path, which must not be used
+// for anything else. All instances must pass the same query.
+//
+// NewReaction does not contact the cluster. It returns an error if query reads path
+// or anything below it, node is nil, path is empty or invalid, or cfg.TTL is below
+// [MinTTL].
 func NewReaction(node Node, path tree.Path, query tree.Query, cfg ReactionConfig) (*Reaction, error) {
 	election, err := NewElection(node, path.Child("line"), cfg.TTL)
 	if err == nil {
 		err = validate(node, path)
 	}
 	if err == nil && reads(query, path) {
-		err = fmt.Errorf("%w: the query %v reads there, and would see the reaction itself", cluster.ErrInvalid, query)
+		err = fmt.Errorf("%w: query %v reads the reaction's own path; store the reaction elsewhere", cluster.ErrInvalid, query)
 	}
 	if err != nil {
 		return nil, wrap("new reaction", path, err)
@@ -96,30 +101,29 @@ func (r *Reaction) log(change Change, err error) {
 	slog.Error("reaction failed", "path", r.path, "revision", change.Revision, "error", err)
 }
 
-// OnLeader waits until no other instance reacts, and then runs the function for
-// each change after the cursor, one at a time and in order, until ctx ends or
-// another instance takes over; then it waits again. It always returns an error: the
-// cause of ctx, ErrClosed, or why the reaction cannot be, such as ErrWrongKind for
-// something else at its path. With ctx it gives up at once: the next one goes on as
-// soon as the function has returned.
+// OnLeader blocks until this instance is the active one, then calls react for each
+// change after the cursor, one at a time and in order. If the instance loses its
+// lease, OnLeader waits to become active again. It always returns an error: the
+// cause of ctx, [cluster.ErrClosed], or a failure such as [cluster.ErrWrongKind]
+// when the reaction's path holds other data. When ctx is done, the next instance
+// takes over as soon as react has returned.
 //
-// Where there is no cursor yet, the first event has the present result and Synced
-// set; so the reaction can begin from all that is there. Where the changes after
-// the cursor are not remembered (cluster.Since), or the function is behind by more
-// than that (cluster.EveryChange), an event has Reset set and the present result:
-// what has changed meanwhile is to be found by comparing.
+// If there is no cursor yet, the first event has Synced set and holds the current
+// result. If the node no longer retains the changes after the cursor, or react
+// falls that far behind, an event has Reset set and holds the current result.
 //
-// Each change is handed at least once. The cursor is stored after 64 changes or a
-// second, whatever comes first, and at the end: after a crash the changes since are
-// handed again, and the one that was under way. So the function must bear
-// repetition: it may keep the greatest Revision it has seen with what it does.
+// Delivery is at least once. The cursor is stored after 64 changes or 1 s,
+// whichever comes first, and on handover. After a crash, the changes since then are
+// delivered again, so react must be idempotent. One way is to store the highest
+// Revision handled along with its effects.
 //
-// The context of the function ends with ctx, and before another instance can take
-// over; the function must then return soon. Where that may come too late, it acts
-// under Change.Condition, or sends Change.Token along. After an error or a panic
-// it is run again for the same change: after a tenth of a second, then twice as long
-// each time, up to ten seconds. It goes on so until it succeeds, and no later change
-// passes by; to leave a change out, the function returns nil.
+// react's context is canceled when ctx is done and before another instance can take
+// over, and react must then return promptly. Fence its writes with
+// [Change.Condition] or [Change.Token].
+//
+// If react returns an error or panics, it is called again with the same change
+// after a delay that doubles from 100 ms to 10 s. Later changes wait until it
+// succeeds. To skip a change, return nil.
 func (r *Reaction) OnLeader(ctx context.Context, react func(ctx context.Context, change Change) error) error {
 	for {
 		leads, err := r.election.Campaign(ctx, true)

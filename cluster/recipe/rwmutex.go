@@ -7,11 +7,10 @@ import (
 	"example.com/gstate/tree"
 )
 
-// RWMutex is a lock that any number of readers have together, or one writer
-// alone. All stand in one line: a reader that comes after a writer waits for
-// it, so that writers get their turn, and readers get theirs between writers.
-// Otherwise it is as Mutex. An instance that has it for reading and asks for
-// writing as well waits for itself.
+// RWMutex is a distributed lock held by either one writer or any number of readers.
+// Readers and writers share one FIFO queue, so neither can starve. It is not
+// reentrant or upgradable: a reader that calls Lock waits for its own read lock.
+// Leases and fencing work as for [Mutex]. It is safe for concurrent use.
 type RWMutex struct{ line line }
 
 // The values of the places.
@@ -20,7 +19,12 @@ const (
 	writing = "write"
 )
 
-// NewRWMutex returns the lock at the path, as NewMutex does.
+// NewRWMutex returns the reader/writer lock stored at path, which must not be used
+// for anything else. If a holder crashes, its lock is released after about ttl;
+// zero means [DefaultTTL].
+//
+// NewRWMutex does not contact the cluster. It returns an error if node is nil, path
+// is empty or invalid, or ttl is below [MinTTL].
 func NewRWMutex(node Node, path tree.Path, ttl time.Duration) (*RWMutex, error) {
 	l, err := newLine(node, path, ttl, "lock")
 	if err != nil {
@@ -29,13 +33,15 @@ func NewRWMutex(node Node, path tree.Path, ttl time.Duration) (*RWMutex, error) 
 	return &RWMutex{l}, nil
 }
 
-// Lock waits until it has the lock alone, as Mutex.Lock does.
+// Lock blocks until it acquires the write lock or ctx is done. Release the lock
+// with [Held.Unlock]. Retries and errors are those of [Mutex.Lock].
 func (m *RWMutex) Lock(ctx context.Context) (*Held, error) {
 	return m.line.enter(ctx, writing, m.alone)
 }
 
-// RLock waits until it has the lock with other readers, as Mutex.Lock does. Its
-// token is greater than that of every writer before.
+// RLock blocks until it acquires a read lock or ctx is done. It waits for every
+// writer that queued earlier, and its token is greater than theirs. Release the
+// lock with [Held.Unlock]. Retries and errors are those of [Mutex.Lock].
 func (m *RWMutex) RLock(ctx context.Context) (*Held, error) {
 	return m.line.enter(ctx, reading, m.withReaders)
 }

@@ -10,21 +10,26 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Semaphore has n places, which are given out in the order in which instances
-// came for them. Otherwise it is as Mutex. While one waits it looks at the line
-// whenever somebody comes or goes, in its own memory.
+// Semaphore is a distributed counting semaphore that grants a fixed number of
+// permits in FIFO order. Each permit is a lease, as for [Mutex]. Every waiter
+// rescans its local copy of the queue whenever an entry is added or removed. It is
+// safe for concurrent use.
 type Semaphore struct {
 	line  line
 	limit tree.Path
 	n     int
 }
 
-// NewSemaphore returns the semaphore at the path, at which nothing else may
-// stand. The first Acquire of all writes n there; whoever has another one is
-// refused.
+// NewSemaphore returns the semaphore with n permits stored at path, which must not
+// be used for anything else. The first Acquire in the cluster stores n, and all
+// users must pass the same value. If a holder crashes, its permit is released after
+// about ttl; zero means [DefaultTTL].
+//
+// NewSemaphore does not contact the cluster. It returns an error if n is below 1,
+// node is nil, path is empty or invalid, or ttl is below [MinTTL].
 func NewSemaphore(node Node, path tree.Path, n int, ttl time.Duration) (*Semaphore, error) {
 	if n < 1 {
-		return nil, fmt.Errorf("new semaphore %v: %w: %d places", path, cluster.ErrInvalid, n)
+		return nil, fmt.Errorf("new semaphore %v: %w: %d permits, must be at least 1", path, cluster.ErrInvalid, n)
 	}
 	l, err := newLine(node, path, ttl, "acquire")
 	if err != nil {
@@ -34,9 +39,10 @@ func NewSemaphore(node Node, path tree.Path, n int, ttl time.Duration) (*Semapho
 	return &Semaphore{line: l, limit: path.Child("limit"), n: n}, nil
 }
 
-// Acquire waits until it has a place or ctx ends, as Mutex.Lock does; Unlock
-// gives it back. ErrConflict says that the semaphore has another number of
-// places than this one was made with.
+// Acquire blocks until it gets a permit or ctx is done. Release the permit with
+// [Held.Unlock]. It returns [cluster.ErrConflict] if the stored number of permits
+// differs from this Semaphore's. Retries and other errors are those of
+// [Mutex.Lock].
 func (s *Semaphore) Acquire(ctx context.Context) (*Held, error) {
 	err := s.setLimit(ctx)
 	for passing(ctx, s.line.ttl, &err) {

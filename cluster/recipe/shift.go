@@ -74,7 +74,7 @@ func (s *shift) resume() ([]cluster.WatchOption, error) {
 		return options, nil
 	}
 	if kind := item.Value().Kind(); kind != tree.Int {
-		return nil, fmt.Errorf("%w: the cursor is %v", cluster.ErrWrongKind, kind)
+		return nil, fmt.Errorf("%w: cursor: expected an integer, got %v", cluster.ErrWrongKind, kind)
 	}
 	cursor := uint64(item.Value().Int())
 	if cursor > now.Revision() {

@@ -8,8 +8,9 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Task is a task of a queue that a worker has taken. It is not refreshed in the
-// background: a worker that needs longer than the TTL calls Extend meanwhile.
+// Task is one delivery of a queued task, returned by [Queue.Take]. Its lease is not
+// refreshed in the background: a worker that needs longer than the queue's TTL must
+// call [Task.Extend].
 type Task struct {
 	queue      *Queue
 	key        string
@@ -25,28 +26,35 @@ func taskOf(q *Queue, item tree.Item) *Task {
 	return &Task{queue: q, key: item.Key(), value: value.Value(), deliveries: deliveries.Value().Int()}
 }
 
-// Key returns what Put has returned: it names the task at all its deliveries.
+// Key returns the key that [Queue.Put] returned for this task. It is the same for
+// every delivery, so it can serve as an idempotency key.
 func (t *Task) Key() string { return t.key }
 
-// Value returns what was put.
+// Value returns the value that was passed to [Queue.Put].
 func (t *Task) Value() tree.Value { return t.value }
 
-// Deliveries returns how often the task was delivered, this time included.
+// Deliveries returns how many times the task has been delivered, including this
+// time.
 func (t *Task) Deliveries() int { return int(t.deliveries) }
 
-// Token returns the fencing token: greater than that of each earlier delivery.
+// Token returns this delivery's fencing token, which is greater than that of every
+// earlier delivery of the task.
 func (t *Task) Token() uint64 { return t.lease.token }
 
-// Condition returns the demand that the task still belongs to this worker, for
-// writes to the tree: see Held.Condition.
+// Condition returns a write condition that is true while this worker owns the task.
+// Afterwards, a write with the condition fails with [cluster.ErrNotFound] or
+// [cluster.ErrConflict].
 func (t *Task) Condition() cluster.Condition { return t.lease.held() }
 
-// Context returns a context that ends before another worker can have the task,
-// and with Ack and Nack: see Held.Context.
+// Context returns a context that is canceled before another worker can take the
+// task: by [Task.Ack] or [Task.Nack], or with the cause [ErrLost] once four fifths
+// of the TTL have passed since the task was taken or last extended.
 func (t *Task) Context() context.Context { return heldContext{t.lease.ctx, t.lease} }
 
-// Extend gives the task its whole TTL once more. ErrLost says that it belongs
-// to this worker no more. After another error it may be called again.
+// Extend restarts the task's TTL. It blocks until the write is committed or ctx is
+// done. It returns [ErrLost] if the task's context is already canceled or the
+// worker no longer owns the task. After any other error it is safe to call Extend
+// again.
 func (t *Task) Extend(ctx context.Context) error {
 	if t.Context().Err() != nil {
 		return wrap("extend", t.queue.path, fmt.Errorf("%w: %w", ErrLost, context.Cause(t.lease.ctx)))
@@ -59,18 +67,23 @@ func (t *Task) Extend(ctx context.Context) error {
 	return wrap("extend", t.queue.path, err)
 }
 
-// Ack says that the task is done: it is never delivered again. The operations
-// are made with it as one write, so that what a task does to the tree is done
-// exactly once. ErrLost says that the task belongs to this worker no more and
-// nothing was made. It may be called again after any other error, with the same
-// operations, also after ErrOutcomeUnknown.
+// Ack cancels the task's context and deletes the task, so that it is never
+// delivered again. Any ops are committed atomically with the deletion, so their
+// effect on the tree happens exactly once. Ack blocks until the write is committed
+// or ctx is done.
+//
+// It returns [ErrLost], and applies nothing, if the worker no longer owns the task.
+// After any other error, including [cluster.ErrOutcomeUnknown], it is safe to call
+// Ack again with the same ops.
 func (t *Task) Ack(ctx context.Context, ops ...cluster.Op) error {
 	all := append([]cluster.Op{cluster.Remove(t.queue.tasks.Child(t.key))}, ops...)
 	return wrap("ack", t.queue.path, t.lease.end(ctx, "ack", all...))
 }
 
-// Nack gives the task back: it is delivered again at once. It fails as Ack
-// does.
+// Nack cancels the task's context and makes the task available again immediately.
+// The delivery still counts toward [QueueConfig.Deliveries]. Nack blocks until the
+// write is committed or ctx is done. It returns [ErrLost] if the worker no longer
+// owns the task. After any other error it is safe to call Nack again.
 func (t *Task) Nack(ctx context.Context) error {
 	return wrap("nack", t.queue.path, t.lease.end(ctx, "nack"))
 }

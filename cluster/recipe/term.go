@@ -7,10 +7,11 @@ import (
 )
 
 const (
-	// RefreshesPerTTL: one refresh may be lost, or meet an election, without
-	// an end of the lease.
+	// RefreshesPerTTL is how many times per TTL a lease is refreshed. The lease
+	// survives one refresh that is lost or delayed by a Raft election.
 	RefreshesPerTTL = 3
-	// RetriesPerTTL is how soon a refresh that has failed is tried again.
+	// RetriesPerTTL sets the retry interval: a failed refresh is retried after TTL
+	// / RetriesPerTTL.
 	RetriesPerTTL = 20
 	// marginOfTTL is the part of a lease on which its holder does not rely: it
 	// covers clocks of different speed, and the time that a program needs to
@@ -18,13 +19,14 @@ const (
 	marginOfTTL = 5
 )
 
-// Term is the time of a lease as its holder counts it. The cluster counts a lease
-// from the moment at which it applied the last refresh; the term counts, on the
-// holder's own monotonic clock, from before that refresh was sent, and only
-// Reliable(ttl) of it: so it ends here before the lease can end there. The locks
-// of this package have one; who holds an item under a lease by other means, such
-// as over HTTP, may have its own. It refreshes nothing. All methods may be called
-// from any goroutine.
+// Term tracks a lease's deadline on the holder's monotonic clock. It is unrelated
+// to Raft terms. The cluster counts the TTL from when it applies a refresh. A Term
+// counts only [Reliable](ttl), from before that refresh was sent, so it expires
+// before the lease does.
+//
+// The locks in this package manage their own Term. Use one directly if you refresh
+// a lease by other means, such as the HTTP API. A Term never contacts the cluster.
+// It is safe for concurrent use.
 type Term struct {
 	ttl    time.Duration
 	late   func() error
@@ -39,10 +41,11 @@ type Term struct {
 	}
 }
 
-// NewTerm returns the term of a lease that was granted by a write sent at that
-// time. When it is not renewed in time its context, which has the values of ctx
-// and ends with it, ends with what late returns as its cause. The caller ends
-// the term with End.
+// NewTerm returns a Term for a lease of duration ttl. sent is the time just before
+// the write that granted the lease was sent. If the deadline passes, the Term's
+// context, which is derived from ctx, is canceled with the result of late as its
+// cause. late must not be nil or call the Term's methods, and may be called more
+// than once. Call [Term.End] to release the Term's timer.
 func NewTerm(ctx context.Context, ttl time.Duration, sent time.Time, late func() error) *Term {
 	t := &Term{ttl: ttl, late: late}
 	t.ctx, t.cancel = context.WithCancelCause(ctx)
@@ -51,13 +54,17 @@ func NewTerm(ctx context.Context, ttl time.Duration, sent time.Time, late func()
 	return t
 }
 
-// Reliable returns how much of a lease its holder relies on.
+// Reliable returns the part of a lease's ttl that its holder may rely on: four
+// fifths. The rest is a margin for clock drift and for the holder to stop its work.
 func Reliable(ttl time.Duration) time.Duration { return ttl - ttl/marginOfTTL }
 
-// Context ends with the term.
+// Context returns a context that is canceled when the deadline passes, [Term.End]
+// is called, or the context passed to [NewTerm] is done.
 func (t *Term) Context() context.Context { return t.ctx }
 
-// Renew moves the end to where a refresh sent at that time puts it.
+// Renew sets the deadline to sent + [Reliable](ttl). Call it after a successful
+// refresh, with the time just before that refresh was sent. It does not revive a
+// Term whose context is already canceled.
 func (t *Term) Renew(sent time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -65,8 +72,9 @@ func (t *Term) Renew(sent time.Time) {
 	t.mu.timer.Reset(time.Until(t.mu.until))
 }
 
-// Check ends the term if its time has passed: what a timer does, but for one that
-// is late because the process was paused.
+// Check cancels the Term's context if the deadline has passed. A timer normally
+// does this, but can fire late after the process was paused, so call Check before
+// acting on the lease.
 func (t *Term) Check() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -75,14 +83,16 @@ func (t *Term) Check() {
 	}
 }
 
-// Left returns how long the term lasts.
+// Left returns the time until the deadline, which is negative once the deadline has
+// passed. [Term.End] does not affect it.
 func (t *Term) Left() time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return time.Until(t.mu.until)
 }
 
-// End ends the term now; the first cause is that of its context.
+// End cancels the Term's context with cause and stops its timer. If the context is
+// already canceled, it keeps its first cause.
 func (t *Term) End(cause error) {
 	t.cancel(cause)
 	t.mu.timer.Stop()

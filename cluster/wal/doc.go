@@ -1,30 +1,24 @@
-// Package wal keeps the log of a node in a write-ahead log,
-// [github.com/hashicorp/raft-wal], in the place of the file of bbolt that package
-// cluster uses by itself:
+// Package wal stores a node's Raft log in a write-ahead log,
+// [github.com/hashicorp/raft-wal], instead of the default bbolt file:
 //
-//	node, err := cluster.Open(ctx, cluster.Config{..., Storage: wal.Storage})
+//	cfg.Storage = wal.Storage
+//	node, err := cluster.Open(ctx, cfg)
 //
-// It flushes once for each entry where bbolt flushes twice, so that a write that
-// waits alone is answered sooner; under load the difference is smaller. BenchmarkWrites
-// of package cluster measures both.
+// An append takes one fsync where bbolt takes two, which lowers the latency of a
+// single writer. Under concurrent load the difference is smaller. BenchmarkWrites
+// in package cluster measures both.
 //
-// # Guarantees
+// # Durability
 //
-// They are those of package cluster, but for one: a bit that flips in what was
-// written last of all, or the loss of the last file, cannot be told from a write that
-// a power cut has torn, and takes these last entries away. They are safe with the
-// majority that has stored them. Any damage before them is found at the start, as with
-// bbolt.
-//
-// Held by TestWritesOutliveRestarts, TestDamageIsFoundAtTheStart,
-// TestAlteredEntryIsFoundAtTheStart, TestTornWriteIsNoDamage.
+// The guarantees of package cluster apply, with one exception. Corruption of the
+// most recent append, or the loss of the last segment file, cannot be distinguished
+// from a write torn by a power failure, so the node drops those entries. Committed
+// entries remain on the other members of the quorum that stored them. Corruption of
+// earlier entries is detected at startup, as it is with bbolt.
 //
 // # Limits
 //
-// A folder keeps the kind of log that it was made with; the other one refuses it. The
-// members of one cluster may have either kind. The log takes 8 MiB at least.
-//
-// # Concurrency
-//
-// The log belongs to the node that opened it, and ends with it.
+// A data directory keeps the storage type that it was created with, and opening it
+// with the other type fails. The members of a cluster can use different types. The
+// log occupies at least 8 MiB. The node owns the log and closes it when it stops.
 package wal

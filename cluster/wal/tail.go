@@ -43,7 +43,7 @@ func recoverTail(dir string) error {
 		return err
 	}
 	if at := damage(content); at > 0 {
-		return fmt.Errorf("%w: %s: what was written at byte %d is damaged, and later writes follow it", cluster.ErrCorrupt, path, at)
+		return fmt.Errorf("%w: %s: corrupt record at byte %d, followed by valid records", cluster.ErrCorrupt, path, at)
 	}
 	return rewrite(path, content[:soundBytes(content)])
 }

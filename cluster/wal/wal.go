@@ -28,7 +28,10 @@ const segmentBytes = 8 << 20
 // lockWait is how long a start waits for a predecessor that is just ending.
 const lockWait = time.Second
 
-// Storage keeps the log of a node in a write-ahead log. It is for Config.Storage.
+// Storage selects the write-ahead log when assigned to [cluster.Config.Storage].
+// The log is kept in the subdirectory raft.wal of the data directory. Opening it
+// fails with [cluster.ErrInUse] if another node still holds it after 1 s, and with
+// [cluster.ErrCorrupt] if it is damaged.
 var Storage = &cluster.Storage{Name: folder, Open: open, View: view}
 
 // open opens the log in a folder, and makes it if there is none.

@@ -10,19 +10,21 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Right is what a caller may do with a part of the tree. Each has those before it.
+// Right is a permission level on a subtree. The levels are ordered: [Write]
+// includes [Read], and [Admin] includes both.
 type Right uint8
 
 const (
-	// Read is to get, query and watch, and to make conditions.
+	// Read permits gets, queries, watches and the conditions of a write.
 	Read Right = iota + 1
-	// Write is to change.
+	// Write permits creating, changing and deleting items.
 	Write
-	// Admin is, for the whole tree, to use what is about the cluster itself.
+	// Admin, when granted on the root, permits backups, restores, and changes to
+	// membership, quotas and settings.
 	Admin
 )
 
-// String returns "read", "write" or "admin".
+// String returns the name used in policy files: "read", "write" or "admin".
 func (r Right) String() string {
 	switch r {
 	case Read:
@@ -33,19 +35,22 @@ func (r Right) String() string {
 	return "admin"
 }
 
-// Rights reports whether one caller has a right on the item at a path and on
-// everything beneath it. The nil Path is the whole tree.
+// Rights holds one caller's permissions. It reports whether the caller has right on
+// the item at path and on all its descendants. An empty path is the root. The
+// handler asks only for the level that it needs, so the function should also grant
+// the levels below the caller's own.
 type Rights func(right Right, path tree.Path) bool
 
 // everything are the rights of all callers where there is no Config.Authorize.
 func everything(Right, tree.Path) bool { return true }
 
 var (
-	// ErrUnauthenticated is what Config.Authorize returns when it does not know who
-	// calls, or is not convinced. What wraps it is told to the caller.
-	ErrUnauthenticated = errors.New("caller is not known")
+	// ErrUnauthenticated reports missing or invalid credentials. When
+	// [Config.Authorize] returns an error that wraps it, the handler responds with
+	// status 401 and that error's text.
+	ErrUnauthenticated = errors.New("authentication failed")
 
-	errForbidden = errors.New("not allowed")
+	errForbidden = errors.New("permission denied")
 )
 
 // audience says who may use an endpoint, whatever it is asked about.
@@ -90,18 +95,15 @@ func (h *handler) authorize(c *call, who audience) error {
 func (c *call) demand(right Right, paths ...tree.Path) error {
 	for _, path := range paths {
 		if !c.rights(right, path) {
-			return fmt.Errorf("%w: this needs the right to %v %q", errForbidden, verbs[right], path)
+			return fmt.Errorf("%w: this request needs %v permission on %q", errForbidden, right, path)
 		}
 	}
 	return nil
 }
 
-// verbs are what the rights allow, for people.
-var verbs = map[Right]string{Read: "read", Write: "write", Admin: "administer"}
-
 // errFurther is the refusal of a query that starts where the caller may read and
 // leads out of there. It does not say where to: a link may stand beneath another.
-var errFurther = fmt.Errorf(`%w: the query leads to what the caller may not read, by a link or "#"`, errForbidden)
+var errFurther = fmt.Errorf(`%w: the query follows a link or "#" to a path that the caller may not read`, errForbidden)
 
 // demandReads refuses a query that has read more than the caller may. The first of
 // the paths is the query's own.

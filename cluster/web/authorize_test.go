@@ -77,7 +77,7 @@ func TestCallerIsRefusedWhatItHasNoRightTo(t *testing.T) {
 		handler := web.Handler(node, web.Config{Authorize: guest})
 		before := node.Status().Digest
 		for _, r := range refused {
-			exchange{name: r.name, request: r.request, header: asGuest, status: 403, code: "forbidden", says: "not allowed"}.check(t, handler)
+			exchange{name: r.name, request: r.request, header: asGuest, status: 403, code: "forbidden", says: "permission denied"}.check(t, handler)
 		}
 		if node.Status().Digest != before {
 			t.Error("a refused request has changed the tree")
@@ -145,7 +145,7 @@ func TestWatchEndsWhenALinkLeadsOutOfTheRights(t *testing.T) {
 			w := watch(t, client, `/v1/watch?path=mine&query={%22own%22:1}`+parameters, asGuest)
 			w.expect("id: 5\ndata: {\"revision\":5,\"result\":{\"own\":{\"x\":1}},\"exists\":true,\"synced\":true}\n")
 			apply(t, node, cluster.Set(tree.Path{"mine", "own"}, tree.LinkValue(tree.Path{"secret"})))
-			const detail = "\"not allowed: the query leads to what the caller may not read, by a link or \\\"#\\\"\"}\n"
+			const detail = "\"permission denied: the query follows a link or \\\"#\\\" to a path that the caller may not read\"}\n"
 			w.expect(forbidden+detail, "EOF")
 		})
 	}
@@ -199,6 +199,6 @@ func TestWatchEndsWithTheRightToSeeIt(t *testing.T) {
 		w.expect("id: 5\ndata: {\"revision\":5,\"result\":1,\"exists\":true,\"synced\":true}\n")
 		revoked.Store(true)
 		apply(t, node, cluster.Set(tree.Path{"mine", "n"}, 2))
-		w.expect("event: error\ndata: {\"type\":\"about:blank\",\"title\":\"Unauthorized\",\"status\":401,\"code\":\"unauthenticated\",\"detail\":\"caller is not known\"}\n", "EOF")
+		w.expect("event: error\ndata: {\"type\":\"about:blank\",\"title\":\"Unauthorized\",\"status\":401,\"code\":\"unauthenticated\",\"detail\":\"authentication failed\"}\n", "EOF")
 	})
 }

@@ -14,8 +14,9 @@ import (
 // backupType is the media type of a backup.
 const backupType = "application/octet-stream"
 
-// MaxBackupBytes is the greatest length of a backup that is restored: this node
-// holds all of it in memory, several times over.
+// MaxBackupBytes is the size limit of a backup sent to POST /v1/restore (1 GiB). A
+// restore needs several times the backup's size in memory. A larger backup gets
+// status 413.
 const MaxBackupBytes = 1 << 30
 
 // backup streams a backup of the tree that the options demand, or of a later one.
@@ -71,7 +72,7 @@ func (h *handler) restore(_ context.Context, c *call) error {
 	}
 	ctx, cancel := context.WithCancelCause(c.r.Context())
 	defer cancel(nil)
-	late := fmt.Errorf("nothing has got on for %v: %w", c.timeout, context.DeadlineExceeded)
+	late := fmt.Errorf("restore made no progress for %v: %w", c.timeout, context.DeadlineExceeded)
 	alarm := time.AfterFunc(c.timeout, func() { cancel(late) })
 	defer alarm.Stop()
 	told := time.Now()
@@ -105,10 +106,10 @@ func (c *call) tellProgress(arrived, total int64) {
 // readBackup reads and verifies the body.
 func (c *call) readBackup() (cluster.Backup, error) {
 	if encoding := c.r.Header.Get("Content-Encoding"); encoding != "" && encoding != "identity" {
-		return cluster.Backup{}, invalid("Content-Encoding %.40q is not taken", encoding)
+		return cluster.Backup{}, invalid("Content-Encoding %.40q is not supported: send the body uncompressed", encoding)
 	}
 	if c.r.ContentLength > MaxBackupBytes {
-		return cluster.Backup{}, fmt.Errorf("%w: a backup of %d bytes, the limit is %d", cluster.ErrTooLarge, c.r.ContentLength, int64(MaxBackupBytes))
+		return cluster.Backup{}, fmt.Errorf("%w: backup has %d bytes, the limit is %d", cluster.ErrTooLarge, c.r.ContentLength, int64(MaxBackupBytes))
 	}
 	body := &patientReader{
 		r: http.MaxBytesReader(c.w, c.r.Body, MaxBackupBytes), control: http.NewResponseController(c.w), patience: c.timeout,

@@ -12,9 +12,8 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// MaxBodyBytes is the greatest length of a request body. A write takes 4 MiB
-// at most; as JSON, bytes in base64 are a third longer than they are stored,
-// and the rest is room for names and white space.
+// MaxBodyBytes is the size limit of a JSON request body (6 MiB). It leaves space
+// for the largest write, 4 MiB, in base64. A larger body gets status 413.
 const MaxBodyBytes = 6 << 20
 
 // readBody returns the whole body of a request. It waits for it until ctx
@@ -41,12 +40,12 @@ func (c *call) readBody(ctx context.Context) ([]byte, error) {
 // bodyError says why a body could not be read.
 func bodyError(err error) error {
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		return fmt.Errorf("%w: body has more than %d bytes, the limit", cluster.ErrTooLarge, tooLarge.Limit)
+		return fmt.Errorf("%w: body exceeds the limit of %d bytes", cluster.ErrTooLarge, tooLarge.Limit)
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return fmt.Errorf("the body has not arrived in time, nothing was done: %w", context.DeadlineExceeded)
+		return fmt.Errorf("timed out reading the request body; nothing was applied: %w", context.DeadlineExceeded)
 	}
-	return invalid("body ends early: %v", err)
+	return invalid("cannot read the request body: %v", err)
 }
 
 // formType is what curl calls every body that it is not told the type of.
@@ -57,7 +56,7 @@ const formType = "application/x-www-form-urlencoded"
 // of a true form is none.
 func checkContentType(header http.Header) error {
 	if encoding := header.Get("Content-Encoding"); encoding != "" && encoding != "identity" {
-		return invalid("Content-Encoding %.40q is not taken", encoding)
+		return invalid("Content-Encoding %.40q is not supported: send the body uncompressed", encoding)
 	}
 	text, given, err := single(header, "Content-Type")
 	if err != nil || !given {

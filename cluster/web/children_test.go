@@ -17,7 +17,7 @@ var listings = []exchange{
 		want: `{"revision":3,"value":{"age":41},"modified":1,"version":1}`},
 	{name: "children of what is not there", request: "GET /v1/state/users/carl?children=true", status: 404, code: "not_found", path: "users.carl"},
 	{name: "neither children nor none", request: "GET /v1/state/users?children=all", status: 400, code: "invalid", says: `children "all"`},
-	{name: "children of a write", request: "PUT /v1/state/users?children=true 1", status: 400, code: "invalid", says: `"children" is unknown`},
+	{name: "children of a write", request: "PUT /v1/state/users?children=true 1", status: 400, code: "invalid", says: `unknown parameter "children"`},
 }
 
 func TestChildrenOfAFakeNode(t *testing.T) {

@@ -140,11 +140,11 @@ func (f forms[T]) read(clause fields) (made T, err error) {
 	known := f[kind]
 	for _, name := range slices.Sorted(maps.Keys(clause)) {
 		if name != kind && name != known.needs && name != known.may {
-			return made, invalid("%s takes no %q", kind, name)
+			return made, invalid("%s does not accept the field %q", kind, name)
 		}
 	}
 	if known.needs != "" && !clause.has(known.needs) {
-		return made, invalid("%s needs %q", kind, known.needs)
+		return made, invalid("%s requires the field %q", kind, known.needs)
 	}
 	return known.read(clause, kind)
 }
@@ -159,9 +159,9 @@ func (f forms[T]) kindOf(clause fields) (string, error) {
 	}
 	switch len(kinds) {
 	case 0:
-		return "", invalid("want one of %q", slices.Sorted(maps.Keys(f)))
+		return "", invalid("expected one of the fields %q", slices.Sorted(maps.Keys(f)))
 	case 1:
 		return kinds[0], nil
 	}
-	return "", invalid("%q in one object, want one of them", kinds)
+	return "", invalid("fields %q are in one object: use one object for each", kinds)
 }

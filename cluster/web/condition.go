@@ -17,7 +17,7 @@ var dateConditions = []string{"If-Unmodified-Since", "If-Modified-Since", "If-Ra
 func refuseConditions(header http.Header) error {
 	for _, name := range append([]string{"If-Match", "If-None-Match"}, dateConditions...) {
 		if len(header.Values(name)) > 0 {
-			return invalid("header %s is not taken here: conditions stand in the body", name)
+			return invalid("header %s is not supported by this endpoint: use the \"if\" list of a transaction", name)
 		}
 	}
 	return nil
@@ -35,7 +35,7 @@ func refuseConditions(header http.Header) error {
 func conditionsOf(header http.Header, path tree.Path) ([]cluster.Condition, error) {
 	for _, name := range dateConditions {
 		if header.Get(name) != "" {
-			return nil, invalid("header %s is not taken: use If-Match with a revision", name)
+			return nil, invalid("header %s is not supported: use If-Match with a revision", name)
 		}
 	}
 	var conditions []cluster.Condition
@@ -52,7 +52,7 @@ func conditionsOf(header http.Header, path tree.Path) ([]cluster.Condition, erro
 		return nil, err
 	} else if given {
 		if text != "*" {
-			return nil, invalid("If-None-Match %.40q is not *, the only form that a write takes", text)
+			return nil, invalid("If-None-Match %.40q is not supported: a write accepts only *", text)
 		}
 		conditions = append(conditions, cluster.Missing(path))
 	}

@@ -7,8 +7,8 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// MinProgress is the least time between the marks of progress that a watch may
-// ask for: each wakes the node, which has as many watches as Config allows.
+// MinProgress is the shortest interval that a watch or a restore accepts in its
+// "progress" parameter.
 const MinProgress = time.Second
 
 // delivery returns how a watch is to deliver, from the revision that the client

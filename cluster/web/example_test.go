@@ -16,8 +16,8 @@ import (
 	"example.com/gstate/transport/memnet"
 )
 
-// A service mounts the handler beneath a prefix of its own server, and any
-// HTTP client reads and writes the state.
+// This example mounts the handler below a prefix, then reads and writes the tree
+// with a plain HTTP client.
 func ExampleHandler() {
 	dir, err := os.MkdirTemp("", "gstate")
 	if err != nil {
@@ -28,7 +28,7 @@ func ExampleHandler() {
 		ID:               "a",
 		Peers:            []cluster.Peer{{ID: "a", Address: "a:7001"}},
 		Dir:              dir,
-		Network:          memnet.New().Host("a"), // left out, it is TCP
+		Network:          memnet.New().Host("a"), // the default is TCP
 		HeartbeatTimeout: 50 * time.Millisecond,
 		ElectionTimeout:  50 * time.Millisecond,
 	})

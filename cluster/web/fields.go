@@ -37,7 +37,7 @@ func (f fields) elements(name string) ([]any, error) {
 		return nil, err
 	}
 	if list.Kind() != tree.Array {
-		return nil, within(name, invalid("want an array of elements, not %v", list.Kind()))
+		return nil, within(name, invalid("expected an array, got %v", list.Kind()))
 	}
 	elements := make([]any, 0, list.Len())
 	for _, element := range list.Elements() {
@@ -56,7 +56,7 @@ func (f fields) ttl(name string) (time.Duration, error) {
 		return 0, err
 	}
 	if text.Kind() != tree.String {
-		return 0, invalid("%s %.40s is not the text of a duration, such as \"30s\"", name, f[name])
+		return 0, invalid("%s %.40s is not a duration string, such as \"30s\"", name, f[name])
 	}
 	return parseTTL(name, text.Str())
 }
@@ -103,13 +103,13 @@ func pathOf(value tree.Value) (tree.Path, error) {
 		path := make(tree.Path, 0, value.Len())
 		for i, key := range value.Elements() {
 			if key.Kind() != tree.String {
-				return nil, invalid("key %d of the path is of kind %v, and not a string", i, key.Kind())
+				return nil, invalid("path key at index %d: expected a string, got %v", i, key.Kind())
 			}
 			path = append(path, key.Str())
 		}
 		return path, path.Validate()
 	}
-	return nil, invalid("want a path, its text or an array of its keys, not %v", value.Kind())
+	return nil, invalid("expected a path (a string or an array of keys), got %v", value.Kind())
 }
 
 // within says in which member an error was; nil stays nil.
@@ -168,9 +168,9 @@ func (r bodyReader) object(known []string, field func(name string) error) error 
 		name, _ := token.(string)
 		switch {
 		case !slices.Contains(known, name):
-			return invalid("%.40q is unknown here, known are %q", name, known)
+			return invalid("unknown field %.40q, expected one of %q", name, known)
 		case seen[name]:
-			return invalid("%q appears twice", name)
+			return invalid("field %q appears twice", name)
 		}
 		seen[name] = true
 		if err := field(name); err != nil {
@@ -200,7 +200,7 @@ func (r bodyReader) delimiter(bracket json.Delim, want string) error {
 		return r.malformed(err)
 	}
 	if token != bracket {
-		return invalid("near json byte %d: want %s", r.decoder.InputOffset(), want)
+		return invalid("JSON near byte %d: expected %s", r.decoder.InputOffset(), want)
 	}
 	return nil
 }
@@ -208,7 +208,7 @@ func (r bodyReader) delimiter(bracket json.Delim, want string) error {
 // end demands that nothing follows.
 func (r bodyReader) end() error {
 	if _, err := r.decoder.Token(); err != io.EOF {
-		return invalid("near json byte %d: data after the object", r.decoder.InputOffset())
+		return invalid("JSON near byte %d: unexpected data after the object", r.decoder.InputOffset())
 	}
 	return nil
 }
@@ -218,7 +218,7 @@ func (r bodyReader) malformed(err error) error {
 	// Since Go 1.27, a truncation that Decoder.More finds is a SyntaxError, which
 	// only its text distinguishes from others.
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || err.Error() == "unexpected end of JSON input" {
-		return invalid("json ends early")
+		return invalid("unexpected end of JSON")
 	}
-	return invalid("near json byte %d: %v", r.decoder.InputOffset(), err)
+	return invalid("JSON near byte %d: %v", r.decoder.InputOffset(), err)
 }

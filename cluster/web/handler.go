@@ -15,97 +15,114 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Node is what the handler asks of the member that it speaks for, a
-// *cluster.Node. The methods mean what they mean there, and are called from
-// many goroutines at once.
+// Node is the subset of [cluster.Node] that the handler uses. Each method must
+// behave like the [cluster.Node] method of the same name and be safe for concurrent
+// use.
 type Node interface {
-	// Decide makes one of the two ways of the transaction, or none.
+	// Decide commits a transaction: its Then branch if all conditions hold,
+	// otherwise its Else branch, if it has one.
 	Decide(ctx context.Context, transaction cluster.Transaction) (cluster.Result, error)
-	// Outcome finds out what has become of a write whose outcome was unknown.
+	// Outcome resolves a write that failed with [cluster.ErrOutcomeUnknown].
 	Outcome(ctx context.Context, id cluster.WriteID) (cluster.Result, error)
-	// Read returns a tree with every write that was acknowledged before.
+	// Read performs a linearizable read: the tree includes every write acknowledged
+	// before the call.
 	Read(ctx context.Context) (*tree.Tree, error)
-	// ReadAt returns this node's tree once it has reached the revision.
+	// ReadAt blocks until the local tree has reached revision, and returns it.
 	ReadAt(ctx context.Context, revision uint64) (*tree.Tree, error)
-	// Watch yields the present result of the query and each changed one. A
-	// last event with an error ends it.
+	// Watch yields the current result of query, then each change to it. An error
+	// ends the sequence.
 	Watch(ctx context.Context, query tree.Query, options ...cluster.WatchOption) iter.Seq2[cluster.Event, error]
-	// Backup writes the state of this node, and Restore makes that of the cluster a
-	// backup's.
+	// Backup writes a backup of the local state to w.
 	Backup(ctx context.Context, w io.Writer) (cluster.Backup, error)
+	// Restore replaces the cluster's state with backup b in one write and returns
+	// the new revision.
 	Restore(ctx context.Context, b cluster.Backup, progress func(arrived, total int64), conditions ...cluster.Condition) (uint64, error)
-	// Status and Members never wait for other members.
+	// Status returns the local node's status without contacting other nodes.
 	Status() cluster.Status
+	// Members returns the membership known to the local node.
 	Members() []cluster.Member
-	// Metrics waits for no other member either.
+	// Metrics returns the local node's metrics without contacting other nodes.
 	Metrics() []cluster.Metric
-	// Survey asks all members how they are.
+	// Survey polls every member and returns one health report for each.
 	Survey(ctx context.Context) []cluster.MemberReport
-	// The changes of the members return when they are committed.
+	// AddMember adds a non-voter and blocks until the change is committed.
 	AddMember(ctx context.Context, member cluster.Peer) error
+	// RemoveMember removes a member and blocks until the change is committed.
 	RemoveMember(ctx context.Context, id string) error
+	// PromoteMember makes a member a voter and blocks until the change is
+	// committed.
 	PromoteMember(ctx context.Context, id string) error
+	// DemoteMember makes a member a non-voter and blocks until the change is
+	// committed.
 	DemoteMember(ctx context.Context, id string) error
+	// TransferLeadership makes a member the Raft leader.
 	TransferLeadership(ctx context.Context, id string) error
+	// Quotas returns every quota with its current usage.
 	Quotas() []cluster.QuotaUse
+	// Settings returns the cluster-wide settings in effect.
 	Settings() cluster.Settings
-	// Done is closed when the node has ended, and Err is why it ended by
-	// itself, if it did.
+	// Done returns a channel that is closed when the node has stopped.
 	Done() <-chan struct{}
+	// Err returns the failure that stopped the node, or nil if the node is running
+	// or was closed.
 	Err() error
 }
 
 var _ Node = (*cluster.Node)(nil)
 
-// How long a request may wait for the cluster.
+// Bounds on how long a request waits for the cluster.
 const (
-	// DefaultTimeout bounds a request without a timeout parameter. It outlasts
-	// an election on a loaded machine, and ends before a person gives up.
+	// DefaultTimeout is the timeout of a request without a "timeout" parameter. It
+	// is long enough to ride out a leader election on a loaded machine.
 	DefaultTimeout = 10 * time.Second
-	// MaxTimeout is the greatest timeout that a request may ask for: proxies
-	// commonly cut a silent connection after a minute.
+	// MaxTimeout is the largest "timeout" parameter that a request may set. Proxies
+	// commonly close a connection that has been idle for a minute.
 	MaxTimeout = time.Minute
 )
 
 // Defaults of Config.
 const (
-	// DefaultKeepAlive is well below the half minute after which the least
-	// patient proxies drop a silent stream.
+	// DefaultKeepAlive is the default for [Config.KeepAlive]. It is well below the
+	// 30 s idle timeout of the strictest common proxies.
 	DefaultKeepAlive = 15 * time.Second
-	// DefaultEventTimeout lets one event of a megabyte through a line of
-	// 300 kbit/s. A client that takes longer holds a result in memory.
+	// DefaultEventTimeout is the default for [Config.EventTimeout]. It allows a 1
+	// MB event over a 300 kbit/s link.
 	DefaultEventTimeout = 30 * time.Second
-	// DefaultMaxWatches bounds what watches cost: each evaluates its query
-	// again when what the query sees has changed.
+	// DefaultMaxWatches is the default for [Config.MaxWatches].
 	DefaultMaxWatches = 1024
-	// DefaultMaxQueryWork is some tenths of a second of one core.
+	// DefaultMaxQueryWork is the default for [Config.MaxQueryWork]. It amounts to a
+	// few tenths of a second of CPU time.
 	DefaultMaxQueryWork = 1 << 20
 )
 
-// Config adjusts a Handler. Its zero value is valid, and a field that is zero
-// or negative means its default.
+// Config configures a [Handler]. The zero value is valid. A numeric field that is
+// zero or negative takes its default.
 type Config struct {
-	// Authorize finds out who makes a request and returns what that caller may do,
-	// or an error, which wraps ErrUnauthenticated when it does not know who it is.
-	// Nil lets everybody do everything. It is called from many goroutines, must not
-	// wait and does not touch the body; for a watch it is called again before each
-	// event. Package policy has a ready one.
+	// Authorize authenticates a request and returns the caller's permissions. It
+	// returns an error that wraps [ErrUnauthenticated] if the credentials are
+	// missing or invalid; the error's text is sent to the client. If Authorize is
+	// nil, every caller has full access.
+	//
+	// Authorize is called for every request except /healthz and /readyz, and again
+	// before each event of a watch. It must be safe for concurrent use, and must
+	// not block or read the request body. Package policy has implementations.
 	Authorize func(r *http.Request) (Rights, error)
-	// KeepAlive is the time between the comments that keep a watch stream from
-	// looking dead; zero means DefaultKeepAlive. A shorter one finds out
-	// sooner that a client is gone without a word.
+	// KeepAlive is the interval between keep-alive comments on a watch stream. A
+	// shorter interval detects vanished clients sooner. The default is
+	// [DefaultKeepAlive].
 	KeepAlive time.Duration
-	// EventTimeout is how long the client of a watch may take to accept one
-	// event or comment before its stream is ended; zero means
-	// DefaultEventTimeout.
+	// EventTimeout is how long a client may take to accept one watch event,
+	// keep-alive comment or chunk of a backup before the handler closes the stream.
+	// The default is [DefaultEventTimeout].
 	EventTimeout time.Duration
-	// MaxWatches is the greatest number of watch streams open at a time; the
-	// next one is refused as busy. Zero means DefaultMaxWatches. The settings of the
-	// cluster may allow fewer.
+	// MaxWatches limits the number of watch streams open on this handler. Further
+	// watches get status 429 with code "busy". The cluster-wide Watches setting can
+	// lower the limit. The default is [DefaultMaxWatches].
 	MaxWatches int
-	// MaxQueryWork is how many items a query may look at, as
-	// tree.Query.EvalWithin counts them, and that of a watch when it begins; one
-	// that looks at more is too large. Zero means DefaultMaxQueryWork.
+	// MaxQueryWork limits the number of items that a query, a search or the first
+	// evaluation of a watch may visit, as counted by [tree.Query.EvalWithin]. A
+	// query or watch over the limit gets status 413 with code "too_large"; a search
+	// returns partial results. The default is [DefaultMaxQueryWork].
 	MaxQueryWork int
 }
 
@@ -118,12 +135,13 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Handler returns an http.Handler that serves the node. It starts no goroutine
-// of its own and needs no closing: its requests end with their clients, their
-// timeouts or the node. It is safe for concurrent use.
+// Handler returns an [http.Handler] that serves node's HTTP API under /v1/, and
+// /metrics, /healthz and /readyz. To serve them below a prefix, wrap the handler in
+// [http.StripPrefix].
 //
-// Its paths start with /v1/, /healthz and /readyz. To have them beneath a
-// prefix, wrap it in http.StripPrefix.
+// The handler is safe for concurrent use and does not need to be closed. No
+// goroutine outlives its request. A watch stays open until the client disconnects
+// or the node stops.
 func Handler(node Node, cfg Config) http.Handler {
 	cfg = cfg.withDefaults()
 	return &handler{
@@ -171,7 +189,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // crossOrigin refuses writes that a browser makes for a page of another site.
 var crossOrigin = http.NewCrossOriginProtection()
 
-var errCrossOrigin = errors.New("request of another site")
+var errCrossOrigin = errors.New("cross-origin write rejected")
 
 // serve answers the request, or returns why it cannot, having sent nothing.
 func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
@@ -195,7 +213,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if c.options, err = parseOptions(r.URL.RawQuery, endpoint.takes); err != nil {
 		return err
 	}
-	late := fmt.Errorf("no answer within %v: %w", c.timeout, context.DeadlineExceeded)
+	late := fmt.Errorf("request timed out after %v: %w", c.timeout, context.DeadlineExceeded)
 	ctx, cancel := context.WithTimeoutCause(r.Context(), c.timeout, late)
 	defer cancel()
 	return endpoint.serve(h, ctx, c)

@@ -23,7 +23,7 @@ var heldWrites = []exchange{
 	{name: "a token that is none", request: `PUT /v1/state/report?if-held=users.bert:x 1`, status: 400, code: "invalid", says: `token of if-held "x"`},
 	{name: "a path that is none", request: `PUT /v1/state/report?if-held=users..bert:2 1`, status: 400, code: "invalid", says: "parameter if-held"},
 	{name: "twice", request: `PUT /v1/state/report?if-held=users.bert:2&if-held=none:3 1`, status: 400, code: "invalid", says: "given 2 times"},
-	{name: "at a read", request: `GET /v1/state/users?if-held=users.bert:2`, status: 400, code: "invalid", says: `"if-held" is unknown`},
+	{name: "at a read", request: `GET /v1/state/users?if-held=users.bert:2`, status: 400, code: "invalid", says: `unknown parameter "if-held"`},
 }
 
 func TestWritesUnderALockOfAFakeNode(t *testing.T) {

@@ -36,11 +36,11 @@ func TestLeaseThatCannotBe(t *testing.T) {
 		{name: "no duration", request: `PUT /v1/state/a?ttl=soon 1`, status: 400, code: "invalid", says: `ttl "soon"`},
 		{name: "no time", request: `PUT /v1/state/a?ttl=0s 1`, status: 400, code: "invalid", says: "above 0"},
 		{name: "too much time", request: `PUT /v1/state/a?ttl=2000000000h 1`, status: 400, code: "invalid", says: "ttl"},
-		{name: "of what is removed", request: `DELETE /v1/state/users?ttl=1s`, status: 400, code: "invalid", says: `"ttl" is unknown`},
+		{name: "of what is removed", request: `DELETE /v1/state/users?ttl=1s`, status: 400, code: "invalid", says: `unknown parameter "ttl"`},
 		{name: "of the root", request: `PUT /v1/state/?ttl=1s {}`, status: 400, code: "invalid", says: "root"},
 		transaction("a number", `{"then":[{"expire":"users","ttl":5}]}`).malformed("ttl"),
-		transaction("nothing", `{"then":[{"expire":"users"}]}`).malformed(`needs "ttl"`),
-		transaction("a value beside it", `{"then":[{"persist":"users","value":1}]}`).malformed("takes no"),
+		transaction("nothing", `{"then":[{"expire":"users"}]}`).malformed(`requires the field "ttl"`),
+		transaction("a value beside it", `{"then":[{"persist":"users","value":1}]}`).malformed("does not accept"),
 	} {
 		e.run(t, onFake)
 	}

@@ -8,9 +8,11 @@ import (
 )
 
 const (
-	// MaxListed is how many items a list may have at most, and defaultListed how many
-	// it has when that is not asked for.
-	MaxListed     = 1000
+	// MaxListed is the maximum number of items in a response of /v1/children or
+	// /v1/search, and the largest "limit" parameter that they accept.
+	MaxListed = 1000
+
+	// defaultListed is the limit of a request without a "limit" parameter.
 	defaultListed = 100
 
 	// shownBytes is the length up to which a list has the values of strings and bytes.

@@ -82,7 +82,7 @@ func (h *handler) changeMember(ctx context.Context, c *call) error {
 	case [2]string{"false", ""}:
 		change = h.node.DemoteMember
 	default:
-		return invalid(`body: want {"voter": true}, {"voter": false} or {"leader": true}`)
+		return invalid(`body: expected {"voter": true}, {"voter": false} or {"leader": true}`)
 	}
 	return h.changed(ctx, c, change(ctx, c.path[0]))
 }
@@ -109,7 +109,7 @@ func (h *handler) changed(ctx context.Context, c *call, err error) error {
 func locateMember(escaped string) (resource, tree.Path, error) {
 	path, err := parsePath(escaped)
 	if err == nil && len(path) != 1 {
-		err = fmt.Errorf("%w: want /v1/members/ID", errNoResource)
+		err = fmt.Errorf("%w: expected /v1/members/ID", errNoResource)
 	}
 	return oneMember, path, err
 }

@@ -106,7 +106,7 @@ func parseOptions(rawQuery string, takes []string) (options, error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if name != "timeout" && !slices.Contains(takes, name) {
-			return parsed, invalid("parameter %.40q is unknown here, known are %q", name, append(takes[:len(takes):len(takes)], "timeout"))
+			return parsed, invalid("unknown parameter %.40q, expected one of %q", name, append(takes[:len(takes):len(takes)], "timeout"))
 		}
 		if n := len(values[name]); n > 1 {
 			return parsed, invalid("parameter %s is given %d times", name, n)
@@ -116,10 +116,10 @@ func parseOptions(rawQuery string, takes []string) (options, error) {
 		}
 	}
 	if parsed.onlyChanges && values.Has("changes") && !parsed.changes {
-		return parsed, invalid("parameter changes is false, but only-changes asks for them")
+		return parsed, invalid("parameter changes=false conflicts with only-changes=true")
 	}
 	if parsed.endWhenSlow && values.Has("every") && !parsed.every {
-		return parsed, invalid("parameter every is false, but end-when-slow asks for every change")
+		return parsed, invalid("parameter every=false conflicts with end-when-slow=true")
 	}
 	return parsed, nil
 }
@@ -146,7 +146,7 @@ func (o *options) lives(path tree.Path) ([]cluster.Op, error) {
 		lives = append(lives, cluster.KeepWhile(path, *o.keeper))
 	}
 	if len(path) == 0 && len(lives) > 0 {
-		return nil, invalid("the root lives for ever: %q are for items", life)
+		return nil, invalid("the root cannot expire: parameters %q need the path of an item", life)
 	}
 	return lives, nil
 }
@@ -187,7 +187,7 @@ func asked(name string, field func(*options) *bool) func(*options, string) error
 func counted(name string, most int, field func(*options) *int) func(*options, string) error {
 	return func(o *options, text string) (err error) {
 		if *field(o), err = strconv.Atoi(text); err != nil || *field(o) < 0 || *field(o) > most {
-			return invalid("%s %.40q is not a whole number from 0 to %d", name, text, most)
+			return invalid("%s %.40q is not an integer from 0 to %d", name, text, most)
 		}
 		return nil
 	}
@@ -197,7 +197,7 @@ func counted(name string, most int, field func(*options) *int) func(*options, st
 func (o *options) setHeld(text string) error {
 	colon := strings.LastIndexByte(text, ':')
 	if colon < 0 {
-		return invalid("if-held %.40q is not a path and a token with a colon between, such as locks.a:17", text)
+		return invalid("if-held %.40q is not of the form PATH:TOKEN, such as locks.a:17", text)
 	}
 	path, err := tree.ParsePath(text[:colon])
 	if err != nil {
@@ -225,7 +225,7 @@ func (o *options) setKeeper(text string) error {
 func parseRevision(name, text string) (uint64, error) {
 	revision, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return 0, invalid("%s %.40q is not a revision, a whole number from 0", name, text)
+		return 0, invalid("%s %.40q is not a revision (a non-negative integer)", name, text)
 	}
 	return revision, nil
 }

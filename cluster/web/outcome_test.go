@@ -18,9 +18,9 @@ func TestOutcome(t *testing.T) {
 		{name: "of no write", request: `POST /v1/outcome {}`, status: 400, code: "invalid", says: `"write" is missing`},
 		{name: "of what is no id", request: `POST /v1/outcome {"write":"2048"}`, status: 400, code: "invalid", says: `write: invalid: "2048"`},
 		{name: "of a number", request: `POST /v1/outcome {"write":2048}`, status: 400, code: "invalid", says: "write"},
-		{name: "with an unknown name", request: `POST /v1/outcome {"write":"2048-17","wait":1}`, status: 400, code: "invalid", says: `"wait" is unknown`},
+		{name: "with an unknown name", request: `POST /v1/outcome {"write":"2048-17","wait":1}`, status: 400, code: "invalid", says: `unknown field "wait"`},
 		{name: "with data after it", request: `POST /v1/outcome {"write":"2048-17"} 1`, status: 400, code: "invalid", says: "data after"},
-		{name: "without a body", request: `POST /v1/outcome`, status: 400, code: "invalid", says: "ends early"},
+		{name: "without a body", request: `POST /v1/outcome`, status: 400, code: "invalid", says: "unexpected end of JSON"},
 	} {
 		e.run(t, onFake)
 	}

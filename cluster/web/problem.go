@@ -81,9 +81,9 @@ func outcomeOf(err error) outcome {
 	return outcome{err: err, status: http.StatusInternalServerError, code: "internal"}
 }
 
-// StatusOf returns the HTTP status with which a Handler answers where a node returns
-// this error, for other handlers that speak for one. It is 500 for what is a fault of
-// this side.
+// StatusOf returns the HTTP status that [Handler] uses for err, an error from a
+// [cluster.Node] or from [Config.Authorize]. Use it to give your own handlers the
+// same mapping. It returns 500 for nil and for errors that it does not recognize.
 func StatusOf(err error) int { return outcomeOf(err).status }
 
 // retryAfter is the number of seconds after which a client that met a full

@@ -67,7 +67,7 @@ func newQuery(shape []byte, at *tree.Path) (tree.Query, error) {
 		return query, err
 	}
 	if len(query.Path()) > 0 {
-		return tree.Query{}, invalid("a path is given, and the query has one too")
+		return tree.Query{}, invalid("the path is given twice: as \"path\" and inside the query")
 	}
 	return query.At(*at), nil
 }

@@ -15,7 +15,7 @@ func TestQuotas(t *testing.T) {
 			{name: "half of it", request: `PUT /v1/state/new {"a":1}`, status: 200, want: `{"revision":4}`},
 			{name: "listed", request: "GET /v1/quotas", status: 200, want: `{"quotas":[{"path":"new","quota":{"items":2,"bytes":90,"children":0},"usage":{"items":1,"bytes":12,"children":1},"share":0.5}]}`},
 			{name: "no path", request: `PUT /v1/quotas {"items":2}`, status: 400, code: "invalid", says: `"path" is missing`},
-			{name: "no limit", request: `PUT /v1/quotas {"path":"a","items":0}`, status: 400, code: "invalid", says: "a whole number from 1"},
+			{name: "no limit", request: `PUT /v1/quotas {"path":"a","items":0}`, status: 400, code: "invalid", says: "a positive integer"},
 			{name: "an unknown limit", request: `PUT /v1/quotas {"path":"a","size":1}`, status: 400, code: "invalid", says: "size"},
 			{name: "exceeded", request: `PUT /v1/state/new {"a":1,"b":2,"c":3}`, status: 507, code: "quota", path: "new", says: "new would have 3 items, and its quota allows 2"},
 		} {

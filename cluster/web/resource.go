@@ -132,7 +132,7 @@ func (r resource) endpoint(header http.Header, method string) (endpoint, error) 
 	if !ok {
 		allowed := strings.Join(slices.Sorted(maps.Keys(r)), ", ")
 		header.Set("Allow", allowed)
-		return endpoint{}, fmt.Errorf("%w: %.40q here, only %s", errMethod, method, allowed)
+		return endpoint{}, fmt.Errorf("%w: %.40q (allowed: %s)", errMethod, method, allowed)
 	}
 	return found, nil
 }

@@ -26,7 +26,7 @@ func (h *handler) search(ctx context.Context, c *call) error {
 		return err
 	}
 	if c.text == "" {
-		return invalid("parameter text is missing: what is to be found")
+		return invalid("parameter text is missing: set it to the text to search for")
 	}
 	s := searcher{ctx: ctx, text: strings.ToLower(c.text), limit: c.limit, work: h.cfg.MaxQueryWork, path: slices.Clone(path), found: []entry{}}
 	item, _ := t.Get(path)

@@ -101,9 +101,9 @@ var conditions = []exchange{
 	{name: "a list of tags", request: `PUT /v1/state/users 1`, header: match(`"2", "3"`), status: 400, code: "invalid", says: "If-Match"},
 	{name: "two headers", request: `PUT /v1/state/users 1`, header: match("2", "3"), status: 400, code: "invalid", says: "given 2 times"},
 	{name: "an empty header", request: `DELETE /v1/state/users`, header: match(""), status: 400, code: "invalid", says: `""`},
-	{name: "half a quote", request: `DELETE /v1/state/users`, header: match(`"2`), status: 400, code: "invalid", says: "whole number"},
-	{name: "a quoted star", request: `DELETE /v1/state/users`, header: match(`"*"`), status: 400, code: "invalid", says: "whole number"},
-	{name: "a negative revision", request: `DELETE /v1/state/users`, header: match("-1"), status: 400, code: "invalid", says: "whole number"},
+	{name: "half a quote", request: `DELETE /v1/state/users`, header: match(`"2`), status: 400, code: "invalid", says: "non-negative integer"},
+	{name: "a quoted star", request: `DELETE /v1/state/users`, header: match(`"*"`), status: 400, code: "invalid", says: "non-negative integer"},
+	{name: "a negative revision", request: `DELETE /v1/state/users`, header: match("-1"), status: 400, code: "invalid", says: "non-negative integer"},
 	{name: "none of a tag", request: `DELETE /v1/state/users`, header: noneMatch(`"2"`), status: 400, code: "invalid", says: "If-None-Match"},
 	{name: "none, twice", request: `DELETE /v1/state/users`, header: noneMatch("*", "*"), status: 400, code: "invalid", says: "2 times"},
 }

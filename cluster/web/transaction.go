@@ -90,7 +90,7 @@ func readClauses[T any](r bodyReader, what string, known forms[T], into *[]T) er
 	names := known.names()
 	return r.array(func() error {
 		if len(*into) == maxClauses {
-			return fmt.Errorf("%w: more than %d of the kind %s", cluster.ErrTooLarge, maxClauses, what)
+			return fmt.Errorf("%w: more than %d %ss", cluster.ErrTooLarge, maxClauses, what)
 		}
 		clause, err := r.fields(names)
 		var made T

@@ -47,7 +47,7 @@ func (c *call) watched() (tree.Query, error) {
 	case c.text == "":
 		return newQuery(c.options.query, c.options.path)
 	case c.options.query != nil || c.options.path != nil:
-		return tree.Query{}, invalid("parameter text is a whole query, and stands alone")
+		return tree.Query{}, invalid("parameter text cannot be combined with query or path")
 	}
 	return tree.ParseQueryText(c.text)
 }

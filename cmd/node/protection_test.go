@@ -43,7 +43,7 @@ func TestProtectedMemberServesWhomItKnows(t *testing.T) {
 	call := func(as []string, args ...string) result { return runProgram(t.Context(), "", append(args, as...)...) }
 	call(ops, "set", "users.anna", "1").check(t, exitOK, "revision 1\n", "")
 	call(billing, "set", "invoices.7", "1").check(t, exitOK, "revision 2\n", "")
-	call(billing, "get", "users.anna").check(t, exitForbidden, "", `right to read "users.anna"`)
+	call(billing, "get", "users.anna").check(t, exitForbidden, "", `read permission on "users.anna"`)
 	runProgram(t.Context(), "", "get", "users", "--addr", url).check(t, exitUnavailable, "", "unknown authority; set --certs to a client directory")
 	runProgram(t.Context(), "", "get", "users", "--addr", strings.TrimPrefix(url, "https://")).check(t, exitError, "", "used HTTP; set --certs")
 	t.Setenv("GSTATE_TOKEN", "wrong")

@@ -152,5 +152,5 @@ func TestTransactionsOfTheHelpWork(t *testing.T) {
 	run("", transfer).check(t, exitConflict, "", "condition unmodified since 17 accounts.anna: conflict")
 	run(job, "--json").check(t, exitOK, `{"revision":19,"else":false,"results":[null]}`+"\n", "")
 	run(job).check(t, exitOK, "revision 20, by else: a condition did not hold\noperation 1: 0\n", "")
-	run("", `{"then": [{"sett": "a"}]}`).check(t, exitUsage, "", `operation 1: invalid: "sett" is unknown here`)
+	run("", `{"then": [{"sett": "a"}]}`).check(t, exitUsage, "", `operation 1: invalid: unknown field "sett"`)
 }

@@ -11,7 +11,7 @@ import (
 	"example.com/gstate/cluster/web/policy"
 )
 
-// A service shows its node's page at /gstate/ of its own server, to look at only.
+// This example serves a read-only web UI at /gstate/.
 func ExampleHandler() {
 	var node *cluster.Node // the service's own
 	api := web.Handler(node, web.Config{Authorize: page.ReadOnly(policy.Local)})

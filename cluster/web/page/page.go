@@ -16,25 +16,27 @@ import (
 //go:embed files
 var files embed.FS
 
-// Config says what the page offers. Its zero value is a page of one node that only
-// shows.
+// Config selects the UI's optional features. The zero value shows one node and has
+// no editing controls.
 type Config struct {
-	// Edit offers to change items. Whether that is allowed, web.Config.Authorize
-	// decides.
+	// Edit shows controls for editing items. It grants no permission:
+	// web.Config.Authorize decides whether a write is accepted.
 	Edit bool
-	// Nodes are several nodes whose view the page can show. None is the one whose
-	// handler serves the page.
+	// Nodes lists the nodes that the user can switch between. If it is empty, the
+	// UI uses the API of the handler that served it.
 	Nodes []Node
-	// Faults offers what the demo can do to members, at the path faults.
+	// Faults shows the demo's buttons for killing, pausing and partitioning nodes.
+	// They call the relative URL "faults", which the demo serves and this package
+	// does not.
 	Faults bool
 }
 
-// Node is one of the nodes that a page can show.
+// Node is an entry in the UI's node selector.
 type Node struct {
-	// Name is what the user chooses it by.
+	// Name is the label shown in the selector.
 	Name string `json:"name"`
-	// URL is where its handler of package web is: relative to the page, and with a
-	// slash at its end.
+	// URL is the base URL of the node's HTTP API. It must be relative to the UI and
+	// end with a slash, such as "a/".
 	URL string `json:"url"`
 }
 
@@ -44,8 +46,9 @@ const (
 	assets = "/page/"
 )
 
-// Handler returns a handler that serves the page at / and its parts beneath /page/,
-// and leaves all other requests to next.
+// Handler returns a handler that serves the UI at / and its assets below /page/. It
+// passes all other requests to next, which is normally a [web.Handler]. The handler
+// is safe for concurrent use and starts no goroutines.
 func Handler(next http.Handler, cfg Config) http.Handler {
 	h := &handler{next: next, served: map[string]file{}}
 	entries, err := files.ReadDir("files")

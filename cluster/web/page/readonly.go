@@ -7,9 +7,11 @@ import (
 	"example.com/gstate/tree"
 )
 
-// ReadOnly returns authorize, a function for web.Config, with no more than the right to
-// read for requests that come from a browser, whatever page has made them. Nil lets
-// everybody else do everything, as in web.Config.
+// ReadOnly wraps a [web.Config.Authorize] function so that requests from browsers
+// get at most [web.Read] permission, whichever page sent them. A request counts as
+// a browser's if it has an Origin or Sec-Fetch-Site header. Other requests keep the
+// permissions that authorize returns, and its errors are passed on. A nil authorize
+// grants full access to those other requests.
 func ReadOnly(authorize func(*http.Request) (web.Rights, error)) func(*http.Request) (web.Rights, error) {
 	return func(r *http.Request) (web.Rights, error) {
 		rights := web.Rights(func(web.Right, tree.Path) bool { return true })

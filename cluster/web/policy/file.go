@@ -10,8 +10,8 @@ import (
 	"example.com/gstate/cluster/web"
 )
 
-// File is a policy in a file, which is read again when it has changed. All methods
-// are safe for concurrent use.
+// File is a [Policy] that is reloaded from its file whenever the file's size or
+// modification time changes. It is safe for concurrent use.
 type File struct {
 	path   string
 	report func(error)
@@ -27,9 +27,13 @@ type File struct {
 	}
 }
 
-// OpenFile reads the policy in a file. report is called when the file has changed
-// and cannot be read as a policy, once for each such time: the former policy holds
-// until it can. It must not call the File.
+// OpenFile loads the policy at path. It returns an error if the file cannot be read
+// or parsed.
+//
+// If a later reload fails, the previous policy stays in effect and report is called
+// with the error. It is not called again until a reload has succeeded and another
+// one fails. report runs inside [File.Authorize]; it must not be nil or call the
+// File's methods.
 func OpenFile(path string, report func(error)) (*File, error) {
 	f := &File{path: path, report: report}
 	if err := f.read(); err != nil {
@@ -38,8 +42,8 @@ func OpenFile(path string, report func(error)) (*File, error) {
 	return f, nil
 }
 
-// Authorize does what that of the present Policy does. As long as the file stays as
-// it is, it costs a look at the file's time more.
+// Authorize reloads the file if it has changed, then calls [Policy.Authorize].
+// Every call checks the file with [os.Stat].
 func (f *File) Authorize(r *http.Request) (web.Rights, error) { return f.present().Authorize(r) }
 
 func (f *File) present() *Policy {
@@ -47,7 +51,7 @@ func (f *File) present() *Policy {
 	defer f.mu.Unlock()
 	if err := f.read(); err != nil && !f.mu.failed {
 		f.mu.failed = true
-		f.report(fmt.Errorf("the former policy stays in force: %w", err))
+		f.report(fmt.Errorf("reload failed, keeping the previous policy: %w", err))
 	}
 	return f.mu.policy
 }

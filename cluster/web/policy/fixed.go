@@ -16,20 +16,24 @@ import (
 // everything is what those may do for whom there is no policy.
 func everything(web.Right, tree.Path) bool { return true }
 
-// Certificates lets everybody do everything who has shown a client certificate of the
-// cluster's authority, and nobody else anything. It is for web.Config, behind
-// certs.ServerConfig.
+// Certificates grants full access to any request with a verified, unexpired gstate
+// client certificate. For other requests it returns an error that wraps
+// [web.ErrUnauthenticated]. Use it as [web.Config.Authorize] on a server that
+// verifies client certificates against the cluster's CA; package certs provides the
+// TLS configuration.
 func Certificates(r *http.Request) (web.Rights, error) {
 	if len(Clients(r)) == 0 {
-		return nil, fmt.Errorf("%w: there is no client certificate", web.ErrUnauthenticated)
+		return nil, fmt.Errorf("%w: a client certificate is required", web.ErrUnauthenticated)
 	}
 	return everything, nil
 }
 
-// Local lets everybody do everything who calls this machine by an address or as
-// localhost. It is for web.Config of a server that listens on loopback alone. A page
-// in a browser on this machine can give its own site's name that address, and would
-// pass for one of this server's: it is known by the name in its requests.
+// Local grants full access to any request whose Host header is "localhost" or an IP
+// address. For other host names it returns an error that wraps
+// [web.ErrUnauthenticated], which stops DNS rebinding attacks by web pages.
+//
+// Local does not check where a request comes from. Use it as [web.Config.Authorize]
+// only on a server that listens on a loopback address.
 func Local(r *http.Request) (web.Rights, error) {
 	host := r.Host
 	if name, _, err := net.SplitHostPort(host); err == nil {
@@ -37,14 +41,15 @@ func Local(r *http.Request) (web.Rights, error) {
 	}
 	host = strings.Trim(host, "[]")
 	if _, err := netip.ParseAddr(host); err != nil && !strings.EqualFold(host, "localhost") {
-		return nil, fmt.Errorf("%w: %.60q is no address of this machine, at which alone callers are not asked who they are",
+		return nil, fmt.Errorf("%w: unauthenticated access is allowed only through localhost or an IP address, not host %.60q",
 			web.ErrUnauthenticated, host)
 	}
 	return everything, nil
 }
 
-// NewToken returns a new token: 256 random bits, after a prefix by which scanners
-// for secrets find it in the wrong places.
+// NewToken returns a new bearer token: 256 random bits in base64url, after the
+// prefix "gstate_" for secret scanners to match. Give the token to the client and
+// put its hash, from [SumOf], in the policy.
 func NewToken() string {
 	var random [32]byte
 	_, _ = rand.Read(random[:]) // it never fails

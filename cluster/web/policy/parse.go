@@ -20,8 +20,10 @@ const sumPrefix = "sha256:"
 // rights are the names of the rights.
 var rights = []web.Right{web.Read, web.Write, web.Admin}
 
-// Parse reads a policy: see the documentation of the package. The error says in
-// which line and at which name it is wrong, and never has anything of a token.
+// Parse parses a policy in the JSON format shown in the package documentation. It
+// rejects unknown or duplicate fields, callers without credentials, and callers
+// that share a token or certificate name. An error gives the line and the field,
+// and never includes the value of a "token" field.
 func Parse(content []byte) (*Policy, error) {
 	r := reader{json.NewDecoder(bytes.NewReader(content))}
 	p := new(Policy)
@@ -37,7 +39,7 @@ func Parse(content []byte) (*Policy, error) {
 		if _, err = r.Token(); err == io.EOF {
 			return p, nil
 		}
-		err = errors.New("something follows the object")
+		err = errors.New("unexpected data after the policy object")
 	}
 	return nil, fmt.Errorf("line %d: %w", 1+bytes.Count(content[:r.at(err)], []byte("\n")), err)
 }
@@ -46,11 +48,11 @@ func Parse(content []byte) (*Policy, error) {
 func (p *Policy) checkLast() error {
 	last := p.callers[len(p.callers)-1]
 	if last.token == (Sum{}) && last.certificate == "" {
-		return errors.New(`want "token", "certificate" or both, by which the caller is known`)
+		return errors.New(`expected "token", "certificate" or both to identify the caller`)
 	}
 	for _, other := range p.callers[:len(p.callers)-1] {
 		if last.token == other.token && last.token != (Sum{}) || last.certificate == other.certificate && last.certificate != "" {
-			return fmt.Errorf("%q is known by the same", other.name)
+			return fmt.Errorf("same token or certificate as caller %q", other.name)
 		}
 	}
 	return nil
@@ -73,7 +75,7 @@ func (r reader) object(member func(name string) error) error {
 	if token, err := r.Token(); err != nil {
 		return unexpected(err)
 	} else if token != json.Delim('{') {
-		return fmt.Errorf("want an object, not %v", token)
+		return fmt.Errorf("expected an object, got %v", token)
 	}
 	var seen []string
 	for r.More() {
@@ -109,7 +111,7 @@ func (r reader) caller(c *caller) error {
 				return err
 			})
 		default:
-			err = errors.New(`want "token", "certificate" or "may"`)
+			err = errors.New(`unknown field, expected "token", "certificate" or "may"`)
 		}
 		return err
 	})
@@ -126,7 +128,7 @@ func (r reader) grant(path string) (made grant, err error) {
 	}
 	at := slices.IndexFunc(rights, func(right web.Right) bool { return right.String() == text })
 	if at < 0 {
-		return made, fmt.Errorf("%.20q is no right: want read, write or admin", text)
+		return made, fmt.Errorf("unknown permission %.20q, expected read, write or admin", text)
 	}
 	made.right = rights[at]
 	return made, nil
@@ -141,7 +143,7 @@ func (r reader) sum() (sum Sum, err error) {
 	}
 	digits, ok := strings.CutPrefix(text, sumPrefix)
 	if n, err := hex.Decode(sum[:], []byte(digits[:min(len(digits), 2*len(sum))])); !ok || err != nil || n != len(sum) || len(digits) != 2*n {
-		return Sum{}, fmt.Errorf("want %s and 64 digits, the sum of a token and not the token itself", sumPrefix)
+		return Sum{}, fmt.Errorf("expected %s and 64 hex digits: the token's hash, not the token itself", sumPrefix)
 	}
 	return sum, nil
 }
@@ -150,7 +152,7 @@ func (r reader) text() (string, error) {
 	token, err := r.Token()
 	text, ok := token.(string)
 	if err == nil && (!ok || text == "") {
-		err = errors.New("want a text")
+		err = errors.New("expected a non-empty string")
 	}
 	return text, unexpected(err)
 }

@@ -14,7 +14,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Policy says who may do what. It is immutable.
+// Policy maps callers' credentials to their permissions. Create one with [Parse].
+// It is immutable and safe for concurrent use.
 type Policy struct {
 	callers []caller
 }
@@ -36,19 +37,22 @@ type grant struct {
 	path  tree.Path
 }
 
-// Sum is the SHA-256 of a token. Tokens are long and random (NewToken), so that
-// nobody can guess one from its sum, and a policy is no secret.
+// Sum is the SHA-256 hash of a bearer token. A token from [NewToken] cannot be
+// recovered from its hash, so a policy file need not be kept secret.
 type Sum [sha256.Size]byte
 
-// SumOf returns the sum of a token.
+// SumOf returns the SHA-256 hash of token.
 func SumOf(token string) Sum { return sha256.Sum256([]byte(token)) }
 
-// String returns the form that a policy has it in: sha256:9f86d0...
+// String returns the hash as a policy file spells it: "sha256:" followed by 64
+// hexadecimal digits.
 func (s Sum) String() string { return fmt.Sprintf("%s%x", sumPrefix, s[:]) }
 
-// Authorize finds the caller by the token of the request ("Authorization: Bearer
-// ..."), or else by the client certificate of its connection, and returns what it
-// may do. It is for web.Config.
+// Authorize authenticates r and returns the caller's permissions. If r has an
+// Authorization header, the header must hold a bearer token that the policy lists,
+// and any client certificate is ignored. Otherwise the caller is identified by its
+// client certificate. If no entry matches, Authorize returns an error that wraps
+// [web.ErrUnauthenticated].
 func (p *Policy) Authorize(r *http.Request) (web.Rights, error) {
 	found, err := p.find(r)
 	if err != nil {
@@ -63,7 +67,7 @@ func (p *Policy) find(r *http.Request) (*caller, error) {
 	if header := r.Header.Get("Authorization"); header != "" {
 		scheme, token, _ := strings.Cut(header, " ")
 		if !strings.EqualFold(scheme, "bearer") {
-			return nil, fmt.Errorf("%w: only tokens are taken, as in Authorization: Bearer TOKEN", web.ErrUnauthenticated)
+			return nil, fmt.Errorf("%w: unsupported scheme, use Authorization: Bearer TOKEN", web.ErrUnauthenticated)
 		}
 		return p.byToken(SumOf(strings.TrimSpace(token)))
 	}
@@ -73,7 +77,7 @@ func (p *Policy) find(r *http.Request) (*caller, error) {
 			return &p.callers[at], nil
 		}
 	}
-	return nil, fmt.Errorf("%w: there is no token, and no client certificate that the policy has", web.ErrUnauthenticated)
+	return nil, fmt.Errorf("%w: a bearer token or a client certificate listed in the policy is required", web.ErrUnauthenticated)
 }
 
 // byToken compares with all callers, so that the time tells nothing.
@@ -85,7 +89,7 @@ func (p *Policy) byToken(sum Sum) (*caller, error) {
 		}
 	}
 	if found == nil {
-		return nil, fmt.Errorf("%w: the policy has no such token", web.ErrUnauthenticated)
+		return nil, fmt.Errorf("%w: unknown token", web.ErrUnauthenticated)
 	}
 	return found, nil
 }
@@ -96,8 +100,9 @@ func (c *caller) may(right web.Right, path tree.Path) bool {
 	return slices.ContainsFunc(c.grants, func(g grant) bool { return g.right >= right && path.HasPrefix(g.path) })
 }
 
-// Clients returns the names in the certificate that the client of a request has
-// shown, none if there is none, or if it has ended since.
+// Clients returns the gstate client names in the TLS certificate that r's client
+// presented. It returns nil if there is no certificate, or if the certificate is
+// unverified, has expired or names no client.
 func Clients(r *http.Request) []string {
 	if r.TLS == nil || len(r.TLS.VerifiedChains) == 0 || time.Now().After(r.TLS.PeerCertificates[0].NotAfter) {
 		return nil

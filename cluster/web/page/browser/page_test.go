@@ -83,7 +83,7 @@ func TestThePageOfAClusterThatLosesItsLeader(t *testing.T) {
 	for i, v := range []*view{one, other} {
 		v.do(chromedp.SetValue(chromedp.CSS("#through select"), followers[i:i+1]+"/"))
 		v.do(chromedp.Evaluate[chromedp.Void](`document.querySelector('#through select').dispatchEvent(new Event('change'))`))
-		v.await(fmt.Sprintf(`document.querySelector('[data-member="%c"] small').textContent === 'this one'`, followers[i]))
+		v.await(fmt.Sprintf(`document.querySelector('[data-member="%c"] small').textContent === 'this node'`, followers[i]))
 	}
 
 	other.fill("#search input", "users\n")

@@ -38,7 +38,7 @@ func TestThePageAsksWhoIsThere(t *testing.T) {
 	v.do(chromedp.Reload())
 	v.await(`document.querySelector('#token').open`)
 	v.fill("#token input", "some\n")
-	v.await(`document.querySelector('#connection').textContent.includes('you may not read all')`)
+	v.await(`document.querySelector('#connection').textContent.includes('no permission to read the whole tree')`)
 	v.fill("#search input", "guests\n")
 	v.await(`document.querySelector('#tree').textContent.includes('Gina')`)
 	v.await(`document.querySelector('#connection').textContent === 'live'`)

@@ -16,6 +16,6 @@ export function tellEvents(members) {
 
 function changes(now, was) {
   const id = visible(now.id);
-  if (!was) return [`${id} is a new member`];
-  return [now.health !== was.health && `${id}: ${now.health}`, now.leads && !was.leads && `${id} leads now`].filter(Boolean);
+  if (!was) return [`${id} joined the cluster`];
+  return [now.health !== was.health && `${id}: ${now.health}`, now.leads && !was.leads && `${id} is now the leader`].filter(Boolean);
 }

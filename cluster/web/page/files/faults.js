@@ -3,8 +3,8 @@ import { h, set, write } from './dom.js';
 
 const faults = {
   kill: { does: 'Kill', undoes: 'Start' },
-  pause: { does: 'Pause', undoes: 'Go on' },
-  cut: { does: 'Cut off', undoes: 'Connect' },
+  pause: { does: 'Pause', undoes: 'Resume' },
+  cut: { does: 'Partition', undoes: 'Reconnect' },
 };
 const table = document.getElementById('members');
 const traffic = h('button', { type: 'button', class: 'traffic', onclick: () => order('', 'traffic', !present.traffic) });
@@ -24,10 +24,10 @@ async function order(member, fault, on) {
 
 function show() {
   if (!table.querySelector('.faults')) {
-    table.tHead.rows[0].append(h('th', { class: 'faults' }, 'Try it'));
+    table.tHead.rows[0].append(h('th', { class: 'faults' }, 'Faults'));
     document.querySelector('#cluster .bar').append(traffic);
   }
-  write(traffic, present.traffic ? 'Stop writing' : 'Write all the time');
+  write(traffic, present.traffic ? 'Stop write load' : 'Start write load');
   set(traffic, 'aria-pressed', String(present.traffic));
   for (const row of table.tBodies[0].rows) {
     const id = row.dataset.member;

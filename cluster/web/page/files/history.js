@@ -13,7 +13,7 @@ export class History {
 
   constructor() {
     this.note = h('p', { class: 'note' });
-    this.list = h('ol', { class: 'history', tabindex: '0', 'aria-label': 'Changes, the newest first' });
+    this.list = h('ol', { class: 'history', tabindex: '0', 'aria-label': 'Changes, newest first' });
     this.element = h('details', { ontoggle: () => this.show(this.#path) }, h('summary', {}, 'History'), this.note, this.list);
     this.refresh = steady(() => this.#read());
     onChange(() => this.refresh());
@@ -23,7 +23,7 @@ export class History {
     this.#path = path;
     this.#seen = undefined;
     this.list.replaceChildren();
-    write(this.note, 'Reading…');
+    write(this.note, 'Loading…');
     return this.refresh();
   }
 
@@ -33,14 +33,14 @@ export class History {
     const path = this.#path;
     const { remembered } = await get('v1/status');
     const since = Math.max(this.#seen ?? 0, remembered);
-    if (this.#seen < remembered) this.list.prepend(h('li', {}, 'Here are changes that the node does not remember any more.'));
+    if (this.#seen < remembered) this.list.prepend(h('li', {}, 'Some changes here are no longer retained.'));
     for await (const { data } of stream({ path: pathText(path), since, 'end-when-slow': true, 'only-changes': true })) {
       if (path !== this.#path) return;
       this.#add(data);
       this.#seen = data.revision;
       if (data.synced) break;
     }
-    write(this.note, `This node remembers what has changed since revision ${format(remembered)}.` + (this.list.children.length ? '' : ' Nothing here has.'));
+    write(this.note, `This node retains changes since revision ${format(remembered)}.` + (this.list.children.length ? '' : ' This item has not changed since then.'));
   }
 
   #add({ revision, reasons = [], changes = [] }) {

@@ -60,16 +60,16 @@ export class Item {
     this.#modified = item?.modified;
     set(this.element, 'data-gone', !exists);
     if (!exists) {
-      write(this.facts, 'Nothing stands here now.');
+      write(this.facts, 'This item does not exist.');
       write(this.value, '');
       return;
     }
-    write(this.facts, [item.kind, item.items ? count(item.items, 'item') + ' beneath' : '', `created by revision ${format(item.created)}`,
-      `changed by ${format(item.modified)}`, `version ${format(item.version)}`].filter(Boolean).join(' · '));
+    write(this.facts, [item.kind, item.items ? count(item.items, 'descendant') : '', `created at revision ${format(item.created)}`,
+      `modified at ${format(item.modified)}`, `version ${format(item.version)}`].filter(Boolean).join(' · '));
     const large = item.items > shown && !this.#whole;
     set(this.all, 'hidden', !large);
     write(this.all, `Show all ${format(item.items)} items`);
-    const value = large ? 'Open it in the tree, which shows a part at a time.' : pretty((await post('v1/query', `{"path":${JSON.stringify(path)}}`)).result);
+    const value = large ? 'This item is large. Expand it in the tree to browse it.' : pretty((await post('v1/query', `{"path":${JSON.stringify(path)}}`)).result);
     if (path === this.#path) showLines(this.value, value);
   }
 }

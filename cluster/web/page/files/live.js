@@ -31,7 +31,7 @@ export async function follow(tell) {
         revision = data.revision;
         for (const listener of listeners) listener(revision);
       }
-      tell(new Error('the connection has ended'));
+      tell(new Error('connection closed'));
     } catch (error) {
       if (error.name === 'AbortError') continue;
       tell(error);

@@ -42,8 +42,8 @@ const tell = (state) => {
 };
 
 function wordsFor(error) {
-  if (error.code === 'forbidden') return 'you may not read all of the state: go to a path that you may';
-  return `${error instanceof Problem ? error.message : 'no answer'}; trying again`;
+  if (error.code === 'forbidden') return 'no permission to read the whole tree: enter a path that you can read';
+  return `${error instanceof Problem ? error.message : 'no response'}; retrying`;
 }
 // What was asked for in vain can be asked for again; that there was no answer, the header says.
 addEventListener('unhandledrejection', (event) => {

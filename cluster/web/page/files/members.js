@@ -9,7 +9,7 @@ const rows = new Map();
 const body = document.querySelector('#members tbody');
 const writes = new Plot('Writes', (n) => `${format(n)}/s`);
 const latencies = new Plot('Write latency', (n) => `${format(n)} ms`);
-const lags = new Plot('Greatest lag', (n) => count(n, 'revision'));
+const lags = new Plot('Maximum lag', (n) => count(n, 'revision'));
 let last;
 
 /**
@@ -51,7 +51,7 @@ function rowOf(member, place) {
   const cell = (name) => h('td', { 'data-name': name });
   const row = h('tr', { 'data-member': member.id },
     h('th', { scope: 'row' }, h('i', { class: `swatch line${place % 6}` }), visible(member.id), ' ', h('small')),
-    cell('Role'), cell('Health'), cell('Revision'), cell('Behind'), cell('Answers in'));
+    cell('Role'), cell('Health'), cell('Revision'), cell('Lag'), cell('Round trip'));
   body.append(row);
   return row;
 }
@@ -59,12 +59,12 @@ function rowOf(member, place) {
 function update(row, member, behind) {
   const [role, health, revision, lag, trip] = row.querySelectorAll('td[data-name]');
   const answers = !member.error;
-  write(row.querySelector('small'), member.self ? 'this one' : '');
+  write(row.querySelector('small'), member.self ? 'this node' : '');
   const state = healthOf(member, behind);
   set(row, 'data-state', state.kind);
   set(row, 'title', member.error || member.address);
   set(row, 'data-role', member.role || 'unknown');
-  write(role, answers ? member.role + (member.voter ? '' : ', no vote') : '–');
+  write(role, answers ? member.role + (member.voter ? '' : ', non-voter') : '–');
   write(health, state.text);
   write(revision, answers ? format(member.revision) : '–');
   write(lag, answers ? format(behind) : '–');
@@ -73,9 +73,9 @@ function update(row, member, behind) {
 
 /** healthOf says the worst that is known of a member. */
 function healthOf(member, behind) {
-  if (member.error) return { kind: 'bad', text: 'no answer' };
+  if (member.error) return { kind: 'bad', text: 'unreachable' };
   if (member.role === 'stopped') return { kind: 'bad', text: 'stopped' };
-  if (!member.ready) return { kind: 'warn', text: member.role === 'candidate' ? 'looks for a leader' : 'not ready' };
+  if (!member.ready) return { kind: 'warn', text: member.role === 'candidate' ? 'election in progress' : 'not ready' };
   if (member.disk_low) return { kind: 'warn', text: 'disk almost full' };
   if (behind > 1000) return { kind: 'warn', text: 'catching up' };
   return { kind: 'good', text: 'healthy' };

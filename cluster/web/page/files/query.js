@@ -21,17 +21,17 @@ async function watch(text) {
   stop.abort();
   const { signal } = (stop = new AbortController());
   set(result, 'hidden', true);
-  if (!text) return write(note, 'The result is shown here, and changes when it changes.');
+  if (!text) return write(note, 'The result appears here and updates live.');
   write(note, 'Waiting for the result…');
   result.replaceChildren();
   while (!signal.aborted) {
     await visibleAgain();
     try {
       for await (const { data } of stream({ [json.test(text) ? 'query' : 'text']: text, pace: '200ms' }, signal)) {
-        const lines = data.exists ? pretty(data.result) : 'nothing is there';
+        const lines = data.exists ? pretty(data.result) : 'no result';
         set(result, 'hidden', false);
         showLines(result, lines);
-        write(note, `Revision ${format(data.revision)}${data.reasons ? ', by a ' + data.reasons.join(', ') : ''}`);
+        write(note, `Revision ${format(data.revision)}${data.reasons ? ', cause: ' + data.reasons.join(', ') : ''}`);
       }
     } catch (error) {
       if (signal.aborted) return;

@@ -60,8 +60,8 @@ async function find(text, go) {
 }
 
 function wordsFor(found, complete) {
-  if (!complete) return found ? `The first ${format(found)}; there may be more` : 'Nothing so far, but this is only a part of the state.';
-  return found ? `${format(found)} found` : 'Nothing has this in its key or value.';
+  if (!complete) return found ? `First ${format(found)} matches; there may be more` : 'No matches in the part of the tree that was searched.';
+  return found ? `${format(found)} found` : 'No matching keys or values.';
 }
 
 function buttonFor(entry) {

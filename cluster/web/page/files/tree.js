@@ -149,7 +149,7 @@ class Row {
 export function summary(entry) {
   if (entry.value !== undefined) return brief(entry.value);
   if (entry.kind === 'string' || entry.kind === 'bytes') return `${entry.kind} of ${count(entry.length, 'byte')}`;
-  return entry.kind === 'array' ? `list of ${format(entry.length)}` : count(entry.length, 'item');
+  return entry.kind === 'array' ? `array of ${format(entry.length)}` : count(entry.length, 'item');
 }
 
 /** Tree is the whole view. select is called with the path of the item that the user chooses. */

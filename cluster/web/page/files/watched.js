@@ -23,7 +23,7 @@ function rowOf(path, text, go) {
   const value = h('span', { class: 'value' });
   const row = h('li', {},
     h('button', { type: 'button', onclick: () => go(path) }, h('span', { class: 'key' }, visible(text) || 'root'), value),
-    h('button', { type: 'button', class: 'remove', 'aria-label': `Take ${visible(text)} off the list`, onclick: () => { row.remove(); watched.delete(text); } }, '×'));
+    h('button', { type: 'button', class: 'remove', 'aria-label': `Remove ${visible(text)} from the watch list`, onclick: () => { row.remove(); watched.delete(text); } }, '×'));
   list.append(row);
   return { text, row, value };
 }
@@ -31,7 +31,7 @@ function rowOf(path, text, go) {
 async function look(entry) {
   const { item } = await get('v1/children', { path: entry.text, limit: 0 });
   entry.value.dataset.kind = item?.kind ?? 'gone';
-  write(entry.value, item ? summary(item) : 'nothing');
+  write(entry.value, item ? summary(item) : 'missing');
   if (entry.modified !== undefined && entry.modified !== item?.modified) flash(entry.value);
   entry.modified = item?.modified ?? 0;
 }
