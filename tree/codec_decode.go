@@ -5,25 +5,24 @@ import (
 	"io"
 )
 
-// Decode reads a tree that Encode wrote. It reads exactly the encoding and
-// leaves what follows in r; it asks r for a few bytes and for up to 64 KiB in
-// turn, for which a buffer in r is of little use. The tree is returned only
-// after everything has been verified: checksums, limits, order, the number of
-// items, and the digest, computed anew.
+// Decode reads a tree written by [Tree.Encode]. It consumes exactly the encoded
+// bytes and leaves the rest in r. It reads whole blocks of about 64 KiB, so r needs
+// no buffering. The tree is returned only after its checksums, limits, key order,
+// item count and digest have been verified.
 //
-// The error wraps ErrVersion when the encoding is of a version that is not
-// known here, ErrCorrupt when it is cut short or is not what Encode writes,
-// with the byte in the stream and the path of the item; and otherwise it is
-// that of r. Whatever r gives, Decode does not panic, and takes memory only in
-// proportion to what it has read.
+// The error wraps [ErrVersion] for an unknown encoding version, and [ErrCorrupt]
+// for truncated or malformed input, with the byte offset and item path where known.
+// Errors from r are wrapped too. Decode never panics, and allocates in proportion
+// to the bytes it has read.
 func Decode(r io.Reader) (*Tree, error) { return DecodeWith(r, nil) }
 
-// Workers run functions beside their caller, and are used again after Wait. A *sync.WaitGroup
-// is one, for one caller at a time.
+// Workers runs functions concurrently for [DecodeWith]. An implementation must be
+// reusable after Wait returns. A *sync.WaitGroup implements Workers for one caller
+// at a time.
 type Workers interface {
-	// Go runs a function, now or later.
+	// Go runs the function, immediately or later.
 	Go(func())
-	// Wait returns when all have ended.
+	// Wait blocks until every function passed to Go has returned.
 	Wait()
 }
 
@@ -33,9 +32,9 @@ type alone struct{}
 func (alone) Go(work func()) { work() }
 func (alone) Wait()          {}
 
-// DecodeWith is Decode that has workers compute digests while it reads on, which is about half
-// of the work. It waits for them before it returns, also with an error. The result is the same.
-// With nil the caller does it all.
+// DecodeWith is like [Decode], but computes digests, about half of the work, on
+// workers while it continues to read. It waits for the workers before it returns,
+// even on error. If workers is nil, all work runs on the calling goroutine.
 func DecodeWith(r io.Reader, workers Workers) (*Tree, error) {
 	if workers == nil {
 		workers = alone{}

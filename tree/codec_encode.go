@@ -7,11 +7,11 @@ import (
 	"io"
 )
 
-// Encode writes t to w in a form that Decode reads. It delimits itself, so more
-// may follow in the same stream. It is written in blocks of 64 KiB or little
-// more, so w needs no buffer, and t may be of any size. Equal trees, by their
-// digest, have the same encoding. The error is that of w; what has been written
-// then is of no use.
+// Encode writes t to w in the binary format that [Decode] reads. The encoding is
+// self-delimiting, so other data may follow it in the stream. It is streamed in
+// blocks of about 64 KiB, so w needs no buffering and t may have any size. Trees
+// with equal digests have the same encoding. If w fails, Encode returns an error
+// that wraps the failure, and the partial output is unusable.
 func (t *Tree) Encode(w io.Writer) error {
 	e := encoder{w: w, buf: make([]byte, 0, blockBytes+blockBytes/4)}
 	header := binary.BigEndian.AppendUint16([]byte(codecMagic), codecVersion)

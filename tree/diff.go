@@ -5,33 +5,31 @@ import (
 	"slices"
 )
 
-// Change is one item that differs between two trees.
+// Change describes one item that differs between two trees. See [Diff].
 type Change struct {
-	// Path is where the item stands. It belongs to the receiver.
+	// Path is the path of the item. The caller may keep and modify it.
 	Path Path
 
-	// Old is the item in the old tree; it does not exist when the item was
-	// added.
+	// Old is the item in the old tree, or the zero Item if the item was added.
 	Old Item
 
-	// New is the item in the new tree; it does not exist when the item was
-	// removed. When both exist the item itself changed, or was removed and made
-	// anew, which Created tells.
+	// New is the item in the new tree, or the zero Item if the item was removed. If
+	// both Old and New exist, the item was either modified or removed and created
+	// again; compare [Item.Created] to distinguish the two.
 	New Item
 }
 
-// Diff returns an iterator over the items that differ between two trees: added,
-// removed, and modified themselves, that is in content or metadata. An item
-// above a change is not one of them unless it gained or lost a child. Every
-// item of a subtree that was added or removed is listed. The order is that of
-// paths, a parent before its children.
+// Diff returns an iterator over the items that were added, removed or modified (in
+// content or metadata) between two trees, in path order, parents first. An ancestor
+// of a changed item is listed only if it gained or lost a direct child. Every item
+// of an added or removed subtree is listed.
 //
-// For trees of which one was edited from the other, only what changed is
-// visited; other trees are compared as a whole.
+// If one tree was derived from the other by edits, Diff visits only the changed
+// parts. Unrelated trees are compared in full.
 func Diff(old, new *Tree) iter.Seq[Change] { return DiffAt(old, new, nil) }
 
-// DiffAt is Diff for the item at p and what is beneath it. The paths in the
-// changes start at the root.
+// DiffAt is like [Diff], but compares only the item at p and its descendants. The
+// paths in the changes are absolute.
 func DiffAt(old, new *Tree, p Path) iter.Seq[Change] {
 	return func(yield func(Change) bool) {
 		d := differ{path: slices.Clone(p), yield: yield}

@@ -7,15 +7,16 @@ import (
 	"math/bits"
 )
 
-// Digest identifies a tree: its content, all metadata and its revision, but
-// neither the order of the changes that led there nor the shape of anything in
-// memory. Replicas compare themselves by it. It is 128 bits of SHA-256, made to
-// notice that two trees differ by a fault; the sum over children is not made to
-// withstand someone who can choose the content of many items and wants two
-// trees to collide.
+// Digest is a 128-bit hash of a tree's content, item metadata and revision, based
+// on SHA-256. It does not depend on the tree's layout in memory. Replicas compare
+// digests to detect divergence.
+//
+// A digest detects accidental differences only. Child hashes are combined by
+// addition, so someone who controls the content of many items could construct a
+// collision.
 type Digest [16]byte
 
-// String returns d in 32 hexadecimal digits.
+// String returns d as 32 hexadecimal digits.
 func (d Digest) String() string { return hex.EncodeToString(d[:]) }
 
 // digestSum is a sum of digests, in two lanes that overflow. Addition makes it

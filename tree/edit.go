@@ -5,16 +5,20 @@ import (
 	"slices"
 )
 
-// Edit is a draft of the trees that follow one tree. It makes a run of changes:
-// each is one or more operations (Set, Insert, ...) ended by Commit, and has
-// one revision if it changed anything. What the draft has made it changes in
-// place, so many changes in one draft are much cheaper than as many drafts.
+// Edit is a mutable draft from which new trees are published. Create one with
+// [Tree.Edit]; the zero Edit is not usable.
 //
-// Every operation is all or nothing: after an error the draft is as before.
-// Errors are a *PathError that wraps ErrInvalid or ErrTooLarge when the path or
-// the value can stand in no tree, and what the method says. A draft is used by
-// one goroutine at a time. Paths passed in are not kept, unless there is a journal,
-// but their keys are.
+// Operations (Set, Insert and so on) modify the draft. [Edit.Commit] groups the
+// operations since the previous commit into one revision, and [Edit.Tree] publishes
+// an immutable tree. A draft updates its own copies in place, so many commits in
+// one draft cost much less than one draft for each.
+//
+// Every operation is atomic: after an error the draft is unchanged. Errors are of
+// type [*PathError]. In addition to the errors that each method lists, they wrap
+// [ErrInvalid] or [ErrTooLarge] if the path or value fails validation.
+//
+// An Edit is not safe for concurrent use. It retains the key strings of the paths
+// it is given, and the Path slices too if [Edit.KeepJournal] was called.
 type Edit struct {
 	owner     *owner
 	root      *record
@@ -28,14 +32,19 @@ type Edit struct {
 	journal    []Write // of all operations since the draft began, if journaling
 }
 
-// Set merges v into what stands at p. Items missing on the way are created as
-// objects, and a leaf that stands in the way becomes one. A leaf replaces
-// whatever is there. An object is merged member by member: children it does not
-// mention stay, and an empty object changes nothing where an array or object
-// stands. An array replaces whatever is there, though elements that stay equal
-// are not touched; at the root, which cannot be replaced, it is merged as an
-// object with the keys 0, 1, .... Content that is equal is no change. A leaf at
-// the root is ErrInvalid.
+// Set merges v into the item at p, creating the item if necessary. Missing
+// ancestors are created as objects, and an ancestor that is a leaf becomes an
+// object.
+//
+//   - A leaf replaces the existing item.
+//   - An object is merged recursively: children that v omits keep their values.
+//     Merging an empty object into an array or object changes nothing.
+//   - An array replaces the existing item, but unchanged elements keep their
+//     metadata. At the root, which cannot be replaced, an array is merged as an
+//     object with the keys 0, 1, 2 and so on.
+//
+// Writing content that is already present is not a change. Setting the root to a
+// leaf returns [ErrInvalid]. Use [Edit.Replace] to overwrite without merging.
 func (e *Edit) Set(p Path, v Value) error {
 	if err := admit("set", p, v); err != nil {
 		return err
@@ -51,8 +60,9 @@ func (e *Edit) Set(p Path, v Value) error {
 	return nil
 }
 
-// Insert does what Set does where nothing stands at p, else it returns
-// ErrExists. The root is ErrInvalid.
+// Insert creates the item at p with the value v, and any missing ancestors, as
+// [Edit.Set] does. It returns [ErrExists] if the item exists and [ErrInvalid] if p
+// is the root.
 func (e *Edit) Insert(p Path, v Value) error {
 	if err := admitBelowRoot("insert", p, v); err != nil {
 		return err
@@ -64,8 +74,9 @@ func (e *Edit) Insert(p Path, v Value) error {
 	return nil
 }
 
-// Update does what Set does where an item stands at p, else it returns
-// ErrNotFound. The root is ErrInvalid.
+// Update merges v into the existing item at p by the rules of [Edit.Set]. It
+// returns [ErrNotFound] if the item does not exist and [ErrInvalid] if p is the
+// root.
 func (e *Edit) Update(p Path, v Value) error {
 	if err := admitBelowRoot("update", p, v); err != nil {
 		return err
@@ -77,9 +88,9 @@ func (e *Edit) Update(p Path, v Value) error {
 	return nil
 }
 
-// Replace makes the item at p and everything beneath it equal to v, or returns
-// ErrNotFound when nothing stands there. Parts that are equal already are not
-// touched and keep their metadata. The root is ErrInvalid.
+// Replace overwrites the existing item at p with v, removing children that v omits.
+// Parts that are already equal keep their metadata. It returns [ErrNotFound] if the
+// item does not exist and [ErrInvalid] if p is the root.
 func (e *Edit) Replace(p Path, v Value) error {
 	if err := admitBelowRoot("replace", p, v); err != nil {
 		return err
@@ -91,9 +102,10 @@ func (e *Edit) Replace(p Path, v Value) error {
 	return nil
 }
 
-// Remove removes the item at p with everything beneath it, or returns
-// ErrNotFound when nothing stands there. Elements of an array do not move up:
-// the gap makes it an object. The root is ErrInvalid.
+// Remove removes the item at p and all its descendants. It returns [ErrNotFound] if
+// the item does not exist and [ErrInvalid] if p is the root. Array elements are not
+// renumbered: removing any element but the last leaves a gap, which turns the array
+// into an object.
 func (e *Edit) Remove(p Path) error {
 	if err := admitBelowRoot("remove", p, Value{}); err != nil {
 		return err
@@ -104,7 +116,8 @@ func (e *Edit) Remove(p Path) error {
 	return nil
 }
 
-// Delete does what Remove does, but nothing when nothing stands at p.
+// Delete removes the item at p and all its descendants. Unlike [Edit.Remove], it
+// succeeds if the item does not exist. It returns [ErrInvalid] if p is the root.
 func (e *Edit) Delete(p Path) error {
 	if err := admitBelowRoot("delete", p, Value{}); err != nil {
 		return err
@@ -113,9 +126,10 @@ func (e *Edit) Delete(p Path) error {
 	return nil
 }
 
-// Commit ends a change. If its operations changed anything it takes the next
-// revision, also when they took back what they did, and changed is true. The
-// revision returned is that of the last change that has one.
+// Commit groups the operations since the previous commit into one change. If any of
+// them modified the draft, even if a later one restored the old content, the change
+// gets the next revision and changed is true. Commit returns the draft's current
+// revision in either case.
 func (e *Edit) Commit() (revision uint64, changed bool) {
 	changed = e.changed
 	if changed {
@@ -128,26 +142,28 @@ func (e *Edit) Commit() (revision uint64, changed bool) {
 // Revision returns the revision of the last committed change.
 func (e *Edit) Revision() uint64 { return e.revision }
 
-// Get returns the item at p as the draft has it now, uncommitted operations
-// included; it is false when nothing stands there. The Item holds until the
-// next operation.
+// Get returns the item at p, including the effects of uncommitted operations, and
+// reports whether it exists. The Item is valid only until the next operation on the
+// draft.
 func (e *Edit) Get(p Path) (Item, bool) {
 	r := e.root.descend(p)
 	return Item{r}, r != nil
 }
 
-// Eval returns what q reads from the draft as it is now, as Query.Eval does
-// from a tree. The value stays as it is.
+// Eval evaluates q against the draft's current state, as [Query.Eval] does against
+// a tree. Later operations do not affect the returned value.
 func (e *Edit) Eval(q Query) (Value, bool) { return q.eval(e.root) }
 
-// EvalWithin is Eval with the limit of Query.EvalWithin. What it looks at is taken from
-// work, so that several queries can share it; after an error nothing is left.
+// EvalWithin is like [Edit.Eval], with a work limit as in [Query.EvalWithin]. It
+// subtracts the work done from *work, so several queries can share one budget. If
+// the budget is exceeded, the error wraps [ErrTooLarge] and *work is 0.
 func (e *Edit) EvalWithin(q Query, work *int) (v Value, exists bool, err error) {
 	return e.evalWithin(q, work, false)
 }
 
-// EvalWithinItems is EvalWithin where an item counts as one however large it is, as it did in
-// former releases: for logs that these have written. It does not bound the result.
+// EvalWithinItems is like [Edit.EvalWithin], but counts every item as one unit
+// regardless of its size, so it does not bound the size of the result. It exists to
+// replay log entries written below feature level 2.
 func (e *Edit) EvalWithinItems(q Query, work *int) (v Value, exists bool, err error) {
 	return e.evalWithin(q, work, true)
 }
@@ -159,7 +175,7 @@ func (e *Edit) evalWithin(q Query, work *int, weightless bool) (v Value, exists 
 	return v, exists, err
 }
 
-// Mark is a state of a draft to which Rollback returns.
+// Mark is a savepoint of an [Edit]. See [Edit.Mark] and [Edit.Rollback].
 type Mark struct {
 	root     *record
 	revision uint64
@@ -167,32 +183,32 @@ type Mark struct {
 	journal  []Write
 }
 
-// Mark returns the present state of the draft. It takes no time, but what was
-// made before it is copied when it is changed again.
+// Mark returns a savepoint for the draft's current state. It takes constant time,
+// but items written before the mark are copied when they are next modified.
 func (e *Edit) Mark() Mark {
 	e.owner = new(owner)
 	return Mark{root: e.root, revision: e.revision, changed: e.changed, journal: e.journal}
 }
 
-// Get returns the item that stood at p when the mark was set; it is false when there
-// was none. What follows on the draft does not change it.
+// Get returns the item that was at p when the mark was set, and reports whether it
+// existed. Later operations on the draft do not affect the item.
 func (m Mark) Get(p Path) (Item, bool) {
 	r := m.root.descend(p)
 	return Item{r}, r != nil
 }
 
-// Rollback takes back everything since m, a Mark of this draft: operations,
-// committed changes and their revisions. Any mark may be used any number of
-// times, also one set before or after another that was used.
+// Rollback returns the draft to the savepoint m, undoing operations, commits and
+// revisions. The mark must come from the same draft. Marks may be used any number
+// of times and in any order.
 func (e *Edit) Rollback(m Mark) {
 	e.root, e.revision, e.changed = m.root, m.revision, m.changed
 	e.rollbackJournal(m.journal)
 }
 
-// Tree publishes the present state; operations that are not committed are
-// committed first. The draft may go on. When nothing changed since the draft
-// began or last published, the same tree is returned. The digest is computed
-// here: one hash for each item that changed or lies above one that did.
+// Tree commits any pending operations and returns the draft's state as an immutable
+// tree. The draft remains usable. If nothing has changed since the draft was
+// created or last published, Tree returns the same *Tree again. It computes the
+// digest, which costs one hash for each changed item and each ancestor of one.
 func (e *Edit) Tree() *Tree {
 	e.Commit()
 	// Whatever changes anything copies the root first, so the same root is the

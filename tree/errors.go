@@ -5,33 +5,30 @@ import (
 	"strings"
 )
 
-// The errors of this package. Those that are returned add what was wrong and
-// where; test for these with errors.Is.
+// Sentinel errors. Functions wrap them with the location and details, so test for
+// them with [errors.Is].
 var (
-	// ErrNotFound is returned by Update, Replace and Remove when nothing stands
-	// at the path.
+	// ErrNotFound is returned by Update, Replace and Remove when the item does not
+	// exist.
 	ErrNotFound = errors.New("item not found")
 
-	// ErrExists is returned by Insert when an item stands at the path.
+	// ErrExists is returned by Insert when the item already exists.
 	ErrExists = errors.New("item exists")
 
-	// ErrInvalid is returned for input that no tree can hold or understand: a
-	// reserved key, text that is not UTF-8, a number that is not finite, a leaf
-	// at the root, a malformed query.
+	// ErrInvalid is returned for invalid input, such as a reserved key, text that is
+	// not UTF-8, a number that is not finite, a leaf at the root or a malformed query.
 	ErrInvalid = errors.New("invalid")
 
-	// ErrTooLarge is returned for a key over MaxKeyBytes, a string or bytes
-	// over MaxValueBytes, and a value that would make an item deeper than
-	// MaxDepth, or a path that is. So it is for a query that would look at more
-	// items than its limit.
+	// ErrTooLarge is returned when a key exceeds [MaxKeyBytes], a string or bytes value
+	// exceeds [MaxValueBytes], a path or value exceeds [MaxDepth], or a query exceeds
+	// its work limit.
 	ErrTooLarge = errors.New("too large")
 
-	// ErrCorrupt is returned by the decoders for input that no encoder of this
-	// package wrote.
+	// ErrCorrupt is returned by the binary decoders for truncated or malformed input.
 	ErrCorrupt = errors.New("corrupt encoding")
 
-	// ErrVersion is returned by Decode for an encoding of a version that this
-	// release does not know: most likely a newer release wrote it.
+	// ErrVersion is returned for an encoding version that this release does not
+	// support, usually because a newer release wrote the data.
 	ErrVersion = errors.New("unknown encoding version")
 )
 
@@ -39,25 +36,23 @@ var (
 // 64 KiB, a log line should not.
 const maxErrorPath = 256
 
-// PathError says which operation failed, at which path, and why. It is the only
-// typed error of this package.
+// PathError records a failed operation, its path and the cause.
 type PathError struct {
-	// Op is the operation in lower case, such as "insert", "validate" or
-	// "query". Never empty.
+	// Op is the operation in lower case, such as "insert", "validate" or "query". It is
+	// never empty.
 	Op string
 
-	// Path is where it failed: the path of an operation on the tree, or the
-	// position within a value or a query. Empty means the root. It belongs to
-	// the error.
+	// Path is the path of the operation, or the position within a value or query. An
+	// empty path is the root. The error has its own copy.
 	Path Path
 
-	// Err is the cause; it wraps one of the sentinels of this package. Never
-	// nil.
+	// Err is the cause and is never nil. It wraps a sentinel error of this package or,
+	// in [Decode], the reader's error.
 	Err error
 }
 
-// Error returns "op path: cause"; the text of a very long path is cut, and what is no
-// UTF-8 in it replaced.
+// Error returns "op path: cause". The path is truncated to 256 bytes, and invalid
+// UTF-8 in it is replaced.
 func (e *PathError) Error() string {
 	text := e.Path.String()
 	switch {
@@ -69,5 +64,5 @@ func (e *PathError) Error() string {
 	return e.Op + " " + strings.ToValidUTF8(text, "\uFFFD") + ": " + e.Err.Error()
 }
 
-// Unwrap returns the cause.
+// Unwrap returns e.Err.
 func (e *PathError) Unwrap() error { return e.Err }

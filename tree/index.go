@@ -7,21 +7,23 @@ import (
 	"strings"
 )
 
-// Index has the children of one item of one tree in the order of a field. A query
-// of that tree looks only at those children that its conditions on the field leave,
-// and takes an order by the field from the index. The result is the same as without.
+// Index is an immutable secondary index: the children of one item in one tree,
+// sorted by a field. [Query.EvalIndexed] uses it to skip children that cannot match
+// a condition on the field, and to avoid sorting by the field. An index never
+// changes a query's result.
 //
-// It is made from a kept result, by IndexOf: so the index of a tree that follows
-// takes time for what has changed. An Index is immutable.
+// Build one with [IndexQuery] and [IndexOf]. Because it is backed by a [Result],
+// updating it for a later tree takes time proportional to the changes.
 type Index struct {
 	record *record // whose children these are
 	by     operand
 	list   choiceList
 }
 
-// IndexQuery returns the query whose kept results give the index of the children of
-// the item at p by a field: the path of what stands beneath each child, as ParsePath
-// reads it, or "" for the child itself. Its error wraps ErrInvalid or ErrTooLarge.
+// IndexQuery returns the query whose [Result] backs an index of the children of the
+// item at p. The field is a path relative to each child, in the syntax of
+// [ParsePath], or "" for the child's own value. The error wraps [ErrInvalid] or
+// [ErrTooLarge] if p or field is invalid; "$key" cannot be indexed.
 func IndexQuery(p Path, field string) (Query, error) {
 	if err := p.Validate(); err != nil {
 		return Query{}, errAt("index", p, err)
@@ -37,9 +39,10 @@ func IndexQuery(p Path, field string) (Query, error) {
 	return Query{at: slices.Clone(p), shape: &shape{form: formKeys, which: which}}, nil
 }
 
-// IndexOf returns the index of t that a result of an IndexQuery for t has. It is of
-// no use, and costs nothing, where the item has no children, or where there are links
-// beneath it.
+// IndexOf returns the index held by r, which must be the result of an [IndexQuery]
+// for t. It takes no time beyond one path lookup. If the indexed item is missing,
+// is a leaf or has links among its descendants, IndexOf returns the zero Index,
+// which queries ignore.
 func IndexOf(r *Result, t *Tree) Index {
 	if r.root == nil || r.root.chosen == nil {
 		return Index{}
@@ -47,8 +50,9 @@ func IndexOf(r *Result, t *Tree) Index {
 	return Index{t.root.descend(r.query.at), r.query.shape.which.order[0].by, r.root.chosen.list}
 }
 
-// EvalIndexed is Eval with indexes of t; one of another tree, and the zero Index, are
-// of no use and do no harm. Of several for one field the first is used.
+// EvalIndexed is like [Query.Eval], but uses the given indexes where they help. It
+// ignores the zero Index and indexes that do not match t. If several indexes apply,
+// it uses the first.
 func (q Query) EvalIndexed(t *Tree, indexes ...Index) (Value, bool) {
 	e := evaluation{root: t.root, indexes: indexes}
 	return e.query(q)

@@ -2,22 +2,22 @@ package tree
 
 import "iter"
 
-// Item is what stands at a path of one tree: a value and its metadata. It is a
-// view, one pointer, that keeps its tree in memory; it stays as it is whatever
-// happens to later trees. An Item of a draft (Edit.Get) holds only until the
+// Item is a read-only handle to a node of a tree: its value, children and revision
+// metadata. It is the size of a pointer, keeps its subtree in memory, and is not
+// affected by later trees. An Item returned by [Edit.Get] is valid only until the
 // next operation on the draft.
 //
-// The zero Item means that nothing is there; its methods return zero values.
-// Items of published trees can be compared with ==: true means that the item
-// and everything beneath it are the same, false means nothing.
+// The zero Item represents a missing item, and its methods return zero values.
+// Items of published trees can be compared with ==. True means that both subtrees
+// are identical; false does not mean that they differ.
 type Item struct {
 	rec *record
 }
 
-// Exists reports whether there is an item.
+// Exists reports whether the item exists, that is, whether i is not the zero Item.
 func (i Item) Exists() bool { return i.rec != nil }
 
-// Key returns the last key of the item's path, and "" for the root.
+// Key returns the last key of the item's path, or "" for the root.
 func (i Item) Key() string {
 	if i.rec == nil {
 		return ""
@@ -25,13 +25,14 @@ func (i Item) Key() string {
 	return i.rec.key
 }
 
-// Bytes returns the size of the item with everything beneath it: that of all keys,
-// strings and bytes, and 8 for every other leaf. What it takes in memory is more: see
-// the package documentation. It takes no time.
+// Bytes returns the logical size of the item and its descendants: the length of all
+// keys, strings and bytes values, plus 8 for every other leaf. Quotas use this
+// size; the item takes more memory than that. Bytes takes constant time.
 func (i Item) Bytes() int { return i.rec.totals().bytes }
 
-// Kind returns the kind of the item. An item that was set as an array is an
-// Array while its keys are 0 to n-1 without a gap, and an Object otherwise.
+// Kind returns the item's kind, or Null if it does not exist. An item written as an
+// array is an Array while its keys are 0 to n-1 without gaps, and an Object
+// otherwise.
 func (i Item) Kind() Kind {
 	if i.rec == nil {
 		return Null
@@ -39,12 +40,12 @@ func (i Item) Kind() Kind {
 	return i.rec.kind()
 }
 
-// IsLeaf reports whether the item has a value of its own: it exists and is
-// neither an array nor an object.
+// IsLeaf reports whether the item exists and is neither an array nor an object.
 func (i Item) IsLeaf() bool { return i.rec != nil && i.rec.isLeaf() }
 
-// Value returns the value of the item with everything beneath it. For a leaf it
-// allocates nothing; otherwise the array or object is built anew by each call.
+// Value returns the content of the item and its descendants, or null if the item
+// does not exist. It does not allocate for a leaf. For an array or object, every
+// call builds the whole value, so use [Item.Child] to read a single child.
 func (i Item) Value() Value {
 	if i.rec == nil {
 		return Value{}
@@ -52,8 +53,8 @@ func (i Item) Value() Value {
 	return i.rec.content()
 }
 
-// Created returns the revision that created the item: 0 for the root. An item
-// that is removed and inserted again is a new one.
+// Created returns the revision that created the item, or 0 for the root. An item
+// that is removed and inserted again gets a new creation revision.
 func (i Item) Created() uint64 {
 	if i.rec == nil {
 		return 0
@@ -61,9 +62,9 @@ func (i Item) Created() uint64 {
 	return i.rec.created
 }
 
-// Modified returns the newest revision that changed the item itself: created
-// it, changed its leaf value or its kind, or added or removed a child. A change
-// further down does not count; see Newest.
+// Modified returns the last revision that changed the item itself: created it,
+// changed its leaf value or kind, or added or removed a direct child. Other changes
+// to descendants do not count; see [Item.Newest].
 func (i Item) Modified() uint64 {
 	if i.rec == nil {
 		return 0
@@ -71,8 +72,8 @@ func (i Item) Modified() uint64 {
 	return i.rec.modified
 }
 
-// Version returns the number of revisions that changed the item itself: 1 after
-// its creation.
+// Version returns the number of revisions that changed the item itself, as defined
+// by [Item.Modified]. A new item has version 1.
 func (i Item) Version() uint64 {
 	if i.rec == nil {
 		return 0
@@ -80,8 +81,8 @@ func (i Item) Version() uint64 {
 	return i.rec.version
 }
 
-// Newest returns the newest revision that changed the item or anything beneath
-// it, removals included.
+// Newest returns the last revision that changed the item or any descendant,
+// including removals.
 func (i Item) Newest() uint64 {
 	if i.rec == nil {
 		return 0
@@ -89,10 +90,10 @@ func (i Item) Newest() uint64 {
 	return i.rec.newest()
 }
 
-// Count returns the number of items beneath the item, at all levels.
+// Count returns the number of descendants at all levels, in constant time.
 func (i Item) Count() int { return max(i.rec.size()-1, 0) }
 
-// Len returns the number of children of the item.
+// Len returns the number of direct children.
 func (i Item) Len() int {
 	if i.rec == nil || i.rec.kids == nil {
 		return 0
@@ -100,8 +101,8 @@ func (i Item) Len() int {
 	return i.rec.kids.length
 }
 
-// Children returns an iterator over the children and their keys in the order of
-// CompareKeys.
+// Children returns an iterator over the keys and items of the direct children, in
+// [CompareKeys] order.
 func (i Item) Children() iter.Seq2[string, Item] {
 	return func(yield func(string, Item) bool) {
 		if i.Len() == 0 {
@@ -115,8 +116,9 @@ func (i Item) Children() iter.Seq2[string, Item] {
 	}
 }
 
-// ChildrenFrom is Children without the first so many. It gets there in time for the
-// logarithm of their number: a page of a long list costs what the page has.
+// ChildrenFrom is like [Item.Children], but skips the first position children.
+// Skipping takes logarithmic time, which makes it suitable for pagination. A
+// negative position is treated as 0.
 func (i Item) ChildrenFrom(position int) iter.Seq2[string, Item] {
 	return func(yield func(string, Item) bool) {
 		if i.Len() == 0 {
@@ -126,8 +128,8 @@ func (i Item) ChildrenFrom(position int) iter.Seq2[string, Item] {
 	}
 }
 
-// Position returns how many children have keys before this one, be there a child
-// with it or not.
+// Position returns the number of children whose keys sort before key. The key
+// itself need not exist.
 func (i Item) Position(key string) int {
 	if i.Len() == 0 {
 		return 0
@@ -135,7 +137,7 @@ func (i Item) Position(key string) int {
 	return i.rec.kids.root.position(key)
 }
 
-// Child returns the child with that key; it is false when there is none.
+// Child returns the direct child with the given key and reports whether it exists.
 func (i Item) Child(key string) (Item, bool) {
 	kid := i.rec.child(key)
 	return Item{kid}, kid != nil

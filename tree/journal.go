@@ -5,17 +5,16 @@ import (
 	"unsafe"
 )
 
-// Write is one operation of a draft that has changed something, as the draft's
-// journal tells it: enough to make it again on another draft, and to know what it
-// can have touched.
+// Write is a journal entry: one operation that modified an [Edit]. It can be
+// replayed with [Edit.Redo] and matched against queries with [Matcher.Concerned].
 type Write struct {
-	// Revision is that of the change that the operation is part of.
+	// Revision is the revision of the change that contains the operation.
 	Revision uint64
 
-	// Path is where it wrote or removed.
+	// Path is the path that was written or removed.
 	Path Path
 
-	// Value is what it wrote, null for a removal.
+	// Value is the value that was written, or null for a removal.
 	Value Value
 
 	form writeForm
@@ -28,9 +27,9 @@ type Write struct {
 	gone int
 }
 
-// Bytes returns about how much memory the write holds, together with a tree from
-// before it: its value, and the items that it has replaced or removed, without their
-// content.
+// Bytes estimates the memory retained by keeping w together with a tree from before
+// it: the path, the value, and the fixed overhead (not the content) of the items
+// that w replaced or removed.
 func (w Write) Bytes() int {
 	bytes := int(unsafe.Sizeof(w)) + w.Value.memory() + w.gone*int(unsafe.Sizeof(record{}))
 	for _, key := range w.Path {
@@ -70,27 +69,28 @@ const (
 	formRemoval                  // the item is removed
 )
 
-// KeepJournal makes the draft note what its operations change, for Journal. It
-// must be called before the first of them. Paths that are passed in are kept then,
-// too, and must not be changed.
+// KeepJournal makes the draft record its operations for [Edit.Journal]. Call it
+// before the first operation. The draft then retains the paths it is given, so the
+// caller must not modify them.
 func (e *Edit) KeepJournal() { e.journaling = true }
 
-// GrowJournal makes room for n more operations, so that they are noted at less cost.
+// GrowJournal preallocates journal capacity for n more operations. It does nothing
+// unless [Edit.KeepJournal] was called.
 func (e *Edit) GrowJournal(n int) {
 	if e.journaling {
 		e.journal = slices.Grow(e.journal, n)
 	}
 }
 
-// Journal returns the operations that have changed something since the draft
-// began, in their order; what Rollback has taken back is not among them. The
-// caller must not change it.
+// Journal returns, in order, the operations that have modified the draft, excluding
+// those undone by [Edit.Rollback]. It is empty unless [Edit.KeepJournal] was
+// called. The caller must not modify the slice.
 func (e *Edit) Journal() []Write { return slices.Clip(e.journal) }
 
-// Redo makes the operation again. Done one after the other on the tree that the
-// journal's draft began with, the writes of a journal give every state that it
-// had. Redo of some of them gives the items that these can have touched, as they
-// were.
+// Redo replays a journal entry at its original revision. Replaying a whole journal
+// in order, from the tree on which it began, reproduces every state of the original
+// draft. Replaying only the writes that can affect certain items reproduces those
+// items.
 func (e *Edit) Redo(w Write) {
 	e.Commit()
 	e.revision = w.Revision - 1

@@ -2,9 +2,10 @@ package tree
 
 import "io"
 
-// WriteJSON writes the item with everything beneath it as JSON that ParseJSON reads
-// back as an equal value, each child on a line of its own. It streams: a tree of any
-// size takes no more memory than its greatest leaf. The error is that of w.
+// WriteJSON writes the item and its descendants to w as indented JSON, one child
+// per line, which [ParseJSON] reads back as an equal value. It streams the output,
+// so memory use depends on the largest leaf and not on the size of the tree. It
+// returns the first error from w.
 func (i Item) WriteJSON(w io.Writer) error {
 	out := itemWriter{to: w}
 	out.item(i, "\n")

@@ -16,17 +16,22 @@ const (
 	bytesContent = "base64"
 )
 
-// ParseJSON reads exactly one JSON value. It reads more strictly than
-// encoding/json, so that what is stored is what was written: a number without
-// fraction and exponent is an Int and must fit int64, other numbers are Floats
-// and must be finite; a key that appears twice, a reserved key, text that is
-// not UTF-8 or has half a surrogate pair, and anything after the value are
-// errors. {"_": "$bytes", "base64": "..."} is Bytes, and {"_": "$ref", "path":
-// "users.anna"} a Link to the item at the path that ParsePath reads; "#." in
-// front of it, as the original has it, says nothing.
+// ParseJSON parses exactly one JSON value. It is stricter than encoding/json, so
+// that no data changes silently. A number without a fraction or exponent is an Int
+// and must fit in an int64; any other number is a Float and must be finite.
+// Duplicate keys, reserved keys, invalid UTF-8, unpaired surrogates and trailing
+// data are errors.
 //
-// Errors wrap ErrInvalid, or ErrTooLarge as Value.Validate does, and name the
-// byte. The result shares no memory with data.
+// Two object forms are special:
+//
+//	{"_": "$bytes", "base64": "aGk="}     a Bytes value
+//	{"_": "$ref", "path": "users.anna"}   a Link
+//
+// A link's path has the syntax of [ParsePath]. The prefix "#.", which the original
+// GState uses, is accepted and ignored.
+//
+// Errors give the byte offset and wrap [ErrInvalid], or [ErrTooLarge] if a limit is
+// exceeded. The result shares no memory with data.
 func ParseJSON(data []byte) (Value, error) { return strictRules.parseJSON(data, 0) }
 
 // parseJSON is ParseJSON at a depth within an outer value.

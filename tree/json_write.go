@@ -8,22 +8,25 @@ import (
 	"unicode/utf8"
 )
 
-// MarshalJSON returns v as compact JSON that ParseJSON reads back as an equal
-// value: members are sorted, a Float with an integral value has ".0", Bytes and
-// links have their special forms. The error wraps ErrInvalid: a number is not finite.
+// MarshalJSON returns v as compact JSON that [ParseJSON] reads back as an equal
+// value. Object keys are sorted, a whole-number Float ends in ".0" unless it has an
+// exponent, and Bytes and Link values use their special forms. The error wraps
+// [ErrInvalid] if v contains NaN or an infinity.
 func (v Value) MarshalJSON() ([]byte, error) {
 	var w jsonWriter
 	w.value(v)
 	return w.buf, w.err
 }
 
-// UnmarshalJSON sets v to what ParseJSON reads from data.
+// UnmarshalJSON sets v to the value that [ParseJSON] reads from data. On error it
+// sets v to null.
 func (v *Value) UnmarshalJSON(data []byte) (err error) {
 	*v, err = ParseJSON(data)
 	return err
 }
 
-// String returns the JSON text of v, for logs and for people.
+// String returns v as JSON text for display. Unlike [Value.MarshalJSON], it never
+// fails.
 func (v Value) String() string {
 	var w jsonWriter
 	w.value(v)

@@ -7,9 +7,9 @@ import (
 	"unicode/utf8"
 )
 
-// MaxKeyBytes bounds one key. Keys are kept once for each item and are compared
-// on every lookup, so they have to stay names; 1024 bytes hold a URL or a file
-// path, and a longer name is a value in the wrong place.
+// MaxKeyBytes is the maximum length of one key in bytes. Keys are compared on every
+// lookup, so they should be short names. The limit leaves room for a URL or a file
+// path.
 const MaxKeyBytes = 1024
 
 // The reserved keys carry meaning in queries and in the JSON form of values, so
@@ -19,11 +19,11 @@ const (
 	anchorKey = "#" // in a query: the root of the tree, at any depth
 )
 
-// CompareKeys is the order in which children are listed: negative when a sorts
-// before b, zero when they are equal, positive otherwise. Canonical decimal
-// indices ("0", "17", but neither "01" nor "+1") come first, by number and
-// however long; all other keys follow in the order of their bytes. So the
-// elements of an array keep their order and every instance lists alike.
+// CompareKeys defines the order of children. It returns a negative number if a
+// sorts before b, zero if they are equal, and a positive number otherwise.
+// Canonical decimal integers of any length ("0" and "17", but not "01" or "+1")
+// sort first, numerically. All other keys follow in byte order. Array elements
+// therefore stay in order, and every node lists children identically.
 func CompareKeys(a, b string) int {
 	aIndex, bIndex := isIndex(a), isIndex(b)
 	switch {

@@ -13,12 +13,12 @@ const (
 	linkContent = "path"
 )
 
-// LinkValue returns a link to the item at a copy of p, which need not be there.
-// The root is the nil Path. A path at which no item can stand is refused by
-// Validate, and so by the tree.
+// LinkValue returns a link to the item at p, which need not exist. It copies p; a
+// nil path links to the root. An invalid path is rejected later, by
+// [Value.Validate] or when the link is written.
 //
-// Queries read through a link what stands at its path, as ParseQuery says.
-// Nothing else does: to Get, to writes and to differences it is a leaf.
+// Queries follow links, as described at [ParseQuery]. Path lookups, writes and
+// diffs treat a link as an ordinary leaf.
 func LinkValue(p Path) Value { return linkOf(slices.Clone(p)) }
 
 // linkOf returns the link that keeps p, which nobody may change any more.
@@ -26,8 +26,8 @@ func linkOf(p Path) Value {
 	return Value{num: uint64(len(p)), ref: linkData(unsafe.SliceData(p))}
 }
 
-// Link returns a copy of the path of a Link. It is nil for a link to the root,
-// and for other kinds.
+// Link returns a copy of a Link's target path. It is empty for a link to the root
+// and nil for other kinds.
 func (v Value) Link() Path { return slices.Clone(v.target()) }
 
 // target is the path of a Link; the caller must not change it.

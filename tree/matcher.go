@@ -1,10 +1,11 @@
 package tree
 
-// Matcher finds, for a write, the results of queries that it can concern, out of
-// any number of them: it follows the path of the write through a trie of the paths
-// that the queries read, so those that read elsewhere cost nothing. Each result is
-// there with a value of the caller's. The zero Matcher is empty. It is used by one
-// goroutine at a time.
+// Matcher finds the query results that a write may have changed. It keeps a trie of
+// the paths that the queries read, so results that read other paths add no cost.
+// Each registered result carries a caller-defined value of type T.
+//
+// The zero Matcher is empty and ready to use. A Matcher is not safe for concurrent
+// use.
 type Matcher[T any] struct {
 	root matchNode[T]
 }
@@ -21,7 +22,7 @@ type slot[T any] struct {
 	point int
 }
 
-// Match is a result in a Matcher.
+// Match is the handle of a result registered with [Matcher.Add].
 type Match[T any] struct {
 	value  T
 	points []point
@@ -36,16 +37,17 @@ type point struct {
 	deep bool
 }
 
-// Add adds a result with its value. It takes time for the paths that its query
-// names, and those to which links have led.
+// Add registers r with the given value and returns its handle. It takes time
+// proportional to the paths that the query names and the link targets that it
+// followed.
 func (m *Matcher[T]) Add(r *Result, value T) *Match[T] {
 	entry := &Match[T]{value: value}
 	m.put(entry, r)
 	return entry
 }
 
-// Follow puts next in the place of a result that Next has given it for. That takes
-// no time unless one of them goes through links.
+// Follow updates entry after its result has advanced from r to next by
+// [Result.Next]. It does nothing unless one of the two results followed links.
 func (m *Matcher[T]) Follow(entry *Match[T], r, next *Result) {
 	if r != next && (r.Follows() || next.Follows()) {
 		m.Remove(entry)
@@ -64,16 +66,16 @@ func (m *Matcher[T]) put(entry *Match[T], r *Result) {
 	}
 }
 
-// Remove takes away what Add has returned, which must be in m.
+// Remove unregisters entry, which must currently be registered in m.
 func (m *Matcher[T]) Remove(entry *Match[T]) {
 	for i, p := range entry.points {
 		m.root.remove(p.path, entry.places[i])
 	}
 }
 
-// Concerned calls yield with the value of each result that the write can have
-// changed, in no order; with one that reads at several paths it may do so several
-// times. The others are the same before and after the write.
+// Concerned calls yield, in no particular order, with the value of every result
+// that w may have changed. A result that reads several paths may be yielded more
+// than once. Results that are not yielded are unaffected by w.
 func (m *Matcher[T]) Concerned(w Write, yield func(T)) {
 	node := &m.root
 	for i, key := range w.Path {

@@ -6,34 +6,32 @@ import (
 	"slices"
 )
 
-// MaxDepth bounds the number of keys in a path, and with it how deep values
-// nest. Everything here that walks down does so by recursion, so the limit also
-// bounds the stack; real configuration stays below ten levels, and JSON that
-// goes deeper than 64 is generated, not written.
+// MaxDepth is the maximum number of keys in a path. It also limits nesting: the
+// length of a path plus the depth of the value written there must not exceed it.
+// The limit bounds the stack depth of recursive traversals.
 const MaxDepth = 64
 
-// Path is the list of keys that leads from the root to an item. The nil or
-// empty Path is the root. A Path is only read by this package; functions that
-// keep one say so.
+// Path is the sequence of keys from the root to an item. A nil or empty Path is the
+// root. This package never modifies a Path, and functions that retain one say so.
 type Path []string
 
-// Child returns the path of the child of p with that key; more keys lead on to what is
-// beneath it. The result shares no memory with p.
+// Child returns a new path made of p followed by keys. The result does not share
+// its backing array with p.
 func (p Path) Child(keys ...string) Path { return slices.Concat(p, keys) }
 
-// Equal reports whether p and other have the same keys. The nil and the empty
-// Path are equal.
+// Equal reports whether p and other have the same keys. A nil Path equals an empty
+// one.
 func (p Path) Equal(other Path) bool { return slices.Equal(p, other) }
 
-// HasPrefix reports whether p is prefix or lies beneath it. Every path has the
-// root as a prefix.
+// HasPrefix reports whether p equals prefix or is a descendant of it. The root is a
+// prefix of every path.
 func (p Path) HasPrefix(prefix Path) bool {
 	return len(p) >= len(prefix) && slices.Equal(p[:len(prefix)], prefix)
 }
 
-// Validate returns nil when an item can stand at p, else an error that wraps
-// ErrTooLarge when a key is too long or there are too many, and ErrInvalid
-// otherwise: a key that is not UTF-8, a reserved key.
+// Validate checks that p is a legal item path. The error wraps [ErrTooLarge] if p
+// has more than [MaxDepth] keys or a key exceeds [MaxKeyBytes], and [ErrInvalid] if
+// a key is not UTF-8 or is reserved ("_" or "#").
 func (p Path) Validate() error {
 	if len(p) > MaxDepth {
 		return fmt.Errorf("path has %d keys, limit %d: %w", len(p), MaxDepth, ErrTooLarge)
@@ -46,9 +44,9 @@ func (p Path) Validate() error {
 	return nil
 }
 
-// AppendPath appends the binary form of p to dst and returns the longer slice.
-// The form delimits itself. p is written as it is: the form of a path that
-// Validate refuses is refused by ConsumePath.
+// AppendPath appends the self-delimiting binary encoding of p to dst and returns
+// the extended slice. It does not validate p; [ConsumePath] rejects the encoding of
+// an invalid path.
 func AppendPath(dst []byte, p Path) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(p)))
 	for _, key := range p {
@@ -57,9 +55,9 @@ func AppendPath(dst []byte, p Path) []byte {
 	return dst
 }
 
-// ConsumePath reads what AppendPath wrote from the start of src and returns
-// what follows it. The error wraps ErrCorrupt. The path shares no memory with
-// src; rest does.
+// ConsumePath decodes a path written by [AppendPath] from the start of src and
+// returns it with the remaining bytes. The error wraps [ErrCorrupt]. The path
+// shares no memory with src, but rest does.
 func ConsumePath(src []byte) (p Path, rest []byte, err error) {
 	s := scanner{src: src}
 	p = s.path()

@@ -8,9 +8,9 @@ import (
 	"unicode/utf8"
 )
 
-// String returns the canonical text of p, which ParsePath reads back: keys
-// joined by dots, and quoted like JSON strings where the bare form would be
-// ambiguous. The root is "", the path of the one empty key is `""`.
+// String returns the canonical text of p, which [ParsePath] reads back. Keys are
+// joined by dots, and quoted as JSON strings where they would be ambiguous. The
+// root is the empty string; the path made of one empty key is `""`.
 func (p Path) String() string { return p.text(isBare) }
 
 // text returns a text of p in which the keys that bare is false for are quoted.
@@ -33,11 +33,15 @@ func appendKey(dst []byte, key string, bare func(key string) bool) []byte {
 	return appendQuoted(dst, key)
 }
 
-// ParsePath reads the text form of a path: keys separated by dots, each either
-// bare or quoted like a JSON string, such as a."x.y"."". The empty text is the
-// root. More forms are read than String writes (a bare key may stand in
-// quotes), but each text means one path. The error wraps ErrInvalid or, for a
-// key that is too long or too many of them, ErrTooLarge.
+// ParsePath parses the text form of a path: keys separated by dots, each either
+// bare or quoted as a JSON string, as in hosts."db.example.com".port. The empty
+// string is the root. Any key may be quoted. A key must be quoted if it is empty or
+// contains a space, an ASCII control character or one of these characters:
+//
+//	. " \ * ? [ ] { } ( ) ,
+//
+// The error wraps [ErrTooLarge] if a key is too long or there are too many keys,
+// and [ErrInvalid] otherwise.
 func ParsePath(text string) (Path, error) {
 	switch text {
 	case "":
@@ -84,8 +88,8 @@ func eachKey(text string, take func(at int, key string, quoted bool) error) erro
 	}
 }
 
-// UnmarshalJSON sets p to the path whose text data is, or whose keys if it is an
-// array. So the path of a link can be decoded into a field of this type.
+// UnmarshalJSON sets p from a JSON string in the syntax of [ParsePath] or from an
+// array of keys. A link can therefore be decoded into a struct field of type Path.
 func (p *Path) UnmarshalJSON(data []byte) (err error) {
 	if !bytes.HasPrefix(data, []byte{'"'}) {
 		return json.Unmarshal(data, (*[]string)(p))

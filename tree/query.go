@@ -5,9 +5,13 @@ import (
 	"slices"
 )
 
-// Query says which part of a tree to read and in which form. It is immutable
-// and checked when it is built, so that evaluating it never fails. The zero
-// Query is the value of the whole tree. ParseQuery describes the forms.
+// Query describes which part of a tree to read and the shape of the result. It is
+// immutable and is validated when it is built, so [Query.Eval] cannot fail. The
+// zero Query reads the whole tree.
+//
+// Build a query from JSON ([ParseQuery], which lists all forms), from text
+// ([ParseQueryText]), from Go maps ([NewQuery]) or with [Subtree] and
+// [Query.Select].
 type Query struct {
 	at    Path   // the item that the query is about
 	shape *shape // nil: the whole value
@@ -39,53 +43,55 @@ type field struct {
 	shape *shape
 }
 
-// Subtree returns the query for the whole value at p.
+// Subtree returns the query that reads the whole value at p. It copies p.
 func Subtree(p Path) Query { return Query{at: slices.Clone(p)} }
 
-// At returns the query that evaluates the shape of q at p instead of where q
-// does. The key "#" still means the root of the tree.
+// At returns a query with the shape of q that is evaluated at p instead of at the
+// path of q. The key "#" still refers to the root of the tree. At copies p.
 func (q Query) At(p Path) Query {
 	q.at = slices.Clone(p)
 	return q
 }
 
-// Path returns the path of the item at which q is evaluated. The caller owns
-// it.
+// Path returns a copy of the path at which q is evaluated.
 func (q Query) Path() Path { return slices.Clone(q.at) }
 
-// Eval returns what q reads from t; it is false when nothing stands at the path
-// of q. Where a leaf stands the result is the leaf, whatever shape is asked
-// for. Children that are missing are missing in the result, and so are links
-// that lead nowhere.
+// Eval evaluates q against t and reports whether there is a result. There is none
+// if the query's path does not exist, or if a shape is applied to a dangling link
+// there. A leaf is returned as it is, whatever shape was requested. Missing
+// children and dangling links are omitted from the result.
 //
-// It takes time, in items looked at, for
+// The cost, in items visited, is:
 //
-//	a path, a key         1
-//	1 or {}               each child
-//	"$count"              1; with where, order or after each child
-//	"$key", a map         each child, and what the map wants of those selected
-//	where                 what stands at its paths, of each child; 1 for nothing, and for each further test of a path
-//	order                 the same, and n log n comparisons of the n selected
-//	limit without order   no child after the last one of the result
-//	with an Index         the children that conditions on its field leave; with an order
-//	                      by it and a limit no child after the last one of the result
-//	match                 1 for a key, each child for *, all beneath for **; of what matches, as of children
-//	a whole value         all of it
-//	a link                1 for each in a chain, and what is wanted of where it leads
-//	"#"                   what is wanted of the root; time once, work each time that it is in the result
+//	a path or key         1
+//	1 or {}               every child
+//	"$count"              1; every child with where, order or after
+//	"$key", a map         every child, plus the inner shape for each one selected
+//	where                 for each child, the subtree at each tested path (1 if
+//	                      missing), and 1 for each further test of the same path
+//	order                 as where, plus n log n comparisons for n selected
+//	limit without order   stops at the last child in the result
+//	with an Index         the children within the bounds on the indexed field; with
+//	                      an order by that field and a limit, stops at the last one
+//	match                 1 for a key, every child for *, every descendant for **;
+//	                      each matching item then costs as a child does
+//	a whole value         every item in it
+//	a link                1 per link in a chain, plus the shape at the target
+//	"#"                   the shape at the root: evaluated once, but counted as
+//	                      work each time it appears in the result
 //
-// Links may lead to the same items again and again: where n children of an item
-// are links to it, d maps inside each other look at n^d items. So do d maps inside
-// each other with ** in "match": at an item at depth n as often as there are ways to
-// choose d of n.
+// Eval has no limit, and some queries take exponential time. If n children of an
+// item link back to it, d nested maps visit n^d items. With ** in the patterns of d
+// nested maps, an item at depth n is visited about C(n, d) times. Use
+// [Query.EvalWithin] for untrusted queries.
 //
-// A result with the key "#" is no valid value for a tree.
+// A result that contains the key "#" cannot be written to a tree.
 func (q Query) Eval(t *Tree) (Value, bool) { return q.eval(t.root) }
 
-// EvalWithin is Eval with a limit on its work: the number of items that it looks
-// at, each as often as it does. What is large counts as one item for each 256 bytes, so
-// that the limit bounds the result too. Beyond it the error wraps ErrTooLarge. The work
-// is the same for equal trees.
+// EvalWithin is like [Query.Eval], but returns an error that wraps [ErrTooLarge] if
+// evaluation takes more than work units. Each visit to an item costs one unit. A
+// large item costs one unit per 256 bytes, so the limit also bounds the size of the
+// result. The count is deterministic: equal trees cost the same.
 func (q Query) EvalWithin(t *Tree, work int) (v Value, exists bool, err error) {
 	e := evaluation{root: t.root, limited: true, left: work}
 	return e.limitedQuery(q)

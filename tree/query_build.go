@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Select returns the query that wants a shape, and not what q wants, of the item at
-// the path of q:
+// Select returns a query that applies shape at the path of q, replacing any shape
+// that q has. For example,
 //
 //	tree.Subtree(tree.Path{"users"}).Select(
 //		tree.Each(tree.Fields("name", "team")).
@@ -15,9 +15,9 @@ import (
 //			OrderBy("team").
 //			Limit(10))
 //
-// is the query users[age >= 18 order team limit 10] {name, team}. Shapes have all
-// forms that ParseQuery has; beside it the whole value is Subtree. What is wrong
-// with any part of the shape is an error here, as ParseQuery gives it.
+// builds the query users[age >= 18 order team limit 10] {name, team}. Shapes can
+// express every form of [ParseQuery]. The builder functions never fail: Select
+// reports a mistake in any part of the shape, with the errors of ParseQuery.
 func (q Query) Select(shape Shape) (Query, error) {
 	if err := q.at.Validate(); err != nil {
 		return Query{}, fmt.Errorf("query: %w", err)
@@ -33,8 +33,9 @@ func (q Query) Select(shape Shape) (Query, error) {
 	return selected.At(q.at).checked()
 }
 
-// Shape is what a query wants of one item: what Fields, Each, Keys and Count
-// return. Shapes are immutable. Nil stands for Fields().
+// Shape describes what a query returns for one item. Create one with [Fields],
+// [Whole], [Each], [Keys] or [Count]. Shapes are immutable. A nil Shape is
+// equivalent to Fields().
 type Shape interface {
 	// form returns what NewQuery takes for the shape.
 	form() (any, error)
@@ -47,11 +48,13 @@ func formOf(s Shape) (any, error) {
 	return s.form()
 }
 
-// FieldShape wants some children, each in a shape of its own.
+// FieldShape is a [Shape] that returns an object of named children, each with its
+// own shape. Create one with [Fields].
 type FieldShape struct{ fields map[string]Shape }
 
-// Fields wants the children with these keys: leaves as they are, and of others
-// their leaves. Without keys it wants all children that are leaves.
+// Fields returns a shape that selects the children with the given keys. A child
+// that is a leaf is returned as it is; any other child is reduced to its own leaf
+// children. With no keys, Fields selects all children that are leaves.
 func Fields(keys ...string) FieldShape {
 	var s FieldShape
 	for _, key := range keys {
@@ -60,8 +63,8 @@ func Fields(keys ...string) FieldShape {
 	return s
 }
 
-// With returns s that also wants a shape of the child with that key. The key "#"
-// stands for the root of the tree.
+// With returns a copy of s that also selects the child with the given key, in the
+// given shape. The key "#" refers to the root of the tree.
 func (s FieldShape) With(key string, shape Shape) FieldShape {
 	fields := maps.Clone(s.fields)
 	if fields == nil {
@@ -87,15 +90,17 @@ func (s FieldShape) form() (any, error) {
 	return form, nil
 }
 
-// Whole wants all that stands there, as Subtree does.
+// Whole returns the shape that selects an item's entire value, as [Subtree] does.
+// It does not follow links.
 func Whole() Shape { return wholeShape{} }
 
 type wholeShape struct{}
 
 func (wholeShape) form() (any, error) { return valueForm, nil }
 
-// MapShape wants something of all children, or of those that are selected.
-// Methods return a changed copy.
+// MapShape is a [Shape] that maps over an item's children, optionally filtered,
+// sorted and paginated. Create one with [Each], [Keys] or [Count]. Its methods
+// return modified copies.
 type MapShape struct {
 	word    string // keyForm, countForm, or none
 	each    Shape  // if there is no word
@@ -104,24 +109,27 @@ type MapShape struct {
 	clauses map[string]any
 }
 
-// Each wants a shape of each child, as an array.
+// Each returns a shape that applies shape to every child and returns the results as
+// an array.
 func Each(shape Shape) MapShape { return MapShape{each: shape} }
 
-// Keys wants the keys of the children.
+// Keys returns a shape that lists the keys of an item's children as an array of
+// strings.
 func Keys() MapShape { return MapShape{word: keyForm} }
 
-// Count wants to know how many children there are.
+// Count returns a shape that counts an item's children.
 func Count() MapShape { return MapShape{word: countForm} }
 
-// Where selects the children for which all these conditions hold, and those that
-// were given before.
+// Where keeps only the children that satisfy all the conditions. Repeated calls add
+// conditions.
 func (m MapShape) Where(conditions ...Condition) MapShape {
 	m.where = slices.Concat(m.where, formsOf(conditions))
 	return m
 }
 
-// OrderBy orders by what stands at paths beneath the children, after what was
-// given before. The paths are those of Field.
+// OrderBy sorts the children in ascending order by the given fields, which have the
+// syntax of [Field]. Repeated calls add less significant sort fields. Ties are
+// broken by key.
 func (m MapShape) OrderBy(paths ...string) MapShape {
 	for _, path := range paths {
 		m.order = append(slices.Clip(m.order), path)
@@ -129,7 +137,8 @@ func (m MapShape) OrderBy(paths ...string) MapShape {
 	return m
 }
 
-// OrderByDescending is OrderBy from the greatest down.
+// OrderByDescending is like [MapShape.OrderBy], but sorts in descending order. Ties
+// are still broken by ascending key.
 func (m MapShape) OrderByDescending(paths ...string) MapShape {
 	for _, path := range paths {
 		m.order = append(slices.Clip(m.order), map[string]any{orderFalling: path})
@@ -137,21 +146,25 @@ func (m MapShape) OrderByDescending(paths ...string) MapShape {
 	return m
 }
 
-// After selects what comes after a child: the values that it is ordered by, []any{}
-// for one that is missing, and its key.
+// After sets a pagination cursor: only children that sort after it are selected.
+// Pass the last seen child's value for each sort field, or []any{} if it lacks the
+// field, followed by its key.
 func (m MapShape) After(values ...any) MapShape { return m.with(selectAfter, values) }
 
-// Offset leaves out the first n.
+// Offset skips the first n selected children. The range of n is 0 to 2^31-1.
 func (m MapShape) Offset(n int) MapShape { return m.with(selectOffset, n) }
 
-// Limit selects no more than n.
+// Limit selects at most n children. The range of n is 0 to 2^31-1, and 0 selects
+// none.
 func (m MapShape) Limit(n int) MapShape { return m.with(selectLimit, n) }
 
-// Keyed gives an object by the keys instead of an array.
+// Keyed returns the results as an object by child key instead of as an array. It is
+// valid only with [Each].
 func (m MapShape) Keyed() MapShape { return m.with(selectKeyed, true) }
 
-// Match is about the items beneath whose paths match a pattern, such as
-// "*.tags.**", instead of children.
+// Match selects from the descendants whose relative paths match pattern, instead of
+// from the direct children. In a pattern such as "*.tags.**", * matches one key and
+// ** matches zero or more keys.
 func (m MapShape) Match(pattern string) MapShape { return m.with(selectMatch, pattern) }
 
 func (m MapShape) with(clause string, given any) MapShape {
@@ -181,21 +194,24 @@ func (m MapShape) form() (any, error) {
 	return m.with(mapKey, each).clauses, nil
 }
 
-// Condition is what a map demands of a child for it to be selected. The zero
-// Condition always holds.
+// Condition is a filter for [MapShape.Where]. Create one with the methods of
+// [Operand], and combine conditions with [And], [Or] and [Not]. The zero Condition
+// is always true.
 type Condition struct{ form map[string]any }
 
-// And holds when all conditions do. It needs at least one.
+// And returns a condition that is true if all the conditions are true. At least one
+// is required.
 func And(conditions ...Condition) Condition {
 	return Condition{map[string]any{wordAnd: formsOf(conditions)}}
 }
 
-// Or holds when one of the conditions does. It needs at least one.
+// Or returns a condition that is true if any of the conditions is true. At least
+// one is required.
 func Or(conditions ...Condition) Condition {
 	return Condition{map[string]any{wordOr: formsOf(conditions)}}
 }
 
-// Not holds when c does not.
+// Not returns the negation of c.
 func Not(c Condition) Condition { return Condition{map[string]any{wordNot: c.form}} }
 
 func formsOf(conditions []Condition) []any {
@@ -206,42 +222,48 @@ func formsOf(conditions []Condition) []any {
 	return forms
 }
 
-// Operand is the value in each child that conditions compare with one that ValueOf
-// takes, by the operators of ParseQuery.
+// Operand is a field of each child, to be tested in a [Condition]. Create one with
+// [Field]. Its methods accept any value that [ValueOf] accepts.
+//
+// Ints and Floats are compared numerically. Other values are compared only with
+// values of the same kind. A missing field satisfies only [Operand.Differs] and
+// [Operand.Missing].
 type Operand struct{ text string }
 
-// Field is what stands at a path beneath the child, whose text it is given, as
-// ParsePath reads it. The empty one is the child itself, "$key" its key.
+// Field returns the operand for a path relative to each child, in the syntax of
+// [ParsePath]. The empty path is the child's own value, and "$key" is its key.
 func Field(path string) Operand { return Operand{path} }
 
-// Equals is =.
+// Equals returns the condition field = v.
 func (o Operand) Equals(v any) Condition { return o.test("=", v) }
 
-// Differs is !=, which also holds for what is missing.
+// Differs returns the condition field != v, which is also true if the field is
+// missing.
 func (o Operand) Differs(v any) Condition { return o.test("!=", v) }
 
-// Below is <.
+// Below returns the condition field < v.
 func (o Operand) Below(v any) Condition { return o.test("<", v) }
 
-// AtMost is <=.
+// AtMost returns the condition field <= v.
 func (o Operand) AtMost(v any) Condition { return o.test("<=", v) }
 
-// Above is >.
+// Above returns the condition field > v.
 func (o Operand) Above(v any) Condition { return o.test(">", v) }
 
-// AtLeast is >=.
+// AtLeast returns the condition field >= v.
 func (o Operand) AtLeast(v any) Condition { return o.test(">=", v) }
 
-// In holds for what equals one of the values.
+// In returns the condition that the field equals one of the values.
 func (o Operand) In(values ...any) Condition { return o.test("in", values) }
 
-// HasPrefix holds for strings that begin like this.
+// HasPrefix returns the condition that the field is a string that starts with
+// prefix.
 func (o Operand) HasPrefix(prefix string) Condition { return o.test("prefix", prefix) }
 
-// Exists holds for what is there.
+// Exists returns the condition that the field exists.
 func (o Operand) Exists() Condition { return o.test("exists", true) }
 
-// Missing holds for what is not there.
+// Missing returns the condition that the field does not exist.
 func (o Operand) Missing() Condition { return o.test("exists", false) }
 
 func (o Operand) test(operator string, v any) Condition {

@@ -12,59 +12,68 @@ const (
 	bodyField = "query"  // of atForm: the shape; without it, the whole value
 )
 
-// ParseQuery reads a query from JSON. The forms, each about one item that is an
-// array or an object:
+// ParseQuery parses a query from JSON. Each form applies to one array or object:
 //
 //	1 or {}              an object of the children that are leaves
-//	"$value"             all of it, as it stands there
-//	{"_": "$key"}        an array of the keys of its children
-//	{"_": "$count"}      how many children it has
-//	{"_": query}         an array of what query gives for each child
-//	{"a": query, ...}    an object of what the queries give for these children
-//	{"#": query, ...}    beside other keys, at any depth: what query gives for the root
+//	"$value"             the whole value, without following links
+//	{"_": "$key"}        an array of the children's keys
+//	{"_": "$count"}      the number of children
+//	{"_": query}         a map: an array of the result of query for each child
+//	{"a": query, ...}    an object of the results for the named children
+//	{"#": query, ...}    next to other keys, at any depth: query applied to the root
 //
-// The outermost form may also be {"_": "$at", "path": "a.b", "query": query},
-// as At gives it, and the same without "query", as Subtree gives it. Anything
-// else is an error with the position, which wraps ErrInvalid, or ErrTooLarge
-// for a key that is too long and for nesting deeper than MaxDepth.
+// The outermost form may also be {"_": "$at", "path": "a.b", "query": query}, which
+// evaluates query at a path. Without "query" it reads the whole value there.
 //
-// Beside "_" a map may say which children it is about:
+// Errors give the position and wrap [ErrInvalid], or [ErrTooLarge] for an oversized
+// key or value and for nesting deeper than [MaxDepth].
 //
-//	"where": {"age": {">=": 18}, "role": "admin"}   those for which all of this holds
-//	"order": ["team", {"desc": "age"}]              ordered by this, and then by their keys
-//	"offset": 20, "limit": 10                       without the first so many, and no more than so many
-//	"after": ["red", 41, "anna"]                    only what comes after these values of the order and this key
-//	"keyed": true                                   the result is an object, by their keys
-//	"match": "*.tags.**"                            what matches beneath, instead of children
+// # Clauses
 //
-// In where and order stand paths beneath the child, as ParsePath reads them; the
-// empty one is the child itself, and "$key" its key. A value is to be equal; an
-// object has operators: = != < <= > >= compare (numbers of both kinds with each
-// other, else only values of one kind), "in" takes an array, "prefix" the
-// beginning of a string, "exists" a bool. What is missing passes only != and
-// "exists": false. Conditions are joined by {"$and": [c, ...]}, {"$or": [c, ...]}
-// and {"$not": c}; of these the canonical form has "$and" only for what an object
-// has no place for. In an order what is missing comes first, then null, bools,
-// numbers, strings, bytes, links by their paths, and then arrays and objects,
-// which are not ordered among themselves; in "after" [] stands for what is
-// missing.
+// These clauses may appear next to "_":
 //
-// With "match" all of this is about the items beneath whose paths from there
-// match a pattern: the text of a path in which * stands for one key and ** for
-// any number of keys, also none, and "*" and "**" in quotes for themselves. Each
-// item is there once, in the order of paths, a parent before what is beneath it.
-// Its key, be it as "$key", in "after" or with "keyed", is the text of its path.
-// The pattern * is that of all children, and so says nothing. Patterns, like
-// paths, do not go through links.
+//	"where": {"age": {">=": 18}, "role": "admin"}   filter; all terms must hold
+//	"order": ["team", {"desc": "age"}]              sort by these fields, then by key
+//	"offset": 20, "limit": 10                       skip 20, return at most 10
+//	"after": ["red", 41, "anna"]                    cursor: the sort values, then the key
+//	"keyed": true                                   return an object by key
+//	"match": "*.tags.**"                            select descendants, not children
 //
-// Where a link stands, a form is asked of what it leads to, as if that stood
-// there with the key of the link. A link to a link leads on, at most MaxDepth
-// times. What leads nowhere is missing: from an object, from a map and its
-// "offset" and "limit", and for a condition and an order. Only "$count" without
-// anything beside it counts it. Paths in where and order go through links, too;
-// with a link, as in {"owner": {"_": "$ref", "path": "users.anna"}}, the link
-// itself is compared. No link is followed on the way to the path of "$at" nor to
-// that of a link, nor in a whole value, which has the links in it.
+// Fields in where and order are paths relative to the child, in the syntax of
+// [ParsePath]. The empty path is the child itself, and "$key" is its key.
+//
+// In where, a plain value tests for equality and an object lists operators. The
+// comparisons are =, !=, <, <=, > and >=. Ints and floats are compared numerically,
+// and other values only with their own kind. The operator "in" takes an array,
+// "prefix" a string and "exists" a bool. A missing field satisfies only != and
+// "exists": false. Combine conditions with {"$and": [c, ...]}, {"$or": [c, ...]}
+// and {"$not": c}. The canonical form uses "$and" only where an object would need
+// the same key twice.
+//
+// The sort order is: missing, null, bools, numbers, strings, bytes, links by path,
+// and last arrays and objects, which all compare equal. In "after", [] represents a
+// missing field.
+//
+// # Patterns
+//
+// With "match", the clauses apply to the descendants whose relative paths match the
+// pattern. A pattern is a path in which * matches one key and ** matches zero or
+// more keys; in quotes, "*" and "**" are literal keys. Each matching item appears
+// once, in path order, parents first. Its key, for "$key", "after" and "keyed", is
+// the text of its relative path. The pattern * is the same as no pattern. Patterns
+// do not follow links.
+//
+// # Links
+//
+// A form applied to a link is applied to the link's target, under the link's key.
+// Chains are followed for at most MaxDepth links. A dangling link counts as missing
+// in objects, maps, "offset", "limit", conditions and sort fields. Only "$count"
+// without clauses counts it.
+//
+// Fields in where and order follow links too. If the value to compare with is a
+// link, as in {"owner": {"_": "$ref", "path": "users.anna"}}, the link itself is
+// compared. Links are not followed along the path of "$at", along a link's own
+// target path, or inside a whole value.
 func ParseQuery(json []byte) (Query, error) {
 	v, err := queryRules.parseJSON(json, 0)
 	if err != nil {
@@ -73,9 +82,10 @@ func ParseQuery(json []byte) (Query, error) {
 	return queryOf(v)
 }
 
-// NewQuery returns the query whose form v is, as plain Go data or anything else
-// that ValueOf takes: map[string]any{"items": 1} is {"items": 1}. Errors are
-// those of ParseQuery.
+// NewQuery builds a query from Go data that mirrors the JSON form of [ParseQuery].
+// For example, map[string]any{"items": 1} is the query {"items": 1}. It accepts
+// whatever [ValueOf] accepts, plus the keys "_" and "#". Errors wrap [ErrInvalid]
+// or [ErrTooLarge].
 func NewQuery(v any) (Query, error) {
 	value, err := queryRules.valueOf(v, 0)
 	if err != nil {
@@ -197,14 +207,14 @@ func queryError(text string) error {
 	return &PathError{Op: "query", Err: fmt.Errorf("%s: %w", text, ErrInvalid)}
 }
 
-// String returns the canonical JSON of q.
+// String returns the canonical JSON form of q.
 func (q Query) String() string { return q.value().String() }
 
-// MarshalJSON returns the canonical JSON of q, which ParseQuery reads back as
-// the same query. Equal queries have the same text.
+// MarshalJSON returns the canonical JSON form of q, which [ParseQuery] reads back
+// as the same query. Equal queries have identical JSON.
 func (q Query) MarshalJSON() ([]byte, error) { return q.value().MarshalJSON() }
 
-// UnmarshalJSON sets q to what ParseQuery reads from data.
+// UnmarshalJSON sets q to the query that [ParseQuery] reads from data.
 func (q *Query) UnmarshalJSON(data []byte) (err error) {
 	*q, err = ParseQuery(data)
 	return err

@@ -7,30 +7,30 @@ import (
 	"unicode/utf8"
 )
 
-// ParseQueryText reads a query from the form in which people write it on a
-// command line:
+// ParseQueryText parses the text form of a query, which is meant for command lines:
 //
 //	users.anna                                 the whole value at a path; "." is the root
 //	users.anna {}                              its children that are leaves
-//	users.anna {name, address {city}}          some of its children
-//	users[] {name}                             {name} of each of the children of users
-//	users[] $value                             the whole values of them all
-//	users[] $key                               their keys
-//	users[age >= 18 or role = "admin"] $count  how many there are of these
+//	users.anna {name, address {city}}          named children
+//	users[] {name}                             {name} for each child of users
+//	users[] $value                             the whole value of each child
+//	users[] $key                               the children's keys
+//	users[age >= 18 or role = "admin"] $count  the number of matching children
 //	users[role = "user" order team, -age limit 10] {name, team}
-//	users[match *.tags.** limit 5] $key        the paths of some of all that match beneath
+//	users[match *.tags.** limit 5] $key        the paths of 5 matching descendants
 //
-// It has all that ParseQuery has and means the same. In EBNF, where white space
-// separates words and may stand anywhere else but in a path or pattern:
+// The text form has the same features and semantics as [ParseQuery]. Its grammar
+// follows, in EBNF. White space separates words and may appear anywhere except
+// inside a path or pattern.
 //
-//	query     = path [ fields | map ] | fields | map .       without a shape the whole value
-//	shape     = fields | map | "$value" .                    all of it
-//	fields    = "{" [ field { "," field } ] "}" .            {} are the leaves
-//	field     = ( key | "#" ) [ shape ] .                    without a shape its leaves
+//	query     = path [ fields | map ] | fields | map .       no shape: the whole value
+//	shape     = fields | map | "$value" .                    $value: the whole value
+//	fields    = "{" [ field { "," field } ] "}" .            {}: all leaf children
+//	field     = ( key | "#" ) [ shape ] .                    no shape: same as {}
 //	map       = "[" [ condition ] { clause } "]" [ "$key" | "$count" | shape ] .
 //	clause    = "match" pattern | "order" by { "," by } | "after" value
 //	          | "offset" number | "limit" number | "keyed" .
-//	by        = [ "-" ] operand .                            with - from the greatest down
+//	by        = [ "-" ] operand .                            "-": descending
 //	condition = all { "or" all } .
 //	all       = one { "and" one } .
 //	one       = "not" one | "(" [ condition ] ")" | operand test .
@@ -40,14 +40,16 @@ import (
 //	path      = "." | key { "." key } .
 //	pattern   = ( key | "*" | "**" ) { "." ( key | "*" | "**" ) } .
 //
-// Values and numbers are JSON, so strings have quotes. Keys are those of ParsePath:
-// in quotes where they would be ambiguous, and here also where they have one of
-// = < > ! in them, begin with - or $, or are as an operand one of the words and,
-// or, not, match, order, after, offset, limit and keyed. () always holds.
+// Values and numbers are JSON, so strings need double quotes. Keys follow the
+// quoting rules of [ParsePath]. A key must also be quoted if it contains =, <, > or
+// !, if it starts with - or $, or if it is an operand and one of the words and, or,
+// not, match, order, after, offset, limit and keyed. The condition () is always
+// true.
 //
-// Anything else is an error that wraps ErrInvalid, or ErrTooLarge beyond the
-// limits of ParseQuery. It names the column, in characters from 1, and what was
-// expected there; or, if only the JSON of the query would nest too deep, its byte.
+// Errors wrap [ErrInvalid], or [ErrTooLarge] beyond the limits of ParseQuery. They
+// give the column, counted in characters from 1, and what was expected. If only the
+// query's JSON form is nested too deeply, the error gives a byte offset in that
+// form.
 func ParseQueryText(text string) (Query, error) {
 	r := textReader{text: text, src: []byte(text)}
 	q := r.query()

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Text returns the canonical text of q on one line, which ParseQueryText reads
-// back as the same query. Equal queries have the same text.
+// Text returns the canonical one-line text form of q, which [ParseQueryText] reads
+// back as the same query. Equal queries have identical text.
 func (q Query) Text() string {
 	path := textSelf
 	if len(q.at) > 0 {

@@ -2,10 +2,11 @@ package tree
 
 import "slices"
 
-// Reads returns the paths at and beneath which everything stands that q looks at in
-// t: its own, those that it takes from the root with "#", and those to which links
-// lead. Who may read all of them may have the result. At most work items are looked
-// at, as EvalWithin counts them; then it is about what EvalWithin would have seen.
+// Reads returns the roots of the subtrees of t that q reads: the query's own path,
+// the paths it reads through "#", and the targets of the links it follows. A caller
+// authorized to read all of them may see the result. Evaluation stops after work
+// units, counted as in [Query.EvalWithin]; the list then covers only the links
+// followed so far.
 func (q Query) Reads(t *Tree, work int) []Path {
 	var followed []Path
 	e := evaluation{root: t.root, limited: true, left: work, followed: &followed}
@@ -13,7 +14,8 @@ func (q Query) Reads(t *Tree, work int) []Path {
 	return slices.Concat(q.named(), followed)
 }
 
-// Reads is Query.Reads for the tree that r is the result for.
+// Reads returns the roots of the subtrees that r depends on, as [Query.Reads] does
+// for the tree of r.
 func (r *Result) Reads() []Path {
 	if r.afresh == nil {
 		return r.query.named()

@@ -2,15 +2,15 @@ package tree
 
 import "slices"
 
-// Restore makes all items equal to those of t, as Replace does it for a value:
-// what is equal already is not touched, and keeps its metadata. It is a change
-// of its own. Its revision, which is returned, is greater than every one before
-// it and also than that of t, so that whoever remembers one from either tree
-// does not take what stands here for what stood there. Where all is equal there
-// is no change, and the revision is that of the draft.
+// Restore makes the draft's content equal to that of t and returns the resulting
+// revision. Pending operations are committed first. Items that are already equal
+// keep their metadata.
 //
-// A journal does not have it: who wants to know what it has changed compares
-// trees.
+// The restore is one change. Its revision is greater than those of both the draft
+// and t, so a revision remembered from either cannot be confused with the new
+// state. If the contents are already equal, the draft's revision does not change.
+//
+// The change is not recorded in the journal. Use [Diff] to find what it changed.
 func (e *Edit) Restore(t *Tree) uint64 {
 	before, _ := e.Commit()
 	revision := max(before, t.revision) + 1

@@ -2,10 +2,18 @@ package tree
 
 import "slices"
 
-// Result is what a query gives for one tree, kept in a way that the result for a
-// tree that follows takes time for what has changed between them, and not for the
-// size of the result. It is immutable and may be used by any number of
-// goroutines.
+// Result is the result of a query for one tree, in a form that can be updated
+// incrementally: [Result.Next] takes time proportional to the changes between two
+// trees, not to the size of the result. A Result is immutable and safe for
+// concurrent use.
+//
+//	r := query.Result(old)
+//	next := r.Next(old, new)
+//	for _, delta := range next.Deltas(r) { ... }
+//
+// A query is not incremental if it follows links, uses "#", or nests one ** pattern
+// inside another. Such a query is re-evaluated in full and is limited by
+// [MaxAfreshWork].
 type Result struct {
 	query Query
 	root  *part
@@ -15,9 +23,9 @@ type Result struct {
 	afresh *afresh
 }
 
-// MaxAfreshWork bounds, in items that are looked at as Query.EvalWithin counts them,
-// a result that is evaluated anew each time. Such a query may look at far more than a
-// tree has.
+// MaxAfreshWork is the work limit, in the units of [Query.EvalWithin], for a
+// [Result] that must be re-evaluated from scratch after each change. Such a query
+// can visit far more items than the tree contains. See [Result.Err].
 const MaxAfreshWork = 1 << 20
 
 // afresh is a result without parts.
@@ -39,9 +47,10 @@ func newAfresh(q Query, root *record) *afresh {
 	return &r
 }
 
-// Result returns what q gives for t. It takes the time of a condition, an order and
-// a pattern, which are evaluated at once, while the value is evaluated when it is
-// asked for. See Err for the queries of which all is evaluated at once.
+// Result evaluates q against t and returns a result that can be updated
+// incrementally. Conditions, sorting and patterns are evaluated immediately, and
+// the value is built on the first call to [Result.Value]. A query that is not
+// incremental is evaluated in full; check [Result.Err].
 func (q Query) Result(t *Tree) *Result {
 	at := t.root.descend(q.at)
 	if q.shape.anchored() || q.shape.overlaps(false) || q.shape.linked(at) {
@@ -50,11 +59,11 @@ func (q Query) Result(t *Tree) *Result {
 	return &Result{query: q, root: newPart(q.shape, at)}
 }
 
-// Next returns the result of the same query for new, where r is that for old. It
-// looks at what differs between the two trees where the query can see it. It
-// returns r itself when nothing does; else Equal tells whether the result has
-// changed. What Err speaks of is evaluated anew when anything differs that it
-// depends on.
+// Next returns the result of the same query for the tree new. The receiver must be
+// the result for old. Next visits only the differences that the query can see, and
+// returns r itself if there are none. Otherwise the value may still be the same;
+// use [Result.Equal] to check. A query that is not incremental is re-evaluated in
+// full if anything it depends on has changed.
 func (r *Result) Next(old, new *Tree) *Result {
 	a, b := old.root.descend(r.query.at), new.root.descend(r.query.at)
 	switch {
@@ -80,13 +89,13 @@ func (r *Result) untouched(old, new *Tree) bool {
 	return true
 }
 
-// Exists reports whether something stands at the path of the query.
+// Exists reports whether the query has a value, as the second result of
+// [Result.Value] does, without building the value.
 func (r *Result) Exists() bool { return r.root != nil || r.afresh != nil && r.afresh.exists }
 
-// Err returns nil, or an error that wraps ErrTooLarge when the query goes through
-// links, has "#", or has ** in the "match" of a map inside another such map, and
-// looks at more than MaxAfreshWork items: then there is no value. A later result may
-// have one again.
+// Err returns an error that wraps [ErrTooLarge] if the query is not incremental
+// (see [Result]) and exceeded [MaxAfreshWork], and nil otherwise. After an error
+// the result has no value, but the result for a later tree may have one again.
 func (r *Result) Err() error {
 	if r.afresh == nil {
 		return nil
@@ -94,15 +103,14 @@ func (r *Result) Err() error {
 	return r.afresh.err
 }
 
-// Follows reports whether the query went through links: then the result depends on
-// items that the query does not name.
+// Follows reports whether the query followed links, in which case the result
+// depends on items that the query does not name.
 func (r *Result) Follows() bool { return r.afresh != nil && len(r.afresh.followed) > 0 }
 
-// Value returns the result; it is false when nothing stands at the path of the
-// query. It is what Query.Eval gives for the tree. It is made at the first call,
-// out of the value of the result before as far as that was made: that takes time
-// for the parts that have changed, and a copy of the arrays and objects that have
-// them.
+// Value returns what [Query.Eval] returns for the result's tree, or false if
+// [Result.Err] is not nil. The first call builds the value, reusing the previous
+// result's value if that was built. The cost is then that of the changed parts plus
+// a shallow copy of the arrays and objects that contain them.
 func (r *Result) Value() (Value, bool) {
 	switch {
 	case r.afresh != nil:
@@ -113,9 +121,9 @@ func (r *Result) Value() (Value, bool) {
 	return r.root.valueOf(r.query.shape), true
 }
 
-// Equal reports whether both are the same result: the same value, or none in both,
-// or an error in both. They must be results of one query; where they have parts in
-// common it does not look inside.
+// Equal reports whether r and other have equal values, both have no value, or both
+// have an error. They must be results of the same query. Parts that they share are
+// not compared.
 func (r *Result) Equal(other *Result) bool {
 	if r == other {
 		return true

@@ -2,29 +2,36 @@ package tree
 
 import "slices"
 
-// Delta is one part of a result that differs from that of an earlier result.
+// Delta is one difference between two results of a query. See [Result.Deltas].
 type Delta struct {
-	// Path is where in the tree the item stands that the part is read from. It
-	// belongs to the receiver.
+	// Path is the absolute path of the item that this part of the result was read from.
+	// The caller may keep and modify it.
 	Path Path
 
-	// Old is the part in the earlier result, if it was in it.
+	// Old is the part's value in the earlier result, if Was is true.
 	Old Value
+	// Was reports whether the part was in the earlier result.
 	Was bool
 
-	// New is the part in the later result, if it is in it. Where both are and
-	// are equal, the part has another place among those that are ordered.
+	// New is the part's value in the later result, if Is is true. If Old and New are
+	// both present and equal, the part moved within a sorted list.
 	New Value
-	Is  bool
+	// Is reports whether the part is in the later result.
+	Is bool
 }
 
-// Deltas returns in what r differs from an earlier result of the same query: each
-// child of a map as a whole; in a whole value each item that has come, gone, or is
-// another leaf; each leaf of "1"; each count. They are sorted by path, no two have
-// the same one, and none is beneath another, but for what matches a pattern. It takes
-// time for what differs. Of what Err speaks of all is one Delta, and there is none
-// where both have no value. Where since is nil all that is in r has come, child by
-// child.
+// Deltas returns the differences between r and since, an earlier result of the same
+// query, in time proportional to those differences. There is one Delta for each
+// changed child of a map, each changed leaf selected by 1 or {}, and each changed
+// count. Within a whole value there is one for each added or removed subtree and
+// each changed leaf.
+//
+// Deltas are sorted by path and have distinct paths. No path is below another,
+// unless the query uses a pattern. If since is nil, everything in r is reported as
+// added, child by child.
+//
+// A query that is not incremental (see [Result]) has at most one Delta, for the
+// whole value, and none if neither result has a value.
 func (r *Result) Deltas(since *Result) []Delta {
 	d := deltaList{all: since == nil}
 	if since == nil {

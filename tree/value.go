@@ -8,34 +8,32 @@ import (
 	"unsafe"
 )
 
-// MaxValueBytes bounds one leaf: a string or bytes. A leaf is copied whole into
-// the log, over the network and into every snapshot, and is replaced whole by
-// the smallest change to it; 1 MiB leaves room for a certificate chain or a
-// policy file, and larger content belongs in a store for blobs with its name
-// kept here.
+// MaxValueBytes is the maximum length in bytes of one String or Bytes value. A leaf
+// is copied in full into the log, across the network and into every snapshot, and
+// any change rewrites all of it. Keep larger content in a blob store and its name
+// in the tree.
 const MaxValueBytes = 1 << 20
 
-// Kind is the kind of a Value or of an item.
+// Kind is the type of a [Value] or an [Item].
 type Kind uint8
 
-// The kinds. Null is the zero Kind. Array and Object have children, the others
-// are leaves.
+// The kinds of values. Array and Object have children; the others are leaves.
 const (
-	Null   Kind = iota
-	Bool        // true or false
-	Int         // an exact 64-bit integer
-	Float       // a finite 64-bit floating-point number, never equal to an Int
-	String      // UTF-8 text
-	Bytes       // arbitrary bytes
-	Link        // the path of an item, which queries read in its place
-	Array       // values by position
-	Object      // values by key
+	Null   Kind = iota // JSON null; the zero Kind
+	Bool               // true or false
+	Int                // an exact 64-bit integer
+	Float              // a finite 64-bit floating-point number, never equal to an Int
+	String             // UTF-8 text
+	Bytes              // arbitrary bytes
+	Link               // a reference to another path, which queries follow
+	Array              // values by position
+	Object             // values by key
 )
 
 // kindNames is indexed by Kind.
 var kindNames = [...]string{"null", "bool", "int", "float", "string", "bytes", "link", "array", "object"}
 
-// String returns the name of the kind in lower case.
+// String returns the kind's name in lower case, or "unknown".
 func (k Kind) String() string {
 	if int(k) < len(kindNames) {
 		return kindNames[k]
@@ -43,12 +41,13 @@ func (k Kind) String() string {
 	return "unknown"
 }
 
-// Value is an immutable JSON value, bytes or a link: what is written to the tree
-// and what queries give. The zero Value is null. Values share memory freely, may be
-// used by any number of goroutines, and are compared with Equal, not ==.
+// Value is an immutable JSON value, byte string or link. Values are written to
+// trees and returned by queries. The zero Value is null. Values may share memory
+// and are safe for concurrent use. Compare them with [Value.Equal]; == does not
+// compile.
 //
-// The accessors of a kind (Bool, Int, Str, ...) return the zero value of their
-// type when v is of another kind.
+// Accessors such as Bool, Int and Str return their zero value if v has another
+// kind.
 type Value struct {
 	_   [0]func() // forbids ==, which would compare pointers
 	num uint64    // Bool: 0 or 1; Int, Float: the bits; Link: the number of keys; otherwise the length
@@ -76,7 +75,7 @@ type member struct {
 // NullValue returns null, the zero Value.
 func NullValue() Value { return Value{} }
 
-// BoolValue returns b as a Value.
+// BoolValue returns a Bool value.
 func BoolValue(b bool) Value {
 	v := Value{ref: Bool}
 	if b {
@@ -85,30 +84,33 @@ func BoolValue(b bool) Value {
 	return v
 }
 
-// IntValue returns i as a Value.
+// IntValue returns an Int value.
 func IntValue(i int64) Value { return Value{num: uint64(i), ref: Int} }
 
-// FloatValue returns f as a Value. NaN and the infinities are refused by
-// Validate, and so by the tree.
+// FloatValue returns a Float value. NaN and the infinities are rejected later, by
+// [Value.Validate] or when the value is written.
 func FloatValue(f float64) Value { return Value{num: math.Float64bits(f), ref: Float} }
 
-// StringValue returns s as a Value. Text that is not UTF-8 is refused by
-// Validate, and so by the tree.
+// StringValue returns a String value that shares memory with s, so a substring
+// keeps its whole original string alive. Invalid UTF-8 and strings over
+// [MaxValueBytes] are rejected later, by [Value.Validate] or when the value is
+// written.
 func StringValue(s string) Value {
 	return Value{num: uint64(len(s)), ref: stringData(unsafe.StringData(s))}
 }
 
-// BytesValue returns a copy of b as a Value. Nil and empty are the same.
+// BytesValue returns a Bytes value that holds a copy of b. Nil and empty slices
+// produce the same value.
 func BytesValue(b []byte) Value {
 	s := string(b)
 	return Value{num: uint64(len(s)), ref: bytesData(unsafe.StringData(s))}
 }
 
-// ArrayValue returns an array of a copy of elements.
+// ArrayValue returns an Array that holds a copy of elements.
 func ArrayValue(elements ...Value) Value { return arrayOf(slices.Clone(elements)) }
 
-// ObjectValue returns an object with a copy of members. Keys that no item can
-// have are refused by Validate, and so by the tree.
+// ObjectValue returns an Object that holds a copy of members. Invalid keys are
+// rejected later, by [Value.Validate] or when the value is written.
 func ObjectValue(members map[string]Value) Value {
 	list := make([]member, 0, len(members))
 	for key, value := range members {
@@ -158,10 +160,10 @@ func (v Value) Kind() Kind {
 // isLeaf reports whether v is neither an array nor an object.
 func (v Value) isLeaf() bool { return v.Kind() < Array }
 
-// Bool returns the content of a Bool.
+// Bool returns the content of a Bool, or false for other kinds.
 func (v Value) Bool() bool { return v.Kind() == Bool && v.num == 1 }
 
-// Int returns the content of an Int.
+// Int returns the content of an Int, or 0 for other kinds, including Float.
 func (v Value) Int() int64 {
 	if v.Kind() != Int {
 		return 0
@@ -169,7 +171,7 @@ func (v Value) Int() int64 {
 	return int64(v.num)
 }
 
-// Float returns the content of a Float.
+// Float returns the content of a Float, or 0 for other kinds, including Int.
 func (v Value) Float() float64 {
 	if v.Kind() != Float {
 		return 0
@@ -177,8 +179,8 @@ func (v Value) Float() float64 {
 	return math.Float64frombits(v.num)
 }
 
-// Str returns the content of a String. It is not named String because that
-// method prints a Value of any kind.
+// Str returns the content of a String, or "" for other kinds. To format a value of
+// any kind, use [Value.String].
 func (v Value) Str() string {
 	data, _ := v.ref.(stringData)
 	if data == nil {
@@ -187,10 +189,12 @@ func (v Value) Str() string {
 	return unsafe.String(data, v.num)
 }
 
-// Bytes returns a copy of the content of a Bytes value.
+// Bytes returns a copy of the content of a Bytes value, or an empty slice for other
+// kinds.
 func (v Value) Bytes() []byte { return []byte(v.rawBytes()) }
 
-// Reader reads the content of a Bytes value, without a copy of it.
+// Reader returns a reader over the content of a Bytes value without copying it. For
+// other kinds the reader is empty.
 func (v Value) Reader() *strings.Reader { return strings.NewReader(v.rawBytes()) }
 
 // rawBytes is the content of a Bytes value, not copied.
@@ -220,8 +224,9 @@ func (v Value) members() []member {
 	return unsafe.Slice(data, v.num)
 }
 
-// Len returns the number of elements of an array, of members of an object, of
-// bytes of a string or of bytes, and 0 for other kinds.
+// Len returns the number of elements of an Array, the number of members of an
+// Object, or the length in bytes of a String or Bytes value. It returns 0 for other
+// kinds.
 func (v Value) Len() int {
 	switch v.Kind() {
 	case String, Bytes, Array, Object:
@@ -231,12 +236,12 @@ func (v Value) Len() int {
 	}
 }
 
-// Elements returns an iterator over the elements of an array with their
-// positions.
+// Elements returns an iterator over the indexes and elements of an Array. For other
+// kinds it yields nothing.
 func (v Value) Elements() iter.Seq2[int, Value] { return slices.All(v.elements()) }
 
-// Members returns an iterator over the members of an object in the order of
-// CompareKeys.
+// Members returns an iterator over the keys and values of an Object, in
+// [CompareKeys] order. For other kinds it yields nothing.
 func (v Value) Members() iter.Seq2[string, Value] {
 	return func(yield func(string, Value) bool) {
 		for _, m := range v.members() {
@@ -247,9 +252,8 @@ func (v Value) Members() iter.Seq2[string, Value] {
 	}
 }
 
-// Get returns the member of an object with that key, or the element of an array
-// whose index key is in decimal form, as the tree would have it. It is false
-// when there is none.
+// Get returns the member of an Object with the given key, or the element of an
+// Array whose decimal index is key, and reports whether it exists.
 func (v Value) Get(key string) (Value, bool) {
 	switch v.Kind() {
 	case Object:
@@ -272,9 +276,9 @@ func shared[E any](a, b []E) bool {
 	return len(a) == len(b) && len(a) > 0 && &a[0] == &b[0]
 }
 
-// Equal reports whether v and other are of the same kind and content. An Int
-// never equals a Float, and a Float of minus zero does not equal one of zero:
-// whatever encodes differently is different.
+// Equal reports whether v and other have the same kind and content, which is the
+// case exactly when they have the same binary encoding. An Int never equals a
+// Float, and -0.0 does not equal 0.0.
 func (v Value) Equal(other Value) bool {
 	kind := v.Kind()
 	if kind != other.Kind() || v.num != other.num {

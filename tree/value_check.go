@@ -7,18 +7,19 @@ import (
 	"unicode/utf8"
 )
 
-// Validate returns nil when v can stand in a tree, else a PathError with the
-// position within v. It wraps ErrTooLarge for a leaf or a key that is too long
-// and for nesting deeper than MaxDepth, and ErrInvalid for a reserved key, text
-// that is not UTF-8 and a number that is not finite; for the path of a link as
-// Path.Validate does. The decoders of this
-// package only give values that are valid; what a query gives may not be, since
-// its "#" key is reserved.
+// Validate checks that v can be stored in a tree. The error is a [*PathError] with
+// the position within v. It wraps [ErrTooLarge] for an oversized key or leaf or
+// nesting deeper than [MaxDepth], and [ErrInvalid] for a reserved key, invalid
+// UTF-8 or a number that is not finite. Link targets are checked with
+// [Path.Validate].
+//
+// This package's decoders return only valid values. A query result may be invalid,
+// for example because it contains the reserved key "#".
 func (v Value) Validate() error { return strictRules.validate(v, MaxDepth) }
 
-// ValidateAt is Validate for a value that is to stand at p: its depth counts
-// from there. It does not look at the keys of p, which Path.Validate does, nor
-// does it refuse a leaf at the root, which depends on the operation.
+// ValidateAt is like [Value.Validate], but counts the length of p towards the depth
+// limit. It does not validate the keys of p (see [Path.Validate]) and does not
+// reject a leaf at the root.
 func (v Value) ValidateAt(p Path) error { return strictRules.validate(v, MaxDepth-len(p)) }
 
 // validate is Validate for a value that may have room levels of children.

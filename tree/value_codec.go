@@ -21,11 +21,11 @@ const (
 	tagLink   = 9 // count, keys: a path in the form of AppendPath
 )
 
-// AppendValue appends the binary form of v to dst and returns the longer slice.
-// The form delimits itself and is canonical: equal values have the same form.
-// It has no version; what contains it has. A kind that came later has a tag of
-// its own, which a reader that does not know it refuses. v is written as it is: the form of a
-// value that Validate refuses is refused by ConsumeValue.
+// AppendValue appends the binary encoding of v to dst and returns the extended
+// slice. The encoding is self-delimiting and canonical: equal values have identical
+// bytes. It has no version of its own; a new kind gets a new tag, which older
+// decoders reject. AppendValue does not validate v; [ConsumeValue] rejects the
+// encoding of an invalid value.
 func AppendValue(dst []byte, v Value) []byte {
 	switch v.Kind() {
 	case Bool:
@@ -57,11 +57,10 @@ func AppendValue(dst []byte, v Value) []byte {
 	}
 }
 
-// ConsumeValue reads what AppendValue wrote from the start of src and returns
-// what follows it. It gives only values that Validate accepts, and nothing that
-// AppendValue would have written differently. The memory it takes is bounded by
-// a small multiple of len(src). The error wraps ErrCorrupt. The value shares no
-// memory with src; rest does.
+// ConsumeValue decodes a value written by [AppendValue] from the start of src and
+// returns it with the remaining bytes. It accepts only canonical encodings of valid
+// values, and allocates in proportion to len(src). The error wraps [ErrCorrupt].
+// The value shares no memory with src, but rest does.
 func ConsumeValue(src []byte) (v Value, rest []byte, err error) {
 	s := scanner{src: src}
 	v = s.value(0)

@@ -8,18 +8,19 @@ import (
 	"reflect"
 )
 
-// ValueOf returns v as a Value. Go's basic types, their maps and slices
-// (map[string]any, []any), []byte, json.Number, Path and Value are taken as they
-// are and keep their kind, a Path being a Link; anything else goes through
-// encoding/json, so that structs are read by their tags, nested []byte becomes a
-// string in base64, a nested Path an array of its keys, and a float field with
-// an integral value an Int. The result shares
-// strings with v but nothing that can change.
+// ValueOf converts a Go value to a Value.
 //
-// Refused with an error that wraps ErrInvalid: what JSON cannot express, such
-// as NaN, a channel or a cycle; an unsigned integer beyond the range of int64;
-// a string that is not UTF-8; a reserved key. ErrTooLarge is wrapped as by
-// Value.Validate.
+// These types are converted directly and keep their kind: nil, bool, string, the
+// built-in integer and float types, []byte, json.Number, [Path] (as a Link), Value,
+// []any and map[string]any. Any other type goes through encoding/json, so struct
+// tags apply. Inside such a type, a []byte becomes a base64 string, a Path becomes
+// an array of keys, and a float with a whole-number value becomes an Int. The
+// result may share strings with v, but nothing mutable.
+//
+// The error wraps [ErrInvalid] for what JSON cannot represent (such as NaN or a
+// channel), an unsigned integer above the int64 range, invalid UTF-8 in a directly
+// converted string, or a reserved key. It wraps [ErrTooLarge] if a limit of
+// [Value.Validate] is exceeded. A cyclic value fails with one of the two.
 func ValueOf(v any) (Value, error) { return strictRules.valueOf(v, 0) }
 
 // rules say how outside forms become values.
@@ -148,12 +149,14 @@ func (r rules) object(members []member) (Value, error) {
 	return objectOf(members), nil
 }
 
-// Decode writes v into dst, a non-nil pointer, as encoding/json would: structs
-// by their tags. Bytes are written as encoding/json has them, so they fit a
-// []byte, and a Link as the text of its path, so that it fits a string and a
-// Path. A *Value receives v itself and a *any what Any returns; numbers in
-// nested fields of type any become json.Number, so that none loses digits. The
-// error is that of encoding/json.
+// Decode stores v in dst, which must be a non-nil pointer, by the rules of
+// encoding/json. A Bytes value decodes into a []byte, and a Link into a string or a
+// [Path]. Numbers in nested fields of type any become json.Number, so they lose no
+// digits. In a nested field of type Value, Bytes and Link values become strings.
+//
+// If dst is a *Value it receives v itself, and if it is a *any it receives the
+// result of [Value.Any]. Otherwise the error wraps that of encoding/json, or
+// [ErrInvalid] if v contains NaN or an infinity.
 func (v Value) Decode(dst any) error {
 	switch dst := dst.(type) {
 	case *Value:
@@ -176,8 +179,9 @@ func (v Value) Decode(dst any) error {
 	return nil
 }
 
-// Any returns v as plain Go data, which the caller owns: nil, bool, int64,
-// float64, string, []byte, Path, []any or map[string]any. ValueOf turns it back.
+// Any returns v as plain Go data that the caller may modify: nil, bool, int64,
+// float64, string, []byte, [Path], []any or map[string]any. [ValueOf] converts it
+// back.
 func (v Value) Any() any {
 	switch v.Kind() {
 	case Bool:
