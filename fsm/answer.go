@@ -8,46 +8,58 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Code is the outcome of a command. Its value is kept in snapshots and sent
-// between instances: a number is never given a second meaning.
+// Code is the outcome of a command. Codes are stored in snapshots and sent between
+// nodes, so a number is never reused.
 type Code uint8
 
-// The outcomes. Every code but CodeOK says that the command changed nothing.
+// Command outcomes. Every code except CodeOK means that this attempt changed
+// nothing in the tree.
 const (
+	// CodeOK means that the command succeeded.
 	CodeOK Code = 0
-	// CodeNotFound: an item that must be there is missing.
+	// CodeNotFound means that a required item, session lease or staged backup does not
+	// exist.
 	CodeNotFound Code = 1
-	// CodeExists: an item that must be missing is there.
+	// CodeExists means that an item exists that must not.
 	CodeExists Code = 2
-	// CodeConflict: what a condition is about has changed, or is another value.
+	// CodeConflict means that a condition failed because the item or query result has
+	// changed or has a different value.
 	CodeConflict Code = 3
-	// CodeInvalid: the command can never be applied.
+	// CodeInvalid means that the command is malformed or is not allowed at the
+	// cluster's feature level.
 	CodeInvalid Code = 4
-	// CodeTooLarge: a limit is exceeded. The result tells which if it is a setting.
+	// CodeTooLarge means that a limit was exceeded. If the limit is one of the
+	// cluster's [Settings], [Answer].Results identifies it.
 	CodeTooLarge Code = 5
-	// CodeUnknownSession: the session was never opened, or has been evicted.
+	// CodeUnknownSession means that the session was never opened, has expired or was
+	// evicted. An earlier attempt may have been applied.
 	CodeUnknownSession Code = 6
-	// CodeAnswered: the sequence is below the session's floor: the command
-	// was answered before, or has been given up. This attempt did nothing.
+	// CodeAnswered means that the sequence number is below the session's floor, so its
+	// result is no longer stored. An earlier attempt may have been applied.
 	CodeAnswered Code = 7
-	// CodeWrongKind: an operation met an item of a kind that it is not for.
+	// CodeWrongKind means that the operation does not apply to the kind of item at its
+	// path.
 	CodeWrongKind Code = 8
-	// CodeGivenUp: the command was resolved before it came (KindResolve), and
-	// is never applied.
+	// CodeGivenUp means that a [KindResolve] command cancelled the command before it
+	// arrived. It will never be applied.
 	CodeGivenUp Code = 9
-	// CodeQuota: a quota would be exceeded. The result tells which: see QuotaError.
+	// CodeQuota means that the write would exceed a quota. [Answer].Results has the
+	// details; see [QuotaError].
 	CodeQuota Code = 10
 )
 
-// Errors that a command's outcome can match, beside those of package tree.
+// Errors for command outcomes, in addition to those of package tree.
 var (
-	// ErrConflict: a condition of the command did not hold when it was applied.
+	// ErrConflict means that a condition was false when the command was applied.
 	ErrConflict = errors.New("conflict: the state has changed")
-	// ErrUnknownSession: see CodeUnknownSession.
+	// ErrUnknownSession means that the session was never opened, has expired or was
+	// evicted. This attempt did nothing, but an earlier one may have been applied.
 	ErrUnknownSession = errors.New("unknown session")
-	// ErrAnswered: see CodeAnswered.
+	// ErrAnswered means that the command's result is no longer stored. This attempt did
+	// nothing, but an earlier one may have been applied.
 	ErrAnswered = errors.New("sequence already answered")
-	// ErrGivenUp: see CodeGivenUp.
+	// ErrGivenUp means that the command was cancelled before it arrived and will never
+	// be applied.
 	ErrGivenUp = errors.New("given up: the write was not applied, and never will be")
 )
 
@@ -65,7 +77,8 @@ var sentinels = map[Code]error{
 	CodeQuota:          ErrQuota,
 }
 
-// Err returns the sentinel error of the code, nil for CodeOK.
+// Err returns the sentinel error for c, or nil for CodeOK. For an unknown code the
+// error wraps [tree.ErrVersion].
 func (c Code) Err() error {
 	if c == CodeOK {
 		return nil
@@ -93,25 +106,29 @@ func codeOf(err error) Code {
 	return CodeInvalid
 }
 
-// Answer is the outcome of one command: small, because a session keeps it
-// until its instance says that it has arrived.
+// Answer is the result of one command. The session stores it until the client
+// acknowledges it by advancing [Header].Floor. [Answer.Explain] converts it to an
+// error.
 type Answer struct {
+	// Code is the outcome.
 	Code Code
-	// Revision is the tree's revision after the command: the command's own if
-	// it changed the tree.
+	// Revision is the tree's revision after the command. If the command changed the
+	// tree, this is the revision of that change.
 	Revision uint64
-	// At counts from 1 which condition or operation was refused: conditions
-	// first, then operations of the branch that was taken. 0 says that none in
-	// particular was.
+	// At is the 1-based position of the condition or operation that failed, counting
+	// the conditions first and then the operations of the branch taken. It is 0 if no
+	// single one failed.
 	At uint32
-	// Detail is the number of an opened session, or, when a condition did not
-	// hold, the newest revision at its path; else 0.
+	// Detail is the new session's ID for [KindOpenSession], or the newest revision at
+	// the path of a failed condition. Otherwise it is 0.
 	Detail uint64
-	// Else says that a condition (At, unless an operation was refused) did not
-	// hold, and Transaction.Else was the branch that was taken.
+	// Else reports that a condition failed and the [Transaction].Else branch was taken.
+	// At identifies that condition, unless the else branch failed too.
 	Else bool
-	// Results holds what the operations of that branch gave, by their places:
-	// see compute. Null stands for none, also at the end, where it is left out.
+	// Results holds the result of each operation in the branch taken, by position: the
+	// new number for OpAdd, OpMin and OpMax, the index for OpAppend, the key for
+	// OpCreate, and null otherwise. Trailing nulls are omitted. If a quota or setting
+	// rejected the command, Results holds one object that describes the limit.
 	Results []tree.Value
 }
 
@@ -142,7 +159,8 @@ func appendAnswer(dst []byte, a Answer) []byte {
 	return dst
 }
 
-// AppendAnswers appends a count and the answers to dst.
+// AppendAnswers appends the encoded list of answers to dst and returns the extended
+// slice.
 func AppendAnswers(dst []byte, answers []Answer) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(answers)))
 	for _, answer := range answers {
@@ -151,8 +169,8 @@ func AppendAnswers(dst []byte, answers []Answer) []byte {
 	return dst
 }
 
-// DecodeAnswers is the inverse of AppendAnswers. It never panics; an error
-// wraps tree.ErrCorrupt.
+// DecodeAnswers decodes a list written by [AppendAnswers]. Malformed input returns
+// an error that wraps [tree.ErrCorrupt] and never causes a panic.
 func DecodeAnswers(data []byte) ([]Answer, error) {
 	d := decoder{rest: data}
 	answers := decodeList(&d, unlimited, decodeAnswer)

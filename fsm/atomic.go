@@ -13,8 +13,8 @@ import (
 // are applied. Two instances that add to one number at once never lose an
 // addition, without a condition and without a retry.
 
-// ErrWrongKind: an operation met an item of a kind that it is not for, such as
-// an addition to a string.
+// ErrWrongKind means that an operation does not apply to the kind of item at its
+// path, such as adding a number to a string.
 var ErrWrongKind = errors.New("wrong kind of item for this operation")
 
 func errKind(o Operation, item tree.Item) error {

@@ -32,20 +32,22 @@ const (
 	backupVersion = 1
 )
 
-// Backup is the content of a backup.
+// Backup is a portable copy of the state: the items, their lifetimes and the
+// quotas. It contains no sessions, membership or other Raft state.
 type Backup struct {
-	// Cluster is the name of the cluster that it is from.
+	// Cluster is the name of the source cluster.
 	Cluster string
-	// Taken is when, in milliseconds since 1970.
+	// Taken is the time of the backup in milliseconds since the Unix epoch.
 	Taken uint64
-	// Tree has the items, with their metadata and revision.
+	// Tree holds the items with their metadata and revision. It must not be nil.
 	Tree *tree.Tree
-	// Lives are made on the tree when it is restored: see State.Lasting.
+	// Lives holds the operations that recreate item lifetimes and quotas after the tree
+	// is restored. See [State.Lasting].
 	Lives []Operation
 }
 
-// Encode writes the backup, in a form that DecodeBackup reads. The error is that
-// of w.
+// Encode writes b to w in the format that [DecodeBackup] reads. It fails only if w
+// fails.
 func (b Backup) Encode(w io.Writer) error {
 	about := binary.AppendUvarint(nil, b.Taken)
 	about = binary.AppendUvarint(about, uint64(len(b.Cluster)))
@@ -61,8 +63,9 @@ func (b Backup) Encode(w io.Writer) error {
 	return err
 }
 
-// DecodeBackup reads a backup to its end and verifies all of it. An error wraps
-// tree.ErrCorrupt or tree.ErrVersion, or is that of source. It never panics.
+// DecodeBackup reads source to its end and verifies the whole backup. The error
+// wraps [tree.ErrCorrupt], [tree.ErrVersion] or an error from source. Malformed
+// input never causes a panic.
 func DecodeBackup(source io.Reader) (Backup, error) {
 	b, err := readBackup(source)
 	if err != nil {

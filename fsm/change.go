@@ -8,20 +8,21 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Change is one change of the tree, as the machine has made it.
+// Change describes one revision of the tree.
 type Change struct {
-	// Revision is that of the tree after it.
+	// Revision is the tree's revision after the change.
 	Revision uint64
-	// Reasons say what made it.
+	// Reasons is the set of causes of the change.
 	Reasons Reasons
-	// Writes are the operations that have changed something, in their order.
+	// Writes lists the operations that modified the tree, in order.
 	Writes []tree.Write
-	// Expelled are the items that were removed by no operation on them.
+	// Expelled lists the items that were removed automatically, because a lease expired
+	// or an owner went away.
 	Expelled []Expelled
 }
 
-// Bytes returns about how much memory the change holds, together with a tree from
-// before it.
+// Bytes estimates the memory retained by keeping c together with a tree from before
+// it.
 func (c Change) Bytes() int {
 	bytes := len(c.Expelled) * expelledBytes
 	for _, write := range c.Writes {
@@ -34,19 +35,20 @@ func (c Change) Bytes() int {
 // write are counted for.
 const expelledBytes = 128
 
-// Reason says why something has changed, or why an item was removed.
+// Reason is the cause of a change or of an item's automatic removal.
 type Reason uint8
 
 const (
-	// ReasonLease: the lease of an item was over.
+	// ReasonLease means that an item's lease expired.
 	ReasonLease Reason = 1
-	// ReasonSession: the session that kept an item has ended.
+	// ReasonSession means that the session that owned an ephemeral item expired or
+	// left.
 	ReasonSession Reason = 2
-	// ReasonKeeper: the item that kept an item was removed.
+	// ReasonKeeper means that an item's owner (see [OpKeepWhile]) was removed.
 	ReasonKeeper Reason = 3
-	// ReasonWrite: a command with one operation.
+	// ReasonWrite means a command with one operation.
 	ReasonWrite Reason = 4
-	// ReasonTransaction: a command with several operations.
+	// ReasonTransaction means a command with several operations.
 	ReasonTransaction Reason = 5
 )
 
@@ -55,7 +57,7 @@ var reasons = [...]string{
 	ReasonLease: "lease", ReasonSession: "session", ReasonKeeper: "keeper", ReasonWrite: "write", ReasonTransaction: "transaction",
 }
 
-// String returns the reason's name, as in "lease".
+// String returns the reason's name, such as "lease".
 func (r Reason) String() string {
 	if r == 0 || int(r) >= len(reasons) {
 		return fmt.Sprintf("reason(%d)", uint8(r))
@@ -63,16 +65,16 @@ func (r Reason) String() string {
 	return reasons[r]
 }
 
-// Reasons are any number of reasons. The zero value is none.
+// Reasons is a set of [Reason] values. The zero value is the empty set.
 type Reasons uint8
 
-// With returns the reasons with one more.
+// With returns the set r with more added.
 func (r Reasons) With(more Reason) Reasons { return r | 1<<more }
 
-// Has reports whether a reason is one of them.
+// Has reports whether reason is in the set.
 func (r Reasons) Has(reason Reason) bool { return r&(1<<reason) != 0 }
 
-// List returns the names of the reasons.
+// List returns the names of the reasons in the set, in numeric order.
 func (r Reasons) List() []string {
 	var names []string
 	for reason := ReasonLease; reason <= ReasonTransaction; reason++ {
@@ -83,7 +85,7 @@ func (r Reasons) List() []string {
 	return names
 }
 
-// String returns the names of the reasons, as in "lease, keeper".
+// String returns the names separated by commas, such as "lease, keeper".
 func (r Reasons) String() string { return strings.Join(r.List(), ", ") }
 
 // reasonOf returns why a command with so many operations changes something.
@@ -113,8 +115,9 @@ func (d *Draft) noteChange(revision uint64) {
 	d.changes = append(d.changes, changeEnd{revision, d.reasons, len(d.edit.Journal()), len(d.expelled)})
 }
 
-// Changes returns the changes since the draft began; none when a backup was
-// restored on it.
+// Changes returns the changes committed since the draft was created, or nil if a
+// backup was restored on it. Change.Writes is filled only in the drafts that a
+// [Machine] uses.
 func (d *Draft) Changes() []Change {
 	if d.restored {
 		return nil

@@ -9,51 +9,56 @@ import (
 	"example.com/gstate/tree"
 )
 
-// ErrDiverged: a replica has another state than the majority.
+// ErrDiverged means that a replica's state differs from the state of the quorum.
 var ErrDiverged = errors.New("this member's state differs from that of the majority")
 
-// Checkpoint is a place of the log with the digest of the state there. Replicas
-// compare themselves by it: a command (KindCheckpoint) makes each of them note its
-// digest at one and the same place, and the next command tells which digest a
-// majority has noted. Who has noted another one stops.
+// Checkpoint is the digest of a replica's state at one log index. A
+// [KindCheckpoint] command makes every replica record its digest at the same index.
+// The next such command carries the digest that a quorum recorded, and a replica
+// that recorded a different one stops.
 //
-// The digest is over the tree, the lives, the settings, the clock and the sessions,
-// but not the answers that these keep. It finds what replicas have decided
-// differently, and not what has changed in the memory of one without a write.
+// The digest covers the tree, item lifetimes, settings, the clock and the sessions,
+// but not the results stored in sessions. It detects replicas that applied the log
+// differently. It does not detect memory corruption in data that is not written
+// again.
 type Checkpoint struct {
-	// Index is that of the entry with the command; 0 is that of no checkpoint.
-	Index  uint64
+	// Index is the index of the log entry with the checkpoint command, or 0 for no
+	// checkpoint.
+	Index uint64
+	// Digest is the digest of the state at that command.
 	Digest tree.Digest
 }
 
-// DivergedError is why a replica stops whose state differs. It matches ErrDiverged.
+// DivergedError is the reason a replica stops when its checkpoint differs from the
+// quorum's. It wraps [ErrDiverged].
 type DivergedError struct {
-	// Own is the replica's checkpoint, and Agreed the digest of the majority there.
-	Own    Checkpoint
+	// Own is this replica's checkpoint.
+	Own Checkpoint
+	// Agreed is the quorum's digest at the same index.
 	Agreed tree.Digest
 }
 
-// Error names the place and both digests.
+// Error returns a message with the log index and both digests.
 func (e *DivergedError) Error() string {
 	return fmt.Sprintf("%v: at entry %d it had the digest %v, and the majority %v", ErrDiverged, e.Own.Index, e.Own.Digest, e.Agreed)
 }
 
-// Unwrap returns ErrDiverged.
+// Unwrap returns [ErrDiverged].
 func (e *DivergedError) Unwrap() error { return ErrDiverged }
 
-// EncodeCheckpoint returns a command that makes a checkpoint. agreed is the last one
-// as a majority has it, or empty.
+// EncodeCheckpoint returns an encoded [KindCheckpoint] command. The argument is the
+// previous checkpoint as a quorum recorded it, or the zero Checkpoint.
 func EncodeCheckpoint(agreed Checkpoint) []byte {
 	return AppendCommand(nil, KindCheckpoint, Header{}, AppendCheckpoint(nil, agreed))
 }
 
-// AppendCheckpoint appends the encoded checkpoint to dst.
+// AppendCheckpoint appends the encoding of c to dst and returns the extended slice.
 func AppendCheckpoint(dst []byte, c Checkpoint) []byte {
 	return append(binary.AppendUvarint(dst, c.Index), c.Digest[:]...)
 }
 
-// DecodeCheckpoint is the inverse of AppendCheckpoint. An error wraps
-// tree.ErrCorrupt.
+// DecodeCheckpoint decodes a checkpoint written by [AppendCheckpoint]. The error
+// wraps [tree.ErrCorrupt].
 func DecodeCheckpoint(data []byte) (Checkpoint, error) {
 	d := decoder{rest: data}
 	return decodeCheckpoint(&d), d.end()

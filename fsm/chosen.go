@@ -7,26 +7,28 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Settings are what administrators choose for the cluster as a whole. A field that is 0
-// was not chosen.
+// Settings are the replicated, cluster-wide settings that an administrator can
+// change with [OpSettings]. A zero field is unset, and its default applies.
 type Settings struct {
-	// KeyBytes, Depth and ValueBytes are the greatest length of a key, number of keys in
-	// a path with the levels of what is written there, and length of a string or bytes.
-	// Where they are not chosen the limits of package tree hold, which none can exceed.
+	// KeyBytes, Depth and ValueBytes limit the length of a key, the depth of a
+	// written item, and the length of a string or bytes value. They default to, and
+	// cannot exceed, [tree.MaxKeyBytes], [tree.MaxDepth] and [tree.MaxValueBytes].
 	KeyBytes, Depth, ValueBytes int
-	// CommandBytes and Operations are the greatest size of a write as it stands in the
-	// log, and number of operations in the way that it takes; at most MaxCommandBytes and
-	// MaxOperations. One that writes no value, now or when an item leaves, may have more.
+	// CommandBytes and Operations limit the encoded size of a write and the number of
+	// operations in the branch that it takes. They default to, and cannot exceed,
+	// [MaxCommandBytes] and [MaxOperations]. They do not apply to a command that writes
+	// no values, either directly or in on-leave operations.
 	CommandBytes, Operations int
-	// Sessions is how many sessions the cluster remembers, 16 to MaxSessions: when one more
-	// is opened, those end that were silent for longest and keep no items. It should be well
-	// above the number of members, since the answers that a session had in doubt end with it.
+	// Sessions limits the number of sessions, from 16 to [MaxSessions]. Opening one
+	// more evicts the least recently used sessions that own no ephemeral items. Set it
+	// well above the number of members: eviction discards the results of a session's
+	// unresolved writes.
 	Sessions int
-	// Watches is the greatest number of watch streams that each member has open over
-	// HTTP. It is not decided here.
+	// Watches limits the number of HTTP watch streams open on each member. Package web
+	// enforces it.
 	Watches int
-	// Voters is the number of voters that the leader keeps up: 3, 5 or 7. Where it is not
-	// chosen there are as many as have formed the cluster, and 3 at least.
+	// Voters is the number of voters that the leader maintains: 3, 5 or 7. The default
+	// is the number of initial members, but at least 3.
 	Voters int
 }
 
@@ -50,7 +52,7 @@ func (s *Settings) fields() [len(settingRules)]*int {
 	return [...]*int{&s.KeyBytes, &s.Depth, &s.ValueBytes, &s.CommandBytes, &s.Operations, &s.Sessions, &s.Watches, &s.Voters}
 }
 
-// Value returns the settings as OpSettings takes them: those that are chosen.
+// Value returns the non-zero fields of s as the value of an [OpSettings] operation.
 func (s Settings) Value() tree.Value {
 	members := make(map[string]tree.Value)
 	for i, field := range s.fields() {
@@ -86,7 +88,7 @@ func settingsOf(value tree.Value) (Settings, error) {
 	return s, nil
 }
 
-// Chosen returns the settings that were chosen.
+// Chosen returns the configured cluster settings. Unset fields are 0.
 func (s State) Chosen() Settings { return chosenIn(s.Settings) }
 
 func chosenIn(settings *tree.Tree) Settings {

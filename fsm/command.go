@@ -8,40 +8,42 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Kind says what a command asks of the state machine. Its value is written to
-// the log: a number is never given a second meaning.
+// Kind is the type of a command. Kinds are written to the log, so a number is never
+// reused.
 type Kind uint8
 
 const (
-	// KindOpenSession opens a session; the answer's Detail is its number.
+	// KindOpenSession opens a session. [Answer].Detail is its ID.
 	KindOpenSession Kind = 1
-	// KindApply checks conditions and applies operations, all or nothing.
+	// KindApply evaluates a [Transaction] and applies it atomically.
 	KindApply Kind = 2
-	// KindResolve gets the answer to a command of any session, which its header
-	// names. A command that has no answer yet gets CodeGivenUp, and so is never
-	// applied, should it come later. The floor of the header is 0: what the
-	// session itself still awaits does not change.
+	// KindResolve returns the result of the command that its header identifies, which
+	// may belong to any session. If that command has not been applied, it is cancelled
+	// permanently with [CodeGivenUp]. Header.Floor must be 0; the session's floor does
+	// not change.
 	KindResolve Kind = 3
-	// KindTick moves the replicated clock on by so much as has passed on the
-	// leader's monotonic clock since its last tick, or since it leads. Only the
-	// leader proposes it: see Forwardable.
+	// KindTick advances the replicated clock by the time that has passed on the
+	// leader's monotonic clock since its previous tick or its election. Only the leader
+	// proposes it; see [Forwardable].
 	KindTick Kind = 4
-	// KindRefresh grants the lease of the session in its header again. The answer
-	// is CodeNotFound when it has none, since it keeps nothing any more. Neither
-	// it nor KindLeave is numbered: the sequence of the header is 0, and the
-	// floor too.
+	// KindRefresh renews the lease of the session in its header. The result is
+	// [CodeNotFound] if the session has no lease because it owns no items.
+	// Header.Sequence and Header.Floor must be 0.
 	KindRefresh Kind = 5
-	// KindLeave ends the lease of the session in its header, and with it what
-	// the session keeps.
+	// KindLeave revokes the lease of the session in its header, which removes its
+	// ephemeral items. Header.Sequence and Header.Floor must be 0.
 	KindLeave Kind = 6
-	// KindRaise takes the cluster to another feature level. Only the leader
-	// proposes it, when all members know that level: see level.go.
+	// KindRaise raises the cluster's feature [Level]. Only the leader proposes it, once
+	// all members support the level.
 	KindRaise Kind = 7
-	// KindStage brings a part of a backup, and KindRestore makes the state that of
-	// the parts, if its conditions hold: see restore.go.
-	KindStage   Kind = 8
+	// KindStage uploads one [Part] of a backup. It requires feature level 1.
+	KindStage Kind = 8
+	// KindRestore replaces the state with the staged backup if its conditions hold. It
+	// decodes the backup and compares it with the whole tree in one command, during
+	// which nothing else is applied. It requires feature level 1.
 	KindRestore Kind = 9
-	// KindCheckpoint lets replicas compare their states: see checkpoint.go.
+	// KindCheckpoint makes every replica record a [Checkpoint] and verify the previous
+	// one. Only the leader proposes it. It requires feature level 1.
 	KindCheckpoint Kind = 10
 )
 
@@ -68,7 +70,7 @@ var commandKinds = [...]struct {
 
 func (k Kind) known() bool { return k > 0 && int(k) < len(commandKinds) }
 
-// String returns the kind's name, as in "tick".
+// String returns the kind's name, such as "tick".
 func (k Kind) String() string {
 	if !k.known() {
 		return fmt.Sprintf("command(%d)", uint8(k))
@@ -76,7 +78,8 @@ func (k Kind) String() string {
 	return commandKinds[k].name
 }
 
-// Level returns the feature level that commands of this kind need.
+// Level returns the feature level that commands of this kind require. For an
+// unknown kind it returns the highest possible Level.
 func (k Kind) Level() Level {
 	if !k.known() {
 		return math.MaxUint64
@@ -89,62 +92,72 @@ func (k Kind) Level() Level {
 // of a body is another kind.
 const commandVersion = 1
 
-// Limits of one command. They bound what one caller may put into an entry, so
-// that a long entry does not delay heartbeats.
+// Limits on one command. They bound the size of a log entry, so that replicating it
+// does not delay heartbeats.
 const (
-	// MaxCommandBytes is the greatest encoded size of a command: four leaf
-	// values of the greatest size, or one large subtree.
+	// MaxCommandBytes is the maximum encoded size of a command, including its header.
 	MaxCommandBytes = 4 << 20
-	// MaxOperations is the greatest number of operations in a command, those
-	// of both branches together, and also that of its conditions.
+	// MaxOperations is the maximum number of operations in a command, counting both
+	// branches. It is also the maximum number of conditions.
 	MaxOperations = 4096
 )
 
-// Header names a command: the session that issued it and its number there.
-// The zero Header marks a command outside any session (opening one).
+// Header identifies a command by session and sequence number, so that retries can
+// be deduplicated. Commands outside any session, such as ticks and
+// [KindOpenSession], have the zero Header.
+//
+// Each running node has one session and may have many commands in flight, in any
+// order. A session is never closed. It expires after [SessionTTL] without use, or
+// is evicted when the session table is full.
 type Header struct {
-	// Session is the number that opening the session returned.
+	// Session is the ID returned by [KindOpenSession].
 	Session uint64
-	// Sequence counts the session's commands from 1. A retry carries the
-	// sequence of the first attempt, and gets the first attempt's answer.
+	// Sequence numbers the session's commands from 1. A retry repeats the sequence
+	// number of the first attempt and gets that attempt's result.
 	Sequence uint64
-	// Floor is the lowest sequence whose answer the session still awaits:
-	// 1 <= Floor <= Sequence. Answers below it are forgotten.
+	// Floor is the lowest sequence number whose result the session still waits for; 1
+	// <= Floor <= Sequence. Results below it are discarded.
 	Floor uint64
 }
 
-// Command is one write as data: what stands in the log is never code.
+// Command is a decoded log command. Commands contain only data, never code.
 type Command struct {
-	Kind   Kind
+	// Kind determines which of the other fields are used.
+	Kind Kind
+	// Header identifies the command within its session.
 	Header Header
-	// Transaction is used by KindApply, and by KindRestore for its conditions.
+	// Transaction is the body of KindApply. KindRestore uses only its conditions.
 	Transaction
-	// Elapsed is used by KindTick alone, and is in milliseconds.
+	// Elapsed is the duration of a KindTick in milliseconds.
 	Elapsed uint64
-	// Raise is used by KindRaise alone: the level that the cluster is at then.
+	// Raise is the target feature level of a KindRaise.
 	Raise Level
-	// Part is used by KindStage alone, and Parts by KindRestore.
-	Part  Part
+	// Part is the body of a KindStage.
+	Part Part
+	// Parts identifies the staged backup of a KindRestore.
 	Parts Parts
-	// Agreed is used by KindCheckpoint alone.
+	// Agreed is the quorum's previous checkpoint in a KindCheckpoint.
 	Agreed Checkpoint
 }
 
-// Transaction is what a command of KindApply decides and does, all or nothing.
+// Transaction is an atomic if-then-else: conditions, and the operations to apply
+// depending on them.
 type Transaction struct {
-	// Conditions are decided first, on the tree as it is before any operation.
+	// Conditions are evaluated first, against the tree before any operation.
 	Conditions []Condition
-	// Operations are applied in order if all conditions hold; when one is
-	// refused, none is applied.
+	// Operations are applied in order if all conditions hold. If one fails, none takes
+	// effect.
 	Operations []Operation
-	// Else is applied in the place of Operations when a condition does not
-	// hold. Without HasElse the command is then refused.
-	Else    []Operation
+	// Else is applied instead of Operations if a condition fails. It must be empty
+	// unless HasElse is true.
+	Else []Operation
+	// HasElse enables the else branch, which may be empty. Without it, a failed
+	// condition rejects the command.
 	HasElse bool
 }
 
-// Validate reports the first reason why the command can never be applied, or
-// nil. The error wraps tree.ErrInvalid or tree.ErrTooLarge.
+// Validate checks that c is well formed, independently of any state. It returns the
+// first problem as an error that wraps [tree.ErrInvalid] or [tree.ErrTooLarge].
 func (c Command) Validate() error {
 	switch c.Kind {
 	case KindOpenSession, KindResolve:
@@ -175,8 +188,8 @@ func (c Command) Validate() error {
 	return fmt.Errorf("%w: unknown command kind %d", tree.ErrInvalid, c.Kind)
 }
 
-// Validate reports the first reason why the transaction can never be applied,
-// or nil. The error wraps tree.ErrInvalid or tree.ErrTooLarge.
+// Validate checks that t is well formed, independently of any state. It returns the
+// first problem as an error that wraps [tree.ErrInvalid] or [tree.ErrTooLarge].
 func (t Transaction) Validate() error {
 	if n := max(len(t.Operations)+len(t.Else), len(t.Conditions)); n > MaxOperations {
 		return fmt.Errorf("%w: %d operations or conditions in one command, the limit is %d", tree.ErrTooLarge, n, MaxOperations)

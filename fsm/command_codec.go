@@ -32,8 +32,9 @@ import (
 // The header stands apart from the body so that a command is encoded once,
 // where it is made: when a new session takes over, the header alone changes.
 
-// EncodeBody returns the encoded form of a transaction. It checks it: the error
-// wraps tree.ErrInvalid or tree.ErrTooLarge.
+// EncodeBody validates t and returns the body of a [KindApply] command. The error
+// wraps [tree.ErrInvalid], or [tree.ErrTooLarge] if a limit such as
+// [MaxCommandBytes] is exceeded.
 func EncodeBody(t Transaction) ([]byte, error) {
 	if err := t.Validate(); err != nil {
 		return nil, err
@@ -95,12 +96,13 @@ func appendOperations(dst []byte, operations []Operation) []byte {
 	return dst
 }
 
-// MaxHeaderBytes is the greatest size of a command without its body.
+// MaxHeaderBytes is the maximum encoded size of a command without its body.
 const MaxHeaderBytes = 2 + 3*binary.MaxVarintLen64
 
-// AppendCommand appends the encoded command to dst. The body comes from
-// EncodeBody, EncodePart or EncodeRestore, and is empty for other kinds; a tick is
-// encoded by EncodeTick.
+// AppendCommand appends an encoded command to dst and returns the extended slice.
+// It does not validate its arguments. The body comes from [EncodeBody],
+// [EncodePart] or [EncodeRestore], or is empty for the session commands. For the
+// leader's own commands, use [EncodeTick], [EncodeRaise] and [EncodeCheckpoint].
 func AppendCommand(dst []byte, kind Kind, header Header, body []byte) []byte {
 	dst = append(slices.Grow(dst, MaxHeaderBytes+len(body)), byte(kind), commandVersion)
 	dst = binary.AppendUvarint(dst, header.Session)
@@ -109,21 +111,23 @@ func AppendCommand(dst []byte, kind Kind, header Header, body []byte) []byte {
 	return append(dst, body...)
 }
 
-// EncodeTick returns a command that moves the replicated clock on.
+// EncodeTick returns an encoded command that advances the replicated clock by
+// elapsed milliseconds.
 func EncodeTick(elapsed uint64) []byte {
 	return AppendCommand(nil, KindTick, Header{}, binary.AppendUvarint(nil, elapsed))
 }
 
-// EncodeRaise returns a command that takes the cluster to a feature level, which
-// every member must know.
+// EncodeRaise returns an encoded command that raises the cluster's feature level. A
+// replica that does not support the level stops when it applies the command.
 func EncodeRaise(level Level) []byte {
 	return AppendCommand(nil, KindRaise, Header{}, binary.AppendUvarint(nil, uint64(level)))
 }
 
-// Forwardable reports whether a leader may propose the encoded command for
-// another instance, at the feature level of the cluster. Time is not for others to
-// tell: a member that has been replaced as the leader could end leases that it has
-// no part in.
+// Forwardable checks that a leader may propose an encoded command on behalf of
+// another node at the given feature level. It returns the errors of [CheckKind], or
+// one that wraps [tree.ErrInvalid] for a kind that only the leader may originate.
+// Without this check, a deposed leader could forward a tick and expire leases
+// early.
 func Forwardable(command []byte, level Level) error {
 	if err := CheckKind(command, level); err != nil {
 		return err
@@ -134,10 +138,11 @@ func Forwardable(command []byte, level Level) error {
 	return nil
 }
 
-// CheckKind reports whether whoever is at a feature level can apply the encoded
-// command: an error wraps tree.ErrVersion, or tree.ErrInvalid if it is too short
-// for a kind. A leader asks before it proposes a command, since an unknown one
-// stops every replica.
+// CheckKind checks that a replica at the given feature level supports the kind and
+// version of an encoded command. The error wraps [tree.ErrVersion], or
+// [tree.ErrInvalid] if the command is shorter than 2 bytes. A leader must check
+// before proposing, because a committed command of an unknown kind stops every
+// replica.
 func CheckKind(command []byte, level Level) error {
 	if len(command) < 2 {
 		return fmt.Errorf("%w: a command of %d bytes has no kind and version", tree.ErrInvalid, len(command))
@@ -152,9 +157,10 @@ func CheckKind(command []byte, level Level) error {
 	return nil
 }
 
-// DecodeCommand is the inverse of AppendCommand. It never panics; an error
-// wraps tree.ErrVersion, tree.ErrCorrupt, tree.ErrInvalid or tree.ErrTooLarge.
-// The command shares no memory with data, but for the bytes of a Part.
+// DecodeCommand decodes and validates a command written by [AppendCommand]. The
+// error wraps [tree.ErrVersion], [tree.ErrCorrupt], [tree.ErrInvalid] or
+// [tree.ErrTooLarge]; malformed input never causes a panic. Only Part.Bytes of the
+// result shares memory with data.
 func DecodeCommand(data []byte) (Command, error) { return new(commandDecoder).decode(data) }
 
 // commandDecoder decodes one command after the other in the same memory.

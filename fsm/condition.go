@@ -7,33 +7,34 @@ import (
 	"example.com/gstate/tree"
 )
 
-// ConditionKind says what a condition demands. Its value is written to the
-// log: a number is never given a second meaning.
+// ConditionKind is the type of a [Condition]. Kinds are written to the log, so a
+// number is never reused.
 type ConditionKind uint8
 
 const (
-	// CondExists demands that an item stands at the path.
+	// CondExists requires that the item exists.
 	CondExists ConditionKind = 1
-	// CondMissing demands that no item stands at the path.
+	// CondMissing requires that the item does not exist.
 	CondMissing ConditionKind = 2
-	// CondUnmodified demands that an item stands at the path and that neither
-	// it nor anything beneath it was changed after the condition's revision. A
-	// revision that the tree has not reached is that of another state, and
-	// never holds.
+	// CondUnmodified requires that the item exists and that neither it nor any
+	// descendant changed after Revision. It fails if Revision is greater than the
+	// tree's revision.
 	CondUnmodified ConditionKind = 3
-	// CondEquals demands that the whole value at the path equals Value.
+	// CondEquals requires that the item's whole value equals Value. Unlike
+	// CondUnmodified, it does not detect an item that was removed and recreated with
+	// the same value.
 	CondEquals ConditionKind = 4
-	// CondItemUnmodified demands that an item stands at the path and that it
-	// itself was not changed after the condition's revision: for an array or
-	// object, that no child came or went. What its children hold does not
-	// count.
+	// CondItemUnmodified requires that the item exists and was not itself changed after
+	// Revision. For an array or object, adding or removing a child counts as a change,
+	// but modifying a child does not. It fails if Revision is greater than the tree's
+	// revision.
 	CondItemUnmodified ConditionKind = 5
-	// CondHeld demands that the item at the path is the one that the
-	// condition's revision created: that revision is the fencing token of
-	// whoever inserted it as a lock.
+	// CondHeld requires that the item exists and was created at Revision. For a lock,
+	// that revision is the holder's fencing token.
 	CondHeld ConditionKind = 6
-	// CondResult demands that the query gives the result with the sum. One that
-	// comes to look at more than MaxQueryWork items is refused with CodeTooLarge.
+	// CondResult requires that the hash of the result of Query equals Sum. Every
+	// replica evaluates the query. The command fails with [CodeTooLarge] if its queries
+	// exceed [MaxQueryWork].
 	CondResult ConditionKind = 7
 )
 
@@ -57,7 +58,7 @@ var conditionKinds = [...]struct {
 
 func (k ConditionKind) known() bool { return k > 0 && int(k) < len(conditionKinds) }
 
-// String returns the condition's name, as in "unmodified".
+// String returns the kind's name, such as "unmodified".
 func (k ConditionKind) String() string {
 	if !k.known() {
 		return fmt.Sprintf("condition(%d)", uint8(k))
@@ -65,8 +66,8 @@ func (k ConditionKind) String() string {
 	return conditionKinds[k].name
 }
 
-// ConditionKindOf returns the kind with that name; it is false when there is
-// none.
+// ConditionKindOf returns the kind with the given name and reports whether there is
+// one.
 func ConditionKindOf(name string) (ConditionKind, bool) {
 	for kind, known := range conditionKinds {
 		if kind > 0 && known.name == name {
@@ -76,31 +77,34 @@ func ConditionKindOf(name string) (ConditionKind, bool) {
 	return 0, false
 }
 
-// CarriesRevision reports whether conditions of this kind have a revision.
+// CarriesRevision reports whether conditions of this kind use [Condition].Revision.
 func (k ConditionKind) CarriesRevision() bool { return k.known() && conditionKinds[k].revision != "" }
 
-// Condition is a demand on the tree that is decided when the command is
-// applied, and so in the same way on every replica.
+// Condition is a precondition of a transaction. It is evaluated when the command is
+// applied, so every replica reaches the same result.
 type Condition struct {
+	// Kind is the test to perform.
 	Kind ConditionKind
-	// Path is unused by CondResult alone.
+	// Path is the item to test. It must be empty for CondResult, whose query has its
+	// own path.
 	Path tree.Path
-	// Revision is used by the kinds that carry one.
+	// Revision is used by CondUnmodified, CondItemUnmodified and CondHeld.
 	Revision uint64
-	// Value is used by CondEquals alone.
+	// Value is the expected value for CondEquals.
 	Value tree.Value
-	// Query and Sum are used by CondResult alone.
+	// Query is the query that CondResult evaluates.
 	Query tree.Query
-	Sum   ResultSum
+	// Sum is the expected hash of the query's result, from [SumResult].
+	Sum ResultSum
 }
 
-// MaxQueryWork is how many items the queries of a command's conditions may look at
-// together, as tree.Query.EvalWithin counts them: every replica does that before it
-// applies anything else. Below feature level 1 each of them may, and below 2 an item
-// counts as one however large.
+// MaxQueryWork is the total work allowed for the queries in one command's
+// conditions, in the units of [tree.Query.EvalWithin]. A replica applies nothing
+// else while it evaluates them. At feature level 0 the limit applies to each query
+// separately. Below level 2 every item counts as one unit regardless of its size.
 const MaxQueryWork = 1 << 18
 
-// String returns what is demanded, without the path: "unmodified since 7".
+// String describes the test without its path, such as "unmodified since 7".
 func (c Condition) String() string {
 	if c.Kind.CarriesRevision() {
 		return fmt.Sprintf("%v %s %d", c.Kind, conditionKinds[c.Kind].revision, c.Revision)
@@ -116,7 +120,8 @@ func (c Condition) at() tree.Path {
 	return c.Path
 }
 
-// Validate reports why the condition can never be decided, or nil.
+// Validate checks that c is well formed, independently of any state. The error
+// wraps [tree.ErrInvalid] or [tree.ErrTooLarge].
 func (c Condition) Validate() error {
 	if !c.Kind.known() {
 		return fmt.Errorf("%w: unknown %v", tree.ErrInvalid, c.Kind)
@@ -133,11 +138,11 @@ func (c Condition) Validate() error {
 	return c.Value.Validate()
 }
 
-// ResultSum stands for the result of a query: the SHA-256 of whether there is
-// one and of its binary form. A condition on a large result is so no larger.
+// ResultSum is the SHA-256 hash of a query result, including whether the result
+// exists. It keeps a condition small however large the result is.
 type ResultSum [sha256.Size]byte
 
-// SumResult returns the sum of a result as tree.Query.Eval gives it.
+// SumResult returns the hash of a result returned by [tree.Query.Eval].
 func SumResult(value tree.Value, exists bool) ResultSum {
 	if !exists {
 		return sha256.Sum256([]byte{0})

@@ -25,7 +25,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// EncodeEntry packs encoded commands into one entry.
+// EncodeEntry returns a checksummed log entry that contains the encoded commands.
 func EncodeEntry(commands [][]byte) []byte {
 	entry := AppendList(make([]byte, entryHeaderBytes), commands)
 	entry[0] = entryVersion
@@ -33,8 +33,8 @@ func EncodeEntry(commands [][]byte) []byte {
 	return entry
 }
 
-// DecodeEntry returns the encoded commands of an entry. They share its memory.
-// An error wraps tree.ErrCorrupt or tree.ErrVersion.
+// DecodeEntry verifies a log entry and returns its encoded commands, which share
+// memory with entry. The error wraps [tree.ErrCorrupt] or [tree.ErrVersion].
 func DecodeEntry(entry []byte) ([][]byte, error) {
 	if len(entry) < entryHeaderBytes {
 		return nil, fmt.Errorf("entry: %w", errShort)
@@ -49,9 +49,8 @@ func DecodeEntry(entry []byte) ([][]byte, error) {
 	return DecodeList(body)
 }
 
-// AppendList appends a count and the encoded commands, each with its length
-// before it, to dst. It is also the form in which they travel between
-// instances.
+// AppendList appends a count and the length-prefixed commands to dst, and returns
+// the extended slice. Log entries and forwarded batches both use this encoding.
 func AppendList(dst []byte, commands [][]byte) []byte {
 	size := binary.MaxVarintLen32
 	for _, command := range commands {
@@ -65,8 +64,8 @@ func AppendList(dst []byte, commands [][]byte) []byte {
 	return dst
 }
 
-// DecodeList is the inverse of AppendList. The commands share data's memory. An
-// error wraps tree.ErrCorrupt.
+// DecodeList decodes a list written by [AppendList]. The commands share memory with
+// data. The error wraps [tree.ErrCorrupt].
 func DecodeList(data []byte) ([][]byte, error) {
 	d := decoder{rest: data}
 	commands := decodeList(&d, unlimited, func(d *decoder) []byte { return d.bytes(d.uvarint()) })

@@ -9,24 +9,27 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Error is a refused command, or another call that failed, as its caller sees
-// it.
+// Error describes a rejected command or another failed call. Use [errors.Is] to
+// test its cause.
 type Error struct {
-	// Operation is what was refused: "set", "update", ..., a condition as in
-	// "condition unmodified since 7", or "apply" when it was the command as a
-	// whole. Package cluster also has "read", "watch", "transaction" and
-	// "write", and package web has "get".
+	// Operation names what failed: an operation such as "set", a condition such as
+	// "condition unmodified since 7", or "apply" for the command as a whole. Packages
+	// cluster and web add names such as "read", "watch", "transaction", "write" and
+	// "get".
 	Operation string
-	// Path is the path of that operation or condition.
+	// Path is the path of that operation or condition, if it has one.
 	Path tree.Path
-	// Revision is that of the change that a condition found, else of the tree
-	// that refused; 0 when the call never came that far.
+	// Revision is the newest revision at the path of a failed condition, or else the
+	// revision of the tree that rejected the command. It is 0 if the call did not reach
+	// the state machine.
 	Revision uint64
-	// Err is the cause. It matches a sentinel: tree.ErrNotFound, ErrConflict...
+	// Err is the cause. It matches a sentinel such as [tree.ErrNotFound] or
+	// [ErrConflict].
 	Err error
 }
 
-// Error returns the cause with what was refused, where, and by which revision.
+// Error returns "operation path: cause (revision N)", omitting an empty path and a
+// zero revision. The path is truncated to 256 bytes.
 func (e *Error) Error() string {
 	text := e.Operation
 	if len(e.Path) > 0 {
@@ -52,11 +55,12 @@ func shortened(path string) string {
 	return strings.ToValidUTF8(path, "\uFFFD")
 }
 
-// Unwrap returns the cause.
+// Unwrap returns e.Err.
 func (e *Error) Unwrap() error { return e.Err }
 
-// Explain returns the error of an answer to this transaction: an *Error that
-// wraps the code's sentinel, or nil for CodeOK.
+// Explain returns nil for CodeOK, and otherwise an [*Error] that names the failed
+// condition or operation and wraps the code's sentinel error. The argument must be
+// the transaction that produced a.
 func (a Answer) Explain(t Transaction) error {
 	cause := a.Code.Err()
 	if cause == nil {

@@ -2,12 +2,15 @@ package fsm
 
 import "example.com/gstate/tree"
 
-// Expelled tells of one item that was removed by no operation on it.
+// Expelled describes an item that was removed automatically, because its lease
+// expired or its owning item or session went away.
 type Expelled struct {
+	// Path is the path of the removed item.
 	Path tree.Path
-	// Revision is that of the change that removed it.
+	// Revision is the revision that removed the item.
 	Revision uint64
-	Reason   Reason
+	// Reason is ReasonLease, ReasonSession or ReasonKeeper.
+	Reason Reason
 }
 
 // expel removes an item that is there, with everything beneath it.

@@ -9,17 +9,20 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Kept is how much a snapshot has beside the tree.
+// Kept counts the bookkeeping records that a snapshot holds in addition to the
+// tree.
 type Kept struct {
+	// Sessions is the number of open sessions.
 	Sessions int
-	// Answers are those of all sessions that may still be asked for.
+	// Answers is the number of command results stored in all sessions.
 	Answers int
-	// Lives are all that are kept, also of items that are gone.
+	// Lives is the number of lifetime records, including those of removed items that
+	// have not been garbage collected yet.
 	Lives int
 }
 
-// CountKept reads a snapshot to its end and counts what it keeps. The errors
-// are those of VerifySnapshot.
+// CountKept reads a whole snapshot into memory and counts its bookkeeping records.
+// It returns the same errors as [VerifySnapshot].
 func CountKept(source io.Reader) (Kept, error) {
 	state, table, err := readSnapshot(source, nil)
 	if err != nil {
@@ -33,19 +36,21 @@ func CountKept(source io.Reader) (Kept, error) {
 	return kept, nil
 }
 
-// Session is what a machine knows of one.
+// Session describes one open session. See [Machine.Sessions].
 type Session struct {
+	// ID is the session's ID, as used in [Header].Session.
 	ID uint64
-	// Used is the index of the last entry that carried one of its commands, and
-	// Silent how long that is ago, in milliseconds on the replicated clock.
+	// Used is the index of the last log entry with a command of the session. Silent is
+	// the idle time since then, in milliseconds on the replicated clock.
 	Used, Silent uint64
-	// Floor is the lowest sequence whose answer is kept, and Answers how many are.
-	Floor   uint64
+	// Floor is the lowest sequence number whose result can still be stored.
+	Floor uint64
+	// Answers is the number of stored results.
 	Answers int
 }
 
-// Sessions returns the open sessions by their numbers. Like Apply it belongs to the
-// goroutine that applies.
+// Sessions returns the open sessions, sorted by ID. It must not be called
+// concurrently with Apply, ApplyBatch or Restore.
 func (m *Machine) Sessions() []Session {
 	var list []Session
 	for _, s := range slices.SortedFunc(maps.Values(m.sessions.sessions), func(a, b *session) int { return cmp.Compare(a.id, b.id) }) {

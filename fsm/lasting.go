@@ -11,12 +11,13 @@ func (k OperationKind) lasting() bool {
 	return k == OpExpire || k == OpKeepWhile || k == OpOnLeave || k == OpDelete || k == OpQuota
 }
 
-// Lasting returns the quotas and how long the items of the tree live, as the operations
-// that say so again on another tree with the same items. A lease has what is left of it.
+// Lasting returns the operations that recreate the state's item lifetimes and
+// quotas on another tree with the same items. Each lease gets its remaining time.
 //
-// An item that lives with an instance is removed at the end of them, with all that
-// follows from it, as if the instance had gone: whoever makes them does so for a
-// time at which nobody knows whether it runs.
+// Ephemeral items, and items whose owner is already gone, get a delete operation
+// after all lifetimes are set. When the operations are applied, the owning sessions
+// may no longer exist, so these items are removed with the usual consequences for
+// dependents and on-leave operations.
 func (s State) Lasting() []Operation {
 	var lives, gone []Operation
 	all, _ := s.Lives.Get(atLives)

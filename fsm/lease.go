@@ -17,7 +17,7 @@ import (
 // whatever stands before it. So nothing lives shorter than its lease, and longer
 // by the time between ticks.
 
-// MaxLease is the longest lease in milliseconds, some three centuries.
+// MaxLease is the longest lease in milliseconds, about 317 years.
 const MaxLease = 10_000_000_000_000
 
 // goneAtOnce is how many lives each tick looks at, and each refresh of a session,
@@ -123,10 +123,10 @@ func dueLists(all tree.Item) iter.Seq2[uint64, tree.Item] {
 	}
 }
 
-// NextTick says when the replicated clock must move on: wait is the time until
-// then in milliseconds on that clock, and 0 when leases wait for their
-// beginning, have ended already, or something is still to follow from that. It
-// is false when nothing waits for a time.
+// NextTick returns the time, in milliseconds on the replicated clock, until the
+// leader should propose a tick. The wait is 0 if a lease has yet to start or has
+// expired, or if follow-up work is queued. If nothing depends on the clock, ok is
+// false.
 func (s State) NextTick() (wait uint64, ok bool) {
 	for _, list := range []string{livesNew, livesNext, livesEnded} {
 		if waiting, _ := s.Lives.Get(tree.Path{list}); waiting.Len() > 0 {
@@ -140,14 +140,15 @@ func (s State) NextTick() (wait uint64, ok bool) {
 	return 0, false
 }
 
-// LeaseRuns reports whether any lease has begun.
+// LeaseRuns reports whether any lease is counting down.
 func (s State) LeaseRuns() bool {
 	all, _ := s.Lives.Get(tree.Path{livesDue})
 	return all.Len() > 0
 }
 
-// Lease returns how long the item at the path may still live, in milliseconds
-// on the replicated clock; it is false when it has no lease.
+// Lease returns the remaining time of the lease on the item at path, in
+// milliseconds on the replicated clock. If the item does not exist or has no lease,
+// ok is false.
 func (s State) Lease(path tree.Path) (left uint64, ok bool) {
 	item, exists := s.Tree.Get(path)
 	held, found := s.Lives.Get(tree.Path{livesOf, itemKey(path)})
@@ -157,13 +158,16 @@ func (s State) Lease(path tree.Path) (left uint64, ok bool) {
 	return lifeOf(held).left(s.Clock)
 }
 
-// SessionLease is Lease for a session, which has one while it keeps items.
+// SessionLease returns the remaining time of a session's lease, in milliseconds on
+// the replicated clock. A session has a lease only while it owns ephemeral items;
+// otherwise ok is false.
 func (s State) SessionLease(session uint64) (left uint64, ok bool) {
 	return s.session(session).left(s.Clock)
 }
 
-// SessionTTL returns how long the session may be silent, in milliseconds; it is
-// false when it keeps nothing.
+// SessionTTL returns the full duration of a session's lease in milliseconds: how
+// long its ephemeral items survive without a refresh. If the session has no lease,
+// ok is false.
 func (s State) SessionTTL(session uint64) (ttl uint64, ok bool) {
 	ttl = s.session(session).ttl
 	return ttl, ttl > 0

@@ -13,11 +13,11 @@ import (
 // not say again what is to be made later, so that a chain of them has an end.
 
 const (
-	// MaxLeave is the greatest number of operations that are made when one item
-	// leaves.
+	// MaxLeave is the maximum number of on-leave operations of one item. See
+	// [OpOnLeave].
 	MaxLeave = 64
-	// MaxLeaveBytes is the greatest size of them all, encoded: they are kept as
-	// one value.
+	// MaxLeaveBytes is the maximum total encoded size of an item's on-leave operations,
+	// which are stored as one value.
 	MaxLeaveBytes = tree.MaxValueBytes
 )
 

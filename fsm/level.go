@@ -6,42 +6,38 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Level is a feature level. Members of several releases may be in one cluster
-// while it is upgraded. So the state has a level, from 0 on, which is the same on
-// every member at each place of the log, and nothing is written that needs a
-// higher one. A command raises it when all members know the next: see KindRaise.
+// Level is a feature level, which lets different releases run in one cluster during
+// a rolling upgrade. The level is part of the replicated state and starts at 0.
+// Nothing that requires a higher level is written to the log. The leader raises the
+// level with [KindRaise] once every member supports it.
 //
-// A release that adds something to the log gives it the next level, which is one
-// line in a table, and raises KnownLevel with its first addition:
-//
-//   - a kind of commands, in commandKinds;
-//   - an operation or a condition, in operationKinds or conditionKinds;
-//   - something else by which the same bytes are decided otherwise, such as
-//     another limit: whoever decides looks at State.Level;
-//   - a new form of the snapshot, in snapshotVersion: it is written from that
-//     level on, since members of earlier releases install snapshots, too.
+// A new command kind, operation, condition or snapshot version requires a new
+// level, as does any change to how existing commands are applied. See
+// docs/formats.md in the repository for the procedure.
 type Level uint64
 
-// KnownLevel is the highest level that this release knows.
+// KnownLevel is the highest feature level that this release supports.
 //
-//	level   what was added
-//	1       the level itself, the restore of backups, checkpoints, quotas, settings, and one
-//	        MaxQueryWork for all conditions of a command
-//	2       large items count for more in MaxQueryWork
+//	level   adds
+//	1       backup restore, checkpoints, quotas, settings, snapshot version 2,
+//	        and one MaxQueryWork budget for all conditions of a command
+//	2       large items count in proportion to their size in MaxQueryWork
 const KnownLevel Level = 2
 
-// LevelError is why a replica stops whose release is too old for its cluster.
+// LevelError is the reason a replica stops when its release is too old for the
+// cluster's feature level. It wraps [tree.ErrVersion].
 type LevelError struct {
-	// Level is the cluster's, and Known the highest that the release knows.
+	// Level is the cluster's feature level, and Known is the highest level that this
+	// release supports.
 	Level, Known Level
 }
 
-// Error says what is to be done.
+// Error returns a message with both levels and the advice to upgrade.
 func (e *LevelError) Error() string {
 	return fmt.Sprintf("the cluster is at feature level %d, and this release knows level %d: run the release that the other members run", e.Level, e.Known)
 }
 
-// Unwrap returns tree.ErrVersion.
+// Unwrap returns [tree.ErrVersion].
 func (e *LevelError) Unwrap() error { return tree.ErrVersion }
 
 // checkLevel returns a *LevelError if a release does not know the level.
@@ -52,10 +48,11 @@ func checkLevel(level, known Level) error {
 	return nil
 }
 
-// Level returns the feature level that the command needs.
+// Level returns the lowest feature level at which c may be written.
 func (c Command) Level() Level { return max(c.Kind.Level(), c.Transaction.Level()) }
 
-// Level returns the feature level that the transaction needs.
+// Level returns the lowest feature level that supports all conditions and
+// operations of t.
 func (t Transaction) Level() Level {
 	needed := max(levelOf(t.Operations), levelOf(t.Else))
 	for _, condition := range t.Conditions {

@@ -8,57 +8,64 @@ import (
 	"example.com/gstate/tree"
 )
 
-// State is one consistent moment of the state machine.
+// State is a consistent, immutable view of the state machine. It may be kept and
+// read indefinitely.
 type State struct {
-	// Tree is the state tree, never nil.
+	// Tree is the state tree. It is never nil.
 	Tree *tree.Tree
-	// Lives is what life.go keeps, never nil, and Clock the replicated clock in
-	// milliseconds. It begins at 0 and stands still while no leader ticks.
+	// Lives is the internal index of item lifetimes: leases, owners and on-leave
+	// operations. It is never nil.
 	Lives *tree.Tree
+	// Clock is the replicated clock in milliseconds. It starts at 0 and advances only
+	// when a leader commits a tick.
 	Clock uint64
-	// Settings is what setting.go keeps, never nil, and Level the feature level
-	// that the cluster is at.
+	// Settings is the internal tree that holds the feature level, quotas and cluster
+	// settings. It is never nil. Read it with [State.Chosen] and [State.Quotas].
 	Settings *tree.Tree
-	Level    Level
-	// rules are what a draft has read from Settings.
+	// Level is the cluster's feature level.
+	Level Level
+	// rules caches the parsed form of Settings.
 	rules rules
-	// Checkpoint is the last one that this replica has noted. Compared says that
-	// nothing but checkpoints was applied since one that a majority agrees on, and
-	// still that nothing else was since the last one. None of it is in a snapshot.
-	Checkpoint      Checkpoint
+	// Checkpoint is the last checkpoint that this replica recorded. Snapshots do not
+	// include it.
+	Checkpoint Checkpoint
+	// Compared reports that only checkpoints have been applied since a checkpoint that
+	// a quorum confirmed. The field still reports the same of the last checkpoint,
+	// confirmed or not. Snapshots include neither.
 	Compared, still bool
-	// Changes are those since the last published state, each with the revision
-	// that follows the one before. After a restore, of a snapshot or of a backup,
-	// they are not known.
+	// Changes lists the changes since the previously published state, with consecutive
+	// revisions. It is nil after a snapshot or backup is restored.
 	Changes []Change
-	// Index and Term are those of the last entry that the machine has
-	// consumed (a command or a configuration; Raft keeps its own no-ops). Both
-	// are 0 before the first.
+	// Index and Term identify the last command or configuration entry applied. Raft
+	// does not pass its no-op entries to the state machine. Both are 0 before the first
+	// entry.
 	Index, Term uint64
-	// Bytes is the size of all entries applied since the machine was made or
-	// restored: how much of the log a snapshot would save from being replayed.
+	// Bytes is the total size of the entries applied since the machine was created or
+	// restored from a snapshot.
 	Bytes uint64
-	// Sessions is how many sessions there are.
+	// Sessions is the number of open sessions.
 	Sessions int
-	// Err says why the machine has stopped, nil while it works. A stopped
-	// machine keeps the last good tree and ignores all further entries.
+	// Err is the reason the machine stopped, or nil while it is running. A stopped
+	// machine keeps its last good tree and ignores further entries.
 	Err error
 }
 
-// Applied is the response of the machine to one entry, the value that
-// raft.ApplyFuture.Response returns.
+// Applied is the machine's response to one log entry, as returned by
+// raft.ApplyFuture.Response.
 type Applied struct {
-	// Index and Term are those of the entry.
+	// Index and Term identify the entry.
 	Index, Term uint64
-	// Answers has one answer for each command, in order. It is nil for an
-	// entry that carries none, and when Err is not nil.
+	// Answers holds one result per command, in order. It is nil if the entry is not a
+	// command entry or if Err is not nil.
 	Answers []Answer
-	// Err is not nil when the entry was not applied: see State.Err.
+	// Err is not nil if the entry was not applied because the machine has stopped; see
+	// [State].Err. The Raft future's own error does not report this.
 	Err error
 }
 
-// Machine is the replicated state machine. Raft calls ApplyBatch, Snapshot
-// and Restore from one goroutine; State may be called from any.
+// Machine is the state machine of one replica. It implements raft.BatchingFSM.
+// [Machine.State] is safe for concurrent use. All other methods must be called from
+// one goroutine at a time, normally Raft's apply goroutine.
 type Machine struct {
 	state atomic.Pointer[State]
 	// sessions belongs to the goroutine that applies.
@@ -71,13 +78,13 @@ type Machine struct {
 
 var _ raft.BatchingFSM = (*Machine)(nil)
 
-// New returns an empty machine. After each batch and each restore it calls
-// publish (if not nil) with the new state: on the goroutine that applies, so
-// publish must return at once and must not call back.
+// New returns an empty machine. If publish is not nil, the machine calls it with
+// the new state after each batch, restore or stop. The callback runs on the apply
+// goroutine, so it must return promptly and must not call back into the machine.
 func New(publish func(State)) *Machine { return NewAt(KnownLevel, publish) }
 
-// NewAt is New for a replica that knows the feature levels up to one, as that of
-// an earlier release does.
+// NewAt is like [New], but the machine supports feature levels only up to known,
+// like a replica of an earlier release.
 func NewAt(known Level, publish func(State)) *Machine {
 	if publish == nil {
 		publish = func(State) {}
@@ -87,18 +94,21 @@ func NewAt(known Level, publish func(State)) *Machine {
 	return m
 }
 
-// State returns the latest published moment. It never waits.
+// State returns the most recently published state. It never blocks and is safe for
+// concurrent use.
 func (m *Machine) State() State { return *m.state.Load() }
 
-// Apply implements raft.FSM. The response is an Applied.
+// Apply implements raft.FSM. It applies one entry as [Machine.ApplyBatch] does and
+// returns an [Applied].
 func (m *Machine) Apply(log *raft.Log) any { return m.ApplyBatch([]*raft.Log{log})[0] }
 
-// ApplyBatch implements raft.BatchingFSM: all entries are applied in one edit
-// of the tree, and published once. Each response is an Applied.
+// ApplyBatch implements raft.BatchingFSM. It applies the entries in order,
+// publishes the state once, and returns one [Applied] per entry.
 //
-// An entry that this build cannot read stops the machine (State.Err): going on
-// without it would make this replica differ from the others. So does a panic
-// while applying, and then nothing of the whole batch is kept.
+// An entry that is corrupt or contains an unknown command kind or version stops the
+// machine (see [State].Err), because skipping it would make this replica diverge. A
+// panic also stops the machine, and the tree stays as it was before the batch. Any
+// other undecodable command is rejected and does not consume a sequence number.
 func (m *Machine) ApplyBatch(logs []*raft.Log) []any {
 	before := m.State()
 	before.Changes = nil
@@ -117,8 +127,8 @@ func (m *Machine) ApplyBatch(logs []*raft.Log) []any {
 	return responses
 }
 
-// Stop keeps the machine at its present state, for good: see State.Err. It belongs to
-// the goroutine that applies.
+// Stop stops the machine at its current state and publishes cause as [State].Err.
+// It must not be called concurrently with Apply, ApplyBatch or Restore.
 func (m *Machine) Stop(cause error) {
 	state := m.State()
 	state.Err, state.Changes = cause, nil

@@ -6,56 +6,69 @@ import (
 	"example.com/gstate/tree"
 )
 
-// OperationKind says what an operation does. Its value is written to the log:
-// a number is never given a second meaning.
+// OperationKind is the type of an [Operation]. Kinds are written to the log, so a
+// number is never reused.
 type OperationKind uint8
 
-// The operations. The first six are the methods of the same names of tree.Edit;
-// the others compute what they write from what stands there, and so cannot go
-// stale: see atomic.go.
+// Operation kinds. The first six correspond to the methods of [tree.Edit]. OpAdd to
+// OpCreate are atomic read-modify-write operations, which need no condition or
+// retry.
 const (
-	OpSet     OperationKind = 1
-	OpInsert  OperationKind = 2
-	OpUpdate  OperationKind = 3
+	// OpSet merges Value into the item at Path, creating the item if necessary.
+	OpSet OperationKind = 1
+	// OpInsert creates the item, and fails if it exists.
+	OpInsert OperationKind = 2
+	// OpUpdate merges Value into the item, and fails if it does not exist.
+	OpUpdate OperationKind = 3
+	// OpReplace overwrites the item with Value, and fails if it does not exist.
 	OpReplace OperationKind = 4
-	OpRemove  OperationKind = 5
-	OpDelete  OperationKind = 6
-	// OpAdd adds a number to the one at the path. Nothing counts as zero.
+	// OpRemove removes the item, and fails if it does not exist.
+	OpRemove OperationKind = 5
+	// OpDelete removes the item if it exists.
+	OpDelete OperationKind = 6
+	// OpAdd adds Value to the number at Path. A missing item is set to Value. The item
+	// keeps its kind: adding a float to an integer fails with [ErrWrongKind], and
+	// overflow fails with [tree.ErrTooLarge].
 	OpAdd OperationKind = 7
-	// OpMin and OpMax keep the lesser or the greater of the number at the path
-	// and the given one. Nothing counts as less, and as greater, than any.
+	// OpMin stores the smaller of Value and the number at Path. A missing item is set
+	// to Value.
 	OpMin OperationKind = 8
+	// OpMax stores the larger of Value and the number at Path. A missing item is set to
+	// Value.
 	OpMax OperationKind = 9
-	// OpAppend adds one element to the end of the array at the path. Nothing
-	// counts as an empty array, here and below.
+	// OpAppend appends Value to the array at Path. A missing item counts as an empty
+	// array.
 	OpAppend OperationKind = 10
-	// OpUnion adds those of the given elements that the array at the path does
-	// not have, in their order, and OpDifference removes all that it has.
-	OpUnion      OperationKind = 11
+	// OpUnion appends, in order, the elements of Value that the array at Path does not
+	// contain. A missing item counts as an empty array.
+	OpUnion OperationKind = 11
+	// OpDifference removes every occurrence of the elements of Value from the array at
+	// Path. A missing item stays missing.
 	OpDifference OperationKind = 12
-	// OpCreate inserts a child under a new key, which is greater than the one
-	// of every child that was created so beneath the path before.
+	// OpCreate inserts Value as a child of Path under a generated key, which sorts
+	// after all previously generated keys.
 	OpCreate OperationKind = 13
-	// OpExpire gives the item at the path a lease of so many milliseconds, in
-	// the place of any that it has: see lease.go.
+	// OpExpire gives the item a lease of Value milliseconds, replacing any existing
+	// lease. The item is removed when the lease expires.
 	OpExpire OperationKind = 14
-	// OpPersist lets the item at the path live until it is removed: it ends its
-	// lease and frees it of its keepers.
+	// OpPersist removes the item's lease and detaches it from its owners, so that it is
+	// no longer removed automatically.
 	OpPersist OperationKind = 15
-	// OpKeepWhile lets the item at the path live with its keeper, beside any
-	// others: see keep.go.
+	// OpKeepWhile adds the item at Keeper as an owner of the item at Path. An item is
+	// removed when any of its owners is removed.
 	OpKeepWhile OperationKind = 16
-	// OpEphemeral lets the item at the path live with the session of the
-	// command, which may be silent for so many milliseconds: see ephemeral.go.
+	// OpEphemeral makes the command's session an owner of the item, replacing any other
+	// session. Value is the TTL of the session's lease in milliseconds.
 	OpEphemeral OperationKind = 17
-	// OpOnLeave gives the item at the path operations to make when it leaves,
-	// in the place of any that it has: see leave.go.
+	// OpOnLeave registers Leave as the operations to apply when the item is removed for
+	// any reason, replacing any registered earlier. They are applied atomically. If one
+	// fails, all are dropped and no error is reported.
 	OpOnLeave OperationKind = 18
-	// OpQuota sets the quota of the path, whatever stands there: see quota.go. An
-	// empty object takes it away.
+	// OpQuota sets the [Quota] of Path, whether or not an item exists there. An empty
+	// object removes the quota. It requires feature level 1.
 	OpQuota OperationKind = 19
-	// OpSettings changes those settings of the cluster that its value has: see
-	// chosen.go. Its path is empty.
+	// OpSettings changes the cluster [Settings] that Value contains and leaves the
+	// others alone. Path must be empty. It requires feature level 1.
 	OpSettings OperationKind = 20
 )
 
@@ -96,7 +109,7 @@ var operationKinds = [...]struct {
 
 func (k OperationKind) known() bool { return k > 0 && int(k) < len(operationKinds) }
 
-// String returns the operation's name, as in "update".
+// String returns the kind's name, such as "update".
 func (k OperationKind) String() string {
 	if !k.known() {
 		return fmt.Sprintf("operation(%d)", uint8(k))
@@ -104,7 +117,7 @@ func (k OperationKind) String() string {
 	return operationKinds[k].name
 }
 
-// CarriesValue reports whether operations of this kind have a value.
+// CarriesValue reports whether operations of this kind use [Operation].Value.
 func (k OperationKind) CarriesValue() bool { return k.known() && operationKinds[k].value }
 
 // plain reports whether operations of this kind may be made when an item leaves.
@@ -120,8 +133,8 @@ func (k OperationKind) grows() bool {
 // agrees reports whether operations of this kind change the settings, and not the tree.
 func (k OperationKind) agrees() bool { return k == OpQuota || k == OpSettings }
 
-// OperationKindOf returns the kind with that name; it is false when there is
-// none.
+// OperationKindOf returns the kind with the given name and reports whether there is
+// one.
 func OperationKindOf(name string) (OperationKind, bool) {
 	for kind, known := range operationKinds {
 		if kind > 0 && known.name == name {
@@ -131,29 +144,32 @@ func OperationKindOf(name string) (OperationKind, bool) {
 	return 0, false
 }
 
-// Operation is one change of the tree.
+// Operation is one step of a [Transaction].
 type Operation struct {
+	// Kind is the action to perform.
 	Kind OperationKind
-	// Path is where it is made; of OpCreate, beneath what. The empty path is the
-	// root; of OpExpire and those after it, it stands for the item that the
-	// operation before has written, such as the one of OpCreate.
+	// Path is the target item, or the parent for OpCreate. An empty path is the root,
+	// except in the lifetime operations (OpExpire to OpOnLeave). There it means the
+	// item that the previous operation wrote, such as the child made by OpCreate.
 	Path tree.Path
-	// Value is unused by kinds that carry none.
+	// Value is the operand. It is ignored unless Kind.CarriesValue is true.
 	Value tree.Value
-	// Keeper is used by OpKeepWhile alone.
+	// Keeper is the path of the owner for OpKeepWhile.
 	Keeper tree.Path
-	// Leave is used by OpOnLeave alone.
+	// Leave holds the operations that OpOnLeave registers. They must not include
+	// OpKeepWhile, OpEphemeral, OpOnLeave, OpQuota or OpSettings.
 	Leave []Operation
 }
 
-// OfWritten reports whether the operation is about the item that the one before
-// has written.
+// OfWritten reports whether o targets the item that the previous operation wrote,
+// that is, whether it is a lifetime operation with an empty path.
 func (o Operation) OfWritten() bool {
 	return o.Kind.known() && operationKinds[o.Kind].life && len(o.Path) == 0
 }
 
-// Validate reports why the operation can never be applied, or nil. What
-// depends on the tree, such as ErrNotFound, is decided when it is applied.
+// Validate checks that o is well formed. The error wraps [tree.ErrInvalid] or
+// [tree.ErrTooLarge]. Failures that depend on the tree, such as a missing item, are
+// detected only when o is applied.
 func (o Operation) Validate() error {
 	if !o.Kind.known() {
 		return fmt.Errorf("%w: unknown %v", tree.ErrInvalid, o.Kind)

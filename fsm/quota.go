@@ -15,27 +15,37 @@ import (
 // so what shrinks passes, and so do removals and whatever is about lives. What
 // follows from the end of a life is not refused either.
 
-// ErrQuota: the write would leave more at a path than its quota allows.
+// ErrQuota means that a write would exceed a quota. See [QuotaError].
 var ErrQuota = errors.New("over quota")
 
-// MaxQuotas is the greatest number of quotas.
+// MaxQuotas is the maximum number of quotas in a cluster.
 const MaxQuotas = 1024
 
-// Usage is how much stands at a path: items at all levels beneath it, their bytes as
-// tree.Item.Bytes counts them, with those of the item itself, and its children.
-type Usage struct{ Items, Bytes, Children uint64 }
+// Usage is the size of a subtree, as quotas measure it.
+type Usage struct {
+	// Items is the number of descendants at all levels.
+	Items uint64
+	// Bytes is the size of the item and its descendants, as [tree.Item.Bytes] reports it.
+	Bytes uint64
+	// Children is the number of direct children.
+	Children uint64
+}
 
-// Quota is the most that may stand at a path. A zero field is no limit, and the zero
-// Quota none at all.
+// Quota limits the [Usage] at a path. A zero field is unlimited. A write that would
+// exceed a limit is rejected, unless it does not increase that measure. Removals
+// and on-leave operations are never rejected by a quota.
 type Quota Usage
 
-// PathQuota is a quota with the path that it is for.
+// PathQuota is a quota together with its path.
 type PathQuota struct {
+	// Path is the root of the limited subtree.
 	Path tree.Path
+	// Quota holds the limits.
 	Quota
 }
 
-// UsageOf returns how much stands at the place of an item.
+// UsageOf returns the usage of the subtree at item, in constant time. A missing
+// item has zero usage.
 func UsageOf(item tree.Item) Usage {
 	return Usage{Items: uint64(item.Count()), Bytes: uint64(item.Bytes()), Children: uint64(item.Len())}
 }
@@ -45,8 +55,8 @@ var quotaFields = [...]string{"items", "bytes", "children"}
 
 func (u Usage) fields() [3]uint64 { return [...]uint64{u.Items, u.Bytes, u.Children} }
 
-// Share returns how much of the quota a usage takes, where it takes most: 1 is all of
-// it.
+// Share returns the largest fraction of any limit that usage consumes, where 1
+// means that the limit is reached. It returns 0 if q has no limits.
 func (q Quota) Share(usage Usage) float64 {
 	share := 0.0
 	taken := usage.fields()
@@ -58,7 +68,7 @@ func (q Quota) Share(usage Usage) float64 {
 	return share
 }
 
-// Value returns the quota as OpQuota takes it.
+// Value returns q as the value of an [OpQuota] operation.
 func (q Quota) Value() tree.Value {
 	members := make(map[string]tree.Value)
 	for i, limit := range Usage(q).fields() {
@@ -89,7 +99,7 @@ func quotaOf(value tree.Value) (Quota, error) {
 	return Quota{limits[0], limits[1], limits[2]}, nil
 }
 
-// Quotas returns all quotas in the order of their paths.
+// Quotas returns all quotas, sorted by path.
 func (s State) Quotas() []PathQuota { return quotasIn(s.Settings) }
 
 // quotasIn returns the quotas that settings have, in the order of their paths: so those

@@ -6,17 +6,18 @@ import (
 	"example.com/gstate/tree"
 )
 
-// QuotaError is a write that was refused. It matches ErrQuota.
+// QuotaError describes a write that a quota rejected. It wraps [ErrQuota].
 type QuotaError struct {
-	// Path is that of the quota.
+	// Path is the path of the quota.
 	Path tree.Path
-	// What is items, bytes or children.
+	// What is the exceeded limit: "items", "bytes" or "children".
 	What string
-	// Would is how many there would be, and Limit how many there may be.
+	// Would is the usage that the write would have caused, and Limit is the maximum
+	// allowed.
 	Would, Limit uint64
 }
 
-// Error names the quota, what there would be and the limit.
+// Error returns a message with the path, the resulting usage and the limit.
 func (e *QuotaError) Error() string {
 	path := "the root"
 	if len(e.Path) > 0 {
@@ -25,7 +26,7 @@ func (e *QuotaError) Error() string {
 	return fmt.Sprintf("%v: %s would have %d %s, and its quota allows %d", ErrQuota, path, e.Would, e.What, e.Limit)
 }
 
-// Unwrap returns ErrQuota.
+// Unwrap returns [ErrQuota].
 func (e *QuotaError) Unwrap() error { return ErrQuota }
 
 // answer is that of the refused command: it names the operation if there is but one.

@@ -29,27 +29,30 @@ var atStaged = tree.Path{livesStaged}
 // replicated clock. That of a cluster without leases moves on once a day.
 const stagedFor = 60 * 60 * 1000
 
-// MaxPartBytes is the greatest size of a part: so many do not delay heartbeats.
+// MaxPartBytes is the maximum size of one backup [Part]. It is small enough not to
+// delay heartbeats.
 const MaxPartBytes = 512 << 10
 
-// Part is a piece of a backup, in the command of KindStage.
+// Part is one chunk of an encoded backup, uploaded by a [KindStage] command. Only
+// one backup can be staged at a time: part 0 of another restore discards the
+// current one.
 type Part struct {
-	// Restore is a number that no other restore has.
+	// Restore is a unique ID shared by all parts of one restore.
 	Restore uint64
-	// Number counts the parts from 0. The first must be applied before the others.
+	// Number is the part's position, from 0. Part 0 must be applied first.
 	Number uint64
-	// Bytes are not empty.
+	// Bytes is the content, 1 to [MaxPartBytes] bytes.
 	Bytes []byte
 }
 
-// Parts names all the parts of a backup, in the command of KindRestore.
+// Parts identifies a completely staged backup in a [KindRestore] command.
 type Parts struct {
-	// Restore is theirs, and Count how many there are.
+	// Restore is the ID that the parts share, and Count is the number of parts.
 	Restore, Count uint64
 }
 
-// EncodePart returns the body of a command of KindStage. It checks it, as
-// EncodeBody does.
+// EncodePart returns the body of a [KindStage] command. The error wraps
+// [tree.ErrInvalid] if the part is empty or larger than [MaxPartBytes].
 func EncodePart(p Part) ([]byte, error) {
 	if err := p.validate(); err != nil {
 		return nil, err
@@ -72,8 +75,8 @@ func (p Part) validate() error {
 	return nil
 }
 
-// EncodeRestore returns the body of a command of KindRestore, which is made only
-// if all conditions hold. It checks them, as EncodeBody does.
+// EncodeRestore returns the body of a [KindRestore] command that takes effect only
+// if all conditions hold. It returns the same errors as [EncodeBody].
 func EncodeRestore(p Parts, conditions []Condition) ([]byte, error) {
 	body, err := EncodeBody(Transaction{Conditions: conditions})
 	if err != nil {
@@ -105,7 +108,8 @@ func (l lives) dropStaged(now uint64) {
 	}
 }
 
-// Staged returns the size of the parts that wait for the end of a restore.
+// Staged returns the approximate size in bytes of the staged backup parts, or 0 if
+// there are none.
 func (s State) Staged() uint64 {
 	staged, _ := s.Lives.Get(atStaged)
 	return uint64(staged.Bytes())

@@ -11,17 +11,18 @@ import (
 )
 
 const (
-	// MaxSessions bounds the table. An instance opens one session each time
-	// it starts, so this is room for about a thousand restarts of other
-	// instances before a silent one loses its session (and opens another).
+	// MaxSessions is the maximum number of open sessions. A node opens one each time it
+	// starts, so an idle node's session is evicted only after about a thousand restarts
+	// of other nodes. It then opens a new one.
 	MaxSessions = 1024
-	// SessionTTL is how long a session may be silent, in milliseconds on the
-	// replicated clock: one day. An instance that is alive and silent for so long
-	// has no write in doubt, and opens another session without noticing; one that
-	// was cut off for so long cannot learn any more what became of its last ones.
+	// SessionTTL is how long an unused session is kept, in milliseconds on the
+	// replicated clock: one day. An idle node then opens a new session transparently. A
+	// node that was partitioned for that long can no longer learn the outcome of its
+	// last writes.
 	SessionTTL = 24 * 60 * 60 * 1000
-	// MaxWindow bounds how many commands of one session may await their
-	// answers: Sequence < Floor + MaxWindow.
+	// MaxWindow is the maximum number of commands of one session that may await their
+	// results: Header.Sequence < Header.Floor + MaxWindow. Full windows in all sessions
+	// would take more than 5 GiB, so nodes keep far fewer commands in flight.
 	MaxWindow = 1 << 16
 	// sessionsPerEntry is how many session numbers belong to one entry. An
 	// entry that opens more (the table would not hold them) takes those of the

@@ -42,9 +42,10 @@ func snapshotVersion(level Level) byte {
 	return 2
 }
 
-// Snapshot implements raft.FSM. It takes constant time for the tree, which is
-// immutable, and time for the number of sessions. A stopped machine refuses,
-// so that its snapshot can never replace a good one.
+// Snapshot implements raft.FSM. It takes time proportional to the number of
+// sessions and independent of the size of the tree. The snapshot can be persisted
+// while further entries are applied. A stopped machine returns [State].Err, so that
+// its state never replaces a good snapshot.
 func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
 	state := m.State()
 	if state.Err != nil {
@@ -53,8 +54,9 @@ func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
 	return &snapshot{state: state, sessions: m.sessions.freeze()}, nil
 }
 
-// Dump writes the present state in the form of a snapshot, also that of a stopped
-// machine: to look at it. Nothing may be applied meanwhile.
+// Dump writes the current state to w in snapshot format, for diagnosis. Unlike
+// Snapshot, it works on a stopped machine. It must not be called concurrently with
+// Apply, ApplyBatch or Restore. It fails only if w fails.
 func (m *Machine) Dump(w io.Writer) error {
 	return (&snapshot{state: m.State(), sessions: m.sessions.freeze()}).write(w)
 }
@@ -107,16 +109,19 @@ func sealSection(version byte, section []byte) []byte {
 	return appendSealed(append([]byte(snapshotMagic), version), section)
 }
 
-// ErrOlder: see Machine.Restore.
+// ErrOlder means that a snapshot was rejected because the machine has already
+// applied later entries.
 var ErrOlder = errors.New("the snapshot is older than the state")
 
-// Restore implements raft.FSM: it builds a new tree beside the present one
-// and swaps it in when all of it is verified. On an error nothing changes. A
-// stopped machine works again after it, since nothing of it is left.
+// Restore implements raft.FSM. It reads and verifies the whole snapshot, replaces
+// the state, and closes source. Both states are in memory until the switch. A
+// successful restore also restarts a stopped machine.
 //
-// A snapshot that ends before what this machine has applied is refused with
-// ErrOlder: what readers have seen never goes back. One of a feature level that
-// this replica does not know stops the machine.
+// On error the state is unchanged. The errors are those of [VerifySnapshot],
+// [ErrOlder] for a snapshot older than a running machine's state, and a
+// [*LevelError] for an unsupported feature level, which also stops the machine.
+// Because the state never moves backwards, do not use raft.Raft.Restore with this
+// machine.
 func (m *Machine) Restore(source io.ReadCloser) error {
 	defer source.Close()
 	verified, err := VerifySnapshot(source, nil)
@@ -126,7 +131,9 @@ func (m *Machine) Restore(source io.ReadCloser) error {
 	return m.Take(verified)
 }
 
-// Take is Restore for a snapshot that was read already, and that nobody else takes.
+// Take is like [Machine.Restore] for a snapshot that [VerifySnapshot] has already
+// read. The machine takes ownership of verified, so pass it to one machine only,
+// once.
 func (m *Machine) Take(verified Verified) error {
 	state := verified.State
 	if now := m.State(); now.Err == nil && state.Index < now.Index {
@@ -141,15 +148,17 @@ func (m *Machine) Take(verified Verified) error {
 	return nil
 }
 
-// Verified is what a snapshot has that was read to its end.
+// Verified is a snapshot that [VerifySnapshot] has read and verified. Install it
+// with [Machine.Take].
 type Verified struct {
+	// State is the state that the snapshot contains.
 	State
 	sessions *sessionTable
 }
 
-// VerifySnapshot reads a snapshot to its end and returns what it has. An error wraps
-// tree.ErrCorrupt or tree.ErrVersion, or is that of source. workers, which may be nil, are
-// those of tree.DecodeWith.
+// VerifySnapshot reads source to its end, verifies it and returns the decoded
+// snapshot. The workers, which may be nil, are passed to [tree.DecodeWith]. The
+// error wraps [tree.ErrCorrupt], [tree.ErrVersion] or an error from source.
 func VerifySnapshot(source io.Reader, workers tree.Workers) (Verified, error) {
 	state, sessions, err := readSnapshot(source, workers)
 	return Verified{state, sessions}, err

@@ -7,9 +7,9 @@ import (
 	"example.com/gstate/tree"
 )
 
-// String returns the command for people, as in "apply 2048-17: if exists users; set
-// users.anna 41": its kind, the session with the number in it, and what it does. It
-// shortens long values, and a part of a backup is no more than its size.
+// String returns a readable summary with the kind, session, sequence number and
+// body, such as "apply 2048-17: if exists users; set users.anna 41". Long values
+// are truncated, and a backup part is shown by its size only.
 func (c Command) String() string {
 	text := c.Kind.String()
 	if c.Header.Session > 0 {
@@ -36,7 +36,7 @@ func (c Command) String() string {
 	return text
 }
 
-// String returns the conditions and operations, with "; " between them.
+// String returns the conditions and operations, separated by "; ".
 func (t Transaction) String() string {
 	var parts []string
 	for _, condition := range t.Conditions {
@@ -57,7 +57,8 @@ func texts(operations []Operation) []string {
 	return parts
 }
 
-// String returns what the operation does, as in "set users.anna 41".
+// String returns a readable summary, such as "set users.anna 41". Long paths and
+// values are truncated.
 func (o Operation) String() string {
 	text := o.Kind.String()
 	if !o.OfWritten() {

@@ -6,9 +6,9 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Draft is a state on which transactions are made: by the machine for good, and
-// by an instance that tries one before it proposes it. It is used by one
-// goroutine at a time.
+// Draft is a mutable state to which transactions are applied. The [Machine] uses
+// one to apply committed commands, and a node can use one to try a transaction
+// before proposing it. A Draft is not safe for concurrent use.
 type Draft struct {
 	edit  *tree.Edit
 	lives lives
@@ -40,12 +40,12 @@ type Draft struct {
 	size, work int
 }
 
-// NewDraft returns a draft that begins as the tree, without leases.
+// NewDraft returns a draft based on t, with no item lifetimes, quotas or settings.
 func NewDraft(t *tree.Tree) *Draft { return newDraft(t, tree.New()) }
 
-// NewView returns a draft for one transaction that is made piece by piece: what
-// follows from the ends of items is not made on it, since it comes after the last
-// of them.
+// NewView is like [NewDraft], but the draft does not remove dependents or run
+// on-leave operations. Use it to build one transaction step by step, since those
+// effects follow only the transaction's last operation.
 func NewView(t *tree.Tree) *Draft {
 	draft := NewDraft(t)
 	draft.view = true
@@ -56,24 +56,25 @@ func newDraft(t, held *tree.Tree) *Draft {
 	return &Draft{edit: t.Edit(), lives: lives{held.Edit()}, settings: tree.New()}
 }
 
-// Get returns the item at the path as the draft has it; it holds until the next
-// operation.
+// Get returns the item at path and reports whether it exists. The Item is valid
+// only until the draft is next modified.
 func (d *Draft) Get(path tree.Path) (tree.Item, bool) { return d.edit.Get(path) }
 
-// Eval returns what the query reads from the draft.
+// Eval evaluates q against the draft, as [tree.Query.Eval] does against a tree.
 func (d *Draft) Eval(q tree.Query) (tree.Value, bool) { return d.edit.Eval(q) }
 
-// Hold reports whether all conditions hold on the draft.
+// Hold reports whether all conditions hold in the draft's current state.
 func (d *Draft) Hold(conditions []Condition) bool {
 	_, code, _ := d.decideAll(conditions)
 	return code == CodeOK
 }
 
-// Tree returns the tree that the draft is now.
+// Tree returns the draft's current state as an immutable tree. The draft remains
+// usable.
 func (d *Draft) Tree() *tree.Tree { return d.edit.Tree() }
 
-// Apply decides the conditions and then makes all the changes, or none. The
-// transaction must be valid.
+// Apply evaluates the conditions of t, applies the chosen branch atomically and
+// returns the result. The transaction must have passed [Transaction.Validate].
 func (d *Draft) Apply(t Transaction) Answer {
 	answer := d.decideAndOperate(t)
 	answer.Revision = d.edit.Revision()
