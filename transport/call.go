@@ -4,14 +4,16 @@ import (
 	"context"
 )
 
-// Call sends a request to the node with the id to and returns the response of
-// its handler for this kind, which may be empty. It dials the node if there is
-// no connection, and waits for the dial, for its place among the requests under
-// way, and for the answer; when ctx ends it returns at once, a late answer is
-// dropped, and the context of the handler ends. A call to this node's own id
-// runs the handler without a connection; all else is the same. Call takes
-// possession of body and the caller of the response. Every error is a
-// *CallError.
+// Call sends a request to the node with the ID to and returns the response of its
+// handler for kind, which may be empty. It blocks while it dials the node if
+// necessary, waits for flow-control capacity, and waits for the response. If ctx is
+// done first, Call returns immediately, the handler's context is cancelled and any
+// late response is dropped. A call to this node's own ID runs the handler without a
+// connection, under the same limits.
+//
+// Call takes ownership of body, and the caller owns the response. Give long-running
+// calls a deadline, because each one counts against the peer's Config.MaxRequests.
+// Every error is a [*CallError].
 func (t *Transport) Call(ctx context.Context, to string, kind Kind, body []byte) ([]byte, error) {
 	result := t.call(ctx, to, kind, body)
 	if result.err != nil {

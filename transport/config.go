@@ -10,42 +10,37 @@ import (
 	"example.com/gstate/transport/certs"
 )
 
-// Defaults and fixed limits.
+// Default values for [Config], and fixed limits.
 const (
-	// DefaultHandshakeTimeout leaves room for two lost packets of a dial, and
-	// for TLS between continents.
+	// DefaultHandshakeTimeout allows for two lost packets while dialing and for an
+	// intercontinental TLS handshake.
 	DefaultHandshakeTimeout = 5 * time.Second
 
-	// DefaultSilenceTimeout is longer than the pauses of a busy machine, and
-	// short enough that a node that moved to another address is found there
-	// while its callers still wait.
+	// DefaultSilenceTimeout is the default idle timeout. It exceeds the pauses of a
+	// busy machine, but lets callers find a moved node before they give up.
 	DefaultSilenceTimeout = 10 * time.Second
 
-	// DefaultMaxBodyBytes holds sixteen of the largest leaves of a tree (1 MiB
-	// each): a request is a batch of commands, and more than that in one frame
-	// delays everything behind it.
+	// DefaultMaxBodyBytes fits a batch of 16 maximum-size leaves. A larger frame would
+	// delay the frames behind it for too long.
 	DefaultMaxBodyBytes = 16 << 20
 
-	// DefaultMaxConns is enough for 15 peers with 16 connections each: Raft
-	// keeps a pool of some, a pipeline, a heartbeat and a snapshot, and
-	// requests take one.
+	// DefaultMaxConns allows 15 peers with 16 connections each, for Raft's connection
+	// pool, pipeline, heartbeats and snapshots, and one for RPCs.
 	DefaultMaxConns = 256
 
-	// DefaultMaxRequests is some thousand, because a waiting request costs a
-	// goroutine (a few KiB) on the called node, and requests that carry many
-	// commands are seldom many.
+	// DefaultMaxRequests is the default number of concurrent requests per connection.
+	// Each costs the receiving node one goroutine.
 	DefaultMaxRequests = 4096
 
-	// DefaultMaxRequestBytes is four of the largest bodies: what one peer can
-	// make this node hold in memory.
+	// DefaultMaxRequestBytes is the default total size of the request bodies in
+	// progress on one connection: four bodies of the default maximum size.
 	DefaultMaxRequestBytes = 4 * DefaultMaxBodyBytes
 
-	// MaxNameBytes limits the cluster id and node ids: their length is one byte
-	// on the wire.
+	// MaxNameBytes is the maximum length of a cluster ID or node ID. The wire format
+	// stores the length in one byte.
 	MaxNameBytes = 255
 
-	// MaxErrorBytes limits the text of a handler's error: enough for a chain of
-	// causes, too little to flood a log.
+	// MaxErrorBytes is the length to which a handler's error message is truncated.
 	MaxErrorBytes = 4 << 10
 
 	// maxWireBytes is the largest size or count that is put into a 32-bit field
@@ -54,82 +49,80 @@ const (
 	maxWireBytes = 1<<31 - 1
 )
 
-// Config says who this node is, where it listens, and how it finds the others.
-// The zero value of every optional field means its default.
+// Config configures a [Transport]. Optional fields take their defaults when zero.
+// All callbacks are called concurrently and must not block.
 type Config struct {
-	// Network is where connections come from. Nil means TCP in plain text within
-	// this machine: every other address is ErrPlaintext. Between machines use TLS,
-	// or Plaintext where nobody else reaches the network.
+	// Network creates the connections. Nil means [Loopback], which rejects other
+	// addresses with [ErrPlaintext]. Between machines use [TLS], or [Plaintext] on a
+	// trusted network.
 	Network Network
 
-	// Listen is the address to listen on, in the form that Network takes;
-	// required. Port 0 takes a free one, which Transport.Addr tells.
+	// Listen is the address to listen on, in the format that Network expects. It is
+	// required. Port 0 picks a free port, which [Transport.Addr] reports.
 	Listen string
 
-	// Cluster is the id of the cluster; required, at most MaxNameBytes. A peer
-	// with another one is refused.
+	// Cluster is the cluster ID, at most [MaxNameBytes] long. It is required. Peers
+	// with a different cluster ID are rejected.
 	Cluster string
 
-	// ID is this node's id; required, at most MaxNameBytes.
+	// ID is this node's ID, at most [MaxNameBytes] long. It is required.
 	ID string
 
-	// Resolve returns the address at which the node with this id can be dialled
-	// now; required. It is asked at every dial, because the id is the identity
-	// and the address only where it happens to be; a name in the address is
-	// looked up at every dial too. It is called from many goroutines and must
-	// not wait.
+	// Resolve returns the current address of the node with the given ID. It is
+	// required. It is called for every dial, and a host name in the address is also
+	// looked up every time, so nodes can move.
 	Resolve func(id string) (address string, ok bool)
 
-	// Alternatives returns further addresses at which the node may be, if it is
-	// not at that of Resolve: while it moves, one of the two is older, and nobody
-	// knows which. They are dialled together, and the first that answers as this
-	// node counts. nil means that there are none; it is called as Resolve is.
+	// Alternatives optionally returns other addresses at which the node may be
+	// reachable, for example while it is moving. All addresses are dialed concurrently,
+	// and the first that completes the handshake as that node is used.
 	Alternatives func(id string) []string
 
-	// Known reports whether a peer that dials may connect; nil means: whether
-	// Resolve finds it. It is called from many goroutines and must not wait.
+	// Known reports whether the peer with the given ID may connect. If it is nil, a
+	// peer may connect if Resolve finds it.
 	Known func(id string) bool
 
-	// Heeded reports whether what a peer sends now reaches Raft; nil means: that of all
-	// who may connect. It is asked for all that comes, so that a connection ends when its
-	// peer is no member any more. It is called as Known is.
+	// Heeded reports whether a peer is authorized to send Raft traffic. It is called
+	// during the handshake and on every read, so a removed member's connections are
+	// closed. If it is nil, every peer that may connect is authorized.
 	Heeded func(id string) bool
 
-	// Logger receives one line for each change in the relation to a peer; nil
-	// means no log.
+	// Logger receives one line whenever the connection state of a peer changes. Nil
+	// disables logging.
 	Logger hclog.Logger
 
-	// HandshakeTimeout bounds a dial with its handshake, and on the accepting
-	// side the handshake; zero means DefaultHandshakeTimeout.
+	// HandshakeTimeout limits an outgoing dial including its handshake, and the
+	// handshake of an incoming connection. The default is [DefaultHandshakeTimeout].
 	HandshakeTimeout time.Duration
 
-	// SilenceTimeout is how long a request connection may be silent before it
-	// is closed; zero means DefaultSilenceTimeout. The dialling side sends a
-	// ping every quarter of it. A connection of Raft may be so long silent within
-	// a request.
+	// SilenceTimeout is the idle timeout: an RPC connection is closed if a read or
+	// write blocks for this long. The dialing side sends a ping every quarter of it. It
+	// also limits stalls in the middle of an incoming Raft request. The default is
+	// [DefaultSilenceTimeout], and the minimum is 1 ms.
 	SilenceTimeout time.Duration
 
-	// MaxBodyBytes is the largest body of a request or response that this node
-	// reads; zero means DefaultMaxBodyBytes. A peer learns it in the handshake.
+	// MaxBodyBytes is the largest request or response body that this node accepts.
+	// Peers learn it in the handshake. The default is [DefaultMaxBodyBytes].
 	MaxBodyBytes int
 
-	// MaxConns is the largest number of accepted connections; zero means
-	// DefaultMaxConns. Beyond it peers are refused with ErrBusy.
+	// MaxConns is the maximum number of incoming connections from members. Further ones
+	// are rejected with [ErrBusy]. The default is [DefaultMaxConns].
 	MaxConns int
 
-	// MaxRequests is how many requests of one peer may run here at once; zero
-	// means DefaultMaxRequests. The peer learns it in the handshake and lets
-	// further calls wait on its side.
+	// MaxRequests is the maximum number of concurrent requests on one incoming
+	// connection. The peer learns it in the handshake and queues further calls on its
+	// side. The default is [DefaultMaxRequests].
 	MaxRequests int
 
-	// MaxRequestBytes is how many bytes the bodies of one peer's running
-	// requests may have together; zero means DefaultMaxRequestBytes or
-	// MaxBodyBytes, the larger. It works as MaxRequests does.
+	// MaxRequestBytes is the maximum total body size of the concurrent requests on one
+	// incoming connection, enforced like MaxRequests. It must be at least MaxBodyBytes.
+	// The default is the larger of [DefaultMaxRequestBytes] and MaxBodyBytes.
 	MaxRequestBytes int
 }
 
-// Validate reports every field that is missing or out of its range, in one
-// error that wraps ErrConfig.
+// Validate returns one error that wraps [ErrConfig] and lists every missing or
+// out-of-range field, or nil if c is valid. With [TLS] it also checks that the
+// certificate was issued for c.ID.
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	return wrapConfig(errors.Join(

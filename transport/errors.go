@@ -5,90 +5,97 @@ import (
 	"fmt"
 )
 
-// Reasons for which two nodes refuse to talk to each other. The dialling node
-// finds them with errors.Is in what Call or Dial returned; the refusing node
-// logs the same ones.
+// Handshake rejections. The dialing node can match them with [errors.Is] in the
+// error from Call or Dial. The rejecting node logs the same errors.
 var (
-	// ErrWrongCluster is returned when the peer belongs to another cluster.
+	// ErrWrongCluster means that the peer has a different cluster ID.
 	ErrWrongCluster = errors.New("peer belongs to another cluster, or was started with another list of peers")
 
-	// ErrWrongNode is returned when another node than the one meant listens at
-	// the address, which is how a stale address shows.
+	// ErrWrongNode means that a node with a different ID listens at the address,
+	// usually because the address is out of date.
 	ErrWrongNode = errors.New("another node listens at this address")
 
-	// ErrUnknownPeer is returned when the peer that was dialled does not count
-	// the dialling node among the members.
+	// ErrUnknownPeer means that the dialed node does not recognize the dialing node as
+	// a member.
 	ErrUnknownPeer = errors.New("peer does not know this node as a member")
 
-	// ErrVersion is returned when the peer speaks no version of the protocol
-	// that this node speaks.
+	// ErrVersion means that the peer uses an unsupported protocol version.
 	ErrVersion = errors.New("peer speaks another version of the protocol")
 
-	// ErrBusy is returned when the peer cannot take the connection now: it has
-	// as many as it allows, or its Raft is not running.
+	// ErrBusy means that the peer has reached its connection limit or its Raft is not
+	// running. A retry may succeed.
 	ErrBusy = errors.New("peer takes no more connections now")
 )
 
-// Reasons for which a node cannot listen, connect or call.
+// Errors from listening, dialing and calling.
 var (
-	// ErrClosed is returned by everything that is called on, or waits for, a
-	// transport that was closed.
+	// ErrClosed is returned by calls that start after, or are interrupted by,
+	// [Transport.Close].
 	ErrClosed = errors.New("transport is closed")
 
-	// ErrAddressInUse is returned by Open when something else listens at
-	// Config.Listen. The error of the operating system is wrapped beside it.
+	// ErrAddressInUse is returned by [Open] if Config.Listen is already in use. The
+	// operating system's error is wrapped too.
 	ErrAddressInUse = errors.New("address is in use")
 
-	// ErrConfig is returned by Open when the configuration is not valid; the
-	// text names every wrong field.
+	// ErrConfig means that the configuration is invalid. The message names every
+	// invalid field.
 	ErrConfig = errors.New("transport configuration is not valid")
 
-	// ErrPlaintext is returned when a Config without a Network would have to speak
-	// plain text with another machine.
+	// ErrPlaintext is returned when [Loopback], the default Network, is asked to listen
+	// on or dial a non-loopback address.
 	ErrPlaintext = errors.New("plain text is for loopback addresses alone")
 
-	// ErrNoAddress is returned when Config.Resolve knows no address of the node
-	// that was called.
+	// ErrNoAddress means that Config.Resolve has no address for the called node.
 	ErrNoAddress = errors.New("no address is known for the node")
 
-	// ErrNoHandler is returned when the called node has no handler for the
-	// kind: no handler has seen the request.
+	// ErrNoHandler means that the called node has no handler for the request's kind,
+	// perhaps because it is still starting. No handler has seen the request.
 	ErrNoHandler = errors.New("node has no handler for this kind of request")
 
-	// ErrTooLarge is returned when a body is larger than the node that has to
-	// read it allows. For a request it is found before anything is sent; for a
-	// response the handler has run and only its answer is lost.
+	// ErrTooLarge means that a body exceeds the receiver's Config.MaxBodyBytes. An
+	// oversized request is not sent. With an oversized response, the handler has run
+	// and its response is lost.
 	ErrTooLarge = errors.New("body is too large")
 
-	// ErrMalformed is returned when what a peer sends is not this protocol, is
-	// damaged, or breaks its rules.
+	// ErrMalformed means that the peer sent data that is corrupt, violates the protocol
+	// or belongs to another protocol.
 	ErrMalformed = errors.New("peer sent malformed data")
 
-	// ErrConnLost is returned when the connection ended before the answer came.
+	// ErrConnLost means that the connection closed before the response arrived.
 	ErrConnLost = errors.New("connection lost")
 )
 
-// CallError is the error of every Call that did not return a response. It wraps
-// the reason, so errors.Is finds the sentinels above, context.Canceled and
-// context.DeadlineExceeded, and errors.AsType finds a *RemoteError.
+// CallError is the error type of [Transport.Call]. It wraps the cause, which can be
+// tested with [errors.Is] and [errors.As]:
+//
+//	cause                  Sent    OutcomeUnknown   meaning
+//	ErrNoAddress           false   false            Config.Resolve has no address
+//	ErrWrongCluster, ...   false   false            the handshake was rejected
+//	ErrTooLarge            false   false            the request is too large
+//	a network error        false   false            the dial or handshake failed
+//	ErrNoHandler           true    false            no handler for this kind
+//	*RemoteError           true    false            the handler returned an error
+//	ErrTooLarge            true    true             the response is too large
+//	ErrConnLost            either  if sent          the connection closed
+//	the context's error    either  if sent          the caller gave up
+//	ErrClosed              either  if sent          this transport was closed
 type CallError struct {
-	// To is the id of the node that was called.
+	// To is the ID of the called node.
 	To string
 
 	// Kind is the kind of the request.
 	Kind Kind
 
-	// Sent tells whether the request may have left this node. False is a
-	// promise: no handler has seen the request and none will. True says only
-	// that it may have.
+	// Sent reports whether the request may have left this node. If it is false, no
+	// handler has seen the request and none will.
 	Sent bool
 
-	// Err is the reason; never nil.
+	// Err is the cause. It is never nil.
 	Err error
 }
 
-// Error says who was called, whether the request was sent, and why there is no
-// response.
+// Error returns a message with the request kind, the called node, whether the
+// request was sent, and the cause.
 func (e *CallError) Error() string {
 	state := "not sent"
 	if e.Sent {
@@ -97,12 +104,12 @@ func (e *CallError) Error() string {
 	return fmt.Sprintf("request of kind %d to node %q (%s): %v", e.Kind, e.To, state, e.Err)
 }
 
-// Unwrap returns the reason.
+// Unwrap returns e.Err.
 func (e *CallError) Unwrap() error { return e.Err }
 
-// OutcomeUnknown reports whether the handler may have run without its result
-// being known here. It is false when the request was not sent, when the node
-// has no handler for it, and when the handler answered with an error.
+// OutcomeUnknown reports whether the handler may have run with an unknown result.
+// It is false if the request was not sent, the node has no handler for it, or the
+// handler returned an error.
 func (e *CallError) OutcomeUnknown() bool {
 	if _, answered := errors.AsType[*RemoteError](e.Err); answered {
 		return false
@@ -110,22 +117,22 @@ func (e *CallError) OutcomeUnknown() bool {
 	return e.Sent && !errors.Is(e.Err, ErrNoHandler)
 }
 
-// Reached reports whether the failure shows that the node runs: it has answered with an
-// error, or one side does not accept the other or its certificate.
+// Reached reports whether the failure proves that the called node is running. That
+// is the case for a [*RemoteError], [ErrNoHandler], [ErrUnknownPeer], [ErrVersion]
+// and [ErrBusy], and when either node rejected the other's certificate.
 func (e *CallError) Reached() bool {
 	_, answered := errors.AsType[*RemoteError](e.Err)
 	return answered || refusedCertificate(e.To, e.Err) || errors.Is(e.Err, ErrNoHandler) ||
 		errors.Is(e.Err, ErrUnknownPeer) || errors.Is(e.Err, ErrVersion) || errors.Is(e.Err, ErrBusy)
 }
 
-// RemoteError is the error that the handler on the called node returned. Only
-// its text travels; a handler whose callers need more puts it into the body of
-// its response.
+// RemoteError is an error returned by the handler on the called node. Only the
+// message is transmitted, so a handler must encode structured errors in its
+// response.
 type RemoteError struct {
-	// Text is what the error's Error method returned there, cut to
-	// MaxErrorBytes.
+	// Text is the handler's error message, truncated to [MaxErrorBytes].
 	Text string
 }
 
-// Error returns the text of the handler's error.
+// Error returns e.Text.
 func (e *RemoteError) Error() string { return e.Text }

@@ -23,11 +23,16 @@ const (
 	guestPatience = 30 * time.Second
 )
 
-// Ask sends one question to whichever node listens at an address, and returns
-// what its handler for guests answers. from is the id that the guest would like
-// to have: it is a claim, or with TLS proven. Ask waits until ctx ends. An error of
-// the handler is a *RemoteError; others say that no handler has answered. A nil
-// network is what it is in Config.
+// Ask sends one request to the node at address on behalf of a node that has not
+// joined the cluster (a guest), and returns the response of the handler registered
+// with [Transport.HandleGuests]. It uses a new connection and blocks until the
+// response arrives or ctx is done. The request and the response are each limited to
+// 64 KiB.
+//
+// The argument from is the caller's node ID, which is authenticated only with
+// [TLS]. A nil network means [Loopback]. A [*RemoteError] means that the handler
+// returned an error or that the node is already serving 16 guests. Any other error
+// means that no handler's response was received.
 func Ask(ctx context.Context, network Network, from, address string, kind Kind, body []byte) ([]byte, error) {
 	if network == nil {
 		network = Loopback
@@ -73,10 +78,10 @@ func exchange(c net.Conn, question frame) ([]byte, error) {
 	return nil, fmt.Errorf("%w: frame of type %d in answer to a guest", ErrMalformed, f.typ)
 }
 
-// HandleGuests sets the handler that answers questions of a kind to guests; nil
-// removes it. A guest is whoever reaches the address: the handler has to find out
-// whether it may know what it asks for. It is called as a Handler is, and its
-// context ends after half a minute.
+// HandleGuests registers h for requests of the given kind that nodes outside the
+// cluster send with [Ask]. A nil h removes the handler. Membership and cluster ID
+// are not checked for these requests, so h must authorize the caller itself. It
+// runs like any [Handler], and its context times out after 30 seconds.
 func (t *Transport) HandleGuests(kind Kind, h Handler) {
 	if h == nil {
 		t.guestHandlers[kind].Store(nil)

@@ -9,27 +9,26 @@ import (
 	"time"
 )
 
-// Network is where connections come from: TLS, TCP in plain text, or an
-// in-memory network in tests. The connections must honour deadlines, and Close
-// must end blocked reads and writes.
+// Network creates the transport's connections. Implementations include [TLS],
+// [Plaintext], [Loopback] and the hosts of package memnet. Connections must support
+// deadlines, and Close must interrupt blocked reads and writes.
 type Network interface {
-	// Listen starts to listen at address and returns at once; ctx bounds the
-	// start only.
+	// Listen starts listening at address. The context applies only to the setup, not to
+	// the returned listener.
 	Listen(ctx context.Context, address string) (net.Listener, error)
 
-	// Dial connects to address, resolving a name in it anew. It waits until ctx
-	// ends at the latest; ctx has no influence on the connection that it
-	// returned.
+	// Dial connects to address, resolving any host name again. It returns no later than
+	// when ctx is done. The context does not affect the returned connection.
 	Dial(ctx context.Context, address string) (net.Conn, error)
 }
 
-// Plaintext is TCP as it is. Whoever is on the way can read and change what the
-// nodes say, and whoever reaches the port can pass for any of them: it is for
-// networks to which nobody else has access, and has to be asked for by name.
+// Plaintext is TCP without encryption or authentication. Anyone on the network path
+// can read and modify the traffic, and anyone who can reach the port can
+// impersonate any node. Use it only on a trusted network.
 var Plaintext Network = tcp{}
 
-// Loopback is the Network of a Config that names none: Plaintext that does not
-// leave the machine.
+// Loopback is [Plaintext] restricted to loopback addresses. Other addresses fail
+// with [ErrPlaintext]. It is the default Network.
 var Loopback Network = tcp{control: onlyLoopback}
 
 // onlyLoopback refuses an address of another machine, or one that others reach,

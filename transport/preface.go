@@ -15,7 +15,7 @@ const protocolVersion = 1
 // magic starts everything that a node of gstate says first.
 const magic = "gstP"
 
-// Layout of a greeting; doc.go has the tables.
+// Layout of a greeting; docs/formats.md has the tables.
 const (
 	greetingHeadBytes = 8
 	greetingSumBytes  = 4

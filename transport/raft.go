@@ -12,16 +12,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// StreamLayer returns what raft.NewNetworkTransport takes as its stream:
-// connections whose preface said that they are Raft's. The addresses that it
-// dials are node ids, resolved at every dial, so that a raft.ServerAddress is
-// the node's id and never changes; Addr returns this node's id.
+// StreamLayer returns the stream layer to pass to raft.NewNetworkTransport. The
+// layer uses node IDs as Raft addresses and resolves them at every dial, so a
+// member's raft.ServerAddress never changes. Its Addr method returns this node's
+// ID.
 //
-// Closing the layer closes all of its connections, also the accepted ones,
-// which Raft's transport leaves open, and nothing else of this transport. There
-// is one layer at a time: a further call closes the former one and returns a
-// new one, for a Raft that is started again. Without a layer peers are refused
-// with ErrBusy. Of a closed transport the layer is closed.
+// Closing the layer closes all Raft connections, including the incoming ones that
+// Raft leaves open, and does not affect RPCs. Only one layer is active at a time:
+// calling StreamLayer again, to restart Raft, closes the previous layer. While
+// there is none, incoming Raft connections are rejected with [ErrBusy]. If the
+// transport is closed, so is the returned layer.
 func (t *Transport) StreamLayer() raft.StreamLayer {
 	l := &streamLayer{t: t, arrived: make(chan *conn)}
 	l.ctx, l.end = context.WithCancelCause(t.ctx)

@@ -2,16 +2,17 @@ package transport
 
 import "sync/atomic"
 
-// Stats is what a transport carries. Bytes are those of Raft and of requests
-// together, before TLS.
+// Stats holds a transport's traffic counters. Byte counts cover both Raft and RPC
+// traffic and exclude TLS overhead.
 type Stats struct {
-	// Conns is the number of open connections, accepted and dialled.
+	// Conns is the number of open connections, incoming and outgoing.
 	Conns int
-	// Received and Sent are the bytes since Open.
+	// Received and Sent are the total bytes since [Open].
 	Received, Sent uint64
 }
 
-// Stats returns the present figures. It may be called at any time.
+// Stats returns the current counters. It may be called at any time, even after
+// Close.
 func (t *Transport) Stats() Stats {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -12,26 +12,29 @@ import (
 	"example.com/gstate/transport/certs"
 )
 
-// TLS is a Network on which both ends prove which member of the cluster they are:
-// by a certificate of the cluster's authority that has the member's id in it
-// (certs.Member). A node speaks for no other id than its own, and none is taken
-// for another, wherever it listens. It must be the outermost Network, since it is
-// its connections that the transport asks for the proof.
+// TLS is a [Network] with mutual TLS 1.3. Each node presents a certificate, signed
+// by the cluster's CA, that contains its node ID (see [certs.Member]). Peers are
+// verified by node ID and not by host name, so a node cannot impersonate another at
+// any address.
+//
+// TLS must be the outermost Network. If its connections are wrapped, the transport
+// cannot see their certificates and does not check node IDs. An established
+// connection stays open after its certificate expires.
 type TLS struct {
-	// Network is where the connections come from; nil means Plaintext.
+	// Network is the underlying network. Nil means [Plaintext].
 	Network Network
 
-	// Credentials returns this node's certificate and the authorities of the
-	// cluster; required. It is called for each connection, from many goroutines,
-	// and what it returns holds for that one: certs.Folder reads them again when
-	// they have changed.
+	// Credentials returns this node's certificate and the trusted CAs. It is required.
+	// It is called concurrently, once for each connection, so certificates can be
+	// rotated without a restart; see [certs.Folder].
 	Credentials func() certs.Credentials
 }
 
 var errNoCredentials = fmt.Errorf("%w: TLS.Credentials is required", ErrConfig)
 
-// Listen listens on the network below. The TLS handshake of a connection is
-// part of its first read, so a peer that delays it does not hold up others.
+// Listen listens on the underlying network. Each connection's TLS handshake runs
+// during its first read, so a slow peer does not delay others. The error wraps
+// [ErrConfig] if Credentials is nil.
 func (n TLS) Listen(ctx context.Context, address string) (net.Listener, error) {
 	if n.Credentials == nil {
 		return nil, errNoCredentials
@@ -43,7 +46,10 @@ func (n TLS) Listen(ctx context.Context, address string) (net.Listener, error) {
 	return tlsListener{listener, n}, nil
 }
 
-// Dial connects on the network below and shakes hands, until ctx ends.
+// Dial connects on the underlying network and blocks until the TLS handshake
+// completes or ctx is done. It verifies the peer's certificate chain; the
+// [Transport] checks the node ID afterwards. The error wraps [ErrConfig] if
+// Credentials is nil.
 func (n TLS) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if n.Credentials == nil {
 		return nil, errNoCredentials
@@ -60,8 +66,9 @@ func (n TLS) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return provenConn{c}, nil
 }
 
-// Expires returns when this node's present certificate ends, zero if it has none.
-// Without a good one no other member connects.
+// Expires returns the expiry time of this node's current certificate, or the zero
+// time if there is no certificate. After that time, other members reject new
+// connections. Credentials must not be nil.
 func (n TLS) Expires() time.Time {
 	if leaf := n.Credentials().Certificate.Leaf; leaf != nil {
 		return leaf.NotAfter

@@ -12,26 +12,28 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// Kind tells requests apart: each kind has its own handler. The numbers are
-// part of the protocol between the nodes of a cluster, so a number is never
-// reused for something else.
+// Kind identifies the type of an RPC and selects its [Handler]. The numbers are
+// part of the protocol between nodes and are never reused.
 type Kind uint8
 
 // kinds is how many kinds there are.
 const kinds = 1 << 8
 
-// Handler answers requests of one kind. It runs on a goroutine of its own, and
-// from is the id of the node that asks. ctx ends when the caller gives up, the
-// connection ends or the transport closes; the handler must then return soon,
-// because Close waits for it, and so does a place among the requests of this
-// peer. It must not call Close. The handler owns body. The response that it
-// returns belongs to the transport from then on. Of an error only the text
-// reaches the caller, as a *RemoteError, and the response is ignored. A panic
-// is not caught.
+// Handler serves requests of one [Kind]. Each request runs on its own goroutine,
+// and from is the caller's node ID.
+//
+// The context is cancelled when the caller gives up, the connection closes or the
+// transport closes. The handler must then return promptly: [Transport.Close] waits
+// for it, and the request counts against Config.MaxRequests until then. A handler
+// that calls Close deadlocks. Panics are not recovered.
+//
+// The handler owns body, and the transport takes ownership of the response. If the
+// handler returns an error, the response is ignored and the caller receives the
+// message as a [*RemoteError].
 type Handler func(ctx context.Context, from string, body []byte) ([]byte, error)
 
-// Transport carries everything that goes between this node and its peers. All
-// methods are safe for concurrent use.
+// Transport carries Raft traffic and RPCs between this node and its peers. Create
+// one with [Open]. All methods are safe for concurrent use.
 type Transport struct {
 	cfg      Config
 	log      hclog.Logger
@@ -88,10 +90,11 @@ type Transport struct {
 // once are far fewer; beyond it the oldest one is dropped unheard.
 const maxGreetings = 128
 
-// Open listens at cfg.Listen and takes connections from then on; ctx bounds the
-// start only. Requests that come before Handle was called for their kind are
-// answered with ErrNoHandler. The errors are ErrConfig, ErrAddressInUse, and
-// what the network returns. The transport must be closed.
+// Open starts listening at cfg.Listen and accepting connections. The context
+// applies only to the setup. Requests that arrive before their handler is
+// registered fail with [ErrNoHandler]. The error wraps [ErrConfig],
+// [ErrAddressInUse] or an error from the Network. The caller must close the
+// transport.
 func Open(ctx context.Context, cfg Config) (*Transport, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -125,13 +128,13 @@ func listen(ctx context.Context, cfg Config) (net.Listener, error) {
 	return listener, err
 }
 
-// Addr returns the address that the transport listens on, with the port that
-// was chosen for port 0.
+// Addr returns the listening address, with the actual port if port 0 was
+// configured.
 func (t *Transport) Addr() net.Addr { return t.listener.Addr() }
 
-// Handle sets the handler of a kind and replaces a former one; nil removes it.
-// It may be called at any time: requests that have begun keep the handler that
-// they began with.
+// Handle registers h for requests of the given kind, replacing any previous
+// handler. A nil h removes the handler. Handle may be called at any time and does
+// not affect requests in progress.
 func (t *Transport) Handle(kind Kind, h Handler) {
 	if h == nil {
 		t.handlers[kind].Store(nil)
@@ -140,17 +143,17 @@ func (t *Transport) Handle(kind Kind, h Handler) {
 	t.handlers[kind].Store(&h)
 }
 
-// Disconnect closes all connections with a node, accepted and dialled ones: for
-// a node that has left the cluster, or has moved. Requests under way end with
-// ErrConnLost; the next Call dials anew.
+// Disconnect closes all incoming and outgoing connections to the node with the
+// given ID, for example after it has moved or left the cluster. Calls in flight
+// fail with [ErrConnLost], and the next call dials again.
 func (t *Transport) Disconnect(id string) {
 	t.closeWhere(func(c *conn) bool { return c.peer == id })
 }
 
-// Close stops listening, closes every connection, and waits for all goroutines
-// and handlers. Calls under way return ErrClosed. It may be called more than
-// once and concurrently; every call returns when all has ended, and only the
-// first one returns an error, of the listener.
+// Close stops listening, closes every connection, and blocks until all goroutines
+// and handlers have returned. Calls in flight fail with [ErrClosed]. Close may be
+// called repeatedly and concurrently, and every call waits. The first call returns
+// any error from closing the listener; later calls return nil.
 func (t *Transport) Close() error {
 	defer t.running.Wait()
 	if !t.shut() {

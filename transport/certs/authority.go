@@ -17,11 +17,10 @@ import (
 )
 
 const (
-	// AuthorityValid is how long a new authority can sign: longer than a cluster
-	// is likely to live without one that takes its place.
+	// AuthorityValid is the validity period of a new CA: 10 years of 365 days.
 	AuthorityValid = 10 * 365 * 24 * time.Hour
 
-	// Valid is how long a certificate is good unless the request says otherwise.
+	// Valid is the default validity period of an issued certificate.
 	Valid = 365 * 24 * time.Hour
 
 	// clockSkew is how far the clock of a machine may be behind that of the one
@@ -29,31 +28,34 @@ const (
 	clockSkew = 5 * time.Minute
 )
 
-// Authority signs the certificates of one cluster: whoever has one of them as a
-// member may speak on the cluster's port. It is used by one goroutine at a time.
+// Authority is the certificate authority (CA) of one cluster. Any member
+// certificate that it signs can connect to the cluster port. An Authority is not
+// safe for concurrent use.
 type Authority struct {
 	certificate *x509.Certificate
 	key         crypto.Signer
 }
 
-// Pair is a certificate with its key, both in PEM.
+// Pair is a certificate and its private key.
 type Pair struct {
+	// Certificate and Key are PEM-encoded.
 	Certificate, Key []byte
 }
 
-// Request says what a certificate is to hold.
+// Request describes a certificate to issue.
 type Request struct {
-	// Name is whom it is for.
+	// Name is the identity of the holder.
 	Name Name
-	// Hosts are the names and IP addresses at which clients reach the holder by
-	// HTTPS; a certificate of a client needs none.
+	// Hosts lists the DNS names and IP addresses at which the holder serves HTTPS. A
+	// client certificate needs none.
 	Hosts []string
-	// NotAfter is when it ends; zero means in Valid, and at the latest with the
-	// authority.
+	// NotAfter is the expiry time. Zero means [Valid] from now. It is capped at the
+	// expiry time of the CA.
 	NotAfter time.Time
 }
 
-// NewAuthority makes an authority with a key of its own.
+// NewAuthority creates a self-signed CA with a new ECDSA P-256 key, valid for
+// [AuthorityValid].
 func NewAuthority() (*Authority, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -72,7 +74,9 @@ func NewAuthority() (*Authority, error) {
 	return &Authority{certificate, key}, err
 }
 
-// ParseAuthority reads what Pair returned.
+// ParseAuthority loads a CA from a pair such as [Authority.Pair] returns. It fails
+// if the pair cannot be parsed, the key does not match, or the certificate is not a
+// CA certificate.
 func ParseAuthority(pair Pair) (*Authority, error) {
 	parsed, err := tls.X509KeyPair(pair.Certificate, pair.Key)
 	if err != nil {
@@ -85,10 +89,14 @@ func ParseAuthority(pair Pair) (*Authority, error) {
 	return &Authority{parsed.Leaf, key}, nil
 }
 
-// Pair returns the authority with its key. Who has them can make members.
+// Pair returns the CA's certificate and private key. Keep the key secret: its
+// holder can issue member certificates.
 func (a *Authority) Pair() (Pair, error) { return encode(a.certificate, a.key) }
 
-// Issue signs a certificate for a new key.
+// Issue generates an ECDSA P-256 key and returns it with a signed certificate. A
+// member certificate is valid for server and client authentication, and any other
+// for client authentication only. Validity starts 5 minutes in the past to allow
+// for clock skew.
 func (a *Authority) Issue(r Request) (Pair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

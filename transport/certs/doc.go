@@ -1,51 +1,37 @@
-// Package certs has the certificates by which the members of a cluster and their
-// clients know each other: it makes them, reads them from files, and reads these
-// again when they change. It needs the standard library alone.
+// Package certs creates and loads the TLS certificates with which gstate nodes and
+// clients authenticate each other. It depends only on the standard library.
 //
-// # Guarantees
+// Issue a certificate for node "a" and use it:
 //
-//   - A certificate names its holder exactly, whatever text the id is.
+//	store, err := certs.OpenStore("certs") // creates a CA on first use
+//	path, err := store.Issue(certs.Request{Name: certs.Member("a")})
+//	dir, err := certs.OpenFolder(path, func(err error) { log.Print(err) })
+//	cfg.Network = transport.TLS{Credentials: dir.Credentials}
 //
-//     Held by TestNamesAreReadAsTheyWereWritten.
+// # Identities
 //
-//   - Files that were replaced are used from the next connection on, without a
-//     restart. As long as they do not fit together, the former ones are.
+// A certificate identifies its holder by a URI subject alternative name:
+// gstate://member/a for node "a", or gstate://client/ops for an HTTP client. The
+// common name and DNS names are not used as identities. A node keeps its ID when it
+// moves, IDs are arbitrary case-sensitive text, and a public CA will often certify
+// a DNS name. Host names in a certificate serve only HTTPS.
 //
-//     Held by TestChangedFilesAreReadAgain, TestFilesThatDoNotFitLeaveTheFormerOnes.
+// # Use one CA per cluster
 //
-//   - No key is ever overwritten, and none can be read by other users.
+// Any member certificate from a trusted CA can connect to the cluster port. If your
+// organization has a root CA, have it sign an intermediate CA for the cluster and
+// put only that one in ca.crt. With cert-manager, create one Issuer per cluster and
+// set "uris: [gstate://member/a]" in each Certificate. Pass the mounted secret's
+// directory to [OpenFolder].
 //
-//     Held by TestStoreOverwritesNothing, TestKeysAreForTheirOwnerAlone.
+// # Rotation
 //
-// # Names
+// Certificates are valid for one year by default. To renew one, replace the files
+// in its directory; new connections use them without a restart. To replace the CA,
+// add the new CA to every ca.crt, replace the certificates, and then remove the old
+// CA. Revocation lists are not supported, so revoking a certificate means replacing
+// the CA.
 //
-// A certificate has its holder as a URI among the alternative names of its
-// subject: gstate://member/a for the member with the id a, and gstate://client/ops
-// for a caller of the HTTP interface. Other systems take the common name, a name
-// of the DNS, or the host at which a peer is found. A member is none of these: it
-// keeps its id when it moves to another host, ids are any text with capitals told
-// apart, and a name of the DNS can often be had from a public authority. The host
-// names that a certificate has beside it are for HTTPS alone.
-//
-// # One authority for each cluster
-//
-// Whoever has a certificate of the authority with a member's name may speak on the
-// cluster's port, so an authority signs for one cluster. Where there is an
-// authority for a whole company, let it sign one for the cluster, and trust in that
-// one alone (ca.crt). With cert-manager, give an Issuer to the cluster and
-// "uris: [gstate://member/a]" to each Certificate; the secret, mounted as a
-// folder, is what [OpenFolder] takes.
-//
-// # Renewal
-//
-// Certificates end after a year, unless the request says otherwise. To renew one,
-// replace the files of its folder. To change the authority, first add the new
-// one's certificate to every ca.crt, then replace the certificates, and at last
-// take the former one out. There are no lists of revoked certificates: to lock out
-// the holder of one, change the authority.
-//
-// # Pitfalls
-//
-//   - A connection that is open stays open when its certificate ends or is
-//     trusted no more: Transport.Disconnect, or a restart of the peer, ends it.
+// An established connection stays open when its certificate expires or is no longer
+// trusted. Restart the peer or call Transport.Disconnect to close it.
 package certs

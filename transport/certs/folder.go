@@ -11,25 +11,31 @@ import (
 	"time"
 )
 
-// The files of a folder. They are called as in the secrets that Kubernetes and
-// cert-manager make.
+// File names in a certificate directory. They match the keys of the TLS secrets
+// that Kubernetes and cert-manager create.
 const (
+	// CertificateFile holds the holder's certificate in PEM.
 	CertificateFile = "tls.crt"
-	KeyFile         = "tls.key"
-	AuthorityFile   = "ca.crt"
+	// KeyFile holds the holder's private key in PEM.
+	KeyFile = "tls.key"
+	// AuthorityFile holds one or more trusted CA certificates in PEM.
+	AuthorityFile = "ca.crt"
 )
 
 // files are all of them, in the order in which Folder keeps their states.
 var files = [...]string{CertificateFile, KeyFile, AuthorityFile}
 
-// Credentials are what one end of a connection shows, and whom it trusts.
+// Credentials are the identity and the trusted CAs of one end of a connection.
 type Credentials struct {
+	// Certificate is the certificate to present, with its private key.
 	Certificate tls.Certificate
+	// Authorities are the CAs against which peers are verified.
 	Authorities *x509.CertPool
 }
 
-// ParseCredentials reads a certificate with its key, and the authorities that are
-// trusted, of which there may be several.
+// ParseCredentials parses a certificate with its key and one or more PEM-encoded CA
+// certificates. It fails if the pair is invalid or authorities contains no
+// certificate.
 func ParseCredentials(own Pair, authorities []byte) (Credentials, error) {
 	certificate, err := tls.X509KeyPair(own.Certificate, own.Key)
 	if err != nil {
@@ -42,8 +48,9 @@ func ParseCredentials(own Pair, authorities []byte) (Credentials, error) {
 	return Credentials{certificate, pool}, nil
 }
 
-// Folder has the credentials of one process in three files, and reads them again
-// when they have changed. All methods are safe for concurrent use.
+// Folder is a certificate directory that holds tls.crt, tls.key and ca.crt. It
+// reloads the files when their size or modification time changes. It is safe for
+// concurrent use.
 type Folder struct {
 	path   string
 	report func(error)
@@ -65,9 +72,12 @@ type state struct {
 	modified time.Time
 }
 
-// OpenFolder reads the credentials in a folder. report is called when the files
-// have changed and cannot be used, once for each such time: the former
-// credentials hold until they can. It must not call the Folder.
+// OpenFolder loads the credentials in the directory at path. It fails if a file is
+// missing or invalid.
+//
+// If a later reload fails, the previous credentials stay in use and report is
+// called, once until a reload succeeds again. The report function must not be nil
+// and must not call the Folder's methods.
 func OpenFolder(path string, report func(error)) (*Folder, error) {
 	f := &Folder{path: path, report: report}
 	if err := f.read(); err != nil {
@@ -76,9 +86,9 @@ func OpenFolder(path string, report func(error)) (*Folder, error) {
 	return f, nil
 }
 
-// Credentials returns what is in the files now. It is meant to be called for each
-// connection: as long as nothing has changed it takes three looks at the folder,
-// some microseconds.
+// Credentials returns the current credentials, first reloading the files if they
+// have changed. If they cannot be loaded, it returns the last good credentials.
+// Call it for every connection: without changes it costs three stat calls.
 func (f *Folder) Credentials() Credentials {
 	f.mu.Lock()
 	defer f.mu.Unlock()

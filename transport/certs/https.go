@@ -2,10 +2,10 @@ package certs
 
 import "crypto/tls"
 
-// ServerConfig returns what an http.Server needs to serve HTTPS with the
-// credentials of each moment. A client may show a certificate, which then must be
-// one of the authorities'; whether it has to is up to the handler, which finds it
-// in http.Request.TLS.
+// ServerConfig returns a TLS configuration for an http.Server that calls
+// credentials for every connection. It requires TLS 1.2 or later and disables
+// session resumption. A client certificate is optional, but must be signed by a
+// trusted CA if presented. A handler that requires one must check http.Request.TLS.
 func ServerConfig(credentials func() Credentials) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS12,
@@ -25,7 +25,8 @@ func ServerConfig(credentials func() Credentials) *tls.Config {
 	}
 }
 
-// ClientConfig returns what an HTTP client needs to call the members.
+// ClientConfig returns a TLS configuration for an HTTP client that presents
+// c.Certificate and trusts c.Authorities. It requires TLS 1.2 or later.
 func (c Credentials) ClientConfig() *tls.Config {
 	return &tls.Config{
 		MinVersion:   tls.VersionTLS12,

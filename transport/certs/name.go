@@ -11,40 +11,42 @@ import (
 // scheme begins the URI by which a certificate names its holder.
 const scheme = "gstate"
 
-// Name is whom a certificate is for. In the certificate it is a URI among the
-// subject's alternative names: gstate://member/a, gstate://client/backup.
+// Name is the identity of a certificate's holder. It is stored as a URI subject
+// alternative name, such as gstate://member/a or gstate://client/backup.
 type Name struct {
+	// Role distinguishes nodes from clients.
 	Role Role
-	// ID is the member's id, or what the client is called. Any text, exactly.
+	// ID is the node ID or client name. Any non-empty text is preserved exactly.
 	ID string
 }
 
-// Role is what the holder of a certificate is to the cluster.
+// Role is the type of a certificate's holder: a node or a client.
 type Role string
 
 const (
-	// RoleMember is a node of the cluster. Others may not speak on its port.
+	// RoleMember is a node of the cluster. Only this role may connect to the cluster
+	// port.
 	RoleMember Role = "member"
-	// RoleClient is whoever calls the nodes over HTTP.
+	// RoleClient is a client of the HTTP API.
 	RoleClient Role = "client"
 )
 
-// Member is the name of the node with this id.
+// Member returns the identity of the node with the given ID.
 func Member(id string) Name { return Name{RoleMember, id} }
 
-// Client is the name of a caller.
+// Client returns the identity of the HTTP client with the given name.
 func Client(name string) Name { return Name{RoleClient, name} }
 
-// URI returns the form that stands in a certificate.
+// URI returns n as the URI that is stored in a certificate.
 func (n Name) URI() *url.URL {
 	return &url.URL{Scheme: scheme, Host: string(n.Role), Path: "/" + n.ID, RawPath: "/" + url.PathEscape(n.ID)}
 }
 
-// String returns the text of the URI.
+// String returns the URI as text, such as "gstate://member/a".
 func (n Name) String() string { return n.URI().String() }
 
-// Names returns the names that a certificate has. Other URIs, and those of roles
-// that this release does not know, are passed over.
+// Names returns the gstate identities in a certificate. It ignores other URIs,
+// unknown roles and empty IDs. It does not verify the certificate.
 func Names(certificate *x509.Certificate) []Name {
 	var names []Name
 	for _, uri := range certificate.URIs {
@@ -56,8 +58,9 @@ func Names(certificate *x509.Certificate) []Name {
 	return names
 }
 
-// Confirm returns nil if the certificate names this holder, and else an error
-// that says whom it names.
+// Confirm returns nil if the certificate contains the identity n, and otherwise an
+// error that lists the identities it does contain. It does not verify the
+// certificate's signature or expiry.
 func (n Name) Confirm(certificate *x509.Certificate) error {
 	names := Names(certificate)
 	if slices.Contains(names, n) {

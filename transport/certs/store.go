@@ -18,9 +18,9 @@ const authorityFolder = "authority"
 // member.
 const authorityKeyFile = "ca.key"
 
-// Store is a folder with an authority and with one folder for each certificate
-// that it has signed, as OpenFolder takes it. Nothing in it is ever overwritten,
-// and each folder is there as a whole or not at all.
+// Store is a directory that holds a CA and one subdirectory for each issued
+// certificate, in the layout that [OpenFolder] reads. Subdirectories are created
+// atomically, are readable only by their owner, and are never overwritten.
 type Store struct {
 	path      string
 	authority *Authority
@@ -28,9 +28,9 @@ type Store struct {
 	trusted []byte
 }
 
-// OpenStore opens a store, and makes it with a new authority where there is none.
-// One that has certificates and lacks their authority is refused with fs.ErrNotExist:
-// their holders would not trust a new one.
+// OpenStore opens the store at path, creating the directory and a new CA if
+// necessary. If the store has certificates but no CA, the error wraps
+// [fs.ErrNotExist], because their holders would not trust a new CA.
 func OpenStore(path string) (*Store, error) {
 	at := filepath.Join(path, authorityFolder)
 	_, err := os.Stat(at)
@@ -75,12 +75,13 @@ func makeAuthority(at string) error {
 	return makeFolder(at, map[string][]byte{AuthorityFile: pair.Certificate, authorityKeyFile: pair.Key})
 }
 
-// Ends returns when the authority ends, and with it all that it has signed.
+// Ends returns the expiry time of the CA. No certificate that it issues is valid
+// beyond that time.
 func (s *Store) Ends() time.Time { return s.authority.certificate.NotAfter }
 
-// Issue signs a certificate and returns the folder that has it: member-a or
-// client-backup, say. A folder that is there already stays as it is, and the
-// error is fs.ErrExist.
+// Issue issues a certificate, writes it to a new subdirectory such as member-a or
+// client-backup, and returns that directory's path. If the directory exists, it is
+// left unchanged and the error wraps [fs.ErrExist].
 func (s *Store) Issue(r Request) (folder string, err error) {
 	folder = filepath.Join(s.path, string(r.Name.Role)+"-"+url.PathEscape(r.Name.ID))
 	if _, err := os.Lstat(folder); err == nil {

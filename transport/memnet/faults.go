@@ -6,52 +6,55 @@ import (
 	"time"
 )
 
-// Cut stops everything from one host to another, in this direction only and
-// silently: what is on its way and what is sent later is kept back, and a new
-// dial between the two, in either direction, waits until its context ends.
-// Nobody sees an error. Heal delivers what was kept, as TCP's retransmission
-// does after a short cut; to have the connections break as well, call Reset.
+// Cut silently blocks traffic in one direction. Data in flight and data sent later
+// are held back, and new dials between the two hosts, in either direction, block
+// until the route heals or their context is done. [Network.Heal] delivers the held
+// data. To break the connections too, call [Network.Reset].
 func (n *Network) Cut(from, to string) {
 	n.change(from, to, func(f *faults) { f.cut = true })
 }
 
-// Heal ends a Cut of this direction and delivers what it kept back.
+// Heal undoes a [Network.Cut] in one direction and delivers the held data in order,
+// unless a Hold or Pause still applies.
 func (n *Network) Heal(from, to string) {
 	n.change(from, to, func(f *faults) { f.cut = false })
 }
 
-// Hold keeps what is sent in one direction until Release delivers it in order:
-// the way to make replies late. It works as Cut does and is a separate switch,
-// so that a test can cut and heal around a reply that it holds.
+// Hold holds back traffic in one direction until [Network.Release], for example to
+// delay replies. It behaves like [Network.Cut] but is independent of it, so a test
+// can cut and heal a route while a reply stays held.
 func (n *Network) Hold(from, to string) {
 	n.change(from, to, func(f *faults) { f.held = true })
 }
 
-// Release ends a Hold of this direction and delivers what it kept back.
+// Release undoes a [Network.Hold] in one direction and delivers the held data in
+// order, unless a Cut or Pause still applies.
 func (n *Network) Release(from, to string) {
 	n.change(from, to, func(f *faults) { f.held = false })
 }
 
-// Delay sets the latency of one direction for everything that is sent from now
-// on; zero removes it. What a connection carries stays in order.
+// Delay sets a fixed latency for data sent in one direction from now on. Zero
+// removes it. Data on each connection stays in order.
 func (n *Network) Delay(from, to string, d time.Duration) {
 	n.Latency(from, to, func(int) time.Duration { return d })
 }
 
-// Latency asks for the latency of one direction each time that something is
-// sent, with its size in bytes, which is 0 for a dial: the way to have jitter
-// or a narrow line. nil removes it. Delay and Latency replace each other. It is
-// asked with the lock of the network held, and must not use the network.
+// Latency sets a function that computes the latency of each write in one direction
+// from its size in bytes, to simulate jitter or limited bandwidth. The size is 0
+// for a dial or a close. Nil removes the function, and Delay and Latency replace
+// each other. The function runs with the network's lock held and must not use the
+// network.
 func (n *Network) Latency(from, to string, of func(size int) time.Duration) {
 	n.change(from, to, func(f *faults) { f.latency = of })
 }
 
-// Pause keeps back everything that is sent to a host and by it, as when its
-// process is stopped: nobody sees an error, and its connections stay. It is a
-// switch of its own, and holds for hosts that appear later, too.
+// Pause holds back all traffic to and from a host, as if its process were
+// suspended. Connections stay open and no errors occur. A pause is independent of
+// Cut and Hold, and also applies to traffic with hosts created later.
 func (n *Network) Pause(host string) { n.setPaused(host, true) }
 
-// Resume ends a Pause and delivers what it kept back.
+// Resume undoes a [Network.Pause] and delivers the held data, unless another fault
+// still applies.
 func (n *Network) Resume(host string) { n.setPaused(host, false) }
 
 func (n *Network) setPaused(host string, paused bool) {
@@ -61,7 +64,7 @@ func (n *Network) setPaused(host string, paused bool) {
 	n.settle()
 }
 
-// HealAll ends every Cut, Hold and Pause. Delays stay.
+// HealAll undoes every Cut, Hold and Pause. It does not change latencies.
 func (n *Network) HealAll() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -73,9 +76,9 @@ func (n *Network) HealAll() {
 	n.settle()
 }
 
-// Partition heals all cuts, and then cuts every two hosts that are in different
-// groups, in both directions. The hosts that are in no group form one more
-// group. A host that appears later is in none.
+// Partition heals all cuts and then cuts both directions between every two hosts in
+// different groups. Existing hosts that are not listed form one additional group.
+// Hosts created later are not cut off.
 func (n *Network) Partition(groups ...[]string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -90,8 +93,8 @@ func (n *Network) Partition(groups ...[]string) {
 	n.settle()
 }
 
-// Isolate cuts a host off from every other one that exists, in both directions,
-// and leaves other cuts as they are.
+// Isolate cuts both directions between host and every other existing host. Other
+// cuts remain, and hosts created later are not cut off.
 func (n *Network) Isolate(host string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -103,9 +106,8 @@ func (n *Network) Isolate(host string) {
 	}
 }
 
-// Reset breaks all connections between two hosts at once: both sides read and
-// write connection reset, and what was on its way is lost. It works through a
-// Cut.
+// Reset immediately breaks all connections between a and b, even across a Cut. Data
+// in flight is lost, and both ends get syscall.ECONNRESET.
 func (n *Network) Reset(a, b string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -118,11 +120,10 @@ func (n *Network) Reset(a, b string) {
 	}
 }
 
-// Crash takes a host off the network as the death of its process does: its
-// listeners and connections are gone, and what was on its way from it is lost.
-// Its peers read connection reset as soon as that can reach them, so after a
-// Cut only when it heals. A Pause ends with it. The Host is dead from then on;
-// Network.Host returns a new one.
+// Crash simulates the death of a host's process. Its listeners and connections are
+// closed, its data in flight is lost, and any Pause ends. Peers get
+// syscall.ECONNRESET as soon as the route delivers it, so only after any Cut heals.
+// The old [Host] is unusable afterwards; [Network.Host] returns a new one.
 func (n *Network) Crash(host string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

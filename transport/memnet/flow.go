@@ -5,9 +5,8 @@ import (
 	"time"
 )
 
-// BufferBytes is how much one direction of a connection holds between its
-// writer and its reader. A write beyond it waits, as with the buffers of a
-// socket, whose usual size this is.
+// BufferBytes is the capacity of one direction of a connection, similar to a socket
+// buffer. A write blocks while the buffer is full.
 const BufferBytes = 256 << 10
 
 // flow is one direction of a connection. Its fields are guarded by Network.mu.

@@ -9,9 +9,8 @@ import (
 	"time"
 )
 
-// Host is one host's view of a Network: what it dials comes from it, and it
-// listens at its own addresses. It has the methods of transport.Network. All
-// methods are safe for concurrent use.
+// Host is one machine on a [Network]. It dials from its own name and listens at its
+// own addresses. It implements transport.Network and is safe for concurrent use.
 type Host struct {
 	net  *Network
 	name string
@@ -20,9 +19,10 @@ type Host struct {
 	dead bool
 }
 
-// Listen listens at address, whose host is this one or empty; port 0 takes a
-// free port. It does not wait. A taken address is syscall.EADDRINUSE, an
-// address of another host syscall.EADDRNOTAVAIL.
+// Listen listens at the given address, whose host part must be empty or this host's
+// name. Port 0 picks a free port. Listen does not block. The error wraps
+// syscall.EADDRINUSE if the address is taken, syscall.EADDRNOTAVAIL if it belongs
+// to another host, and syscall.ENETDOWN if this host has crashed.
 func (h *Host) Listen(ctx context.Context, at string) (net.Listener, error) {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
@@ -59,9 +59,11 @@ func (h *Host) listen(at string) (*listener, error) {
 	return l, nil
 }
 
-// Dial connects to address. It takes the latency of both directions, and waits
-// while one of them is cut or held or the listener's queue is full, until ctx
-// ends. Where nobody listens it returns syscall.ECONNREFUSED.
+// Dial connects to the given address, which takes the latency of one round trip. It
+// blocks while either direction is cut, held or paused or the listener's queue is
+// full, until ctx is done. The error wraps the context's error,
+// syscall.ECONNREFUSED if nothing listens there, or syscall.ENETDOWN if this host
+// has crashed.
 func (h *Host) Dial(ctx context.Context, to string) (net.Conn, error) {
 	stop := context.AfterFunc(ctx, h.net.wakeDials)
 	defer stop()

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// Network is an in-memory network of named hosts. Every direction between two
-// hosts is a route of its own, with its own faults. All methods are safe for
-// concurrent use and none waits.
+// Network is an in-memory network of named hosts, with separate faults for each
+// direction between two hosts. Create one with [New]. Its methods are safe for
+// concurrent use and do not block.
 type Network struct {
 	// mu guards all state of the network, its connections included: one lock,
 	// so that a fault acts on everything at the same moment. Nothing waits
@@ -56,7 +56,7 @@ type faults struct {
 	latency func(size int) time.Duration
 }
 
-// New returns a network without hosts and faults.
+// New returns a network with no hosts and no faults.
 func New() *Network {
 	n := &Network{}
 	n.mu.routes, n.mu.paused = make(map[route]*faults), make(map[string]bool)
@@ -65,9 +65,9 @@ func New() *Network {
 	return n
 }
 
-// Host returns the view of the network that the host with this name has. It is
-// the same one for the same name until Crash ends it; then a new one stands for
-// the host that was started again.
+// Host returns the host with the given name, creating it on first use. It returns
+// the same Host until [Network.Crash], and then a new one that represents the
+// restarted machine.
 func (n *Network) Host(name string) *Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -81,8 +81,8 @@ func (n *Network) Host(name string) *Host {
 	return h
 }
 
-// Conns returns the number of open connection ends: two for a connection, one
-// when one side has closed it. A test that closed everything expects zero.
+// Conns returns the number of open connection endpoints: two for each connection,
+// or one if one side has closed it. Tests can use it to detect leaks.
 func (n *Network) Conns() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
