@@ -17,32 +17,29 @@ import (
 // nodePackage is the program that a node runs.
 const nodePackage = "example.com/gstate/cmd/node"
 
-// Program is the nodes' program as it was built.
+// Program is a compiled node binary.
 type Program struct {
-	// Path is where it is.
+	// Path is the path of the binary.
 	Path string
-	// NoClocks says why it goes by the clocks of the system alone. It is nil if a
-	// Cluster can give it others.
+	// NoClocks is the reason why clock faults cannot be injected into the binary,
+	// or nil if they can.
 	NoClocks error
 }
 
-// Build compiles the program of the nodes into dir. It must be called with a
-// working directory inside the module. It waits for the go command, or until ctx
-// ends. The error has the compiler's output.
+// Build compiles cmd/node into dir, with the changes applied as an overlay. The
+// working directory must be inside the module. Build blocks until the go command
+// exits or ctx is done. The error includes the compiler's output.
 //
-// The changes are made to the sources that it is built from, and to no file.
+// If the clock overlay does not support the toolchain, Build compiles without it
+// and sets Program.NoClocks.
 func Build(ctx context.Context, dir string, changes ...overlay.Set) (Program, error) {
 	program := Program{Path: filepath.Join(dir, "node")}
 	changed, err := program.change(ctx, dir, changes)
 	if err != nil {
 		return Program{}, err
 	}
-	output, err := exec.CommandContext(ctx, "go", "build", "-overlay", changed, "-o", program.Path, nodePackage).CombinedOutput()
-	if ctx.Err() != nil {
-		return Program{}, fmt.Errorf("go build %s: %w", nodePackage, context.Cause(ctx))
-	}
-	if err != nil {
-		return Program{}, fmt.Errorf("go build %s: %w\n%s", nodePackage, err, output)
+	if err := changed.Go(ctx, "build", "-o", program.Path, nodePackage); err != nil {
+		return Program{}, fmt.Errorf("building %s: %w", nodePackage, err)
 	}
 	return program, nil
 }
@@ -55,10 +52,10 @@ func BuildCommit(ctx context.Context, dir, commit string) (path string, err erro
 	sources, packed := filepath.Join(dir, "other"), filepath.Join(dir, "other.zip")
 	root, err := output(ctx, "git", "rev-parse", "--show-toplevel")
 	if err != nil {
-		return "", fmt.Errorf("the sources are in no git repository: %w", err)
+		return "", fmt.Errorf("the sources are not in a git repository: %w", err)
 	}
 	if _, err := output(ctx, "git", "-C", root, "archive", "--format=zip", "--output", packed, commit); err != nil {
-		return "", fmt.Errorf("the history of the sources has no commit %q: %w", commit, err)
+		return "", fmt.Errorf("the git repository has no commit %q: %w", commit, err)
 	}
 	files, err := zip.OpenReader(packed)
 	if err != nil {
@@ -84,13 +81,12 @@ func output(ctx context.Context, name string, arguments ...string) (string, erro
 	return strings.TrimSpace(string(printed)), err
 }
 
-// change makes the changes, and those that let the program go by clocks, if they
-// fit this version of Go.
-func (p *Program) change(ctx context.Context, dir string, changes []overlay.Set) (path string, err error) {
-	path, err = overlay.Make(ctx, dir, append(slices.Clip(changes), overlay.Clocks())...)
+// change returns an overlay of the changes, and of the clocks if possible.
+func (p *Program) change(ctx context.Context, dir string, changes []overlay.Set) (overlay.Overlay, error) {
+	changed, err := overlay.New(ctx, dir, append(slices.Clip(changes), overlay.Clocks())...)
 	if errors.Is(err, overlay.ErrAnchor) {
 		p.NoClocks = err
-		path, err = overlay.Make(ctx, dir, changes...)
+		return overlay.New(ctx, dir, changes...)
 	}
-	return path, err
+	return changed, err
 }

@@ -33,7 +33,8 @@ func Clocks() Set {
 			{"time", "skew_process.go", timeProcess},
 			{"example.com/gstate/cmd/node", "skew.go", nodeSkew},
 		},
-		Edits: looks,
+		Edits:    looks,
+		Versions: supported(),
 	}
 }
 
@@ -49,7 +50,8 @@ func LocalClocks() Set {
 			{"runtime", "skew.go", runtimeLocal},
 			{"example.com/gstate/jepsen-like/overlay/skew", "hook.go", skewHook},
 		},
-		Edits: slices.Concat(looks, origin, inheritance, between),
+		Edits:    slices.Concat(looks, origin, inheritance, between),
+		Versions: supported(),
 	}
 }
 

@@ -19,7 +19,8 @@ var diskHook string
 // file of a bbolt store.
 func Disks() Set {
 	return Set{
-		Name: "disks",
+		Name:     "disks",
+		Versions: supported(),
 		Files: []File{
 			{"os", "disk.go", osDisk},
 			{"syscall", "disk.go", syscallDisk},

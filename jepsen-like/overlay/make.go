@@ -7,53 +7,103 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
+	"slices"
 	"strings"
 )
 
 var (
-	// ErrAnchor: the text that was to be changed is not there, or more than
-	// once. Another version of Go, or of a module, has another text.
-	ErrAnchor = errors.New("anchor does not fit")
-	// ErrConflict: two sets want a file to be different things.
-	ErrConflict = errors.New("sets do not go together")
+	// ErrAnchor means that the text to be replaced is missing or ambiguous, as
+	// happens with another version of Go or of a module.
+	ErrAnchor = errors.New("anchor does not match")
+	// ErrToolchain means that a set does not support the Go toolchain. It also
+	// matches ErrAnchor, so one check covers every overlay that cannot be applied.
+	ErrToolchain error = toolchainError{}
+	// ErrConflict means that a set replaces a file that an earlier set changed.
+	ErrConflict = errors.New("sets conflict")
 )
 
-// Make writes the changed files and a file for go build's flag -overlay into
-// the folder, and returns the path of the latter. The folder must stay while
-// the go command runs. Later sets find what earlier ones have made of a file.
+type toolchainError struct{}
+
+func (toolchainError) Error() string { return "unsupported Go toolchain" }
+func (toolchainError) Unwrap() error { return ErrAnchor }
+
+// Overlay is a set of changed source files and the toolchain that compiles them.
+// Create one with [New].
+type Overlay struct {
+	jsonPath  string
+	toolchain toolchain
+}
+
+// New applies the sets in order and writes the changed files to dir, which must
+// exist for as long as the overlay is used. It works with an installed toolchain
+// and with one that the go command downloaded.
 //
-// Make asks the go command where packages are, so its working directory must be
-// inside the module. It waits for that, or until ctx ends.
+// New runs the go command, so the working directory must be inside the module.
+// It blocks until that command exits or ctx is done. The error matches
+// [ErrAnchor] if a set cannot be applied to this toolchain or these sources.
+func New(ctx context.Context, dir string, sets ...Set) (Overlay, error) {
+	t, err := findToolchain(ctx)
+	if err == nil && t.isDownloaded() && slices.ContainsFunc(sets, func(s Set) bool { return s.Versions != nil }) {
+		t, err = t.linked(dir)
+	}
+	if err != nil {
+		return Overlay{}, fmt.Errorf("overlay: %w", err)
+	}
+	jsonPath, err := write(ctx, t, dir, sets)
+	return Overlay{jsonPath, t}, err
+}
+
+// Go runs a go subcommand such as "build" or "test" with the overlay. It blocks
+// until the command exits or ctx is done. The error includes the compiler's output.
+func (o Overlay) Go(ctx context.Context, subcommand string, args ...string) error {
+	_, err := o.toolchain.output(ctx, slices.Concat([]string{subcommand, "-overlay", o.jsonPath}, args)...)
+	return err
+}
+
+// Make is like [New], but returns a path for the -overlay flag of the go command
+// on PATH. That command rejects changes to the standard library of a toolchain
+// that it downloaded, so use New for those.
 func Make(ctx context.Context, dir string, sets ...Set) (jsonPath string, err error) {
-	folders, err := locate(ctx, packagesOf(sets))
+	t, err := findToolchain(ctx)
 	if err != nil {
 		return "", fmt.Errorf("overlay: %w", err)
 	}
-	changed := &tree{folders: folders, contents: map[string]string{}}
-	for _, set := range sets {
-		if err := changed.apply(set); err != nil {
+	return write(ctx, t, dir, sets)
+}
+
+// write writes the changed files and the JSON file that lists them to dir.
+func write(ctx context.Context, t toolchain, dir string, sets []Set) (jsonPath string, err error) {
+	resolved := make([]Set, len(sets))
+	for i, set := range sets {
+		if resolved[i], err = set.resolve(t); err != nil {
 			return "", fmt.Errorf("overlay %s: %w", set.Name, err)
 		}
 	}
-	jsonPath, err = changed.write(dir)
+	dirs, err := t.locate(ctx, resolved)
 	if err != nil {
+		return "", fmt.Errorf("overlay: %w", err)
+	}
+	changed := &tree{dirs: dirs, contents: map[string]string{}}
+	for _, set := range resolved {
+		if err := changed.apply(set); err != nil {
+			return "", fmt.Errorf("overlay %s (%s): %w", set.Name, t.GOVERSION, err)
+		}
+	}
+	if jsonPath, err = changed.write(dir); err != nil {
 		return "", fmt.Errorf("overlay: %w", err)
 	}
 	return jsonPath, nil
 }
 
-// tree is the source files as the sets have changed them.
+// tree holds the source files as the sets have changed them.
 type tree struct {
-	// folders are those of the packages, by import path.
-	folders map[string]string
-	// contents are those of the changed files, by path.
-	contents map[string]string
+	dirs     map[string]string // package directories, by import path
+	contents map[string]string // changed files, by path
 }
 
 func (t *tree) apply(set Set) error {
 	for _, file := range set.Files {
-		path := filepath.Join(t.folders[file.Package], file.Name)
+		path := filepath.Join(t.dirs[file.Package], file.Name)
 		if _, changed := t.contents[path]; changed {
 			return fmt.Errorf("%w: %s was changed already", ErrConflict, path)
 		}
@@ -72,12 +122,12 @@ func (t *tree) apply(set Set) error {
 	return nil
 }
 
-// anywhere is how often an anchor may stand in a file at most.
+// anywhere is the most occurrences that an anchor of Set.Throughout may have.
 const anywhere = 1000
 
-// edit changes the places where the anchor stands, from one to so many.
+// edit replaces every occurrence of the anchor. There must be 1 to most of them.
 func (t *tree) edit(edit Edit, most int) error {
-	path := filepath.Join(t.folders[edit.Package], edit.File)
+	path := filepath.Join(t.dirs[edit.Package], edit.File)
 	content, changed := t.contents[path]
 	if !changed {
 		source, err := os.ReadFile(path)
@@ -87,13 +137,13 @@ func (t *tree) edit(edit Edit, most int) error {
 		content = string(source)
 	}
 	if n := strings.Count(content, edit.Anchor); n < 1 || n > most {
-		return fmt.Errorf("%w: %s (built with %s) has this %d times, want 1 to %d:\n%s", ErrAnchor, path, runtime.Version(), n, most, edit.Anchor)
+		return fmt.Errorf("%w: %s contains this text %d times, want 1 to %d:\n%s", ErrAnchor, path, n, most, edit.Anchor)
 	}
 	t.contents[path] = strings.ReplaceAll(content, edit.Anchor, edit.New)
 	return nil
 }
 
-// write puts each file under a name that tells where it belongs.
+// write names each file after the path that it replaces.
 func (t *tree) write(dir string) (string, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {

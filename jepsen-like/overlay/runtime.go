@@ -32,11 +32,38 @@ func Seeded() Set {
 		Throughout: []Edit{
 			{"internal/runtime/maps", "map.go", "typ.Hasher(", "hashOf(typ, "},
 			{"internal/runtime/maps", "runtime.go", "typ.Hasher(", "hashOf(typ, "},
-			{"internal/runtime/maps", "runtime_fast64.go", "typ.Hasher(", "hashOf(typ, "},
 			{"internal/runtime/maps", "table.go", "typ.Hasher(", "hashOf(typ, "},
 		},
+		Versions: map[string]Set{"go1.26": seededGo126, "go1.27": seededGo127},
 	}
 }
+
+// Two changes differ between versions of Go. A new thread may start at any
+// moment, so it must not take its random state from the bubble that happens to
+// be running. And the fast path for 64-bit map keys must hash addresses as hashOf
+// does.
+var (
+	seededGo126 = Set{
+		Edits: []Edit{{
+			"runtime", "rand.go",
+			"	mp.cheaprand = rand()\n",
+			"	mp.cheaprand = bootstrapRand()\n",
+		}},
+		Throughout: []Edit{{"internal/runtime/maps", "runtime_fast64.go", "typ.Hasher(", "hashOf(typ, "}},
+	}
+	seededGo127 = Set{
+		Edits: []Edit{{
+			"runtime", "rand.go",
+			"	mp.cheaprand = uint32(rand())\n	mp.cheaprand64 = rand()\n",
+			"	mp.cheaprand = uint32(bootstrapRand())\n	mp.cheaprand64 = bootstrapRand()\n",
+		}},
+		Throughout: []Edit{{
+			"internal/runtime/maps", "runtime_fast64.go",
+			"	if memHashAESImplemented && UseAeshash {\n",
+			"	if isAddress(typ.Key) {\n		hash = 0\n	} else if memHashAESImplemented && UseAeshash {\n",
+		}},
+	}
+)
 
 // bubbles lets a bubble have a seed, and count as one that has.
 var bubbles = []Edit{
@@ -59,13 +86,6 @@ var draws = []Edit{
 		"runtime", "rand.go",
 		"	globalRand.state.Init(*seed)\n",
 		"	*seed = [32]byte{}\n	globalRand.state.Init(*seed)\n",
-	},
-	// A thread may be started at any moment, and must take nothing from
-	// the bubble whose goroutine happens to run.
-	{
-		"runtime", "rand.go",
-		"	mp.cheaprand = rand()\n",
-		"	mp.cheaprand = bootstrapRand()\n",
 	},
 	// Maps, math/rand.
 	{

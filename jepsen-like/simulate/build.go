@@ -2,8 +2,8 @@ package simulate
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
@@ -39,38 +39,34 @@ type Program struct {
 	runs *atomic.Int64
 }
 
-// Build makes the program in dir, which must stay as long as it is used. The
-// working directory must be inside of the module. It waits for the go command,
-// or until ctx ends. The error has the output of the compiler. A runtime that
-// cannot be seeded is no error: the program says that it may not repeat.
+// Build compiles the simulation into dir, with the changes applied as an overlay.
+// The directory must exist for as long as the program is used, and the working
+// directory must be inside the module. Build blocks until the go command exits or
+// ctx is done. The error includes the compiler's output.
 //
-// The changes are made to the sources that it is built from, and to no file.
+// If the runtime overlay does not support the toolchain, Build compiles without
+// it and sets Program.WhyNot. Runs of such a program are not deterministic, and
+// have no disk, file or clock faults.
 func Build(ctx context.Context, dir string, changes ...overlay.Set) (Program, error) {
 	p := Program{Path: filepath.Join(dir, "sim.test"), Dir: dir, Limit: time.Hour, runs: new(atomic.Int64)}
 	changed, err := p.change(ctx, changes)
+	if err == nil {
+		err = changed.Go(ctx, "test", "-c", "-vet=off", "-o", p.Path, simPackage)
+	}
 	if err != nil {
 		return Program{}, fmt.Errorf("building the simulation: %w", err)
-	}
-	args := []string{"test", "-c", "-vet=off", "-overlay", changed, "-o", p.Path, simPackage}
-	output, err := exec.CommandContext(ctx, "go", args...).CombinedOutput()
-	if ctx.Err() != nil {
-		return Program{}, fmt.Errorf("building the simulation: %w", context.Cause(ctx))
-	}
-	if err != nil {
-		return Program{}, fmt.Errorf("building the simulation: %w\n%s", err, output)
 	}
 	return p, nil
 }
 
-// change makes the overlay: of the changes, and of the seeded runtime if that can
-// be.
-func (p *Program) change(ctx context.Context, changes []overlay.Set) (string, error) {
-	changed, err := overlay.Make(ctx, p.Dir, append(slices.Clip(changes), overlay.Seeded(), overlay.Disks(), overlay.LocalClocks())...)
-	if err != nil {
+// change returns an overlay of the changes, and of the runtime if possible.
+func (p *Program) change(ctx context.Context, changes []overlay.Set) (overlay.Overlay, error) {
+	changed, err := overlay.New(ctx, p.Dir, append(slices.Clip(changes), overlay.Seeded(), overlay.Disks(), overlay.LocalClocks())...)
+	if errors.Is(err, overlay.ErrAnchor) {
 		p.WhyNot = err
-		return overlay.Make(ctx, p.Dir, changes...)
+		return overlay.New(ctx, p.Dir, changes...)
 	}
 	p.Repeats, p.Environment = true, seeded.Environment()
 	p.Extra = []string{"-folder", "stores"}
-	return changed, nil
+	return changed, err
 }
