@@ -13,8 +13,7 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// TestLeasesDoNotGoByWallClocks that jump and strobe on real nodes. Where no clock can
-// be changed, the run has to say so.
+// TestLeasesDoNotGoByWallClocks makes the wall clocks of real nodes jump and strobe.
 func TestLeasesDoNotGoByWallClocks(t *testing.T) {
 	tier.Slow(t)
 	config := seedOne(t)
@@ -22,8 +21,8 @@ func TestLeasesDoNotGoByWallClocks(t *testing.T) {
 	config.Workloads = []string{"leases", "locks"}
 	config.Nemeses = []string{nemesis.ClockForwardName, nemesis.ClockBackName, nemesis.ClockStrobeName}
 	result, printed, err := onRealNodes(t, config)
-	if errors.Is(err, skew.ErrUnsupported) || errors.Is(err, overlay.ErrAnchor) {
-		return
+	if errors.Is(err, skew.ErrUnsupported) || errors.Is(err, overlay.ErrToolchain) {
+		t.Skip(err)
 	}
 	// A machine that is busy may see too few writes to say anything.
 	if err != nil || result.Outcome() == harness.Violation {

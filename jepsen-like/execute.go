@@ -18,7 +18,7 @@ import (
 )
 
 // errNotBegun is matched by the error of a run of which nothing is left to look at.
-var errNotBegun = errors.New("the run has not begun")
+var errNotBegun = errors.New("the run could not start")
 
 // execute makes one run on real processes. Its folder is removed if the run
 // passes, has not begun, or ctx ends before there is a verdict, unless it is to be
@@ -26,11 +26,11 @@ var errNotBegun = errors.New("the run has not begun")
 // no folder when this program is killed.
 func execute(ctx context.Context, config options, out io.Writer) (v harness.Verdict, err error) {
 	if err := makeFolder("dir", config.Dir); err != nil {
-		return harness.Verdict{}, fmt.Errorf("%w: no folder for it: %w", errNotBegun, err)
+		return harness.Verdict{}, fmt.Errorf("%w: cannot create the run directory: %w", errNotBegun, err)
 	}
 	folder, err := scratch.Make(config.Dir, fmt.Sprintf("jepsen-like-%d-", config.Seed))
 	if err != nil {
-		return harness.Verdict{}, fmt.Errorf("%w: no folder for it in -dir: %w", errNotBegun, err)
+		return harness.Verdict{}, fmt.Errorf("%w: cannot create the run directory in -dir: %w", errNotBegun, err)
 	}
 	defer func() {
 		passed := err == nil && v.Outcome() == harness.Pass

@@ -61,27 +61,46 @@ func defaults() options {
 	}
 }
 
+const runUsage = `Usage:
+  jepsen-like [flags]            run a cluster of real processes under faults
+  jepsen-like simulate [flags]   run simulated clusters in virtual time
+  jepsen-like check DIR...       check kept runs again and rewrite their reports
+  jepsen-like mutants [flags]    inject known bugs and check that they are found
+
+Exit status: 0 pass, 1 violation, 2 void (inconclusive), 3 harness error.
+The manual is docs/harness.md.
+`
+
+// usage returns a flag.FlagSet.Usage that prints text before the flags.
+func usage(flags *flag.FlagSet, text string) func() {
+	return func() {
+		fmt.Fprint(flags.Output(), text, "\nFlags:\n")
+		flags.PrintDefaults()
+	}
+}
+
 // parse reads the command line. It prints what is wrong, or the help, to out;
 // the error is flag.ErrHelp for the latter.
 func parse(args []string, out io.Writer) (options, error) {
 	c := defaults()
 	flags := flag.NewFlagSet("jepsen-like", flag.ContinueOnError)
 	flags.SetOutput(out)
-	flags.DurationVar(&c.Time, "time", c.Time, "how long the faults go on at most")
-	flags.DurationVar(&c.Calm, "calm", c.Calm, "how long the clients go on when the faults are over; some rules need the default")
-	flags.DurationVar(&c.Period, "period", c.Period, "the time from one fault to the next; a cluster that loses all nodes at once needs 2s")
-	flags.Uint64Var(&c.Seed, "seed", c.Seed, "decides all that is drawn; as it is not given, one is drawn")
-	flags.IntVar(&c.Nodes, "nodes", c.Nodes, "how many nodes: 3 to 7")
+	flags.Usage = usage(flags, runUsage)
+	flags.DurationVar(&c.Time, "time", c.Time, "maximum duration of the fault phase")
+	flags.DurationVar(&c.Calm, "calm", c.Calm, "how long clients continue after the last fault; some checkers need at least the default")
+	flags.DurationVar(&c.Period, "period", c.Period, "interval between faults; use 2s for faults that stop all nodes at once")
+	flags.Uint64Var(&c.Seed, "seed", c.Seed, "seed of the operations and faults; random unless given")
+	flags.IntVar(&c.Nodes, "nodes", c.Nodes, "number of nodes, 3 to 7")
 	flags.StringVar(&c.Network, "network", c.Network, "how nodes are connected: auto, namespaces (needs root), proxies or plain")
-	flags.StringVar(&c.Storage, "storage", c.Storage, "how the nodes keep their logs: bolt or wal")
-	flags.IntVar(&c.Clients, "clients", c.Clients, "how many clients, spread over the nodes")
-	flags.Int64Var(&c.Writes, "writes", c.Writes, "end the faults when so many writes were invoked (0: at -time)")
-	flags.StringVar(&c.Dir, "dir", c.Dir, "where the folder of the run is made (default: the folder for temporary files)")
-	flags.BoolVar(&c.Keep, "keep", c.Keep, "keep the folder of the run also when it passes, for the check command")
-	flags.StringVar(&c.Other, "other", c.Other, "the program of another release, with which the nodes begin: see the fault upgrade")
-	flags.StringVar(&c.OtherCommit, "other-commit", c.OtherCommit, "the same, built from this commit")
-	loads := flags.String("workload", strings.Join(c.Workloads, ","), "the workloads to draw from, or all")
-	names := flags.String("nemesis", strings.Join(c.Nemeses, ","), "the faults to draw from, or all; a name may stand more than once")
+	flags.StringVar(&c.Storage, "storage", c.Storage, "log store of the nodes: bolt or wal")
+	flags.IntVar(&c.Clients, "clients", c.Clients, "number of clients, spread over the nodes")
+	flags.Int64Var(&c.Writes, "writes", c.Writes, "end the fault phase after this many writes (0: after -time)")
+	flags.StringVar(&c.Dir, "dir", c.Dir, "parent `directory` of the run directory (default: the temporary directory)")
+	flags.BoolVar(&c.Keep, "keep", c.Keep, "keep the run directory even if the run passes")
+	flags.StringVar(&c.Other, "other", c.Other, "start the nodes from this `binary` of an older release, for -nemesis upgrade")
+	flags.StringVar(&c.OtherCommit, "other-commit", c.OtherCommit, "like -other, but build the binary from this `commit`; the first release is 98feba3")
+	loads := flags.String("workload", strings.Join(c.Workloads, ","), "comma-separated workloads, or all")
+	names := flags.String("nemesis", strings.Join(c.Nemeses, ","), "comma-separated faults, or all; repeat a name to make it more frequent")
 	if err := flags.Parse(args); err != nil {
 		return options{}, err
 	}
@@ -128,7 +147,7 @@ func (c options) validate(rest []string) error {
 		problems = append(problems, fmt.Errorf("-nodes is %d, want 3 to %d", c.Nodes, maxNodes))
 	}
 	if c.Clients < c.Nodes || c.Clients > maxClients {
-		problems = append(problems, fmt.Errorf("-clients is %d, want one for each of %d nodes at least, and %d at most", c.Clients, c.Nodes, maxClients))
+		problems = append(problems, fmt.Errorf("-clients is %d, want %d (one per node) to %d", c.Clients, c.Nodes, maxClients))
 	}
 	if !slices.Contains(network.Ways(), c.Network) {
 		problems = append(problems, fmt.Errorf("-network is %q, want one of %s", c.Network, strings.Join(network.Ways(), ", ")))
@@ -143,10 +162,10 @@ func (c options) validate(rest []string) error {
 		problems = append(problems, fmt.Errorf("-nemesis: %w", err))
 	}
 	if c.Period < minPeriod {
-		problems = append(problems, fmt.Errorf("-period is %v, want %v at least", c.Period, minPeriod))
+		problems = append(problems, fmt.Errorf("-period is %v, want at least %v", c.Period, minPeriod))
 	}
 	if c.Time < c.Period {
-		problems = append(problems, fmt.Errorf("-time is %v, want %v at least: there is one fault in that time", c.Time, c.Period))
+		problems = append(problems, fmt.Errorf("-time is %v, want at least one -period (%v)", c.Time, c.Period))
 	}
 	if _, err := exec.LookPath(c.Other); c.Other != "" && err != nil {
 		problems = append(problems, fmt.Errorf("-other: %w", err))

@@ -38,12 +38,12 @@ func runSimulations(ctx context.Context, args []string, stdout, stderr io.Writer
 	if err != nil {
 		return flagStatus(err)
 	}
-	summary, err := s.run(ctx, stdout)
+	status, err := s.run(ctx, stdout)
 	if err != nil {
 		fmt.Fprintln(stderr, "jepsen-like:", err)
 		return exitBroken
 	}
-	return worst(summary)
+	return status
 }
 
 // voidShare is the part of the runs, in percent, that may be void: now and then the
@@ -63,32 +63,48 @@ func worst(summary simulate.Summary) int {
 	return exitPass
 }
 
-// run builds the program, makes all runs and prints the summary. It leaves
-// nothing behind but the traces and what was kept, in their folders.
-func (s simulation) run(ctx context.Context, out io.Writer) (summary simulate.Summary, err error) {
+// run builds the program, runs all seeds, prints the summary and returns the exit
+// status. It leaves no files except those that -traces and -keep ask for.
+func (s simulation) run(ctx context.Context, out io.Writer) (status int, err error) {
 	if err := errors.Join(makeFolder("traces", s.Traces), makeFolder("keep", s.Keep)); err != nil {
-		return summary, err
+		return exitBroken, err
 	}
-	folder, err := scratch.Make("", "jepsen-like-simulate-")
+	dir, err := scratch.Make("", "jepsen-like-simulate-")
 	if err != nil {
-		return summary, err
+		return exitBroken, err
 	}
-	defer func() { err = errors.Join(err, folder.Remove()) }()
-	program, err := simulate.Build(ctx, folder.Path())
+	defer func() { err = errors.Join(err, dir.Remove()) }()
+	program, err := simulate.Build(ctx, dir.Path())
 	if err != nil {
-		return summary, err
+		return exitBroken, err
 	}
 	program.Limit, program.Traces, program.Keep = s.Limit, s.Traces, s.Keep
 	if s.Plant != "" {
 		program.Extra = append(program.Extra, "-plant", s.Plant)
 	}
+	campaign := s.Campaign
 	if !program.Repeats {
-		fmt.Fprintf(out, "these runs may not repeat themselves: %v\n", program.WhyNot)
+		fmt.Fprintf(out, "no overlay: %v\n%s\n", program.WhyNot, withoutOverlay)
+		campaign.Twice = false
 	}
-	summary, err = s.Campaign.Run(ctx, program, out)
+	summary, err := campaign.Run(ctx, program, out)
 	fmt.Fprintln(out, summary)
-	return summary, err
+	status = worst(summary)
+	if s.Twice && !campaign.Twice && status == exitPass {
+		fmt.Fprintln(out, "VOID: -twice needs the overlay, so each seed ran once and determinism was not checked")
+		status = exitVoid
+	}
+	return status, err
 }
+
+// withoutOverlay lists what a simulation cannot do with an unpatched runtime.
+const withoutOverlay = "left out: deterministic replay, storage in files, and all disk, file and clock faults"
+
+const simulateUsage = `Usage: jepsen-like simulate [flags]
+
+Runs simulated clusters in virtual time, one process per seed. The seed chooses
+every setting that no flag gives.
+`
 
 // parseSimulation reads the command line. It prints what is wrong, or the help,
 // to out; the error is flag.ErrHelp for the latter.
@@ -102,15 +118,16 @@ func parseSimulation(args []string, out io.Writer) (simulation, error) {
 	}
 	flags := flag.NewFlagSet("jepsen-like simulate", flag.ContinueOnError)
 	flags.SetOutput(out)
-	flags.Func("seeds", "the seeds, one or a range as in 1-500 (default 1-100)", s.setSeeds)
-	flags.IntVar(&s.Processes, "processes", s.Processes, "how many runs are made at a time")
-	flags.BoolVar(&s.Twice, "twice", s.Twice, "make each run twice, and compare all that they record")
-	flags.IntVar(&s.Shrunk, "shrink", s.Shrunk, "how many failed runs are made smaller")
-	flags.IntVar(&s.Most, "shrink-runs", s.Most, "how many runs that may take for each")
-	flags.DurationVar(&s.Limit, "limit", s.Limit, "how long one run may take, in real time")
-	flags.StringVar(&s.Traces, "traces", s.Traces, "a folder in which what each run records is kept")
-	flags.StringVar(&s.Keep, "keep", s.Keep, "a folder in which failed runs of the kind service are kept, with a report")
-	flags.StringVar(&s.Plant, "plant", s.Plant, "a bug that the nodes are to have, to see how it is found")
+	flags.Usage = usage(flags, simulateUsage)
+	flags.Func("seeds", "one seed, or a `range` such as 1-500 (default 1-100)", s.setSeeds)
+	flags.IntVar(&s.Processes, "processes", s.Processes, "number of runs in parallel")
+	flags.BoolVar(&s.Twice, "twice", s.Twice, "run each seed twice and check that the traces are identical")
+	flags.IntVar(&s.Shrunk, "shrink", s.Shrunk, "number of failed runs to shrink")
+	flags.IntVar(&s.Most, "shrink-runs", s.Most, "maximum number of runs spent on shrinking each failure")
+	flags.DurationVar(&s.Limit, "limit", s.Limit, "timeout of one run, in real time")
+	flags.StringVar(&s.Traces, "traces", s.Traces, "write the trace of each run to this `directory`")
+	flags.StringVar(&s.Keep, "keep", s.Keep, "keep failed runs of -kind service, with their reports, in this `directory`")
+	flags.StringVar(&s.Plant, "plant", s.Plant, "inject this `bug` into the nodes, to test the checkers")
 	s.Given.Bind(flags)
 	if err := flags.Parse(args); err != nil {
 		return simulation{}, err
@@ -142,7 +159,7 @@ func (s simulation) validate(rest []string) error {
 		problems = append(problems, fmt.Errorf("unexpected argument %q", rest[0]))
 	}
 	if s.First < 1 || s.Last < s.First {
-		problems = append(problems, fmt.Errorf("-seeds is %d-%d, want a range from 1 on", s.First, s.Last))
+		problems = append(problems, fmt.Errorf("-seeds is %d-%d, want an ascending range that starts at 1 or higher", s.First, s.Last))
 	}
 	if s.Processes < 1 {
 		problems = append(problems, fmt.Errorf("-processes is %d, want 1 or more", s.Processes))
@@ -154,13 +171,13 @@ func (s simulation) validate(rest []string) error {
 		problems = append(problems, fmt.Errorf("-limit is %v, want more than 0", s.Limit))
 	}
 	if s.Given.Clients < 0 || s.Given.Rate < 0 || s.Given.Period < 0 {
-		problems = append(problems, fmt.Errorf("-clients is %d, -rate %d and -period %v, want 0 (drawn) or more", s.Given.Clients, s.Given.Rate, s.Given.Period))
+		problems = append(problems, fmt.Errorf("-clients is %d, -rate %d and -period %v, want 0 (chosen by the seed) or more", s.Given.Clients, s.Given.Rate, s.Given.Period))
 	}
 	if _, err := workload.Choose(workload.All(nil), s.Given.Workloads); err != nil {
 		problems = append(problems, fmt.Errorf("-workload: %w", err))
 	}
 	if s.Given.Virtual < time.Second {
-		problems = append(problems, fmt.Errorf("-virtual is %v, want a second at least", s.Given.Virtual))
+		problems = append(problems, fmt.Errorf("-virtual is %v, want at least 1s", s.Given.Virtual))
 	}
 	if s.Given.Nodes != 0 && (s.Given.Nodes < 3 || s.Given.Nodes > maxNodes) {
 		problems = append(problems, fmt.Errorf("-nodes is %d, want 3 to %d", s.Given.Nodes, maxNodes))

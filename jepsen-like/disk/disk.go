@@ -43,11 +43,11 @@ type Disk struct {
 func (r *Room) Make(dir string) (*Disk, error) {
 	image, err := format(dir)
 	if err != nil {
-		return nil, fmt.Errorf("%w: a disk of our own: %w", ErrUnavailable, err)
+		return nil, fmt.Errorf("%w: creating a disk: %w", ErrUnavailable, err)
 	}
 	d := &Disk{room: r, image: image, dir: dir}
 	if err := r.Do(d.mount); err != nil {
-		return nil, errors.Join(fmt.Errorf("%w: a disk of our own: %w", ErrUnavailable, err), image.Close())
+		return nil, errors.Join(fmt.Errorf("%w: creating a disk: %w", ErrUnavailable, err), image.Close())
 	}
 	return d, nil
 }

@@ -34,7 +34,7 @@ func NewRoom() (*Room, error) {
 	made := make(chan error)
 	go r.run(made)
 	if err := <-made; err != nil {
-		return nil, fmt.Errorf("%w: a mount namespace of our own: %w", ErrUnavailable, err)
+		return nil, fmt.Errorf("%w: creating a mount namespace: %w", ErrUnavailable, err)
 	}
 	return r, nil
 }

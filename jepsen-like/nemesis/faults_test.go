@@ -18,13 +18,13 @@ func TestWhatEachFaultDoes(t *testing.T) {
 	wants := map[string]deed{
 		"kill":               {"", "kill b; start b", "ended"},
 		"kill-all":           {"", "kill a; kill b; kill c; start a; start b; start c", "ended"},
-		"pause":              {"", "pause b; resume b", "stood still"},
-		"long-pause":         {"", "pause b; resume b", "stood still"},
-		"starve":             {"", "pause b; resume b; pause b; resume b; pause b; resume b", "stood still 3 times"},
-		"restart":            {"", "end b; start b", "ended in order"},
-		"rolling-restart":    {"", "end a; open a; start a; end b; open b; start b; end c; open c; start c", "ended in order"},
+		"pause":              {"", "pause b; resume b", "paused"},
+		"long-pause":         {"", "pause b; resume b", "paused"},
+		"starve":             {"", "pause b; resume b; pause b; resume b; pause b; resume b", "paused 3 times"},
+		"restart":            {"", "end b; start b", "shut down gracefully"},
+		"rolling-restart":    {"", "end a; open a; start a; end b; open b; start b; end c; open c; start c", "shut down gracefully"},
 		"succession":         {"", "succeed b; open b", "succeeded"},
-		"upgrade":            {"", "end b; upgrade b; open b; start b", "ended in order"},
+		"upgrade":            {"", "end b; upgrade b; open b; start b", "shut down gracefully"},
 		"bit-flips":          {"79 in log", `kill b; log of b is ",\x11\xe9\x8d\x1b\xdcE\f"; b refuses; repair b; start b`, "refused to start"},
 		"torn-tail":          {"log to 5 of 8 bytes", `kill b; log of b is "abcde"; b refuses; repair b; start b`, "refused to start"},
 		"lost-file":          {"log", "kill b; remove log of b; b refuses; repair b; start b", "refused to start"},
@@ -111,7 +111,7 @@ func TestARollingRestartStopsAtANodeThatDoesNotComeUp(t *testing.T) {
 		m.damaged["b"] = true
 		detail, err := named(t, m, "rolling-restart").Start(nemesis.Target{Node: "c"})
 		const steps = "end a; open a; start a; end b; b refuses"
-		if err != nil || detail != "b has not come up again" || m.steps() != steps {
+		if err != nil || detail != "b did not restart" || m.steps() != steps {
 			t.Errorf("detail %q, error %v, steps %q, want %q", detail, err, m.steps(), steps)
 		}
 	})

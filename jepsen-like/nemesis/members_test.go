@@ -28,7 +28,7 @@ func TestWhatFaultsOfMembersDo(t *testing.T) {
 		{"replacement", true, "dismiss b", "", "; remove b; join b; promote b"},
 		{"growth", false, "join d; join e; promote d; promote e; dismiss d; remove d; kill d; dismiss e; remove e; kill e", "2 had a vote", ""},
 		{"growth", true, "join d; join e; dismiss d; dismiss e", "", "; dismiss d; remove d; kill d; dismiss e; remove e; kill e"},
-		{"no-shows", false, "add y 127.0.0.1:1; add z 127.0.0.1:2; kill b; start b; remove y; remove z", "2 never came", ""},
+		{"no-shows", false, "add y 127.0.0.1:1; add z 127.0.0.1:2; kill b; start b; remove y; remove z", "2 never started", ""},
 		{"no-shows", true, "kill b; start b", "", "; remove y; remove z"},
 		{"move", false, "kill b; move b; start b", "moved", ""},
 		{"move-all", false, "kill a; kill b; kill c; move a; move b; move c; start a; start b; start c", "moved", ""},

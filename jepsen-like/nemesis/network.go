@@ -87,7 +87,7 @@ func (w *wires) set(hit []route, link Link) error {
 // Stop makes all links sound. The effect is how many packets met the fault.
 func (w *wires) Stop(Target) (string, error) {
 	n := w.links.Touched() - w.touched
-	return effectIf(n > 0, fmt.Sprintf("%d packets touched", n)), w.Heal()
+	return effectIf(n > 0, fmt.Sprintf("%d packets affected", n)), w.Heal()
 }
 
 // Heal makes all links sound.

@@ -116,7 +116,7 @@ func TestEveryFaultOfLinksEndsWithSoundLinks(t *testing.T) {
 
 func TestTheEffectOfAFaultOfLinksIsWhatItTouched(t *testing.T) {
 	for _, fault := range nemesis.OfNetwork(newWiring(5)) {
-		for touched, want := range map[uint64]string{0: "", 7: "7 packets touched"} {
+		for touched, want := range map[uint64]string{0: "", 7: "7 packets affected"} {
 			w := newWiring(5)
 			w.touched = 100
 			n := ofLinks(t, w, fault.Name())

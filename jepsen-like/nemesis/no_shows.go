@@ -44,11 +44,11 @@ func (s *NoShows) Start(target Target) (string, error) {
 	return s.Kill.Start(target)
 }
 
-// Stop starts the node, and removes the members that never came, now or in the end.
+// Stop starts the node, and removes the members that never started, now or in the end.
 func (s *NoShows) Stop(target Target) (string, error) {
 	ended, err := s.Kill.Stop(target)
 	s.remove(changeTimeout)
-	return effectIf(ended != "" && s.added > 0, fmt.Sprintf("%d never came", s.added)), err
+	return effectIf(ended != "" && s.added > 0, fmt.Sprintf("%d never started", s.added)), err
 }
 
 func (s *NoShows) remove(timeout time.Duration) {

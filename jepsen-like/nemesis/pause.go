@@ -43,7 +43,7 @@ func (p *Pause) Start(target Target) (string, error) {
 
 // Stop lets the node go on.
 func (p *Pause) Stop(target Target) (string, error) {
-	return effectIf(p.ran, "stood still"), p.nodes.Resume(target.Node)
+	return effectIf(p.ran, "paused"), p.nodes.Resume(target.Node)
 }
 
 // Heal lets every node go on.

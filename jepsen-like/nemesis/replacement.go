@@ -34,7 +34,7 @@ func (r *Replacement) Start(target Target) (string, error) {
 	if err := r.members.Dismiss(target.Node); err != nil {
 		return "", err
 	}
-	return effectIf(r.members.Remove(target.Node) != nil, "not yet"), nil
+	return effectIf(r.members.Remove(target.Node) != nil, "removal pending"), nil
 }
 
 // Stop lets the new node join, if the old one is removed: a member that lost its folder

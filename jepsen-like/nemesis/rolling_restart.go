@@ -26,7 +26,7 @@ func (r *RollingRestart) Start(target Target) (string, error) {
 			return "", err
 		}
 		if !opened {
-			return id + " has not come up again", nil
+			return id + " did not restart", nil
 		}
 	}
 	return "", nil

@@ -53,7 +53,7 @@ func (o *operator) Lasts(period time.Duration) (least, most time.Duration) {
 
 // Stop starts the node, if it is still stopped.
 func (o *operator) Stop(target Target) (string, error) {
-	return effectIf(o.ran, "ended in order"), o.services.Start(target.Node)
+	return effectIf(o.ran, "shut down gracefully"), o.services.Start(target.Node)
 }
 
 // Heal starts every node that is not running.

@@ -61,7 +61,7 @@ func (s *Starve) starve(id string, stopped <-chan struct{}) error {
 // Stop ends it, with the node running.
 func (s *Starve) Stop(target Target) (string, error) {
 	err := s.turns.end()
-	return effectIf(s.ran, fmt.Sprintf("stood still %d times", s.halts)), errors.Join(err, s.nodes.Resume(target.Node))
+	return effectIf(s.ran, fmt.Sprintf("paused %d times", s.halts)), errors.Join(err, s.nodes.Resume(target.Node))
 }
 
 // Heal ends it, and lets every node go on.

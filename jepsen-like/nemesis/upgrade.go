@@ -75,7 +75,7 @@ func (u *Upgrade) Start(target Target) (string, error) {
 		return "", err
 	}
 	_, err := u.releases.Open(target.Node)
-	return effectIf(u.back, "back") + effectIf(keeps, "not yet"), err
+	return effectIf(u.back, "downgrade") + effectIf(keeps, "still on the older release"), err
 }
 
 // isLast reports whether a node is the only one with the older program.
@@ -87,7 +87,7 @@ func (u *Upgrade) isLast(id string) bool {
 func (u *Upgrade) Stop(target Target) (string, error) {
 	effect, err := u.operator.Stop(target)
 	if u.back && u.releases.Upgraded(target.Node) {
-		effect = "refused the older program"
+		effect = "downgrade rejected"
 	}
 	return effect, err
 }

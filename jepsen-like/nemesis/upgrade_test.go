@@ -17,12 +17,12 @@ func TestUpgradesGoBackNowAndThenAndEndWithTheNewerProgram(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if m.former["b"] != (detail == "back") {
+		if m.former["b"] != (detail == "downgrade") {
 			t.Fatalf("%q, and the node has the older program: %v", detail, m.former["b"])
 		}
 		details[detail]++
 	}
-	if details["back"] < 4 || details[""] < 20 {
+	if details["downgrade"] < 4 || details[""] < 20 {
 		t.Errorf("details %v", details)
 	}
 	if err := upgrade.Heal(); err != nil || m.former["a"] || m.former["b"] || m.former["c"] {

@@ -26,12 +26,12 @@ const (
 
 var (
 	// ErrUnknownWay: there is no such way to connect nodes.
-	ErrUnknownWay = errors.New("unknown way to connect nodes")
+	ErrUnknownWay = errors.New("unknown network mode")
 	// ErrUnavailable: this way is not possible here. The text says why.
 	ErrUnavailable = errors.New("not available here")
 	// ErrUnsupported is what Supports returns for a link that this way cannot
 	// make.
-	ErrUnsupported = errors.New("not possible with this way to connect nodes")
+	ErrUnsupported = errors.New("not supported in this network mode")
 )
 
 // Network connects nodes, and lets the links between them fail.
@@ -72,13 +72,13 @@ func Open(way string, ids []string, seed uint64) (Network, string, error) {
 	switch way {
 	case Plain:
 		network, err := openPlain(ids)
-		return network, "plain, as asked: the nodes share the loopback interface, and no link can fail", err
+		return network, "plain (requested): the nodes share the loopback interface, so there are no network faults", err
 	case Namespaces:
 		network, err := openNamespaces(ids, seed)
-		return network, "namespaces, as asked: each node in its own, with a switch between them", err
+		return network, "namespaces (requested): one per node, connected by a packet switch", err
 	case Proxies:
 		network, err := openProxies(ids, seed)
-		return network, "proxies, as asked: connections between nodes go through this process", err
+		return network, "proxies (requested): connections between nodes go through this process", err
 	case Auto:
 		return openBest(ids, seed)
 	}
@@ -92,11 +92,11 @@ func Ways() []string { return []string{Auto, Namespaces, Proxies, Plain} }
 func openBest(ids []string, seed uint64) (Network, string, error) {
 	best, err := openNamespaces(ids, seed)
 	if err == nil {
-		return best, "namespaces, as this machine allows them: each node in its own, with a switch between them", nil
+		return best, "namespaces: one per node, connected by a packet switch", nil
 	}
 	if !errors.Is(err, ErrUnavailable) {
 		return nil, "", err
 	}
 	second, problem := openProxies(ids, seed)
-	return second, fmt.Sprintf("proxies, as there can be no namespaces: %v", err), problem
+	return second, fmt.Sprintf("proxies, because namespaces are unavailable: %v", err), problem
 }

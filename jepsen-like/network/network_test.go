@@ -375,7 +375,7 @@ func TestTheBestWayIsTakenAndExplained(t *testing.T) {
 	if problem == nil && !strings.HasPrefix(why, Namespaces) {
 		t.Errorf("there are namespaces, and it is %q", why)
 	}
-	if problem != nil && why != "proxies, as there can be no namespaces: "+problem.Error() {
+	if problem != nil && why != "proxies, because namespaces are unavailable: "+problem.Error() {
 		t.Errorf("there are none because of %v, and it is %q", problem, why)
 	}
 }

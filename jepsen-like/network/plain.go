@@ -30,7 +30,7 @@ func openPlain(ids []string) (*plain, error) {
 // Supports returns nil for a sound link alone.
 func (p *plain) Supports(link nemesis.Link) error {
 	if link != (nemesis.Link{}) {
-		return fmt.Errorf("%w: nothing is between nodes that share the loopback interface", ErrUnsupported)
+		return fmt.Errorf("%w: the nodes share the loopback interface", ErrUnsupported)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func (c *Cluster) ReadBackup(ctx context.Context, backup []byte) (revision uint6
 		Revision uint64 `json:"revision"`
 	}
 	if err := json.Unmarshal(told, &about); err != nil {
-		return 0, nil, fmt.Errorf("node verify says %q: %w", told, err)
+		return 0, nil, fmt.Errorf("unexpected output of node verify %q: %w", told, err)
 	}
 	root, err = c.tool(ctx, backup, "export", "--from", "-", "-")
 	return about.Revision, root, err

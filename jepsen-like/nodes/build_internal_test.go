@@ -5,10 +5,15 @@ import (
 	"testing"
 
 	"example.com/gstate/jepsen-like/overlay"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // TestAnotherVersionOfGoHasNoClocks, and the nodes are built all the same.
 func TestAnotherVersionOfGoHasNoClocks(t *testing.T) {
+	tier.Slow(t)
+	if _, err := overlay.Make(t.Context(), t.TempDir(), overlay.Clocks()); errors.Is(err, overlay.ErrToolchain) {
+		t.Skip(err)
+	}
 	other := overlay.Set{Edits: []overlay.Edit{{Package: "time", File: "time.go", Anchor: "func Now() Time {\n", New: "func  Now() Time {\n"}}}
 	unknown := overlay.Set{Edits: []overlay.Edit{{Package: "time", File: "time.go", Anchor: "func Never", New: ""}}}
 	for _, test := range []struct {

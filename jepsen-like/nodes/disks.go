@@ -14,7 +14,7 @@ import (
 )
 
 // errNotWanted is why there are no disks in a cluster whose Config wants none.
-var errNotWanted = fmt.Errorf("%w: the nodes have plain folders", disk.ErrUnavailable)
+var errNotWanted = fmt.Errorf("%w: the nodes use plain directories", disk.ErrUnavailable)
 
 // storage is a node's disk and what is done to it.
 type storage struct {

@@ -73,7 +73,7 @@ func (c *Cluster) Cut(id string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	if opened, err := c.awaitAnswer(ctx, n); !opened {
-		return errors.Join(err, fmt.Errorf("node %s has not opened its folder", id))
+		return errors.Join(err, fmt.Errorf("node %s did not open its data directory", id))
 	}
 	return c.inFolders(func() error { return filepath.WalkDir(n.dir, cutShort) })
 }

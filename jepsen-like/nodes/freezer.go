@@ -28,7 +28,7 @@ for pid in $(cat "$group/cgroup.procs"); do echo "$pid" >"$home/cgroup.procs"; d
 for attempt in $(seq 500); do rmdir "$group" && exit 0; sleep 0.01; done
 exit 1`
 
-var errNoFreezer = errors.New("there is no freezer of control groups (version 2) that may be used")
+var errNoFreezer = errors.New("no usable cgroup v2 freezer")
 
 // freezer is the child process that runs that script.
 type freezer struct {
@@ -64,7 +64,7 @@ func (f *freezer) thaw() error { return errors.Join(f.input.Close(), f.command.W
 func (c *Cluster) Freeze(id string) bool {
 	return c.with(id, func(n *node) error {
 		if n.process == nil || n.process.paused {
-			return errors.New("it does not run")
+			return errors.New("the node is not running")
 		}
 		f, err := freeze(n.process.command.Process.Pid)
 		if err == nil {

@@ -13,7 +13,7 @@ import (
 const joinToken = "of-a-cluster-that-is-broken-for-a-living"
 
 // errManyAddresses is why there are no new members behind proxies, and none moves.
-var errManyAddresses = errors.New("each node reaches a member by another address, and one that joins or moves has but one to tell")
+var errManyAddresses = errors.New("behind proxies a node has a different address for each peer, but a joining or moving node can advertise only one")
 
 // CanJoin returns nil, or why no node can become a member, or be found elsewhere.
 func (c *Cluster) CanJoin() error {

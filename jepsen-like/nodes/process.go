@@ -76,5 +76,5 @@ type Crash struct {
 
 // String returns the crash in one line.
 func (c Crash) String() string {
-	return fmt.Sprintf("node %s ended by itself: %s, see the end of %s", c.Node, c.Status, c.Log)
+	return fmt.Sprintf("node %s exited unexpectedly: %s, see the end of %s", c.Node, c.Status, c.Log)
 }

@@ -7,8 +7,8 @@ import (
 
 // Errors of clusters by the programs that they have.
 var (
-	errOneProgram = errors.New("there is no program of another release")
-	errItsClocks  = errors.New("the program of the other release goes by the clocks of the system")
+	errOneProgram = errors.New("needs the binary of an older release (-other or -other-commit)")
+	errItsClocks  = errors.New("the binary of the older release does not support clock faults")
 )
 
 // CanUpgrade returns nil, or why all nodes run one program.

@@ -21,8 +21,8 @@ const (
 
 // Errors of nodes that do not do what they are asked to.
 var (
-	errEndless = fmt.Errorf("the node has not ended within %v", endTimeout)
-	errSilent  = fmt.Errorf("the node has neither opened its folder nor ended within %v", openTimeout)
+	errEndless = fmt.Errorf("the node did not exit within %v", endTimeout)
+	errSilent  = fmt.Errorf("the node neither opened its data directory nor exited within %v", openTimeout)
 )
 
 // End asks a node to end, and waits until it has. If it does so with another

@@ -35,17 +35,14 @@ func buildWatchmaker(t *testing.T) (binary string) {
 		t.Fatal(err)
 	}
 	const program = "example.com/gstate/cmd/node"
-	path, err := overlay.Make(t.Context(), dir, overlay.Clocks(), overlay.Set{
+	changed := newOverlay(t, overlay.Clocks(), overlay.Set{
 		Name:  "watchmaker",
 		Files: []overlay.File{{Package: program, Name: "watchmaker.go", Content: string(source)}},
 		Edits: []overlay.Edit{{Package: program, File: "main.go", Anchor: "func main() {\n", New: "func main() {\n	tellClocks()\n"}},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
 	binary = filepath.Join(dir, "watchmaker")
-	if output, err := exec.CommandContext(t.Context(), "go", "build", "-overlay", path, "-o", binary, program).CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, output)
+	if err := changed.Go(t.Context(), "build", "-o", binary, program); err != nil {
+		t.Fatal(err)
 	}
 	return binary
 }

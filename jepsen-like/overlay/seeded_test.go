@@ -1,6 +1,7 @@
 package overlay_test
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,18 +13,28 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// build compiles the tests of a package with the sets for simulated nodes. All
-// tests take the same ones: what they change is compiled once.
-func build(t *testing.T, folder string) (binary string) {
+// newOverlay skips the test if the sets do not support this version of Go. On a
+// supported version, an anchor that does not match is a failure.
+func newOverlay(t *testing.T, sets ...overlay.Set) overlay.Overlay {
 	t.Helper()
-	path, err := overlay.Make(t.Context(), t.TempDir(), overlay.Seeded(), overlay.Disks(), overlay.LocalClocks())
+	changed, err := overlay.New(t.Context(), t.TempDir(), sets...)
+	if errors.Is(err, overlay.ErrToolchain) {
+		t.Skip(err)
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
+	return changed
+}
+
+// build compiles the tests of a package with the sets for simulated nodes. All
+// tests use the same sets, so the standard library is compiled once.
+func build(t *testing.T, pkg string) (binary string) {
+	t.Helper()
+	changed := newOverlay(t, overlay.Seeded(), overlay.Disks(), overlay.LocalClocks())
 	binary = filepath.Join(t.TempDir(), "overlaid.test")
-	command := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-o", binary, "-overlay", path, folder)
-	if output, err := command.CombinedOutput(); err != nil {
-		t.Fatalf("go test -c %s: %v\n%s", folder, err, output)
+	if err := changed.Go(t.Context(), "test", "-c", "-vet=off", "-o", binary, pkg); err != nil {
+		t.Fatal(err)
 	}
 	return binary
 }

@@ -38,7 +38,7 @@ type Summary struct {
 // String tells it in one line.
 func (s Summary) String() string {
 	speed := s.Virtual.Minutes() / max(s.Took.Seconds(), 1e-3)
-	return fmt.Sprintf("%d seeds passed, %d failed, %d void, %d did not repeat: %v of virtual time in %v, %.1f virtual minutes a second",
+	return fmt.Sprintf("%d seeds passed, %d failed, %d void, %d did not repeat: %v of virtual time in %v, %.1f virtual minutes per second",
 		s.Passed, s.Failed, s.Void, s.Differing, s.Virtual.Round(time.Second), s.Took.Round(time.Second), speed)
 }
 
@@ -135,7 +135,7 @@ func compare(one, other Attempt) string {
 	if one.Trace == other.Trace && one.Outcome == other.Outcome {
 		return ""
 	}
-	return fmt.Sprintf("the second time: %s, %d records, trace %s", other.Outcome, other.Records, other.Trace)
+	return fmt.Sprintf("second run differs: %s, %d records, trace %s", other.Outcome, other.Records, other.Trace)
 }
 
 // add counts a run and prints its line.
@@ -188,7 +188,7 @@ func (w *work) shrink(ctx context.Context) error {
 	}
 	for _, failed := range w.mu.failed[:min(len(w.mu.failed), w.Shrunk)] {
 		small, err := shrinker.Shrink(ctx, failed)
-		fmt.Fprintf(w.out, "seed %d fails as well with\n\n\t%s\n\n", failed.Run.Seed, small.Run.Command())
+		fmt.Fprintf(w.out, "seed %d also fails with\n\n\t%s\n\n", failed.Run.Seed, small.Run.Command())
 		printFindings(w.out, small)
 		if err != nil {
 			return err

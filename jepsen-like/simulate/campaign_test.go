@@ -26,7 +26,7 @@ func TestACampaignCountsItsRuns(t *testing.T) {
 		{"fail", false, Summary{Failed: 4}, []string{"seed 7: FAIL", "go run ./jepsen-like simulate -seeds "}},
 		{"panic", false, Summary{Failed: 4}, []string{"seed 7: CRASH", "livelock: 17 records"}},
 		{"pass", true, Summary{Passed: 4}, []string{"seed 5: PASS"}},
-		{"unlike", true, Summary{Passed: 4, Differing: 4}, []string{"the second time: PASS, 3 records, trace"}},
+		{"unlike", true, Summary{Passed: 4, Differing: 4}, []string{"second run differs: PASS, 3 records, trace"}},
 	} {
 		t.Run(test.guest, func(t *testing.T) {
 			c := few

@@ -26,7 +26,7 @@ const memoryLimit = 4 << 30
 const endGrace = 5 * time.Second
 
 // ErrTooLong is the cause of the end of a run that took more than its limit.
-var ErrTooLong = errors.New("the run has taken too long")
+var ErrTooLong = errors.New("the run timed out")
 
 // Attempt is one run that was made.
 type Attempt struct {
@@ -51,11 +51,11 @@ func (p Program) Run(ctx context.Context, run swarm.Run) (Attempt, error) {
 		return Attempt{}, fmt.Errorf("seed %d: %w", run.Seed, context.Cause(ctx))
 	}
 	if err := errors.Join(p.keepTrace(run, dir), p.keepRecord(run, dir)); err != nil {
-		return Attempt{}, fmt.Errorf("seed %d: what it has left cannot be kept: %w", run.Seed, err)
+		return Attempt{}, fmt.Errorf("seed %d: saving the trace and record: %w", run.Seed, err)
 	}
 	result, readErr := swarm.Read(filepath.Join(dir, resultName))
 	if readErr != nil {
-		return Attempt{}, fmt.Errorf("seed %d: the run was not made: %w: %w\n%s", run.Seed, readErr, err, tail(output))
+		return Attempt{}, fmt.Errorf("seed %d: the run did not start: %w: %w\n%s", run.Seed, readErr, err, tail(output))
 	}
 	if result.Outcome == swarm.Begun {
 		result.Outcome = swarm.Crash
@@ -160,7 +160,7 @@ func crashRule(output []byte, ended error) string {
 	if ended != nil {
 		return ended.Error()
 	}
-	return "the process has ended without a result"
+	return "the process exited without a result"
 }
 
 // tail returns what was printed from the crash on, or else the end of it, not

@@ -62,7 +62,7 @@ func TestAProcessThatSaysNothingIsABrokenHarness(t *testing.T) {
 	p := program(t, "silent")
 	p.Traces = t.TempDir()
 	got, err := p.Run(t.Context(), swarm.Run{Seed: 7})
-	if !errors.Is(err, os.ErrNotExist) || !strings.Contains(err.Error(), "the run was not made") {
+	if !errors.Is(err, os.ErrNotExist) || !strings.Contains(err.Error(), "the run did not start") {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }

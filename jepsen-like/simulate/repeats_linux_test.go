@@ -1,9 +1,11 @@
 package simulate
 
 import (
+	"errors"
 	"testing"
 	"time"
 
+	"example.com/gstate/jepsen-like/overlay"
 	"example.com/gstate/jepsen-like/swarm"
 	"example.com/gstate/jepsen-like/tier"
 )
@@ -39,6 +41,9 @@ func buildReal(t *testing.T) Program {
 	program, err := Build(t.Context(), t.TempDir())
 	if err != nil {
 		t.Fatal(err)
+	}
+	if errors.Is(program.WhyNot, overlay.ErrToolchain) {
+		t.Skip(program.WhyNot)
 	}
 	if !program.Repeats {
 		t.Fatalf("the runtime cannot be seeded: %v", program.WhyNot)
