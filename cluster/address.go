@@ -5,12 +5,11 @@ import (
 	"time"
 )
 
-// A member that has moved tells the others in two ways. While there is a leader, it
-// has the log changed. When so many have moved that there is none, those who know no
-// leader look for the others at the addresses of Config.Join, and tell each other
-// where they are.
+// A member announces a new address in two ways. If there is a leader, it updates
+// the configuration in the log. If so many members have moved that there is none,
+// they find each other through Config.Join and exchange addresses directly.
 
-// keepAddress has the log say where this node is.
+// keepAddress keeps this node's address in the log up to date.
 func (n *Node) keepAddress(ctx context.Context) {
 	agreed := "" // the leader that finds this node where Config.Peers says
 	for ctx.Err() == nil {
@@ -47,9 +46,8 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// lookForMembers asks at all addresses for joining where the members are, and says
-// where this one is. It asks at all of them at once: some may be silent, where members
-// were before.
+// lookForMembers exchanges member addresses with all join addresses. It asks them
+// concurrently, because stale addresses may time out.
 func (n *Node) lookForMembers(ctx context.Context) {
 	addresses, _ := n.joinAddresses(ctx)
 	answers, _ := askEach(ctx, n, addresses, func(ctx context.Context, address string) admission {

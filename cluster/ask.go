@@ -5,8 +5,9 @@ import (
 	"sync"
 )
 
-// askEach asks members at once and returns what ask has made of their answers, in
-// the same order. It waits for all of them, and no longer than the election timeout.
+// askEach calls ask for all members concurrently, and returns the results in the
+// same order. It waits for all calls, whose context ends after the election
+// timeout.
 func askEach[M, T any](ctx context.Context, n *Node, members []M, ask func(ctx context.Context, member M) T) ([]T, error) {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.ElectionTimeout)
 	defer cancel()

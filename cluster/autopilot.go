@@ -8,21 +8,21 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The leader keeps up the number of voters: members that are ready get the votes
-// that are missing, and that of a voter that is dead for long goes to one of them.
-// One change is made at a time, and none that the rules of step.go refuse. That is why
-// this is not hashicorp/raft-autopilot, whose ideas it follows: that changes the engine's
-// configuration by itself, past those rules and the changes that people ask for.
+// The leader maintains the number of voters: it promotes eligible non-voters while
+// voters are missing, and replaces a voter that has been unreachable for long. It
+// makes one change at a time, subject to the rules in step.go. This follows
+// hashicorp/raft-autopilot, which is not used because it changes the Raft
+// configuration directly, bypassing those rules and operators' requests.
 
 const (
-	// surveyPause is how often the leader asks all members how far they are.
+	// surveyPause is how often the leader polls the members' progress.
 	surveyPause = time.Second
-	// readyFor is how long a member has to answer, and to be up to date, before it
-	// gets a vote: one that comes and goes would only cost the majority. Where
-	// Config.ReplaceAfter is less, that is long enough.
+	// readyFor is how long a member must be reachable and caught up before it is
+	// promoted, because a flapping voter would endanger the quorum.
+	// Config.ReplaceAfter is used instead if it is shorter.
 	readyFor = 10 * time.Second
-	// readyBehind is how many entries behind a member may be that is up to date:
-	// under load there are always some on their way.
+	// readyBehind is how many entries a caught-up member may lag, since under load
+	// some are always in flight.
 	readyBehind = 256
 )
 
@@ -34,8 +34,8 @@ type health struct {
 	// asked is when this leader first asked it, and answered when it last answered,
 	// zero if it never has.
 	asked, answered time.Time
-	// ready is since when it has no vote and would like one, has answered each time
-	// and was up to date; zero if that is not so.
+	// ready is since when the member has continuously been a reachable, caught-up
+	// non-voter that is willing to vote, or zero.
 	ready time.Time
 }
 
@@ -115,13 +115,12 @@ func (h health) after(now standing, err error, goal uint64, at time.Time) health
 	return h
 }
 
-// nextVoter returns the next change that brings the voters to the number that is
-// wanted, if there is one to make.
+// nextVoter returns the next change toward the wanted number of voters, if any.
 //
-// An even number of voters stands no more failures than the odd one below it, so
-// that a vote that would make it even waits until there are two members for it. A
-// dead voter loses its vote before another gets it: the other way round, there
-// would be one more voter meanwhile, and a greater majority needed.
+// An even number of voters tolerates no more failures than one fewer, so a
+// promotion to an even number waits until two members are eligible. A dead voter is
+// demoted before its replacement is promoted; the other order would temporarily
+// need a larger quorum.
 func nextVoter(members []health, wanted int, now time.Time, replaceAfter time.Duration) (change, bool) {
 	var voters int
 	var ready []string

@@ -11,26 +11,27 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A change of the members is asked for as what is to be so, on any node; the
-// leader makes it so. To ask again does no harm, and so each way of losing an
-// answer ends with the same question to the next leader.
+// Membership requests are idempotent: each names a desired state, such as "b is a
+// voter". Any node forwards them to the leader, and retries after a lost response
+// or a leader change.
 //
-// But a request that was given up may wait in the network, and come when the member that
-// it names has been replaced by one of the same name. So a request says which members it
-// was made for, and when they have changed since, the leader has it repeated.
+// An abandoned request can be delayed in the network until its member has been
+// replaced by another with the same ID. So a request carries the index of the
+// configuration it was made for, and the leader asks for a retry if the
+// configuration has changed since.
 
-// change is what is to be so of one member.
+// change is the desired state of one member.
 type change struct {
 	Action action `json:"action"`
 	Member string `json:"member"`
-	// Address is where it is found, for actAdd and actMove.
+	// Address is the member's address, for actAdd and actMove.
 	Address string `json:"address,omitempty"`
-	// Empty says, of actAdd, that its data folder is empty.
+	// Empty reports, for actAdd, that the member's data directory is empty.
 	Empty bool `json:"empty,omitempty"`
-	// Instance is, for actRenew, the Node.instance that asks.
+	// Instance is the requester's Node.instance, for actRenew.
 	Instance string `json:"instance,omitempty"`
-	// Since is the index of a configuration that was committed before the request was
-	// sent. 0: it holds whenever it comes.
+	// Since is the index of a configuration that was committed before the request
+	// was sent. 0 means that the request never becomes outdated.
 	Since uint64 `json:"since,omitempty"`
 }
 
@@ -46,22 +47,23 @@ const (
 	actRenew    action = "renew"    // a majority has an entry that was written without it: see renewal.go
 )
 
-// changed is the leader's answer: without Refusal and Outdated it is so now.
+// changed is the leader's response. Unless Refusal or Outdated is set, the change
+// is in effect.
 type changed struct {
 	// Outdated says that nothing was done, since Index is after change.Since.
 	Outdated bool    `json:"outdated,omitempty"`
 	Refusal  refusal `json:"refusal,omitempty"`
 	Text     string  `json:"text,omitempty"`
-	// Leader is the one that has made it so, and Term its term.
+	// Leader and Term identify the leader that made the change.
 	Leader string `json:"leader,omitempty"`
 	Term   uint64 `json:"term,omitempty"`
-	// Index is that of the committed configuration with the change. 0: the leader's
-	// release does not tell.
+	// Index is the index of the committed configuration with the change, or 0 if the
+	// leader's release does not report it.
 	Index uint64 `json:"index,omitempty"`
 }
 
-// refusal names the error with which a change is refused for good. Other errors
-// pass, and the change is asked for again.
+// refusal is the wire name of a permanent rejection. All other errors are
+// transient, and the request is retried.
 type refusal string
 
 var refusals = map[refusal]error{
@@ -73,7 +75,7 @@ var refusals = map[refusal]error{
 	"denied":    ErrJoinDenied,
 }
 
-// refusalOf returns the name of an error, empty if it passes.
+// refusalOf returns the wire name of err, or "" if err is transient.
 func refusalOf(err error) refusal {
 	for name, sentinel := range refusals {
 		if errors.Is(err, sentinel) {
@@ -95,8 +97,8 @@ func (c changed) err() error {
 	return &refusedError{sentinel, c.Text}
 }
 
-// refusedError is a refusal that was decided elsewhere: its text has the
-// sentinel's already.
+// refusedError is a rejection from another node. Its text already includes the
+// sentinel's.
 type refusedError struct {
 	sentinel error
 	text     string
@@ -136,7 +138,7 @@ func (n *Node) change(ctx context.Context, c change) (changed, error) {
 	}
 }
 
-// awaitLeaderBriefly waits for a leader as long as a write does.
+// awaitLeaderBriefly waits up to Config.LeaderWait for a leader.
 func (n *Node) awaitLeaderBriefly(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, n.cfg.LeaderWait, fmt.Errorf("%w for %v", ErrNoLeader, n.cfg.LeaderWait))
 	defer cancel()
@@ -196,8 +198,8 @@ func (n *Node) serveChange(ctx context.Context, from string, body []byte) ([]byt
 	return json.Marshal(result)
 }
 
-// lead makes a change as the leader. Changes are made one after the other. The
-// error says why it is not made yet; a refusal is a result.
+// lead makes a membership change as the leader, one at a time. A permanent
+// rejection is returned in the result, and a transient failure as the error.
 func (n *Node) lead(ctx context.Context, c change) (changed, error) {
 	select {
 	case n.changing <- struct{}{}:
@@ -220,8 +222,8 @@ func (n *Node) lead(ctx context.Context, c change) (changed, error) {
 	return changed{Leader: n.cfg.ID, Term: own.term, Index: index}, err
 }
 
-// makeSo takes the steps of a change, each on the committed configuration that the
-// one before has made: the engine refuses a step when there is another.
+// makeSo applies the steps of a change. Each is based on the configuration
+// committed by the previous one, and Raft rejects it if the configuration differs.
 func (n *Node) makeSo(ctx context.Context, c change) error {
 	switch c.Action {
 	case actTransfer:
@@ -251,8 +253,8 @@ func (n *Node) makeSo(ctx context.Context, c change) error {
 	}
 }
 
-// confirmMembers returns nil if the configuration with this index is the committed one: a
-// leader that was replaced, and has not noticed, may take for so what is not any more.
+// confirmMembers returns nil if index is still the committed configuration. A
+// leader that was deposed without noticing could otherwise answer from a stale one.
 func (n *Node) confirmMembers(ctx context.Context, index uint64) error {
 	if _, err := n.confirm(ctx); err != nil {
 		return err
@@ -263,8 +265,7 @@ func (n *Node) confirmMembers(ctx context.Context, index uint64) error {
 	return nil
 }
 
-// step is one change of the engine's configuration, which must be the one with
-// the index.
+// step is one Raft configuration change, conditional on the configuration at index.
 type step func(engine *raft.Raft, index uint64) raft.IndexFuture
 
 // commitStep waits until a step is committed, or ctx ends.
@@ -284,10 +285,10 @@ func (n *Node) commitStep(ctx context.Context, index uint64, next step) error {
 	}
 }
 
-// recount proposes an entry without commands now and then, until ctx ends. The engine sends a
-// configuration before it takes it for its own, and drops the acknowledgement of a new voter that
-// comes in between. Where the majority needs that voter, the step is not committed until it
-// acknowledges another entry.
+// recount periodically proposes an empty entry until ctx is done. Raft replicates a
+// configuration before adopting it, and drops a new voter's acknowledgment that
+// arrives in between. If the quorum needs that voter, the step commits only when
+// the voter acknowledges another entry.
 func (n *Node) recount(ctx context.Context) {
 	for {
 		select {

@@ -9,31 +9,29 @@ import (
 )
 
 const (
-	// tickPause is the least time between two ticks of the replicated clock:
-	// leases that are granted meanwhile begin together, with one entry of the
-	// log.
+	// tickPause is the minimum interval between ticks of the replicated clock.
+	// Leases granted within it start together, with one log entry.
 	tickPause = 50 * time.Millisecond
-	// tickPauseMax is the greatest one while any lease waits: the time since
-	// its last tick is lost with a leader.
+	// tickPauseMax is the maximum interval while any lease exists. A leader change
+	// loses the time since the last tick.
 	tickPauseMax = time.Second
-	// tickMost is the most that a tick counts while a lease runs. What is beyond is
-	// time in which this node stood still or could store nothing, so that nobody
-	// could refresh a lease; or its clock has leapt.
+	// tickMost is the most time that one tick counts while a lease runs. Any excess
+	// means that the leader was paused or could not write, so that nobody could
+	// renew a lease, or that its clock jumped.
 	tickMost = 2 * tickPauseMax
-	// tickPauseIdle is the time between two ticks while none does: sessions of
-	// instances that are gone end in a day or two. An entry more often would
-	// cost an idle cluster a snapshot each time, by its age.
+	// tickPauseIdle is the interval while no lease exists; abandoned sessions expire
+	// after a day or two. More frequent ticks would each cost an idle cluster an
+	// age-triggered snapshot.
 	tickPauseIdle = 24 * time.Hour
 )
 
-// keepTime moves the replicated clock on while this node leads: each second
-// while some lease waits for it, and daily else. It counts from the moment at
-// which the node began to lead, on the monotonic clock: the time in which
-// nobody did, or the leader did not get on, is given to those who could not
-// refresh their leases.
+// keepTime advances the replicated clock while this node is the leader: every
+// second while a lease exists, and otherwise daily. It measures monotonic time from
+// the start of the leadership, so time without a working leader is not charged to
+// leases that could not be renewed.
 //
-// The own reign may be there for a while when another leads: the engine ends it
-// when its disk has written what that one has sent.
+// The local reign can outlast the leadership briefly, because Raft steps down only
+// after it has written the new leader's entries.
 func (n *Node) keepTime(ctx context.Context) {
 	for ctx.Err() == nil {
 		leader, own, changed := n.leadership.current()
@@ -74,10 +72,10 @@ func (n *Node) tickWhileLeading(ctx context.Context, changed <-chan struct{}) {
 	}
 }
 
-// tick proposes the time since last, and returns the moment up to which that
-// is: whether or not it is counted, it is not counted again. It returns when
-// the tick is applied here, so that the next one is measured after that, on
-// which the beginning of leases depends (fsm/lease.go).
+// tick proposes the time elapsed since last, and returns the new value of last.
+// That time is never proposed again, even if the tick fails. tick returns once the
+// tick is applied locally, because the start of leases relies on the next tick
+// being measured after that (fsm/lease.go).
 func (n *Node) tick(ctx context.Context, state fsm.State, last time.Time) time.Time {
 	if ctx.Err() != nil {
 		return last // this node does not lead any more
@@ -91,8 +89,8 @@ func (n *Node) tick(ctx context.Context, state fsm.State, last time.Time) time.T
 	return last.Add(elapsed)
 }
 
-// tickDue returns a channel on which the time of the next tick comes. last is
-// when the clock was moved on.
+// tickDue returns a channel that fires when the next tick is due. last is the time
+// of the previous tick.
 func tickDue(state fsm.State, last time.Time) (due <-chan time.Time, stop func()) {
 	pause := tickPauseIdle
 	if wait, needed := state.NextTick(); needed {

@@ -9,17 +9,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A follower of the engine learns that an entry is committed with the entry
-// after it, or after CommitTimeout when there is none: a lone write would be
-// seen elsewhere, and a forwarded one return, only that much later.
+// A hashicorp/raft follower learns of a commit only with the next entry, or after
+// CommitTimeout. That would delay a single write's visibility on followers, and the
+// return of a forwarded write.
 //
-// So the leader tells the others of a committed entry that nothing follows,
-// and a follower turns that into an AppendEntries without entries, whose
-// previous entry is the committed one. That is sound by the protocol itself:
-// the leader of that term could have sent it, since it has the entry, of its
-// own term, and has committed it; and the engine checks term and previous
-// entry of this message as of any other. It must never reach the leader
-// itself, whom a message of its own term would depose.
+// So the leader sends a commit notification for a committed entry that nothing
+// follows. The follower turns it into an empty AppendEntries whose previous entry
+// is the committed one. This is safe because the leader of that term could have
+// sent the same request: it has the entry, from its own term, and has committed it.
+// Raft checks the term and the previous entry as usual. The request must never
+// reach the leader itself, which would step down on a message of its own term.
 
 // notice says that the entry at index was proposed and committed by leader in
 // term.
@@ -61,8 +60,8 @@ func (c *newestNotice) newest() notice {
 	return c.mu.newest
 }
 
-// notices is the follower's half: it hands the newest notice to the engine as
-// soon as the log has the entry.
+// notices is the follower's side: it passes the newest notification to Raft as soon
+// as the log has the entry.
 type notices struct {
 	*newestNotice
 	logs   *logStore
@@ -119,9 +118,8 @@ func (c notice) request() *raft.AppendEntriesRequest {
 	}
 }
 
-// announcer is the leader's half: it sends the newest committed entry to one
-// follower. One message is under way at a time; what is committed meanwhile
-// goes with the next.
+// announcer is the leader's side: it notifies one follower of the newest commit.
+// One message is in flight at a time, and later commits go with the next.
 type announcer struct {
 	*newestNotice
 	send func(context.Context, notice)
@@ -140,8 +138,8 @@ func (a *announcer) run(ctx context.Context) {
 	}
 }
 
-// announceTo returns an announcer to one member. An announcement that does not
-// arrive in time is no loss: the engine's next heartbeat-like message says so.
+// announceTo returns an announcer for one member. A lost notification is harmless,
+// because Raft's next AppendEntries carries the commit index.
 func (n *Node) announceTo(member string) *announcer {
 	return &announcer{newestNotice: newNewestNotice(), send: func(ctx context.Context, news notice) {
 		ctx, cancel := context.WithTimeout(ctx, n.cfg.HeartbeatTimeout)
@@ -152,8 +150,8 @@ func (n *Node) announceTo(member string) *announcer {
 	}}
 }
 
-// keepAnnouncers has one announcer run for each other member, and tells them of the
-// entries that do not pass the proposer: barriers and configurations.
+// keepAnnouncers runs one announcer per other member. It also announces the entries
+// that bypass the proposer: barriers and configurations.
 func (n *Node) keepAnnouncers(ctx context.Context) {
 	running := make(map[string]*announcer)
 	for {
@@ -188,8 +186,9 @@ func (n *Node) keepAnnouncers(ctx context.Context) {
 	}
 }
 
-// announceLast tells of a committed entry that this node has proposed and stored, if nothing
-// follows it. It is not applied here yet, so that all members do that at the same time.
+// announceLast announces a committed entry that this leader has stored, if no entry
+// follows it. It runs before the entry is applied locally, so that all members
+// apply it in parallel.
 func (n *Node) announceLast(entry *raft.Log) {
 	if n.raftTransport.leads(entry.Term) && n.raftTransport.engine.Load().LastIndex() == entry.Index {
 		n.announceCommitted(entry.Index, entry.Term)

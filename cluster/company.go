@@ -6,42 +6,44 @@ import (
 )
 
 const (
-	// companyCommands and companyBytes make a group worth its flushes by itself.
+	// companyCommands and companyBytes are the size at which a group is worth its
+	// own fsyncs and does not wait.
 	companyCommands = 512
 	companyBytes    = 128 << 10
-	// companyPatience is how long a group waits at most for writers who may not come.
+	// companyPatience is the longest wait for writers that are expected to write
+	// again.
 	companyPatience = 2 * time.Millisecond
-	// flightPatience is how long a group in flight is waited for. Over a long link or a slow
-	// disk, the next one is better on its way beside it.
+	// flightPatience is the longest wait for groups in flight. On a slow link or
+	// disk it is better to overlap the next group with them.
 	flightPatience = 10 * time.Millisecond
 )
 
-// company decides whether a small group waits for more commands (group commit). Writers who
-// were answered together mostly write again at once. If the first of them got a group of its
-// own, the others would wait for its flushes and then for theirs. So a small group waits for
-// those in flight, and then until as many commands have come as the last one had: no longer
-// than that took. A lone writer is all that is expected, and never waits.
+// company implements group commit. Clients acknowledged together tend to write
+// again together. If the first of them got its own group, the rest would wait for
+// its fsyncs and then for their own. So a small group first waits for the groups in
+// flight, and then for as many commands as the last group had, but no longer than
+// that group took. A single client never waits.
 type company struct {
 	mu struct {
 		sync.Mutex
-		// flying is how many groups are not answered.
+		// flying is the number of groups in flight.
 		flying int
 		landed signal // when that falls
-		// expected is how many more commands are waited for.
+		// expected is how many more commands the next group waits for.
 		expected int
-		// until is when the wait for either ends.
+		// until is the deadline of both waits.
 		until time.Time
 	}
 }
 
-// came notes commands that are to be proposed.
+// came records the arrival of commands.
 func (c *company) came(commands int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.mu.expected = max(c.mu.expected-commands, 0)
 }
 
-// proposed notes a group.
+// proposed records that a group is in flight.
 func (c *company) proposed() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -49,7 +51,8 @@ func (c *company) proposed() {
 	c.mu.until = time.Now().Add(flightPatience)
 }
 
-// answered notes the end of a group, before its writers hear of it.
+// answered records that a group has completed. It is called before the group's
+// writers get their results.
 func (c *company) answered(commands int, took time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -61,8 +64,8 @@ func (c *company) answered(commands int, took time.Duration) {
 	c.mu.landed.fire()
 }
 
-// wait returns after what a group of this size is to ask again. Both are nil when it is to
-// go now.
+// wait returns two channels; a group of the given size should ask again when either
+// is ready. Both are nil if the group should be proposed now.
 func (c *company) wait(commands, bytes int) (landed <-chan struct{}, over <-chan time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -11,38 +11,37 @@ import (
 	"example.com/gstate/fsm"
 )
 
-// numbering is what the outbox knows of its replicated session.
+// numbering is the outbox's view of its replicated session.
 type numbering struct {
 	// session is the number of the open session, 0 when there is none.
 	session uint64
-	// sequence is the last one given out in it.
+	// sequence is the last sequence number assigned in the session.
 	sequence uint64
-	// sealed are the numbered batches that are not settled, oldest first. The
-	// first sequence of the oldest is the floor of all of them.
+	// sealed holds the numbered batches that still await a result, oldest first. The
+	// oldest one's first sequence number is the session's floor.
 	sealed  []*batch
 	settled signal // when a batch leaves sealed
 }
 
-// batch is writes that were numbered together: first, first+1...
+// batch is a run of writes with consecutive sequence numbers, starting at first.
 type batch struct {
 	writes         []*write
 	session, first uint64
 	floor          uint64
-	// unsure says that an attempt may have put it into the log.
+	// unsure is set once an attempt may have put the batch into the log.
 	unsure  bool
 	passage *passage
 }
 
-// passage is when a batch was first sent, when it was committed, as the leader's
-// answer said, and when it was applied here.
+// passage records when a batch was first sent, when the leader reported its commit,
+// and when it was applied locally.
 type passage struct{ sent, committed, applied time.Time }
 
-// run sends what is queued until ctx ends. It waits for a slot before it looks
-// at the queue, so that writes gather while the slots are taken; a lone write
-// goes out at once. Callers whose answers came together are woken together, and
-// write again together: letting other goroutines run once has them share a batch.
-// Deliveries run on goroutines of spawn, which reports false when no more can be
-// started.
+// run sends queued writes until ctx is done. It takes a slot before it reads the
+// queue, so writes accumulate while all slots are busy, but a single write is sent
+// immediately. Callers acknowledged together tend to write again together, and
+// yielding the processor once lets them share a batch. Each delivery runs on a
+// goroutine from spawn, which returns false when the node is closing.
 func (o *outbox) run(ctx context.Context, spawn func(func()) bool) {
 	for o.next(ctx) {
 		runtime.Gosched()
@@ -80,9 +79,8 @@ func (o *outbox) next(ctx context.Context) bool {
 	}
 }
 
-// takeSlot waits for a slot. All may be held by batches that are repeated until
-// there is a leader again; the writes that wait behind them are refused in
-// time.
+// takeSlot waits for a slot. Without a leader all slots may be held by batches that
+// are being retried, so it also times out the writes queued behind them.
 func (o *outbox) takeSlot(ctx context.Context) bool {
 	select {
 	case o.slots <- struct{}{}:
@@ -105,15 +103,15 @@ func (o *outbox) takeSlot(ctx context.Context) bool {
 	}
 }
 
-// refuseOverdue ends the writes that have waited for a leader for too long.
+// refuseOverdue fails the writes that have waited longer than leaderWait.
 func (o *outbox) refuseOverdue() {
 	overdue := func(w *write) bool { return time.Since(w.since) >= o.leaderWait }
 	o.refuse(overdue, fmt.Errorf("%w for %v", ErrNoLeader, o.leaderWait))
 }
 
-// seal takes a batch from the queue and numbers it. It returns nil when there
-// is nothing to send, or no way: it refuses the writes that have waited for a
-// leader for too long.
+// seal takes a batch from the queue and numbers it. It returns nil if the queue is
+// empty, or if no session could be opened in time, in which case it fails the
+// overdue writes.
 func (o *outbox) seal(ctx context.Context) *batch {
 	oldest, ok := o.oldest()
 	if !ok {
@@ -121,7 +119,7 @@ func (o *outbox) seal(ctx context.Context) *batch {
 	}
 	deadline := oldest.Add(o.leaderWait)
 	if o.cluster.hasLeader() {
-		// It has waited for others that are on their way, not for a leader.
+		// The write has waited for earlier batches, not for a leader.
 		deadline = time.Now().Add(o.leaderWait)
 	}
 	waiting, cancel := context.WithDeadlineCause(ctx, deadline, ErrNoLeader)
@@ -136,7 +134,7 @@ func (o *outbox) seal(ctx context.Context) *batch {
 	return o.number(o.take())
 }
 
-// number gives the writes their sequences in the open session.
+// number assigns the writes their sequence numbers in the current session.
 func (o *outbox) number(writes []*write) *batch {
 	if len(writes) == 0 {
 		return nil
@@ -155,7 +153,7 @@ func (o *outbox) number(writes []*write) *batch {
 	return b
 }
 
-// floor returns the lowest unsettled sequence of a session.
+// floor returns the session's lowest sequence number that still awaits a result.
 func (n *numbering) floor(session uint64) uint64 {
 	for _, b := range n.sealed {
 		if b.session == session {
@@ -165,8 +163,8 @@ func (n *numbering) floor(session uint64) uint64 {
 	return n.sequence + 1
 }
 
-// awaitWindow waits until a whole batch more fits the window of sequences that
-// the state machine keeps answers for.
+// awaitWindow waits until another full batch fits in the window of sequence numbers
+// whose results the state machine retains.
 func (o *outbox) awaitWindow(ctx context.Context) {
 	for {
 		o.mu.Lock()
@@ -185,7 +183,7 @@ func (o *outbox) awaitWindow(ctx context.Context) {
 	}
 }
 
-// settle takes a batch out of the numbers: its answers are no longer needed.
+// settle retires a batch, so that the state machine may drop its results.
 func (o *outbox) settle(b *batch) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -194,9 +192,9 @@ func (o *outbox) settle(b *batch) {
 	n.settled.fire()
 }
 
-// openSession waits for a leader, and opens a session if there is none. Doing
-// so twice, because an answer was lost, leaves one that nobody uses, and that
-// will be evicted.
+// openSession waits for a leader, and opens a session if there is none. A retry
+// after a lost response leaves an unused session behind, which is eventually
+// evicted.
 func (o *outbox) openSession(ctx context.Context) error {
 	o.mu.Lock()
 	open := o.mu.numbering.session != 0
@@ -219,7 +217,7 @@ func (o *outbox) openSession(ctx context.Context) error {
 	}
 }
 
-// forgetSession gives up a session that the state machine no longer knows.
+// forgetSession discards a session that the state machine has evicted.
 func (o *outbox) forgetSession(session uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -228,10 +226,9 @@ func (o *outbox) forgetSession(session uint64) {
 	}
 }
 
-// deliver repeats a batch until it is answered or the node is closed. The
-// writes that were abandoned before they can have reached the log leave it;
-// those that may have are resolved, so that they are not applied much later,
-// when nobody expects it any more.
+// deliver retries a batch until it gets a response or the node closes. Abandoned
+// writes that cannot have reached the log are dropped. Those that may have are
+// resolved, so that they are not applied long after the caller gave up.
 func (o *outbox) deliver(ctx context.Context, b *batch) {
 	defer o.settle(b)
 	for attempt := 0; ; attempt++ {
@@ -258,8 +255,8 @@ func (o *outbox) deliver(ctx context.Context, b *batch) {
 	}
 }
 
-// markSent marks the writes as sent. Those that were abandoned, and cannot be
-// in the log, leave the batch.
+// markSent marks the writes as sent, and drops abandoned writes that cannot be in
+// the log.
 func (b *batch) markSent() {
 	b.writes = slices.DeleteFunc(b.writes, func(w *write) bool {
 		w.state.CompareAndSwap(writeWaiting, writeSent)
@@ -271,8 +268,8 @@ func (b *batch) markSent() {
 	})
 }
 
-// markFailed notes that an attempt has failed. Only as long as each of them has
-// certainly not reached the log can a caller still take its write back.
+// markFailed records a failed attempt. A caller can withdraw its write only while
+// every attempt is known not to have reached the log.
 func (b *batch) markFailed(err error) {
 	b.unsure = b.unsure || !certain(err)
 	if b.unsure {
@@ -283,7 +280,7 @@ func (b *batch) markFailed(err error) {
 	}
 }
 
-// abandon ends all writes of the batch with a cause.
+// abandon fails all writes of the batch with cause.
 func (b *batch) abandon(cause error) {
 	for _, w := range b.writes {
 		if b.unsure {
@@ -312,8 +309,8 @@ func (b *batch) commands() [][]byte {
 	return commands
 }
 
-// finish hands out the answers, once this node has applied the batch: so that
-// callers read their own writes here.
+// finish delivers the results after this node has applied the batch, so that
+// callers can read their own writes.
 func (o *outbox) finish(ctx context.Context, b *batch, result proposed) {
 	if err := o.cluster.awaitApplied(ctx, result); err != nil {
 		b.unsure = true
@@ -340,7 +337,7 @@ func (o *outbox) finish(ctx context.Context, b *batch, result proposed) {
 	}
 }
 
-// measure counts how long a batch took.
+// measure records the latency of a batch.
 func (o *outbox) measure(b *batch) {
 	n, oldest := len(b.writes), b.writes[0].since
 	o.waits.took(b.passage.sent.Sub(oldest), n)

@@ -8,10 +8,11 @@ import (
 	"example.com/gstate/fsm"
 )
 
-// Members compare their states by checkpoints (fsm/checkpoint.go). The leader asks
-// the voters what they have noted at the last one, logs what more than half of them
-// agree on, and so makes the next. A member that differs stops, be it the leader.
-// Where no majority agrees nobody can tell who is right: that is said, and all go on.
+// Members compare their states through checkpoints (fsm/checkpoint.go). The leader
+// collects the voters' digests for the last checkpoint, and logs the one that a
+// quorum agrees on, which also starts the next checkpoint. A member that differs
+// stops, even the leader. If no quorum agrees, the correct state is unknown: the
+// leader logs an error and all members continue.
 
 // checkpointPause is the time between two checkpoints while anything is applied.
 const checkpointPause = 10 * time.Second

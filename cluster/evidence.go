@@ -11,9 +11,9 @@ import (
 	"example.com/gstate/fsm"
 )
 
-// A member whose state differs from that of the majority leaves in its folder what
-// it had, and does not open again before Rejoin was called: somebody should look at
-// it first. Of an earlier time there is one more such folder.
+// A member that diverges from the quorum dumps its state into the data directory,
+// and does not open again until Rejoin is called, so that an operator can
+// investigate first. The previous dump is kept too.
 const (
 	evidenceFolder = "diverged"
 	evidenceFormer = "diverged.former"

@@ -8,9 +8,9 @@ import (
 	"example.com/gstate/transport"
 )
 
-// route brings commands to the leader, this node or another, and returns their
-// answers. It waits until ctx ends. An error for which certain is true says
-// that this attempt has put none of them into the log.
+// route sends commands to the leader, which may be this node, and waits for their
+// results until ctx is done. If certain(err) is true, this attempt put none of them
+// into the log.
 func (n *Node) route(ctx context.Context, leader string, commands [][]byte) (proposed, error) {
 	if leader == n.cfg.ID {
 		return n.proposer.propose(ctx, commands)
@@ -31,7 +31,7 @@ func (n *Node) route(ctx context.Context, leader string, commands [][]byte) (pro
 	return result, err
 }
 
-// serveForward proposes another instance's commands, if this node leads.
+// serveForward proposes another node's commands, if this node is the leader.
 func (n *Node) serveForward(ctx context.Context, _ string, body []byte) ([]byte, error) {
 	commands, err := fsm.DecodeList(body)
 	if err != nil {

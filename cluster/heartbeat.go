@@ -2,17 +2,17 @@ package cluster
 
 import "github.com/hashicorp/raft"
 
-// The engine would handle heartbeats beside its main loop, so that they do not wait for a
-// follower's disk. But they change its term and its role, and nothing orders that with what
-// the loop does:
+// hashicorp/raft handles heartbeats outside its main loop, so that they do not wait
+// for a follower's disk. But heartbeats change the term and the role, and nothing
+// orders that with the main loop:
 //
-//   - A leader that a heartbeat has deposed still takes one write, and stores it in the term
-//     of its successor: two different entries have one index and one term.
-//   - A heartbeat that comes while a later term is being stored puts its own in the place of
-//     that: the member votes for a new leader, and goes on following the old one.
+//   - A leader deposed by a heartbeat still accepts one write, and stores it in its
+//     successor's term, so two different entries have the same index and term.
+//   - A heartbeat that arrives while a newer term is being stored overwrites it, so
+//     the member votes for a new leader but keeps following the old one.
 //
-// So a heartbeat is answered here, and the main loop gets it in its turn. The answer says no
-// more than that this member is there: neither commits nor reads count on it.
+// So heartbeats are answered here, and then queued for the main loop. The response
+// only shows that this member is alive: neither commits nor reads depend on it.
 
 // SetHeartbeatHandler implements raft.Transport. The engine's handler is never called.
 func (t *raftTransport) SetHeartbeatHandler(func(raft.RPC)) {

@@ -10,10 +10,10 @@ import (
 	"example.com/gstate/tree"
 )
 
-// hub keeps the results of all watched queries up to date and wakes those who
-// watch them. A change costs it a look at the queries that the change can concern,
-// and nothing for all others; watches of one query share its result. It never
-// waits for a reader, and the goroutine that applies never waits for it.
+// hub keeps the results of all watched queries current, and wakes their watchers. A
+// change costs work only for the queries that it can affect, and watches of the
+// same query share one result. The hub never waits for a watcher, and the apply
+// goroutine never waits for the hub.
 type hub struct {
 	progress *progress
 	// begun tells run that there is something to watch.
@@ -30,7 +30,7 @@ type hub struct {
 	}
 }
 
-// topic is one query that is watched. It is guarded by the hub.
+// topic is one watched query. The hub's mutex guards it.
 type topic struct {
 	query   tree.Query
 	key     queryKey
@@ -47,8 +47,8 @@ type topic struct {
 // the text, which is JSON, may read alike for two that are not UTF-8.
 type queryKey struct{ path, text string }
 
-// shown is a result that readers have seen. One that differs from it in nothing
-// takes its place, so that a reader which waits for another one keeps no old tree.
+// shown is a result that watchers have seen. An identical newer result replaces it
+// in place, so that an idle watcher does not keep an old tree alive.
 type shown struct{ atomic.Pointer[tree.Result] }
 
 func newShown(result *tree.Result) *shown {
@@ -57,7 +57,7 @@ func newShown(result *tree.Result) *shown {
 	return s
 }
 
-// reader is one watch of a topic. Its news is guarded by the hub.
+// reader is one subscriber of a topic. The hub's mutex guards its news.
 type reader struct {
 	topic *topic
 	// every says that the watch wants to know of each change that can concern it,
@@ -68,7 +68,7 @@ type reader struct {
 	news news
 }
 
-// news is what has come for a reader since it last looked.
+// news is a subscriber's pending update.
 type news struct {
 	// any says that the reader was woken for it.
 	any bool

@@ -14,23 +14,23 @@ import (
 	"example.com/gstate/transport"
 )
 
-// application is what an instance says that would like to be a member.
+// application is a join request.
 type application struct {
 	Cluster string `json:"cluster"`
 	ID      string `json:"id"`
 	Address string `json:"address"`
 	Token   string `json:"token"`
-	// Member says that it is one already, and only looks for the others.
+	// Member is set by an existing member that only wants the others' addresses.
 	Member bool `json:"member,omitempty"`
 }
 
-// admission is the answer: changed, and what the new member has to know.
+// admission is the response to a join request.
 type admission struct {
 	changed
-	// Founders are the ids from which the cluster has its own.
+	// Founders are the initial members' IDs, from which the cluster ID is derived.
 	Founders []string `json:"founders,omitempty"`
-	// Members are the addresses of all members by their ids: the new one needs
-	// them until it has the log.
+	// Members maps member IDs to addresses, which the new member needs until it has
+	// the log.
 	Members map[string]string `json:"members,omitempty"`
 }
 
@@ -73,7 +73,7 @@ func (n *Node) joinAddresses(ctx context.Context) ([]string, error) {
 	return found, err
 }
 
-// apply asks one member.
+// apply sends a join request to one address.
 func (n *Node) apply(ctx context.Context, address string, member bool) (admission, error) {
 	ctx, cancel := context.WithTimeout(ctx, joinPatience)
 	defer cancel()
@@ -92,11 +92,10 @@ func (n *Node) apply(ctx context.Context, address string, member bool) (admissio
 	return answer, answer.err()
 }
 
-// joinPatience is how long one member may take for its answer: an election may
-// come between.
+// joinPatience is the timeout of one join request, which may span an election.
 const joinPatience = 15 * time.Second
 
-// enter takes over what the cluster has said.
+// enter adopts the identity and the addresses from a join response.
 func (n *Node) enter(by admission) error {
 	if len(by.Founders) == 0 || by.Term == 0 || by.Leader == "" {
 		return fmt.Errorf("%w: the join response lacks the initial members or the leader", ErrCorrupt)
@@ -108,10 +107,10 @@ func (n *Node) enter(by admission) error {
 	return nil
 }
 
-// vote stores the term in which this member was admitted, or may take part again, and
-// a vote for the leader of that. It may have been a member before, under the same id,
-// and have voted: so no leader of an earlier term can win it over, and none counts it
-// twice. The term of the vote comes last: by that a start takes all of it for stored.
+// vote stores the term in which this member was admitted or readmitted, with a vote
+// for that term's leader. The member may have voted before under the same ID, so
+// this prevents it from following an older leader or voting twice. The vote's term
+// is written last, because startup treats it as the commit marker.
 func (c changed) vote(stable raft.StableStore) error {
 	return errors.Join(
 		stable.SetUint64(keyTerm, c.Term),
@@ -125,10 +124,9 @@ func (c changed) vote(stable raft.StableStore) error {
 // Under these keys a member keeps the entry with which it was admitted.
 var keyAdmittedTerm, keyAdmittedIndex = []byte("AdmittedTerm"), []byte("AdmittedIndex")
 
-// precedes reports whether a log that ends with this entry lacks the one with which this
-// member was admitted. It neither elects who has such a log nor stands for election with
-// it: it may have forgotten that voters were replaced, and take those of another time for
-// a majority.
+// precedes reports whether a log that ends at the given entry lacks the entry that
+// admitted this member. The member neither votes for nor campaigns with such a log,
+// which might have an outdated set of voters and so an outdated quorum.
 func precedes(term, index uint64, stable raft.StableStore) bool {
 	of, termErr := stable.GetUint64(keyAdmittedTerm) // it has none if it has formed the cluster
 	at, indexErr := stable.GetUint64(keyAdmittedIndex)
@@ -162,8 +160,7 @@ func (n *Node) serveJoin(ctx context.Context, from string, body []byte) ([]byte,
 	return json.Marshal(answer)
 }
 
-// whereabouts returns where this node finds the members, by their ids, and where it
-// is itself.
+// whereabouts returns the known addresses of all members, by ID.
 func (n *Node) whereabouts() map[string]string {
 	found := make(map[string]string)
 	for _, server := range n.members.latest().Servers {
@@ -173,7 +170,8 @@ func (n *Node) whereabouts() map[string]string {
 	return found
 }
 
-// checkApplication compares the tokens in a time that does not depend on them.
+// checkApplication validates a join request. It compares the tokens in constant
+// time.
 func (n *Node) checkApplication(from string, a application) error {
 	given, want := sha256.Sum256([]byte(a.Token)), sha256.Sum256([]byte(n.cfg.JoinToken))
 	switch {
@@ -189,9 +187,9 @@ func (n *Node) checkApplication(from string, a application) error {
 	return nil
 }
 
-// settle notes that this member has the log, and will not do without it, when it
-// is up to date for the first time. Before, its folder is made anew at the next
-// start, and it joins again; so only from then on it may vote.
+// settle records, when this member first catches up, that it has a log and must not
+// start without it. Before that, a restart recreates the data directory and joins
+// again, so the member may vote only afterwards.
 func (n *Node) settle() error {
 	if n.members.settled.Load() || n.members.newcomer.Load() != nil {
 		return nil

@@ -6,18 +6,17 @@ import (
 	"time"
 )
 
-// diskPatience is how long one write of a store may take. A disk that hangs for
-// longer would keep a leader in office that can write nothing, since its
-// heartbeats go on (hashicorp/raft#503).
+// diskPatience is the timeout of one storage write. Without it a leader with a hung
+// disk would stay the leader, because its heartbeats continue (hashicorp/raft#503).
 const diskPatience = 20 * time.Second
 
 var errDiskHangs = fmt.Errorf("disk is hung: a write has not completed in %v", diskPatience)
 
-// latch makes the first failed write of a store final: what a failed fsync has
-// left on disk cannot be known before it is read back, at the next start. A
-// write that does not end has failed, too.
+// latch is a sticky storage error: the first failed or timed-out write disables the
+// store. What a failed fsync left on disk is unknown until the next start reads it
+// back.
 type latch struct {
-	// failed is told once, of the first failure. It must not wait.
+	// failed is called once, with the first failure. It must not block.
 	failed func(error)
 
 	mu struct {

@@ -11,49 +11,53 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// leadership is what this node knows of who leads. It is level-triggered:
-// whoever waits looks at the present value, and no transition can be missed.
+// leadership tracks the current leader. It is level-triggered: waiters read the
+// current value, so they cannot miss the latest transition.
 type leadership struct {
 	raft *raft.Raft
-	// elected is the engine's notification channel. It blocks the engine's
-	// main loop when nobody reads it, so run reads it until the end.
+	// elected is Raft's NotifyCh. Raft's main loop blocks if it is not read, so run
+	// reads it until the node stops.
 	elected <-chan bool
-	// observed wakes run when the engine has seen another leader.
+	// observed wakes run when Raft observes a leader change.
 	observed chan raft.Observation
-	// later brings terms in which another leads. The engine may be waiting for its disk, and
-	// hear of them long after.
+	// later delivers newer terms seen in heartbeats. Raft may be blocked on its disk
+	// and process them much later.
 	later <-chan uint64
-	// answering tells how many of the voters are in touch, this one included.
+	// answering returns how many voters are reachable, including this one.
 	answering func() (answering, voters int)
 	log       hclog.Logger
 
 	mu struct {
 		sync.Mutex
+		// leader returns the leader as seen by the node self, and a channel that is
+		// closed when it changes. A reign that lingers after another node has become
+		// the leader is ignored.
 		leader string
-		// tenure ends, by endTenure, when there is another leader or none, and
-		// with the reign: this node may have won again before it was noticed.
+		// tenure is canceled by endTenure when the leader changes, and also when
+		// reign ends, because this node may be re-elected before the change is
+		// noticed.
 		tenure    context.Context
 		endTenure context.CancelFunc
-		// reign is this node's own leadership, once it is ready: zero else.
+		// reign is this node's established leadership, or zero.
 		reign reign
-		// changed is about leader and reign.
+		// changed fires when leader or reign changes.
 		changed signal
-		// since is when leader has changed.
+		// since is when leader last changed.
 		since time.Time
 	}
 
-	// candidacies is how often this node has become a candidate, and leaders how
-	// often a leader was found.
+	// candidacies counts this node's candidacies, and leaders the leaders it has
+	// seen.
 	candidacies, leaders atomic.Uint64
 }
 
-// reign is a leadership of this node that is ready: a barrier of its own term
-// has been applied here, so that everything committed before it is, too
-// ("elected" alone does not say that).
+// reign is an established leadership of this node: it has applied a barrier of its
+// own term, and therefore every earlier commit. Winning the election alone does not
+// imply that.
 type reign struct {
 	term uint64
-	// barrier is the index of that barrier: no entry of the engine's own
-	// that the state machine does not see comes after it in this term.
+	// barrier is the barrier's index. No later entry of this term is hidden from the
+	// state machine.
 	barrier uint64
 }
 
@@ -64,9 +68,9 @@ func newLeadership(engine *raft.Raft, elected <-chan bool, log hclog.Logger) *le
 	return l
 }
 
-// run follows the engine until ctx ends. The barrier of a new term is waited
-// for on a goroutine of its own, since it may take as long as a majority is
-// missing; it ends with the leadership or the engine.
+// run follows Raft's leader changes until ctx is done. It waits for a new term's
+// barrier on a separate goroutine, because that can take as long as the quorum is
+// lost. The goroutine exits when leadership is lost or Raft shuts down.
 func (l *leadership) run(ctx context.Context, spawn func(func())) {
 	observer := raft.NewObserver(l.observed, false, func(o *raft.Observation) bool {
 		if o.Data == raft.Candidate {
@@ -105,12 +109,11 @@ func (l *leadership) run(ctx context.Context, spawn func(func())) {
 	}
 }
 
-// leaderlessAfter is some elections long: without a leader for so long, a
-// majority is missing, and that is said.
+// leaderlessAfter spans several elections. After this long without a leader, the
+// node logs that the quorum is lost.
 const leaderlessAfter = 5 * time.Second
 
-// refresh takes over the engine's present leader, and reports whether it is
-// another.
+// refresh reads Raft's current leader, and reports whether it has changed.
 func (l *leadership) refresh() bool {
 	_, id := l.raft.LeaderWithID()
 	l.mu.Lock()
@@ -127,9 +130,8 @@ func (l *leadership) refresh() bool {
 	return true
 }
 
-// prepare makes a won election a reign, unless it is lost before. That the
-// term is the same before and after the barrier, and this node leads, says
-// that the barrier is of this term.
+// prepare establishes a reign after an election win. If this node is still the
+// leader in the same term after the barrier, the barrier belongs to that term.
 func (l *leadership) prepare() {
 	term := l.raft.CurrentTerm()
 	barrier := l.raft.Barrier(0)
@@ -179,7 +181,7 @@ func (l *leadership) leaderless() time.Duration {
 	return time.Since(l.mu.since)
 }
 
-// lasts returns for how long the same leader has been known, or none.
+// lasts returns the time since the leader last changed.
 func (l *leadership) lasts() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -212,8 +214,8 @@ func (l *leadership) awaitOther(ctx context.Context, self string) error {
 	return l.awaitChange(ctx, func(id string) bool { return id != "" && id != self })
 }
 
-// awaitChange waits until done is true of the leader. A context that has ended
-// counts before a leader that is there: callers repeat what they do by it.
+// awaitChange waits until done accepts the leader. A done context takes precedence,
+// because callers rely on the error to leave their retry loops.
 func (l *leadership) awaitChange(ctx context.Context, done func(leader string) bool) error {
 	for {
 		if ctx.Err() != nil {
@@ -234,9 +236,8 @@ func (l *leadership) awaitChange(ctx context.Context, done func(leader string) b
 // errLeaderChanged ends a request to a leader that is no longer known as such.
 var errLeaderChanged = errors.New("the leader has changed")
 
-// whileLeads returns a context that ends with ctx, or as soon as the node with
-// this id is not known as the leader any more: a request to a leader that was
-// cut off, or stands still, would else wait for it.
+// whileLeads returns a context that is also canceled as soon as id is no longer the
+// known leader. Without it, a request to a partitioned or paused leader would hang.
 func (l *leadership) whileLeads(ctx context.Context, id string) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	l.mu.Lock()

@@ -10,9 +10,10 @@ import (
 	"example.com/gstate/transport"
 )
 
-// The feature level keeps members of several releases together while a cluster is
-// upgraded: what a release has added is written only when all members know it
-// (fsm/level.go). The leader asks them, and then raises the level for good.
+// The feature level lets members of different releases coexist during an upgrade: a
+// new feature is written to the log only once all members support it
+// (fsm/level.go). The leader polls the members and then raises the level,
+// irreversibly.
 
 // levelPause is how long the leader waits before it asks the members again.
 const levelPause = time.Second
@@ -56,9 +57,9 @@ func (n *Node) raiseLevel(ctx context.Context) {
 	}
 }
 
-// awaitLevel waits until the cluster is at the feature level that a write needs.
-// It ends at once when a member says that its release does not know the level, and
-// when Config.LeaderWait is over if one does not answer. The error wraps ErrLevel.
+// awaitLevel waits until the cluster has the feature level that a write needs. It
+// fails with ErrLevel immediately if a member does not support the level, or after
+// Config.LeaderWait if a member is unreachable.
 func (n *Node) awaitLevel(ctx context.Context, level fsm.Level) error {
 	if n.progress.now().Level >= level {
 		return nil
@@ -81,9 +82,10 @@ func (n *Node) awaitLevel(ctx context.Context, level fsm.Level) error {
 	return fmt.Errorf("%w: the cluster stays at feature level %d until all members support level %d: %w", ErrLevel, n.progress.now().Level, level, err)
 }
 
-// allKnowChanges refuses a change of the members while one that is to stay runs a release
-// before level 1: it would take its next snapshot for damaged, and never start again. One
-// that is silent is no reason, or a founder that never came could not be replaced.
+// allKnowChanges rejects a membership change while a remaining member runs a
+// release before level 1, which would treat its next snapshot as corrupt and never
+// start again. Unreachable members are ignored; otherwise an initial member that
+// never started could not be replaced.
 func (n *Node) allKnowChanges(ctx context.Context, c change) error {
 	if n.progress.now().Level > 0 {
 		return nil

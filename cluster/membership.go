@@ -9,14 +9,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// membership is what this node knows of who belongs to the cluster, and where.
-// The log says both: a server's address in the engine's configuration is where
-// it is found, and its id there, in the first entry, stands for "where
-// Config.Peers says", so that all who form a cluster write the same entry.
+// membership is this node's view of the members and their addresses. Both are in
+// the Raft configuration. In the bootstrap entry each address is the member's ID,
+// meaning "see Config.Peers", so that all initial members write an identical entry.
 //
-// Two configurations count. What the engine calls the latest is the last one in
-// this node's log: it decides majorities, as Raft wants it, and may yet be taken
-// back. People are told the committed one.
+// Two configurations matter. The latest is the last one in this node's log: it
+// determines quorums, as Raft requires, but may still be truncated. Users are shown
+// the committed one.
 type membership struct {
 	// peers are Config.Peers.
 	peers []Peer

@@ -6,29 +6,29 @@ import (
 	"time"
 )
 
-// A member that has no log is here for the first time, or has lost it: nobody can tell.
-// As long as a majority of those who form the cluster has none either, nothing was ever
-// acknowledged. Until it has heard so, it neither votes nor takes entries; and if it hears
-// of a log it first has the leader write an entry for it: see renewal.go.
-// docs/architecture.md lists the cases.
+// A member without a log cannot tell whether it is starting for the first time or
+// has lost its disk. If a quorum of the initial members has no log either, nothing
+// was ever acknowledged. Until the member has confirmed that, it neither votes nor
+// accepts entries. If it finds a member with a log, it must first be readmitted;
+// see renewal.go. docs/architecture.md describes the failures that this prevents.
 
-// newcomer is what such a member has heard from the others.
+// newcomer is what a member without a log has learned from the others.
 type newcomer struct {
 	founders int
-	// met says that one more without a log has spoken; it has room for one.
+	// met signals contact with another member without a log. Its capacity is 1.
 	met chan struct{}
 	mu  struct {
 		sync.Mutex
-		// alike are those that have no log either.
+		// alike holds the members that have no log either.
 		alike map[string]bool
-		// formed says that somebody has one. It stays so: who has said it may be gone
-		// when the rest would begin without it.
+		// formed is set once any member reports a log. It is never cleared, because
+		// that member may be down by the time the rest could bootstrap without it.
 		formed bool
 	}
 }
 
-// classify finds out whether this member may take part at once. One that has joined has
-// other rules: see settle.
+// classify decides whether this member may participate immediately. A member that
+// has just joined follows other rules; see settle.
 func (n *Node) classify() error {
 	if n.admission != nil {
 		return nil
@@ -51,7 +51,8 @@ func (n *Node) classify() error {
 	return nil
 }
 
-// formationIndex is that of the entry that all who form a cluster write by themselves.
+// formationIndex is the index of the bootstrap entry, which each initial member
+// writes itself.
 const formationIndex = 1
 
 // hear notes whether another member has a log.
@@ -82,9 +83,9 @@ func (m *membership) admit() {
 	m.newcomer.Store(nil)
 }
 
-// introduceSelf asks the others for their logs until this member takes part. Each time it
-// waits for all of them, up to the election timeout: one that has a log is heard before a
-// majority without one counts, and one that is silent holds up nobody for longer.
+// introduceSelf asks the other members whether they have a log, until this member
+// may participate. Each round waits for all of them, up to the election timeout, so
+// that a member with a log is seen before a quorum without one is acted on.
 func (n *Node) introduceSelf(ctx context.Context) {
 	c := n.members.newcomer.Load()
 	if c == nil {
@@ -133,7 +134,7 @@ func (n *Node) serveLog(_ context.Context, from string, _ []byte) ([]byte, error
 	return encodeNumbers(number(formed)), nil
 }
 
-// comeBack lets a newcomer take part in a cluster that is formed.
+// comeBack readmits a member without a log to an existing cluster.
 func (n *Node) comeBack(ctx context.Context) {
 	n.log.Warn("this member has no Raft log, but the cluster exists; waiting for a quorum of the other voters to readmit it")
 	renewed, err := n.renew(ctx, n.others())

@@ -13,42 +13,44 @@ import (
 )
 
 const (
-	// batchBytes and batchCommands bound what goes to the leader in one frame.
-	// One command may exceed the bytes.
+	// batchBytes and batchCommands limit one batch sent to the leader. A single
+	// command may exceed batchBytes.
 	batchBytes    = 1 << 20
 	batchCommands = 1024
-	// batchesInFlight is how many frames may await their answers at once: as
-	// many as the leader has groups in flight, and two that travel.
+	// batchesInFlight is how many batches may await a response at once: as many as
+	// the leader has groups in flight, plus two on the network.
 	batchesInFlight = groupsInFlight + 2
-	// queuedWrites and queuedBytes bound what waits on this instance. Beyond
-	// them a write is refused with ErrBusy.
+	// queuedWrites and queuedBytes limit this node's write queue. Beyond them a
+	// write fails with ErrBusy.
 	queuedWrites = 1 << 16
 	queuedBytes  = 64 << 20
-	// doubtedWrites is how many writes are remembered whose callers left before
-	// their answers. What is forgotten can be asked for as by another instance.
+	// doubtedWrites is how many writes with an unknown outcome the node retains for
+	// Outcome. An older one is resolved through the leader, as another node would
+	// do.
 	doubtedWrites = 1 << 12
 )
 
-// outbox is this instance's way to the leader. It numbers the writes in a
-// replicated session, sends them in batches, and repeats a batch under the
-// same numbers until it is answered: the state machine applies each number
-// once. This file is the queue; delivery.go is the way of a batch.
+// outbox carries this node's writes to the leader. It numbers them in a replicated
+// session, sends them in batches, and retries a batch with the same sequence
+// numbers until it gets a response. The state machine applies each number once.
+// This file has the queue; delivery.go sends the batches.
 type outbox struct {
 	cluster router
 	// leaderWait is how long a write may wait for a leader: Config.LeaderWait.
 	leaderWait time.Duration
-	// slots has room for batchesInFlight.
+	// slots is a semaphore with capacity batchesInFlight.
 	slots chan struct{}
-	// queued wakes run; it has room for one.
+	// queued wakes run. Its capacity is 1.
 	queued chan struct{}
-	// room is that of the node: with a full disk it would not apply what it has written.
+	// room is the node's disk state. With a full disk the node could not apply its
+	// own writes, so it rejects them.
 	room *room
 	// trace is Config.Trace.
 	trace func(ctx context.Context, write WriteTrace)
 
-	// waits, forwards, applies and all are how long writes took: in the queue,
-	// to the leader's answer, until they were applied here, and together. A
-	// whole batch counts as its oldest write.
+	// waits, forwards, applies and all record write latency: in the queue, until the
+	// leader's response, until applied locally, and in total. Every write in a batch
+	// is recorded with the latency of the oldest.
 	waits, forwards, applies, all histogram
 	failures                      failures
 
@@ -58,44 +60,44 @@ type outbox struct {
 		bytes int
 		// callers is how many writes have not returned yet.
 		callers int
-		idle    signal // of callers, when it falls to 0
-		// err is why no further writes are taken.
+		// idle fires when callers drops to 0.
+		idle signal
+		// err, once set, rejects all further writes.
 		err error
-		// numbering is that of the session that is open now.
+		// numbering is the state of the current session.
 		numbering numbering
-		// doubted holds the writes whose callers left before their answers, by
-		// their ids, and order is their ids, oldest first.
+		// doubted holds the writes whose callers stopped waiting before the response.
+		// order lists their IDs, oldest first.
 		doubted map[WriteID]*write
 		order   []WriteID
 	}
 }
 
-// router is what the outbox needs of its node.
+// router is the part of Node that the outbox uses.
 type router interface {
 	// awaitLeader waits until a leader is known or ctx ends.
 	awaitLeader(ctx context.Context) (leader string, err error)
-	// hasLeader reports whether one is known now.
+	// hasLeader reports whether a leader is known.
 	hasLeader() bool
 	// route makes one attempt to have the leader propose the commands.
 	route(ctx context.Context, leader string, commands [][]byte) (proposed, error)
 	// awaitApplied waits until this node has applied the entry.
 	awaitApplied(ctx context.Context, result proposed) error
-	// pause waits before an attempt is repeated.
+	// pause waits before a retry.
 	pause(ctx context.Context, attempt int)
-	// explainWait adds to the cause of a wait's end that no leader is known, if
-	// it is so.
+	// explainWait adds ErrNoLeader to cause if no leader is known.
 	explainWait(cause error) error
 }
 
-// write is one write between its caller and its answer.
+// write is one pending write.
 type write struct {
 	kind  fsm.Kind
 	body  []byte
 	since time.Time
-	// id is set when the write is numbered, and again should it be numbered
-	// anew.
+	// id is set when the write is numbered, and again if it is renumbered in a new
+	// session.
 	id WriteID
-	// passage is that of the batch.
+	// passage holds the timestamps of the write's batch.
 	passage *passage
 	state   atomic.Int32
 	// done is closed when answer and err are set.
@@ -104,8 +106,9 @@ type write struct {
 	err    error
 }
 
-// The states of a write. Its caller may abandon it at any time: while it waits
-// it is then certainly never applied. One that was sent is resolved.
+// The states of a write. The caller may abandon it at any time. A write abandoned
+// while waiting is never applied; one that was already sent is resolved through the
+// log.
 const (
 	writeWaiting int32 = iota
 	writeSent
@@ -122,13 +125,14 @@ func newOutbox(cluster router, room *room, leaderWait time.Duration) *outbox {
 	}
 }
 
-// write sends one transaction (a body of fsm.EncodeBody) and waits for its answer,
-// until ctx ends. The error matches ErrOutcomeUnknown if it may be applied.
+// write sends one transaction, encoded by fsm.EncodeBody, and waits for its result
+// until ctx is done. The error matches ErrOutcomeUnknown if the write may have been
+// applied.
 func (o *outbox) write(ctx context.Context, body []byte) (fsm.Answer, error) {
 	return o.command(ctx, fsm.KindApply, body)
 }
 
-// command is write for a command of any kind that is made once.
+// command is like write for any kind of exactly-once command.
 func (o *outbox) command(ctx context.Context, kind fsm.Kind, body []byte) (fsm.Answer, error) {
 	w := &write{kind: kind, body: body, since: time.Now(), done: make(chan struct{})}
 	if err := o.enqueue(w); err != nil {
@@ -143,7 +147,7 @@ func (o *outbox) command(ctx context.Context, kind fsm.Kind, body []byte) (fsm.A
 	return answer, err
 }
 
-// report counts a write that has failed, and tells Config.Trace of any.
+// report counts a failed write, and passes every write to Config.Trace.
 func (o *outbox) report(ctx context.Context, told WriteTrace) {
 	if told.Err != nil {
 		o.failures.count(told.Err)
@@ -153,7 +157,7 @@ func (o *outbox) report(ctx context.Context, told WriteTrace) {
 	}
 }
 
-// await waits for the answer to a write, and tells what it knows of its way.
+// await waits for the result of a write, and fills in the trace.
 func (o *outbox) await(ctx context.Context, w *write, told *WriteTrace) (fsm.Answer, error) {
 	select {
 	case <-w.done:
@@ -198,7 +202,7 @@ func (o *outbox) leave() {
 	}
 }
 
-// remember keeps a write for those who ask for its outcome.
+// remember retains an abandoned write for Node.Outcome.
 func (o *outbox) remember(w *write) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -213,7 +217,7 @@ func (o *outbox) remember(w *write) {
 	o.mu.order = append(o.mu.order, w.id)
 }
 
-// recall returns a write that was remembered, nil if it is not.
+// recall returns a write retained by remember, or nil.
 func (o *outbox) recall(id WriteID) *write {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -241,8 +245,8 @@ func (o *outbox) wake() {
 	}
 }
 
-// take removes the oldest writes from the queue, as many as fit a batch.
-// Abandoned ones leave it on the way.
+// take removes up to one batch of the oldest writes from the queue, dropping
+// abandoned ones.
 func (o *outbox) take() []*write {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -263,8 +267,8 @@ func (o *outbox) take() []*write {
 	return taken
 }
 
-// putBack returns writes to the head of the queue, to be numbered anew. Nobody
-// waits for those that were abandoned meanwhile: they are given up.
+// putBack returns writes to the head of the queue to be renumbered. Writes
+// abandoned in the meantime are canceled instead.
 func (o *outbox) putBack(writes []*write) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -294,7 +298,7 @@ func (o *outbox) drain(ctx context.Context) {
 	}
 }
 
-// oldest returns when the first write in the queue came.
+// oldest returns when the first write in the queue was submitted.
 func (o *outbox) oldest() (since time.Time, ok bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -304,8 +308,7 @@ func (o *outbox) oldest() (since time.Time, ok bool) {
 	return o.mu.queue[0].since, true
 }
 
-// refuse ends the writes in the queue for which which is true. They were not
-// sent.
+// refuse fails the queued writes that which selects. None of them has been sent.
 func (o *outbox) refuse(which func(*write) bool, err error) {
 	o.mu.Lock()
 	var refused []*write
@@ -323,7 +326,7 @@ func (o *outbox) refuse(which func(*write) bool, err error) {
 	}
 }
 
-// close refuses further writes, with err.
+// close makes all further writes fail with err.
 func (o *outbox) close(err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -332,8 +335,8 @@ func (o *outbox) close(err error) {
 	}
 }
 
-// finish gives the caller its answer. A write that is remembered needs its body
-// no more.
+// finish delivers the result to the caller. It drops the body, because the write
+// may be retained for Outcome.
 func (w *write) finish(answer fsm.Answer, err error) {
 	w.answer, w.err, w.body = answer, err, nil
 	close(w.done)

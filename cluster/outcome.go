@@ -100,7 +100,7 @@ func (n *Node) outcome(ctx context.Context, id WriteID) (fsm.Answer, error) {
 	}
 }
 
-// resolveWrite asks the state machine. It may be asked again and again.
+// resolveWrite asks the state machine for the outcome of a write. It is idempotent.
 func (n *Node) resolveWrite(ctx context.Context, id WriteID) (fsm.Answer, error) {
 	for attempt := 0; ; attempt++ {
 		leader, err := n.awaitLeader(ctx)

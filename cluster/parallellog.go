@@ -8,32 +8,34 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// parallelLog lets a leader write commands to its own disk while the others write
-// them to theirs (Ongaro's dissertation, 10.2.1): it takes them, and the engine sends
-// them at once. The engine counts them as stored here, which they are not yet. So
-// nobody may learn of a commit before they are:
+// parallelLog lets a leader write commands to its own disk while the followers
+// write them to theirs (Ongaro's dissertation, 10.2.1). StoreLogs queues the
+// entries and returns, so Raft replicates them immediately, but also counts them as
+// stored locally before they are. No commit may therefore become visible until the
+// local write has finished:
 //
-//   - the state machine waits for them (restoredMachine),
-//   - others are told no commit index beyond them (raftTransport.AppendEntries),
-//   - a commit notice is for what the state machine may apply,
-//   - and a leader that was replaced has written them before it tells its successor
-//     what its log has (raftTransport.pass).
+//   - the state machine waits for the write (restoredMachine),
+//   - followers are sent no commit index beyond it (raftTransport.AppendEntries),
+//   - commit notifications cover only what the state machine may apply, and
+//   - a deposed leader finishes the write before it reports its log to the new
+//     leader (raftTransport.pass).
 //
-// What it took and has lost in a crash is as if it had never been proposed. Entries that
-// are no commands are the engine's own, which acts on their commit by itself: they are
-// written before it goes on, as are all those of a follower.
+// Queued entries lost in a crash are as if never proposed. Raft acts on the commit
+// of its internal entries by itself, so those are written synchronously, as are all
+// entries on a follower.
 type parallelLog struct {
 	raft.LogStore
-	// latch is that of the store below. What was taken when it closes is never stored.
+	// latch is the underlying store's sticky error. Once it is set, queued entries
+	// are never written.
 	latch *latch
-	// leads reports whether the engine stores entries as a leader.
+	// leads reports whether this node is the Raft leader.
 	leads func() bool
 
 	mu struct {
 		sync.Mutex
-		// taken are the entries that are not on disk yet, in order.
+		// taken holds the queued entries that are not on disk yet, in order.
 		taken []*raft.Log
-		// written fires when some of them are.
+		// written fires when some of them have been written.
 		written signal
 	}
 	writing sync.WaitGroup
@@ -62,8 +64,8 @@ func (l *parallelLog) StoreLogs(logs []*raft.Log) error {
 // StoreLog implements raft.LogStore.
 func (l *parallelLog) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log}) }
 
-// write writes what was taken, until nothing is left. What comes while the disk is busy
-// goes with the next write.
+// write writes queued entries until none is left. Entries that arrive during a
+// write go into the next one.
 func (l *parallelLog) write() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -80,8 +82,8 @@ func (l *parallelLog) write() {
 	}
 }
 
-// await waits until the entry at index is on disk, if it was taken. It ends with an error
-// when that will never be, also while the disk hangs, or with ctx.
+// await waits until the entry at index, if it is queued, is on disk. It fails if
+// the store fails or hangs, or when ctx is done.
 func (l *parallelLog) await(ctx context.Context, index uint64) error {
 	for {
 		l.mu.Lock()
@@ -104,7 +106,8 @@ func (l *parallelLog) await(ctx context.Context, index uint64) error {
 	}
 }
 
-// settle waits until all that was taken by now is on disk, or until ctx ends.
+// settle waits until all currently queued entries are on disk, or until ctx is
+// done.
 func (l *parallelLog) settle(ctx context.Context) error {
 	l.mu.Lock()
 	last := uint64(0)
@@ -115,7 +118,8 @@ func (l *parallelLog) settle(ctx context.Context) error {
 	return l.await(ctx, last)
 }
 
-// safe returns how much of a commit index others may be told.
+// safe limits a commit index to what may be revealed: the entries on the local
+// disk.
 func (l *parallelLog) safe(commit uint64) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()

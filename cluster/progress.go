@@ -8,9 +8,9 @@ import (
 	"example.com/gstate/fsm"
 )
 
-// progress is how the apply goroutine tells everybody else of a new state,
-// without ever waiting for them. All that a node shows of its state comes from
-// here, so that no two ways of looking at it differ.
+// progress publishes each new state from the apply goroutine to its readers,
+// without ever waiting for them. It is the only source of the node's state, so all
+// read paths agree.
 type progress struct {
 	// state is stored under mu, before changed fires, and read without it.
 	state atomic.Pointer[fsm.State]
@@ -18,7 +18,7 @@ type progress struct {
 	mu struct {
 		sync.Mutex
 		changed signal
-		// err is why there will be no more states.
+		// err, once set, is the reason that no more states will be published.
 		err error
 		// history has the last changes.
 		history history
@@ -38,8 +38,8 @@ func (p *progress) publish(state fsm.State) {
 	p.mu.changed.fire()
 }
 
-// since returns the present state, with segments that have all changes from a
-// revision to it; known is false when some of them are not remembered.
+// since returns the current state, and segments with all changes from revision up
+// to it. known is false if the history does not reach back that far.
 func (p *progress) since(revision uint64) (state fsm.State, segments []segment, known bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -47,7 +47,7 @@ func (p *progress) since(revision uint64) (state fsm.State, segments []segment, 
 	return p.now(), segments, known
 }
 
-// remembered returns the earliest revision that since knows.
+// remembered returns the oldest revision that since accepts.
 func (p *progress) remembered() uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -64,8 +64,8 @@ func (p *progress) close(err error) {
 	}
 }
 
-// next returns the present state and a channel that is closed when there is
-// another, or the reason why there will be none.
+// next returns the current state, a channel that is closed when it changes, and the
+// error given to close, if any.
 func (p *progress) next() (fsm.State, <-chan struct{}, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

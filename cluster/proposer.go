@@ -14,40 +14,41 @@ import (
 )
 
 const (
-	// groupBytes is the size at which a group is full: a larger one would
-	// delay the answers to its first commands. One command may exceed it.
+	// groupBytes is the size of a full group; a larger one would delay the results
+	// of its first commands. A single command may exceed it.
 	groupBytes = 1 << 20
 	// groupCommands bounds the work of applying one group.
 	groupCommands = 8192
-	// groupsInFlight is how many groups may wait for their commit at once.
-	// While they do, new writes gather for the next: more in flight
-	// would mean smaller groups and more flushes to disk.
+	// groupsInFlight is how many groups may await their commit at once. New writes
+	// accumulate in the meantime, so a higher value means smaller groups and more
+	// fsyncs.
 	groupsInFlight = 4
-	// entryBytes is how much of a group goes into one entry; one command may exceed it. With
-	// each flush bbolt writes the last three or four entries of its log again, however large.
+	// entryBytes limits one log entry of a group; a single command may exceed it. On
+	// each commit bbolt rewrites the last three or four entries of the log, whatever
+	// their size.
 	entryBytes = 128 << 10
-	// proposalsQueued is how many batches may wait to be packed. Beyond it
-	// the senders wait, which in turn fills the queue of their instances.
+	// proposalsQueued is how many batches may wait to be grouped. Beyond that
+	// senders block, and their nodes' queues fill up.
 	proposalsQueued = 256
 )
 
-// proposer packs the commands that wait on the leader into entries. A lone
-// command goes out at once; under load, what gathers while others are in
-// flight makes the next group, which is one entry unless it is large.
+// proposer packs the commands waiting on the leader into log entries. A single
+// command is proposed immediately. Under load, the commands that arrive while other
+// groups are in flight form the next group, which is one entry unless it is large.
 type proposer struct {
 	raft *raft.Raft
-	// proposals is where batches wait.
+	// proposals is the queue of batches.
 	proposals chan *proposal
-	// slots has room for groupsInFlight; groups carries them in log order
-	// from run to collect.
+	// slots is a semaphore with capacity groupsInFlight. groups carries the proposed
+	// groups from run to collect, in log order.
 	slots  chan struct{}
 	groups chan group
-	// holds is how many want that nothing is proposed.
+	// holds counts the active calls of hold. Nothing is proposed unless it is 0.
 	holds   atomic.Int32
 	company company
 
-	// commits is how long groups took from the proposal to the answer, once for
-	// each command in them, and sizes is how many these were.
+	// commits records each command's latency from proposal to result, and sizes the
+	// number of commands per group.
 	commits, sizes histogram
 }
 
@@ -55,7 +56,7 @@ type proposer struct {
 type proposal struct {
 	commands [][]byte
 	bytes    int
-	// result receives one value; it has room for it.
+	// result receives exactly one value, and is buffered for it.
 	result chan proposed
 }
 
@@ -66,9 +67,9 @@ type proposed struct {
 	err         error
 }
 
-// group is what was proposed together, and is answered together.
+// group is a set of proposals that are proposed and answered together.
 type group struct {
-	// futures are those of its entries: none if the proposer was held.
+	// futures has one future per log entry. It is empty if the proposer was on hold.
 	futures   []raft.ApplyFuture
 	proposals []*proposal
 	began     time.Time
@@ -83,8 +84,8 @@ func newProposer(engine *raft.Raft) *proposer {
 	}
 }
 
-// propose hands over commands and waits for their answers, until ctx ends. An
-// error for which certain is true says that none of them is in the log.
+// propose submits commands and waits for their results until ctx is done. If
+// certain(err) is true, none of them is in the log.
 func (p *proposer) propose(ctx context.Context, commands [][]byte) (proposed, error) {
 	batch := &proposal{commands: commands, result: make(chan proposed, 1)}
 	for _, command := range commands {
@@ -106,8 +107,8 @@ func (p *proposer) propose(ctx context.Context, commands [][]byte) (proposed, er
 	}
 }
 
-// run packs groups until ctx ends. What is then in the queue was not
-// proposed; its senders watch the same context.
+// run proposes groups until ctx is done. Batches still queued then are never
+// proposed; their senders wait on the same context.
 func (p *proposer) run(ctx context.Context) {
 	defer close(p.groups)
 	var left *proposal
@@ -134,8 +135,8 @@ func (p *proposer) run(ctx context.Context) {
 
 var errHeld = certainError{errors.New("the leader is transferring leadership or cannot store entries")}
 
-// hold refuses all proposals until release is called. It returns when those before are
-// answered, its patience is over, or ctx ends.
+// hold rejects all proposals until release is called. It returns once earlier
+// proposals have their results, or after the timeout, or when ctx is done.
 func (p *proposer) hold(ctx context.Context, patience time.Duration) (release func()) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -144,8 +145,8 @@ func (p *proposer) hold(ctx context.Context, patience time.Duration) (release fu
 	return func() { p.holds.Add(-1) }
 }
 
-// gather waits for one proposal and takes those that join it (see company), as long as
-// they fit. left is the one that did not.
+// gather waits for one proposal, and adds more while they fit and company allows.
+// left is a proposal that did not fit, for the next group.
 func (p *proposer) gather(ctx context.Context, first *proposal) (batch []*proposal, left *proposal) {
 	if first == nil {
 		select {
@@ -169,7 +170,8 @@ func (p *proposer) gather(ctx context.Context, first *proposal) (batch []*propos
 	return batch, nil
 }
 
-// more returns another proposal for a group of this size, or nil when that is to go as it is.
+// more returns another proposal for a group of the given size, or nil if the group
+// should be proposed now.
 func (p *proposer) more(ctx context.Context, commands, bytes int) *proposal {
 	for len(p.proposals) == 0 {
 		landed, over := p.company.wait(commands, bytes)
@@ -188,7 +190,7 @@ func (p *proposer) more(ctx context.Context, commands, bytes int) *proposal {
 	return <-p.proposals
 }
 
-// entriesOf cuts the commands of a group into those of its entries, of which it has at least one.
+// entriesOf splits a group's commands into one or more log entries.
 func entriesOf(batch []*proposal) (entries [][][]byte) {
 	var commands [][]byte
 	bytes := 0
@@ -203,8 +205,8 @@ func entriesOf(batch []*proposal) (entries [][][]byte) {
 	return append(entries, commands)
 }
 
-// collect waits for the groups in log order and hands out the answers, until
-// run has ended. The engine answers every future, at the latest when it stops.
+// collect waits for each group in log order and distributes the results, until run
+// has exited. Raft completes every future, at the latest on shutdown.
 func (p *proposer) collect() {
 	for group := range p.groups {
 		applied, err := group.await()
@@ -220,9 +222,9 @@ func (p *proposer) collect() {
 	}
 }
 
-// await waits until the entries are applied, and returns the last with the answers of all, or
-// says why one may not be. That the engine has no error does not prove the commit: see
-// parallelLog.
+// await waits until the group's entries are applied. It returns the last entry with
+// the results of all of them, or the reason that an entry may not have been
+// applied. A future without an error does not prove the commit; see parallelLog.
 func (g group) await() (all fsm.Applied, err error) {
 	if len(g.futures) == 0 {
 		return all, errHeld
@@ -261,7 +263,7 @@ func (g group) fail(err error) {
 	}
 }
 
-// answer gives each proposal its share of the answers.
+// answer gives each proposal its share of the results.
 func (g group) answer(applied fsm.Applied) {
 	answers := applied.Answers
 	for _, proposal := range g.proposals {
@@ -271,8 +273,8 @@ func (g group) answer(applied fsm.Applied) {
 	}
 }
 
-// certainError marks a failure that came before anything was written: the
-// commands are certainly not in the log because of this attempt.
+// certainError marks a failure that occurred before anything was appended: this
+// attempt did not put the commands into the log.
 type certainError struct{ error }
 
 func (e certainError) Unwrap() error { return e.error }
@@ -283,7 +285,7 @@ func certain(err error) bool {
 	return ok
 }
 
-// refusedByEngine tells the engine's refusal, which comes before the entry is
-// appended, from its other errors, which leave the outcome open: in
-// particular ErrLeadershipLost does not say whether the entry is committed.
+// refusedByEngine reports whether Raft rejected an entry before appending it. Its
+// other errors leave the outcome unknown; in particular, an entry may be committed
+// despite ErrLeadershipLost.
 func refusedByEngine(err error) bool { return errors.Is(err, raft.ErrNotLeader) }

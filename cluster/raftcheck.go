@@ -6,9 +6,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The engine stores what a leader sends, and panics when it comes to an entry that it cannot
-// read: that ends the process that we are embedded in, and again at each start. So what is
-// malformed is refused before. A member that sends well-formed lies is not guarded against.
+// hashicorp/raft stores whatever a leader sends, and panics on an entry that it
+// cannot decode. That would crash the host process, and again at every start, so
+// malformed requests are rejected first. Well-formed but false requests are not
+// guarded against.
 
 // checkAppend returns nil if the entries follow each other, and the engine can read them.
 func checkAppend(message *raft.AppendEntriesRequest) error {

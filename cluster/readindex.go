@@ -13,32 +13,31 @@ import (
 	"example.com/gstate/transport"
 )
 
-// A linearizable read asks: up to which entry must I have applied? (Raft
-// thesis, 6.4.) The answer takes these steps, in this order, on the leader:
+// A linearizable read needs a read index: the log index that the reader must have
+// applied (Ongaro's dissertation, 6.4). The leader finds it in these steps:
 //
-//  1. The leader has applied a barrier of its own term T (leadership.prepare).
-//  2. It notes its commit index.
-//  3. It asks the voters for their present term, and needs a majority, itself
-//     included, whose term is not above T. A voter stores a new term before it
-//     votes in it, so no other leader was elected before these answers were
-//     given, and none has acknowledged a write that the noted index lacks.
-//     An answer counts only if it was asked for after step 2. The engine's
-//     VerifyLeader has no such rule: a reply to an older heartbeat can confirm
-//     a leader that has been replaced.
-//  4. It waits until it has applied the noted index.
+//  1. It has applied a barrier of its own term T (leadership.prepare).
+//  2. It records its commit index.
+//  3. It asks the voters for their current terms, and needs a quorum, itself
+//     included, whose terms are at most T. A voter stores a new term before voting
+//     in it, so no other leader was elected before these responses, and none has
+//     acknowledged a write beyond the recorded index. Only requests sent after step
+//     2 count. raft.VerifyLeader lacks this rule, so a reply to an earlier
+//     heartbeat can confirm a deposed leader.
+//  4. It waits until it has applied the recorded index.
 //
-// The reader, on any node, then waits until it has applied the same entry.
+// The reader, on any node, then waits until it has applied the same index.
 //
-// What step 3 needs is that the terms were looked at after the read began. So a voter sends
-// its own along with the question, and where it and the leader are a majority, nobody else is
-// asked: one round trip in the place of two.
+// Step 3 only requires that the terms were read after the read began. A voter
+// therefore sends its own term with the request. If it and the leader form a
+// quorum, no other voter is asked, which saves one of two round trips.
 
-// errNotLeading is the answer of a node that does not lead, or not yet.
+// errNotLeading is returned by a node that is not an established leader.
 var errNotLeading = errors.New("this node is not the leader, or has not applied the first entry of its term")
 
-// readIndexes answers that question for all readers that wait on this node
-// with one round. A reader takes part only in a round that begins after it
-// came, since an older round proves nothing about what was acknowledged since.
+// readIndexes finds the read index for all waiting readers on this node in one
+// round. A reader joins only a round that starts after its arrival, because an
+// earlier round could miss writes acknowledged since.
 type readIndexes struct {
 	// ask makes one round. It waits until it has an answer, or ctx ends.
 	ask func(ctx context.Context) (uint64, error)
@@ -49,27 +48,27 @@ type readIndexes struct {
 
 	mu struct {
 		sync.Mutex
-		// next is the round that has not begun, nil while nobody waits for one.
+		// next is the round that has not started yet, or nil if no reader waits.
 		next *round
 		// asking says that a round is under way.
 		asking bool
 	}
 }
 
-// confirmation says that whoever has applied the index has everything that was
-// acknowledged before a time, by this process's monotonic clock.
+// confirmation records that index covers every write acknowledged before at, on
+// this process's monotonic clock.
 type confirmation struct {
 	at    time.Time
 	index uint64
 }
 
-// round is one answer for any number of readers, of whom it keeps nothing.
+// round is one read index request, shared by any number of readers.
 type round struct {
 	// done is closed when index and err are set.
 	done  chan struct{}
 	index uint64
 	err   error
-	// readers are those who have joined it and still wait, or have not run since it is done.
+	// readers counts the readers that have joined and not yet returned.
 	readers sync.WaitGroup
 }
 
@@ -103,8 +102,8 @@ func (r *readIndexes) join() *round {
 	return r.mu.next
 }
 
-// rounds makes rounds as long as there are readers. Those of one round are woken
-// together: letting each of them run has them share the next one, too.
+// rounds runs rounds while there are readers. It lets all readers of a round run
+// before it starts the next, so that they can share that one too.
 func (r *readIndexes) rounds(ctx context.Context) {
 	for present := r.take(); present != nil; present = r.take() {
 		began := time.Now()
@@ -157,8 +156,8 @@ func (n *Node) readIndexFrom(ctx context.Context, leader string) (uint64, error)
 	return index, err
 }
 
-// callReadIndex puts the question, with this node's term if that may be believed and the
-// leader's release takes it.
+// callReadIndex asks the leader for a read index. It includes this node's term if
+// the term is trustworthy and the leader's release supports it.
 func (n *Node) callReadIndex(ctx context.Context, leader string) ([]byte, error) {
 	if n.members.settled.Load() {
 		response, err := n.transport.Call(ctx, leader, kindReadInTerm, encodeNumbers(n.raft.CurrentTerm()))
@@ -169,7 +168,7 @@ func (n *Node) callReadIndex(ctx context.Context, leader string) ([]byte, error)
 	return n.transport.Call(ctx, leader, kindReadIndex, nil)
 }
 
-// serveReadInTerm is serveReadIndex for a node that has told its term.
+// serveReadInTerm is serveReadIndex for a request that includes the sender's term.
 func (n *Node) serveReadInTerm(ctx context.Context, from string, body []byte) ([]byte, error) {
 	var term uint64
 	if err := decodeNumbers(body, &term); err != nil {
@@ -194,7 +193,7 @@ func (n *Node) serveReadIndex(ctx context.Context, _ string, _ []byte) ([]byte, 
 	return encodeNumbers(index), err
 }
 
-// confirm takes the steps above on the leader.
+// confirm runs steps 1 to 4 on the leader.
 func (n *Node) confirm(ctx context.Context) (uint64, error) {
 	_, own, _ := n.leadership.current()
 	if own.term == 0 {
@@ -211,21 +210,22 @@ func (n *Node) confirm(ctx context.Context) (uint64, error) {
 
 // awaitCommitted is step 4.
 func (n *Node) awaitCommitted(ctx context.Context, own reign, commit uint64) (uint64, error) {
-	// The state machine sees all entries but the engine's own, and of those
-	// the barrier is the last of this term.
+	// The state machine sees every entry except Raft's internal ones, of which the
+	// barrier is the last in this term.
 	state, err := n.progress.await(ctx, func(s fsm.State) bool { return max(s.Index, own.barrier) >= commit })
 	return state.Index, err
 }
 
 var errNoMajority = errors.New("timed out waiting for a quorum to confirm the leader")
 
-// askTerms asks voters, this node perhaps among them, for their present term, and
-// returns nil as soon as a majority is at most in the given term.
+// askTerms returns nil as soon as a quorum of the voters, possibly including this
+// node, reports a term of at most term.
 func (n *Node) askTerms(ctx context.Context, voters []string, term uint64) error {
 	return n.askMajority(ctx, voters, func(ctx context.Context, voter string) error { return n.askTerm(ctx, voter, term) })
 }
 
-// askMajority asks voters at once, and returns nil as soon as ask has for a majority.
+// askMajority calls ask for all voters concurrently, and returns nil as soon as it
+// has succeeded for a quorum.
 func (n *Node) askMajority(ctx context.Context, voters []string, ask func(ctx context.Context, voter string) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -239,8 +239,8 @@ func (n *Node) askMajority(ctx context.Context, voters []string, ask func(ctx co
 	return majority(answers, len(voters))
 }
 
-// majority returns nil when more than half of n answers are nil, and the last
-// error when that cannot be any more.
+// majority returns nil once more than half of n results are nil, or the last error
+// once that is impossible.
 func majority(answers <-chan error, n int) error {
 	for agreed, refused := 0, 0; ; {
 		err := <-answers
@@ -276,8 +276,7 @@ func (n *Node) askTerm(ctx context.Context, voter string, term uint64) error {
 	return nil
 }
 
-// serveTerm tells this node's present term, which the engine has stored before
-// it shows it.
+// serveTerm returns this node's current term, which Raft stores before exposing it.
 func (n *Node) serveTerm(context.Context, string, []byte) ([]byte, error) {
 	if n.members.newcomer.Load() != nil {
 		return nil, errUnsettled // it may have known a later one

@@ -12,9 +12,10 @@ import (
 	"slices"
 )
 
-// A member whose state differs cannot tell since when: its snapshots may be wrong, too.
-// So it begins with those of the leader, and an empty log. But it may have acknowledged what
-// only one other member has, and must not vote as if it had not: see renewal.go.
+// A diverged member does not know when it diverged, so its snapshots may be wrong
+// too. It restarts with an empty log and the leader's snapshot. It may have
+// acknowledged entries that only one other member has, so it must be readmitted
+// before it votes; see renewal.go.
 
 // Rejoin prepares the data directory of a member that stopped with [ErrDiverged],
 // so that it can be opened again. It moves the log, the snapshots and the diverged

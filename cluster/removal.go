@@ -7,11 +7,10 @@ import (
 	"time"
 )
 
-// A member that was removed while it was away, or did not get the news, would
-// call for elections for ever. Its own log cannot tell it: one that is behind has
-// configurations from before it joined. So a member that knows no leader for a
-// while asks the others, and believes only what one of them has found out from a
-// majority.
+// A member that missed its own removal would start elections forever. Its log
+// cannot tell it, because a lagging log also has configurations from before the
+// member joined. So a member that has had no leader for a while asks the others,
+// and trusts only a response backed by a linearizable read.
 
 // watchRemoval stops this node when the cluster has removed it.
 func (n *Node) watchRemoval(ctx context.Context) {

@@ -9,13 +9,15 @@ import (
 	"example.com/gstate/transport"
 )
 
-// A member that has lost its log has forgotten what it acknowledged, and for whom it
-// voted. It may go on when a majority has an entry that was written since, without it, and
-// votes only for who has that: whoever is elected from then on has all that it has
-// forgotten. So it asks the leader to write one.
+// A member that has lost its log has forgotten its acknowledgments and its votes.
+// It may participate again once a quorum that excludes it has committed a new
+// entry, provided it votes only for candidates that have that entry. Every later
+// leader then has everything that the member forgot. So the member asks the leader
+// to write such an entry.
 
-// renew waits until a leader has written an entry for this member, which does not take part
-// meanwhile. It asks until ctx ends, or another instance is found that has its id.
+// renew waits until a leader has committed a readmission entry for this member,
+// which does not participate in the meantime. It retries until ctx is done or
+// another process with the same ID is found.
 func (n *Node) renew(ctx context.Context, others []string) (changed, error) {
 	wanted := change{Action: actRenew, Member: n.cfg.ID, Address: n.cfg.Advertise, Instance: n.instance}
 	for first := true; ; first = false {
@@ -56,8 +58,9 @@ func (n *Node) askRenewal(ctx context.Context, id string, wanted change) renewal
 	return renewal{answer, err}
 }
 
-// writeRenewal writes the entry, as the leader. It is the present configuration once more,
-// which the engine acts on, and so is on this member's own disk as well: see parallelLog.
+// writeRenewal writes the readmission entry, as the leader. The entry repeats the
+// current configuration, so parallelLog writes it to the leader's disk
+// synchronously.
 func (n *Node) writeRenewal(ctx context.Context, c change) error {
 	configuration, index, _ := n.members.committed()
 	server, known := serverOf(configuration, c.Member)
@@ -68,8 +71,9 @@ func (n *Node) writeRenewal(ctx context.Context, c change) error {
 	return n.commitStep(ctx, index, moveTo(server.ID, string(server.Address)))
 }
 
-// checkInstance refuses a renewal for a member of which another instance answers. All who
-// are asked for it do so: that instance may lead.
+// checkInstance rejects a readmission while another process with the member's ID is
+// running. Every member that receives the request checks this, because that process
+// may be the leader.
 func (n *Node) checkInstance(ctx context.Context, c change) error {
 	if c.Action != actRenew {
 		return nil

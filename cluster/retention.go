@@ -9,10 +9,10 @@ import (
 	"slices"
 )
 
-// The engine's store removes old snapshots by what their meta.json says, which has no
-// checksum: where a flipped bit has made the id empty, it removes the folder of them all,
-// and one that it cannot read it keeps for ever. So it is told to keep all, and they are
-// removed here, by the names of their folders.
+// hashicorp/raft's snapshot store deletes old snapshots according to meta.json,
+// which has no checksum. If corruption empties the ID it deletes the whole
+// snapshots directory, and it keeps unreadable snapshots forever. So it is
+// configured to keep all snapshots, and they are deleted here, by directory name.
 
 const (
 	// snapshotsKept is two: the newest, and the one before, from which a member

@@ -10,15 +10,16 @@ import (
 	"time"
 )
 
-// A write that fails stops a member, since what it has left is not known. So there are two
-// watermarks before that. Below Config.DiskLow the member warns. Below Config.DiskFull it
-// stands aside until there is room again: it hands over leadership, stores neither entries
-// nor snapshots, and refuses writes. It still votes, and serves what it has.
+// A failed disk write is fatal, because the state on disk is then unknown. Two
+// free-space thresholds prevent it. Below Config.DiskLow the node logs a warning.
+// Below Config.DiskFull it transfers leadership and rejects writes, entries and
+// snapshots until space is freed. It still votes and serves local reads.
 //
-// So it does when its log is removed: writes to the open file would succeed, and be gone at
-// the next start. It does not stop, since its memory may be the last copy of the state.
+// The node does the same if its log is deleted, because writes to the open file
+// would succeed but be lost at the next start. It does not stop, because its memory
+// may hold the last copy of the state.
 
-// roomCheck is how often the free room of the data folder's disk is looked at.
+// roomCheck is how often free disk space is checked.
 const roomCheck = time.Second
 
 var (
@@ -26,7 +27,7 @@ var (
 	errLogRemoved = errors.New("this member's Raft log was deleted from its data directory, so it cannot store entries; take a backup before stopping it")
 )
 
-// room knows how much is free where the data folder is.
+// room tracks the free space in the data directory.
 type room struct {
 	// free is in bytes, 0 if that cannot be told.
 	free      atomic.Uint64
@@ -36,7 +37,7 @@ type room struct {
 	gone atomic.Bool
 }
 
-// refusal returns why this member stores nothing, or nil.
+// refusal returns the reason that this member cannot store entries, or nil.
 func (r *room) refusal() error {
 	switch {
 	case r.gone.Load():
@@ -56,7 +57,8 @@ func (n *Node) watchRoom(ctx context.Context) {
 	}
 }
 
-// standAside keeps this node from writing as a leader for as long as it can store nothing.
+// standAside blocks proposals and tries to transfer leadership for as long as this
+// node cannot store entries.
 func (n *Node) standAside(ctx context.Context) {
 	n.log.Error("member stopped accepting writes", "error", n.room.refusal(), "folder", n.cfg.Dir, "free_bytes", n.room.free.Load(), "limit", n.cfg.DiskFull)
 	release := n.proposer.hold(ctx, 0)
@@ -81,7 +83,8 @@ func (n *Node) mustStandAside() bool {
 	return n.room.refusal() != nil
 }
 
-// roomForSnapshot returns why a snapshot may grow no more: it must not take the room of the log.
+// roomForSnapshot returns an error if a growing snapshot would use the space
+// reserved for the log.
 func (n *Node) roomForSnapshot() error {
 	if free, ok := n.cfg.freeBytes(n.cfg.Dir); ok && free < n.cfg.DiskFull+2*snapshotStride {
 		return fmt.Errorf("not enough disk space for the snapshot: %d bytes are free, and %d are reserved for the log", free, n.cfg.DiskFull)
@@ -89,8 +92,7 @@ func (n *Node) roomForSnapshot() error {
 	return nil
 }
 
-// lookAtRoom notes what is free, and logs when that becomes scarce, and when there is
-// enough again.
+// lookAtRoom records the free space, and logs when it crosses Config.DiskLow.
 func (n *Node) lookAtRoom() {
 	free, ok := n.cfg.freeBytes(n.cfg.Dir)
 	if !ok {

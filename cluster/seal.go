@@ -9,10 +9,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The engine's stores keep what they are given without a checksum. A disk that
-// flips a bit of an entry's type or term, or of a vote, would make this member
-// differ from the others, or vote twice, in silence. So each entry and each
-// value is sealed: a CRC-32C goes with it and is checked whenever it is read.
+// Raft's stores have no checksums. A flipped bit in an entry's type or term, or in
+// a vote, could silently make this member diverge or vote twice. So every entry and
+// stable value is stored with a CRC-32C, which is verified on each read.
 
 const sealBytes = 4
 

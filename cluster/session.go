@@ -9,15 +9,15 @@ import (
 )
 
 const (
-	// refreshesPerTTL: one refresh may be lost, or meet an election, without an
-	// end of the session's lease.
+	// refreshesPerTTL allows one keepalive to be lost, or delayed by an election,
+	// without the session's lease expiring.
 	refreshesPerTTL = 3
-	// retriesPerTTL is how soon a refresh that has failed is tried again.
+	// retriesPerTTL sets how soon a failed keepalive is retried.
 	retriesPerTTL = 20
 )
 
-// keepSession refreshes the lease of this node's session, in which its writes
-// are numbered, for as long as the session keeps items: see Ephemeral.
+// keepSession sends keepalives for this node's session while the session owns
+// ephemeral items.
 func (n *Node) keepSession(ctx context.Context) {
 	for ctx.Err() == nil {
 		ttl, err := n.awaitSessionTTL(ctx, 0)
@@ -34,14 +34,14 @@ func (n *Node) keepSession(ctx context.Context) {
 	}
 }
 
-// refreshPause is the time between two refreshes. The session itself, and not only
-// its lease, lives by them: it ends when it is silent for fsm.SessionTTL.
+// refreshPause returns the interval between keepalives. They also keep the session
+// itself alive, which expires after fsm.SessionTTL without any command.
 func refreshPause(ttl time.Duration) time.Duration {
 	return min(ttl, fsm.SessionTTL*time.Millisecond) / refreshesPerTTL
 }
 
-// awaitSessionTTL waits until the time for which this node's session may be
-// silent is another one, and returns it; 0 is that of a session without a lease.
+// awaitSessionTTL waits until the TTL of this node's session differs from known,
+// and returns it. 0 means that the session has no lease.
 func (n *Node) awaitSessionTTL(ctx context.Context, known time.Duration) (ttl time.Duration, err error) {
 	_, err = n.progress.await(ctx, func(state fsm.State) bool {
 		whole, _ := state.SessionTTL(n.outbox.session())
@@ -51,16 +51,15 @@ func (n *Node) awaitSessionTTL(ctx context.Context, known time.Duration) (ttl ti
 	return ttl, err
 }
 
-// refreshSession lets the cluster hear of this node once. It takes no longer than
-// patience.
+// refreshSession sends one keepalive, with a timeout.
 func (n *Node) refreshSession(ctx context.Context, patience time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	return n.commandSession(ctx, fsm.KindRefresh)
 }
 
-// leaveSession ends the lease of this node's session, so that others need not
-// wait for it. It takes no longer than the election timeout.
+// leaveSession revokes the lease of this node's session, so that other nodes need
+// not wait for it to expire. It takes at most the election timeout.
 func (n *Node) leaveSession() {
 	if _, leased := n.progress.now().SessionTTL(n.outbox.session()); !leased {
 		return
@@ -72,8 +71,8 @@ func (n *Node) leaveSession() {
 	}
 }
 
-// endSession is leaveSession for a node that cannot try again later. It makes attempts
-// until ctx ends, or no leader is found for as long as a write waits.
+// endSession retries leaveSession until it succeeds, ctx is done, or there has been
+// no leader for Config.LeaderWait.
 func (n *Node) endSession(ctx context.Context) error {
 	for attempt := 0; n.life.ctx.Err() == nil; attempt++ {
 		if _, leased := n.progress.now().SessionTTL(n.outbox.session()); !leased {

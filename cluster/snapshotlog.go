@@ -15,28 +15,29 @@ import (
 	"example.com/gstate/fsm"
 )
 
-// snapshotLog keeps log and snapshots consistent where the engine does not.
-// Raft (section 7) wants a follower that installs a snapshot to discard its log
-// unless the log has the snapshot's last entry, of the same term: else it is of
-// leaders that were replaced. The engine keeps such a log:
+// snapshotLog keeps the log and the snapshots consistent where hashicorp/raft does
+// not. The Raft paper (section 7) has a follower that installs a snapshot discard
+// its log, unless the log has the snapshot's last entry with the same term;
+// otherwise the log is from deposed leaders. hashicorp/raft keeps such a log, with
+// two effects:
 //
-//   - What lies before the snapshot it sends on when it leads, as if it had
-//     been committed. So it is deleted, and also at the next start, should this
-//     process end before.
-//   - With a log that reaches the snapshot's last index it refuses what follows
-//     the snapshot, and is sent the snapshot again, for ever
-//     (hashicorp/raft#697). So raftTransport has what follows accepted without
-//     a comparison; the engine's own rule then removes the false rest. Until
-//     that has happened the log is tainted: this node must not be elected. The
-//     false entry stays as the evidence of it, for the next start.
+//   - As leader it replicates the stale entries before the snapshot as if they were
+//     committed. So they are deleted, at the next start if the process exits first.
+//   - If the log reaches the snapshot's last index, it rejects the entries after
+//     the snapshot and is sent the snapshot again, forever (hashicorp/raft#697). So
+//     raftTransport has those entries accepted without the comparison, and Raft's
+//     conflict rule then truncates the stale suffix. Until then the log is tainted,
+//     and this node must not be elected. The stale entry stays, so that the taint
+//     is detected after a restart.
 type snapshotLog struct {
 	raft.LogStore
 	// made is the snapshot that was completed last, never nil. Before the first of
 	// this process it has the time of the start, and the size of the one before.
 	made atomic.Pointer[snapshotMade]
-	// alone is held while a snapshot is taken or installed, and never waited for. The engine
-	// takes the one that ends last for the newest: were that its own, it would later send a
-	// follower the other one for ever, not knowing what precedes its log.
+	// alone is held while a snapshot is taken or installed, and is only ever
+	// try-locked. Raft treats the snapshot that finishes last as the newest. If that
+	// were the older local one, Raft would later send the other to a follower
+	// forever, not knowing what precedes its log.
 	alone sync.Mutex
 
 	mu struct {

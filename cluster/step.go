@@ -11,9 +11,9 @@ import (
 	"example.com/gstate/transport"
 )
 
-// nextStep returns the next step towards a change, nil when it is so. It refuses
-// what would leave voters of whom no majority keeps up: nothing could be
-// committed any more, the way back included.
+// nextStep returns the next step toward a change, or nil if it is in effect. It
+// rejects a step after which no quorum of the voters would be caught up, because
+// nothing could then be committed, not even the reverse step.
 func (n *Node) nextStep(ctx context.Context, configuration raft.Configuration, c change) (step, error) {
 	server, known := serverOf(configuration, c.Member)
 	voter := known && server.Suffrage == raft.Voter
@@ -45,8 +45,8 @@ func (n *Node) nextStep(ctx context.Context, configuration raft.Configuration, c
 	return nil, fmt.Errorf("%w: the leader runs a different release and does not support membership change %q", ErrInvalid, c.Action)
 }
 
-// stepToAdd first gives the addresses of those who formed the cluster to the log:
-// a new member has no list of them.
+// stepToAdd first writes the initial members' addresses to the log, because a new
+// member does not have their Config.Peers.
 func (n *Node) stepToAdd(ctx context.Context, configuration raft.Configuration, c change) (step, error) {
 	if err := errors.Join(checkID(c.Member), checkAddress(c.Address)); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
@@ -74,8 +74,8 @@ func (n *Node) stepToAdd(ctx context.Context, configuration raft.Configuration, 
 	return moveTo(raft.ServerID(c.Member), c.Address), nil
 }
 
-// moveTo gives a member its address. One that is not there becomes a nonvoter;
-// another stays what it is.
+// moveTo sets a member's address. An unknown member is added as a non-voter, and an
+// existing one keeps its suffrage.
 func moveTo(id raft.ServerID, address string) step {
 	return func(e *raft.Raft, index uint64) raft.IndexFuture {
 		return e.AddNonvoter(id, raft.ServerAddress(address), index, 0)
@@ -97,8 +97,8 @@ func (n *Node) stepToMove(configuration raft.Configuration, server raft.Server, 
 	return moveTo(server.ID, address), nil
 }
 
-// canLose reports why the cluster cannot do without the vote of a member. The
-// leader hands over first, and the change is asked for again.
+// canLose returns an error if the cluster cannot spare a member's vote. If the
+// member is this leader, it transfers leadership, and the request is retried.
 func (n *Node) canLose(ctx context.Context, configuration raft.Configuration, id string) error {
 	voters := votersOf(configuration)
 	rest := slices.DeleteFunc(slices.Clone(voters), func(voter string) bool { return voter == id })
@@ -132,9 +132,9 @@ func (n *Node) canPromote(ctx context.Context, configuration raft.Configuration,
 	return nil
 }
 
-// awaitCaughtUp waits until a member has applied what is committed now: while others
-// write there is always something newer on its way. It waits no longer than the
-// election timeout.
+// awaitCaughtUp waits, for at most the election timeout, until a member has applied
+// the current commit index. The goal is fixed, because under load there are always
+// newer entries.
 func (n *Node) awaitCaughtUp(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.ElectionTimeout)
 	defer cancel()
@@ -158,8 +158,9 @@ func (n *Node) majorityAnswers(ctx context.Context, voters []string) error {
 	return n.askMajority(ctx, voters, func(ctx context.Context, voter string) error { return n.canStore(ctx, voter, goal) })
 }
 
-// canStore returns nil if a member answers, knows no later term than this leader, has room, and
-// stores its log up to goal before ctx ends: one whose disk hangs answers, too.
+// canStore returns nil if a member responds, has no newer term than this leader,
+// has disk space, and stores the log up to goal before ctx is done. The last check
+// is needed because a member with a hung disk still responds.
 func (n *Node) canStore(ctx context.Context, id string, goal uint64) error {
 	if err := n.askTerm(ctx, id, n.raft.CurrentTerm()); err != nil {
 		return err
@@ -177,12 +178,12 @@ func (n *Node) canStore(ctx context.Context, id string, goal uint64) error {
 	return nil
 }
 
-// standing is how far a member is.
+// standing is a member's replication progress.
 type standing struct {
-	// applied is the last entry of the log that its state has, 0 for a member that
-	// would still begin anew after a restart: it may not vote.
+	// applied is the member's applied index. It is 0 for a member that would still
+	// start from scratch after a restart, and so must not vote.
 	applied uint64
-	// votes says that it would like to be a voter, and may be.
+	// votes reports whether the member is willing and eligible to be a voter.
 	votes bool
 }
 
@@ -199,8 +200,8 @@ func (n *Node) askStanding(ctx context.Context, id string) (standing, error) {
 	return standing{applied: applied, votes: votes == 1}, err
 }
 
-// serveStanding tells how far this node is. With a full disk it is of no more use than one
-// that is silent.
+// serveStanding returns this node's progress. With a full disk it fails, so that
+// the node counts as unreachable.
 func (n *Node) serveStanding(context.Context, string, []byte) ([]byte, error) {
 	if err := n.room.refusal(); err != nil {
 		return nil, err

@@ -9,15 +9,16 @@ import (
 	"example.com/gstate/transport"
 )
 
-// A certificate proves an id, and outlives its member: one that was removed still has it.
-// So the id is held against the list of the members. Who is not in it may ask whether it
-// is a member (removal.go) and for terms and levels, but neither writes nor speaks to the
-// engine.
+// A certificate proves an ID, but a removed member still has its certificate. So
+// the ID is also checked against the membership. A non-member may ask whether it is
+// a member (removal.go), and for terms and feature levels, but cannot write or send
+// Raft RPCs.
 
-// heeds reports whether this node listens to a peer. Its list may be older than the
-// leader's, and lack the leader itself. So while it knows no leader it listens to all: else
-// it would never hear of those who have joined while it was away. A candidate knows none,
-// though the engine may remember one for as long as it is that.
+// heeds reports whether to accept RPCs from a peer. Members and the current leader
+// are accepted. While no leader is known, every authenticated peer is accepted,
+// because the local configuration may be stale and lack the leader itself. A
+// candidate counts as having no leader, although Raft may still report the previous
+// one.
 func (m *membership) heeds(id string) bool {
 	engine := m.engine.Load()
 	if engine == nil || engine.State() == raft.Candidate {
@@ -27,7 +28,7 @@ func (m *membership) heeds(id string) bool {
 	return leader == "" || string(leader) == id || m.has(id)
 }
 
-// only returns a handler that refuses those whom this node does not heed.
+// only wraps a handler so that it rejects the peers that heeds does not accept.
 func (m *membership) only(serve transport.Handler) transport.Handler {
 	return func(ctx context.Context, from string, body []byte) ([]byte, error) {
 		if !m.heeds(from) {

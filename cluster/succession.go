@@ -11,20 +11,20 @@ import (
 	"example.com/gstate/transport"
 )
 
-// A follower misses its leader when it has heard nothing for the heartbeat timeout.
-// That is long, so that a machine under load elects nobody. But when only the process of
-// the leader has died, its system says so at once: connections end, and new ones are
-// refused. So each member keeps a request open with the leader, and when that is lost
-// and the next one refused, it takes these steps:
+// Fast failover. A follower normally detects a dead leader by the heartbeat
+// timeout, which is long so that load does not cause elections. But if only the
+// leader's process has died, its kernel closes connections and refuses new ones
+// immediately. So each member keeps a long poll open to the leader. When the poll
+// fails and the next connection is refused:
 //
-//  1. It asks the voters, itself included, whether the leader is dead for them, too, and
-//     their log no newer than its own. So a fault between it and the leader alone elects
-//     nobody, and of several that ask at once one is chosen.
-//  2. When a majority says yes, and nobody no, it stands for election as after a transfer
-//     of leadership: the others vote though they know a leader.
+//  1. The member asks all voters, itself included, whether they also find the
+//     leader dead and have no newer log. A fault on one link therefore causes no
+//     election, and only one of several concurrent requesters wins.
+//  2. If a quorum agrees and nobody objects, it starts an election as in a
+//     leadership transfer, in which the others vote although they know a leader.
 //
-// The votes are Raft's own. Where no system answers for the leader, as when its machine
-// is gone, the heartbeat timeout counts.
+// The election itself is ordinary Raft. If the leader's host is down, the heartbeat
+// timeout applies.
 
 // watchLeader keeps a request open with the leader, whoever it is.
 func (n *Node) watchLeader(ctx context.Context) {
@@ -50,7 +50,8 @@ func (n *Node) attend(ctx context.Context, leader string) {
 	}
 }
 
-// serveAttend answers when this node ends, or the other one has another leader.
+// serveAttend serves the long poll. It returns when this node stops or the caller
+// cancels.
 func (n *Node) serveAttend(ctx context.Context, _ string, _ []byte) ([]byte, error) {
 	<-ctx.Done()
 	return nil, context.Cause(ctx)
@@ -83,8 +84,8 @@ func (n *Node) succeeds(ctx context.Context) bool {
 	return !refused && agreed > len(voters)/2
 }
 
-// serveSucceed agrees, by returning no error, that another voter takes the leader's place.
-// Of equal logs that of the first member by name counts as newer.
+// serveSucceed returns nil if this node agrees that the sender should replace the
+// leader. Equal logs are ordered by member ID, and the lowest wins.
 func (n *Node) serveSucceed(ctx context.Context, from string, body []byte) ([]byte, error) {
 	var index, term uint64
 	if err := decodeNumbers(body, &index, &term); err != nil {

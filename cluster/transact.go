@@ -39,8 +39,8 @@ func (n *Node) Transact(ctx context.Context, run func(tx *Tx) error) (Result, er
 	return result, err
 }
 
-// attempt runs the function once on a tree. If what it has read is not so any
-// more, it returns a newer tree, and there must be another attempt.
+// attempt runs the function once on base. If its reads turn out to be stale,
+// attempt returns a newer tree, and the caller must retry.
 func (n *Node) attempt(ctx context.Context, base *tree.Tree, run func(tx *Tx) error) (Result, *tree.Tree, error) {
 	tx := newTx(base)
 	failure := run(tx)
@@ -57,8 +57,8 @@ func (n *Node) attempt(ctx context.Context, base *tree.Tree, run func(tx *Tx) er
 	return result, newer, err
 }
 
-// commit makes the operations under the condition that what was read is so. If
-// it is not, it returns a newer tree to try again on.
+// commit submits the transaction's operations, conditional on its reads. After a
+// conflict it returns a newer tree to retry on.
 func (n *Node) commit(ctx context.Context, tx *Tx) (Result, *tree.Tree, error) {
 	command := fsm.Transaction{Conditions: tx.conditions(), Operations: tx.ops}
 	body, err := fsm.EncodeBody(command)
@@ -69,8 +69,9 @@ func (n *Node) commit(ctx context.Context, tx *Tx) (Result, *tree.Tree, error) {
 	if err != nil {
 		return Result{}, nil, &Error{Operation: "transaction", Err: err}
 	}
-	// A refusal at a place comes from a state that the view was not, since the
-	// view would have shown it; but for Create, whose key the view does not know.
+	// If a condition or operation failed, the state must differ from the view, which
+	// would otherwise have shown the failure. The exception is Create, whose key the
+	// view does not know.
 	if now := n.Tree(); answer.Code != fsm.CodeOK && answer.At > 0 && now.Revision() != tx.Revision() {
 		return Result{}, now, nil
 	}
@@ -78,8 +79,8 @@ func (n *Node) commit(ctx context.Context, tx *Tx) (Result, *tree.Tree, error) {
 	return result, nil, err
 }
 
-// confirmReads proves that what was read is so at one moment since the call
-// began. If it is not, it returns a newer tree to try again on.
+// confirmReads checks the transaction's reads against a linearizable read. If they
+// are stale, it returns a newer tree to retry on.
 func (n *Node) confirmReads(ctx context.Context, tx *Tx) (Result, *tree.Tree, error) {
 	now, err := n.Read(ctx)
 	if err != nil {
@@ -91,22 +92,20 @@ func (n *Node) confirmReads(ctx context.Context, tx *Tx) (Result, *tree.Tree, er
 	return Result{Revision: now.Revision()}, nil, nil
 }
 
-// Between two tries of a transaction the wait is random, up to a bound that
-// doubles: of instances that contend one gets through, and then the others. The
-// greatest is some commits long.
+// A transaction retries after a random backoff with a doubling bound, so that one
+// of the contending nodes gets through. The maximum is a few commit latencies.
 const (
 	backOffFirst = time.Millisecond
 	backOffMax   = 16 * time.Millisecond
 )
 
-// contention lets the transactions of one instance that have met a conflict go
-// on one after the other. They would else get in each other's way, and all but
-// one of them run in vain.
+// contention serializes the retries of one node's conflicting transactions.
+// Otherwise they would keep conflicting with each other, and all but one would run
+// in vain.
 type contention chan struct{}
 
-// enter waits for its turn, and returns what ends it. It waits no longer than
-// contentionPatience: a function that makes a transaction of its own must not
-// wait for itself.
+// enter waits for the caller's turn, and returns the function that ends it. It
+// waits at most contentionPatience, so that a nested transaction does not deadlock.
 func (c contention) enter(ctx context.Context) (leave func()) {
 	timer := time.NewTimer(contentionPatience)
 	defer timer.Stop()
@@ -119,10 +118,10 @@ func (c contention) enter(ctx context.Context) (leave func()) {
 	return func() {}
 }
 
-// contentionPatience is some hundred commits long.
+// contentionPatience is the time of a few hundred commits.
 const contentionPatience = time.Second
 
-// backOff waits before the next try, or returns why ctx has ended.
+// backOff waits before the next attempt, or returns the cause of ctx.
 func backOff(ctx context.Context, attempt int) error {
 	bound := min(backOffFirst<<min(attempt, 10), backOffMax)
 	timer := time.NewTimer(rand.N(bound))

@@ -29,7 +29,7 @@ type Result struct {
 	Revision uint64
 	// Else reports whether the Else branch of a Transaction was applied.
 	Else bool
-	// values has what the operations gave, without nulls at the end.
+	// values holds the operations' results, without trailing nulls.
 	values []tree.Value
 }
 
@@ -66,8 +66,8 @@ func (t Transaction) Try(on *tree.Tree) (*tree.Tree, Result, error) {
 	return draft.Tree(), result, err
 }
 
-// command returns what goes into the log. An error says which values could not
-// be converted.
+// command converts the transaction to its form in the log. The error lists the
+// values that could not be converted.
 func (t Transaction) command() (command fsm.Transaction, err error) {
 	var problems []error
 	note := func(problem error) {

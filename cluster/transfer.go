@@ -8,15 +8,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A leader transfers its leadership in these steps (Ongaro's dissertation, 3.10):
+// A leader transfers leadership in these steps (Ongaro's dissertation, 3.10):
 //
-//  1. It finds a voter that answers and keeps up with the log. Writes go on meanwhile.
-//  2. It takes no more writes, and waits until that voter has the whole log.
-//  3. It tells the voter to stand for election at once.
+//  1. It finds a reachable voter that keeps up with the log. Writes continue
+//     meanwhile.
+//  2. It stops accepting writes, and waits until that voter has the whole log.
+//  3. It tells the voter to start an election immediately.
 //
-// After an election timeout it takes writes again, whatever has become of that. The
-// engine's own transfer is not used, for it has no such bound: the second one to a member
-// that stores nothing refuses all writes until that member is back (hashicorp/raft#696).
+// After an election timeout it accepts writes again, whatever the outcome.
+// hashicorp/raft's own transfer is not used because it has no such bound: a second
+// transfer to a member that stores nothing blocks all writes until that member
+// recovers (hashicorp/raft#696).
 
 // handOver transfers leadership, if this node has it. It waits for an election timeout at
 // most.

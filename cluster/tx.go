@@ -16,18 +16,18 @@ type Tx struct {
 	base  *tree.Tree
 	draft *fsm.Draft
 	ops   []fsm.Operation
-	// written is where the last of ops has written on the view.
+	// written is the path in the view that the last operation wrote.
 	written tree.Path
 	reads   map[readKey]fsm.Condition
 	order   []readKey
-	// moving are the paths of arrays whose elements the transaction has moved:
-	// what stands beneath them depends on all of what stood there before.
+	// moving lists the arrays whose elements the transaction has shifted. A read
+	// inside one depends on the whole original array.
 	moving []tree.Path
-	// err is what is wrong with paths that were read.
+	// err collects the errors of invalid reads.
 	err error
 }
 
-// readKey tells reads apart: each is remembered once.
+// readKey deduplicates the read set.
 type readKey struct {
 	kind  fsm.ConditionKind
 	where string
@@ -125,7 +125,7 @@ func (tx *Tx) do(op Op) error {
 	return nil
 }
 
-// note remembers what an operation on the view means for the next ones.
+// note records the effect of an applied operation on later reads and on Written.
 func (tx *Tx) note(made fsm.Operation, result Result) {
 	tx.written = made.Path
 	switch made.Kind {
@@ -136,7 +136,7 @@ func (tx *Tx) note(made fsm.Operation, result Result) {
 	}
 }
 
-// readCondition remembers what a condition of an operation looks at.
+// readCondition adds what an operation's condition examines to the read set.
 func (tx *Tx) readCondition(c fsm.Condition) {
 	if c.Kind == fsm.CondResult {
 		tx.Query(c.Query)
@@ -145,8 +145,7 @@ func (tx *Tx) readCondition(c fsm.Condition) {
 	tx.readItem(c.Path, fsm.CondUnmodified)
 }
 
-// readItem remembers the item at a path as it is in the base, or that there is
-// none.
+// readItem adds the item at path, or its absence, to the read set.
 func (tx *Tx) readItem(path tree.Path, kind fsm.ConditionKind) {
 	for _, array := range tx.moving {
 		if path.HasPrefix(array) {
@@ -156,7 +155,7 @@ func (tx *Tx) readItem(path tree.Path, kind fsm.ConditionKind) {
 	tx.readBase(path, kind)
 }
 
-// readBase remembers one item of the base.
+// readBase adds one item of the base tree to the read set.
 func (tx *Tx) readBase(path tree.Path, kind fsm.ConditionKind) {
 	path = slices.Clone(path)
 	c := fsm.Condition{Kind: kind, Path: path, Revision: tx.base.Revision()}
@@ -178,7 +177,7 @@ func (tx *Tx) remember(where string, c fsm.Condition) {
 	}
 }
 
-// problem returns the error of a transaction that has read what cannot be.
+// problem returns the error of a transaction that made an invalid read.
 func (tx *Tx) problem() error {
 	if tx.err == nil {
 		return nil
@@ -186,7 +185,7 @@ func (tx *Tx) problem() error {
 	return &Error{Operation: "transaction", Err: tx.err}
 }
 
-// conditions returns all reads, in their order.
+// conditions returns the read set as conditions, in order.
 func (tx *Tx) conditions() []fsm.Condition {
 	conditions := make([]fsm.Condition, len(tx.order))
 	for i, key := range tx.order {

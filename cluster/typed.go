@@ -50,8 +50,8 @@ func decode[T any](v tree.Value) (T, error) {
 	return value, nil
 }
 
-// takesNull reports whether a null can be told from every other T. encoding/json
-// takes it for anything, and leaves the zero value.
+// takesNull reports whether T can represent null. encoding/json accepts null for
+// any type, and silently leaves the zero value.
 func takesNull[T any]() bool {
 	switch reflect.TypeFor[T]().Kind() {
 	case reflect.Pointer, reflect.Map, reflect.Slice, reflect.Interface:
@@ -61,24 +61,23 @@ func takesNull[T any]() bool {
 	return decides
 }
 
-// put returns the operations that make the item at path equal to value, whatever
-// stands there or does not. The value is in them once, and writing what is there
-// already is no change.
+// put returns the operations that create or overwrite the item at path. They
+// contain the value only once, and writing the current value changes nothing.
 func put(path tree.Path, value any, conditions []Condition) []Op {
 	write := Set(path, value).If(conditions...)
 	if len(path) > 0 && write.operation.Value.Kind() != tree.Object {
 		return []Op{write} // it replaces by itself
 	}
-	// Replace needs an item: where none is, Set makes an empty object, and where
-	// one with children is, it changes nothing. The root takes no Replace, so that
-	// there every put is refused.
+	// Replace needs an existing item. Set of an empty object creates one if it is
+	// missing, and leaves an existing object unchanged. The root cannot be replaced,
+	// so put always fails there.
 	return []Op{Set(path, map[string]any{}).If(conditions...), Replace(path, write.operation.Value)}
 }
 
-// keepUnknown returns written, with the fields of stored that T does not know: an
-// instance of a newer release may have written them. They are those that known,
-// which is stored by way of T, does not have. Where T reads something else with
-// them, they go.
+// keepUnknown returns written plus the fields of stored that T lacks, which a newer
+// release may have written. known is stored after a round trip through T, so these
+// are the fields missing from known. They are dropped if they would change how T
+// decodes the result.
 func keepUnknown[T any](stored, known, written tree.Value) tree.Value {
 	kept := withUnknown(stored, known, written)
 	value, err := decode[T](kept)

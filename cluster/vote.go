@@ -8,12 +8,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Who may stand for election, and who may be voted for, beyond what the engine looks at.
+// This file restricts campaigning and voting beyond the rules of hashicorp/raft.
 
-// errUnsettled is why a member that has just joined elects nobody. It has no vote, but
-// may have had one before it lost its folder, and who has missed that would count it: a
-// candidate that lacks acknowledged entries could win with the votes of some that have
-// forgotten them.
+// errUnsettled keeps a member that has just joined from voting. It is a non-voter
+// now, but may have been a voter before it lost its data directory, and a candidate
+// with a stale configuration would count its vote. That candidate could win without
+// entries that the member once acknowledged.
 var errUnsettled = errors.New("this member has just joined and has not caught up with the log")
 
 // errTainted keeps this node from being elected; see snapshotLog.
@@ -54,9 +54,9 @@ func (t *raftTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddre
 	return err
 }
 
-// checkRepeated compares the logs where the engine does not: for a vote that it seems to have
-// given already. It stores the term of a vote and then the name, so that a crash in between
-// leaves a vote for the candidate of an earlier term.
+// checkRepeated compares logs for a vote that Raft believes it has already granted,
+// where Raft skips the comparison. Raft stores a vote's term before the candidate,
+// so a crash in between leaves a vote for an earlier term's candidate.
 func (t *raftTransport) checkRepeated(request *raft.RequestVoteRequest) error {
 	voted, err := t.stable.GetUint64(keyVoteTerm)
 	if err != nil || voted != request.Term {
@@ -79,15 +79,14 @@ func (t *raftTransport) consider(candidate *raft.RPCHeader, term, index uint64) 
 	return nil
 }
 
-// introduce lets the engine consider a candidate that is no voter as far as this
-// node has heard, if its log is newer than this node's: it may have been made one
-// by an entry that did not come here. When those who have that entry are gone, but
-// for the candidate, only this vote can make a leader again, and the engine would
-// refuse it for ever. Whether the candidate gets it is for Raft's rules to say. One
-// that was removed has no newer log, and stays refused.
+// introduce lets Raft consider a candidate that is not a voter in the local
+// configuration, if its log is newer: an entry that this node lacks may have
+// promoted it. If the other members with that entry are gone, only this vote can
+// elect a leader, and Raft would deny it forever. The usual voting rules still
+// apply. A removed member has no newer log, and is still rejected.
 //
-// The engine looks for the candidate's id alone among the voters, and knows it by
-// its address else; so it is shown the id of one that is there.
+// Raft uses the candidate's ID only for the voter check, and its address for
+// everything else, so the ID is replaced with that of a known voter.
 func (t *raftTransport) introduce(candidate *raft.RPCHeader, term, index uint64) {
 	configuration := t.members.latest()
 	voters := votersOf(configuration)

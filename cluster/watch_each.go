@@ -9,9 +9,9 @@ import (
 	"example.com/gstate/tree"
 )
 
-// A watch of every change makes the writes that concern its query again, one
-// change after the other, from a tree that the node remembers: so it sees every
-// state that the query can have had, also within what was applied at once.
+// A watch of every change replays the writes that affect its query, one change at a
+// time, from a tree in the node's history. It therefore sees every state of the
+// query, even within one applied batch.
 
 // each yields the changes that have come since the last call.
 func (w *watch) each(ctx context.Context) error {

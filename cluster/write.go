@@ -137,7 +137,7 @@ func (n *Node) Decide(ctx context.Context, transaction Transaction) (Result, err
 	return resultOf(answer, command)
 }
 
-// resultOf returns what an answer gives, or the error that it stands for.
+// resultOf converts a state machine response to a Result or an error.
 func resultOf(answer fsm.Answer, command fsm.Transaction) (Result, error) {
 	if err := answer.Explain(command); err != nil {
 		return Result{}, err
@@ -145,7 +145,8 @@ func resultOf(answer fsm.Answer, command fsm.Transaction) (Result, error) {
 	return Result{Revision: answer.Revision, Else: answer.Else, values: answer.Results}, nil
 }
 
-// writeError is the error of a write that was never decided.
+// writeError returns the error for a write that got no response from the state
+// machine.
 func writeError(operations []fsm.Operation, cause error) error {
 	failed := &Error{Operation: "apply", Err: cause}
 	if len(operations) == 1 {
@@ -169,8 +170,8 @@ func (n *Node) hasLeader() bool {
 	return ok
 }
 
-// Between two attempts of a batch the wait doubles from retryPause to at most
-// retryPauseMax; a change of leader ends it.
+// The backoff between attempts of a batch doubles from retryPause up to
+// retryPauseMax. A leader change ends it early.
 const (
 	retryPause    = 5 * time.Millisecond
 	retryPauseMax = 250 * time.Millisecond
@@ -188,7 +189,7 @@ func (n *Node) pause(ctx context.Context, attempt int) {
 	}
 }
 
-// explainWait implements router: a wait that found no leader says so.
+// explainWait implements router.
 func (n *Node) explainWait(cause error) error {
 	if !n.hasLeader() {
 		return fmt.Errorf("%w: %w", ErrNoLeader, cause)
