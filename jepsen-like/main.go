@@ -45,6 +45,8 @@ var commands = map[string]func(ctx context.Context, args []string, stdout, stder
 	"check":    check,
 	"simulate": runSimulations,
 	"mutants":  runHunt,
+	"mutate":   runMutate,
+	"coverage": runCoverage,
 }
 
 // run is main without the process: it returns the exit status. When ctx ends,
