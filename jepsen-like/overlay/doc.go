@@ -1,131 +1,91 @@
-// Package overlay changes sources that are not ours, such as those of the Go
-// runtime, for the time of one go build: it makes the files for the flag
-// -overlay. Nothing that is installed changes, and production code needs no
-// switch.
+// Package overlay patches source files, including those of the standard library,
+// for one build. It uses the -overlay flag of the go command, so nothing that is
+// installed changes and production code needs no test hooks.
 //
-// # Guarantees
-//
-//   - A change is made where its text stands, or not at all: with another version
-//     of Go or of a module that has another text there, [Make] returns an error
-//     with the file and the text.
-//
-//     Held by TestAnAnchorThatDoesNotFitIsNamed.
-//
-//   - With [Seeded] a testing/synctest bubble repeats itself from its seed to the
-//     byte, on whatever is drawn and in whatever order goroutines run, wherever
-//     things lie in memory, and whenever garbage is collected.
-//
-//     Held by TestABubbleRepeatsFromItsSeed.
-//
-//   - With [Disks] package disk decides over all that package os and bbolt do to
-//     files beneath its folders.
-//
-//     Held by TestAStoreOutlivesPowerCuts.
-//
-//   - With [Clocks] a node's process goes by the clock that package skew gives it,
-//     and may change while it runs; without one, by that of the system.
-//
-//     Held by TestAProcessGoesByItsClock, TestTimersGoByTheRate,
-//     TestAProcessWithoutAClockGoesByTheSystem.
-//
-//   - With [LocalClocks] so does a goroutine, with all that it starts, and not the
-//     others of its process.
-//
-//     Held by TestGoroutinesGoByClocksOfTheirOwn.
-//
-// # Concepts
-//
-// A set is a number of changes that belong together: edits, each of an anchor that
-// stands in its file once, and whole files, which are new or come from elsewhere.
-// Sets go together, but for Clocks and LocalClocks: a later one finds the text that an
-// earlier one has made.
-//
-// Code that works with a set, and without, stands in a package whose one file the
-// set replaces: [example.com/gstate/jepsen-like/overlay/seeded] says that it is not
-// built with the overlay until it is. So no build tags are needed, and vet and
-// staticcheck see all that is compiled without.
-//
-// # Example
-//
-//	path, err := overlay.Make(ctx, dir, overlay.Seeded(), overlay.Disks(), overlay.LocalClocks())
+//	changed, err := overlay.New(ctx, dir, overlay.Seeded(), overlay.Disks(), overlay.LocalClocks())
 //	...
-//	exec.CommandContext(ctx, "go", "test", "-c", "-overlay", path, "./jepsen-like/sim")
+//	err = changed.Go(ctx, "test", "-c", "-o", binary, "./jepsen-like/sim")
+//
+// A [Set] groups whole files and edits. An edit is located by an anchor text. If
+// the anchor is missing or ambiguous, [New] returns an error that names the file
+// and the text. Each set sees the result of the earlier ones. All sets of this
+// package can be combined, except [Clocks] with [LocalClocks].
+//
+// Code that must compile with and without a set keeps the difference in one file,
+// which the set replaces; see [example.com/gstate/jepsen-like/overlay/seeded]. This
+// needs no build tags, so vet and staticcheck see all unpatched code.
+//
+// The first build with a patched runtime or time package recompiles everything.
+// Later builds use the build cache. All functions are safe for concurrent use with
+// different directories.
+//
+// # Go versions
+//
+// The sets of this package support Go 1.26 and Go 1.27, installed or downloaded by
+// the go command. With another version, New returns [ErrToolchain].
+//
+// To add a version, list it in function supported and in [Seeded], and move the
+// edits whose anchors no longer match to Set.Versions. Read the runtime's changes
+// for new sources of randomness, new map hashing paths and new clock reads. Then run
+//
+//	SLOW_TESTS=1 go test ./jepsen-like/overlay ./jepsen-like/simulate
+//	go run ./jepsen-like simulate -seeds 1-12 -virtual 20s -twice
 //
 // # Seeded
 //
-// In a bubble that has called seeded.Bubble, these follow from the seed: the order
-// of maps, what a select takes, the order of timers of one instant, math/rand and
-// crypto/rand. The time after which a waiting goroutine is given a mutex is virtual.
-// And in the whole process of one P no goroutine is preempted, none that is in a
-// system call makes room for another one, and which of those that are ready comes
-// next depends on no goroutine of the runtime itself: those come and go by the real
-// time. Where things lie varies nevertheless, so that a map whose keys are pointers or
-// channels, also in interfaces, is in the order in which they have come.
+// In a testing/synctest bubble that has called seeded.Bubble, the seed decides map
+// order, select, the order of simultaneous timers, math/rand and crypto/rand. Mutex
+// starvation is measured in virtual time. In a process with one P, no goroutine is
+// preempted, a system call does not yield the P, and the runtime's own goroutines
+// do not affect the run queue's order. Addresses still vary, so a map with pointer
+// or channel keys, also inside interfaces, iterates in insertion order.
 //
-// The process must be started with seeded.Environment. It collects no garbage by
-// itself. Collect it at moments at which nothing else runs:
+// Start the process with seeded.Environment, which turns off automatic garbage
+// collection. Collect garbage when nothing else runs:
 //
 //	synctest.Wait()
 //	seeded.Collect()
 //
+// The limits are:
+//
+//   - A run repeats in the same binary, but not under the race detector, which
+//     shuffles goroutines itself. Printed pointers repeat only with the same
+//     binary and arguments.
+//   - Package variables keep what earlier bubbles left. Repeat a seed in its own
+//     process, or after the same earlier seeds.
+//   - A map with pointer or channel keys is searched linearly and holds at most
+//     7,000 of them. The order of array or struct keys with pointers may vary.
+//   - A blocked system call blocks the process, so goroutines must not wait for each
+//     other through a pipe or socket.
+//
 // # Disks
 //
-// What opens, writes, truncates, syncs, renames and removes files in package os asks
-// package disk first, and so does fdatasync of package syscall, by which bbolt syncs.
-// In bubbles a goroutine that waits for a mutex counts as blocked: else no virtual
-// time would pass while the one that holds it waits for a slow disk.
+// Package os consults package disk before it opens, writes, truncates, syncs,
+// renames or removes a file. So does syscall.Fdatasync, which bbolt uses. In a
+// bubble, a goroutine that waits for a mutex counts as durably blocked; otherwise
+// virtual time would stop while the mutex's holder waits for a slow disk.
 //
 // # Clocks
 //
-// What package time tells in cmd/node, time.Now as well as time.Since and time.Until,
-// is ahead or behind by what package skew says, and timers and tickers take as long
-// as the rate makes them when they are set. The file of the clock is named by the
-// environment variable skew.Variable.
+// In cmd/node, time.Now, time.Since and time.Until are offset as package skew
+// specifies, and timers and tickers use the rate in effect when they are set. The
+// environment variable skew.Variable names the clock's file. Without it, the process
+// uses the system clock.
 //
 // # Local clocks
 //
-// The same is so for each goroutine by itself: one that has entered a clock of package
-// skew goes by it, and so do the goroutines that it starts, and the functions of its
-// timers. A node that is started within a clock is in it as a whole. What the nodes
-// have in common must not be: time.Sleep, and with it disks, and transport/memnet go by
-// the clock of the system.
+// LocalClocks does the same per goroutine. A goroutine that has entered a clock of
+// package skew passes it on to the goroutines that it starts and to its timer
+// functions, so a node started inside a clock uses it throughout. time.Sleep, disks,
+// transport/memnet and the values sent on timer channels use the system clock.
 //
-// In a bubble package time knows no monotonic clock, but within a local clock it does:
-// else a jump of the wall clock would be one of all clocks.
+// A bubble normally has no monotonic clock, but a local clock adds one, so that a
+// jump of the wall clock leaves durations unchanged. Times from different local
+// clocks are not comparable: code shared by nodes must use skew.SystemNow.
 //
-// # Limits
+// # Other modules
 //
-// The go command replaces no files of the module cache: sets change the standard
-// library and our own packages.
-//
-// The anchors are those of Go 1.26. A run repeats in the same binary; the race
-// detector shuffles goroutines on its own, so that its runs do not.
-//
-// The time that comes through the channel of a timer or ticker is that of the system
-// with local clocks.
-//
-// What earlier bubbles have left in the variables of packages is there: repeat a
-// seed in a process of its own, or with the same seeds before it.
-//
-// A map whose keys are pointers or channels is searched from its start: it is slow
-// when there are many, and there is no room for more than 7,000. One whose keys are
-// arrays or structs with pointers has an order that may vary.
-//
-// What waits in a system call holds up everything else: no goroutine of a seeded
-// process may wait for another one through the system, by a pipe or a socket.
-//
-// # Pitfalls
-//
-// The first build with a changed runtime or package time compiles all that there is,
-// and takes half a minute. It is cached afterwards.
-//
-// A time that was taken by one local clock is measured wrongly by another one: what
-// nodes share must not keep times, or go by skew.SystemNow.
-//
-// Do not hash what prints pointers together with what other processes print, unless
-// they ran the same binary with the same arguments.
-//
-// # Concurrency
-//
-// All functions may be called by several goroutines, each with a folder of its own.
+// The go command does not replace files in the module cache, so a set can change
+// only the standard library and this module. A set that changes the standard library
+// must have Set.Versions, or be combined with one that has.
 package overlay
