@@ -8,6 +8,8 @@
 //	jepsen-like simulate [flags]   run simulated clusters in virtual time
 //	jepsen-like check DIR...       check kept runs again and rewrite their reports
 //	jepsen-like mutants [flags]    inject known bugs and check that they are found
+//	jepsen-like mutate [flags]     inject random one-line bugs and report which are found
+//	jepsen-like coverage [flags]   measure the library's coverage under the simulation
 //
 // The command compiles the code that it tests, so run it inside the repository:
 //
@@ -36,7 +38,7 @@
 //	nodes, network, disk      run real processes with their networks and disks
 //	sim, simulate, swarm      define, run and shrink simulations
 //	overlay                   patches the standard library for one build
-//	mutants, fake             inject bugs to test the harness itself
+//	mutants, mutation, fake   inject bugs to test the harness itself
 //
 // Only package sim imports the library. The others know a node through its HTTP
 // API and its process alone.

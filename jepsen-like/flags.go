@@ -66,6 +66,8 @@ const runUsage = `Usage:
   jepsen-like simulate [flags]   run simulated clusters in virtual time
   jepsen-like check DIR...       check kept runs again and rewrite their reports
   jepsen-like mutants [flags]    inject known bugs and check that they are found
+  jepsen-like mutate [flags]     inject random one-line bugs and report which are found
+  jepsen-like coverage [flags]   measure the library's coverage under the simulation
 
 Exit status: 0 pass, 1 violation, 2 void (inconclusive), 3 harness error.
 The manual is docs/harness.md.

@@ -47,8 +47,8 @@
 //
 // # Limits
 //
-// The limit of memory holds on Linux alone, and only there do runs repeat themselves
-// and have disks that fail and clocks that go wrong.
+// The memory limit applies only on Linux. Deterministic runs, disk faults and clock
+// faults need Linux and a version of Go that package overlay supports.
 //
 // # Pitfalls
 //
