@@ -51,6 +51,7 @@ func defaults() options {
 			Seed:      1 + rand.Uint64N(maxDrawnSeed),
 			Clients:   8,
 			Rate:      harness.DefaultRate,
+			General:   harness.DefaultGeneral,
 			Workloads: []string{workload.Every},
 			Nemeses:   []string{"kill", "kill", "kill", "pause"},
 			Period:    time.Second,
@@ -97,6 +98,7 @@ func parse(args []string, out io.Writer) (options, error) {
 	flags.StringVar(&c.Storage, "storage", c.Storage, "log store of the nodes: bolt or wal")
 	flags.IntVar(&c.Clients, "clients", c.Clients, "number of clients, spread over the nodes")
 	flags.Int64Var(&c.Writes, "writes", c.Writes, "end the fault phase after this many writes (0: after -time)")
+	flags.IntVar(&c.General, "general", c.General, "steps per second of the general workload, which runs beside the others (0: off)")
 	flags.StringVar(&c.Dir, "dir", c.Dir, "parent `directory` of the run directory (default: the temporary directory)")
 	flags.BoolVar(&c.Keep, "keep", c.Keep, "keep the run directory even if the run passes")
 	flags.StringVar(&c.Other, "other", c.Other, "start the nodes from this `binary` of an older release, for -nemesis upgrade")

@@ -11,6 +11,11 @@ import (
 // revision 0 before the first call; 0 says that they did not agree, and leaves
 // the number of revisions unchecked.
 func Revisions(calls []history.Call, final uint64) []Finding {
+	return Foreign{}.Revisions(calls, final)
+}
+
+// Revisions is the function of that name for a tree that also has the foreign subtree.
+func (f Foreign) Revisions(calls []history.Call, final uint64) []Finding {
 	var findings []Finding
 	known := floors(calls)
 	writes := map[uint64]history.Call{}
@@ -29,7 +34,7 @@ func Revisions(calls []history.Call, final uint64) []Finding {
 		writes[call.Revision] = call
 	}
 	if final > 0 {
-		findings = append(findings, count(calls, final)...)
+		findings = append(findings, count(calls, final, f)...)
 	}
 	return findings
 }
@@ -66,8 +71,8 @@ func early(call history.Call, floor uint64) string {
 // of a workload changes something, since its number is unique, and so takes
 // exactly one revision if it is applied. The end of an item that ends by itself
 // may take one more.
-func count(calls []history.Call, final uint64) []Finding {
-	var acknowledged, unknown uint64
+func count(calls []history.Call, final uint64, foreign Foreign) []Finding {
+	acknowledged, unknown := foreign.Least, foreign.Most-foreign.Least
 	for _, call := range calls {
 		switch {
 		case !call.Function.Writes():

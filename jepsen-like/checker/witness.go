@@ -21,8 +21,15 @@ const decidedShare = 90
 // and holds every call against it: see the package comment. The dumps are reads
 // of the whole tree at the end.
 func Witness(feeds []history.Feed, calls []history.Call, dumps []history.Dump) []Finding {
+	return Foreign{}.Witness(feeds, calls, dumps)
+}
+
+// Witness is the function of that name for a tree that also has the foreign subtree. It
+// follows the changes there, but does not look for the writes that made them.
+func (f Foreign) Witness(feeds []history.Feed, calls []history.Call, dumps []history.Dump) []Finding {
 	w := &witness{
-		log: merge(feeds), suspects: suspectsOf(calls), claims: map[uint64]history.Call{}, mortal: mortals(calls), shown: shownAt(calls),
+		foreign: f,
+		log:     merge(feeds), suspects: suspectsOf(calls), claims: map[uint64]history.Call{}, mortal: mortals(calls), shown: shownAt(calls),
 		dumps: map[uint64][]history.Dump{},
 	}
 	w.claim(calls)
@@ -41,7 +48,8 @@ func Witness(feeds []history.Feed, calls []history.Call, dumps []history.Dump) [
 // witness is a replay under way.
 type witness struct {
 	log
-	tree *model.Tree
+	foreign Foreign
+	tree    *model.Tree
 	// claims are the writes whose revision is known, by it.
 	claims map[uint64]history.Call
 	// mortal are the items that can end by themselves.
@@ -104,7 +112,7 @@ func (w *witness) begin(revision uint64) {
 
 // step judges who has made a revision, and makes its changes.
 func (w *witness) step(revision uint64) {
-	told, err := model.Told(w.changes[revision].Changes)
+	told, err := model.Told(w.foreign.others(w.changes[revision].Changes))
 	if err == nil {
 		w.judge(revision, told)
 		err = w.tree.Follow(w.changes[revision].Changes, revision)
@@ -134,7 +142,7 @@ func (w *witness) judge(revision uint64, told model.Leaves) {
 		w.judgeClaim(revision, told, claim, alone)
 		return
 	}
-	if !alone {
+	if !alone || w.foreign.Key != "" && len(told) == 0 {
 		if told = w.written(told, nil); len(told) == 0 {
 			return
 		}

@@ -5,9 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -138,8 +136,7 @@ func content(request history.Request) []byte {
 // lost says what an answer that did not come proves.
 func lost(request history.Request, err error) (history.Kind, history.Answer) {
 	answer := history.Answer{Detail: err.Error()}
-	opening, ok := errors.AsType[*net.OpError](err)
-	if ok && opening.Op == "dial" {
+	if Unsent(err) {
 		return history.Fail, answer
 	}
 	return unknown(request), answer

@@ -60,7 +60,7 @@ type Stream struct {
 	body   io.ReadCloser
 	lines  *bufio.Reader
 	cancel context.CancelFunc
-	// silence ends the stream when nothing comes for too long.
+	// silence ends the stream when nothing comes for too long. It may be nil.
 	silence *time.Timer
 }
 
@@ -95,7 +95,7 @@ func (c *Client) Watch(ctx context.Context, node string, parameters url.Values, 
 		s.end()
 		return nil, err
 	}
-	s.body, s.lines = response.Body, bufio.NewReader(response.Body)
+	s.read(response.Body)
 	if response.StatusCode != http.StatusOK {
 		defer s.Close()
 		text, err := io.ReadAll(response.Body)
@@ -107,28 +107,45 @@ func (c *Client) Watch(ctx context.Context, node string, parameters url.Values, 
 	return s, nil
 }
 
+func (s *Stream) read(body io.ReadCloser) { s.body, s.lines = body, bufio.NewReader(body) }
+
 // Next returns the next event. It waits until there is one, or the stream or the
 // context of Watch ends; io.EOF says that the node has ended it.
 func (s *Stream) Next() (Event, error) {
-	var event Event
-	var data []byte
+	name, data, err := s.NextRaw()
+	if err != nil {
+		return Event{}, err
+	}
+	return ParseEvent(name, data)
+}
+
+// ParseEvent decodes what NextRaw returned. The error matches ErrUnexpected.
+func ParseEvent(name string, data []byte) (Event, error) {
+	event := Event{Name: name}
+	if err := json.Unmarshal(data, &event); err != nil {
+		return Event{}, fmt.Errorf("%w: event %.300s: %w", ErrUnexpected, data, err)
+	}
+	return event, nil
+}
+
+// NextRaw is like Next, but returns the event's name and its undecoded data.
+func (s *Stream) NextRaw() (name string, data []byte, err error) {
 	for {
 		line, err := s.lines.ReadBytes('\n')
 		if err != nil {
-			return Event{}, err
+			return "", nil, err
 		}
-		s.silence.Reset(streamSilence)
-		name, value, _ := bytes.Cut(bytes.TrimSuffix(line, []byte("\n")), []byte(": "))
+		if s.silence != nil {
+			s.silence.Reset(streamSilence)
+		}
+		field, value, _ := bytes.Cut(bytes.TrimSuffix(line, []byte("\n")), []byte(": "))
 		switch {
-		case string(name) == "event":
-			event.Name = string(value)
-		case string(name) == "data":
+		case string(field) == "event":
+			name = string(value)
+		case string(field) == "data":
 			data = value
 		case len(line) == 1 && data != nil:
-			if err := json.Unmarshal(data, &event); err != nil {
-				return Event{}, fmt.Errorf("%w: event %.300s: %w", ErrUnexpected, data, err)
-			}
-			return event, nil
+			return name, data, nil
 		}
 	}
 }
@@ -140,6 +157,8 @@ func (s *Stream) Close() {
 }
 
 func (s *Stream) end() {
-	s.silence.Stop()
+	if s.silence != nil {
+		s.silence.Stop()
+	}
 	s.cancel()
 }

@@ -25,6 +25,9 @@ type Config struct {
 	Writes int64 `json:"writes"`
 	// Rate is how many operations a second all clients together begin.
 	Rate int `json:"rate"`
+	// General is how many steps a second the general workload begins beside the
+	// others. 0: it does not run.
+	General int `json:"general,omitempty"`
 	// Workloads and Nemeses are the names of what to draw from.
 	Workloads []string `json:"workloads"`
 	Nemeses   []string `json:"nemeses"`

@@ -127,7 +127,10 @@ func (h *Harness) dump(ctx context.Context, statuses []client.Status) ([]history
 }
 
 // calm lets the clients work on without faults, and without a limit of their writes.
-func (h *Harness) calm(ctx context.Context) { h.workFor(ctx, h.config.Calm) }
+func (h *Harness) calm(ctx context.Context) {
+	working, stop := context.WithTimeout(ctx, h.config.Calm)
+	h.work(ctx, working, stop, 0, true)
+}
 
 func (h *Harness) workFor(ctx context.Context, time time.Duration) {
 	working, stop := context.WithTimeout(ctx, time)

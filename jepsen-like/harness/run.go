@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/gstate/jepsen-like/client"
+	"example.com/gstate/jepsen-like/general"
 	"example.com/gstate/jepsen-like/history"
 	"example.com/gstate/jepsen-like/nemesis"
 	"example.com/gstate/jepsen-like/nodes"
@@ -43,6 +44,7 @@ type Harness struct {
 	recorder *history.Recorder
 	shares   []workload.Share
 	load     *load
+	general  *general.Workload
 	out      io.Writer
 	// began is when the faults did.
 	began time.Time
@@ -86,7 +88,7 @@ func New(config Config, c Cluster, faults []nemesis.Nemesis, transport http.Roun
 		out:      out,
 		missing:  missing,
 	}
-	h.load = h.newLoad()
+	h.load, h.general = h.newLoad(), h.newGeneral()
 	return h, nil
 }
 
@@ -205,8 +207,7 @@ func (h *Harness) disturb(ctx context.Context) (healed time.Time) {
 		}
 	})
 	others.Go(func() { h.reportEachSecond(working) })
-	h.load.work(ctx, working, stop, h.config.Writes)
-	stop()
+	h.work(ctx, working, stop, h.config.Writes, false)
 	others.Wait()
 	return healed
 }

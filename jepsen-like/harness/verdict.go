@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/jepsen-like/checker"
+	"example.com/gstate/jepsen-like/general"
 	"example.com/gstate/jepsen-like/history"
 	"example.com/gstate/jepsen-like/nemesis"
 	"example.com/gstate/jepsen-like/workload"
@@ -22,6 +23,8 @@ type Verdict struct {
 	Void []string
 	// Failure is what the harness could not do, empty if it did its work.
 	Failure string
+	// General says how much the general workload checked. Empty: it did not run.
+	General string
 }
 
 // Outcome is a verdict in a word.
@@ -64,10 +67,11 @@ func (r Record) judge(shares []workload.Share) Verdict {
 	v := Verdict{Failure: r.Failure}
 	// Last: of several rules that one call breaks, those of its workload say more
 	// clearly what it did.
-	witnessed := r.witness()
+	modelled := general.Check(r.Events)
+	witnessed := r.witness(modelled.Foreign)
 	r.Events = r.until()
 	calls := history.Calls(r.Events)
-	for _, finding := range slices.Concat(r.findings(shares, calls), checker.Availability(r.Events, r.Config.maxGap()), witnessed) {
+	for _, finding := range slices.Concat(r.findings(shares, calls, modelled.Foreign), modelled.Findings, checker.Availability(r.Events, r.Config.maxGap()), witnessed) {
 		if finding.Undecided {
 			v.Void = append(v.Void, finding.String())
 		} else {
@@ -76,6 +80,12 @@ func (r Record) judge(shares []workload.Share) Verdict {
 	}
 	slices.SortStableFunc(v.Violations, func(a, b checker.Finding) int { return cmp.Compare(a.Place(), b.Place()) })
 	v.Void = append(v.Void, r.premises(shares, tallyOf(r.Events), disturbed(r.Events, calls))...)
+	if r.Config.General > 0 {
+		v.General = modelled.String()
+		if modelled.Writes == 0 {
+			v.Void = append(v.Void, "the general workload made no write")
+		}
+	}
 	return v
 }
 
@@ -90,7 +100,7 @@ func disturbed(events []history.Event, calls []history.Call) []history.Call {
 
 // findings runs all checkers. If the nodes did not come together, those that
 // need the end go without it.
-func (r Record) findings(shares []workload.Share, calls []history.Call) []checker.Finding {
+func (r Record) findings(shares []workload.Share, calls []history.Call, foreign checker.Foreign) []checker.Finding {
 	var findings []checker.Finding
 	for _, crash := range r.Crashes {
 		findings = append(findings, checker.Finding{Rule: "crash", Text: crash.String(), At: crash.At.Sub(r.Began)})
@@ -100,7 +110,7 @@ func (r Record) findings(shares []workload.Share, calls []history.Call) []checke
 	} else {
 		findings = append(findings, checker.Finding{Rule: "liveness", Text: r.End.Problem})
 	}
-	findings = append(findings, checker.Revisions(calls, r.End.revision())...)
+	findings = append(findings, foreign.Revisions(calls, r.End.revision())...)
 	findings = append(findings, checker.Sessions(calls)...)
 	findings = append(findings, checker.Contract(calls)...)
 	findings = append(findings, checker.Digests(r.Events)...)
@@ -131,12 +141,12 @@ func (r Record) until() []history.Event {
 }
 
 // witness judges all calls, also those beside the restore of a backup and after it.
-func (r Record) witness() []checker.Finding {
+func (r Record) witness(foreign checker.Foreign) []checker.Finding {
 	dumps, findings := r.End.Dumps, []checker.Finding(nil)
 	if r.Back != nil {
 		dumps, findings = slices.Concat(dumps, r.Back.Dumps), r.Back.findings()
 	}
-	return append(findings, checker.Witness(r.Feeds, history.Calls(r.Events), dumps)...)
+	return append(findings, foreign.Witness(r.Feeds, history.Calls(r.Events), dumps)...)
 }
 
 const (
@@ -179,6 +189,9 @@ func (r Record) Print(out io.Writer, v Verdict) {
 }
 
 func (v Verdict) announce(out io.Writer) {
+	if v.General != "" {
+		fmt.Fprintln(out, "general workload:", v.General)
+	}
 	count := map[string]int{}
 	for _, finding := range v.Violations {
 		if count[finding.Rule]++; count[finding.Rule] <= shownFindings {

@@ -75,6 +75,9 @@ const (
 	Onlooker = -2
 )
 
+// Stepped is the function of a step of the general workload. Item names its episode.
+const Stepped Function = "step"
+
 // Request is one operation as it is sent.
 type Request struct {
 	// Number is the operation's own: the recorder gives it, from 1. A write
@@ -203,4 +206,6 @@ type Event struct {
 	Answer
 	Sample
 	Telling
+	// Exchange is the content of a Stepped event, in the format of package general.
+	Exchange json.RawMessage `json:"exchange,omitempty"`
 }

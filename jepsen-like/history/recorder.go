@@ -110,6 +110,13 @@ func (r *Recorder) Tell(function Function, node string, revision uint64, telling
 	})
 }
 
+// Step records a step of an episode of the general workload.
+func (r *Recorder) Step(node, episode string, exchange json.RawMessage) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.addLocked(Event{Kind: Info, Process: Onlooker, Request: Request{Function: Stepped, Node: node, Item: episode}, Exchange: exchange})
+}
+
 // addLocked takes the time itself, so that times rise as indices do.
 func (r *Recorder) addLocked(event Event) {
 	event.Index = len(r.mu.events)

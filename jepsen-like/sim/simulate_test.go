@@ -283,7 +283,7 @@ func (s *simulation) serve(ctx context.Context, f *fleet) (harness.Record, error
 	faults := serviceFaults(f, l, f.operator(transport))
 	config := harness.Config{
 		Time: s.run.Virtual, Quiet: s.run.Quiet, Calm: calm, Seed: s.run.Seed, Clients: s.run.Clients, Rate: s.run.Rate, Period: s.run.Period,
-		Workloads: s.run.Workloads, Nemeses: s.possible(faults), Command: s.run.Command(),
+		General: harness.DefaultGeneral, Workloads: s.run.Workloads, Nemeses: s.possible(faults), Command: s.run.Command(),
 	}
 	h, err := harness.New(config, f, faults, transport, s.trace, s.trace)
 	if err != nil {

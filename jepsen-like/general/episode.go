@@ -1,0 +1,205 @@
+package general
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"example.com/gstate/jepsen-like/client"
+	"example.com/gstate/jepsen-like/oracle"
+)
+
+const (
+	readTimeout  = 300 * time.Millisecond
+	writeTimeout = time.Second
+	// hastyTimeout often ends a write before its outcome is known.
+	hastyTimeout = 3 * time.Millisecond
+	// attempts bounds the questions for an outcome, and the tries to delete a subtree.
+	attempts = 5
+	// expiryPolls bounds the reads that wait for a short lease to expire.
+	expiryPolls = 40
+	// watchers is how many watches an episode keeps.
+	watchers = 5
+)
+
+// episode is the life of one subtree.
+type episode struct {
+	*Workload
+	name  string
+	calm  bool
+	draw  *generator
+	model timeline
+	node  string
+	// healthy says that the node served the last request. Writes go only to such a
+	// node, since an unknown outcome may end the episode.
+	healthy bool
+	// broken says that a response contradicted the model, which Check will report.
+	broken bool
+}
+
+// play runs the episode. Its watchers outlive it for a moment, as part of running.
+func (e *episode) play(ctx, working context.Context, running *sync.WaitGroup) {
+	e.node = pick(e.draw, e.Nodes...)
+	if !e.read(ctx, Read{Path: e.model.root, Linearizable: true}) {
+		return
+	}
+	e.write(ctx, unconditional(clause("insert", e.model.root, map[string]any{markKey: int64(0), dataKey: e.draw.initial()})))
+	if len(e.model.changes) > 0 {
+		over := make(chan struct{})
+		defer close(over)
+		for i := range watchers {
+			w := &watcher{Workload: e.Workload, episode: e.name, number: i, calm: e.calm, draw: e.draw.fork(), over: over}
+			w.options, w.start = w.draw.watch(e.model.state), e.model.known
+			running.Go(func() { w.run(ctx) })
+		}
+		e.playSteps(ctx, working)
+	}
+	e.finish(ctx)
+}
+
+func (e *episode) playSteps(ctx, working context.Context) {
+	steps, inspected := pick(e.draw, 20, 40, 40, 60, 120), pick(e.draw, e.Nodes...)
+	var inspector Inspector
+	if e.draw.width == deepWidth {
+		steps = 15
+	} else if e.NewInspector != nil {
+		inspector = e.NewInspector()
+		defer inspector.Close()
+	}
+	for ; steps > 0 && e.certain() && !e.Idle() && sleep(working, e.interval()); steps-- {
+		if inspector != nil && e.draw.oneIn(5) {
+			e.inspect(inspector, inspected)
+		}
+		if !e.broken {
+			e.step(ctx)
+		}
+	}
+}
+
+// certain reports whether the model knows the present state.
+func (e *episode) certain() bool {
+	return !e.broken && e.model.doubts == 0 && e.model.expiring() == nil
+}
+
+func (e *episode) step(ctx context.Context) {
+	if !e.healthy || e.draw.oneIn(6) {
+		e.node, e.healthy = pick(e.draw, e.Nodes...), false
+	}
+	switch {
+	case !e.healthy || e.draw.oneIn(2):
+		e.read(ctx, e.draw.read(e.model.state, e.model.known))
+	case e.draw.oneIn(5):
+		probe, m := e.draw.probe()
+		if probe.Reply = e.send(ctx, e.node, m, readTimeout); !probe.Reply.unknown() && !probe.Reply.unserved() {
+			e.record(e.node, Step{Episode: e.name, Probe: &probe})
+		}
+	default:
+		e.write(ctx, e.draw.writes(e.model.state, e.model.known)...)
+		e.awaitExpiry(ctx)
+	}
+}
+
+// read sends a read, and reports whether the node served it.
+func (e *episode) read(ctx context.Context, r Read) bool {
+	r.Reply = e.send(ctx, e.node, e.draw.readRequest(r), readTimeout)
+	if e.healthy = !r.Reply.unknown() && !r.Reply.unserved(); e.healthy {
+		e.model.observe(r)
+		e.record(e.node, Step{Episode: e.name, Read: &r})
+	}
+	return e.healthy
+}
+
+// write sends writes concurrently, and resolves unknown outcomes.
+func (e *episode) write(ctx context.Context, writes ...Write) {
+	var sending sync.WaitGroup
+	for i, w := range writes {
+		m, timeout := e.draw.writeRequest(w), writeTimeout
+		if e.draw.oneIn(25) {
+			timeout = hastyTimeout
+		}
+		sending.Go(func() { writes[i].Reply = e.send(ctx, e.node, m, timeout) })
+	}
+	sending.Wait()
+	for i, w := range writes {
+		if w.Reply.unknown() || w.Reply.unserved() {
+			e.healthy = false
+		}
+		if id, ok := w.Reply.field("write").(string); ok {
+			writes[i].Reply = e.resolve(ctx, id, w.Reply)
+		}
+	}
+	e.record(e.node, Step{Episode: e.name, Writes: writes})
+	e.broken = e.model.write(writes) != nil
+}
+
+// resolve returns the outcome of a write, or unknown if no node can tell it.
+func (e *episode) resolve(ctx context.Context, id string, unknown Reply) Reply {
+	for range attempts {
+		m := client.Message{Method: http.MethodPost, Path: "/v1/outcome", Query: url.Values{}, Body: []byte(oracle.Text(map[string]any{"write": id}))}
+		reply := e.send(ctx, pick(e.draw, e.node, pick(e.draw, e.Nodes...)), m, readTimeout)
+		if reply.code() == "given_up" || !reply.unknown() && !reply.unserved() {
+			reply.Resolved = true
+			return reply
+		}
+	}
+	return unknown
+}
+
+// awaitExpiry reads until a short lease has expired, if one is running.
+func (e *episode) awaitExpiry(ctx context.Context) {
+	for polls := expiryPolls; polls > 0 && !e.broken && e.model.doubts == 0 && e.model.expiring() != nil && sleep(ctx, shortLease); polls-- {
+		if !e.read(ctx, Read{Path: e.model.root}) || polls%8 == 0 {
+			e.node = pick(e.draw, e.Nodes...)
+			polls -= 4
+		}
+	}
+}
+
+// finish compares the metadata of all items on every node, and deletes the subtree
+// with its quotas.
+func (e *episode) finish(ctx context.Context) {
+	var healthy []string
+	for _, e.node = range e.Nodes {
+		audit := Read{Path: e.model.root, Page: &oracle.Page{Limit: 40, Depth: 8}, AtLeast: e.model.known}
+		if e.certain() && e.read(ctx, audit) {
+			healthy = append(healthy, e.node)
+		}
+	}
+	if len(healthy) > 0 {
+		e.node = pick(e.draw, healthy...)
+		// The data goes first, since its on-leave operations write below the root.
+		if len(e.model.state.Dependencies()) > 0 {
+			e.write(ctx, unconditional(clause("delete", e.draw.data(), nil)))
+		}
+		if e.certain() && len(e.model.state.Dependencies()) == 0 {
+			e.write(ctx, unconditional(clause("delete", e.model.root, nil)))
+		}
+	}
+	if !e.certain() || e.model.state.Get(e.model.root) != nil {
+		for _, path := range []oracle.Path{e.draw.data(), e.model.root} {
+			e.insist(ctx, unconditional(clause("delete", path, nil)))
+		}
+	}
+	if e.draw.quotas {
+		for _, path := range e.draw.quotaPaths() {
+			e.insist(ctx, quotaWrite(path, oracle.Usage{}))
+		}
+	}
+}
+
+// insist tries a clean-up write on one node after another, without checking it.
+func (e *episode) insist(ctx context.Context, w Write) {
+	at := slices.Index(e.Nodes, e.node)
+	for i := range attempts {
+		e.node = e.Nodes[(at+i)%len(e.Nodes)]
+		if w.Route != ViaQuota {
+			e.record(e.node, Step{Episode: e.name, Discard: true})
+		}
+		if e.send(ctx, e.node, e.draw.writeRequest(w), readTimeout).succeeded() {
+			return
+		}
+	}
+}

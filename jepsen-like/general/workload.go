@@ -1,0 +1,116 @@
+package general
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"example.com/gstate/jepsen-like/client"
+	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/oracle"
+)
+
+// clients is how many episodes run at a time.
+const clients = 4
+
+// Config is what the workload needs of a run.
+type Config struct {
+	Client   *client.Client
+	Recorder *history.Recorder
+	// Nodes are the ids of the nodes.
+	Nodes []string
+	// Rate is how many steps a second all episodes together begin. It must be positive.
+	Rate int
+	// Random seeds the episodes.
+	Random *rand.Rand
+	// Idle reports whether the run is in a quiet period, in which no episode runs.
+	Idle func() bool
+	// NewInspector returns the inspector of an episode. It may be nil.
+	NewInspector func() Inspector
+}
+
+// Workload plays episodes. Make one with New.
+type Workload struct {
+	Config
+	lanes []*lane
+}
+
+// lane is a client that plays one episode after another.
+type lane struct {
+	name     string
+	random   *rand.Rand
+	episodes int
+}
+
+// New returns a workload that has not sent anything yet.
+func New(config Config) *Workload {
+	w := &Workload{Config: config}
+	for i := range clients {
+		w.lanes = append(w.lanes, &lane{name: string(rune('p' + i)), random: rand.New(rand.NewPCG(config.Random.Uint64(), uint64(i)))})
+	}
+	return w
+}
+
+// Run plays episodes until working ends, and then waits for them to finish, which
+// takes a few seconds at most. When ctx ends, requests in flight are cancelled. calm
+// says that there are no faults. Run may be called again after it has returned.
+func (w *Workload) Run(ctx, working context.Context, calm bool) {
+	var running sync.WaitGroup
+	for _, l := range w.lanes {
+		running.Go(func() {
+			for sleep(working, w.interval()) {
+				if w.Idle() {
+					sleep(working, time.Second)
+					continue
+				}
+				l.episodes++
+				name := fmt.Sprint(l.name, l.episodes)
+				e := &episode{Workload: w, name: name, calm: calm, draw: newGenerator(l.random, name), model: timeline{root: rootOf(name)}}
+				e.play(ctx, working, &running)
+			}
+		})
+	}
+	running.Wait()
+}
+
+// interval is the pause between the steps of one episode.
+func (w *Workload) interval() time.Duration { return clients * time.Second / time.Duration(w.Rate) }
+
+// sleep waits, and reports whether ctx is still alive.
+func sleep(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+	case <-timer.C:
+	}
+	return ctx.Err() == nil
+}
+
+// send sends a request that the node may work on for timeout.
+func (w *Workload) send(ctx context.Context, node string, m client.Message, timeout time.Duration) Reply {
+	const grace = 400 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, timeout+grace)
+	defer cancel()
+	m.Query.Set("timeout", timeout.String())
+	status, body, err := w.Client.Send(ctx, node, m)
+	if err != nil {
+		return Reply{Unsent: client.Unsent(err)}
+	}
+	value, err := oracle.Parse(body)
+	if err != nil {
+		value = oracle.Bytes(body)
+	}
+	return Reply{Status: status, Body: oracle.Value{V: value}}
+}
+
+func (w *Workload) record(node string, step Step) {
+	text, err := json.Marshal(step)
+	if err != nil {
+		panic("general: a step without a JSON form: " + err.Error())
+	}
+	w.Recorder.Step(node, step.Episode, text)
+}

@@ -1,0 +1,283 @@
+package oracle
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"math/big"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// The error codes that the state decides.
+const (
+	NotFound  = "not_found"
+	Exists    = "exists"
+	Conflict  = "conflict"
+	WrongKind = "wrong_kind"
+	TooLarge  = "too_large"
+	OverQuota = "quota"
+)
+
+// Clause is a condition or an operation.
+type Clause struct {
+	// Kind is its name in the HTTP API, or "quota".
+	Kind string `json:"kind"`
+	// Path is empty in a lifetime operation on the item that was written last.
+	Path     Path          `json:"path,omitempty"`
+	Value    Value         `json:"value,omitzero"`
+	Revision uint64        `json:"revision,omitempty"`
+	Shape    *Shape        `json:"shape,omitempty"`
+	TTL      time.Duration `json:"ttl,omitempty"`
+	Keeper   Path          `json:"keeper,omitempty"`
+	Leave    []Clause      `json:"leave,omitempty"`
+	Quota    Usage         `json:"quota,omitzero"`
+}
+
+// Transaction is a conditional write.
+type Transaction struct {
+	If      []Clause `json:"if,omitempty"`
+	Then    []Clause `json:"then,omitempty"`
+	Else    []Clause `json:"else,omitempty"`
+	HasElse bool     `json:"has_else,omitempty"`
+}
+
+// State is the replicated state at one revision. The zero State is empty.
+type State struct {
+	root      *Item
+	lastID    int
+	lifetimes map[int]lifetime // by item id
+	quotas    map[string]Clause
+}
+
+// Get returns the item at a path, or nil.
+func (s State) Get(path Path) *Item { return s.root.Get(path) }
+
+// Outcome is what a transaction or an expiry must do.
+type Outcome struct {
+	// State is the state afterwards, and Changed says that it takes a revision.
+	State   State
+	Changed bool
+	// Code is the error code, empty on success. Path is that of the failed clause,
+	// and Newest the revision that a failed condition found there, or 0.
+	Code   string
+	Path   Path
+	Newest uint64
+	// Else and Results are the fields of a successful response.
+	Else    bool
+	Results []any
+	// Reasons and Expelled are what a watch reports.
+	Reasons  []string
+	Expelled []Expelled
+}
+
+// draft is a state under modification.
+type draft struct {
+	editor
+	root      *Item
+	lifetimes map[int]lifetime
+	quotas    map[string]Clause
+	// created counts the create operations, and written is the path of the last operation.
+	created int
+	written Path
+}
+
+func (s State) draft(revision uint64) *draft {
+	d := &draft{editor: editor{revision, s.lastID}, root: s.root, lifetimes: map[int]lifetime{}, quotas: map[string]Clause{}}
+	maps.Copy(d.lifetimes, s.lifetimes)
+	maps.Copy(d.quotas, s.quotas)
+	return d
+}
+
+// Apply returns the outcome of a valid transaction. revision is the one that the
+// transaction takes if it changes the tree.
+func (s State) Apply(t Transaction, revision uint64) Outcome {
+	outcome, operations := Outcome{Results: []any{}}, t.Then
+	for _, condition := range t.If {
+		code := s.decide(condition, revision)
+		if code == "" {
+			continue
+		}
+		if t.HasElse {
+			outcome.Else, operations = true, t.Else
+			break
+		}
+		failed := Outcome{State: s, Code: code, Path: condition.Path}
+		if item := s.Get(condition.Path); item != nil {
+			failed.Newest = item.Newest
+		}
+		return failed
+	}
+	d := s.draft(revision)
+	for _, operation := range operations {
+		result, code := d.operate(operation)
+		if code != "" {
+			return Outcome{State: s, Code: code, Path: operation.Path}
+		}
+		outcome.Results = append(outcome.Results, result)
+	}
+	if d.overQuota(s) {
+		return Outcome{State: s, Code: OverQuota}
+	}
+	outcome.Reasons = []string{"write"}
+	if len(operations) > 1 {
+		outcome.Reasons = []string{"transaction"}
+	}
+	return d.finish(s, outcome)
+}
+
+// decide returns the error code of a condition, empty if the condition holds.
+func (s State) decide(c Clause, revision uint64) string {
+	item, holds := s.Get(c.Path), true
+	switch {
+	case c.Kind == "missing" && item != nil:
+		return Exists
+	case c.Kind == "missing":
+	case c.Kind == "matches":
+		result, exists := s.Eval(Query{c.Path, c.Shape})
+		holds = exists && Equal(result, c.Value.V)
+	case item == nil:
+		return NotFound
+	case c.Kind == "unmodified":
+		holds = item.Newest <= c.Revision && c.Revision < revision
+	case c.Kind == "item-unmodified":
+		holds = item.Modified <= c.Revision && c.Revision < revision
+	case c.Kind == "held":
+		holds = item.Created == c.Revision
+	case c.Kind == "equals":
+		holds = Equal(item.Value(), c.Value.V)
+	}
+	if !holds {
+		return Conflict
+	}
+	return ""
+}
+
+// overQuota reports whether a usage has grown and is above its limit.
+func (d *draft) overQuota(before State) bool {
+	over := func(now, was, limit int) bool { return limit > 0 && now > limit && now > was }
+	for _, q := range d.quotas {
+		key := q.Path[len(q.Path)-1]
+		now, was := d.root.Get(q.Path).Usage(key), before.Get(q.Path).Usage(key)
+		if over(now.Items, was.Items, q.Quota.Items) || over(now.Bytes, was.Bytes, q.Quota.Bytes) || over(now.Children, was.Children, q.Quota.Children) {
+			return true
+		}
+	}
+	return false
+}
+
+func (d *draft) set(path Path, v any, replace bool) {
+	d.root = d.at(d.root, path, func(old *Item) *Item { return d.write(old, v, replace) })
+}
+
+func (d *draft) remove(path Path) { d.root = d.at(d.root, path, func(*Item) *Item { return nil }) }
+
+// operate applies one operation, and returns its result or its error code.
+func (d *draft) operate(o Clause) (result any, code string) {
+	if len(o.Path) == 0 {
+		o.Path = d.written
+	}
+	d.written = o.Path
+	item := d.root.Get(o.Path)
+	switch {
+	case o.Kind == "insert" && item != nil:
+		return nil, Exists
+	case item == nil && slices.Contains([]string{"update", "replace", "remove"}, o.Kind):
+		return nil, NotFound
+	}
+	switch o.Kind {
+	case "set", "insert", "update", "replace":
+		d.set(o.Path, o.Value.V, o.Kind == "replace")
+	case "remove", "delete":
+		d.remove(o.Path)
+	case "add", "min", "max":
+		if result, code = arithmetic(o, item); code == "" {
+			d.set(o.Path, result, false)
+		}
+	case "append", "union", "difference":
+		return d.operateOnArray(o, item)
+	case "create":
+		key := fmt.Sprintf("%016d-%04d", d.revision, d.created)
+		d.created++
+		d.written = o.Path.Child(key)
+		d.set(d.written, o.Value.V, false)
+		return key, ""
+	case "quota":
+		d.quotas[o.Path.String()] = o
+	default:
+		return nil, d.setLifetime(o, item)
+	}
+	return result, code
+}
+
+// arithmetic returns the result of add, min or max.
+func arithmetic(o Clause, item *Item) (result any, code string) {
+	if item == nil {
+		return o.Value.V, ""
+	}
+	operand := o.Value.V
+	whole, isInt := operand.(int64)
+	switch present := item.leaf.(type) {
+	case int64:
+		if !isInt {
+			return nil, WrongKind
+		}
+		if sum := new(big.Int).Add(big.NewInt(present), big.NewInt(whole)); o.Kind == "add" && !sum.IsInt64() {
+			return nil, TooLarge
+		}
+		result = present + whole
+	case float64:
+		if isInt {
+			operand = float64(whole)
+		}
+		if o.Kind == "add" && math.IsInf(present+operand.(float64), 0) {
+			return nil, TooLarge
+		}
+		result = present + operand.(float64)
+	default:
+		return nil, WrongKind
+	}
+	switch {
+	case o.Kind == "add":
+		return result, ""
+	case (compare(operand, item.leaf) < 0) == (o.Kind == "min"):
+		return operand, ""
+	}
+	return item.leaf, ""
+}
+
+// operateOnArray applies append, union or difference.
+func (d *draft) operateOnArray(o Clause, item *Item) (result any, code string) {
+	elements := []any{}
+	switch {
+	case item.IsArray():
+		elements = item.Value().([]any)
+	case item != nil:
+		return nil, WrongKind
+	case o.Kind == "difference":
+		return nil, ""
+	}
+	has := func(list []any, v any) bool {
+		return slices.ContainsFunc(list, func(e any) bool { return Equal(e, v) })
+	}
+	switch o.Kind {
+	case "append":
+		result = int64(len(elements))
+		if item != nil {
+			d.set(o.Path.Child(strconv.Itoa(len(elements))), o.Value.V, false)
+			return result, ""
+		}
+		elements = append(elements, o.Value.V)
+	case "union":
+		for _, v := range o.Value.V.([]any) {
+			if !has(elements, v) {
+				elements = append(elements, v)
+			}
+		}
+	case "difference":
+		elements = slices.DeleteFunc(elements, func(v any) bool { return has(o.Value.V.([]any), v) })
+	}
+	d.set(o.Path, elements, true)
+	return result, ""
+}

@@ -1,0 +1,52 @@
+package sim
+
+import (
+	"context"
+	"io"
+	"math/rand/v2"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	outside "example.com/gstate/jepsen-like/client"
+	"example.com/gstate/jepsen-like/general"
+	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/swarm"
+	"example.com/gstate/jepsen-like/tier"
+)
+
+// playGeneral runs the general workload on one node without faults.
+func playGeneral(t *testing.T, seed uint64, length time.Duration) (events []history.Event) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(newWorld(t, swarm.Run{Seed: seed, Nodes: 1, Clients: 16}, none, nil))
+		transport := f.transport()
+		defer transport.CloseIdleConnections()
+		if err := f.Start("a"); err != nil {
+			t.Fatal(err)
+		}
+		f.awaitLeader()
+		recorder := history.NewRecorder(io.Discard)
+		working, stop := context.WithTimeout(t.Context(), length)
+		defer stop()
+		general.New(general.Config{
+			Client: outside.New(f.Addresses(), transport), Recorder: recorder, Nodes: f.IDs(),
+			Rate: 400, Random: rand.New(rand.NewPCG(seed, 0)), Idle: func() bool { return false }, NewInspector: f.NewInspector,
+		}).Run(t.Context(), working, true)
+		if err := f.close(); err != nil {
+			t.Error(err)
+		}
+		events = recorder.Events()
+	})
+	return events
+}
+
+func TestGeneralWorkloadAgreesWithOneNode(t *testing.T) {
+	report := general.Check(playGeneral(t, *first, tier.Pick(2*time.Second, 2*time.Minute)))
+	t.Log(report)
+	for _, finding := range report.Findings[:min(len(report.Findings), 12)] {
+		t.Error(finding)
+	}
+	if report.Writes < 100 || report.Reads < 100 || report.Events < 100 {
+		t.Errorf("too little was checked: %v", report)
+	}
+}
