@@ -35,7 +35,7 @@ type Node interface {
 	// Backup writes a backup of the local state to w.
 	Backup(ctx context.Context, w io.Writer) (cluster.Backup, error)
 	// Restore replaces the cluster's state with backup b in one write and returns
-	// the new revision.
+	// the resulting revision.
 	Restore(ctx context.Context, b cluster.Backup, progress func(arrived, total int64), conditions ...cluster.Condition) (uint64, error)
 	// Status returns the local node's status without contacting other nodes.
 	Status() cluster.Status

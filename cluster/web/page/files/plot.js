@@ -31,7 +31,7 @@ export class Plot {
   #draw(now) {
     const all = this.#points.flatMap((point) => Object.values(point.values)).filter((value) => value !== undefined);
     const most = ceiling(Math.max(1, ...all));
-    write(this.scale, `scale 0–${format(most)} · last 2 minutes`);
+    write(this.scale, `0–${format(most)} · last 2 min`);
     for (const name of new Set(this.#points.flatMap((point) => Object.keys(point.values)))) {
       if (!this.#lines.has(name)) {
         this.#lines.set(name, h('path', { class: `line ${name}`, 'vector-effect': 'non-scaling-stroke' }));
