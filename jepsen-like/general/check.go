@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/history"
@@ -78,8 +79,12 @@ func (r *Report) checkEpisode(name string, events []*history.Event) (*history.Ev
 		// Each doubtful write may take a revision, and so may the expiry of a lease.
 		horizon, r.Foreign.Most = t.known, r.Foreign.Most+uint64(t.doubts)+1
 	}
-	r.Foreign.Least += uint64(len(t.changes))
-	r.Foreign.Most += uint64(len(t.changes))
+	for _, c := range t.changes {
+		// Leases that expire together share a revision.
+		if r.Foreign.Most++; !slices.Contains(c.Reasons, "lease") {
+			r.Foreign.Least++
+		}
+	}
 	watchers := map[int]*watcherModel{}
 	for _, step := range watches {
 		if watchers[step.Watch.Watcher] == nil {

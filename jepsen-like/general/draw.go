@@ -41,8 +41,9 @@ const (
 const deepWidth = 4200
 
 var (
+	// The witness joins keys with slashes, so "x/y" must not also be a path of two keys.
 	oddKeys = []string{
-		"0", "1", "2", "9", "10", "01", "-1", "1a", "99999999999999999999", "", "x.y", "a b", "é", "a/b", "~1", `q"\`, "$k", "limit", "A", "😀", "\x7f\n", "a=b",
+		"0", "1", "2", "9", "10", "01", "-1", "1a", "99999999999999999999", "", "x.y", "a b", "é", "x/y", "~1", `q"\`, "$k", "limit", "A", "😀", "\x7f\n", "a=b",
 		"longer-key-1", "longer-key-2", "longer-key", "[",
 	}
 	plainLeaves = []any{int64(0), int64(1), int64(2), int64(3), "a", "ab"}
