@@ -27,6 +27,7 @@
 // # Limits
 //
 // The checker does not judge when a lease expires, and the workload creates no
-// ephemeral items: the leases workload covers both. It does not change the
-// cluster's settings, which would affect the other workloads.
+// ephemeral items: the leases workload covers both. It lowers the cluster's
+// limits on keys, depth, values and operations, which then also apply to the other
+// workloads.
 package general

@@ -92,13 +92,23 @@ func (e *episode) step(ctx context.Context) {
 	case !e.healthy || e.draw.oneIn(2):
 		e.read(ctx, e.draw.read(e.model.state, e.model.known))
 	case e.draw.oneIn(5):
-		probe, m := e.draw.probe()
-		if probe.Reply = e.send(ctx, e.node, m, readTimeout); !probe.Reply.unknown() && !probe.Reply.unserved() {
-			e.record(e.node, Step{Episode: e.name, Probe: &probe})
-		}
+		e.probe(ctx)
 	default:
 		e.write(ctx, e.draw.writes(e.model.state, e.model.known)...)
 		e.awaitExpiry(ctx)
+	}
+}
+
+func (e *episode) probe(ctx context.Context) {
+	if !e.configured.Load() && e.send(ctx, e.node, settingsRequest(), readTimeout).succeeded() {
+		e.configured.Store(true)
+	}
+	probe, m := e.draw.probe()
+	if e.configured.Load() && e.draw.oneIn(6) {
+		probe, m = e.draw.settingsProbe()
+	}
+	if probe.Reply = e.send(ctx, e.node, m, readTimeout); !probe.Reply.unknown() && !probe.Reply.unserved() {
+		e.record(e.node, Step{Episode: e.name, Probe: &probe})
 	}
 }
 

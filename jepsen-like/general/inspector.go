@@ -6,8 +6,8 @@ import "example.com/gstate/jepsen-like/oracle"
 // Only a run whose nodes are in the harness's process can have one. It belongs to one
 // episode, and may keep views and indexes on the nodes until Close.
 type Inspector interface {
-	// Inspect returns the first difference from the model, or nil. It must not wait
-	// for the cluster, and skips a node that is down or behind.
+	// Inspect returns the first difference from the model, or nil. It skips a node that
+	// is down or behind.
 	Inspect(Inspection) error
 	Close()
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"example.com/gstate/jepsen-like/client"
@@ -99,6 +100,46 @@ var malformedText = []string{
 }
 
 var allProbes = probes()
+
+// The cluster settings that the workload chooses. They are far above what any workload writes.
+const (
+	keyLimit       = 100
+	depthLimit     = 40
+	valueLimit     = 1000
+	operationLimit = 160
+)
+
+func settingsRequest() client.Message {
+	return client.Message{Method: http.MethodPut, Path: "/v1/settings", Query: url.Values{}, Body: fmt.Appendf(nil,
+		`{"key_bytes":%d,"depth":%d,"value_bytes":%d,"operations":%d}`, keyLimit, depthLimit, valueLimit, operationLimit)}
+}
+
+// settingsProbe draws a transaction at or just beyond one of the chosen settings. Its last
+// operation fails, so it is rolled back in either case.
+func (g *generator) settingsProbe() (Probe, client.Message) {
+	over, path := g.IntN(2), g.root.Child("probe")
+	var deep any = int64(1)
+	for range depthLimit + over - len(path) - 1 {
+		deep = pick[any](g, []any{deep}, map[string]any{"a": deep})
+	}
+	key, text := strings.Repeat("k", keyLimit+over), strings.Repeat("v", valueLimit+over)
+	cases := map[string][]oracle.Clause{
+		"key in a path":  {clause("set", path.Child(key), nil)},
+		"key in a value": {clause("set", path, []any{map[string]any{key: nil}})},
+		"depth":          {clause(pick(g, "append", "create"), path, deep)},
+		"string":         {clause("insert", path, text)},
+		"bytes":          {clause("union", path, []any{oracle.Bytes(text)})},
+		"on-leave":       {{Kind: "on-leave", Path: g.root, Leave: []oracle.Clause{clause("set", path, text)}}},
+		"operations":     slices.Repeat([]oracle.Clause{clause("add", path, int64(1))}, operationLimit+over-1),
+		"removal":        {clause("delete", path.Child(key), nil), clause("difference", path, []any{text})},
+	}
+	name := pick(g, oracle.SortedKeys(cases)...)
+	probe := Probe{Name: fmt.Sprintf("%q with %d beyond the setting", name, over), Want: valid}
+	if over > 0 && name != "removal" {
+		probe.Want = oracle.TooLarge
+	}
+	return probe, g.writeRequest(unconditional(append(cases[name], clause("remove", g.root.Child("absent"), nil))...))
+}
 
 // probe draws a request that must fail.
 func (g *generator) probe() (Probe, client.Message) {

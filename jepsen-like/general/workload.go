@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"example.com/gstate/jepsen-like/client"
@@ -36,6 +37,8 @@ type Config struct {
 type Workload struct {
 	Config
 	lanes []*lane
+	// configured says that the cluster has the settings of settingsRequest.
+	configured atomic.Bool
 }
 
 // lane is a client that plays one episode after another.

@@ -85,6 +85,27 @@ func (s State) Dependencies() (paths []Path) {
 	return paths
 }
 
+// Lasting returns the operations that recreate all lifetimes and quotas, in any order.
+func (s State) Lasting() (operations []Clause) {
+	for _, l := range s.lifetimes {
+		if l.ttl > 0 {
+			operations = append(operations, Clause{Kind: "expire", Path: l.path, TTL: l.ttl})
+		}
+		for _, keeper := range l.keepers {
+			operations = append(operations, Clause{Kind: "keep-while", Path: l.path, Keeper: keeper.path})
+		}
+		if len(l.leave) > 0 {
+			operations = append(operations, Clause{Kind: "on-leave", Path: l.path, Leave: l.leave})
+		}
+	}
+	for _, quota := range s.quotas {
+		if quota.Quota != (Usage{}) {
+			operations = append(operations, quota)
+		}
+	}
+	return operations
+}
+
 // Expire returns the outcome of the expiry of the lease of an existing item.
 func (s State) Expire(path Path, revision uint64) Outcome {
 	d := s.draft(revision)

@@ -54,6 +54,9 @@ type State struct {
 // Get returns the item at a path, or nil.
 func (s State) Get(path Path) *Item { return s.root.Get(path) }
 
+// Items returns the state without its lifetimes and quotas.
+func (s State) Items() State { return State{root: s.root, lastID: s.lastID} }
+
 // Outcome is what a transaction or an expiry must do.
 type Outcome struct {
 	// State is the state afterwards, and Changed says that it takes a revision.

@@ -18,7 +18,8 @@ import (
 // inspector compares the Go API's queries, indexes, views, typed maps, diffs and value
 // conversions with the model of the general workload.
 type inspector struct {
-	fleet *fleet
+	fleet       *fleet
+	inspections int
 	// node has the view and the indexes, which detach removes.
 	node   *cluster.Node
 	view   *cluster.View[viewState]
@@ -60,6 +61,10 @@ func (i *inspector) Inspect(in general.Inspection) error {
 	problems := []error{i.checkView(in), i.checkDiff(now, in), i.checkMap(in), checkItem(now, in)}
 	for _, q := range in.Queries {
 		problems = append(problems, checkQuery(node, in.State, q))
+	}
+	// These two cost time for the whole tree.
+	if i.inspections++; i.inspections%3 == 0 {
+		problems = append(problems, i.checkRestore(now, in), i.checkBackup(in))
 	}
 	i.tree, i.state = now, in.State
 	return cmp.Or(problems...)
