@@ -57,10 +57,10 @@ var (
 	ErrUnknownSession = errors.New("unknown session")
 	// ErrAnswered means that the command's result is no longer stored. This attempt did
 	// nothing, but an earlier one may have been applied.
-	ErrAnswered = errors.New("sequence already answered")
+	ErrAnswered = errors.New("the result for this sequence number is no longer stored")
 	// ErrGivenUp means that the command was cancelled before it arrived and will never
 	// be applied.
-	ErrGivenUp = errors.New("given up: the write was not applied, and never will be")
+	ErrGivenUp = errors.New("cancelled: the write was not applied and never will be")
 )
 
 // sentinels maps codes to the errors they stand for.
@@ -86,7 +86,7 @@ func (c Code) Err() error {
 	if err, ok := sentinels[c]; ok {
 		return err
 	}
-	return fmt.Errorf("%w: outcome %d", tree.ErrVersion, c)
+	return fmt.Errorf("%w: result code %d is not supported by this release", tree.ErrVersion, c)
 }
 
 // codeOf returns the code of a refusal. Its error, of package tree, may match
@@ -175,7 +175,7 @@ func DecodeAnswers(data []byte) ([]Answer, error) {
 	d := decoder{rest: data}
 	answers := decodeList(&d, unlimited, decodeAnswer)
 	if err := d.end(); err != nil {
-		return nil, fmt.Errorf("answers: %w", err)
+		return nil, fmt.Errorf("decode command results: %w", err)
 	}
 	return answers, nil
 }

@@ -18,7 +18,7 @@ import (
 var ErrWrongKind = errors.New("wrong kind of item for this operation")
 
 func errKind(o Operation, item tree.Item) error {
-	return fmt.Errorf("%w: %v of %v to %v", ErrWrongKind, o.Kind, o.Value.Kind(), item.Kind())
+	return fmt.Errorf("%w: cannot apply %v with a value of kind %v to an item of kind %v", ErrWrongKind, o.Kind, o.Value.Kind(), item.Kind())
 }
 
 // compute makes an atomic operation and returns its result, which goes to the
@@ -76,7 +76,7 @@ func integer(kind OperationKind, a, b int64) (tree.Value, error) {
 	}
 	sum := a + b
 	if b > 0 && sum < a || b < 0 && sum > a {
-		return tree.Value{}, fmt.Errorf("%w: %d and %d add up to more than 64 bits", tree.ErrTooLarge, a, b)
+		return tree.Value{}, fmt.Errorf("%w: %d + %d overflows int64", tree.ErrTooLarge, a, b)
 	}
 	return tree.IntValue(sum), nil
 }
@@ -90,7 +90,7 @@ func float(kind OperationKind, a, b float64) (tree.Value, error) {
 	}
 	sum := a + b
 	if math.IsInf(sum, 0) {
-		return tree.Value{}, fmt.Errorf("%w: %g and %g add up to more than a float holds", tree.ErrTooLarge, a, b)
+		return tree.Value{}, fmt.Errorf("%w: %g + %g overflows float64", tree.ErrTooLarge, a, b)
 	}
 	return tree.FloatValue(sum), nil
 }

@@ -80,22 +80,22 @@ func readBackup(source io.Reader) (b Backup, err error) {
 	}
 	about, err := readSealed(source)
 	if err != nil {
-		return b, fmt.Errorf("its beginning: %w", err)
+		return b, fmt.Errorf("header: %w", err)
 	}
 	d := decoder{rest: about}
 	b.Taken = d.uvarint()
 	b.Cluster = string(d.bytes(d.uvarint()))
 	if err := d.end(); err != nil {
-		return b, fmt.Errorf("its beginning: %w", err)
+		return b, fmt.Errorf("header: %w", err)
 	}
 	if b.Tree, err = tree.Decode(source); err != nil {
 		return b, err
 	}
 	if b.Lives, err = readLasting(source); err != nil {
-		return b, fmt.Errorf("lives: %w", err)
+		return b, fmt.Errorf("item lifetimes: %w", err)
 	}
 	if err := expectEnd(source); err != nil {
-		return b, fmt.Errorf("after the lives: %w", err)
+		return b, fmt.Errorf("end of file: %w", err)
 	}
 	return b, nil
 }
@@ -106,10 +106,10 @@ func readBackupHead(source io.Reader) error {
 		return shortRead(err)
 	}
 	if string(head[:len(backupMagic)]) != backupMagic {
-		return fmt.Errorf("%w: it does not begin as a backup", tree.ErrCorrupt)
+		return fmt.Errorf("%w: not a gstate backup (wrong magic bytes)", tree.ErrCorrupt)
 	}
 	if version := binary.BigEndian.Uint16(head[len(backupMagic):]); version != backupVersion {
-		return fmt.Errorf("%w: backup version %d", tree.ErrVersion, version)
+		return fmt.Errorf("%w: backup version %d is not supported by this release", tree.ErrVersion, version)
 	}
 	return nil
 }
@@ -129,7 +129,7 @@ func readLasting(source io.Reader) ([]Operation, error) {
 	for i, o := range operations {
 		err := o.Validate()
 		if err == nil && (!o.Kind.lasting() || len(o.Path) == 0 && o.Kind != OpQuota) {
-			err = fmt.Errorf("%v is none of a backup", o.Kind)
+			err = fmt.Errorf("this %v operation is not allowed in a backup", o.Kind)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%w: operation %d: %w", tree.ErrCorrupt, i+1, err)

@@ -45,7 +45,7 @@ func (b *batch) entry(log *raft.Log) Applied {
 	if b.state.Err == nil && log.Type == raft.LogCommand {
 		answers, err := b.commands(log)
 		if err != nil {
-			b.state.Err = fmt.Errorf("entry %d of term %d cannot be applied, and this replica has stopped: %w", log.Index, log.Term, err)
+			b.state.Err = fmt.Errorf("replica stopped: cannot apply entry %d of term %d: %w", log.Index, log.Term, err)
 		}
 		applied.Answers = answers
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // ErrDiverged means that a replica's state differs from the state of the quorum.
-var ErrDiverged = errors.New("this member's state differs from that of the majority")
+var ErrDiverged = errors.New("this node's state has diverged from the quorum's")
 
 // Checkpoint is the digest of a replica's state at one log index. A
 // [KindCheckpoint] command makes every replica record its digest at the same index.
@@ -40,7 +40,7 @@ type DivergedError struct {
 
 // Error returns a message with the log index and both digests.
 func (e *DivergedError) Error() string {
-	return fmt.Sprintf("%v: at entry %d it had the digest %v, and the majority %v", ErrDiverged, e.Own.Index, e.Own.Digest, e.Agreed)
+	return fmt.Sprintf("%v: at entry %d its digest is %v, but the quorum's is %v", ErrDiverged, e.Own.Index, e.Own.Digest, e.Agreed)
 }
 
 // Unwrap returns [ErrDiverged].

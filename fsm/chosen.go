@@ -75,15 +75,15 @@ func settingsOf(value tree.Value) (Settings, error) {
 		}
 		known++
 		if member.Kind() != tree.Int || member.Int() < rule.least || member.Int() > rule.most {
-			return Settings{}, fmt.Errorf("%w: the setting %s is %v, allowed are %d to %d", tree.ErrInvalid, rule.name, member, rule.least, rule.most)
+			return Settings{}, fmt.Errorf("%w: setting %s is %v; it must be an integer from %d to %d", tree.ErrInvalid, rule.name, member, rule.least, rule.most)
 		}
 		*field = int(member.Int())
 	}
 	switch {
 	case known == 0 || value.Kind() != tree.Object || value.Len() != known:
-		return Settings{}, fmt.Errorf("%w: settings are key_bytes, depth, value_bytes, command_bytes, operations, sessions, watches and voters, and these are %v", tree.ErrInvalid, value)
+		return Settings{}, fmt.Errorf("%w: settings must be an object with one or more of key_bytes, depth, value_bytes, command_bytes, operations, sessions, watches and voters; got %v", tree.ErrInvalid, value)
 	case s.Voters > 0 && s.Voters%2 == 0:
-		return Settings{}, fmt.Errorf("%w: %d voters bear no more failures than %d: choose an odd number", tree.ErrInvalid, s.Voters, s.Voters-1)
+		return Settings{}, fmt.Errorf("%w: %d voters tolerate no more failures than %d; choose an odd number", tree.ErrInvalid, s.Voters, s.Voters-1)
 	}
 	return s, nil
 }

@@ -164,22 +164,22 @@ func (c Command) Validate() error {
 		return nil
 	case KindTick, KindRaise, KindCheckpoint:
 		if c.Header != (Header{}) {
-			return fmt.Errorf("%w: a %v in a session", tree.ErrInvalid, c.Kind)
+			return fmt.Errorf("%w: a %v command must not belong to a session", tree.ErrInvalid, c.Kind)
 		}
 		if c.Elapsed > MaxLease {
-			return fmt.Errorf("%w: a tick of %d milliseconds, the limit is %d", tree.ErrTooLarge, c.Elapsed, uint64(MaxLease))
+			return fmt.Errorf("%w: tick of %d ms exceeds the limit of %d ms", tree.ErrTooLarge, c.Elapsed, uint64(MaxLease))
 		}
 		return nil
 	case KindRefresh, KindLeave:
 		if c.Header != (Header{Session: c.Header.Session}) {
-			return fmt.Errorf("%w: a number for a command that has none", tree.ErrInvalid)
+			return fmt.Errorf("%w: refresh and leave commands must not have a sequence number or floor", tree.ErrInvalid)
 		}
 		return nil
 	case KindStage:
 		return c.Part.validate()
 	case KindRestore:
 		if len(c.Operations) > 0 || c.HasElse {
-			return fmt.Errorf("%w: a restore with operations", tree.ErrInvalid)
+			return fmt.Errorf("%w: a restore command must not have operations", tree.ErrInvalid)
 		}
 		return c.Transaction.Validate()
 	case KindApply:
@@ -192,10 +192,10 @@ func (c Command) Validate() error {
 // first problem as an error that wraps [tree.ErrInvalid] or [tree.ErrTooLarge].
 func (t Transaction) Validate() error {
 	if n := max(len(t.Operations)+len(t.Else), len(t.Conditions)); n > MaxOperations {
-		return fmt.Errorf("%w: %d operations or conditions in one command, the limit is %d", tree.ErrTooLarge, n, MaxOperations)
+		return fmt.Errorf("%w: command has %d operations or conditions, the limit is %d; split it into several writes", tree.ErrTooLarge, n, MaxOperations)
 	}
 	if len(t.Else) > 0 && !t.HasElse {
-		return fmt.Errorf("%w: operations for a condition that fails, but HasElse is false", tree.ErrInvalid)
+		return fmt.Errorf("%w: Else has operations, but HasElse is false", tree.ErrInvalid)
 	}
 	return cmp.Or(
 		validateEach("condition", t.Conditions, Condition.Validate),
@@ -206,7 +206,7 @@ func (t Transaction) Validate() error {
 
 func validateOperations(what string, operations []Operation) error {
 	if len(operations) > 0 && operations[0].OfWritten() {
-		return fmt.Errorf("%s 1: %w: %v of what the operation before has written, but it is the first one: its path is empty", what, tree.ErrInvalid, operations[0].Kind)
+		return fmt.Errorf("%s 1: %w: %v needs a path: an empty path refers to the previous operation's item, but this is the first operation", what, tree.ErrInvalid, operations[0].Kind)
 	}
 	return validateEach(what, operations, Operation.Validate)
 }

@@ -41,7 +41,7 @@ func EncodeBody(t Transaction) ([]byte, error) {
 	}
 	body := appendBody(make([]byte, 0, usualBodyBytes), t)
 	if len(body) > MaxCommandBytes-MaxHeaderBytes {
-		return nil, fmt.Errorf("%w: a command of %d bytes, the limit is %d", tree.ErrTooLarge, len(body)+MaxHeaderBytes, MaxCommandBytes)
+		return nil, fmt.Errorf("%w: command has %d bytes, the limit is %d; split it into several writes", tree.ErrTooLarge, len(body)+MaxHeaderBytes, MaxCommandBytes)
 	}
 	return body, nil
 }
@@ -133,7 +133,7 @@ func Forwardable(command []byte, level Level) error {
 		return err
 	}
 	if kind := Kind(command[0]); commandKinds[kind].leader {
-		return fmt.Errorf("%w: a %v of another member", tree.ErrInvalid, kind)
+		return fmt.Errorf("%w: a %v command cannot be forwarded; only the leader may propose it", tree.ErrInvalid, kind)
 	}
 	return nil
 }
@@ -145,14 +145,14 @@ func Forwardable(command []byte, level Level) error {
 // replica.
 func CheckKind(command []byte, level Level) error {
 	if len(command) < 2 {
-		return fmt.Errorf("%w: a command of %d bytes has no kind and version", tree.ErrInvalid, len(command))
+		return fmt.Errorf("%w: command of %d bytes is too short for a kind and version", tree.ErrInvalid, len(command))
 	}
 	kind, version := Kind(command[0]), command[1]
 	if kind.Level() > level {
-		return fmt.Errorf("%w: command kind %d", tree.ErrVersion, kind)
+		return fmt.Errorf("%w: command kind %d is not supported", tree.ErrVersion, kind)
 	}
 	if version != commandVersion {
-		return fmt.Errorf("%w: command kind %d in version %d", tree.ErrVersion, kind, version)
+		return fmt.Errorf("%w: version %[3]d of command kind %[2]d is not supported", tree.ErrVersion, kind, version)
 	}
 	return nil
 }
@@ -175,7 +175,7 @@ func (c *commandDecoder) decode(data []byte) (Command, error) {
 		return Command{}, err
 	}
 	if len(data) > MaxCommandBytes {
-		return Command{}, fmt.Errorf("%w: a command of %d bytes, the limit is %d", tree.ErrTooLarge, len(data), MaxCommandBytes)
+		return Command{}, fmt.Errorf("%w: command has %d bytes, the limit is %d; split it into several writes", tree.ErrTooLarge, len(data), MaxCommandBytes)
 	}
 	command := Command{Kind: Kind(data[0])}
 	c.decoder = decoder{rest: data[2:]}

@@ -127,7 +127,7 @@ func (c Condition) Validate() error {
 		return fmt.Errorf("%w: unknown %v", tree.ErrInvalid, c.Kind)
 	}
 	if c.Kind == CondResult && len(c.Path) > 0 {
-		return fmt.Errorf("%w: the path of a condition on a result is in its query", tree.ErrInvalid)
+		return fmt.Errorf("%w: a result condition must not have a path; set the path in its query", tree.ErrInvalid)
 	}
 	if err := c.at().Validate(); err != nil {
 		return err

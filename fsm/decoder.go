@@ -18,10 +18,10 @@ type decoder struct {
 
 // What is wrong with input that no encoder wrote.
 var (
-	errShort  = fmt.Errorf("%w: it ends too early", tree.ErrCorrupt)
-	errNumber = fmt.Errorf("%w: a number is out of range, or longer than it need be", tree.ErrCorrupt)
-	errFlag   = fmt.Errorf("%w: a flag is neither 0 nor 1", tree.ErrCorrupt)
-	errQuery  = fmt.Errorf("%w: a query is not in its canonical form", tree.ErrCorrupt)
+	errShort  = fmt.Errorf("%w: unexpected end of data", tree.ErrCorrupt)
+	errNumber = fmt.Errorf("%w: varint is out of range or not minimally encoded", tree.ErrCorrupt)
+	errFlag   = fmt.Errorf("%w: boolean byte is neither 0 nor 1", tree.ErrCorrupt)
+	errQuery  = fmt.Errorf("%w: query is not in canonical form", tree.ErrCorrupt)
 )
 
 func (d *decoder) fail(err error) {
@@ -128,7 +128,7 @@ func (d *decoder) query() tree.Query {
 // end returns the first error, or one that says that bytes are left over.
 func (d *decoder) end() error {
 	if d.err == nil && len(d.rest) > 0 {
-		return fmt.Errorf("%w: %d bytes too many", tree.ErrCorrupt, len(d.rest))
+		return fmt.Errorf("%w: %d unexpected trailing bytes", tree.ErrCorrupt, len(d.rest))
 	}
 	return d.err
 }
@@ -146,7 +146,7 @@ func decodeList[T any](d *decoder, limit uint64, element func(*decoder) T) []T {
 func decodeListInto[T any](former []T, d *decoder, limit uint64, element func(*decoder) T) []T {
 	n := d.uvarint()
 	if n > limit {
-		d.fail(fmt.Errorf("%w: a list of %d, the limit is %d: %w", tree.ErrCorrupt, n, limit, tree.ErrTooLarge))
+		d.fail(fmt.Errorf("%w: list has %d elements, the limit is %d: %w", tree.ErrCorrupt, n, limit, tree.ErrTooLarge))
 	}
 	if n == 0 || d.err != nil {
 		return nil

@@ -40,11 +40,11 @@ func DecodeEntry(entry []byte) ([][]byte, error) {
 		return nil, fmt.Errorf("entry: %w", errShort)
 	}
 	if entry[0] != entryVersion {
-		return nil, fmt.Errorf("%w: entry version %d", tree.ErrVersion, entry[0])
+		return nil, fmt.Errorf("%w: entry version %d is not supported by this release", tree.ErrVersion, entry[0])
 	}
 	body := entry[entryHeaderBytes:]
 	if crc32.Checksum(body, castagnoli) != binary.LittleEndian.Uint32(entry[1:]) {
-		return nil, fmt.Errorf("%w: the checksum of an entry of %d bytes is wrong", tree.ErrCorrupt, len(entry))
+		return nil, fmt.Errorf("%w: checksum mismatch in an entry of %d bytes", tree.ErrCorrupt, len(entry))
 	}
 	return DecodeList(body)
 }

@@ -83,7 +83,7 @@ func (a Answer) Explain(t Transaction) error {
 		explained.Operation = "condition " + t.Conditions[at].String()
 		explained.Path = t.Conditions[at].at()
 		if a.Code == CodeTooLarge {
-			explained.Err = fmt.Errorf("%w: the queries of the conditions look at more than %d items, the limit", cause, MaxQueryWork)
+			explained.Err = fmt.Errorf("%w: the queries in the conditions exceed the work limit of %d items; narrow them", cause, MaxQueryWork)
 		}
 	case at >= len(t.Conditions) && at-len(t.Conditions) < len(operations):
 		operation := operations[at-len(t.Conditions)]
@@ -95,7 +95,7 @@ func (a Answer) Explain(t Transaction) error {
 // verb returns what the operation does, without its path.
 func (o Operation) verb() string {
 	if o.OfWritten() {
-		return fmt.Sprintf("%v of what the operation before has written", o.Kind)
+		return fmt.Sprintf("%v of the previous operation's item", o.Kind)
 	}
 	return o.Kind.String()
 }
@@ -108,11 +108,11 @@ func (o Operation) because(cause error) error {
 	}
 	switch {
 	case o.Kind == OpKeepWhile:
-		return fmt.Errorf("%w: it or its keeper %v", cause, shortened(o.Keeper.String()))
+		return fmt.Errorf("%w: the item or its owner %v", cause, shortened(o.Keeper.String()))
 	case o.Kind == OpAdd && errors.Is(cause, tree.ErrTooLarge):
-		return fmt.Errorf("%w: with %v more it is beyond 64 bits", cause, o.Value)
+		return fmt.Errorf("%w: adding %v overflows 64 bits", cause, o.Value)
 	case o.Kind == OpQuota && errors.Is(cause, tree.ErrTooLarge):
-		return fmt.Errorf("%w: there are %d quotas already, the limit", cause, MaxQuotas)
+		return fmt.Errorf("%w: the cluster already has the maximum of %d quotas; remove one first", cause, MaxQuotas)
 	}
 	return cause
 }

@@ -244,7 +244,7 @@ func (d *Draft) persist(o Operation) error {
 // validLease refuses what no lease can be.
 func validLease(ttl tree.Value) error {
 	if ttl.Kind() != tree.Int || ttl.Int() < 1 || ttl.Int() > MaxLease {
-		return fmt.Errorf("%w: a lease of %v, allowed are 1 to %d milliseconds", tree.ErrInvalid, ttl, uint64(MaxLease))
+		return fmt.Errorf("%w: lease TTL is %v; it must be 1 to %d ms", tree.ErrInvalid, ttl, uint64(MaxLease))
 	}
 	return nil
 }

@@ -62,18 +62,18 @@ func (d *Draft) leave(encoded []byte) int {
 // validateLeave refuses operations that cannot be made when an item leaves.
 func (o Operation) validateLeave() error {
 	if n := len(o.Leave); n > MaxLeave {
-		return fmt.Errorf("%w: %d operations for when an item leaves, the limit is %d", tree.ErrTooLarge, n, MaxLeave)
+		return fmt.Errorf("%w: %d on-leave operations, the limit is %d", tree.ErrTooLarge, n, MaxLeave)
 	}
 	for _, operation := range o.Leave {
 		if !operation.Kind.plain() {
-			return fmt.Errorf("%w: %v among the operations for when an item leaves", tree.ErrInvalid, operation.Kind)
+			return fmt.Errorf("%w: %v is not allowed as an on-leave operation", tree.ErrInvalid, operation.Kind)
 		}
 	}
-	if err := validateOperations("operation for when it leaves", o.Leave); err != nil {
+	if err := validateOperations("on-leave operation", o.Leave); err != nil {
 		return err
 	}
 	if n := len(appendOperations(nil, o.Leave)); n > MaxLeaveBytes {
-		return fmt.Errorf("%w: operations for when an item leaves of %d bytes, the limit is %d", tree.ErrTooLarge, n, MaxLeaveBytes)
+		return fmt.Errorf("%w: on-leave operations have %d bytes, the limit is %d", tree.ErrTooLarge, n, MaxLeaveBytes)
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ type LevelError struct {
 
 // Error returns a message with both levels and the advice to upgrade.
 func (e *LevelError) Error() string {
-	return fmt.Sprintf("the cluster is at feature level %d, and this release knows level %d: run the release that the other members run", e.Level, e.Known)
+	return fmt.Sprintf("the cluster is at feature level %d, but this release supports only up to level %d; upgrade this node to the release that the other members run", e.Level, e.Known)
 }
 
 // Unwrap returns [tree.ErrVersion].

@@ -221,7 +221,7 @@ func (l lives) first(path tree.Path, n int) []string {
 // written to the tree of lives are always good.
 func (l lives) must(err error) {
 	if err != nil {
-		panic(fmt.Sprintf("tree of lives: %v", err))
+		panic(fmt.Sprintf("lifetime index: %v", err))
 	}
 }
 

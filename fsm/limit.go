@@ -75,7 +75,7 @@ type limitError struct {
 
 // Error names the setting, what the write has and the limit.
 func (e *limitError) Error() string {
-	return fmt.Sprintf("%v: its %s is %d, and the settings of the cluster allow %d", tree.ErrTooLarge, e.setting, e.has, e.limit)
+	return fmt.Sprintf("%v: the write needs %s = %d, but the cluster setting is %d; make the write smaller or raise the setting", tree.ErrTooLarge, e.setting, e.has, e.limit)
 }
 
 // Unwrap returns tree.ErrTooLarge.

@@ -175,7 +175,7 @@ func (o Operation) Validate() error {
 		return fmt.Errorf("%w: unknown %v", tree.ErrInvalid, o.Kind)
 	}
 	if len(o.Path) == 0 && !operationKinds[o.Kind].root && !o.OfWritten() {
-		return fmt.Errorf("%w: the root can be set into, but there is no %v of the root: the path is empty", tree.ErrInvalid, o.Kind)
+		return fmt.Errorf("%w: %v needs a non-empty path: it cannot be applied to the root", tree.ErrInvalid, o.Kind)
 	}
 	path := o.valuePath()
 	if err := path.Validate(); err != nil {
@@ -193,7 +193,7 @@ func (o Operation) Validate() error {
 		return err
 	case OpSettings:
 		if len(o.Path) > 0 {
-			return fmt.Errorf("%w: settings are those of the cluster, and have no path", tree.ErrInvalid)
+			return fmt.Errorf("%w: settings apply to the whole cluster, so the path must be empty", tree.ErrInvalid)
 		}
 		_, err := settingsOf(o.Value)
 		return err
@@ -210,10 +210,10 @@ func (o Operation) Validate() error {
 // validateKeeper refuses what can keep nothing.
 func (o Operation) validateKeeper() error {
 	if len(o.Keeper) == 0 {
-		return fmt.Errorf("%w: %v needs the path of the item that it is to live with", tree.ErrInvalid, o.Kind)
+		return fmt.Errorf("%w: %v needs the path of the owner item", tree.ErrInvalid, o.Kind)
 	}
 	if o.Keeper.Equal(o.Path) {
-		return fmt.Errorf("%w: %v with itself", tree.ErrInvalid, o.Kind)
+		return fmt.Errorf("%w: %v: an item cannot depend on itself", tree.ErrInvalid, o.Kind)
 	}
 	return o.Keeper.Validate()
 }
@@ -231,7 +231,7 @@ func (o Operation) validateKind(kind tree.Kind) error {
 		}
 	case OpSet:
 		if len(o.Path) == 0 && kind != tree.Object && kind != tree.Array {
-			return fmt.Errorf("%w: the root takes an object or an array, and not a leaf", tree.ErrInvalid)
+			return fmt.Errorf("%w: the root can be set only to an object or an array", tree.ErrInvalid)
 		}
 	}
 	return nil

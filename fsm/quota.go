@@ -89,12 +89,12 @@ func quotaOf(value tree.Value) (Quota, error) {
 			continue
 		}
 		if known++; member.Kind() != tree.Int || member.Int() < 1 {
-			return Quota{}, fmt.Errorf("%w: a quota of %v %s, allowed are 1 to %d", tree.ErrInvalid, member, name, math.MaxInt64)
+			return Quota{}, fmt.Errorf("%w: quota of %v %s; the limit must be an integer from 1 to %d", tree.ErrInvalid, member, name, math.MaxInt64)
 		}
 		limits[i] = uint64(member.Int())
 	}
 	if value.Kind() != tree.Object || value.Len() != known {
-		return Quota{}, fmt.Errorf("%w: a quota has items, bytes and children, and this is %v", tree.ErrInvalid, value)
+		return Quota{}, fmt.Errorf("%w: a quota must be an object with only the fields items, bytes and children; got %v", tree.ErrInvalid, value)
 	}
 	return Quota{limits[0], limits[1], limits[2]}, nil
 }

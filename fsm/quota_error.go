@@ -23,7 +23,7 @@ func (e *QuotaError) Error() string {
 	if len(e.Path) > 0 {
 		path = shortened(e.Path.String())
 	}
-	return fmt.Sprintf("%v: %s would have %d %s, and its quota allows %d", ErrQuota, path, e.Would, e.What, e.Limit)
+	return fmt.Sprintf("%v: %s would have %d %s, but its quota allows %d; remove data or raise the quota", ErrQuota, path, e.Would, e.What, e.Limit)
 }
 
 // Unwrap returns [ErrQuota].

@@ -70,7 +70,7 @@ func decodePart(d *decoder) Part {
 
 func (p Part) validate() error {
 	if n := len(p.Bytes); n == 0 || n > MaxPartBytes {
-		return fmt.Errorf("%w: a part of %d bytes, allowed are 1 to %d", tree.ErrInvalid, n, MaxPartBytes)
+		return fmt.Errorf("%w: backup part has %d bytes; it must have 1 to %d", tree.ErrInvalid, n, MaxPartBytes)
 	}
 	return nil
 }

@@ -274,7 +274,7 @@ func decodeSessions(d *decoder, now uint64) *sessionTable {
 	before := uint64(0)
 	for _, s := range decodeList(d, MaxSessions, decodeSession) {
 		if s.id <= before || s.id > table.last || s.floor == 0 || s.seen > now {
-			d.fail(fmt.Errorf("%w: session %d with floor %d, seen at %d, after session %d and up to %d", tree.ErrCorrupt, s.id, s.floor, s.seen, before, table.last))
+			d.fail(fmt.Errorf("%w: inconsistent session %d (floor %d, last used at %d ms, previous ID %d, highest ID %d)", tree.ErrCorrupt, s.id, s.floor, s.seen, before, table.last))
 		}
 		table.sessions[s.id] = s
 		before = s.id

@@ -71,7 +71,7 @@ func (d *Draft) setQuota(o Operation) error {
 	} else {
 		list, _ := d.settings.Get(key[:1])
 		if _, there := d.settings.Get(key); !there && list.Len() >= MaxQuotas {
-			return fmt.Errorf("%w: %d quotas, the limit", tree.ErrTooLarge, MaxQuotas)
+			return fmt.Errorf("%w: the cluster already has the maximum of %d quotas", tree.ErrTooLarge, MaxQuotas)
 		}
 		d.agree(key, tree.ObjectValue(map[string]tree.Value{
 			quotaPath:   tree.BytesValue(tree.AppendPath(nil, o.Path)),

@@ -111,7 +111,7 @@ func sealSection(version byte, section []byte) []byte {
 
 // ErrOlder means that a snapshot was rejected because the machine has already
 // applied later entries.
-var ErrOlder = errors.New("the snapshot is older than the state")
+var ErrOlder = errors.New("snapshot is older than the applied state")
 
 // Restore implements raft.FSM. It reads and verifies the whole snapshot, replaces
 // the state, and closes source. Both states are in memory until the switch. A
@@ -137,7 +137,7 @@ func (m *Machine) Restore(source io.ReadCloser) error {
 func (m *Machine) Take(verified Verified) error {
 	state := verified.State
 	if now := m.State(); now.Err == nil && state.Index < now.Index {
-		return fmt.Errorf("%w: it ends with entry %d, and %d is applied", ErrOlder, state.Index, now.Index)
+		return fmt.Errorf("%w: the snapshot ends at entry %d, but entry %d is already applied", ErrOlder, state.Index, now.Index)
 	}
 	if err := checkLevel(state.Level, m.known); err != nil {
 		m.Stop(err)
@@ -180,16 +180,16 @@ func readSnapshot(source io.Reader, workers tree.Workers) (State, *sessionTable,
 		}
 	}
 	if state.Level = levelIn(state.Settings); snapshotVersion(state.Level) != version {
-		return State{}, nil, fmt.Errorf("snapshot: %w: feature level %d in version %d", tree.ErrCorrupt, state.Level, version)
+		return State{}, nil, fmt.Errorf("snapshot: %w: feature level %d does not match snapshot version %d is not supported by this release", tree.ErrCorrupt, state.Level, version)
 	}
 	if state.Tree, err = tree.DecodeWith(source, workers); err != nil {
 		return State{}, nil, fmt.Errorf("snapshot: %w", err)
 	}
 	if state.Lives, err = tree.DecodeWith(source, workers); err != nil {
-		return State{}, nil, fmt.Errorf("snapshot: lives: %w", err)
+		return State{}, nil, fmt.Errorf("snapshot: item lifetimes: %w", err)
 	}
 	if err := expectEnd(source); err != nil {
-		return State{}, nil, fmt.Errorf("snapshot: after the lives: %w", err)
+		return State{}, nil, fmt.Errorf("snapshot: end of file: %w", err)
 	}
 	return state, sessions, nil
 }
@@ -204,10 +204,10 @@ func readHead(r io.Reader) (version byte, section []byte, err error) {
 		return 0, nil, fmt.Errorf("header: %w", shortRead(err))
 	}
 	if string(fixed[:len(snapshotMagic)]) != snapshotMagic {
-		return 0, nil, fmt.Errorf("%w: it does not begin as a snapshot", tree.ErrCorrupt)
+		return 0, nil, fmt.Errorf("%w: not a gstate snapshot (wrong magic bytes)", tree.ErrCorrupt)
 	}
 	if version = fixed[len(snapshotMagic)]; version == 0 || version > snapshotVersionMax {
-		return 0, nil, fmt.Errorf("%w: snapshot version %d", tree.ErrVersion, version)
+		return 0, nil, fmt.Errorf("%w: snapshot version %d is not supported by this release", tree.ErrVersion, version)
 	}
 	sizes := fixed[len(snapshotMagic)+1:]
 	section, err = readSection(r, binary.LittleEndian.Uint32(sizes), binary.LittleEndian.Uint32(sizes[4:]))
@@ -236,7 +236,7 @@ func readSection(r io.Reader, size, checksum uint32) ([]byte, error) {
 		return nil, errShort
 	}
 	if crc32.Checksum(section, castagnoli) != checksum {
-		return nil, fmt.Errorf("%w: the checksum of %d bytes is wrong", tree.ErrCorrupt, size)
+		return nil, fmt.Errorf("%w: checksum mismatch in a section of %d bytes", tree.ErrCorrupt, size)
 	}
 	return section, nil
 }
@@ -247,7 +247,7 @@ func expectEnd(r io.Reader) error {
 	case io.EOF:
 		return nil
 	case nil:
-		return fmt.Errorf("%w: bytes too many", tree.ErrCorrupt)
+		return fmt.Errorf("%w: unexpected trailing bytes", tree.ErrCorrupt)
 	default:
 		return err
 	}

@@ -244,7 +244,7 @@ func holds(item tree.Item, value tree.Value) bool {
 func (d *Draft) operate(o Operation) (result tree.Value, err error) {
 	if o.OfWritten() {
 		if o.Path = d.written; len(o.Path) == 0 {
-			return tree.Value{}, fmt.Errorf("%w: %v of the root", tree.ErrInvalid, o.Kind)
+			return tree.Value{}, fmt.Errorf("%w: %v cannot be applied to the root", tree.ErrInvalid, o.Kind)
 		}
 	}
 	if result, err = d.change(o); err != nil {

@@ -28,7 +28,7 @@ func (t *Transport) accept() {
 		case t.ctx.Err() != nil || errors.Is(err, net.ErrClosed):
 			return
 		default:
-			t.log.Warn("cannot accept a connection", "error", err, "retry", wait)
+			t.log.Warn("cannot accept a connection; retrying", "error", err, "retry", wait)
 			t.pause(wait)
 			wait = min(2*wait, acceptLastWait)
 		}

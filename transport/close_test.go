@@ -121,10 +121,10 @@ func TestCloseIsSilentInTheLog(t *testing.T) {
 		w.mustCall(b, "a")
 		a.Close()
 		synctest.Wait()
-		if n := w.log.count(" a: ", "not connected"); n != 0 {
+		if n := w.log.count(" a: ", "no connection") + w.log.count(" a: ", "rejected"); n != 0 {
 			w.Errorf("%d lines of the node that closed", n)
 		}
-		if n := w.log.count(" b: ", "not connected"); n != 1 {
+		if n := w.log.count(" b: ", "no connection"); n != 1 {
 			w.Errorf("%d lines of the node that lost its peer, want 1", n)
 		}
 	})

@@ -156,7 +156,7 @@ func (c Config) ownCertificate() error {
 	if leaf := network.Credentials().Certificate.Leaf; leaf != nil {
 		return certs.Member(c.ID).Confirm(leaf)
 	}
-	return errors.New("TLS.Credentials has no certificate")
+	return errors.New("TLS.Credentials returned no certificate")
 }
 
 // withDefaults returns the configuration with every zero optional field filled
@@ -207,21 +207,21 @@ func need(field string, set bool) error {
 
 func validName(field, name string) error {
 	if name == "" || len(name) > MaxNameBytes {
-		return fmt.Errorf("%s has %d bytes, allowed are 1 to %d", field, len(name), MaxNameBytes)
+		return fmt.Errorf("%s has %d bytes; it must have 1 to %d", field, len(name), MaxNameBytes)
 	}
 	return nil
 }
 
 func atLeast(field string, value, least int64) error {
 	if value < least {
-		return fmt.Errorf("%s is %d, below %d", field, value, least)
+		return fmt.Errorf("%s is %d; it must be at least %d", field, value, least)
 	}
 	return nil
 }
 
 func atMost(field string, value, most int64) error {
 	if value > most {
-		return fmt.Errorf("%s is %d, above %d", field, value, most)
+		return fmt.Errorf("%s is %d; it must be at most %d", field, value, most)
 	}
 	return nil
 }

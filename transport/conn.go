@@ -59,7 +59,7 @@ func (t *Transport) admit(c *conn, peer string, stream streamType) error {
 	case !tracked:
 		return ErrClosed
 	case t.mu.accepted >= t.cfg.MaxConns:
-		return refuse(refusedBusy, "it has %d connections already", t.mu.accepted)
+		return refuse(refusedBusy, "the limit of %d incoming connections is reached", t.mu.accepted)
 	}
 	c.peer, c.stream = peer, stream
 	c.accepted = true

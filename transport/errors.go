@@ -9,22 +9,22 @@ import (
 // error from Call or Dial. The rejecting node logs the same errors.
 var (
 	// ErrWrongCluster means that the peer has a different cluster ID.
-	ErrWrongCluster = errors.New("peer belongs to another cluster, or was started with another list of peers")
+	ErrWrongCluster = errors.New("cluster ID mismatch (check that both nodes have the same cluster name and initial peers)")
 
 	// ErrWrongNode means that a node with a different ID listens at the address,
 	// usually because the address is out of date.
-	ErrWrongNode = errors.New("another node listens at this address")
+	ErrWrongNode = errors.New("a different node is listening at this address")
 
 	// ErrUnknownPeer means that the dialed node does not recognize the dialing node as
 	// a member.
-	ErrUnknownPeer = errors.New("peer does not know this node as a member")
+	ErrUnknownPeer = errors.New("the dialing node is not a recognized cluster member")
 
 	// ErrVersion means that the peer uses an unsupported protocol version.
-	ErrVersion = errors.New("peer speaks another version of the protocol")
+	ErrVersion = errors.New("protocol version mismatch")
 
 	// ErrBusy means that the peer has reached its connection limit or its Raft is not
 	// running. A retry may succeed.
-	ErrBusy = errors.New("peer takes no more connections now")
+	ErrBusy = errors.New("peer is not accepting connections now")
 )
 
 // Errors from listening, dialing and calling.
@@ -39,11 +39,11 @@ var (
 
 	// ErrConfig means that the configuration is invalid. The message names every
 	// invalid field.
-	ErrConfig = errors.New("transport configuration is not valid")
+	ErrConfig = errors.New("invalid transport configuration")
 
 	// ErrPlaintext is returned when [Loopback], the default Network, is asked to listen
 	// on or dial a non-loopback address.
-	ErrPlaintext = errors.New("plain text is for loopback addresses alone")
+	ErrPlaintext = errors.New("plaintext is allowed only on loopback addresses")
 
 	// ErrNoAddress means that Config.Resolve has no address for the called node.
 	ErrNoAddress = errors.New("no address is known for the node")

@@ -29,7 +29,7 @@ func (f *failure) encode() []byte {
 // decodeFailure returns the failure that a body of a frameFailure holds.
 func decodeFailure(body []byte) (*failure, error) {
 	if len(body) == 0 || len(body) > maxFailureBytes {
-		return nil, fmt.Errorf("%w: failure of %d bytes", ErrMalformed, len(body))
+		return nil, fmt.Errorf("%w: failure frame has an invalid length of %d bytes", ErrMalformed, len(body))
 	}
 	return &failure{code: failureCode(body[0]), text: string(body[1:])}, nil
 }

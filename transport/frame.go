@@ -91,13 +91,13 @@ func readFrame(r *bufio.Reader, limit int) (frame, error) {
 	}
 	length := int64(binary.BigEndian.Uint32(header[frameLengthAt:]))
 	if length > int64(limit) {
-		return frame{}, fmt.Errorf("%w: frame with a body of %d bytes, allowed are %d", ErrMalformed, length, limit)
+		return frame{}, fmt.Errorf("%w: frame body has %d bytes, the limit is %d", ErrMalformed, length, limit)
 	}
 	if f.body, err = readBody(r, int(length)); err != nil {
 		return frame{}, cutOff(err, frameHeaderBytes)
 	}
 	if sum := binary.BigEndian.Uint32(header[frameSumAt:]); sum != frameSum(header[:], f.body) {
-		return frame{}, fmt.Errorf("%w: checksum of frame %d does not match", ErrMalformed, f.id)
+		return frame{}, fmt.Errorf("%w: checksum mismatch in frame %d", ErrMalformed, f.id)
 	}
 	return f, nil
 }

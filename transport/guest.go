@@ -75,7 +75,7 @@ func exchange(c net.Conn, question frame) ([]byte, error) {
 		}
 		return nil, failed.err()
 	}
-	return nil, fmt.Errorf("%w: frame of type %d in answer to a guest", ErrMalformed, f.typ)
+	return nil, fmt.Errorf("%w: unexpected frame of type %d in response to a non-member request", ErrMalformed, f.typ)
 }
 
 // HandleGuests registers h for requests of the given kind that nodes outside the
@@ -118,7 +118,7 @@ func (t *Transport) answerGuest(p preface, question frame) ([]byte, *failure) {
 	case t.guests <- struct{}{}:
 		defer func() { <-t.guests }()
 	default:
-		return nil, &failure{code: failedHandler, text: fmt.Sprintf("%v: it answers %d guests already", ErrBusy, maxGuests)}
+		return nil, &failure{code: failedHandler, text: fmt.Sprintf("%v: already serving %d non-member requests; retry later", ErrBusy, maxGuests)}
 	}
 	ctx, cancel := context.WithTimeout(t.ctx, guestPatience)
 	defer cancel()

@@ -131,7 +131,7 @@ func introduce(ctx context.Context, c net.Conn, p preface) (terms, error) {
 	case a.code != accepted:
 		return terms{}, &refusal{code: a.code, detail: a.detail}
 	case a.maxBody < 1 || a.maxRequests < 1 || a.maxRequestBytes < a.maxBody:
-		return terms{}, fmt.Errorf("%w: limits that allow nothing", ErrMalformed)
+		return terms{}, fmt.Errorf("%w: handshake response has invalid limits", ErrMalformed)
 	}
 	return a.terms, nil
 }
@@ -151,7 +151,7 @@ func (t *Transport) welcome(c *conn) (preface, error) {
 	c.SetDeadline(time.Now().Add(t.cfg.HandshakeTimeout))
 	p, err := readPreface(c)
 	if !t.heard(c) {
-		err = fmt.Errorf("%w: more than %d connect at once", ErrBusy, maxGreetings)
+		err = fmt.Errorf("%w: more than %d handshakes in progress", ErrBusy, maxGreetings)
 	}
 	if err == nil {
 		err = t.examine(c, p)
@@ -184,15 +184,15 @@ func (t *Transport) examine(c *conn, p preface) error {
 	case p.stream == streamGuest:
 		return nil // it does not know yet what others have to know
 	case p.cluster != t.cfg.Cluster:
-		return refuse(refusedCluster, "this node is in cluster %q, not %q", t.cfg.Cluster, p.cluster)
+		return refuse(refusedCluster, "the listening node is in cluster %q, the dialing node in %q", t.cfg.Cluster, p.cluster)
 	case p.to != t.cfg.ID:
-		return refuse(refusedNode, "this node is %q, not %q", t.cfg.ID, p.to)
+		return refuse(refusedNode, "reached node %q instead of %q", t.cfg.ID, p.to)
 	case p.from == t.cfg.ID:
-		return refuse(refusedPeer, "two nodes have the id %q", p.from)
+		return refuse(refusedPeer, "two nodes have the ID %q; give each node a unique ID", p.from)
 	case !t.cfg.Known(p.from), p.stream == streamRaft && !t.cfg.Heeded(p.from):
-		return refuse(refusedPeer, "%q is not a member here", p.from)
+		return refuse(refusedPeer, "%q is not a member according to the listening node", p.from)
 	case p.stream == streamRaft && t.streamLayer() == nil:
-		return refuse(refusedBusy, "raft is not running here")
+		return refuse(refusedBusy, "Raft is not running on the listening node")
 	}
 	return t.admit(c, p.from, p.stream)
 }

@@ -21,14 +21,14 @@ func TestPeersThatDoNotBelongTogetherRefuseEachOther(t *testing.T) {
 		detail string
 	}{
 		{name: "other cluster", dialer: func(cfg *Config) { cfg.Cluster = "blue" },
-			want: ErrWrongCluster, detail: `this node is in cluster "test", not "blue"`},
+			want: ErrWrongCluster, detail: `the listening node is in cluster "test", the dialing node in "blue"`},
 		{name: "other node at the address", server: func(cfg *Config) { cfg.ID = "c" },
-			want: ErrWrongNode, detail: `this node is "c", not "b"`},
+			want: ErrWrongNode, detail: `reached node "c" instead of "b"`},
 		{name: "peer is not a member", server: func(cfg *Config) { cfg.Known = func(string) bool { return false } },
-			want: ErrUnknownPeer, detail: `"a" is not a member here`},
+			want: ErrUnknownPeer, detail: `"a" is not a member according to the listening node`},
 		{name: "peer has no address", server: func(cfg *Config) {
 			cfg.Resolve = func(string) (string, bool) { return "", false }
-		}, want: ErrUnknownPeer, detail: `"a" is not a member here`},
+		}, want: ErrUnknownPeer, detail: `"a" is not a member according to the listening node`},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -50,7 +50,7 @@ var reasons = []error{
 }
 
 // errUnreachable stands for the errors that are none of the reasons.
-var errUnreachable = errors.New("peer does not answer")
+var errUnreachable = errors.New("peer is unreachable")
 
 func newJournal(log hclog.Logger) *journal {
 	j := &journal{log: log}
@@ -66,14 +66,18 @@ func (j *journal) note(r relation, err error, details ...any) {
 	}
 	details = append([]any{"event", r.event, "stream", r.stream.String(), "peer", r.peer}, details...)
 	if err == nil {
-		j.log.Debug("peer is connected", details...)
+		j.log.Debug("connected to peer", details...)
 		return
 	}
 	level := hclog.Warn
 	if reason := reasonOf(err); r.event == eventDial && (reason == errUnreachable || reason == ErrConnLost) {
 		level = hclog.Debug
 	}
-	j.log.Log(level, "peer is not connected", append(details, "error", err)...)
+	message := "no connection to peer"
+	if r.event == eventAccept {
+		message = "rejected incoming connection"
+	}
+	j.log.Log(level, message, append(details, "error", err)...)
 }
 
 // changed records the state of a relation and reports whether it is a new one.

@@ -148,7 +148,7 @@ func (l *link) receive() error {
 func (l *link) deliver(f frame) error {
 	result := outcome{response: f.body, sent: true}
 	if !f.isAnswer() {
-		return fmt.Errorf("%w: frame of type %d from the serving side", ErrMalformed, f.typ)
+		return fmt.Errorf("%w: unexpected frame of type %d from the server", ErrMalformed, f.typ)
 	}
 	if f.typ == frameFailure {
 		failed, err := decodeFailure(f.body)
@@ -159,7 +159,7 @@ func (l *link) deliver(f frame) error {
 	}
 	c := l.finish(f.id)
 	if c == nil {
-		return fmt.Errorf("%w: answer to request %d, which does not wait", ErrMalformed, f.id)
+		return fmt.Errorf("%w: response to unknown request %d", ErrMalformed, f.id)
 	}
 	c.done <- result
 	return nil
@@ -199,5 +199,5 @@ func tooLarge(what string, size, limit int) error {
 }
 
 func overLimit(size, limit int) string {
-	return fmt.Sprintf("%d bytes, allowed are %d", size, limit)
+	return fmt.Sprintf("%d bytes, the limit is %d", size, limit)
 }

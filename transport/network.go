@@ -37,7 +37,7 @@ func onlyLoopback(_, address string, _ syscall.RawConn) error {
 	if at, err := netip.ParseAddrPort(address); err == nil && at.Addr().Unmap().IsLoopback() {
 		return nil
 	}
-	return fmt.Errorf("%w, which %q is not: between machines Network has to be a TLS", ErrPlaintext, address)
+	return fmt.Errorf("%w, not on %q; configure TLS (Network: transport.TLS) to connect machines", ErrPlaintext, address)
 }
 
 // A peer whose machine vanished is noticed on an idle connection after 10 s + 3

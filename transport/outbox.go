@@ -42,7 +42,7 @@ func (o *outbox) put(f frame) error {
 	case o.mu.closed:
 		return ErrConnLost
 	case len(o.mu.frames) >= o.limit:
-		return fmt.Errorf("%w: it lets more than %d frames wait", ErrMalformed, o.limit)
+		return fmt.Errorf("%w: more than %d frames are queued because the peer is not reading", ErrMalformed, o.limit)
 	}
 	o.mu.frames = append(o.mu.frames, f)
 	o.signal()

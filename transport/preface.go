@@ -81,9 +81,9 @@ func readPreface(r io.Reader) (preface, error) {
 		to:      d.name(),
 	}
 	if p.stream < streamRaft || p.stream > streamGuest {
-		return preface{}, fmt.Errorf("%w: stream type %d", ErrVersion, stream)
+		return preface{}, fmt.Errorf("%w: unknown stream type %d", ErrVersion, stream)
 	}
-	return p, d.finish("preface")
+	return p, d.finish("handshake request")
 }
 
 // terms are the limits of the accepting node, which the dialling node keeps to.
@@ -122,7 +122,7 @@ func readAnswer(r io.Reader) (answer, error) {
 		terms:  terms{maxBody: d.size(), maxRequests: d.size(), maxRequestBytes: d.size()},
 		detail: d.name(),
 	}
-	return a, d.finish("answer")
+	return a, d.finish("handshake response")
 }
 
 // encodeGreeting puts the head before a payload and the checksum behind it.
@@ -144,9 +144,9 @@ func readGreeting(r io.Reader) (tag byte, payload []byte, err error) {
 	version, tag, length := b[4], b[5], int(binary.BigEndian.Uint16(b[6:]))
 	switch {
 	case string(b[:len(magic)]) != magic:
-		return 0, nil, fmt.Errorf("%w: it does not start as a gstate node does", ErrMalformed)
+		return 0, nil, fmt.Errorf("%w: not the gstate cluster protocol (wrong magic bytes); check the port and that both nodes use the same TLS setting", ErrMalformed)
 	case length < greetingSumBytes || length > maxGreetingBytes:
-		return 0, nil, fmt.Errorf("%w: greeting of %d bytes", ErrMalformed, length)
+		return 0, nil, fmt.Errorf("%w: handshake message has an invalid length of %d bytes", ErrMalformed, length)
 	}
 	b = append(b, make([]byte, length)...)
 	if _, err := io.ReadFull(r, b[greetingHeadBytes:]); err != nil {
@@ -155,9 +155,9 @@ func readGreeting(r io.Reader) (tag byte, payload []byte, err error) {
 	covered, sum := b[:len(b)-greetingSumBytes], b[len(b)-greetingSumBytes:]
 	switch {
 	case version != protocolVersion:
-		return 0, nil, fmt.Errorf("%w: version %d, here %d", ErrVersion, version, protocolVersion)
+		return 0, nil, fmt.Errorf("%w: the peer uses version %d, this node uses version %d", ErrVersion, version, protocolVersion)
 	case binary.BigEndian.Uint32(sum) != crc32.Checksum(covered, castagnoli):
-		return 0, nil, fmt.Errorf("%w: checksum of the greeting does not match", ErrMalformed)
+		return 0, nil, fmt.Errorf("%w: checksum mismatch in the handshake", ErrMalformed)
 	}
 	return tag, covered[greetingHeadBytes:], nil
 }
@@ -200,7 +200,7 @@ func (d *decoder) name() string {
 
 func (d *decoder) finish(what string) error {
 	if d.bad || len(d.rest) > 0 {
-		return fmt.Errorf("%w: fields of the %s", ErrMalformed, what)
+		return fmt.Errorf("%w: invalid fields in the %s", ErrMalformed, what)
 	}
 	return nil
 }

@@ -56,7 +56,7 @@ func refusalOf(err error) *refusal {
 		return r
 	}
 	if errors.Is(err, ErrVersion) {
-		return refuse(refusedVersion, "this node speaks version %d", protocolVersion)
+		return refuse(refusedVersion, "the listening node uses version %d", protocolVersion)
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ func (t *Transport) serve(c *conn, p preface) {
 	s.cancel()
 	s.out.close()
 	c.Close()
-	t.log.Debug("request connection ended", "peer", p.from, "error", err)
+	t.log.Debug("RPC connection closed", "peer", p.from, "error", err)
 }
 
 // receive takes frames until the connection ends, and returns why it did.
@@ -77,7 +77,7 @@ func (s *server) take(f frame) error {
 	case framePing:
 		return s.out.put(frame{typ: framePong})
 	}
-	return fmt.Errorf("%w: frame of type %d from the calling side", ErrMalformed, f.typ)
+	return fmt.Errorf("%w: unexpected frame of type %d from the client", ErrMalformed, f.typ)
 }
 
 // begin starts the handler of a request, on a goroutine of its own, because a
@@ -103,7 +103,7 @@ func (s *server) register(id uint64) (context.Context, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mu.running[id] != nil {
-		return nil, fmt.Errorf("%w: request %d comes twice", ErrMalformed, id)
+		return nil, fmt.Errorf("%w: duplicate request ID %d", ErrMalformed, id)
 	}
 	ctx, cancel := context.WithCancel(s.ctx)
 	s.mu.running[id] = cancel

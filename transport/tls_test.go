@@ -139,7 +139,7 @@ func TestPeerWithAnExpiredCertificateIsRefused(t *testing.T) {
 func TestPeerWithTheCertificateOfAnotherMemberIsRefused(t *testing.T) {
 	inWorld(t, func(w *world) {
 		cluster := newAuthority(t)
-		mustRefuse(w, cluster, withTLS(cluster.credentials(certs.Member("c"), 0)), `of [\"gstate://member/c\"], not of gstate://member/a`)
+		mustRefuse(w, cluster, withTLS(cluster.credentials(certs.Member("c"), 0)), `for [\"gstate://member/c\"], not for gstate://member/a`)
 	})
 }
 
@@ -192,8 +192,8 @@ func TestNodeNeedsItsOwnCertificate(t *testing.T) {
 	cluster, other := newAuthority(t), Config{ID: "b"}
 	cluster.withCertificate(&other)
 	for want, network := range map[string]Network{
-		"not of gstate://member/a": other.Network,
-		"has no certificate":       TLS{Credentials: func() certs.Credentials { return certs.Credentials{} }},
+		"not for gstate://member/a": other.Network,
+		"returned no certificate":       TLS{Credentials: func() certs.Credentials { return certs.Credentials{} }},
 		"Credentials is required":  TLS{},
 	} {
 		cfg := Config{Network: network, Listen: "127.0.0.1:0", Cluster: "test", ID: "a", Resolve: func(string) (string, bool) { return "", false }}

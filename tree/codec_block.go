@@ -26,10 +26,10 @@ func (b *blockReader) header() error {
 		return err
 	}
 	if magic := string(header[:len(codecMagic)]); magic != codecMagic {
-		return fmt.Errorf("%w: starts with %q, not the encoding of a tree", ErrCorrupt, magic)
+		return fmt.Errorf("%w: not a tree encoding (magic bytes %q)", ErrCorrupt, magic)
 	}
 	if version := binary.BigEndian.Uint16(header[len(codecMagic):]); version != codecVersion {
-		return fmt.Errorf("%w %d, want %d", ErrVersion, version, codecVersion)
+		return fmt.Errorf("%w %d: this release reads version %d", ErrVersion, version, codecVersion)
 	}
 	return nil
 }
@@ -46,7 +46,7 @@ func (b *blockReader) item() (*scanner, error) {
 	case err != nil:
 		return nil, err
 	case length == 0:
-		return nil, fmt.Errorf("byte %d: %w: the trailer comes before this item", start, ErrCorrupt)
+		return nil, fmt.Errorf("byte %d: %w: found the trailer where an item was expected", start, ErrCorrupt)
 	case length > maxBlockBytes:
 		return nil, fmt.Errorf("byte %d: %w: block of %d bytes, limit %d", start, ErrCorrupt, length, maxBlockBytes)
 	}
@@ -99,7 +99,7 @@ func (b *blockReader) sealed(n int) ([]byte, error) {
 	}
 	content, want := content[:n], binary.BigEndian.Uint32(content[n:])
 	if crc32.Update(crc, castagnoli, content) != want {
-		return nil, fmt.Errorf("byte %d: %w: checksum of a block of %d bytes", start, ErrCorrupt, n)
+		return nil, fmt.Errorf("byte %d: %w: checksum mismatch in a block of %d bytes", start, ErrCorrupt, n)
 	}
 	return content, nil
 }
@@ -117,7 +117,7 @@ func (b *blockReader) read(n int) ([]byte, error) {
 	case err == nil:
 		return b.buf, nil
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
-		return nil, fmt.Errorf("byte %d: %w: cut short: %w", b.offset, ErrCorrupt, io.ErrUnexpectedEOF)
+		return nil, fmt.Errorf("byte %d: %w: truncated: %w", b.offset, ErrCorrupt, io.ErrUnexpectedEOF)
 	default:
 		return nil, fmt.Errorf("byte %d: %w", b.offset, err)
 	}

@@ -66,7 +66,7 @@ func (d *decoder) tree() (*Tree, error) {
 		return nil, &PathError{Op: "item", Path: d.path, Err: err}
 	}
 	if root.key != "" || root.kids == nil || root.kids.array {
-		return nil, fmt.Errorf("%w: the root is not an object without a key", ErrCorrupt)
+		return nil, fmt.Errorf("%w: the root must be an object with an empty key", ErrCorrupt)
 	}
 	end, err := d.blocks.trailer()
 	if err != nil {
@@ -79,17 +79,17 @@ func (d *decoder) tree() (*Tree, error) {
 // verify returns the tree with that root if it is the one that end speaks of.
 func verify(root *record, end trailer) (*Tree, error) {
 	if count := uint64(root.kids.count); count != end.items {
-		return nil, fmt.Errorf("%w: %d items where the trailer says %d", ErrCorrupt, count, end.items)
+		return nil, fmt.Errorf("%w: found %d items, but the trailer records %d", ErrCorrupt, count, end.items)
 	}
 	if end.revision > maxRevision {
 		return nil, fmt.Errorf("%w: revision %d, limit %d", ErrCorrupt, end.revision, int64(maxRevision))
 	}
 	if newest := root.newest(); newest > end.revision {
-		return nil, fmt.Errorf("%w: an item of revision %d in a tree of revision %d", ErrCorrupt, newest, end.revision)
+		return nil, fmt.Errorf("%w: an item has revision %d, above the tree's revision %d", ErrCorrupt, newest, end.revision)
 	}
 	t := newTree(root, end.revision)
 	if t.digest != end.digest {
-		return nil, fmt.Errorf("%w: digest %v where the trailer says %v", ErrCorrupt, t.digest, end.digest)
+		return nil, fmt.Errorf("%w: digest is %v, but the trailer records %v", ErrCorrupt, t.digest, end.digest)
 	}
 	return t, nil
 }

@@ -135,7 +135,7 @@ func TestDecodeOfAnotherVersion(t *testing.T) {
 	form := encode(t, New())
 	form[headerBytes-1]++
 	_, err := Decode(bytes.NewReader(form))
-	if got, want := fmt.Sprint(err), "read tree: unknown encoding version 2, want 1"; got != want || !errors.Is(err, ErrVersion) || errors.Is(err, ErrCorrupt) {
+	if got, want := fmt.Sprint(err), "read tree: unknown encoding version 2: this release reads version 1"; got != want || !errors.Is(err, ErrVersion) || errors.Is(err, ErrCorrupt) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -177,16 +177,16 @@ func TestDecodeChecksEverything(t *testing.T) {
 		form []byte
 		text string // part of the error
 	}{
-		{"another file", []byte("PK\x03\x04 and what follows"), "not the encoding of a tree"},
-		{"no items", forged(end), "the trailer comes before this item"},
-		{"fewer items than a parent says", forged(end, root(2)+leaf), "the trailer comes before this item"},
+		{"another file", []byte("PK\x03\x04 and what follows"), "not a tree encoding"},
+		{"no items", forged(end), "found the trailer where an item was expected"},
+		{"fewer items than a parent says", forged(end, root(2)+leaf), "found the trailer where an item was expected"},
 		{"more items than a parent says", forged(end, root(1)+leaf+leaf), "data after the last item"},
 		{"a block more", forged(end, root(1)+leaf, leaf), "a block after the last item"},
 		{"an item cut at the end of a block", forged(end, root(1)+leaf[:2], leaf[2:]), "malformed number"},
 		{"a block that is too long", forged(end, strings.Repeat("x", maxBlockBytes+1)), "block of"},
 		{"a byte that was damaged", bytes.Replace(forged(end, root(1)+leaf), []byte(leaf), []byte(item("b", 1, 0, 1, "\x00")), 1), "checksum"},
-		{"a leaf as the root", forged(end, item("", 0, 0, 1, "\x00")), "the root is not an object"},
-		{"an array as the root", forged(end, item("", 0, 0, 1, "\x07\x00")), "the root is not an object"},
+		{"a leaf as the root", forged(end, item("", 0, 0, 1, "\x00")), "the root must be an object"},
+		{"an array as the root", forged(end, item("", 0, 0, 1, "\x07\x00")), "the root must be an object"},
 		{"a root with a key", forged(end, item("x", 0, 0, 1, "\x08\x00")), "key of the root"},
 		{"keys out of order", forged(end, root(2)+item("b", 1, 0, 1, "\x00")+leaf), "item a: "},
 		{"a key twice", forged(end, root(2)+leaf+leaf), "out of order"},
@@ -196,11 +196,11 @@ func TestDecodeChecksEverything(t *testing.T) {
 		{"a revision that overflows", forged(end, root(1)+item("a", math.MaxUint64, 1, 1, "\x00")), "out of range"},
 		{"version zero", forged(end, root(1)+item("a", 1, 0, 0, "\x00")), "version 0"},
 		{"a version that cannot be", forged(end, root(1)+item("a", 1, 1, 3, "\x00")), "version 3"},
-		{"an item newer than the tree", forged(end, root(1)+item("a", 10, 0, 1, "\x00")), "revision 10 in a tree of revision 9"},
+		{"an item newer than the tree", forged(end, root(1)+item("a", 10, 0, 1, "\x00")), "revision 10, above the tree's revision 9"},
 		{"a revision that leaves no room", forged(trailer{items: 1, revision: 1 << 63}, root(1)+leaf), "limit 9223372036854775807"},
-		{"a huge number of children", forged(end, item("", 0, 0, 1, "\x08\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01")), "trailer comes before"},
+		{"a huge number of children", forged(end, item("", 0, 0, 1, "\x08\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01")), "found the trailer"},
 		{"an item that is too deep", forged(end, deep), "nested deeper than 64"},
-		{"another number of items", forged(trailer{items: 2, revision: 9}, root(1)+leaf), "1 items where the trailer says 2"},
+		{"another number of items", forged(trailer{items: 2, revision: 9}, root(1)+leaf), "1 items, but the trailer records 2"},
 		{"another digest", forged(end, root(1)+leaf), "digest"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

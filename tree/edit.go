@@ -54,7 +54,7 @@ func (e *Edit) Set(p Path, v Value) error {
 		return nil
 	}
 	if v.isLeaf() {
-		return &PathError{Op: "set", Err: fmt.Errorf("a %v cannot stand at the root: %w", v.Kind(), ErrInvalid)}
+		return &PathError{Op: "set", Err: fmt.Errorf("the root can be set only to an object or an array, not to a leaf (%v): %w", v.Kind(), ErrInvalid)}
 	}
 	e.mergeRoot(v)
 	return nil
@@ -278,7 +278,7 @@ func admit(op string, p Path, v Value) error {
 // admitBelowRoot is admit for operations that the root does not know.
 func admitBelowRoot(op string, p Path, v Value) error {
 	if len(p) == 0 {
-		return &PathError{Op: op, Err: fmt.Errorf("the root always exists and can only be set: %w", ErrInvalid)}
+		return &PathError{Op: op, Err: fmt.Errorf("the path must not be empty: only Set can write to the root: %w", ErrInvalid)}
 	}
 	return admit(op, p, v)
 }

@@ -108,7 +108,7 @@ func ExampleParseQuery() {
 	// {"users":["u1","u2"]}
 	// {"users":[{"name":"Ann"},{"name":"Bob"}]}
 	// {"users":{"u1":{"mail":"a@x","name":"Ann"}}}
-	// query users._: want 1, "$value" or an object, not true: invalid
+	// query users._: expected 1, "$value" or an object, not true: invalid
 }
 
 func ExampleDiff() {
@@ -240,7 +240,7 @@ func ExampleParseQueryText() {
 	// [{"age":41},{"age":23}]
 	// ["bert","carl"]
 	// {"anna.tags.x":1,"bert.tags.y":2}
-	// query column 14: want a value of JSON, a string in quotes: json byte 13: want a value: invalid
+	// query column 14: expected a JSON value (strings need double quotes): json byte 13: expected a value: invalid
 }
 
 // A leaderboard, page by page: the next page begins after the last one's last

@@ -33,7 +33,7 @@ func IndexQuery(p Path, field string) (Query, error) {
 		return Query{}, errAt("index", p, err)
 	}
 	if by.key {
-		return Query{}, errAt("index", p, fmt.Errorf("children are in the order of their keys already: %w", ErrInvalid))
+		return Query{}, errAt("index", p, fmt.Errorf("$key needs no index, because children are already sorted by key: %w", ErrInvalid))
 	}
 	which := &selection{order: []ordering{{by: by}}, limit: noLimit}
 	return Query{at: slices.Clone(p), shape: &shape{form: formKeys, which: which}}, nil

@@ -19,7 +19,7 @@ func parseNumber(text string) (Value, error) {
 	if !strings.ContainsAny(text, ".eE") {
 		i, err := strconv.ParseInt(text, 10, 64)
 		if err != nil {
-			return Value{}, fmt.Errorf("integer %.40s does not fit int64: %w", text, ErrInvalid)
+			return Value{}, fmt.Errorf("integer %.40s is out of range for int64: %w", text, ErrInvalid)
 		}
 		return IntValue(i), nil
 	}
@@ -27,7 +27,7 @@ func parseNumber(text string) (Value, error) {
 	// error, and never an infinity.
 	f, err := strconv.ParseFloat(text, 64)
 	if err != nil || math.IsInf(f, 0) {
-		return Value{}, fmt.Errorf("number %.40s does not fit float64: %w", text, ErrInvalid)
+		return Value{}, fmt.Errorf("number %.40s is out of range for float64: %w", text, ErrInvalid)
 	}
 	return FloatValue(f), nil
 }

@@ -42,7 +42,7 @@ func (r rules) parseJSON(data []byte, depth int) (Value, error) {
 		return Value{}, err
 	}
 	if j.peek(); j.at < len(data) {
-		return Value{}, j.errorf("data after the value")
+		return Value{}, j.errorf("unexpected data after the value")
 	}
 	return v, nil
 }
@@ -116,7 +116,7 @@ func (j *jsonReader) literal() (Value, error) {
 	case "false":
 		v = BoolValue(false)
 	default:
-		return Value{}, j.errorf("want a value")
+		return Value{}, j.errorf("expected a value")
 	}
 	j.at = end
 	return v, nil
@@ -155,14 +155,14 @@ func (j *jsonReader) object(depth int) (Value, error) {
 	var members []member
 	err := j.list('}', func() error {
 		if j.peek() != '"' {
-			return j.errorf("want a key in quotes")
+			return j.errorf("expected a key in double quotes")
 		}
 		key, err := j.text()
 		if err != nil {
 			return err
 		}
 		if j.peek() != ':' {
-			return j.errorf("want a colon after the key %q", key)
+			return j.errorf("expected a colon after the key %q", key)
 		}
 		j.at++
 		v, err := j.value(depth + 1)
@@ -198,7 +198,7 @@ func (j *jsonReader) list(closing byte, part func() error) error {
 			j.at++
 			return nil
 		default:
-			return j.errorf("want a comma or %q", closing)
+			return j.errorf("expected a comma or %q", closing)
 		}
 	}
 }
@@ -232,7 +232,7 @@ func (j *jsonReader) text() (string, error) {
 			j.at++
 		}
 	}
-	return "", j.errorf("string without a closing quote")
+	return "", j.errorf("unterminated string")
 }
 
 // escapes is what follows a backslash, each byte followed by what it stands
@@ -242,7 +242,7 @@ const escapes = "\"\"\\\\//b\bf\fn\nr\rt\t"
 // escape reads a backslash and what it escapes.
 func (j *jsonReader) escape() (rune, error) {
 	if j.at+1 >= len(j.src) {
-		return 0, j.errorf("string without a closing quote")
+		return 0, j.errorf("unterminated string")
 	}
 	c := j.src[j.at+1]
 	if c == 'u' {
@@ -254,7 +254,7 @@ func (j *jsonReader) escape() (rune, error) {
 			return rune(escapes[i+1]), nil
 		}
 	}
-	return 0, j.errorf("unknown escape")
+	return 0, j.errorf("unknown escape sequence")
 }
 
 // unicode reads one \uXXXX or the two of a surrogate pair. Half a pair is an
@@ -270,7 +270,7 @@ func (j *jsonReader) unicode() (rune, error) {
 	}
 	r := utf16.DecodeRune(high, low)
 	if r == utf8.RuneError {
-		return 0, j.errorf("half a surrogate pair")
+		return 0, j.errorf("unpaired UTF-16 surrogate")
 	}
 	return r, nil
 }
@@ -279,11 +279,11 @@ func (j *jsonReader) unicode() (rune, error) {
 // an underscore.
 func (j *jsonReader) hex() (rune, error) {
 	if len(j.src)-j.at < 6 || j.src[j.at] != '\\' || j.src[j.at+1] != 'u' {
-		return 0, j.errorf("want \\u and four digits")
+		return 0, j.errorf("expected \\u and four hexadecimal digits")
 	}
 	n, err := strconv.ParseUint(string(j.src[j.at+2:j.at+6]), 16, 16)
 	if err != nil {
-		return 0, j.errorf("want four hexadecimal digits")
+		return 0, j.errorf("expected four hexadecimal digits")
 	}
 	j.at += 6
 	return rune(n), nil
@@ -310,7 +310,7 @@ func parseSpecial(members []member) (Value, error) {
 func parseBytes(text string) (Value, error) {
 	b, err := base64.StdEncoding.Strict().DecodeString(text)
 	if err != nil {
-		return Value{}, fmt.Errorf("content of bytes: %w: %w", ErrInvalid, err)
+		return Value{}, fmt.Errorf("base64 content of $bytes: %w: %w", ErrInvalid, err)
 	}
 	return BytesValue(b), checkLeafSize(len(b))
 }

@@ -132,7 +132,7 @@ func TestParseJSONTakesWhatTheTreeTakes(t *testing.T) {
 
 func TestParseJSONNamesTheByte(t *testing.T) {
 	for text, want := range map[string]string{
-		`{"a": [1, 2, x]}`:                      "json byte 13: want a value: invalid",
+		`{"a": [1, 2, x]}`:                      "json byte 13: expected a value: invalid",
 		`{"a": {"_": "$ref", "path": "b c.d"}}`: `json byte 36: link: path byte 0: key "b c" must be quoted: invalid`,
 	} {
 		if _, err := ParseJSON([]byte(text)); err == nil || err.Error() != want {

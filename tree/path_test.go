@@ -23,7 +23,7 @@ func TestPathTextIsUnambiguous(t *testing.T) {
 		path Path
 		text string
 	}{
-		{"the root is the empty text", nil, ``},
+		{"use the empty string for the root", nil, ``},
 		{"keys are joined by dots", Path{"a", "b", "c"}, `a.b.c`},
 		{"the empty key is quoted", Path{""}, `""`},
 		{"empty keys between others", Path{"", "a", ""}, `"".a.""`},

@@ -47,7 +47,7 @@ func ParsePath(text string) (Path, error) {
 	case "":
 		return nil, nil
 	case ".": // as in queries, and as many would write it
-		return nil, fmt.Errorf("path %q: the root is the empty text: %w", text, ErrInvalid)
+		return nil, fmt.Errorf("path %q: use the empty string for the root: %w", text, ErrInvalid)
 	}
 	var p Path
 	err := eachKey(text, func(at int, key string, quoted bool) error {
@@ -72,7 +72,7 @@ func eachKey(text string, take func(at int, key string, quoted bool) error) erro
 	}
 	for at, n := 0, 1; ; at, n = at+1, n+1 {
 		if n > MaxDepth {
-			return fmt.Errorf("path has more than %d keys, the limit: %w", MaxDepth, ErrTooLarge)
+			return fmt.Errorf("path exceeds the limit of %d keys: %w", MaxDepth, ErrTooLarge)
 		}
 		key, end, err := parseKey(text, at)
 		if err == nil {
@@ -82,7 +82,7 @@ func eachKey(text string, take func(at int, key string, quoted bool) error) erro
 			return err
 		}
 		if text[end] != '.' {
-			return fmt.Errorf("path byte %d: want a dot after the quoted key: %w", end, ErrInvalid)
+			return fmt.Errorf("path byte %d: expected a dot after the quoted key: %w", end, ErrInvalid)
 		}
 		at = end
 	}

@@ -101,7 +101,7 @@ func (q Query) EvalWithin(t *Tree, work int) (v Value, exists bool, err error) {
 func (e *evaluation) limitedQuery(q Query) (v Value, exists bool, err error) {
 	work := e.left
 	if v, exists = e.query(q); e.left < 0 {
-		return Value{}, false, fmt.Errorf("query at %q looks at more than %d items, the limit: %w", q.at.String(), work, ErrTooLarge)
+		return Value{}, false, fmt.Errorf("query at %q exceeds the work limit of %d items: %w", q.at.String(), work, ErrTooLarge)
 	}
 	return v, exists, nil
 }

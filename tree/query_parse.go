@@ -110,7 +110,7 @@ func queryOf(v Value) (Query, error) {
 // query has to be: it may nest deeper than what q was read from.
 func (q Query) checked() (Query, error) {
 	if _, err := queryRules.parseJSON([]byte(q.String()), 0); err != nil {
-		return Query{}, fmt.Errorf("query, written as %.40s...: %w", q, err)
+		return Query{}, fmt.Errorf("canonical JSON of query %.40s...: %w", q, err)
 	}
 	return q, nil
 }
@@ -127,7 +127,7 @@ func queryAt(v Value) (Query, error) {
 		case key == bodyField:
 			q.shape, err = shapeOf(value)
 		default:
-			err = fmt.Errorf("beside %q there is only %q, a string, and %q: %w", atForm, pathField, bodyField, ErrInvalid)
+			err = fmt.Errorf("%q allows only the fields %q (a string) and %q: %w", atForm, pathField, bodyField, ErrInvalid)
 		}
 		if err != nil {
 			return Query{}, errNested("query", key, err)
@@ -148,7 +148,7 @@ func shapeOf(v Value) (*shape, error) {
 		return &shape{form: formLeaves}, nil
 	}
 	if v.Kind() != Object {
-		return nil, queryError(fmt.Sprintf("want 1, %q or an object, not %.40s", valueForm, v))
+		return nil, queryError(fmt.Sprintf("expected 1, %q or an object, not %.40s", valueForm, v))
 	}
 	if inner, found := v.Get(mapKey); found {
 		return mapShapeOf(v, inner)
@@ -193,7 +193,7 @@ func mapShapeOf(v, inner Value) (*shape, error) {
 // checkKeyed refuses a map whose result is to be by keys, but has none.
 func (s *shape) checkKeyed() error {
 	if s.form != formEach && s.which != nil && s.which.keyed {
-		return fmt.Errorf("a result of %q or %q has no keys: %w", keyForm, countForm, ErrInvalid)
+		return fmt.Errorf("keyed cannot be combined with %q or %q: %w", keyForm, countForm, ErrInvalid)
 	}
 	return nil
 }

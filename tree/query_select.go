@@ -189,7 +189,7 @@ func (s *selection) goOn() (err error) {
 	}
 	n := len(s.order)
 	if len(s.after) != n+1 {
-		return fmt.Errorf("want %d values to go on after, those of the order and the key: %w", n+1, ErrInvalid)
+		return fmt.Errorf("expected a cursor of length %d: one value for each order field, then the key: %w", n+1, ErrInvalid)
 	}
 	s.last = candidate{record: &record{key: s.after[n].Str()}, by: make([]Value, n), has: make([]bool, n)}
 	for i, value := range s.after[:n] {
@@ -222,10 +222,10 @@ func (s *selection) read(key string, v Value) (err error) {
 		s.limit, err = countOf(v)
 	case selectKeyed:
 		if s.keyed = v.Bool(); v.Kind() != Bool {
-			err = fmt.Errorf("want true or false, not %.40s: %w", v, ErrInvalid)
+			err = fmt.Errorf("expected true or false, not %.40s: %w", v, ErrInvalid)
 		}
 	default:
-		err = fmt.Errorf("beside %q there are only where, order, after, offset, limit, keyed and match: %w", mapKey, ErrInvalid)
+		err = fmt.Errorf("unknown clause; next to %q use where, order, after, offset, limit, keyed or match: %w", mapKey, ErrInvalid)
 	}
 	return err
 }
@@ -233,7 +233,7 @@ func (s *selection) read(key string, v Value) (err error) {
 // matchOf returns the pattern whose text v is; nil for that of all children.
 func matchOf(v Value) (pattern, error) {
 	if v.Kind() != String {
-		return nil, fmt.Errorf("want a path with * and **, not %.40s: %w", v, ErrInvalid)
+		return nil, fmt.Errorf("expected a pattern string such as \"*.tags.**\", not %.40s: %w", v, ErrInvalid)
 	}
 	p, err := parsePattern(v.Str())
 	if err != nil || p.isAnyChild() {
@@ -249,7 +249,7 @@ func orderOf(v Value) ([]ordering, error) {
 		return []ordering{o}, err
 	}
 	if v.Len() == 0 {
-		return nil, fmt.Errorf("want something to order by: %w", ErrInvalid)
+		return nil, fmt.Errorf("expected at least one field to order by: %w", ErrInvalid)
 	}
 	order := make([]ordering, 0, v.Len())
 	for i, element := range v.Elements() {
@@ -269,7 +269,7 @@ func orderingOf(v Value) (o ordering, err error) {
 		o.descending, v = true, falling
 	}
 	if v.Kind() != String {
-		return o, fmt.Errorf("want the path to order by, or {%q: path}, not %.40s: %w", orderFalling, v, ErrInvalid)
+		return o, fmt.Errorf("expected a field path or {%q: path}, not %.40s: %w", orderFalling, v, ErrInvalid)
 	}
 	o.by, err = operandOf(v.Str())
 	return o, err
@@ -283,7 +283,7 @@ func cursorOf(v Value) ([]Value, error) {
 	}
 	values := v.elements()
 	if len(values) == 0 || values[len(values)-1].Kind() != String {
-		return nil, fmt.Errorf("want an array of values that ends with a key, not %.40s: %w", v, ErrInvalid)
+		return nil, fmt.Errorf("expected an array of values that ends with a key, not %.40s: %w", v, ErrInvalid)
 	}
 	return values, nil
 }
@@ -292,7 +292,7 @@ func cursorOf(v Value) ([]Value, error) {
 func countOf(v Value) (int, error) {
 	n := v.Int()
 	if v.Kind() != Int || n < 0 || n > math.MaxInt32 {
-		return 0, fmt.Errorf("want a whole number from 0 to %d, not %.40s: %w", math.MaxInt32, v, ErrInvalid)
+		return 0, fmt.Errorf("expected an integer from 0 to %d, not %.40s: %w", math.MaxInt32, v, ErrInvalid)
 	}
 	return int(n), nil
 }

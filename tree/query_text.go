@@ -121,7 +121,7 @@ func (r *textReader) key() (key string, at int) {
 	}
 	p, err := ParsePath(token)
 	if err == nil && len(p) != 1 {
-		err = fmt.Errorf("want one key, not the path %.40s, whose fields stand in { }: %w", token, ErrInvalid)
+		err = fmt.Errorf("expected one key, not the path %.40s; select nested fields with { }: %w", token, ErrInvalid)
 	}
 	if r.fail(at, err); err != nil {
 		return "", at
@@ -153,7 +153,7 @@ func (r *textReader) fields() *shape {
 	for more := true; more; more = r.accept(',') {
 		key, at := r.key()
 		if keys[key] {
-			r.fail(at, fmt.Errorf("key %.40q is there twice: %w", key, ErrInvalid))
+			r.fail(at, fmt.Errorf("duplicate key %.40q: %w", key, ErrInvalid))
 		}
 		keys[key] = true
 		s.fields = append(s.fields, field{key, r.shape()})
@@ -192,7 +192,7 @@ func (r *textReader) selection() *selection {
 	for r.err == nil && !r.accept(']') {
 		word, at := r.take()
 		if _, twice := places[word]; twice {
-			r.fail(at, fmt.Errorf("%s is there twice: %w", word, ErrInvalid))
+			r.fail(at, fmt.Errorf("duplicate %s clause: %w", word, ErrInvalid))
 		}
 		places[word] = at
 		r.clause(s, word, at)
@@ -241,12 +241,12 @@ func (r *textReader) operand() operand {
 	token, at := r.take()
 	switch {
 	case token == "":
-		r.want(`the path of a field, . or $key`)
+		r.want(`a field path, . or $key`)
 		return operand{}
 	case token == textSelf:
 		return operand{}
 	case slices.Contains(textWords, token):
-		r.fail(at, fmt.Errorf("want the path of a field; the key %s stands in quotes: %w", token, ErrInvalid))
+		r.fail(at, fmt.Errorf("expected a field path; %s is a keyword, so quote it to use it as a key: %w", token, ErrInvalid))
 	}
 	o, err := operandOf(token)
 	r.fail(at, err)

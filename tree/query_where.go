@@ -208,7 +208,7 @@ func (t term) holds(e *evaluation, child *record) bool {
 // conditionOf returns the condition whose form v is.
 func conditionOf(v Value) (condition, error) {
 	if v.Kind() != Object {
-		return nil, queryError(fmt.Sprintf("want an object of conditions, not %.40s", v))
+		return nil, queryError(fmt.Sprintf("expected an object of conditions, not %.40s", v))
 	}
 	var own, inner []condition // of the members of v, and of what stands under "$and"
 	for word, of := range v.Members() {
@@ -278,7 +278,7 @@ func not(c condition) condition { return condition{{word: wordNot, of: []conditi
 
 func conditionsOf(v Value) ([]condition, error) {
 	if v.Kind() != Array || v.Len() == 0 {
-		return nil, queryError(fmt.Sprintf("want an array of conditions, not %.40s", v))
+		return nil, queryError(fmt.Sprintf("expected an array of conditions, not %.40s", v))
 	}
 	list := make([]condition, 0, v.Len())
 	for i, element := range v.Elements() {
@@ -298,7 +298,7 @@ func operandOf(text string) (operand, error) {
 		return operand{key: true}, nil
 	}
 	if strings.HasPrefix(text, "$") {
-		return operand{}, queryError(fmt.Sprintf("%.40q is unknown; a key that begins with $ stands in quotes", text))
+		return operand{}, queryError(fmt.Sprintf("unknown operand %.40q; quote a key that begins with $", text))
 	}
 	path, err := ParsePath(text)
 	return operand{path: path}, err
@@ -325,7 +325,7 @@ func testsOf(v Value) ([]test, error) {
 		return []test{{operator: "=", value: value}}, err
 	}
 	if v.Len() == 0 {
-		return nil, queryError("no operator is given")
+		return nil, queryError("expected at least one operator")
 	}
 	tests := make([]test, 0, v.Len())
 	for operator, given := range v.Members() {
@@ -377,12 +377,12 @@ func checkTest(operator string, value Value) error {
 		}
 	case "=", "!=":
 	default:
-		return fmt.Errorf("unknown operator, known are = != < <= > >= in prefix exists: %w", ErrInvalid)
+		return fmt.Errorf("unknown operator; use one of = != < <= > >= in prefix exists: %w", ErrInvalid)
 	}
 	if want == "" {
 		return nil
 	}
-	return fmt.Errorf("want %s, not %.40s: %w", want, value, ErrInvalid)
+	return fmt.Errorf("expected %s, not %.40s: %w", want, value, ErrInvalid)
 }
 
 // value returns the form of the condition: an object of its terms. What finds no

@@ -39,7 +39,7 @@ func (s *scanner) take(n int) []byte {
 		return nil
 	}
 	if n > len(s.src)-s.at {
-		s.failf("%d bytes left where %d are needed", len(s.src)-s.at, n)
+		s.failf("truncated: %d bytes left, %d needed", len(s.src)-s.at, n)
 		return nil
 	}
 	b := s.src[s.at : s.at+n]
@@ -67,7 +67,7 @@ func (s *scanner) uvarint() uint64 {
 		s.failf("malformed number")
 		return 0
 	case n > 1 && s.src[s.at+n-1] == 0:
-		s.failf("number in more bytes than it needs")
+		s.failf("varint is not minimally encoded")
 		return 0
 	}
 	s.at += n

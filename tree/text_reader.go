@@ -39,7 +39,7 @@ func (r *textReader) want(what string) {
 	} else if r.at < len(r.text) {
 		found = fmt.Sprintf("%q", r.text[r.at:r.at+1])
 	}
-	r.fail(r.at, fmt.Errorf("want %s, not %s: %w", what, found, ErrInvalid))
+	r.fail(r.at, fmt.Errorf("expected %s, not %s: %w", what, found, ErrInvalid))
 }
 
 // enter counts a level of nesting, which leave takes back.
@@ -112,7 +112,7 @@ func (r *textReader) value() Value {
 	j := jsonReader{src: r.src, at: r.at}
 	v, err := j.value(0)
 	if r.at = j.at; err != nil {
-		r.fail(j.at, fmt.Errorf("want a value of JSON, a string in quotes: %w", err))
+		r.fail(j.at, fmt.Errorf("expected a JSON value (strings need double quotes): %w", err))
 	}
 	return v
 }

@@ -109,7 +109,7 @@ func (s *scanner) leaf(tag byte) Value {
 	case tagLink:
 		return linkOf(s.path())
 	default:
-		s.failf("unknown tag %d of a value", tag)
+		s.failf("unknown value tag %d", tag)
 		return Value{}
 	}
 }

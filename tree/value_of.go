@@ -83,7 +83,7 @@ func valueOfNumber(v any) (number Value, ok bool, err error) {
 	case uint, uint8, uint16, uint32, uint64, uintptr:
 		u := reflect.ValueOf(v).Uint()
 		if u > math.MaxInt64 {
-			return Value{}, true, fmt.Errorf("integer %d does not fit int64: %w", u, ErrInvalid)
+			return Value{}, true, fmt.Errorf("integer %d is out of range for int64: %w", u, ErrInvalid)
 		}
 		return IntValue(int64(u)), true, nil
 	case float32, float64:
@@ -127,7 +127,7 @@ func (r rules) valueOfMap(m map[string]any, depth int) (Value, error) {
 func (r rules) valueOfJSON(v any, depth int) (Value, error) {
 	text, err := json.Marshal(v)
 	if err != nil {
-		return Value{}, fmt.Errorf("%T as json: %w: %w", v, ErrInvalid, err)
+		return Value{}, fmt.Errorf("encode %T as JSON: %w: %w", v, ErrInvalid, err)
 	}
 	return r.parseJSON(text, depth)
 }
@@ -137,7 +137,7 @@ func (r rules) valueOfJSON(v any, depth int) (Value, error) {
 func (r rules) object(members []member) (Value, error) {
 	for i, m := range members {
 		if i > 0 && members[i-1].key == m.key {
-			return Value{}, fmt.Errorf("key %q appears twice: %w", m.key, ErrInvalid)
+			return Value{}, fmt.Errorf("duplicate key %q: %w", m.key, ErrInvalid)
 		}
 		if m.key == mapKey && !r.reserved {
 			return parseSpecial(members)

@@ -169,7 +169,7 @@ func TestAWatchWhoseLinksBlowUpSaysWhyItEnds(t *testing.T) {
 		if got := decode[problem](t, last.data); got.Code != "too_large" || got.Path != "m" || last.lastID != "4" {
 			t.Errorf("%+v with id %s", got, last.lastID)
 		}
-		exchange{request: "GET " + source.target, header: from(4), status: 413, code: "too_large", says: "looks at more than 1048576 items"}.
+		exchange{request: "GET " + source.target, header: from(4), status: 413, code: "too_large", says: "exceeds the work limit of 1048576 items"}.
 			check(t, web.Handler(node, web.Config{}))
 	})
 }

@@ -64,7 +64,7 @@ func TestLifeThatCannotBe(t *testing.T) {
 		transaction("on-leave to make", `{"then":[{"on-leave":"users","make":[{"on-leave":"a","make":[]}]}]}`).malformed("on-leave"),
 		transaction("ephemeral to make", `{"then":[{"on-leave":"users","make":[{"ephemeral":"a","ttl":"5s"}]}]}`).refused(400, "invalid", "users", "ephemeral"),
 		transaction("a second of them wrong", `{"then":[{"on-leave":"users","make":[{"delete":"a"},{"set":"a"}]}]}`).malformed(`operation 1: make 2: invalid: set requires the field "value"`),
-		transaction("nothing written", `{"then":[{"expire":"","ttl":"5s"}]}`).malformed("it is the first one"),
+		transaction("nothing written", `{"then":[{"expire":"","ttl":"5s"}]}`).malformed("this is the first operation"),
 	} {
 		e.run(t, onFake)
 	}

@@ -17,7 +17,7 @@ func TestQuotas(t *testing.T) {
 			{name: "no path", request: `PUT /v1/quotas {"items":2}`, status: 400, code: "invalid", says: `"path" is missing`},
 			{name: "no limit", request: `PUT /v1/quotas {"path":"a","items":0}`, status: 400, code: "invalid", says: "a positive integer"},
 			{name: "an unknown limit", request: `PUT /v1/quotas {"path":"a","size":1}`, status: 400, code: "invalid", says: "size"},
-			{name: "exceeded", request: `PUT /v1/state/new {"a":1,"b":2,"c":3}`, status: 507, code: "quota", path: "new", says: "new would have 3 items, and its quota allows 2"},
+			{name: "exceeded", request: `PUT /v1/state/new {"a":1,"b":2,"c":3}`, status: 507, code: "quota", path: "new", says: "new would have 3 items, but its quota allows 2"},
 		} {
 			e.check(t, handler)
 		}

@@ -14,12 +14,12 @@ func TestSettings(t *testing.T) {
 			{name: "some chosen", request: `PUT /v1/settings {"value_bytes":4,"watches":60}`, status: 200, want: `{"revision":3}`},
 			{name: "others chosen", request: `PUT /v1/settings {"voters":5,"depth":3,"command_bytes":900,"operations":8,"sessions":70}`, status: 200, want: `{"revision":3}`},
 			{name: "what holds", request: "GET /v1/settings", status: 200, want: `{"key_bytes":1024,"depth":3,"value_bytes":4,"command_bytes":900,"operations":8,"sessions":70,"watches":50,"voters":5}`},
-			{name: "exceeded", request: `PUT /v1/state/new "01234"`, status: 413, code: "too_large", path: "new", says: "its value_bytes is 5, and the settings of the cluster allow 4"},
+			{name: "exceeded", request: `PUT /v1/state/new "01234"`, status: 413, code: "too_large", path: "new", says: "needs value_bytes = 5, but the cluster setting is 4"},
 			{name: "no number", request: `PUT /v1/settings {"voters":"5"}`, status: 400, code: "invalid", says: "voters"},
-			{name: "out of bounds", request: `PUT /v1/settings {"key_bytes":2000}`, status: 400, code: "invalid", says: "the setting key_bytes is 2000, allowed are 1 to 1024"},
-			{name: "an even number", request: `PUT /v1/settings {"voters":4}`, status: 400, code: "invalid", says: "4 voters bear no more failures than 3"},
+			{name: "out of bounds", request: `PUT /v1/settings {"key_bytes":2000}`, status: 400, code: "invalid", says: "setting key_bytes is 2000; it must be an integer from 1 to 1024"},
+			{name: "an even number", request: `PUT /v1/settings {"voters":4}`, status: 400, code: "invalid", says: "4 voters tolerate no more failures than 3"},
 			{name: "an unknown one", request: `PUT /v1/settings {"size":1}`, status: 400, code: "invalid", says: "size"},
-			{name: "nothing", request: `PUT /v1/settings {}`, status: 400, code: "invalid", says: "settings are"},
+			{name: "nothing", request: `PUT /v1/settings {}`, status: 400, code: "invalid", says: "settings must be an object"},
 		} {
 			e.check(t, handler)
 		}

@@ -10,8 +10,8 @@ import (
 func TestQueriesThatLookAtTooMuchAreRefused(t *testing.T) {
 	node := populated(t)
 	for _, e := range []exchange{
-		{name: "query", request: `POST /v1/query {"path":"users"}`, status: 413, code: "too_large", says: "looks at more than 2 items"},
-		{name: "watch", request: `GET /v1/watch?path=users`, status: 413, code: "too_large", says: "looks at more than 2 items"},
+		{name: "query", request: `POST /v1/query {"path":"users"}`, status: 413, code: "too_large", says: "exceeds the work limit of 2 items"},
+		{name: "watch", request: `GET /v1/watch?path=users`, status: 413, code: "too_large", says: "exceeds the work limit of 2 items"},
 	} {
 		t.Run(e.name, func(t *testing.T) { e.check(t, web.Handler(node, web.Config{MaxQueryWork: 2})) })
 	}

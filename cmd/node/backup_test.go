@@ -81,12 +81,12 @@ func TestBackupThatBreaksOffLeavesTheFormerOne(t *testing.T) {
 	if err := os.WriteFile(name, []byte("the former backup"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	runProgram(t.Context(), "", "backup", name, "--addr", node.url).check(t, exitError, "", "it ends too early")
+	runProgram(t.Context(), "", "backup", name, "--addr", node.url).check(t, exitError, "", "unexpected end of data")
 	files, err := os.ReadDir(filepath.Dir(name))
 	if content, _ := os.ReadFile(name); err != nil || len(files) != 1 || string(content) != "the former backup" {
 		t.Errorf("%d files are left, and the content is %q", len(files), content)
 	}
-	runProgram(t.Context(), "", "verify", name).check(t, exitError, "", "it does not begin as a backup")
+	runProgram(t.Context(), "", "verify", name).check(t, exitError, "", "not a gstate backup")
 }
 
 // A restore goes to the next address only if it did not arrive at the one before.

@@ -38,7 +38,7 @@ func TestEditWritesWhatHasChanged(t *testing.T) {
 		{"the same in another form", `printf '{"name": "Anna",\n"age": 41}' >`, "", 200, done, "", exitOK, "unchanged, nothing was written\n", "", ""},
 		{"no text", `: >`, "", 200, done, "", exitOK, "unchanged, nothing was written\n", "", ""},
 		{"a mistake that is mended", `sed -i -e 's/x/2/' -e 's/41/x/'`, "\n", 200, done, "{\n  \"age\": 2,\n  \"name\": \"Anna\"\n}\n", exitOK, "revision 10\n",
-			"json: line 2, column 10: want a value\nEdit it again? [Y/n] ", ""},
+			"json: line 2, column 10: expected a value\nEdit it again? [Y/n] ", ""},
 		{"a mistake that is not mended", `sed -i s/41/x/`, "n\n", 200, done, "", exitUsage, "", "; your changes are saved in ", `"age": x`},
 		{"a mistake without a terminal", `sed -i s/41/x/`, "", 200, done, "", exitUsage, "", "; your changes are saved in ", `"age": x`},
 		{"an item that others have changed", `sed -i s/41/42/`, "", 412, conflict, "{\n  \"age\": 42,\n  \"name\": \"Anna\"\n}\n", exitConflict, "",

@@ -18,6 +18,6 @@ func TestOutcomeOfWhatIsNoID(t *testing.T) {
 }
 
 func TestOutcomeIsAskedOfTheNextAddressWhenAnAnswerIsLost(t *testing.T) {
-	first, second := script(t, hangUp), refuseWith(t, 410, "given_up", "write: given up")
-	runProgram(t.Context(), "", "outcome", "2048-17", "--addr", first.url+","+second.url).check(t, exitGivenUp, "", "given up")
+	first, second := script(t, hangUp), refuseWith(t, 410, "given_up", "write: cancelled")
+	runProgram(t.Context(), "", "outcome", "2048-17", "--addr", first.url+","+second.url).check(t, exitGivenUp, "", "cancelled")
 }

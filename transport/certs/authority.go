@@ -84,7 +84,7 @@ func ParseAuthority(pair Pair) (*Authority, error) {
 	}
 	key, ok := parsed.PrivateKey.(crypto.Signer)
 	if !ok || !parsed.Leaf.IsCA {
-		return nil, errors.New("it is the certificate of no authority")
+		return nil, errors.New("not a CA certificate with a signing key")
 	}
 	return &Authority{parsed.Leaf, key}, nil
 }
@@ -104,7 +104,7 @@ func (a *Authority) Issue(r Request) (Pair, error) {
 	}
 	certificate, err := sign(a.template(r), a.certificate, key.Public(), a.key)
 	if err != nil {
-		return Pair{}, fmt.Errorf("certificate of %v: %w", r.Name, err)
+		return Pair{}, fmt.Errorf("issue certificate for %v: %w", r.Name, err)
 	}
 	return encode(certificate, key)
 }

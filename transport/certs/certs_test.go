@@ -213,7 +213,7 @@ func TestFilesThatDoNotFitLeaveTheFormerOnes(t *testing.T) {
 			t.Errorf("the certificate is that of %q", names)
 		}
 	}
-	if len(*reports) != 1 || !strings.Contains((*reports)[0].Error(), "former certificate") {
+	if len(*reports) != 1 || !strings.Contains((*reports)[0].Error(), "still using the previous one") {
 		t.Errorf("reported: %v", *reports)
 	}
 	replace(t, second, first, certs.KeyFile, later)

@@ -43,7 +43,7 @@ func ParseCredentials(own Pair, authorities []byte) (Credentials, error) {
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(authorities) {
-		return Credentials{}, errors.New("there is no certificate of an authority")
+		return Credentials{}, errors.New("no PEM-encoded CA certificate found")
 	}
 	return Credentials{certificate, pool}, nil
 }
@@ -94,7 +94,7 @@ func (f *Folder) Credentials() Credentials {
 	defer f.mu.Unlock()
 	if err := f.read(); err != nil && !f.mu.failed {
 		f.mu.failed = true
-		f.report(fmt.Errorf("the former certificate stays in use: %w", err))
+		f.report(fmt.Errorf("cannot reload the certificate, still using the previous one: %w", err))
 	}
 	return f.mu.credentials
 }
@@ -123,7 +123,7 @@ func (f *Folder) read() error {
 	}
 	credentials, err := ParseCredentials(Pair{contents[0], contents[1]}, contents[2])
 	if err != nil {
-		return fmt.Errorf("folder %s: %w", f.path, err)
+		return fmt.Errorf("certificate directory %s: %w", f.path, err)
 	}
 	f.mu.credentials, f.mu.states, f.mu.failed = credentials, states, false
 	return nil

@@ -66,5 +66,5 @@ func (n Name) Confirm(certificate *x509.Certificate) error {
 	if slices.Contains(names, n) {
 		return nil
 	}
-	return fmt.Errorf("the certificate is that of %q, not of %v", names, n)
+	return fmt.Errorf("the certificate was issued for %q, not for %v", names, n)
 }

@@ -36,7 +36,7 @@ func OpenStore(path string) (*Store, error) {
 	_, err := os.Stat(at)
 	if errors.Is(err, fs.ErrNotExist) {
 		if hasCertificates(path) {
-			return nil, fmt.Errorf("%s: %w: put back the authority that has signed the certificates beside it, or take another folder for a new one", at, fs.ErrNotExist)
+			return nil, fmt.Errorf("%s: %w: restore the CA that signed the existing certificates, or use another directory to create a new CA", at, fs.ErrNotExist)
 		}
 		err = makeAuthority(at)
 	}
@@ -52,7 +52,7 @@ func OpenStore(path string) (*Store, error) {
 	}
 	authority, err := ParseAuthority(pair)
 	if err != nil {
-		return nil, fmt.Errorf("folder %s: %w", at, err)
+		return nil, fmt.Errorf("certificate directory %s: %w", at, err)
 	}
 	return &Store{path, authority, pair.Certificate}, nil
 }
