@@ -89,9 +89,9 @@ func (c Code) Err() error {
 	return fmt.Errorf("%w: result code %d is not supported by this release", tree.ErrVersion, c)
 }
 
-// codeOf returns the code of a refusal. Its error, of package tree, may match
-// two of them (an encoding is corrupt because it breaks a limit): the order is
-// part of what replicas agree on. Whatever is no other code is invalid.
+// codeOf maps a rejection to its code. An error can match several sentinels (an
+// encoding can be corrupt because it exceeds a limit), so the order of the cases is
+// part of the replicated behavior and must not change. The default is CodeInvalid.
 func codeOf(err error) Code {
 	switch {
 	case errors.Is(err, tree.ErrNotFound):
@@ -132,7 +132,7 @@ type Answer struct {
 	Results []tree.Value
 }
 
-// addResult notes the result of the operation at a place.
+// addResult records the result of the operation at the given position.
 func (a *Answer) addResult(place int, result tree.Value) {
 	if result.Kind() == tree.Null {
 		return
@@ -143,8 +143,8 @@ func (a *Answer) addResult(place int, result tree.Value) {
 	a.Results = append(a.Results, result)
 }
 
-// An answer is encoded as its code and Else, 1 byte each, its revision, place
-// and detail as uvarints, and the list of its results by tree.AppendValue.
+// An Answer is encoded as Code and Else (1 byte each), Revision, At and Detail
+// (uvarints), and the list of Results, each by tree.AppendValue.
 
 // appendAnswer appends the encoded answer to dst.
 func appendAnswer(dst []byte, a Answer) []byte {

@@ -9,9 +9,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Atomic operations compute what they write from what stands there when they
-// are applied. Two instances that add to one number at once never lose an
-// addition, without a condition and without a retry.
+// Atomic operations compute their result from the item's value at apply time.
+// Concurrent additions to one number are never lost and need no condition or retry.
 
 // ErrWrongKind means that an operation does not apply to the kind of item at its
 // path, such as adding a number to a string.
@@ -21,9 +20,9 @@ func errKind(o Operation, item tree.Item) error {
 	return fmt.Errorf("%w: cannot apply %v with a value of kind %v to an item of kind %v", ErrWrongKind, o.Kind, o.Value.Kind(), item.Kind())
 }
 
-// compute makes an atomic operation and returns its result, which goes to the
-// caller: the new number, the index of the new element, or the new key. It is
-// null for unions and differences.
+// compute applies an atomic operation and returns its result: the new number, the
+// index of the new element or the new key. The result is null for union and
+// difference.
 func (d *Draft) compute(o Operation) (result tree.Value, err error) {
 	item, exists := d.edit.Get(o.Path)
 	switch o.Kind {
@@ -42,9 +41,9 @@ func (d *Draft) compute(o Operation) (result tree.Value, err error) {
 	return tree.Value{}, fmt.Errorf("%w: unknown %v", tree.ErrInvalid, o.Kind)
 }
 
-// number returns what a numeric operation makes of the item. The result is of
-// the item's kind: an integer may be combined with a float, but no float with
-// an integer, since that would turn it into another kind.
+// number returns the result of a numeric operation on item. The item keeps its
+// kind: a float item accepts an integer operand, but an integer item rejects a
+// float.
 func number(o Operation, item tree.Item, exists bool) (tree.Value, error) {
 	if !exists {
 		return o.Value, nil
@@ -107,8 +106,8 @@ func (d *Draft) push(o Operation, item tree.Item, exists bool) (tree.Value, erro
 	return tree.IntValue(int64(index)), d.edit.Set(o.Path.Child(strconv.Itoa(index)), o.Value)
 }
 
-// combine makes the union or the difference of an array and the given elements.
-// It takes time for both together. A difference with nothing stays nothing.
+// combine applies a union or difference in time linear in both arrays. A difference
+// leaves a missing item missing.
 func (d *Draft) combine(o Operation, item tree.Item, exists bool) error {
 	if !exists && o.Kind == OpDifference {
 		return nil
@@ -138,8 +137,8 @@ func (d *Draft) combine(o Operation, item tree.Item, exists bool) error {
 	return d.edit.Set(o.Path, tree.ArrayValue(elements...))
 }
 
-// elementSet is the elements of an array by their binary forms, which are equal
-// when the elements are.
+// elementSet returns the set of an array's elements, keyed by their canonical
+// encodings.
 func elementSet(array tree.Value) map[string]bool {
 	set := make(map[string]bool, array.Len())
 	for _, element := range array.Elements() {
@@ -148,15 +147,14 @@ func elementSet(array tree.Value) map[string]bool {
 	return set
 }
 
-// create inserts a child under a key of its own and returns the key.
+// create inserts a child under a generated key and returns the key.
 func (d *Draft) create(o Operation) (tree.Value, error) {
 	key := createdKey(d.edit.Revision()+1, d.created)
 	d.created++
 	return tree.StringValue(key), d.edit.Insert(o.Path.Child(key), o.Value)
 }
 
-// createdKey is the key of a child created by a revision, as the nth of its
-// transaction. Its fixed number of digits makes the order of the keys that of
-// the creations: 16 are enough for three centuries of a million revisions a
-// second, and n is below MaxOperations.
+// createdKey returns the key of the nth child that a revision creates. Fixed-width
+// numbers make key order equal creation order. Sixteen digits last for three
+// centuries at a million revisions per second, and n is below MaxOperations.
 func createdKey(revision uint64, n int) string { return fmt.Sprintf("%016d-%04d", revision, n) }

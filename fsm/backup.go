@@ -9,24 +9,11 @@ import (
 	"example.com/gstate/tree"
 )
 
-// A backup is the user's copy of a state. It has the items, how long they live and the
-// quotas, and nothing that belongs to running instances or to Raft:
+// A backup holds the items, their lifetimes and the quotas, but no sessions or Raft
+// state. docs/formats.md specifies the layout.
 //
-//	magic   10 bytes "gs-backup\n"
-//	version 2 bytes, big endian
-//	about   a sealed section: when it was taken, in milliseconds since 1970, as
-//	        uvarint; the length of the cluster's name as uvarint, and the name
-//	tree    tree.Encode, which has its own checksums
-//	lives   a sealed section: a list of operations, as in a command
-//
-// and nothing after it. A sealed section is its length and its CRC-32C, 4 bytes
-// each, little endian, and then itself.
-//
-//	version   what changed
-//	1         the first
-//
-// A restore brings a backup into the log as it is: see restore.go. So a later
-// version of it needs a later version of KindRestore, too.
+// A restore copies the backup into the log unchanged (see restore.go), so a new
+// backup version also needs a new version of KindRestore.
 const (
 	backupMagic   = "gs-backup\n"
 	backupVersion = 1
@@ -114,8 +101,8 @@ func readBackupHead(source io.Reader) error {
 	return nil
 }
 
-// readLasting reads the operations of a backup. Others than State.Lasting gives
-// have no place in one.
+// readLasting reads a backup's operations and rejects any that State.Lasting cannot
+// produce.
 func readLasting(source io.Reader) ([]Operation, error) {
 	section, err := readSealed(source)
 	if err != nil {
@@ -138,7 +125,7 @@ func readLasting(source io.Reader) ([]Operation, error) {
 	return operations, nil
 }
 
-// appendSealed appends a sealed section to dst.
+// appendSealed appends section to dst, preceded by its length and CRC-32C.
 func appendSealed(dst, section []byte) []byte {
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(section)))
 	dst = binary.LittleEndian.AppendUint32(dst, crc32.Checksum(section, castagnoli))

@@ -11,9 +11,9 @@ import (
 	"example.com/gstate/tree"
 )
 
-// batch is the work of one ApplyBatch.
+// batch holds the working state of one ApplyBatch call.
 type batch struct {
-	// known is the highest feature level that this replica knows.
+	// known is the highest feature level that this replica supports.
 	known    Level
 	state    State
 	draft    *Draft
@@ -21,9 +21,9 @@ type batch struct {
 	decoder  commandDecoder
 }
 
-// run applies the entries and takes the new tree. An error is a broken
-// invariant of ours, which must not end the process that we are embedded in:
-// the draft may then be half made, and nothing of the batch may be shown.
+// run applies the entries and stores the new trees in b.state. It converts a panic
+// into an error, because a bug here must not crash the embedding process. After an
+// error the draft may be inconsistent and must not be published.
 func (b *batch) run(logs []*raft.Log, responses []any) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
@@ -38,8 +38,8 @@ func (b *batch) run(logs []*raft.Log, responses []any) (err error) {
 	return nil
 }
 
-// entry applies one entry. One that cannot be read stops the machine, with the
-// tree as the entries before it have left it.
+// entry applies one log entry. An unreadable entry stops the machine and leaves the
+// tree as it was after the previous entry.
 func (b *batch) entry(log *raft.Log) Applied {
 	applied := Applied{Index: log.Index, Term: log.Term}
 	if b.state.Err == nil && log.Type == raft.LogCommand {
@@ -56,9 +56,9 @@ func (b *batch) entry(log *raft.Log) Applied {
 	return applied
 }
 
-// commands applies the commands of one entry. Its error is about the entry:
-// what is wrong with one command is that command's answer. A command that a
-// later release has written is found before any other of the entry is applied.
+// commands applies the commands of one entry. An error concerns the whole entry; a
+// rejected command is reported in its Answer. All commands are checked for
+// unsupported versions before any is applied.
 func (b *batch) commands(log *raft.Log) ([]Answer, error) {
 	encoded, err := DecodeEntry(log.Data)
 	if err != nil {
@@ -77,8 +77,9 @@ func (b *batch) commands(log *raft.Log) ([]Answer, error) {
 	return answers, nil
 }
 
-// check returns why this replica cannot go on with the command, if it wraps
-// tree.ErrVersion or ErrDiverged: any other error is the command's own.
+// check looks for a reason to stop the replica. Only errors that wrap
+// tree.ErrVersion or ErrDiverged are such reasons; other errors just reject the
+// command.
 func (b *batch) check(data []byte) error {
 	if err := CheckKind(data, b.known); err != nil || !commandKinds[data[0]].leader {
 		return err
@@ -90,9 +91,9 @@ func (b *batch) check(data []byte) error {
 	return cmp.Or(checkLevel(command.Raise, b.known), b.state.compare(command.Agreed))
 }
 
-// command executes one encoded command and returns its answer, or the answer
-// that the same command got before. One that cannot be decoded is refused; it
-// uses up no sequence, since its header cannot be believed.
+// command executes one encoded command and returns its result, or the stored result
+// if the command is a retry. An undecodable command is rejected without consuming a
+// sequence number, because its header cannot be trusted.
 func (b *batch) command(data []byte, index uint64) Answer {
 	command, err := b.decoder.decode(data)
 	if err != nil {
@@ -137,7 +138,8 @@ func (b *batch) command(data []byte, index uint64) Answer {
 	return claimed.answer
 }
 
-// openSession opens a session, in the place of others where the settings allow no more.
+// openSession opens a session, first evicting others if Settings.Sessions requires
+// it.
 func (b *batch) openSession(index uint64) Answer {
 	if most := b.draft.agreed().limits.Sessions; most > 0 {
 		b.sessions.trim(most-1, func(session uint64) bool {
@@ -148,7 +150,7 @@ func (b *batch) openSession(index uint64) Answer {
 	return b.answer(Answer{Detail: b.sessions.open(index)})
 }
 
-// execute makes a command that is made once.
+// execute applies a deduplicated command on its first attempt.
 func (b *batch) execute(command Command) Answer {
 	switch command.Kind {
 	case KindStage:
@@ -159,7 +161,8 @@ func (b *batch) execute(command Command) Answer {
 	return b.draft.Apply(command.Transaction)
 }
 
-// resolve returns the answer to a command, which from now on has one.
+// resolve returns a command's stored result. If there is none, it stores
+// CodeGivenUp, so that the command is never applied.
 func (b *batch) resolve(header Header) Answer {
 	found, code := b.sessions.find(header)
 	if code != CodeOK {
@@ -171,7 +174,7 @@ func (b *batch) resolve(header Header) Answer {
 	return found.answer
 }
 
-// refresh grants the lease of a session again.
+// refresh renews a session's lease.
 func (b *batch) refresh(session, index uint64) Answer {
 	if !b.draft.refreshSession(session) {
 		return b.answer(Answer{Code: CodeNotFound})
@@ -180,7 +183,7 @@ func (b *batch) refresh(session, index uint64) Answer {
 	return b.answer(Answer{})
 }
 
-// answer completes an answer with the tree's present revision.
+// answer returns a with the tree's current revision filled in.
 func (b *batch) answer(a Answer) Answer {
 	a.Revision = b.draft.edit.Revision()
 	return a

@@ -6,19 +6,18 @@ import (
 	"example.com/gstate/tree"
 )
 
-// What follows from the end of a life is the removal of what it keeps, and then
-// its operations for leaving. It is done before the change that has ended it is
-// committed, and so in one revision, up to cascadeAtOnce. The rest goes on with
-// the next ticks, which come at once, and what ends meanwhile waits behind it: no
-// command holds up a replica for however long a chain there is, nor makes changes
-// that are another's.
+// When an item or session ends, its dependents are removed and then its on-leave
+// operations run. This cascade is part of the same revision, up to cascadeAtOnce
+// steps. The remainder is queued for the following ticks, which the leader proposes
+// immediately, and later cascades wait behind it. A long chain therefore cannot
+// stall a replica, and no write's revision includes another write's cascade.
 
-// cascadeAtOnce bounds what follows from one command or tick: removals of items,
-// and operations that are made because something has left.
+// cascadeAtOnce limits the dependent removals and on-leave operations that follow
+// one command or tick.
 const cascadeAtOnce = 1024
 
-// queue puts aside what follows from the end of a life. why is the reason for
-// which what it keeps is then removed.
+// queue adds the cascade of an ended lifetime to the queue. Its dependents will be
+// removed with the reason why.
 func (l lives) queue(ended life, why Reason) {
 	last, _ := l.edit.Get(tree.Path{livesLast})
 	n := last.Value().Int() + 1
@@ -35,13 +34,13 @@ func (l lives) queue(ended life, why Reason) {
 	l.set(tree.Path{livesEnded, strconv.FormatInt(n, 10)}, tree.ObjectValue(members))
 }
 
-// backlog reports whether what follows from earlier ends is not all done.
+// backlog reports whether earlier cascades are still queued.
 func (d *Draft) backlog() bool {
 	queue, _ := d.lives.edit.Get(atEnded)
 	return queue.Len() > 0
 }
 
-// cascade does what follows from the ends of lives, the earliest first.
+// cascade runs queued cascades, oldest first, up to cascadeAtOnce steps.
 func (d *Draft) cascade() {
 	for left := cascadeAtOnce; left > 0; {
 		queue, _ := d.lives.edit.Get(atEnded)
@@ -53,8 +52,7 @@ func (d *Draft) cascade() {
 	}
 }
 
-// follow does the next of what follows from one end, and returns how much it
-// was.
+// follow performs the next step of one cascade and returns the work done.
 func (d *Draft) follow(ended tree.Item) int {
 	at := tree.Path{livesEnded, ended.Key()}
 	keeps, _ := ended.Child(lifeKeeps)
@@ -75,8 +73,8 @@ func (d *Draft) follow(ended tree.Item) int {
 	return 1 + d.leave(encoded)
 }
 
-// removeKept removes an item whose keeper has ended, if it is there. It may have
-// been freed meanwhile, or be kept by what came in the place of that keeper.
+// removeKept removes a dependent whose owner has ended. It does nothing if the item
+// has since been detached, or now depends on a new item at the owner's path.
 func (d *Draft) removeKept(kept life, ended tree.Item) {
 	key, _ := ended.Child(endKey)
 	created, _ := ended.Child(lifeCreated)

@@ -31,8 +31,8 @@ func (c Change) Bytes() int {
 	return bytes
 }
 
-// expelledBytes is about what an Expelled takes beside its keys, which those of a
-// write are counted for.
+// expelledBytes approximates the size of an Expelled without its keys, which the
+// corresponding write accounts for.
 const expelledBytes = 128
 
 // Reason is the cause of a change or of an item's automatic removal.
@@ -88,7 +88,8 @@ func (r Reasons) List() []string {
 // String returns the names separated by commas, such as "lease, keeper".
 func (r Reasons) String() string { return strings.Join(r.List(), ", ") }
 
-// reasonOf returns why a command with so many operations changes something.
+// reasonOf returns the reason for a change by a command with the given number of
+// operations.
 func reasonOf(operations int) Reason {
 	if operations > 1 {
 		return ReasonTransaction
@@ -96,15 +97,15 @@ func reasonOf(operations int) Reason {
 	return ReasonWrite
 }
 
-// changeEnd is a change while the draft goes on, with how much of its journal and
-// of what was expelled there was at its end.
+// changeEnd records a committed change, with the lengths of the journal and of
+// Draft.expelled at its end.
 type changeEnd struct {
 	revision         uint64
 	reasons          Reasons
 	writes, expelled int
 }
 
-// expect makes room for what so many commands change.
+// expect preallocates for the changes of the given number of commands.
 func (d *Draft) expect(commands int) {
 	d.edit.GrowJournal(commands)
 	d.changes = slices.Grow(d.changes, commands)

@@ -70,8 +70,9 @@ func decodeCheckpoint(d *decoder) Checkpoint {
 	return c
 }
 
-// compare returns a *DivergedError if this replica has noted another digest at the
-// checkpoint. One that has it not, since it came by a snapshot, cannot tell.
+// compare returns a *DivergedError if this replica recorded a different digest at
+// the agreed checkpoint. A replica that skipped the checkpoint by installing a
+// snapshot has nothing to compare.
 func (s State) compare(agreed Checkpoint) error {
 	if agreed.Index != s.Checkpoint.Index || agreed == s.Checkpoint || agreed.Index == 0 {
 		return nil
@@ -79,8 +80,8 @@ func (s State) compare(agreed Checkpoint) error {
 	return &DivergedError{Own: s.Checkpoint, Agreed: agreed.Digest}
 }
 
-// checkpoint notes the digest of the present state. Members of two releases compare
-// it: another way to compute it needs a feature level, or half of them would stop.
+// checkpoint records the digest of the current state. Members of different releases
+// compare digests, so changing this computation requires a new feature level.
 func (b *batch) checkpoint(index uint64, agreed Checkpoint) {
 	sum := sha256.New()
 	for _, part := range []*tree.Tree{b.draft.Tree(), b.draft.lives.edit.Tree(), b.draft.settings} {

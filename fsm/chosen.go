@@ -32,8 +32,8 @@ type Settings struct {
 	Voters int
 }
 
-// settingRules are the members of settings as a value, with what is allowed, in the order
-// of Settings.fields.
+// settingRules lists each setting's name and allowed range, in the order of
+// Settings.fields.
 var settingRules = [...]struct {
 	name        string
 	least, most int64
@@ -97,7 +97,7 @@ func chosenIn(settings *tree.Tree) Settings {
 	return s
 }
 
-// choose changes the settings that the value has, and no others.
+// choose stores the settings that value contains and leaves the others alone.
 func (d *Draft) choose(value tree.Value) {
 	for name, member := range value.Members() {
 		d.agree(tree.Path{settingChosen, name}, member)

@@ -50,9 +50,9 @@ const (
 // commandKinds is indexed by kind. Kind 0 is none.
 var commandKinds = [...]struct {
 	name string
-	// level is the one from which on such commands may be written.
+	// level is the feature level that the kind requires.
 	level Level
-	// leader says that the leader proposes them by itself, and for nobody else.
+	// leader reports that only the leader may originate the kind.
 	leader bool
 }{
 	KindOpenSession: {name: "open-session"},
@@ -61,7 +61,7 @@ var commandKinds = [...]struct {
 	KindTick:        {name: "tick", leader: true},
 	KindRefresh:     {name: "refresh"},
 	KindLeave:       {name: "leave"},
-	// Who knows the level that it names knows this, too.
+	// Any release that supports a level above 0 supports this kind.
 	KindRaise:      {name: "raise", leader: true},
 	KindStage:      {name: "stage", level: 1},
 	KindRestore:    {name: "restore", level: 1},
@@ -87,9 +87,8 @@ func (k Kind) Level() Level {
 	return commandKinds[k].level
 }
 
-// commandVersion is the format version of all kinds. A replica that meets a
-// kind or a version that it does not know stops; it never skips. Another form
-// of a body is another kind.
+// commandVersion is the format version of every command kind. A replica stops at an
+// unknown kind or version and never skips it. A new body layout needs a new kind.
 const commandVersion = 1
 
 // Limits on one command. They bound the size of a log entry, so that replicating it

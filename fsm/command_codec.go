@@ -8,29 +8,11 @@ import (
 	"example.com/gstate/tree"
 )
 
-// A command is encoded as
+// docs/formats.md specifies the command encoding. Each command has exactly one
+// valid encoding, and the decoder rejects all others.
 //
-//	kind     1 byte
-//	version  1 byte
-//	session, sequence, floor   uvarints
-//	body     KindApply: the transaction (EncodeBody); KindTick: the elapsed
-//	         milliseconds as uvarint; KindRaise: the level as uvarint;
-//	         KindStage: restore and number as uvarints and the bytes;
-//	         KindRestore: restore and count as uvarints and a transaction;
-//	         KindCheckpoint: an index as uvarint and a digest; other kinds:
-//	         nothing
-//
-// A list is a count as uvarint and its elements. A condition or an operation is
-// its kind, 1 byte, its path by tree.AppendPath, and what the kind has beside:
-// a revision as uvarint or a value by tree.AppendValue; CondResult, the length
-// of its query as uvarint, the query in canonical JSON, and the sum; OpKeepWhile,
-// the path of the keeper; OpOnLeave, a list of operations. A body is
-// the list of conditions, that of operations, and the else branch: 0 for none,
-// or 1 and a list of operations. Each command has one encoding; all others of
-// it are refused.
-//
-// The header stands apart from the body so that a command is encoded once,
-// where it is made: when a new session takes over, the header alone changes.
+// The header is separate from the body so that the body is encoded only once. A
+// retry in a new session changes only the header.
 
 // EncodeBody validates t and returns the body of a [KindApply] command. The error
 // wraps [tree.ErrInvalid], or [tree.ErrTooLarge] if a limit such as
@@ -46,7 +28,8 @@ func EncodeBody(t Transaction) ([]byte, error) {
 	return body, nil
 }
 
-// usualBodyBytes is room for most bodies, which would grow five times from nothing.
+// usualBodyBytes is an initial capacity that fits most bodies and saves five
+// reallocations.
 const usualBodyBytes = 192
 
 func appendBody(dst []byte, t Transaction) []byte {
@@ -163,13 +146,14 @@ func CheckKind(command []byte, level Level) error {
 // result shares memory with data.
 func DecodeCommand(data []byte) (Command, error) { return new(commandDecoder).decode(data) }
 
-// commandDecoder decodes one command after the other in the same memory.
+// commandDecoder decodes successive commands and reuses its buffers.
 type commandDecoder struct {
 	decoder
 	operations []Operation
 }
 
-// decode is DecodeCommand, but the list of Operations holds only until the next call.
+// decode is like DecodeCommand, but the Operations slice is valid only until the
+// next call.
 func (c *commandDecoder) decode(data []byte) (Command, error) {
 	if err := CheckKind(data, KnownLevel); err != nil {
 		return Command{}, err
@@ -241,8 +225,9 @@ func decodeOperation(d *decoder) Operation {
 	return o
 }
 
-// decodePlain decodes an operation that is made when an item leaves: of other
-// kinds it reads the beginning. So however they are nested, none is read.
+// decodePlain decodes an operation's kind, path and value, which is all that an
+// on-leave operation has. It never recurses, so nested OpOnLeave operations cannot
+// exhaust the stack.
 func decodePlain(d *decoder) Operation {
 	o := Operation{Kind: OperationKind(d.byte()), Path: d.path()}
 	if o.Kind.CarriesValue() {

@@ -41,10 +41,10 @@ const (
 // conditionKinds is indexed by kind. Kind 0 is none.
 var conditionKinds = [...]struct {
 	name string
-	// revision introduces the revision in a text, and is empty if the kind
-	// has none.
+	// revision is the word that precedes the revision in String. It is empty if the
+	// kind has no revision.
 	revision string
-	// level is the one from which on such conditions may be written.
+	// level is the feature level that the kind requires.
 	level Level
 }{
 	CondExists:         {name: "exists"},

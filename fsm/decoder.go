@@ -9,14 +9,14 @@ import (
 	"example.com/gstate/tree"
 )
 
-// decoder reads from the front of rest. Its first error sticks and turns all
-// later reads into zero values, so that a decoding reads like the format.
+// decoder reads from the front of rest. After the first error all reads return zero
+// values, so callers check for errors once, at the end.
 type decoder struct {
 	rest []byte
 	err  error
 }
 
-// What is wrong with input that no encoder wrote.
+// Errors for malformed input.
 var (
 	errShort  = fmt.Errorf("%w: unexpected end of data", tree.ErrCorrupt)
 	errNumber = fmt.Errorf("%w: varint is out of range or not minimally encoded", tree.ErrCorrupt)
@@ -41,8 +41,7 @@ func (d *decoder) byte() byte {
 	return b
 }
 
-// uvarint refuses the longer forms of a number, so that what can be read has
-// one encoding.
+// uvarint rejects non-minimal encodings, so that each number has exactly one.
 func (d *decoder) uvarint() uint64 {
 	v, n := binary.Uvarint(d.rest)
 	switch {
@@ -82,7 +81,7 @@ func flagByte(flag bool) byte {
 	return 0
 }
 
-// bytes returns the next n bytes, which still belong to the input.
+// bytes returns the next n bytes, which share memory with the input.
 func (d *decoder) bytes(n uint64) []byte {
 	if n > uint64(len(d.rest)) {
 		d.fail(errShort)
@@ -113,7 +112,7 @@ func (d *decoder) value() tree.Value {
 	return value
 }
 
-// query refuses all texts of a query but the canonical one.
+// query reads a query and rejects any text but its canonical JSON.
 func (d *decoder) query() tree.Query {
 	text := d.bytes(d.uvarint())
 	query, err := tree.ParseQuery(text)
@@ -133,7 +132,7 @@ func (d *decoder) end() error {
 	return d.err
 }
 
-// unlimited is the limit of a list that only its input bounds.
+// unlimited is the limit for a list that is bounded only by the size of the input.
 const unlimited = math.MaxUint64
 
 // decodeList reads a count and that many elements, each of at least one byte. A
@@ -142,7 +141,7 @@ func decodeList[T any](d *decoder, limit uint64, element func(*decoder) T) []T {
 	return decodeListInto(nil, d, limit, element)
 }
 
-// decodeListInto is decodeList in the memory of a list that is not needed any more.
+// decodeListInto is like decodeList, but reuses the memory of former.
 func decodeListInto[T any](former []T, d *decoder, limit uint64, element func(*decoder) T) []T {
 	n := d.uvarint()
 	if n > limit {
@@ -161,6 +160,6 @@ func decodeListInto[T any](former []T, d *decoder, limit uint64, element func(*d
 	return list
 }
 
-// listCapacityMax is the room made for a list before its elements are seen: a
-// false count must not cost more than the input that it came with.
+// listCapacityMax caps the capacity preallocated for a list, so that a corrupt
+// count cannot cause a huge allocation.
 const listCapacityMax = 1024

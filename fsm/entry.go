@@ -9,15 +9,15 @@ import (
 	"example.com/gstate/tree"
 )
 
-// An entry is what one Raft log slot carries: a batch of commands.
+// An entry is the data of one Raft log record: a batch of commands.
 //
 //	version   1 byte
-//	checksum  4 bytes, little endian: CRC-32C of everything after it
+//	checksum  4 bytes, little-endian: CRC-32C of everything after it
 //	count     uvarint
-//	commands  count times: length as uvarint, then the command
+//	commands  for each: its length as a uvarint, then its bytes
 //
-// The checksum is ours because the log store has none: without it a flipped
-// bit on one disk would make that replica differ in silence.
+// Without the checksum, a flipped bit on one disk could make that replica diverge
+// silently.
 const (
 	entryVersion     = 1
 	entryHeaderBytes = 1 + 4

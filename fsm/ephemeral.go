@@ -6,19 +6,19 @@ import (
 	"example.com/gstate/tree"
 )
 
-// An ephemeral item is kept by the session of the instance that wrote it. A
-// session that keeps items has a lease, which its instance refreshes
-// (KindRefresh), and which ends at once when the instance says that it leaves
-// (KindLeave). It is no more than the life of these items: the numbers of the
-// session and the answers to them (session.go) stay, and its next ephemeral item
-// gives it another lease. So an instance that was silent for longer loses its
-// items, but never what it wants to know of its writes.
+// An ephemeral item is owned by the session of the node that wrote it. A session
+// that owns items has a lease, which the node renews with KindRefresh and revokes
+// with KindLeave. The lease covers only those items. When it ends, the session's
+// sequence numbers and stored results (session.go) remain, and the next ephemeral
+// write starts a new lease. A node that was unreachable for too long thus loses its
+// ephemeral items but can still learn the outcome of its writes.
 
-// sessionPrefix begins the key of a session's life. Hashes are hexadecimal.
+// sessionPrefix starts the key of a session's lifetime record. Item keys are
+// hexadecimal, so they cannot collide with it.
 const sessionPrefix = "s"
 
-// keepBySession lets the item of an operation live with the session of the
-// command, in the place of any other session.
+// keepBySession makes the command's session an owner of the item, replacing any
+// other session.
 func (d *Draft) keepBySession(o Operation) error {
 	kept, err := d.lifeAt(o.Kind, o.Path)
 	if err != nil {
@@ -37,21 +37,21 @@ func (d *Draft) keepBySession(o Operation) error {
 	return nil
 }
 
-// ofSession returns the life of a session. There is one from then on.
+// ofSession returns the session's lifetime record, creating it if necessary.
 func (l lives) ofSession(session uint64) life {
 	key := sessionKey(session)
 	if there, ok := l.get(key); ok {
 		return there
 	}
-	// It ends in a change of its own, so that no other life of this session has
-	// begun in the same one.
+	// A session's lease ends in a change of its own, so no two records of one session
+	// get the same number.
 	l.set(tree.Path{livesOf, key, lifeCreated}, tree.IntValue(int64(l.edit.Revision()+1)))
 	made, _ := l.get(key)
 	return made
 }
 
-// refreshSession grants the lease of a session again, and reports whether it has
-// one. It has none any more when all that it kept is gone.
+// refreshSession renews a session's lease and reports whether it has one. The lease
+// ends once the session owns no items.
 func (d *Draft) refreshSession(session uint64) bool {
 	key := sessionKey(session)
 	for _, kept := range d.lives.first(tree.Path{livesOf, key, lifeKeeps}, goneAtOnce) {
@@ -67,7 +67,7 @@ func (d *Draft) refreshSession(session uint64) bool {
 	return ok
 }
 
-// endSession ends the lease of a session, and with it what it keeps.
+// endSession revokes a session's lease and removes the items that it owns.
 func (d *Draft) endSession(session uint64) {
 	d.created, d.reasons = 0, 0
 	backlog := d.backlog()

@@ -46,8 +46,8 @@ func (e *Error) Error() string {
 // 64 KiB, a log line should not.
 const pathTextMax = 256
 
-// shortened returns the text of a path for an error. What is no UTF-8, in a refused
-// path or where it is cut, would make the line unreadable for others.
+// shortened truncates text for an error message and replaces invalid UTF-8, which
+// an invalid path or the truncation can produce.
 func shortened(path string) string {
 	if len(path) > pathTextMax {
 		path = path[:pathTextMax] + "..."
@@ -92,7 +92,7 @@ func (a Answer) Explain(t Transaction) error {
 	return explained
 }
 
-// verb returns what the operation does, without its path.
+// verb names the operation for an error message, without its path.
 func (o Operation) verb() string {
 	if o.OfWritten() {
 		return fmt.Sprintf("%v of the previous operation's item", o.Kind)
@@ -100,8 +100,8 @@ func (o Operation) verb() string {
 	return o.Kind.String()
 }
 
-// because returns the cause of a refusal, with what it may be about beside the
-// path. An operation that is valid is too large only for what it meets.
+// because adds the operation's details to the cause of its rejection. A valid
+// operation can be too large only because of the state that it meets.
 func (o Operation) because(cause error) error {
 	if _, ok := cause.(*limitError); ok {
 		return cause

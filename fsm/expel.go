@@ -13,7 +13,8 @@ type Expelled struct {
 	Reason Reason
 }
 
-// expel removes an item that is there, with everything beneath it.
+// expel removes an existing item and its descendants, and records the removal as
+// automatic.
 func (d *Draft) expel(path tree.Path, why Reason) {
 	d.reasons = d.reasons.With(why)
 	d.lives.must(d.edit.Remove(path))

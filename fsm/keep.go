@@ -2,15 +2,15 @@ package fsm
 
 import "example.com/gstate/tree"
 
-// An item may live with others: it is removed when one of its keepers ends. A
-// keeper is an item, which ends when it is removed by whatever operation, or the
-// session of an instance, which ends when its lease is over or its instance
-// says so. Keepers may be kept themselves.
+// An item can have owners ("keepers") and is removed when any of them ends. An
+// owner is either an item, which ends when it is removed in any way, or a session,
+// which ends when its lease expires or is revoked. Owners can have owners
+// themselves.
 //
-// What an operation ends is found at once, by the paths that it has written
-// (Draft.noteEnds); cascade.go does what follows.
+// Draft.noteEnds finds the owners that an operation has removed, from the paths
+// that it wrote. cascade.go then removes their dependents.
 
-// keepWhile lets the item of an operation live with another one.
+// keepWhile makes the item at o.Keeper an owner of the item at o.Path.
 func (d *Draft) keepWhile(o Operation) error {
 	kept, err := d.itemAt(o.Kind, o.Path)
 	if err != nil {
@@ -23,15 +23,15 @@ func (d *Draft) keepWhile(o Operation) error {
 	if o.Path.Equal(o.Keeper) {
 		return &tree.PathError{Op: o.Kind.String(), Path: o.Path, Err: tree.ErrInvalid}
 	}
-	// What gone items have left at these paths may be all that there was of the
-	// life of the other: it goes before either is used.
+	// A removed item may have left a stale record at either path, and ending it can
+	// delete the other path's record. End both before using either.
 	d.lives.endOther(o.Path, kept.Created())
 	d.lives.endOther(o.Keeper, keeper.Created())
 	d.lives.keep(d.lifeOf(o.Path, kept), d.lifeOf(o.Keeper, keeper))
 	return nil
 }
 
-// keep makes the item with the life kept live with a keeper.
+// keep records keeper as an owner of kept.
 func (l lives) keep(kept, keeper life) {
 	l.set(tree.Path{livesOf, kept.key, lifeKeepers, keeper.key}, tree.IntValue(int64(keeper.created)))
 	l.set(tree.Path{livesOf, keeper.key, lifeKeeps, kept.key}, tree.IntValue(int64(kept.created)))
@@ -40,22 +40,23 @@ func (l lives) keep(kept, keeper life) {
 	}
 }
 
-// release frees an item of its keepers.
+// release detaches an item from all its owners.
 func (l lives) release(kept life) {
 	for _, keeper := range l.list(tree.Path{livesOf, kept.key, lifeKeepers}) {
 		l.releaseFrom(kept, keeper)
 	}
 }
 
-// releaseFrom frees an item of one keeper, which may have ended.
+// releaseFrom detaches an item from one owner, which may already have ended.
 func (l lives) releaseFrom(kept life, keeper string) {
 	l.removeFrom(tree.Path{livesOf, kept.key, lifeKeepers}, keeper)
 	l.removeFrom(tree.Path{livesOf, keeper, lifeKeeps}, kept.key)
 	l.settle(keeper)
 }
 
-// settle removes what there is of a life only because something follows from
-// its end, if nothing does any more.
+// settle cleans up a record that no longer has dependents or on-leave operations.
+// It leaves the "beneath" index, a session loses its lease, and an empty record is
+// deleted.
 func (l lives) settle(key string) {
 	left, ok := l.get(key)
 	if !ok || left.follows {
@@ -67,22 +68,23 @@ func (l lives) settle(key string) {
 	l.prune(key)
 }
 
-// show lists an item, from whose end something follows, beneath each path that
-// leads to it. Sessions are at no path.
+// show adds an item that has dependents or on-leave operations to the "beneath"
+// index, under its own path and each ancestor. Sessions have no path and are not
+// indexed.
 func (l lives) show(shown life) {
 	for _, list := range shown.lists() {
 		l.set(list.Child(shown.key), tree.NullValue())
 	}
 }
 
-// hide is the opposite of show.
+// hide removes an item from the "beneath" index.
 func (l lives) hide(shown life) {
 	for _, list := range shown.lists() {
 		l.removeFrom(list, shown.key)
 	}
 }
 
-// lists returns where an item is listed.
+// lists returns the lists of the "beneath" index in which the item belongs.
 func (l life) lists() []tree.Path {
 	if l.isSession() {
 		return nil
@@ -94,11 +96,11 @@ func (l life) lists() []tree.Path {
 	return lists
 }
 
-// beneath is the list of what stands at the path and beneath.
+// beneath returns the location of the index list for the subtree at path.
 func beneath(path tree.Path) tree.Path { return tree.Path{livesBeneath, itemKey(path)} }
 
-// noteEnds ends the lives of the items that the operation has removed, as far as
-// something follows from it.
+// noteEnds ends the lifetimes of items that o removed, if they have dependents or
+// on-leave operations or were created in the current change.
 func (d *Draft) noteEnds(o Operation) {
 	if shown, _ := d.lives.edit.Get(atBeneath); shown.Len() == 0 && len(d.young) == 0 {
 		return
@@ -114,8 +116,8 @@ func (d *Draft) noteEnds(o Operation) {
 	d.noteYoung(o.Path)
 }
 
-// noteYoung ends the lives of the items at the path and beneath that were made
-// and removed by the present change, whatever follows from it.
+// noteYoung ends the lifetimes of items at or below path that the current change
+// both created and removed.
 func (d *Draft) noteYoung(path tree.Path) {
 	for _, young := range d.young {
 		if !young.path.HasPrefix(path) || d.alive(young) {
@@ -127,8 +129,8 @@ func (d *Draft) noteYoung(path tree.Path) {
 	}
 }
 
-// noteMerge is noteEnds for a value that was merged: of an object only what it
-// mentions can have come to an end.
+// noteMerge is noteEnds for a merged value. Merging an object can remove items only
+// under the keys that it contains.
 func (d *Draft) noteMerge(path tree.Path, value tree.Value) {
 	if shown, _ := d.lives.edit.Get(beneath(path)); shown.Len() == 0 {
 		return
@@ -142,7 +144,8 @@ func (d *Draft) noteMerge(path tree.Path, value tree.Value) {
 	}
 }
 
-// noteBeneath looks at all items at the path and beneath.
+// noteBeneath ends the lifetime of every indexed item at or below path that no
+// longer exists.
 func (d *Draft) noteBeneath(path tree.Path) {
 	for _, key := range d.lives.list(beneath(path)) {
 		if shown, ok := d.lives.get(key); ok && !d.alive(shown) {

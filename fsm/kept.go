@@ -59,7 +59,7 @@ func (m *Machine) Sessions() []Session {
 	return list
 }
 
-// answered returns how many answers are kept.
+// answered returns the number of stored results.
 func (s *session) answered() int {
 	answers := 0
 	for _, slot := range s.answers {

@@ -46,8 +46,9 @@ func (s State) Lasting() []Operation {
 	return lives
 }
 
-// keepers returns the operations that let an item live with its keepers, which are
-// items. It is not free if one is an instance, or has gone and will take it along.
+// keepers returns the OpKeepWhile operations that recreate an item's owners. The
+// result free is false if an owner is a session or is already gone, in which case a
+// restore must remove the item.
 func (s State) keepers(item tree.Item, kept life) (operations []Operation, free bool) {
 	list, _ := item.Child(lifeKeepers)
 	free = true
@@ -63,7 +64,7 @@ func (s State) keepers(item tree.Item, kept life) (operations []Operation, free 
 	return operations, free
 }
 
-// alive reports whether the item that has the life is in the tree.
+// alive reports whether the item that l describes is still in the tree.
 func (s State) alive(l life) bool {
 	item, ok := s.Tree.Get(l.path)
 	return ok && item.Created() == l.created

@@ -9,32 +9,32 @@ import (
 	"example.com/gstate/tree"
 )
 
-// A lease is the right of an item, or of a session, to live until a time on the
-// replicated clock, which only ticks in the log move on (KindTick): no replica
-// looks at a clock of its own. It begins with the second tick after it was
-// granted. The first may have been measured before, and have come into the log
-// later; a leader measures the second when the first was applied, and with it
-// whatever stands before it. So nothing lives shorter than its lease, and longer
-// by the time between ticks.
+// A lease keeps an item or session alive until a time on the replicated clock. Only
+// KindTick commands advance that clock; replicas never read their own.
+//
+// A lease starts at the second tick after it is granted. The first tick may have
+// been measured before the grant and only logged after it. The leader measures the
+// second after the first, and so the grant, has been applied. A lease therefore
+// never expires early, and expires late by the time between ticks.
 
 // MaxLease is the longest lease in milliseconds, about 317 years.
 const MaxLease = 10_000_000_000_000
 
-// goneAtOnce is how many lives each tick looks at, and each refresh of a session,
-// whose items may be gone, so that neither goes on for them alone.
+// goneAtOnce is how many records each tick or session refresh checks for removed
+// items, so that stale records alone do not keep ticks and refreshes going.
 const goneAtOnce = 8
 
-// expiredAtOnce bounds the work of one tick. The next one goes on.
+// expiredAtOnce limits the leases that one tick expires. The next tick continues.
 const expiredAtOnce = 1024
 
-// grant gives a lease to what has the life, in the place of any that it has.
+// grant gives a record a new lease, replacing any existing one.
 func (l lives) grant(to life, ttl uint64) {
 	l.endLease(to)
 	l.set(tree.Path{livesOf, to.key, lifeTTL}, tree.IntValue(int64(ttl)))
 	l.set(tree.Path{livesNew, to.key}, tree.NullValue())
 }
 
-// endLease ends the lease of a life, if it has one.
+// endLease removes a record's lease, if it has one.
 func (l lives) endLease(of life) {
 	held, _ := l.get(of.key)
 	if held.ttl == 0 {
@@ -54,9 +54,9 @@ func (l lives) endLease(of life) {
 // dueAt is the list of the leases that end at one time.
 func dueAt(due uint64) tree.Path { return tree.Path{livesDue, strconv.FormatUint(due, 10)} }
 
-// begin starts the leases that have seen a tick, at the time now, and lets
-// those wait for the next one that have not. The clock counts whole
-// milliseconds, so that it may be behind by almost one.
+// begin starts the leases that have already seen one tick, and moves newly granted
+// leases up to start at the next. The expiry time gets 1 ms extra because the clock
+// is truncated to whole milliseconds.
 func (l lives) begin(now uint64) {
 	for _, key := range l.list(tree.Path{livesNext}) {
 		granted, _ := l.get(key)
@@ -71,7 +71,7 @@ func (l lives) begin(now uint64) {
 	}
 }
 
-// overdue returns some of the lives whose leases have ended by now, the earliest
+// overdue returns up to expiredAtOnce records whose leases have expired, earliest
 // first.
 func (l lives) overdue(now uint64) []life {
 	var ended []life
@@ -96,8 +96,8 @@ func (l lives) earliest(n int) []life {
 	return first
 }
 
-// byTime returns the lives whose leases have begun, the earliest end first. They
-// must not change meanwhile.
+// byTime iterates over the records with running leases, earliest expiry first. The
+// caller must not modify the index during iteration.
 func (l lives) byTime() iter.Seq[life] {
 	return func(yield func(life) bool) {
 		all, _ := l.edit.Get(tree.Path{livesDue})
@@ -173,7 +173,7 @@ func (s State) SessionTTL(session uint64) (ttl uint64, ok bool) {
 	return ttl, ttl > 0
 }
 
-// session returns the life of a session, which is empty when there is none.
+// session returns a session's lifetime record, or the zero record if it has none.
 func (s State) session(session uint64) life {
 	held, ok := s.Lives.Get(tree.Path{livesOf, sessionKey(session)})
 	if !ok {
@@ -190,8 +190,8 @@ func (l life) left(now uint64) (left uint64, ok bool) {
 	return min(l.ttl, l.due-min(l.due, now)), true
 }
 
-// tick moves the clock on and removes what has lived to the end of its lease,
-// with what follows from that, in one change.
+// tick starts and expires leases at the time now and runs the resulting cascades,
+// all in one change.
 func (d *Draft) tick(now uint64) {
 	d.created, d.reasons = 0, 0
 	d.lives.dropStaged(now)
@@ -208,7 +208,8 @@ func (d *Draft) tick(now uint64) {
 	d.commit()
 }
 
-// expire ends what has lived to the end of its lease. It may be gone meanwhile.
+// expire ends a lifetime whose lease has expired, and removes the item if it still
+// exists.
 func (d *Draft) expire(over life) {
 	if over.isSession() {
 		d.lives.end(over, ReasonSession)
@@ -220,7 +221,7 @@ func (d *Draft) expire(over life) {
 	}
 }
 
-// lend gives the item of an operation the lease that it asks for.
+// lend applies OpExpire.
 func (d *Draft) lend(o Operation) error {
 	holder, err := d.lifeAt(o.Kind, o.Path)
 	if err == nil {
@@ -229,7 +230,7 @@ func (d *Draft) lend(o Operation) error {
 	return err
 }
 
-// persist lets the item of an operation live until it is removed.
+// persist applies OpPersist.
 func (d *Draft) persist(o Operation) error {
 	item, err := d.lifeAt(o.Kind, o.Path)
 	if err != nil {
@@ -241,7 +242,7 @@ func (d *Draft) persist(o Operation) error {
 	return nil
 }
 
-// validLease refuses what no lease can be.
+// validLease checks that ttl is an integer from 1 to MaxLease.
 func validLease(ttl tree.Value) error {
 	if ttl.Kind() != tree.Int || ttl.Int() < 1 || ttl.Int() > MaxLease {
 		return fmt.Errorf("%w: lease TTL is %v; it must be 1 to %d ms", tree.ErrInvalid, ttl, uint64(MaxLease))
@@ -249,6 +250,5 @@ func validLease(ttl tree.Value) error {
 	return nil
 }
 
-// clockMax keeps the sum of clock and lease within what a value holds. At the
-// speed of time it is never reached.
+// clockMax keeps the clock plus a lease within int64. Real time never reaches it.
 const clockMax = math.MaxInt64 - MaxLease

@@ -6,11 +6,10 @@ import (
 	"example.com/gstate/tree"
 )
 
-// An item may have operations that are made when it leaves: when it is removed
-// by whatever operation, when its lease is over, or with its keeper. They are
-// made all or none, with the change that removes it, after all that it keeps is
-// removed; those that are refused change nothing, and nobody is told. They may
-// not say again what is to be made later, so that a chain of them has an end.
+// An item's on-leave operations run when it is removed by a write, by lease expiry
+// or with its owner. They run atomically as part of the cascade, after the item's
+// dependents are removed. If one fails, all are dropped without an error. They
+// cannot register further on-leave operations, so every chain terminates.
 
 const (
 	// MaxLeave is the maximum number of on-leave operations of one item. See
@@ -21,8 +20,7 @@ const (
 	MaxLeaveBytes = tree.MaxValueBytes
 )
 
-// setLeave gives an item the operations for its end, in the place of any that it
-// has.
+// setLeave replaces an item's on-leave operations.
 func (d *Draft) setLeave(o Operation) error {
 	leaving, err := d.lifeAt(o.Kind, o.Path)
 	if err != nil {
@@ -40,8 +38,7 @@ func (d *Draft) setLeave(o Operation) error {
 	return nil
 }
 
-// leave makes the operations that something had for its end, and returns how
-// many they are.
+// leave applies encoded on-leave operations atomically and returns their number.
 func (d *Draft) leave(encoded []byte) int {
 	if len(encoded) == 0 {
 		return 0
@@ -59,7 +56,7 @@ func (d *Draft) leave(encoded []byte) int {
 	return len(operations)
 }
 
-// validateLeave refuses operations that cannot be made when an item leaves.
+// validateLeave checks the number, kinds and size of the on-leave operations in o.
 func (o Operation) validateLeave() error {
 	if n := len(o.Leave); n > MaxLeave {
 		return fmt.Errorf("%w: %d on-leave operations, the limit is %d", tree.ErrTooLarge, n, MaxLeave)

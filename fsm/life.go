@@ -10,43 +10,40 @@ import (
 	"example.com/gstate/tree"
 )
 
-// A life is what bounds the time of one item, and what follows from its end:
-// its lease (lease.go), what keeps it and what it keeps (keep.go), and the
-// operations that are made when it leaves (leave.go). It is that of one item,
-// and not of its path: it ends with the item, and does not hold for another
-// that is inserted there. Whatever else is written to the item leaves it alone.
-// A session that keeps items has a life, too.
+// A lifetime record ("life") holds an item's lease (lease.go), its owners and
+// dependents (keep.go) and its on-leave operations (leave.go). The record belongs
+// to the item, not to its path: it survives other writes to the item, ends with the
+// item, and does not apply to a new item at the same path. A session that owns
+// items has a record too.
 
-// lives are kept in a tree of their own, so that they are part of a snapshot in
-// no time and are taken back with a transaction:
+// lives is the lifetime index. It is stored as a tree, so that snapshots and
+// transaction rollbacks take constant time:
 //
-//	of.KEY            a life:
-//	                    path     the item's, by tree.AppendPath; none for a
-//	                             session
-//	                    created  the revision that made the item; of a session,
-//	                             a number that no other life of it has had
-//	                    ttl, due milliseconds: the lease, and its end on the
-//	                             clock once it has begun
-//	                    keepers  {KEY: created, ...} what keeps it
-//	                    keeps    {KEY: created, ...} what it keeps
-//	                    leave    operations, as in a command
-//	new.KEY           null, of leases that were granted since the last tick
-//	next.KEY          null, of those that begin with the next tick
-//	due.MS.KEY        null, of all others, which have a "due": by number, so
-//	                  that the earliest is first
-//	beneath.KEY.KEY   null: the lives from whose end something follows, beneath
-//	                  each path that leads to them
-//	ended.N           {"key", "created", "keeps", "leave", "reason"}: what is
-//	                  still to follow from the end of others, in this order
-//	last              the last N
-//	sweep             how many lives there may be before those of gone items are
-//	                  looked for
+//	of.KEY            a record:
+//	                    path     the item's path, by tree.AppendPath; absent for
+//	                             a session
+//	                    created  the item's creation revision; for a session, a
+//	                             number unique among its records
+//	                    ttl, due the lease in milliseconds, and its expiry time
+//	                             once it has started
+//	                    keepers  {KEY: created, ...}: owners
+//	                    keeps    {KEY: created, ...}: dependents
+//	                    leave    encoded on-leave operations
+//	new.KEY           null: leases granted since the last tick
+//	next.KEY          null: leases that start at the next tick
+//	due.MS.KEY        null: running leases, ordered by expiry time
+//	beneath.KEY.KEY   null: for each path, the records at or below it that have
+//	                  dependents or on-leave operations
+//	ended.N           {"key", "created", "keeps", "leave", "reason"}: the queue
+//	                  of pending cascades
+//	last              the last N used
+//	sweep             the record count that triggers the next garbage collection
 //
-// KEY is the hash of a path, whose text may be longer than a key, or "s" and
-// the number of a session.
+// KEY is the hash of a path, which may be too long for a key, or "s" and a session
+// ID.
 type lives struct{ edit *tree.Edit }
 
-// The branches of the tree of lives, and the members of a life.
+// The top-level keys of the lifetime index, and the fields of a record.
 const (
 	livesOf, livesNew, livesNext, livesDue  = "of", "new", "next", "due"
 	livesBeneath, livesEnded                = "beneath", "ended"
@@ -56,24 +53,26 @@ const (
 	endKey, endReason                       = "key", "reason"
 )
 
-// What every command asks for is asked for by these, which are not made anew.
+// atLives, atBeneath and atEnded are preallocated because every command reads
+// them.
 var atLives, atBeneath, atEnded = tree.Path{livesOf}, tree.Path{livesBeneath}, tree.Path{livesEnded}
 
-// sweepLeast is how many lives there may be in any case. Beyond twice what was
-// left by the last sweep there is another one: on the average a life costs no
-// more for it, and what gone items have left never outweighs the rest.
+// sweepLeast is the number of records below which stale ones are not collected.
+// Above it, a sweep runs whenever the count has doubled since the last one. The
+// amortized cost per record is thus constant, and memory stays proportional to the
+// live records.
 const sweepLeast = 1024
 
-// life is one of them, as it is read.
+// life is a decoded lifetime record.
 type life struct {
 	key     string
 	path    tree.Path
 	created uint64
-	// ttl is 0 without a lease. due holds if begun.
+	// ttl is 0 if there is no lease. The field due is valid only if begun is true.
 	ttl, due uint64
 	begun    bool
-	// kept says that something keeps it, follows that something follows from
-	// its end.
+	// kept reports that the item has owners, and follows that it has dependents or
+	// on-leave operations.
 	kept, follows bool
 }
 
@@ -118,8 +117,9 @@ func lifeOf(item tree.Item) life {
 	return read
 }
 
-// of returns the life of the item at a path, made by the revision created. There
-// is one from then on. What another item has left there is ended.
+// of returns the record of the item at path with the given creation revision,
+// creating the record if necessary. It first ends any stale record of an earlier
+// item there.
 func (l lives) of(path tree.Path, created uint64) life {
 	l.endOther(path, created)
 	key := itemKey(path)
@@ -134,15 +134,15 @@ func (l lives) of(path tree.Path, created uint64) life {
 	return made
 }
 
-// endOther ends what another item than the one made by the revision created has
-// left at its path.
+// endOther ends the record at path if it belongs to an item with a different
+// creation revision.
 func (l lives) endOther(path tree.Path, created uint64) {
 	if old, ok := l.get(itemKey(path)); ok && old.created != created {
 		l.end(old, ReasonKeeper)
 	}
 }
 
-// end ends a life. What follows from that waits in its place for Draft.cascade.
+// end deletes a record and queues its cascade, if any, for Draft.cascade.
 func (l lives) end(ended life, why Reason) {
 	l.endLease(ended)
 	l.release(ended)
@@ -152,15 +152,15 @@ func (l lives) end(ended life, why Reason) {
 	l.remove(tree.Path{livesOf, ended.key})
 }
 
-// prune removes a life that says nothing any more.
+// prune deletes a record that has no lease, owners, dependents or on-leave
+// operations.
 func (l lives) prune(key string) {
 	if left, ok := l.get(key); ok && left.ttl == 0 && !left.kept && !left.follows {
 		l.remove(tree.Path{livesOf, key})
 	}
 }
 
-// sweepDue reports whether there are so many lives that those of gone items are
-// to be looked for.
+// sweepDue reports whether there are enough records to collect the stale ones.
 func (l lives) sweepDue() bool {
 	all, _ := l.edit.Get(atLives)
 	if all.Len() < sweepLeast {
@@ -170,7 +170,7 @@ func (l lives) sweepDue() bool {
 	return all.Len() >= int(least.Value().Int())
 }
 
-// sweep ends the lives that are over.
+// sweep ends the records whose items no longer exist.
 func (l lives) sweep(alive func(life) bool) {
 	all, _ := l.edit.Get(atLives)
 	var gone []string
@@ -190,10 +190,10 @@ func (l lives) sweep(alive func(life) bool) {
 // set writes to the tree of lives.
 func (l lives) set(path tree.Path, value tree.Value) { l.must(l.edit.Set(path, value)) }
 
-// remove removes from the tree of lives what may not be there.
+// remove deletes a path from the lifetime index, if it exists.
 func (l lives) remove(path tree.Path) { l.must(l.edit.Delete(path)) }
 
-// removeFrom is remove from a list, which goes when it is empty.
+// removeFrom deletes key from a list, and deletes the list if it becomes empty.
 func (l lives) removeFrom(list tree.Path, key string) {
 	l.remove(list.Child(key))
 	if item, ok := l.edit.Get(list); ok && item.Len() == 0 {
@@ -201,7 +201,8 @@ func (l lives) removeFrom(list tree.Path, key string) {
 	}
 }
 
-// list returns the keys of a list, so that it may change meanwhile.
+// list returns a copy of a list's keys, so the caller may modify the list while
+// iterating.
 func (l lives) list(path tree.Path) []string { return l.first(path, math.MaxInt) }
 
 // first returns the first n keys of a list.
@@ -217,15 +218,17 @@ func (l lives) first(path tree.Path, n int) []string {
 	return keys
 }
 
-// must ends the batch on an error that no input can cause: the paths and values
-// written to the tree of lives are always good.
+// must panics on an error that only a bug can cause, since all paths and values
+// written to the index are valid. batch.run recovers the panic and stops the
+// machine.
 func (l lives) must(err error) {
 	if err != nil {
 		panic(fmt.Sprintf("lifetime index: %v", err))
 	}
 }
 
-// alive reports whether that which has the life is still there.
+// alive reports whether the item that l describes still exists. A session counts as
+// alive until its record is ended.
 func (d *Draft) alive(l life) bool {
 	if l.isSession() {
 		return true // until it is ended

@@ -7,8 +7,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// operateWithinLimits makes one of so many operations of a command, if the settings of the
-// cluster allow what it writes.
+// operateWithinLimits applies o, one of the given number of operations in its
+// command, if the cluster settings allow it.
 func (d *Draft) operateWithinLimits(o Operation, operations int) (result tree.Value, err error) {
 	if err := d.agreed().limits.check(o, Settings{CommandBytes: d.size, Operations: operations}); err != nil {
 		return tree.Value{}, err
@@ -16,10 +16,10 @@ func (d *Draft) operateWithinLimits(o Operation, operations int) (result tree.Va
 	return d.operate(o)
 }
 
-// check returns a *limitError if what an operation writes is beyond the settings. What is
-// there may be, since they were greater: it can still be removed, and all that is about
-// lives passes. Operations for when an item leaves are looked at when they are given.
-// has is what the command as a whole needs.
+// check returns a *limitError if o writes something that exceeds the settings.
+// Existing items may exceed a lowered limit, so removals and lifetime operations
+// always pass. On-leave operations are checked when they are registered. The
+// argument has holds the size and operation count of the whole command.
 func (s Settings) check(o Operation, has Settings) error {
 	if s == (Settings{}) {
 		return nil
@@ -41,7 +41,7 @@ func (s Settings) check(o Operation, has Settings) error {
 	return nil
 }
 
-// includeWritten raises the settings to what an operation writes.
+// includeWritten raises the fields of s to the smallest limits that would allow o.
 func (s *Settings) includeWritten(o Operation) {
 	for _, key := range o.Path {
 		s.KeyBytes = max(s.KeyBytes, len(key))
@@ -52,7 +52,8 @@ func (s *Settings) includeWritten(o Operation) {
 	s.include(o.Value, len(o.valuePath()))
 }
 
-// include raises the settings to what a value needs that stands beneath so many keys.
+// include raises the fields of s to the smallest limits that would allow v at the
+// given depth.
 func (s *Settings) include(v tree.Value, depth int) {
 	s.Depth = max(s.Depth, depth)
 	if v.Kind() == tree.String || v.Kind() == tree.Bytes {
@@ -67,7 +68,7 @@ func (s *Settings) include(v tree.Value, depth int) {
 	}
 }
 
-// limitError is a write that is beyond a setting of the cluster.
+// limitError describes a write that exceeds a cluster setting.
 type limitError struct {
 	setting    string
 	has, limit int64
@@ -81,7 +82,8 @@ func (e *limitError) Error() string {
 // Unwrap returns tree.ErrTooLarge.
 func (e *limitError) Unwrap() error { return tree.ErrTooLarge }
 
-// limitValue is the form in which an answer has the refusal: none for other errors.
+// limitValue encodes a *limitError for Answer.Results. It returns nil for other
+// errors.
 func limitValue(err error) []tree.Value {
 	e, ok := errors.AsType[*limitError](err)
 	if !ok {

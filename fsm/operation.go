@@ -79,10 +79,10 @@ var operationKinds = [...]struct {
 	value bool
 	// root reports whether the path may be empty.
 	root bool
-	// life reports whether such operations are about how long an item lives. An
-	// empty path then stands for the item that the operation before has written.
+	// life reports whether the kind sets an item's lifetime. An empty path then means
+	// the item that the previous operation wrote.
 	life bool
-	// level is the one from which on such operations may be written.
+	// level is the feature level that the kind requires.
 	level Level
 }{
 	OpSet:        {name: "set", value: true, root: true},
@@ -120,7 +120,7 @@ func (k OperationKind) String() string {
 // CarriesValue reports whether operations of this kind use [Operation].Value.
 func (k OperationKind) CarriesValue() bool { return k.known() && operationKinds[k].value }
 
-// plain reports whether operations of this kind may be made when an item leaves.
+// plain reports whether this kind is allowed as an on-leave operation.
 func (k OperationKind) plain() bool {
 	return k.known() && k != OpKeepWhile && k != OpEphemeral && k != OpOnLeave && !k.agrees()
 }
@@ -207,7 +207,7 @@ func (o Operation) Validate() error {
 	return o.Value.ValidateAt(path)
 }
 
-// validateKeeper refuses what can keep nothing.
+// validateKeeper checks the owner path of an OpKeepWhile.
 func (o Operation) validateKeeper() error {
 	if len(o.Keeper) == 0 {
 		return fmt.Errorf("%w: %v needs the path of the owner item", tree.ErrInvalid, o.Kind)
@@ -237,7 +237,8 @@ func (o Operation) validateKind(kind tree.Kind) error {
 	return nil
 }
 
-// valuePath is where the value will stand, or a path as deep.
+// valuePath returns the path at which o.Value will be written, or a placeholder of
+// the same depth.
 func (o Operation) valuePath() tree.Path {
 	if o.Kind == OpAppend || o.Kind == OpCreate {
 		return o.Path.Child(createdKey(0, 0))

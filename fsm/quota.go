@@ -9,11 +9,10 @@ import (
 	"example.com/gstate/tree"
 )
 
-// A quota bounds what may stand at a path and beneath. It is set by an operation
-// (OpQuota) and belongs to the path, whatever stands there. A command that would
-// leave more than a quota allows is refused, unless it leaves no more than there was:
-// so what shrinks passes, and so do removals and whatever is about lives. What
-// follows from the end of a life is not refused either.
+// A quota limits the size of the subtree at a path. It is set by OpQuota and
+// belongs to the path, not to an item. A command that would leave the subtree over
+// a limit is rejected unless it does not increase that measure. Shrinking writes,
+// removals, lifetime operations and cascades therefore always pass.
 
 // ErrQuota means that a write would exceed a quota. See [QuotaError].
 var ErrQuota = errors.New("over quota")
@@ -102,8 +101,8 @@ func quotaOf(value tree.Value) (Quota, error) {
 // Quotas returns all quotas, sorted by path.
 func (s State) Quotas() []PathQuota { return quotasIn(s.Settings) }
 
-// quotasIn returns the quotas that settings have, in the order of their paths: so those
-// beneath a path follow each other.
+// quotasIn returns the quotas in a settings tree, sorted by path, so that those in
+// one subtree are adjacent.
 func quotasIn(settings *tree.Tree) []PathQuota {
 	list, _ := settings.Get(tree.Path{settingQuotas})
 	var all []PathQuota

@@ -7,15 +7,15 @@ import (
 	"example.com/gstate/tree"
 )
 
-// quotaNode has the quotas at one path and beneath, in the order of their paths. A
-// command looks for those that it may exceed from the root along its path: one beside
-// them finds that out at its first key.
+// quotaNode is a trie node with the quotas at and below one path, sorted by path. A
+// command walks the trie along its own path, so a write outside every quota stops
+// at the first key.
 type quotaNode struct {
 	all     []PathQuota
 	beneath map[string]*quotaNode
 }
 
-// newQuotaNode returns the node of quotas whose paths have the same first keys.
+// newQuotaNode builds the trie for quotas whose paths share their first depth keys.
 func newQuotaNode(all []PathQuota, depth int) *quotaNode {
 	node := &quotaNode{all: all, beneath: make(map[string]*quotaNode)}
 	for rest := all; len(rest) > 0; {
@@ -32,7 +32,7 @@ func newQuotaNode(all []PathQuota, depth int) *quotaNode {
 	return node
 }
 
-// own returns the quota of the node's path, which has so many keys, or none.
+// own returns the quota at the node's own path, which has depth keys, or nil.
 func (n *quotaNode) own(depth int) []PathQuota {
 	if len(n.all) > 0 && len(n.all[0].Path) == depth {
 		return n.all[:1]
@@ -40,8 +40,8 @@ func (n *quotaNode) own(depth int) []PathQuota {
 	return nil
 }
 
-// concerned returns the quotas that a write to the path can exceed: those on the way to
-// it, and those beneath it.
+// concerned iterates over the quotas that a write to path can exceed: those at its
+// ancestors, at path and below it.
 func (n *quotaNode) concerned(path tree.Path) iter.Seq[PathQuota] {
 	return func(yield func(PathQuota) bool) {
 		node := n
@@ -63,13 +63,14 @@ func (n *quotaNode) concerned(path tree.Path) iter.Seq[PathQuota] {
 	}
 }
 
-// growthPerByte is the most by which an encoded command makes what stands somewhere
-// grow for each of its bytes, in items or bytes: an addition to an array writes a key
-// of its own, and a number counts for more than it may take.
+// growthPerByte is an upper bound on the items or bytes that one byte of an encoded
+// command can add. It exceeds 1 because array elements get keys that are not in the
+// command, and a small number counts as 8 bytes.
 const growthPerByte = 32
 
-// concerned returns the quotas that the operations can exceed. Rather than many of them
-// again and again it has all of them once.
+// concerned iterates over the quotas that the operations can exceed, possibly with
+// repeats. After more than MaxQuotas it yields every quota once and stops, which
+// bounds the work.
 func (d *Draft) concerned(operations []Operation) iter.Seq[PathQuota] {
 	return func(yield func(PathQuota) bool) {
 		root, looked := d.agreed().quotas, 0
@@ -90,8 +91,9 @@ func (d *Draft) concerned(operations []Operation) iter.Seq[PathQuota] {
 	}
 }
 
-// nearQuota reports whether the operations may exceed a quota. Where enough is left for
-// whatever a command of this size does, nobody needs to look at it afterwards.
+// nearQuota reports whether the operations might exceed a quota. If every affected
+// quota has enough headroom for any command of this size, the check after applying
+// is skipped.
 func (d *Draft) nearQuota(operations []Operation) bool {
 	if slices.ContainsFunc(operations, func(o Operation) bool { return o.Kind == OpQuota }) {
 		return true
@@ -106,7 +108,7 @@ func (d *Draft) nearQuota(operations []Operation) bool {
 	return false
 }
 
-// exceeded reports whether a usage that grows by so much may exceed a limit.
+// exceeded reports whether usage plus growth exceeds any limit.
 func (q Quota) exceeded(usage Usage, growth uint64) bool {
 	now := usage.fields()
 	for i, limit := range Usage(q).fields() {
@@ -117,8 +119,8 @@ func (q Quota) exceeded(usage Usage, growth uint64) bool {
 	return false
 }
 
-// overQuota returns the first quota that the operations have exceeded by more than it was
-// before them, nil if there is none.
+// overQuota returns the first quota that is now exceeded in a measure that the
+// operations increased, or nil.
 func (d *Draft) overQuota(operations []Operation, before tree.Mark) *QuotaError {
 	for quota := range d.concerned(operations) {
 		item, _ := d.edit.Get(quota.Path)

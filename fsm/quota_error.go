@@ -29,7 +29,8 @@ func (e *QuotaError) Error() string {
 // Unwrap returns [ErrQuota].
 func (e *QuotaError) Unwrap() error { return ErrQuota }
 
-// answer is that of the refused command: it names the operation if there is but one.
+// answer returns the result of the rejected command. It identifies the operation
+// only if there is exactly one.
 func (e *QuotaError) answer(operations []Operation, first int, otherwise bool) Answer {
 	refused := Answer{Code: CodeQuota, Else: otherwise, Results: []tree.Value{e.value()}}
 	if len(operations) == 1 {
@@ -38,7 +39,7 @@ func (e *QuotaError) answer(operations []Operation, first int, otherwise bool) A
 	return refused
 }
 
-// value is the form in which an answer has the refusal.
+// value encodes e for Answer.Results.
 func (e *QuotaError) value() tree.Value {
 	return tree.ObjectValue(map[string]tree.Value{
 		"path":  tree.BytesValue(tree.AppendPath(nil, e.Path)),

@@ -9,24 +9,24 @@ import (
 	"example.com/gstate/tree"
 )
 
-// A restore makes the state that of a backup, in one change. The backup comes
-// before it in parts (KindStage), so that no entry of the log is so long that it
-// delays what is behind it. They are kept beside the state, and so are in each
-// snapshot, until KindRestore puts them together. There is one such place: the
-// first part of another restore takes it over, and the parts of the former one are
-// refused from then on. What nobody goes on with is dropped after stagedFor.
+// livesStaged and the other constants here are the keys of a staged backup in the
+// lifetime index:
 //
-// In the tree of lives:
+//	staged.restore   the restore ID
+//	staged.until     when the parts are dropped, in milliseconds on the clock
+//	staged.parts.N   one part
 //
-//	staged.restore   the number of the restore
-//	staged.until     when it is dropped, in milliseconds on the clock
-//	staged.parts.N   a part
+// A backup is uploaded in parts (KindStage), so that no log entry is large enough
+// to delay those behind it. The parts are replicated state, and are included in
+// snapshots, until KindRestore joins them. There is one staging area: part 0 of
+// another restore takes it over, and further parts of the first are rejected.
 const livesStaged, stagedRestore, stagedUntil, stagedParts = "staged", "restore", "until", "parts"
 
 var atStaged = tree.Path{livesStaged}
 
-// stagedFor is how long a restore may have nothing to say, in milliseconds on the
-// replicated clock. That of a cluster without leases moves on once a day.
+// stagedFor is how long staged parts are kept without progress, in milliseconds on
+// the replicated clock. In a cluster without leases, that clock advances only once
+// a day.
 const stagedFor = 60 * 60 * 1000
 
 // MaxPartBytes is the maximum size of one backup [Part]. It is small enough not to
@@ -101,7 +101,7 @@ func (d *Draft) stage(part Part, now uint64) Answer {
 	return d.refuse(CodeOK)
 }
 
-// dropStaged drops the parts of a restore that nobody goes on with.
+// dropStaged discards the parts of an abandoned restore.
 func (l lives) dropStaged(now uint64) {
 	if until, ok := l.edit.Get(atStaged.Child(stagedUntil)); ok && uint64(until.Value().Int()) <= now {
 		l.remove(atStaged)
@@ -115,8 +115,8 @@ func (s State) Staged() uint64 {
 	return uint64(staged.Bytes())
 }
 
-// restore puts the parts together and makes the state that of the backup. Whether
-// it does or not, the parts are gone then.
+// restore joins the staged parts and replaces the state with the backup. A complete
+// set of parts is discarded whether or not the restore succeeds.
 func (d *Draft) restore(parts Parts, conditions []Condition) Answer {
 	staged, _ := d.lives.edit.Get(atStaged)
 	source, complete := join(staged, parts)
@@ -138,10 +138,11 @@ func (d *Draft) restore(parts Parts, conditions []Condition) Answer {
 	return d.refuse(CodeOK)
 }
 
-// refuse returns an answer that is only a code.
+// refuse returns an Answer with only a code, which may be CodeOK, and the current
+// revision.
 func (d *Draft) refuse(code Code) Answer { return Answer{Code: code, Revision: d.edit.Revision()} }
 
-// join returns what the parts are together. It is false unless all are there.
+// join returns a reader over the staged parts in order, or false if any is missing.
 func join(staged tree.Item, parts Parts) (io.Reader, bool) {
 	restore, _ := staged.Child(stagedRestore)
 	list, _ := staged.Child(stagedParts)
@@ -155,9 +156,9 @@ func join(staged tree.Item, parts Parts) (io.Reader, bool) {
 	return io.MultiReader(readers...), true
 }
 
-// become makes the state that of a backup. The tree is a change of its own; what
-// follows from the ends of those that are not there any more is another. Quotas that
-// the backup does not have stay.
+// become replaces the state with a backup. Restoring the tree is one change, and
+// removing the ephemeral items, with their cascades, is a second. Quotas at paths
+// that the backup does not mention remain.
 func (d *Draft) become(b Backup) {
 	for _, branch := range []string{livesOf, livesNew, livesNext, livesDue, livesBeneath, livesEnded} {
 		d.lives.remove(tree.Path{branch})
@@ -165,7 +166,7 @@ func (d *Draft) become(b Backup) {
 	d.edit.Restore(b.Tree)
 	d.restored, d.created, d.reasons = true, 0, 0
 	for _, o := range b.Lives {
-		// What is refused was not written by State.Lasting: it says nothing.
+		// Operations from State.Lasting do not fail, and any others may be ignored.
 		_, _ = d.operate(o)
 	}
 	d.cascade()

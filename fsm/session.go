@@ -24,15 +24,14 @@ const (
 	// results: Header.Sequence < Header.Floor + MaxWindow. Full windows in all sessions
 	// would take more than 5 GiB, so nodes keep far fewer commands in flight.
 	MaxWindow = 1 << 16
-	// sessionsPerEntry is how many session numbers belong to one entry. An
-	// entry that opens more (the table would not hold them) takes those of the
-	// entries that follow.
+	// sessionsPerEntry is the number of session IDs reserved for each log index. An
+	// entry that opens more sessions uses the IDs of the following entries.
 	sessionsPerEntry = 1 << 10
 )
 
-// session is the replicated identity of one running instance, with the
-// answers that may still be asked for (Raft thesis, 6.3, with a window in
-// place of one number, since an instance has many commands in flight).
+// session is the replicated identity of one running node, with the results that the
+// node may still ask for. It follows section 6.3 of the Raft dissertation, with a
+// window of sequence numbers because a node has many commands in flight.
 type session struct {
 	id uint64
 	// used is the index of the last entry that carried one of its commands, and
@@ -53,16 +52,16 @@ type slot struct {
 	answer   Answer
 }
 
-// sessionTable is the sessions of all instances. Only the apply goroutine
-// uses it; freeze gives others a view that never changes.
+// sessionTable holds all sessions. Only the apply goroutine uses it; freeze
+// provides an immutable view for snapshots.
 type sessionTable struct {
 	sessions map[uint64]*session
 	// last is the number of the session opened last. All others are lower.
 	last uint64
 	// now is the replicated clock.
 	now uint64
-	// epoch counts the calls of freeze. What is owned by the present one is
-	// held by no snapshot.
+	// epoch counts the calls of freeze. No snapshot refers to a session owned by the
+	// current epoch.
 	epoch uint64
 }
 
@@ -70,13 +69,12 @@ func newSessionTable() *sessionTable {
 	return &sessionTable{sessions: make(map[uint64]*session)}
 }
 
-// open adds a session and returns its number. A full table first loses the
-// session that was silent for longest.
+// open adds a session and returns its ID. A full table first evicts the least
+// recently used session.
 //
-// The number comes from the entry's index, because an index is never used
-// twice, not even should a table be taken back to an earlier state: an instance
-// that goes on with a session opened since must not meet a new one of the same
-// number, whose answers it would take for its own.
+// The ID is derived from the log index, which is never reused even if the table is
+// reset to an earlier state. Otherwise a node could share its ID with a new session
+// and receive that session's results.
 func (t *sessionTable) open(index uint64) uint64 {
 	if len(t.sessions) >= MaxSessions {
 		delete(t.sessions, t.oldest())
@@ -86,7 +84,7 @@ func (t *sessionTable) open(index uint64) uint64 {
 	return t.last
 }
 
-// tick moves the clock on, and ends the sessions that were silent for too long.
+// tick sets the clock and expires the sessions that were idle for SessionTTL.
 func (t *sessionTable) tick(now uint64) {
 	t.now = now
 	maps.DeleteFunc(t.sessions, func(_ uint64, s *session) bool { return now-s.seen >= SessionTTL })
@@ -97,7 +95,8 @@ func (t *sessionTable) oldest() uint64 {
 	return slices.MinFunc(slices.Collect(maps.Values(t.sessions)), compareUse).id
 }
 
-// trim ends the sessions used least recently until most are left, but none that is spared.
+// trim evicts the least recently used sessions until at most most remain, skipping
+// those for which spared returns true.
 func (t *sessionTable) trim(most int, spared func(session uint64) bool) {
 	for _, s := range slices.SortedFunc(maps.Values(t.sessions), compareUse) {
 		if len(t.sessions) > most && !spared(s.id) {
@@ -106,14 +105,15 @@ func (t *sessionTable) trim(most int, spared func(session uint64) bool) {
 	}
 }
 
-// compareUse orders sessions by their last use. Equal uses (one entry) are told apart by
-// number, since the order of a map is not one.
+// compareUse orders sessions by last use. Ties are broken by ID, because map
+// iteration order is not deterministic.
 func compareUse(a, b *session) int {
 	return cmp.Or(cmp.Compare(a.used, b.used), cmp.Compare(a.id, b.id))
 }
 
-// claim finds the slot for a command. The code is CodeOK when the slot may be
-// used: if it is answered, the command is a retry and that is its answer.
+// claim returns the result slot for a command and advances the session's floor. The
+// slot is valid if the code is CodeOK. If it already holds a result, the command is
+// a retry.
 func (t *sessionTable) claim(h Header, index uint64) (*slot, Code) {
 	s := t.owned(h.Session)
 	if s == nil {
@@ -127,15 +127,15 @@ func (t *sessionTable) claim(h Header, index uint64) (*slot, Code) {
 	return s.slot(h.Sequence)
 }
 
-// use notes that the instance of a session lives.
+// use records activity in a session.
 func (t *sessionTable) use(session, index uint64) {
 	if s := t.owned(session); s != nil {
 		s.used, s.seen = index, t.now
 	}
 }
 
-// find is claim for somebody else than the session's own instance: neither its
-// floor nor its last use changes.
+// find is like claim, for KindResolve. It changes neither the session's floor nor
+// its last use.
 func (t *sessionTable) find(h Header) (*slot, Code) {
 	s := t.owned(h.Session)
 	switch {
@@ -164,7 +164,8 @@ func (s *session) slot(sequence uint64) (*slot, Code) {
 	return &s.answers[position], CodeOK
 }
 
-// owned returns the session for a change, nil when there is none.
+// owned returns a session that may be modified, copying it if a snapshot shares it.
+// It returns nil for an unknown ID.
 func (t *sessionTable) owned(id uint64) *session {
 	s := t.sessions[id]
 	if s == nil || s.owner == t.epoch {
@@ -191,8 +192,9 @@ func (s *session) forget(floor uint64) {
 	s.floor = floor
 }
 
-// freeze returns the sessions by number, for good: later changes are made on
-// copies. It takes time for the number of sessions, not for their answers.
+// freeze returns an immutable view of the sessions, sorted by ID. Later changes are
+// made to copies. Its cost depends on the number of sessions, not on their stored
+// results.
 func (t *sessionTable) freeze() frozenSessions {
 	t.epoch++
 	return frozenSessions{last: t.last, sessions: t.sorted()}
@@ -205,8 +207,8 @@ func (t *sessionTable) sorted() []*session {
 	})
 }
 
-// summary is what a checkpoint has of the sessions: all but their answers, which may
-// be many.
+// summary returns the session data that a checkpoint hashes. It omits the stored
+// results, which can be numerous.
 func (t *sessionTable) summary() []byte {
 	summary := binary.AppendUvarint(nil, t.last)
 	for _, s := range t.sorted() {
@@ -264,9 +266,9 @@ func decodeSession(d *decoder) *session {
 	}
 }
 
-// decodeSessions is the inverse of frozenSessions.append, at a time on the
-// replicated clock. It refuses what no table can be, so that the machine need not
-// expect it later.
+// decodeSessions decodes what frozenSessions.append wrote; now is the replicated
+// clock. It rejects inconsistent tables, so that the machine can rely on their
+// invariants.
 func decodeSessions(d *decoder, now uint64) *sessionTable {
 	table := newSessionTable()
 	table.now = now

@@ -6,29 +6,29 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Settings are what the cluster as a whole has agreed on. They are kept in a tree
-// of their own, so that they are part of a snapshot and are taken back with a
-// transaction in no time:
+// The keys of the settings tree. Cluster-wide settings are stored as a tree, so
+// that snapshots and transaction rollbacks take constant time:
 //
-//	level       the feature level; none is 0
-//	quotas.KEY  {"path", "limits"}: a quota, by the hash of its path
-//	chosen      what administrators have chosen, as Settings.Value has it
+//	level       the feature level; absent at level 0
+//	quotas.KEY  {"path", "limits"}: a quota, keyed by the hash of its path
+//	chosen      the configured settings, as Settings.Value encodes them
 //
-// It is empty at level 0, whose snapshots do not have it.
+// The tree is empty at level 0, whose snapshots omit it.
 const (
 	settingLevel, settingQuotas, settingChosen = "level", "quotas", "chosen"
 	quotaPath, quotaLimits                     = "path", "limits"
 )
 
-// rules are what commands ask the settings for, each time.
+// rules caches the parsed quotas and limits, which every command consults.
 type rules struct {
-	// settings are where they come from.
+	// settings is the tree from which they were parsed.
 	settings *tree.Tree
 	quotas   *quotaNode
 	limits   Settings
 }
 
-// agreed returns the rules of the present settings.
+// agreed returns the rules for the current settings, parsing them again if they
+// have changed.
 func (d *Draft) agreed() rules {
 	if d.rules.settings != d.settings {
 		d.rules = rules{d.settings, newQuotaNode(quotasIn(d.settings), 0), chosenIn(d.settings)}
@@ -42,7 +42,7 @@ func levelIn(settings *tree.Tree) Level {
 	return Level(level.Value().Int())
 }
 
-// raise takes the state to a feature level, if it is not there yet.
+// raise sets the feature level, unless it is already at least that high.
 func (b *batch) raise(level Level) {
 	if level > b.state.Level {
 		b.draft.agree(tree.Path{settingLevel}, tree.IntValue(int64(level)))

@@ -12,29 +12,16 @@ import (
 	"example.com/gstate/tree"
 )
 
-// A snapshot is
-//
-//	magic     8 bytes "gstate\x00\x01", the last one is the version
-//	          of everything before the tree
-//	length    4 bytes, little endian: of the section
-//	checksum  4 bytes, little endian: CRC-32C of the section
-//	section   index, term, clock, number of the session opened last, count of
-//	          the sessions, all as uvarints; then the sessions by number
-//	settings  tree.Encode of the settings, which has its own checksums; from
-//	          version 2 on
-//	tree      the same of the tree
-//	lives     the same of the tree of lives
-//
-// and nothing after it. A session is its number, the index and the time of its
-// last use, its floor and the count of its slots, as uvarints; then the slots,
-// each 0 or a 1 that an answer follows.
+// snapshotMagic starts every snapshot and is followed by the version byte.
+// docs/formats.md specifies the layout.
 const snapshotMagic = "gstate\x00"
 
-// snapshotVersionMax is the newest version. Those before are read, too.
+// snapshotVersionMax is the newest snapshot version. All earlier versions can be
+// read too.
 const snapshotVersionMax = 2
 
-// snapshotVersion returns the version in which the snapshot of a state at the
-// feature level is written: members of earlier releases have to read it.
+// snapshotVersion returns the snapshot version to write at a feature level. Every
+// member that supports the level must be able to read it.
 func snapshotVersion(level Level) byte {
 	if level == 0 {
 		return 1
@@ -61,7 +48,7 @@ func (m *Machine) Dump(w io.Writer) error {
 	return (&snapshot{state: m.State(), sessions: m.sessions.freeze()}).write(w)
 }
 
-// snapshot is one moment of the machine, on its way to a file.
+// snapshot is a frozen state that is waiting to be persisted.
 type snapshot struct {
 	state    State
 	sessions frozenSessions
@@ -253,8 +240,8 @@ func expectEnd(r io.Reader) error {
 	}
 }
 
-// shortRead returns errShort for the end of the source, and any other error
-// as it is: a disk that cannot be read does not make its file corrupt.
+// shortRead maps an unexpected EOF to errShort and returns other errors unchanged,
+// because an I/O error does not mean that the file is corrupt.
 func shortRead(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return errShort

@@ -14,29 +14,28 @@ type Draft struct {
 	lives lives
 	// session is that of the present command.
 	session uint64
-	// created counts the children that the present transaction has created,
-	// and written is where its last operation has written.
+	// created counts the children that the current transaction has made with OpCreate.
+	// The field written is the path that its last operation wrote.
 	created int
 	written tree.Path
-	// young are the lives of items that the present change itself has made. What
-	// comes at their paths in the same change cannot be told from them by its
-	// revision.
+	// young lists the records of items created in the current change. If the same
+	// change replaces such an item, the creation revision cannot distinguish the two.
 	young []life
-	// view says that what follows from the ends of items is not made.
+	// view disables cascades. See NewView.
 	view bool
-	// expelled are the items that were removed by no operation on them, reasons
-	// those of the present change, and changes the ones before it.
+	// expelled lists the automatically removed items. The field reasons belongs to the
+	// current change, and changes lists the committed ones.
 	expelled []Expelled
 	reasons  Reasons
 	changes  []changeEnd
-	// restored says that the tree does not follow from the one before by changes
-	// that are known.
+	// restored reports that a backup was restored, so the journal does not describe how
+	// the tree changed.
 	restored bool
-	// settings are those of setting.go, and rules what agreed has read from them.
+	// settings is the settings tree (setting.go), and rules is its parsed form.
 	settings *tree.Tree
 	rules    rules
-	// size is that of the present command as it was encoded, and work what is left of
-	// MaxQueryWork for its conditions.
+	// size is the encoded size of the current command, and work is the remaining
+	// MaxQueryWork budget of its conditions.
 	size, work int
 }
 
@@ -93,8 +92,8 @@ func (d *Draft) decideAndOperate(t Transaction) Answer {
 	return d.operateAll(operations, len(t.Conditions), answer)
 }
 
-// decideAll returns CodeOK when all conditions hold, and else which is the
-// first that does not.
+// decideAll returns CodeOK if all conditions hold, and otherwise the position, code
+// and detail of the first that fails.
 func (d *Draft) decideAll(conditions []Condition) (at uint32, code Code, detail uint64) {
 	d.work = MaxQueryWork
 	for i, condition := range conditions {
@@ -105,9 +104,9 @@ func (d *Draft) decideAll(conditions []Condition) (at uint32, code Code, detail 
 	return 0, CodeOK, 0
 }
 
-// operateAll makes all the changes, with what follows from them, and completes
-// the answer, or makes none. first is how many places of the command stand before
-// these operations.
+// operateAll applies the operations and their cascade atomically and completes
+// answer. The argument first is the number of conditions, by which Answer.At is
+// offset.
 func (d *Draft) operateAll(operations []Operation, first int, answer Answer) Answer {
 	d.created, d.written = 0, nil
 	d.reasons = Reasons(0).With(reasonOf(len(operations)))
@@ -115,8 +114,8 @@ func (d *Draft) operateAll(operations []Operation, first int, answer Answer) Ans
 	limited := d.nearQuota(operations)
 	undo, before := func() {}, tree.Mark{}
 	if len(operations) > 1 || limited {
-		// One operation needs no way back: it is atomic, and marking a state
-		// would give up the records of the tree that can be changed in place.
+		// A single operation is atomic by itself. Skipping the savepoint lets the draft
+		// keep updating its records in place.
 		undo, before = d.undo()
 	}
 	for i, operation := range operations {
@@ -140,7 +139,8 @@ func (d *Draft) operateAll(operations []Operation, first int, answer Answer) Ans
 	return answer
 }
 
-// undo returns the way back to the present state, and its tree.
+// undo sets a savepoint. It returns a function that rolls back to it, and the
+// tree's mark.
 func (d *Draft) undo() (undo func(), present tree.Mark) {
 	mark, held := d.edit.Mark(), d.lives.edit.Mark()
 	young, expelled := len(d.young), len(d.expelled)
@@ -165,9 +165,8 @@ func (d *Draft) commit() {
 	d.lives.edit.Commit()
 }
 
-// decide returns CodeOK when the condition holds on the present state. The
-// detail of any other code is the newest revision at the path, 0 when nothing
-// stands there.
+// decide returns CodeOK if the condition holds. Otherwise detail is the newest
+// revision at the condition's path, or 0 if the item does not exist.
 func (d *Draft) decide(c Condition) (code Code, detail uint64) {
 	item, ok := d.edit.Get(c.at())
 	switch {
@@ -185,8 +184,7 @@ func (d *Draft) decide(c Condition) (code Code, detail uint64) {
 	return CodeOK, 0
 }
 
-// decideResult is decide for a condition on the result of a query at the item,
-// which need not be there.
+// decideResult evaluates a CondResult. The item at the query's path need not exist.
 func (d *Draft) decideResult(c Condition, item tree.Item) (code Code, detail uint64) {
 	level, eval := levelIn(d.settings), d.edit.EvalWithin
 	if level < 1 {
@@ -205,7 +203,7 @@ func (d *Draft) decideResult(c Condition, item tree.Item) (code Code, detail uin
 	return CodeOK, 0
 }
 
-// demand reports whether the item is as the condition wants it.
+// demand reports whether an existing item satisfies c.
 func (d *Draft) demand(c Condition, item tree.Item) bool {
 	switch c.Kind {
 	case CondUnmodified:
@@ -220,9 +218,9 @@ func (d *Draft) demand(c Condition, item tree.Item) bool {
 	return true
 }
 
-// holds reports whether the item and everything beneath it equal the value. It
-// ends at the first difference and so takes time for the value, which the
-// command carries, never for the tree, which may be far larger.
+// holds reports whether the subtree at item equals value. It stops at the first
+// difference, so its cost is bounded by the size of the value and not of the
+// subtree.
 func holds(item tree.Item, value tree.Value) bool {
 	if item.IsLeaf() {
 		return item.Value().Equal(value)
@@ -238,9 +236,8 @@ func holds(item tree.Item, value tree.Value) bool {
 	return true
 }
 
-// operate makes one operation and returns its result, null for the kinds that
-// have none. It is all or nothing. The error wraps a sentinel that stands for
-// a Code; the operation must be valid.
+// operate applies one valid operation atomically and returns its result, or null if
+// it has none. codeOf maps the error to a Code.
 func (d *Draft) operate(o Operation) (result tree.Value, err error) {
 	if o.OfWritten() {
 		if o.Path = d.written; len(o.Path) == 0 {
@@ -257,7 +254,7 @@ func (d *Draft) operate(o Operation) (result tree.Value, err error) {
 	return result, nil
 }
 
-// change is operate for an operation that names its item.
+// change is like operate, for an operation whose path is already resolved.
 func (d *Draft) change(o Operation) (result tree.Value, err error) {
 	switch o.Kind {
 	case OpSet:
