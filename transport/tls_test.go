@@ -193,8 +193,8 @@ func TestNodeNeedsItsOwnCertificate(t *testing.T) {
 	cluster.withCertificate(&other)
 	for want, network := range map[string]Network{
 		"not for gstate://member/a": other.Network,
-		"returned no certificate":       TLS{Credentials: func() certs.Credentials { return certs.Credentials{} }},
-		"Credentials is required":  TLS{},
+		"returned no certificate":   TLS{Credentials: func() certs.Credentials { return certs.Credentials{} }},
+		"Credentials is required":   TLS{},
 	} {
 		cfg := Config{Network: network, Listen: "127.0.0.1:0", Cluster: "test", ID: "a", Resolve: func(string) (string, bool) { return "", false }}
 		if _, err := Open(t.Context(), cfg); !errors.Is(err, ErrConfig) || !strings.Contains(err.Error(), want) {
