@@ -7,16 +7,15 @@ import (
 	"time"
 )
 
-// Waits of the accept loop after an error, such as too many open files: doubled
-// from the first to the last, so that a passing one costs little and a lasting
-// one no processor time.
+// Bounds of the accept loop's exponential backoff after an error such as too many
+// open files.
 const (
 	acceptFirstWait = 5 * time.Millisecond
 	acceptLastWait  = time.Second
 )
 
-// accept takes connections until the listener is closed. Other errors of the
-// listener pass.
+// accept accepts connections until the listener is closed, and retries after any
+// other error.
 func (t *Transport) accept() {
 	wait := acceptFirstWait
 	for {
@@ -59,10 +58,9 @@ func (t *Transport) receive(raw net.Conn) {
 	}
 }
 
-// expect adds a connection to those that have to say who they are, and returns the
-// one that gives way for it, if there are too many. That is the one that has taken
-// the longest: a member is done in a moment, and would not come in any more if
-// strangers kept their places.
+// expect registers a connection whose handshake is pending. If there are too many,
+// it returns the oldest for the caller to close. A member completes its handshake
+// quickly, so idle connections from other hosts cannot lock it out.
 func (t *Transport) expect(c *conn) (oldest *conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -74,7 +72,8 @@ func (t *Transport) expect(c *conn) (oldest *conn) {
 	return oldest
 }
 
-// heard takes a connection off that list. It is false for one that has given way.
+// heard unregisters a pending connection. It returns false if the connection was
+// already evicted.
 func (t *Transport) heard(c *conn) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -86,8 +85,8 @@ func (t *Transport) heard(c *conn) bool {
 	return true
 }
 
-// attend serves an accepted connection from its preface to its end; Raft's ends
-// here when Raft has taken it.
+// attend performs the handshake on an accepted connection and serves it until it
+// closes. A Raft connection is handed over to Raft instead.
 func (t *Transport) attend(c *conn) {
 	p, err := t.welcome(c)
 	switch {

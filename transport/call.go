@@ -22,9 +22,8 @@ func (t *Transport) Call(ctx context.Context, to string, kind Kind, body []byte)
 	return result.response, nil
 }
 
-// call is Call before its result becomes a CallError. A context that has ended
-// already is looked at first, because otherwise a request could still go out
-// when there is nothing to wait for.
+// call implements Call without wrapping the error. It checks ctx first, so that an
+// already cancelled call never sends its request.
 func (t *Transport) call(ctx context.Context, to string, kind Kind, body []byte) outcome {
 	if err := ctx.Err(); err != nil {
 		return outcome{err: err}
@@ -39,9 +38,8 @@ func (t *Transport) call(ctx context.Context, to string, kind Kind, body []byte)
 	return l.call(ctx, kind, body)
 }
 
-// callSelf runs a handler of this node under the limits and the contexts of a
-// remote call: nobody should find out that a handler waits too long, or takes
-// too much, only when the cluster has more than one node.
+// callSelf runs a local handler with the same limits and contexts as a remote call,
+// so that a single-node cluster shows the same failures as a larger one.
 func (t *Transport) callSelf(ctx context.Context, kind Kind, body []byte) outcome {
 	size := len(body)
 	if size > t.cfg.MaxBodyBytes {

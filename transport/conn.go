@@ -35,8 +35,8 @@ func (c *conn) Close() error {
 	return c.closeError
 }
 
-// track takes a connection into the care of the transport. It closes it when
-// the transport is closed.
+// track registers a connection so that Close can find it. If the transport is
+// already closed, it closes the connection.
 func (t *Transport) track(raw net.Conn, peer string, stream streamType) (*conn, error) {
 	c := &conn{Conn: raw, t: t, peer: peer, stream: stream}
 	t.mu.Lock()
@@ -49,9 +49,9 @@ func (t *Transport) track(raw net.Conn, peer string, stream streamType) (*conn, 
 	return c, nil
 }
 
-// admit counts a connection as accepted from a peer, if there is room for one
-// more. Connections that have not said who they are do not count, so that
-// strangers cannot use up the places of members.
+// admit counts c as an incoming connection from peer, if Config.MaxConns allows.
+// Connections with a pending handshake do not count, so non-members cannot use up
+// the limit.
 func (t *Transport) admit(c *conn, peer string, stream streamType) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

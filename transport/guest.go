@@ -8,18 +8,17 @@ import (
 	"time"
 )
 
-// A guest is a node that is no member yet: it knows an address, but neither
-// which node listens there nor the id of that node's cluster. It may ask one
-// question on a connection of its own, of the kinds that the node answers to
-// guests.
+// A guest is a node that has not joined. It knows an address, but not the node ID
+// or cluster ID there. It may send one request per connection, of a kind registered
+// with HandleGuests.
 const (
 	// maxGuestBytes bounds a guest's question and its answer.
 	maxGuestBytes = 64 << 10
-	// maxGuests is how many are answered at once; beyond it they are told to
-	// come again. They take no place of a member.
+	// maxGuests limits concurrent guest requests. Further ones get an error. Guests do
+	// not count towards Config.MaxConns.
 	maxGuests = 16
-	// guestPatience bounds the handler and the answer: what a guest asks for
-	// may need an election.
+	// guestPatience is the timeout of a guest handler. It is long because a join
+	// request may have to wait for an election.
 	guestPatience = 30 * time.Second
 )
 

@@ -49,9 +49,9 @@ func (t *Transport) addresses(id, first string) []string {
 	return all
 }
 
-// dialFirst connects where the node answers first. All addresses are tried at
-// once: one that nobody has any more may take until ctx ends. It returns when no
-// dial is left.
+// dialFirst dials all addresses concurrently, because a stale one may block until
+// ctx is done, and returns the first connection that completes its handshake. It
+// waits for every dial to return.
 func (t *Transport) dialFirst(ctx context.Context, addresses []string, p preface) (*conn, terms, error) {
 	if len(addresses) == 1 {
 		return t.dialAt(ctx, addresses[0], p)
@@ -113,9 +113,9 @@ func (t *Transport) dialAt(ctx context.Context, address string, p preface) (*con
 	return c, limits, nil
 }
 
-// introduce says the preface on a fresh connection and waits for the answer
-// until ctx ends. When ctx ends at the moment at which the answer comes, that
-// is an error too: a deadline would be left on the connection otherwise.
+// introduce sends the handshake request and waits for the response until ctx is
+// done. It fails if ctx is done just as the response arrives, because the
+// connection would be left with an expired deadline.
 func introduce(ctx context.Context, c net.Conn, p preface) (terms, error) {
 	stop := context.AfterFunc(ctx, func() { c.SetDeadline(longAgo) })
 	defer stop()
@@ -145,8 +145,9 @@ func causeOr(ctx context.Context, err error) error {
 	return err
 }
 
-// welcome reads the preface on an accepted connection and answers it, within
-// Config.HandshakeTimeout. What is not a node of gstate gets no answer.
+// welcome performs the accepting side of the handshake within
+// Config.HandshakeTimeout. A peer that does not speak the protocol gets no
+// response.
 func (t *Transport) welcome(c *conn) (preface, error) {
 	c.SetDeadline(time.Now().Add(t.cfg.HandshakeTimeout))
 	p, err := readPreface(c)
@@ -172,10 +173,11 @@ func (t *Transport) welcome(c *conn) (preface, error) {
 	return p, err
 }
 
-// examine decides whether a peer that said a valid preface may connect, and
-// counts it if so. Who is not the node that it says it is learns no more. Then the
-// cluster comes first: where that differs, the rest says nothing. A peer with this node's own id is a mistake that no table of members
-// shows, because both nodes are in it.
+// examine decides whether to accept a valid handshake request, and counts the
+// connection if so. It checks the certificate first, so that an impostor learns
+// nothing, and then the cluster ID, without which node IDs mean nothing. A
+// duplicate of this node's own ID needs a separate check, because that ID is in the
+// member list.
 func (t *Transport) examine(c *conn, p preface) error {
 	if err := confirm(c.Conn, p.from); err != nil {
 		return refuse(refusedPeer, "%v", err)

@@ -7,13 +7,13 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// maxRelations bounds the memory that peers with invented ids can take, and the
-// lines that they can cause. It is far more than a cluster has nodes.
+// maxRelations bounds the memory and log lines that peers with arbitrary IDs can
+// cause. It is far above any cluster's size.
 const maxRelations = 256
 
-// journal logs one line when a relation to a peer changes, and none when it
-// stays as it was: a peer that is down is dialled many times a second. That peers
-// come and go is for debugging; one that refuses, or is refused, is a warning.
+// journal logs changes in the connection state of each peer. It suppresses repeats,
+// because a dead peer is dialed many times per second. Connects and disconnects are
+// logged at debug level, and rejections as warnings.
 type journal struct {
 	log hclog.Logger
 
@@ -26,7 +26,7 @@ type journal struct {
 	}
 }
 
-// relation is what has a state of its own.
+// relation identifies a connection state that the journal tracks.
 type relation struct {
 	// event names what is tried, as it is logged.
 	event  string
@@ -58,8 +58,8 @@ func newJournal(log hclog.Logger) *journal {
 	return j
 }
 
-// note says how a relation is now; err is nil when it is good. What happens
-// because this transport closes is not worth a line.
+// note records a connection state, where a nil err means connected, and logs it if
+// it has changed. It ignores errors caused by closing this transport.
 func (j *journal) note(r relation, err error, details ...any) {
 	if errors.Is(err, ErrClosed) || !j.changed(r, reasonOf(err)) {
 		return

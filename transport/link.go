@@ -102,8 +102,8 @@ func (l *link) begin(size int) (*call, error) {
 	return c, nil
 }
 
-// abandon ends a call that nobody waits for, and reports whether its request
-// may have left. If so, the peer is asked to stop.
+// abandon cancels a call whose caller has given up, and reports whether the request
+// may have been sent. If so, it sends a cancel frame.
 func (l *link) abandon(c *call) (sent bool) {
 	if l.out.withdraw(c.id) {
 		l.finish(c.id)

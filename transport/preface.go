@@ -45,7 +45,7 @@ func (s streamType) String() string {
 	return "requests"
 }
 
-// preface is what the dialling node says first.
+// preface is the handshake request, sent by the dialing node.
 type preface struct {
 	stream streamType
 
@@ -86,12 +86,12 @@ func readPreface(r io.Reader) (preface, error) {
 	return p, d.finish("handshake request")
 }
 
-// terms are the limits of the accepting node, which the dialling node keeps to.
+// terms are the accepting node's limits, which the dialing node must respect.
 type terms struct {
 	maxBody, maxRequests, maxRequestBytes int
 }
 
-// answer is what the accepting node says to a preface.
+// answer is the handshake response, sent by the accepting node.
 type answer struct {
 	// code is accepted or the reason for the refusal.
 	code refusalCode
@@ -133,9 +133,9 @@ func encodeGreeting(tag byte, payload []byte) []byte {
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// readGreeting reads one greeting and not a byte more. A greeting of another
-// version is read to its end too, so that an answer to it is not lost in the
-// reset of a connection that was closed with unread data.
+// readGreeting reads exactly one handshake message. It reads a message of another
+// version to its end too, because closing a connection with unread data would reset
+// it and lose the response.
 func readGreeting(r io.Reader) (tag byte, payload []byte, err error) {
 	b := make([]byte, greetingHeadBytes)
 	if _, err := io.ReadFull(r, b); err != nil {

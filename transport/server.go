@@ -137,9 +137,10 @@ func (s *server) finish(id uint64) {
 	}
 }
 
-// settle gives the place of a request back when its answer is about to be
-// written. It is early enough that the peer, which counts too, is never ahead;
-// and late enough that a peer that does not read gets no more answers prepared.
+// settle releases a request's window slot just before its response is written. That
+// is early enough that the peer, which counts too, never appears to exceed the
+// limit, and late enough that responses cannot pile up for a peer that does not
+// read.
 func (s *server) settle(f frame) {
 	if f.isAnswer() {
 		s.window.release(f.holds)

@@ -145,9 +145,8 @@ func (s *stream) pingTicks() (ticks <-chan time.Time, stop func()) {
 	return ticker.C, ticker.Stop
 }
 
-// patient gives every read and write on a connection the same time to make
-// progress: a peer that stops in the middle of a frame, or does not read, is
-// dropped.
+// patient sets a fresh deadline for every read and write, so that a peer that
+// stalls in mid-frame or stops reading is disconnected.
 type patient struct {
 	net.Conn
 	limit time.Duration

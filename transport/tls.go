@@ -96,9 +96,9 @@ func (n TLS) serverConfig() *tls.Config {
 	}
 }
 
-// clientConfig does without the check of crypto/tls, which is about the name of a
-// host: a member is known by its id, wherever it is found. What remains of that
-// check is made here, and the id is asked for in confirm.
+// clientConfig disables the standard verification, which checks the host name,
+// because members are identified by node ID. VerifyConnection checks the
+// certificate chain, and confirm checks the ID.
 func (n TLS) clientConfig() *tls.Config {
 	own := n.Credentials()
 	return &tls.Config{
@@ -144,8 +144,9 @@ func confirm(c net.Conn, id string) error {
 	return certs.Member(id).Confirm(proven.ConnectionState().PeerCertificates[0])
 }
 
-// refusedCertificate reports whether a dial has failed over the certificate of the member
-// with this id, or over this node's own. That of a stranger at its address does not count.
+// refusedCertificate reports whether a dial failed because of the certificate of
+// the member with this ID or of this node. A certificate of some other host at that
+// address does not count.
 func refusedCertificate(id string, err error) bool {
 	if foreign, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		return certs.Member(id).Confirm(foreign.Cert) == nil
@@ -157,8 +158,9 @@ func refusedCertificate(id string, err error) bool {
 	return proven && !errors.Is(err, ErrWrongCluster)
 }
 
-// provenError is a failure after the other end has shown that it is the member. In TLS 1.3
-// it refuses this node's certificate only then, and its alert may be lost with the connection.
+// provenError marks a failure that occurred after the peer authenticated as the
+// expected member. In TLS 1.3 the server rejects the client's certificate only at
+// that point, and its alert may be lost.
 type provenError struct{ error }
 
 func (e provenError) Unwrap() error { return e.error }

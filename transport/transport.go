@@ -85,9 +85,8 @@ type Transport struct {
 	}
 }
 
-// maxGreetings bounds the connections that have not been answered yet, each of
-// which may take its time up to Config.HandshakeTimeout. Members that start at
-// once are far fewer; beyond it the oldest one is dropped unheard.
+// maxGreetings limits the connections with a pending handshake, each of which can
+// last up to Config.HandshakeTimeout. Beyond the limit, the oldest is closed.
 const maxGreetings = 128
 
 // Open starts listening at cfg.Listen and accepting connections. The context

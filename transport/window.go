@@ -6,10 +6,10 @@ import (
 	"sync"
 )
 
-// window bounds the requests that are under way on one connection, in number
-// and bytes. Both ends keep one with the limits of the end that serves: the
-// calling end lets calls wait for room, in order, so the serving end is never
-// over its own; should a peer not keep to it, the serving end stops to read.
+// window limits the number and total size of the requests in flight on one
+// connection. Both ends keep a window with the server's limits. The client queues
+// calls in order until they fit. If a client exceeds the limits, the server stops
+// reading.
 type window struct {
 	maxRequests, maxBytes int
 

@@ -13,9 +13,9 @@ type children struct {
 	array  bool   // set as an array; it counts as one only while isArray
 }
 
-// totals are sums over items. That of links tells at once that a query goes
-// through none. Two billion items would take 200 GB: so a count has 32 bits, and
-// children fill a size class of 48 bytes.
+// totals are sums over a subtree. The link count shows in constant time that a
+// query cannot meet a link. Counts are 32 bits wide (two billion items would take
+// 200 GB), which keeps children in the 48-byte size class.
 type totals struct {
 	bytes int   // of keys and content: see Item.Bytes
 	count int32 // items
@@ -42,8 +42,8 @@ func (c *children) isArray() bool {
 	return ok && last == c.length-1
 }
 
-// fewChildren are found sooner by asking each whether it has the key than by their order: most
-// keys differ in their lengths.
+// fewChildren is the size up to which a linear scan beats binary search, because
+// most keys differ in length.
 const fewChildren = 8
 
 // get returns the child with that key, or nil.

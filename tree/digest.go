@@ -37,12 +37,13 @@ func (s *digestSum) subtract(other digestSum) {
 	s[1] -= other[1]
 }
 
-// carriesSum reports whether p has the sum and the size of the published page that it was copied
-// from, but for what is pending: it has the same keys. The other records and pages, which are
-// spread over the memory, need not be read again then.
+// carriesSum reports whether p still has the keys of the published page that it was
+// copied from. Its sum and size are then valid except for the pending entries, so
+// the other records and pages need not be read again.
 func (p *page) carriesSum() bool { return p.heads != nil }
 
-// withdraw takes records[i] and pages[i], one of which is about to change, out of sum and size.
+// withdraw subtracts records[i] and pages[i], one of which is about to change, from
+// sum and size, and marks them pending.
 func (p *page) withdraw(i int) {
 	if !p.carriesSum() || p.pending&(1<<i) != 0 {
 		return

@@ -5,13 +5,12 @@ import (
 	"math/bits"
 )
 
-// heads tell where in a page a key may stand, by numbers that lie side by side: each
-// stands for the first bytes that may differ from one key of the page to the next.
-// The keys themselves are spread over the memory, and a search that reads one for
-// each comparison spends most of its time waiting for them.
+// heads is a search index for one page. It maps each key to a number made of the
+// first bytes after the page's common prefix. The numbers are contiguous, so a
+// search avoids a cache miss for each key compared.
 //
-// Heads are made when a page is published, and never change. They have no pointers, so
-// that the collector passes over them.
+// A heads is built when its page is published and never changes. It has no
+// pointers, so the garbage collector does not scan it.
 type heads struct {
 	// common[:length] is what all keys of the page begin with, as far as it fits into a size
 	// class of 576 bytes: it is not part of their numbers. It is empty where there is an
@@ -68,9 +67,9 @@ func (h *heads) search(key string, n int) (low, high int, whole bool) {
 	return low, high, len(key)-int(h.length) <= headBytes
 }
 
-// rank returns how many numbers are less than one: it counts the rows that are, and then within
-// the next. A binary search would compare less, but wait for one cache line after the other, and
-// half of its branches would be foreseen wrongly.
+// rank returns how many numbers are less than number. It finds the row and then the
+// position within it, without branches. A binary search would compare less, but
+// would suffer serial cache misses and branch mispredictions.
 func (h *heads) rank(number uint64) int {
 	const last = rowLength - 1
 	less := func(other uint64) uint64 {

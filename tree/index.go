@@ -77,8 +77,8 @@ func (e *evaluation) indexed(r *record, s *selection) (found iter.Seq2[Path, *re
 	return nil, false, false
 }
 
-// indexGain is how many times fewer children an index must leave to be used: these
-// have to be sorted by their keys then.
+// indexGain is the factor by which an index must reduce the candidates to be used,
+// because they then have to be sorted by key again.
 const indexGain = 4
 
 // is reports whether both operands are the same.
@@ -135,8 +135,8 @@ func (x Index) boundsOfAny(sorted []Value) (from, to int) {
 	return x.first(atLeast(sorted[0])), x.first(beyond(sorted[len(sorted)-1]))
 }
 
-// first returns the place of the first child for whose field is is true, which it is
-// then for all that come after. Children without the field come before all others.
+// first returns the position of the first child whose field satisfies is, which
+// must be monotonic. Children without the field sort first.
 func (x Index) first(is func(Value) bool) int {
 	return x.list.search(func(one *choice) bool { return one.has[0] && is(one.by[0]) })
 }

@@ -19,8 +19,8 @@ type Write struct {
 
 	form writeForm
 
-	// standing is how many of the items on Path, beneath the root, were there and
-	// had children. The others, the lower ones, were made or had been leaves.
+	// standing is the number of leading items on Path that already existed as arrays or
+	// objects. The rest were created or had been leaves.
 	standing int
 
 	// gone is how many items it has replaced or removed.

@@ -32,8 +32,8 @@ type Match[T any] struct {
 // point is a path that a query reads.
 type point struct {
 	path Path
-	// deep says that it reads beneath the item, whatever is there. Otherwise it
-	// matters only whether the item is there, whether it is a leaf, and which.
+	// deep reports that the query reads the item's descendants. Otherwise only the
+	// item's existence and leaf value matter.
 	deep bool
 }
 

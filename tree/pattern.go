@@ -94,9 +94,9 @@ func (p pattern) text(bare func(key string) bool) string {
 	return string(b)
 }
 
-// awaited says which segments of a pattern the next key may be for: segment i
-// where bit i is set. Keeping them all at once is what makes matching linear,
-// however many ** there are.
+// awaited is the set of pattern segments that the next key may match, one bit per
+// segment. Tracking all of them at once keeps matching linear however many ** there
+// are.
 type awaited uint64
 
 // start returns what is awaited before the first key.

@@ -144,8 +144,9 @@ func (e *evaluation) spend(work int) bool {
 // itemBytes is how many bytes are as much work as an item.
 const itemBytes = 256
 
-// weigh takes the work by which a key and a value exceed the items that they were counted as.
-// In memory a result shares them, but links and "#" repeat them when it is written out.
+// weigh charges the work by which the size of a key and value exceeds the items
+// already counted for them. A result shares their memory, but links and "#" repeat
+// them when it is serialized.
 func (e *evaluation) weigh(key string, v Value, items int) bool {
 	if e == nil || !e.limited || e.weightless {
 		return true
@@ -153,8 +154,8 @@ func (e *evaluation) weigh(key string, v Value, items int) bool {
 	return e.spend(max((len(key)+v.weight())/itemBytes-items, 0))
 }
 
-// weight returns the bytes of the keys and texts in v. Replicas decide by it, so that unlike
-// its memory it is the same on every architecture.
+// weight returns the total bytes of the keys and texts in v. Replicas base
+// decisions on it, so it must not depend on the architecture.
 func (v Value) weight() (bytes int) {
 	switch v.Kind() {
 	case String, Bytes:
@@ -295,10 +296,10 @@ func (e *evaluation) fields(r *record, fields []field) Value {
 	return objectOf(members)
 }
 
-// anchor returns what s wants of the root. It is evaluated once: inside a map
-// it is asked for by every child, and maps with anchors inside each other would
-// otherwise take a time exponential in the length of the query. As work it counts
-// each time, for their result has such a size when it is written out.
+// anchor returns the result of s at the root, for the key "#". The result is
+// cached, because nested maps with anchors would otherwise take time exponential in
+// the query's length. The work is charged on every use, because the serialized
+// result does have that size.
 func (e *evaluation) anchor(s *shape) Value {
 	if a, done := e.anchors[s]; done {
 		e.spend(a.work)

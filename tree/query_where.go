@@ -424,9 +424,8 @@ func (t term) values() []Value {
 	return objectsOf(members)
 }
 
-// objectsOf returns as many objects as it takes to give each of the members,
-// which are sorted, a place: equal keys go into one after the other. There is
-// always one.
+// objectsOf distributes sorted members over as many objects as needed so that no
+// object has a duplicate key. It returns at least one object.
 func objectsOf(members []member) []Value {
 	objects := [][]member{nil}
 	equal := 0 // how many before this one have its key

@@ -28,7 +28,7 @@ type Result struct {
 // can visit far more items than the tree contains. See [Result.Err].
 const MaxAfreshWork = 1 << 20
 
-// afresh is a result without parts.
+// afresh is a result that is not incremental and is re-evaluated from scratch.
 type afresh struct {
 	value  Value
 	exists bool
@@ -149,9 +149,9 @@ func (s *shape) anchored() bool {
 	return s.each.anchored()
 }
 
-// overlaps reports whether s has a map over all beneath an item inside another such
-// map, which looks at the same items many times; within says that it is inside one
-// already.
+// overlaps reports whether s nests one ** pattern inside another, which visits
+// items repeatedly. The argument within reports whether s is already inside such a
+// pattern.
 func (s *shape) overlaps(within bool) bool {
 	if s == nil {
 		return false

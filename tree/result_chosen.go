@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// chosen is what a map that selects has of one item: the children for which its
-// condition holds and that come after its cursor, in order. Those of them that are
-// in the result are a window of it.
+// chosen is the incremental state of a map with a selection: the sorted children
+// that pass its condition and follow its cursor. Offset and limit select a window
+// of them.
 type chosen struct {
 	list  choiceList
 	count int // of formCount, instead of the list

@@ -6,9 +6,8 @@ import (
 	"sync/atomic"
 )
 
-// choice is a child that a map has selected. It is immutable, but for what the map
-// wants of it, which is made when it is asked for: a part where the inner shape is
-// not plain, else a value.
+// choice is one selected child. It is immutable except for its lazily built result:
+// a value if the inner shape is plain, and a part otherwise.
 type choice struct {
 	candidate
 	part  atomic.Pointer[part]

@@ -5,10 +5,9 @@ import (
 	"sync/atomic"
 )
 
-// part is what one shape gives for one item that is there. It is immutable, but
-// for the value, which is made when it is asked for. What it holds of the tree is
-// never more than the shape can see, so that a part that nothing has changed for a
-// long time keeps no old tree in memory.
+// part is the incremental result of one shape for one existing item. It is
+// immutable except for its lazily built value. It refers only to records that the
+// shape can see, so a long-unchanged part does not retain an old tree.
 type part struct {
 	record *record // of a leaf, and of a plain shape: all that it can see
 	fields []*part // of formFields: by the position of the field, nil where nothing stands
@@ -17,19 +16,20 @@ type part struct {
 	basis  atomic.Pointer[basis]
 }
 
-// basis is an earlier part that has a value, out of which the next is made.
+// basis is an earlier part with a built value, which is patched to build the next
+// value.
 type basis struct {
 	record *record
 	value  Value
 	age    int // in changes
 }
 
-// basisAge bounds for how many changes an earlier part is kept for the value that
-// nobody has asked for since.
+// basisAge is the number of changes for which a basis is kept while no value is
+// requested.
 const basisAge = 64
 
-// plain reports whether the value of s can be told from a record alone, and the
-// difference between two of them from two records: it selects nothing.
+// plain reports whether s has no filter, order, window or pattern at any level. Its
+// value then depends on one record alone, and its deltas on two.
 func (s *shape) plain() bool {
 	if s == nil {
 		return true

@@ -2,8 +2,8 @@ package tree
 
 import "slices"
 
-// patch returns what the plain shape s wants of b, out of was, which it wants of
-// a. Only where the records differ it is evaluated anew.
+// patch returns the result of the plain shape s for b, given its result was for a.
+// It evaluates only the records that differ.
 func patch(s *shape, was Value, a, b *record) Value {
 	switch {
 	case a == b:
