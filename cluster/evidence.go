@@ -88,5 +88,5 @@ func checkEvidence(dir string) error {
 	if err != nil {
 		return fmt.Errorf("%w; cannot read the divergence report: %w", ErrDiverged, err)
 	}
-	return fmt.Errorf("%w at log entry %d: the diverged state is saved in %s; inspect it, then run 'node rejoin %s'", ErrDiverged, found.Entry, filepath.Dir(path), dir)
+	return fmt.Errorf("%w at log entry %d: the diverged state is saved in %s; inspect it, then run 'gstate rejoin %s'", ErrDiverged, found.Entry, filepath.Dir(path), dir)
 }

@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -127,7 +128,7 @@ func TestTaskBecomesADeadLetter(t *testing.T) {
 // done, and with an operation in its Ack each has its effect exactly once.
 func TestNoTaskIsLostInFaults(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
-		const tasks = 60
+		tasks, period := tier.Pick(12, 60), tier.Pick(time.Minute, 5*time.Minute)
 		ctx, cancel := context.WithCancel(t.Context())
 		q := queueOn(t, c.Node("a"), recipe.QueueConfig{})
 		for i := range tasks {
@@ -137,11 +138,11 @@ func TestNoTaskIsLostInFaults(t *testing.T) {
 		for i := range 6 {
 			wg.Go(func() { work(ctx, t, c.Node(names[i%3]), uint64(i)) })
 		}
-		faults, stop := context.WithTimeout(ctx, 5*time.Minute)
+		faults, stop := context.WithTimeout(ctx, period)
 		disturb(faults, c, rand.New(rand.NewPCG(3, 3)))
 		stop()
 		c.Heal()
-		time.Sleep(5 * time.Minute)
+		time.Sleep(tier.Pick(2*time.Minute, 5*time.Minute))
 		cancel()
 		wg.Wait()
 		now := must(c.Node("b").Read(within(t, time.Minute)))(t)

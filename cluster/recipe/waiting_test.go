@@ -55,7 +55,7 @@ func TestReadersShareAndWritersAreNotStarved(t *testing.T) {
 func TestSemaphoreIsNeverOverfull(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		const places = 3
-		ctx := within(t, tier.Pick(3*time.Minute, 5*time.Minute))
+		ctx := within(t, tier.Pick(time.Minute, 5*time.Minute))
 		var g grants
 		var wg sync.WaitGroup
 		for i := range 12 {
@@ -75,7 +75,7 @@ func TestSemaphoreIsNeverOverfull(t *testing.T) {
 		}
 		disturb(ctx, c, rand.New(rand.NewPCG(7, 7)))
 		wg.Wait()
-		if g.most != places || len(g.tokens) < 50 {
+		if g.most != places || len(g.tokens) < tier.Pick(6, 50) {
 			t.Errorf("up to %d had places, %d grants", g.most, len(g.tokens))
 		}
 	})

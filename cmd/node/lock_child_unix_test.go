@@ -30,6 +30,14 @@ func makePipe(t *testing.T) string {
 // openPipe opens the pipe when the command has done so.
 func openPipe(t *testing.T, path string) *bufio.Reader {
 	t.Helper()
+	// Opening a FIFO blocks until it has a writer. If the command never starts, this
+	// timer plays the writer, so that the test fails instead of hanging.
+	unblock := time.AfterFunc(patience, func() {
+		if writer, err := os.OpenFile(path, os.O_WRONLY|syscall.O_NONBLOCK, 0); err == nil {
+			writer.Close()
+		}
+	})
+	defer unblock.Stop()
 	file, err := os.Open(path)
 	if err != nil {
 		t.Fatal(err)
