@@ -44,8 +44,9 @@ var guests = map[string]func(result string){
 		finish(result, swarm.Begun)
 		panic("livelock: 17 records")
 	},
-	"exit":   func(result string) { finish(result, swarm.Begun); os.Exit(7) },
-	"silent": func(string) {},
+	"exit":        func(result string) { finish(result, swarm.Begun); os.Exit(7) },
+	"silent":      func(string) {},
+	"early panic": func(string) { panic("in init") },
 	"unlike": func(result string) {
 		r := resultOf(swarm.Pass)
 		r.Trace = fmt.Sprint(os.Getpid())

@@ -54,6 +54,10 @@ func (p Program) Run(ctx context.Context, run swarm.Run) (Attempt, error) {
 		return Attempt{}, fmt.Errorf("seed %d: saving the trace and record: %w", run.Seed, err)
 	}
 	result, readErr := swarm.Read(filepath.Join(dir, resultName))
+	if readErr != nil && crash.Match(output) {
+		// A bug in the library can panic during package initialization, before any result exists.
+		result, readErr = swarm.Result{Run: run, Outcome: swarm.Begun}, nil
+	}
 	if readErr != nil {
 		return Attempt{}, fmt.Errorf("seed %d: the run did not start: %w: %w\n%s", run.Seed, readErr, err, tail(output))
 	}

@@ -48,7 +48,7 @@ func TestTheRecordOfAFailedRunIsKept(t *testing.T) {
 }
 
 func TestAProcessThatBreaksIsACrash(t *testing.T) {
-	for guest, rule := range map[string]string{"panic": "panic: livelock", "exit": "exit status 7"} {
+	for guest, rule := range map[string]string{"panic": "panic: livelock", "early panic": "panic: in init", "exit": "exit status 7"} {
 		t.Run(guest, func(t *testing.T) {
 			got, err := program(t, guest).Run(t.Context(), swarm.Run{Seed: 7, Kind: "lists"})
 			if err != nil || got.Outcome != swarm.Crash || !slices.Equal(got.Rules, []string{rule}) || got.Run.Kind != "lists" {
