@@ -74,8 +74,6 @@ type Config struct {
 	Join []string
 	// Discover, if not nil, returns more addresses to join; see [DNS]. It is called
 	// repeatedly until one of them responds, and must return when ctx is done.
-	//
-	// --
 	Discover func(ctx context.Context) ([]string, error)
 	// JoinToken is a secret shared by all members and by joining nodes. A member
 	// without a token rejects all join requests. The token is sent as it is, so use
@@ -111,8 +109,6 @@ type Config struct {
 
 	// Trace, if not nil, is called when a write submitted on this node completes.
 	// See [WriteTrace].
-	//
-	// --
 	Trace func(ctx context.Context, write WriteTrace)
 
 	// HeartbeatTimeout is how long a follower waits without contact from the leader
@@ -166,8 +162,6 @@ type Config struct {
 	// before Raft starts. Timeouts that it sets affect only Raft, not the rest of
 	// the node. Changes to LocalID, NotifyCh, BatchApplyCh and
 	// NoSnapshotRestoreOnStart are ignored.
-	//
-	// --
 	Tune func(*Engine)
 }
 

@@ -20,8 +20,6 @@ import (
 type Folder struct {
 	// ID, Cluster and ClusterID identify the member and its cluster. They are empty
 	// if the identity file cannot be read.
-	//
-	// --
 	ID, Cluster, ClusterID string
 	// Founders are the IDs of the initial members that bootstrapped the cluster.
 	Founders []string

@@ -167,7 +167,7 @@ func readSnapshot(source io.Reader, workers tree.Workers) (State, *sessionTable,
 		}
 	}
 	if state.Level = levelIn(state.Settings); snapshotVersion(state.Level) != version {
-		return State{}, nil, fmt.Errorf("snapshot: %w: feature level %d does not match snapshot version %d is not supported by this release", tree.ErrCorrupt, state.Level, version)
+		return State{}, nil, fmt.Errorf("snapshot: %w: feature level %d does not match snapshot version %d", tree.ErrCorrupt, state.Level, version)
 	}
 	if state.Tree, err = tree.DecodeWith(source, workers); err != nil {
 		return State{}, nil, fmt.Errorf("snapshot: %w", err)

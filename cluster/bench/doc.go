@@ -1,74 +1,48 @@
-// Bench compares gstate with what else there is for the same purpose: embedded etcd,
-// dragonboat, and hashicorp/raft with raft-boltdb alone as the floor, with one write in an
-// entry (raft) or all that wait (raft-packed). It is a module of its own: nothing of these
-// comes to those who embed gstate. docs/performance.md has the results.
+// Bench compares gstate with embedded etcd, dragonboat and two baselines made of
+// hashicorp/raft and raft-boltdb alone: "raft" has one log entry per write, and
+// "raft-packed" puts all waiting writes into one entry. It is a separate module, so
+// services that embed gstate do not depend on those systems. docs/performance.md has
+// the results.
 //
 //	go run . -rounds 5 -out results
-//
-// # Guarantees
-//
-//   - All systems do the same work in the same way: three nodes, each in a process of
-//     its own, in files that are flushed, with the clients in those processes, over
-//     TCP on one machine.
-//
-//     Held by TestEverySystemIsMeasured,
-//     cluster/bench/system.TestEverySystemDoesWhatIsMeasured.
-//
-//   - What is compared was measured in one run, in turn: one system after the other
-//     in each round, and in the next round the other way around. What counts is the
-//     median of the rounds, and the ratio to another system: a machine is never as
-//     quick as another, nor as itself a minute ago.
-//
-//     Held by TestRoundsGoThereAndBack, TestTheTableHasMediansAndRatios.
-//
-//   - A measurement with an error, or of too little, is no measurement: the program
-//     says so and ends with status 1. A system other than the first has three attempts.
-//
-//     Held by TestAFailedMeasurementIsNone, TestOnlyAPeerIsMeasuredAgain.
-//
-// # Concepts
-//
-// A fleet is the processes of one system. An experiment drives a fleet and returns
-// figures, each of which is better when it is greater, or when it is less.
-//
-//	writes        acknowledged writes of 128 bytes over 10,000 keys, at 1 to 1,024
-//	              writers on all nodes, on one follower, and on the leader; each changes its item
-//	reads         linearizable reads by 256 readers on all nodes; reads of what a node has
-//	watch         from the acknowledgement of a write on one node to its event on another
-//	fan-out       the same until all of 1,000 watchers on the other nodes are told
-//	idle watches  writes a second beside 100,000 watches of other keys, and without
-//	failover      the longest time without an acknowledged write when the leader is killed
-//	closing       the same when it is closed in order
-//	idle          processor time of a cluster without clients
-//	memory        bytes for each of so many items (-items), and how soon a node that was
-//	              killed has them again, and how many of 20,000 writes a second are made meanwhile
-//	endurance     whether heap, goroutines and files grow while 256 writers go on, and how
-//	              many terms there were: with -time 10m
-//
-// # Example
-//
 //	go run . -systems gstate,etcd -experiments writes -writers 1,64 -rounds 3
 //	go run . compare before/results.json results/results.json
 //
-// # Limits
+// # Method
 //
-// A fleet is on one machine: what a network between machines costs is not in the
-// figures. The floors are written to and read from at their leader alone.
+// Every system runs as three nodes on one machine, each in its own process, with fsync
+// on and TCP between them. The clients run inside those processes. The figures therefore
+// include no network latency. The baselines are read and written only at the leader.
 //
-// # Concurrency
+// Experiments run one at a time. Each round measures the systems in turn, and the next
+// round reverses their order. The speed of a machine varies, so the results are medians
+// over the rounds, and ratios between systems. Run nothing else on the machine: on two
+// cores, the clients use as much CPU as the nodes.
 //
-// Experiments run one after the other. Each process has the processors of the machine,
-// and ends with its input, whatever its clients and watchers still do.
+// A measurement that has an error or too few operations ends the program with status 1.
+// Systems other than the first get three attempts.
+//
+// # Experiments
+//
+//	writes        acknowledged writes of 128 bytes over 10,000 keys, with 1 to 1,024 writers
+//	              on all nodes, on one follower and on the leader; each write changes its item
+//	reads         linearizable reads by 256 readers on all nodes, and local reads
+//	watch         time from a write's acknowledgement on one node to its event on another
+//	fan-out       the same, until all of 1,000 watchers on the other nodes have the event
+//	idle watches  writes per second with and without 100,000 watches of other keys
+//	failover      longest time without an acknowledged write when the leader is killed
+//	closing       the same when the leader shuts down gracefully
+//	idle          CPU use of a cluster without clients
+//	memory        bytes per item for -items items, the time a killed node takes to recover
+//	              them, and how many of 20,000 offered writes per second succeed meanwhile
+//	endurance     growth of heap, goroutines and files under 256 writers, and the number of
+//	              Raft terms; use -time 10m
 //
 // # Files
 //
-// main.go has the rounds, fleet.go the processes, worker.go what a process does for the
-// program: load.go, told.go, gap.go and usage.go. experiment.go, watching.go,
-// failover.go, keeping.go and endurance.go drive them; results.go and plot.go are what
-// comes of it, and compare.go holds it against former results.
-//
-// # Pitfalls
-//
-// Nothing else should run on the machine meanwhile. On one with two processors, the
-// clients take as much time as the nodes.
+// main.go runs the rounds. fleet.go manages the processes of one system, which exit when
+// their standard input closes. worker.go serves requests inside a process, with load.go,
+// told.go, gap.go and usage.go. The experiments are in experiment.go, watching.go,
+// failover.go, keeping.go and endurance.go. results.go and plot.go write the output, and
+// compare.go compares it with an earlier run.
 package main

@@ -156,7 +156,7 @@ func (f *fleet) leader(ctx context.Context) (int, error) {
 			return number, nil
 		}
 	}
-	return 0, errors.New("nobody leads")
+	return 0, errors.New("no node is the leader")
 }
 
 // kill ends a node as a crash does.

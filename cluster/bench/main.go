@@ -57,13 +57,13 @@ type plan struct {
 func parse(args []string, out io.Writer) (p plan, err error) {
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.SetOutput(out)
-	systems := flags.String("systems", "gstate,etcd,dragonboat,raft,raft-packed", "what is compared; the first is held against the others")
-	chosen := flags.String("experiments", "", "which experiments are made (default all)")
-	writers := flags.String("writers", "1,16,64,256,1024", "the numbers of writers")
-	flags.IntVar(&p.rounds, "rounds", 5, "how often each is measured")
-	flags.IntVar(&p.options.Items, "items", 200_000, "how many items are kept")
-	flags.DurationVar(&p.options.Lasts, "time", 4*time.Second, "how long a load goes on")
-	flags.StringVar(&p.out, "out", "results", "the folder for results.json, table.md and the plots")
+	systems := flags.String("systems", "gstate,etcd,dragonboat,raft,raft-packed", "systems to measure; the first is compared with the others")
+	chosen := flags.String("experiments", "", "experiments to run (default all)")
+	writers := flags.String("writers", "1,16,64,256,1024", "numbers of concurrent writers")
+	flags.IntVar(&p.rounds, "rounds", 5, "number of measurements of each system")
+	flags.IntVar(&p.options.Items, "items", 200_000, "number of items in the memory experiment")
+	flags.DurationVar(&p.options.Lasts, "time", 4*time.Second, "duration of each load")
+	flags.StringVar(&p.out, "out", "results", "directory for results.json, table.md and the plots")
 	if err := flags.Parse(args); err != nil {
 		return p, err
 	}

@@ -81,7 +81,7 @@ func lengthen(waits []time.Duration, acknowledged, told []Stamp, watchers int) e
 		}
 	}
 	if least := slices.Min(heard); least < len(acknowledged) {
-		return fmt.Errorf("of %d writes a watcher was told of the first %d alone", len(acknowledged), least)
+		return fmt.Errorf("of %d writes, a watcher received only the first %d", len(acknowledged), least)
 	}
 	return nil
 }

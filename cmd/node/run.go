@@ -288,7 +288,7 @@ func explainStart(err error, config *runConfig) error {
 		{transport.ErrPlaintext, secureHint},
 		{errPlainHTTP, secureHint},
 		{errAnonymousHTTP, "require authentication with --certs or --policy, or disable it with --insecure-anonymous"},
-		{cluster.ErrRemoved, "to add the node again, start it with --join and an empty --data directory"},
+		{cluster.ErrRemoved, "use --join and another --data"},
 		{cluster.ErrJoinDenied, "use the same --cluster and GSTATE_JOIN_TOKEN as the existing members"},
 		{cluster.ErrWrongIdentity, "use the --id and --cluster that created the data directory, or choose another --data"},
 		{cluster.ErrVersion, "run the newer release that wrote this data directory"},

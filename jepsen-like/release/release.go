@@ -1,6 +1,6 @@
 // Package release checks that the names which programs depend on are still
 // those of the last release: commands, flags, exit statuses, HTTP routes, JSON
-// fields, error codes and metric names.
+// fields, error codes, metric names and alert names.
 //
 // A test lists the names that its package offers today and passes them to
 // [Check], which compares them with a recorded list. To record the names of a
