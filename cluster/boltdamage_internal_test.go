@@ -5,9 +5,12 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 func TestDamagedLogFilesAreRefused(t *testing.T) {
+	tier.Slow(t)
 	for name, c := range damages {
 		t.Run(name, func(t *testing.T) {
 			l := layoutOf(usedFile(t))

@@ -48,6 +48,12 @@ func TestFollowerThatMissedManyWritesCatchesUpThroughASnapshot(t *testing.T) {
 		t.Fatalf("%d writes made revision %d", writes, last)
 	}
 
+	// A node checks its snapshot thresholds once a second, and the writes may take less.
+	for ctx := within(t, time.Minute); nodes[0].Status().SnapshotIndex == 0 || nodes[1].Status().SnapshotIndex == 0; time.Sleep(10 * time.Millisecond) {
+		if ctx.Err() != nil {
+			t.Fatal("the running nodes took no snapshot")
+		}
+	}
 	returned := open(t, configs[2])
 	want, err := nodes[0].ReadAt(within(t, 30*time.Second), last)
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/fsm"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // TestMemberWhoseNewestSnapshotIsDamagedDoesNotStartFromAnOlderOne: what came
@@ -293,6 +294,7 @@ func TestLogThatIsLostWhileItIsOpenStopsTheNodeAndNotTheProcess(t *testing.T) {
 // TestMemberCatchesUpThoughTheLeadersSnapshotHasRotted: the engine would try the same file
 // for ever, or send what its meta.json says now.
 func TestMemberCatchesUpThoughTheLeadersSnapshotHasRotted(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	describe := func(was, now string) func(string) error {
 		return func(snapshot string) error {

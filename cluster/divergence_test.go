@@ -73,6 +73,7 @@ func TestMemberWhoseStateDiffersStopsAndTheOthersGoOn(t *testing.T) {
 // TestEqualMembersAreNeverTakenForDifferent while they are restarted, cut off and
 // upgraded, lead in turn, and install snapshots: after each few entries there is one.
 func TestEqualMembersAreNeverTakenForDifferent(t *testing.T) {
+	tier.Slow(t)
 	for seed := range uint64(tier.Pick(1, 3)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			often := func(cfg *cluster.Config) { cfg.SnapshotEntries, cfg.TrailingLogs = 5, 1 }

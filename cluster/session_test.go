@@ -98,6 +98,7 @@ func (d departure) mustBe(t *testing.T, node *cluster.Node, from, to time.Durati
 }
 
 func TestEphemeralItemLivesAsLongAsItsInstance(t *testing.T) {
+	tier.Slow(t)
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		v.leader()
 		attend(t, v.nodes["a"])
@@ -228,6 +229,7 @@ func (v *virtual) besides(id string) string {
 
 // TestInstanceThatWasCutOffBeginsAnew: it has lost its items and nothing else.
 func TestInstanceThatWasCutOffBeginsAnew(t *testing.T) {
+	tier.Slow(t)
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		id := v.follower()
 		node := v.nodes[id]

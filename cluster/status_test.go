@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 func TestNodeIsReadyAsSoonAsWaitReadySaysSo(t *testing.T) {
@@ -54,6 +55,7 @@ func TestAllNodesTellTheSameMembersAndLeader(t *testing.T) {
 }
 
 func TestEachThresholdTriggersASnapshot(t *testing.T) {
+	tier.Slow(t)
 	never := func(cfg *cluster.Config) {
 		cfg.SnapshotEntries, cfg.SnapshotBytes, cfg.SnapshotAge = 1<<40, 1<<40, 1<<60
 	}

@@ -9,6 +9,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/fsm"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // TestRemovedMemberNeitherWritesNorLeads, by the connections that it has or by new ones.
@@ -40,6 +41,7 @@ func TestRemovedMemberNeitherWritesNorLeads(t *testing.T) {
 
 // TestMemberFollowsALeaderThatJoinedWhileItWasAway, and that is not in its list.
 func TestMemberFollowsALeaderThatJoinedWhileItWasAway(t *testing.T) {
+	tier.Slow(t)
 	for _, candidate := range []bool{false, true} {
 		inVirtualTime(t, 3, withToken, func(t *testing.T, v *virtual) {
 			v.leadBy("a")

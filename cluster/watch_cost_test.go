@@ -9,6 +9,7 @@ import (
 	"weak"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -64,6 +65,7 @@ func TestWatchThatEndsLeavesNothingBehind(t *testing.T) {
 
 // TestIdleWatchKeepsNoOldTree, of whatever revision, when the ring has lost it.
 func TestIdleWatchKeepsNoOldTree(t *testing.T) {
+	tier.Slow(t)
 	inEachMode(t, func(t *testing.T, node *cluster.Node, options []cluster.WatchOption) {
 		setAll(t, node, 1)
 		events := 0

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -209,6 +210,7 @@ func TestChangesTellOfAnItemThatHasTakenThePlaceOfAnEqualOne(t *testing.T) {
 // TestOfManyExpelledASlowReaderIsToldTheLastOnes, where a reader of every change is
 // told of all.
 func TestOfManyExpelledASlowReaderIsToldTheLastOnes(t *testing.T) {
+	tier.Slow(t)
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		const many = 5000
 		node, items := v.nodes[v.leader()], path("items")

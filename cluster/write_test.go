@@ -261,7 +261,7 @@ func TestRetriesAcrossLeaderChangesApplyOnce(t *testing.T) {
 								} else if err == nil {
 									acknowledged.Add(1)
 								}
-								time.Sleep(10 * time.Millisecond)
+								time.Sleep(tier.Pick[time.Duration](50, 10) * time.Millisecond)
 							}
 						})
 					}
@@ -281,7 +281,7 @@ func TestRetriesAcrossLeaderChangesApplyOnce(t *testing.T) {
 				writers.Wait()
 				v.converged()
 				keys, _ := v.nodes["a"].Tree().Get(path("keys"))
-				if int64(keys.Count()) != acknowledged.Load() || acknowledged.Load() < 1000 {
+				if int64(keys.Count()) != acknowledged.Load() || acknowledged.Load() < tier.Pick[int64](200, 1000) {
 					t.Errorf("%d inserts were acknowledged, and %d keys are there", acknowledged.Load(), keys.Count())
 				}
 			})

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -83,6 +84,7 @@ func TestQueriesOfConditionsShareTheirWork(t *testing.T) {
 
 // TestConditionsOnLargeValuesHoldUpNoReplica, from level 2 on: earlier releases count items alone.
 func TestConditionsOnLargeValuesHoldUpNoReplica(t *testing.T) {
+	tier.Slow(t)
 	at, large := tree.Path{"large"}, tree.BytesValue(make([]byte, tree.MaxValueBytes))
 	many := slices.Repeat([]Condition{{Kind: CondResult, Query: tree.Subtree(at), Sum: SumResult(large, true)}}, 65)
 	for level, want := range map[Level]Code{1: CodeOK, 2: CodeTooLarge} {

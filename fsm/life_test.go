@@ -102,6 +102,7 @@ func TestCascadeSparesWhoCameAfterwards(t *testing.T) {
 // TestItemThatIsFreedBeforeItsTurnStays: what is to go with its keeper goes on
 // being written to until it does.
 func TestItemThatIsFreedBeforeItsTurnStays(t *testing.T) {
+	tier.Slow(t)
 	for name, free := range map[string]func(l *leaser, kept tree.Path){
 		"persist": func(l *leaser, kept tree.Path) { l.apply(l.command(Operation{Kind: OpPersist, Path: kept})) },
 		"next session": func(l *leaser, kept tree.Path) {

@@ -3,6 +3,8 @@ package tree
 import (
 	"math/rand/v2"
 	"testing"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 func TestDigestDependsOnContentMetadataAndRevisionOnly(t *testing.T) {
@@ -126,6 +128,7 @@ func TestDigestOfManyChildrenIsThatFromScratch(t *testing.T) {
 
 // TestSumsAreCarriedThroughThreeLevels while pages are split, filled and joined.
 func TestSumsAreCarriedThroughThreeLevels(t *testing.T) {
+	tier.Slow(t)
 	const keys, rounds = 12_000, 60
 	random := rand.New(rand.NewPCG(1, 3))
 	e := New().Edit()

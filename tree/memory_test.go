@@ -5,11 +5,14 @@ import (
 	"runtime"
 	"testing"
 	"unsafe"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // What an item may cost in memory beside its content: 120 bytes, and half of
 // the content again.
 func TestMemoryPerItem(t *testing.T) {
+	tier.Slow(t)
 	const items, payload = 50_000, 128
 	for _, test := range []struct {
 		name string

@@ -4,11 +4,14 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // The deltas of a map are what differs between the objects that it gives by key: each
 // child once, in the order of paths, and one that is the same only for another place.
 func TestDeltasOfAMapAreTheMembersThatDiffer(t *testing.T) {
+	tier.Slow(t)
 	checked, moved := 0, 0
 	for seed := range uint64(20_000) {
 		w := resultWorld{rand.New(rand.NewPCG(seed, 8)), false}

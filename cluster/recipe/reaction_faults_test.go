@@ -22,6 +22,7 @@ import (
 // handled, in order but for repetitions, also when all restart; no two instances are in the function with
 // contexts that are alive; the cursor never goes back.
 func TestReactionMissesNothingInFaults(t *testing.T) {
+	tier.Slow(t)
 	for seed := range tier.Pick[uint64](1, 2) {
 		clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 			life, cancel := context.WithCancelCause(t.Context())

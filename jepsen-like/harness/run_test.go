@@ -106,6 +106,7 @@ func TestARunOnACorrectClusterPasses(t *testing.T) {
 }
 
 func TestARunFindsEveryBug(t *testing.T) {
+	tier.Slow(t)
 	// These workloads find the bug alone. The rules must notice it, others may, too.
 	expected := map[fake.Bug]struct {
 		workloads string
@@ -158,11 +159,8 @@ func TestARunFindsEveryBug(t *testing.T) {
 	for _, bug := range []fake.Bug{fake.StuckNode, fake.EndlessLease, fake.Orphans, fake.LostSession} {
 		calm[bug] = checker.StaleMax + time.Second
 	}
-	for i, bug := range fake.Bugs() {
+	for _, bug := range fake.Bugs() {
 		t.Run(string(bug), func(t *testing.T) {
-			if i >= 2 {
-				tier.Slow(t)
-			}
 			want := expected[bug]
 			got := fakeRun{bug: bug, change: func(c *Config) {
 				c.Workloads, c.Rate, c.Calm = strings.Split(want.workloads, ","), DefaultRate/2, max(c.Calm, calm[bug])
@@ -237,6 +235,7 @@ var errStubborn = errors.New("the signal is lost")
 func (stubborn) Pause(string) error { return errStubborn }
 
 func TestANemesisThatFailsEndsTheRun(t *testing.T) {
+	tier.Slow(t)
 	for _, bug := range []fake.Bug{fake.None, fake.LostWrite} {
 		got := fakeRun{
 			bug:    bug,

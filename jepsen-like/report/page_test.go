@@ -69,6 +69,7 @@ func TestThePageOfAViolationBeginsWithIt(t *testing.T) {
 }
 
 func TestThePageOfARunThatPassesSaysSo(t *testing.T) {
+	tier.Slow(t)
 	dir := t.TempDir()
 	r, v := keptRun(t, fake.None, dir, "inserts", "six-steps", "watches")
 	html := written(t, dir, r, v)
@@ -112,6 +113,7 @@ func firsts(v harness.Verdict) map[string]checker.Finding {
 var loads = regexp.MustCompile(`(?i)\s(?:src|srcset|action)=|href="?(?:[a-z]+:)?//|<link|@import|url\(|fetch\(|XMLHttpRequest|WebSocket|\bimport\(`)
 
 func TestThePageLoadsNothing(t *testing.T) {
+	tier.Slow(t)
 	dir := t.TempDir()
 	r, v := keptRun(t, fake.LostWrite, dir, workload.Every)
 	if found := loads.FindString(written(t, dir, r, v)); found != "" {
@@ -215,7 +217,7 @@ func TestACrashIsShownWithItsLog(t *testing.T) {
 			r := aRun().record()
 			r.Crashes = []nodes.Crash{{Node: "b", Status: "exit status 2", Log: "/elsewhere/b.log"}}
 			html := written(t, dir, r, harness.Verdict{})
-			inOrder(t, html, "node b ended by itself", test.want)
+			inOrder(t, html, "node b exited unexpectedly", test.want)
 			if strings.Contains(html, test.hidden) {
 				t.Errorf("the whole log is shown")
 			}

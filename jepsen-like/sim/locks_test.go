@@ -10,10 +10,12 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
 func TestLocksHaveOneHolder(t *testing.T) {
+	tier.Slow(t)
 	holds(t, "locks")
 }
 

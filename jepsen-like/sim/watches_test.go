@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
 func TestWatchesAgree(t *testing.T) {
+	tier.Slow(t)
 	holds(t, "watches")
 }
 
