@@ -22,7 +22,8 @@ type Level uint64
 //	1       backup restore, checkpoints, quotas, settings, snapshot version 2,
 //	        and one MaxQueryWork budget for all conditions of a command
 //	2       large items count in proportion to their size in MaxQueryWork
-const KnownLevel Level = 2
+//	3       one cost budget for each command
+const KnownLevel Level = 3
 
 // LevelError is the reason a replica stops when its release is too old for the
 // cluster's feature level. It wraps [tree.ErrVersion].
