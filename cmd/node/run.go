@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"log"
 	"net/http"
 	"strings"
 	"sync"
@@ -156,16 +155,17 @@ func serve(ctx context.Context, config *runConfig, out, logs io.Writer) error {
 // answers, because watches have no end: the handlers have their own
 // for what they read and write.
 func newServer(handler http.Handler, shield shield, logger hclog.Logger) *http.Server {
-	return &http.Server{
+	server := &http.Server{
 		Handler:           handler,
 		TLSConfig:         shield.https,
-		ConnState:         newVisitors(maxVisitors).note,
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       bodyTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
-		ErrorLog:          log.New(visitorLog{logger}, "", 0),
+		ErrorLog:          serverLog(logger),
 	}
+	limitConnections(server, maxConnections)
+	return server
 }
 
 // member is a running member with its HTTP servers.
