@@ -66,7 +66,7 @@ standard output. --timeout is the longest time without progress.`,
 	flags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var saved cluster.Backup
-		err := writeFile(args[0], cmd.OutOrStdout(), func(w io.Writer) (err error) {
+		err := writeFile(args[0], unescaped(cmd.OutOrStdout()), func(w io.Writer) (err error) {
 			saved, err = flags.fetch(cmd, w)
 			return err
 		})

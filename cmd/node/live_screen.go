@@ -50,7 +50,7 @@ type screen struct {
 // screenOn returns the screen of a terminal; out may be none, or one that cannot
 // draw in place.
 func screenOn(out io.Writer) (*screen, bool) {
-	file, ok := out.(*os.File)
+	file, ok := unescaped(out).(*os.File)
 	if kind := os.Getenv("TERM"); !ok || kind == "" || kind == "dumb" || !term.IsTerminal(int(file.Fd())) {
 		return nil, false
 	}

@@ -130,7 +130,7 @@ func (l *locking) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	command.Stdin, command.Stdout, command.Stderr = cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()
+	command.Stdin, command.Stdout, command.Stderr = cmd.InOrStdin(), unescaped(cmd.OutOrStdout()), unescaped(cmd.ErrOrStderr())
 	command.Env = append(os.Environ(), lockPathVariable+"="+held.path.String(),
 		lockTokenVariable+"="+strconv.FormatUint(held.token, 10))
 	return runLocked(ctx, command, held, note)

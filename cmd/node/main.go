@@ -42,6 +42,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	root := newRootCommand(name)
 	root.SetArgs(args[1:])
 	root.SetIn(stdin)
+	stdout, stderr = &escapingWriter{out: stdout}, &escapingWriter{out: stderr}
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	executed, err := root.ExecuteContextC(ctx)
@@ -56,7 +57,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		fmt.Fprintln(stderr, text)
 		return code
 	}
-	fmt.Fprintln(stderr, name+": "+oneLine(err)+commandsOf(root).as(typed(args[0], name), hint))
+	fmt.Fprintln(stderr, visible(name+": "+oneLine(err)+commandsOf(root).as(typed(args[0], name), hint)))
 	return code
 }
 

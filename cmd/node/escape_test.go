@@ -1,0 +1,71 @@
+package main
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+	"unicode"
+
+	"example.com/gstate/tree"
+)
+
+func TestEscapingWriterHandlesEverySplit(t *testing.T) {
+	const text, want = "a\u009b2J\u00a0é\u0080\u009f\n", "a\\u009b2J\u00a0é\\u0080\\u009f\n"
+	for cut := range len(text) {
+		var got strings.Builder
+		w := &escapingWriter{out: &got}
+		for _, part := range []string{text[:cut], text[cut:]} {
+			if n, err := w.Write([]byte(part)); n != len(part) || err != nil {
+				t.Fatalf("wrote %d of %d bytes: %v", n, len(part), err)
+			}
+		}
+		if got.String() != want {
+			t.Errorf("split at %d: %q, want %q", cut, got.String(), want)
+		}
+	}
+}
+
+func TestNoCommandPrintsAControlCharacter(t *testing.T) {
+	node := openLockNode(t)
+	const hostile = "x\u009b2J\x1b[2J"
+	if _, err := node.Set(soon(t), tree.Path{"users"}, map[string]any{hostile: hostile}); err != nil {
+		t.Fatal(err)
+	}
+	run := func(args ...string) result { return runProgram(soon(t), "", args...) }
+	at := tree.Path{"users", hostile}.String()
+	for _, args := range [][]string{
+		{"get", "users"}, {"get", "users", "--json"}, {"query", "users", "--json"}, {"tree"},
+		{"watch", "users", "--count", "1", "--json"}, {"export", "-"},
+		{"insert", at, "1"}, {"insert", at, "1", "--json"}, {"verify", filepath.Join(t.TempDir(), hostile), "--"},
+	} {
+		if args[0] != "verify" {
+			args = append(args, "--addr", node.url)
+		}
+		checkEscaped(t, args, run(args...))
+	}
+	completion := []string{"__complete", "get", "--addr", node.url, "users."}
+	got := run(completion...)
+	checkEscaped(t, completion, got)
+	offered, _, _ := strings.Cut(got.stdout, "\n")
+	if value := run("get", offered, "--addr", node.url); value.code != exitOK {
+		t.Errorf("the completion %q names no item: %s", offered, value.stderr)
+	}
+
+	exported, err := tree.ParseJSON([]byte(run("export", "-", "--addr", node.url).stdout))
+	if err != nil || !exported.Equal(node.Tree().Root().Value()) {
+		t.Errorf("the export reads as %v, %v", exported, err)
+	}
+	// A backup is binary, so nothing in it may be escaped.
+	if verified := runProgram(soon(t), run("backup", "-", "--addr", node.url).stdout, "verify", "-"); verified.code != exitOK {
+		t.Errorf("the backup on stdout is damaged: %s", verified.stderr)
+	}
+}
+
+func checkEscaped(t *testing.T, args []string, got result) {
+	t.Helper()
+	printed := got.stdout + got.stderr
+	control := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' }
+	if strings.ContainsFunc(printed, control) || !strings.Contains(printed, `u009b`) {
+		t.Errorf("%q printed %q", args, printed)
+	}
+}
