@@ -38,10 +38,11 @@ func (d database) at(id string) tree.Path { return d.path.Child(strings.Split(id
 // tombstone returns where the history of a document stands that was deleted.
 func (d database) tombstone(id string) tree.Path { return d.path.Child(tombstones, id) }
 
-// local returns where a document stands that is not replicated.
-func (d database) local(id string) tree.Path {
-	return d.path[:len(d.path)-1].Child(locals, d.name, id)
-}
+// locals returns the parent of the database's local documents.
+func (d database) locals() tree.Path { return d.path[:len(d.path)-1].Child(locals, d.name) }
+
+// local returns the path of a local document, which is not replicated.
+func (d database) local(id string) tree.Path { return d.locals().Child(id) }
 
 // last returns the position after all changes.
 func (d database) last(t *tree.Tree) position {

@@ -131,7 +131,7 @@ func (h *handler) serve(c *call) error {
 	if err := h.authorize(c); err != nil {
 		return err
 	}
-	return serve(h, c)
+	return c.rights.Redact(serve(h, c))
 }
 
 // authorize finds out what the caller may do.

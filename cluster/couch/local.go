@@ -75,23 +75,28 @@ func (h *handler) changeLocal(c *call, status int, revision string, change func(
 	if err := c.demand(web.Write, c.db.path); err != nil {
 		return err
 	}
-	t, err := h.node.Read(c.ctx)
-	if err != nil {
-		return err
+	for {
+		t, err := h.node.Read(c.ctx)
+		if err != nil {
+			return err
+		}
+		item, _ := t.Get(c.db.local(c.id))
+		number := localNumber(item)
+		if revision != localHistory(number).revision() {
+			return errConflict
+		}
+		write := cluster.Transaction{
+			If:   []cluster.Condition{unchanged(t, c.db.local(c.id))},
+			Then: []cluster.Op{cluster.Delete(c.db.local(c.id)), change(number + 1)},
+		}
+		if err := h.checkLocalQuota(t, c.db, &write); err != nil {
+			return err
+		}
+		if _, err = h.node.Decide(c.ctx, write); isStale(err) {
+			continue // this or another local document has changed
+		} else if err != nil {
+			return err
+		}
+		return c.answer(status, written{OK: true, ID: locals + "/" + c.id, Rev: localHistory(number + 1).revision()})
 	}
-	item, _ := t.Get(c.db.local(c.id))
-	number := localNumber(item)
-	if revision != localHistory(number).revision() {
-		return errConflict
-	}
-	write := cluster.Transaction{
-		If:   []cluster.Condition{unchanged(t, c.db.local(c.id))},
-		Then: []cluster.Op{cluster.Delete(c.db.local(c.id)), change(number + 1)},
-	}
-	if _, err = h.node.Decide(c.ctx, write); isStale(err) {
-		return errConflict
-	} else if err != nil {
-		return err
-	}
-	return c.answer(status, written{OK: true, ID: locals + "/" + c.id, Rev: localHistory(number + 1).revision()})
 }

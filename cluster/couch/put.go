@@ -138,7 +138,7 @@ func (h *handler) bulkDocs(c *call) error {
 			err = c.mayWrite(doc.id)
 		}
 		if err != nil {
-			results[i] = refused(doc.id, err)
+			results[i] = c.refused(doc.id, err)
 			continue
 		}
 		updates, places = append(updates, change(doc)), append(places, i)
@@ -146,7 +146,7 @@ func (h *handler) bulkDocs(c *call) error {
 	for i, made := range h.write(c.ctx, c.db, updates) {
 		results[places[i]] = written{OK: true, ID: made.id, Rev: made.revision}
 		if made.err != nil {
-			results[places[i]] = refused(made.id, made.err)
+			results[places[i]] = c.refused(made.id, made.err)
 		}
 	}
 	if replicates {
@@ -155,8 +155,8 @@ func (h *handler) bulkDocs(c *call) error {
 	return c.answer(http.StatusCreated, results)
 }
 
-func refused(id string, err error) written {
-	told := refusalOf(err)
+func (c *call) refused(id string, err error) written {
+	told := refusalOf(c.rights.Redact(err))
 	return written{ID: id, Error: told.Code, Reason: told.Reason}
 }
 

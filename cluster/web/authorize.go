@@ -11,7 +11,7 @@ import (
 )
 
 // Right is a permission level on a subtree. The levels are ordered: [Write]
-// includes [Read], and [Admin] includes both.
+// includes [Read], and [Admin] includes both. [Metrics] is outside that order.
 type Right uint8
 
 const (
@@ -22,15 +22,21 @@ const (
 	// Admin, when granted on the root, permits backups, restores, and changes to
 	// membership, quotas and settings.
 	Admin
+	// Metrics, when granted on the root, permits reading all metrics and nothing
+	// else. [Read] on the root permits that too.
+	Metrics
 )
 
-// String returns the name used in policy files: "read", "write" or "admin".
+// String returns the name used in policy files: "read", "write", "admin" or
+// "metrics".
 func (r Right) String() string {
 	switch r {
 	case Read:
 		return "read"
 	case Write:
 		return "write"
+	case Metrics:
+		return "metrics"
 	}
 	return "admin"
 }
@@ -40,6 +46,29 @@ func (r Right) String() string {
 // handler asks only for the level that it needs, so the function should also grant
 // the levels below the caller's own.
 type Rights func(right Right, path tree.Path) bool
+
+// Redact returns err without the figures that the caller may not see. An error that
+// matches [cluster.ErrQuota] states the size of a subtree or of the whole state; unless
+// the caller may read that subtree, Redact replaces it with one that states no size.
+// All other errors, and nil, are returned unchanged.
+func (r Rights) Redact(err error) error {
+	if !errors.Is(err, cluster.ErrQuota) || errors.Is(err, cluster.ErrOutcomeUnknown) {
+		return err
+	}
+	redacted := fmt.Errorf("%w: the cluster has no space for this write; remove data or ask an administrator", cluster.ErrQuota)
+	var measured tree.Path
+	if quota, ok := errors.AsType[*cluster.QuotaError](err); ok {
+		measured = quota.Path
+		redacted = fmt.Errorf("%w: the write exceeds the quota on %q; remove data or ask an administrator", cluster.ErrQuota, quota.Path)
+	}
+	if r(Read, measured) {
+		return err
+	}
+	if failed, ok := errors.AsType[*cluster.Error](err); ok {
+		return &cluster.Error{Operation: failed.Operation, Path: failed.Path, Revision: failed.Revision, Err: redacted}
+	}
+	return redacted
+}
 
 // everything are the rights of all callers where there is no Config.Authorize.
 func everything(Right, tree.Path) bool { return true }
@@ -144,7 +173,8 @@ func (h *handler) decide(ctx context.Context, c *call, transaction cluster.Trans
 	if err := c.demand(Read, reads...); err != nil {
 		return cluster.Result{}, err
 	}
-	return h.node.Decide(ctx, transaction)
+	result, err := h.node.Decide(ctx, transaction)
+	return result, c.rights.Redact(err)
 }
 
 // challenge says by which scheme a caller can make itself known.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,14 +20,26 @@ const textFormat = "text/plain; version=0.0.4; charset=utf-8"
 // figures say what it was doing.
 func (h *handler) metrics(_ context.Context, c *call) error {
 	var text strings.Builder
+	all := c.rights(Read, nil) || c.rights(Metrics, nil)
 	for _, metric := range h.node.Metrics() {
-		writeMetric(&text, metric)
+		if all || !revealsSize(metric.Name) {
+			writeMetric(&text, metric)
+		}
 	}
 	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(answerTimeout))
 	c.w.Header().Set("Content-Type", textFormat)
 	c.w.Header().Set("Content-Length", strconv.Itoa(text.Len()))
 	_, _ = io.WriteString(c.w, text.String())
 	return nil
+}
+
+// revealsSize reports whether a metric depends on the size of the stored values. A caller
+// could derive the length of another caller's value from a change in it. The unit in the
+// name decides, so that future metrics are covered.
+func revealsSize(name string) bool {
+	return slices.ContainsFunc(strings.Split(name, "_"), func(word string) bool {
+		return word == "bytes" || word == "items" || word == "objects" || word == "ratio"
+	})
 }
 
 // writeMetric appends a metric with its samples.

@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 
 	"example.com/gstate/cluster"
@@ -107,6 +108,13 @@ func problemOf(err error) problem {
 		body.Write = unknown.ID.String()
 	}
 	return body
+}
+
+// RejectBusy writes the API's response for an overloaded node: status 429 with code
+// "busy" and a Retry-After header. It is for middleware that limits requests before
+// they reach the [Handler], and must be called before anything else is written to w.
+func RejectBusy(w http.ResponseWriter, reason string) {
+	writeProblem(w, fmt.Errorf("%w: %s", cluster.ErrBusy, reason))
 }
 
 // writeProblem answers with the error.

@@ -96,7 +96,7 @@ var resources = map[string]resource{
 		http.MethodHead: {serve: (*handler).settings, who: readers},
 		http.MethodPut:  {serve: (*handler).setSettings},
 	},
-	// What is measured says nothing of the state.
+	// The handler omits the metrics that the caller may not see.
 	"/metrics": readOnly(callers, (*handler).metrics),
 	"/healthz": readOnly(anybody, (*handler).health),
 	"/readyz":  readOnly(anybody, (*handler).ready),

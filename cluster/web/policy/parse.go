@@ -18,7 +18,7 @@ import (
 const sumPrefix = "sha256:"
 
 // rights are the names of the rights.
-var rights = []web.Right{web.Read, web.Write, web.Admin}
+var rights = []web.Right{web.Read, web.Write, web.Admin, web.Metrics}
 
 // Parse parses a policy in the JSON format shown in the package documentation. It
 // rejects unknown or duplicate fields, callers without credentials, and callers
@@ -128,9 +128,11 @@ func (r reader) grant(path string) (made grant, err error) {
 	}
 	at := slices.IndexFunc(rights, func(right web.Right) bool { return right.String() == text })
 	if at < 0 {
-		return made, fmt.Errorf("unknown permission %.20q, expected read, write or admin", text)
+		return made, fmt.Errorf("unknown permission %.20q, expected read, write, admin or metrics", text)
 	}
-	made.right = rights[at]
+	if made.right = rights[at]; made.right == web.Metrics && path != "" {
+		return made, errors.New(`the permission "metrics" can be granted only on the root, ""`)
+	}
 	return made, nil
 }
 

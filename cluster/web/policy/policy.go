@@ -97,7 +97,10 @@ func (p *Policy) byToken(sum Sum) (*caller, error) {
 // may implements web.Rights. There is nothing that takes a right away: what holds
 // for an item holds for all beneath it.
 func (c *caller) may(right web.Right, path tree.Path) bool {
-	return slices.ContainsFunc(c.grants, func(g grant) bool { return g.right >= right && path.HasPrefix(g.path) })
+	return slices.ContainsFunc(c.grants, func(g grant) bool {
+		included := g.right == right || g.right > right && g.right != web.Metrics
+		return included && path.HasPrefix(g.path)
+	})
 }
 
 // Clients returns the gstate client names in the TLS certificate that r's client

@@ -119,7 +119,7 @@ func TestParseRefusesWithTheLine(t *testing.T) {
 		{"{\n\"a\": {\n\"certificate\": \"x\"", `line 3: "a": unexpected EOF`},
 		{"{\n\"a\": {\"certificate\": \"x\"}\n}\n1", "line 4: unexpected data after the policy object"},
 		{"{\n\"a\": {\"may\": {\"\": \"read\"}}}", `line 2: "a": expected "token", "certificate" or both`},
-		{"{\"a\": {\"certificate\": \"x\",\n\"may\": {\"u\": \"read\",\n\"v\": \"raed\"}}}", `line 3: "a": "may": "v": unknown permission "raed", expected read, write or admin`},
+		{"{\"a\": {\"certificate\": \"x\",\n\"may\": {\"u\": \"read\",\n\"v\": \"raed\"}}}", `line 3: "a": "may": "v": unknown permission "raed", expected read, write, admin or metrics`},
 		{"{\"a\": {\"certificate\": \"x\",\n\"may\": {\"u..v\": \"read\"}}}", `line 2: "a": "may": "u..v": path byte 2`},
 		{"{\"a\": {\"certificate\": \"x\",\n\"mya\": {}}}", `line 2: "a": "mya": unknown field, expected "token", "certificate" or "may"`},
 		{"{\"a\": {\"certificate\": \"x\",\n\"certificate\": \"y\"}}", `line 2: "a": "certificate" appears twice`},
@@ -239,4 +239,20 @@ func FuzzAuthorize(f *testing.F) {
 			t.Errorf("%q is let in", header)
 		}
 	})
+}
+
+func TestMetricsPermissionGrantsNothingElse(t *testing.T) {
+	entry := `{"prometheus": {"token": "` + policy.SumOf(token).String() + `", "may": {"PATH": "metrics"}}}`
+	rights, err := parse(t, strings.Replace(entry, "PATH", "", 1)).Authorize(withToken("Bearer " + token))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, right := range []web.Right{web.Read, web.Write, web.Admin, web.Metrics} {
+		if got := rights(right, nil); got != (right == web.Metrics) {
+			t.Errorf("%v on the root is granted: %v", right, got)
+		}
+	}
+	if _, err := policy.Parse([]byte(entry)); err == nil || !strings.Contains(err.Error(), "only on the root") {
+		t.Errorf("metrics on a subtree: %v", err)
+	}
 }
