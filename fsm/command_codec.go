@@ -162,9 +162,9 @@ func (c *commandDecoder) decode(data []byte) (Command, error) {
 		return Command{}, fmt.Errorf("%w: command has %d bytes, the limit is %d; split it into several writes", tree.ErrTooLarge, len(data), MaxCommandBytes)
 	}
 	command := Command{Kind: Kind(data[0])}
-	c.decoder = decoder{rest: data[2:]}
+	c.decoder = decoder{rest: data[1:]}
 	d := &c.decoder
-	command.Header = Header{Session: d.uvarint(), Sequence: d.uvarint(), Floor: d.uvarint()}
+	command.Header = d.header()
 	switch command.Kind {
 	case KindApply:
 		command.Transaction = c.transaction()

@@ -92,6 +92,13 @@ func (d *decoder) bytes(n uint64) []byte {
 	return b
 }
 
+// header reads what follows the kind of a command: its version, which CheckKind
+// checks, and its Header.
+func (d *decoder) header() Header {
+	d.byte()
+	return Header{Session: d.uvarint(), Sequence: d.uvarint(), Floor: d.uvarint()}
+}
+
 func (d *decoder) path() tree.Path {
 	path, rest, err := tree.ConsumePath(d.rest)
 	if err != nil {

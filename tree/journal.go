@@ -14,7 +14,8 @@ type Write struct {
 	// Path is the path that was written or removed.
 	Path Path
 
-	// Value is the value that was written, or null for a removal.
+	// Value is the value that was written, or null for a removal. For [Edit.Splice] it
+	// is the new tail of the array.
 	Value Value
 
 	form writeForm
@@ -25,6 +26,9 @@ type Write struct {
 
 	// gone is how many items it has replaced or removed.
 	gone int
+
+	// from is the first index that a splice wrote.
+	from int
 }
 
 // Bytes estimates the memory retained by keeping w together with a tree from before
@@ -67,12 +71,17 @@ const (
 	formMerge   writeForm = iota // objects are merged
 	formExact                    // the item becomes equal to the value
 	formRemoval                  // the item is removed
+	formSplice                   // the tail of an array is replaced
 )
 
 // KeepJournal makes the draft record its operations for [Edit.Journal]. Call it
 // before the first operation. The draft then retains the paths it is given, so the
 // caller must not modify them.
 func (e *Edit) KeepJournal() { e.journaling = true }
+
+// DropJournal discards the journal and stops recording. Marks set earlier must not
+// be used afterwards.
+func (e *Edit) DropJournal() { e.journaling, e.journal = false, nil }
 
 // GrowJournal preallocates journal capacity for n more operations. It does nothing
 // unless [Edit.KeepJournal] was called.
@@ -97,6 +106,8 @@ func (e *Edit) Redo(w Write) {
 	switch {
 	case w.form == formRemoval:
 		e.remove(w.Path)
+	case w.form == formSplice:
+		e.splice(w.Path, w.from, w.Value)
 	case len(w.Path) == 0:
 		e.mergeRoot(w.Value)
 	default:
@@ -107,7 +118,7 @@ func (e *Edit) Redo(w Write) {
 // note adds the operation that was just made to the journal.
 func (e *Edit) note(p Path, v Value, form writeForm) {
 	if e.journaling {
-		e.journal = append(e.journal, Write{e.revision + 1, p, v, form, len(p) - e.made, e.gone})
+		e.journal = append(e.journal, Write{e.revision + 1, p, v, form, len(p) - e.made, e.gone, 0})
 	}
 }
 

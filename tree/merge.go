@@ -11,6 +11,8 @@ type writer struct {
 	exact    bool   // objects replace instead of being merged; arrays always do
 	made     *int   // counts the items on the path that were made, or had been leaves
 	gone     *int   // counts the items that were replaced or removed
+	splicing bool   // the value replaces the elements of an array from the index from on
+	from     int
 }
 
 // write writes v at p beneath old, which has that key and is nil when nothing
@@ -18,6 +20,9 @@ type writer struct {
 func (w writer) write(old *record, key string, p Path, v Value) (*record, bool) {
 	if old == nil || old.isLeaf() {
 		*w.made++
+	}
+	if len(p) == 0 && w.splicing {
+		return w.splice(old, key, v)
 	}
 	if len(p) == 0 {
 		return w.apply(old, key, v)
@@ -85,6 +90,10 @@ func (w writer) merge(old *record, v Value) (r *record, changed bool) {
 // Whether it is an array follows v only when the item itself changes, so that
 // an equal value changes nothing.
 func (w writer) replace(old *record, v Value) (*record, bool) {
+	if old.kids.length > 2*v.Len()+maxRecords {
+		r, _ := w.merge(w.keepOnly(old, v), v)
+		return r, true
+	}
 	var surplus []string
 	for kid := range old.kids.all() {
 		if _, wanted := v.Get(kid.key); !wanted {
@@ -108,6 +117,23 @@ func (w writer) replace(old *record, v Value) (*record, bool) {
 	// In exact mode merge replaces every child in turn.
 	r, changed := w.merge(r, v)
 	return r, changed || !sameKeys || !sameKind
+}
+
+// keepOnly removes the children of old that v lacks, which are the majority. It
+// collects the others, so its cost depends on v and not on old.
+func (w writer) keepOnly(old *record, v Value) *record {
+	var kept []*record
+	for key := range v.children() {
+		if kid := old.kids.get(key); kid != nil {
+			kept = append(kept, kid)
+		}
+	}
+	r := old.own(w.owner)
+	*w.gone += r.size()
+	r.kids = newChildren(w.owner, kept, w.revision, v.Kind() == Array)
+	*w.gone -= r.size()
+	r.touch(w.revision)
+	return r
 }
 
 // remove removes the item at p beneath old. It must be there.

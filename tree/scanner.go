@@ -11,6 +11,7 @@ import (
 type scanner struct {
 	src    []byte // all of the input
 	at     int    // how much of src has been read
+	claims int    // how many elements and members have been preallocated
 	origin int64  // position of src in a longer stream, for errors
 	err    error  // the first error; it wraps ErrCorrupt
 }

@@ -57,6 +57,33 @@ func AppendValue(dst []byte, v Value) []byte {
 	}
 }
 
+// AppendItem is like [AppendValue] for the value of item, which it does not build.
+// It gives up, and complete is false, once the result would be longer than limit.
+func AppendItem(dst []byte, item Item, limit int) (result []byte, complete bool) {
+	kind := item.Kind()
+	if kind < Array {
+		if len(dst)+item.Value().Len() > limit {
+			return dst, false
+		}
+		dst = AppendValue(dst, item.Value())
+		return dst, len(dst) <= limit
+	}
+	tag := byte(tagObject)
+	if kind == Array {
+		tag = tagArray
+	}
+	dst = binary.AppendUvarint(append(dst, tag), uint64(item.Len()))
+	for kid := range item.rec.kids.all() {
+		if kind == Object {
+			dst = appendString(dst, kid.key)
+		}
+		if dst, complete = AppendItem(dst, Item{kid}, limit); !complete {
+			return dst, false
+		}
+	}
+	return dst, len(dst) <= limit
+}
+
 // ConsumeValue decodes a value written by [AppendValue] from the start of src and
 // returns it with the remaining bytes. It accepts only canonical encodings of valid
 // values, and allocates in proportion to len(src). The error wraps [ErrCorrupt].
@@ -127,11 +154,22 @@ func (s *scanner) float() Value {
 	return FloatValue(f)
 }
 
-// array reads a count and as many values. The slice grows with what is read,
-// never by the count alone.
+// preallocate returns a slice with capacity for n children, or nil if the input
+// cannot hold that many in addition to those of earlier calls. A corrupt count
+// therefore allocates no more than valid input of the same length.
+func preallocate[T any](s *scanner, n uint64) []T {
+	if n == 0 || n > uint64(min(len(s.rest()), len(s.src)-s.claims)) {
+		return nil
+	}
+	s.claims += int(n)
+	return make([]T, 0, n)
+}
+
+// array reads a count and as many values.
 func (s *scanner) array(depth int) Value {
-	var elements []Value
-	for n := s.uvarint(); n > 0 && s.err == nil; n-- {
+	n := s.uvarint()
+	elements := preallocate[Value](s, n)
+	for ; n > 0 && s.err == nil; n-- {
 		elements = append(elements, s.value(depth+1))
 	}
 	return arrayOf(elements)
@@ -139,8 +177,9 @@ func (s *scanner) array(depth int) Value {
 
 // object reads a count and as many members, which must be sorted.
 func (s *scanner) object(depth int) Value {
-	var members []member
-	for n := s.uvarint(); n > 0 && s.err == nil; n-- {
+	n := s.uvarint()
+	members := preallocate[member](s, n)
+	for ; n > 0 && s.err == nil; n-- {
 		key := s.key()
 		if last := len(members) - 1; last >= 0 && CompareKeys(members[last].key, key) >= 0 {
 			s.failf("key %.40q out of order", key)

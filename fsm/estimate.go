@@ -1,0 +1,144 @@
+package fsm
+
+import "example.com/gstate/tree"
+
+// Growth is an upper estimate, in bytes, of the memory that a command adds to the
+// state. It ignores what the command frees, and the copies of changed items that
+// older trees retain.
+type Growth struct {
+	// Values covers the items that the command writes, the on-leave operations that it
+	// registers and the backup part that it stages. It is 0 for a command that only
+	// removes items or elements, manages leases and owners, or changes settings.
+	Values int
+	// Lifetimes covers new records of leases, owners and on-leave operations. Renewing
+	// an existing lease counts too, although it adds nothing.
+	Lifetimes int
+}
+
+// CommandGrowth estimates the growth of the state by a command that
+// [AppendCommand] encoded. It reads the command once and builds no values.
+// Malformed input is safe. A [KindRestore] command counts as 0, because its size is
+// that of the staged backup.
+func CommandGrowth(command []byte) Growth { return estimateCommand(command).growth }
+
+// BodyGrowth is like [CommandGrowth] for a body returned by [EncodeBody].
+func BodyGrowth(body []byte) Growth { return estimateBody(body).growth }
+
+// estimate is what the encoding of a command reveals without decoding it.
+type estimate struct {
+	// cost is the part of the command's cost that does not depend on the state.
+	cost   int
+	growth Growth
+}
+
+func estimateCommand(command []byte) estimate {
+	e := estimator{decoder: decoder{rest: command}}
+	kind := Kind(e.byte())
+	e.header()
+	switch kind {
+	case KindStage:
+		e.growth.Values = len(command)
+	case KindRestore:
+		e.uvarint()
+		e.uvarint()
+		return estimateBody(e.rest)
+	case KindApply:
+		return estimateBody(e.rest)
+	}
+	return e.estimate
+}
+
+func estimateBody(body []byte) estimate {
+	e := estimator{decoder: decoder{rest: body}}
+	e.cost = len(body) * byteCost
+	for n := e.count(); n > 0; n-- {
+		e.condition()
+	}
+	e.operations(false)
+	if e.flag() {
+		e.operations(false)
+	}
+	return e.estimate
+}
+
+// leaveCost returns the cost of decoding and building stored on-leave operations.
+func leaveCost(encoded []byte) int {
+	e := estimator{decoder: decoder{rest: encoded}}
+	e.operations(true)
+	return e.cost + len(encoded)*byteCost
+}
+
+// estimator passes over a command in the order of commandDecoder. It accepts all
+// that the decoder accepts, so it never stops before the decoder does.
+type estimator struct {
+	decoder
+	estimate
+}
+
+// count reads the length of a list of conditions or operations.
+func (e *estimator) count() int { return int(min(e.uvarint(), MaxOperations, uint64(len(e.rest)))) }
+
+// skipPath returns the number of keys in the path.
+func (e *estimator) skipPath() int {
+	keys := int(min(e.uvarint(), tree.MaxDepth))
+	for range keys {
+		e.bytes(e.uvarint())
+	}
+	return keys
+}
+
+// skipValue returns the number of items in the value and their cost.
+func (e *estimator) skipValue() (items, cost int) {
+	items, parents, rest := tree.SkipValue(e.rest)
+	e.rest = rest
+	return items, items*itemCost + parents*parentCost
+}
+
+func (e *estimator) condition() {
+	kind := ConditionKind(e.byte())
+	e.cost += conditionCost + e.skipPath()*lookupCost
+	switch {
+	case kind.CarriesRevision():
+		e.uvarint()
+	case kind == CondEquals:
+		_, cost := e.skipValue()
+		e.cost += cost
+	case kind == CondResult:
+		e.cost += len(e.bytes(e.uvarint())) * queryByteCost
+		e.bytes(uint64(len(ResultSum{})))
+	}
+}
+
+// operations passes over a list of operations. On-leave operations are plain.
+func (e *estimator) operations(plain bool) {
+	for n := e.count(); n > 0; n-- {
+		before := len(e.rest)
+		kind := OperationKind(e.byte())
+		keys := e.skipPath()
+		items, built := keys+1, (keys+1)*(itemCost+parentCost) // every key may become an item
+		if kind.CarriesValue() {
+			valueItems, cost := e.skipValue()
+			items, built = items+valueItems, built+cost
+		}
+		e.cost += operationCost + built
+		if kind == OpKeepWhile && !plain {
+			keys = e.skipPath()
+			e.cost += keys * lookupCost
+		}
+		encoded := (before - len(e.rest)) * 5 / 4 // allocations are rounded up
+		switch {
+		case kind == OpKeepWhile || kind == OpOnLeave:
+			if keys == 0 {
+				keys = tree.MaxDepth // the path is that of the previous operation
+			}
+			e.growth.Lifetimes += 2*recordCost + (keys+1)*indexCost + encoded
+		case kind == OpExpire || kind == OpEphemeral:
+			e.growth.Lifetimes += 2*recordCost + encoded
+		case kind.grows() && kind != OpDifference:
+			e.growth.Values += built + items*itemCost/4 + encoded
+		}
+		if kind == OpOnLeave && !plain {
+			e.operations(true)
+		}
+	}
+}

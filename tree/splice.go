@@ -1,0 +1,105 @@
+package tree
+
+import "fmt"
+
+// Splice replaces the elements of the array at p, from the index from to the end,
+// with the elements of tail. The effect equals that of [Edit.Set] with the whole
+// new array, but the work and the journal entry cover only the replaced part.
+//
+// It returns [ErrInvalid] unless both the item and tail are arrays and from is
+// between 0 and the length of the item.
+func (e *Edit) Splice(p Path, from int, tail Value) error {
+	if err := admitBelowRoot("splice", p, tail); err != nil {
+		return err
+	}
+	array := Item{e.root.descend(p)}
+	if array.Kind() != Array || tail.Kind() != Array || from < 0 || from > array.Len() {
+		return errAt("splice", p, fmt.Errorf("cannot put %v at index %d of %v with %d children: %w", tail.Kind(), from, array.Kind(), array.Len(), ErrInvalid))
+	}
+	e.splice(p, from, tail)
+	return nil
+}
+
+func (e *Edit) splice(p Path, from int, tail Value) {
+	w := e.writer(true)
+	w.splicing, w.from = true, from
+	root, changed := w.write(e.root, "", p, tail)
+	e.root, e.changed = root, e.changed || changed
+	if changed && e.journaling {
+		e.note(p, tail, formSplice)
+		e.journal[len(e.journal)-1].from = from
+	}
+}
+
+// splice writes the elements of tail to old from the index w.from on, and removes
+// the children after them. When Edit.Redo replays only some writes, old may be
+// missing or have gaps.
+func (w writer) splice(old *record, key string, tail Value) (r *record, changed bool) {
+	r = old
+	if old == nil || old.isLeaf() {
+		r, changed = w.parent(old, key), true
+		r.kids.array = true
+	}
+	last := indexKey(w.from + tail.Len())
+	for r.kids.length > 0 && CompareKeys(r.kids.root.last().key, last) >= 0 {
+		r, changed = r.own(w.owner), true
+		w.drop(r, r.kids.root.last().key)
+		r.touch(w.revision)
+		r.kids.newest = w.revision
+	}
+	for i, element := range tail.elements() {
+		key := indexKey(w.from + i)
+		kid := r.kids.get(key)
+		before := kid.totals()
+		if next, kidChanged := w.apply(kid, key, element); kidChanged {
+			r, changed = r.own(w.owner), true
+			w.adopt(r, kid, before, next)
+		}
+	}
+	return r, changed
+}
+
+// Move moves the item at from, with its descendants and their metadata, to the path
+// to, whose parent must be an existing array or object. Its cost does not depend on
+// the size of the item, unless the draft keeps a journal. The journal records a
+// removal and a write, so [Edit.Redo] reproduces the content but not the metadata.
+//
+// It returns [ErrNotFound] if the item or the new parent does not exist,
+// [ErrExists] if to exists, and [ErrInvalid] if to is longer than from.
+func (e *Edit) Move(from, to Path) error {
+	if err := admitBelowRoot("move", to, Value{}); err != nil {
+		return err
+	}
+	item, parent := e.root.descend(from), e.root.descend(to[:len(to)-1])
+	switch {
+	case len(to) > len(from):
+		return errAt("move", to, fmt.Errorf("an item cannot move to a longer path: %w", ErrInvalid))
+	case item == nil:
+		return errAt("move", from, ErrNotFound)
+	case parent == nil || parent.isLeaf():
+		return errAt("move", to[:len(to)-1], ErrNotFound)
+	case parent.child(to[len(to)-1]) != nil:
+		return errAt("move", to, ErrExists)
+	}
+	e.remove(from)
+	moved := item.own(e.owner)
+	moved.key = to[len(to)-1]
+	e.root = e.writer(true).attach(e.root, to, moved)
+	if e.journaling {
+		e.made = 1
+		e.note(to, moved.content(), formExact)
+	}
+	return nil
+}
+
+// attach puts item at p below old. The parent exists and the item does not.
+func (w writer) attach(old *record, p Path, item *record) *record {
+	r := old.own(w.owner)
+	kid := r.kids.get(p[0])
+	before := kid.totals()
+	if len(p) > 1 {
+		item = w.attach(kid, p[1:], item)
+	}
+	w.adopt(r, kid, before, item)
+	return r
+}
