@@ -88,6 +88,7 @@ type WatchOption func(*watchOptions)
 type watchOptions struct {
 	every, endWhenSlow bool
 	onlyChanges        bool
+	requireLeader      bool
 	resume             bool
 	since              uint64
 	progress           time.Duration
@@ -149,7 +150,7 @@ func GuardLinks(allowed func(reads []tree.Path) error) WatchOption {
 // The iterator blocks between events. It ends by yielding the zero Event with an
 // error that matches the cause of ctx, [ErrClosed], [ErrSlow], the error of
 // [GuardLinks], or [ErrTooLarge] if the query visits more than [tree.MaxAfreshWork]
-// items.
+// items. A partition does not end it unless [RequireLeader] is set.
 //
 // Watches of the same query share one result, which is updated incrementally. All
 // queries are updated sequentially, so one that follows links over a large part of
@@ -161,7 +162,11 @@ func (n *Node) Watch(ctx context.Context, query tree.Query, options ...WatchOpti
 		for _, option := range options {
 			option(&w.options)
 		}
-		if err := w.run(ctx); err != nil && err != errStopped {
+		run := w.run
+		if w.options.requireLeader {
+			run = w.runWithLeader
+		}
+		if err := run(ctx); err != nil && err != errStopped {
 			yield(Event{}, &Error{Operation: "watch", Path: query.Path(), Err: err})
 		}
 	}

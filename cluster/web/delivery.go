@@ -24,6 +24,9 @@ func (o *options) delivery(since *uint64) []cluster.WatchOption {
 	if o.endWhenSlow {
 		asked = append(asked, cluster.EndWhenSlow())
 	}
+	if o.requireLeader {
+		asked = append(asked, cluster.RequireLeader())
+	}
 	if o.onlyRevisions {
 		asked = append(asked, cluster.OnlyChanges())
 	}

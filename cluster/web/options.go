@@ -46,6 +46,8 @@ type options struct {
 	// every asks a watch for each change by itself, and endWhenSlow for its end
 	// when one may be missing.
 	every, endWhenSlow bool
+	// requireLeader ends a watch when the node has no leader.
+	requireLeader bool
 	// delta asks a watch for what differs between results, changes for the parts of
 	// the tree that this is, and onlyChanges for these without the results.
 	delta, changes, onlyChanges bool
@@ -87,6 +89,7 @@ var parameters = map[string]func(o *options, text string) error{
 	"since":          (*options).setSince,
 	"every":          asked("every", func(o *options) *bool { return &o.every }),
 	"end-when-slow":  asked("end-when-slow", func(o *options) *bool { return &o.endWhenSlow }),
+	"require-leader": asked("require-leader", func(o *options) *bool { return &o.requireLeader }),
 	"delta":          asked("delta", func(o *options) *bool { return &o.delta }),
 	"changes":        asked("changes", func(o *options) *bool { return &o.changes }),
 	"only-changes":   asked("only-changes", func(o *options) *bool { return &o.onlyChanges }),

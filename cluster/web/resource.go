@@ -47,7 +47,7 @@ var (
 )
 
 // watching is the parameters of a watch.
-var watching = []string{"query", "text", "path", "since", "every", "end-when-slow", "delta", "changes", "only-changes", "only-revisions", "pace", "progress"}
+var watching = []string{"query", "text", "path", "since", "every", "end-when-slow", "delta", "changes", "only-changes", "only-revisions", "pace", "progress", "require-leader"}
 
 // items is the resource of every path at and beneath stateRoot.
 var items = resource{

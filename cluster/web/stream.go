@@ -58,7 +58,7 @@ func (s *stream) open(ctx context.Context, cancel context.CancelFunc) error {
 }
 
 // lasting are the errors for which a watch must not simply be opened again.
-var lasting = []error{cluster.ErrSlow, cluster.ErrTooLarge, ErrUnauthenticated, errForbidden}
+var lasting = []error{cluster.ErrSlow, cluster.ErrNoLeader, cluster.ErrTooLarge, ErrUnauthenticated, errForbidden}
 
 // end returns err while the client can still be told of it by an answer, else
 // nil. The end of an open stream says all, but when the client must not simply

@@ -41,6 +41,8 @@ func (s *saving) fetch(cmd *cobra.Command, target io.Writer) (cluster.Backup, er
 	r := request{method: http.MethodGet, path: "/v1/backup", query: url.Values{"read": {readLinearizable}}}
 	if s.local {
 		r.query = url.Values{"read": {readLocal}}
+	} else if nodes, err = nodes.requireQuorum(cmd.Context()); err != nil {
+		return cluster.Backup{}, err
 	}
 	shown := progressOn(cmd.ErrOrStderr(), cmd.Name())
 	defer shown.end()

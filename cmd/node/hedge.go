@@ -24,6 +24,12 @@ type attempt struct {
 // that: each may take until the deadline, as one does that was asked to wait
 // for a revision. The first answer counts, or the first decision against it.
 func (c *client) callAny(ctx context.Context, r request, deadline time.Time) ([]byte, error) {
+	first := c.hedge(ctx, r, deadline, min(readPatience, c.timeout/time.Duration(len(c.bases))))
+	return first.body, first.err
+}
+
+// hedge implements callAny. It waits for delay before it adds the next address.
+func (c *client) hedge(ctx context.Context, r request, deadline time.Time, delay time.Duration) attempt {
 	ctx, cancel := context.WithCancel(ctx)
 	var asking sync.WaitGroup
 	defer asking.Wait()
@@ -35,27 +41,26 @@ func (c *client) callAny(ctx context.Context, r request, deadline time.Time) ([]
 			answers <- attempt{index, body, err}
 		})
 	}
-	return c.firstAnswer(ctx, ask, answers)
+	return c.firstAnswer(ctx, ask, answers, delay)
 }
 
 // firstAnswer calls ask for the addresses one by one, as callAny says, and
 // returns the first answer that counts.
-func (c *client) firstAnswer(ctx context.Context, ask func(index int), answers <-chan attempt) ([]byte, error) {
+func (c *client) firstAnswer(ctx context.Context, ask func(index int), answers <-chan attempt, delay time.Duration) attempt {
 	failed := &unreachableError{attempts: make([]error, len(c.bases))}
-	patience := min(readPatience, c.timeout/time.Duration(len(c.bases)))
-	silence := time.NewTimer(patience)
+	silence := time.NewTimer(delay)
 	defer silence.Stop()
 	late := false
 	for asked, ended := 0, 0; ended < len(c.bases); {
 		if asked == ended || late {
 			ask(asked)
 			asked++
-			silence.Reset(patience)
+			silence.Reset(delay)
 		}
 		select {
 		case a := <-answers:
 			if a.err == nil || isDecision(a.err) || ctx.Err() != nil {
-				return a.body, a.err
+				return a
 			}
 			failed.attempts[a.index] = a.err
 			ended++
@@ -64,5 +69,5 @@ func (c *client) firstAnswer(ctx context.Context, ask func(index int), answers <
 			late = asked < len(c.bases)
 		}
 	}
-	return nil, failed.orOnly()
+	return attempt{err: failed.orOnly()}
 }

@@ -121,6 +121,9 @@ func (l *locking) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	defer nodes.close()
+	if nodes, err = nodes.requireQuorum(cmd.Context()); err != nil {
+		return fmt.Errorf("lock %s: %w", path, err)
+	}
 	note := func(format string, args ...any) {
 		fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s\n", cmd.Root().Name(), oneLine(fmt.Errorf(format, args...)))
 	}

@@ -265,7 +265,7 @@ func (l *lockLine) awaitEnd(ctx context.Context, p *place, path tree.Path, revis
 	defer cancel(nil)
 	p.standBehind(&ahead{path: path, gone: func(revision uint64) { cancel(&goneBy{revision}) }})
 	defer p.standBehind(nil)
-	query := url.Values{"path": {path.String()}}
+	query := url.Values{"path": {path.String()}, requireLeader: {"true"}}
 	bases := l.nodes.order()
 	for n := 0; ctx.Err() == nil; n++ {
 		for event, err := range l.nodes.stream(ctx, bases[n%len(bases)], query, &revision) {

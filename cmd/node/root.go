@@ -204,7 +204,7 @@ func (c *calling) send(cmd *cobra.Command, r request) ([]byte, error) {
 		return nil, err
 	}
 	defer nodes.close()
-	return nodes.call(cmd.Context(), r)
+	return nodes.callConnected(cmd.Context(), r)
 }
 
 // printAnswer writes the answer of a node as one line of JSON if --json asks

@@ -48,6 +48,10 @@ func script(t *testing.T, handle http.HandlerFunc) *scripted {
 	s := &scripted{}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
+		if string(body) == probeQuery { // every scripted node reaches the quorum
+			io.WriteString(w, `{"revision":0}`)
+			return
+		}
 		query := r.URL.Query()
 		query.Del("timeout")
 		s.mu.Lock()

@@ -8,7 +8,9 @@ import (
 	"iter"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -17,9 +19,20 @@ import (
 // another one is tried.
 const silenceLimit = 45 * time.Second
 
+// failoverProgress and failoverSilence replace the keep-alive interval and
+// silenceLimit when there are other addresses to try, so that a watch leaves a node
+// that is frozen or partitioned from the client sooner.
+const (
+	failoverProgress = 3 * time.Second
+	failoverSilence  = 10 * time.Second
+)
+
 // streamPause is the time between two streams: short enough for a person who
 // watches.
 const streamPause = 200 * time.Millisecond
+
+// requireLeader is the parameter that ends a watch on a node without a leader.
+const requireLeader = "require-leader"
 
 // errSilent is the cause of a stream that was given up because nothing came,
 // neither a result nor a comment.
@@ -29,11 +42,13 @@ var errSilent = errors.New("timed out waiting for data from the node")
 // one. When a stream breaks, it goes on with the next address from where it was,
 // and yields nothing older than before and nothing twice. It waits until ctx ends, and
 // ends with one error: the context's, the refusal of a node, or that of the
-// addresses when a whole round of them brought nothing.
+// addresses when a whole round of them brought nothing. Nodes that only lack a
+// leader are retried for the client's timeout, to outlast a slow election.
 func (c *client) watch(ctx context.Context, query url.Values) iter.Seq2[answer, error] {
 	return func(yield func(answer, error) bool) {
 		at := &position{every: query.Get("every") == "true"}
 		failed := &unreachableError{}
+		giveUp := time.Now().Add(c.timeout)
 		for n := 0; len(failed.attempts) < len(c.bases); n++ {
 			brought, err := c.follow(ctx, c.bases[n%len(c.bases)], query, at, yield)
 			switch {
@@ -43,9 +58,12 @@ func (c *client) watch(ctx context.Context, query url.Values) iter.Seq2[answer, 
 				yield(answer{}, cmp.Or(context.Cause(ctx), err))
 				return
 			case brought:
-				failed.attempts = nil
+				failed.attempts, giveUp = nil, time.Now().Add(c.timeout)
 			default:
 				failed.attempts = append(failed.attempts, err)
+			}
+			if len(failed.attempts) == len(c.bases) && slices.ContainsFunc(failed.attempts, isLeaderless) && time.Now().Before(giveUp) {
+				failed.attempts = nil
 			}
 			// A stream that breaks soon after it has begun would otherwise be
 			// opened again and again at full speed.
@@ -91,7 +109,11 @@ func (c *client) stream(ctx context.Context, base string, query url.Values, sinc
 		defer body.Close()
 		c.streams(&base)
 		defer c.streams(nil)
-		for event, err := range readEvents(&patientReader{reader: body, alarm: alarm, patience: silenceLimit}) {
+		silence := silenceLimit
+		if query.Get("progress") == failoverProgress.String() {
+			silence = failoverSilence
+		}
+		for event, err := range readEvents(&patientReader{reader: body, alarm: alarm, patience: silence}) {
 			if err != nil {
 				err = &lostError{base: base, err: cmp.Or(context.Cause(ctx), err)}
 			}
@@ -109,7 +131,22 @@ func (c *client) open(ctx context.Context, base string, query url.Values, since 
 	if since != nil {
 		r.header = http.Header{"Last-Event-Id": {strconv.FormatUint(*since, 10)}}
 	}
-	return c.begin(ctx, base, r)
+	body, err := c.begin(ctx, base, r)
+	if isUnknownParameter(err, requireLeader) {
+		r.query.Del(requireLeader)
+		return c.begin(ctx, base, r)
+	}
+	return body, err
+}
+
+// isLeaderless reports whether a node rejected a request because it has no leader.
+func isLeaderless(err error) bool { return isRefusal(err, "no_leader") }
+
+// isUnknownParameter reports whether a node of an older release rejected a request
+// because of the named parameter. Newer nodes accept the parameter, and have no
+// reason to quote it.
+func isUnknownParameter(err error, name string) bool {
+	return isRefusal(err, "invalid") && strings.Contains(err.Error(), strconv.Quote(name))
 }
 
 // begin sends a request and returns the body of its answer when that has begun. The

@@ -68,7 +68,7 @@ exits.`,
 // samples yields a sample, and another one whenever so long has passed, until ctx ends.
 func (c *client) samples(ctx context.Context, every time.Duration) iter.Seq[sample] {
 	return func(yield func(sample) bool) {
-		for ctx.Err() == nil && yield(c.sample(ctx)) {
+		for ctx.Err() == nil && yield(c.preferQuorum(ctx).sample(ctx)) {
 			select {
 			case <-ctx.Done():
 			case <-time.After(every):

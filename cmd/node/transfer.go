@@ -50,6 +50,10 @@ func (c *client) download(ctx context.Context, r request, target io.Writer) (clu
 // the body of the answer. progress is told how many bytes of how many the cluster
 // has.
 func (c *client) upload(ctx context.Context, r request, backup []byte, progress func(arrived, total int64)) ([]byte, error) {
+	c, err := c.requireQuorum(ctx)
+	if err != nil {
+		return nil, err
+	}
 	return c.once(ctx, func(base string) ([]byte, error) {
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)

@@ -60,6 +60,7 @@ items.`,
 			return err
 		}
 		defer nodes.close()
+		nodes = nodes.preferQuorum(cmd.Context())
 		out := bufio.NewWriter(cmd.OutOrStdout())
 		drawn := drawing{nodes: nodes, out: out, limit: limit}
 		drawn.screen, _ = screenOn(cmd.OutOrStdout())

@@ -30,6 +30,8 @@ type watching struct {
 	every, changes bool
 	// since is the revision to go on from, if the flag was given.
 	since uint64
+	// local keeps watching a node that has no leader.
+	local bool
 }
 
 // progressTime is how often a watch of every change wants to hear how far the
@@ -45,9 +47,10 @@ func newWatchCommand() *cobra.Command {
 		Long: `watch prints the value at PATH, or the result of --query, and prints it again
 whenever it changes. If changes arrive faster than they can be printed, only
 the latest result is printed. Items removed automatically, for example by
-lease expiry, are listed with the reason. If a node fails, watch resumes at
-the next address; if none is reachable, it exits with status 6. It exits with
-status 0 when interrupted.
+lease expiry, are listed with the reason. If a node fails or is partitioned
+from the quorum, watch resumes at the next address. It exits with status 6 if
+no node is reachable or none has had a leader for --timeout, and with status 0
+when interrupted.
 
 --every prints every change, even across a switch to another node. --since
 resumes after a revision printed earlier. If the node no longer retains that
@@ -78,6 +81,12 @@ not fit are counted. Otherwise, or with --plain, --json, --every, --since or
 			return err
 		}
 		defer nodes.close()
+		if len(nodes.bases) > 1 {
+			query.Set("progress", failoverProgress.String())
+		}
+		if !flags.local {
+			nodes = nodes.preferQuorum(cmd.Context())
+		}
 		if screen, ok := screenOn(cmd.OutOrStdout()); ok && !flags.lines(cmd) {
 			nodes.streaming = new(atomic.Pointer[string])
 			shown := &live{nodes: nodes, screen: screen, view: liveView{subject: cmp.Or(flags.shape, strings.Join(args, ""))}, count: flags.count}
@@ -97,6 +106,7 @@ func (w *watching) register(cmd *cobra.Command) {
 	flags.BoolVar(&w.every, "every", false, "print every change instead of only the latest result")
 	flags.Uint64Var(&w.since, sinceFlag, 0, "print only changes after this `revision`")
 	flags.BoolVar(&w.changes, "changes", false, "also print the changed items with their old and new values")
+	flags.BoolVar(&w.local, "local", false, "keep watching a node that has no leader, although its state may be stale")
 	w.calling.register(cmd)
 }
 
@@ -120,6 +130,9 @@ func (w *watching) query(cmd *cobra.Command, args []string) (url.Values, error) 
 	if w.every {
 		query.Set("every", "true")
 		query.Set("progress", progressTime.String())
+	}
+	if !w.local {
+		query.Set(requireLeader, "true")
 	}
 	if w.changes {
 		query.Set("changes", "true")

@@ -61,17 +61,17 @@ func TestWatchPrintsResults(t *testing.T) {
 		query string
 		want  string
 	}{
-		{"of a path", []string{"users.anna", "--count", "3"}, "path=users.anna",
+		{"of a path", []string{"users.anna", "--count", "3"}, "path=users.anna&require-leader=true",
 			"revision 3: [\"a\"]\nrevision 5: (nothing)\nrevision 8: [\"b\"]\n"},
-		{"of the root", []string{"", "--count", "1"}, "path=", "revision 3: [\"a\"]\n"},
+		{"of the root", []string{"", "--count", "1"}, "path=&require-leader=true", "revision 3: [\"a\"]\n"},
 		{"of a query", []string{"--query", `{"items":{"_":"$key"}}`, "--count", "2"},
-			"query=%7B%22items%22%3A%7B%22_%22%3A%22%24key%22%7D%7D", "revision 3: [\"a\"]\nrevision 5: (nothing)\n"},
+			"query=%7B%22items%22%3A%7B%22_%22%3A%22%24key%22%7D%7D&require-leader=true", "revision 3: [\"a\"]\nrevision 5: (nothing)\n"},
 		{"of a query in text", []string{"--query", `{items[] $key}`, "--count", "2"},
-			"query=%7B%22items%22%3A%7B%22_%22%3A%22%24key%22%7D%7D", "revision 3: [\"a\"]\nrevision 5: (nothing)\n"},
-		{"of every change", []string{"a", "--every", "--count", "1"}, "every=true&path=a&progress=10s", "revision 3: [\"a\"]\n"},
-		{"since the beginning", []string{"a", "--since", "0", "--count", "1"}, "path=a&since=0", "revision 3: [\"a\"]\n"},
-		{"with the changes", []string{"a", "--changes", "--count", "1"}, "changes=true&path=a", "revision 3: [\"a\"]\n"},
-		{"as JSON", []string{"a", "--json", "--count", "2"}, "path=a",
+			"query=%7B%22items%22%3A%7B%22_%22%3A%22%24key%22%7D%7D&require-leader=true", "revision 3: [\"a\"]\nrevision 5: (nothing)\n"},
+		{"of every change", []string{"a", "--every", "--count", "1"}, "every=true&path=a&progress=10s&require-leader=true", "revision 3: [\"a\"]\n"},
+		{"since the beginning", []string{"a", "--since", "0", "--count", "1"}, "path=a&require-leader=true&since=0", "revision 3: [\"a\"]\n"},
+		{"with the changes", []string{"a", "--changes", "--count", "1"}, "changes=true&path=a&require-leader=true", "revision 3: [\"a\"]\n"},
+		{"as JSON", []string{"a", "--json", "--count", "2"}, "path=a&require-leader=true",
 			`{"revision":3,"exists":true,"result":["a"]}` + "\n" + `{"revision":5,"exists":false,"result":null}` + "\n"},
 	}
 	for _, test := range tests {

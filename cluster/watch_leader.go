@@ -1,0 +1,61 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"time"
+)
+
+// leaderlessTimeouts is how many election timeouts a watch with RequireLeader
+// tolerates without a leader, so that an ordinary election does not end it.
+const leaderlessTimeouts = 3
+
+// RequireLeader ends a watch with [ErrNoLeader] once this node has had no leader
+// for three times [Config].ElectionTimeout, like etcd's WithRequireLeader. The
+// first event waits for a leader, up to the same limit.
+//
+// Without this option, a watch on a node that is partitioned from the quorum
+// yields neither events nor an error until the partition heals.
+func RequireLeader() WatchOption { return func(o *watchOptions) { o.requireLeader = true } }
+
+// runWithLeader is like run, but ends as RequireLeader describes.
+func (w *watch) runWithLeader(ctx context.Context) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	monitored := make(chan struct{})
+	go func() {
+		defer close(monitored)
+		cancel(w.node.monitorLeader(ctx, leaderlessTimeouts*w.node.cfg.ElectionTimeout))
+	}()
+	defer func() {
+		cancel(nil)
+		<-monitored
+	}()
+	if _, err := w.node.leadership.await(ctx); err != nil {
+		return err
+	}
+	return w.run(ctx)
+}
+
+// monitorLeader blocks until the node has had no leader for limit, ctx is done
+// or the node stops, and returns the reason.
+func (n *Node) monitorLeader(ctx context.Context, limit time.Duration) error {
+	for {
+		leader, _, changed := n.leadership.current()
+		var expired <-chan time.Time
+		if leader == "" {
+			elapsed := n.leadership.leaderless()
+			if elapsed >= limit {
+				return fmt.Errorf("%w for %v: this node may be partitioned from the quorum", ErrNoLeader, elapsed.Round(100*time.Millisecond))
+			}
+			expired = time.After(limit - elapsed)
+		}
+		select {
+		case <-changed:
+		case <-expired:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-n.life.ctx.Done():
+			return context.Cause(n.life.ctx)
+		}
+	}
+}
