@@ -154,27 +154,6 @@ func (e *Edit) Get(p Path) (Item, bool) {
 // a tree. Later operations do not affect the returned value.
 func (e *Edit) Eval(q Query) (Value, bool) { return q.eval(e.root) }
 
-// EvalWithin is like [Edit.Eval], with a work limit as in [Query.EvalWithin]. It
-// subtracts the work done from *work, so several queries can share one budget. If
-// the budget is exceeded, the error wraps [ErrTooLarge] and *work is 0.
-func (e *Edit) EvalWithin(q Query, work *int) (v Value, exists bool, err error) {
-	return e.evalWithin(q, work, false)
-}
-
-// EvalWithinItems is like [Edit.EvalWithin], but counts every item as one unit
-// regardless of its size, so it does not bound the size of the result. It exists to
-// replay log entries written below feature level 2.
-func (e *Edit) EvalWithinItems(q Query, work *int) (v Value, exists bool, err error) {
-	return e.evalWithin(q, work, true)
-}
-
-func (e *Edit) evalWithin(q Query, work *int, weightless bool) (v Value, exists bool, err error) {
-	run := evaluation{root: e.root, limited: true, left: *work, weightless: weightless}
-	v, exists, err = run.limitedQuery(q)
-	*work = max(run.left, 0)
-	return v, exists, err
-}
-
 // Mark is a savepoint of an [Edit]. See [Edit.Mark] and [Edit.Rollback].
 type Mark struct {
 	root     *record

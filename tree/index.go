@@ -35,7 +35,8 @@ func IndexQuery(p Path, field string) (Query, error) {
 	if by.key {
 		return Query{}, errAt("index", p, fmt.Errorf("$key needs no index, because children are already sorted by key: %w", ErrInvalid))
 	}
-	which := &selection{order: []ordering{{by: by}}, limit: noLimit}
+	which := &selection{limit: noLimit}
+	which.setOrder([]ordering{{by: by}})
 	return Query{at: slices.Clone(p), shape: &shape{form: formKeys, which: which}}, nil
 }
 

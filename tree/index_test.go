@@ -56,7 +56,7 @@ func TestIndexedQueriesGiveTheSame(t *testing.T) {
 // savings is 1 if a query looks at fewer items with the indexes.
 func savings(q Query, t *Tree, indexes []Index) int {
 	work := func(indexes []Index) int {
-		e := evaluation{root: t.root, limited: true, left: 1 << 20, indexes: indexes}
+		e := evaluation{root: t.root, meter: limit(1 << 20), indexes: indexes}
 		e.query(q)
 		return 1<<20 - e.left
 	}

@@ -7,34 +7,18 @@ import "io"
 // so memory use depends on the largest leaf and not on the size of the tree. It
 // returns the first error from w.
 func (i Item) WriteJSON(w io.Writer) error {
-	out := itemWriter{to: w}
-	out.item(i, "\n")
-	out.json.buf = append(out.json.buf, '\n')
-	return out.flush()
+	_, err := stream(w, func(out *jsonWriter) {
+		out.indented(i, "\n")
+		out.buf = append(out.buf, '\n')
+	})
+	return err
 }
 
-// itemWriter gathers JSON and passes it on in pieces.
-type itemWriter struct {
-	to   io.Writer
-	json jsonWriter
-	err  error
-}
-
-// flushBytes is the length from which what is gathered is passed on.
-const flushBytes = 64 << 10
-
-func (w *itemWriter) flush() error {
-	if w.err == nil {
-		_, w.err = w.to.Write(w.json.buf)
-	}
-	w.json.buf = w.json.buf[:0]
-	return w.err
-}
-
-// item writes an item; line is how a new line begins where it stands.
-func (w *itemWriter) item(i Item, line string) {
+// indented writes an item with one child per line. The argument line is the line break
+// and indentation at the item's level.
+func (w *jsonWriter) indented(i Item, line string) {
 	if i.Len() == 0 {
-		w.json.value(i.Value())
+		w.value(i.Value())
 		return
 	}
 	array := i.Kind() == Array
@@ -44,14 +28,14 @@ func (w *itemWriter) item(i Item, line string) {
 	}
 	separator, inner := brackets[:1], line+"  "
 	for key, child := range i.Children() {
-		w.json.buf = append(append(w.json.buf, separator...), inner...)
+		w.buf = append(append(w.buf, separator...), inner...)
 		if !array {
-			w.json.buf = append(appendQuoted(w.json.buf, key), ": "...)
+			w.buf = append(appendQuoted(w.buf, key), ": "...)
 		}
-		w.item(child, inner)
-		if separator = ","; len(w.json.buf) >= flushBytes && w.flush() != nil {
+		w.indented(child, inner)
+		if separator = ","; !w.spill() {
 			return
 		}
 	}
-	w.json.buf = append(append(w.json.buf, line...), brackets[1])
+	w.buf = append(append(w.buf, line...), brackets[1])
 }

@@ -2,6 +2,7 @@ package tree
 
 import (
 	"encoding/base64"
+	"io"
 	"math"
 	"strconv"
 	"strings"
@@ -39,6 +40,11 @@ type jsonWriter struct {
 	buf   []byte
 	err   error // the first number that JSON cannot express
 	plain bool  // write Bytes as a string in base64, as encoding/json does, and links as the text of their paths
+
+	// to, if set, receives buf whenever it has grown to flushBytes.
+	to      io.Writer
+	written int64
+	failed  error // from to; it ends the output
 }
 
 // value appends v.
@@ -114,7 +120,9 @@ func (w *jsonWriter) array(elements []Value) {
 		if i > 0 {
 			w.buf = append(w.buf, ',')
 		}
-		w.value(element)
+		if w.value(element); !w.spill() {
+			return
+		}
 	}
 	w.buf = append(w.buf, ']')
 }
@@ -126,9 +134,10 @@ func (w *jsonWriter) object(members []member) {
 		if i > 0 {
 			w.buf = append(w.buf, ',')
 		}
-		w.buf = appendQuoted(w.buf, m.key)
-		w.buf = append(w.buf, ':')
-		w.value(m.value)
+		w.buf = append(appendQuoted(w.buf, m.key), ':')
+		if w.value(m.value); !w.spill() {
+			return
+		}
 	}
 	w.buf = append(w.buf, '}')
 }

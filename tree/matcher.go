@@ -172,42 +172,55 @@ func (n *matchNode[T]) remove(p Path, place int) (empty bool) {
 
 // points returns the paths on which r depends.
 func (r *Result) points() []point {
-	points := r.query.shape.appendPoints(nil, r.query.at)
+	var list pointList
+	list.add(r.query.shape, r.query.at)
 	if r.afresh != nil {
 		for _, p := range r.afresh.followed {
-			points = append(points, point{p, true})
+			list.points = append(list.points, point{p, true})
 		}
 	}
-	return points
+	return list.points
 }
 
-// appendPoints appends the paths that s reads of the item at p.
-func (s *shape) appendPoints(points []point, p Path) []point {
-	if s == nil || s.form != formFields {
-		return s.appendAnchors(append(points, point{p, true}))
+// pointList collects the paths that a query reads.
+type pointList struct {
+	points []point
+	keys   int // in the paths of all points
+}
+
+// maxPointKeys bounds the memory of a pointList. Beyond it, the fields of an item are
+// replaced by one point for the whole item.
+const maxPointKeys = 1 << 18
+
+// add adds the paths that s reads of the item at p.
+func (l *pointList) add(s *shape, p Path) {
+	if s == nil || s.form != formFields || len(s.fields) > (maxPointKeys-l.keys)/(len(p)+1) {
+		l.points = append(l.points, point{p, true})
+		l.addAnchors(s)
+		return
 	}
-	points = append(points, point{p, false})
+	l.points = append(l.points, point{p, false})
+	l.keys += len(s.fields) * (len(p) + 1)
 	for _, f := range s.fields {
 		if f.key == anchorKey {
-			points = f.shape.appendPoints(points, nil)
+			l.add(f.shape, nil)
 		} else {
-			points = f.shape.appendPoints(points, p.Child(f.key))
+			l.add(f.shape, p.Child(f.key))
 		}
 	}
-	return points
 }
 
-// appendAnchors appends the paths that s reads from the root, at any depth.
-func (s *shape) appendAnchors(points []point) []point {
+// addAnchors adds the paths that s reads from the root, at any depth.
+func (l *pointList) addAnchors(s *shape) {
 	if s == nil {
-		return points
+		return
 	}
 	for _, f := range s.fields {
 		if f.key == anchorKey {
-			points = f.shape.appendPoints(points, nil)
+			l.add(f.shape, nil)
 		} else {
-			points = f.shape.appendAnchors(points)
+			l.addAnchors(f.shape)
 		}
 	}
-	return s.each.appendAnchors(points)
+	l.addAnchors(s.each)
 }

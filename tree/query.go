@@ -1,9 +1,6 @@
 package tree
 
-import (
-	"fmt"
-	"slices"
-)
+import "slices"
 
 // Query describes which part of a tree to read and the shape of the result. It is
 // immutable and is validated when it is built, so [Query.Eval] cannot fail. The
@@ -23,6 +20,7 @@ type shape struct {
 	each   *shape     // of formEach: what is wanted of every child
 	fields []field    // of formFields: sorted by key
 	which  *selection // of formKeys, formEach and formCount: of which children
+	width  int        // an upper bound on the steps for one item; see measured
 }
 
 // shapeForm tells the forms of a shape apart.
@@ -69,7 +67,8 @@ func (q Query) Path() Path { return slices.Clone(q.at) }
 //	"$key", a map         every child, plus the inner shape for each one selected
 //	where                 for each child, the subtree at each tested path (1 if
 //	                      missing), and 1 for each further test of the same path
-//	order                 as where, plus n log n comparisons for n selected
+//	order                 as where, plus n log n comparisons for n selected; a
+//	                      repeated field counts once
 //	limit without order   stops at the last child in the result
 //	with an Index         the children within the bounds on the indexed field; with
 //	                      an order by that field and a limit, stops at the last one
@@ -88,24 +87,6 @@ func (q Query) Path() Path { return slices.Clone(q.at) }
 // A result that contains the key "#" cannot be written to a tree.
 func (q Query) Eval(t *Tree) (Value, bool) { return q.eval(t.root) }
 
-// EvalWithin is like [Query.Eval], but returns an error that wraps [ErrTooLarge] if
-// evaluation takes more than work units. Each visit to an item costs one unit. A
-// large item costs one unit per 256 bytes, so the limit also bounds the size of the
-// result. The count is deterministic: equal trees cost the same.
-func (q Query) EvalWithin(t *Tree, work int) (v Value, exists bool, err error) {
-	e := evaluation{root: t.root, limited: true, left: work}
-	return e.limitedQuery(q)
-}
-
-// limitedQuery is query with an error when the work is used up.
-func (e *evaluation) limitedQuery(q Query) (v Value, exists bool, err error) {
-	work := e.left
-	if v, exists = e.query(q); e.left < 0 {
-		return Value{}, false, fmt.Errorf("query at %q exceeds the work limit of %d items: %w", q.at.String(), work, ErrTooLarge)
-	}
-	return v, exists, nil
-}
-
 func (q Query) eval(root *record) (Value, bool) {
 	e := evaluation{root: root}
 	return e.query(q)
@@ -115,10 +96,7 @@ func (q Query) eval(root *record) (Value, bool) {
 type evaluation struct {
 	root    *record
 	anchors map[*shape]anchored // what the shapes under "#" gave; made when first needed
-	limited bool
-	left    int // of the work, if it is limited; less than 0 when it is used up
-	// weightless lets an item count as one, however large.
-	weightless bool
+	meter
 
 	indexes  []Index
 	followed *[]Path // where links led, if that is asked for
@@ -128,48 +106,6 @@ type evaluation struct {
 type anchored struct {
 	value Value
 	work  int
-}
-
-// spend takes so much work, and reports whether there was enough.
-func (e *evaluation) spend(work int) bool {
-	if e == nil || !e.limited {
-		return true
-	}
-	if e.left >= 0 {
-		e.left -= work
-	}
-	return e.left >= 0
-}
-
-// itemBytes is how many bytes are as much work as an item.
-const itemBytes = 256
-
-// weigh charges the work by which the size of a key and value exceeds the items
-// already counted for them. A result shares their memory, but links and "#" repeat
-// them when it is serialized.
-func (e *evaluation) weigh(key string, v Value, items int) bool {
-	if e == nil || !e.limited || e.weightless {
-		return true
-	}
-	return e.spend(max((len(key)+v.weight())/itemBytes-items, 0))
-}
-
-// weight returns the total bytes of the keys and texts in v. Replicas base
-// decisions on it, so it must not depend on the architecture.
-func (v Value) weight() (bytes int) {
-	switch v.Kind() {
-	case String, Bytes:
-		return v.Len()
-	case Link:
-		for _, key := range v.target() {
-			bytes += len(key)
-		}
-	case Array, Object:
-		for key, child := range v.children() {
-			bytes += len(key) + child.weight()
-		}
-	}
-	return bytes
 }
 
 // query returns what q reads; it is false when nothing is there.
@@ -195,12 +131,10 @@ func (e *evaluation) shape(r *record, s *shape) (Value, bool) {
 
 // whole returns the value of r, as far as the work allows.
 func (e *evaluation) whole(r *record) Value {
-	if !e.spend(r.size()) {
+	if !e.spendOn(r) || !e.keeps(r.size()) {
 		return Value{}
 	}
-	v := r.content()
-	e.weigh("", v, r.size())
-	return v
+	return r.content()
 }
 
 // form returns what s wants of r, which is no link.
@@ -229,7 +163,7 @@ func (e *evaluation) leaves(r *record) Value {
 		if !e.spend(1) {
 			break
 		}
-		if at := e.target(kid); at != nil && at.isLeaf() && e.weigh(kid.key, at.value, 1) {
+		if at := e.target(kid); at != nil && at.isLeaf() && e.weigh(kid.key, at.value) && e.keeps(1) {
 			members = append(members, member{kid.key, at.value})
 		}
 	}
@@ -243,7 +177,7 @@ func (e *evaluation) keys(r *record, which *selection) Value {
 		if !e.spend(1) {
 			break
 		}
-		if e.target(kid) != nil && e.weigh(kid.key, Value{}, 1) {
+		if e.target(kid) != nil && e.weigh(kid.key, Value{}) && e.keeps(1) {
 			keys = append(keys, StringValue(kid.key))
 		}
 	}
@@ -270,7 +204,7 @@ func (e *evaluation) each(r *record, s *shape) Value {
 		if !e.spend(1) {
 			break
 		}
-		if v, exists := e.shape(kid, s.each); exists && e.weigh(kid.key, Value{}, 1) {
+		if v, exists := e.shape(kid, s.each); exists && e.weigh(kid.key, Value{}) && e.keeps(1) {
 			members = append(members, member{kid.key, v})
 		}
 	}
@@ -279,16 +213,21 @@ func (e *evaluation) each(r *record, s *shape) Value {
 
 // fields returns an object of what is wanted of some children of r.
 func (e *evaluation) fields(r *record, fields []field) Value {
-	members := make([]member, 0, len(fields))
+	var members []member
+	if e.keeps(0) {
+		members = make([]member, 0, min(len(fields), r.kids.length))
+	}
 	for _, f := range fields {
-		if !e.spend(1) {
+		if !e.spend(1) || !e.step(keySteps(f.key)) {
 			break
 		}
 		// No item has the anchor's key, so it cannot hide a child.
 		if f.key == anchorKey {
-			members = append(members, member{f.key, e.anchor(f.shape)})
+			if v := e.anchor(f.shape); e.keeps(1) {
+				members = append(members, member{f.key, v})
+			}
 		} else if kid := r.kids.get(f.key); kid != nil {
-			if v, exists := e.shape(kid, f.shape); exists && e.weigh(f.key, Value{}, 1) {
+			if v, exists := e.shape(kid, f.shape); exists && e.weigh(f.key, Value{}) && e.keeps(1) {
 				members = append(members, member{f.key, v})
 			}
 		}
@@ -303,6 +242,7 @@ func (e *evaluation) fields(r *record, fields []field) Value {
 func (e *evaluation) anchor(s *shape) Value {
 	if a, done := e.anchors[s]; done {
 		e.spend(a.work)
+		e.keeps(a.work)
 		return a.value
 	}
 	left := e.left

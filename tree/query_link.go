@@ -24,6 +24,9 @@ func (e *evaluation) follow(r *record) *record {
 		if e.followed != nil {
 			*e.followed = append(*e.followed, at)
 		}
+		if !e.step(pathSteps(at)) {
+			return nil
+		}
 		r = e.root.descend(at)
 	}
 	return r
@@ -31,30 +34,48 @@ func (e *evaluation) follow(r *record) *record {
 
 // finding is what an operand finds in a child.
 type finding struct {
-	value  Value // what stands there, or where a link leads
-	exists bool
-	link   *record // nil when no link stands there
+	// value is the leaf at the operand's path, or the one that a link there leads to.
+	// An array or object is represented by an empty array until load builds it.
+	value   Value
+	exists  bool
+	link    *record // nil unless the operand's path holds a link
+	unbuilt *record // the array or object that value represents
+	steps   int     // the most that one comparison with the item takes
 }
 
-// find returns what stands where the operand looks.
+// find returns the item that the operand names. It allocates nothing.
 func (o operand) find(e *evaluation, child *record) (f finding) {
 	if o.key {
-		return finding{value: StringValue(child.key), exists: true}
+		f = finding{value: StringValue(child.key), exists: true, steps: keySteps(child.key)}
+		e.step(f.steps)
+		return f
 	}
 	r := child
 	for _, key := range o.path {
-		r = e.target(r).child(key)
+		if r = e.target(r).child(key); !e.step(keySteps(key)) || r == nil {
+			break
+		}
 	}
 	if r.isLink() {
-		f.link = r
+		f.link, f.steps = r, pathSteps(r.value.target())
 	}
 	if r = e.target(r); r == nil {
 		e.spend(1)
-	} else if e.spend(r.size()) {
-		f.value, f.exists = r.content(), true
-		e.weigh("", f.value, r.size())
+	} else if e.spendOn(r) {
+		f.value, f.exists = r.value, true
+		f.steps += r.size() + r.totals().bytes/stepBytes
+		if !r.isLeaf() {
+			f.value, f.unbuilt = arrayOf(nil), r
+		}
 	}
 	return f
+}
+
+// load builds an array or object, unless it is too large to equal a value of t.
+func (f *finding) load(t test) {
+	if f.unbuilt != nil && f.unbuilt.size() <= t.items {
+		f.value, f.unbuilt = f.unbuilt.content(), nil
+	}
 }
 
 // against returns what is compared with given: with a link the one that stands
@@ -72,5 +93,5 @@ func (f finding) against(given Value) (found Value, exists bool) {
 // is reports whether what was found is equal to given.
 func (f finding) is(given Value) bool {
 	found, exists := f.against(given)
-	return exists && sameContent(found, given)
+	return exists && (f.unbuilt == nil || given.isLeaf()) && sameContent(found, given)
 }

@@ -6,12 +6,13 @@ import (
 )
 
 // items returns the items beneath r that the selection chooses from: its
-// children, or what matches the pattern, in the order of paths and with them.
+// children, or what matches the pattern, in the order of paths and with them. A path
+// is valid only until the next one is yielded.
 func (s *selection) items(e *evaluation, r *record) iter.Seq2[Path, *record] {
 	return func(yield func(Path, *record) bool) {
 		if s != nil && s.match != nil {
 			m := matching{e, s.match, yield}
-			m.beneath(r, s.match.start(), make(Path, 0, MaxDepth))
+			m.beneath(r, s.match.start(), nil)
 			return
 		}
 		for kid := range r.kids.all() {
@@ -33,9 +34,10 @@ type matching struct {
 // beneath visits what may match beneath r, which stands at path. Where only one
 // key can match it is looked up.
 func (m *matching) beneath(r *record, at awaited, path Path) bool {
+	path = slices.Grow(path, 1)
 	if key, only := m.pattern.onlyKey(at); only {
 		kid := r.kids.get(key)
-		return m.e.spend(1) && (kid == nil || m.item(kid, at, path))
+		return m.e.spend(1) && m.e.step(keySteps(key)) && (kid == nil || m.item(kid, at, path))
 	}
 	for kid := range r.kids.all() {
 		if !m.e.spend(1) || !m.item(kid, at, path) {
@@ -51,7 +53,7 @@ func (m *matching) item(kid *record, at awaited, path Path) bool {
 	next, matches := m.pattern.step(at, kid.key)
 	path = append(path, kid.key)
 	if matches {
-		if named := kid.named(path); !m.e.weigh(named.key, Value{}, 1) || !m.yield(slices.Clone(path), named) {
+		if named := kid.named(path); !m.e.weigh(named.key, Value{}) || !m.yield(path, named) {
 			return false
 		}
 	}
@@ -72,11 +74,11 @@ func (r *record) named(p Path) *record {
 
 // pairs calls visit for what the selection chooses from beneath a and b, where that
 // is not the same record in both; one of the two is nil where only the other side
-// has it.
+// has it. A path is valid only during the call.
 func (s *selection) pairs(a, b *record, visit func(p Path, x, y *record)) {
 	if s != nil && s.match != nil {
 		m := pairMatching{s.match, visit}
-		m.beneath(a, b, s.match.start(), make(Path, 0, MaxDepth))
+		m.beneath(a, b, s.match.start(), nil)
 		return
 	}
 	pairs(a, b, func(x, y *record) bool {
@@ -94,6 +96,7 @@ type pairMatching struct {
 // beneath visits what may match beneath a and b, which stand at path and of which
 // one may be nil.
 func (m *pairMatching) beneath(a, b *record, at awaited, path Path) {
+	path = slices.Grow(path, 1)
 	if key, only := m.pattern.onlyKey(at); only {
 		if x, y := a.child(key), b.child(key); x != y {
 			m.item(x, y, at, path)
@@ -112,7 +115,7 @@ func (m *pairMatching) item(x, y *record, at awaited, path Path) {
 	next, matches := m.pattern.step(at, key)
 	path = append(path, key)
 	if matches {
-		m.visit(slices.Clone(path), x.named(path), y.named(path))
+		m.visit(path, x.named(path), y.named(path))
 	}
 	if next != 0 {
 		m.beneath(x, y, next, path)

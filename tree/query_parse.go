@@ -161,7 +161,7 @@ func shapeOf(v Value) (*shape, error) {
 		}
 		s.fields = append(s.fields, field{key, inner})
 	}
-	return s, nil
+	return measured(s), nil
 }
 
 // mapShapeOf returns the shape of the map v, which is about children and wants
@@ -182,12 +182,12 @@ func mapShapeOf(v, inner Value) (*shape, error) {
 		return nil, errNested("query", selectKeyed, err)
 	}
 	if s.form != formEach {
-		return s, nil
+		return measured(s), nil
 	}
 	if s.each, err = shapeOf(inner); err != nil {
 		return nil, errNested("query", mapKey, err)
 	}
-	return s, nil
+	return measured(s), nil
 }
 
 // checkKeyed refuses a map whose result is to be by keys, but has none.

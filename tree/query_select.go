@@ -11,20 +11,25 @@ import (
 // selection says which children a map is about, and in which order. It is
 // immutable; nil means all of them, in the order of their keys.
 type selection struct {
-	match  pattern // about what matches beneath instead; nil for children
-	where  condition
-	order  []ordering
-	after  []Value   // the values of order, and then the key, of the child before the first
-	last   candidate // that child, as far as after says
-	offset int
-	limit  int  // noLimit for none
-	keyed  bool // the result is an object, by key
+	match pattern // about what matches beneath instead; nil for children
+	where condition
+	order []ordering
+	// sortBy is order without repeated operands, which cannot affect the order of two
+	// children. repeated lists the omitted operands other than "$key".
+	sortBy   []ordering
+	repeated []operand
+	after    []Value   // the values of order, and then the key, of the child before the first
+	last     candidate // that child, as far as after says
+	offset   int
+	limit    int  // noLimit for none
+	keyed    bool // the result is an object, by key
 }
 
 // ordering is what children are ordered by, and how.
 type ordering struct {
 	by         operand
 	descending bool
+	slot       int // the position of the operand in sortBy
 }
 
 // noLimit is the limit of a selection that has none.
@@ -42,7 +47,7 @@ const (
 type candidate struct {
 	record *record
 	path   Path    // of what matches a pattern; nil for a child
-	by     []Value // a missing value is the zero Value, with has false
+	by     []Value // parallel to sortBy; a missing value is the zero Value, with has false
 	has    []bool
 }
 
@@ -51,39 +56,78 @@ func (s *selection) of(e *evaluation, r *record) iter.Seq[*record] {
 	if s == nil {
 		return r.kids.all()
 	}
-	candidates, sorted := s.candidates(e, r)
-	if !sorted {
-		slices.SortFunc(candidates, s.compare)
-	}
-	from, to := s.window(len(candidates))
-	candidates = candidates[from:to]
 	return func(yield func(*record) bool) {
-		for _, c := range candidates {
-			if !yield(c.record) {
+		items, sorted := s.source(e, r)
+		if !sorted {
+			for _, c := range s.sorted(e, items) {
+				if !yield(c.record) {
+					return
+				}
+			}
+			return
+		}
+		position := -s.offset // of the child in the result, counted from 1
+		for path, item := range items {
+			if _, selected := s.selects(e, path, item); !selected {
+				continue
+			}
+			if position++; position > 0 && s.limit != 0 && !yield(item) || s.limit != noLimit && position >= s.limit {
 				return
 			}
 		}
 	}
 }
 
-// candidates returns the children for which the condition holds and that come after
-// the cursor, and whether they are in order: then it looks no further than it must.
-func (s *selection) candidates(e *evaluation, r *record) (found []candidate, sorted bool) {
-	items, sorted := s.source(e, r)
+// selects reports whether an item satisfies the condition and follows the cursor.
+func (s *selection) selects(e *evaluation, path Path, item *record) (candidate, bool) {
+	if e.target(item) == nil || !s.where.holds(e, item) {
+		return candidate{}, false
+	}
+	c := s.candidate(e, path, item)
+	return c, s.after == nil || e.step(len(s.order)+keySteps(item.key)) && s.isAfter(c)
+}
+
+// ranked is a candidate that is being sorted. Its position among the matches of a
+// pattern replaces its path, which can be far larger.
+type ranked struct {
+	candidate
+	position int
+}
+
+// sortBatch is the least number of surplus candidates that sorted discards at once.
+const sortBatch = 256
+
+// sorted returns the window of the selected items, in order. With a limit it keeps
+// only the candidates that can still reach the window.
+func (s *selection) sorted(e *evaluation, items iter.Seq2[Path, *record]) []ranked {
+	var list []ranked
+	sort := func() (from, to int) {
+		slices.SortFunc(list, func(a, b ranked) int {
+			if !e.running() {
+				return 0
+			}
+			if by := s.compareFields(a.candidate, b.candidate); by != 0 || s.match != nil {
+				return cmp.Or(by, a.position-b.position)
+			}
+			return CompareKeys(a.record.key, b.record.key)
+		})
+		return s.window(len(list))
+	}
+	position := 0
 	for path, item := range items {
-		if e.target(item) == nil || !s.where.holds(e, item) {
+		c, selected := s.selects(e, path, item)
+		if !selected || !e.step(keySteps(item.key)) {
 			continue
 		}
-		c := s.candidate(e, path, item)
-		if !s.isAfter(c) {
-			continue
-		}
-		found = append(found, c)
-		if sorted && s.limit != noLimit && len(found)-s.offset >= s.limit {
-			break
+		c.path = nil
+		list, position = append(list, ranked{c, position}), position+1
+		if _, to := s.window(len(list)); len(list)-to >= max(to, sortBatch) {
+			sort()
+			list = list[:to]
 		}
 	}
-	return found, sorted
+	from, to := sort()
+	return list[from:to]
 }
 
 // source returns what the selection chooses from, and whether that is in order.
@@ -95,32 +139,80 @@ func (s *selection) source(e *evaluation, r *record) (items iter.Seq2[Path, *rec
 }
 
 func (s *selection) candidate(e *evaluation, path Path, item *record) candidate {
-	c := candidate{record: item, path: path, by: make([]Value, len(s.order)), has: make([]bool, len(s.order))}
-	for i, o := range s.order {
-		c.by[i], c.has[i] = o.by.of(e, item)
-		if !c.by[i].isLeaf() {
-			c.by[i] = arrayOf(nil) // which has the place of all of these, and keeps none in memory
+	c := candidate{record: item, path: path, by: make([]Value, len(s.sortBy)), has: make([]bool, len(s.sortBy))}
+	for i, o := range s.sortBy {
+		f := o.by.find(e, item)
+		c.by[i], c.has[i] = f.value, f.exists
+	}
+	if e != nil && e.accounting != countSteps {
+		for _, o := range s.repeated {
+			o.find(e, item) // feature levels 0 to 2 charge for each repetition
 		}
 	}
 	return c
 }
 
-// compare orders two candidates. What is missing is before all that is there.
+// compare orders two candidates.
 func (s *selection) compare(a, b candidate) int {
-	for i, o := range s.order {
-		by := cmp.Or(boolOrder(a.has[i])-boolOrder(b.has[i]), compareValues(a.by[i], b.by[i]))
-		if by != 0 && o.descending {
-			return -by
-		} else if by != 0 {
+	if by := s.compareFields(a, b); by != 0 {
+		return by
+	}
+	return compareNames(a, b)
+}
+
+// compareFields orders two candidates by the sort fields alone.
+func (s *selection) compareFields(a, b candidate) int {
+	for i, o := range s.sortBy {
+		if by := o.compare(a, i, b, i); by != 0 {
 			return by
 		}
 	}
-	return cmp.Or(slices.CompareFunc(a.path, b.path, CompareKeys), CompareKeys(a.record.key, b.record.key))
+	return 0
 }
 
-// isAfter reports whether a candidate comes after the one that the cursor names.
+// compare orders field i of a and field j of b. A missing field sorts first.
+func (o ordering) compare(a candidate, i int, b candidate, j int) int {
+	by := cmp.Or(boolOrder(a.has[i])-boolOrder(b.has[j]), compareValues(a.by[i], b.by[j]))
+	if o.descending {
+		return -by
+	}
+	return by
+}
+
+// compareNames orders two candidates by path or key.
+func compareNames(a, b candidate) int {
+	return cmp.Or(comparePaths(a.path, b.path), CompareKeys(a.record.key, b.record.key))
+}
+
+// isAfter reports whether a candidate follows the cursor. The cursor has a value for
+// every field of order, and the values of a repeated field may differ.
 func (s *selection) isAfter(c candidate) bool {
-	return s.after == nil || s.compare(c, s.last) > 0
+	if s.after == nil {
+		return true
+	}
+	for i, o := range s.order {
+		if by := o.compare(c, o.slot, s.last, i); by != 0 {
+			return by > 0
+		}
+	}
+	return compareNames(c, s.last) > 0
+}
+
+// setOrder sets order and the fields derived from it.
+func (s *selection) setOrder(order []ordering) {
+	s.order = order
+	slots := make(map[string]int)
+	for i, o := range order {
+		text := o.by.String()
+		slot, seen := slots[text]
+		if !seen {
+			slot = len(s.sortBy)
+			slots[text], s.sortBy = slot, append(s.sortBy, o)
+		} else if !o.by.key {
+			s.repeated = append(s.repeated, o.by)
+		}
+		order[i].slot = slot
+	}
 }
 
 // window returns from where to where the result goes in a list of so many.
@@ -213,7 +305,9 @@ func (s *selection) read(key string, v Value) (err error) {
 	case selectWhere:
 		s.where, err = conditionOf(v)
 	case selectOrder:
-		s.order, err = orderOf(v)
+		var order []ordering
+		order, err = orderOf(v)
+		s.setOrder(order)
 	case selectAfter:
 		s.after, err = cursorOf(v)
 	case selectOffset:

@@ -137,11 +137,11 @@ func (r *textReader) shape() *shape {
 	defer r.leave()
 	switch {
 	case r.accept('['):
-		return r.mapShape()
+		return measured(r.mapShape())
 	case r.acceptWord(valueForm):
 		return nil
 	case r.accept('{') && !r.accept('}'):
-		return r.fields()
+		return measured(r.fields())
 	}
 	return &shape{form: formLeaves}
 }
@@ -206,7 +206,7 @@ func (r *textReader) clause(s *selection, word string, at int) {
 	var given Value
 	switch word {
 	case selectOrder:
-		s.order = r.order()
+		s.setOrder(r.order())
 		return
 	case selectMatch:
 		var token string

@@ -1,9 +1,7 @@
 package tree
 
 import (
-	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 )
@@ -40,6 +38,8 @@ type test struct {
 	operator string
 	value    Value
 	sorted   []Value // of "in": the elements of the value, sorted by compareContent
+	items    int     // in the value, or in the largest element for "in"
+	steps    int     // the most that one comparison with the value takes
 }
 
 // operators says whether what is there passes a test. Where there is nothing, it
@@ -67,7 +67,7 @@ func ordered(holds func(order int) bool) func(finding, test) bool {
 // isIn is finding.is for one of the elements. What a link leads to is no link, so
 // each of the two can only be one of those that it is compared with.
 func isIn(f finding, t test) bool {
-	return f.exists && t.has(f.value) || f.link != nil && t.has(f.link.value)
+	return f.exists && f.unbuilt == nil && t.has(f.value) || f.link != nil && t.has(f.link.value)
 }
 
 // has reports whether one of the sorted elements has the same content as v.
@@ -78,104 +78,6 @@ func (t test) has(v Value) bool {
 
 func hasPrefix(f finding, t test) bool {
 	return f.exists && f.value.Kind() == String && strings.HasPrefix(f.value.Str(), t.value.Str())
-}
-
-// sameContent is Equal, but that a number is one whatever its kind.
-func sameContent(a, b Value) bool {
-	if isNumeric(a) && isNumeric(b) {
-		return compareNumbers(a, b) == 0
-	}
-	return a.Equal(b)
-}
-
-// compareContent is compareValues, but that it orders arrays and objects too, so
-// that it gives 0 for the same content alone.
-func compareContent(a, b Value) int {
-	if by := compareValues(a, b); by != 0 || a.Kind() < Array {
-		return by
-	}
-	return strings.Compare(a.String(), b.String())
-}
-
-func isNumeric(v Value) bool { return v.Kind() == Int || v.Kind() == Float }
-
-// orderedKind is the place of a kind among all, in the order in which a result
-// is sorted. Both kinds of numbers have one place, and so have arrays and
-// objects, which are not ordered among themselves.
-func orderedKind(v Value) int {
-	switch v.Kind() {
-	case Null:
-		return 1
-	case Bool:
-		return 2
-	case Int, Float:
-		return 3
-	case String:
-		return 4
-	case Bytes:
-		return 5
-	case Link:
-		return 6
-	}
-	return 7
-}
-
-// compareValues orders two values: by the places of their kinds, and then by
-// what they are.
-func compareValues(a, b Value) int {
-	if by := orderedKind(a) - orderedKind(b); by != 0 {
-		return by
-	}
-	switch a.Kind() {
-	case Bool:
-		return boolOrder(a.Bool()) - boolOrder(b.Bool())
-	case Int, Float:
-		return compareNumbers(a, b)
-	case String:
-		return strings.Compare(a.Str(), b.Str())
-	case Bytes:
-		return strings.Compare(a.rawBytes(), b.rawBytes())
-	case Link:
-		return comparePaths(a.target(), b.target())
-	}
-	return 0
-}
-
-func boolOrder(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
-}
-
-// compareNumbers orders two numbers exactly: a float that is too large for an
-// integer is beyond all of them, and else is compared by its whole part first.
-func compareNumbers(a, b Value) int {
-	switch {
-	case a.Kind() == Int && b.Kind() == Int:
-		return cmp.Compare(a.Int(), b.Int())
-	case a.Kind() == Float && b.Kind() == Float:
-		return cmp.Compare(a.Float(), b.Float())
-	case a.Kind() == Float:
-		return -compareNumbers(b, a)
-	}
-	whole, fraction := math.Modf(b.Float())
-	switch {
-	case whole >= 1<<63:
-		return -1
-	case whole < -1<<63:
-		return 1
-	case a.Int() != int64(whole):
-		return cmp.Compare(a.Int(), int64(whole))
-	}
-	return cmp.Compare(0, fraction)
-}
-
-// of returns the value of the operand in a child; it is false when nothing is
-// there.
-func (o operand) of(e *evaluation, child *record) (Value, bool) {
-	f := o.find(e, child)
-	return f.value, f.exists
 }
 
 // holds reports whether all demands are met by a child.
@@ -192,13 +94,17 @@ func (t term) holds(e *evaluation, child *record) bool {
 	holds := func(c condition) bool { return c.holds(e, child) }
 	switch t.word {
 	case wordOr:
-		return slices.ContainsFunc(t.of, holds)
+		return e.step(1) && slices.ContainsFunc(t.of, holds)
 	case wordNot:
-		return !holds(t.of[0])
+		return e.step(1) && !holds(t.of[0])
 	}
 	found := t.about.find(e, child)
 	for i, test := range t.tests {
-		if i > 0 && !e.spend(1) || !operators[test.operator](found, test) {
+		// The charge for finding the value covers its first comparison.
+		if i > 0 && !(e.spend(1) && e.step(min(test.steps, found.steps))) {
+			return false
+		}
+		if found.load(test); !operators[test.operator](found, test) {
 			return false
 		}
 	}
@@ -322,7 +228,8 @@ func (o operand) String() string {
 func testsOf(v Value) ([]test, error) {
 	if _, special := v.Get(mapKey); special || v.Kind() != Object {
 		value, err := literal(v)
-		return []test{{operator: "=", value: value}}, err
+		equal, _ := newTest("=", value) // accepts every value
+		return []test{equal}, err
 	}
 	if v.Len() == 0 {
 		return nil, queryError("expected at least one operator")
@@ -348,9 +255,13 @@ func literal(v Value) (Value, error) { return ParseJSON([]byte(v.String())) }
 
 // newTest returns a test, or an error for one that no value could pass.
 func newTest(operator string, value Value) (test, error) {
-	t := test{operator: operator, value: value}
+	t := test{operator: operator, value: value, items: value.itemCount()}
+	t.steps = t.items + value.weight()/stepBytes
 	if operator == "in" {
-		t.sorted = slices.SortedFunc(slices.Values(value.elements()), compareContent)
+		t.sorted, t.items = slices.SortedFunc(slices.Values(value.elements()), compareContent), 0
+		for _, element := range t.sorted {
+			t.items = max(t.items, element.itemCount())
+		}
 	}
 	return t, checkTest(operator, value)
 }

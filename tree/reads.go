@@ -1,6 +1,9 @@
 package tree
 
-import "slices"
+import (
+	"context"
+	"slices"
+)
 
 // Reads returns the roots of the subtrees of t that q reads: the query's own path,
 // the paths it reads through "#", and the targets of the links it follows. A caller
@@ -8,10 +11,7 @@ import "slices"
 // units, counted as in [Query.EvalWithin]; the list then covers only the links
 // followed so far.
 func (q Query) Reads(t *Tree, work int) []Path {
-	var followed []Path
-	e := evaluation{root: t.root, limited: true, left: work, followed: &followed}
-	e.query(q)
-	return slices.Concat(q.named(), followed)
+	return q.Evaluate(context.Background(), t, work).Reads()
 }
 
 // Reads returns the roots of the subtrees that r depends on, as [Query.Reads] does
@@ -26,7 +26,9 @@ func (r *Result) Reads() []Path {
 // named returns the paths that q reads whatever stands there: the first is its own.
 func (q Query) named() []Path {
 	paths := []Path{q.Path()}
-	for _, p := range q.shape.appendPoints(nil, q.at) {
+	var anchors pointList
+	anchors.addAnchors(q.shape)
+	for _, p := range anchors.points {
 		if !p.path.HasPrefix(q.at) {
 			paths = append(paths, p.path)
 		}

@@ -12,7 +12,9 @@ import "slices"
 //	for _, delta := range next.Deltas(r) { ... }
 //
 // A query is not incremental if it follows links, uses "#", or nests one ** pattern
-// inside another. Such a query is re-evaluated in full and is limited by
+// inside another. Nor is a query that has more than 256 conditions and fields for
+// each child, while that number times the number of children exceeds 16,777,216; a
+// sort field counts 8 times. Such a query is re-evaluated in full and is limited by
 // [MaxAfreshWork].
 type Result struct {
 	query Query
@@ -40,7 +42,7 @@ type afresh struct {
 // newAfresh evaluates a query.
 func newAfresh(q Query, root *record) *afresh {
 	var r afresh
-	e := evaluation{root: root, limited: true, left: MaxAfreshWork, followed: &r.followed}
+	e := evaluation{root: root, meter: limit(MaxAfreshWork), followed: &r.followed}
 	r.value, r.exists, r.err = e.limitedQuery(q)
 	slices.SortFunc(r.followed, comparePaths)
 	r.followed = slices.CompactFunc(r.followed, Path.Equal)
@@ -53,7 +55,7 @@ func newAfresh(q Query, root *record) *afresh {
 // incremental is evaluated in full; check [Result.Err].
 func (q Query) Result(t *Tree) *Result {
 	at := t.root.descend(q.at)
-	if q.shape.anchored() || q.shape.overlaps(false) || q.shape.linked(at) {
+	if q.shape.anchored() || q.shape.overlaps(false) || q.shape.linked(at) || q.shape.tooWide(at) {
 		return &Result{query: q, afresh: newAfresh(q, t.root)}
 	}
 	return &Result{query: q, root: newPart(q.shape, at)}
@@ -69,7 +71,7 @@ func (r *Result) Next(old, new *Tree) *Result {
 	switch {
 	case old.root == new.root || r.afresh != nil && r.untouched(old, new):
 		return r
-	case r.afresh != nil || r.query.shape.linked(b):
+	case r.afresh != nil || r.query.shape.linked(b) || r.query.shape.tooWide(b):
 		return r.query.Result(new)
 	}
 	if root := r.root.next(r.query.shape, a, b); root != r.root {

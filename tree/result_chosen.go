@@ -55,7 +55,7 @@ func (s *shape) choose(path Path, kid *record) *choice {
 	case !s.which.where.holds(nil, kid):
 		return nil
 	}
-	one := &choice{candidate: s.which.candidate(nil, path, kid)}
+	one := &choice{candidate: s.which.candidate(nil, slices.Clone(path), kid)}
 	if !s.which.isAfter(one.candidate) {
 		return nil
 	}

@@ -150,7 +150,7 @@ func (p *part) makeValue(s *shape) Value {
 }
 
 func (p *part) valueOfFields(s *shape) Value {
-	members := make([]member, 0, len(s.fields))
+	var members []member
 	for i, f := range s.fields {
 		if p.fields[i] != nil {
 			members = append(members, member{f.key, p.fields[i].valueOf(f.shape)})

@@ -95,7 +95,7 @@ func patchElements(was Value, a, b *record, of func(was Value, x, y *record) Val
 
 // patchFields returns the object of some children of b out of that of a.
 func patchFields(fields []field, was Value, a, b *record) Value {
-	members := make([]member, 0, len(fields))
+	members := make([]member, 0, min(len(fields), b.kids.length))
 	for _, f := range fields {
 		if y := b.kids.get(f.key); y != nil {
 			before, _ := was.Get(f.key)

@@ -1,0 +1,109 @@
+package tree
+
+import (
+	"cmp"
+	"io"
+	"sync"
+)
+
+// WriteTo writes the JSON of [Value.MarshalJSON] to w in pieces, so memory use depends
+// on the largest leaf and not on the size of v. It stops at the first error from w.
+func (v Value) WriteTo(w io.Writer) (int64, error) {
+	return stream(w, func(out *jsonWriter) { out.value(v) })
+}
+
+// WriteTo writes the same JSON as i.Value().WriteTo(w) without building the value.
+func (i Item) WriteTo(w io.Writer) (int64, error) {
+	if i.rec == nil {
+		return Value{}.WriteTo(w)
+	}
+	return stream(w, func(out *jsonWriter) { out.record(i.rec) })
+}
+
+// flushBytes is the length at which a jsonWriter passes its buffer on.
+const flushBytes = 16 << 10
+
+var streamWriters = sync.Pool{New: func() any { return new(jsonWriter) }}
+
+// stream runs write with a jsonWriter that passes its output on to w.
+func stream(w io.Writer, write func(*jsonWriter)) (int64, error) {
+	out := streamWriters.Get().(*jsonWriter)
+	out.to = w
+	write(out)
+	out.flush()
+	written, err := out.written, cmp.Or(out.failed, out.err)
+	if cap(out.buf) <= 4*flushBytes {
+		*out = jsonWriter{buf: out.buf}
+		streamWriters.Put(out)
+	}
+	return written, err
+}
+
+// spill flushes a full buffer, and reports whether the output continues.
+func (w *jsonWriter) spill() bool {
+	if w.to != nil && len(w.buf) >= flushBytes {
+		w.flush()
+	}
+	return w.failed == nil
+}
+
+func (w *jsonWriter) flush() {
+	if w.failed == nil {
+		var n int
+		n, w.failed = w.to.Write(w.buf)
+		w.written += int64(n)
+	}
+	w.buf = w.buf[:0]
+}
+
+// record writes the content of r.
+func (w *jsonWriter) record(r *record) {
+	if r.isLeaf() {
+		w.value(r.value)
+		return
+	}
+	list := w.open(r.kind())
+	for kid := range r.kids.all() {
+		if !list.next(kid.key) {
+			break
+		}
+		w.record(kid)
+	}
+	list.close()
+}
+
+// jsonList is an array or object that is being written.
+type jsonList struct {
+	w      *jsonWriter
+	object bool
+	begun  bool
+}
+
+// open begins an array or object.
+func (w *jsonWriter) open(kind Kind) jsonList {
+	l := jsonList{w: w, object: kind == Object}
+	l.bracket('[', '{')
+	return l
+}
+
+// next begins an element, or the member with the given key. It reports whether the
+// output continues.
+func (l *jsonList) next(key string) bool {
+	if l.begun {
+		l.w.buf = append(l.w.buf, ',')
+	}
+	if l.begun = true; l.object {
+		l.w.buf = append(appendQuoted(l.w.buf, key), ':')
+	}
+	return l.w.spill()
+}
+
+func (l *jsonList) close() { l.bracket(']', '}') }
+
+func (l *jsonList) bracket(array, object byte) {
+	if l.object {
+		l.w.buf = append(l.w.buf, object)
+	} else {
+		l.w.buf = append(l.w.buf, array)
+	}
+}

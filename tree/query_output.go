@@ -1,0 +1,143 @@
+package tree
+
+import (
+	"context"
+	"io"
+	"slices"
+)
+
+// Output is the outcome of [Query.Evaluate]. It holds a small result in memory and
+// produces a large one from the tree while writing it. An Output is immutable and safe
+// for concurrent use.
+type Output struct {
+	query    Query
+	root     *record
+	value    Value
+	built    bool // value is the whole result
+	exists   bool
+	followed []Path
+	err      error
+}
+
+// builtItems is the size up to which an Output holds its result.
+const builtItems = 4096
+
+// Evaluate evaluates an untrusted query for a caller that sends the result on as
+// JSON. It stops after work units, counted as in [Query.EvalWithin], or soon after ctx
+// is done; see [Output.Err]. It does not build a large result, so it needs memory only
+// for the children that it sorts and the links that it follows.
+func (q Query) Evaluate(ctx context.Context, t *Tree, work int) *Output {
+	o := &Output{query: q, root: t.root}
+	e := evaluation{root: t.root, meter: limit(work), followed: &o.followed}
+	e.ctx, e.capped, e.room = ctx, true, builtItems
+	var value Value
+	if value, o.exists, o.err = e.limitedQuery(q); e.keeps(0) {
+		o.value, o.built = value, true
+	}
+	return o
+}
+
+// Err returns nil if the evaluation completed. Otherwise the error wraps [ErrTooLarge]
+// or the cause of the context, and there is no result.
+func (o *Output) Err() error { return o.err }
+
+// Exists reports whether the query has a result, as [Query.Eval] does.
+func (o *Output) Exists() bool { return o.exists }
+
+// Reads returns what [Query.Reads] returns. After an error it covers only the links
+// that were followed until then.
+func (o *Output) Reads() []Path { return slices.Concat(o.query.named(), o.followed) }
+
+// WriteTo writes the result to w as [Value.WriteTo] does, or null if there is none. For
+// a large result, each call repeats the work of the evaluation.
+func (o *Output) WriteTo(w io.Writer) (int64, error) {
+	return stream(w, func(out *jsonWriter) {
+		if o.built || !o.exists {
+			out.value(o.value)
+		} else {
+			out.shape(&evaluation{root: o.root}, o.root.descend(o.query.at), o.query.shape)
+		}
+	})
+}
+
+// shape writes what e.shape would return for r and s, which must exist.
+func (w *jsonWriter) shape(e *evaluation, r *record, s *shape) {
+	if s != nil {
+		r = e.target(r)
+	}
+	switch {
+	case s == nil || r.isLeaf():
+		w.record(r)
+	case s.form == formCount:
+		w.value(e.count(r, s.which))
+	case s.form == formFields:
+		w.fields(e, r, s.fields)
+	case s.form == formLeaves:
+		list := w.open(Object)
+		for kid := range r.kids.all() {
+			if at := e.target(kid); at != nil && at.isLeaf() {
+				if !list.next(kid.key) {
+					break
+				}
+				w.value(at.value)
+			}
+		}
+		list.close()
+	default:
+		w.each(e, r, s)
+	}
+}
+
+// fields writes what e.fields would return.
+func (w *jsonWriter) fields(e *evaluation, r *record, fields []field) {
+	list := w.open(Object)
+	for _, f := range fields {
+		kid := r.kids.get(f.key)
+		if f.key == anchorKey {
+			kid = e.root
+		}
+		if kid == nil || f.shape != nil && e.target(kid) == nil {
+			continue
+		}
+		if !list.next(f.key) {
+			break
+		}
+		w.shape(e, kid, f.shape)
+	}
+	list.close()
+}
+
+// each writes what e.each or e.keys would return.
+func (w *jsonWriter) each(e *evaluation, r *record, s *shape) {
+	kids := s.which.of(e, r)
+	if s.which.resorted() {
+		kids = slices.Values(slices.SortedFunc(kids, func(a, b *record) int { return CompareKeys(a.key, b.key) }))
+	}
+	list := w.open(s.which.kind())
+	for kid := range kids {
+		if (s.form == formKeys || s.each != nil) && e.target(kid) == nil {
+			continue
+		}
+		if !list.next(kid.key) {
+			break
+		}
+		if s.form == formKeys {
+			w.value(StringValue(kid.key))
+		} else {
+			w.shape(e, kid, s.each)
+		}
+	}
+	list.close()
+}
+
+// kind returns the kind of the result of a map with the selection.
+func (s *selection) kind() Kind {
+	if s.isKeyed() {
+		return Object
+	}
+	return Array
+}
+
+// resorted reports whether the result is an object whose members are not selected in
+// key order.
+func (s *selection) resorted() bool { return s.isKeyed() && (s.ordered() || s.match != nil) }
