@@ -186,9 +186,12 @@ func (d *Draft) decide(c Condition) (code Code, detail uint64) {
 
 // decideResult evaluates a CondResult. The item at the query's path need not exist.
 func (d *Draft) decideResult(c Condition, item tree.Item) (code Code, detail uint64) {
-	level, eval := levelIn(d.settings), d.edit.EvalWithin
+	level, eval := levelIn(d.settings), d.edit.EvalBounded
 	if level < 1 {
 		d.work = MaxQueryWork
+	}
+	if level < 3 {
+		eval = d.edit.EvalWithin
 	}
 	if level < 2 {
 		eval = d.edit.EvalWithinItems
