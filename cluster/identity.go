@@ -67,6 +67,9 @@ func claimFolder(cfg Config) (identity, error) {
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return identity{}, fmt.Errorf("data directory: %w", err)
 	}
+	if swapping(cfg.Dir) {
+		return identity{}, errInterrupted(cfg.Dir)
+	}
 	path := filepath.Join(cfg.Dir, identityFile)
 	content, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {

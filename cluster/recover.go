@@ -4,9 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -24,8 +21,8 @@ type Recovery struct {
 	// Answered and Silent are the IDs of the other voters that were reachable and
 	// unreachable, respectively.
 	Answered, Silent []string
-	// Former is the path to which the original data directory was moved. It is empty
-	// if nothing was changed.
+	// Former is the directory to which the old contents of the data directory were
+	// moved. It is empty if nothing was changed.
 	Former string
 }
 
@@ -51,23 +48,31 @@ type Recovery struct {
 // later cannot affect the new cluster, but would serve old data to their clients,
 // so keep them stopped.
 //
-// The original data directory is kept next to the new one. If Recover is
-// interrupted, one of the two is intact: run it again. Recover blocks until it
-// finishes or ctx is done. It fails with [ErrCorrupt] if the directory is damaged,
-// and can also return the errors of Inspect and [Open].
+// The data directory itself stays in place, so it may be a mount point or a symbolic
+// link. Its old contents are kept on the same volume: next to it with the suffix
+// ".former" or, if that is impossible, in its subdirectory "former". If Recover is
+// interrupted, nothing is lost: run it again. Recover blocks until it finishes or ctx
+// is done. It fails with [ErrCorrupt] if the directory is damaged, and can also return
+// the errors of Inspect and [Open].
 func Recover(ctx context.Context, cfg Config, dry bool) (Recovery, error) {
 	var r Recovery
 	if err := cfg.Validate(); err != nil {
 		return r, err
 	}
 	cfg = cfg.withDefaults()
-	if err := resume(cfg.Dir, dry); err != nil {
+	if swapping(cfg.Dir) && !dry {
+		return r, r.resume(cfg)
+	}
+	if err := checkRecoverable(cfg, dry); err != nil {
 		return r, err
 	}
 	if err := r.read(cfg); err != nil {
 		return r, err
 	}
-	if err := r.askOthers(ctx, cfg); err != nil || dry {
+	if err := r.askOthers(ctx, cfg); err != nil {
+		return r, err
+	}
+	if err := checkReplaceable(cfg.Dir); err != nil || dry {
 		return r, err
 	}
 	return r, r.begin(ctx, cfg)
@@ -152,52 +157,6 @@ func (r *Recovery) findable(cfg Config) (*membership, error) {
 		}
 	}
 	return members, nil
-}
-
-// What stands behind the names of the folder that is being made, and of the former
-// one.
-const (
-	recoveringSuffix = ".recovering"
-	formerSuffix     = ".former"
-)
-
-// resume takes back a recovery that has ended between its two renamings.
-func resume(dir string, dry bool) error {
-	former := filepath.Clean(dir) + formerSuffix
-	if _, err := os.Lstat(dir); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	if _, err := os.Lstat(former); err != nil {
-		return nil // there is no folder at all, which is told by who reads it
-	}
-	if dry {
-		return fmt.Errorf("%s is missing but %s exists: a recovery was interrupted; run it again: %w", dir, former, fs.ErrNotExist)
-	}
-	return os.Rename(former, dir)
-}
-
-// begin makes the folder of the new cluster beside the former one, and puts it in its
-// place.
-func (r *Recovery) begin(ctx context.Context, cfg Config) error {
-	dir := filepath.Clean(cfg.Dir)
-	made, former := dir+recoveringSuffix, dir+formerSuffix
-	if _, err := os.Lstat(former); err == nil {
-		return fmt.Errorf("%w: %s remains from an earlier recovery; move it elsewhere first", ErrInvalid, former)
-	}
-	if err := os.RemoveAll(made); err != nil {
-		return err
-	}
-	if err := r.fill(ctx, cfg, made); err != nil {
-		return errors.Join(fmt.Errorf("creating the new cluster: %w", err), os.RemoveAll(made))
-	}
-	if err := os.Rename(dir, former); err != nil {
-		return err
-	}
-	r.Former = former
-	if err := replaceFile(made, dir); err != nil {
-		return fmt.Errorf("%w; run the recovery again", err)
-	}
-	return nil
 }
 
 // alone is the list of members that has this one.

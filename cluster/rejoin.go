@@ -28,7 +28,8 @@ import (
 // [ErrExists] if another node with the same ID is running.
 //
 // The error matches [ErrNotFound] if dir is not a data directory or the member has
-// not diverged. After any other error, Rejoin can be retried.
+// not diverged, and [ErrInvalid] if the log or the snapshots are symbolic links; dir
+// itself may be one. After any other error, Rejoin can be retried.
 func Rejoin(dir string) error {
 	folder, former := filepath.Join(dir, evidenceFolder), filepath.Join(dir, evidenceFormer)
 	if _, err := os.Stat(filepath.Join(dir, identityFile)); errors.Is(err, fs.ErrNotExist) {
@@ -37,9 +38,12 @@ func Rejoin(dir string) error {
 	if _, err := os.Stat(folder); errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w: %s: this member has not diverged", ErrNotFound, folder)
 	}
-	err := markRejoining(dir, folder)
+	err := checkMovable(dir)
 	if err == nil {
-		err = setAside(dir, folder)
+		err = markRejoining(dir, folder)
+	}
+	if err == nil {
+		err = moveContents(dir, folder, identityFile, evidenceFolder, evidenceFormer)
 	}
 	if err == nil {
 		err = os.RemoveAll(former)
@@ -73,18 +77,6 @@ func markRejoining(dir, folder string) error {
 	}
 	found.Formed, found.Rejoins = false, true
 	return found.write(path)
-}
-
-// setAside moves all else that the data folder has into the other one.
-func setAside(dir, folder string) error {
-	entries, err := os.ReadDir(dir)
-	for _, entry := range entries {
-		name := entry.Name()
-		if err == nil && name != identityFile && name != evidenceFolder && name != evidenceFormer {
-			err = os.Rename(filepath.Join(dir, name), filepath.Join(folder, name))
-		}
-	}
-	return err
 }
 
 // rejoin lets this member, whose log was set aside, begin as one that has just joined.

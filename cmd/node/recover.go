@@ -29,8 +29,9 @@ only the lost members stored are gone, even if they were acknowledged.
   3. Start the node with only itself in --peers, and let new nodes join.
 
 recover refuses to run if enough members are reachable to form a quorum. It
-keeps the old data directory next to the new one. Members of the old and the
-new cluster reject each other's connections.`,
+keeps the old data next to the data directory, or inside it if that is a mount
+point. If it is interrupted, run it again. Members of the old and the new
+cluster reject each other's connections.`,
 		Example: `  node recover --dry-run --id a --data data/a \
     --peers a=127.0.0.1:7001,b=127.0.0.1:7002,c=127.0.0.1:7003`,
 		Args: arguments(),
@@ -64,7 +65,9 @@ func recoveryText(r cluster.Recovery) string {
 	if len(r.Answered) > 0 {
 		text += fmt.Sprintf("reachable, but not a quorum: %s; stop them\n", strings.Join(r.Answered, ", "))
 	}
-	text += fmt.Sprintf("unreachable: %s; writes that only they stored are lost\n", strings.Join(r.Silent, ", "))
+	if len(r.Silent) > 0 { // none are known when an interrupted recovery is finished
+		text += fmt.Sprintf("unreachable: %s; writes that only they stored are lost\n", strings.Join(r.Silent, ", "))
+	}
 	if r.Former == "" {
 		return text + "nothing was changed; run again without --dry-run to create a one-node cluster\n"
 	}

@@ -1,0 +1,169 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+)
+
+// Recover replaces the contents of the data directory, never the directory itself,
+// which may be a mount point or a symbolic link. The steps are:
+//
+//  1. Build the new cluster in the subdirectory "recovering".
+//  2. Rename that to "recovered". From here on Open refuses the directory, and a
+//     repeated Recover continues with step 3.
+//  3. Move the old contents to "former.partial", and rename that to "former".
+//  4. Move the new contents up, and remove "recovered".
+//  5. Move "former" next to the data directory, if that is on the same volume.
+const (
+	recoveringFolder = "recovering"
+	recoveredFolder  = "recovered"
+	partialFolder    = "former.partial"
+	formerFolder     = "former"
+	formerSuffix     = ".former"
+)
+
+// unmoved are the entries of a data directory that are not the member's data. A
+// volume's root has lost+found, which belongs to the superuser.
+var unmoved = []string{recoveringFolder, recoveredFolder, partialFolder, formerFolder, "lost+found"}
+
+func pathExists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// swapping reports whether a recovery was interrupted between steps 2 and 4.
+func swapping(dir string) bool { return pathExists(filepath.Join(dir, recoveredFolder)) }
+
+func errInterrupted(dir string) error {
+	return fmt.Errorf("%w: the recovery of %s was interrupted; run it again", ErrInvalid, dir)
+}
+
+// formerBeside returns where step 5 puts the old contents: next to the real directory.
+func formerBeside(dir string) string {
+	dir = filepath.Clean(dir)
+	info, err := os.Lstat(dir)
+	if base := filepath.Base(dir); err == nil && (!info.IsDir() || base == "." || base == "..") {
+		if real, err := filepath.EvalSymlinks(dir); err == nil {
+			dir = real
+		}
+		if absolute, err := filepath.Abs(dir); err == nil {
+			dir = absolute
+		}
+	}
+	return dir + formerSuffix
+}
+
+// checkRecoverable reports why the directory cannot be read for a recovery. The first
+// release renamed the directory itself; if it was interrupted, that is undone.
+func checkRecoverable(cfg Config, dry bool) error {
+	former := formerBeside(cfg.Dir)
+	renamed := !pathExists(cfg.Dir) && pathExists(former)
+	if dry && (renamed || swapping(cfg.Dir)) {
+		return fmt.Errorf("%w: %w", errInterrupted(cfg.Dir), fs.ErrNotExist)
+	}
+	if renamed {
+		return os.Rename(former, cfg.Dir)
+	}
+	return nil
+}
+
+// checkMovable rejects a data directory with symbolic links to parts of its data. Their
+// replacements would be created in the directory, and so on another volume.
+func checkMovable(dir string) error {
+	entries, err := os.ReadDir(dir)
+	for _, entry := range entries {
+		name := entry.Name()
+		isData := name == snapshotsFolder || name == logFile || filepath.Ext(name) == ".wal"
+		if isData && entry.Type()&fs.ModeSymlink != 0 {
+			return fmt.Errorf("%w: %s is a symbolic link; move its target into the data directory first", ErrInvalid, filepath.Join(dir, name))
+		}
+	}
+	return err
+}
+
+// checkReplaceable reports why the contents of dir cannot be replaced.
+func checkReplaceable(dir string) error {
+	for _, former := range []string{formerBeside(dir), filepath.Join(dir, formerFolder)} {
+		if pathExists(former) {
+			return fmt.Errorf("%w: %s remains from an earlier recovery; move it elsewhere first", ErrInvalid, former)
+		}
+	}
+	return checkMovable(dir)
+}
+
+// begin builds the new cluster and swaps it in.
+func (r *Recovery) begin(ctx context.Context, cfg Config) error {
+	made := filepath.Join(cfg.Dir, recoveringFolder)
+	if err := os.RemoveAll(made); err != nil {
+		return err
+	}
+	if err := r.fill(ctx, cfg, made); err != nil {
+		return errors.Join(fmt.Errorf("creating the new cluster: %w", err), os.RemoveAll(made))
+	}
+	if err := replaceFile(made, filepath.Join(cfg.Dir, recoveredFolder)); err != nil {
+		return err
+	}
+	return r.swap(cfg.Dir)
+}
+
+// resume finishes a recovery that was interrupted after step 2.
+func (r *Recovery) resume(cfg Config) (err error) {
+	if err := r.swap(cfg.Dir); err != nil {
+		return err
+	}
+	r.Folder, err = Inspect(r.Former, cfg.Storage, nil)
+	return err
+}
+
+// swap performs steps 3 to 5, or what remains of them.
+func (r *Recovery) swap(dir string) error {
+	made, former := filepath.Join(dir, recoveredFolder), filepath.Join(dir, formerFolder)
+	var err error
+	if partial := filepath.Join(dir, partialFolder); !pathExists(former) {
+		if err = os.MkdirAll(partial, 0o700); err == nil {
+			err = moveContents(dir, partial)
+		}
+		if err == nil {
+			err = replaceFile(partial, former)
+		}
+	}
+	if err == nil {
+		err = moveContents(made, dir)
+	}
+	if err == nil {
+		err = os.Remove(made)
+	}
+	if err != nil {
+		return fmt.Errorf("%w; remove the cause and run the recovery again", err)
+	}
+	r.Former = former
+	if beside := formerBeside(dir); os.Rename(former, beside) == nil {
+		r.Former = beside
+		return errors.Join(syncFolder(filepath.Dir(beside)), syncFolder(dir))
+	}
+	return syncFolder(dir)
+}
+
+// moveContents durably moves the entries of one directory to another, except those
+// named in keep or unmoved.
+func moveContents(from, to string, keep ...string) error {
+	entries, err := os.ReadDir(from)
+	if err != nil {
+		return err
+	}
+	for _, entry := range entries {
+		name := entry.Name()
+		if slices.Contains(keep, name) || slices.Contains(unmoved, name) {
+			continue
+		}
+		if err := os.Rename(filepath.Join(from, name), filepath.Join(to, name)); err != nil {
+			return err
+		}
+	}
+	return errors.Join(syncFolder(to), syncFolder(from))
+}
