@@ -65,6 +65,40 @@ func ReadBackup(r io.Reader) (Backup, error) {
 	return Backup{Cluster: read.Cluster, Time: taken, Tree: read.Tree, lives: read.Lives}, nil
 }
 
+// TemporaryItem is an item of a [Backup] that is removed automatically at some point,
+// together with its descendants.
+type TemporaryItem struct {
+	// Path is the item's path. The caller must not modify it.
+	Path tree.Path
+	// Leased, Ephemeral and Dependent report that the item has a lease, is [Ephemeral],
+	// or has an owner given by [KeepWhile]. At least one is true. An item whose owner
+	// was already gone counts as ephemeral.
+	Leased, Ephemeral, Dependent bool
+}
+
+// Temporary returns the backup's temporary items, in no particular order. Tree alone
+// does not distinguish them, so a program that copies Tree makes them permanent
+// unless it leaves them out.
+func (b Backup) Temporary() []TemporaryItem {
+	var items []TemporaryItem
+	places := map[string]int{}
+	for _, o := range b.lives {
+		if o.Kind != fsm.OpExpire && o.Kind != fsm.OpDelete && o.Kind != fsm.OpKeepWhile {
+			continue
+		}
+		key := o.Path.String()
+		if _, ok := places[key]; !ok {
+			places[key] = len(items)
+			items = append(items, TemporaryItem{Path: o.Path})
+		}
+		item := &items[places[key]]
+		item.Leased = item.Leased || o.Kind == fsm.OpExpire
+		item.Ephemeral = item.Ephemeral || o.Kind == fsm.OpDelete
+		item.Dependent = item.Dependent || o.Kind == fsm.OpKeepWhile
+	}
+	return items
+}
+
 // countingWriter counts the bytes that were written.
 type countingWriter struct {
 	target io.Writer

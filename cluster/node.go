@@ -26,6 +26,8 @@ type Node struct {
 	log      hclog.Logger
 	// known is the highest feature level that this node knows.
 	known fsm.Level
+	// opened is when Open was called.
+	opened time.Time
 	// engineLog is where the engine logs to.
 	engineLog *engineLog
 
@@ -95,6 +97,7 @@ func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 	}
 	n := &Node{cfg: cfg.withDefaults(), known: known, instance: rand.Text(), done: make(chan struct{}), contention: make(contention, 1)}
 	n.changing = make(chan struct{}, 1)
+	n.opened = time.Now()
 	n.members = &membership{peers: n.cfg.Peers}
 	n.log = n.cfg.Logger.Named("gstate")
 	n.engineLog = newEngineLog(n.log.Named("raft"))

@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"sync"
+	"time"
 
 	"example.com/gstate/fsm"
 )
@@ -24,16 +25,24 @@ const (
 // come from another cluster. The restore is one atomic write, and a watch of the
 // latest result sees it as one change.
 //
-// Items that are equal in both states are left untouched. All others change at the
-// new revision, which is higher than any revision of the cluster or the backup, so
-// conditions based on earlier reads of them fail. Pass Unmodified(nil, n) to
-// restore only if nothing has changed since revision n, or Equals(nil,
-// map[string]any{}) to restore only into an empty cluster.
+// The new revision is higher than any that this cluster or the backup's cluster can
+// have issued, even after the backup was taken: it is at least the current Unix time
+// in microseconds. Fencing tokens therefore keep increasing, conditions based on
+// earlier reads fail, and resumed watches get a reset. Items that are equal in both
+// states are left untouched only if the backup is evidently this cluster's own: it
+// has the cluster's name and was taken while this node was running. Pass
+// Unmodified(nil, n) to restore only if nothing has changed since revision n, or
+// Equals(nil, map[string]any{}) to restore only into an empty cluster.
 //
-// Leases resume with the TTL that remained when the backup was taken. [Ephemeral]
-// items in the backup expire immediately, because their owners may no longer be
-// running. Current ephemeral items are deleted like everything else that the backup
-// lacks.
+// A restore does not revoke leases, so a lock keeps its holder and its waiters: items
+// that currently have a lease or are [Ephemeral] stay, unless the backup has
+// permanent data in their place. The backup's other leases resume with the TTL that
+// remained when it was taken. Its other ephemeral items expire immediately, because
+// their owners may no longer be running.
+//
+// Below feature level 3, that is until every member is upgraded, the new revision is
+// only higher than those of the cluster and the backup, and current leased and
+// ephemeral items are replaced like all others.
 //
 // The backup is uploaded in parts, interleaved with other writes, and takes effect
 // at the end. If progress is not nil, it is called after each part with the bytes
@@ -65,11 +74,11 @@ func (n *Node) Restore(ctx context.Context, b Backup, progress func(arrived, tot
 	if err != nil {
 		return 0, &Error{Operation: "restore", Err: err}
 	}
-	body, err := fsm.EncodeRestore(parts, command.Conditions)
+	kind, body, err := n.restoreCommand(b, parts, command.Conditions)
 	if err != nil {
 		return 0, &Error{Operation: "restore", Err: err}
 	}
-	answer, err := n.outbox.command(ctx, fsm.KindRestore, body)
+	answer, err := n.outbox.command(ctx, kind, body)
 	if err == nil {
 		err = stagingError(answer)
 	}
@@ -78,6 +87,23 @@ func (n *Node) Restore(ctx context.Context, b Backup, progress func(arrived, tot
 	}
 	result, err := resultOf(answer, command)
 	return result.Revision, err
+}
+
+// restoreCommand returns the command that applies the staged backup b. A new cluster
+// goes from level 0 to the highest level in one step, so only a cluster with members
+// of an earlier release gets KindRestore.
+func (n *Node) restoreCommand(b Backup, parts fsm.Parts, conditions []fsm.Condition) (fsm.Kind, []byte, error) {
+	state := n.progress.now()
+	if state.Level < fsm.KindRestoreAt.Level() {
+		body, err := fsm.EncodeRestore(parts, conditions)
+		return fsm.KindRestore, body, err
+	}
+	// A cluster that replaces a lost one usually has the same name and ID, but its nodes
+	// were started after the backup was taken.
+	own := b.Cluster == n.cfg.Cluster && b.Time.After(n.opened) && b.Tree.Revision() <= state.Tree.Revision()
+	point := fsm.RestorePoint{Floor: revisionFloor(time.Now(), b.Time, b.Tree.Revision()), Foreign: !own}
+	body, err := fsm.EncodeRestoreAt(parts, point, conditions)
+	return fsm.KindRestoreAt, body, err
 }
 
 // stagingError says that the parts of a restore are not there, if the answer does.

@@ -155,8 +155,8 @@ func (b *batch) execute(command Command) Answer {
 	switch command.Kind {
 	case KindStage:
 		return b.draft.stage(command.Part, b.state.Clock)
-	case KindRestore:
-		return b.draft.restore(command.Parts, command.Conditions)
+	case KindRestore, KindRestoreAt:
+		return b.draft.restore(command, b.state.Clock)
 	}
 	return b.draft.Apply(command.Transaction)
 }

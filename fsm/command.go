@@ -45,6 +45,10 @@ const (
 	// KindCheckpoint makes every replica record a [Checkpoint] and verify the previous
 	// one. Only the leader proposes it. It requires feature level 1.
 	KindCheckpoint Kind = 10
+	// KindRestoreAt is like [KindRestore], but it moves the revision to a [RestorePoint]
+	// and keeps the leased and ephemeral items that clients currently hold. It requires
+	// feature level 3.
+	KindRestoreAt Kind = 11
 )
 
 // commandKinds is indexed by kind. Kind 0 is none.
@@ -66,6 +70,7 @@ var commandKinds = [...]struct {
 	KindStage:      {name: "stage", level: 1},
 	KindRestore:    {name: "restore", level: 1},
 	KindCheckpoint: {name: "checkpoint", level: 1, leader: true},
+	KindRestoreAt:  {name: "restore-at", level: 3},
 }
 
 func (k Kind) known() bool { return k > 0 && int(k) < len(commandKinds) }
@@ -135,6 +140,9 @@ type Command struct {
 	Part Part
 	// Parts identifies the staged backup of a KindRestore.
 	Parts Parts
+	// Point is where a KindRestoreAt continues the revisions. That kind also uses Parts
+	// and the conditions.
+	Point RestorePoint
 	// Agreed is the quorum's previous checkpoint in a KindCheckpoint.
 	Agreed Checkpoint
 }
@@ -176,7 +184,10 @@ func (c Command) Validate() error {
 		return nil
 	case KindStage:
 		return c.Part.validate()
-	case KindRestore:
+	case KindRestore, KindRestoreAt:
+		if c.Point.Floor > MaxRestoreFloor {
+			return fmt.Errorf("%w: restore revision %d exceeds the limit of %d", tree.ErrTooLarge, c.Point.Floor, uint64(MaxRestoreFloor))
+		}
 		if len(c.Operations) > 0 || c.HasElse {
 			return fmt.Errorf("%w: a restore command must not have operations", tree.ErrInvalid)
 		}

@@ -84,8 +84,9 @@ const MaxHeaderBytes = 2 + 3*binary.MaxVarintLen64
 
 // AppendCommand appends an encoded command to dst and returns the extended slice.
 // It does not validate its arguments. The body comes from [EncodeBody],
-// [EncodePart] or [EncodeRestore], or is empty for the session commands. For the
-// leader's own commands, use [EncodeTick], [EncodeRaise] and [EncodeCheckpoint].
+// [EncodePart], [EncodeRestore] or [EncodeRestoreAt], or is empty for the session
+// commands. For the leader's own commands, use
+// [EncodeTick], [EncodeRaise] and [EncodeCheckpoint].
 func AppendCommand(dst []byte, kind Kind, header Header, body []byte) []byte {
 	dst = append(slices.Grow(dst, MaxHeaderBytes+len(body)), byte(kind), commandVersion)
 	dst = binary.AppendUvarint(dst, header.Session)
@@ -174,6 +175,9 @@ func (c *commandDecoder) decode(data []byte) (Command, error) {
 		command.Raise = Level(d.uvarint())
 	case KindStage:
 		command.Part = decodePart(d)
+	case KindRestoreAt:
+		command.Point = RestorePoint{Floor: d.uvarint(), Foreign: d.flag()}
+		fallthrough
 	case KindRestore:
 		command.Parts = Parts{Restore: d.uvarint(), Count: d.uvarint()}
 		command.Transaction = c.transaction()

@@ -145,6 +145,8 @@ func encodeCommand(t testing.TB, command Command) []byte {
 		body, err = EncodePart(command.Part)
 	case KindRestore:
 		body, err = EncodeRestore(command.Parts, command.Conditions)
+	case KindRestoreAt:
+		body, err = EncodeRestoreAt(command.Parts, command.Point, command.Conditions)
 	}
 	if err != nil {
 		t.Fatal(err)

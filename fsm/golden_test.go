@@ -55,7 +55,10 @@ func TestCommandFormatIsThatOfVersion1(t *testing.T) {
 	stage, restore := restoring()
 	mustBeGolden(t, "command_stage.v1", encodeCommand(t, stage))
 	mustBeGolden(t, "command_restore.v1", encodeCommand(t, restore))
-	for name, want := range map[string]Command{"command_stage.v1": stage, "command_restore.v1": restore} {
+	restoreAt := restore
+	restoreAt.Kind, restoreAt.Point = KindRestoreAt, RestorePoint{Floor: 1 << 50, Foreign: true}
+	mustBeGolden(t, "command_restore_at.v1", encodeCommand(t, restoreAt))
+	for name, want := range map[string]Command{"command_stage.v1": stage, "command_restore.v1": restore, "command_restore_at.v1": restoreAt} {
 		if got, err := DecodeCommand(golden(t, name)); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: read as %+v with error %v", name, got, err)
 		}

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"strconv"
 	"strings"
 
 	"example.com/gstate/tree"
@@ -26,17 +27,10 @@ func (s State) Lasting() []Operation {
 		if held.isSession() || !s.alive(held) {
 			continue
 		}
-		if left, ok := held.left(s.Clock); ok {
-			lives = append(lives, Operation{Kind: OpExpire, Path: held.path, Value: tree.IntValue(int64(max(left, 1)))})
-		}
-		keepers, free := s.keepers(item, held)
-		lives = append(lives, keepers...)
-		if !free {
+		h := s.holdingOf(item, held)
+		lives = append(lives, h.operations()...)
+		if h.orphan || h.session != 0 {
 			gone = append(gone, Operation{Kind: OpDelete, Path: held.path})
-		}
-		if leave, ok := item.Child(lifeLeave); ok {
-			d := decoder{rest: leave.Value().Bytes()} // as it was written
-			lives = append(lives, Operation{Kind: OpOnLeave, Path: held.path, Leave: decodeList(&d, MaxLeave, decodePlain)})
 		}
 	}
 	lives = append(lives, gone...)
@@ -46,22 +40,54 @@ func (s State) Lasting() []Operation {
 	return lives
 }
 
-// keepers returns the OpKeepWhile operations that recreate an item's owners. The
-// result free is false if an owner is a session or is already gone, in which case a
-// restore must remove the item.
-func (s State) keepers(item tree.Item, kept life) (operations []Operation, free bool) {
+// holding is an item's lifetime in a form that can be applied to another tree.
+type holding struct {
+	life
+	// left is the remaining time of the item's lease, or 0 if it has none.
+	left uint64
+	// session owns the item, unless it is 0, and sessionTTL is the length of its lease.
+	session, sessionTTL uint64
+	// rules are the item's OpKeepWhile and OpOnLeave operations.
+	rules []Operation
+	// orphan reports that an owner is already gone, so the item's removal is pending.
+	orphan bool
+}
+
+// holdingOf reads the lifetime record item, whose decoded form is of.
+func (s State) holdingOf(item tree.Item, of life) holding {
+	h := holding{life: of}
+	if left, ok := of.left(s.Clock); ok {
+		h.left = max(left, 1)
+	}
 	list, _ := item.Child(lifeKeepers)
-	free = true
 	for key, created := range list.Children() {
 		keeper, _ := s.Lives.Get(tree.Path{livesOf, key})
 		by := lifeOf(keeper)
-		if strings.HasPrefix(key, sessionPrefix) || !keeper.Exists() || by.created != uint64(created.Value().Int()) || !s.alive(by) {
-			free = false
-			continue
+		id, isSession := strings.CutPrefix(key, sessionPrefix)
+		switch {
+		case !keeper.Exists() || by.created != uint64(created.Value().Int()) || !isSession && !s.alive(by):
+			h.orphan = true
+		case isSession:
+			h.session, _ = strconv.ParseUint(id, 10, 64) // as it was written
+			h.sessionTTL = by.ttl
+		default:
+			h.rules = append(h.rules, Operation{Kind: OpKeepWhile, Path: of.path, Keeper: by.path})
 		}
-		operations = append(operations, Operation{Kind: OpKeepWhile, Path: kept.path, Keeper: by.path})
 	}
-	return operations, free
+	if leave, ok := item.Child(lifeLeave); ok {
+		d := decoder{rest: leave.Value().Bytes()} // as it was written
+		h.rules = append(h.rules, Operation{Kind: OpOnLeave, Path: of.path, Leave: decodeList(&d, MaxLeave, decodePlain)})
+	}
+	return h
+}
+
+// operations returns the operations that recreate the lifetime, except for the
+// owning session.
+func (h holding) operations() []Operation {
+	if h.left == 0 {
+		return h.rules
+	}
+	return append([]Operation{{Kind: OpExpire, Path: h.path, Value: tree.IntValue(int64(h.left))}}, h.rules...)
 }
 
 // alive reports whether the item that l describes is still in the tree.

@@ -23,6 +23,7 @@ type Level uint64
 //	        and one MaxQueryWork budget for all conditions of a command
 //	2       large items count in proportion to their size in MaxQueryWork
 //	3       one cost budget for each command
+//	        KindRestoreAt, which skips revisions and keeps held items
 const KnownLevel Level = 3
 
 // LevelError is the reason a replica stops when its release is too old for the

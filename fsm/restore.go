@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 
 	"example.com/gstate/tree"
@@ -85,6 +86,32 @@ func EncodeRestore(p Parts, conditions []Condition) ([]byte, error) {
 	return append(binary.AppendUvarint(binary.AppendUvarint(nil, p.Restore), p.Count), body...), nil
 }
 
+// MaxRestoreFloor is the highest [RestorePoint].Floor. Revisions up to it are exact
+// in JavaScript and fit the 16 digits of the keys that [OpCreate] generates.
+const MaxRestoreFloor = 1<<53 - 1
+
+// RestorePoint says how a [KindRestoreAt] command continues the revisions.
+type RestorePoint struct {
+	// Floor is the lowest revision that the restore may get, at most [MaxRestoreFloor].
+	Floor uint64
+	// Foreign reports that the backup may come from another cluster, whose clients
+	// remember revisions that mean nothing here. Every item then counts as modified by
+	// the restore, even if it is equal in both states.
+	Foreign bool
+}
+
+// EncodeRestoreAt is like [EncodeRestore], for a [KindRestoreAt] command.
+func EncodeRestoreAt(p Parts, at RestorePoint, conditions []Condition) ([]byte, error) {
+	if err := (Command{Kind: KindRestoreAt, Point: at}).Validate(); err != nil {
+		return nil, err
+	}
+	body, err := EncodeRestore(p, conditions)
+	if err != nil {
+		return nil, err
+	}
+	return append(append(binary.AppendUvarint(nil, at.Floor), flagByte(at.Foreign)), body...), nil
+}
+
 // stage keeps one part.
 func (d *Draft) stage(part Part, now uint64) Answer {
 	id := tree.StringValue(strconv.FormatUint(part.Restore, 10))
@@ -117,14 +144,14 @@ func (s State) Staged() uint64 {
 
 // restore joins the staged parts and replaces the state with the backup. A complete
 // set of parts is discarded whether or not the restore succeeds.
-func (d *Draft) restore(parts Parts, conditions []Condition) Answer {
+func (d *Draft) restore(c Command, now uint64) Answer {
 	staged, _ := d.lives.edit.Get(atStaged)
-	source, complete := join(staged, parts)
+	source, complete := join(staged, c.Parts)
 	if complete {
 		d.lives.remove(atStaged)
 		d.lives.edit.Commit()
 	}
-	if at, code, detail := d.decideAll(conditions); code != CodeOK {
+	if at, code, detail := d.decideAll(c.Conditions); code != CodeOK {
 		return Answer{Code: code, At: at, Detail: detail, Revision: d.edit.Revision()}
 	}
 	if !complete {
@@ -134,7 +161,7 @@ func (d *Draft) restore(parts Parts, conditions []Condition) Answer {
 	if err != nil {
 		return d.refuse(CodeInvalid)
 	}
-	d.become(backup)
+	d.become(backup, c, now)
 	return d.refuse(CodeOK)
 }
 
@@ -159,13 +186,22 @@ func join(staged tree.Item, parts Parts) (io.Reader, bool) {
 // become replaces the state with a backup. Restoring the tree is one change, and
 // removing the ephemeral items, with their cascades, is a second. Quotas at paths
 // that the backup does not mention remain.
-func (d *Draft) become(b Backup) {
+func (d *Draft) become(b Backup, c Command, now uint64) {
+	var held []holding
+	if c.Kind == KindRestoreAt {
+		b, held = State{Tree: d.edit.Tree(), Lives: d.lives.edit.Tree(), Clock: now}.carryInto(b)
+	}
 	for _, branch := range []string{livesOf, livesNew, livesNext, livesDue, livesBeneath, livesEnded} {
 		d.lives.remove(tree.Path{branch})
 	}
-	d.edit.Restore(b.Tree)
+	if c.Kind == KindRestoreAt {
+		d.edit.RestoreAt(b.Tree, c.Point.Floor, c.Point.Foreign)
+	} else {
+		d.edit.Restore(b.Tree)
+	}
 	d.restored, d.created, d.reasons = true, 0, 0
-	for _, o := range b.Lives {
+	orphans := d.resume(held)
+	for _, o := range slices.Concat(b.Lives, orphans) {
 		// Operations from State.Lasting do not fail, and any others may be ignored.
 		_, _ = d.operate(o)
 	}

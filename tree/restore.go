@@ -22,12 +22,24 @@ func (e *Edit) Restore(t *Tree) uint64 {
 	return revision
 }
 
+// RestoreAt is like [Edit.Restore], but the resulting revision is at least floor, and
+// it advances even if the contents are already equal. If touch is true, items that
+// are already equal count as modified too; they keep only their creation revision.
+func (e *Edit) RestoreAt(t *Tree, floor uint64, touch bool) uint64 {
+	before, _ := e.Commit()
+	e.revision = max(before+1, t.revision+1, floor)
+	e.root = restorer{owner: e.owner, revision: e.revision, touch: touch}.record(e.root, t.root)
+	return e.revision
+}
+
 // restorer makes records that are equal to those of another tree, in one revision.
 // What it does not have to change it shares with the draft, and it changes nothing
 // in place.
 type restorer struct {
 	owner    *owner
 	revision uint64
+	// touch treats equal items as modified.
+	touch bool
 }
 
 // record returns what stands in the place of old, which is nil when nothing does,
@@ -36,7 +48,7 @@ func (r restorer) record(old, from *record) *record {
 	if !from.isLeaf() {
 		return r.parent(old, from)
 	}
-	if old != nil && old.isLeaf() && old.value.Equal(from.value) {
+	if !r.touch && old != nil && old.isLeaf() && old.value.Equal(from.value) {
 		return old
 	}
 	made := r.place(old, from.key, true)
@@ -46,7 +58,7 @@ func (r restorer) record(old, from *record) *record {
 
 // parent is record for an array or object.
 func (r restorer) parent(old, from *record) *record {
-	itself := old == nil || old.isLeaf() || old.kind() != from.kind() || old.kids.length != from.kids.length
+	itself := r.touch || old == nil || old.isLeaf() || old.kind() != from.kind() || old.kids.length != from.kids.length
 	beneath := false
 	kids := make([]*record, 0, from.kids.length)
 	var former []*record

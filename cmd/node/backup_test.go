@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -43,7 +44,7 @@ func TestBackupIsVerifiedComparedAndRestored(t *testing.T) {
 	}
 	runProgram(t.Context(), "", "restore", monday, "--if-empty", "--addr", node.url).check(t, exitConflict, "", "the cluster is not empty")
 	runProgram(t.Context(), "", "restore", monday, "--if-unmodified", "1", "--addr", node.url).check(t, exitConflict, "", "conflict")
-	if got := run("restore", monday, "--if-unmodified", "4"); got != "revision 5, 10 items\n" || !node.Tree().Root().Value().Equal(content) {
+	if got := run("restore", monday, "--if-unmodified", "4"); got != fmt.Sprintf("revision %d, 10 items\n", node.Tree().Revision()) || !node.Tree().Root().Value().Equal(content) {
 		t.Errorf("restore prints %s, and the state is %v", got, node.Tree().Root().Value())
 	}
 }

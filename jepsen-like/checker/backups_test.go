@@ -2,6 +2,7 @@ package checker_test
 
 import (
 	"encoding/json"
+	"slices"
 	"testing"
 
 	"example.com/gstate/jepsen-like/checker"
@@ -44,5 +45,20 @@ func TestBackups(t *testing.T) {
 			calls := append(test.calls, acked(history.Put, 3, 2, 3, 6))
 			expect(t, checker.Witness([]history.Feed{feed("a", told...)}, calls, nil), "witness", test.want)
 		})
+	}
+}
+
+func TestWitnessFollowsTheRevisionJumpOfARestore(t *testing.T) {
+	const restored = 1 << 50
+	reset := begins(restored, `{"set":{"x":1}}`)
+	var before []history.News
+	var calls []history.Call
+	for n := range 20 {
+		before = append(before, tells(uint64(5+n), int64(n+1)))
+		calls = append(calls, acked(history.Put, int64(n+1), 2*n, 2*n+1, uint64(5+n)))
+	}
+	for want, last := range []history.News{reset, tells(restored, 0)} {
+		told := slices.Concat([]history.News{begins(4, `{"set":{}}`)}, before, []history.News{last})
+		expect(t, checker.Witness([]history.Feed{feed("a", told...)}, calls, nil), "witness", want)
 	}
 }

@@ -78,13 +78,17 @@ func (w *witness) replay() {
 	if len(all) > 0 {
 		w.begin(all[0])
 		w.observe(all[0])
-		w.retell(all[1:])
+		w.retell(all[0], all[1:])
 	}
 }
 
 // retell goes on from one revision to the next.
-func (w *witness) retell(revisions []uint64) {
+func (w *witness) retell(previous uint64, revisions []uint64) {
 	for _, revision := range revisions {
+		if untold := revision - previous - 1; untold < restoreJump {
+			w.undecided += untold
+		}
+		previous = revision
 		switch {
 		case w.tree != nil && w.covered(revision):
 			w.step(revision)
@@ -251,7 +255,8 @@ func (w *witness) observeRead(revision uint64, call history.Call) {
 }
 
 // observeBackup compares a backup with the tree of its revision: that from which it was
-// taken, or which its restore has made. There, what lived with an instance is gone.
+// taken, or which its restore has made. There, the backup's ephemeral items are gone, and
+// the leased and ephemeral items from before the restore have stayed.
 func (w *witness) observeBackup(revision uint64, call history.Call) {
 	root, err := valueIn(call.Whole)
 	if err != nil {
@@ -259,8 +264,8 @@ func (w *witness) observeBackup(revision uint64, call history.Call) {
 		return
 	}
 	differs := w.tree.Changed(model.Effect{"": {JSON: root, Is: true}})
-	maps.DeleteFunc(differs, func(leaf, text string) bool {
-		return call.Function == history.Restore && text != "" && w.mayEnd(strings.TrimPrefix(leaf, "/"))
+	maps.DeleteFunc(differs, func(leaf, _ string) bool {
+		return call.Function == history.Restore && w.mayEnd(strings.TrimPrefix(leaf, "/"))
 	})
 	if len(differs) > 0 {
 		w.report(revision, "a backup is not the tree of its revision: in it %.300v", differs, call)

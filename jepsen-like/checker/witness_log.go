@@ -21,6 +21,9 @@ type log struct {
 	findings []Finding
 }
 
+// restoreJump is more revisions than any run makes, and fewer than a restore skips.
+const restoreJump = 1 << 30
+
 // span is what one feed has told without a gap: all after first, up to last.
 type span struct{ first, last uint64 }
 
@@ -61,6 +64,11 @@ func (l *log) follow(feed string, news history.News) {
 		l.contradict("the feed of %s goes from revision %d to %d", feed, now.last, news.Revision)
 		return
 	}
+	if news.Revision-now.last > restoreJump {
+		l.contradict("the feed of %s goes from revision %d to %d, across a restore, without a reset", feed, now.last, news.Revision)
+		l.spans = append(l.spans, span{news.Revision, news.Revision})
+		return
+	}
 	now.last = news.Revision
 	other, told := l.changes[news.Revision]
 	if told && !alike(other.Changes, news.Changes) {
@@ -88,7 +96,7 @@ func alike(a, b []history.Change) bool {
 func (l *log) findSkipped(feeds []history.Feed) {
 	for _, feed := range feeds {
 		for i, news := range feed.News {
-			if i == 0 || news.Gap {
+			if i == 0 || news.Gap || news.Revision-feed.News[i-1].Revision > restoreJump {
 				continue
 			}
 			for left := feed.News[i-1].Revision + 1; left < news.Revision; left++ {
@@ -105,18 +113,18 @@ func (l *log) contradict(format string, args ...any) {
 	l.findings = append(l.findings, Finding{Rule: "witness", Text: fmt.Sprintf(format, args...)})
 }
 
-// revisions returns all revisions that the feeds are about, in order.
+// revisions returns the revisions that some feed has followed, in order. It does not
+// enumerate those between, because a restore skips about 2^50 of them.
 func (l *log) revisions() []uint64 {
-	if len(l.spans) == 0 {
-		return nil
-	}
-	first := slices.MinFunc(l.spans, func(a, b span) int { return int(a.first) - int(b.first) }).first
-	last := slices.MaxFunc(l.spans, func(a, b span) int { return int(a.last) - int(b.last) }).last
 	var all []uint64
-	for revision := first; revision <= last; revision++ {
-		all = append(all, revision)
+	for _, s := range l.spans {
+		all = append(all, s.first)
+		for revision := s.first + 1; revision <= s.last; revision++ {
+			all = append(all, revision)
+		}
 	}
-	return all
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // covered reports whether a feed has told what led to a revision.

@@ -23,6 +23,8 @@ type Status struct {
 	// Revision and Digest are those of the node's tree.
 	Revision uint64 `json:"revision"`
 	Digest   string `json:"digest"`
+	// Level is the cluster's feature level.
+	Level uint64 `json:"level"`
 	// CommitIndex is the last entry of the log that the node knows as committed,
 	// AppliedIndex the last one that its tree has.
 	CommitIndex  uint64 `json:"commit_index"`

@@ -13,6 +13,14 @@ import (
 // restoreTime is how long the clients go on while a backup is restored, and after.
 const restoreTime = time.Second
 
+const (
+	// restoreLock is the item of the lock that is held during the restore.
+	restoreLock = "restore/lock"
+	// From the feature level restoreLevel on, a restore keeps held locks and skips at
+	// least leastRestoreJump revisions.
+	restoreLevel, leastRestoreJump = 3, 1 << 30
+)
+
 // Return is what was seen of the cluster when the run was over, and the state of a backup
 // was brought back while clients wrote.
 type Return struct {
@@ -36,9 +44,9 @@ func (h *Harness) restore(ctx context.Context) *Return {
 	clients.Go(func() { h.workFor(ctx, restoreTime) })
 	time.Sleep(restoreTime / 4)
 	ids := h.cluster.IDs()
-	request := h.recorder.Invoke(backupProcess-1, history.Request{
-		Workload: backupWorkload, Function: history.Restore, Node: ids[h.random(restoreStream).IntN(len(ids))],
-	})
+	node := ids[h.random(restoreStream).IntN(len(ids))]
+	token := h.lockForRestore(ctx, node)
+	request := h.recorder.Invoke(backupProcess-1, history.Request{Workload: backupWorkload, Function: history.Restore, Node: node})
 	kind, answer := h.client.Restore(ctx, request.Node, h.backup.file)
 	if kind == history.OK {
 		answer.Whole = h.backup.root
@@ -54,7 +62,31 @@ func (h *Harness) restore(ctx context.Context) *Return {
 		back.Problem = "after the restore of a backup: " + err.Error()
 	}
 	back.Dumps = dumps
+	if token > 0 && len(dumps) > 0 {
+		if _, held := dumps[0].Items[restoreLock]; !held {
+			back.Problem = "the restore removed a lock that was held"
+		} else if answer.Revision < token+leastRestoreJump {
+			back.Problem = fmt.Sprintf("the restore went from revision %d only to %d, which a lost cluster may have issued", token, answer.Revision)
+		}
+	}
 	return back
+}
+
+// lockForRestore acquires a lock that the backup lacks, and returns its token. It
+// returns 0 if that fails, or if the cluster's feature level does not protect locks.
+func (h *Harness) lockForRestore(ctx context.Context, node string) uint64 {
+	if status, err := h.client.Status(ctx, node); err != nil || status.Level < restoreLevel {
+		return 0
+	}
+	request := h.recorder.Invoke(backupProcess-2, history.Request{
+		Workload: backupWorkload, Function: history.Insert, Node: node, Item: restoreLock, TTL: time.Hour,
+	})
+	kind, answer := h.client.Do(ctx, request)
+	h.recorder.Complete(backupProcess-2, request, kind, answer)
+	if kind != history.OK {
+		return 0
+	}
+	return answer.Revision
 }
 
 // findings returns what is wrong with the nodes after the restore.
