@@ -60,7 +60,8 @@ keeps running. It contains all items, the remaining time of their leases, the
 quotas, and every write acknowledged before the backup started.
 
 FILE appears only after the backup is complete and verified. Use - for
-standard output. --timeout is the longest time without progress.`,
+standard output. A pipe or a device is written to directly. --timeout is the
+longest time without progress.`,
 		Example:           "  node backup monday.gstate",
 		Args:              arguments("FILE"),
 		ValidArgsFunction: completeFile,
@@ -68,11 +69,11 @@ standard output. --timeout is the longest time without progress.`,
 	flags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var saved cluster.Backup
-		err := writeFile(args[0], unescaped(cmd.OutOrStdout()), func(w io.Writer) (err error) {
+		err := writeFile(cmd.Context(), args[0], 0o600, unescaped(cmd.OutOrStdout()), func(w io.Writer) (err error) {
 			saved, err = flags.fetch(cmd, w)
 			return err
 		})
-		if err == nil && args[0] != "-" {
+		if err == nil && !isStdout(args[0]) {
 			_, err = fmt.Fprintln(cmd.OutOrStdout(), aboutBackup(saved))
 		}
 		return err
@@ -192,42 +193,6 @@ func itselfText(i tree.Item) string {
 		return "[]"
 	}
 	return "{}"
-}
-
-// newExportCommand returns the command that writes the whole state as JSON.
-func newExportCommand() *cobra.Command {
-	var flags saving
-	var from string
-	cmd := &cobra.Command{
-		Use:   "export FILE|-",
-		Short: "Save the state as JSON",
-		Long: `export saves the same items as backup, as JSON for other programs, without
-leases and revisions. Integers, floats, byte strings and links keep their
-types, so import restores an equal state.`,
-		Example: `  node export - | jq .users
-  node export monday.json --from monday.gstate`,
-		Args:              arguments("FILE"),
-		ValidArgsFunction: completeFile,
-	}
-	cmd.Flags().StringVar(&from, "from", "", "read the state from this backup `file` instead of a node")
-	flags.register(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		var exported cluster.Backup
-		if from != "" {
-			exported, err = readBackup(from, cmd.InOrStdin())
-		} else {
-			exported, err = flags.fetch(cmd, io.Discard)
-		}
-		if err != nil {
-			return err
-		}
-		err = writeFile(args[0], cmd.OutOrStdout(), exported.Tree.Root().WriteJSON)
-		if err == nil && args[0] != "-" {
-			_, err = fmt.Fprintln(cmd.OutOrStdout(), aboutBackup(exported))
-		}
-		return err
-	}
-	return cmd
 }
 
 // importing makes a backup of the JSON of a whole state.

@@ -29,7 +29,8 @@ and of /usr/local/share/man.`,
 				return err
 			}
 			for _, command := range allOf(cmd.Root()) {
-				if err := os.WriteFile(filepath.Join(args[0], manualName(command)+".1"), []byte(manual(command)), 0o644); err != nil {
+				page := args[0] + string(filepath.Separator) + manualName(command) + ".1"
+				if err := writeFile(cmd.Context(), page, 0o644, cmd.OutOrStdout(), writing(manual(command))); err != nil {
 					return err
 				}
 			}

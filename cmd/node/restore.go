@@ -15,9 +15,14 @@ import (
 // restoreHelp is what restore and import say of what they do to a cluster.
 const restoreHelp = `
 
-All other items are removed. So are ephemeral items, such as held locks. The
-replacement is one atomic write, and watchers see it as one change. Revisions
-keep increasing, so stale writes are still rejected.
+All other items are removed, except leased and ephemeral items that clients
+currently hold, such as locks. The replacement is one atomic write, and
+watchers see it as one change. Revisions jump above any that this or a lost
+cluster can have issued, so stale writes are still rejected.
+
+On a terminal, the command shows what would be lost and asks first, unless
+--yes, --if-empty or --if-unmodified is given. It never asks if standard input
+or standard error is redirected.
 
 --timeout is the longest time without progress. If the response is lost, the
 exit status is 7.`
@@ -28,17 +33,29 @@ type restoring struct {
 	// empty and unmodified are conditions.
 	empty      bool
 	unmodified uint64
+	// dry only shows what would change, and yes skips the confirmation.
+	dry, yes bool
 }
+
+var errNotEmpty = &hintedError{errors.New("the cluster is not empty"), "list its items with 'node tree', or omit --if-empty to replace them", exitConflict}
 
 // register adds the flags to cmd.
 func (r *restoring) register(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&r.empty, "if-empty", false, "proceed only if the cluster has no items")
 	cmd.Flags().Uint64Var(&r.unmodified, "if-unmodified", 0, "proceed only if nothing changed after this `revision`")
+	cmd.Flags().BoolVar(&r.dry, "dry-run", false, "show what would be lost and change nothing")
+	cmd.Flags().BoolVarP(&r.yes, "yes", "y", false, "do not ask for confirmation on a terminal")
 	r.calling.register(cmd)
 }
 
 // replace makes the state of the cluster that of the backup, and says so.
 func (r *restoring) replace(cmd *cobra.Command, b cluster.Backup) error {
+	if r.dry {
+		return r.dryRun(cmd, b)
+	}
+	if err := r.confirm(cmd, b); err != nil {
+		return err
+	}
 	data, err := encoded(b)
 	if err != nil {
 		return err
@@ -59,7 +76,7 @@ func (r *restoring) replace(cmd *cobra.Command, b cluster.Backup) error {
 	body, err := nodes.upload(cmd.Context(), call, data, shown.show)
 	shown.end()
 	if refusal, ok := err.(*problem); ok && r.empty && !r.json && refusal.Code == "conflict" {
-		return &hintedError{errors.New("the cluster is not empty"), "list its items with 'node tree', or omit --if-empty to replace them", exitConflict}
+		return errNotEmpty
 	}
 	if err != nil {
 		return err
@@ -102,7 +119,8 @@ func newImportCommand() *cobra.Command {
 		Use:   "import FILE|-",
 		Short: "Replace the cluster's state with a JSON file",
 		Long: `import replaces the cluster's state with a JSON object, such as one written
-by export. To merge into the existing state, use set.` + restoreHelp,
+by export. Every imported item is permanent. To merge into the existing state,
+use set.` + restoreHelp,
 		Example:           "  node import monday.json --if-empty",
 		Args:              arguments("FILE"),
 		ValidArgsFunction: completeFile,

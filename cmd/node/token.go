@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,7 +19,8 @@ func newTokenCommand() *cobra.Command {
 		Use:   "token FILE",
 		Short: "Create a client token and print its SHA-256 hash",
 		Long: `token writes a new token to FILE and prints the token's SHA-256 hash. FILE
-must not exist and is created readable only by its owner. The hash is not
+must not exist and is created readable only by its owner. It may also be a
+pipe; with /dev/stdout, the hash goes to standard error. The hash is not
 secret. Put it in the policy file that 'node run' reads with --policy:
 
   {
@@ -38,17 +40,26 @@ cluster's ca.crt.`,
   node get invoices --token-file billing.token --certs billing`,
 		Args: arguments("FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			token := policy.NewToken()
-			if err := writeSecret(args[0], token+"\n"); err != nil {
-				return err
+			token, hashOut := policy.NewToken(), cmd.OutOrStdout()
+			var err error
+			if _, stream, _ := resolveOutput(args[0]); !stream {
+				err = writeSecret(args[0], token+"\n")
+			} else {
+				err = writeFile(cmd.Context(), args[0], 0o600, cmd.OutOrStdout(), writing(token+"\n"))
+				if isStdout(args[0]) {
+					hashOut = cmd.ErrOrStderr()
+				}
 			}
-			fmt.Fprintln(cmd.OutOrStdout(), policy.SumOf(token))
-			return nil
+			if err == nil {
+				_, err = fmt.Fprintln(hashOut, policy.SumOf(token))
+			}
+			return err
 		},
 	}
 }
 
-// writeSecret writes a new file for its owner alone.
+// writeSecret durably writes a new file for its owner alone. It does not follow a
+// symbolic link, through which another user could have the secret written elsewhere.
 func writeSecret(path, text string) error {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
@@ -58,7 +69,11 @@ func writeSecret(path, text string) error {
 		return err
 	}
 	_, err = file.WriteString(text)
-	return errors.Join(err, file.Close())
+	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
+		return errors.Join(err, os.Remove(path))
+	}
+	dir, _ := filepath.Split(path)
+	return syncDirectory(dir + ".")
 }
 
 // readToken reads the token in a file.

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"runtime"
 	"time"
 )
 
@@ -108,9 +109,38 @@ func makeFolder(at string, contents map[string][]byte) error {
 	}
 	defer os.RemoveAll(unfinished) // of no effect once it is renamed
 	for name, content := range contents {
-		if err := os.WriteFile(filepath.Join(unfinished, name), content, 0o600); err != nil {
+		if err := writeSynced(filepath.Join(unfinished, name), content); err != nil {
 			return err
 		}
 	}
-	return os.Rename(unfinished, at)
+	if err := syncDirectory(unfinished); err != nil {
+		return err
+	}
+	if err := os.Rename(unfinished, at); err != nil {
+		return err
+	}
+	return syncDirectory(filepath.Dir(at))
+}
+
+// writeSynced writes a new file for its owner alone, and flushes it. Otherwise a power
+// failure could leave an empty key in a directory that is never overwritten.
+func writeSynced(name string, content []byte) error {
+	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = file.Write(content)
+	return errors.Join(err, file.Sync(), file.Close())
+}
+
+// syncDirectory flushes the names in a directory, which Windows does not support.
+func syncDirectory(name string) error {
+	if runtime.GOOS == "windows" {
+		return nil
+	}
+	dir, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
 }

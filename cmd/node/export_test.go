@@ -1,0 +1,53 @@
+package main
+
+import (
+	"testing"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/tree"
+)
+
+func TestTemporaryItemsAreNotExportedAsPermanent(t *testing.T) {
+	node := openLockNode(t)
+	lease, own, kept := tree.Path{"locks", "a"}, tree.Path{"own"}, tree.Path{"kept"}
+	if _, err := node.Apply(soon(t), cluster.Set(tree.Path{"data"}, 1),
+		cluster.Set(lease, 1), cluster.Expire(lease, time.Hour),
+		cluster.Set(own, 1), cluster.Ephemeral(own, time.Hour),
+		cluster.Set(kept, 1), cluster.KeepWhile(kept, lease),
+	); err != nil {
+		t.Fatal(err)
+	}
+	const which = "1 leased, 1 ephemeral and 1 keep-while items (kept, locks.a, own)"
+	for flag, want := range map[string]struct{ json, note string }{
+		"--include-temporary=false": {`{"data":1,"locks":{}}`, "left out " + which},
+		"--include-temporary":       {`{"data":1,"kept":1,"locks":{"a":1},"own":1}`, "included " + which},
+	} {
+		r := runProgram(t.Context(), "", "export", "-", flag, "--addr", node.url)
+		r.check(t, exitOK, r.stdout, want.note)
+		if got, err := tree.ParseJSON([]byte(r.stdout)); err != nil || got.String() != want.json {
+			t.Errorf("%s exports %s, want %s", flag, r.stdout, want.json)
+		}
+	}
+}
+
+func TestDryRunOfAnImportShowsWhatWouldBeLost(t *testing.T) {
+	node := openLockNode(t)
+	mustRun(t, "", "set", "a", `{"same":1,"changed":1,"gone":1}`, "--addr", node.url)
+	mustRun(t, "", "set", "locks.a", "1", "--ttl", "1h", "--addr", node.url)
+	before := node.Tree()
+	dry := func(flags ...string) result {
+		return runProgram(t.Context(), `{"a":{"same":1,"changed":2},"new":1}`, append([]string{"import", "-", "--dry-run", "--addr", node.url}, flags...)...)
+	}
+	dry().check(t, exitOK, `~ a.changed: 1 -> 2
+- a.gone: 1
+this would remove 1 items, overwrite 1 and add 1; 1 leased or ephemeral items stay
+nothing was changed; the cluster is at revision 2
+`, "")
+	dry("--json", "--if-unmodified", "2").check(t, exitOK, `{"revision":2,"removed":1,"overwritten":1,"added":1,"held":1}`+"\n", "")
+	dry("--if-empty").check(t, exitConflict, "", "not empty")
+	dry("--if-unmodified", "1").check(t, exitConflict, "", "conflict")
+	if node.Tree().Revision() != before.Revision() {
+		t.Error("a dry run changed the state")
+	}
+}

@@ -1,0 +1,97 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+func TestOutputFollowsSymbolicLinks(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := errors.Join(
+		os.MkdirAll("volume/deep", 0o700), os.WriteFile("volume/old", []byte("old"), 0o600),
+		os.Symlink("volume/old", "existing"), os.Symlink("volume/new", "dangling"),
+		os.Symlink("volume/deep", "dir"), os.Symlink("../up", "volume/deep/relative"), os.Symlink("loop", "loop"),
+	); err != nil {
+		t.Fatal(err)
+	}
+	for name, target := range map[string]string{"existing": "volume/old", "dangling": "volume/new", "dir/relative": "volume/up"} {
+		err := writeFile(t.Context(), name, 0o600, nil, writing(name))
+		content, _ := os.ReadFile(target)
+		if _, notLink := os.Readlink(name); err != nil || notLink != nil || string(content) != name {
+			t.Errorf("%s: error %v, link %v, and %s has %q", name, err, notLink, target, content)
+		}
+	}
+	for name, want := range map[string]string{"dir": "is a directory", "loop": "symbolic links", "missing/file": "no such file"} {
+		if err := writeFile(t.Context(), name, 0o600, nil, writing("")); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", name, err, want)
+		}
+	}
+}
+
+func TestOutputGoesThroughPipesAndDescriptors(t *testing.T) {
+	node, fifo := openLockNode(t), filepath.Join(t.TempDir(), "fifo")
+	if err := syscall.Mkfifo(fifo, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, args := range [][]string{{"backup", fifo, "--addr", node.url}, {"export", fifo, "--addr", node.url}, {"token", fifo}} {
+		read := make(chan []byte)
+		go func() {
+			content, _ := os.ReadFile(fifo)
+			read <- content
+		}()
+		mustRun(t, "", args...)
+		if info, err := os.Stat(fifo); err != nil || info.Mode().IsRegular() {
+			t.Fatalf("%s replaced the FIFO", args[0])
+		}
+		if len(<-read) == 0 {
+			t.Errorf("%s wrote nothing", args[0])
+		}
+	}
+
+	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	fmt.Fprint(log, "before ")
+	err = writeFile(t.Context(), fmt.Sprint("/dev/fd/", log.Fd()), 0o600, nil, writing("after"))
+	if content, _ := os.ReadFile(log.Name()); err != nil || string(content) != "before after" {
+		t.Errorf("an inherited file has %q, with error %v", content, err)
+	}
+
+	// Standard output gets the data and no summary.
+	mustRun(t, mustRun(t, "", "backup", "/dev/stdout", "--addr", node.url), "verify", "-")
+}
+
+func TestImportAsksOnATerminal(t *testing.T) {
+	node, file := openLockNode(t), filepath.Join(t.TempDir(), "state.json")
+	if err := os.WriteFile(file, []byte(`{"new":1}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	importing := func(screen *terminal, flags ...string) int {
+		return run(soon(t), append([]string{"node", "import", file, "--addr", node.url}, flags...), screen.program, io.Discard, screen.program)
+	}
+	if code := importing(openTerminal(t)); code != exitOK {
+		t.Errorf("into an empty cluster: status %d", code)
+	}
+	for _, c := range []struct {
+		typed, flag string
+		code, items int
+	}{{"\n", "--yes=false", exitError, 2}, {"y\n", "--yes=false", exitOK, 1}, {"", "--yes", exitOK, 1}} {
+		mustRun(t, "", "set", "precious", "1", "--addr", node.url)
+		screen := openTerminal(t)
+		screen.WriteString(c.typed)
+		if code := importing(screen, c.flag); code != c.code || node.Tree().Len() != c.items {
+			t.Fatalf("%+v: status %d, and the state is %v", c, code, node.Tree().Root().Value())
+		}
+		if c.typed != "" {
+			screen.await(t, "- precious: 1")
+		}
+	}
+}
