@@ -265,7 +265,10 @@ func (w *witness) observeBackup(revision uint64, call history.Call) {
 	}
 	differs := w.tree.Changed(model.Effect{"": {JSON: root, Is: true}})
 	maps.DeleteFunc(differs, func(leaf, _ string) bool {
-		return call.Function == history.Restore && w.mayEnd(strings.TrimPrefix(leaf, "/"))
+		item := strings.TrimPrefix(leaf, "/")
+		// The calls do not say which items of the foreign subtree have leases.
+		foreign := w.foreign.Key != "" && strings.HasPrefix(item, w.foreign.Key+"/")
+		return call.Function == history.Restore && (foreign || w.mayEnd(item))
 	})
 	if len(differs) > 0 {
 		w.report(revision, "a backup is not the tree of its revision: in it %.300v", differs, call)
