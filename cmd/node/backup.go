@@ -32,14 +32,14 @@ func (s *saving) register(cmd *cobra.Command) {
 }
 
 // fetch writes a backup of the cluster to target, and returns it verified.
-func (s *saving) fetch(cmd *cobra.Command, target io.Writer) (cluster.Backup, error) {
-	nodes, err := s.client(cmd)
+func (c *calling) fetch(cmd *cobra.Command, local bool, target io.Writer) (cluster.Backup, error) {
+	nodes, err := c.client(cmd)
 	if err != nil {
 		return cluster.Backup{}, err
 	}
 	defer nodes.close()
 	r := request{method: http.MethodGet, path: "/v1/backup", query: url.Values{"read": {readLinearizable}}}
-	if s.local {
+	if local {
 		r.query = url.Values{"read": {readLocal}}
 	} else if nodes, err = nodes.requireQuorum(cmd.Context()); err != nil {
 		return cluster.Backup{}, err
@@ -70,7 +70,7 @@ longest time without progress.`,
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var saved cluster.Backup
 		err := writeFile(cmd.Context(), args[0], 0o600, unescaped(cmd.OutOrStdout()), func(w io.Writer) (err error) {
-			saved, err = flags.fetch(cmd, w)
+			saved, err = flags.fetch(cmd, flags.local, w)
 			return err
 		})
 		if err == nil && !isStdout(args[0]) {

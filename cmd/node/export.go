@@ -39,7 +39,7 @@ to save them with their lifetimes.`,
 		if *from != "" {
 			exported, err = readBackup(*from, cmd.InOrStdin())
 		} else {
-			exported, err = flags.fetch(cmd, io.Discard)
+			exported, err = flags.fetch(cmd, flags.local, io.Discard)
 		}
 		if err != nil {
 			return err

@@ -36,8 +36,9 @@ func TestDryRunOfAnImportShowsWhatWouldBeLost(t *testing.T) {
 	mustRun(t, "", "set", "a", `{"same":1,"changed":1,"gone":1}`, "--addr", node.url)
 	mustRun(t, "", "set", "locks.a", "1", "--ttl", "1h", "--addr", node.url)
 	before := node.Tree()
+	t.Setenv("GSTATE_ADDR", node.url)
 	dry := func(flags ...string) result {
-		return runProgram(t.Context(), `{"a":{"same":1,"changed":2},"new":1}`, append([]string{"import", "-", "--dry-run", "--addr", node.url}, flags...)...)
+		return runProgram(t.Context(), `{"a":{"same":1,"changed":2},"new":1}`, append([]string{"import", "-", "--dry-run"}, flags...)...)
 	}
 	dry().check(t, exitOK, `~ a.changed: 1 -> 2
 - a.gone: 1

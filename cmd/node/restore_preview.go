@@ -90,15 +90,10 @@ func (p preview) String() string {
 	return text + "\n"
 }
 
-// current downloads the cluster's state.
-func (r *restoring) current(cmd *cobra.Command) (cluster.Backup, error) {
-	return (&saving{calling: r.calling}).fetch(cmd, io.Discard)
-}
-
 // dryRun prints what replacing the state with b would do. It fails as the restore would
 // if a condition does not hold.
 func (r *restoring) dryRun(cmd *cobra.Command, b cluster.Backup) error {
-	current, err := r.current(cmd)
+	current, err := r.fetch(cmd, false, io.Discard)
 	if err != nil {
 		return err
 	}
@@ -120,7 +115,7 @@ func (r *restoring) confirm(cmd *cobra.Command, b cluster.Backup) error {
 	if r.yes || r.empty || cmd.Flags().Changed("if-unmodified") || !isTerminal(cmd.InOrStdin()) || !isTerminal(unescaped(cmd.ErrOrStderr())) {
 		return nil
 	}
-	current, err := r.current(cmd)
+	current, err := r.fetch(cmd, false, io.Discard)
 	if err != nil {
 		return err
 	}
