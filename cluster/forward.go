@@ -13,6 +13,7 @@ import (
 // into the log.
 func (n *Node) route(ctx context.Context, leader string, commands [][]byte) (proposed, error) {
 	if leader == n.cfg.ID {
+		n.awaitFirstRaise(ctx)
 		return n.proposer.propose(ctx, commands)
 	}
 	ctx, cancel := n.leadership.whileLeads(ctx, leader)
@@ -37,6 +38,7 @@ func (n *Node) serveForward(ctx context.Context, _ string, body []byte) ([]byte,
 	if err != nil {
 		return nil, err // which tells the caller that nothing was proposed
 	}
+	n.awaitFirstRaise(ctx)
 	level := n.progress.now().Level
 	for _, command := range commands {
 		if err := fsm.Forwardable(command, level); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"example.com/gstate/fsm"
@@ -24,10 +25,13 @@ const levelPause = time.Second
 func (n *Node) keepLevel(ctx context.Context) {
 	pause := time.NewTicker(levelPause)
 	defer pause.Stop()
+	tried := sync.OnceFunc(func() { close(n.levelTried) })
+	defer tried()
 	for n.progress.now().Level < n.known {
 		leader, own, changed := n.leadership.current()
 		if own.term > 0 && leader == n.cfg.ID {
 			n.raiseLevel(ctx)
+			tried()
 		}
 		select {
 		case <-pause.C:
@@ -35,6 +39,21 @@ func (n *Node) keepLevel(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+	}
+}
+
+// awaitFirstRaise delays the first writes of a new cluster until its leader has tried
+// to raise the feature level, so that they are not applied by the rules of level 0.
+// The attempt fails while a member is unreachable, and the writes then go ahead.
+func (n *Node) awaitFirstRaise(ctx context.Context) {
+	if state := n.progress.now(); state.Level > 0 || state.Tree.Revision() > 0 {
+		return
+	}
+	ctx, cancel := n.leadership.whileLeads(ctx, n.cfg.ID)
+	defer cancel()
+	select {
+	case <-n.levelTried:
+	case <-ctx.Done():
 	}
 }
 

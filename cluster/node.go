@@ -28,6 +28,8 @@ type Node struct {
 	known fsm.Level
 	// opened is when Open was called.
 	opened time.Time
+	// levelTried is closed once this node has tried to raise the feature level.
+	levelTried chan struct{}
 	// engineLog is where the engine logs to.
 	engineLog *engineLog
 
@@ -102,6 +104,7 @@ func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 	n.log = n.cfg.Logger.Named("gstate")
 	n.engineLog = newEngineLog(n.log.Named("raft"))
 	n.life.init()
+	n.levelTried = make(chan struct{})
 	n.machine = fsm.NewAt(known, n.published)
 	n.progress.publish(n.machine.State())
 	n.hub = newHub(&n.progress)

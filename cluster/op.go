@@ -13,7 +13,8 @@ import (
 //   - [Set], [Insert], [Update], [Replace], [Remove] and [Delete] write and delete
 //     items.
 //   - [Add], [Min], [Max], [Append], [Union], [Difference] and [Create] are atomic
-//     read-modify-write operations, which need no condition or retry.
+//     read-modify-write operations, which need no condition or retry. Like [Insert],
+//     they fail with [ErrWrongKind] rather than create an item below a leaf.
 //   - [Expire], [Persist], [Ephemeral], [KeepWhile] and [OnLeave] control an item's
 //     lifetime.
 //
@@ -35,7 +36,8 @@ type Op struct {
 func Set(path tree.Path, value any) Op { return newOp(fsm.OpSet, path, value) }
 
 // Insert returns an operation that creates the item at path, and any missing
-// parents. It fails with [ErrExists] if the item already exists.
+// parents. It fails with [ErrExists] if the item already exists, and with
+// [ErrWrongKind] if an ancestor is a leaf, which [Set] would overwrite.
 func Insert(path tree.Path, value any) Op { return newOp(fsm.OpInsert, path, value) }
 
 // Update returns an operation that merges value into the existing item at path, as
@@ -108,7 +110,8 @@ func Union(path tree.Path, elements ...any) Op { return newOp(fsm.OpUnion, path,
 
 // Difference returns an operation that atomically removes all occurrences of the
 // elements from the array at path. It does nothing if the item is missing, and
-// fails with [ErrWrongKind] if the item is not an array.
+// fails with [ErrWrongKind] if the item is not an array. The later elements move
+// up, and each counts towards [fsm.MaxCost] like a written one.
 func Difference(path tree.Path, elements ...any) Op { return newOp(fsm.OpDifference, path, elements) }
 
 // Create returns an operation that inserts value as a child of path under a

@@ -71,8 +71,10 @@ func (n *Node) commit(ctx context.Context, tx *Tx) (Result, *tree.Tree, error) {
 	}
 	// If a condition or operation failed, the state must differ from the view, which
 	// would otherwise have shown the failure. The exception is Create, whose key the
-	// view does not know.
-	if now := n.Tree(); answer.Code != fsm.CodeOK && answer.At > 0 && now.Revision() != tx.Revision() {
+	// view does not know. Nor does it know all limits, and a retry would only exceed
+	// them again at the same cost.
+	overLimit := answer.Code == fsm.CodeTooLarge && (len(answer.Results) > 0 || int(answer.At) <= len(command.Conditions))
+	if now := n.Tree(); answer.Code != fsm.CodeOK && !overLimit && answer.At > 0 && now.Revision() != tx.Revision() {
 		return Result{}, now, nil
 	}
 	result, err := resultOf(answer, command)

@@ -118,11 +118,24 @@ func (tx *Tx) do(op Op) error {
 	result, err := resultOf(tx.draft.Apply(command), command)
 	if err != nil {
 		tx.readItem(shown.operation.Path, fsm.CondUnmodified)
+		if errors.Is(err, ErrWrongKind) {
+			tx.readItem(tx.firstLeaf(shown.operation.Path), fsm.CondUnmodified)
+		}
 		return err
 	}
 	tx.ops = append(tx.ops, op.operation)
 	tx.note(shown.operation, result)
 	return nil
+}
+
+// firstLeaf returns the prefix of path at which the view has a leaf, or else path.
+func (tx *Tx) firstLeaf(path tree.Path) tree.Path {
+	for n := range path {
+		if item, _ := tx.draft.Get(path[:n]); item.IsLeaf() {
+			return path[:n]
+		}
+	}
+	return path
 }
 
 // note records the effect of an applied operation on later reads and on Written.

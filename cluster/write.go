@@ -30,7 +30,8 @@ func (n *Node) Set(ctx context.Context, path tree.Path, value any, conditions ..
 }
 
 // Insert creates the item at path, and any missing parents, if all conditions hold.
-// It fails with [ErrExists] if the item already exists.
+// It fails with [ErrExists] if the item already exists, and with [ErrWrongKind] if
+// an ancestor is a leaf.
 //
 // Insert blocks until the write is applied on this node or ctx is done, and returns
 // the tree's revision after the write. See [Node.Apply] for other errors.
@@ -100,7 +101,7 @@ func (n *Node) write(ctx context.Context, op Op) (revision uint64, err error) {
 //   - [ErrNotFound], [ErrExists], [ErrConflict] or [ErrWrongKind]: the state did
 //     not allow the write.
 //   - [ErrInvalid], [ErrTooLarge] or [ErrQuota]: the input is invalid or exceeds a
-//     limit, such as [fsm.MaxOperations] or [fsm.MaxCommandBytes].
+//     limit, such as [fsm.MaxOperations], [fsm.MaxCommandBytes] or [fsm.MaxCost].
 //   - [ErrNoLeader], [ErrBusy], [ErrLevel] or [ErrClosed]: the node or the cluster
 //     cannot accept the write now.
 //   - The cause of ctx: it was done before the write was sent.

@@ -13,7 +13,7 @@ import (
 // Concurrent additions to one number are never lost and need no condition or retry.
 
 // ErrWrongKind means that an operation does not apply to the kind of item at its
-// path, such as adding a number to a string.
+// path, such as adding a number to a string, or inserting an item below one.
 var ErrWrongKind = errors.New("wrong kind of item for this operation")
 
 func errKind(o Operation, item tree.Item) error {
@@ -25,6 +25,11 @@ func errKind(o Operation, item tree.Item) error {
 // difference.
 func (d *Draft) compute(o Operation) (result tree.Value, err error) {
 	item, exists := d.edit.Get(o.Path)
+	if o.Kind == OpCreate || !exists && o.Kind != OpDifference {
+		if err := d.keepLeaves(o); err != nil {
+			return tree.Value{}, err
+		}
+	}
 	switch o.Kind {
 	case OpAdd, OpMin, OpMax:
 		if result, err = number(o, item, exists); err != nil {
@@ -48,9 +53,10 @@ func number(o Operation, item tree.Item, exists bool) (tree.Value, error) {
 	if !exists {
 		return o.Value, nil
 	}
-	present := item.Value()
-	switch {
-	case !item.IsLeaf():
+	if !item.IsLeaf() {
+		return tree.Value{}, errKind(o, item)
+	}
+	switch present := item.Value(); {
 	case present.Kind() == tree.Int && o.Value.Kind() == tree.Int:
 		return integer(o.Kind, present.Int(), o.Value.Int())
 	case present.Kind() == tree.Float && isNumber(o.Value.Kind()):
@@ -106,45 +112,23 @@ func (d *Draft) push(o Operation, item tree.Item, exists bool) (tree.Value, erro
 	return tree.IntValue(int64(index)), d.edit.Set(o.Path.Child(strconv.Itoa(index)), o.Value)
 }
 
-// combine applies a union or difference in time linear in both arrays. A difference
-// leaves a missing item missing.
-func (d *Draft) combine(o Operation, item tree.Item, exists bool) error {
-	if !exists && o.Kind == OpDifference {
+// keepLeaves returns ErrWrongKind if o, by creating its item, would turn a leaf on
+// its path into an object. From feature level 3 on, only OpSet may do that.
+func (d *Draft) keepLeaves(o Operation) error {
+	if !d.cost.enforced {
 		return nil
 	}
-	if exists && item.Kind() != tree.Array {
+	item, _ := d.edit.Get(nil)
+	for _, key := range o.Path {
+		if item.IsLeaf() {
+			return errKind(o, item)
+		}
+		item, _ = item.Child(key)
+	}
+	if o.Kind == OpCreate && item.IsLeaf() {
 		return errKind(o, item)
 	}
-	given := elementSet(o.Value)
-	var elements []tree.Value
-	for _, child := range item.Children() {
-		element := child.Value()
-		form := string(tree.AppendValue(nil, element))
-		if o.Kind == OpDifference && given[form] {
-			continue
-		}
-		delete(given, form)
-		elements = append(elements, element)
-	}
-	if o.Kind == OpUnion {
-		for _, element := range o.Value.Elements() {
-			if form := string(tree.AppendValue(nil, element)); given[form] {
-				delete(given, form)
-				elements = append(elements, element)
-			}
-		}
-	}
-	return d.edit.Set(o.Path, tree.ArrayValue(elements...))
-}
-
-// elementSet returns the set of an array's elements, keyed by their canonical
-// encodings.
-func elementSet(array tree.Value) map[string]bool {
-	set := make(map[string]bool, array.Len())
-	for _, element := range array.Elements() {
-		set[string(tree.AppendValue(nil, element))] = true
-	}
-	return set
+	return nil
 }
 
 // create inserts a child under a generated key and returns the key.

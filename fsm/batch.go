@@ -21,21 +21,22 @@ type batch struct {
 	decoder  commandDecoder
 }
 
-// run applies the entries and stores the new trees in b.state. It converts a panic
-// into an error, because a bug here must not crash the embedding process. After an
-// error the draft may be inconsistent and must not be published.
-func (b *batch) run(logs []*raft.Log, responses []any) (err error) {
+// run applies entries until the journal is large, returns their number and stores the
+// new trees in b.state. It converts a panic into an error, because a bug here must not
+// crash the embedding process. After an error the draft may be inconsistent and must
+// not be published.
+func (b *batch) run(logs []*raft.Log, responses []any) (n int, err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			err = fmt.Errorf("applying entries %d to %d: panic: %v\n%s", logs[0].Index, logs[len(logs)-1].Index, cause, debug.Stack())
 		}
 	}()
-	for i, log := range logs {
-		responses[i] = b.entry(log)
+	for ; n < len(logs) && b.draft.journal.bytes < publishedJournalBytes; n++ {
+		responses[n] = b.entry(logs[n])
 	}
 	b.state.Tree, b.state.Lives, b.state.Changes = b.draft.Tree(), b.draft.lives.edit.Tree(), b.draft.Changes()
 	b.state.Settings, b.state.rules = b.draft.settings, b.draft.rules
-	return nil
+	return n, nil
 }
 
 // entry applies one log entry. An unreadable entry stops the machine and leaves the
@@ -95,7 +96,8 @@ func (b *batch) check(data []byte) error {
 // if the command is a retry. An undecodable command is rejected without consuming a
 // sequence number, because its header cannot be trusted.
 func (b *batch) command(data []byte, index uint64) Answer {
-	command, err := b.decoder.decode(data)
+	b.draft.cost.begin(estimateCommand(data).cost)
+	command, err := b.decode(data)
 	if err != nil {
 		return b.answer(Answer{Code: codeOf(err)})
 	}
@@ -138,10 +140,20 @@ func (b *batch) command(data []byte, index uint64) Answer {
 	return claimed.answer
 }
 
+// decode decodes a command. Of one whose encoding alone exceeds the budget it reads
+// only the header, so that a retry still gets the result of the first attempt.
+func (b *batch) decode(data []byte) (Command, error) {
+	if b.draft.cost.afford(0) == nil {
+		return b.decoder.decode(data)
+	}
+	d := decoder{rest: data[1:]}
+	return Command{Kind: Kind(data[0]), Header: d.header()}, nil
+}
+
 // openSession opens a session, first evicting others if Settings.Sessions requires
 // it.
 func (b *batch) openSession(index uint64) Answer {
-	if most := b.draft.agreed().limits.Sessions; most > 0 {
+	if most := b.draft.limits().Sessions; most > 0 {
 		b.sessions.trim(most-1, func(session uint64) bool {
 			_, keeps := b.draft.lives.get(sessionKey(session))
 			return keeps
@@ -152,13 +164,16 @@ func (b *batch) openSession(index uint64) Answer {
 
 // execute applies a deduplicated command on its first attempt.
 func (b *batch) execute(command Command) Answer {
+	if err := b.draft.cost.afford(0); err != nil {
+		return b.answer(Answer{Code: CodeTooLarge, Results: limitValue(err)})
+	}
 	switch command.Kind {
 	case KindStage:
 		return b.draft.stage(command.Part, b.state.Clock)
 	case KindRestore, KindRestoreAt:
 		return b.draft.restore(command, b.state.Clock)
 	}
-	return b.draft.Apply(command.Transaction)
+	return b.draft.apply(command.Transaction)
 }
 
 // resolve returns a command's stored result. If there is none, it stores

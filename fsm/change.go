@@ -14,7 +14,8 @@ type Change struct {
 	Revision uint64
 	// Reasons is the set of causes of the change.
 	Reasons Reasons
-	// Writes lists the operations that modified the tree, in order.
+	// Writes lists the operations that modified the tree, in order. A union or
+	// difference appears as a [tree.Edit.Splice].
 	Writes []tree.Write
 	// Expelled lists the items that were removed automatically, because a lease expired
 	// or an owner went away.
@@ -111,16 +112,48 @@ func (d *Draft) expect(commands int) {
 	d.changes = slices.Grow(d.changes, commands)
 }
 
+// The journal retains the values of all changes until the state is published. A batch
+// is therefore published early, between entries. The commands of one entry can still
+// write far more than their size, so the draft gives up the journal at maxJournalBytes.
+// Watches then compare the trees, as they do after a snapshot.
+const (
+	publishedJournalBytes = 16 << 20
+	maxJournalBytes       = 64 << 20
+	// journalItemBytes is the memory of one item of a value, or one key of a path.
+	journalItemBytes = 32
+)
+
+// journalSize is the memory that the first writes of the journal retain.
+type journalSize struct{ writes, bytes int }
+
+func (j *journalSize) add(journal []tree.Write) {
+	for _, write := range journal[min(j.writes, len(journal)):] {
+		size := write.Value.Size()
+		j.bytes += (size.Items+len(write.Path))*journalItemBytes + size.Bytes + size.LinkBytes
+		for _, key := range write.Path {
+			j.bytes += len(key)
+		}
+	}
+	j.writes = len(journal)
+}
+
+func (j *journalSize) overflowed() bool { return j.bytes > maxJournalBytes }
+
 // noteChange adds the change that was just committed.
 func (d *Draft) noteChange(revision uint64) {
+	if d.journal.add(d.edit.Journal()); d.journal.overflowed() {
+		d.edit.DropJournal()
+		d.changes, d.expelled = nil, nil
+		return
+	}
 	d.changes = append(d.changes, changeEnd{revision, d.reasons, len(d.edit.Journal()), len(d.expelled)})
 }
 
 // Changes returns the changes committed since the draft was created, or nil if a
-// backup was restored on it. Change.Writes is filled only in the drafts that a
-// [Machine] uses.
+// backup was restored on it or the changes were too large to keep. Change.Writes is
+// filled only in the drafts that a [Machine] uses.
 func (d *Draft) Changes() []Change {
-	if d.restored {
+	if d.restored || d.journal.overflowed() {
 		return nil
 	}
 	changes := make([]Change, 0, len(d.changes))

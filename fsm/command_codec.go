@@ -16,7 +16,7 @@ import (
 
 // EncodeBody validates t and returns the body of a [KindApply] command. The error
 // wraps [tree.ErrInvalid], or [tree.ErrTooLarge] if a limit such as
-// [MaxCommandBytes] is exceeded.
+// [MaxCommandBytes] or [MaxCost] is exceeded.
 func EncodeBody(t Transaction) ([]byte, error) {
 	if err := t.Validate(); err != nil {
 		return nil, err
@@ -24,6 +24,9 @@ func EncodeBody(t Transaction) ([]byte, error) {
 	body := appendBody(make([]byte, 0, usualBodyBytes), t)
 	if len(body) > MaxCommandBytes-MaxHeaderBytes {
 		return nil, fmt.Errorf("%w: command has %d bytes, the limit is %d; split it into several writes", tree.ErrTooLarge, len(body)+MaxHeaderBytes, MaxCommandBytes)
+	}
+	if cost := estimateBody(body).cost; cost > MaxCost {
+		return nil, costError(cost)
 	}
 	return body, nil
 }

@@ -147,5 +147,8 @@ func SumResult(value tree.Value, exists bool) ResultSum {
 	if !exists {
 		return sha256.Sum256([]byte{0})
 	}
-	return sha256.Sum256(tree.AppendValue([]byte{1}, value))
+	hash := sha256.New()
+	hash.Write([]byte{1})
+	_ = tree.WriteValue(hash, value) // a hash never fails
+	return ResultSum(hash.Sum(nil))
 }

@@ -1,7 +1,7 @@
 package fsm
 
 import (
-	"strings"
+	"math"
 
 	"example.com/gstate/tree"
 )
@@ -24,8 +24,9 @@ func (d *Draft) keepBySession(o Operation) error {
 	if err != nil {
 		return err
 	}
-	for _, keeper := range d.lives.list(tree.Path{livesOf, kept.key, lifeKeepers}) {
-		if strings.HasPrefix(keeper, sessionPrefix) && keeper != sessionKey(d.session) {
+	// Session keys sort after all item keys.
+	for _, keeper := range d.lives.keysFrom(tree.Path{livesOf, kept.key, lifeKeepers}, sessionPrefix, math.MaxInt) {
+		if keeper != sessionKey(d.session) {
 			d.lives.releaseFrom(kept, keeper)
 		}
 	}

@@ -109,6 +109,8 @@ func (o Operation) because(cause error) error {
 	switch {
 	case o.Kind == OpKeepWhile:
 		return fmt.Errorf("%w: the item or its owner %v", cause, shortened(o.Keeper.String()))
+	case (o.Kind == OpInsert || o.Kind == OpCreate) && errors.Is(cause, ErrWrongKind):
+		return fmt.Errorf("%w: an item on the path is a leaf, which would be overwritten; remove it first or use set", cause)
 	case o.Kind == OpAdd && errors.Is(cause, tree.ErrTooLarge):
 		return fmt.Errorf("%w: adding %v overflows 64 bits", cause, o.Value)
 	case o.Kind == OpQuota && errors.Is(cause, tree.ErrTooLarge):

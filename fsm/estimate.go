@@ -38,6 +38,10 @@ func estimateCommand(command []byte) estimate {
 	switch kind {
 	case KindStage:
 		e.growth.Values = len(command)
+	case KindRestoreAt:
+		e.uvarint()
+		e.flag()
+		fallthrough
 	case KindRestore:
 		e.uvarint()
 		e.uvarint()
@@ -63,6 +67,9 @@ func estimateBody(body []byte) estimate {
 
 // leaveCost returns the cost of decoding and building stored on-leave operations.
 func leaveCost(encoded []byte) int {
+	if len(encoded) == 0 {
+		return 0
+	}
 	e := estimator{decoder: decoder{rest: encoded}}
 	e.operations(true)
 	return e.cost + len(encoded)*byteCost

@@ -42,7 +42,12 @@ func (l lives) keep(kept, keeper life) {
 
 // release detaches an item from all its owners.
 func (l lives) release(kept life) {
-	for _, keeper := range l.list(tree.Path{livesOf, kept.key, lifeKeepers}) {
+	at := tree.Path{livesOf, kept.key, lifeKeepers}
+	if keepers, _ := l.edit.Get(at); l.cost.enforced && keepers.Len() > releasedAtOnce {
+		l.queueRelease(kept)
+		return
+	}
+	for _, keeper := range l.list(at) {
 		l.releaseFrom(kept, keeper)
 	}
 }
@@ -59,6 +64,7 @@ func (l lives) releaseFrom(kept life, keeper string) {
 // deleted.
 func (l lives) settle(key string) {
 	left, ok := l.get(key)
+	l.cost.charge(checkCost + pathCost(left.path))
 	if !ok || left.follows {
 		return
 	}
@@ -72,6 +78,7 @@ func (l lives) settle(key string) {
 // index, under its own path and each ancestor. Sessions have no path and are not
 // indexed.
 func (l lives) show(shown life) {
+	l.cost.charge(shown.listsCost())
 	for _, list := range shown.lists() {
 		l.set(list.Child(shown.key), tree.NullValue())
 	}
@@ -79,6 +86,7 @@ func (l lives) show(shown life) {
 
 // hide removes an item from the "beneath" index.
 func (l lives) hide(shown life) {
+	l.cost.charge(shown.listsCost())
 	for _, list := range shown.lists() {
 		l.removeFrom(list, shown.key)
 	}
@@ -94,6 +102,20 @@ func (l life) lists() []tree.Path {
 		lists[n] = beneath(l.path[:n])
 	}
 	return lists
+}
+
+// listsCost is the price of updating those lists, each of which is named by the hash
+// of a prefix of the path.
+func (l life) listsCost() int { return (len(l.path) + 1) * (indexCost + pathCost(l.path)/2) }
+
+// countBeneath returns the number of indexed items at or below path.
+func (l lives) countBeneath(path tree.Path) int {
+	if all, _ := l.edit.Get(atBeneath); all.Len() == 0 {
+		return 0
+	}
+	l.cost.charge(checkCost/2 + pathCost(path))
+	shown, _ := l.edit.Get(beneath(path))
+	return shown.Len()
 }
 
 // beneath returns the location of the index list for the subtree at path.
@@ -119,8 +141,12 @@ func (d *Draft) noteEnds(o Operation) {
 // noteYoung ends the lifetimes of items at or below path that the current change
 // both created and removed.
 func (d *Draft) noteYoung(path tree.Path) {
+	d.cost.charge(len(d.young) * (compareCost + pathCost(path)/lookupCost))
 	for _, young := range d.young {
-		if !young.path.HasPrefix(path) || d.alive(young) {
+		if !young.path.HasPrefix(path) {
+			continue
+		}
+		if d.cost.charge(pathCost(young.path)); d.alive(young) {
 			continue
 		}
 		if left, ok := d.lives.get(young.key); ok {
@@ -132,7 +158,8 @@ func (d *Draft) noteYoung(path tree.Path) {
 // noteMerge is noteEnds for a merged value. Merging an object can remove items only
 // under the keys that it contains.
 func (d *Draft) noteMerge(path tree.Path, value tree.Value) {
-	if shown, _ := d.lives.edit.Get(beneath(path)); shown.Len() == 0 {
+	defer d.cost.resume(d.cost.clean())
+	if d.lives.countBeneath(path) == 0 {
 		return
 	}
 	if value.Kind() != tree.Object {
@@ -140,13 +167,22 @@ func (d *Draft) noteMerge(path tree.Path, value tree.Value) {
 		return
 	}
 	for key, member := range value.Members() {
+		if d.cost.paused() {
+			d.noteBeneath(path)
+			return
+		}
 		d.noteMerge(path.Child(key), member)
 	}
 }
 
 // noteBeneath ends the lifetime of every indexed item at or below path that no
-// longer exists.
+// longer exists, as far as the cleanup budget allows.
 func (d *Draft) noteBeneath(path tree.Path) {
+	if d.cost.enforced {
+		defer d.cost.resume(d.cost.clean())
+		d.scanOrQueue(beneath(path))
+		return
+	}
 	for _, key := range d.lives.list(beneath(path)) {
 		if shown, ok := d.lives.get(key); ok && !d.alive(shown) {
 			d.lives.end(shown, ReasonKeeper)

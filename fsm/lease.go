@@ -57,15 +57,24 @@ func dueAt(due uint64) tree.Path { return tree.Path{livesDue, strconv.FormatUint
 // begin starts the leases that have already seen one tick, and moves newly granted
 // leases up to start at the next. The expiry time gets 1 ms extra because the clock
 // is truncated to whole milliseconds.
+// Leases beyond the cleanup budget wait for a later tick, which only lengthens them.
 func (l lives) begin(now uint64) {
-	for _, key := range l.list(tree.Path{livesNext}) {
+	most := math.MaxInt
+	if l.cost.enforced {
+		most = maxCleanup / recordCost
+	}
+	for _, key := range l.first(tree.Path{livesNext}, most) {
+		if l.cost.paused() {
+			break
+		}
 		granted, _ := l.get(key)
+		l.cost.charge(recordCost + pathCost(granted.path))
 		due := now + 1 + granted.ttl
 		l.remove(tree.Path{livesNext, key})
 		l.set(tree.Path{livesOf, key, lifeDue}, tree.IntValue(int64(due)))
 		l.set(dueAt(due).Child(key), tree.NullValue())
 	}
-	for _, key := range l.list(tree.Path{livesNew}) {
+	for _, key := range l.first(tree.Path{livesNew}, most) {
 		l.remove(tree.Path{livesNew, key})
 		l.set(tree.Path{livesNext, key}, tree.NullValue())
 	}
@@ -76,9 +85,10 @@ func (l lives) begin(now uint64) {
 func (l lives) overdue(now uint64) []life {
 	var ended []life
 	for held := range l.byTime() {
-		if held.due > now || len(ended) == expiredAtOnce {
+		if held.due > now || len(ended) == expiredAtOnce || l.cost.paused() {
 			break
 		}
+		l.cost.charge(pathCost(held.path))
 		ended = append(ended, held)
 	}
 	return ended
@@ -195,8 +205,15 @@ func (l life) left(now uint64) (left uint64, ok bool) {
 func (d *Draft) tick(now uint64) {
 	d.created, d.reasons = 0, 0
 	d.lives.dropStaged(now)
+	d.cost.phase()
 	d.lives.begin(now)
-	for _, over := range d.lives.overdue(now) {
+	d.cost.phase()
+	overdue := d.lives.overdue(now)
+	d.cost.phase()
+	for _, over := range overdue {
+		if d.cost.paused() {
+			break
+		}
 		d.expire(over)
 	}
 	for _, first := range d.lives.earliest(goneAtOnce) {
@@ -204,6 +221,7 @@ func (d *Draft) tick(now uint64) {
 			d.lives.end(first, ReasonKeeper)
 		}
 	}
+	d.cost.phase()
 	d.cascade()
 	d.commit()
 }

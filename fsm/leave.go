@@ -38,22 +38,49 @@ func (d *Draft) setLeave(o Operation) error {
 	return nil
 }
 
-// leave applies encoded on-leave operations atomically and returns their number.
-func (d *Draft) leave(encoded []byte) int {
+// leave applies encoded on-leave operations atomically and returns their number. They
+// have the budget of a command, of which their encoding takes cost, and what they
+// spend counts as cleanup.
+func (d *Draft) leave(encoded []byte, cost int) int {
 	if len(encoded) == 0 {
+		return 0
+	}
+	outer := d.cost
+	d.cost.spent, d.cost.cleaning = cost, false
+	defer func() {
+		outer.cleanup = d.cost.cleanup + d.cost.spent
+		d.cost = outer
+	}()
+	if d.cost.afford(0) != nil {
 		return 0
 	}
 	decoder := decoder{rest: encoded}
 	operations := decodeList(&decoder, MaxLeave, decodePlain)
 	d.lives.must(decoder.end())
-	undo, _ := d.undo()
+	undo, before := d.undo()
 	for _, operation := range operations {
-		if _, err := d.operate(operation); err != nil {
+		if _, err := d.operateWithinBudget(operation); err != nil {
 			undo()
-			break
+			return len(operations)
 		}
 	}
+	if d.cost.enforced && d.overQuota(operations, before, Quota.forLeave) != nil {
+		undo()
+	}
 	return len(operations)
+}
+
+// forLeave returns the limits that on-leave operations must keep. They are generous,
+// because nobody learns of a rejection: a full quota must not suppress a notice of
+// departure. They are finite, because on-leave operations would otherwise bypass quotas.
+func (q Quota) forLeave() Quota {
+	widen := func(limit, slack uint64) uint64 {
+		if limit == 0 {
+			return 0
+		}
+		return 2*min(limit, 1<<62) + slack
+	}
+	return Quota{Items: widen(q.Items, 1024), Bytes: widen(q.Bytes, 64<<10), Children: widen(q.Children, 1024)}
 }
 
 // validateLeave checks the number, kinds and size of the on-leave operations in o.

@@ -22,7 +22,8 @@ type Level uint64
 //	1       backup restore, checkpoints, quotas, settings, snapshot version 2,
 //	        and one MaxQueryWork budget for all conditions of a command
 //	2       large items count in proportion to their size in MaxQueryWork
-//	3       one cost budget for each command
+//	3       MaxCost for each command and a budget for cascades; quotas bound
+//	        on-leave operations; only OpSet overwrites a leaf on its path;
 //	        KindRestoreAt, which skips revisions and keeps held items
 const KnownLevel Level = 3
 

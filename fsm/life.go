@@ -35,13 +35,18 @@ import (
 //	beneath.KEY.KEY   null: for each path, the records at or below it that have
 //	                  dependents or on-leave operations
 //	ended.N           {"key", "created", "keeps", "leave", "reason"}: the queue
-//	                  of pending cascades
+//	                  of pending cascades. From level 3 on it also holds
+//	                  {"scan", "from"} and {"key", "keepers"}; see scan.go
 //	last              the last N used
 //	sweep             the record count that triggers the next garbage collection
+//	sweep-from        the KEY at which an unfinished collection continues
 //
 // KEY is the hash of a path, which may be too long for a key, or "s" and a session
 // ID.
-type lives struct{ edit *tree.Edit }
+type lives struct {
+	edit *tree.Edit
+	cost *meter
+}
 
 // The top-level keys of the lifetime index, and the fields of a record.
 const (
@@ -51,6 +56,7 @@ const (
 	lifePath, lifeCreated, lifeTTL, lifeDue = "path", "created", "ttl", "due"
 	lifeKeepers, lifeKeeps, lifeLeave       = "keepers", "keeps", "leave"
 	endKey, endReason                       = "key", "reason"
+	endScan, endFrom, livesSweepFrom        = "scan", "from", "sweep-from"
 )
 
 // atLives, atBeneath and atEnded are preallocated because every command reads
@@ -144,6 +150,7 @@ func (l lives) endOther(path tree.Path, created uint64) {
 
 // end deletes a record and queues its cascade, if any, for Draft.cascade.
 func (l lives) end(ended life, why Reason) {
+	l.cost.charge(recordCost + pathCost(ended.path))
 	l.endLease(ended)
 	l.release(ended)
 	if ended.follows {
@@ -170,7 +177,7 @@ func (l lives) sweepDue() bool {
 	return all.Len() >= int(least.Value().Int())
 }
 
-// sweep ends the records whose items no longer exist.
+// sweep ends all records whose items no longer exist. It serves below costLevel.
 func (l lives) sweep(alive func(life) bool) {
 	all, _ := l.edit.Get(atLives)
 	var gone []string
@@ -206,17 +213,7 @@ func (l lives) removeFrom(list tree.Path, key string) {
 func (l lives) list(path tree.Path) []string { return l.first(path, math.MaxInt) }
 
 // first returns the first n keys of a list.
-func (l lives) first(path tree.Path, n int) []string {
-	item, _ := l.edit.Get(path)
-	keys := make([]string, 0, min(n, item.Len()))
-	for key := range item.Children() {
-		if len(keys) == n {
-			break
-		}
-		keys = append(keys, key)
-	}
-	return keys
-}
+func (l lives) first(path tree.Path, n int) []string { return l.keysFrom(path, "", n) }
 
 // must panics on an error that only a bug can cause, since all paths and values
 // written to the index are valid. batch.run recovers the panic and stops the
@@ -248,6 +245,7 @@ func (d *Draft) itemAt(kind OperationKind, path tree.Path) (tree.Item, error) {
 
 // lifeOf returns the life of the item, which is at the path.
 func (d *Draft) lifeOf(path tree.Path, item tree.Item) life {
+	d.cost.charge(recordCost + 4*pathCost(path))
 	of := d.lives.of(path, item.Created())
 	if item.Created() > d.edit.Revision() {
 		d.young = append(d.young, of)

@@ -7,11 +7,22 @@ import (
 	"example.com/gstate/tree"
 )
 
-// operateWithinLimits applies o, one of the given number of operations in its
-// command, if the cluster settings allow it.
-func (d *Draft) operateWithinLimits(o Operation, operations int) (result tree.Value, err error) {
-	if err := d.agreed().limits.check(o, Settings{CommandBytes: d.size, Operations: operations}); err != nil {
+// operateWithinLimits applies operation i of a command, if the cluster settings and
+// the budget allow it.
+func (d *Draft) operateWithinLimits(operations []Operation, i int, run *setRun) (result tree.Value, err error) {
+	if err := d.limits().check(operations[i], Settings{CommandBytes: d.size, Operations: len(operations)}); err != nil {
 		return tree.Value{}, err
+	}
+	return d.operateWithinBudget(run.next(d, operations[i:]))
+}
+
+// operateWithinBudget applies o unless the command has exceeded MaxCost. A removal
+// is exempt, except when it has to examine lifetimes that the same change created.
+func (d *Draft) operateWithinBudget(o Operation) (result tree.Value, err error) {
+	if removal := o.Kind == OpRemove || o.Kind == OpDelete; !removal || len(d.young) > 0 {
+		if err := d.cost.afford(0); err != nil {
+			return tree.Value{}, err
+		}
 	}
 	return d.operate(o)
 }
@@ -68,7 +79,7 @@ func (s *Settings) include(v tree.Value, depth int) {
 	}
 }
 
-// limitError describes a write that exceeds a cluster setting.
+// limitError describes a write that exceeds a cluster setting or MaxCost.
 type limitError struct {
 	setting    string
 	has, limit int64
@@ -76,6 +87,9 @@ type limitError struct {
 
 // Error names the setting, what the write has and the limit.
 func (e *limitError) Error() string {
+	if e.setting == costLimit {
+		return fmt.Sprintf("%v: the write costs at least %d units of work, the limit (MaxCost) is %d; split it into several writes", tree.ErrTooLarge, e.has, e.limit)
+	}
 	return fmt.Sprintf("%v: the write needs %s = %d, but the cluster setting is %d; make the write smaller or raise the setting", tree.ErrTooLarge, e.setting, e.has, e.limit)
 }
 

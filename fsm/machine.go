@@ -34,7 +34,8 @@ type State struct {
 	// confirmed or not. Snapshots include neither.
 	Compared, still bool
 	// Changes lists the changes since the previously published state, with consecutive
-	// revisions. It is nil after a snapshot or backup is restored.
+	// revisions. It is nil after a snapshot or backup is restored, and after an entry
+	// whose changes would take more than 64 MiB.
 	Changes []Change
 	// Index and Term identify the last command or configuration entry applied. Raft
 	// does not pass its no-op entries to the state machine. Both are 0 before the first
@@ -103,28 +104,39 @@ func (m *Machine) State() State { return *m.state.Load() }
 func (m *Machine) Apply(log *raft.Log) any { return m.ApplyBatch([]*raft.Log{log})[0] }
 
 // ApplyBatch implements raft.BatchingFSM. It applies the entries in order,
-// publishes the state once, and returns one [Applied] per entry.
+// publishes the state, and returns one [Applied] per entry. It also publishes
+// between entries that have written more than 16 MiB.
 //
 // An entry that is corrupt or contains an unknown command kind or version stops the
 // machine (see [State].Err), because skipping it would make this replica diverge. A
-// panic also stops the machine, and the tree stays as it was before the batch. Any
+// panic also stops the machine, and the tree stays as it was last published. Any
 // other undecodable command is rejected and does not consume a sequence number.
 func (m *Machine) ApplyBatch(logs []*raft.Log) []any {
+	responses := make([]any, len(logs))
+	for n := m.applySome(logs, responses); n < len(logs); {
+		n += m.applySome(logs[n:], responses[n:])
+	}
+	return responses
+}
+
+// applySome applies and publishes the first entries, and returns their number.
+func (m *Machine) applySome(logs []*raft.Log, responses []any) int {
 	before := m.State()
 	before.Changes = nil
 	batch := &batch{known: m.known, state: before, draft: newDraft(before.Tree, before.Lives), sessions: m.sessions}
 	batch.draft.settings, batch.draft.rules = before.Settings, before.rules
 	batch.draft.edit.KeepJournal()
-	responses := make([]any, len(logs))
-	if err := batch.run(logs, responses); err != nil {
-		before.Err = err
+	batch.draft.cost.enforced = before.Level >= costLevel
+	n, err := batch.run(logs, responses)
+	if err != nil {
+		before.Err, n = err, len(logs)
 		batch.state = before
 		for i, log := range logs {
 			responses[i] = Applied{Index: log.Index, Term: log.Term, Err: err}
 		}
 	}
 	m.store(batch.state)
-	return responses
+	return n
 }
 
 // Stop stops the machine at its current state and publishes cause as [State].Err.

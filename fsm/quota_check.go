@@ -120,19 +120,31 @@ func (q Quota) exceeded(usage Usage, growth uint64) bool {
 }
 
 // overQuota returns the first quota that is now exceeded in a measure that the
-// operations increased, or nil.
-func (d *Draft) overQuota(operations []Operation, before tree.Mark) *QuotaError {
+// operations increased, or nil. If widen is not nil, it gives the limits to apply.
+func (d *Draft) overQuota(operations []Operation, before tree.Mark, widen func(Quota) Quota) *QuotaError {
 	for quota := range d.concerned(operations) {
+		if widen != nil {
+			quota.Quota = widen(quota.Quota)
+		}
+		d.cost.charge(pathCost(quota.Path))
 		item, _ := d.edit.Get(quota.Path)
 		if !quota.exceeded(UsageOf(item), 0) {
 			continue
 		}
 		former, _ := before.Get(quota.Path)
-		now, then := UsageOf(item).fields(), UsageOf(former).fields()
-		for i, limit := range Usage(quota.Quota).fields() {
-			if limit > 0 && now[i] > limit && now[i] > then[i] {
-				return &QuotaError{Path: quota.Path, What: quotaFields[i], Would: now[i], Limit: limit}
-			}
+		if over := quota.violated(UsageOf(item), UsageOf(former)); over != nil {
+			return over
+		}
+	}
+	return nil
+}
+
+// violated returns the first measure in which usage exceeds both q and former, or nil.
+func (q PathQuota) violated(usage, former Usage) *QuotaError {
+	now, then := usage.fields(), former.fields()
+	for i, limit := range Usage(q.Quota).fields() {
+		if limit > 0 && now[i] > limit && now[i] > then[i] {
+			return &QuotaError{Path: q.Path, What: quotaFields[i], Would: now[i], Limit: limit}
 		}
 	}
 	return nil

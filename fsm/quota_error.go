@@ -13,7 +13,8 @@ type QuotaError struct {
 	// What is the exceeded limit: "items", "bytes" or "children".
 	What string
 	// Would is the usage that the write would have caused, and Limit is the maximum
-	// allowed.
+	// allowed. For a large value that was rejected before it was built, Would is a
+	// lower bound.
 	Would, Limit uint64
 }
 

@@ -23,17 +23,32 @@ const (
 type rules struct {
 	// settings is the tree from which they were parsed.
 	settings *tree.Tree
-	quotas   *quotaNode
-	limits   Settings
+	// list is the item of that tree from which quotas was built.
+	list   tree.Item
+	quotas *quotaNode
+	limits Settings
 }
 
 // agreed returns the rules for the current settings, parsing them again if they
 // have changed.
 func (d *Draft) agreed() rules {
 	if d.rules.settings != d.settings {
-		d.rules = rules{d.settings, newQuotaNode(quotasIn(d.settings), 0), chosenIn(d.settings)}
+		list, _ := d.settings.Get(tree.Path{settingQuotas})
+		if d.rules.quotas == nil || d.rules.list != list {
+			d.rules.quotas = newQuotaNode(quotasIn(d.settings), 0)
+		}
+		d.rules.settings, d.rules.list, d.rules.limits = d.settings, list, chosenIn(d.settings)
 	}
 	return d.rules
+}
+
+// limits returns the configured settings. Unlike agreed it does not parse the quotas,
+// which a transaction may change with every operation.
+func (d *Draft) limits() Settings {
+	if d.rules.settings == d.settings {
+		return d.rules.limits
+	}
+	return chosenIn(d.settings)
 }
 
 // levelIn returns the feature level that settings have.
@@ -46,7 +61,7 @@ func levelIn(settings *tree.Tree) Level {
 func (b *batch) raise(level Level) {
 	if level > b.state.Level {
 		b.draft.agree(tree.Path{settingLevel}, tree.IntValue(int64(level)))
-		b.state.Level = level
+		b.state.Level, b.draft.cost.enforced = level, level >= costLevel
 	}
 }
 

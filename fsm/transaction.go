@@ -37,10 +37,18 @@ type Draft struct {
 	// size is the encoded size of the current command, and work is the remaining
 	// MaxQueryWork budget of its conditions.
 	size, work int
+	cost       meter
+	// journal bounds what the draft retains of its changes.
+	journal journalSize
 }
 
 // NewDraft returns a draft based on t, with no item lifetimes, quotas or settings.
-func NewDraft(t *tree.Tree) *Draft { return newDraft(t, tree.New()) }
+// It applies operations by the rules of [KnownLevel].
+func NewDraft(t *tree.Tree) *Draft {
+	draft := newDraft(t, tree.New())
+	draft.cost.enforced = true
+	return draft
+}
 
 // NewView is like [NewDraft], but the draft does not remove dependents or run
 // on-leave operations. Use it to build one transaction step by step, since those
@@ -52,7 +60,9 @@ func NewView(t *tree.Tree) *Draft {
 }
 
 func newDraft(t, held *tree.Tree) *Draft {
-	return &Draft{edit: t.Edit(), lives: lives{held.Edit()}, settings: tree.New()}
+	d := &Draft{edit: t.Edit(), settings: tree.New()}
+	d.lives = lives{held.Edit(), &d.cost}
+	return d
 }
 
 // Get returns the item at path and reports whether it exists. The Item is valid
@@ -75,6 +85,12 @@ func (d *Draft) Tree() *tree.Tree { return d.edit.Tree() }
 // Apply evaluates the conditions of t, applies the chosen branch atomically and
 // returns the result. The transaction must have passed [Transaction.Validate].
 func (d *Draft) Apply(t Transaction) Answer {
+	d.cost.begin(0)
+	return d.apply(t)
+}
+
+// apply is like Apply for a command whose estimate has been charged.
+func (d *Draft) apply(t Transaction) Answer {
 	answer := d.decideAndOperate(t)
 	answer.Revision = d.edit.Revision()
 	return answer
@@ -82,7 +98,9 @@ func (d *Draft) Apply(t Transaction) Answer {
 
 func (d *Draft) decideAndOperate(t Transaction) Answer {
 	operations, answer := t.Operations, Answer{}
-	if at, code, detail := d.decideAll(t.Conditions); code != CodeOK {
+	at, code, detail := d.decideAll(t.Conditions)
+	d.cost.charge((MaxQueryWork - d.work) * queryWorkCost)
+	if code != CodeOK {
 		answer = Answer{Code: code, At: at, Detail: detail}
 		if !t.HasElse {
 			return answer
@@ -112,14 +130,20 @@ func (d *Draft) operateAll(operations []Operation, first int, answer Answer) Ans
 	d.reasons = Reasons(0).With(reasonOf(len(operations)))
 	backlog := d.backlog()
 	limited := d.nearQuota(operations)
+	if limited {
+		if over := d.certainlyOverQuota(operations); over != nil {
+			return over.answer(operations, first, answer.Else)
+		}
+	}
 	undo, before := func() {}, tree.Mark{}
 	if len(operations) > 1 || limited {
 		// A single operation is atomic by itself. Skipping the savepoint lets the draft
 		// keep updating its records in place.
 		undo, before = d.undo()
 	}
-	for i, operation := range operations {
-		result, err := d.operateWithinLimits(operation, len(operations))
+	var run setRun
+	for i := range operations {
+		result, err := d.operateWithinLimits(operations, i, &run)
 		if err != nil {
 			undo()
 			return Answer{Code: codeOf(err), At: uint32(first + i + 1), Else: answer.Else, Results: limitValue(err)}
@@ -127,7 +151,7 @@ func (d *Draft) operateAll(operations []Operation, first int, answer Answer) Ans
 		answer.addResult(i, result)
 	}
 	if limited {
-		if over := d.overQuota(operations, before); over != nil {
+		if over := d.overQuota(operations, before, nil); over != nil {
 			undo()
 			return over.answer(operations, first, answer.Else)
 		}
@@ -156,7 +180,7 @@ func (d *Draft) undo() (undo func(), present tree.Mark) {
 // commit ends a change.
 func (d *Draft) commit() {
 	if d.lives.sweepDue() {
-		d.lives.sweep(d.alive)
+		d.sweep()
 	}
 	d.young = nil
 	if revision, changed := d.edit.Commit(); changed {
@@ -247,14 +271,27 @@ func (d *Draft) operate(o Operation) (result tree.Value, err error) {
 			return tree.Value{}, fmt.Errorf("%w: %v cannot be applied to the root", tree.ErrInvalid, o.Kind)
 		}
 	}
+	length := d.arrayLength(o)
 	if result, err = d.change(o); err != nil {
 		return tree.Value{}, err
 	}
 	if d.written = o.Path; o.Kind == OpCreate {
 		d.written = o.Path.Child(result.Str())
 	}
-	d.noteEnds(o)
+	if length < 0 || d.arrayLength(o) < length {
+		d.noteEnds(o)
+	}
 	return result, nil
+}
+
+// arrayLength returns the length of the array of a union or difference, which removes
+// items only if it shortens the array. For other operations it returns -1.
+func (d *Draft) arrayLength(o Operation) int {
+	if !d.cost.enforced || o.Kind != OpUnion && o.Kind != OpDifference {
+		return -1
+	}
+	array, _ := d.edit.Get(o.Path)
+	return array.Len()
 }
 
 // change is like operate, for an operation whose path is already resolved.
@@ -263,7 +300,9 @@ func (d *Draft) change(o Operation) (result tree.Value, err error) {
 	case OpSet:
 		err = d.edit.Set(o.Path, o.Value)
 	case OpInsert:
-		err = d.edit.Insert(o.Path, o.Value)
+		if err = d.keepLeaves(o); err == nil {
+			err = d.edit.Insert(o.Path, o.Value)
+		}
 	case OpUpdate:
 		err = d.edit.Update(o.Path, o.Value)
 	case OpReplace:

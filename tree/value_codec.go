@@ -2,6 +2,7 @@ package tree
 
 import (
 	"encoding/binary"
+	"io"
 	"math"
 )
 
@@ -55,6 +56,46 @@ func AppendValue(dst []byte, v Value) []byte {
 	default:
 		return append(dst, tagNull)
 	}
+}
+
+// WriteValue writes the encoding of [AppendValue] to w in pieces, so its memory does
+// not grow with v. It returns the first error of w.
+func WriteValue(w io.Writer, v Value) error {
+	buf, err := writeValue(w, nil, v)
+	if err == nil {
+		_, err = w.Write(buf)
+	}
+	return err
+}
+
+// writeValue appends v to buf, writes buf whenever it is large, and returns the
+// unwritten part.
+func writeValue(w io.Writer, buf []byte, v Value) (_ []byte, err error) {
+	if len(buf) >= 32<<10 {
+		if _, err := w.Write(buf); err != nil {
+			return nil, err
+		}
+		buf = buf[:0]
+	}
+	switch v.Kind() {
+	case Array:
+		buf = binary.AppendUvarint(append(buf, tagArray), v.num)
+		for _, element := range v.elements() {
+			if buf, err = writeValue(w, buf, element); err != nil {
+				return nil, err
+			}
+		}
+	case Object:
+		buf = binary.AppendUvarint(append(buf, tagObject), v.num)
+		for _, m := range v.members() {
+			if buf, err = writeValue(w, appendString(buf, m.key), m.value); err != nil {
+				return nil, err
+			}
+		}
+	default:
+		buf = AppendValue(buf, v)
+	}
+	return buf, nil
 }
 
 // AppendItem is like [AppendValue] for the value of item, which it does not build.

@@ -33,6 +33,8 @@ type episode struct {
 	draw  *generator
 	model timeline
 	node  string
+	// level is the feature level that a node reported when the episode began.
+	level uint64
 	// healthy says that the node served the last request. Writes go only to such a
 	// node, since an unknown outcome may end the episode.
 	healthy bool
@@ -46,6 +48,9 @@ func (e *episode) play(ctx, working context.Context, running *sync.WaitGroup) {
 	if !e.read(ctx, Read{Path: e.model.root, Linearizable: true}) {
 		return
 	}
+	status := e.send(ctx, e.node, client.Message{Method: http.MethodGet, Path: "/v1/status", Query: url.Values{}}, readTimeout)
+	level, _ := status.field("level").(int64)
+	e.level = uint64(level)
 	e.write(ctx, unconditional(clause("insert", e.model.root, map[string]any{markKey: int64(0), dataKey: e.draw.initial()})))
 	if len(e.model.changes) > 0 {
 		over := make(chan struct{})
@@ -126,6 +131,7 @@ func (e *episode) read(ctx context.Context, r Read) bool {
 func (e *episode) write(ctx context.Context, writes ...Write) {
 	var sending sync.WaitGroup
 	for i, w := range writes {
+		writes[i].Level = e.level
 		m, timeout := e.draw.writeRequest(w), writeTimeout
 		if e.draw.oneIn(25) {
 			timeout = hastyTimeout

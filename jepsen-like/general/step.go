@@ -83,7 +83,23 @@ const (
 type Write struct {
 	oracle.Transaction
 	Route Route `json:"route,omitempty"`
-	Reply Reply `json:"reply"`
+	// Level is a feature level that the cluster had reached before the write was sent.
+	Level uint64 `json:"level,omitempty"`
+	Reply Reply  `json:"reply"`
+}
+
+// leavesKeptFrom is the feature level from which only set overwrites a leaf on its path.
+const leavesKeptFrom = 3
+
+// outcomes returns what the write may do to a state: the outcome by the newest rules
+// and, unless the cluster is known to have them, the one by the earlier rules.
+func (w Write) outcomes(s oracle.State, revision uint64) []oracle.Outcome {
+	outcomes := []oracle.Outcome{s.Apply(w.Transaction, revision)}
+	if w.Level < leavesKeptFrom && outcomes[0].Code == oracle.WrongKind {
+		w.OverwritesLeaves = true
+		outcomes = append(outcomes, s.Apply(w.Transaction, revision))
+	}
+	return outcomes
 }
 
 // Read is a read and its response. Without Query, Page and Search it is a get.

@@ -70,7 +70,8 @@ func (t *timeline) write(writes []Write) error {
 		if !w.Reply.succeeded() {
 			continue
 		}
-		outcome := t.state.Apply(w.Transaction, max(w.Reply.revision(), t.known+1))
+		outcomes := w.outcomes(t.state, max(w.Reply.revision(), t.known+1))
+		outcome := outcomes[len(outcomes)-1]
 		if err := checkSuccess(w, outcome, t.known); err != nil {
 			return err
 		}
@@ -81,9 +82,13 @@ func (t *timeline) write(writes []Write) error {
 		if w.Reply.succeeded() || w.Reply.unserved() {
 			continue
 		}
-		var err error
+		var outcomes []oracle.Outcome
 		for _, s := range states {
-			if err = checkRejection(w, s.Apply(w.Transaction, t.known+1), floor); err == nil {
+			outcomes = append(outcomes, w.outcomes(s, t.known+1)...)
+		}
+		var err error
+		for _, outcome := range outcomes {
+			if err = checkRejection(w, outcome, floor); err == nil {
 				break
 			}
 		}

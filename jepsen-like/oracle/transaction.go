@@ -41,6 +41,9 @@ type Transaction struct {
 	Then    []Clause `json:"then,omitempty"`
 	Else    []Clause `json:"else,omitempty"`
 	HasElse bool     `json:"has_else,omitempty"`
+	// OverwritesLeaves selects the rule below feature level 3, where every operation
+	// that creates an item turns a leaf on its path into an object.
+	OverwritesLeaves bool `json:"-"`
 }
 
 // State is the replicated state at one revision. The zero State is empty.
@@ -82,8 +85,9 @@ type draft struct {
 	lifetimes map[int]lifetime
 	quotas    map[string]Clause
 	// created counts the create operations, and written is the path of the last operation.
-	created int
-	written Path
+	created          int
+	written          Path
+	overwritesLeaves bool
 }
 
 func (s State) draft(revision uint64) *draft {
@@ -113,6 +117,7 @@ func (s State) Apply(t Transaction, revision uint64) Outcome {
 		return failed
 	}
 	d := s.draft(revision)
+	d.overwritesLeaves = t.OverwritesLeaves
 	for _, operation := range operations {
 		result, code := d.operate(operation)
 		if code != "" {
@@ -188,6 +193,8 @@ func (d *draft) operate(o Clause) (result any, code string) {
 		return nil, Exists
 	case item == nil && slices.Contains([]string{"update", "replace", "remove"}, o.Kind):
 		return nil, NotFound
+	case !d.overwritesLeaves && d.destroysLeaf(o):
+		return nil, WrongKind
 	}
 	switch o.Kind {
 	case "set", "insert", "update", "replace":
@@ -212,6 +219,17 @@ func (d *draft) operate(o Clause) (result any, code string) {
 		return nil, d.setLifetime(o, item)
 	}
 	return result, code
+}
+
+// destroysLeaf reports whether an operation other than set would create an item below
+// a leaf.
+func (d *draft) destroysLeaf(o Clause) bool {
+	for n := range o.Path {
+		if d.root.Get(o.Path[:n]).IsLeaf() {
+			return slices.Contains([]string{"insert", "create", "add", "min", "max", "append", "union"}, o.Kind)
+		}
+	}
+	return o.Kind == "create" && d.root.Get(o.Path).IsLeaf()
 }
 
 // arithmetic returns the result of add, min or max.

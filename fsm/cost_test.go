@@ -1,0 +1,312 @@
+package fsm
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/tree"
+)
+
+// driver sends commands of one session to a machine.
+type driver struct {
+	*Machine
+	t                        *testing.T
+	index, session, sequence uint64
+}
+
+func newDriver(t *testing.T, level Level) *driver {
+	d := &driver{Machine: New(nil), t: t, index: 2}
+	applied(t, d.Machine, commandLog(1, EncodeRaise(level)))
+	d.session = opened(t, d.Machine, 2)
+	return d
+}
+
+func (d *driver) encode(t Transaction) []byte {
+	d.sequence++
+	return transactionCommand(Header{d.session, d.sequence, d.sequence}, t)
+}
+
+// send applies a command, and returns its result and the bytes that it allocated.
+func (d *driver) send(command []byte) (Answer, int) {
+	d.t.Helper()
+	d.index++
+	log := commandLog(d.index, command)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	answer := applied(d.t, d.Machine, log)[0]
+	runtime.ReadMemStats(&after)
+	return answer, int(after.TotalAlloc - before.TotalAlloc)
+}
+
+func (d *driver) try(operations ...Operation) (Answer, int) {
+	d.t.Helper()
+	return d.send(d.encode(Transaction{Operations: operations}))
+}
+
+// must applies operations that have to succeed, in as many commands as they need.
+func (d *driver) must(operations ...Operation) {
+	d.t.Helper()
+	for part := range slices.Chunk(operations, 1024) {
+		if answer, _ := d.try(part...); answer.Code != CodeOK {
+			d.t.Fatal(answer.Explain(Transaction{Operations: part}))
+		}
+	}
+}
+
+// drain ticks while work is queued, and returns the most that one tick allocated.
+func (d *driver) drain() (most int) {
+	for wait, ok := d.State().NextTick(); ok && wait == 0; wait, ok = d.State().NextTick() {
+		_, allocated := d.send(EncodeTick(1))
+		most = max(most, allocated)
+	}
+	return most
+}
+
+func (d *driver) item(path ...string) tree.Item {
+	item, _ := d.State().Tree.Get(path)
+	return item
+}
+
+func series[T any](n int, element func(i int) T) []T {
+	list := make([]T, n)
+	for i := range list {
+		list[i] = element(i)
+	}
+	return list
+}
+
+func word(i int) tree.Value { return tree.StringValue(fmt.Sprintf("word-%06d", i)) }
+
+func nulls(n int) tree.Value { return tree.ArrayValue(make([]tree.Value, n)...) }
+
+func write(kind OperationKind, value tree.Value, path ...string) Operation {
+	return Operation{Kind: kind, Path: path, Value: value}
+}
+
+func TestOversizedValueIsRejectedBeforeItIsBuilt(t *testing.T) {
+	huge := Transaction{Operations: []Operation{write(OpSet, tree.ArrayValue(slices.Repeat([]tree.Value{tree.ObjectValue(nil)}, 500_000)...), "a")}}
+	if _, err := EncodeBody(huge); !errors.Is(err, tree.ErrTooLarge) || !strings.Contains(err.Error(), strconv.Itoa(MaxCost)) {
+		t.Errorf("EncodeBody: %v, want an error that names the limit", err)
+	}
+	d := newDriver(t, KnownLevel)
+	answer, allocated := d.send(d.encode(huge))
+	if err := answer.Explain(huge); !errors.Is(err, tree.ErrTooLarge) || !strings.Contains(err.Error(), "MaxCost") || allocated > 1<<20 {
+		t.Errorf("error %v after allocating %d bytes", err, allocated)
+	}
+	if !tier.Pick(false, true) {
+		return
+	}
+	old := newDriver(t, 2)
+	command := old.encode(huge)
+	first, _ := old.send(command)
+	old.send(EncodeRaise(costLevel))
+	if retry, _ := old.send(command); first.Code != CodeOK || retry.Code != CodeOK {
+		t.Errorf("code %d at level 2, and %d for the retry at level 3", first.Code, retry.Code)
+	}
+}
+
+func TestQuotaIsCheckedBeforeTheValueIsBuilt(t *testing.T) {
+	const items = 20_000
+	value := nulls(items)
+	for _, operations := range [][]Operation{
+		{write(OpSet, value, "q", "new")},
+		{write(OpInsert, value, "q", "new"), write(OpExpire, tree.IntValue(1))},
+		{write(OpSet, word(0), "other"), write(OpReplace, value, "q", "list")},
+		{write(OpCreate, value, "q")},
+		{write(OpAppend, value, "q", "list")},
+		{write(OpSet, tree.ObjectValue(map[string]tree.Value{"q": value}))},
+	} {
+		for _, quota := range []Quota{{Items: 1000}, {Bytes: 1000}} {
+			d := newDriver(t, KnownLevel)
+			d.must(write(OpSet, nulls(3), "q", "list"), write(OpQuota, quota.Value(), "q"))
+			if answer, allocated := d.try(operations...); answer.Code != CodeQuota || allocated > items*32 {
+				t.Errorf("%v under %+v: code %d after allocating %d bytes", operations[0].Kind, quota, answer.Code, allocated)
+			}
+		}
+	}
+	d := newDriver(t, KnownLevel)
+	d.must(write(OpQuota, Quota{Items: items + 1}.Value(), "q"))
+	d.must(write(OpSet, value, "q", "exact"))
+	d.must(write(OpReplace, value, "q", "exact"))
+	d.must(write(OpSet, value, "q", "passing"), write(OpRemove, tree.Value{}, "q", "passing"))
+}
+
+func TestManyUnionsAndDifferencesAreCheap(t *testing.T) {
+	const size, operations = 20_000, 2000
+	for _, level := range []Level{0, KnownLevel} {
+		d := newDriver(t, level)
+		d.must(write(OpSet, tree.ArrayValue(series(size, word)...), "set"))
+		for _, step := range []struct {
+			kind          OperationKind
+			first, length int
+		}{{OpUnion, size, size + operations}, {OpDifference, 0, size}} {
+			answer, allocated := d.try(series(operations, func(i int) Operation {
+				return write(step.kind, tree.ArrayValue(word(step.first+i)), "set")
+			})...)
+			if answer.Code != CodeOK || d.item("set").Len() != step.length || allocated > 10<<20 {
+				t.Errorf("%v at level %d: code %d, %d elements, %d bytes allocated", step.kind, level, answer.Code, d.item("set").Len(), allocated)
+			}
+		}
+		if _, allocated := d.try(write(OpUnion, tree.ArrayValue(word(0)), "set")); allocated > 32<<10 || d.State().Changes[0].Bytes() > 1<<10 {
+			t.Errorf("one union allocated %d bytes and journaled %d", allocated, d.State().Changes[0].Bytes())
+		}
+	}
+}
+
+// The reference sets the whole array after every operation, as the first release did.
+func TestUnionAndDifferenceEqualSettingTheWholeArray(t *testing.T) {
+	at := tree.Path{"set"}
+	for seed := range uint64(tier.Pick(150, 20_000)) {
+		r := rand.New(rand.NewPCG(seed, 1))
+		draw := func(most int) []tree.Value {
+			return series(r.IntN(most), func(int) tree.Value {
+				if n := r.IntN(9); n < 6 || seed%2 == 0 {
+					return word(n)
+				}
+				return parseValue(t, []string{`{}`, `[]`, `[1]`, `{"0":1}`, `{"a":[2]}`}[r.IntN(5)])
+			})
+		}
+		d, want, elements := newDriver(t, Level(seed%uint64(KnownLevel+1))), tree.New().Edit(), draw(12)
+		d.must(write(OpSet, tree.ArrayValue(elements...), at...))
+		for round := range 4 {
+			_ = want.Set(at, tree.ArrayValue(elements...))
+			if d.State().Tree.Digest() != want.Tree().Digest() {
+				t.Fatalf("seed %d, round %d: got %v, want %v with the same metadata", seed, round, d.item(at...).Value(), elements)
+			}
+			d.must(series(1+r.IntN(4), func(int) Operation {
+				given := draw(3)
+				if (round == 1) == (r.IntN(8) == 0) {
+					elements = slices.DeleteFunc(elements, func(v tree.Value) bool { return slices.ContainsFunc(given, v.Equal) })
+					_ = want.Set(at, tree.ArrayValue(elements...))
+					return write(OpDifference, tree.ArrayValue(given...), at...)
+				}
+				for _, v := range given {
+					if !slices.ContainsFunc(elements, v.Equal) {
+						elements = append(elements, v)
+					}
+				}
+				_ = want.Set(at, tree.ArrayValue(elements...))
+				return write(OpUnion, tree.ArrayValue(given...), at...)
+			})...)
+		}
+	}
+}
+
+func TestOnlySetOverwritesALeafOnItsPath(t *testing.T) {
+	one, list := tree.IntValue(1), tree.ArrayValue(word(1))
+	for _, o := range []Operation{
+		write(OpInsert, one, "hosts", "db", "port"), write(OpInsert, one, "hosts", "db", "a", "b"),
+		write(OpCreate, one, "hosts", "db"), write(OpCreate, one, "hosts", "db", "a"),
+		write(OpAdd, one, "hosts", "db", "n"), write(OpMin, one, "hosts", "db", "n"), write(OpMax, one, "hosts", "db", "n"),
+		write(OpAppend, one, "hosts", "db", "l"), write(OpUnion, list, "hosts", "db", "l"), write(OpSet, one, "hosts", "db", "port"),
+	} {
+		for _, level := range []Level{2, 3} {
+			d := newDriver(t, level)
+			d.must(write(OpSet, word(0), "hosts", "db"))
+			want := CodeOK
+			if level == 3 && o.Kind != OpSet {
+				want = CodeWrongKind
+			}
+			if answer, _ := d.try(o); answer.Code != want || d.item("hosts", "db").IsLeaf() != (want != CodeOK) {
+				t.Errorf("%v %v at level %d: code %d, leaving %v", o.Kind, o.Path, level, answer.Code, d.item("hosts").Value())
+			}
+		}
+	}
+}
+
+func TestOnLeaveOperationsCannotBypassAQuota(t *testing.T) {
+	d := newDriver(t, KnownLevel)
+	d.must(write(OpQuota, Quota{Bytes: 100}.Value(), "q"))
+	note := write(OpCreate, tree.BytesValue(make([]byte, 20<<10)), "q")
+	for range 10 {
+		d.must(write(OpSet, word(0), "a"), Operation{Kind: OpOnLeave, Leave: []Operation{note}})
+		d.must(write(OpRemove, tree.Value{}, "a"))
+	}
+	if notes := d.item("q").Len(); notes != 3 {
+		t.Errorf("%d notes of 20 KiB, want the 3 that fit into the margin", notes)
+	}
+}
+
+func TestLargeCleanupsPauseAndFinish(t *testing.T) {
+	n := tier.Pick(2000, 30_000)
+	child := func(parent string, i int) tree.Path { return tree.Path{parent, strconv.Itoa(i)} }
+	// A long path makes an owner expensive enough to exhaust the budget in the fast tier.
+	owners := strings.Repeat("o", tier.Pick(tree.MaxKeyBytes, 1))
+	for name, test := range map[string]struct {
+		link func(i int) Operation
+		end  Operation
+		// left is the number of dependents that outlive the end.
+		left int
+	}{
+		"many owners": {
+			func(i int) Operation {
+				return Operation{Kind: OpKeepWhile, Path: child("kept", i), Keeper: child(owners, i)}
+			},
+			write(OpReplace, nulls(1), owners), 1},
+		"many dependents": {
+			func(i int) Operation {
+				return Operation{Kind: OpKeepWhile, Path: child("kept", i), Keeper: tree.Path{owners}}
+			},
+			write(OpRemove, tree.Value{}, owners), 0},
+		"owners of one item": {
+			func(i int) Operation {
+				return Operation{Kind: OpKeepWhile, Path: tree.Path{"kept"}, Keeper: child(owners, i)}
+			},
+			write(OpPersist, tree.Value{}, "kept"), n},
+		"leases": {
+			func(i int) Operation { return write(OpExpire, tree.IntValue(1), child("kept", i)...) },
+			write(OpSet, word(0), "other"), 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := newDriver(t, KnownLevel)
+			d.must(write(OpSet, nulls(n), owners), write(OpSet, nulls(n), "kept"))
+			d.must(series(n, test.link)...)
+			answer, allocated := d.try(test.end)
+			if wait, ok := d.State().NextTick(); answer.Code != CodeOK || !ok || wait > 0 {
+				t.Fatalf("code %d; work is queued: %t", answer.Code, ok)
+			}
+			replica := &driver{Machine: restored(t, persist(t, d.Machine)), t: t, index: d.index}
+			for _, m := range []*driver{d, replica} {
+				allocated = max(allocated, m.drain())
+				m.send(EncodeTick(10))
+				allocated = max(allocated, m.drain())
+			}
+			records, _ := d.State().Lives.Get(atLives)
+			if d.item("kept").Len() != test.left || records.Len() > 2 || allocated > 3*maxCleanup {
+				t.Errorf("%d dependents and %d records are left; one command allocated %d bytes", d.item("kept").Len(), records.Len(), allocated)
+			}
+			if replica.State().Lives.Digest() != d.State().Lives.Digest() || replica.State().Tree.Digest() != d.State().Tree.Digest() {
+				t.Error("a replica that started from a snapshot differs")
+			}
+		})
+	}
+}
+
+func TestJournalOfABatchIsBounded(t *testing.T) {
+	// Each difference moves 4 MiB, although the command has a few bytes.
+	text := strings.Repeat("x", tree.MaxValueBytes)
+	d := newDriver(t, KnownLevel)
+	d.must(write(OpSet, tree.ArrayValue(series(40, word)...), "list"))
+	for i := range 4 {
+		d.must(write(OpAppend, tree.StringValue(text[i:]), "list"))
+	}
+	difference := func(i int) []byte {
+		return d.encode(Transaction{Operations: []Operation{write(OpDifference, tree.ArrayValue(word(i)), "list")}})
+	}
+	var published []int
+	d.publish = func(s State) { published = append(published, len(s.Changes)) }
+	d.ApplyBatch(series(10, func(i int) *raft.Log { return commandLog(uint64(100+i), difference(i)) }))
+	d.Apply(commandLog(110, series(20, func(i int) []byte { return difference(10 + i) })...))
+	if !slices.Equal(published, []int{4, 4, 2, 0}) || d.item("list").Len() != 14 {
+		t.Errorf("published %v changes and left %d elements", published, d.item("list").Len())
+	}
+}

@@ -1,0 +1,195 @@
+package fsm
+
+import (
+	"slices"
+
+	"example.com/gstate/tree"
+)
+
+// Union and difference treat an array as a set. Both read the array once without
+// copying it. A union then writes only the new elements, and a difference only those
+// that move.
+
+// combine applies a union or difference. A difference leaves a missing item missing.
+func (d *Draft) combine(o Operation, item tree.Item, exists bool) error {
+	switch {
+	case exists && item.Kind() != tree.Array:
+		return errKind(o, item)
+	case o.Kind == OpUnion:
+		return d.union(o, item)
+	case !exists:
+		return nil
+	}
+	from, tail, err := d.remainder(item, o.Value)
+	if err != nil || from == item.Len() {
+		return err
+	}
+	if err := d.cost.afford(d.lives.countBeneath(o.Path) * checkCost); err != nil {
+		return err
+	}
+	return d.edit.Splice(o.Path, from, tree.ArrayValue(tail...))
+}
+
+func (d *Draft) union(o Operation, array tree.Item) error {
+	absent, err := d.search(array, o.Value, func(absent elementSet, form []byte, _ int) {
+		delete(absent, string(form))
+	})
+	if err != nil {
+		return err
+	}
+	added := make([]tree.Value, 0, len(absent))
+	var form []byte
+	for _, element := range o.Value.Elements() {
+		if form = tree.AppendValue(form[:0], element); absent[string(form)] {
+			delete(absent, string(form))
+			added = append(added, element)
+		}
+	}
+	if !array.Exists() {
+		return d.edit.Set(o.Path, tree.ArrayValue(added...))
+	}
+	return d.edit.Splice(o.Path, array.Len(), tree.ArrayValue(added...))
+}
+
+// remainder returns the index of the first element of array that occurs in given,
+// or the array's length, and the elements after it that do not occur in given.
+func (d *Draft) remainder(array tree.Item, given tree.Value) (from int, tail []tree.Value, err error) {
+	var found []int
+	if _, err = d.search(array, given, func(_ elementSet, _ []byte, index int) {
+		found = append(found, index)
+		d.cost.charge(2 * lookupCost)
+	}); err != nil || len(found) == 0 {
+		return array.Len(), nil, err
+	}
+	from = found[0]
+	moving := array.Len() - from - len(found)
+	if err := d.cost.afford(moving * itemCost); err != nil {
+		return 0, nil, err
+	}
+	tail, index := make([]tree.Value, 0, moving), from-1
+	for _, child := range array.ChildrenFrom(from) {
+		if index++; len(found) > 0 && found[0] == index {
+			found = found[1:]
+			continue
+		}
+		if err := d.cost.afford(child.Count() * itemCost); err != nil {
+			return 0, nil, err
+		}
+		element := child.Value()
+		size := element.Size()
+		if err := d.cost.afford(size.Parents*parentCost + (size.Bytes+size.LinkBytes)/2); err != nil {
+			return 0, nil, err
+		}
+		tail = append(tail, element)
+	}
+	return from, tail, nil
+}
+
+// elementSet is a set of values, keyed by their canonical encodings.
+type elementSet map[string]bool
+
+// shortForm is the longest encoding of a leaf that compareCost covers.
+const shortForm = 128
+
+// search calls found for each element of array that is in the set of the elements
+// of given. The function may shrink the set, which search returns.
+func (d *Draft) search(array tree.Item, given tree.Value, found func(set elementSet, form []byte, index int)) (elementSet, error) {
+	if err := d.cost.afford(given.Len() * itemCost); err != nil {
+		return nil, err
+	}
+	set, longest := make(elementSet, given.Len()), 0
+	var form []byte
+	var only tree.Value
+	for _, only = range given.Elements() {
+		form = tree.AppendValue(form[:0], only)
+		set[string(form)], longest = true, max(longest, len(form))
+	}
+	// Comparing with one short leaf is several times faster than encoding and hashing.
+	direct := len(set) == 1 && longest <= shortForm && only.Kind() < tree.Array
+	index := -1
+	for _, child := range array.Children() {
+		if index++; len(set) == 0 {
+			break
+		}
+		cost, equal := compareCost, false
+		if direct {
+			equal = child.IsLeaf() && child.Value().Equal(only)
+		} else {
+			form, equal = tree.AppendItem(form[:0], child, longest)
+			cost, equal = lookupCost/2+len(form), equal && set[string(form)]
+		}
+		if err := d.cost.afford(cost); err != nil {
+			return nil, err
+		}
+		if equal {
+			found(set, form, index)
+		}
+	}
+	return set, nil
+}
+
+// setRun lets consecutive unions, or consecutive differences, on one array share one
+// pass over it. The first operation of the run takes the elements of all, and the
+// others become empty.
+type setRun struct {
+	// left is the number of operations that remain in the current run.
+	left   int
+	merged bool
+}
+
+// next returns the operation to apply in place of the first of rest.
+func (r *setRun) next(d *Draft, rest []Operation) Operation {
+	o := rest[0]
+	if r.left > 0 {
+		if r.left--; r.merged {
+			o.Value = tree.ArrayValue()
+		}
+		return o
+	}
+	if o.Kind != OpUnion && o.Kind != OpDifference {
+		return o
+	}
+	count := o.Value.Len()
+	for _, other := range rest[1:] {
+		if other.Kind != o.Kind || !other.Path.Equal(o.Path) {
+			break
+		}
+		r.left, count = r.left+1, count+other.Value.Len()
+	}
+	if r.left == 0 || d.cost.afford(count*lookupCost) != nil {
+		r.merged = false
+		return o
+	}
+	all := make([]tree.Value, 0, count)
+	for _, member := range rest[:r.left+1] {
+		for _, element := range member.Value.Elements() {
+			all = append(all, element)
+		}
+	}
+	given := tree.ArrayValue(all...)
+	if r.merged = o.Kind == OpUnion || d.subtractsAtOnce(o.Path, given); r.merged {
+		o.Value = given
+	}
+	return o
+}
+
+// subtractsAtOnce reports whether one difference with all of given has exactly the
+// effect of several. It has not if an element would change and change back, which
+// shows in its metadata, or if lifetimes could end in another order.
+func (d *Draft) subtractsAtOnce(path tree.Path, given tree.Value) bool {
+	array, _ := d.edit.Get(path)
+	if array.Kind() != tree.Array || len(d.young) > 0 || d.lives.countBeneath(path) > 0 {
+		return false
+	}
+	from, tail, err := d.remainder(array, given)
+	if err != nil || slices.ContainsFunc(tail, func(v tree.Value) bool { return v.Kind() >= tree.Array }) {
+		return false
+	}
+	for _, child := range array.ChildrenFrom(from) {
+		if !child.IsLeaf() || len(tail) > 0 && child.Value().Equal(tail[0]) {
+			return false
+		}
+		tail = tail[min(1, len(tail)):]
+	}
+	return true
+}

@@ -1,0 +1,67 @@
+package fsm
+
+import (
+	"slices"
+
+	"example.com/gstate/tree"
+)
+
+// earlyCost is the cost from which a command's values are compared with the quotas
+// before they are built. Smaller ones are cheap to build and roll back.
+const earlyCost = 1 << 20
+
+// certainlyOverQuota returns a quota that the operations must exceed, or nil if only
+// applying them can tell. It examines the last operation that writes the tree, whose
+// value nothing can remove again. QuotaError.Would is then a lower bound.
+func (d *Draft) certainlyOverQuota(operations []Operation) *QuotaError {
+	if !d.cost.enforced || d.cost.spent < earlyCost || slices.ContainsFunc(operations, func(o Operation) bool { return o.Kind == OpQuota }) {
+		return nil
+	}
+	writes := slices.DeleteFunc(slices.Clone(operations), func(o Operation) bool { return operationKinds[o.Kind].life })
+	if len(writes) == 0 {
+		return nil
+	}
+	o, alone := writes[len(writes)-1], len(writes) == 1
+	target, exists := d.edit.Get(o.Path)
+	switch {
+	case o.Kind == OpCreate, o.Kind == OpAppend && (!exists || target.Kind() == tree.Array):
+		o.Path, target = o.valuePath(), tree.Item{}
+	case o.Kind == OpSet, o.Kind == OpInsert && !exists, (o.Kind == OpUpdate || o.Kind == OpReplace) && exists:
+	default:
+		return nil
+	}
+	whole := o.Value.Size()
+	for quota := range d.agreed().quotas.concerned(o.Path) {
+		item, _ := d.edit.Get(quota.Path)
+		var least Usage
+		if len(quota.Path) >= len(o.Path) {
+			least = d.usageWithin(o.Value, quota.Path[len(o.Path):])
+		} else if least = (Usage{Items: uint64(whole.Items), Bytes: uint64(whole.Bytes)}); alone && item.Len() > 0 {
+			// Everything beside the target stays.
+			least.Items += uint64(item.Count() - target.Count())
+			least.Bytes += uint64(item.Bytes() - target.Bytes())
+			if target.Exists() {
+				least.Items--
+			} else {
+				least.Bytes = uint64(whole.Bytes) // a leaf on the path may be lost
+			}
+		}
+		if over := quota.violated(least, UsageOf(item)); over != nil {
+			return over
+		}
+	}
+	return nil
+}
+
+// usageWithin returns the usage of the part of value at path, without its own key.
+func (d *Draft) usageWithin(value tree.Value, path tree.Path) Usage {
+	for _, key := range path {
+		value, _ = value.Get(key)
+	}
+	if value.Kind() < tree.Array || d.cost.afford(0) != nil {
+		return Usage{}
+	}
+	size := value.Size()
+	d.cost.charge(size.Items * compareCost)
+	return Usage{Items: uint64(size.Items - 1), Bytes: uint64(size.Bytes), Children: uint64(value.Len())}
+}
