@@ -50,8 +50,8 @@ func milliseconds(d time.Duration) int64 {
 }
 
 // Persist returns an operation that makes the item at path permanent, by undoing
-// [Expire], [KeepWhile] and [Ephemeral]. It fails with [ErrNotFound] if the item
-// does not exist.
+// [Expire], [KeepWhile], [Ephemeral] and [DeleteWhenEmpty]. It fails with
+// [ErrNotFound] if the item does not exist.
 func Persist(path tree.Path) Op { return bareOp(fsm.OpPersist, path) }
 
 // KeepWhile returns an operation that makes the item at path depend on the item at
@@ -109,7 +109,7 @@ func Ephemeral(path tree.Path, ttl time.Duration) Op {
 // The operations are applied atomically in the revision that deletes the item,
 // after its dependents are deleted. If one fails, none is applied and no error is
 // reported. There may be at most 64, totaling 1 MiB. They cannot have conditions,
-// or include KeepWhile, Ephemeral or OnLeave.
+// or include KeepWhile, Ephemeral, DeleteWhenEmpty or OnLeave.
 func OnLeave(path tree.Path, ops ...Op) Op {
 	op := bareOp(fsm.OpOnLeave, path)
 	for _, later := range ops {

@@ -15,8 +15,8 @@ import (
 //   - [Add], [Min], [Max], [Append], [Union], [Difference] and [Create] are atomic
 //     read-modify-write operations, which need no condition or retry. Like [Insert],
 //     they fail with [ErrWrongKind] rather than create an item below a leaf.
-//   - [Expire], [Persist], [Ephemeral], [KeepWhile] and [OnLeave] control an item's
-//     lifetime.
+//   - [Expire], [Persist], [Ephemeral], [KeepWhile], [OnLeave] and
+//     [DeleteWhenEmpty] control an item's lifetime.
 //
 // Values are converted by [tree.ValueOf] when the Op is created. A conversion error
 // is returned by the write that uses the Op.

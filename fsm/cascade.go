@@ -60,6 +60,7 @@ func (d *Draft) backlog() bool {
 func (d *Draft) cascade() {
 	defer d.cost.resume(d.cost.clean())
 	for left := cascadeAtOnce; left > 0 && !d.cost.paused(); {
+		d.deleteEmptied()
 		queue, _ := d.lives.edit.Get(atEnded)
 		first, ok := firstChild(queue)
 		if !ok {

@@ -21,4 +21,5 @@ func (d *Draft) expel(path tree.Path, why Reason) {
 	d.expelled = append(d.expelled, Expelled{Path: path, Revision: d.edit.Revision() + 1, Reason: why})
 	d.noteBeneath(path)
 	d.noteYoung(path)
+	d.noteEmptied(path[:len(path)-1])
 }

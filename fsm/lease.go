@@ -256,6 +256,7 @@ func (d *Draft) persist(o Operation) error {
 	}
 	d.lives.endLease(item)
 	d.lives.release(item)
+	d.lives.remove(tree.Path{livesOf, item.key, lifeEmpty})
 	d.lives.settle(item.key)
 	return nil
 }

@@ -29,6 +29,7 @@ import (
 //	                    keepers  {KEY: created, ...}: owners
 //	                    keeps    {KEY: created, ...}: dependents
 //	                    leave    encoded on-leave operations
+//	                    empty    the mark of OpDeleteWhenEmpty (empty.go)
 //	new.KEY           null: leases granted since the last tick
 //	next.KEY          null: leases that start at the next tick
 //	due.MS.KEY        null: running leases, ordered by expiry time
@@ -80,6 +81,8 @@ type life struct {
 	// kept reports that the item has owners, and follows that it has dependents or
 	// on-leave operations.
 	kept, follows bool
+	// empty is the mark of OpDeleteWhenEmpty.
+	empty emptyMark
 }
 
 // itemKey is the key of the life of an item at the path.
@@ -116,6 +119,7 @@ func lifeOf(item tree.Item) life {
 		key: item.Key(), created: number(lifeCreated),
 		ttl: number(lifeTTL), due: number(lifeDue), begun: has(lifeDue),
 		kept: has(lifeKeepers), follows: has(lifeKeeps) || has(lifeLeave),
+		empty: emptyMark(number(lifeEmpty)),
 	}
 	if encoded, ok := item.Child(lifePath); ok {
 		read.path, _, _ = tree.ConsumePath(encoded.Value().Bytes()) // as it was written
@@ -159,10 +163,10 @@ func (l lives) end(ended life, why Reason) {
 	l.remove(tree.Path{livesOf, ended.key})
 }
 
-// prune deletes a record that has no lease, owners, dependents or on-leave
-// operations.
+// prune deletes a record that has no lease, owners, dependents, on-leave
+// operations or mark.
 func (l lives) prune(key string) {
-	if left, ok := l.get(key); ok && left.ttl == 0 && !left.kept && !left.follows {
+	if left, ok := l.get(key); ok && left.ttl == 0 && !left.kept && !left.follows && left.empty == unmarked {
 		l.remove(tree.Path{livesOf, key})
 	}
 }

@@ -70,6 +70,10 @@ const (
 	// OpSettings changes the cluster [Settings] that Value contains and leaves the
 	// others alone. Path must be empty. It requires feature level 1.
 	OpSettings OperationKind = 20
+	// OpDeleteWhenEmpty marks the object at Path to be deleted when it has no children,
+	// together with the otherwise empty parents that the same command created. It is a
+	// lifetime operation, and requires feature level 3.
+	OpDeleteWhenEmpty OperationKind = 21
 )
 
 // operationKinds is indexed by kind. Kind 0 is none.
@@ -105,6 +109,8 @@ var operationKinds = [...]struct {
 	OpOnLeave:    {name: "on-leave", life: true},
 	OpQuota:      {name: "quota", value: true, root: true, level: 1},
 	OpSettings:   {name: "settings", value: true, root: true, level: 1},
+
+	OpDeleteWhenEmpty: {name: "delete-when-empty", life: true, level: 3},
 }
 
 func (k OperationKind) known() bool { return k > 0 && int(k) < len(operationKinds) }
@@ -122,7 +128,7 @@ func (k OperationKind) CarriesValue() bool { return k.known() && operationKinds[
 
 // plain reports whether this kind is allowed as an on-leave operation.
 func (k OperationKind) plain() bool {
-	return k.known() && k != OpKeepWhile && k != OpEphemeral && k != OpOnLeave && !k.agrees()
+	return k.known() && k != OpKeepWhile && k != OpEphemeral && k != OpOnLeave && k != OpDeleteWhenEmpty && !k.agrees()
 }
 
 // grows reports whether operations of this kind can make the tree larger.
@@ -157,7 +163,7 @@ type Operation struct {
 	// Keeper is the path of the owner for OpKeepWhile.
 	Keeper tree.Path
 	// Leave holds the operations that OpOnLeave registers. They must not include
-	// OpKeepWhile, OpEphemeral, OpOnLeave, OpQuota or OpSettings.
+	// OpKeepWhile, OpEphemeral, OpOnLeave, OpQuota, OpSettings or OpDeleteWhenEmpty.
 	Leave []Operation
 }
 

@@ -21,6 +21,8 @@ type Draft struct {
 	// young lists the records of items created in the current change. If the same
 	// change replaces such an item, the creation revision cannot distinguish the two.
 	young []life
+	// emptied lists the objects that the current change has left without children.
+	emptied []tree.Path
 	// view disables cascades. See NewView.
 	view bool
 	// expelled lists the automatically removed items. The field reasons belongs to the
@@ -168,17 +170,18 @@ func (d *Draft) operateAll(operations []Operation, first int, answer Answer) Ans
 func (d *Draft) undo() (undo func(), present tree.Mark) {
 	mark, held := d.edit.Mark(), d.lives.edit.Mark()
 	young, expelled := len(d.young), len(d.expelled)
-	settings := d.settings
+	settings, emptied := d.settings, len(d.emptied)
 	return func() {
 		d.edit.Rollback(mark)
 		d.lives.edit.Rollback(held)
 		d.young, d.expelled = d.young[:young], d.expelled[:expelled]
-		d.settings = settings
+		d.settings, d.emptied = settings, d.emptied[:emptied]
 	}, mark
 }
 
 // commit ends a change.
 func (d *Draft) commit() {
+	d.deleteEmptied()
 	if d.lives.sweepDue() {
 		d.sweep()
 	}
@@ -281,6 +284,7 @@ func (d *Draft) operate(o Operation) (result tree.Value, err error) {
 	if length < 0 || d.arrayLength(o) < length {
 		d.noteEnds(o)
 	}
+	d.noteEmptiedBy(o)
 	return result, nil
 }
 
@@ -321,6 +325,8 @@ func (d *Draft) change(o Operation) (result tree.Value, err error) {
 		err = d.keepBySession(o)
 	case OpOnLeave:
 		err = d.setLeave(o)
+	case OpDeleteWhenEmpty:
+		err = d.deleteWhenEmpty(o)
 	case OpQuota:
 		err = d.setQuota(o)
 	case OpSettings:

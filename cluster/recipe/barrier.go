@@ -93,14 +93,15 @@ func (b *Barrier) enter(tx *cluster.Tx, key string) error {
 	keys := slices.DeleteFunc(tx.Keys(b.waiting), func(other string) bool { return other == key })
 	if len(keys)+1 < b.n {
 		own := b.waiting.Child(key)
-		return tx.Do(append([]cluster.Op{cluster.Delete(own)}, leased(own, true, b.ttl)...)...)
+		return tx.Do(slices.Concat([]cluster.Op{cluster.Delete(own)}, leased(own, true, b.ttl), deleteWhenEmpty(b.waiting, b.path))...)
 	}
 	ops := leased(b.met.Child(key), true, metTTLs*b.ttl)
 	for _, other := range keys[:b.n-1] {
 		ops = append(ops, cluster.Remove(b.waiting.Child(other)))
 		ops = append(ops, leased(b.met.Child(other), true, metTTLs*b.ttl)...)
 	}
-	return tx.Do(append(ops, cluster.Delete(b.waiting.Child(key)))...)
+	ops = append(ops, cluster.Delete(b.waiting.Child(key)))
+	return tx.Do(append(ops, deleteWhenEmpty(b.met, b.path)...)...)
 }
 
 // await waits until the party has met the others.

@@ -24,7 +24,8 @@
 //	_, err = node.Set(held.Context(), tree.Path{"report"}, text, held.Condition())
 //
 // Each recipe stores ordinary items below the path that you give it. Store nothing
-// else there. All recipes are safe for concurrent use.
+// else there. A lock, election, barrier, queue or registry that is not in use leaves
+// no items behind. All recipes are safe for concurrent use.
 //
 // Locks are leases: if the holder crashes or loses contact with the quorum, the
 // lock is released after about its TTL. A paused process can act after that, so

@@ -50,6 +50,16 @@ func leased(path tree.Path, value any, ttl time.Duration) []cluster.Op {
 	return []cluster.Op{cluster.Insert(path, value), cluster.Expire(path, ttl)}
 }
 
+// deleteWhenEmpty returns the operations that mark a recipe's containers. They must
+// be the last of their write: see [cluster.DeleteWhenEmpty].
+func deleteWhenEmpty(containers ...tree.Path) []cluster.Op {
+	ops := make([]cluster.Op, len(containers))
+	for i, path := range containers {
+		ops[i] = cluster.DeleteWhenEmpty(path)
+	}
+	return ops
+}
+
 // write is a way to make operations.
 type write func(ctx context.Context) (cluster.Result, error)
 

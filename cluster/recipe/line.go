@@ -23,6 +23,9 @@ type line struct {
 	ttl  time.Duration
 	// what is the verb for errors.
 	what string
+	// cleanup ends each write that joins, so that the cluster deletes the recipe's
+	// items with its last entry.
+	cleanup []cluster.Op
 }
 
 // place is one item of a line.
@@ -38,7 +41,7 @@ type turn func(before []place) (watch tree.Query, wait bool)
 
 func newLine(node Node, path tree.Path, ttl time.Duration, what string) (line, error) {
 	ttl, err := validateLeased(node, path, ttl)
-	l := line{node: node, path: slices.Clone(path), ttl: ttl, what: what}
+	l := line{node: node, path: slices.Clone(path), ttl: ttl, what: what, cleanup: deleteWhenEmpty(path)}
 	return l, wrap("new "+what, path, err)
 }
 
@@ -53,6 +56,7 @@ func wrap(what string, path tree.Path, err error) error {
 // enter stands in line until it is its turn. more is made with the write that
 // joins. When a lease is lost meanwhile it starts again, at the end.
 func (l line) enter(ctx context.Context, value any, turn turn, more ...cluster.Op) (*Held, error) {
+	more = slices.Concat(more, l.cleanup)
 	for {
 		joined, err := take(ctx, l.node, l.path.Child(rand.Text()), value, l.ttl, more...)
 		if passing(ctx, l.ttl, &err) {

@@ -67,7 +67,8 @@ func (m *Members) Join(ctx context.Context, name string, data any) (*Membership,
 
 // entry returns the operations that make the entry.
 func (s *Membership) entry(data tree.Value) []cluster.Op {
-	return leased(s.path, map[string]any{"owner": s.owner, "data": data}, s.directory.ttl)
+	ops := leased(s.path, map[string]any{"owner": s.owner, "data": data}, s.directory.ttl)
+	return append(ops, cluster.DeleteWhenEmpty(s.directory.path))
 }
 
 // own is the condition that the entry is there, and is this one.

@@ -62,7 +62,7 @@ func (m *Mutex) TryLock(ctx context.Context) (*Held, error) {
 		if len(tx.Keys(l.path)) > 0 {
 			return ErrLocked
 		}
-		return tx.Do(leased(path, true, l.ttl)...)
+		return tx.Do(append(leased(path, true, l.ttl), l.cleanup...)...)
 	}
 	taken, err := takeBy(ctx, l.node, path, l.ttl, transact(l.node, run))
 	if err != nil {

@@ -85,7 +85,8 @@ func NewQueue(node Node, path tree.Path, cfg QueueConfig) (*Queue, error) {
 // Pass the write ID in the error to [cluster.Node.Outcome] instead.
 func (q *Queue) Put(ctx context.Context, value any, ops ...cluster.Op) (key string, err error) {
 	task := map[string]any{"value": value, "deliveries": 0}
-	result, err := q.node.Apply(ctx, append([]cluster.Op{cluster.Create(q.tasks, task)}, ops...)...)
+	all := slices.Concat([]cluster.Op{cluster.Create(q.tasks, task)}, ops, deleteWhenEmpty(q.tasks, q.path))
+	result, err := q.node.Apply(ctx, all...)
 	return result.Value(0).Str(), wrap("put", q.path, err)
 }
 
@@ -161,7 +162,8 @@ func (q *Queue) take(ctx context.Context, item tree.Item) (*Task, error) {
 		return nil, err
 	}
 	var err error
-	task.lease, err = take(ctx, q.node, q.taken.Child(task.key), true, q.ttl, cluster.Add(counter, 1).If(same))
+	task.lease, err = take(ctx, q.node, q.taken.Child(task.key), true, q.ttl,
+		cluster.Add(counter, 1).If(same), cluster.DeleteWhenEmpty(q.taken))
 	if err != nil {
 		return nil, err
 	}

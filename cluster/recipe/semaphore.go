@@ -21,9 +21,9 @@ type Semaphore struct {
 }
 
 // NewSemaphore returns the semaphore with n permits stored at path, which must not
-// be used for anything else. The first Acquire in the cluster stores n, and all
-// users must pass the same value. If a holder crashes, its permit is released after
-// about ttl; zero means [DefaultTTL].
+// be used for anything else. The cluster stores n while there are holders or
+// waiters, and all of them must pass the same value. If a holder crashes, its permit
+// is released after about ttl; zero means [DefaultTTL].
 //
 // NewSemaphore does not contact the cluster. It returns an error if n is below 1,
 // node is nil, path is empty or invalid, or ttl is below [MinTTL].
@@ -36,6 +36,7 @@ func NewSemaphore(node Node, path tree.Path, n int, ttl time.Duration) (*Semapho
 		return nil, err
 	}
 	l.path = path.Child("line")
+	l.cleanup = deleteWhenEmpty(l.path, path)
 	return &Semaphore{line: l, limit: path.Child("limit"), n: n}, nil
 }
 
@@ -44,27 +45,20 @@ func NewSemaphore(node Node, path tree.Path, n int, ttl time.Duration) (*Semapho
 // differs from this Semaphore's. Retries and other errors are those of
 // [Mutex.Lock].
 func (s *Semaphore) Acquire(ctx context.Context) (*Held, error) {
-	err := s.setLimit(ctx)
-	for passing(ctx, s.line.ttl, &err) {
-		err = s.setLimit(ctx)
+	for {
+		// The limit is stored with the first entry and deleted with the last, so the
+		// local tree may be wrong about it. It is current after the write has failed.
+		store := cluster.Insert(s.limit, s.n)
+		if _, ok := s.line.node.Tree().Get(s.limit); ok {
+			store = cluster.Update(s.limit, s.n).If(cluster.Equals(s.limit, s.n))
+		}
+		held, err := s.line.enter(ctx, true, s.free, store, cluster.KeepWhile(s.limit, s.line.path))
+		failed, ok := errors.AsType[*cluster.Error](err)
+		stale := errors.Is(err, cluster.ErrExists) || errors.Is(err, cluster.ErrNotFound)
+		if !ok || !stale || !failed.Path.Equal(s.limit) {
+			return held, err
+		}
 	}
-	if err != nil {
-		return nil, wrap("acquire", s.line.path, err)
-	}
-	same := cluster.Equals(s.limit, s.n)
-	return s.line.enter(ctx, true, s.free, cluster.Update(s.limit, s.n).If(same))
-}
-
-// setLimit writes the number of places, unless there is one.
-func (s *Semaphore) setLimit(ctx context.Context) error {
-	if _, ok := s.line.node.Tree().Get(s.limit); ok {
-		return nil
-	}
-	_, err := s.line.node.Apply(ctx, cluster.Insert(s.limit, s.n))
-	if errors.Is(err, cluster.ErrExists) {
-		return nil
-	}
-	return err
 }
 
 func (s *Semaphore) free(before []place) (tree.Query, bool) {

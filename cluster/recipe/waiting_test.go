@@ -83,7 +83,7 @@ func TestSemaphoreIsNeverOverfull(t *testing.T) {
 
 func TestSemaphoreOfAnotherSizeIsRefused(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
-		_ = must(must(recipe.NewSemaphore(c.Node("a"), lockPath, 2, ttl))(t).Acquire(t.Context()))(t).Unlock(t.Context())
+		must(must(recipe.NewSemaphore(c.Node("a"), lockPath, 2, ttl))(t).Acquire(t.Context()))(t)
 		_, err := must(recipe.NewSemaphore(c.Node("b"), lockPath, 3, ttl))(t).Acquire(t.Context())
 		if !errors.Is(err, cluster.ErrConflict) {
 			t.Errorf("three places of two: %v", err)

@@ -39,6 +39,7 @@ var conditionForms = forms[cluster.Condition]{
 var operationForms = func() forms[cluster.Op] {
 	all := maps.Clone(leaveForms)
 	all["on-leave"] = taking("make", fields.leave, func(path tree.Path, ops []cluster.Op) cluster.Op { return cluster.OnLeave(path, ops...) })
+	all["delete-when-empty"] = bare(cluster.DeleteWhenEmpty)
 	return all
 }()
 

@@ -26,6 +26,8 @@ type options struct {
 	ttl, ephemeral time.Duration
 	// keeper is the item that it is to live with, nil for none.
 	keeper *tree.Path
+	// deleteEmptyParent marks the item's parent with cluster.DeleteWhenEmpty.
+	deleteEmptyParent bool
 	// replace makes a set remove what the value does not mention.
 	replace bool
 	// children asks a get for the metadata of the item's children too.
@@ -97,6 +99,8 @@ var parameters = map[string]func(o *options, text string) error{
 	"pace":           (*options).setPace,
 	"progress":       (*options).setProgress,
 	"empty":          asked("empty", func(o *options) *bool { return &o.empty }),
+
+	"delete-empty-parent": asked("delete-empty-parent", func(o *options) *bool { return &o.deleteEmptyParent }),
 }
 
 // parseOptions reads the parameters of a URL. Those outside takes are refused:
@@ -147,6 +151,9 @@ func (o *options) lives(path tree.Path) ([]cluster.Op, error) {
 	}
 	if o.keeper != nil {
 		lives = append(lives, cluster.KeepWhile(path, *o.keeper))
+	}
+	if o.deleteEmptyParent && len(path) > 1 { // the root is never deleted
+		lives = append(lives, cluster.DeleteWhenEmpty(path[:len(path)-1]))
 	}
 	if len(path) == 0 && len(lives) > 0 {
 		return nil, invalid("the root cannot expire: parameters %q need the path of an item", life)

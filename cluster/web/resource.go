@@ -43,7 +43,7 @@ var (
 // those of a write that stores one.
 var (
 	life      = []string{"ttl", "ephemeral", "while"}
-	itemWrite = append([]string{"if-held"}, life...)
+	itemWrite = append([]string{"if-held", "delete-empty-parent"}, life...)
 )
 
 // watching is the parameters of a watch.

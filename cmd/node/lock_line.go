@@ -20,6 +20,10 @@ import (
 // node that is there answers sooner, and else the lease ends it.
 const withdrawTime = 2 * time.Second
 
+// deleteEmptyParent is the parameter that makes the cluster delete the lock's item
+// with its last queue entry.
+const deleteEmptyParent = "delete-empty-parent"
+
 var (
 	// errWaited is the cause of a waiting that has taken as long as it may.
 	errWaited = errors.New("not acquired within --wait")
@@ -122,7 +126,12 @@ func (l *lockLine) insertOnce(ctx context.Context, path tree.Path, budget time.D
 	}
 	// No write, in that it may be sent to several nodes.
 	insert := request{method: http.MethodPost, path: target, query: withParameter(nil, "ttl", l.ttl.String()), body: value}
+	insert.query.Set(deleteEmptyParent, "true")
 	body, err := l.nodes.within(budget).call(ctx, insert)
+	if isUnknownParameter(err, deleteEmptyParent) {
+		insert.query.Del(deleteEmptyParent)
+		body, err = l.nodes.within(budget).call(ctx, insert)
+	}
 	if isRefusal(err, "exists") {
 		return l.tokenOf(ctx, path)
 	}
@@ -136,7 +145,7 @@ func (l *lockLine) insertOnce(ctx context.Context, path tree.Path, budget time.D
 // tokenOf returns the token of an item that was there a moment ago.
 func (l *lockLine) tokenOf(ctx context.Context, path tree.Path) (uint64, error) {
 	places, err := l.list(ctx, url.Values{"read": {readLinearizable}})
-	if err != nil {
+	if err != nil && !isRefusal(err, "not_found") {
 		return 0, err
 	}
 	if n := indexOf(places, path); n >= 0 {

@@ -40,7 +40,7 @@ A PATH is a string, or an array of keys: ["users", "anna@example.com"].
   else       append, create; {"remove": PATH}, delete;
              {"union": PATH, "values": [V, ...]}, difference;
              {"expire": PATH, "ttl": "30s"}, ephemeral; {"persist": PATH};
-             {"keep-while": PATH, "keeper": PATH};
+             {"keep-while": PATH, "keeper": PATH}; {"delete-when-empty": PATH};
              {"on-leave": PATH, "make": [OPERATION, ...]}
 
 ` + writeHelp,

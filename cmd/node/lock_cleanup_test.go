@@ -1,0 +1,39 @@
+package main
+
+import (
+	"net/http"
+	"testing"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/tree"
+)
+
+func TestLockLeavesNothingBehind(t *testing.T) {
+	node := openLockNode(t)
+	// Alone in a write, this operation waits for its feature level.
+	if _, err := node.Set(soon(t), tree.Path{"old"}, map[string]any{}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := node.Apply(soon(t), cluster.DeleteWhenEmpty(tree.Path{"old"})); err != nil {
+		t.Fatal(err)
+	}
+	lock(soon(t), node.url, "--", "true").check(t, exitOK, "", "")
+	if state := node.Tree().Root(); state.Len() != 0 {
+		t.Errorf("the state is %v", state.Value())
+	}
+}
+
+func TestLockWorksAgainstTheFirstRelease(t *testing.T) {
+	node := openLockNode(t)
+	old := node.front(t, func(w http.ResponseWriter, r *http.Request) {
+		if !rejectsParameter(w, r, deleteEmptyParent) && !rejectsParameter(w, r, requireLeader) {
+			node.handler.ServeHTTP(w, r)
+		}
+	})
+	held := node.mutex(t)
+	waiting := goLock(soon(t), old.URL, "--", "echo", "mine")
+	node.awaitPlaces(t, 2)
+	unlock(t, held)
+	(<-waiting).check(t, exitOK, "mine\n", "")
+	node.checkFree(t)
+}
