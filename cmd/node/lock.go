@@ -53,9 +53,13 @@ lease cannot be refreshed, COMMAND gets SIGTERM and then SIGKILL before
 another process can acquire the lock.
 
 COMMAND inherits standard input and output. It runs in its own process group,
-which receives forwarded signals and is terminated when COMMAND exits. In the
-foreground of a terminal, COMMAND stays in the current process group instead,
-so that it can use the terminal and receives Ctrl-C directly.
+which receives forwarded signals. In the foreground of a terminal, COMMAND
+stays in the current process group instead, so that it can use the terminal
+and receives Ctrl-C directly.
+
+On Linux, every process that COMMAND starts, including daemons, is stopped
+when COMMAND exits, the lock is lost or this process is killed. Other Unix
+systems stop only COMMAND's own group, and nothing if this process is killed.
 
 Exit status: that of COMMAND, or 128+n if signal n terminated it, or:
 

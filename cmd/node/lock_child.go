@@ -20,7 +20,7 @@ const (
 	restPause = 20 * time.Millisecond
 )
 
-// child is the command's process.
+// child is a job whose command is a direct child of this process.
 type child struct {
 	command *exec.Cmd
 	// group says that the process leads a group of its own.
@@ -43,6 +43,10 @@ func startChild(command *exec.Cmd) (*child, error) {
 	go c.wait()
 	return c, nil
 }
+
+func (c *child) done() <-chan struct{} { return c.ended }
+
+func (c *child) renewed() {}
 
 // wait collects the process, and ends what is left of its group then, so that
 // nothing goes on without the lock.

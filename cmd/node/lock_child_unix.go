@@ -45,17 +45,23 @@ func (c *child) pass(s os.Signal) {
 	if !ok {
 		return
 	}
-	switch number {
-	case syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT:
-		if !c.group {
-			return
-		}
-		c.asked.Store(true)
-	case syscall.SIGTERM:
+	if !c.group && sentByTerminal(number) {
+		return
+	}
+	if asksToExit(number) {
 		c.asked.Store(true)
 	}
 	c.send(number)
 }
+
+// sentByTerminal reports whether a terminal sends the signal to its whole
+// foreground group.
+func sentByTerminal(s syscall.Signal) bool {
+	return s == syscall.SIGINT || s == syscall.SIGHUP || s == syscall.SIGQUIT
+}
+
+// asksToExit reports whether the signal is a request to exit.
+func asksToExit(s syscall.Signal) bool { return s == syscall.SIGTERM || sentByTerminal(s) }
 
 // terminate asks the command to end.
 func (c *child) terminate() { c.send(syscall.SIGTERM) }
@@ -78,8 +84,16 @@ func (c *child) send(s syscall.Signal) {
 
 // exitStatus is the status of the process as shells give it.
 func exitStatus(state *os.ProcessState) int {
-	if status, ok := state.Sys().(syscall.WaitStatus); ok && status.Signaled() {
-		return exitSignal + int(status.Signal())
+	if status, ok := state.Sys().(syscall.WaitStatus); ok {
+		return shellStatus(status)
 	}
 	return state.ExitCode()
+}
+
+// shellStatus converts a wait status to an exit status, as shells do.
+func shellStatus(status syscall.WaitStatus) int {
+	if status.Signaled() {
+		return exitSignal + int(status.Signal())
+	}
+	return status.ExitStatus()
 }

@@ -26,6 +26,8 @@ type place struct {
 	ttl   time.Duration
 	// kept is closed when nobody refreshes the lease any more.
 	kept chan struct{}
+	// renewals holds a value when the deadline has moved since the last receive.
+	renewals chan struct{}
 
 	mu struct {
 		sync.Mutex
@@ -47,7 +49,7 @@ type ahead struct {
 // newPlace returns the place of an item whose insertion was sent at that time,
 // and begins to refresh it. The caller ends it with release.
 func newPlace(nodes *client, path tree.Path, token uint64, ttl time.Duration, sent time.Time) *place {
-	p := &place{nodes: nodes, path: path, token: token, ttl: ttl, kept: make(chan struct{})}
+	p := &place{nodes: nodes, path: path, token: token, ttl: ttl, kept: make(chan struct{}), renewals: make(chan struct{}, 1)}
 	p.Term = recipe.NewTerm(context.Background(), ttl, sent, p.late)
 	go p.refreshes(sent)
 	return p
@@ -126,6 +128,10 @@ func (p *place) extend(sent time.Time) error {
 	if err == nil {
 		p.Renew(sent)
 		p.remember(nil)
+		select {
+		case p.renewals <- struct{}{}:
+		default:
+		}
 	}
 	return err
 }

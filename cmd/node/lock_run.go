@@ -19,6 +19,20 @@ const signalRoom = 8
 // another can have the lock, unless this process was paused.
 func graceOf(ttl time.Duration) time.Duration { return ttl * 3 / 20 }
 
+// job is the running command with the processes that it has started.
+type job interface {
+	// done is closed when the command has exited and the other processes are stopped.
+	done() <-chan struct{}
+	// pass forwards a signal that this process has received.
+	pass(os.Signal)
+	// renewed reports that the lease has a later deadline.
+	renewed()
+	// end sends SIGTERM, and SIGKILL after grace. It returns when the job is done.
+	end(grace time.Duration)
+	// status returns the command's exit status once the job is done.
+	status() (int, error)
+}
+
 // runLocked runs the command under the lock, and gives the lock back when the
 // command has ended. Its error says what the command ended with, or that the
 // lock was lost before.
@@ -58,14 +72,16 @@ func runLocked(
 // execute runs the command until it has ended, and returns its exit status. It
 // passes signals on, and ends the command when the lock is lost.
 func execute(command *exec.Cmd, held *place, signals <-chan os.Signal) (int, error) {
-	child, err := startChild(command)
+	child, err := startJob(command, held)
 	if err != nil {
 		return 0, cannotRun(err)
 	}
 	for {
 		select {
-		case <-child.ended:
+		case <-child.done():
 			return child.status()
+		case <-held.renewals:
+			child.renewed()
 		case s := <-signals:
 			child.pass(s)
 		case <-held.Context().Done():
