@@ -25,6 +25,7 @@ type Level uint64
 //	3       MaxCost for each command and a budget for cascades; quotas bound
 //	        on-leave operations; only OpSet overwrites a leaf on its path;
 //	        KindRestoreAt, which skips revisions and keeps held items
+//	        OpDeleteWhenEmpty
 const KnownLevel Level = 3
 
 // LevelError is the reason a replica stops when its release is too old for the
