@@ -69,6 +69,9 @@ func (a *adversary) value(n int) tree.Value {
 // operations draws many operations of one kind, which share the size of a command.
 func (a *adversary) operations(kind OperationKind) []Operation {
 	n := []int{1, 16, a.count(0, MaxOperations/2)}[a.IntN(3)]
+	if kind == OpDeleteWhenEmpty {
+		n = n/2 + 1 // each needs another operation that creates its object
+	}
 	value := a.value([]int{400_000, 900_000, 3_000_000}[a.IntN(3)] / a.scale / n)
 	target := []string{"words", "records", "owners"}[a.IntN(3)]
 	between := a.IntN(2) == 0
@@ -91,6 +94,9 @@ func (a *adversary) operations(kind OperationKind) []Operation {
 			o.Path, o.Value = a.base.Child([]string{"n", target}[i/max(n-1, 1)]), tree.IntValue(1)
 		case OpExpire, OpEphemeral:
 			o.Path, o.Value = child, tree.IntValue(1)
+		case OpDeleteWhenEmpty:
+			o.Path = a.base.Child("new", strconv.Itoa(i), "a", "a", "a")
+			operations = append(operations, write(OpSet, parseValue(a.t, `{}`), o.Path...))
 		case OpKeepWhile:
 			o.Path, o.Keeper = child, a.base.Child("records", strconv.Itoa(i))
 		case OpOnLeave:

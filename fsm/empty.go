@@ -27,7 +27,7 @@ const (
 )
 
 // maxMarkedParents bounds the records, each with a copy of its path, that one
-// operation creates.
+// operation creates, and the deletions that follow from one removal.
 const maxMarkedParents = 8
 
 // deleteWhenEmpty applies OpDeleteWhenEmpty.
@@ -52,6 +52,7 @@ func (d *Draft) deleteWhenEmpty(o Operation) error {
 
 // mark raises the mark of the item at path, and reports whether it was lower.
 func (d *Draft) mark(path tree.Path, item tree.Item, mark emptyMark) bool {
+	d.cost.charge(recordCost + 4*pathCost(path))
 	record := d.lives.of(path, item.Created())
 	if record.empty >= mark {
 		return false
@@ -87,8 +88,10 @@ func (d *Draft) emptyObject(path tree.Path) (tree.Item, bool) {
 // deleteEmptied deletes the marked objects that the current change has emptied, and
 // their marked parents.
 func (d *Draft) deleteEmptied() {
+	defer d.cost.resume(d.cost.clean())
 	for _, path := range d.emptied {
-		for least := markedObject; d.deleteIfMarked(path, least); least = markedParent {
+		top := len(path) - maxMarkedParents
+		for least := markedObject; len(path) >= top && d.deleteIfMarked(path, least); least = markedParent {
 			path = path[:len(path)-1]
 		}
 	}
@@ -103,11 +106,13 @@ func (d *Draft) deleteIfMarked(path tree.Path, least emptyMark) bool {
 	if !empty {
 		return false
 	}
+	d.cost.charge(checkCost + pathCost(path))
 	record, ok := d.lives.get(itemKey(path))
 	parent, _ := d.edit.Get(path[:len(path)-1])
 	if !ok || record.created != item.Created() || record.empty < least || parent.Kind() != tree.Object {
 		return false
 	}
+	d.cost.charge(operationCost)
 	d.lives.end(record, ReasonKeeper)
 	d.lives.must(d.edit.Remove(path))
 	return true
