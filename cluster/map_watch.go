@@ -39,7 +39,8 @@ type MapChange[T any] struct {
 // Watch returns an iterator that yields all entries immediately, and then the
 // entries that were put or deleted. It blocks between events and takes the same
 // options as [Node.Watch]; [OnlyChanges] omits only Event.Value. Only changed
-// entries are decoded, once each for the old and the new value.
+// entries are decoded, once each for the old and the new value. With OnlyChanges, the
+// cost of an event does not depend on the number of unchanged entries.
 //
 // An entry that cannot be decoded as a T is treated as absent. The iterator first
 // yields an error that matches [ErrWrongKind] and names the entry, together with
@@ -70,18 +71,17 @@ func (m Map[T]) Watch(ctx context.Context, options ...WatchOption) iter.Seq2[Map
 // of what has come and is no T.
 func (m Map[T]) event(e Event) (typed MapEvent[T], failures []error) {
 	typed = MapEvent[T]{Event: e, Whole: e.Reset || e.before == nil}
-	var old tree.Value
-	now := e.value()
-	deltas := []tree.Delta{{Path: m.path, New: now, Is: e.Exists}}
+	var old tree.Item
+	now := e.result.Item()
+	deltas := []tree.Delta{{Path: m.path}}
 	if !typed.Whole {
-		old, _ = e.before.Value()
-		deltas = e.Changes()
+		old, deltas = e.before.Item(), e.Changes()
 	}
 	if kind := now.Kind(); e.Exists && kind != tree.Object && m.wholeChanged(deltas) {
 		failures = append(failures, m.wrongKind("watch", e.Revision, kind))
 	}
 	old, now = objectOnly(old), objectOnly(now)
-	for _, key := range m.changedKeys(deltas) {
+	for _, key := range m.changedKeys(deltas, old, now) {
 		change, err := newMapChange[T](key, old, now)
 		if err != nil {
 			failures = append(failures, &Error{Operation: "watch", Path: m.path.Child(key), Revision: e.Revision, Err: err})
@@ -101,11 +101,11 @@ func (m Map[T]) wholeChanged(deltas []tree.Delta) bool {
 
 // changedKeys returns the keys of the entries in which something has changed, in
 // their order.
-func (m Map[T]) changedKeys(deltas []tree.Delta) []string {
+func (m Map[T]) changedKeys(deltas []tree.Delta, old, now tree.Item) []string {
 	var keys []string
 	if m.wholeChanged(deltas) { // from or to what has no entries
-		for _, v := range []tree.Value{deltas[0].Old, deltas[0].New} {
-			for key := range v.Members() {
+		for _, item := range []tree.Item{old, now} {
+			for key := range item.Children() {
 				keys = append(keys, key)
 			}
 		}
@@ -119,25 +119,26 @@ func (m Map[T]) changedKeys(deltas []tree.Delta) []string {
 
 // newMapChange returns how an entry differs between two objects. The error says why
 // the new value is no T; that of the old one was told when it came.
-func newMapChange[T any](key string, old, now tree.Value) (MapChange[T], error) {
+func newMapChange[T any](key string, old, now tree.Item) (MapChange[T], error) {
 	change := MapChange[T]{Key: key}
-	if v, was := old.Get(key); was {
-		value, err := decode[T](v)
+	if item, was := old.Child(key); was {
+		value, err := decode[T](item.Value())
 		change.Old, change.Was = value, err == nil
 	}
-	v, is := now.Get(key)
+	item, is := now.Child(key)
 	if !is {
 		return change, nil
 	}
-	value, err := decode[T](v)
+	value, err := decode[T](item.Value())
 	change.New, change.Is = value, err == nil
 	return change, err
 }
 
-// objectOnly returns v, or for any other kind the empty value: what has no entries.
-func objectOnly(v tree.Value) tree.Value {
-	if v.Kind() != tree.Object {
-		return tree.Value{}
+// objectOnly returns item if it is an object, and otherwise the zero Item, which has no
+// entries.
+func objectOnly(item tree.Item) tree.Item {
+	if item.Kind() != tree.Object {
+		return tree.Item{}
 	}
-	return v
+	return item
 }

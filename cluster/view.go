@@ -13,6 +13,8 @@ type View[S any] struct {
 	node   *Node
 	reduce func(S, Event) S
 	reader *reader
+	// onlyChanges omits Event.Value.
+	onlyChanges bool
 
 	mu struct {
 		sync.Mutex
@@ -39,14 +41,26 @@ type View[S any] struct {
 // methods. If it panics, the state is unchanged and the next Get retries. The state
 // and its revision also stay unchanged while the query exceeds
 // [tree.MaxAfreshWork].
+//
+// The event also has the whole result in Event.Value, which costs a shallow copy of
+// every array and object that contains a change. For a large result, use
+// [NewChangeView].
 func NewView[S any](node *Node, query tree.Query, reduce func(state S, e Event) S) *View[S] {
 	return &View[S]{node: node, reduce: reduce, reader: node.hub.join(query, false)}
+}
+
+// NewChangeView is like [NewView], but omits Event.Value, as [OnlyChanges] does for a
+// watch. An update then costs in proportion to the change, however large the result.
+func NewChangeView[S any](node *Node, query tree.Query, reduce func(state S, e Event) S) *View[S] {
+	view := NewView(node, query, reduce)
+	view.onlyChanges = true
+	return view
 }
 
 // Get brings the view up to date with this node's local tree, and returns the state
 // and the tree's revision. The state includes every write that has returned on this
 // node. Get does not contact other members: it waits only for concurrent calls, and
-// takes time proportional to the changes since the last one. After [View.Close] it
+// processes only the changes since the last one. After [View.Close] it
 // returns the last state.
 func (v *View[S]) Get() (state S, revision uint64) {
 	v.mu.Lock()
@@ -73,7 +87,9 @@ func (v *View[S]) Get() (state S, revision uint64) {
 // event returns the step to a result.
 func (v *View[S]) event(result *tree.Result, revision uint64) Event {
 	e := Event{Revision: revision, result: result, begins: v.mu.result == nil}
-	e.Value, e.Exists = result.Value()
+	if e.Exists = result.Exists(); !v.onlyChanges {
+		e.Value = e.value()
+	}
 	if !e.begins {
 		e.before = v.mu.result.Load()
 		e.Reasons, e.Expelled = v.mu.untold.reasons, v.mu.untold.expelled

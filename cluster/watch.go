@@ -72,6 +72,11 @@ func (e Event) Reads() []tree.Path {
 	return reads
 }
 
+// Results returns the result of this event, and the result that [Event.Changes]
+// compares it with, or nil. With [OnlyChanges], use them to read or stream a large
+// result without building its value.
+func (e Event) Results() (current, previous *tree.Result) { return e.result, e.before }
+
 // value is Value also with OnlyChanges.
 func (e Event) value() tree.Value {
 	value, _ := e.result.Value()

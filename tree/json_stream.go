@@ -23,7 +23,7 @@ func (i Item) WriteTo(w io.Writer) (int64, error) {
 // flushBytes is the length at which a jsonWriter passes its buffer on.
 const flushBytes = 16 << 10
 
-var streamWriters = sync.Pool{New: func() any { return new(jsonWriter) }}
+var streamWriters = sync.Pool{New: func() any { return &jsonWriter{buf: make([]byte, 0, flushBytes+2*MaxKeyBytes)} }}
 
 // stream runs write with a jsonWriter that passes its output on to w.
 func stream(w io.Writer, write func(*jsonWriter)) (int64, error) {

@@ -123,6 +123,17 @@ func (r *Result) Value() (Value, bool) {
 	return r.root.valueOf(r.query.shape), true
 }
 
+// Item returns the item whose whole value is the result of a [Subtree] query, for
+// reading parts of it without building the value. It returns the zero Item if the item
+// is missing or the query has a shape. Only the content is current: the item's
+// revisions may be those of another tree with the same result.
+func (r *Result) Item() Item {
+	if r.root == nil || r.query.shape != nil {
+		return Item{}
+	}
+	return Item{r.root.record}
+}
+
 // Equal reports whether r and other have equal values, both have no value, or both
 // have an error. They must be results of the same query. Parts that they share are
 // not compared.

@@ -89,8 +89,7 @@ func (c *chosen) next(s *shape, a, b *record) *chosen {
 // be nil.
 func (e *listEdit) swap(s *shape, was, is *choice) {
 	if was != nil {
-		chunk, place, _ := e.find(was)
-		was = e.chunks[chunk][place]
+		was = e.find(was)
 	}
 	if was != nil && is != nil {
 		is.follow(s, was)

@@ -14,178 +14,258 @@ type choice struct {
 	value atomic.Pointer[Value]
 }
 
-// choiceList is a sorted list of choices that is immutable: a changed one shares with
-// it all chunks that have no change.
+// choiceList is an immutable sorted list of choices with access by position. It is a
+// B+ tree, so an edit copies one chunk on each level and shares the others.
 type choiceList struct {
-	chunks [][]*choice // none is empty
-	ends   []int       // how many choices there are up to the end of each chunk
+	root *chunk // nil if the list is empty
 }
 
-// The bounds of a chunk: a change copies one of them, and the list of them all.
+// chunk is a node of a choiceList. It is not empty, and has either choices or chunks.
+// All choices are at the same depth.
+type chunk struct {
+	owner   *owner // the edit that may still change it in place
+	choices []*choice
+	chunks  []*chunk
+	size    int // choices in and below it
+}
+
 const (
-	maxChunk  = 256
-	joinChunk = maxChunk / 2
+	maxChunk  = 64           // a wider chunk is split
+	joinChunk = maxChunk / 2 // neighbors that are no wider together are joined
 )
+
+// newChunk returns a chunk with copies of choices and chunks, of which one is empty.
+func newChunk(o *owner, choices []*choice, chunks []*chunk) *chunk {
+	c := &chunk{owner: o, choices: slices.Clone(choices), chunks: slices.Clone(chunks), size: len(choices)}
+	for _, inner := range chunks {
+		c.size += inner.size
+	}
+	return c
+}
+
+func (c *chunk) width() int { return len(c.choices) + len(c.chunks) }
+
+func (c *chunk) isLeaf() bool { return len(c.chunks) == 0 }
+
+func (c *chunk) first() *choice {
+	for !c.isLeaf() {
+		c = c.chunks[0]
+	}
+	return c.choices[0]
+}
+
+func (c *chunk) height() (height int) {
+	for ; !c.isLeaf(); c = c.chunks[0] {
+		height++
+	}
+	return height
+}
+
+// down returns the inner chunk that holds a position of c, and the position within it.
+func (c *chunk) down(place int) (*chunk, int) {
+	i := 0
+	for ; place >= c.chunks[i].size; i++ {
+		place -= c.chunks[i].size
+	}
+	return c.chunks[i], place
+}
+
+// branch returns the index of the last inner chunk whose first choice does not satisfy
+// is, or 0 if there is none. The predicate must be monotonic.
+func (c *chunk) branch(is func(*choice) bool) int {
+	return sort.Search(len(c.chunks)-1, func(i int) bool { return is(c.chunks[i+1].first()) })
+}
 
 // newChoiceList returns the list of choices, which are sorted.
 func newChoiceList(choices []*choice) choiceList {
-	var chunks [][]*choice
-	for chunk := range slices.Chunk(choices, maxChunk/2) {
-		chunks = append(chunks, slices.Clone(chunk))
+	var level []*chunk
+	for part := range slices.Chunk(choices, joinChunk) {
+		level = append(level, newChunk(nil, part, nil))
 	}
-	return listOf(chunks)
+	for len(level) > 1 {
+		var above []*chunk
+		for part := range slices.Chunk(level, joinChunk) {
+			above = append(above, newChunk(nil, nil, part))
+		}
+		level = above
+	}
+	if len(level) == 0 {
+		return choiceList{}
+	}
+	return choiceList{level[0]}
 }
 
-// listOf returns the list with these chunks.
-func listOf(chunks [][]*choice) choiceList {
-	l := choiceList{chunks, make([]int, len(chunks))}
-	length := 0
-	for i, chunk := range chunks {
-		length += len(chunk)
-		l.ends[i] = length
-	}
-	return l
-}
-
-// length returns how many choices there are.
-func (l choiceList) length() int { return l.start(len(l.chunks)) }
-
-// start returns how many choices there are before a chunk.
-func (l choiceList) start(chunk int) int {
-	if chunk == 0 {
+// length returns the number of choices.
+func (l choiceList) length() int {
+	if l.root == nil {
 		return 0
 	}
-	return l.ends[chunk-1]
+	return l.root.size
 }
 
-// at returns the choice at a place.
+// at returns the choice at a position.
 func (l choiceList) at(place int) *choice {
 	c := l.cursor(place)
 	return c.choice()
 }
 
-// search returns the first place at which is is true, as it is then at all that come
-// after; the length when there is none.
-func (l choiceList) search(is func(*choice) bool) int {
-	n := sort.Search(len(l.chunks), func(i int) bool { return is(l.chunks[i][len(l.chunks[i])-1]) })
-	if n == len(l.chunks) {
-		return l.length()
+// search returns the first position whose choice satisfies is, or the length if there is
+// none. The predicate must be monotonic.
+func (l choiceList) search(is func(*choice) bool) (place int) {
+	c := l.root
+	if c == nil {
+		return 0
 	}
-	return l.start(n) + sort.Search(len(l.chunks[n]), func(i int) bool { return is(l.chunks[n][i]) })
+	for !c.isLeaf() {
+		i := c.branch(is)
+		for _, before := range c.chunks[:i] {
+			place += before.size
+		}
+		c = c.chunks[i]
+	}
+	return place + sort.Search(len(c.choices), func(i int) bool { return is(c.choices[i]) })
 }
 
-// listEdit changes a list. What it has copied once it changes in place.
+// listEdit changes a list. It copies each chunk at most once.
 type listEdit struct {
+	choiceList
 	compare func(a, b *choice) int
-	chunks  [][]*choice
-	owned   []bool
+	owner   *owner
 }
 
 func (l choiceList) edit(compare func(a, b *choice) int) *listEdit {
-	return &listEdit{compare, slices.Clone(l.chunks), make([]bool, len(l.chunks))}
+	return &listEdit{l, compare, new(owner)}
 }
 
-// list returns the changed list; the edit is over.
-func (e *listEdit) list() choiceList { return listOf(e.chunks) }
+// list returns the changed list and ends the edit.
+func (e *listEdit) list() choiceList { return e.choiceList }
 
-// find returns the chunk of a choice and its place in it, or where it would be.
-func (e *listEdit) find(one *choice) (chunk, place int, found bool) {
-	chunk, found = slices.BinarySearchFunc(e.chunks, one, func(c []*choice, one *choice) int { return e.compare(c[0], one) })
-	if found {
-		return chunk, 0, true
-	}
-	if chunk == 0 {
-		return 0, 0, false
-	}
-	place, found = slices.BinarySearchFunc(e.chunks[chunk-1], one, e.compare)
-	return chunk - 1, place, found
+// find returns the choice that compares as equal to one, which must exist.
+func (e *listEdit) find(one *choice) *choice {
+	return e.at(e.search(func(other *choice) bool { return e.compare(other, one) >= 0 }))
 }
 
-// own makes sure that a chunk can be changed in place, and has room for one more.
-func (e *listEdit) own(chunk int) {
-	if !e.owned[chunk] {
-		c := make([]*choice, len(e.chunks[chunk]), len(e.chunks[chunk])+1)
-		copy(c, e.chunks[chunk])
-		e.chunks[chunk], e.owned[chunk] = c, true
-	}
-}
-
-// put adds a choice, or puts it in the place of the one that compares as equal.
+// put adds a choice, or replaces the one that compares as equal.
 func (e *listEdit) put(one *choice) {
-	if len(e.chunks) == 0 {
-		e.chunks, e.owned = [][]*choice{{one}}, []bool{true}
-		return
+	if e.root == nil {
+		e.root = &chunk{owner: e.owner}
 	}
-	chunk, place, found := e.find(one)
-	e.own(chunk)
-	if found {
-		e.chunks[chunk][place] = one
-		return
-	}
-	e.chunks[chunk] = slices.Insert(e.chunks[chunk], place, one)
-	if c := e.chunks[chunk]; len(c) > maxChunk {
-		e.chunks[chunk] = slices.Clone(c[:maxChunk/2])
-		e.chunks = slices.Insert(e.chunks, chunk+1, slices.Clone(c[maxChunk/2:]))
-		e.owned = slices.Insert(e.owned, chunk+1, true)
+	if e.root = e.change(e.root, one, true); e.root.width() > maxChunk {
+		e.root = newChunk(e.owner, nil, e.halves(e.root))
 	}
 }
 
-// remove takes away the choice that compares as equal, which must be there.
+// remove removes the choice that compares as equal, which must exist.
 func (e *listEdit) remove(one *choice) {
-	chunk, place, _ := e.find(one)
-	e.own(chunk)
-	e.chunks[chunk] = slices.Delete(e.chunks[chunk], place, place+1)
-	switch {
-	case len(e.chunks[chunk]) == 0:
-		e.drop(chunk)
-	case chunk+1 < len(e.chunks) && len(e.chunks[chunk])+len(e.chunks[chunk+1]) <= joinChunk:
-		e.chunks[chunk] = append(e.chunks[chunk], e.chunks[chunk+1]...)
-		e.drop(chunk + 1)
+	e.root = e.change(e.root, one, false)
+	for len(e.root.chunks) == 1 {
+		e.root = e.root.chunks[0]
+	}
+	if e.root.size == 0 {
+		e.root = nil
 	}
 }
 
-// drop takes away a chunk.
-func (e *listEdit) drop(chunk int) {
-	e.chunks = slices.Delete(e.chunks, chunk, chunk+1)
-	e.owned = slices.Delete(e.owned, chunk, chunk+1)
+// change returns c with one put or removed. The result may be empty or too wide.
+func (e *listEdit) change(c *chunk, one *choice, put bool) *chunk {
+	if c.owner != e.owner {
+		c = &chunk{e.owner, slices.Clone(c.choices), slices.Clone(c.chunks), c.size}
+	}
+	if c.isLeaf() {
+		switch place, found := slices.BinarySearchFunc(c.choices, one, e.compare); {
+		case !put:
+			c.choices = slices.Delete(c.choices, place, place+1)
+		case found:
+			c.choices[place] = one
+		default:
+			c.choices = slices.Insert(c.choices, place, one)
+		}
+		c.size = len(c.choices)
+		return c
+	}
+	i := c.branch(func(other *choice) bool { return e.compare(other, one) > 0 })
+	c.size -= c.chunks[i].size
+	c.chunks[i] = e.change(c.chunks[i], one, put)
+	c.size += c.chunks[i].size
+	e.rebalance(c, i)
+	return c
 }
 
-// listCursor is a place in a list.
+// rebalance drops, splits or joins the inner chunk i of c after a change.
+func (e *listEdit) rebalance(c *chunk, i int) {
+	switch inner := c.chunks[i]; {
+	case inner.size == 0:
+		c.chunks = slices.Delete(c.chunks, i, i+1)
+	case inner.width() > maxChunk:
+		c.chunks = slices.Replace(c.chunks, i, i+1, e.halves(inner)...)
+	default:
+		for j := max(i-1, 0); j <= i && j+1 < len(c.chunks); j++ {
+			if a, b := c.chunks[j], c.chunks[j+1]; a.width()+b.width() <= joinChunk {
+				joined := newChunk(e.owner, slices.Concat(a.choices, b.choices), slices.Concat(a.chunks, b.chunks))
+				c.chunks = slices.Replace(c.chunks, j, j+2, joined)
+				return
+			}
+		}
+	}
+}
+
+func (e *listEdit) halves(c *chunk) []*chunk {
+	i, j := len(c.choices)/2, len(c.chunks)/2
+	return []*chunk{newChunk(e.owner, c.choices[:i], c.chunks[:j]), newChunk(e.owner, c.choices[i:], c.chunks[j:])}
+}
+
+// listCursor is a position in a list.
 type listCursor struct {
-	chunks [][]*choice // from the one with the place on
-	place  int         // in the first of them
+	root  *chunk
+	place int
+	rest  []*choice // of the chunk at the position, from there on
 }
 
-// cursor returns the given place in the list.
+// cursor returns a cursor at the given position.
 func (l choiceList) cursor(place int) listCursor {
-	chunk := sort.SearchInts(l.ends, place+1)
-	return listCursor{l.chunks[chunk:], place - l.start(chunk)}
+	at := listCursor{root: l.root, place: place}
+	if place < l.length() {
+		c := l.root
+		for !c.isLeaf() {
+			c, place = c.down(place)
+		}
+		at.rest = c.choices[place:]
+	}
+	return at
 }
 
-// choice returns the choice at the place, nil at the end.
+// choice returns the choice at the cursor, or nil at the end.
 func (c *listCursor) choice() *choice {
-	if len(c.chunks) == 0 {
+	if len(c.rest) == 0 {
 		return nil
 	}
-	return c.chunks[0][c.place]
+	return c.rest[0]
 }
 
-// skip moves on by n choices.
+// skip advances by n choices.
 func (c *listCursor) skip(n int) {
-	c.place += n
-	for len(c.chunks) > 0 && c.place >= len(c.chunks[0]) {
-		c.place -= len(c.chunks[0])
-		c.chunks = c.chunks[1:]
+	if n < len(c.rest) {
+		c.place, c.rest = c.place+n, c.rest[n:]
+	} else {
+		*c = choiceList{c.root}.cursor(c.place + n)
 	}
 }
 
-// shared returns how many choices come next in both lists in one chunk that they
-// have in common.
+// shared returns the number of choices that follow both cursors in the largest chunk
+// that their lists share there.
 func (c *listCursor) shared(other *listCursor) int {
-	if len(c.chunks) == 0 || len(other.chunks) == 0 || c.place != other.place || &c.chunks[0][0] != &other.chunks[0][0] {
+	if len(c.rest) == 0 || len(other.rest) == 0 || &c.rest[0] != &other.rest[0] {
 		return 0
 	}
-	return len(c.chunks[0]) - c.place
+	a, i, b, j := c.root, c.place, other.root, other.place
+	for a != b {
+		if a.height() >= b.height() {
+			a, i = a.down(i)
+		} else {
+			b, j = b.down(j)
+		}
+	}
+	return a.size - i
 }
 
 // listWindow is a cursor with the number of choices that are left of the window.

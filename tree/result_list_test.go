@@ -38,16 +38,29 @@ func (m listModel) edited(random *rand.Rand, l choiceList, growing bool) (listMo
 	return m, edit.list()
 }
 
+// checked returns the choices in and below c, after checking the invariants of each chunk.
+func (c *chunk) checked(t *testing.T) []*choice {
+	if c == nil {
+		return nil
+	}
+	all := slices.Clone(c.choices)
+	for i, inner := range c.chunks {
+		if inner.height() != c.height()-1 || i > 0 && c.chunks[i-1].width()+inner.width() <= joinChunk/4 {
+			t.Fatalf("chunk %d has height %d and width %d", i, inner.height(), inner.width())
+		}
+		all = append(all, inner.checked(t)...)
+	}
+	if c.width() == 0 || c.width() > maxChunk || c.size != len(all) {
+		t.Fatalf("a chunk of width %d and size %d holds %d choices", c.width(), c.size, len(all))
+	}
+	return all
+}
+
 // check holds a list against the model.
 func (m listModel) check(t *testing.T, random *rand.Rand, l choiceList) {
 	t.Helper()
-	if got := slices.Concat(l.chunks...); !slices.Equal(got, m) || l.length() != len(m) {
+	if got := l.root.checked(t); !slices.Equal(got, m) || l.length() != len(m) {
 		t.Fatalf("%d choices, of which the length is said to be %d, are not the %d of the model", len(got), l.length(), len(m))
-	}
-	for i, chunk := range l.chunks {
-		if len(chunk) == 0 || len(chunk) > maxChunk || i > 0 && len(l.chunks[i-1])+len(chunk) <= joinChunk/2 {
-			t.Fatalf("chunk %d has %d choices", i, len(chunk))
-		}
 	}
 	for range 10 {
 		if len(m) == 0 {
@@ -109,7 +122,7 @@ func TestChoiceListFollowsTheModel(t *testing.T) {
 		var m listModel
 		l := newChoiceList(nil)
 		if seed%2 == 0 {
-			for i := range 1000 {
+			for i := range 1000 + 500*seed {
 				m = append(m, &choice{candidate: candidate{record: &record{key: fmt.Sprintf("k%04d", i)}}})
 			}
 			l = newChoiceList(m)
@@ -120,6 +133,28 @@ func TestChoiceListFollowsTheModel(t *testing.T) {
 			m.check(t, random, l)
 			wasModel.check(t, random, was)
 		}
+	}
+}
+
+func TestChoiceListGrowsAndShrinksThroughThreeLevels(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 8))
+	var m listModel
+	for i := range 4000 {
+		m = append(m, &choice{candidate: candidate{record: &record{key: indexKey(i)}}})
+	}
+	edit := choiceList{}.edit(compareByKey)
+	for _, i := range random.Perm(len(m)) {
+		edit.put(m[i])
+	}
+	full := edit.list()
+	edit = full.edit(compareByKey)
+	for n, i := range random.Perm(len(m)) {
+		if edit.remove(m[i]); n%500 == 0 {
+			edit.root.checked(t)
+		}
+	}
+	if m.check(t, random, full); full.root.height() != 2 || edit.list().root != nil {
+		t.Errorf("height %d, and %d choices are left", full.root.height(), edit.length())
 	}
 }
 

@@ -272,6 +272,13 @@ func (k *kept) check(t *testing.T, w resultWorld, before, now *Tree) {
 			fail("kept %v (%v), afresh %v (%v)", got, ok, value, exists)
 		}
 	}
+	var written strings.Builder
+	if _, err := next.WriteTo(&written); err != nil || written.String() != value.String() {
+		fail("wrote %s with error %v, want %v", &written, err, value)
+	}
+	if got := spliced(k.sinceValue, next.Splices(k.since)); !got.Equal(value) {
+		fail("the splices from %v lead to %v, want %v", k.sinceValue, got, value)
+	}
 	same := exists == k.exists && value.Equal(k.was)
 	if next.Equal(k.result) != same {
 		fail("results %v and %v are said to be equal: %v", k.was, value, !same)

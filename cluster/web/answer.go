@@ -1,8 +1,11 @@
 package web
 
 import (
+	"bufio"
 	"bytes"
+	"context"
 	"encoding/json"
+	"math"
 	"net/http"
 	"strconv"
 	"time"
@@ -28,14 +31,44 @@ func send(w http.ResponseWriter, status int, mediaType string, body any) error {
 	if err := encode(&text, body); err != nil {
 		return err
 	}
-	// A client that does not read must not hold the answer for ever. A writer
+	writeHeader(w, status, mediaType, text.Len())
+	_, _ = w.Write(text.Bytes())
+	return nil
+}
+
+// bufferBytes is the most that a streamed response or event holds in memory.
+const bufferBytes = 32 << 10
+
+// answerStreamed sends body as one line of JSON with status 200. A long body is produced
+// twice, first to find its Content-Length. Nothing has been sent if there is an error.
+func answerStreamed(ctx context.Context, w http.ResponseWriter, body content) error {
+	line := content(func(j *jsonWriter) {
+		body(j)
+		j.text("\n")
+	})
+	size := measure{ctx: ctx, limit: math.MaxInt, keep: bufferBytes}
+	if err := line.writeTo(&size); err != nil {
+		return err
+	}
+	writeHeader(w, http.StatusOK, jsonType, size.length)
+	if size.length == len(size.kept) {
+		_, _ = w.Write(size.kept)
+		return nil
+	}
+	// Only the connection can fail now, and the client detects that by the length.
+	if out := bufio.NewWriterSize(w, bufferBytes); line.writeTo(out) == nil {
+		_ = out.Flush()
+	}
+	return nil
+}
+
+func writeHeader(w http.ResponseWriter, status int, mediaType string, length int) {
+	// A client that does not read must not hold the response for ever. A writer
 	// without deadlines leaves the bound to its server.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(answerTimeout))
 	w.Header().Set("Content-Type", mediaType)
-	w.Header().Set("Content-Length", strconv.Itoa(text.Len()))
+	w.Header().Set("Content-Length", strconv.Itoa(length))
 	w.WriteHeader(status)
-	_, _ = w.Write(text.Bytes())
-	return nil
 }
 
 // encode appends body as one line of JSON. Characters that mean something in

@@ -146,16 +146,23 @@ func (c *call) demandReads(paths []tree.Path) error {
 	return nil
 }
 
-// examine refuses a query by what it reads in a tree, before anything is told of the
-// result, be it that it is too large.
-func (h *handler) examine(c *call, query tree.Query, t *tree.Tree) error {
-	if c.rights(Read, nil) {
-		return nil
+// evaluate evaluates a query within the work limit and the request's deadline. It checks
+// the paths that the query read before it reports anything about the result, even that
+// the result is too large.
+func (h *handler) evaluate(ctx context.Context, c *call, query tree.Query, t *tree.Tree) (*tree.Output, error) {
+	if err := c.demand(Read, query.Path()); err != nil {
+		return nil, err
 	}
-	return c.demandReads(query.Reads(t, h.cfg.MaxQueryWork))
+	result := query.Evaluate(ctx, t, h.cfg.MaxQueryWork)
+	if !c.rights(Read, nil) {
+		if err := c.demandReads(result.Reads()); err != nil {
+			return nil, err
+		}
+	}
+	return result, result.Err()
 }
 
-// examineWatch does so with what a watch has read. What a caller may do is asked anew,
+// examineWatch checks the paths that a watch has read. What a caller may do is asked anew,
 // since a watch may last for months.
 func (h *handler) examineWatch(c *call, query tree.Query, reads []tree.Path) error {
 	if err := h.authorize(c, callers); err != nil || c.rights(Read, nil) {

@@ -14,7 +14,8 @@ const MinProgress = time.Second
 // delivery returns how a watch is to deliver, from the revision that the client
 // has seen on, if any.
 func (o *options) delivery(since *uint64) []cluster.WatchOption {
-	var asked []cluster.WatchOption
+	// Results are streamed from the tree, so no watch needs their values.
+	asked := []cluster.WatchOption{cluster.OnlyChanges()}
 	if since != nil {
 		asked = append(asked, cluster.Since(*since))
 	}
@@ -26,9 +27,6 @@ func (o *options) delivery(since *uint64) []cluster.WatchOption {
 	}
 	if o.requireLeader {
 		asked = append(asked, cluster.RequireLeader())
-	}
-	if o.onlyRevisions {
-		asked = append(asked, cluster.OnlyChanges())
 	}
 	if o.progress > 0 {
 		asked = append(asked, cluster.Progress(o.progress))

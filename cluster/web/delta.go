@@ -1,61 +1,54 @@
 package web
 
 import (
-	"bytes"
-	"encoding/json"
+	"context"
+	"io"
+	"math"
 
+	"example.com/gstate/cluster"
 	"example.com/gstate/tree"
 )
 
-// delta is the data of an event of a watch that says only how its result
-// differs from that of the event before.
-type delta struct {
-	Revision uint64 `json:"revision"`
-	// Patch is a JSON Patch (RFC 6902) between the two results, which both exist.
-	Patch  json.RawMessage `json:"patch"`
-	Exists bool            `json:"exists"`
-	news
-}
-
-// shorter returns the delta from the result before if that is shorter, else the
-// whole.
-func shorter(before result, now whole) any {
-	if !before.Exists || !now.Exists {
+// resultOf returns the result of an event without building its value. An event from a
+// Node other than a *cluster.Node has only a value.
+func resultOf(e cluster.Event) io.WriterTo {
+	if now, _ := e.Results(); now != nil && e.Value.Kind() == tree.Null {
 		return now
 	}
-	// What has no JSON form in a patch has none in the whole either, which says
-	// so to whoever sends it.
-	var text bytes.Buffer
-	if err := encode(&text, patch(before.Result, now.Result)); err != nil || left(text.Len(), now.Result) >= 0 {
-		return now
-	}
-	return delta{now.Revision, text.Bytes(), now.Exists, now.news}
+	return e.Value
 }
 
-// left returns what the JSON of v leaves of n bytes, and something negative if
-// it takes more. It looks at no more of v than is needed to tell, and so costs
-// little where a large result has a small patch.
-func left(n int, v tree.Value) int {
-	switch v.Kind() {
-	case tree.Array:
-		n -= len("[]") + max(v.Len()-1, 0)
-		for _, element := range v.Elements() {
-			if n < 0 {
-				break
-			}
-			n = left(n, element)
-		}
-		return n
-	case tree.Object:
-		n -= len("{}") + max(2*v.Len()-1, 0)
-		for key, value := range v.Members() {
-			if n < 0 {
-				break
-			}
-			n = left(n-len(tree.StringValue(key).String()), value)
-		}
-		return n
-	default:
-		return n - len(v.String())
+// stepsTo returns the JSON Patch from the previous event, whose Value was before, to e.
+func stepsTo(e cluster.Event, before tree.Value) []step {
+	now, previous := e.Results()
+	if previous == nil || e.Value.Kind() != tree.Null {
+		return patch(before, e.Value)
 	}
+	return splicePatch(now.Splices(previous))
+}
+
+// shorter returns the "patch" field if its value is shorter than the result, and
+// otherwise the "result" field.
+func shorter(steps []step, result io.WriterTo) content {
+	list := content(func(j *jsonWriter) { writeSteps(j, steps) })
+	size := measure{ctx: context.Background(), limit: math.MaxInt}
+	// A value that has no JSON form fails in the result too, where it is reported.
+	if list.writeTo(&size) != nil || fits(result, size.length) {
+		return resultField(result)
+	}
+	return func(j *jsonWriter) { list(j.text(`,"patch":`)) }
+}
+
+func resultField(result io.WriterTo) content {
+	return func(j *jsonWriter) { j.text(`,"result":`).value(result) }
+}
+
+func writeSteps(j *jsonWriter, steps []step) {
+	writeList(j, steps, func(s step) {
+		j.text(`{"op":"`).text(s.Op).text(`","path":`).quoted(s.Path)
+		if s.Value != nil {
+			j.text(`,"value":`).value(s.Value)
+		}
+		j.text("}")
+	})
 }

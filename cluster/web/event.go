@@ -1,7 +1,6 @@
 package web
 
 import (
-	"bytes"
 	"fmt"
 
 	"example.com/gstate/cluster"
@@ -16,47 +15,11 @@ const (
 	errorEvent    = "error"
 )
 
-// whole is the data of an event with the result.
-type whole struct {
-	result
-	news
-}
-
-// advance is the data of an event that says only what has changed.
-type advance struct {
-	Revision uint64 `json:"revision"`
-	Exists   bool   `json:"exists"`
-	news
-}
-
-// news is what an event says of the way from the event before.
-type news struct {
-	// Synced is in the event up to which everything is told that was so when the
-	// stream began.
-	Synced bool `json:"synced,omitempty"`
-	// Reset says that changes may have been missed.
-	Reset bool `json:"reset,omitempty"`
-	// Reasons say what has made the change.
-	Reasons []string `json:"reasons,omitempty"`
-	// Expelled is what was removed by no operation on it.
-	Expelled []expelled `json:"expelled,omitempty"`
-	// Changes say in what the result differs, if the client has asked for it.
-	Changes []change `json:"changes,omitempty"`
-}
-
 // expelled is an item that was removed by no operation on it.
 type expelled struct {
 	Path     string `json:"path"`
 	Revision uint64 `json:"revision"`
 	Reason   string `json:"reason"`
-}
-
-// change is a part of the result that differs from that of the event before. A
-// part that was not or is not there has no value, which is not a null.
-type change struct {
-	Path string      `json:"path"`
-	Old  *tree.Value `json:"old,omitempty"`
-	New  *tree.Value `json:"new,omitempty"`
 }
 
 // mark is the data of an event without a result.
@@ -66,16 +29,10 @@ type mark struct {
 	Expelled []expelled `json:"expelled,omitempty"`
 }
 
-// frameOf returns an event as it is sent: with these fields, and the data as a
-// single line, as JSON of encode is.
-func frameOf(fields string, data any) ([]byte, error) {
-	var frame bytes.Buffer
-	frame.WriteString(fields + "data: ")
-	if err := encode(&frame, data); err != nil {
-		return nil, err
-	}
-	frame.WriteByte('\n')
-	return frame.Bytes(), nil
+// frameOf returns an event with the given SSE fields and small data, which takes one
+// line.
+func frameOf(fields string, data any) content {
+	return func(j *jsonWriter) { j.text(fields).text("data: ").small(data).text("\n\n") }
 }
 
 // eventField is the field with the name of an event that has one.
@@ -93,29 +50,75 @@ type teller struct {
 	deltas, changes, onlyChanges, onlyRevisions bool
 	// begun says that a result was sent.
 	begun bool
-	// before is the last result that the client has, or nothing.
-	before result
+	// existed and value are those of the previous event.
+	existed bool
+	value   tree.Value
 }
 
 // frame returns the frame of the next event.
-func (t *teller) frame(e cluster.Event) ([]byte, error) {
-	before := t.before
-	t.before = result{Revision: e.Revision, Result: e.Value, Exists: e.Exists}
+func (t *teller) frame(e cluster.Event) content {
+	existed, before := t.existed, t.value
+	t.existed, t.value = e.Exists, e.Value
 	switch {
 	case e.Progress:
 		return frameOf(eventField(progressEvent)+idField(e.Revision), mark{Revision: e.Revision, Expelled: expelledOf(e)})
 	case t.resumed && isOnlySynced(e):
 		return frameOf(eventField(syncedEvent)+idField(e.Revision), mark{Revision: e.Revision, Synced: true, Expelled: expelledOf(e)})
 	}
-	if t.onlyRevisions || !t.tellsResult(e) {
-		return frameOf(idField(e.Revision), advance{e.Revision, e.Exists, t.news(e)})
+	var result content
+	switch {
+	case t.onlyRevisions || !t.tellsResult(e):
+	case t.deltas && !e.Reset && existed && e.Exists:
+		t.begun, result = true, shorter(stepsTo(e, before), resultOf(e))
+	default:
+		t.begun, result = true, resultField(resultOf(e))
 	}
-	t.begun = true
-	now := whole{t.before, t.news(e)}
-	if t.deltas && !e.Reset {
-		return frameOf(idField(e.Revision), shorter(before, now))
+	var changes []tree.Delta
+	if t.changes || t.onlyChanges {
+		changes = e.Changes()
 	}
-	return frameOf(idField(e.Revision), now)
+	return eventFrame(e, result, changes)
+}
+
+// eventFrame returns the frame of an event that reports a change. The argument result
+// writes the field "result" or "patch", and is nil for neither.
+func eventFrame(e cluster.Event, result content, changes []tree.Delta) content {
+	return func(j *jsonWriter) {
+		j.text(idField(e.Revision)).text(`data: {"revision":`).number(e.Revision)
+		if result != nil {
+			result(j)
+		}
+		j.text(`,"exists":`).boolean(e.Exists)
+		if e.Synced {
+			j.text(`,"synced":true`)
+		}
+		if e.Reset {
+			j.text(`,"reset":true`)
+		}
+		if reasons := e.Reasons.List(); len(reasons) > 0 {
+			j.text(`,"reasons":`).small(reasons)
+		}
+		if len(e.Expelled) > 0 {
+			writeList(j.text(`,"expelled":`), expelledOf(e), func(gone expelled) { j.small(gone) })
+		}
+		if len(changes) > 0 {
+			writeList(j.text(`,"changes":`), changes, func(d tree.Delta) { writeChange(j, d) })
+		}
+		j.text("}\n\n")
+	}
+}
+
+// writeChange writes a part of the result that differs from the previous event. A part
+// that was or is missing has no "old" or "new" field, which differs from a null.
+func writeChange(j *jsonWriter, d tree.Delta) {
+	j.text(`{"path":`).quoted(d.Path.String())
+	if d.Was {
+		j.text(`,"old":`).value(d.Old)
+	}
+	if d.Is {
+		j.text(`,"new":`).value(d.New)
+	}
+	j.text("}")
 }
 
 // tellsResult reports whether an event is sent with its result: one of only changes
@@ -130,15 +133,6 @@ func isOnlySynced(e cluster.Event) bool {
 	return e.Synced && !e.Reset && len(e.Changes()) == 0
 }
 
-// news returns what an event says of the way to it.
-func (t *teller) news(e cluster.Event) news {
-	made := news{Synced: e.Synced, Reset: e.Reset, Reasons: e.Reasons.List(), Expelled: expelledOf(e)}
-	if t.changes || t.onlyChanges {
-		made.Changes = changesOf(e.Changes())
-	}
-	return made
-}
-
 // expelledOf returns the form of what was expelled, for clients.
 func expelledOf(e cluster.Event) []expelled {
 	var list []expelled
@@ -146,20 +140,4 @@ func expelledOf(e cluster.Event) []expelled {
 		list = append(list, expelled{gone.Path.String(), gone.Revision, gone.Reason.String()})
 	}
 	return list
-}
-
-// changesOf returns the form of deltas for clients.
-func changesOf(deltas []tree.Delta) []change {
-	var changes []change
-	for _, d := range deltas {
-		told := change{Path: d.Path.String()}
-		if d.Was {
-			told.Old = &d.Old
-		}
-		if d.Is {
-			told.New = &d.New
-		}
-		changes = append(changes, told)
-	}
-	return changes
 }

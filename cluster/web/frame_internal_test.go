@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"errors"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -17,24 +18,24 @@ import (
 func TestAThousandWatchesOfALargeResultLeaveProcessorsToTheNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := Handler(nil, Config{}).(*handler)
-		large := cluster.Event{Value: tree.StringValue(strings.Repeat("x", smallResult)), Exists: true}
+		large := cluster.Event{Value: tree.StringValue(strings.Repeat("x", bufferBytes)), Exists: true}
 		small := cluster.Event{Value: tree.StringValue("x"), Exists: true}
 		for range cap(h.framing) {
 			h.framing <- struct{}{}
 		}
+		send := func(ctx context.Context, e cluster.Event) error {
+			return newStream(httptest.NewRecorder(), h.cfg, h.framing).send(ctx, new(teller).frame(e))
+		}
 		waiting := func(ctx context.Context) <-chan error {
 			made := make(chan error, 1)
-			go func() {
-				_, err := h.frame(ctx, &teller{}, large)
-				made <- err
-			}()
+			go func() { made <- send(ctx, large) }()
 			return made
 		}
 		stays := waiting(t.Context())
 		ctx, leave := context.WithCancel(t.Context())
 		leaves := waiting(ctx)
 		synctest.Wait()
-		if _, err := h.frame(t.Context(), &teller{}, small); err != nil || len(stays) > 0 || len(leaves) > 0 {
+		if err := send(t.Context(), small); err != nil || len(stays) > 0 || len(leaves) > 0 {
 			t.Fatalf("a small result: %v; of large ones %d and %d were made", err, len(stays), len(leaves))
 		}
 		leave()

@@ -148,7 +148,7 @@ func Handler(node Node, cfg Config) http.Handler {
 		node:    node,
 		cfg:     cfg,
 		watches: make(chan struct{}, cfg.MaxWatches),
-		framing: make(chan struct{}, max(runtime.GOMAXPROCS(0)/2, 1)),
+		framing: make(tokens, max(runtime.GOMAXPROCS(0)/2, 1)),
 	}
 }
 
@@ -161,7 +161,7 @@ type handler struct {
 	watches chan struct{}
 	// framing holds one token for each large event that is being made into a
 	// frame, for which there is half of the processors.
-	framing chan struct{}
+	framing tokens
 }
 
 // call is one request on its way, with all that its URL says.

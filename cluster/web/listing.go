@@ -2,7 +2,6 @@ package web
 
 import (
 	"context"
-	"net/http"
 
 	"example.com/gstate/tree"
 )
@@ -18,17 +17,6 @@ const (
 	// shownBytes is the length up to which a list has the values of strings and bytes.
 	shownBytes = 256
 )
-
-// listing is the answer to /v1/children: an item, and some of its children.
-type listing struct {
-	Revision uint64 `json:"revision"`
-	Exists   bool   `json:"exists"`
-	// Item is what stands at the path, if it exists.
-	Item *entry `json:"item,omitempty"`
-	// Offset is how many children come before those listed.
-	Offset   int     `json:"offset"`
-	Children []entry `json:"children"`
-}
 
 // entry is an item without what is beneath it.
 type entry struct {
@@ -60,7 +48,7 @@ func entryOf(key string, item tree.Item) entry {
 		return e
 	}
 	value := item.Value()
-	e.Length = len(value.Str()) + len(value.Bytes())
+	e.Length = value.Len()
 	if e.Length <= shownBytes {
 		e.Value = &value
 	}
@@ -76,18 +64,21 @@ func (h *handler) children(ctx context.Context, c *call) error {
 		return err
 	}
 	item, exists := t.Get(path)
-	body := listing{Revision: t.Revision(), Exists: exists, Children: []entry{}}
-	if !exists {
-		return answer(c.w, http.StatusOK, body)
-	}
-	itself := entryOf(item.Key(), item)
-	body.Item, body.Offset = &itself, min(c.offset, item.Len())
+	offset := min(c.offset, item.Len())
 	if c.from != nil {
-		body.Offset = min(item.Position(*c.from)+body.Offset, item.Len())
+		offset = min(item.Position(*c.from)+offset, item.Len())
 	}
-	body.Children = entriesOf(item, body.Offset, c.limit)
-	deepen(item, body.Children, c.depth, c.limit)
-	return answer(c.w, http.StatusOK, body)
+	entries := entriesOf(item, offset, c.limit)
+	deepen(item, entries, c.depth, c.limit)
+	return answerStreamed(ctx, c.w, func(j *jsonWriter) {
+		j.text(`{"revision":`).number(t.Revision()).text(`,"exists":`).boolean(exists)
+		if exists {
+			j.text(`,"item":`).small(entryOf(item.Key(), item))
+		}
+		j.text(`,"offset":`).number(uint64(offset)).text(`,"children":`)
+		writeList(j, entries, func(e entry) { j.small(e) })
+		j.text("}")
+	})
 }
 
 // entriesOf returns what a list says of the children from a place on, at most so many

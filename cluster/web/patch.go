@@ -14,10 +14,9 @@ const reach = 8
 
 // step is one operation of a JSON Patch (RFC 6902).
 type step struct {
-	Op   string `json:"op"`
-	Path string `json:"path"`
+	Op, Path string
 	// Value is what is added or put in the place; nil for a remove.
-	Value *tree.Value `json:"value,omitempty"`
+	Value *tree.Value
 }
 
 // patch returns the steps that make the JSON of before that of now, in the order
@@ -26,6 +25,29 @@ type step struct {
 func patch(before, now tree.Value) []step {
 	p := patcher{steps: []step{}}
 	p.value(make([]byte, 0, 128), before, now)
+	return p.steps
+}
+
+// splicePatch is like patch, for two results of which only the differences are given.
+func splicePatch(splices []tree.Splice) []step {
+	var p patcher
+	place := make([]byte, 0, 128)
+	for _, s := range splices {
+		place = place[:0]
+		for _, key := range s.Path {
+			place = memberPlace(place, key)
+		}
+		switch {
+		case s.Elements:
+			p.array(place, s.Index, elementsOf(s.Old), elementsOf(s.New))
+		case !s.Is:
+			p.remove(place)
+		case !s.Was:
+			p.put("add", place, s.New)
+		default:
+			p.value(place, s.Old, s.New)
+		}
+	}
 	return p.steps
 }
 
@@ -44,7 +66,7 @@ func (p *patcher) value(place []byte, before, now tree.Value) {
 	case kind == tree.Object && before.Kind() == kind:
 		p.object(place, membersOf(before), membersOf(now))
 	case kind == tree.Array && before.Kind() == kind:
-		p.array(place, elementsOf(before), elementsOf(now))
+		p.array(place, 0, elementsOf(before), elementsOf(now))
 	default:
 		p.put("replace", place, now)
 	}
@@ -70,20 +92,21 @@ func (p *patcher) object(place []byte, before, now []keyed) {
 // array goes through the elements from the first on, so that what is before at
 // is as it is now already, and at is the place of the next step. The elements
 // that both end with are left out, so that they are never taken for moved ones.
-func (p *patcher) array(place []byte, before, now []tree.Value) {
+// The given elements begin at the index first.
+func (p *patcher) array(place []byte, first int, before, now []tree.Value) {
 	same := commonEnd(before, now)
 	before, now = before[:len(before)-same], now[:len(now)-same]
 	for at := 0; len(before) > 0 || at < len(now); {
 		gone, come := moved(before, now[at:])
 		for range gone {
-			p.remove(elementPlace(place, at))
+			p.remove(elementPlace(place, first+at))
 		}
 		for i := range come {
-			p.put("add", elementPlace(place, at+i), now[at+i])
+			p.put("add", elementPlace(place, first+at+i), now[at+i])
 		}
 		before, at = before[gone:], at+come
 		if len(before) > 0 && at < len(now) {
-			p.value(elementPlace(place, at), before[0], now[at])
+			p.value(elementPlace(place, first+at), before[0], now[at])
 			before, at = before[1:], at+1
 		}
 	}

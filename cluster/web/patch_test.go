@@ -2,7 +2,6 @@ package web
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -12,6 +11,7 @@ import (
 
 	jsonpatch "github.com/evanphx/json-patch/v5"
 
+	"example.com/gstate/cluster"
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
@@ -30,7 +30,7 @@ func parsed(t testing.TB, text string) tree.Value {
 func patchText(t testing.TB, before, now tree.Value) string {
 	t.Helper()
 	var text bytes.Buffer
-	if err := encode(&text, patch(before, now)); err != nil {
+	if err := content(func(j *jsonWriter) { writeSteps(j, patch(before, now)) }).writeTo(&text); err != nil {
 		t.Fatal(err)
 	}
 	return strings.TrimSpace(text.String())
@@ -139,34 +139,27 @@ func TestPatchesOfRandomValues(t *testing.T) {
 
 // TestADeltaHasAllElseOfAnEvent like one with the whole result.
 func TestADeltaHasAllElseOfAnEvent(t *testing.T) {
-	before := result{Result: parsed(t, `{"a":"a long text that both have, long enough for a delta to be shorter","b":1}`), Exists: true}
-	old := parsed(t, "1")
-	now := whole{
-		result{Revision: 9, Result: parsed(t, `{"a":"a long text that both have, long enough for a delta to be shorter"}`), Exists: true},
-		news{Reasons: []string{"lease"}, Expelled: []expelled{{"b", 8, "lease"}}, Changes: []change{{Path: "b", Old: &old}}},
-	}
+	before := parsed(t, `{"a":"a long text that both have, long enough for a delta to be shorter","b":1}`)
+	now := parsed(t, `{"a":"a long text that both have, long enough for a delta to be shorter"}`)
+	event := cluster.Event{Revision: 9, Exists: true, Expelled: []cluster.Expelled{{Path: tree.Path{"b"}, Revision: 8, Reason: cluster.ReasonLease}}}
+	event.Reasons = event.Reasons.With(cluster.ReasonLease)
+	changes := []tree.Delta{{Path: tree.Path{"b"}, Old: parsed(t, "1"), Was: true}}
 	var text bytes.Buffer
-	if err := encode(&text, shorter(before, now)); err != nil {
+	if err := eventFrame(event, shorter(patch(before, now), now), changes).writeTo(&text); err != nil {
 		t.Fatal(err)
 	}
-	const want = `{"revision":9,"patch":[{"op":"remove","path":"/b"}],"exists":true,"reasons":["lease"],` +
-		`"expelled":[{"path":"b","revision":8,"reason":"lease"}],"changes":[{"path":"b","old":1}]}`
-	if got := strings.TrimSpace(text.String()); got != want {
+	const want = "id: 9\ndata: " + `{"revision":9,"patch":[{"op":"remove","path":"/b"}],"exists":true,"reasons":["lease"],` +
+		`"expelled":[{"path":"b","revision":8,"reason":"lease"}],"changes":[{"path":"b","old":1}]}` + "\n\n"
+	if got := text.String(); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }
 
-// TestLeftIsTheLengthOfTheJSON where there is room for it, and negative where
-// there is none.
-func TestLeftIsTheLengthOfTheJSON(t *testing.T) {
+func TestFitsComparesTheLengthOfTheJSON(t *testing.T) {
 	for seed := range uint64(1000) {
 		v := valuesOf(seed).container(4)
-		length := len(v.String())
-		if fits, larger := left(length, v), left(length-1, v); fits != 0 || larger >= 0 {
-			t.Fatalf("%v: %d and %d left", v, fits, larger)
-		}
-		if left(-1, v) >= 0 {
-			t.Fatalf("%v has no length", v)
+		if length := len(v.String()); !fits(v, length) || fits(v, length-1) {
+			t.Fatalf("%v does not have %d bytes", v, length)
 		}
 	}
 }
@@ -290,11 +283,8 @@ func BenchmarkEvent(b *testing.B) {
 			var text bytes.Buffer
 			for b.Loop() {
 				text.Reset()
-				var data any = whole{result: result{Revision: 7, Result: one, Exists: true}}
-				if asDeltas {
-					data = shorter(result{Result: other, Exists: true}, data.(whole))
-				}
-				if err := json.NewEncoder(&text).Encode(data); err != nil {
+				told := teller{deltas: asDeltas, existed: true, value: other}
+				if err := told.frame(cluster.Event{Revision: 7, Value: one, Exists: true}).writeTo(&text); err != nil {
 					b.Fatal(err)
 				}
 				one, other = other, one

@@ -2,20 +2,9 @@ package web
 
 import (
 	"context"
-	"net/http"
 
 	"example.com/gstate/tree"
 )
-
-// result is the answer to a query, and is in the events of a watch.
-type result struct {
-	// Revision is that of the tree which the query was evaluated on.
-	Revision uint64 `json:"revision"`
-	// Result is null when nothing is there, and also where a null stands:
-	// Exists tells these apart.
-	Result tree.Value `json:"result"`
-	Exists bool       `json:"exists"`
-}
 
 // query answers with the result of the query in the body.
 func (h *handler) query(ctx context.Context, c *call) error {
@@ -31,14 +20,14 @@ func (h *handler) query(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	if err := h.examine(c, query, t); err != nil {
-		return err
-	}
-	value, exists, err := query.EvalWithin(t, h.cfg.MaxQueryWork)
+	result, err := h.evaluate(ctx, c, query, t)
 	if err != nil {
 		return err
 	}
-	return answer(c.w, http.StatusOK, result{Revision: t.Revision(), Result: value, Exists: exists})
+	return answerStreamed(ctx, c.w, func(j *jsonWriter) {
+		j.text(`{"revision":`).number(t.Revision()).text(`,"result":`).value(result)
+		j.text(`,"exists":`).boolean(result.Exists()).text("}")
+	})
 }
 
 // parseQuestion reads the body of a query: its shape in the form that

@@ -2,21 +2,11 @@ package web
 
 import (
 	"context"
-	"net/http"
 	"slices"
 	"strings"
 
 	"example.com/gstate/tree"
 )
-
-// findings is the answer to /v1/search.
-type findings struct {
-	Revision uint64  `json:"revision"`
-	Found    []entry `json:"found"`
-	// Complete says that there is nothing else: neither was the list full, nor had so
-	// many items been looked at as a query may.
-	Complete bool `json:"complete"`
-}
 
 // search answers with the items at and beneath a path that have a text in their key,
 // or as leaves in their value, in whatever case.
@@ -28,13 +18,28 @@ func (h *handler) search(ctx context.Context, c *call) error {
 	if c.text == "" {
 		return invalid("parameter text is missing: set it to the text to search for")
 	}
-	s := searcher{ctx: ctx, text: strings.ToLower(c.text), limit: c.limit, work: h.cfg.MaxQueryWork, path: slices.Clone(path), found: []entry{}}
+	s := searcher{ctx: ctx, text: strings.ToLower(c.text), limit: c.limit, path: slices.Clone(path)}
+	s.work, s.checked = h.cfg.MaxQueryWork, h.cfg.MaxQueryWork
 	item, _ := t.Get(path)
 	complete := s.look(item)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return answer(c.w, http.StatusOK, findings{Revision: t.Revision(), Found: s.found, Complete: complete})
+	return answerStreamed(ctx, c.w, func(j *jsonWriter) {
+		j.text(`{"revision":`).number(t.Revision()).text(`,"found":`)
+		writeList(j, s.found, func(found hit) {
+			e := entryOf(found.item.Key(), found.item)
+			e.Path = found.path.String()
+			j.small(e)
+		})
+		j.text(`,"complete":`).boolean(complete).text("}")
+	})
+}
+
+// hit is an item that a search has found.
+type hit struct {
+	path tree.Path
+	item tree.Item
 }
 
 // searcher is one search.
@@ -43,9 +48,26 @@ type searcher struct {
 	text string
 	// path is that of the item that is looked at.
 	path  tree.Path
-	found []entry
+	found []hit
 	// limit is how many items may be found, and work how many are still looked at.
 	limit, work int
+	// checked is the value of work when ctx was last checked.
+	checked int
+}
+
+// A search counts work as a query does: a large item costs one unit per searchBytes.
+const (
+	searchBytes = 256
+	checkEvery  = 1024 // units between two checks of the context
+)
+
+// spend charges for one item with so many bytes, and reports whether the search goes on.
+func (s *searcher) spend(bytes int) bool {
+	if s.work -= max(bytes/searchBytes, 1); s.checked-s.work < checkEvery {
+		return s.work >= 0
+	}
+	s.checked = s.work
+	return s.work >= 0 && s.ctx.Err() == nil
 }
 
 // look looks at an item and all beneath it, and reports whether it came to the end.
@@ -53,16 +75,14 @@ func (s *searcher) look(item tree.Item) bool {
 	if !item.Exists() {
 		return true
 	}
-	if s.work--; s.work < 0 || s.work%1024 == 0 && s.ctx.Err() != nil {
+	if !s.spend(len(item.Key()) + searchedBytes(item)) {
 		return false
 	}
 	if len(s.path) > 0 && s.matches(item) {
 		if len(s.found) == s.limit {
 			return false
 		}
-		e := entryOf(item.Key(), item)
-		e.Path = s.path.String()
-		s.found = append(s.found, e)
+		s.found = append(s.found, hit{slices.Clone(s.path), item})
 	}
 	for key, child := range item.Children() {
 		s.path = append(s.path, key)
@@ -72,6 +92,19 @@ func (s *searcher) look(item tree.Item) bool {
 		s.path = s.path[:len(s.path)-1]
 	}
 	return true
+}
+
+// searchedBytes returns the length of the value that matches reads.
+func searchedBytes(item tree.Item) (bytes int) {
+	switch item.Kind() {
+	case tree.String:
+		return item.Value().Len()
+	case tree.Link:
+		for _, key := range item.Value().Link() {
+			bytes += len(key)
+		}
+	}
+	return bytes
 }
 
 // matches reports whether the text is in an item's key or value.

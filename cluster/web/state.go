@@ -9,21 +9,6 @@ import (
 	"example.com/gstate/tree"
 )
 
-// found is the answer to a get.
-type found struct {
-	// Revision is that of the tree which was read.
-	Revision uint64 `json:"revision"`
-	// Value is the item with everything beneath it.
-	Value tree.Value `json:"value"`
-	// Modified is the newest revision at or beneath the item, so that it is
-	// what a write may demand with If-Match.
-	Modified uint64 `json:"modified"`
-	// Version counts the changes of the item itself.
-	Version uint64 `json:"version"`
-	// Children is there if it was asked for, and empty if there are none.
-	Children []child `json:"children,omitzero"`
-}
-
 // written is the answer to a write: the revision of the tree after it.
 type written struct {
 	Revision uint64 `json:"revision"`
@@ -43,11 +28,14 @@ func (h *handler) get(ctx context.Context, c *call) error {
 		return &cluster.Error{Operation: "get", Path: c.path, Revision: t.Revision(), Err: cluster.ErrNotFound}
 	}
 	c.w.Header().Set("ETag", fmt.Sprintf(`"%d"`, item.Newest()))
-	body := found{Revision: t.Revision(), Value: item.Value(), Modified: item.Newest(), Version: item.Version()}
-	if c.children {
-		body.Children = childrenOf(item)
-	}
-	return answer(c.w, http.StatusOK, body)
+	return answerStreamed(ctx, c.w, func(j *jsonWriter) {
+		j.text(`{"revision":`).number(t.Revision()).text(`,"value":`).value(item)
+		j.text(`,"modified":`).number(item.Newest()).text(`,"version":`).number(item.Version())
+		if c.children {
+			writeChildren(j.text(`,"children":`), item)
+		}
+		j.text("}")
+	})
 }
 
 // read returns a tree as the options demand it. A node that has ended gives

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -29,10 +30,12 @@ type stream struct {
 	// turn holds a token while a frame is written: whoever has put it there
 	// may use w and control. That takes cfg.EventTimeout at most.
 	turn chan struct{}
+	// framing is shared with the other streams of the handler.
+	framing tokens
 }
 
-func newStream(w http.ResponseWriter, cfg Config) *stream {
-	return &stream{w: w, cfg: cfg, control: http.NewResponseController(w), turn: make(chan struct{}, 1)}
+func newStream(w http.ResponseWriter, cfg Config, framing tokens) *stream {
+	return &stream{w: w, cfg: cfg, framing: framing, control: http.NewResponseController(w), turn: make(chan struct{}, 1)}
 }
 
 // open sends the header at its first call, and starts to keep the stream alive
@@ -68,9 +71,7 @@ func (s *stream) end(err error) error {
 		return err
 	}
 	if slices.ContainsFunc(lasting, func(known error) bool { return errors.Is(err, known) }) {
-		if frame, err := frameOf(eventField(errorEvent), problemOf(err)); err == nil {
-			_ = s.send(frame) // the last one: nobody is left to be told
-		}
+		_ = s.send(context.Background(), frameOf(eventField(errorEvent), problemOf(err))) // the stream ends anyway
 	}
 	return nil
 }
@@ -101,25 +102,90 @@ func (s *stream) comment() error {
 	select {
 	case s.turn <- struct{}{}:
 		defer s.endTurn()
-		return s.write([]byte(keepAliveFrame))
+		return s.write([]byte(keepAliveFrame), s.cfg.EventTimeout)
 	default:
 		return nil
 	}
 }
 
 // send writes a frame.
-func (s *stream) send(frame []byte) error {
+func (s *stream) send(ctx context.Context, frame content) error {
+	small := measure{ctx: ctx, limit: bufferBytes, keep: bufferBytes}
+	err := frame.writeTo(&small)
 	s.turn <- struct{}{}
 	defer s.endTurn()
-	return s.write(frame)
+	switch {
+	case err == nil:
+		return s.write(small.kept, s.cfg.EventTimeout)
+	case !errors.Is(err, errTooLong):
+		return err
+	}
+	pieces := &largeFrame{stream: s, ctx: ctx, timeLeft: s.cfg.EventTimeout}
+	if err := pieces.resume(); err != nil {
+		return err
+	}
+	defer pieces.pause()
+	out := bufio.NewWriterSize(pieces, bufferBytes)
+	if err := frame.writeTo(out); err != nil {
+		return err
+	}
+	return out.Flush()
+}
+
+// tokens is a semaphore that limits how many large events are encoded at a time. A
+// thousand watches of one large result must not starve the node's own goroutines.
+type tokens chan struct{}
+
+func (t tokens) acquire(ctx context.Context) error {
+	select {
+	case t <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+func (t tokens) release() { <-t }
+
+// largeFrame writes one frame in pieces. It holds a token while a piece is encoded, but
+// not while the client reads it.
+type largeFrame struct {
+	stream   *stream
+	ctx      context.Context
+	timeLeft time.Duration // of EventTimeout, which only the client's reading uses up
+	holding  bool
+}
+
+// Write implements io.Writer.
+func (f *largeFrame) Write(piece []byte) (int, error) {
+	f.pause()
+	start := time.Now()
+	if err := f.stream.write(piece, f.timeLeft); err != nil {
+		return 0, err
+	}
+	f.timeLeft -= time.Since(start)
+	return len(piece), f.resume()
+}
+
+func (f *largeFrame) resume() error {
+	err := f.stream.framing.acquire(f.ctx)
+	f.holding = err == nil
+	return err
+}
+
+func (f *largeFrame) pause() {
+	if f.holding {
+		f.stream.framing.release()
+		f.holding = false
+	}
 }
 
 func (s *stream) endTurn() { <-s.turn }
 
-// write sends one frame in the caller's turn, and waits until it is on its way.
+// write sends a frame, or a piece of one, in the caller's turn, and waits until it is on its way.
 // After an error the stream is broken.
-func (s *stream) write(frame []byte) error {
-	if err := s.setDeadline(time.Now().Add(s.cfg.EventTimeout)); err != nil {
+func (s *stream) write(frame []byte, timeout time.Duration) error {
+	if err := s.setDeadline(time.Now().Add(timeout)); err != nil {
 		return err
 	}
 	if _, err := s.w.Write(frame); err != nil {

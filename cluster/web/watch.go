@@ -82,10 +82,10 @@ func (h *handler) bound(ctx context.Context, c *call, query tree.Query) error {
 	if err != nil {
 		return err
 	}
-	if err := h.examine(c, query, t); err != nil || c.onlyRevisions {
-		return err // without a shape, the whole of an item is a matter of one look
+	if c.onlyRevisions { // has no shape, and sends nothing of the item
+		return c.demand(Read, query.Path())
 	}
-	_, _, err = query.EvalWithin(t, h.cfg.MaxQueryWork)
+	_, err = h.evaluate(ctx, c, query, t)
 	return err
 }
 
@@ -96,7 +96,7 @@ func (h *handler) bound(ctx context.Context, c *call, query tree.Query) error {
 // queues nothing for it, and what every=true goes back to, it remembers anyhow.
 func (h *handler) follow(c *call, query tree.Query, since *uint64) error {
 	ctx, cancel := context.WithCancel(c.r.Context())
-	out := newStream(c.w, h.cfg)
+	out := newStream(c.w, h.cfg, h.framing)
 	defer out.wait()
 	defer cancel()
 	told := &teller{resumed: since != nil, deltas: c.options.delta, changes: c.options.changes, onlyChanges: c.options.onlyChanges, onlyRevisions: c.options.onlyRevisions}
@@ -112,12 +112,12 @@ func (h *handler) follow(c *call, query tree.Query, since *uint64) error {
 		if err == nil {
 			err = out.open(ctx, cancel)
 		}
-		var frame []byte
+		var frame content
 		if err == nil {
 			frame, err = h.frame(ctx, told, event)
 		}
 		if err == nil {
-			err = out.send(frame)
+			err = out.send(ctx, frame)
 		}
 		if err != nil {
 			return out.end(err)
@@ -127,22 +127,14 @@ func (h *handler) follow(c *call, query tree.Query, since *uint64) error {
 	return nil
 }
 
-// smallResult is the length, as JSON, up to which the frame of a result is made at
-// once.
-const smallResult = 16 << 10
-
-// frame returns the frame of an event; that of a large result once few enough
-// others are being made, or an error when ctx ends before. A thousand watches of
-// one large result must not keep the node's own goroutines, and with them the
-// cluster, from the processors.
-func (h *handler) frame(ctx context.Context, told *teller, event cluster.Event) ([]byte, error) {
-	if told.tellsResult(event) && left(smallResult, event.Value) < 0 {
-		select {
-		case h.framing <- struct{}{}:
-			defer func() { <-h.framing }()
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
+// frame returns the frame of an event. Comparing two large results can take long, so it
+// waits for a token first, and fails if ctx ends meanwhile.
+func (h *handler) frame(ctx context.Context, told *teller, event cluster.Event) (content, error) {
+	if (told.deltas || told.changes) && told.tellsResult(event) && !fits(resultOf(event), bufferBytes) {
+		if err := h.framing.acquire(ctx); err != nil {
+			return nil, err
 		}
+		defer h.framing.release()
 	}
-	return told.frame(event)
+	return told.frame(event), nil
 }

@@ -1,0 +1,59 @@
+package tree
+
+import (
+	"io"
+	"slices"
+)
+
+// WriteTo writes the value of r to w as [Value.WriteTo] does, or null if there is
+// none. It does not build the value.
+func (r *Result) WriteTo(w io.Writer) (int64, error) {
+	return stream(w, func(out *jsonWriter) {
+		if r.afresh != nil {
+			out.value(r.afresh.value)
+		} else {
+			out.piece(new(evaluation), pieceOf(r.query.shape, r.root))
+		}
+	})
+}
+
+// piece writes the value of p. An incremental result follows no links, so e needs no
+// root.
+func (w *jsonWriter) piece(e *evaluation, p piece) {
+	switch {
+	case p.record != nil:
+		w.shape(e, p.record, p.shape)
+	case p.container() == Null:
+		w.value(p.value())
+	case p.part.chosen != nil:
+		w.chosen(e, p.shape, p.part.chosen)
+	default:
+		list := w.open(Object)
+		for i, f := range p.shape.fields {
+			if field := p.field(i); field.exists() && list.next(f.key) {
+				w.piece(e, field)
+			}
+		}
+		list.close()
+	}
+}
+
+// chosen writes what c.valueOf would return.
+func (w *jsonWriter) chosen(e *evaluation, s *shape, c *chosen) {
+	choices := c.window(s)
+	if s.which.resorted() {
+		choices = slices.Values(slices.SortedFunc(choices, func(a, b *choice) int { return CompareKeys(a.record.key, b.record.key) }))
+	}
+	list := w.open(s.which.kind())
+	for one := range choices {
+		if !list.next(one.record.key) {
+			break
+		}
+		if s.form == formKeys {
+			w.value(StringValue(one.record.key))
+		} else {
+			w.piece(e, one.piece(s))
+		}
+	}
+	list.close()
+}
