@@ -66,7 +66,8 @@ func (tx *Tx) Keys(path tree.Path) []string {
 //
 // A query that visits more than [fsm.MaxQueryWork] items returns nothing, and the
 // transaction fails with [ErrTooLarge]. The transaction also fails if all its
-// queries together exceed that limit.
+// queries together exceed that limit, or if its own writes take a query beyond
+// [tree.MaxAfreshWork].
 func (tx *Tx) Query(query tree.Query) (value tree.Value, exists bool) {
 	for _, array := range tx.moving {
 		tx.readBase(array, fsm.CondUnmodified)
@@ -77,7 +78,11 @@ func (tx *Tx) Query(query tree.Query) (value tree.Value, exists bool) {
 		return tree.Value{}, false
 	}
 	tx.remember(query.String(), fsm.Condition{Kind: fsm.CondResult, Query: query, Sum: fsm.SumResult(was, existed)})
-	return tx.draft.Eval(query)
+	// The transaction's own writes, such as links, can make the query far more expensive.
+	if value, exists, err = tx.draft.EvalWithin(query, tree.MaxAfreshWork); err != nil {
+		tx.err = errors.Join(tx.err, err)
+	}
+	return value, exists
 }
 
 // Do applies ops to the transaction's view and adds them to its write. It stops at

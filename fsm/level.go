@@ -25,7 +25,8 @@ type Level uint64
 //	3       MaxCost for each command and a budget for cascades; quotas bound
 //	        on-leave operations; only OpSet overwrites a leaf on its path;
 //	        KindRestoreAt, which skips revisions and keeps held items
-//	        OpDeleteWhenEmpty
+//	        OpDeleteWhenEmpty;
+//	        the small steps of a query count in MaxQueryWork
 const KnownLevel Level = 3
 
 // LevelError is the reason a replica stops when its release is too old for the

@@ -74,6 +74,11 @@ func (d *Draft) Get(path tree.Path) (tree.Item, bool) { return d.edit.Get(path) 
 // Eval evaluates q against the draft, as [tree.Query.Eval] does against a tree.
 func (d *Draft) Eval(q tree.Query) (tree.Value, bool) { return d.edit.Eval(q) }
 
+// EvalWithin is like [Draft.Eval], with a work limit as in [tree.Query.EvalWithin].
+func (d *Draft) EvalWithin(q tree.Query, work int) (tree.Value, bool, error) {
+	return d.edit.EvalBounded(q, &work)
+}
+
 // Hold reports whether all conditions hold in the draft's current state.
 func (d *Draft) Hold(conditions []Condition) bool {
 	_, code, _ := d.decideAll(conditions)
