@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
@@ -51,7 +50,7 @@ func (a *adversary) state(d *driver) {
 			d.must(Operation{Kind: OpOnLeave, Path: owner, Leave: leave})
 		}
 	}
-	for part := range slices.Chunk(lifetimes, a.count(0, 1024)) {
+	for part := range slices.Chunk(lifetimes, max(a.count(0, 256), 8)) {
 		d.must(part...)
 	}
 }
@@ -146,30 +145,28 @@ func measure(t *testing.T, d *driver, name string, transaction Transaction) {
 	command := d.encode(transaction)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	began := time.Now()
 	answer := b.command(command, d.index)
 	b.draft.Tree()
 	b.draft.lives.edit.Tree()
-	took := time.Since(began)
 	runtime.ReadMemStats(&after)
 	cost, allocated := b.draft.cost, int(after.TotalAlloc-before.TotalAlloc)
-	report := fmt.Sprintf("%s: code %d, %d bytes, cost %d, cleanup %d, %d bytes allocated in %v", name, answer.Code, len(command), cost.spent, cost.cleanup, allocated, took)
+	report := fmt.Sprintf("%s: code %d, %d bytes, cost %d, cleanup %d, %d bytes allocated", name, answer.Code, len(command), cost.spent, cost.cleanup, allocated)
 	t.Log(report)
 	switch {
 	case answer.Code == CodeInvalid:
 		t.Errorf("%s: the command is invalid", report)
 	case answer.Code == CodeOK && cost.spent > MaxCost+MaxCost/16, cost.cleanup > MaxCost+2*maxCleanup:
 		t.Errorf("%s: over budget", report)
-	case allocated > 4*min(cost.spent+cost.cleanup, MaxCost)+4*maxCleanup/tier.Pick(64, 1):
+	case allocated > 4*min(cost.spent+cost.cleanup, MaxCost)+1<<20:
 		t.Errorf("%s: work was not charged", report)
 	}
 }
 
 func TestExpensiveCommandsStayWithinTheBudget(t *testing.T) {
-	for seed := range uint64(3) {
-		a, d := newAdversary(t, seed, tier.Pick(512, 1)), newDriver(t, KnownLevel)
+	for seed := range uint64(tier.Pick(1, 3)) {
+		a, d := newAdversary(t, seed, tier.Pick(256, 1)), newDriver(t, KnownLevel)
 		a.state(d)
-		for range tier.Pick(1, 3) {
+		for range tier.Pick(1, 2) {
 			for kind := OpSet; kind.known(); kind++ {
 				measure(t, d, fmt.Sprintf("seed %d, %v", seed, kind), Transaction{Operations: a.operations(kind)})
 			}

@@ -140,6 +140,44 @@ func TestQuotaIsCheckedBeforeTheValueIsBuilt(t *testing.T) {
 	d.must(write(OpSet, value, "q", "passing"), write(OpRemove, tree.Value{}, "q", "passing"))
 }
 
+func TestOldLogsReplayAQuotaRejectionWithoutBuilding(t *testing.T) {
+	const items = 20_000
+	d := newDriver(t, 2)
+	d.must(write(OpSet, nulls(3), "q", "list"), write(OpQuota, Quota{Items: 1000}.Value()))
+	large := write(OpSet, nulls(items), "q", "new")
+	early, allocated := d.try(large)
+	late, _ := d.try(large, write(OpDelete, tree.Value{}, "absent"))
+	if early.Code != CodeQuota || !slices.EqualFunc(early.Results, late.Results, tree.Value.Equal) || allocated > items*32 {
+		t.Errorf("results %v after allocating %d bytes, want %v", early.Results, allocated, late.Results)
+	}
+}
+
+func TestSweepPausesAndFinishes(t *testing.T) {
+	tier.Slow(t)
+	// Long paths make a few records exhaust the budget.
+	base := slices.Repeat(tree.Path{strings.Repeat("b", tree.MaxKeyBytes)}, 8)
+	const n = sweepLeast - 1
+	d := newDriver(t, KnownLevel)
+	d.must(write(OpSet, nulls(n), base...))
+	for part := range slices.Chunk(series(n, func(i int) Operation { return write(OpExpire, tree.IntValue(1000), base.Child(strconv.Itoa(i))...) }), 256) {
+		d.must(part...)
+	}
+	records := func() int {
+		all, _ := d.State().Lives.Get(atLives)
+		return all.Len()
+	}
+	d.must(write(OpRemove, tree.Value{}, base...), write(OpSet, word(0), "a"), write(OpExpire, tree.IntValue(1000)))
+	if left := records(); left <= 1 || left > n {
+		t.Fatalf("%d of %d records are left after the first part of the sweep", left, n+1)
+	}
+	for i := range 4 {
+		d.must(write(OpSet, word(i), "a"))
+	}
+	if left := records(); left != 1 {
+		t.Errorf("%d records are left, want 1", left)
+	}
+}
+
 func TestManyUnionsAndDifferencesAreCheap(t *testing.T) {
 	const size, operations = 20_000, 2000
 	for _, level := range []Level{0, KnownLevel} {
@@ -237,39 +275,30 @@ func TestOnLeaveOperationsCannotBypassAQuota(t *testing.T) {
 }
 
 func TestLargeCleanupsPauseAndFinish(t *testing.T) {
-	n := tier.Pick(2000, 30_000)
-	child := func(parent string, i int) tree.Path { return tree.Path{parent, strconv.Itoa(i)} }
-	// A long path makes an owner expensive enough to exhaust the budget in the fast tier.
-	owners := strings.Repeat("o", tier.Pick(tree.MaxKeyBytes, 1))
+	// In the fast tier, a long path makes a few owners exhaust the budget.
+	few, many := tier.Pick(150, 30_000), tier.Pick(cascadeAtOnce+1, 30_000)
+	owners, kept := slices.Repeat(tree.Path{strings.Repeat("o", tier.Pick(tree.MaxKeyBytes, 1))}, tier.Pick(12, 1)), tree.Path{"kept"}
+	keep := func(item, owner tree.Path) Operation { return Operation{Kind: OpKeepWhile, Path: item, Keeper: owner} }
 	for name, test := range map[string]struct {
-		link func(i int) Operation
+		n    int
+		link func(key string) Operation
 		end  Operation
 		// left is the number of dependents that outlive the end.
 		left int
 	}{
-		"many owners": {
-			func(i int) Operation {
-				return Operation{Kind: OpKeepWhile, Path: child("kept", i), Keeper: child(owners, i)}
-			},
-			write(OpReplace, nulls(1), owners), 1},
-		"many dependents": {
-			func(i int) Operation {
-				return Operation{Kind: OpKeepWhile, Path: child("kept", i), Keeper: tree.Path{owners}}
-			},
-			write(OpRemove, tree.Value{}, owners), 0},
-		"owners of one item": {
-			func(i int) Operation {
-				return Operation{Kind: OpKeepWhile, Path: tree.Path{"kept"}, Keeper: child(owners, i)}
-			},
-			write(OpPersist, tree.Value{}, "kept"), n},
-		"leases": {
-			func(i int) Operation { return write(OpExpire, tree.IntValue(1), child("kept", i)...) },
+		"many owners": {few, func(key string) Operation { return keep(kept.Child(key), owners.Child(key)) },
+			write(OpReplace, nulls(1), owners...), 1},
+		"many dependents": {many, func(key string) Operation { return keep(kept.Child(key), tree.Path{"owner"}) },
+			write(OpRemove, tree.Value{}, "owner"), 0},
+		"owners of one item": {few, func(key string) Operation { return keep(kept, owners.Child(key)) },
+			write(OpPersist, tree.Value{}, kept...), few},
+		"leases": {few, func(key string) Operation { return write(OpExpire, tree.IntValue(1), kept.Child(key)...) },
 			write(OpSet, word(0), "other"), 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := newDriver(t, KnownLevel)
-			d.must(write(OpSet, nulls(n), owners), write(OpSet, nulls(n), "kept"))
-			d.must(series(n, test.link)...)
+			d.must(write(OpSet, word(0), "owner"), write(OpSet, nulls(test.n), owners...), write(OpSet, nulls(test.n), kept...))
+			d.must(series(test.n, func(i int) Operation { return test.link(strconv.Itoa(i)) })...)
 			answer, allocated := d.try(test.end)
 			if wait, ok := d.State().NextTick(); answer.Code != CodeOK || !ok || wait > 0 {
 				t.Fatalf("code %d; work is queued: %t", answer.Code, ok)

@@ -168,6 +168,8 @@ func (d *Draft) noteMerge(path tree.Path, value tree.Value) {
 	}
 	for key, member := range value.Members() {
 		if d.cost.paused() {
+			// The scan will visit items that the merge left alone, so the command pays for it.
+			d.cost.spent += min(d.lives.countBeneath(path), MaxCost/checkCost/8) * checkCost
 			d.noteBeneath(path)
 			return
 		}

@@ -64,6 +64,8 @@ const (
 // them.
 var atLives, atBeneath, atEnded = tree.Path{livesOf}, tree.Path{livesBeneath}, tree.Path{livesEnded}
 
+var atSweepFrom = tree.Path{livesSweepFrom}
+
 // sweepLeast is the number of records below which stale ones are not collected.
 // Above it, a sweep runs whenever the count has doubled since the last one. The
 // amortized cost per record is thus constant, and memory stays proportional to the
@@ -174,8 +176,8 @@ func (l lives) prune(key string) {
 // sweepDue reports whether there are enough records to collect the stale ones.
 func (l lives) sweepDue() bool {
 	all, _ := l.edit.Get(atLives)
-	if all.Len() < sweepLeast {
-		return false
+	if _, unfinished := l.edit.Get(atSweepFrom); unfinished || all.Len() < sweepLeast {
+		return unfinished
 	}
 	least, _ := l.edit.Get(tree.Path{livesSweep})
 	return all.Len() >= int(least.Value().Int())

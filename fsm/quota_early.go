@@ -13,8 +13,11 @@ const earlyCost = 1 << 20
 // certainlyOverQuota returns a quota that the operations must exceed, or nil if only
 // applying them can tell. It examines the last operation that writes the tree, whose
 // value nothing can remove again. QuotaError.Would is then a lower bound.
+//
+// Below costLevel it returns only what applying the operations would, so that a log
+// with such a command replays in little memory.
 func (d *Draft) certainlyOverQuota(operations []Operation) *QuotaError {
-	if !d.cost.enforced || d.cost.spent < earlyCost || slices.ContainsFunc(operations, func(o Operation) bool { return o.Kind == OpQuota }) {
+	if d.cost.spent < earlyCost || slices.ContainsFunc(operations, func(o Operation) bool { return o.Kind == OpQuota }) {
 		return nil
 	}
 	writes := slices.DeleteFunc(slices.Clone(operations), func(o Operation) bool { return operationKinds[o.Kind].life })
@@ -23,8 +26,13 @@ func (d *Draft) certainlyOverQuota(operations []Operation) *QuotaError {
 	}
 	o, alone := writes[len(writes)-1], len(writes) == 1
 	target, exists := d.edit.Get(o.Path)
+	if !d.cost.enforced && (len(operations) > 1 || !d.addsOneChild(o)) {
+		return nil
+	}
+	depth := tree.MaxDepth
 	switch {
 	case o.Kind == OpCreate, o.Kind == OpAppend && (!exists || target.Kind() == tree.Array):
+		depth = len(o.Path) // the new key is not known, nor which quota it has
 		o.Path, target = o.valuePath(), tree.Item{}
 	case o.Kind == OpSet, o.Kind == OpInsert && !exists, (o.Kind == OpUpdate || o.Kind == OpReplace) && exists:
 	default:
@@ -32,6 +40,9 @@ func (d *Draft) certainlyOverQuota(operations []Operation) *QuotaError {
 	}
 	whole := o.Value.Size()
 	for quota := range d.agreed().quotas.concerned(o.Path) {
+		if len(quota.Path) > depth {
+			continue
+		}
 		item, _ := d.edit.Get(quota.Path)
 		var least Usage
 		if len(quota.Path) >= len(o.Path) {
@@ -46,11 +57,26 @@ func (d *Draft) certainlyOverQuota(operations []Operation) *QuotaError {
 				least.Bytes = uint64(whole.Bytes) // a leaf on the path may be lost
 			}
 		}
-		if over := quota.violated(least, UsageOf(item)); over != nil {
+		over := quota.violated(least, UsageOf(item))
+		if !d.cost.enforced && (over == nil || over.What != quotaFields[0] || len(quota.Path) >= len(o.Path)) {
+			return nil // only the items of the first quota above the target are exact
+		}
+		if over != nil {
 			return over
 		}
 	}
 	return nil
+}
+
+// addsOneChild reports whether o would succeed in adding a child to an existing array
+// or object.
+func (d *Draft) addsOneChild(o Operation) bool {
+	if o.Kind != OpSet && o.Kind != OpInsert || len(o.Path) == 0 || d.limits().check(o, Settings{CommandBytes: d.size, Operations: 1}) != nil {
+		return false
+	}
+	parent, _ := d.edit.Get(o.Path[:len(o.Path)-1])
+	_, exists := parent.Child(o.Path[len(o.Path)-1])
+	return !exists && parent.Kind() >= tree.Array
 }
 
 // usageWithin returns the usage of the part of value at path, without its own key.

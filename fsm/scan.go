@@ -76,14 +76,13 @@ func (d *Draft) sweep() {
 		return
 	}
 	d.cost.phase()
-	from, _ := d.lives.edit.Get(tree.Path{livesSweepFrom})
+	from, _ := d.lives.edit.Get(atSweepFrom)
 	if next := d.scan(atLives, from.Value().Str()); next != "" {
-		d.lives.set(tree.Path{livesSweepFrom}, tree.StringValue(next))
-		d.lives.remove(tree.Path{livesSweep}) // so that the next command continues
+		d.lives.set(atSweepFrom, tree.StringValue(next))
 		return
 	}
 	all, _ := d.lives.edit.Get(atLives)
-	d.lives.remove(tree.Path{livesSweepFrom})
+	d.lives.remove(atSweepFrom)
 	d.lives.set(tree.Path{livesSweep}, tree.IntValue(int64(2*all.Len())))
 }
 
