@@ -56,8 +56,9 @@ func (b Backup) WriteTo(w io.Writer) (int64, error) {
 // digest. It uses memory proportional to the input, even if the input is malformed.
 // The error matches [ErrCorrupt] if the backup is damaged or truncated and
 // [ErrVersion] if a newer release wrote it, or it comes from r.
-func ReadBackup(r io.Reader) (Backup, error) {
-	read, err := fsm.DecodeBackup(r)
+func ReadBackup(r io.Reader) (Backup, error) { return backupOf(fsm.DecodeBackup(r)) }
+
+func backupOf(read fsm.Backup, err error) (Backup, error) {
 	if err != nil {
 		return Backup{}, err
 	}

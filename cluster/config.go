@@ -129,7 +129,8 @@ type Config struct {
 	// triggers a new one. The default is DefaultSnapshotEntries.
 	SnapshotEntries uint64
 	// SnapshotBytes is the size of the log entries since the last snapshot that
-	// triggers a new one. The default is DefaultSnapshotBytes.
+	// triggers a new one. The default is DefaultSnapshotBytes, which is lowered to a
+	// sixteenth of a small MemoryBudget.
 	SnapshotBytes uint64
 	// SnapshotAge is the time since the last snapshot that triggers a new one, if
 	// anything was logged meanwhile. The default is DefaultSnapshotAge.
@@ -150,6 +151,15 @@ type Config struct {
 	// when space is freed. A snapshot that would cross this threshold is abandoned.
 	// The default is the smaller of DefaultDiskFull and DiskLow.
 	DiskFull uint64
+	// MemoryBudget is the memory, in bytes, that the node may use. A service that needs
+	// much of its heap for itself should set it. The state may take about a quarter of
+	// the smallest voter's budget (see Node.Memory): at 80% of that the nodes log a
+	// warning, and at 100% writes that grow the state fail with ErrQuota. Reads,
+	// removals, overwrites and lease renewals continue. Below 4 GiB, the budget also
+	// shrinks the node's queues, caches and change history. The node does not change the
+	// garbage collector's settings, so set GOMEMLIMIT as well. The minimum is
+	// MinMemoryBudget, and the default is ProcessMemoryLimit().
+	MemoryBudget uint64
 	// freeBytes returns the free space in a directory. Tests replace it.
 	freeBytes func(dir string) (free uint64, ok bool)
 
@@ -200,7 +210,14 @@ func (c Config) withDefaults() Config {
 	c.LeaderWait = cmp.Or(c.LeaderWait, DefaultLeaderWait)
 	c.ReplaceAfter = cmp.Or(c.ReplaceAfter, DefaultReplaceAfter)
 	c.SnapshotEntries = cmp.Or(c.SnapshotEntries, DefaultSnapshotEntries)
-	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, DefaultSnapshotBytes)
+	if c.MemoryBudget == 0 {
+		c.MemoryBudget = max(ProcessMemoryLimit(), MinMemoryBudget)
+	}
+	c.MemoryBudget = min(c.MemoryBudget, unlimitedMemory)
+	if cmp.Or(c.SnapshotBytes, DefaultSnapshotBytes) == DefaultSnapshotBytes {
+		// At a restart, Raft reads all entries since the snapshot into memory.
+		c.SnapshotBytes = uint64(c.memoryShare(16, 4<<20, DefaultSnapshotBytes))
+	}
 	c.SnapshotAge = cmp.Or(c.SnapshotAge, DefaultSnapshotAge)
 	c.TrailingLogs = cmp.Or(c.TrailingLogs, DefaultTrailingLogs)
 	c.TrailingBytes = cmp.Or(c.TrailingBytes, DefaultTrailingBytes)
@@ -247,6 +264,9 @@ func (c Config) Validate() error {
 	}
 	if c.LeaderWait < 0 || c.SnapshotAge < 0 || c.ReplaceAfter < 0 {
 		problems = append(problems, errors.New("field LeaderWait, SnapshotAge or ReplaceAfter is negative"))
+	}
+	if c.MemoryBudget < MinMemoryBudget {
+		problems = append(problems, fmt.Errorf("MemoryBudget is %d bytes, the minimum is %d", c.MemoryBudget, MinMemoryBudget))
 	}
 	if len(problems) == 0 {
 		return nil

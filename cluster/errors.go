@@ -33,16 +33,16 @@ var (
 	ErrInvalid = tree.ErrInvalid
 	// ErrTooLarge means that a limit was exceeded. The message names the limit.
 	ErrTooLarge = tree.ErrTooLarge
-	// ErrQuota means that the write would exceed a quota. The error chain contains a
-	// *QuotaError.
+	// ErrQuota means that the write would exceed a quota, or the memory limit (see
+	// Config.MemoryBudget). The error chain contains a *QuotaError.
 	ErrQuota = fsm.ErrQuota
 	// ErrLevel means that the call needs a higher feature level than the cluster
 	// has, because a member runs an older release or is unreachable. The message
 	// names the member.
 	ErrLevel = errors.New("not supported by all members yet")
-	// ErrBusy means that this node cannot accept writes: 65,536 writes or 64 MiB are
-	// already queued, its disk is full, or its Raft log was deleted. Retry later or
-	// on another node.
+	// ErrBusy means that this node cannot accept writes: 65,536 writes or 64 MiB (less
+	// with a small Config.MemoryBudget) are already queued, its disk is full, or its
+	// Raft log was deleted. Retry later or on another node.
 	ErrBusy = errors.New("busy")
 	// ErrNoLeader means that no leader is known, because a quorum is unreachable or
 	// an election is in progress. Retry later.

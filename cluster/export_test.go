@@ -96,3 +96,12 @@ func (n *Node) LoseTransfer(ctx context.Context, winner string) {
 func (c *Config) MeasureDiskBy(free func() uint64) {
 	c.freeBytes = func(string) (uint64, bool) { return free(), true }
 }
+
+// Route makes one attempt to have a leader propose an encoded command.
+func (n *Node) Route(ctx context.Context, leader string, command []byte) (fsm.Answer, error) {
+	result, err := n.route(ctx, leader, [][]byte{command})
+	if err != nil {
+		return fsm.Answer{}, err
+	}
+	return result.answers[0], nil
+}

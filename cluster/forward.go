@@ -14,7 +14,7 @@ import (
 func (n *Node) route(ctx context.Context, leader string, commands [][]byte) (proposed, error) {
 	if leader == n.cfg.ID {
 		n.awaitFirstRaise(ctx)
-		return n.proposer.propose(ctx, commands)
+		return n.proposeWithinMemory(ctx, commands)
 	}
 	ctx, cancel := n.leadership.whileLeads(ctx, leader)
 	defer cancel()
@@ -45,6 +45,6 @@ func (n *Node) serveForward(ctx context.Context, _ string, body []byte) ([]byte,
 			return encodeForwarded(proposed{}, certainError{err}), nil
 		}
 	}
-	result, err := n.proposer.propose(ctx, commands)
+	result, err := n.proposeWithinMemory(ctx, commands)
 	return encodeForwarded(result, err), nil
 }

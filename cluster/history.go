@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 
@@ -21,8 +22,8 @@ const (
 	// has to be made again. Trees that are near each other share few pages when the writes are
 	// spread, and the collector reads the pages of all.
 	segmentChanges = 1024
-	// segmentBytes is the same by memory.
-	segmentBytes = historyBytes / 16
+	// segmentShare is the same by memory, as a divisor of the history's limit.
+	segmentShare = 16
 	// segmentsRecent is how many of the last segments are what was applied at once, unless
 	// fewer have segmentChanges: a reader that is up to date has nothing else to make again.
 	segmentsRecent = 64
@@ -36,7 +37,11 @@ type history struct {
 	bytes    int
 	// merged is how many of the segments are not recent.
 	merged int
+	// maxBytes replaces historyBytes on a node with little memory.
+	maxBytes int
 }
+
+func (h *history) limit() int { return cmp.Or(h.maxBytes, historyBytes) }
 
 // segment is a tree and changes that were made on it, one after the other.
 type segment struct {
@@ -59,7 +64,7 @@ func memoryOf(changes []fsm.Change) int {
 func (h *history) add(state fsm.State, bytes int) {
 	switch {
 	case h.tree == nil || h.tree.Revision()+uint64(len(state.Changes)) != state.Tree.Revision():
-		*h = history{}
+		*h = history{maxBytes: h.maxBytes}
 	case len(state.Changes) > 0:
 		h.segments = append(h.segments, segment{h.tree, state.Changes, bytes})
 		h.changes += len(state.Changes)
@@ -84,7 +89,7 @@ func (h *history) crowded() bool {
 // merge adds the oldest recent segment to the one before, if that has room.
 func (h *history) merge() {
 	place := h.merged
-	if place == 0 || h.segments[place-1].full() {
+	if place == 0 || h.full(h.segments[place-1]) {
 		h.merged++
 		return
 	}
@@ -94,14 +99,16 @@ func (h *history) merge() {
 	h.segments = slices.Delete(h.segments, place, place+1)
 }
 
-func (s segment) full() bool { return len(s.changes) >= segmentChanges || s.bytes >= segmentBytes }
+func (h *history) full(s segment) bool {
+	return len(s.changes) >= segmentChanges || s.bytes >= h.limit()/segmentShare
+}
 
 // shrink drops the segments without which there is as much as the bounds say.
 func (h *history) shrink() {
 	surplus := 0
 	for _, s := range h.segments {
 		changes, bytes := h.changes-len(s.changes), h.bytes-s.bytes
-		if changes < historyChanges && bytes < historyBytes {
+		if changes < historyChanges && bytes < h.limit() {
 			break
 		}
 		h.changes, h.bytes = changes, bytes

@@ -36,6 +36,8 @@ import (
 //	               that has no log
 //	kindInstance   an id                     Node.instance of the member that has it, and of
 //	                                         others nothing; for guests
+//	kindMemory     the voters' memory        the member's memory budget
+//	               budgets, as JSON
 //	kindReadInTerm the term of who asks      an index
 const (
 	kindForward    transport.Kind = 1  // commands for the leader: forward.go
@@ -54,6 +56,7 @@ const (
 	kindLog        transport.Kind = 15 // whether the cluster is formed: newcomer.go
 	kindInstance   transport.Kind = 16 // which instance has an id: renewal.go
 	kindReadInTerm transport.Kind = 17 // kindReadIndex, of a member that tells its term: readindex.go
+	kindMemory     transport.Kind = 20 // memory budgets: memory.go
 )
 
 // The statuses of an answer to kindForward.

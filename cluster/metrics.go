@@ -13,7 +13,7 @@ import (
 // docs/metrics.md lists them. It does not contact other members, and may be called
 // after the node has stopped. Package cluster/web serves the metrics to Prometheus.
 func (n *Node) Metrics() []Metric {
-	return slices.Concat(n.writeMetrics(), n.clusterMetrics(), n.stateMetrics(), n.diskMetrics(), n.networkMetrics(), runtimeMetrics())
+	return slices.Concat(n.writeMetrics(), n.clusterMetrics(), n.stateMetrics(), n.memoryMetrics(), n.diskMetrics(), n.networkMetrics(), runtimeMetrics())
 }
 
 func (n *Node) writeMetrics() []Metric {

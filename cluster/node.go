@@ -48,6 +48,8 @@ type Node struct {
 	notices       *notices
 	contention    contention
 	room          room
+	budgets       budgets
+	growth        growthLimiter
 	announcers    atomic.Pointer[[]*announcer]
 
 	members *membership
@@ -100,6 +102,8 @@ func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 	n := &Node{cfg: cfg.withDefaults(), known: known, instance: rand.Text(), done: make(chan struct{}), contention: make(contention, 1)}
 	n.changing = make(chan struct{}, 1)
 	n.opened = time.Now()
+	n.growth.turn = make(chan struct{}, 1)
+	n.progress.mu.history.maxBytes = n.cfg.memoryShare(32, 4<<20, historyBytes)
 	n.members = &membership{peers: n.cfg.Peers}
 	n.log = n.cfg.Logger.Named("gstate")
 	n.engineLog = newEngineLog(n.log.Named("raft"))
@@ -319,7 +323,7 @@ func (n *Node) raftConfig(notify chan<- bool) *raft.Config {
 	cfg.LeaderLeaseTimeout = cfg.HeartbeatTimeout / 2
 	// That often an idle leader repeats its commit index, for who has missed the notice.
 	cfg.CommitTimeout = min(cfg.HeartbeatTimeout, DefaultHeartbeatTimeout) / 4
-	cfg.MaxAppendEntries = appendedEntries
+	cfg.MaxAppendEntries = n.cfg.memoryShare(32*fsm.MaxCommandBytes, 2, appendedEntries)
 	cfg.TrailingLogs = n.cfg.TrailingLogs
 	// Snapshots are ours to trigger: see snapshotter.
 	cfg.SnapshotThreshold = math.MaxUint64
@@ -340,6 +344,7 @@ func (n *Node) assemble(notify <-chan bool) {
 	n.leadership.answering, n.leadership.later = n.answering, n.raftTransport.later
 	n.proposer = newProposer(n.raft)
 	n.outbox = newOutbox(n, &n.room, n.cfg.LeaderWait)
+	n.outbox.maxBytes = n.cfg.memoryShare(32, 2*fsm.MaxCommandBytes, queuedBytes)
 	n.outbox.trace = n.cfg.Trace
 	n.readIndex.ask, n.readIndex.start = n.askReadIndex, n.start
 	n.notices = newNotices(n.stores.stored, func(news notice) {
@@ -353,6 +358,7 @@ func (n *Node) assemble(notify <-chan bool) {
 	n.transport.Handle(kindLevel, n.serveLevel)
 	n.transport.Handle(kindCheckpoint, n.members.only(n.serveCheckpoint))
 	n.transport.Handle(kindReport, n.members.only(n.serveReport))
+	n.transport.Handle(kindMemory, n.members.only(n.serveMemory))
 	n.transport.Handle(kindChange, n.serveChange)
 	n.transport.Handle(kindStanding, n.serveStanding)
 	n.transport.Handle(kindMember, n.serveMember)
@@ -386,6 +392,7 @@ func (n *Node) startAll() {
 	n.start(n.keepVoters)
 	n.startOnEngine(func() { (&snapshotter{node: n}).run(n.life.ctx) })
 	n.start(n.watchRoom)
+	n.start(n.watchMemory)
 	n.start(n.catchUp)
 	n.life.begin(n)
 	n.log.Info("member started", "id", n.cfg.ID, "cluster", n.identity.ClusterID, "address", n.transport.Addr())

@@ -38,6 +38,8 @@ type outbox struct {
 	cluster router
 	// leaderWait is how long a write may wait for a leader: Config.LeaderWait.
 	leaderWait time.Duration
+	// maxBytes is queuedBytes, or less on a node with little memory.
+	maxBytes int
 	// slots is a semaphore with capacity batchesInFlight.
 	slots chan struct{}
 	// queued wakes run. Its capacity is 1.
@@ -120,6 +122,7 @@ func newOutbox(cluster router, room *room, leaderWait time.Duration) *outbox {
 		cluster:    cluster,
 		room:       room,
 		leaderWait: leaderWait,
+		maxBytes:   queuedBytes,
 		slots:      make(chan struct{}, batchesInFlight),
 		queued:     make(chan struct{}, 1),
 	}
@@ -184,8 +187,8 @@ func (o *outbox) enqueue(w *write) error {
 	if err := o.room.refusal(); err != nil {
 		return fmt.Errorf("%w: %w", ErrBusy, err)
 	}
-	if len(o.mu.queue) >= queuedWrites || o.mu.bytes+len(w.body) > queuedBytes {
-		return fmt.Errorf("%w: write queue is full: %d writes and %d bytes are queued, the limits are %d and %d; retry later", ErrBusy, len(o.mu.queue), o.mu.bytes, queuedWrites, queuedBytes)
+	if len(o.mu.queue) >= queuedWrites || o.mu.bytes+len(w.body) > o.maxBytes {
+		return fmt.Errorf("%w: write queue is full: %d writes and %d bytes are queued, the limits are %d and %d; retry later", ErrBusy, len(o.mu.queue), o.mu.bytes, queuedWrites, o.maxBytes)
 	}
 	o.mu.queue = append(o.mu.queue, w)
 	o.mu.bytes += len(w.body)

@@ -18,8 +18,8 @@ type Quota = fsm.Quota
 type Usage = fsm.Usage
 
 // QuotaError gives the details of [ErrQuota]: the quota's Path, What was exceeded
-// ("items", "bytes" or "children"), the usage that the write Would have caused, and
-// the Limit.
+// ("items", "bytes", "children" or "memory"), the usage that the write Would have
+// caused, and the Limit.
 type QuotaError = fsm.QuotaError
 
 // QuotaUse is a quota with its current usage.

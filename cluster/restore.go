@@ -50,6 +50,9 @@ const (
 // writes wait while the members apply the backup, which takes seconds per million
 // items.
 //
+// A backup that exceeds the memory limit (see [Node.Memory]) is rejected with
+// [ErrQuota] before it is uploaded.
+//
 // Restore blocks until it finishes or ctx is done, and fails as [Node.Apply] does:
 // unless the error matches [ErrOutcomeUnknown], nothing has changed. It also fails
 // with [ErrConflict] if another restore supersedes it. The parts of an unfinished
@@ -60,6 +63,9 @@ func (n *Node) Restore(ctx context.Context, b Backup, progress func(arrived, tot
 		return 0, &Error{Operation: "restore", Err: err}
 	}
 	if err := n.awaitLevel(ctx, fsm.KindRestore.Level()); err != nil {
+		return 0, &Error{Operation: "restore", Err: err}
+	}
+	if err := n.checkFits(b); err != nil {
 		return 0, &Error{Operation: "restore", Err: err}
 	}
 	total, err := b.WriteTo(io.Discard)
@@ -202,7 +208,7 @@ func (s *stager) send(body []byte, size int64) {
 		err = stagingError(answer)
 	}
 	if err == nil {
-		err = answer.Code.Err()
+		err = errors.Unwrap(answer.Explain(fsm.Transaction{}))
 	}
 	if err != nil {
 		s.cancel(err)

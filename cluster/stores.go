@@ -13,10 +13,12 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
+
+	"example.com/gstate/fsm"
 )
 
 const (
-	// cachedEntries is how many recent entries are kept in memory for
+	// cachedEntries is the most recent entries that are kept in memory for
 	// followers. An entry is at most a few MiB, and mostly a few KiB.
 	cachedEntries = 128
 	// lockWait is how long Open waits for a predecessor that is just ending.
@@ -70,7 +72,7 @@ func (n *Node) openStores(engine *Engine) (*stores, error) {
 			return nil, errors.Join(err, s.close())
 		}
 	}
-	if err := s.guard(from, folder, n.fail, n.roomForSnapshot); err != nil {
+	if err := s.guard(from, folder, n.cfg.memoryShare(8*fsm.MaxCommandBytes, 8, cachedEntries), n.fail, n.roomForSnapshot); err != nil {
 		return nil, errors.Join(err, s.close())
 	}
 	return s, nil
@@ -163,7 +165,7 @@ func boltOptions(readOnly bool) *bbolt.Options {
 }
 
 // guard wraps the stores for the engine.
-func (s *stores) guard(from snapshots, folder string, failed func(error), room func() error) error {
+func (s *stores) guard(from snapshots, folder string, cached int, failed func(error), room func() error) error {
 	latch := &latch{failed: failed}
 	s.stable = &stableStore{StableStore: s.stable, latch: latch}
 	stored, err := newLogStore(s.logs, latch)
@@ -176,7 +178,7 @@ func (s *stores) guard(from snapshots, folder string, failed func(error), room f
 		parallel.writing.Wait()
 		return closeBelow()
 	}
-	cache, err := raft.NewLogCache(cachedEntries, parallel)
+	cache, err := raft.NewLogCache(cached, parallel)
 	if err != nil {
 		return err
 	}

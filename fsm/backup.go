@@ -2,9 +2,11 @@ package fsm
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
+	"math"
 
 	"example.com/gstate/tree"
 )
@@ -53,19 +55,26 @@ func (b Backup) Encode(w io.Writer) error {
 // DecodeBackup reads source to its end and verifies the whole backup. The error
 // wraps [tree.ErrCorrupt], [tree.ErrVersion] or an error from source. Malformed
 // input never causes a panic.
-func DecodeBackup(source io.Reader) (Backup, error) {
-	b, err := readBackup(source)
+func DecodeBackup(source io.Reader) (Backup, error) { return DecodeBackupWithin(source, math.MaxInt64) }
+
+// DecodeBackupWithin is like [DecodeBackup], but stops with a [*QuotaError] as soon as
+// it finds that [Backup.Memory] exceeds limit.
+func DecodeBackupWithin(source io.Reader, limit int64) (Backup, error) {
+	b, err := readBackup(source, limit)
+	if errors.Is(err, tree.ErrMemory) {
+		err = &QuotaError{What: QuotaMemory, Would: uint64(limit) + 1, Limit: uint64(limit)}
+	}
 	if err != nil {
 		return Backup{}, fmt.Errorf("backup: %w", err)
 	}
 	return b, nil
 }
 
-func readBackup(source io.Reader) (b Backup, err error) {
+func readBackup(source io.Reader, limit int64) (b Backup, err error) {
 	if err := readBackupHead(source); err != nil {
 		return b, err
 	}
-	about, err := readSealed(source)
+	about, err := readSealed(source, limit)
 	if err != nil {
 		return b, fmt.Errorf("header: %w", err)
 	}
@@ -75,10 +84,10 @@ func readBackup(source io.Reader) (b Backup, err error) {
 	if err := d.end(); err != nil {
 		return b, fmt.Errorf("header: %w", err)
 	}
-	if b.Tree, err = tree.Decode(source); err != nil {
+	if b.Tree, err = tree.DecodeWithin(source, limit); err != nil {
 		return b, err
 	}
-	if b.Lives, err = readLasting(source); err != nil {
+	if b.Lives, err = readLasting(source, limit-b.Memory()); err != nil {
 		return b, fmt.Errorf("item lifetimes: %w", err)
 	}
 	if err := expectEnd(source); err != nil {
@@ -102,11 +111,14 @@ func readBackupHead(source io.Reader) error {
 }
 
 // readLasting reads a backup's operations and rejects any that State.Lasting cannot
-// produce.
-func readLasting(source io.Reader) ([]Operation, error) {
-	section, err := readSealed(source)
+// produce, or that need more than limit bytes of memory.
+func readLasting(source io.Reader, limit int64) ([]Operation, error) {
+	section, err := readSealed(source, limit+1) // an empty list has 1 byte
 	if err != nil {
 		return nil, err
+	}
+	if count, _ := binary.Uvarint(section); count <= uint64(len(section)) && int64(count) > limit/restoredLifetimeMemory {
+		return nil, tree.ErrMemory
 	}
 	d := decoder{rest: section}
 	operations := decodeList(&d, unlimited, decodeOperation)
@@ -132,11 +144,14 @@ func appendSealed(dst, section []byte) []byte {
 	return append(dst, section...)
 }
 
-// readSealed is the inverse of appendSealed.
-func readSealed(r io.Reader) ([]byte, error) {
+// readSealed is the inverse of appendSealed, for a section of at most limit bytes.
+func readSealed(r io.Reader, limit int64) ([]byte, error) {
 	var head [8]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return nil, shortRead(err)
+	}
+	if int64(binary.LittleEndian.Uint32(head[:])) > limit {
+		return nil, tree.ErrMemory
 	}
 	return readSection(r, binary.LittleEndian.Uint32(head[:]), binary.LittleEndian.Uint32(head[4:]))
 }

@@ -10,7 +10,7 @@ import (
 type QuotaError struct {
 	// Path is the path of the quota.
 	Path tree.Path
-	// What is the exceeded limit: "items", "bytes" or "children".
+	// What is the exceeded limit: "items", "bytes", "children" or [QuotaMemory].
 	What string
 	// Would is the usage that the write would have caused, and Limit is the maximum
 	// allowed. For a large value that was rejected before it was built, Would is a
@@ -18,8 +18,15 @@ type QuotaError struct {
 	Would, Limit uint64
 }
 
+// QuotaMemory is [QuotaError].What if the whole state would exceed the memory that the
+// members have for it. Would and Limit are then in bytes.
+const QuotaMemory = "memory"
+
 // Error returns a message with the path, the resulting usage and the limit.
 func (e *QuotaError) Error() string {
+	if e.What == QuotaMemory {
+		return fmt.Sprintf("%v: the state would exceed its memory limit of %d bytes, which the smallest member's memory budget sets; remove data or give the members more memory", ErrQuota, e.Limit)
+	}
 	path := "the root"
 	if len(e.Path) > 0 {
 		path = shortened(e.Path.String())

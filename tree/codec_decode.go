@@ -54,6 +54,9 @@ type decoder struct {
 	path    Path // of the item that is being read, for errors
 	workers Workers
 	leaves  []*record // that no worker has yet
+	// items and bytes count what has been read, and limit, unless 0, bounds its memory.
+	items, bytes int
+	limit        int64
 }
 
 // tree reads everything.
@@ -114,10 +117,11 @@ func (d *decoder) record(before *record) (*record, error) {
 	}
 	tag := s.byte()
 	if tag != tagArray && tag != tagObject {
-		if r.value = s.leaf(tag); s.err == nil {
-			d.digestLater(r)
+		if r.value = s.leaf(tag); s.err != nil {
+			return nil, s.err
 		}
-		return r, s.err
+		d.digestLater(r)
+		return r, d.count(r.totals().bytes)
 	}
 	n := s.uvarint()
 	if n > 0 && len(d.path) == MaxDepth {
@@ -125,6 +129,9 @@ func (d *decoder) record(before *record) (*record, error) {
 	}
 	if s.err != nil {
 		return nil, s.err
+	}
+	if err := d.count(len(r.key)); err != nil {
+		return nil, err
 	}
 	kids, err := d.children(n)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"example.com/gstate/cluster"
 	"example.com/gstate/tree"
 )
 
@@ -42,9 +43,12 @@ func (c *call) readBody(dst any) error {
 	// Without it the server's own bounds the body. After the last byte the server takes it
 	// back by itself.
 	_ = http.NewResponseController(c.w).SetReadDeadline(deadline)
-	text, err := io.ReadAll(http.MaxBytesReader(c.w, c.r.Body, MaxBodyBytes))
+	text, err := c.memory.Read(c.ctx, http.MaxBytesReader(c.w, c.r.Body, MaxBodyBytes), c.r.ContentLength)
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return &refusal{http.StatusRequestEntityTooLarge, "too_large", tooLarge.Error()}
+	}
+	if errors.Is(err, cluster.ErrBusy) || errors.Is(err, cluster.ErrTooLarge) {
+		return err
 	}
 	if err != nil {
 		return badRequest("Cannot read the request body: %v", err)

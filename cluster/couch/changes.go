@@ -159,6 +159,7 @@ func (c *call) askedIDs(a *asked) error {
 	var err error
 	if c.r.Method == http.MethodPost {
 		err = c.readBody(&body)
+		c.memory.Release() // a feed may stay open indefinitely
 	} else {
 		err = decode([]byte(c.query.Get("doc_ids")), &body.IDs)
 	}

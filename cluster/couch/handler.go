@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/intake"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/tree"
 )
@@ -60,7 +61,7 @@ type Config struct {
 // The handler is safe for concurrent use and does not need to be closed. No
 // goroutine outlives its request.
 func Handler(node Node, cfg Config) http.Handler {
-	return &handler{node: node, cfg: cfg, feeds: make(chan struct{}, cmp.Or(max(cfg.MaxFeeds, 0), DefaultMaxFeeds))}
+	return &handler{node: node, cfg: cfg, bodies: intake.NewPool(node), feeds: make(chan struct{}, cmp.Or(max(cfg.MaxFeeds, 0), DefaultMaxFeeds))}
 }
 
 // handler is the http.Handler.
@@ -69,6 +70,8 @@ type handler struct {
 	cfg  Config
 	// feeds holds one token for each feed that waits for changes.
 	feeds chan struct{}
+	// bodies bounds the memory of request bodies.
+	bodies *intake.Pool
 }
 
 // call is one request on its way.
@@ -82,6 +85,8 @@ type call struct {
 	id     string
 	query  url.Values
 	rights web.Rights
+	// memory is reserved for the request body until the request ends.
+	memory intake.Body
 }
 
 // crossOrigin refuses writes that a browser makes for a page of another site.
@@ -94,6 +99,8 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), Timeout)
 	defer cancel()
 	c := &call{w: w, r: r, ctx: ctx, query: r.URL.Query()}
+	c.memory.Pool = h.bodies
+	defer c.memory.Release()
 	if err := h.serve(c); err != nil {
 		c.refuse(err)
 	}

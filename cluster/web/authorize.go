@@ -57,7 +57,7 @@ func (r Rights) Redact(err error) error {
 	}
 	redacted := fmt.Errorf("%w: the cluster has no space for this write; remove data or ask an administrator", cluster.ErrQuota)
 	var measured tree.Path
-	if quota, ok := errors.AsType[*cluster.QuotaError](err); ok {
+	if quota, ok := errors.AsType[*cluster.QuotaError](err); ok && quota.What != "memory" {
 		measured = quota.Path
 		redacted = fmt.Errorf("%w: the write exceeds the quota on %q; remove data or ask an administrator", cluster.ErrQuota, quota.Path)
 	}

@@ -15,8 +15,7 @@ import (
 const backupType = "application/octet-stream"
 
 // MaxBackupBytes is the size limit of a backup sent to POST /v1/restore (1 GiB). A
-// restore needs several times the backup's size in memory. A larger backup gets
-// status 413.
+// larger backup gets status 413, and one that exceeds the cluster's memory limit 507.
 const MaxBackupBytes = 1 << 30
 
 // backup streams a backup of the tree that the options demand, or of a later one.
@@ -55,7 +54,7 @@ func (p *patientWriter) Write(piece []byte) (int, error) {
 // restore makes the state that of the backup in the body, under the conditions of
 // the header. Its timeout is that of each step: it ends when nothing has arrived for
 // so long, here or in the cluster.
-func (h *handler) restore(_ context.Context, c *call) error {
+func (h *handler) restore(waiting context.Context, c *call) error {
 	if err := h.ended(); err != nil {
 		return err
 	}
@@ -66,7 +65,13 @@ func (h *handler) restore(_ context.Context, c *call) error {
 	if c.empty {
 		conditions = append(conditions, cluster.Equals(nil, map[string]any{}))
 	}
-	backup, err := c.readBackup()
+	select {
+	case h.restoring <- struct{}{}:
+		defer func() { <-h.restoring }()
+	case <-waiting.Done():
+		return fmt.Errorf("%w: another restore is in progress on this node", cluster.ErrBusy)
+	}
+	backup, err := c.readBackup(h.node)
 	if err != nil {
 		return err
 	}
@@ -103,8 +108,15 @@ func (c *call) tellProgress(arrived, total int64) {
 	c.w.Header().Del(progressHeader)
 }
 
-// readBackup reads and verifies the body.
-func (c *call) readBackup() (cluster.Backup, error) {
+// backupReader is the optional part of Node that bounds the memory of a backup.
+type backupReader interface {
+	ReadBackup(r io.Reader) (cluster.Backup, error)
+}
+
+var _ backupReader = (*cluster.Node)(nil)
+
+// readBackup reads and verifies the body, within the node's memory limit if it has one.
+func (c *call) readBackup(node Node) (cluster.Backup, error) {
 	if encoding := c.r.Header.Get("Content-Encoding"); encoding != "" && encoding != "identity" {
 		return cluster.Backup{}, invalid("Content-Encoding %.40q is not supported: send the body uncompressed", encoding)
 	}
@@ -114,8 +126,16 @@ func (c *call) readBackup() (cluster.Backup, error) {
 	body := &patientReader{
 		r: http.MaxBytesReader(c.w, c.r.Body, MaxBackupBytes), control: http.NewResponseController(c.w), patience: c.timeout,
 	}
-	backup, err := cluster.ReadBackup(body)
+	read := cluster.ReadBackup
+	if limited, ok := node.(backupReader); ok {
+		read = limited.ReadBackup
+	}
+	backup, err := read(body)
 	switch {
+	case errors.Is(err, cluster.ErrQuota):
+		// A client that is still sending would see a connection reset instead of the error.
+		_, _ = io.Copy(io.Discard, body)
+		return backup, err
 	case errors.Is(err, cluster.ErrCorrupt), errors.Is(err, cluster.ErrVersion):
 		return backup, invalid("body: %v", err)
 	case err != nil:

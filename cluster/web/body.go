@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"mime"
 	"net/http"
 	"os"
@@ -30,7 +29,7 @@ func (c *call) readBody(ctx context.Context) ([]byte, error) {
 	// after an error it must not wait for the rest, which it would skip.
 	deadline, _ := ctx.Deadline()
 	_ = http.NewResponseController(c.w).SetReadDeadline(deadline)
-	body, err := io.ReadAll(http.MaxBytesReader(c.w, c.r.Body, MaxBodyBytes))
+	body, err := c.memory.Read(ctx, http.MaxBytesReader(c.w, c.r.Body, MaxBodyBytes), c.r.ContentLength)
 	if err != nil {
 		return nil, bodyError(err)
 	}
@@ -41,6 +40,9 @@ func (c *call) readBody(ctx context.Context) ([]byte, error) {
 func bodyError(err error) error {
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return fmt.Errorf("%w: body exceeds the limit of %d bytes", cluster.ErrTooLarge, tooLarge.Limit)
+	}
+	if errors.Is(err, cluster.ErrBusy) || errors.Is(err, cluster.ErrTooLarge) {
+		return err
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return fmt.Errorf("timed out reading the request body; nothing was applied: %w", context.DeadlineExceeded)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/intake"
 	"example.com/gstate/tree"
 )
 
@@ -145,10 +146,12 @@ func (c Config) withDefaults() Config {
 func Handler(node Node, cfg Config) http.Handler {
 	cfg = cfg.withDefaults()
 	return &handler{
-		node:    node,
-		cfg:     cfg,
-		watches: make(chan struct{}, cfg.MaxWatches),
-		framing: make(tokens, max(runtime.GOMAXPROCS(0)/2, 1)),
+		node:      node,
+		cfg:       cfg,
+		watches:   make(chan struct{}, cfg.MaxWatches),
+		framing:   make(tokens, max(runtime.GOMAXPROCS(0)/2, 1)),
+		bodies:    intake.NewPool(node),
+		restoring: make(chan struct{}, 1),
 	}
 }
 
@@ -162,6 +165,10 @@ type handler struct {
 	// framing holds one token for each large event that is being made into a
 	// frame, for which there is half of the processors.
 	framing tokens
+	// bodies bounds the memory of request bodies.
+	bodies *intake.Pool
+	// restoring holds a token while a backup is in memory.
+	restoring chan struct{}
 }
 
 // call is one request on its way, with all that its URL says.
@@ -175,6 +182,8 @@ type call struct {
 	path tree.Path
 	// rights are the caller's.
 	rights Rights
+	// memory is reserved for the request body until the request ends.
+	memory intake.Body
 }
 
 // ServeHTTP implements http.Handler.
@@ -216,5 +225,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	late := fmt.Errorf("request timed out after %v: %w", c.timeout, context.DeadlineExceeded)
 	ctx, cancel := context.WithTimeoutCause(r.Context(), c.timeout, late)
 	defer cancel()
+	c.memory.Pool = h.bodies
+	defer c.memory.Release()
 	return endpoint.serve(h, ctx, c)
 }

@@ -130,7 +130,7 @@ var outcomes = map[string]outcome{
 	"too_large":       {exitUsage, "split the value across several paths, or narrow the query"},
 	"unauthenticated": {exitForbidden, "authenticate with --certs or --token-file"},
 	"forbidden":       {exitForbidden, "grant the permission in the nodes' policy file: see 'node token --help'"},
-	"quota":           {exitUnavailable, "remove items or raise the quota: see 'node quotas'"},
+	"quota":           {exitUnavailable, "remove items, or raise the quota (see 'node quotas') or the memory budget"},
 	"level":           {exitUnavailable, "upgrade that member: 'node status --json' shows the feature level that each node supports"},
 	"no_leader":       {exitUnavailable, "a quorum of the voters must be up: check with 'node status'"},
 	"busy":            {exitUnavailable, "try again later"},

@@ -99,6 +99,7 @@ cluster.json used in the examples:
 		if err := config.fill(cmd, settings); err != nil {
 			return err
 		}
+		config.limitMemory()
 		ctx, cancel := context.WithCancel(cmd.Context())
 		defer cancel()
 		if config.untilInputEnds {

@@ -84,6 +84,8 @@ func (c *runConfig) register(cmd *cobra.Command) (settings []string) {
 		"log entries to retain after a snapshot, for followers that are behind")
 	flags.Uint64Var(&c.node.DiskLow, "disk-low", cluster.DefaultDiskLow, "log a warning when free disk space falls below this many `bytes`")
 	flags.Uint64Var(&c.node.DiskFull, "disk-full", cluster.DefaultDiskFull, "stop storing writes while free disk space is below this many `bytes`")
+	flags.Uint64Var(&c.node.MemoryBudget, "memory-budget", 0,
+		"memory that the node may use, in `bytes`; the state may take a quarter (default: the least of the cgroup limit, GOMEMLIMIT, RLIMIT_DATA and RAM)")
 	flags.StringVar(&c.logLevel, "log-level", "info",
 		"minimum log `level`: trace, debug, info, warn, error or off")
 	flags.BoolVar(&c.logJSON, "log-json", false, "log in JSON, one object per line")

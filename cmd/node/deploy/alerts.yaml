@@ -56,6 +56,12 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The disk of {{ $labels.instance }} is nearly full. When it is full, the node stops storing writes.
+      - alert: GstateMemoryLow
+        expr: max by (job) (gstate_memory_state_bytes / gstate_memory_limit_bytes) >= 0.8
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The state takes {{ $value | humanizePercentage }} of its memory limit. At the limit, writes that grow it are rejected.
       - alert: GstateWritesFail
         expr: sum by (instance, reason) (rate(gstate_write_failures_total{reason=~"busy|no_leader|outcome_unknown"}[5m])) > 0
         for: 5m

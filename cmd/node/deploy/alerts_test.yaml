@@ -126,6 +126,19 @@ tests:
           - exp_labels: { severity: critical, instance: a }
             exp_annotations: { summary: 'The disk of a is nearly full. When it is full, the node stops storing writes.' }
 
+  - name: the state approaches its memory limit
+    interval: 1m
+    input_series:
+      - { series: 'gstate_memory_state_bytes{job="gstate", instance="a"}', values: '700 700 900x5' }
+      - { series: 'gstate_memory_limit_bytes{job="gstate", instance="a"}', values: '1000x7' }
+    alert_rule_test:
+      - { eval_time: 1m, alertname: GstateMemoryLow }
+      - eval_time: 4m
+        alertname: GstateMemoryLow
+        exp_alerts:
+          - exp_labels: { severity: critical, job: gstate }
+            exp_annotations: { summary: 'The state takes 90% of its memory limit. At the limit, writes that grow it are rejected.' }
+
   - name: a certificate is about to expire
     interval: 1h
     input_series:

@@ -1,0 +1,17 @@
+package cluster
+
+import (
+	"encoding/binary"
+	"syscall"
+)
+
+// systemMemoryLimit returns the size of the RAM.
+func systemMemoryLimit() uint64 {
+	value, err := syscall.Sysctl("hw.memsize")
+	if err != nil {
+		return unlimitedMemory
+	}
+	var number [8]byte // Sysctl drops a trailing zero byte
+	copy(number[:], value)
+	return binary.LittleEndian.Uint64(number[:])
+}
