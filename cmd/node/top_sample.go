@@ -73,7 +73,9 @@ func (c *client) sample(ctx context.Context) sample {
 	metrics := make([][]byte, len(c.bases))
 	for i, base := range c.bases {
 		asking.Go(func() {
-			// A node that does not tell its metrics is left out.
+			// A node that does not respond soon is left out, so that it cannot stall the display.
+			ctx, cancel := context.WithTimeout(ctx, readPatience)
+			defer cancel()
 			metrics[i], _ = c.only(base).call(ctx, request{method: http.MethodGet, path: "/metrics"})
 		})
 	}
