@@ -1,6 +1,9 @@
 package cluster
 
 import (
+	"context"
+	"time"
+
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -23,16 +26,38 @@ func DeleteWhenEmpty(path tree.Path) Op { return bareOp(fsm.OpDeleteWhenEmpty, p
 
 // skipCleanup drops the DeleteWhenEmpty operations at the end of each branch while
 // the cluster does not support them. The other operations keep their positions.
-func (n *Node) skipCleanup(command fsm.Transaction) fsm.Transaction {
+func (n *Node) skipCleanup(ctx context.Context, command fsm.Transaction) fsm.Transaction {
 	trim := func(operations []fsm.Operation) []fsm.Operation {
-		for last := len(operations) - 1; last > 0 && operations[last].Kind == fsm.OpDeleteWhenEmpty; last-- {
-			if n.progress.now().Level >= (fsm.Transaction{Operations: operations[last:]}).Level() {
-				break
-			}
-			operations = operations[:last]
+		end := len(operations)
+		for end > 1 && operations[end-1].Kind == fsm.OpDeleteWhenEmpty {
+			end--
 		}
-		return operations
+		if end == len(operations) || n.settledLevel(ctx) >= (fsm.Transaction{Operations: operations[end:]}).Level() {
+			return operations
+		}
+		return operations[:end]
 	}
 	command.Operations, command.Else = trim(command.Operations), trim(command.Else)
 	return command
+}
+
+// firstRaiseTime is how long a new leader is given to raise the feature level.
+const firstRaiseTime = 500 * time.Millisecond
+
+// settledLevel returns the cluster's feature level. Level 0 usually means that the
+// cluster or the node has just started, so it first waits for a leader, for up to
+// Config.LeaderWait, and for that leader's firstRaiseTime.
+func (n *Node) settledLevel(ctx context.Context) fsm.Level {
+	if level := n.progress.now().Level; level > 0 {
+		return level
+	}
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.LeaderWait)
+	defer cancel()
+	defer context.AfterFunc(n.life.ctx, cancel)()
+	if _, err := n.leadership.await(ctx); err == nil {
+		ctx, cancel := context.WithTimeout(ctx, firstRaiseTime-n.leadership.lasts())
+		defer cancel()
+		_, _ = n.progress.await(ctx, func(s fsm.State) bool { return s.Level > 0 })
+	}
+	return n.progress.now().Level
 }

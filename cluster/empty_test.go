@@ -37,3 +37,15 @@ func TestDeleteWhenEmptyDoesNotBlockAnUpgrade(t *testing.T) {
 		}
 	})
 }
+
+func TestDeleteWhenEmptyAppliesToTheFirstWrite(t *testing.T) {
+	upgradeInVirtualTime(t, "", func(t *testing.T, v *virtual) {
+		node, entry := v.nodes["a"], path("box").Child("x")
+		if _, err := node.Apply(within(t, time.Minute), cluster.Insert(entry, 1), cluster.Remove(entry), cluster.DeleteWhenEmpty(path("box"))); err != nil {
+			t.Fatal(err)
+		}
+		if state := node.Tree().Root(); state.Len() != 0 {
+			t.Errorf("the state is %v", state.Value())
+		}
+	})
+}

@@ -60,7 +60,7 @@ func (n *Node) attempt(ctx context.Context, base *tree.Tree, run func(tx *Tx) er
 // commit submits the transaction's operations, conditional on its reads. After a
 // conflict it returns a newer tree to retry on.
 func (n *Node) commit(ctx context.Context, tx *Tx) (Result, *tree.Tree, error) {
-	command := n.skipCleanup(fsm.Transaction{Conditions: tx.conditions(), Operations: tx.ops})
+	command := n.skipCleanup(ctx, fsm.Transaction{Conditions: tx.conditions(), Operations: tx.ops})
 	body, err := fsm.EncodeBody(command)
 	if err == nil {
 		err = n.awaitLevel(ctx, command.Level())

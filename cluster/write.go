@@ -124,7 +124,7 @@ func (n *Node) Decide(ctx context.Context, transaction Transaction) (Result, err
 	if err != nil {
 		return Result{}, writeError(command.Operations, err)
 	}
-	command = n.skipCleanup(command)
+	command = n.skipCleanup(ctx, command)
 	body, err := fsm.EncodeBody(command)
 	if err != nil {
 		return Result{}, writeError(command.Operations, err)

@@ -62,7 +62,6 @@ func checkState(t *testing.T, c *clustertest.Cluster, when, want string) {
 func TestRecipesLeaveNothingBehind(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		ctx, a, b := within(t, time.Hour), c.Node("a"), c.Node("b")
-		c.Advance(2 * time.Second)
 		startAll := func(node *cluster.Node) (releases []release) {
 			for name, start := range uses {
 				releases = append(releases, must(start(ctx, t, node, tree.Path{"per", name, "order1"}))(t))
@@ -96,7 +95,6 @@ func TestRecipesLeaveNothingBehind(t *testing.T) {
 func TestCleanupKeepsOtherItems(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		ctx, node := within(t, time.Hour), c.Node("a")
-		c.Advance(2 * time.Second)
 		apply := func(ops ...cluster.Op) { must(node.Apply(ctx, ops...))(t) }
 		var token uint64
 		whileLocked := func(path tree.Path, ops ...cluster.Op) {
@@ -134,7 +132,6 @@ func TestCleanupKeepsOtherItems(t *testing.T) {
 func TestSemaphoreSurvivesItsCleanup(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		ctx := within(t, time.Hour)
-		c.Advance(2 * time.Second)
 		c.Lag(c.Followers()[0], 20*time.Millisecond)
 		var working sync.WaitGroup
 		for i, id := range names {
