@@ -3,20 +3,10 @@ package main
 import (
 	"net/http"
 	"testing"
-
-	"example.com/gstate/cluster"
-	"example.com/gstate/tree"
 )
 
 func TestLockLeavesNothingBehind(t *testing.T) {
 	node := openLockNode(t)
-	// Alone in a write, this operation waits for its feature level.
-	if _, err := node.Set(soon(t), tree.Path{"old"}, map[string]any{}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := node.Apply(soon(t), cluster.DeleteWhenEmpty(tree.Path{"old"})); err != nil {
-		t.Fatal(err)
-	}
 	lock(soon(t), node.url, "--", "true").check(t, exitOK, "", "")
 	if state := node.Tree().Root(); state.Len() != 0 {
 		t.Errorf("the state is %v", state.Value())

@@ -328,8 +328,8 @@ func TestLockWithALeafInItsPlace(t *testing.T) {
 	if _, err := node.Insert(soon(t), lockPath, 5); err != nil {
 		t.Fatal(err)
 	}
-	got := lock(soon(t), node.url, "--", "echo", "mine")
-	mutex := node.mutex(t) // what a mutex does is what lock does
-	unlock(t, mutex)
-	got.check(t, exitOK, "mine\n", "")
+	lock(soon(t), node.url, "--", "echo", "mine").check(t, exitWrongKind, "", "lock locks.report: ")
+	if leaf, _ := node.Tree().Get(lockPath); leaf.Value().Int() != 5 {
+		t.Errorf("the leaf has become %v", leaf.Value())
+	}
 }

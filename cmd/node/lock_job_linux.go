@@ -45,8 +45,11 @@ func startJob(command *exec.Cmd, held *place) (job, error) {
 		return nil, fmt.Errorf("starting its supervisor: %v", err)
 	}
 	s := &supervised{held: held, orders: json.NewEncoder(socket), group: spec.Group, ended: make(chan struct{})}
+	// The deadline is read once the supervisor is running, since a slow start could
+	// outlast it. If the supervisor has died, wait reports that.
+	_, _ = socket.Read(make([]byte, 1))
 	spec.Deadline = s.deadline()
-	_ = s.orders.Encode(spec) // if the supervisor has died, wait reports that
+	_ = s.orders.Encode(spec)
 	go s.wait(process, socket, command.Path)
 	return s, nil
 }

@@ -42,7 +42,7 @@ type supervisorOrder struct {
 	Deadline time.Duration
 }
 
-// supervisorReport is the supervisor's only message, sent just before it exits.
+// supervisorReport is sent by the supervisor just before it exits.
 type supervisorReport struct {
 	// Errno is why COMMAND could not be started, or 0.
 	Errno syscall.Errno
@@ -66,6 +66,7 @@ func init() {
 	socket := os.NewFile(uintptr(fd), "lock")
 	messages := json.NewDecoder(socket)
 	var spec supervisorSpec
+	_, _ = socket.Write([]byte{'\n'}) // asks for the spec; if lock has died, Decode fails
 	if messages.Decode(&spec) != nil || json.NewEncoder(socket).Encode(superviseCommand(spec, messages)) != nil {
 		os.Exit(exitError)
 	}
