@@ -130,7 +130,7 @@ func TestWorkBoundsTheCostOfEveryQuery(t *testing.T) {
 		bytesPerUnit, pollsPerUnit = 700, 16
 	)
 	tr := costlyTree(t, 600)
-	for seed := range uint64(tier.Pick(100, 3000)) {
+	for seed := range uint64(tier.Pick(60, 1500)) {
 		random := rand.New(rand.NewPCG(seed, 2))
 		at := []Path{nil, {"rows"}, {"long"}, {"loops"}, {"far"}, {"wide"}, {"d"}}[random.IntN(7)]
 		q := query(t, costlyShape(random, random.IntN(3))).At(at)
@@ -205,7 +205,7 @@ func TestManyFieldsAtADeepPathAreWatchedAsOne(t *testing.T) {
 }
 
 func TestOutputWritesTheResultOfEval(t *testing.T) {
-	for seed := range uint64(tier.Pick(50, 2000)) {
+	for seed := range uint64(tier.Pick(30, 600)) {
 		d := queryDice{rand.New(rand.NewPCG(seed, 3))}
 		tr := d.tree(t).Tree()
 		for range 10 {

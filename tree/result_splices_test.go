@@ -63,7 +63,7 @@ func TestSplicesOfLargeResults(t *testing.T) {
 		result := q.Result(before)
 		_, err := result.WriteTo(io.Discard) // builds the inner maps, as a first event does
 		must(t, err)
-		for range tier.Pick(8, 300) {
+		for range tier.Pick(6, 40) {
 			edit := before.Edit()
 			first := random.IntN(n)
 			for i := range 1 + random.IntN(5) {

@@ -166,3 +166,24 @@ func TestASearchCountsLongValues(t *testing.T) {
 	exchange{request: `GET /v1/search?text=y&path=long`, status: 200, want: `{"revision":4,"found":[],"complete":false}`}.
 		check(t, web.Handler(node, web.Config{MaxQueryWork: 1000}))
 }
+
+func TestOversizedQueriesAreRejectedBeforeTheyAreParsed(t *testing.T) {
+	handler := web.Handler(populated(t), web.Config{})
+	order := func(fields int) string { return `{"_":1,"order":[` + strings.Repeat(`"",`, fields) + `"\"a, [b\""]}` }
+	matches := `{"matches":` + order(2000) + `,"result":1}`
+	for name, request := range map[string]string{
+		"query":       `POST /v1/query {"query":` + order(web.MaxQueryTokens) + `}`,
+		"watch":       `GET /v1/watch?query=` + url.QueryEscape(order(web.MaxQueryTokens)),
+		"text":        `GET /v1/watch?text=` + url.QueryEscape(`x[`+strings.Repeat(`a=1 or `, web.MaxQueryTokens/4)+`a=2]`),
+		"transaction": `POST /v1/transaction {"if":[` + matches + `,{"matches":` + order(web.MaxQueryTokens-1000) + `,"result":1}]}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			allocated := bytesAllocated(func() {
+				exchange{request: request, status: 413, code: "too_large", says: "the limit is 100000"}.check(t, handler)
+			})
+			if allocated > 40*len(request) {
+				t.Errorf("allocated %d bytes for a request of %d", allocated, len(request))
+			}
+		})
+	}
+}

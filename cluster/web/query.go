@@ -2,7 +2,9 @@ package web
 
 import (
 	"context"
+	"fmt"
 
+	"example.com/gstate/cluster"
 	"example.com/gstate/tree"
 )
 
@@ -51,6 +53,9 @@ func newQuery(shape []byte, at *tree.Path) (tree.Query, error) {
 	case shape == nil:
 		return tree.Subtree(*at), nil
 	}
+	if err := checkQueryTokens(countTokens(shape)); err != nil {
+		return tree.Query{}, err
+	}
 	query, err := tree.ParseQuery(shape)
 	if err != nil || at == nil {
 		return query, err
@@ -59,4 +64,43 @@ func newQuery(shape []byte, at *tree.Path) (tree.Query, error) {
 		return tree.Query{}, invalid("the path is given twice: as \"path\" and inside the query")
 	}
 	return query.At(*at), nil
+}
+
+// MaxQueryTokens limits the size of the queries in one request. Every key, value, array
+// and object of the JSON form is a token, as is every word and operator of the text
+// form. A parsed token takes several hundred bytes of memory. A request over the limit
+// gets status 413.
+const MaxQueryTokens = 100_000
+
+func checkQueryTokens(tokens int) error {
+	if tokens > MaxQueryTokens {
+		return fmt.Errorf("%w: the request has %d query keys and values, the limit is %d", cluster.ErrTooLarge, tokens, MaxQueryTokens)
+	}
+	return nil
+}
+
+// countTokens counts the tokens of a query in either form, without parsing it.
+func countTokens(query []byte) (tokens int) {
+	inWord := false
+	for i := 0; i < len(query); i++ {
+		wasInWord := inWord
+		inWord = false
+		switch query[i] {
+		case ' ', '\t', '\r', '\n', ',', ':', ']', '}', ')':
+		case '[', '{', '(', '=', '<', '>':
+			tokens++
+		case '"':
+			tokens++
+			for i++; i < len(query) && query[i] != '"'; i++ {
+				if query[i] == '\\' {
+					i++
+				}
+			}
+		default:
+			if inWord = true; !wasInWord {
+				tokens++
+			}
+		}
+	}
+	return tokens
 }

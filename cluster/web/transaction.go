@@ -87,12 +87,16 @@ func parseTransaction(body []byte) (transaction cluster.Transaction, err error) 
 // place from 1 on, as package fsm does.
 func readClauses[T any](r bodyReader, what string, known forms[T], into *[]T) error {
 	*into = []T{}
-	names := known.names()
+	names, queryTokens := known.names(), 0
 	return r.array(func() error {
 		if len(*into) == maxClauses {
 			return fmt.Errorf("%w: more than %d %ss", cluster.ErrTooLarge, maxClauses, what)
 		}
 		clause, err := r.fields(names)
+		if err == nil {
+			queryTokens += countTokens(clause["matches"])
+			err = checkQueryTokens(queryTokens)
+		}
 		var made T
 		if err == nil {
 			made, err = known.read(clause)

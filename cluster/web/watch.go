@@ -49,6 +49,9 @@ func (c *call) watched() (tree.Query, error) {
 	case c.options.query != nil || c.options.path != nil:
 		return tree.Query{}, invalid("parameter text cannot be combined with query or path")
 	}
+	if err := checkQueryTokens(countTokens([]byte(c.text))); err != nil {
+		return tree.Query{}, err
+	}
 	return tree.ParseQueryText(c.text)
 }
 
