@@ -34,9 +34,18 @@ type Backup struct {
 // affect it. It does not contact other members, so it works without a quorum; call
 // [Node.Read] first to include every acknowledged write.
 //
-// The error is that of w or the cause of ctx, not an [*Error]. After an error the
-// output is incomplete, and [ReadBackup] rejects it.
+// On a node that has not caught up since it started (see [Node.ReadLocal]), Backup
+// waits up to [Config].LeaderWait. It then fails with [ErrNotReady] and writes
+// nothing.
+//
+// Any other error is [ErrClosed], that of w or the cause of ctx, not an [*Error].
+// After an error the output is incomplete, and [ReadBackup] rejects it.
 func (n *Node) Backup(ctx context.Context, w io.Writer) (Backup, error) {
+	waiting, cancel := context.WithTimeout(ctx, n.cfg.LeaderWait)
+	defer cancel()
+	if err := n.awaitServing(waiting); err != nil {
+		return Backup{}, err
+	}
 	state := n.progress.now()
 	b := Backup{Cluster: n.cfg.Cluster, Time: time.Now(), Tree: state.Tree, lives: state.Lasting()}
 	_, err := b.WriteTo(contextWriter{ctx, w})

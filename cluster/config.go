@@ -64,8 +64,8 @@ type Config struct {
 	// one. All of them must use the same IDs; nodes bootstrapped with different
 	// lists reject each other. After bootstrap the membership is stored in the Raft
 	// log (see [Node.Members]) and Peers only supplies addresses, so adding an entry
-	// does not add a member: use Join. Peers may be empty if Join or Discover is
-	// set.
+	// does not add a member: use Join. A list that could create a second cluster is
+	// refused with ErrPeersMismatch. Peers may be empty if Join or Discover is set.
 	Peers []Peer
 	// Join lists addresses of members of a running cluster; one reachable address is
 	// enough. If it is set, the node joins that cluster on its first start instead

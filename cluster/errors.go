@@ -47,8 +47,9 @@ var (
 	// ErrNoLeader means that no leader is known, because a quorum is unreachable or
 	// an election is in progress. Retry later.
 	ErrNoLeader = errors.New("no leader")
-	// ErrNotReady appears in Status.NotReady when the node has not caught up with
-	// the leader yet, or cannot store entries.
+	// ErrNotReady means that the node has not caught up with the cluster since it
+	// started, so it cannot serve local reads yet. It also appears in
+	// Status.NotReady when the node cannot store entries.
 	ErrNotReady = errors.New("not ready")
 	// ErrClosed means that the node was closed or has failed. Node.Err returns the
 	// cause of a failure.
@@ -99,6 +100,12 @@ var (
 	// ErrWrongIdentity means that the data directory belongs to another member ID or
 	// another cluster.
 	ErrWrongIdentity = errors.New("data directory belongs to another member")
+	// ErrPeersMismatch means that Config.Peers describes a different cluster than
+	// the existing one, so that using it could create two clusters. Add members with
+	// Config.Join instead. Node.Err returns it if a running member finds such a
+	// second cluster, and Status.NotReady matches it on a new node that refuses to
+	// bootstrap one.
+	ErrPeersMismatch = errors.New("peer list does not match the existing cluster")
 	// ErrDiverged means that this member's state differs from the quorum's, which
 	// indicates a bug or a hardware fault. The node stops, Node.Err returns the
 	// error, and the state is saved in the subdirectory "diverged" for inspection.

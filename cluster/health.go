@@ -7,7 +7,7 @@ import (
 
 // unready returns why a node with this status should get no traffic, or nil.
 func (n *Node) unready(s Status) error {
-	switch {
+	switch mismatch := n.members.newcomer.Load().mismatch(); {
 	case s.Role == RoleStopped && s.Err != nil:
 		return fmt.Errorf("%w: it stopped after a failure: %v", ErrClosed, s.Err)
 	case s.Role == RoleStopped:
@@ -16,11 +16,13 @@ func (n *Node) unready(s Status) error {
 		return fmt.Errorf("%w: %w", ErrNotReady, errLogRemoved)
 	case n.room.full.Load():
 		return fmt.Errorf("%w: %w (%d bytes free, %d required)", ErrNotReady, errDiskFull, s.DiskFree, n.cfg.DiskFull)
+	case mismatch != nil:
+		return fmt.Errorf("%w: %w", ErrNoLeader, mismatch)
 	case s.Leader == "":
 		answering, voters := n.answering()
 		return fmt.Errorf("%w for %v: %d of %d voters are reachable, including this node; a quorum is %d",
 			ErrNoLeader, n.leadership.leaderless().Round(100*time.Millisecond), answering, voters, voters/2+1)
-	case !n.caughtUp.Load():
+	case n.progress.behind.Load():
 		return fmt.Errorf("%w: catching up with leader %s: commit index is %d, applied index is %d",
 			ErrNotReady, s.Leader, s.CommitIndex, s.AppliedIndex)
 	}

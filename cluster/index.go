@@ -33,7 +33,8 @@ func (n *Node) AddIndex(path tree.Path, field string) (remove func(), err error)
 // Eval evaluates query on this node's current state, like query.Eval(n.Tree()), but
 // uses the indexes from [Node.AddIndex]. exists is false if the query finds
 // nothing. The result includes every write that has returned on this node. Eval
-// does not contact other members.
+// does not contact other members. Like [Node.Tree], it sees an earlier revision
+// until a node that has just started has caught up.
 func (n *Node) Eval(query tree.Query) (v tree.Value, exists bool) {
 	t, indexes := n.hub.indexed()
 	if t == nil {

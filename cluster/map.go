@@ -80,17 +80,28 @@ func (m Map[T]) Delete(ctx context.Context, key string, conditions ...Condition)
 
 // Len returns the number of entries in this node's local state, including any that
 // cannot be decoded as a T. It does not block. The error matches [ErrWrongKind] if
-// the item is not an object.
+// the item is not an object, and [ErrNotReady] as for [Node.ReadLocal].
 func (m Map[T]) Len() (int, error) {
-	item, err := m.item(m.node.Tree())
+	t, err := m.node.ReadLocal()
+	if err != nil {
+		return 0, err
+	}
+	item, err := m.item(t)
 	return item.Len(), err
 }
 
 // All returns an iterator over the entries in this node's local state at the time
 // of the call, in key order. It decodes entries lazily and does not block. An entry
 // that cannot be decoded as a T is yielded with [ErrWrongKind], and the iteration
-// continues.
-func (m Map[T]) All() iter.Seq2[Entry[T], error] { return m.AllFrom(m.node.Tree()) }
+// continues. A node that has not caught up since it started yields only
+// [ErrNotReady]; see [Node.ReadLocal].
+func (m Map[T]) All() iter.Seq2[Entry[T], error] {
+	t, err := m.node.ReadLocal()
+	if err != nil {
+		return func(yield func(Entry[T], error) bool) { yield(Entry[T]{}, err) }
+	}
+	return m.AllFrom(t)
+}
 
 // AllFrom is like [Map.All], but reads from t. Pass a tree from [Node.Read] for a
 // linearizable read.

@@ -19,6 +19,8 @@ import (
 type membership struct {
 	// peers are Config.Peers.
 	peers []Peer
+	// clusterID is that of the node's identity. It is set before the transport opens.
+	clusterID string
 	// engine is set when it has started.
 	engine atomic.Pointer[raft.Raft]
 	// settled says that this node will not do without its log: see settle.

@@ -39,6 +39,7 @@ import (
 //	kindMemory     the voters' memory        the member's memory budget
 //	               budgets, as JSON
 //	kindReadInTerm the term of who asks      an index
+//	kindOrigin     an id                     origin, as JSON, empty from others; for guests
 const (
 	kindForward    transport.Kind = 1  // commands for the leader: forward.go
 	kindReadIndex  transport.Kind = 2  // how far a linearizable read must wait: readindex.go
@@ -57,6 +58,7 @@ const (
 	kindInstance   transport.Kind = 16 // which instance has an id: renewal.go
 	kindReadInTerm transport.Kind = 17 // kindReadIndex, of a member that tells its term: readindex.go
 	kindMemory     transport.Kind = 20 // memory budgets: memory.go
+	kindOrigin     transport.Kind = 24 // which cluster a node belongs to: peers.go
 )
 
 // The statuses of an answer to kindForward.

@@ -2,8 +2,14 @@ package cluster
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"time"
+
+	"example.com/gstate/transport"
 )
 
 // A member without a log cannot tell whether it is starting for the first time or
@@ -24,6 +30,9 @@ type newcomer struct {
 		// formed is set once any member reports a log. It is never cleared, because
 		// that member may be down by the time the rest could bootstrap without it.
 		formed bool
+		// foreign holds the peers that have the log of another cluster; see peers.go. A
+		// peer stays in it while it is unreachable.
+		foreign map[string]bool
 	}
 }
 
@@ -46,7 +55,7 @@ func (n *Node) classify() error {
 		return nil
 	}
 	c := &newcomer{founders: len(n.identity.Members), met: make(chan struct{}, 1)}
-	c.mu.alike = make(map[string]bool)
+	c.mu.alike, c.mu.foreign = make(map[string]bool), make(map[string]bool)
 	n.members.newcomer.Store(c)
 	return nil
 }
@@ -59,6 +68,7 @@ const formationIndex = 1
 func (c *newcomer) hear(id string, log bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	delete(c.mu.foreign, id)
 	if log {
 		c.mu.formed = true
 	} else if !c.mu.alike[id] {
@@ -77,6 +87,29 @@ func (c *newcomer) heard() (formed, forms bool) {
 	return c.mu.formed, len(c.mu.alike)+1 > c.founders/2
 }
 
+// hearForeign notes whether a peer with another cluster ID has a log.
+func (c *newcomer) hearForeign(id string, log bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if delete(c.mu.foreign, id); log {
+		c.mu.foreign[id] = true
+	}
+}
+
+// mismatch returns why this member must not bootstrap, or nil. c may be nil.
+func (c *newcomer) mismatch() error {
+	if c == nil {
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.mu.foreign) == 0 || c.mu.formed {
+		return nil
+	}
+	return fmt.Errorf("%w: peers %q already belong to a cluster with other initial members; %s",
+		ErrPeersMismatch, slices.Sorted(maps.Keys(c.mu.foreign)), growthAdvice)
+}
+
 // admit lets a newcomer take part.
 func (m *membership) admit() {
 	m.settled.Store(true)
@@ -91,13 +124,22 @@ func (n *Node) introduceSelf(ctx context.Context) {
 	if c == nil {
 		return
 	}
-	for ctx.Err() == nil {
+	for blocked := false; ctx.Err() == nil; {
 		_, _ = askEach(ctx, n, n.others(), func(ctx context.Context, id string) error { return n.askLog(ctx, c, id) })
-		switch formed, forms := c.heard(); {
+		formed, forms := c.heard()
+		mismatch := c.mismatch()
+		if blocked != (mismatch != nil) {
+			blocked = !blocked
+			if err := n.noteBlocked(mismatch); err != nil {
+				n.fail(err)
+				return
+			}
+		}
+		switch {
 		case formed:
 			n.comeBack(ctx)
 			return
-		case forms:
+		case forms && !blocked:
 			n.members.admit()
 			return
 		}
@@ -109,9 +151,25 @@ func (n *Node) introduceSelf(ctx context.Context) {
 	}
 }
 
+// noteBlocked records that a mismatch has begun or, if it is nil, ended. During one
+// the data directory counts as empty, so that the node can be restarted with
+// Config.Join or other peers. That is safe because it has not voted or stored an entry.
+func (n *Node) noteBlocked(mismatch error) error {
+	if mismatch != nil {
+		n.log.Error("refusing to bootstrap a second cluster", "error", mismatch)
+	}
+	if !n.ownsLog {
+		return nil
+	}
+	return n.noteIdentity(func(i *identity) { i.Formed = mismatch == nil })
+}
+
 // askLog asks another member whether it has a log.
 func (n *Node) askLog(ctx context.Context, c *newcomer, id string) error {
 	answer, err := n.transport.Call(ctx, id, kindLog, nil)
+	if errors.Is(err, transport.ErrWrongCluster) {
+		c.hearForeign(id, n.hasOtherLog(ctx, id))
+	}
 	if err != nil {
 		return err
 	}

@@ -61,19 +61,20 @@ type Node struct {
 	admission *admission
 	// instance tells this node from others that were opened with its id.
 	instance string
+	// ownsLog reports that the log is in the data directory, not supplied by Tune.
+	ownsLog bool
 	// identityChange guards changes of identity after Open.
 	identityChange sync.Mutex
 
-	// caughtUp says that the state once was up to date since Open.
-	caughtUp atomic.Bool
-	life     lifetime
-	done     chan struct{}
+	life lifetime
+	done chan struct{}
 }
 
 // Open starts a node and returns once it is running. It does not wait for a quorum,
 // because the other members may be waiting for this one; use [Node.WaitReady] for
 // that. The same call bootstraps a new cluster from [Config].Peers, joins an
-// existing one through Config.Join, and restarts a member.
+// existing one through Config.Join, and restarts a member. Until the node has
+// caught up, local reads wait or fail with [ErrNotReady]; see [Node.ReadLocal].
 //
 // A node that is joining, or rejoining after [Rejoin], blocks until the cluster
 // admits it. ctx bounds that wait and binding the listen address, but not reading
@@ -87,8 +88,9 @@ type Node struct {
 //
 // After an error nothing is left running. The error matches [ErrInvalid],
 // [ErrInUse], [ErrAddressInUse], [ErrWrongIdentity], [ErrCorrupt], [ErrVersion],
-// [ErrRemoved], [ErrDiverged] or the cause of ctx, or comes from the operating
-// system. Joining can also fail with [ErrJoinDenied], [ErrExists] or [ErrLevel].
+// [ErrRemoved], [ErrDiverged], [ErrPeersMismatch] or the cause of ctx, or comes from
+// the operating system. Joining can also fail with [ErrJoinDenied], [ErrExists] or
+// [ErrLevel].
 func Open(ctx context.Context, cfg Config) (*Node, error) { return openAt(ctx, cfg, fsm.KnownLevel) }
 
 // openAt is Open for a node that knows the feature levels up to one.
@@ -110,13 +112,31 @@ func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 	n.life.init()
 	n.levelTried = make(chan struct{})
 	n.machine = fsm.NewAt(known, n.published)
+	n.progress.behind.Store(true)
 	n.progress.publish(n.machine.State())
 	n.hub = newHub(&n.progress)
 	if err := n.open(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("opening member %q: %w", cfg.ID, err), n.teardown())
 	}
 	n.startAll()
+	n.awaitSoleVoter(ctx)
 	return n, nil
+}
+
+// awaitSoleVoter gives the only voter of a cluster one election timeout to catch up.
+// It depends on no other node, so its local reads normally work when Open returns.
+func (n *Node) awaitSoleVoter(ctx context.Context) {
+	if !n.isSoleVoter() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.ElectionTimeout)
+	defer cancel()
+	_ = n.awaitServing(ctx) // after a timeout, reads report ErrNotReady as on any node
+}
+
+func (n *Node) isSoleVoter() bool {
+	voters := n.members.voters()
+	return len(voters) == 1 && voters[0] == n.cfg.ID
 }
 
 // open opens the parts from the bottom up. After an error, teardown closes
@@ -140,6 +160,7 @@ func (n *Node) open(ctx context.Context) error {
 			return err
 		}
 	}
+	n.members.clusterID = n.identity.ClusterID
 	t, err := transport.Open(ctx, transport.Config{
 		Network: n.cfg.Network,
 		Listen:  n.cfg.Listen,
@@ -157,10 +178,14 @@ func (n *Node) open(ctx context.Context) error {
 	}
 	n.transport = t
 	t.HandleGuests(kindInstance, n.serveInstance)
+	t.HandleGuests(kindOrigin, n.serveOrigin)
 	if n.identity.Rejoins {
 		if err := n.rejoin(ctx); err != nil {
 			return err
 		}
+	}
+	if err := n.checkPeers(ctx); err != nil {
+		return err
 	}
 	n.raftTransport = newRaftTransport(t, n.stores, n.members, &n.room, n.engineLog,
 		&contacts{log: n.log, patience: n.cfg.HeartbeatTimeout})
@@ -228,7 +253,7 @@ func (n *Node) startRaft(engine *Engine) error {
 	if err := n.classify(); err != nil {
 		return err
 	}
-	if n.cfg.Dir != "" && engine.Logs == nil && n.admission == nil {
+	if n.ownsLog = n.cfg.Dir != "" && engine.Logs == nil; n.ownsLog && n.admission == nil {
 		if err := n.identity.markFormed(n.cfg.Dir); err != nil {
 			return err
 		}
@@ -253,7 +278,7 @@ func (n *Node) startRaft(engine *Engine) error {
 // hear from. The engine looks for a leader when its timeout is made shorter, and so
 // that is made longer before.
 func (n *Node) electLone() error {
-	if voters := n.members.voters(); len(voters) != 1 || voters[0] != n.cfg.ID {
+	if !n.isSoleVoter() {
 		return nil
 	}
 	own := n.raft.ReloadableConfig()
@@ -386,6 +411,7 @@ func (n *Node) startAll() {
 	n.start(n.keepSession)
 	n.start(n.keepAnnouncers)
 	n.start(n.watchRemoval)
+	n.start(n.watchRival)
 	n.start(n.watchLeader)
 	n.start(n.introduceSelf)
 	n.start(n.keepAddress)
@@ -418,7 +444,6 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	if _, err := n.Read(ctx); err != nil {
 		return err
 	}
-	n.caughtUp.Store(true)
 	if err := n.settle(); err != nil {
 		n.fail(err)
 		return &Error{Operation: "wait until ready", Err: err}

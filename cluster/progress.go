@@ -14,6 +14,10 @@ import (
 type progress struct {
 	// state is stored under mu, before changed fires, and read without it.
 	state atomic.Pointer[fsm.State]
+	// behind is set from Open until the state includes every write acknowledged
+	// before Open. Raft does not persist its commit index, so until then the state
+	// can be any prefix of the log, and must not be served as the cluster's.
+	behind atomic.Bool
 
 	mu struct {
 		sync.Mutex
@@ -35,6 +39,17 @@ func (p *progress) publish(state fsm.State) {
 	defer p.mu.Unlock()
 	p.state.Store(&state)
 	p.mu.history.add(state, bytes)
+	p.mu.changed.fire()
+}
+
+// markCaughtUp clears behind and wakes the readers that wait for that.
+func (p *progress) markCaughtUp() {
+	if !p.behind.Load() {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.behind.Store(false)
 	p.mu.changed.fire()
 }
 
@@ -91,10 +106,16 @@ func (p *progress) await(ctx context.Context, done func(fsm.State) bool) (fsm.St
 	}
 }
 
-// awaitIndex waits until the entry with this index is applied here.
-func (p *progress) awaitIndex(ctx context.Context, index uint64) (fsm.State, error) {
-	if state := p.state.Load(); state.Index >= index {
-		return *state, nil // without the lock, at which all readers of a round would queue
+// awaitIndex waits until the entry with this index is applied here. The index must
+// be a read index or that of a write, obtained since Open. Both cover all earlier
+// acknowledged writes, so reaching either means that this node has caught up.
+func (p *progress) awaitIndex(ctx context.Context, index uint64) (state fsm.State, err error) {
+	// The first check avoids the lock, at which all readers of a round would queue.
+	if state = p.now(); state.Index < index {
+		state, err = p.await(ctx, func(s fsm.State) bool { return s.Index >= index })
 	}
-	return p.await(ctx, func(s fsm.State) bool { return s.Index >= index })
+	if err == nil {
+		p.markCaughtUp()
+	}
+	return state, err
 }

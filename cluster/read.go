@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -13,13 +14,49 @@ import (
 // can be kept and read without locks. It never blocks or fails, even without a
 // leader or after Close. The tree includes every write that has returned on this
 // node, but may lag behind other nodes; use [Node.Read] for a linearizable read.
+//
+// Between [Open] and the moment when the node has caught up, the tree is an earlier
+// committed revision: empty, the node's last snapshot, or a step of the replay. It
+// can lack acknowledged writes, even ones that the node served before a restart.
+// Call [Node.WaitReady] first, or use [Node.ReadLocal], which reports that case.
 func (n *Node) Tree() *tree.Tree { return n.progress.state.Load().Tree }
 
-// ReadAt blocks until this node has reached at least the given revision, and
-// returns its current tree. It does not read historical revisions. Use it to read a
-// write made on another node. If ctx is done or the node is closed first, the error
-// matches the cause of ctx or [ErrClosed].
+// ReadLocal is like [Node.Tree], but fails with [ErrNotReady] until the node has
+// caught up: it has applied every write that was acknowledged before [Open].
+// Catching up needs a quorum once. It has happened when [Node.WaitReady],
+// [Node.Read] or a write has succeeded on this node. From then on ReadLocal never
+// fails, even without a quorum or after Close. It never blocks.
+func (n *Node) ReadLocal() (*tree.Tree, error) {
+	if n.progress.behind.Load() {
+		return nil, &Error{Operation: "read", Err: errNotCaughtUp}
+	}
+	return n.Tree(), nil
+}
+
+var errNotCaughtUp = fmt.Errorf("%w: this node has not caught up with the cluster since it started", ErrNotReady)
+
+// awaitServing waits until this node has caught up and may serve local reads.
+func (n *Node) awaitServing(ctx context.Context) error {
+	if !n.progress.behind.Load() {
+		return nil
+	}
+	_, err := n.progress.await(ctx, func(fsm.State) bool { return !n.progress.behind.Load() })
+	if err == nil || errors.Is(err, ErrClosed) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", errNotCaughtUp, n.explainWait(err))
+}
+
+// ReadAt blocks until this node has caught up (see [Node.ReadLocal]) and reached at
+// least the given revision, and returns its current tree. It does not read
+// historical revisions. Use it to read a write made on another node. If ctx is done
+// or the node is closed first, the error matches the cause of ctx or [ErrClosed].
+// If the node had not caught up when ctx was done, it also matches [ErrNotReady],
+// and [ErrNoLeader] if no leader was known.
 func (n *Node) ReadAt(ctx context.Context, revision uint64) (*tree.Tree, error) {
+	if err := n.awaitServing(ctx); err != nil {
+		return nil, &Error{Operation: "read", Err: err}
+	}
 	state, err := n.progress.await(ctx, func(s fsm.State) bool { return s.Tree.Revision() >= revision })
 	if err != nil {
 		err = fmt.Errorf("waiting for revision %d: %w", revision, err)

@@ -37,8 +37,15 @@ func (r Ref[T]) Path() tree.Path { return slices.Clone(r.path) }
 
 // Get returns the value from this node's local state, without blocking. A missing
 // item has Exists set to false and is not an error. The error matches
-// [ErrWrongKind] if the value cannot be decoded as a T.
-func (r Ref[T]) Get() (Entry[T], error) { return r.GetFrom(r.node.Tree()) }
+// [ErrWrongKind] if the value cannot be decoded as a T, and [ErrNotReady] if the
+// node has not caught up since it started; see [Node.ReadLocal].
+func (r Ref[T]) Get() (Entry[T], error) {
+	t, err := r.node.ReadLocal()
+	if err != nil {
+		return Entry[T]{}, err
+	}
+	return r.GetFrom(t)
+}
 
 // GetFrom is like [Ref.Get], but reads from t. Pass a tree from [Node.Read] for a
 // linearizable read, or the same tree to several handles to read them at one

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"sync"
 
 	"example.com/gstate/tree"
@@ -15,6 +16,9 @@ type View[S any] struct {
 	reader *reader
 	// onlyChanges omits Event.Value.
 	onlyChanges bool
+	// open is done when the view is closed, which ends a Get that waits for the node.
+	open  context.Context
+	close context.CancelFunc
 
 	mu struct {
 		sync.Mutex
@@ -46,7 +50,9 @@ type View[S any] struct {
 // every array and object that contains a change. For a large result, use
 // [NewChangeView].
 func NewView[S any](node *Node, query tree.Query, reduce func(state S, e Event) S) *View[S] {
-	return &View[S]{node: node, reduce: reduce, reader: node.hub.join(query, false)}
+	v := &View[S]{node: node, reduce: reduce, reader: node.hub.join(query, false)}
+	v.open, v.close = context.WithCancel(context.Background())
+	return v
 }
 
 // NewChangeView is like [NewView], but omits Event.Value, as [OnlyChanges] does for a
@@ -62,7 +68,14 @@ func NewChangeView[S any](node *Node, query tree.Query, reduce func(state S, e E
 // node. Get does not contact other members: it waits only for concurrent calls, and
 // processes only the changes since the last one. After [View.Close] it
 // returns the last state.
+//
+// On a node that has just started, Get first waits until the node has caught up. If
+// the view or the node is closed before that, Get returns the zero S and revision
+// 0. To bound or avoid the wait, call [Node.WaitReady] or [Node.ReadLocal] first.
 func (v *View[S]) Get() (state S, revision uint64) {
+	if v.node.awaitServing(v.open) != nil {
+		return state, 0
+	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.reader == nil {
@@ -99,6 +112,7 @@ func (v *View[S]) event(result *tree.Result, revision uint64) Event {
 
 // Close stops maintaining the view and releases its resources. It is idempotent.
 func (v *View[S]) Close() {
+	v.close()
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.reader != nil {

@@ -148,6 +148,9 @@ func GuardLinks(allowed func(reads []tree.Path) error) WatchOption {
 // then a new result each time it changes. Use [tree.Subtree] to watch everything
 // under a path. A watch never delays writes.
 //
+// On a node that has just started, the first event waits until the node has caught
+// up, as [Node.ReadAt] does.
+//
 // By default changes are coalesced: a slow consumer receives only the latest
 // result, and sees nothing of a change that was reverted in the meantime. Use
 // [EveryChange] to receive each change, and [Since] to resume from a revision.
@@ -200,6 +203,9 @@ type watch struct {
 // run yields events until the watch ends, which is errStopped when the reader
 // wants no more.
 func (w *watch) run(ctx context.Context) error {
+	if err := w.node.awaitServing(ctx); err != nil {
+		return err
+	}
 	if w.options.resume {
 		reached := func(s fsm.State) bool { return s.Tree.Revision() >= w.options.since }
 		if _, err := w.node.progress.await(ctx, reached); err != nil {

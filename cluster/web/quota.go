@@ -30,7 +30,10 @@ type usage struct {
 }
 
 // quotas answers with all quotas.
-func (h *handler) quotas(_ context.Context, c *call) error {
+func (h *handler) quotas(ctx context.Context, c *call) error {
+	if _, err := h.node.ReadAt(ctx, 0); err != nil { // waits for a node that has just started
+		return err
+	}
 	body := quotas{Quotas: []quota{}}
 	for _, q := range h.node.Quotas() {
 		body.Quotas = append(body.Quotas, quota{Path: q.Path.String(), Quota: usage(q.Quota), Usage: usage(q.Usage), Share: q.Share()})

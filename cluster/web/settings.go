@@ -21,7 +21,10 @@ type settings struct {
 }
 
 // settings answers with the settings that hold.
-func (h *handler) settings(_ context.Context, c *call) error {
+func (h *handler) settings(ctx context.Context, c *call) error {
+	if _, err := h.node.ReadAt(ctx, 0); err != nil { // waits for a node that has just started
+		return err
+	}
 	body := settings(h.node.Settings())
 	body.Watches = h.maxWatches()
 	return answer(c.w, http.StatusOK, body)

@@ -27,7 +27,7 @@ type saving struct {
 
 // register adds the flags to cmd.
 func (s *saving) register(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&s.local, "local", false, "use the node's local state, which works without a quorum but may be stale")
+	cmd.Flags().BoolVar(&s.local, "local", false, "use the node's local state, which may be stale; needs no quorum if the node has caught up since it started")
 	s.registerNodes(cmd)
 }
 

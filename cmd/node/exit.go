@@ -133,6 +133,7 @@ var outcomes = map[string]outcome{
 	"quota":           {exitUnavailable, "remove items, or raise the quota (see 'node quotas') or the memory budget"},
 	"level":           {exitUnavailable, "upgrade that member: 'node status --json' shows the feature level that each node supports"},
 	"no_leader":       {exitUnavailable, "a quorum of the voters must be up: check with 'node status'"},
+	"not_ready":       {exitUnavailable, "try again when the node has caught up, or set --addr to another node"},
 	"busy":            {exitUnavailable, "try again later"},
 	"closed":          {exitUnavailable, "set --addr to another node"},
 	"timeout":         {exitUnavailable, "try again, or increase --timeout"},

@@ -12,7 +12,7 @@ import (
 // the wrong kind.
 var answered = []string{
 	"", history.NotFound, history.Exists, history.Conflict, history.OutcomeUnknown, history.GivenUp,
-	"no_leader", "busy", "closed", "timeout",
+	"no_leader", "not_ready", "busy", "closed", "timeout",
 }
 
 // Contract reports answers that the HTTP contract does not have, and those that it

@@ -30,7 +30,7 @@ var methods = map[history.Function]string{
 // refusals are the codes that say: certainly not done. Others do not.
 var refusals = []string{
 	history.NotFound, history.Exists, history.Conflict,
-	"wrong_kind", "invalid", "too_large", "quota", "level", "no_leader", "busy", "closed", "timeout",
+	"wrong_kind", "invalid", "too_large", "quota", "level", "no_leader", "not_ready", "busy", "closed", "timeout",
 	history.GivenUp,
 }
 

@@ -63,7 +63,7 @@ func (r Reply) unknown() bool { return r.Status == 0 && !r.Unsent || r.code() ==
 
 // unserved reports whether a fault kept the request from having any effect.
 func (r Reply) unserved() bool {
-	return r.Unsent || slices.Contains([]string{"no_leader", "busy", "closed", "timeout", "level", "given_up"}, r.code())
+	return r.Unsent || slices.Contains([]string{"no_leader", "not_ready", "busy", "closed", "timeout", "level", "given_up"}, r.code())
 }
 
 // Route is the part of the API through which a write is sent.

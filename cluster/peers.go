@@ -1,0 +1,222 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/transport"
+)
+
+// Config.Peers bootstraps a cluster and cannot change one. If an operator extends
+// the list and restarts, the nodes with empty directories would bootstrap a second
+// cluster beside the existing one. They cannot be made to join instead: a quorum of
+// them may bootstrap before it can reach any existing member. Three checks keep one
+// of the two clusters from accepting writes:
+//
+//  1. A node without a log does not bootstrap while one of its peers is known to
+//     have the log of another cluster (newcomer.go).
+//  2. A member does not start if its list would let new nodes bootstrap without it,
+//     and the membership has never changed (checkPeers). This needs no network.
+//  3. After a membership change, such a list may merely be outdated. The member then
+//     runs, unless it finds the cluster that the list describes (findRival).
+
+// origin is the response to kindOrigin: the cluster that a node belongs to.
+type origin struct {
+	ClusterID string `json:"cluster_id"`
+	// Formed reports that the node has a log, or may vote for a first leader.
+	Formed bool `json:"formed"`
+	// Led reports that the node knows a leader.
+	Led bool `json:"led"`
+}
+
+// serveOrigin describes this node to a node of any cluster that asks for it by ID.
+func (n *Node) serveOrigin(_ context.Context, _ string, id []byte) ([]byte, error) {
+	if string(id) != n.cfg.ID {
+		return json.Marshal(origin{})
+	}
+	last, _ := n.stores.stored.last()
+	hasLog := max(last, n.stores.covered.newest()) > formationIndex
+	own := origin{ClusterID: n.members.clusterID, Formed: hasLog || n.members.settled.Load()}
+	if engine := n.members.engine.Load(); engine != nil {
+		_, leader := engine.LeaderWithID()
+		own.Led = leader != ""
+	}
+	return json.Marshal(own)
+}
+
+// askOrigin asks a peer which cluster it belongs to.
+func (n *Node) askOrigin(ctx context.Context, peer Peer) (found origin, err error) {
+	response, err := transport.Ask(ctx, n.cfg.Network, n.cfg.ID, peer.Address, kindOrigin, []byte(peer.ID))
+	if err == nil {
+		err = json.Unmarshal(response, &found)
+	}
+	return found, err
+}
+
+// origins asks all peers but this node. An unreachable peer has the zero origin.
+func (n *Node) origins(ctx context.Context) []origin {
+	found, _ := askEach(ctx, n, n.cfg.Peers, func(ctx context.Context, peer Peer) (found origin) {
+		if peer.ID != n.cfg.ID {
+			found, _ = n.askOrigin(ctx, peer)
+		}
+		return found
+	})
+	return found
+}
+
+// hasOtherLog reports whether a peer that rejected this node's cluster ID belongs to
+// a bootstrapped cluster of the same name. A peer that cannot say, such as one of an
+// older release, is assumed to.
+func (n *Node) hasOtherLog(ctx context.Context, id string) bool {
+	peer, _ := n.cfg.peer(id)
+	found, err := n.askOrigin(ctx, peer)
+	name := found.ClusterID[:max(strings.LastIndexByte(found.ClusterID, '/'), 0)]
+	return err != nil || found.Formed && name == n.cfg.Cluster
+}
+
+// growthAdvice ends every error that matches ErrPeersMismatch.
+const growthAdvice = "changing the peer list does not change a cluster: keep the original list on the existing members, " +
+	"and start each new node with an empty data directory and Config.Join (run --join ADDRESS --advertise ADDRESS)"
+
+// refusalDelay is how many election timeouts a member stays reachable before Open
+// fails by check 2. New nodes that start at about the same time find it meanwhile,
+// and so do not bootstrap an empty cluster.
+const refusalDelay = 5
+
+// checkPeers runs checks 2 and 3 before Raft starts.
+func (n *Node) checkPeers(ctx context.Context) error {
+	if n.cfg.joins() || n.admission != nil {
+		return nil // the nodes that share this configuration do not bootstrap
+	}
+	founders, err := n.supplantedFounders()
+	if err != nil || founders == nil && !n.mayHaveRival() {
+		return err
+	}
+	found := n.origins(ctx)
+	own := foundedBy(n.cfg, founders).ClusterID
+	for i, peer := range found {
+		if peer.ClusterID == own && !slices.Contains(founders, n.cfg.Peers[i].ID) {
+			founders = nil // the membership has changed while this member was down
+			break
+		}
+	}
+	if err := n.findRival(found); err != nil || founders == nil {
+		return err
+	}
+	err = fmt.Errorf("%w: this node's data belongs to a cluster of %q, but the new nodes among the peers %q could bootstrap a second one; %s",
+		ErrPeersMismatch, founders, peerIDs(n.cfg.Peers), growthAdvice)
+	n.log.Error("refusing to start", "error", err)
+	sleep(ctx, refusalDelay*n.cfg.ElectionTimeout)
+	return err
+}
+
+// supplantedFounders returns the initial members if check 2 applies, and otherwise
+// nil. It does not apply if the unlisted members are a quorum: they continue without
+// this one, which is then more useful running, where new nodes can find it.
+func (n *Node) supplantedFounders() ([]string, error) {
+	founders, err := n.stores.initialVoters()
+	if err != nil || founders == nil {
+		return nil, err
+	}
+	listed := 0
+	for _, peer := range n.cfg.Peers {
+		if slices.Contains(founders, peer.ID) {
+			listed++
+		}
+	}
+	if added, unlisted := len(n.cfg.Peers)-listed, len(founders)-listed; added <= len(n.cfg.Peers)/2 || unlisted > len(founders)/2 {
+		return nil, nil
+	}
+	if changed, err := n.stores.reconfigured(); changed || err != nil {
+		return nil, err
+	}
+	return founders, nil
+}
+
+// initialVoters returns the sorted voters of the bootstrap entry. It returns nil if
+// there is no log yet, or if the newest snapshot has a later configuration.
+func (s *stores) initialVoters() ([]string, error) {
+	list, err := s.snapshots.List()
+	if err != nil || len(list) > 0 && list[0].ConfigurationIndex > formationIndex {
+		return nil, err
+	}
+	if len(list) > 0 {
+		return slices.Sorted(slices.Values(votersOf(list[0].Configuration))), nil
+	}
+	var entry raft.Log
+	switch err := s.stored.GetLog(formationIndex, &entry); {
+	case errors.Is(err, raft.ErrLogNotFound), err == nil && entry.Type != raft.LogConfiguration:
+		return nil, nil
+	case err != nil:
+		return nil, err
+	}
+	if err := checkConfiguration(entry.Data); err != nil {
+		return nil, err
+	}
+	return slices.Sorted(slices.Values(votersOf(raft.DecodeConfiguration(entry.Data)))), nil
+}
+
+// reconfigured reports whether the log has a configuration after the bootstrap entry.
+func (s *stores) reconfigured() (bool, error) {
+	first, last, err := s.covered.bounds()
+	for index := max(first, formationIndex+1); err == nil && index <= last; index++ {
+		var entry raft.Log
+		if err = s.stored.GetLog(index, &entry); err == nil && entry.Type == raft.LogConfiguration {
+			return true, nil
+		}
+	}
+	return false, err
+}
+
+// mayHaveRival reports whether Config.Peers describes another cluster than this
+// node's, and lists a node that is not known to be a member of this one.
+func (n *Node) mayHaveRival() bool {
+	outsider := func(peer Peer) bool { return peer.ID != n.cfg.ID && !n.members.has(peer.ID) }
+	return !n.cfg.joins() && newIdentity(n.cfg).ClusterID != n.members.clusterID && slices.ContainsFunc(n.cfg.Peers, outsider)
+}
+
+// findRival fails if the peers have bootstrapped the cluster that Config.Peers
+// describes, and can accept writes in it.
+func (n *Node) findRival(found []origin) error {
+	rival := newIdentity(n.cfg).ClusterID
+	var members []string
+	led := false
+	for i, peer := range found {
+		if peer.ClusterID == rival && peer.Formed {
+			members, led = append(members, n.cfg.Peers[i].ID), led || peer.Led
+		}
+	}
+	if rival == n.members.clusterID || !led && len(members) <= len(found)/2 {
+		return nil
+	}
+	return fmt.Errorf("%w: peers %q run a separate cluster, which does not have this node's data; stop them first; %s", ErrPeersMismatch, members, growthAdvice)
+}
+
+// rivalPause is how often a running member repeats check 3.
+const rivalPause = 5 * time.Second
+
+// watchRival stops this node if it finds a rival that was unreachable at the start.
+func (n *Node) watchRival(ctx context.Context) {
+	if n.cfg.joins() || newIdentity(n.cfg).ClusterID == n.members.clusterID {
+		return
+	}
+	if n.mayHaveRival() {
+		n.log.Warn("the peer list names nodes that are not members; they are not added, and can only join", "peers", peerIDs(n.cfg.Peers))
+	}
+	for sleep(ctx, rivalPause); ctx.Err() == nil; sleep(ctx, rivalPause) {
+		if !n.mayHaveRival() {
+			continue
+		}
+		if err := n.findRival(n.origins(ctx)); err != nil {
+			n.fail(err)
+			return
+		}
+	}
+}
