@@ -61,7 +61,8 @@ func newRunCommand() *cobra.Command {
 		Long: `run starts a node and serves the tree over HTTP. On SIGTERM, SIGINT or SIGHUP
 it transfers leadership and exits with status 0. To bootstrap a cluster,
 start every node with the same --peers, in any order. Use the same command
-for every restart.
+for every restart. Changing --peers does not change a cluster: add nodes
+with --join.
 
 run prints one line when the node knows a leader and has caught up. Every
 flag can also be set by an environment variable (--snapshot-age is
@@ -121,7 +122,7 @@ cluster.json used in the examples:
 
 // serve runs a member until ctx ends, which is no error, or until the member
 // stops by itself. The HTTP addresses are taken first, so that a wrong one costs
-// no election; who connects before the member is open waits for it.
+// no election, and are served while the member opens; see startupHandler.
 func serve(ctx context.Context, config *runConfig, out, logs io.Writer) error {
 	logger := config.logger(logs)
 	shield, err := config.protection.shield(logger)
@@ -137,19 +138,24 @@ func serve(ctx context.Context, config *runConfig, out, logs io.Writer) error {
 	if config.cable != nil && shield.network == nil {
 		config.node.Network = config.cable
 	}
-	node, err := cluster.Open(ctx, config.node)
-	if err != nil {
-		return explainStart(err, config)
-	}
-	ports[0].server = newServer(config.page.handler(node, shield.authorize), shield, logger.Named("http"))
+	api, couchAPI := newStartupHandler(false), newStartupHandler(true)
+	ports[0].server = newServer(api, shield, logger.Named("http"))
 	if config.couch != "" {
-		ports[1].server = newServer(couch.Handler(node, couch.Config{Authorize: couchRights(shield.authorize)}), shield, logger.Named("couch"))
+		ports[1].server = newServer(couchAPI, shield, logger.Named("couch"))
 	}
-	m := &member{node: node, url: "http://" + ports[0].Addr().String(), ports: ports, logger: logger}
+	m := &member{url: "http://" + ports[0].Addr().String(), ports: ports, logger: logger}
 	if shield.https != nil {
 		m.url = "https://" + ports[0].Addr().String()
 	}
-	return m.serve(ctx, out)
+	return m.serve(ctx, out, func(ctx context.Context) (*cluster.Node, error) {
+		node, err := cluster.Open(ctx, config.node)
+		if err != nil {
+			return nil, explainStart(err, config)
+		}
+		api.open(config.page.handler(node, shield.authorize))
+		couchAPI.open(couch.Handler(node, couch.Config{Authorize: couchRights(shield.authorize)}))
+		return node, nil
+	})
 }
 
 // newServer returns an HTTP server of a member. It has no deadline for whole
@@ -171,6 +177,7 @@ func newServer(handler http.Handler, shield shield, logger hclog.Logger) *http.S
 
 // member is a running member with its HTTP servers.
 type member struct {
+	// node is nil until it has opened.
 	node *cluster.Node
 	// ports serve the node, and nothing else.
 	ports []*port
@@ -181,7 +188,7 @@ type member struct {
 
 // serve serves until ctx ends or the node or a server stops, and leaves
 // nothing running behind. The error says why it stopped without being asked to.
-func (m *member) serve(ctx context.Context, out io.Writer) error {
+func (m *member) serve(ctx context.Context, out io.Writer, open opener) error {
 	working, stop := context.WithCancelCause(ctx)
 	var work sync.WaitGroup
 	for _, port := range m.ports {
@@ -191,21 +198,53 @@ func (m *member) serve(ctx context.Context, out io.Writer) error {
 			}
 		})
 	}
-	work.Go(func() { m.announce(working, out) })
-	work.Go(func() { m.remind(working) })
 	var failed error
-	select {
-	case <-working.Done():
-		if ctx.Err() == nil {
-			failed = context.Cause(working)
+	if m.node, failed = openUntil(working, open); m.node != nil {
+		work.Go(func() { m.announce(working, out) })
+		work.Go(func() { m.remind(working) })
+		select {
+		case <-working.Done():
+		case <-m.node.Done():
+			failed = fmt.Errorf("node stopped unexpectedly: %w", m.node.Err())
 		}
-	case <-m.node.Done():
-		failed = fmt.Errorf("node stopped unexpectedly: %w", m.node.Err())
+	}
+	if failed == nil && ctx.Err() == nil {
+		failed = context.Cause(working)
 	}
 	stop(nil)
 	failed = errors.Join(failed, m.shutdown())
 	work.Wait()
 	return failed
+}
+
+// opener opens a node and connects it to the HTTP servers.
+type opener func(context.Context) (*cluster.Node, error)
+
+// openUntil returns the opened node, or no node and no error if ctx ends the start.
+// Reading the data directory cannot be interrupted. If that outlasts ctx by
+// shutdownTimeout, it is left to end with the process, which is as safe as a crash.
+func openUntil(ctx context.Context, open opener) (*cluster.Node, error) {
+	var node *cluster.Node
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		node, err = open(ctx)
+		done <- err
+	}()
+	var err error
+	select {
+	case err = <-done:
+	case <-ctx.Done():
+		select {
+		case err = <-done:
+		case <-time.After(shutdownTimeout):
+			return nil, nil
+		}
+	}
+	if ctx.Err() != nil && (errors.Is(err, context.Cause(ctx)) || errors.Is(err, ctx.Err())) {
+		return nil, nil
+	}
+	return node, err
 }
 
 // announce waits until the member is ready or ctx ends, and prints the line
@@ -263,8 +302,11 @@ func (m *member) shutdown() error {
 			}
 		})
 	}
-	// The node's end is what ends the streams that the servers wait for.
-	err := m.node.Shutdown(ctx)
+	var err error
+	if m.node != nil {
+		// The node's end is what ends the streams that the servers wait for.
+		err = m.node.Shutdown(ctx)
+	}
 	draining.Wait()
 	if err != nil {
 		return fmt.Errorf("graceful shutdown: %w", err)
@@ -289,6 +331,7 @@ func explainStart(err error, config *runConfig) error {
 		{transport.ErrPlaintext, secureHint},
 		{errPlainHTTP, secureHint},
 		{errAnonymousHTTP, "require authentication with --certs or --policy, or disable it with --insecure-anonymous"},
+		{cluster.ErrPeersMismatch, "restart this node with its original --peers, then add each new node with 'node run --join " + advertised(config.node) + "'"},
 		{cluster.ErrRemoved, "use --join and another --data"},
 		{cluster.ErrJoinDenied, "use the same --cluster and GSTATE_JOIN_TOKEN as the existing members"},
 		{cluster.ErrWrongIdentity, "use the --id and --cluster that created the data directory, or choose another --data"},
@@ -301,4 +344,14 @@ func explainStart(err error, config *runConfig) error {
 		}
 	}
 	return err
+}
+
+// advertised returns the address at which peers reach the node.
+func advertised(cfg cluster.Config) string {
+	for _, peer := range cfg.Peers {
+		if peer.ID == cfg.ID && cfg.Advertise == "" {
+			return peer.Address
+		}
+	}
+	return cfg.Advertise
 }
