@@ -42,6 +42,7 @@ func execute(ctx context.Context, config options, out io.Writer) (v harness.Verd
 			err = errors.Join(err, folder.Remove())
 		}
 	}()
+	config.OlderRelease = config.Other != "" || config.OtherCommit != ""
 	if config.OtherCommit != "" {
 		if config.Other, err = nodes.BuildCommit(ctx, folder.Path(), config.OtherCommit); err != nil {
 			return harness.Verdict{}, fmt.Errorf("%w: -other-commit: %w", errNotBegun, err)
@@ -115,6 +116,7 @@ func (m members) Victim() string { return m.Cluster.Spares()[spares-1] }
 // faultsOf returns every fault of real processes, which the client reaches.
 func faultsOf(processes *nodes.Cluster, c *client.Client) []nemesis.Nemesis {
 	changing := members{processes, c.Operator(processes.IDs())}
-	return slices.Concat(nemesis.OfNodes(processes), nemesis.OfServices(processes), nemesis.OfFiles(processes), nemesis.OfDisks(processes),
+	return slices.Concat(nemesis.OfNodes(processes), []nemesis.Nemesis{nemesis.NewLoneRestart(processes)},
+		nemesis.OfServices(processes), nemesis.OfFiles(processes), nemesis.OfDisks(processes),
 		nemesis.OfReleases(processes), nemesis.OfMembers(changing), nemesis.OfOpenFiles(changing), nemesis.OfClocks(processes), nemesis.OfNetwork(processes.Links()))
 }

@@ -63,6 +63,8 @@
 //     served.
 //   - Sessions: in one life of a node its local reads never go back, and show
 //     every write that was acknowledged through it before.
+//   - Restarts: the local reads of a restarted node show every write that was
+//     acknowledged before the restart.
 //   - Staleness: without faults no local read is behind by more than StaleMax.
 //   - Leases: no item ends before its lease, and none is there long after it. What
 //     lives with a node goes when that has been silent for its time, and not

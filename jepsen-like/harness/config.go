@@ -33,6 +33,9 @@ type Config struct {
 	Nemeses   []string `json:"nemeses"`
 	// Period is the time from one fault to the next.
 	Period time.Duration `json:"period_ns"`
+	// OlderRelease says that some nodes run an older release, which serves local reads
+	// before it has caught up.
+	OlderRelease bool `json:"older_release,omitempty"`
 	// Command is what makes the same run again, for the person who reads the
 	// report.
 	Command string `json:"command"`

@@ -112,6 +112,9 @@ func (r Record) findings(shares []workload.Share, calls []history.Call, foreign 
 	}
 	findings = append(findings, foreign.Revisions(calls, r.End.revision())...)
 	findings = append(findings, checker.Sessions(calls)...)
+	if !r.Config.OlderRelease {
+		findings = append(findings, checker.Restarts(calls)...)
+	}
 	findings = append(findings, checker.Contract(calls)...)
 	findings = append(findings, checker.Digests(r.Events)...)
 	findings = append(findings, checker.Resources(r.Events)...)

@@ -26,6 +26,7 @@
 // undoes whatever it may have done, to any node. There are these:
 //
 //	kill, kill-all            SIGKILL of one node, or of all at once
+//	lone-restart              SIGKILL of all nodes; one starts before the others
 //	pause, long-pause         SIGSTOP or the freezer, for a part of the period or for several
 //	starve                    a node gets a twentieth of a processor
 //	restart, rolling-restart  SIGTERM under load, of one node or of all in turn

@@ -27,6 +27,7 @@ var promises = map[string]string{
 	"linearizable":  "An order of the calls of each register explains what they gave, whatever the revisions say.",
 	"liveness":      "After the faults the nodes come together again, and each serves writes and reads.",
 	"sessions":      "What a node shows never goes back while it runs, and has all that was written through it.",
+	"restarts":      "A restarted node shows every write that was acknowledged before the restart.",
 	"staleness":     "Without faults, what a node shows is up to date within seconds.",
 	"leases":        "What has a lease, or lives with a node or with another item, ends in its time: not before, and not long after.",
 	"locks":         "Tokens rise, and only the last holder of a lock writes under it.",
