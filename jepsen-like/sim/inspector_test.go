@@ -52,6 +52,9 @@ func (i *inspector) Inspect(in general.Inspection) error {
 	if node == nil || node.Err() != nil || node.Tree().Revision() < in.Revision {
 		return nil
 	}
+	if _, err := node.ReadLocal(); err != nil {
+		return nil // views and watches would wait until the node has caught up
+	}
 	if node != i.node {
 		if err := i.attach(node, in); err != nil {
 			return err

@@ -49,7 +49,7 @@ func (s store) find(ctx context.Context, token string) (session, error) {
 	}
 	ref := s.at(token)
 	found, err := ref.Get() // local read
-	if err == nil && !found.Exists {
+	if err == nil && !found.Exists || errors.Is(err, cluster.ErrNotReady) {
 		found, err = s.ask(ctx, ref)
 	}
 	if err != nil {
