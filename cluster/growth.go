@@ -92,7 +92,7 @@ func (n *Node) admitGrowth(ctx context.Context, commands [][]byte) (admitted, er
 		return admitted{}, nil
 	}
 	// A new leader has yet to apply the end of its log, and after a restart maybe all of it.
-	if !n.caughtUp.Load() || bound > n.Memory().headroom() {
+	if n.progress.behind.Load() || bound > n.Memory().headroom() {
 		if err := n.awaitEstablished(ctx); err != nil {
 			return admitted{}, err
 		}
