@@ -38,13 +38,13 @@ func (n *Node) serveForward(ctx context.Context, _ string, body []byte) ([]byte,
 	if err != nil {
 		return nil, err // which tells the caller that nothing was proposed
 	}
-	n.awaitFirstRaise(ctx)
 	level := n.progress.now().Level
 	for _, command := range commands {
 		if err := fsm.Forwardable(command, level); err != nil {
 			return encodeForwarded(proposed{}, certainError{err}), nil
 		}
 	}
+	n.awaitFirstRaise(ctx)
 	result, err := n.proposeWithinMemory(ctx, commands)
 	return encodeForwarded(result, err), nil
 }

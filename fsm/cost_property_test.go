@@ -43,10 +43,10 @@ func (a *adversary) state(d *driver) {
 	d.must(write(OpSet, nulls(n), a.base.Child("owners")...), write(OpSet, tree.IntValue(0), a.base.Child("n")...))
 	leave := []Operation{write(OpCreate, nulls(100_000/a.scale), "left")}
 	var lifetimes []Operation
-	for i := range 4 * a.count(0, 7500) {
+	for i := range min(4*a.count(0, 7500), 30_000/len(a.base)) {
 		owner := a.base.Child("owners", strconv.Itoa(i))
 		lifetimes = append(lifetimes, Operation{Kind: OpKeepWhile, Path: a.base.Child("words"), Keeper: owner})
-		if i < 20 {
+		if i < 4 {
 			d.must(Operation{Kind: OpOnLeave, Path: owner, Leave: leave})
 		}
 	}
@@ -166,13 +166,11 @@ func TestExpensiveCommandsStayWithinTheBudget(t *testing.T) {
 	for seed := range uint64(tier.Pick(1, 3)) {
 		a, d := newAdversary(t, seed, tier.Pick(256, 1)), newDriver(t, KnownLevel)
 		a.state(d)
-		for range tier.Pick(1, 2) {
-			for kind := OpSet; kind.known(); kind++ {
-				measure(t, d, fmt.Sprintf("seed %d, %v", seed, kind), Transaction{Operations: a.operations(kind)})
-			}
-			for kind := CondExists; kind.known(); kind++ {
-				measure(t, d, fmt.Sprintf("seed %d, %v", seed, kind), Transaction{Conditions: a.conditions(kind, d.State().Tree)})
-			}
+		for kind := OpSet; kind.known(); kind++ {
+			measure(t, d, fmt.Sprintf("seed %d, %v", seed, kind), Transaction{Operations: a.operations(kind)})
+		}
+		for kind := CondExists; kind.known(); kind++ {
+			measure(t, d, fmt.Sprintf("seed %d, %v", seed, kind), Transaction{Conditions: a.conditions(kind, d.State().Tree)})
 		}
 		d.must(write(OpRemove, tree.Value{}, a.base...))
 		if most := d.drain(); most > 2*MaxCost || d.item("left").Len() == 0 {

@@ -141,6 +141,8 @@ func (e *estimator) operations(plain bool) {
 			e.growth.Lifetimes += 2*recordCost + (keys+1)*indexCost + encoded
 		case kind == OpExpire || kind == OpEphemeral:
 			e.growth.Lifetimes += 2*recordCost + encoded
+		case kind == OpDeleteWhenEmpty:
+			e.growth.Lifetimes += (1 + maxMarkedParents) * (recordCost + encoded)
 		case kind.grows() && kind != OpDifference:
 			e.growth.Values += built + items*itemCost/4 + encoded
 		}
