@@ -50,7 +50,7 @@ func (a *adversary) state(d *driver) {
 			d.must(Operation{Kind: OpOnLeave, Path: owner, Leave: leave})
 		}
 	}
-	for part := range slices.Chunk(lifetimes, max(a.count(0, 256), 8)) {
+	for part := range slices.Chunk(lifetimes, max(a.count(0, 512)/2, 8)) {
 		d.must(part...)
 	}
 }
@@ -164,17 +164,19 @@ func measure(t *testing.T, d *driver, name string, transaction Transaction) {
 
 func TestExpensiveCommandsStayWithinTheBudget(t *testing.T) {
 	for seed := range uint64(tier.Pick(1, 3)) {
-		a, d := newAdversary(t, seed, tier.Pick(256, 1)), newDriver(t, KnownLevel)
-		a.state(d)
-		for kind := OpSet; kind.known(); kind++ {
-			measure(t, d, fmt.Sprintf("seed %d, %v", seed, kind), Transaction{Operations: a.operations(kind)})
-		}
-		for kind := CondExists; kind.known(); kind++ {
-			measure(t, d, fmt.Sprintf("seed %d, %v", seed, kind), Transaction{Conditions: a.conditions(kind, d.State().Tree)})
-		}
-		d.must(write(OpRemove, tree.Value{}, a.base...))
-		if most := d.drain(); most > 2*MaxCost || d.item("left").Len() == 0 {
-			t.Errorf("seed %d: a tick allocated %d bytes; %d on-leave operations ran", seed, most, d.item("left").Len())
-		}
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			a, d := newAdversary(t, seed, tier.Pick(256, 1)), newDriver(t, KnownLevel)
+			a.state(d)
+			for kind := OpSet; kind.known(); kind++ {
+				measure(t, d, kind.String(), Transaction{Operations: a.operations(kind)})
+			}
+			for kind := CondExists; kind.known(); kind++ {
+				measure(t, d, kind.String(), Transaction{Conditions: a.conditions(kind, d.State().Tree)})
+			}
+			d.must(write(OpRemove, tree.Value{}, a.base...))
+			if most := d.drain(); most > 2*MaxCost || d.item("left").Len() == 0 {
+				t.Errorf("a tick allocated %d bytes; %d on-leave operations ran", most, d.item("left").Len())
+			}
+		})
 	}
 }
