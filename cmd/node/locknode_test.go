@@ -68,7 +68,9 @@ func (n *lockNode) front(t *testing.T, serve http.HandlerFunc) *front {
 			hangUp(w, r)
 			return
 		}
-		serve(w, r)
+		if !rejectsProbe(w, bodyOf(r)) {
+			serve(w, r)
+		}
 	}))
 	t.Cleanup(f.vanish)
 	return f

@@ -48,8 +48,7 @@ func script(t *testing.T, handle http.HandlerFunc) *scripted {
 	s := &scripted{}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
-		if string(body) == probeQuery { // every scripted node reaches the quorum
-			io.WriteString(w, `{"revision":0}`)
+		if rejectsProbe(w, string(body)) {
 			return
 		}
 		query := r.URL.Query()
@@ -65,6 +64,15 @@ func script(t *testing.T, handle http.HandlerFunc) *scripted {
 	t.Cleanup(server.Close)
 	s.url = server.URL
 	return s
+}
+
+// rejectsProbe responds to a probe as a filtering proxy would. Clients then use their
+// addresses in the given order, whichever server happens to be faster.
+func rejectsProbe(w http.ResponseWriter, body string) bool {
+	if body == probeQuery {
+		w.WriteHeader(http.StatusNotFound)
+	}
+	return body == probeQuery
 }
 
 // requests returns what the node was asked so far.
