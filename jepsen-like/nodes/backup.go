@@ -22,7 +22,7 @@ func (c *Cluster) ReadBackup(ctx context.Context, backup []byte) (revision uint6
 	if err := json.Unmarshal(told, &about); err != nil {
 		return 0, nil, fmt.Errorf("unexpected output of node verify %q: %w", told, err)
 	}
-	root, err = c.tool(ctx, backup, "export", "--from", "-", "-")
+	root, err = c.tool(ctx, backup, "export", "--include-temporary", "--from", "-", "-")
 	return about.Revision, root, err
 }
 
