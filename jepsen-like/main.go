@@ -47,6 +47,7 @@ var commands = map[string]func(ctx context.Context, args []string, stdout, stder
 	"mutants":  runHunt,
 	"mutate":   runMutate,
 	"coverage": runCoverage,
+	"overload": runOverload,
 }
 
 // run is main without the process: it returns the exit status. When ctx ends,

@@ -34,6 +34,12 @@ type Config struct {
 	// Disks gives each node a disk of its own, if this machine can: see
 	// NoDisks.
 	Disks bool
+	// Memory limits the data segment (RLIMIT_DATA) of each node, in bytes. It needs a
+	// POSIX shell. Zero means no limit.
+	Memory int64
+	// Defaults leaves the election timeouts and snapshot thresholds at their defaults.
+	// Otherwise they are lowered, so that a short run sees many of both.
+	Defaults bool
 }
 
 // ids returns the names of so many nodes: a, b, c and so on.
@@ -62,17 +68,18 @@ const (
 // arguments returns the command line of a node, and needs the lock: what each release knows. The rest is in
 // its environment, where a release does not mind what it does not know.
 func (c *Cluster) arguments(n *node) []string {
-	return append([]string{
+	arguments := []string{
 		"run",
 		"--id", n.id,
 		"--data", n.dir,
 		"--listen", c.addressLocked(n),
 		"--http", c.network.Place(n.id).HTTP,
-		"--heartbeat", heartbeat,
-		"--election", election,
-		"--snapshot-entries", snapshotEntries,
-		"--trailing-logs", trailingLogs,
-	}, c.membership(n)...)
+	}
+	if !c.config.Defaults {
+		arguments = append(arguments, "--heartbeat", heartbeat, "--election", election,
+			"--snapshot-entries", snapshotEntries, "--trailing-logs", trailingLogs)
+	}
+	return append(arguments, c.membership(n)...)
 }
 
 // environment returns the settings of a node that not every release knows.

@@ -35,6 +35,11 @@ func (c *Cluster) spawn(n *node) (*process, error) {
 	// The child has its own descriptor.
 	defer output.Close()
 	command := exec.Command(c.program(n), c.arguments(n)...)
+	if c.config.Memory > 0 {
+		// The limit must be in place before the node starts, since it derives its budget from it.
+		script := fmt.Sprintf(`ulimit -d %d && exec "$@"`, c.config.Memory/1024)
+		command = exec.Command("/bin/sh", append([]string{"-c", script, "sh"}, command.Args...)...)
+	}
 	// Nothing of the environment reaches a node but this: a panic must show
 	// all goroutines.
 	command.Env = slices.Concat(n.clockVariables(), c.environment(), []string{"GOTRACEBACK=all"})
