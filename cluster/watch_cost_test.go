@@ -2,94 +2,114 @@ package cluster_test
 
 import (
 	"context"
-	"iter"
+	"fmt"
 	"runtime"
-	"slices"
-	"strconv"
 	"testing"
-	"time"
+	"testing/synctest"
+	"weak"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
-// nextChanges returns a function that waits for the next event and counts its changes.
-func nextChanges[E any](t *testing.T, events iter.Seq2[E, error], count func(E) int) func() int {
-	next, stop := iter.Pull2(events)
-	t.Cleanup(stop)
-	return func() int {
-		event, err, _ := next()
-		if err != nil {
-			t.Fatal(err)
+// TestThousandWatchesOfAQueryShareItsEvaluation: all have one result, out of which
+// the value is made once.
+func TestThousandWatchesOfAQueryShareItsEvaluation(t *testing.T) {
+	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
+		node := v.nodes[v.leader()]
+		var all []*watcher
+		for range 1000 {
+			all = append(all, watch(t.Context(), node, parseQuery(t, `{"items": {"_": 1, "where": {"on": true}}}`)))
 		}
-		return count(event)
-	}
+		for i := range 3 {
+			mustApply(t, node, cluster.Set(path("items", fmt.Sprint(i)), map[string]any{"on": true}))
+			synctest.Wait()
+		}
+		if queries, _, _ := node.Watched(); queries != 1 {
+			t.Errorf("%d queries are evaluated", queries)
+		}
+		for _, w := range all {
+			for i, event := range w.events {
+				if event.Result() != all[0].events[i].Result() {
+					t.Fatalf("event %d was evaluated twice", i)
+				}
+			}
+			wantText(t, "events", len(w.events), 4)
+		}
+	})
 }
 
-func TestOnlyChangesCostsInProportionToTheChange(t *testing.T) {
-	type subscribe func(context.Context, *testing.T, *cluster.Node, tree.Path) (next func() int)
-	watch := func(shape string, options ...cluster.WatchOption) subscribe {
-		return func(ctx context.Context, t *testing.T, node *cluster.Node, at tree.Path) func() int {
-			events := node.Watch(ctx, parseQuery(t, shape).At(at), append(options, cluster.OnlyChanges())...)
-			return nextChanges(t, events, func(e cluster.Event) int { return len(e.Changes()) })
-		}
-	}
-	forms := map[string]subscribe{
-		"subtree":      watch(`"$value"`),
-		"every change": watch(`"$value"`, cluster.EveryChange()),
-		"sorted":       watch(`{"_":1,"order":"","where":{"":{"exists":true}}}`),
-		"map": func(ctx context.Context, t *testing.T, node *cluster.Node, at tree.Path) func() int {
-			events := cluster.NewMap[int](node, at).Watch(ctx, cluster.OnlyChanges())
-			return nextChanges(t, events, func(e cluster.MapEvent[int]) int { return len(e.Changes) })
-		},
-		"view": func(_ context.Context, t *testing.T, node *cluster.Node, at tree.Path) func() int {
-			view := cluster.NewChangeView(node, tree.Subtree(at), func(_ int, e cluster.Event) int { return len(e.Changes()) })
-			t.Cleanup(view.Close)
-			return func() int {
-				changes, _ := view.Get()
-				return changes
-			}
-		},
-	}
+func TestWatchThatEndsLeavesNothingBehind(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
-		node, ctx, value := v.nodes[v.leader()], within(t, time.Hour), 0
-		set := func(at tree.Path, value any) {
-			if _, err := node.Set(ctx, at, value); err != nil {
-				t.Fatal(err)
+		node := v.nodes[v.leader()]
+		ctx, cancel := context.WithCancel(t.Context())
+		for i := range 100 {
+			query := parseQuery(t, fmt.Sprintf(`{"items": {"%d": 1, "#": {"n": 1}}}`, i%50))
+			watch(ctx, node, query)
+			watch(ctx, node, query, cluster.EveryChange())
+		}
+		if queries, matched, kept := node.Watched(); queries != 50 || matched < 50 || !kept {
+			t.Errorf("while they run: %d queries, %d of them are looked at, %v", queries, matched, kept)
+		}
+		cancel()
+		synctest.Wait()
+		for range node.Watch(t.Context(), tree.Subtree(nil)) {
+			break // by its reader
+		}
+		if queries, matched, kept := node.Watched(); queries+matched > 0 || kept {
+			t.Errorf("after their ends: %d queries, %d of them are looked at, %v", queries, matched, kept)
+		}
+	})
+}
+
+// TestIdleWatchKeepsNoOldTree, of whatever revision, when the ring has lost it.
+func TestIdleWatchKeepsNoOldTree(t *testing.T) {
+	tier.Slow(t)
+	inEachMode(t, func(t *testing.T, node *cluster.Node, options []cluster.WatchOption) {
+		setAll(t, node, 1)
+		events := 0
+		go func() {
+			for range node.Watch(t.Context(), tree.Subtree(path("n")), options...) {
+				events++
+			}
+		}()
+		synctest.Wait()
+		var old []weak.Pointer[tree.Tree]
+		for i := range 5 {
+			old = append(old, weak.Make(node.Tree()))
+			setAll(t, node, i+2)
+			synctest.Wait()
+		}
+		overflow(t, node)
+		synctest.Wait()
+		runtime.GC()
+		for i, tree := range old {
+			if tree.Value() != nil {
+				t.Errorf("the tree of revision %d is kept", i+1)
 			}
 		}
-		for name, size := range map[string]int{"small": 500, "large": tier.Pick(10_000, 100_000)} {
-			entries := make(map[string]int, size)
-			for i := range size {
-				entries[strconv.Itoa(i)] = -i
+		wantText(t, "events", events, 6)
+	})
+}
+
+// TestIdleWatchKeepsNoOldResult when its query was concerned, and its result stayed
+// the same.
+func TestIdleWatchKeepsNoOldResult(t *testing.T) {
+	inEachMode(t, func(t *testing.T, node *cluster.Node, options []cluster.WatchOption) {
+		mustApply(t, node, cluster.Set(path("items", "a"), 1))
+		var first weak.Pointer[tree.Result]
+		go func() {
+			for event := range node.Watch(t.Context(), parseQuery(t, `{"items": {"_": "$key"}}`), options...) {
+				first = weak.Make(event.Result())
 			}
-			set(path(name), entries)
-		}
-		// cost returns the median bytes that the node allocates for a write and its event.
-		cost := func(form subscribe, at tree.Path) uint64 {
-			next := form(ctx, t, node, at)
-			next()
-			var costs []uint64
-			for range 5 {
-				var before, after runtime.MemStats
-				runtime.ReadMemStats(&before)
-				value++
-				set(at.Child("77"), value)
-				if changes := next(); changes != 1 {
-					t.Fatalf("%d changes, want 1", changes)
-				}
-				runtime.ReadMemStats(&after)
-				costs = append(costs, after.TotalAlloc-before.TotalAlloc)
-			}
-			return slices.Sorted(slices.Values(costs))[len(costs)/2]
-		}
-		for name, form := range forms {
-			small, large := cost(form, path("small")), cost(form, path("large"))
-			t.Logf("%s: %d and %d bytes per event", name, small, large)
-			if large > 2*small {
-				t.Errorf("%s: %d bytes per event of the large map, and %d of the small one", name, large, small)
-			}
+		}()
+		synctest.Wait()
+		mustApply(t, node, cluster.Set(path("items", "a"), 2))
+		synctest.Wait()
+		runtime.GC()
+		if first.Value() != nil {
+			t.Error("the result of the first event is kept, with the items that it was made of")
 		}
 	})
 }
