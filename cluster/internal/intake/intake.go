@@ -31,6 +31,8 @@ const (
 // memory as their bytes arrive, so a stalled client holds little. One request at a
 // time may exceed the capacity; otherwise half-read bodies could block each other.
 type Pool struct {
+	// size sets capacity and maxValues, once, when the first body is read.
+	size     func()
 	capacity int64
 	// maxValues is the most JSON values in one body.
 	maxValues int64
@@ -44,14 +46,17 @@ type Pool struct {
 }
 
 // NewPool returns a pool sized for node, if that has the method Memory of
-// [cluster.Node], and otherwise a pool of the largest size.
+// [cluster.Node], and otherwise a pool of the largest size. It does not call node:
+// a handler may be created before it is used, with a node that is still nil.
 func NewPool(node any) *Pool {
 	p := &Pool{capacity: maxCapacity, maxValues: math.MaxInt64, released: make(chan struct{})}
-	if sized, ok := node.(interface{ Memory() cluster.Memory }); ok {
-		budget := sized.Memory().Budget
-		p.capacity = min(budget/budgetShare, maxCapacity)
-		p.maxValues = budget / 4 / tree.EstimateMemory(1, 0) // more items than the state can hold
-	}
+	p.size = sync.OnceFunc(func() {
+		if sized, ok := node.(interface{ Memory() cluster.Memory }); ok {
+			budget := sized.Memory().Budget
+			p.capacity = min(budget/budgetShare, maxCapacity)
+			p.maxValues = budget / 4 / tree.EstimateMemory(1, 0) // more items than the state can hold
+		}
+	})
 	return p
 }
 
@@ -71,6 +76,7 @@ func (b *Body) Read(ctx context.Context, r io.Reader, length int64) ([]byte, err
 	if b.Pool == nil {
 		return io.ReadAll(r)
 	}
+	b.Pool.size()
 	text, counter := make([]byte, 0, 512), valueCounter{values: 1}
 	for {
 		if len(text) == cap(text) {
