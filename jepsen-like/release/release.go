@@ -25,17 +25,32 @@ import (
 // current names to the file; it never removes a line.
 func Check(t testing.TB, file string, current []string) {
 	t.Helper()
-	for _, name := range Recorded(t, file, current) {
+	for _, name := range recorded(t, file, current) {
 		if !slices.Contains(current, name) {
 			t.Errorf("%q was released (see %s) and is gone or has changed", name, file)
 		}
 	}
 }
 
-// Recorded returns the lines of file, for tests that need a comparison other
-// than the one of [Check]. With RECORD_RELEASE set, it first adds the current
-// names to the file.
-func Recorded(t testing.TB, file string, current []string) []string {
+// CheckObjects is like [Check] for JSON objects, each given as its field names with
+// spaces between them. A released object is still there if a current one has all
+// of its fields.
+func CheckObjects(t testing.TB, file string, current []string) {
+	t.Helper()
+	for _, released := range recorded(t, file, current) {
+		covers := func(object string) bool {
+			have := strings.Fields(object)
+			return !slices.ContainsFunc(strings.Fields(released), func(name string) bool { return !slices.Contains(have, name) })
+		}
+		if !slices.ContainsFunc(current, covers) {
+			t.Errorf("no JSON object has all fields of the released %q (see %s)", released, file)
+		}
+	}
+}
+
+// recorded returns the lines of file. With RECORD_RELEASE set, it first adds the
+// current names to the file.
+func recorded(t testing.TB, file string, current []string) []string {
 	t.Helper()
 	record := os.Getenv("RECORD_RELEASE") != ""
 	text, err := os.ReadFile(file)

@@ -49,15 +49,7 @@ func TestReleasedJSONFieldsRemain(t *testing.T) {
 			current = append(current, dir+" "+strings.Join(fields, " "))
 		}
 	}
-	for _, released := range release.Recorded(t, "testdata/json.txt", current) {
-		covers := func(object string) bool {
-			have := strings.Fields(object)
-			return !slices.ContainsFunc(strings.Fields(released), func(name string) bool { return !slices.Contains(have, name) })
-		}
-		if !slices.ContainsFunc(current, covers) {
-			t.Errorf("no struct has all JSON fields of the released object %q", released)
-		}
-	}
+	release.CheckObjects(t, "testdata/json.txt", current)
 }
 
 // jsonObjects returns the sorted JSON field names of each struct below dir that has any.
