@@ -92,7 +92,7 @@ func TestLargeResponsesAreStreamed(t *testing.T) {
 		}
 		check := func(name string, w *hashingWriter, allocated int, want string) {
 			t.Logf("%s: %d bytes allocated for %d", name, allocated, w.length)
-			if sum := sha256.Sum256([]byte(want)); !bytes.Equal(w.sum.Sum(nil), sum[:]) || allocated > 3<<18 {
+			if sum := sha256.Sum256([]byte(want)); !bytes.Equal(w.sum.Sum(nil), sum[:]) || allocated >= len(want) { // less than one copy of the body
 				t.Errorf("%s: allocated %d bytes for a body of %d; want the %d bytes %.80s", name, allocated, w.length, len(want), want)
 			}
 		}

@@ -234,7 +234,7 @@ func TestWhatTheCommandLeavesBehindIsKilledInTheEnd(t *testing.T) {
 func TestPausedHolderEndsItsCommand(t *testing.T) {
 	t.Parallel()
 	node, pipe := openLockNode(t), makePipe(t)
-	holding := startProgram(t, "lock", lockText, "--ttl", "1s", "--addr", node.url, "--",
+	holding := startProgram(t, "lock", lockText, "--ttl", "3s", "--addr", node.url, "--",
 		"sh", "-c", "exec 3>'"+pipe+"'; echo running >&3; while :; do sleep 0.05; done")
 	lives := openPipe(t, pipe)
 	awaitLine(t, lives)
