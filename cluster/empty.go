@@ -19,7 +19,7 @@ import (
 // The operation fails with [ErrNotFound] if the item does not exist, and with
 // [ErrWrongKind] if it is not an object.
 //
-// It needs feature level 3. Below that level, it is skipped if it stands at the end
+// It needs feature level 3. Below that level, it is skipped if it is at the end
 // of a write with other operations, so that such writes keep working during an
 // upgrade. Anywhere else it fails with [ErrLevel].
 func DeleteWhenEmpty(path tree.Path) Op { return bareOp(fsm.OpDeleteWhenEmpty, path) }

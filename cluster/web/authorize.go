@@ -162,7 +162,7 @@ func (h *handler) evaluate(ctx context.Context, c *call, query tree.Query, t *tr
 	return result, result.Err()
 }
 
-// examineWatch checks the paths that a watch has read. What a caller may do is asked anew,
+// examineWatch checks the paths that a watch has read. It authorizes the caller again,
 // since a watch may last for months.
 func (h *handler) examineWatch(c *call, query tree.Query, reads []tree.Path) error {
 	if err := h.authorize(c, callers); err != nil || c.rights(Read, nil) {

@@ -61,7 +61,7 @@ const (
 	checkEvery  = 1024 // units between two checks of the context
 )
 
-// spend charges for one item with so many bytes, and reports whether the search goes on.
+// spend charges for one item of the given size, and reports whether the search may continue.
 func (s *searcher) spend(bytes int) bool {
 	if s.work -= max(bytes/searchBytes, 1); s.checked-s.work < checkEvery {
 		return s.work >= 0
