@@ -30,7 +30,7 @@ const (
 // the start of the leadership, so time without a working leader is not charged to
 // leases that could not be renewed.
 //
-// The local reign can outlast the leadership briefly, because Raft steps down only
+// This node can briefly count itself as leader after it has lost that role, because Raft steps down only
 // after it has written the new leader's entries.
 func (n *Node) keepTime(ctx context.Context) {
 	for ctx.Err() == nil {

@@ -1,7 +1,7 @@
 // Package overload sends the most expensive valid requests it knows to real nodes
 // that have a memory limit. A node may reject such a request, but it must not die,
 // and a small write beside them must not wait long. At the end, all nodes are killed
-// and must restart with the same state.
+// and must restart with the last acknowledged small write.
 package overload
 
 import (
