@@ -26,7 +26,7 @@ func (t Transaction) Access() (reads, writes []tree.Path) {
 	return reads, writes
 }
 
-// addAccess adds what an operation reads and writes, now or when its item leaves.
+// addAccess appends the paths that o reads and writes, including those of its OnLeave operations.
 func addAccess(reads, writes []tree.Path, o fsm.Operation) ([]tree.Path, []tree.Path) {
 	if !o.OfWritten() {
 		writes = append(writes, o.Path)
@@ -40,7 +40,7 @@ func addAccess(reads, writes []tree.Path, o fsm.Operation) ([]tree.Path, []tree.
 	return reads, writes
 }
 
-// readBy returns the path of what a condition is about.
+// readBy returns the root of the subtree that c reads.
 func readBy(c fsm.Condition) tree.Path {
 	switch {
 	case c.Kind != fsm.CondResult:

@@ -11,7 +11,7 @@ import (
 
 // keepAddress keeps this node's address in the log up to date.
 func (n *Node) keepAddress(ctx context.Context) {
-	agreed := "" // the leader that finds this node where Config.Peers says
+	agreed := "" // the last leader that accepted this node's address
 	for ctx.Err() == nil {
 		leader, _, elected := n.leadership.current()
 		configuration, _, changed := n.members.committed()
@@ -51,7 +51,7 @@ func sleep(ctx context.Context, d time.Duration) {
 func (n *Node) lookForMembers(ctx context.Context) {
 	addresses, _ := n.joinAddresses(ctx)
 	answers, _ := askEach(ctx, n, addresses, func(ctx context.Context, address string) admission {
-		answer, _ := n.apply(ctx, address, true) // one that does not answer knows no members
+		answer, _ := n.apply(ctx, address, true) // a failed request yields no members
 		return answer
 	})
 	for i, answer := range answers {

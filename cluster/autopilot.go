@@ -26,20 +26,20 @@ const (
 	readyBehind = 256
 )
 
-// health is what the leader knows of a member. Its times are those of this node.
+// health is the leader's view of one member. Its times come from the leader's clock.
 type health struct {
 	id    string
 	voter bool
 	self  bool
-	// asked is when this leader first asked it, and answered when it last answered,
-	// zero if it never has.
+	// asked is when this leader first polled the member. answered is the time of the member's last
+	// response, or zero.
 	asked, answered time.Time
 	// ready is since when the member has continuously been a reachable, caught-up
 	// non-voter that is willing to vote, or zero.
 	ready time.Time
 }
 
-// keepVoters surveys the members while this node leads.
+// keepVoters polls the members and adjusts the voters while this node is the leader.
 func (n *Node) keepVoters(ctx context.Context) {
 	pause := time.NewTicker(surveyPause)
 	defer pause.Stop()
@@ -61,7 +61,7 @@ func (n *Node) keepVoters(ctx context.Context) {
 	}
 }
 
-// correctVoters makes the next change, if there is one to make.
+// correctVoters makes at most one promotion or demotion.
 func (n *Node) correctVoters(ctx context.Context, members []health) {
 	next, ok := nextVoter(members, n.Settings().Voters, time.Now(), n.cfg.ReplaceAfter)
 	if !ok {
@@ -72,8 +72,8 @@ func (n *Node) correctVoters(ctx context.Context, members []health) {
 	}
 }
 
-// survey asks all members at once how far they are, and adds that to what was known of
-// them. It returns none when the node is closing.
+// survey polls all members' progress concurrently, and returns former updated with the results. It
+// returns nil if the node is closing.
 func (n *Node) survey(ctx context.Context, former []health) []health {
 	known := make(map[string]health)
 	for _, h := range former {
@@ -98,8 +98,8 @@ func (n *Node) survey(ctx context.Context, former []health) []health {
 	return members
 }
 
-// after returns what is known of a member after it was asked for its standing, when
-// the last committed entry was goal.
+// after returns h updated with the result of a poll. goal is the leader's commit index at the start
+// of the poll.
 func (h health) after(now standing, err error, goal uint64, at time.Time) health {
 	if err != nil {
 		h.ready = time.Time{}

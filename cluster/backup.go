@@ -109,7 +109,7 @@ func (b Backup) Temporary() []TemporaryItem {
 	return items
 }
 
-// countingWriter counts the bytes that were written.
+// countingWriter counts the bytes written to target.
 type countingWriter struct {
 	target io.Writer
 	bytes  int64
@@ -122,7 +122,7 @@ func (w *countingWriter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// contextWriter fails when its context has ended.
+// contextWriter is a writer that fails once ctx is done.
 type contextWriter struct {
 	ctx    context.Context
 	target io.Writer

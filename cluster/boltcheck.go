@@ -7,36 +7,35 @@ import (
 	"os"
 )
 
-// maxDepth is beyond every tree: a branch has dozens of children, mostly.
+// maxDepth exceeds the depth of any valid B+tree, whose branches typically have dozens of children.
 const maxDepth = 32
 
-// boltCheck reads a bbolt file as bytes before bbolt itself does. bbolt trusts
-// what it reads: it would panic on a goroutine of its own, where nobody can
-// recover; or go on without the entries after a damage, in silence.
+// boltCheck validates the raw bytes of a bbolt file before bbolt uses it. bbolt does not validate
+// its input: on corruption it may panic on its own goroutine, where the panic cannot be recovered,
+// or silently skip the entries that follow.
 //
-// It reads all but values, which have their own checksums: see seal.go. What it
-// accepts is whole, as raftboltdb wrote it, but for one damage: pages have no
-// checksums, so a reference may have come to lead to a former version of a
-// page.
+// The check covers everything except values, which have their own checksums (seal.go). It misses
+// one kind of corruption: pages have no checksums, so a damaged reference may point to an older
+// version of a page.
 type boltCheck struct {
 	file io.ReaderAt
 	meta boltMeta
-	// claimed has a bit for each page that was met.
+	// claimed is a bitmap of the pages visited so far.
 	claimed []uint64
 	buckets int
-	// levels are what is kept of the pages on the way from the root.
+	// levels holds the read buffers of the pages on the path from the root.
 	levels [maxDepth]level
 }
 
-// node is a page of the tree, or that within the value of a small bucket.
+// node is a B+tree page, or the inline page in a small bucket's value.
 type node struct {
 	pageHeader
-	page    uint64 // where it lies
-	at, end int64  // its part of the file
+	page    uint64 // ID of the page that contains it
+	at, end int64  // byte range in the file
 	depth   int
-	bucket  string // whose keys it has, empty for the root bucket
-	// first is its first key, as its parent says, and below is greater than all
-	// its keys. At the edges of a bucket's tree they are nil.
+	bucket  string // the owning bucket, or "" for the root bucket
+	// first is the page's first key according to its parent, and below is an exclusive upper bound
+	// of its keys. They are nil at the edges of a bucket's tree.
 	first, below []byte
 }
 
@@ -72,8 +71,7 @@ func checkBolt(file io.ReaderAt, size int64) error {
 	return c.visitFreelist()
 }
 
-// visitPage checks a page and all below it. What n says of it comes from what
-// refers to it.
+// visitPage checks page id and its descendants. n holds the constraints set by the parent.
 func (c *boltCheck) visitPage(id uint64, n node) error {
 	if err := c.enter(id, &n); err != nil {
 		return err
@@ -85,7 +83,7 @@ func (c *boltCheck) visitPage(id uint64, n node) error {
 	return err
 }
 
-// enter finds a page and claims what it fills.
+// enter reads the header of page id into n, and claims the page and its overflow pages.
 func (c *boltCheck) enter(id uint64, n *node) error {
 	if id < 2 || id >= c.meta.pages {
 		return damagedPage(id, "reference is outside the valid pages 2 to %d", c.meta.pages-1)
@@ -101,7 +99,7 @@ func (c *boltCheck) enter(id uint64, n *node) error {
 	return c.claim(id, n.overflow)
 }
 
-// visitInline checks the page within the value of a small bucket.
+// visitInline checks the inline page in a small bucket's value.
 func (c *boltCheck) visitInline(n node) error {
 	if err := c.open(&n); err != nil {
 		return err
@@ -116,7 +114,7 @@ func (c *boltCheck) visitInline(n node) error {
 	return err
 }
 
-// open reads the beginning of a page, which has most or all of what is read.
+// open buffers the start of a page, usually all that the check needs, and parses its header.
 func (c *boltCheck) open(n *node) error {
 	if n.depth == maxDepth {
 		return damagedPage(n.page, "tree is too deep: %d pages below the root", n.depth)
@@ -129,7 +127,7 @@ func (c *boltCheck) open(n *node) error {
 	return nil
 }
 
-// visit returns where the data of the page end.
+// visit checks a page's elements, and returns the file offset at which its data ends.
 func (c *boltCheck) visit(n *node) (end int64, err error) {
 	end = n.at + pageHeaderBytes + int64(n.count)*elementBytes
 	switch {
@@ -153,8 +151,8 @@ func (c *boltCheck) visit(n *node) (end int64, err error) {
 	return end, err
 }
 
-// visitEmpty accepts the root bucket of a new file. All others were made inline
-// when they became empty, so what was there once still is.
+// visitEmpty checks a page without elements. It must be a bucket's root and zeroed, as in a new
+// file: bbolt inlines a bucket that becomes empty, so leftover data means a corrupt count.
 func (c *boltCheck) visitEmpty(n *node) error {
 	rest := c.levels[n.depth].head.data[pageHeaderBytes:]
 	if n.flags == branchPage || n.first != nil || len(bytes.Trim(rest, "\x00")) > 0 {
@@ -163,8 +161,8 @@ func (c *boltCheck) visitEmpty(n *node) error {
 	return nil
 }
 
-// visitElement checks one element, whose data begin at an offset. The child of
-// the branch's element before it comes first: its keys end with this key.
+// visitElement checks element i, whose data starts at offset data. On a branch page it also checks
+// before, the previous element's child, whose keys are bounded by this element's key.
 func (c *boltCheck) visitElement(n *node, i, data int64, before uint64) (element, error) {
 	at := n.at + pageHeaderBytes + i*elementBytes
 	raw, err := c.read(n, at, elementBytes)
@@ -195,7 +193,7 @@ func (c *boltCheck) visitElement(n *node, i, data int64, before uint64) (element
 	return e, err
 }
 
-// visitChild checks the child of a branch whose key was the previous one.
+// visitChild checks child page id of branch n. The child must start with the level's previous key.
 func (c *boltCheck) visitChild(n *node, id uint64, below []byte) error {
 	child := node{depth: n.depth + 1, bucket: n.bucket, first: c.levels[n.depth].previous, below: below}
 	return c.visitPage(id, child)
@@ -213,8 +211,8 @@ func (n *node) checkElement(i int64, e element, data, at int64) error {
 	return nil
 }
 
-// checkOrder: bbolt looks for a page in its parent by the page's first key, so
-// that a parent's key that is merely less is damage, too.
+// checkOrder checks the order of the keys. A page's first key must equal its key in the parent, not
+// merely follow it, because bbolt finds a page in its parent by that key.
 func (n *node) checkOrder(i int64, key, previous []byte) error {
 	switch {
 	case i == 0 && n.first != nil && !bytes.Equal(key, n.first):
@@ -227,15 +225,14 @@ func (n *node) checkOrder(i int64, key, previous []byte) error {
 	return nil
 }
 
-// logBuckets are those that raftboltdb makes, both with its first transaction.
+// logBuckets are the buckets that raftboltdb creates, both in its first transaction.
 var logBuckets = map[string]bool{"conf": true, "logs": true}
 
-// indexBytes is the length of a key in logs. raftboltdb panics at a shorter
-// one.
+// indexBytes is the key length in the logs bucket. raftboltdb panics on a shorter key.
 const indexBytes = 8
 
-// visitEntry checks a leaf's entry, whose key was just read. The root bucket
-// has nothing but buckets, and those have none.
+// visitEntry checks the leaf entry whose key was just read. The root bucket may contain only
+// buckets, and those may not contain nested buckets.
 func (c *boltCheck) visitEntry(n *node, e element, value int64) error {
 	key := c.levels[n.depth].previous
 	switch isBucket := e.flags == bucketEntry; {
@@ -251,7 +248,7 @@ func (c *boltCheck) visitEntry(n *node, e element, value int64) error {
 	return nil
 }
 
-// visitBucket checks a bucket, which has its root elsewhere or is all here.
+// visitBucket checks a bucket, which either has a root page or is stored inline.
 func (c *boltCheck) visitBucket(n *node, name string, at, end int64) error {
 	c.buckets++
 	raw, err := c.read(n, at, bucketBytes)
@@ -269,7 +266,7 @@ func (c *boltCheck) visitBucket(n *node, name string, at, end int64) error {
 	return c.visitPage(root, top)
 }
 
-// claim marks pages that must not have been met before.
+// claim marks a page and its overflow pages as visited. It fails if any already was.
 func (c *boltCheck) claim(id uint64, overflow uint32) error {
 	if id >= c.meta.pages || uint64(overflow) >= c.meta.pages-id {
 		return damagedPage(id, "overflow of %d pages exceeds the valid pages 2 to %d", overflow, c.meta.pages-1)

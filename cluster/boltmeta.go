@@ -11,7 +11,7 @@ type boltMeta struct {
 	magic, version, pageBytes, flags uint32
 
 	root, freelist uint64
-	// pages is the number of pages that were ever in use.
+	// pages is the high-water mark: the number of pages ever allocated.
 	pages         uint64
 	transaction   uint64
 	sum, expected uint64
@@ -34,7 +34,7 @@ func parseMeta(b []byte) boltMeta {
 	}
 }
 
-// readMeta reads a meta page that begins at an offset.
+// readMeta reads and validates meta page id at the given file offset.
 func readMeta(file io.ReaderAt, id uint64, at int64) (boltMeta, error) {
 	page := make([]byte, pageHeaderBytes+metaBytes)
 	if err := readAll(file, page, at); err != nil {
@@ -65,12 +65,10 @@ func (m boltMeta) check(id uint64) error {
 	return nil
 }
 
-// newestMeta returns the later of the two meta pages. Transactions write them
-// in turn, so they are always one apart; a new file has those of 0 and 1. Both
-// must be whole: in place of one that is not, bbolt takes the older one, and
-// what the last transaction stored and acknowledged is gone. The process or the
-// power may fail while one is written and does not leave it torn: its 80 bytes
-// are in one sector, the rest of its page is zero and stays so.
+// newestMeta returns the newer of the two meta pages. Transactions write them alternately, so their
+// transaction IDs always differ by one (0 and 1 in a new file). Both must be valid: bbolt would
+// fall back to the older page and lose the last acknowledged transaction. A crash or power loss
+// cannot tear a meta page, because its 80 bytes lie in one sector and the rest stays zero.
 func newestMeta(file io.ReaderAt) (boltMeta, error) {
 	zero, err := readMeta(file, 0, 0)
 	if err != nil {
@@ -93,8 +91,8 @@ func newestMeta(file io.ReaderAt) (boltMeta, error) {
 	return newer, nil
 }
 
-// visitFreelist checks the list of free pages of a file that has one: a new
-// one, or one that a tool wrote. bbolt gives away the pages that are in it.
+// visitFreelist checks the freelist, which only a new file or one written by a tool has. bbolt
+// reuses the pages listed there, so they must not be in use.
 func (c *boltCheck) visitFreelist() error {
 	if c.meta.freelist == noFreelist {
 		return nil

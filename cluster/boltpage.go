@@ -6,8 +6,8 @@ import (
 	"io"
 )
 
-// The layout of a bbolt file, as far as boltCheck reads it. It consists of
-// pages; a page may go on over the pages after it. A tree of branch and leaf
+// The layout of a bbolt file, as far as boltCheck reads it. The file consists of
+// pages; a page may overflow into the following ones. A B+tree of branch and leaf
 // pages holds the keys of a bucket, and the root bucket holds the others:
 //
 //	page    id 8, flags 2, count 2, overflow 4; elements; the data of each element
@@ -18,7 +18,7 @@ import (
 //	        freelist 8, pages 8, transaction 8, checksum 8
 //
 // Positions count from their own element. Numbers are in the machine's byte
-// order. Data follow each other without gaps, in the order of the elements.
+// order. Element data is contiguous and in the order of the elements.
 const (
 	pageHeaderBytes = 16
 	elementBytes    = 16
@@ -33,9 +33,9 @@ const (
 
 	boltMagic   = 0xED0CDAED
 	boltVersion = 2
-	// noFreelist is the freelist's page of a file that keeps none.
+	// noFreelist is the freelist page ID in a file that stores no freelist.
 	noFreelist = 1<<64 - 1
-	// manyFree as the count of a freelist says that a number before its ids is.
+	// manyFree in a freelist's count field means that the real count precedes the page IDs.
 	manyFree = 1<<16 - 1
 
 	minPageBytes = 1 << 10
@@ -43,12 +43,12 @@ const (
 	maxKeyBytes  = 1 << 15
 )
 
-// pageHeader is how each page begins.
+// pageHeader is the header at the start of every page.
 type pageHeader struct {
 	id    uint64
 	flags uint16
 	count uint16
-	// overflow is how many pages more it fills.
+	// overflow is the number of additional pages that the page spans.
 	overflow uint32
 }
 
@@ -61,12 +61,12 @@ func parseHeader(b []byte) pageHeader {
 	}
 }
 
-// element is one of a branch or a leaf page. Sizes are wide enough to be added.
+// element is an element of a branch or leaf page. Sizes are int64 so that sums cannot overflow.
 type element struct {
 	position, keyBytes, valueBytes int64
 
-	flags uint32 // of a leaf page
-	child uint64 // of a branch page
+	flags uint32 // leaf pages only
+	child uint64 // branch pages only
 }
 
 func parseElement(b []byte, leaf bool) element {
@@ -77,7 +77,7 @@ func parseElement(b []byte, leaf bool) element {
 	return element{position: number(0), keyBytes: number(4), child: binary.NativeEndian.Uint64(b[8:])}
 }
 
-// readAll reads as much as dst holds, or fails.
+// readAll fills dst from offset at, or returns an error.
 func readAll(file io.ReaderAt, dst []byte, at int64) error {
 	n, err := file.ReadAt(dst, at)
 	if n == len(dst) {
@@ -87,27 +87,27 @@ func readAll(file io.ReaderAt, dst []byte, at int64) error {
 }
 
 const (
-	// windowBytes bounds what is read at once, and with maxDepth the memory. A
-	// page of any common size fits in.
+	// windowBytes limits the size of one read and, with maxDepth, the memory used. It holds a page
+	// of any common size.
 	windowBytes = 64 << 10
-	// keyWindowBytes is what is read around a key that is in no window: behind
-	// a long value, where the next keys are not near.
+	// keyWindowBytes is the minimum read for a key that is not buffered. It is small because such a
+	// key follows a long value, and the next key is unlikely to be close.
 	keyWindowBytes = 512
 )
 
-// level is a page that is being read, and its last key.
+// level holds the buffers and the last key of the page being read at one depth.
 type level struct {
 	head, tail window
 	previous   []byte
 }
 
-// window is a part of the file.
+// window is a buffered byte range of the file.
 type window struct {
 	at   int64
 	data []byte
 }
 
-// read returns n bytes of a page, which are valid until the next read of it.
+// read returns count bytes of page n. They are valid until the next read at the same depth.
 func (c *boltCheck) read(n *node, at, count int64) ([]byte, error) {
 	l := &c.levels[n.depth]
 	if part := l.head.part(at, count); part != nil {

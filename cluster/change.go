@@ -38,19 +38,19 @@ type change struct {
 type action string
 
 const (
-	actAdd      action = "add"      // it is a member
-	actMove     action = "move"     // it is found at the address
-	actPromote  action = "promote"  // it is a voter
-	actDemote   action = "demote"   // it is a nonvoter
-	actRemove   action = "remove"   // it is no member
-	actTransfer action = "transfer" // it leads
-	actRenew    action = "renew"    // a majority has an entry that was written without it: see renewal.go
+	actAdd      action = "add"      // the node is a member
+	actMove     action = "move"     // the member has the given address
+	actPromote  action = "promote"  // the member is a voter
+	actDemote   action = "demote"   // the member is a non-voter
+	actRemove   action = "remove"   // the node is not a member
+	actTransfer action = "transfer" // the member is the leader
+	actRenew    action = "renew"    // a quorum has committed an entry without the member: see renewal.go
 )
 
 // changed is the leader's response. Unless Refusal or Outdated is set, the change
 // is in effect.
 type changed struct {
-	// Outdated says that nothing was done, since Index is after change.Since.
+	// Outdated reports that nothing was done, because Index is newer than change.Since.
 	Outdated bool    `json:"outdated,omitempty"`
 	Refusal  refusal `json:"refusal,omitempty"`
 	Text     string  `json:"text,omitempty"`
@@ -85,14 +85,14 @@ func refusalOf(err error) refusal {
 	return ""
 }
 
-// err returns the refusal as an error.
+// err returns the rejection as an error, or nil.
 func (c changed) err() error {
 	if c.Refusal == "" {
 		return nil
 	}
 	sentinel, ok := refusals[c.Refusal]
 	if !ok {
-		sentinel = ErrInvalid // a reason of a later release
+		sentinel = ErrInvalid // a reason added by a newer release
 	}
 	return &refusedError{sentinel, c.Text}
 }
@@ -104,27 +104,27 @@ type refusedError struct {
 	text     string
 }
 
-// Error returns the text that was decided.
+// Error returns the remote node's message.
 func (e *refusedError) Error() string { return e.text }
 
 // Unwrap returns the sentinel.
 func (e *refusedError) Unwrap() error { return e.sentinel }
 
-// change has the leader make a change, and waits until it is committed or ctx
-// ends. The leader may change meanwhile, also by the change itself.
+// change requests a membership change from the leader, and retries until it is committed, it is
+// rejected or ctx is done. The leader may change meanwhile, possibly because of the request.
 func (n *Node) change(ctx context.Context, c change) (changed, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(n.life.ctx, func() { cancel(ErrClosed) })()
 	var last error
-	first := "" // the leader that was asked first
+	first := "" // the leader of the first attempt
 	for attempt := 0; ; attempt++ {
 		leader, err := n.awaitLeaderBriefly(ctx)
 		if err != nil {
 			return changed{}, errors.Join(err, last)
 		}
 		if first = cmp.Or(first, leader); leader != first && c == (change{Action: actTransfer}) {
-			return changed{Leader: leader}, nil // any other was to lead
+			return changed{Leader: leader}, nil // a transfer without a target accepts any new leader
 		}
 		result, err := n.changeAt(ctx, leader, c)
 		if err == nil {
@@ -145,7 +145,7 @@ func (n *Node) awaitLeaderBriefly(ctx context.Context) (string, error) {
 	return n.leadership.await(ctx)
 }
 
-// changeAt makes one attempt with the node that seems to lead.
+// changeAt makes one attempt against the presumed leader, which may be this node.
 func (n *Node) changeAt(ctx context.Context, leader string, c change) (changed, error) {
 	if leader == n.cfg.ID {
 		return n.lead(ctx, c)
@@ -162,7 +162,7 @@ func (n *Node) changeAt(ctx context.Context, leader string, c change) (changed, 
 	}
 }
 
-// askChange asks another member for a change, which must lead.
+// askChange sends a change request to the leader, which must be another node.
 func (n *Node) askChange(ctx context.Context, leader string, c change) (changed, error) {
 	body, err := json.Marshal(c)
 	if err != nil {
@@ -179,7 +179,7 @@ func (n *Node) askChange(ctx context.Context, leader string, c change) (changed,
 	return result, nil
 }
 
-// serveChange makes the changes that other members ask for.
+// serveChange handles a change request from another member.
 func (n *Node) serveChange(ctx context.Context, from string, body []byte) ([]byte, error) {
 	if !n.members.has(from) {
 		return nil, fmt.Errorf("%q is not a member", from)
@@ -268,7 +268,7 @@ func (n *Node) confirmMembers(ctx context.Context, index uint64) error {
 // step is one Raft configuration change, conditional on the configuration at index.
 type step func(engine *raft.Raft, index uint64) raft.IndexFuture
 
-// commitStep waits until a step is committed, or ctx ends.
+// commitStep proposes a step, and waits until it is committed or ctx is done.
 func (n *Node) commitStep(ctx context.Context, index uint64, next step) error {
 	done := make(chan error, 1)
 	n.startOnEngine(func() {
@@ -293,7 +293,7 @@ func (n *Node) recount(ctx context.Context) {
 	for {
 		select {
 		case <-time.After(n.cfg.HeartbeatTimeout / 4):
-			_, _ = n.proposer.propose(ctx, nil) // what fails here fails for the step, too
+			_, _ = n.proposer.propose(ctx, nil) // an error here also fails the step
 		case <-ctx.Done():
 			return
 		}

@@ -25,13 +25,12 @@ const (
 	tickPauseIdle = 24 * time.Hour
 )
 
-// keepTime advances the replicated clock while this node is the leader: every
-// second while a lease exists, and otherwise daily. It measures monotonic time from
-// the start of the leadership, so time without a working leader is not charged to
-// leases that could not be renewed.
+// keepTime advances the replicated clock while this node is the leader: every second while a lease
+// exists, and otherwise daily. It measures monotonic time from the start of the leadership, so time
+// without a working leader is not charged to leases that could not be renewed.
 //
-// This node can briefly count itself as leader after it has lost that role, because Raft steps down only
-// after it has written the new leader's entries.
+// A deposed node can briefly still appear to be the leader, because Raft steps down only after it
+// has written the new leader's entries.
 func (n *Node) keepTime(ctx context.Context) {
 	for ctx.Err() == nil {
 		leader, own, changed := n.leadership.current()
@@ -46,7 +45,7 @@ func (n *Node) keepTime(ctx context.Context) {
 	}
 }
 
-// tickWhileLeading proposes ticks until leadership changes or ctx ends.
+// tickWhileLeading proposes ticks until leadership changes or ctx is done.
 func (n *Node) tickWhileLeading(ctx context.Context, changed <-chan struct{}) {
 	ctx, cancel := n.leadership.whileLeads(ctx, n.cfg.ID)
 	defer cancel()
@@ -78,7 +77,7 @@ func (n *Node) tickWhileLeading(ctx context.Context, changed <-chan struct{}) {
 // being measured after that (fsm/lease.go).
 func (n *Node) tick(ctx context.Context, state fsm.State, last time.Time) time.Time {
 	if ctx.Err() != nil {
-		return last // this node does not lead any more
+		return last // this node is no longer the leader
 	}
 	elapsed := time.Since(last).Truncate(time.Millisecond)
 	counted := elapsed

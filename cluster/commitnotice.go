@@ -20,16 +20,15 @@ import (
 // Raft checks the term and the previous entry as usual. The request must never
 // reach the leader itself, which would step down on a message of its own term.
 
-// notice says that the entry at index was proposed and committed by leader in
-// term.
+// notice is a commit notification: leader proposed and committed the entry at index in term.
 type notice struct {
 	leader      string
 	index, term uint64
 }
 
-// newestNotice keeps the newest of the notices that it is given, for one goroutine.
+// newestNotice is a mailbox with one consumer that retains only the newest notification.
 type newestNotice struct {
-	// news wakes that goroutine; it has room for one.
+	// news wakes the consumer. It has capacity 1.
 	news chan struct{}
 
 	mu struct {
@@ -40,7 +39,7 @@ type newestNotice struct {
 
 func newNewestNotice() *newestNotice { return &newestNotice{news: make(chan struct{}, 1)} }
 
-// learn takes a notice. It never waits.
+// learn stores a notification if it is the newest. It does not block.
 func (c *newestNotice) learn(news notice) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -72,7 +71,7 @@ func newNotices(logs *logStore, inject func(notice)) *notices {
 	return &notices{newestNotice: newNewestNotice(), logs: logs, inject: inject}
 }
 
-// run hands over the notices until ctx ends.
+// run passes notifications to Raft until ctx is done.
 func (c *notices) run(ctx context.Context) {
 	for {
 		select {
@@ -84,8 +83,8 @@ func (c *notices) run(ctx context.Context) {
 	}
 }
 
-// deliver waits until the log has the newest notice's entry. A still newer
-// notice takes its place.
+// deliver waits until the log has the entry of the newest notification, and then injects the
+// notification. One that arrives meanwhile supersedes it.
 func (c *notices) deliver(ctx context.Context) {
 	for {
 		newest := c.newest()
@@ -103,7 +102,7 @@ func (c *notices) deliver(ctx context.Context) {
 	}
 }
 
-// request is the AppendEntries that the notice stands for.
+// request returns the empty AppendEntries request that is equivalent to the notification.
 func (c notice) request() *raft.AppendEntriesRequest {
 	return &raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{
@@ -123,7 +122,7 @@ func (c notice) request() *raft.AppendEntriesRequest {
 type announcer struct {
 	*newestNotice
 	send func(context.Context, notice)
-	// stop ends run.
+	// stop makes run return.
 	stop context.CancelFunc
 }
 
@@ -173,7 +172,7 @@ func (n *Node) keepAnnouncers(ctx context.Context) {
 		}
 		all := slices.Collect(maps.Values(running))
 		n.announcers.Store(&all)
-		// While the term lasts, all that is committed from its barrier on is of that term.
+		// While the term lasts, every entry committed from its barrier onward has that term.
 		if own.term > 0 && own.term == n.raft.CurrentTerm() {
 			n.announceCommitted(max(own.barrier, index), own.term)
 		}
@@ -195,7 +194,7 @@ func (n *Node) announceLast(entry *raft.Log) {
 	}
 }
 
-// announceCommitted tells all other members.
+// announceCommitted queues a commit notification for every other member.
 func (n *Node) announceCommitted(index, term uint64) {
 	announcers := n.announcers.Load()
 	if announcers == nil {
@@ -206,7 +205,7 @@ func (n *Node) announceCommitted(index, term uint64) {
 	}
 }
 
-// serveCommitted takes a leader's notice.
+// serveCommitted handles a commit notification from the leader.
 func (n *Node) serveCommitted(_ context.Context, from string, body []byte) ([]byte, error) {
 	news := notice{leader: from}
 	if err := decodeNumbers(body, &news.index, &news.term); err != nil {

@@ -28,7 +28,7 @@ type company struct {
 		sync.Mutex
 		// flying is the number of groups in flight.
 		flying int
-		landed signal // when that falls
+		landed signal // fires when flying decreases
 		// expected is how many more commands the next group waits for.
 		expected int
 		// until is the deadline of both waits.

@@ -13,7 +13,7 @@ import (
 // and [Held].
 type Condition struct {
 	condition fsm.Condition
-	// err is why the value could not be converted.
+	// err is the error from converting the caller's value, if any.
 	err error
 }
 

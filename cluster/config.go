@@ -197,7 +197,7 @@ type Engine struct {
 	Snapshots raft.SnapshotStore
 }
 
-// ownStores reports whether Tune has given all the stores.
+// ownStores reports whether Tune supplied all three stores.
 func (e *Engine) ownStores() bool {
 	return e.Logs != nil && e.Stable != nil && e.Snapshots != nil
 }
@@ -235,10 +235,10 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// joins says that this instance does not form a cluster.
+// joins reports whether the node joins an existing cluster instead of bootstrapping one.
 func (c Config) joins() bool { return len(c.Join) > 0 || c.Discover != nil }
 
-// peer returns the member with this id.
+// peer returns the entry of Peers with the given ID.
 func (c Config) peer(id string) (Peer, bool) {
 	for _, peer := range c.Peers {
 		if peer.ID == id {
@@ -274,11 +274,11 @@ func (c Config) Validate() error {
 	return fmt.Errorf("%w configuration: %w", ErrInvalid, errors.Join(problems...))
 }
 
-// raftTimeoutMin is twice the engine's own lower bound, because the leader's
-// lease is half of the heartbeat timeout.
+// raftTimeoutMin is twice hashicorp/raft's minimum, because the leader lease is half the heartbeat
+// timeout.
 const raftTimeoutMin = 10 * time.Millisecond
 
-// clusterNameMax leaves room for what tells clusters of one name apart.
+// clusterNameMax leaves space for the hash suffix of the cluster ID.
 const clusterNameMax = transport.MaxNameBytes - 32
 
 func (c Config) peerProblems() []error {
@@ -312,7 +312,7 @@ func (c Config) peerProblems() []error {
 	return problems
 }
 
-// joinProblems are those of an instance that joins a cluster.
+// joinProblems validates the fields that joining a cluster requires.
 func (c Config) joinProblems() []error {
 	var problems []error
 	if !c.joins() {
@@ -345,7 +345,7 @@ func checkID(id string) error {
 	return nil
 }
 
-// checkAddress refuses an address that others cannot dial.
+// checkAddress rejects an address that other members cannot dial.
 func checkAddress(address string) error {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
@@ -357,8 +357,7 @@ func checkAddress(address string) error {
 	return nil
 }
 
-// peerIDs returns the members' ids in the order of their names, which is the
-// same on every member, however its list is ordered.
+// peerIDs returns the peers' IDs, sorted so that the result does not depend on the list's order.
 func peerIDs(peers []Peer) []string {
 	ids := make([]string, len(peers))
 	for i, peer := range peers {

@@ -9,40 +9,39 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// contacts is what the answers of the other members to the engine tell of them. A
-// leader asks all the time, and a member without a leader with each election.
+// contacts tracks each member's last contact and match index, from the responses to Raft's RPCs. A
+// leader sends RPCs continuously, and a node without a leader sends them in each election.
 type contacts struct {
 	log hclog.Logger
-	// patience is how long a member may be out of reach before that is logged:
-	// one that is only started again is not worth a line.
+	// patience is how long a member may be unreachable before that is logged, so that a quick
+	// restart causes no warning.
 	patience time.Duration
 
 	mu struct {
 		sync.Mutex
 		of map[raft.ServerID]*contact
-		// stored fires when a member has told of its log.
+		// stored fires when a member reports its log index.
 		stored signal
 	}
 }
 
-// contact is what is known of one member.
+// contact is the last known state of one member.
 type contact struct {
-	// answered is when it has answered last, zero if it never has.
+	// answered is the time of the last response, or zero.
 	answered time.Time
-	// index is that of the last entry which the member has said to have.
+	// index is the last log index that the member reported.
 	index uint64
-	// failing is since when it cannot be reached, zero while it can, and tried when
-	// that was found last; told says that it was logged.
+	// failing is when the member became unreachable, or zero if it is reachable. tried is the time
+	// of the last failed RPC. told is set once the failure has been logged.
 	failing, tried time.Time
 	told           bool
 }
 
-// forgotten is how long after the last attempt a failure means nothing any more: this
-// node has stopped to ask, since another leads. It is longer than one attempt.
+// forgotten is how long after the last failed RPC a failure is stale, because this node has stopped
+// sending RPCs under another leader. It must exceed the duration of one RPC.
 const forgotten = 3 * raftIOTimeout
 
-// note takes the outcome of a message to a member. An index of 0 tells nothing of
-// its log.
+// note records the outcome of an RPC to a member. index is 0 if the RPC did not reveal one.
 func (c *contacts) note(id raft.ServerID, index uint64, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -71,7 +70,7 @@ func (c *contacts) note(id raft.ServerID, index uint64, err error) {
 	}
 }
 
-// missed notes that a member cannot be reached.
+// missed records a failed RPC, and logs a warning once per outage.
 func (c *contacts) missed(id raft.ServerID, member *contact, err error) {
 	member.tried = time.Now()
 	if member.failing.IsZero() {
@@ -83,9 +82,9 @@ func (c *contacts) missed(id raft.ServerID, member *contact, err error) {
 	}
 }
 
-// lastEntry returns how far a member has the leader's log after a message which it has
-// answered: exactly if it has taken it, and else at most. Its own log may be longer, with
-// entries of a former leader. A heartbeat tells nothing, which is 0.
+// lastEntry returns a member's match index after an AppendEntries RPC: exact if the RPC succeeded,
+// and otherwise an upper bound. The member's log may be longer, with entries from a former leader.
+// The result is 0 for a heartbeat.
 func lastEntry(message *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) uint64 {
 	if answer.Success {
 		return message.PrevLogEntry + uint64(len(message.Entries))
@@ -93,8 +92,7 @@ func lastEntry(message *raft.AppendEntriesRequest, answer *raft.AppendEntriesRes
 	return min(answer.LastLog, max(message.PrevLogEntry, 1)-1)
 }
 
-// of returns when a member has answered last, and its last entry then. Both are zero if
-// it never has.
+// of returns the time of a member's last response and its last reported index, or zero values.
 func (c *contacts) of(id string) (answered time.Time, index uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -104,7 +102,7 @@ func (c *contacts) of(id string) (answered time.Time, index uint64) {
 	return time.Time{}, 0
 }
 
-// await waits until a member has said that its log reaches an index, or ctx ends.
+// await waits until a member reports that its log has reached index, or ctx is done.
 func (c *contacts) await(ctx context.Context, id string, index uint64) error {
 	for ctx.Err() == nil {
 		c.mu.Lock()

@@ -20,7 +20,7 @@ type numbering struct {
 	// sealed holds the numbered batches that still await a result, oldest first. The
 	// oldest one's first sequence number is the session's floor.
 	sealed  []*batch
-	settled signal // when a batch leaves sealed
+	settled signal // fires when a batch is removed from sealed
 }
 
 // batch is a run of writes with consecutive sequence numbers, starting at first.
@@ -62,7 +62,7 @@ func (o *outbox) run(ctx context.Context, spawn func(func()) bool) {
 	}
 }
 
-// next takes a slot and waits for a write. It reports false when ctx has ended.
+// next takes a slot and waits for a queued write. It returns false if ctx is done.
 func (o *outbox) next(ctx context.Context) bool {
 	if !o.takeSlot(ctx) {
 		return false
@@ -84,7 +84,7 @@ func (o *outbox) next(ctx context.Context) bool {
 func (o *outbox) takeSlot(ctx context.Context) bool {
 	select {
 	case o.slots <- struct{}{}:
-		return true // as mostly, and without a timer
+		return true // fast path: no ticker needed
 	default:
 	}
 	ticker := time.NewTicker(max(o.leaderWait/10, time.Millisecond))
@@ -296,7 +296,7 @@ func (b *batch) commands() [][]byte {
 	for _, w := range b.writes {
 		size += fsm.MaxHeaderBytes + len(w.body)
 	}
-	room := make([]byte, 0, size) // for all of them
+	room := make([]byte, 0, size) // one allocation for all commands
 	for i, w := range b.writes {
 		if w.state.Load() == writeAbandoned {
 			commands[i] = w.id.resolving()

@@ -14,10 +14,10 @@ import (
 // stops, even the leader. If no quorum agrees, the correct state is unknown: the
 // leader logs an error and all members continue.
 
-// checkpointPause is the time between two checkpoints while anything is applied.
+// checkpointPause is the interval between checkpoints while entries are being applied.
 const checkpointPause = 10 * time.Second
 
-// keepCheckpoints makes checkpoints while this node leads.
+// keepCheckpoints periodically proposes checkpoints while this node is the leader.
 func (n *Node) keepCheckpoints(ctx context.Context) {
 	pause := time.NewTicker(checkpointPause)
 	defer pause.Stop()
@@ -33,7 +33,7 @@ func (n *Node) keepCheckpoints(ctx context.Context) {
 	}
 }
 
-// makeCheckpoint makes one, unless the members have compared the present state.
+// makeCheckpoint proposes a checkpoint, unless the current state has already been compared.
 func (n *Node) makeCheckpoint(ctx context.Context) {
 	state := n.progress.now()
 	if state.Compared || state.Level < fsm.KindCheckpoint.Level() {
@@ -42,11 +42,11 @@ func (n *Node) makeCheckpoint(ctx context.Context) {
 	ctx, cancel := n.leadership.whileLeads(ctx, n.cfg.ID)
 	defer cancel()
 	agreed := n.agreedCheckpoint(ctx, state.Checkpoint.Index)
-	_, _ = n.proposer.propose(ctx, [][]byte{fsm.EncodeCheckpoint(agreed)}) // the next one does as well
+	_, _ = n.proposer.propose(ctx, [][]byte{fsm.EncodeCheckpoint(agreed)}) // retried at the next interval
 }
 
-// agreedCheckpoint returns the checkpoint of an entry as more than half of the
-// voters have it, or none.
+// agreedCheckpoint polls the voters, and returns the checkpoint at index on which a quorum agrees,
+// or the zero Checkpoint.
 func (n *Node) agreedCheckpoint(ctx context.Context, index uint64) fsm.Checkpoint {
 	if index == 0 {
 		return fsm.Checkpoint{}
@@ -63,8 +63,8 @@ func (n *Node) agreedCheckpoint(ctx context.Context, index uint64) fsm.Checkpoin
 	return agreed
 }
 
-// agreement returns the checkpoint of an entry that more than half of the voters
-// have noted, or none, and whether any two of them differ.
+// agreement returns the checkpoint at index that a majority of noted share, or the zero Checkpoint.
+// differ reports whether any two checkpoints at index differ.
 func agreement(noted []fsm.Checkpoint, index uint64) (agreed fsm.Checkpoint, differ bool) {
 	votes := make(map[fsm.Checkpoint]int)
 	for _, checkpoint := range noted {
@@ -78,8 +78,7 @@ func agreement(noted []fsm.Checkpoint, index uint64) (agreed fsm.Checkpoint, dif
 	return agreed, len(votes) > 1
 }
 
-// askCheckpoint asks one member for its last checkpoint, which is none if it does
-// not answer.
+// askCheckpoint returns a member's last checkpoint, or the zero Checkpoint if the RPC fails.
 func (n *Node) askCheckpoint(ctx context.Context, id string) fsm.Checkpoint {
 	response, err := n.transport.Call(ctx, id, kindCheckpoint, nil)
 	if err != nil {
@@ -92,7 +91,7 @@ func (n *Node) askCheckpoint(ctx context.Context, id string) fsm.Checkpoint {
 	return checkpoint
 }
 
-// serveCheckpoint tells the last checkpoint of this node.
+// serveCheckpoint responds with this node's last checkpoint.
 func (n *Node) serveCheckpoint(context.Context, string, []byte) ([]byte, error) {
 	return fsm.AppendCheckpoint(nil, n.progress.now().Checkpoint), nil
 }

@@ -8,20 +8,18 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// While a member is down the engine says so with every attempt to reach it, several
-// times a second. A line that comes again is left out for a while after it was
-// logged: a minute at first, and then longer and longer, so that an hour is worth
-// four lines of a kind. One that was not there for a minute is news again.
+// While a member is down, Raft logs every failed RPC to it, several times a second. A repeated line
+// is suppressed with exponential backoff, starting at one minute, so that it appears four times in
+// the first hour. The backoff resets when the line has not occurred for a minute.
 const (
 	repeatedAfter    = time.Minute
 	repeatedAfterMax = time.Hour
 	repeatedGrowth   = 4
 )
 
-// ordinary are warnings and errors of the engine that belong to any election, and to
-// any member that is down or returns. The node tells of these in its own words, as of
-// all that is news: which member does not answer (contacts), and who leads or that
-// nobody does (leadership).
+// ordinary lists the Raft warnings and errors that accompany any election or member outage. The
+// node logs the underlying events itself: unreachable members in contacts, and leader changes and
+// the lack of a leader in leadership.
 var ordinary = map[string]bool{
 	"heartbeat timeout reached, starting election":               true,
 	"Election timeout reached, restarting election":              true,
@@ -44,15 +42,15 @@ var ordinary = map[string]bool{
 	"rejecting pre-vote request since our last index is greater": true,
 }
 
-// engineLog is the logger of the engine. It passes on warnings and errors, and leaves
-// what is ordinary or repeats itself to the level of debugging; after quiet,
-// everything: an engine that is shutting down complains of what was closed under it.
+// engineLog is the logger given to Raft. It passes warnings and errors through, and demotes info
+// lines and routine or repeated lines to debug level. After quiet it demotes everything, because
+// Raft logs errors about closed resources while it shuts down.
 type engineLog struct {
 	hclog.Logger
 	seen *seenLines
 }
 
-// seenLines is shared by a logger and those made from it.
+// seenLines is the suppression state that a logger shares with the loggers derived from it.
 type seenLines struct {
 	mu struct {
 		sync.Mutex
@@ -61,14 +59,14 @@ type seenLines struct {
 	}
 }
 
-// seenLine is when a line came last, when it was passed on last, and for how long it
-// is left out since then.
+// seenLine records when a line last occurred, when it was last logged, and for how long after that
+// it is suppressed.
 type seenLine struct {
 	came, passed time.Time
 	pause        time.Duration
 }
 
-// again notes that the line has come, and reports whether it is to be left out.
+// again records an occurrence of the line, and reports whether to suppress it.
 func (l *seenLine) again(now time.Time) bool {
 	fresh := now.Sub(l.came) >= repeatedAfter
 	l.came = now
@@ -84,15 +82,15 @@ func (l *seenLine) again(now time.Time) bool {
 	return false
 }
 
-// seenLinesMax bounds the memory of lines. There is one for each message of the
-// engine and each member; beyond that, lines may come again early.
+// seenLinesMax limits the number of tracked lines, which is one per Raft message and member. At the
+// limit the state is reset, so lines may repeat early.
 const seenLinesMax = 1024
 
 func newEngineLog(logger hclog.Logger) *engineLog {
 	return &engineLog{Logger: logger, seen: &seenLines{}}
 }
 
-// quiet leaves all further lines to the level of debugging.
+// quiet demotes all further lines to debug level.
 func (l *engineLog) quiet() {
 	l.seen.mu.Lock()
 	defer l.seen.mu.Unlock()
@@ -116,8 +114,8 @@ func (l *engineLog) Log(level hclog.Level, message string, args ...any) {
 	l.Logger.Log(level, message, args...)
 }
 
-// line is what makes two lines the same: the message and whom it is about,
-// which the engine puts first. What follows, such as a term, changes each time.
+// line returns a line's deduplication key: its level, message and first value, where Raft puts the
+// peer. Later values, such as the term, vary between repeats.
 func line(level hclog.Level, message string, args []any) string {
 	about := any("")
 	if len(args) > 1 {
@@ -126,8 +124,7 @@ func line(level hclog.Level, message string, args []any) string {
 	return fmt.Sprint(level, message, about)
 }
 
-// repeated reports whether the line was passed on not long ago, or is not to be
-// passed on at all.
+// repeated reports whether to suppress a line, because it was logged recently or quiet is set.
 func (s *seenLines) repeated(line string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

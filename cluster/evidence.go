@@ -21,21 +21,21 @@ const (
 	evidenceState  = "state.bin"
 )
 
-// evidence is the report on a divergence.
+// evidence is the JSON report in a divergence dump.
 type evidence struct {
 	Member string `json:"member"`
-	// Entry is the one at which the states were compared, and Own and Majority are
-	// the digests.
+	// Entry is the log index at which the states were compared. Own and Majority are this member's
+	// digest and the quorum's.
 	Entry    uint64 `json:"entry"`
 	Own      string `json:"own"`
 	Majority string `json:"majority"`
-	// Applied and Revision are those of the state that is kept beside the report.
+	// Applied and Revision identify the state that is dumped next to the report.
 	Applied  uint64 `json:"applied"`
 	Revision uint64 `json:"revision"`
 }
 
-// keepEvidence writes what this node had, if it has stopped because it differs.
-// Nothing may be applied any more.
+// keepEvidence writes the divergence dump if the node stopped because it diverged. It must be
+// called only after the state machine has stopped applying entries.
 func (n *Node) keepEvidence() error {
 	diverged, ok := errors.AsType[*fsm.DivergedError](n.Err())
 	if !ok || n.cfg.Dir == "" {
@@ -74,7 +74,7 @@ func (n *Node) writeState(path string) error {
 	return errors.Join(n.machine.Dump(file), file.Sync(), file.Close())
 }
 
-// checkEvidence refuses a folder whose member had another state than the majority.
+// checkEvidence returns ErrDiverged if dir contains a divergence dump.
 func checkEvidence(dir string) error {
 	path := filepath.Join(dir, evidenceFolder, evidenceReport)
 	content, err := os.ReadFile(path)

@@ -5,12 +5,11 @@ import (
 	"sync/atomic"
 )
 
-// failures counts writes that have failed, by the reason.
+// failures counts failed writes by reason.
 type failures [len(failureReasons) + 1]atomic.Uint64
 
-// failureReasons are the reasons in words; the first error that matches counts. An
-// unknown outcome comes first, since its cause may be any of the others. What is none
-// of them is the end of the caller's context.
+// failureReasons maps errors to metric labels; the first match wins. ErrOutcomeUnknown comes first
+// because it may wrap any of the others.
 var failureReasons = [...]struct {
 	err    error
 	reason string
@@ -29,7 +28,7 @@ var failureReasons = [...]struct {
 	{ErrClosed, "closed"},
 }
 
-// lastReason is that of an error which matches none of failureReasons.
+// lastReason labels errors that match none of failureReasons, which come from the caller's context.
 const lastReason = "canceled"
 
 func (f *failures) count(err error) {

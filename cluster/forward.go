@@ -36,7 +36,7 @@ func (n *Node) route(ctx context.Context, leader string, commands [][]byte) (pro
 func (n *Node) serveForward(ctx context.Context, _ string, body []byte) ([]byte, error) {
 	commands, err := fsm.DecodeList(body)
 	if err != nil {
-		return nil, err // which tells the caller that nothing was proposed
+		return nil, err // the caller can infer that nothing was proposed
 	}
 	level := n.progress.now().Level
 	for _, command := range commands {

@@ -77,7 +77,7 @@ func (n *Node) proposeWithinMemory(ctx context.Context, commands [][]byte) (prop
 // would fill the session's window and cost the node its session. The condition never
 // holds, so the command cannot be mistaken for the write's success.
 func advancingFloor(resolved fsm.Header) []byte {
-	body, _ := fsm.EncodeBody(fsm.Transaction{Conditions: []fsm.Condition{{Kind: fsm.CondMissing}}}) // it is valid
+	body, _ := fsm.EncodeBody(fsm.Transaction{Conditions: []fsm.Condition{{Kind: fsm.CondMissing}}}) // cannot fail
 	return fsm.AppendCommand(nil, fsm.KindApply, resolved, body)
 }
 
@@ -91,7 +91,7 @@ func (n *Node) admitGrowth(ctx context.Context, commands [][]byte) (admitted, er
 	if bound == 0 {
 		return admitted{}, nil
 	}
-	// A new leader has yet to apply the end of its log, and after a restart maybe all of it.
+	// A new leader has yet to apply the tail of its log, or after a restart possibly all of it.
 	if n.progress.behind.Load() || bound > n.Memory().headroom() {
 		if err := n.awaitEstablished(ctx); err != nil {
 			return admitted{}, err
@@ -185,7 +185,7 @@ func decideGrowth(demands []memoryDemand, m Memory, staged, inFlight int64) (dec
 		pending := inFlight + decision.reserved
 		used, needs, limit := m.State, d.Net, m.Limit
 		switch {
-		case d.part != nil && d.part.Number == 0: // it discards what is staged
+		case d.part != nil && d.part.Number == 0: // the first part discards any staged parts
 			used, needs = 0, d.Gross
 		case d.part != nil:
 			used, needs = staged, d.Gross

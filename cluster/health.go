@@ -29,9 +29,9 @@ func (n *Node) unready(s Status) error {
 	return nil
 }
 
-// answering returns how many of the voters have answered this node since it knows no
-// leader, and not only long ago: it asks them with each election. The node itself
-// counts.
+// answering returns the number of reachable voters, including this node, and of all voters. A voter
+// is reachable if it has responded recently and since the leader was lost; each election sends it
+// an RPC.
 func (n *Node) answering() (answering, voters int) {
 	recent := min(n.leadership.leaderless(), 10*n.cfg.ElectionTimeout)
 	for _, member := range n.Members() {

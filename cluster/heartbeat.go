@@ -14,12 +14,12 @@ import "github.com/hashicorp/raft"
 // So heartbeats are answered here, and then queued for the main loop. The response
 // only shows that this member is alive: neither commits nor reads depend on it.
 
-// SetHeartbeatHandler implements raft.Transport. The engine's handler is never called.
+// SetHeartbeatHandler implements raft.Transport. Raft's own handler is never called.
 func (t *raftTransport) SetHeartbeatHandler(func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(t.answerHeartbeat)
 }
 
-// answerHeartbeat never waits.
+// answerHeartbeat responds to a heartbeat and queues it for Raft's main loop. It does not block.
 func (t *raftTransport) answerHeartbeat(request raft.RPC) {
 	engine := t.engine.Load()
 	if engine == nil || t.members.newcomer.Load() != nil {
@@ -37,7 +37,7 @@ func (t *raftTransport) answerHeartbeat(request raft.RPC) {
 	if present {
 		select {
 		case t.heartbeats <- raft.RPC{Command: request.Command, RespChan: make(chan raft.RPCResponse, 1)}:
-		default: // one waits already, and more will come
+		default: // a heartbeat is already queued, and more will follow
 		}
 	}
 	request.Respond(&raft.AppendEntriesResponse{Term: term, LastLog: engine.LastIndex(), Success: present}, nil)

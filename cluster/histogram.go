@@ -7,15 +7,14 @@ import (
 	"time"
 )
 
-// histogram counts whole numbers by their size: the count at place i is of those up
-// to 2 to the power of i. Its zero value is empty. It takes two atomic additions,
-// whatever is counted at once.
+// histogram counts integers in power-of-two buckets: counts[i] covers (2^(i-1), 2^i]. The zero
+// value is ready to use. An observation costs two atomic additions, whatever its weight.
 type histogram struct {
 	counts [32]atomic.Uint64
 	sum    atomic.Uint64
 }
 
-// observe counts a value so many times.
+// observe records value with a weight of times.
 func (h *histogram) observe(value uint64, times int) {
 	place := 0
 	if value > 1 {
@@ -25,13 +24,12 @@ func (h *histogram) observe(value uint64, times int) {
 	h.sum.Add(value * uint64(times))
 }
 
-// took counts a duration so many times, in microseconds.
+// took records d, in microseconds, with a weight of times.
 func (h *histogram) took(d time.Duration, times int) {
 	h.observe(uint64(max(d, 0).Microseconds()), times)
 }
 
-// sample returns what was counted, in a unit, with bounds from 2 to the power of
-// first up to that of last.
+// sample returns cumulative buckets with upper bounds from 2^first to 2^last, scaled by unit.
 func (h *histogram) sample(first, last int, unit float64) Sample {
 	var s Sample
 	var count uint64
@@ -46,7 +44,7 @@ func (h *histogram) sample(first, last int, unit float64) Sample {
 	return s
 }
 
-// totals returns how much was counted, and how often.
+// totals returns the number of observations and their sum.
 func (h *histogram) totals() (count, sum uint64) {
 	for place := range h.counts {
 		count += h.counts[place].Load()
@@ -54,8 +52,8 @@ func (h *histogram) totals() (count, sum uint64) {
 	return count, h.sum.Load()
 }
 
-// times is sample for durations, in seconds: from 64 microseconds to 17 seconds.
+// times returns the sample of a histogram of durations, in seconds, from 64 µs to 17 s.
 func (h *histogram) times() Sample { return h.sample(6, 24, 1e-6) }
 
-// sizes is sample for the writes in a group.
+// sizes returns the sample of a histogram of batch sizes, from 1 to 8192 writes.
 func (h *histogram) sizes() Sample { return h.sample(0, 13, 1) }

@@ -9,33 +9,33 @@ import (
 	"example.com/gstate/tree"
 )
 
-// The bounds of what a node remembers of its changes, for watches that miss none
-// and for those that go on from a revision. That of bytes is one of memory: a command
-// of few bytes can write and remove far more than it has.
+// Limits of the change history, which serves watches that need every change or resume from a
+// revision. historyBytes counts retained memory, not encoded size, because a small command can
+// write or remove much more than its own size.
 const (
 	historyChanges = 8192
 	historyBytes   = 32 << 20
-	// changeBytes is what any change holds of a tree from before it: what leads to
-	// the item that it has changed.
+	// changeBytes estimates how much of the previous tree any change retains: the path to the
+	// changed item.
 	changeBytes = 1 << 10
-	// segmentChanges is after how many changes another tree is kept: what is between two of them
-	// has to be made again. Trees that are near each other share few pages when the writes are
-	// spread, and the collector reads the pages of all.
+	// segmentChanges is the number of changes between two retained trees; the trees in between are
+	// rebuilt by replay. Retaining more would be costly, because scattered writes leave even
+	// neighboring trees with few shared pages, and the garbage collector scans them all.
 	segmentChanges = 1024
-	// segmentShare is the same by memory, as a divisor of the history's limit.
+	// segmentShare limits a segment's memory to 1/segmentShare of the history's limit.
 	segmentShare = 16
-	// segmentsRecent is how many of the last segments are what was applied at once, unless
-	// fewer have segmentChanges: a reader that is up to date has nothing else to make again.
+	// segmentsRecent is how many of the newest segments stay unmerged, one per applied batch, so
+	// that an up-to-date watcher replays only new changes. Fewer stay if they hold segmentChanges.
 	segmentsRecent = 64
 )
 
-// history is the ring of the last changes.
+// history is a bounded buffer of the most recent changes.
 type history struct {
-	segments []segment // the oldest first
+	segments []segment // oldest first
 	tree     *tree.Tree
 	changes  int
 	bytes    int
-	// merged is how many of the segments are not recent.
+	// merged is the number of old, merged segments at the start of segments.
 	merged int
 	// maxBytes replaces historyBytes on a node with little memory.
 	maxBytes int
@@ -43,14 +43,14 @@ type history struct {
 
 func (h *history) limit() int { return cmp.Or(h.maxBytes, historyBytes) }
 
-// segment is a tree and changes that were made on it, one after the other.
+// segment is a tree and a run of consecutive changes applied to it.
 type segment struct {
 	before  *tree.Tree
 	changes []fsm.Change
 	bytes   int
 }
 
-// memoryOf returns about how much memory is held by remembering the changes.
+// memoryOf estimates the memory that the changes retain.
 func memoryOf(changes []fsm.Change) int {
 	bytes := 0
 	for _, change := range changes {
@@ -59,8 +59,8 @@ func memoryOf(changes []fsm.Change) int {
 	return bytes
 }
 
-// add notes a new state, whose changes hold so much memory. Where it does not follow
-// from the one before by changes that are known, nothing before it is remembered.
+// add records a new state, whose changes retain the given bytes. If those changes do not lead from
+// the previous tree to the new one, the history is cleared.
 func (h *history) add(state fsm.State, bytes int) {
 	switch {
 	case h.tree == nil || h.tree.Revision()+uint64(len(state.Changes)) != state.Tree.Revision():
@@ -77,7 +77,7 @@ func (h *history) add(state fsm.State, bytes int) {
 	h.tree = state.Tree
 }
 
-// crowded reports whether there are enough recent segments without the oldest of them.
+// crowded reports whether enough recent segments would remain after merging the oldest one.
 func (h *history) crowded() bool {
 	others, changes := h.segments[h.merged+1:], 0
 	for _, s := range others {
@@ -86,7 +86,7 @@ func (h *history) crowded() bool {
 	return len(others) >= segmentsRecent || changes >= segmentChanges
 }
 
-// merge adds the oldest recent segment to the one before, if that has room.
+// merge appends the oldest recent segment to its predecessor, unless that is full.
 func (h *history) merge() {
 	place := h.merged
 	if place == 0 || h.full(h.segments[place-1]) {
@@ -94,7 +94,7 @@ func (h *history) merge() {
 		return
 	}
 	before, old := &h.segments[place-1], h.segments[place]
-	before.changes = append(before.changes, old.changes...) // readers have shorter slices of it
+	before.changes = append(before.changes, old.changes...) // safe: readers hold shorter slices
 	before.bytes += old.bytes
 	h.segments = slices.Delete(h.segments, place, place+1)
 }
@@ -103,7 +103,7 @@ func (h *history) full(s segment) bool {
 	return len(s.changes) >= segmentChanges || s.bytes >= h.limit()/segmentShare
 }
 
-// shrink drops the segments without which there is as much as the bounds say.
+// shrink drops the oldest segments, as long as the remainder still reaches one of the limits.
 func (h *history) shrink() {
 	surplus := 0
 	for _, s := range h.segments {
@@ -117,9 +117,8 @@ func (h *history) shrink() {
 	h.segments, h.merged = slices.Delete(h.segments, 0, surplus), max(h.merged-surplus, 0)
 }
 
-// since returns segments that have all changes after a revision, and perhaps some
-// before; it is false when some are not remembered. There is none for the present
-// revision.
+// since returns segments that contain all changes after revision, and possibly earlier ones. It
+// returns no segments for the current revision, and false if the history lacks some changes.
 func (h *history) since(revision uint64) ([]segment, bool) {
 	if revision == h.tree.Revision() {
 		return nil, true
@@ -131,7 +130,7 @@ func (h *history) since(revision uint64) ([]segment, bool) {
 	return slices.Clone(h.segments[first:]), true
 }
 
-// begin returns the earliest revision that since knows.
+// begin returns the oldest revision that since accepts.
 func (h *history) begin() uint64 {
 	switch {
 	case len(h.segments) > 0:

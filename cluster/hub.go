@@ -16,17 +16,17 @@ import (
 // goroutine never waits for the hub.
 type hub struct {
 	progress *progress
-	// begun tells run that there is something to watch.
+	// begun wakes run when a watch is added.
 	begun chan struct{}
 
 	mu struct {
 		sync.Mutex
-		// tree is what the results are for; nil when nothing is watched.
+		// tree is the tree that the results reflect, or nil if nothing is watched.
 		tree    *tree.Tree
 		topics  map[queryKey]*topic
 		matcher tree.Matcher[*topic]
 		watches int
-		indexes []*reader // those of AddIndex
+		indexes []*reader // subscriptions made by AddIndex
 	}
 }
 
@@ -37,14 +37,14 @@ type topic struct {
 	match   *tree.Match[*topic]
 	shown   *shown
 	readers map[*reader]struct{}
-	// touched says that the changes which the hub looks at can concern the query,
-	// the last one of them being that with this revision; causes are theirs.
+	// touched is the revision of the last change in the current pass that may affect the query, or
+	// 0. causes accumulates the causes of those changes.
 	touched uint64
 	causes  causes
 }
 
-// queryKey is the same for queries that are the same. The path stands by itself:
-// the text, which is JSON, may read alike for two that are not UTF-8.
+// queryKey identifies equal queries. The path is a separate field because the JSON text can be the
+// same for two different paths that are not valid UTF-8.
 type queryKey struct{ path, text string }
 
 // shown is a result that watchers have seen. An identical newer result replaces it
@@ -60,33 +60,32 @@ func newShown(result *tree.Result) *shown {
 // reader is one subscriber of a topic. The hub's mutex guards its news.
 type reader struct {
 	topic *topic
-	// every says that the watch wants to know of each change that can concern it,
-	// and not only of new results.
+	// every requests a wakeup for each change that may affect the query, not only for new results.
 	every bool
-	// wake has a token when there is news, or the watch is over.
+	// wake receives a value when an update is pending or the hub stops.
 	wake chan struct{}
 	news news
 }
 
 // news is a subscriber's pending update.
 type news struct {
-	// any says that the reader was woken for it.
+	// any reports that the subscriber was woken for this update.
 	any bool
-	// quiet is a revision up to which nothing has come.
+	// quiet is a revision up to which there was nothing to report.
 	quiet  uint64
 	causes causes
 }
 
-// causes are why a result has changed, and what has gone by itself meanwhile.
+// causes records why a result changed, and which items were deleted automatically meanwhile.
 type causes struct {
 	reasons  fsm.Reasons
 	expelled []fsm.Expelled
 }
 
-// expelledKept bounds the removals that are remembered for one reader.
+// expelledKept limits the automatic deletions retained for one subscriber.
 const expelledKept = 4096
 
-// add adds what comes later.
+// add merges in later causes. Beyond expelledKept, it drops the oldest deletions.
 func (c *causes) add(more causes) {
 	c.reasons |= more.reasons
 	c.expelled = append(c.expelled, more.expelled...)
@@ -101,7 +100,7 @@ func newHub(p *progress) *hub {
 	return h
 }
 
-// run keeps the results up to date until ctx ends, and then wakes all readers.
+// run keeps the results up to date until ctx is done, and then wakes all subscribers.
 func (h *hub) run(ctx context.Context) {
 	defer h.rouseAll()
 	for ctx.Err() == nil {
@@ -126,8 +125,7 @@ func (h *hub) rouseAll() {
 	}
 }
 
-// advance brings all results up to the present state. It is false when nothing is
-// watched.
+// advance updates all results to the current state. It returns false if nothing is watched.
 func (h *hub) advance() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -141,7 +139,7 @@ func (h *hub) advance() bool {
 func (h *hub) advanceLocked() {
 	old := h.mu.tree
 	if h.progress.state.Load().Tree == old {
-		return // without the lock of progress, at which all readers of a change would queue
+		return // skip progress's lock, on which all woken subscribers would contend
 	}
 	state, segments, known := h.progress.since(old.Revision())
 	h.mu.tree = state.Tree
@@ -160,8 +158,8 @@ func (h *hub) advanceLocked() {
 	}
 }
 
-// concerned returns the topics that changes after a revision can concern, with
-// what is to be told of these.
+// concerned returns the topics that the changes after the given revision may affect, and records
+// the causes in each.
 func (h *hub) concerned(segments []segment, after uint64) []*topic {
 	var touched []*topic
 	for _, s := range segments {
@@ -174,8 +172,7 @@ func (h *hub) concerned(segments []segment, after uint64) []*topic {
 	return touched
 }
 
-// concernedBy adds to touched the topics that are not there yet and that a change
-// can concern.
+// concernedBy appends the topics that change may affect to touched, without duplicates.
 func (h *hub) concernedBy(change fsm.Change, touched []*topic) []*topic {
 	for _, write := range change.Writes {
 		h.mu.matcher.Concerned(write, func(t *topic) {
@@ -192,8 +189,7 @@ func (h *hub) concernedBy(change fsm.Change, touched []*topic) []*topic {
 	return touched
 }
 
-// expelledAt returns those of the items that stood at the path, beneath or above
-// it.
+// expelledAt returns the deleted items that were at path, or were its descendants or ancestors.
 func expelledAt(path tree.Path, expelled []fsm.Expelled) []fsm.Expelled {
 	var at []fsm.Expelled
 	for _, gone := range expelled {
@@ -204,8 +200,7 @@ func expelledAt(path tree.Path, expelled []fsm.Expelled) []fsm.Expelled {
 	return at
 }
 
-// advance brings the result of a topic from one tree to another, and tells its
-// readers.
+// advance updates the topic's result from tree old to tree new, and notifies its subscribers.
 func (t *topic) advance(old, new *tree.Tree) {
 	before := t.shown.Load()
 	next := before.Next(old, new)
@@ -222,12 +217,12 @@ func (t *topic) advance(old, new *tree.Tree) {
 	t.touched, t.causes = 0, causes{}
 }
 
-// tell passes on what has come after the revision quiet. elsewhere says that links lead to
-// other paths now, which GuardLinks wants to know.
+// tell adds the topic's changes after revision quiet to the pending update, and wakes the
+// subscriber if needed. elsewhere reports that links now resolve to other paths, for GuardLinks.
 func (r *reader) tell(t *topic, changed, elsewhere bool, quiet uint64) {
 	come := t.causes
 	if !changed {
-		come.reasons = 0 // of changes that the query does not see
+		come.reasons = 0 // these changes did not affect the result
 	}
 	r.news.causes.add(come)
 	if !changed && !elsewhere && !r.every {
@@ -239,7 +234,7 @@ func (r *reader) tell(t *topic, changed, elsewhere bool, quiet uint64) {
 	r.rouse()
 }
 
-// rouse wakes the reader. It never waits.
+// rouse wakes the subscriber. It does not block.
 func (r *reader) rouse() {
 	select {
 	case r.wake <- struct{}{}:
@@ -247,8 +242,8 @@ func (r *reader) rouse() {
 	}
 }
 
-// join begins a watch. It reflects everything that this node had when it was
-// called.
+// join subscribes to query. The first result includes everything that this node had applied before
+// the call.
 func (h *hub) join(query tree.Query, every bool) *reader {
 	key := queryKey{query.Path().String(), query.String()}
 	r := &reader{every: every, wake: make(chan struct{}, 1)}
@@ -260,7 +255,8 @@ func (h *hub) join(query tree.Query, every bool) *reader {
 	}
 }
 
-// prepare evaluates a query that nobody watches yet, beside everything else.
+// prepare evaluates query without holding the hub's lock. It returns nil if the query is already
+// watched.
 func (h *hub) prepare(query tree.Query, key queryKey) (*tree.Tree, *tree.Result) {
 	h.mu.Lock()
 	_, watched := h.mu.topics[key]
@@ -272,14 +268,14 @@ func (h *hub) prepare(query tree.Query, key queryKey) (*tree.Tree, *tree.Result)
 	return present, query.Result(present)
 }
 
-// enter adds a reader. It is false when the query has to be evaluated first.
+// enter registers a subscriber. It returns false if the query must be evaluated first.
 func (h *hub) enter(r *reader, query tree.Query, key queryKey, before *tree.Tree, result *tree.Result) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	t := h.mu.topics[key]
 	switch {
 	case t == nil && result == nil:
-		return false // the last reader has gone meanwhile
+		return false // the topic was removed after prepare
 	case len(h.mu.topics) == 0:
 		h.mu.tree = before
 	}
@@ -299,7 +295,7 @@ func (h *hub) enter(r *reader, query tree.Query, key queryKey, before *tree.Tree
 	return true
 }
 
-// leave ends a watch.
+// leave removes a subscriber.
 func (h *hub) leave(r *reader) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -310,17 +306,17 @@ func (h *hub) leave(r *reader) {
 	}
 	h.mu.matcher.Remove(r.topic.match)
 	if delete(h.mu.topics, r.topic.key); len(h.mu.topics) == 0 {
-		h.mu.tree = nil                         // so that no old tree is kept,
-		h.mu.topics = make(map[queryKey]*topic) // nor room for so many
+		h.mu.tree = nil                         // release the old tree
+		h.mu.topics = make(map[queryKey]*topic) // release the map's capacity
 	}
 }
 
-// take returns what has come for a reader since the last call, with the result and
-// the tree that it is for.
+// take returns the subscriber's current result and the tree that it reflects, and removes and
+// returns the pending update.
 func (h *hub) take(r *reader) (*shown, *tree.Tree, news) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.advanceLocked() // what has returned to the reader's own goroutine is in it
+	h.advanceLocked() // include the writes that have already returned to the caller
 	taken := r.news
 	r.news = news{}
 	if !taken.any {
@@ -328,12 +324,12 @@ func (h *hub) take(r *reader) (*shown, *tree.Tree, news) {
 	}
 	result := r.topic.shown
 	if r.every {
-		result = newShown(result.Load()) // one that stays that of the tree
+		result = newShown(result.Load()) // a private copy, which is not replaced in place
 	}
 	return result, h.mu.tree, taken
 }
 
-// counts returns how many watches there are, and of how many queries.
+// counts returns the number of watches and of distinct queries.
 func (h *hub) counts() (watches, queries int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -13,27 +13,25 @@ import (
 	"slices"
 )
 
-// identity is what a data folder belongs to. It is written before anything else
-// is, and once more when the cluster is formed.
+// identity records which member and cluster a data directory belongs to. It is written before any
+// other file, and again after bootstrap.
 type identity struct {
-	// Format is the version of the folder's layout.
+	// Format is the version of the directory layout.
 	Format int    `json:"format"`
 	ID     string `json:"id"`
 	// Cluster is the configured name.
 	Cluster string `json:"cluster"`
-	// ClusterID tells clusters of the same name apart: members refuse peers
-	// that have another one.
+	// ClusterID distinguishes clusters with the same name. Members reject peers with another ID.
 	ClusterID string `json:"cluster_id"`
-	// Members are the ids of those that formed the cluster, sorted.
+	// Members are the sorted IDs of the initial members.
 	Members []string `json:"members"`
-	// Formed says that this member has its log, and that the engine may have
-	// run. From then on a log that is missing is lost, and with it what this
-	// member has acknowledged. Before, there is nothing that could be lost.
+	// Formed reports that this member has a log and that Raft may have run. Once it is set, a
+	// missing log means that acknowledged entries were lost.
 	Formed bool `json:"formed"`
-	// Removed says that this member was removed from the cluster.
+	// Removed reports that this member was removed from the cluster.
 	Removed bool `json:"removed,omitempty"`
-	// Rejoins says that this member begins with the state of the others, and must not
-	// vote before: see Rejoin.
+	// Rejoins reports that this member must fetch the state from the others before it may vote. See
+	// Rejoin.
 	Rejoins bool `json:"rejoins,omitempty"`
 }
 
@@ -43,12 +41,12 @@ const (
 	logFile        = "raft.db"
 )
 
-// newIdentity is that of a member that forms a cluster with its peers. The
-// cluster's id depends on the members' ids, so that two lists by mistake do
-// not make one cluster; and not on addresses, which may change.
+// newIdentity returns the identity of a member that bootstraps a cluster with cfg.Peers. The
+// cluster ID depends on the peers' IDs, so that nodes with mismatched lists do not form one
+// cluster, but not on their addresses, which may change.
 func newIdentity(cfg Config) identity { return foundedBy(cfg, peerIDs(cfg.Peers)) }
 
-// foundedBy is the identity of a member of a cluster that others have formed.
+// foundedBy returns this member's identity in a cluster with the given initial members.
 func foundedBy(cfg Config, members []string) identity {
 	encoded, _ := json.Marshal(append([]string{cfg.Cluster}, members...)) // strings always encode
 	hash := sha256.Sum256(encoded)
@@ -61,8 +59,8 @@ func foundedBy(cfg Config, members []string) identity {
 	}
 }
 
-// claimFolder makes the data folder this member's, or checks that it is, and that
-// it has the log.
+// claimFolder initializes the data directory for this member, or verifies that it belongs to this
+// member and still has its log.
 func claimFolder(cfg Config) (identity, error) {
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return identity{}, fmt.Errorf("data directory: %w", err)
@@ -99,12 +97,11 @@ func claimFolder(cfg Config) (identity, error) {
 	return found, nil
 }
 
-// parseIdentity accepts no field that it does not know: a bit that has flipped
-// in the name of "formed" would make a member forget its log. A later format may
-// have more fields; check refuses it by its number.
+// parseIdentity rejects unknown fields, because a flipped bit in the key "formed" would hide the
+// loss of the log. A newer format may have more fields; check rejects it by its version.
 func parseIdentity(content []byte) (identity, error) {
 	var found identity
-	err := json.Unmarshal(content, &found) // sees what stands behind the object, too
+	err := json.Unmarshal(content, &found) // unlike Decode, rejects trailing data
 	if err != nil || found.Format > identityFormat {
 		return found, err
 	}
@@ -113,9 +110,8 @@ func parseIdentity(content []byte) (identity, error) {
 	return found, strict.Decode(&found)
 }
 
-// anew begins again what a first start has not finished, perhaps with another
-// list of members. An identity that is right already is not written: another
-// process may be about to note in it that the member is formed.
+// anew restarts an unfinished first start, possibly with different initial members. It does not
+// rewrite a matching identity, because another process may be about to set Formed in it.
 func anew(path string, found, now identity) (identity, error) {
 	if found.ClusterID == now.ClusterID && slices.Equal(found.Members, now.Members) {
 		return found, nil
@@ -123,8 +119,8 @@ func anew(path string, found, now identity) (identity, error) {
 	return now, now.write(path)
 }
 
-// errLogGone is why a member does not start: it may have acknowledged what
-// nobody else has, and must not vote as if it had not.
+// errLogGone prevents a member without its log from starting. The member may have acknowledged
+// entries that no other member has, and must not vote as if it had not.
 var errLogGone = errors.New("this member's Raft log is missing")
 
 func (i identity) check(cfg Config) error {
@@ -143,9 +139,8 @@ func (i identity) check(cfg Config) error {
 	return nil
 }
 
-// writeIdentity writes the file under another name first, so that a crash
-// leaves none or a whole one. A folder that has a log but no identity is not
-// taken over.
+// writeIdentity atomically writes a new identity file. It rejects a directory that has a log but no
+// identity.
 func writeIdentity(path string, i identity, storage *Storage) (identity, error) {
 	for _, log := range []string{logFile, storage.name()} {
 		if _, err := os.Stat(filepath.Join(filepath.Dir(path), log)); err == nil {
@@ -155,7 +150,7 @@ func writeIdentity(path string, i identity, storage *Storage) (identity, error) 
 	return i, i.write(path)
 }
 
-// markFormed notes in the folder that this member has its log.
+// markFormed records in the data directory that this member has a log.
 func (i *identity) markFormed(dir string) error {
 	if i.Formed {
 		return nil
@@ -164,12 +159,11 @@ func (i *identity) markFormed(dir string) error {
 	return i.write(filepath.Join(dir, identityFile))
 }
 
-// keyIdentity is where a node without a folder that has joined a cluster keeps
-// its identity.
+// keyIdentity is the stable store key for the identity of a joined node without a data directory.
 var keyIdentity = []byte("Identity")
 
-// noteIdentity changes what this node's stores say of it. Others read who founded
-// the cluster meanwhile, and that does not change.
+// noteIdentity modifies and persists this node's identity. change must not modify the initial
+// members, which other goroutines read without the lock.
 func (n *Node) noteIdentity(change func(*identity)) error {
 	n.identityChange.Lock()
 	defer n.identityChange.Unlock()
@@ -184,8 +178,8 @@ func (n *Node) noteIdentity(change func(*identity)) error {
 	return n.stores.stable.Set(keyIdentity, content)
 }
 
-// recallIdentity returns what noteIdentity has written without a folder, or the
-// one given if there is nothing.
+// recallIdentity returns the identity that noteIdentity saved in the stable store, or otherwise if
+// there is none.
 func (n *Node) recallIdentity(otherwise identity) (identity, error) {
 	content, err := n.stores.stable.Get(keyIdentity)
 	if err != nil || content == nil {
@@ -214,7 +208,7 @@ func writeDurably(path string, content []byte) error {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(temporary.Name()) // of no effect once it is renamed
+	defer os.Remove(temporary.Name()) // no-op after the rename
 	_, err = temporary.Write(content)
 	err = errors.Join(err, temporary.Sync(), temporary.Close())
 	if err != nil {
@@ -223,7 +217,7 @@ func writeDurably(path string, content []byte) error {
 	return replaceFile(temporary.Name(), path)
 }
 
-// replaceFile gives a file that is on disk the name of another, for good.
+// replaceFile durably renames the already synced file from to path.
 func replaceFile(from, path string) error {
 	if err := os.Rename(from, path); err != nil {
 		return err
@@ -231,7 +225,7 @@ func replaceFile(from, path string) error {
 	return syncFolder(filepath.Dir(path))
 }
 
-// syncFolder flushes the names in a folder.
+// syncFolder fsyncs a directory, which makes changes to its entries durable.
 func syncFolder(dir string) error {
 	folder, err := os.Open(dir)
 	if err != nil {

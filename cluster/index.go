@@ -56,7 +56,7 @@ func (h *hub) removeIndex(r *reader) {
 	h.leave(r)
 }
 
-// indexed returns the present tree with its indexes, or nil when there are none.
+// indexed returns the current tree and its indexes, or nil if there are no indexes.
 func (h *hub) indexed() (*tree.Tree, []tree.Index) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -107,7 +107,7 @@ func Inspect(dir string, storage *Storage, entry func(FolderEntry)) (Folder, err
 	return f, err
 }
 
-// damaged notes what cannot be read.
+// damaged appends err to f.Damage if it is not nil.
 func (f *Folder) damaged(err error) {
 	if err != nil {
 		f.Damage = append(f.Damage, err)
@@ -134,8 +134,8 @@ func (f *Folder) readIdentity(dir string, storage *Storage) error {
 	return nil
 }
 
-// readSnapshots lists the snapshots, and restores the newest one that can be read.
-// The engine's own store would write into the folder.
+// readSnapshots lists the snapshots, and restores the newest readable one. It avoids
+// raft.FileSnapshotStore, which would write to the directory.
 func (f *Folder) readSnapshots(dir string, machine *fsm.Machine) {
 	folders, err := os.ReadDir(filepath.Join(dir, snapshotsFolder))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -170,7 +170,7 @@ const (
 	snapshotStateFile = "state.bin"
 )
 
-// read reads what a snapshot has.
+// read verifies and decodes the snapshot in dir, and fills in its members and size.
 func (s *FolderSnapshot) read(dir string, founders raft.Configuration) (fsm.State, error) {
 	content, err := os.ReadFile(filepath.Join(dir, snapshotMetaFile))
 	if err != nil {
@@ -198,7 +198,7 @@ func (s *FolderSnapshot) read(dir string, founders raft.Configuration) (fsm.Stat
 	return verified.State, err
 }
 
-// restore makes the machine's state that of the snapshot.
+// restore loads the snapshot in dir into machine.
 func (s *FolderSnapshot) restore(dir string, machine *fsm.Machine) error {
 	file, err := os.Open(filepath.Join(dir, snapshotStateFile))
 	if err != nil {
@@ -207,7 +207,7 @@ func (s *FolderSnapshot) restore(dir string, machine *fsm.Machine) error {
 	return machine.Restore(file)
 }
 
-// readLog reads the term, the vote and the entries, and applies these.
+// readLog reads the term, the vote and the entries, and applies the entries to machine.
 func (f *Folder) readLog(path string, storage *Storage, machine *fsm.Machine, entry func(FolderEntry)) error {
 	if _, err := os.Stat(path); err != nil {
 		f.damaged(err)
@@ -229,7 +229,7 @@ func (f *Folder) readLog(path string, storage *Storage, machine *fsm.Machine, en
 	return nil
 }
 
-// The engine's names for what it keeps beside the log.
+// The keys that hashicorp/raft uses in the stable store.
 var keyTerm, keyVoteTerm, keyVotedFor = []byte("CurrentTerm"), []byte("LastVoteTerm"), []byte("LastVoteCand")
 
 func (f *Folder) readVote(stable *stableStore) {
@@ -243,8 +243,8 @@ func (f *Folder) readVote(stable *stableStore) {
 	f.damaged(err)
 }
 
-// readEntries passes on the entries, and applies those that follow the snapshot up
-// to the first that cannot be read.
+// readEntries calls entry for each log entry. It applies the entries that follow the snapshot, up
+// to the first unreadable one.
 func (f *Folder) readEntries(store raft.LogStore, machine *fsm.Machine, entry func(FolderEntry)) (err error) {
 	if f.First, err = store.FirstIndex(); err != nil {
 		return err
@@ -266,7 +266,7 @@ func (f *Folder) readEntries(store raft.LogStore, machine *fsm.Machine, entry fu
 		if read.Err == nil && log.Type == raft.LogConfiguration {
 			f.note(raft.DecodeConfiguration(log.Data))
 		}
-		seen := log.Type == raft.LogCommand || log.Type == raft.LogConfiguration // by the state machine
+		seen := log.Type == raft.LogCommand || log.Type == raft.LogConfiguration // Raft passes only these to the FSM
 		if whole && seen && index > machine.State().Index {
 			machine.Apply(log)
 		}
@@ -274,7 +274,7 @@ func (f *Folder) readEntries(store raft.LogStore, machine *fsm.Machine, entry fu
 	return nil
 }
 
-// note takes over a configuration.
+// note records configuration as the latest membership.
 func (f *Folder) note(configuration raft.Configuration) {
 	f.configuration, f.Members = configuration, nil
 	for _, server := range configuration.Servers {
@@ -286,8 +286,7 @@ func (f *Folder) note(configuration raft.Configuration) {
 	}
 }
 
-// snapshotEnd returns the last entry of the newest snapshot that can be read, 0
-// without one.
+// snapshotEnd returns the last index of the newest readable snapshot, or 0 if there is none.
 func (f *Folder) snapshotEnd() uint64 {
 	for _, s := range f.Snapshots {
 		if s.Err == nil {
@@ -297,7 +296,7 @@ func (f *Folder) snapshotEnd() uint64 {
 	return 0
 }
 
-// readEntry reads one entry, and makes it readable.
+// readEntry reads and verifies one entry, and returns it with its description.
 func readEntry(store raft.LogStore, index uint64) (*raft.Log, FolderEntry) {
 	log := &raft.Log{}
 	read := FolderEntry{Index: index}
@@ -324,7 +323,7 @@ func readEntry(store raft.LogStore, index uint64) (*raft.Log, FolderEntry) {
 	return log, read
 }
 
-// entryKinds are the names of the engine's types of entries.
+// entryKinds maps Raft entry types to the values of FolderEntry.Kind.
 var entryKinds = map[raft.LogType]string{
 	raft.LogCommand: "command", raft.LogNoop: "noop", raft.LogBarrier: "barrier", raft.LogConfiguration: "configuration",
 }

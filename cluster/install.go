@@ -11,11 +11,11 @@ import (
 
 var errTaking = errors.New("this member is busy taking its own snapshot")
 
-// install answers a snapshot of the leader. One that is not installed is read to its end on
-// a goroutine of skipping, so that other messages go on.
+// install handles an InstallSnapshot RPC. A snapshot that is not installed is drained on a
+// goroutine tracked by skipping, so that it does not block other RPCs.
 func (t *raftTransport) install(ctx context.Context, request raft.RPC, skipping *sync.WaitGroup) {
 	if !t.log.alone.TryLock() {
-		skipping.Go(func() { skip(request, errTaking) }) // the leader sends it again
+		skipping.Go(func() { skip(request, errTaking) }) // the leader retries
 		return
 	}
 	defer t.log.alone.Unlock()
@@ -23,22 +23,23 @@ func (t *raftTransport) install(ctx context.Context, request raft.RPC, skipping 
 		skipping.Go(func() { skip(request, nil) })
 		return
 	}
-	// Without an answer the engine may still read from the connection, which is its alone.
+	// Until Raft responds it may still be reading the connection, so nothing else may use it.
 	if answer, ok := t.ask(ctx, request); ok {
 		request.Respond(answer.Response, answer.Error)
 	}
 }
 
-// skip reads a snapshot for nothing: its sender listens only then.
+// skip discards a snapshot and then responds. The sender reads the response only after it has sent
+// everything.
 func skip(request raft.RPC, refusal error) {
 	_, err := io.Copy(io.Discard, request.Reader)
 	err = errors.Join(refusal, err)
 	request.Respond(&raft.InstallSnapshotResponse{Success: err == nil}, err)
 }
 
-// reaches reports whether this member has the last entry of a snapshot, and lets it apply
-// its own log up to there if so (Raft, figure 13, step 6). The engine would install the
-// snapshot, keep the entries after it, and forget the changes of the members among them.
+// reaches reports whether the local log has the snapshot's last entry, and if so commits the log up
+// to that entry (Raft paper, figure 13, step 6). hashicorp/raft would instead install the snapshot
+// and keep the later entries, but lose the configuration changes among them.
 func (t *raftTransport) reaches(ctx context.Context, snapshot *raft.InstallSnapshotRequest) bool {
 	answer, ok := t.inject(ctx, &raft.AppendEntriesRequest{
 		RPCHeader:         snapshot.RPCHeader,

@@ -34,11 +34,11 @@ type admission struct {
 	Members map[string]string `json:"members,omitempty"`
 }
 
-// joinPause is how often an instance asks all addresses whether it may join.
+// joinPause is the delay between two rounds of join requests.
 const joinPause = time.Second
 
-// join makes this instance, whose data folder is empty, a member of a running
-// cluster. It asks until one of the addresses answers, or ctx ends.
+// join adds this node, whose data directory is empty, to a running cluster. It tries all addresses
+// until a request is accepted or permanently rejected, or ctx is done.
 func (n *Node) join(ctx context.Context) error {
 	for first := true; ; first = false {
 		addresses, err := n.joinAddresses(ctx)
@@ -121,19 +121,19 @@ func (c changed) vote(stable raft.StableStore) error {
 	)
 }
 
-// Under these keys a member keeps the entry with which it was admitted.
+// The stable store keys for the term and index of the entry that admitted this member.
 var keyAdmittedTerm, keyAdmittedIndex = []byte("AdmittedTerm"), []byte("AdmittedIndex")
 
 // precedes reports whether a log that ends at the given entry lacks the entry that
 // admitted this member. The member neither votes for nor campaigns with such a log,
 // which might have an outdated set of voters and so an outdated quorum.
 func precedes(term, index uint64, stable raft.StableStore) bool {
-	of, termErr := stable.GetUint64(keyAdmittedTerm) // it has none if it has formed the cluster
+	of, termErr := stable.GetUint64(keyAdmittedTerm) // 0 for an initial member
 	at, indexErr := stable.GetUint64(keyAdmittedIndex)
 	return term < of || term == of && index < at || termErr != nil || indexErr != nil
 }
 
-// serveJoin answers an instance that would like to be a member.
+// serveJoin handles a join request.
 func (n *Node) serveJoin(ctx context.Context, from string, body []byte) ([]byte, error) {
 	var a application
 	if err := json.Unmarshal(body, &a); err != nil {

@@ -26,14 +26,15 @@ type latch struct {
 	}
 }
 
-// state returns the first failure, if there was one, and a channel that is closed by it.
+// state returns a channel that is closed by the first failure, and that failure if it has occurred.
 func (l *latch) state() (failed <-chan struct{}, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.closed.wait(), l.mu.err
 }
 
-// guard makes one change, unless an earlier one has failed.
+// guard runs one storage write under diskPatience and records its failure. After a failure it
+// returns the sticky error without running the write.
 func (l *latch) guard(change func() error) error {
 	_, err := l.state()
 	if err != nil {
@@ -46,7 +47,7 @@ func (l *latch) guard(change func() error) error {
 	return err
 }
 
-// watchdog closes the latch unless it is stopped in time.
+// watchdog returns a timer that fails the store with errDiskHangs unless it is stopped in time.
 func (l *latch) watchdog(patience time.Duration) *time.Timer {
 	return time.AfterFunc(patience, func() { l.close(errDiskHangs) })
 }

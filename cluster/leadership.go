@@ -29,13 +29,11 @@ type leadership struct {
 
 	mu struct {
 		sync.Mutex
-		// leader returns the leader as seen by the node self, and a channel that is
-		// closed when it changes. A reign that lingers after another node has become
-		// the leader is ignored.
+		// leader is the ID of the leader that Raft last reported, or "" if none is known.
 		leader string
-		// tenure is canceled by endTenure when the leader changes, and also when
-		// reign ends, because this node may be re-elected before the change is
-		// noticed.
+		// tenure is the leader context. endTenure cancels it when the leader changes, and also when
+		// this node loses an established leadership, because the node may be re-elected before the
+		// change is noticed.
 		tenure    context.Context
 		endTenure context.CancelFunc
 		// reign is this node's established leadership, or zero.
@@ -130,8 +128,8 @@ func (l *leadership) refresh() bool {
 	return true
 }
 
-// prepare establishes a reign after an election win. If this node is still the
-// leader in the same term after the barrier, the barrier belongs to that term.
+// prepare establishes leadership after an election win. If this node is still the leader in the
+// same term after the barrier, the barrier belongs to that term.
 func (l *leadership) prepare() {
 	term := l.raft.CurrentTerm()
 	barrier := l.raft.Barrier(0)
@@ -155,23 +153,22 @@ func (l *leadership) endReign() {
 	}
 }
 
-// changeTenure ends one tenure, begins the next, and tells all who wait. l.mu is
-// held.
+// changeTenure cancels and replaces the leader context, and wakes all waiters. l.mu must be held.
 func (l *leadership) changeTenure() {
 	l.mu.endTenure()
 	l.mu.tenure, l.mu.endTenure = context.WithCancel(context.Background())
 	l.mu.changed.fire()
 }
 
-// current returns the leader's id, empty if none is known, this node's own
-// reign, and a channel that is closed when either changes.
+// current returns the leader's ID or "", this node's established leadership or zero, and a channel
+// that is closed when either changes.
 func (l *leadership) current() (leader string, own reign, changed <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.leader, l.mu.reign, l.mu.changed.wait()
 }
 
-// leaderless returns for how long no leader has been known, 0 while one is.
+// leaderless returns how long no leader has been known, or 0 if one is known.
 func (l *leadership) leaderless() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -188,9 +185,8 @@ func (l *leadership) lasts() time.Duration {
 	return time.Since(l.mu.since)
 }
 
-// leader returns what the node with the id self knows of who leads, and a channel
-// that is closed when it changes. The node's own reign may be there for a while when
-// another leads already, and is none then.
+// leader returns the leader as seen by the node self, and a channel that is closed when it changes.
+// An established leadership that lingers after another node has become the leader is ignored.
 func (l *leadership) leader(self string) (leader Leader, changed <-chan struct{}) {
 	id, own, changed := l.current()
 	if id == self {
@@ -199,8 +195,7 @@ func (l *leadership) leader(self string) (leader Leader, changed <-chan struct{}
 	return Leader{ID: id}, changed
 }
 
-// await returns the leader's id as soon as one is known. It waits until ctx
-// ends, and then returns its cause.
+// await waits until a leader is known and returns its ID. If ctx is done, it returns the cause.
 func (l *leadership) await(ctx context.Context) (leader string, err error) {
 	err = l.awaitChange(ctx, func(id string) bool {
 		leader = id
@@ -209,7 +204,7 @@ func (l *leadership) await(ctx context.Context) (leader string, err error) {
 	return leader, err
 }
 
-// awaitOther waits until another member than self is known as the leader.
+// awaitOther waits until a member other than self is the known leader.
 func (l *leadership) awaitOther(ctx context.Context, self string) error {
 	return l.awaitChange(ctx, func(id string) bool { return id != "" && id != self })
 }
@@ -233,7 +228,7 @@ func (l *leadership) awaitChange(ctx context.Context, done func(leader string) b
 	}
 }
 
-// errLeaderChanged ends a request to a leader that is no longer known as such.
+// errLeaderChanged cancels a request whose target is no longer the known leader.
 var errLeaderChanged = errors.New("the leader has changed")
 
 // whileLeads returns a context that is also canceled as soon as id is no longer the

@@ -75,11 +75,11 @@ func (n *Node) WhileLeading(ctx context.Context, run func(ctx context.Context, t
 			return err
 		}
 	}
-	return nil // not reached: the last thing that ObserveLeader yields is an error
+	return nil // not reached: ObserveLeader always ends with an error
 }
 
-// runInTerm runs the function in one leadership of this node. It is over unless
-// that was lost.
+// runInTerm calls run for one term in which this node is the leader. over is false if run was
+// skipped or its context was canceled.
 func (n *Node) runInTerm(
 	ctx context.Context, own Leader, run func(ctx context.Context, term uint64) error,
 ) (over bool, err error) {
@@ -87,7 +87,7 @@ func (n *Node) runInTerm(
 	defer stop()
 	defer context.AfterFunc(n.life.ctx, stop)()
 	if now, _ := n.leadership.leader(own.ID); now != own {
-		return false, nil // ctx may be that of a later leadership
+		return false, nil // ctx may belong to a later term
 	}
 	err = run(ctx, own.Term)
 	return ctx.Err() == nil, err

@@ -16,12 +16,11 @@ import (
 // (fsm/level.go). The leader polls the members and then raises the level,
 // irreversibly.
 
-// levelPause is how long the leader waits before it asks the members again.
+// levelPause is the interval at which the leader polls the members' feature levels.
 const levelPause = time.Second
 
-// keepLevel raises the feature level when all members know a higher one, while
-// this node leads. It ends when the cluster is at the highest that this node
-// knows.
+// keepLevel raises the feature level, while this node is the leader, once all members support a
+// higher one. It returns when the cluster reaches the highest level that this node supports.
 func (n *Node) keepLevel(ctx context.Context) {
 	pause := time.NewTicker(levelPause)
 	defer pause.Stop()
@@ -57,7 +56,7 @@ func (n *Node) awaitFirstRaise(ctx context.Context) {
 	}
 }
 
-// raiseLevel takes the cluster to the highest level that all members know.
+// raiseLevel proposes the highest level that all members support, if that is an increase.
 func (n *Node) raiseLevel(ctx context.Context) {
 	ctx, cancel := n.leadership.whileLeads(ctx, n.cfg.ID)
 	defer cancel()
@@ -118,8 +117,7 @@ func (n *Node) allKnowChanges(ctx context.Context, c change) error {
 	return err
 }
 
-// memberLevel is what a member has answered: the highest feature level that it
-// knows.
+// memberLevel is the highest feature level that a member supports, or the error from polling it.
 type memberLevel struct {
 	id    string
 	level fsm.Level
@@ -128,8 +126,8 @@ type memberLevel struct {
 
 var errSilent = errors.New("is unreachable")
 
-// lacking returns why the members cannot be at a feature level, or nil. One that
-// does not know it goes before one that does not answer.
+// lacking returns an error if any member may not support level. A member with an older release
+// takes precedence over an unreachable one.
 func lacking(members []memberLevel, level fsm.Level) error {
 	var silent error
 	for _, member := range members {
@@ -142,7 +140,7 @@ func lacking(members []memberLevel, level fsm.Level) error {
 	return silent
 }
 
-// askLevels asks all members, voters or not.
+// askLevels polls the feature level of every member, including non-voters.
 func (n *Node) askLevels(ctx context.Context) ([]memberLevel, error) {
 	configuration := n.raft.GetConfiguration()
 	if err := configuration.Error(); err != nil {
@@ -155,7 +153,7 @@ func (n *Node) askLevels(ctx context.Context) ([]memberLevel, error) {
 	return askEach(ctx, n, members, n.askLevel)
 }
 
-// askLevel asks one member. A release before levels does not know the question.
+// askLevel polls one member. A release that predates levels has no handler, and counts as level 0.
 func (n *Node) askLevel(ctx context.Context, id string) memberLevel {
 	member := memberLevel{id: id}
 	response, err := n.transport.Call(ctx, id, kindLevel, nil)
@@ -169,7 +167,7 @@ func (n *Node) askLevel(ctx context.Context, id string) memberLevel {
 	return member
 }
 
-// serveLevel tells the highest feature level that this node knows.
+// serveLevel responds with the highest feature level that this node supports.
 func (n *Node) serveLevel(context.Context, string, []byte) ([]byte, error) {
 	return encodeNumbers(uint64(n.known)), nil
 }

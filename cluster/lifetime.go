@@ -7,22 +7,22 @@ import (
 	"time"
 )
 
-// lifetime owns the goroutines of a node and its end.
+// lifetime tracks a node's goroutines and its shutdown.
 type lifetime struct {
-	// ctx ends, with ErrClosed as its cause, when the node begins to stop.
+	// ctx is canceled with cause ErrClosed when the node starts to stop.
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	wg     sync.WaitGroup
-	// onEngine are the goroutines that wait for answers of the engine.
+	// onEngine tracks the goroutines that wait for Raft futures.
 	onEngine sync.WaitGroup
 
 	mu struct {
 		sync.Mutex
-		// begun is true once Open has succeeded: before, Open cleans up.
+		// begun is set once Open has succeeded. Until then, Open cleans up after a failure.
 		begun bool
-		// ending is true once no goroutine may be started any more.
+		// ending is set once no more goroutines may be started.
 		ending bool
-		// err is why the node has failed by itself.
+		// err is the fatal error that stopped the node, if any.
 		err error
 	}
 }
@@ -31,8 +31,8 @@ func (l *lifetime) init() {
 	l.ctx, l.cancel = context.WithCancelCause(context.Background())
 }
 
-// start runs f on a goroutine that the node waits for when it closes. f must
-// return when its context ends. It reports false when the node is closing.
+// start runs f on a goroutine that the node waits for when it closes. f must return when its
+// context is done. If the node is closing, start returns false without running f.
 func (n *Node) start(f func(ctx context.Context)) bool {
 	l := &n.life
 	l.mu.Lock()
@@ -44,9 +44,8 @@ func (n *Node) start(f func(ctx context.Context)) bool {
 	return true
 }
 
-// startOnEngine runs f, which waits for answers of the engine and returns when
-// it has them, on a goroutine that the node waits for before it shuts the
-// engine down: an answer that the engine still owes then never comes.
+// startOnEngine runs f, which waits for Raft futures, on a new goroutine. The node waits for f
+// before it shuts Raft down, because a future that is pending then never completes.
 func (n *Node) startOnEngine(f func()) {
 	l := &n.life
 	l.mu.Lock()
@@ -56,7 +55,7 @@ func (n *Node) startOnEngine(f func()) {
 	}
 }
 
-// begin ends the time in which Open cleans up after a failure.
+// begin marks Open as successful, and stops the node if it has already failed.
 func (l *lifetime) begin(n *Node) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -66,7 +65,7 @@ func (l *lifetime) begin(n *Node) {
 	}
 }
 
-// fail stops a node that cannot go on. It does not wait.
+// fail stops the node after a fatal error. It does not block.
 func (n *Node) fail(cause error) {
 	l := &n.life
 	l.mu.Lock()
@@ -77,7 +76,7 @@ func (n *Node) fail(cause error) {
 	l.mu.err = cause
 	n.log.Error("member is stopping after a fatal error", "id", n.cfg.ID, "error", cause)
 	if l.mu.begun {
-		go n.stop() // ends with Done
+		go n.stop() // Done signals completion
 	}
 }
 
@@ -122,7 +121,7 @@ func (n *Node) Close() error {
 	return nil
 }
 
-// stop ends everything once, and waits for the end in any case.
+// stop tears the node down once. Every call blocks until the teardown is complete.
 func (n *Node) stop() {
 	n.life.mu.Lock()
 	first := !n.life.mu.ending
@@ -138,9 +137,9 @@ func (n *Node) stop() {
 	<-n.done
 }
 
-// teardown closes what has been opened, from the outside in: the network, so
-// that no more entries are committed and a leader steps down; the engine, when
-// it has given its answers; our goroutines; and at last the stores.
+// teardown closes whatever was opened, from the outside in. The network goes first, so that no more
+// entries are committed and a leader steps down. Then Raft shuts down, once its futures have
+// completed, and the stores are closed. Finally it waits for the node's goroutines.
 func (n *Node) teardown() error {
 	n.engineLog.quiet()
 	n.life.cancel(ErrClosed)
@@ -163,9 +162,8 @@ func (n *Node) teardown() error {
 	return errors.Join(append(problems, n.keepEvidence())...)
 }
 
-// stopEngine shuts the engine down, when it owes no more answers, and closes
-// the stores beneath it. An engine that hangs with its disk is not waited for:
-// the rest of it, and the stores, end when the disk lets them.
+// stopEngine waits for pending futures, shuts Raft down and closes the stores. If Raft is blocked
+// on a hung disk, stopEngine times out and the shutdown completes when the disk responds.
 func (n *Node) stopEngine() error {
 	ended := make(chan error, 1)
 	go func() {
@@ -189,9 +187,8 @@ func (n *Node) stopEngine() error {
 	}
 }
 
-// awaitAnswers waits until the engine owes no answer. A leader without a
-// network steps down when its lease ends, and then answers everything; what it
-// has committed before is applied.
+// awaitAnswers waits up to engineTime for all pending Raft futures. A leader without a network
+// steps down when its lease expires, which completes them. Entries committed earlier are applied.
 func (n *Node) awaitAnswers() {
 	answered := make(chan struct{})
 	go func() {
@@ -207,9 +204,9 @@ func (n *Node) awaitAnswers() {
 	}
 }
 
-// engineTime is how long the engine may take for its answers, and to end: some
-// heartbeat timeouts to step down, since its lease is half of one, and time to
-// flush a slow disk or to end a snapshot.
+// engineTime is the time allowed for Raft to complete its futures, and again to shut down: a few
+// heartbeat timeouts to step down (the leader lease is half of one), plus time to sync a slow disk
+// or finish a snapshot.
 func (n *Node) engineTime() time.Duration {
 	return 4*n.cfg.HeartbeatTimeout + 10*time.Second
 }

@@ -16,8 +16,8 @@ import (
 	"example.com/gstate/fsm"
 )
 
-// checkLog reads a log file before it is used: its structure, and all entries,
-// those too that a snapshot covers, since they may be sent to others.
+// checkLog verifies a log file's structure and entries before it is used. That includes the entries
+// covered by a snapshot, because they may still be sent to followers.
 func checkLog(path string, snapshot uint64) error {
 	file, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && file.Size() == 0 {
@@ -36,8 +36,8 @@ func checkLog(path string, snapshot uint64) error {
 	return nil
 }
 
-// checkPages checks what the store below would trust, before it is opened for
-// writing. It is opened for reading so that nobody else has it meanwhile.
+// checkPages verifies the file's structure, which bbolt does not, before it is opened for writing.
+// A read-only bbolt handle holds the file lock meanwhile, to exclude writers.
 func checkPages(path string) error {
 	db, err := bbolt.Open(path, 0o600, boltOptions(true))
 	if errors.Is(err, berrors.ErrTimeout) {
@@ -46,14 +46,14 @@ func checkPages(path string) error {
 	if err == nil {
 		defer db.Close()
 	}
-	// Why bbolt does not open a file the check says better.
+	// If bbolt cannot open the file, checkBoltFile gives the more specific error.
 	if damage := checkBoltFile(path); damage != nil || err != nil {
 		return cmp.Or(damage, err)
 	}
 	return db.View(checkConf)
 }
 
-// checkConf reads what the engine keeps beside the log: its term and its vote.
+// checkConf verifies the checksums in the stable store, which holds Raft's term and vote.
 func checkConf(tx *bbolt.Tx) error {
 	conf := tx.Bucket([]byte("conf"))
 	if conf == nil {
@@ -74,14 +74,14 @@ func checkBoltEntries(path string, snapshot uint64) error {
 	return checkEntries(&recyclingLog{BoltStore: store}, snapshot)
 }
 
-// recyclingLog reads each entry into the memory of those before. Another store might keep what
-// it has returned.
+// recyclingLog reuses one buffer for all entries that it reads. It is specific to BoltStore,
+// because another store might retain the data that it returns.
 type recyclingLog struct {
 	*raftboltdb.BoltStore
 	room []byte
 }
 
-// GetLog implements raft.LogStore. The data hold until the next call.
+// GetLog implements raft.LogStore. entry.Data is valid until the next call.
 func (l *recyclingLog) GetLog(index uint64, entry *raft.Log) error {
 	entry.Data = l.room[:0]
 	err := l.BoltStore.GetLog(index, entry)
@@ -91,7 +91,7 @@ func (l *recyclingLog) GetLog(index uint64, entry *raft.Log) error {
 	return err
 }
 
-// checkEntries decodes all entries, and sees that they follow the snapshot.
+// checkEntries decodes all entries, and checks that there is no gap after the snapshot.
 func checkEntries(store raft.LogStore, snapshot uint64) error {
 	first, err := store.FirstIndex()
 	if err != nil {
@@ -127,8 +127,8 @@ func checkEntry(store raft.LogStore, index uint64) error {
 	return err
 }
 
-// catchFaults runs read with the panics of a damaged file made errors, also
-// those of a memory map that is longer than its file.
+// catchFaults calls read, and converts panics caused by a corrupt file into ErrCorrupt. That
+// includes faults from a memory map that extends past the end of the file.
 func catchFaults(read func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {

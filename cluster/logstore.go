@@ -10,33 +10,31 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// deletedAtOnce is how many entries one transaction of the log store deletes:
-// compaction of a long log in one transaction has been seen to stall writes
-// for more than half a second.
+// deletedAtOnce limits the entries deleted per transaction. Compacting a long log in one
+// transaction can stall writes for more than half a second.
 const deletedAtOnce = 512
 
-// logStore seals what the log store below it keeps, and guards it against three
-// habits of the engine:
+// logStore adds checksums to an underlying log store, and works around three behaviors of
+// hashicorp/raft:
 //
-//   - It goes on using a store after a failed write. What a failed fsync has
-//     left on disk cannot be known, so the first failure is final (until the
-//     process starts anew and reads back what is there).
-//   - It compacts the log in one transaction: here it is bounded.
-//   - It does not tell when an entry is stored: last does.
+//   - Raft keeps using a store after a failed write. What a failed fsync left on disk is unknown,
+//     so the first failure disables the store until a restart reads it back.
+//   - Raft compacts the log in one transaction. DeleteRange splits it up.
+//   - Raft does not signal when an entry is stored. The method last does.
 //
-// It also knows how many of the last entries have so many bytes: trailing.
+// logStore also tracks the size of the newest entries; see trailing.
 type logStore struct {
 	raft.LogStore
 	latch *latch
-	// writes is how long entries took to be stored and flushed.
+	// writes records the latency of StoreLogs, including the fsync.
 	writes histogram
-	// deleting and deleted count the calls of DeleteRange that have begun, and ended.
+	// deleting and deleted count the DeleteRange calls that have started and finished.
 	deleting, deleted atomic.Uint64
 
 	mu struct {
 		sync.Mutex
 		lastIndex uint64
-		stored    signal // of lastIndex
+		stored    signal // fires when lastIndex changes
 		trail     trail
 	}
 }
@@ -77,7 +75,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	return err
 }
 
-// append notes that entries were stored.
+// append records that logs were stored.
 func (s *logStore) append(logs []*raft.Log) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,8 +86,7 @@ func (s *logStore) append(logs []*raft.Log) {
 	s.mu.stored.fire()
 }
 
-// trailing returns how many entries at the end of the log have so many bytes
-// together, and entries at most.
+// trailing returns how many of the newest entries add up to the given bytes, capped at entries.
 func (s *logStore) trailing(entries, bytes uint64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -99,8 +96,8 @@ func (s *logStore) trailing(entries, bytes uint64) uint64 {
 	return entries
 }
 
-// GetLog implements raft.LogStore. A member that cannot read what it has stored
-// must not lead, nor tell others what it has: it stops.
+// GetLog implements raft.LogStore. A failure to read a stored entry stops the node, which must not
+// lead or report entries that it cannot read.
 func (s *logStore) GetLog(index uint64, entry *raft.Log) error {
 	err := s.LogStore.GetLog(index, entry)
 	if errors.Is(err, raft.ErrLogNotFound) {
@@ -118,8 +115,8 @@ func (s *logStore) GetLog(index uint64, entry *raft.Log) error {
 	return nil
 }
 
-// hasHole reports whether the log reaches over an index and lacks its entry, as when a bit of
-// the key has flipped. Beside a deletion that cannot be told.
+// hasHole reports whether index is within the log's range but its entry is missing, as after a bit
+// flip in the key. It returns false during a concurrent deletion, which looks the same.
 func (s *logStore) hasHole(index uint64) bool {
 	deleted := s.deleted.Load()
 	last, _ := s.last()
@@ -130,10 +127,9 @@ func (s *logStore) hasHole(index uint64) bool {
 	return errors.Is(s.LogStore.GetLog(index, new(raft.Log)), raft.ErrLogNotFound) && s.deleting.Load() == deleted
 }
 
-// DeleteRange implements raft.LogStore. The head of the log is deleted piece by
-// piece from its beginning, so that a crash between two pieces leaves no gap.
-// The tail, which conflicts with the leader's log, goes at once. The engine
-// also asks to delete from an empty log, with 0 as its first index.
+// DeleteRange implements raft.LogStore. A prefix is deleted in chunks from the oldest entry, so
+// that a crash between chunks leaves no gap. A suffix, which conflicts with the leader's log, is
+// deleted at once. Raft also calls DeleteRange on an empty log, with first set to 0.
 func (s *logStore) DeleteRange(first, last uint64) error {
 	s.deleting.Add(1)
 	defer s.deleted.Add(1)
@@ -158,7 +154,7 @@ func (s *logStore) DeleteRange(first, last uint64) error {
 	return nil
 }
 
-// truncate notes that the entries from first on are gone.
+// truncate records that the entries from first onward were deleted.
 func (s *logStore) truncate(first uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
