@@ -63,7 +63,7 @@ var (
 	ErrGivenUp = errors.New("cancelled: the write was not applied and never will be")
 )
 
-// sentinels maps codes to the errors they stand for.
+// sentinels maps each code to its sentinel error.
 var sentinels = map[Code]error{
 	CodeNotFound:       tree.ErrNotFound,
 	CodeExists:         tree.ErrExists,

@@ -21,10 +21,10 @@ type batch struct {
 	decoder  commandDecoder
 }
 
-// run applies entries until the journal is large, returns their number and stores the
-// new trees in b.state. It converts a panic into an error, because a bug here must not
-// crash the embedding process. After an error the draft may be inconsistent and must
-// not be published.
+// run applies entries until the journal reaches publishedJournalBytes, stores the new trees in
+// b.state and returns the number of entries applied. It converts a panic into an error, because a
+// bug here must not crash the embedding process. After an error the draft may be inconsistent and
+// must not be published.
 func (b *batch) run(logs []*raft.Log, responses []any) (n int, err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
@@ -102,7 +102,7 @@ func (b *batch) command(data []byte, index uint64) Answer {
 		return b.answer(Answer{Code: codeOf(err)})
 	}
 	if b.state.Level < KnownLevel && command.Level() > b.state.Level {
-		return b.answer(Answer{Code: CodeInvalid}) // as a release that does not know it
+		return b.answer(Answer{Code: CodeInvalid}) // as a release without that level would
 	}
 	if command.Kind != KindCheckpoint {
 		b.state.still, b.state.Compared = false, false
@@ -140,8 +140,8 @@ func (b *batch) command(data []byte, index uint64) Answer {
 	return claimed.answer
 }
 
-// decode decodes a command. Of one whose encoding alone exceeds the budget it reads
-// only the header, so that a retry still gets the result of the first attempt.
+// decode decodes a command. If the encoding alone exceeds the budget, decode reads only the header,
+// so that a retry still gets the result of the first attempt.
 func (b *batch) decode(data []byte) (Command, error) {
 	if b.draft.cost.afford(0) == nil {
 		return b.decoder.decode(data)

@@ -18,8 +18,8 @@ import (
 // one command or tick.
 const cascadeAtOnce = 1024
 
-// queue adds the cascade of an ended lifetime to the queue. Its dependents will be
-// removed with the reason why.
+// queue adds the cascade of an ended lifetime to the queue. Its dependents will be removed with the
+// given reason.
 func (l lives) queue(ended life, why Reason) {
 	members := map[string]tree.Value{
 		endKey: tree.StringValue(ended.key), lifeCreated: tree.IntValue(int64(ended.created)), endReason: tree.IntValue(int64(why)),
@@ -97,7 +97,7 @@ func (d *Draft) follow(ended tree.Item) int {
 	encoded := leave.Value().Bytes()
 	cost := leaveCost(encoded)
 	if d.cost.enforced && cost <= MaxCost && d.cost.spent+cost > MaxCost {
-		return cascadeAtOnce // a tick has the whole budget for them
+		return cascadeAtOnce // defer to a tick, which has the full budget
 	}
 	if reason, _ := ended.Child(endReason); d.reasons == 0 {
 		d.reasons = d.reasons.With(Reason(reason.Value().Int()))
@@ -122,7 +122,7 @@ func (d *Draft) removeKept(kept life, ended tree.Item) {
 	}
 }
 
-// firstChild returns the first child of an item, false when there is none.
+// firstChild returns the first child of item and reports whether there is one.
 func firstChild(item tree.Item) (tree.Item, bool) {
 	for _, child := range item.Children() {
 		return child, true

@@ -53,7 +53,7 @@ const (
 	ReasonTransaction Reason = 5
 )
 
-// reasons is indexed by reason. Reason 0 is none.
+// reasons holds the name of each Reason. Index 0 is unused.
 var reasons = [...]string{
 	ReasonLease: "lease", ReasonSession: "session", ReasonKeeper: "keeper", ReasonWrite: "write", ReasonTransaction: "transaction",
 }
@@ -112,10 +112,10 @@ func (d *Draft) expect(commands int) {
 	d.changes = slices.Grow(d.changes, commands)
 }
 
-// The journal retains the values of all changes until the state is published. A batch
-// is therefore published early, between entries. The commands of one entry can still
-// write far more than their size, so the draft gives up the journal at maxJournalBytes.
-// Watches then compare the trees, as they do after a snapshot.
+// The journal retains the values of all changes until the state is published, so a large batch is
+// published early, between entries. The commands of one entry can still write far more than their
+// encoded size, so the draft drops the journal at maxJournalBytes. Watches then diff the trees, as
+// they do after a snapshot.
 const (
 	publishedJournalBytes = 16 << 20
 	maxJournalBytes       = 64 << 20
@@ -123,7 +123,7 @@ const (
 	journalItemBytes = 32
 )
 
-// journalSize is the memory that the first writes of the journal retain.
+// journalSize counts the journal writes measured so far and the bytes that they retain.
 type journalSize struct{ writes, bytes int }
 
 func (j *journalSize) add(journal []tree.Write) {
@@ -139,7 +139,7 @@ func (j *journalSize) add(journal []tree.Write) {
 
 func (j *journalSize) overflowed() bool { return j.bytes > maxJournalBytes }
 
-// noteChange adds the change that was just committed.
+// noteChange records the change that was just committed.
 func (d *Draft) noteChange(revision uint64) {
 	if d.journal.add(d.edit.Journal()); d.journal.overflowed() {
 		d.edit.DropJournal()

@@ -93,11 +93,11 @@ func (s State) Chosen() Settings { return chosenIn(s.Settings) }
 
 func chosenIn(settings *tree.Tree) Settings {
 	chosen, _ := settings.Get(tree.Path{settingChosen})
-	s, _ := settingsOf(chosen.Value()) // as it was written, or nothing
+	s, _ := settingsOf(chosen.Value()) // validated when stored; zero if absent
 	return s
 }
 
-// choose stores the settings that value contains and leaves the others alone.
+// choose stores the settings that value contains and leaves the others unchanged.
 func (d *Draft) choose(value tree.Value) {
 	for name, member := range value.Members() {
 		d.agree(tree.Path{settingChosen, name}, member)

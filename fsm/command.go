@@ -51,7 +51,7 @@ const (
 	KindRestoreAt Kind = 11
 )
 
-// commandKinds is indexed by kind. Kind 0 is none.
+// commandKinds is indexed by Kind. Index 0 is unused.
 var commandKinds = [...]struct {
 	name string
 	// level is the feature level that the kind requires.

@@ -38,7 +38,7 @@ const (
 	CondResult ConditionKind = 7
 )
 
-// conditionKinds is indexed by kind. Kind 0 is none.
+// conditionKinds is indexed by ConditionKind. Index 0 is unused.
 var conditionKinds = [...]struct {
 	name string
 	// revision is the word that precedes the revision in String. It is empty if the
@@ -112,7 +112,7 @@ func (c Condition) String() string {
 	return c.Kind.String()
 }
 
-// at returns the path that the condition is about.
+// at returns the path that the condition tests.
 func (c Condition) at() tree.Path {
 	if c.Kind == CondResult {
 		return c.Query.Path()
@@ -149,6 +149,6 @@ func SumResult(value tree.Value, exists bool) ResultSum {
 	}
 	hash := sha256.New()
 	hash.Write([]byte{1})
-	_ = tree.WriteValue(hash, value) // a hash never fails
+	_ = tree.WriteValue(hash, value) // hash writes never fail
 	return ResultSum(hash.Sum(nil))
 }

@@ -20,9 +20,9 @@ const maxCleanup = MaxCost / 8
 // costLevel is the feature level from which the budgets apply.
 const costLevel Level = 3
 
-// The prices of a command's work. One unit stands for about one allocated byte or
-// a few nanoseconds. They decide which commands are rejected and where a cascade
-// pauses, so changing one needs a new feature level.
+// Unit costs of a command's work. One unit is about one allocated byte or a few nanoseconds. The
+// costs determine which commands are rejected and where a cascade pauses, so changing one requires
+// a new feature level.
 const (
 	byteCost      = 2    // one byte of a command: copying, validating and hashing it
 	itemCost      = 128  // one item of a value: decoding, building and hashing it
@@ -38,7 +38,7 @@ const (
 	indexCost     = 768  // one entry of the "beneath" index
 )
 
-// pathCost is the price of copying, hashing or looking up a path.
+// pathCost returns the cost of copying, hashing or looking up a path.
 func pathCost(path tree.Path) int {
 	cost := len(path) * lookupCost
 	for _, key := range path {
@@ -52,8 +52,8 @@ func pathCost(path tree.Path) int {
 type meter struct {
 	// enforced is false below costLevel, where work is counted but not limited.
 	enforced bool
-	// spent counts against MaxCost, and cleanup against maxCleanup. The field cleaning
-	// selects the one that charge adds to.
+	// spent counts against MaxCost, and cleanup against maxCleanup. Charges go to the cleanup
+	// counter while the flag below is set.
 	spent, cleanup int
 	cleaning       bool
 }
@@ -78,7 +78,8 @@ func (m *meter) afford(cost int) error {
 	return nil
 }
 
-// clean charges the cleanup budget until the caller passes the result to resume.
+// clean directs charges to the cleanup budget and returns the previous mode, which the caller must
+// restore.
 func (m *meter) clean() (was bool) {
 	was, m.cleaning = m.cleaning, true
 	return was

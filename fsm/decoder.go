@@ -73,7 +73,7 @@ func (d *decoder) flag() bool {
 	return b == 1
 }
 
-// flagByte is what decoder.flag reads.
+// flagByte encodes a boolean as decoder.flag reads it.
 func flagByte(flag bool) byte {
 	if flag {
 		return 1
@@ -92,8 +92,8 @@ func (d *decoder) bytes(n uint64) []byte {
 	return b
 }
 
-// header reads what follows the kind of a command: its version, which CheckKind
-// checks, and its Header.
+// header reads the Header that follows a command's kind. It skips the version byte, which CheckKind
+// validates.
 func (d *decoder) header() Header {
 	d.byte()
 	return Header{Session: d.uvarint(), Sequence: d.uvarint(), Floor: d.uvarint()}
@@ -131,7 +131,7 @@ func (d *decoder) query() tree.Query {
 	return query
 }
 
-// end returns the first error, or one that says that bytes are left over.
+// end returns the first decoding error, or an error if input remains.
 func (d *decoder) end() error {
 	if d.err == nil && len(d.rest) > 0 {
 		return fmt.Errorf("%w: %d unexpected trailing bytes", tree.ErrCorrupt, len(d.rest))
@@ -142,13 +142,13 @@ func (d *decoder) end() error {
 // unlimited is the limit for a list that is bounded only by the size of the input.
 const unlimited = math.MaxUint64
 
-// decodeList reads a count and that many elements, each of at least one byte. A
-// count beyond the limit is refused before memory is taken.
+// decodeList reads a count and that many elements, each of at least one byte. It rejects a count
+// above limit before allocating.
 func decodeList[T any](d *decoder, limit uint64, element func(*decoder) T) []T {
 	return decodeListInto(nil, d, limit, element)
 }
 
-// decodeListInto is like decodeList, but reuses the memory of former.
+// decodeListInto is like decodeList, but reuses the memory of the given slice.
 func decodeListInto[T any](former []T, d *decoder, limit uint64, element func(*decoder) T) []T {
 	n := d.uvarint()
 	if n > limit {

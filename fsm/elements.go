@@ -51,8 +51,8 @@ func (d *Draft) union(o Operation, array tree.Item) error {
 	return d.edit.Splice(o.Path, array.Len(), tree.ArrayValue(added...))
 }
 
-// remainder returns the index of the first element of array that occurs in given,
-// or the array's length, and the elements after it that do not occur in given.
+// remainder returns the index of the first element of array that occurs in given, and the later
+// elements that do not. If none occurs, the index is the array's length.
 func (d *Draft) remainder(array tree.Item, given tree.Value) (from int, tail []tree.Value, err error) {
 	var found []int
 	if _, err = d.search(array, given, func(_ elementSet, _ []byte, index int) {
@@ -91,8 +91,8 @@ type elementSet map[string]bool
 // shortForm is the longest encoding of a leaf that compareCost covers.
 const shortForm = 128
 
-// search calls found for each element of array that is in the set of the elements
-// of given. The function may shrink the set, which search returns.
+// search calls found for each element of array that occurs in given. The callback may delete from
+// the set of given elements, and search returns what remains of that set.
 func (d *Draft) search(array tree.Item, given tree.Value, found func(set elementSet, form []byte, index int)) (elementSet, error) {
 	if err := d.cost.afford(given.Len() * itemCost); err != nil {
 		return nil, err
@@ -128,16 +128,15 @@ func (d *Draft) search(array tree.Item, given tree.Value, found func(set element
 	return set, nil
 }
 
-// setRun lets consecutive unions, or consecutive differences, on one array share one
-// pass over it. The first operation of the run takes the elements of all, and the
-// others become empty.
+// setRun lets consecutive unions, or consecutive differences, on one array share a single pass. The
+// first operation of the run gets the elements of the whole run, and the others become no-ops.
 type setRun struct {
 	// left is the number of operations that remain in the current run.
 	left   int
 	merged bool
 }
 
-// next returns the operation to apply in place of the first of rest.
+// next returns the operation to apply in place of rest[0].
 func (r *setRun) next(d *Draft, rest []Operation) Operation {
 	o := rest[0]
 	if r.left > 0 {
@@ -173,9 +172,9 @@ func (r *setRun) next(d *Draft, rest []Operation) Operation {
 	return o
 }
 
-// subtractsAtOnce reports whether one difference with all of given has exactly the
-// effect of several. It has not if an element would change and change back, which
-// shows in its metadata, or if lifetimes could end in another order.
+// subtractsAtOnce reports whether one difference with all of given is equivalent to the separate
+// differences. It is not if an element would change and change back, which its metadata records, or
+// if lifetimes could end in a different order.
 func (d *Draft) subtractsAtOnce(path tree.Path, given tree.Value) bool {
 	array, _ := d.edit.Get(path)
 	if array.Kind() != tree.Array || len(d.young) > 0 || d.lives.countBeneath(path) > 0 {

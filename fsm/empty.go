@@ -15,19 +15,19 @@ import (
 // lifeEmpty is the field of a lifetime record that holds its emptyMark.
 const lifeEmpty = "empty"
 
-// emptyMark says when an object without children is deleted.
+// emptyMark specifies when an object without children is deleted.
 type emptyMark int64
 
 const (
 	unmarked emptyMark = 0
 	// markedParent objects are deleted when their last child was a marked object.
 	markedParent emptyMark = 1
-	// markedObject objects are deleted whatever their last child was.
+	// markedObject objects are deleted regardless of what their last child was.
 	markedObject emptyMark = 2
 )
 
-// maxMarkedParents bounds the records, each with a copy of its path, that one
-// operation creates, and the deletions that follow from one removal.
+// maxMarkedParents limits the lifetime records that one operation creates, each of which copies its
+// path, and the deletions that one removal triggers.
 const maxMarkedParents = 8
 
 // deleteWhenEmpty applies OpDeleteWhenEmpty.
@@ -78,8 +78,8 @@ func (d *Draft) noteEmptied(path tree.Path) {
 	}
 }
 
-// emptyObject returns the item at path, and reports whether it is an object without
-// children other than the root.
+// emptyObject returns the item at path, and reports whether it is an empty object other than the
+// root.
 func (d *Draft) emptyObject(path tree.Path) (tree.Item, bool) {
 	item, ok := d.edit.Get(path)
 	return item, ok && len(path) > 0 && item.Kind() == tree.Object && item.Len() == 0
@@ -98,9 +98,9 @@ func (d *Draft) deleteEmptied() {
 	d.emptied = nil
 }
 
-// deleteIfMarked deletes the item at path if it is an empty object with at least
-// the given mark, and reports whether it did. Array elements stay, since deleting
-// one would renumber the others.
+// deleteIfMarked deletes the item at path if it is an empty object with at least the given mark,
+// and reports whether it did. It never deletes an array element, because that would renumber the
+// others.
 func (d *Draft) deleteIfMarked(path tree.Path, least emptyMark) bool {
 	item, empty := d.emptyObject(path)
 	if !empty {

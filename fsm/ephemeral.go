@@ -44,8 +44,8 @@ func (l lives) ofSession(session uint64) life {
 	if there, ok := l.get(key); ok {
 		return there
 	}
-	// A session's lease ends in a change of its own, so no two records of one session
-	// get the same number.
+	// A session's lease always ends in a separate change, so successive records of one session get
+	// different creation numbers.
 	l.set(tree.Path{livesOf, key, lifeCreated}, tree.IntValue(int64(l.edit.Revision()+1)))
 	made, _ := l.get(key)
 	return made

@@ -42,8 +42,8 @@ func (e *Error) Error() string {
 	return text
 }
 
-// pathTextMax bounds the text of a path in an error, in bytes: a path may have
-// 64 KiB, a log line should not.
+// pathTextMax limits the length of a path in an error message, in bytes. A path can be 64 KiB long,
+// which is too much for a log line.
 const pathTextMax = 256
 
 // shortened truncates text for an error message and replaces invalid UTF-8, which
@@ -100,8 +100,8 @@ func (o Operation) verb() string {
 	return o.Kind.String()
 }
 
-// because adds the operation's details to the cause of its rejection. A valid
-// operation can be too large only because of the state that it meets.
+// because adds the operation's details to the cause of its rejection. The operation is valid, so
+// only the state that it was applied to can have made it too large.
 func (o Operation) because(cause error) error {
 	if _, ok := cause.(*limitError); ok {
 		return cause

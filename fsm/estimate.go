@@ -75,8 +75,8 @@ func leaveCost(encoded []byte) int {
 	return e.cost + len(encoded)*byteCost
 }
 
-// estimator passes over a command in the order of commandDecoder. It accepts all
-// that the decoder accepts, so it never stops before the decoder does.
+// estimator scans a command in the same order as commandDecoder. It accepts every input that the
+// decoder accepts, so it never stops earlier than the decoder.
 type estimator struct {
 	decoder
 	estimate
@@ -85,7 +85,7 @@ type estimator struct {
 // count reads the length of a list of conditions or operations.
 func (e *estimator) count() int { return int(min(e.uvarint(), MaxOperations, uint64(len(e.rest)))) }
 
-// skipPath returns the number of keys in the path.
+// skipPath skips a path and returns its number of keys.
 func (e *estimator) skipPath() int {
 	keys := int(min(e.uvarint(), tree.MaxDepth))
 	for range keys {
@@ -94,7 +94,7 @@ func (e *estimator) skipPath() int {
 	return keys
 }
 
-// skipValue returns the number of items in the value and their cost.
+// skipValue skips a value and returns its number of items and their cost.
 func (e *estimator) skipValue() (items, cost int) {
 	items, parents, rest := tree.SkipValue(e.rest)
 	e.rest = rest
@@ -116,7 +116,8 @@ func (e *estimator) condition() {
 	}
 }
 
-// operations passes over a list of operations. On-leave operations are plain.
+// operations scans a list of operations. The argument is true for on-leave operations, which have
+// no owner path or nested operations.
 func (e *estimator) operations(plain bool) {
 	for n := e.count(); n > 0; n-- {
 		before := len(e.rest)

@@ -2,13 +2,12 @@ package fsm
 
 import "example.com/gstate/tree"
 
-// An item can have owners ("keepers") and is removed when any of them ends. An
-// owner is either an item, which ends when it is removed in any way, or a session,
-// which ends when its lease expires or is revoked. Owners can have owners
-// themselves.
+// An item can have owners and is removed when any of them ends. An owner is either an item, which
+// ends when it is removed in any way, or a session, which ends when its lease expires or is
+// revoked. Owners can have owners themselves.
 //
-// Draft.noteEnds finds the owners that an operation has removed, from the paths
-// that it wrote. cascade.go then removes their dependents.
+// Draft.noteEnds finds the owners that an operation has removed, from the paths that it wrote.
+// Draft.cascade then removes their dependents.
 
 // keepWhile makes the item at o.Keeper an owner of the item at o.Path.
 func (d *Draft) keepWhile(o Operation) error {
@@ -31,7 +30,7 @@ func (d *Draft) keepWhile(o Operation) error {
 	return nil
 }
 
-// keep records keeper as an owner of kept.
+// keep records that the first item depends on the second, its owner.
 func (l lives) keep(kept, keeper life) {
 	l.set(tree.Path{livesOf, kept.key, lifeKeepers, keeper.key}, tree.IntValue(int64(keeper.created)))
 	l.set(tree.Path{livesOf, keeper.key, lifeKeeps, kept.key}, tree.IntValue(int64(kept.created)))
@@ -59,9 +58,8 @@ func (l lives) releaseFrom(kept life, keeper string) {
 	l.settle(keeper)
 }
 
-// settle cleans up a record that no longer has dependents or on-leave operations.
-// It leaves the "beneath" index, a session loses its lease, and an empty record is
-// deleted.
+// settle cleans up a record if it no longer has dependents or on-leave operations: it removes the
+// record from the "beneath" index, ends a session's lease, and deletes the record if it is empty.
 func (l lives) settle(key string) {
 	left, ok := l.get(key)
 	l.cost.charge(checkCost + pathCost(left.path))
@@ -104,8 +102,8 @@ func (l life) lists() []tree.Path {
 	return lists
 }
 
-// listsCost is the price of updating those lists, each of which is named by the hash
-// of a prefix of the path.
+// listsCost returns the cost of updating the item's lists in the "beneath" index. Each list is
+// keyed by the hash of a prefix of the path.
 func (l life) listsCost() int { return (len(l.path) + 1) * (indexCost + pathCost(l.path)/2) }
 
 // countBeneath returns the number of indexed items at or below path.

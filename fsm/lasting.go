@@ -7,7 +7,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// lasting reports whether State.Lasting gives operations of this kind.
+// lasting reports whether State.Lasting returns operations of this kind.
 func (k OperationKind) lasting() bool {
 	return k == OpExpire || k == OpKeepWhile || k == OpOnLeave || k == OpDelete || k == OpQuota
 }
@@ -45,7 +45,7 @@ type holding struct {
 	life
 	// left is the remaining time of the item's lease, or 0 if it has none.
 	left uint64
-	// session owns the item, unless it is 0, and sessionTTL is the length of its lease.
+	// session is the ID of the owning session, or 0. sessionTTL is the TTL of its lease.
 	session, sessionTTL uint64
 	// rules are the item's OpKeepWhile and OpOnLeave operations.
 	rules []Operation
@@ -53,7 +53,7 @@ type holding struct {
 	orphan bool
 }
 
-// holdingOf reads the lifetime record item, whose decoded form is of.
+// holdingOf converts a lifetime record, given both as an index item and in decoded form.
 func (s State) holdingOf(item tree.Item, of life) holding {
 	h := holding{life: of}
 	if left, ok := of.left(s.Clock); ok {
@@ -68,14 +68,14 @@ func (s State) holdingOf(item tree.Item, of life) holding {
 		case !keeper.Exists() || by.created != uint64(created.Value().Int()) || !isSession && !s.alive(by):
 			h.orphan = true
 		case isSession:
-			h.session, _ = strconv.ParseUint(id, 10, 64) // as it was written
+			h.session, _ = strconv.ParseUint(id, 10, 64) // written by sessionKey
 			h.sessionTTL = by.ttl
 		default:
 			h.rules = append(h.rules, Operation{Kind: OpKeepWhile, Path: of.path, Keeper: by.path})
 		}
 	}
 	if leave, ok := item.Child(lifeLeave); ok {
-		d := decoder{rest: leave.Value().Bytes()} // as it was written
+		d := decoder{rest: leave.Value().Bytes()} // written by setLeave
 		h.rules = append(h.rules, Operation{Kind: OpOnLeave, Path: of.path, Leave: decodeList(&d, MaxLeave, decodePlain)})
 	}
 	return h

@@ -51,13 +51,12 @@ func (l lives) endLease(of life) {
 	l.remove(tree.Path{livesNext, held.key})
 }
 
-// dueAt is the list of the leases that end at one time.
+// dueAt returns the location of the list of leases that expire at the given time.
 func dueAt(due uint64) tree.Path { return tree.Path{livesDue, strconv.FormatUint(due, 10)} }
 
-// begin starts the leases that have already seen one tick, and moves newly granted
-// leases up to start at the next. The expiry time gets 1 ms extra because the clock
-// is truncated to whole milliseconds.
-// Leases beyond the cleanup budget wait for a later tick, which only lengthens them.
+// begin starts the leases that have already seen one tick, and schedules newly granted leases to
+// start at the next. The expiry time gets 1 ms extra because the clock is truncated to whole
+// milliseconds. Leases beyond the cleanup budget wait for a later tick, which only lengthens them.
 func (l lives) begin(now uint64) {
 	most := math.MaxInt
 	if l.cost.enforced {
@@ -94,7 +93,7 @@ func (l lives) overdue(now uint64) []life {
 	return ended
 }
 
-// earliest returns the n lives whose leases end first.
+// earliest returns the n records whose leases expire first.
 func (l lives) earliest(n int) []life {
 	var first []life
 	for held := range l.byTime() {
@@ -121,7 +120,7 @@ func (l lives) byTime() iter.Seq[life] {
 	}
 }
 
-// dueLists returns the lists of leases by their times, the earliest first.
+// dueLists iterates over the lists of running leases, earliest expiry first.
 func dueLists(all tree.Item) iter.Seq2[uint64, tree.Item] {
 	return func(yield func(uint64, tree.Item) bool) {
 		for text, list := range all.Children() {
@@ -192,7 +191,7 @@ func (s State) session(session uint64) life {
 	return lifeOf(held)
 }
 
-// left returns what is left of the lease, if there is one.
+// left returns the remaining time of the lease and reports whether there is a lease.
 func (l life) left(now uint64) (left uint64, ok bool) {
 	if !l.begun {
 		return l.ttl, l.ttl > 0

@@ -38,9 +38,9 @@ func (d *Draft) setLeave(o Operation) error {
 	return nil
 }
 
-// leave applies encoded on-leave operations atomically and returns their number. They
-// have the budget of a command, of which their encoding takes cost, and what they
-// spend counts as cleanup.
+// leave applies encoded on-leave operations atomically and returns their number. They get the
+// budget of a full command, starting at cost, the cost of their encoding. What they spend is then
+// charged to the cleanup budget.
 func (d *Draft) leave(encoded []byte, cost int) int {
 	if len(encoded) == 0 {
 		return 0
@@ -70,9 +70,9 @@ func (d *Draft) leave(encoded []byte, cost int) int {
 	return len(operations)
 }
 
-// forLeave returns the limits that on-leave operations must keep. They are generous,
-// because nobody learns of a rejection: a full quota must not suppress a notice of
-// departure. They are finite, because on-leave operations would otherwise bypass quotas.
+// forLeave returns the quota that applies to on-leave operations. It is higher than q because their
+// rejection is silent, and a full quota must not suppress a record of an item's removal. It is
+// finite because on-leave operations would otherwise bypass quotas.
 func (q Quota) forLeave() Quota {
 	widen := func(limit, slack uint64) uint64 {
 		if limit == 0 {

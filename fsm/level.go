@@ -24,7 +24,7 @@ type Level uint64
 //	2       large items count in proportion to their size in MaxQueryWork
 //	3       MaxCost for each command and a budget for cascades; quotas bound
 //	        on-leave operations; only OpSet overwrites a leaf on its path;
-//	        KindRestoreAt, which skips revisions and keeps held items
+//	        KindRestoreAt, which skips revisions and keeps held items;
 //	        OpDeleteWhenEmpty;
 //	        the small steps of a query count in MaxQueryWork
 const KnownLevel Level = 3
@@ -45,7 +45,7 @@ func (e *LevelError) Error() string {
 // Unwrap returns [tree.ErrVersion].
 func (e *LevelError) Unwrap() error { return tree.ErrVersion }
 
-// checkLevel returns a *LevelError if a release does not know the level.
+// checkLevel returns a *LevelError if level exceeds the highest supported level.
 func checkLevel(level, known Level) error {
 	if level > known {
 		return &LevelError{Level: level, Known: known}

@@ -10,11 +10,10 @@ import (
 	"example.com/gstate/tree"
 )
 
-// A lifetime record ("life") holds an item's lease (lease.go), its owners and
-// dependents (keep.go) and its on-leave operations (leave.go). The record belongs
-// to the item, not to its path: it survives other writes to the item, ends with the
-// item, and does not apply to a new item at the same path. A session that owns
-// items has a record too.
+// A lifetime record holds an item's lease, its owners and dependents, and its on-leave operations.
+// The record belongs to the item, not to its path: it survives other writes to the item, ends with
+// the item, and does not apply to a new item at the same path. A session that owns items has a
+// record too.
 
 // lives is the lifetime index. It is stored as a tree, so that snapshots and
 // transaction rollbacks take constant time:
@@ -29,7 +28,7 @@ import (
 //	                    keepers  {KEY: created, ...}: owners
 //	                    keeps    {KEY: created, ...}: dependents
 //	                    leave    encoded on-leave operations
-//	                    empty    the mark of OpDeleteWhenEmpty (empty.go)
+//	                    empty    the mark of OpDeleteWhenEmpty
 //	new.KEY           null: leases granted since the last tick
 //	next.KEY          null: leases that start at the next tick
 //	due.MS.KEY        null: running leases, ordered by expiry time
@@ -37,7 +36,7 @@ import (
 //	                  dependents or on-leave operations
 //	ended.N           {"key", "created", "keeps", "leave", "reason"}: the queue
 //	                  of pending cascades. From level 3 on it also holds
-//	                  {"scan", "from"} and {"key", "keepers"}; see scan.go
+//	                  {"scan", "from"} and {"key", "keepers"}: deferred scans and releases
 //	last              the last N used
 //	sweep             the record count that triggers the next garbage collection
 //	sweep-from        the KEY at which an unfinished collection continues
@@ -77,28 +76,28 @@ type life struct {
 	key     string
 	path    tree.Path
 	created uint64
-	// ttl is 0 if there is no lease. The field due is valid only if begun is true.
+	// ttl is 0 if there is no lease. The field due is valid only once the lease has started.
 	ttl, due uint64
 	begun    bool
-	// kept reports that the item has owners, and follows that it has dependents or
-	// on-leave operations.
+	// kept reports that the item has owners. The second flag reports that it has
+	// dependents or on-leave operations.
 	kept, follows bool
 	// empty is the mark of OpDeleteWhenEmpty.
 	empty emptyMark
 }
 
-// itemKey is the key of the life of an item at the path.
+// itemKey returns the record key for the item at path.
 func itemKey(path tree.Path) string {
 	sum := sha256.Sum256(tree.AppendPath(nil, path))
 	return hex.EncodeToString(sum[:])
 }
 
-// sessionKey is the key of the life of a session.
+// sessionKey returns the record key for a session.
 func sessionKey(session uint64) string { return sessionPrefix + strconv.FormatUint(session, 10) }
 
 func (l life) isSession() bool { return l.path == nil }
 
-// get returns the life with the key.
+// get returns the record with the given key and reports whether it exists.
 func (l lives) get(key string) (life, bool) {
 	item, ok := l.edit.Get(tree.Path{livesOf, key})
 	if !ok {
@@ -107,7 +106,7 @@ func (l lives) get(key string) (life, bool) {
 	return lifeOf(item), true
 }
 
-// lifeOf reads a life.
+// lifeOf decodes a lifetime record.
 func lifeOf(item tree.Item) life {
 	number := func(name string) uint64 {
 		member, _ := item.Child(name)
@@ -124,7 +123,7 @@ func lifeOf(item tree.Item) life {
 		empty: emptyMark(number(lifeEmpty)),
 	}
 	if encoded, ok := item.Child(lifePath); ok {
-		read.path, _, _ = tree.ConsumePath(encoded.Value().Bytes()) // as it was written
+		read.path, _, _ = tree.ConsumePath(encoded.Value().Bytes()) // written by tree.AppendPath
 	}
 	return read
 }
@@ -183,7 +182,8 @@ func (l lives) sweepDue() bool {
 	return all.Len() >= int(least.Value().Int())
 }
 
-// sweep ends all records whose items no longer exist. It serves below costLevel.
+// sweep ends all records whose items no longer exist. It has no budget, and is used only below
+// costLevel.
 func (l lives) sweep(alive func(life) bool) {
 	all, _ := l.edit.Get(atLives)
 	var gone []string
@@ -200,7 +200,7 @@ func (l lives) sweep(alive func(life) bool) {
 	l.set(tree.Path{livesSweep}, tree.IntValue(int64(2*left)))
 }
 
-// set writes to the tree of lives.
+// set writes a value to the lifetime index.
 func (l lives) set(path tree.Path, value tree.Value) { l.must(l.edit.Set(path, value)) }
 
 // remove deletes a path from the lifetime index, if it exists.
@@ -234,13 +234,13 @@ func (l lives) must(err error) {
 // alive until its record is ended.
 func (d *Draft) alive(l life) bool {
 	if l.isSession() {
-		return true // until it is ended
+		return true
 	}
 	item, ok := d.edit.Get(l.path)
 	return ok && item.Created() == l.created
 }
 
-// itemAt returns the item at the path of an operation.
+// itemAt returns the item at path, or an error that names the operation if it is missing.
 func (d *Draft) itemAt(kind OperationKind, path tree.Path) (tree.Item, error) {
 	item, ok := d.edit.Get(path)
 	if !ok {
@@ -249,7 +249,7 @@ func (d *Draft) itemAt(kind OperationKind, path tree.Path) (tree.Item, error) {
 	return item, nil
 }
 
-// lifeOf returns the life of the item, which is at the path.
+// lifeOf returns the lifetime record of the item at path, creating the record if necessary.
 func (d *Draft) lifeOf(path tree.Path, item tree.Item) life {
 	d.cost.charge(recordCost + 4*pathCost(path))
 	of := d.lives.of(path, item.Created())
@@ -259,7 +259,8 @@ func (d *Draft) lifeOf(path tree.Path, item tree.Item) life {
 	return of
 }
 
-// lifeAt returns the life of the item at the path of an operation.
+// lifeAt returns the lifetime record of the item at path, creating the record if necessary. It
+// fails if the item does not exist.
 func (d *Draft) lifeAt(kind OperationKind, path tree.Path) (life, error) {
 	item, err := d.itemAt(kind, path)
 	if err != nil {

@@ -27,10 +27,10 @@ func (d *Draft) operateWithinBudget(o Operation) (result tree.Value, err error) 
 	return d.operate(o)
 }
 
-// check returns a *limitError if o writes something that exceeds the settings.
-// Existing items may exceed a lowered limit, so removals and lifetime operations
-// always pass. On-leave operations are checked when they are registered. The
-// argument has holds the size and operation count of the whole command.
+// check returns a *limitError if o writes something that exceeds the settings. Existing items may
+// exceed a lowered limit, so removals and lifetime operations always pass. On-leave operations are
+// checked when they are registered. The second argument holds the size and operation count of the
+// whole command.
 func (s Settings) check(o Operation, has Settings) error {
 	if s == (Settings{}) {
 		return nil
@@ -85,7 +85,7 @@ type limitError struct {
 	has, limit int64
 }
 
-// Error names the setting, what the write has and the limit.
+// Error returns a message with the setting, the value that the write needs and the limit.
 func (e *limitError) Error() string {
 	if e.setting == costLimit {
 		return fmt.Sprintf("%v: the write costs at least %d units of work, the limit (MaxCost) is %d; split it into several writes", tree.ErrTooLarge, e.has, e.limit)

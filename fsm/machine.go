@@ -29,9 +29,9 @@ type State struct {
 	// Checkpoint is the last checkpoint that this replica recorded. Snapshots do not
 	// include it.
 	Checkpoint Checkpoint
-	// Compared reports that only checkpoints have been applied since a checkpoint that
-	// a quorum confirmed. The field still reports the same of the last checkpoint,
-	// confirmed or not. Snapshots include neither.
+	// Compared reports that only checkpoints have been applied since a checkpoint that a quorum
+	// confirmed. The unexported field reports the same for the last checkpoint, confirmed or not.
+	// Snapshots include neither.
 	Compared, still bool
 	// Changes lists the changes since the previously published state, with consecutive
 	// revisions. It is nil after a snapshot or backup is restored, and after an entry
@@ -69,11 +69,11 @@ type Applied struct {
 // one goroutine at a time, normally Raft's apply goroutine.
 type Machine struct {
 	state atomic.Pointer[State]
-	// sessions belongs to the goroutine that applies.
+	// sessions is accessed only by the apply goroutine.
 	sessions *sessionTable
-	// publish is told after each batch and restore, on that goroutine.
+	// publish is called on the apply goroutine after each batch, restore or stop.
 	publish func(State)
-	// known is the highest feature level that this replica knows.
+	// known is the highest feature level that this replica supports.
 	known Level
 }
 
@@ -119,7 +119,7 @@ func (m *Machine) ApplyBatch(logs []*raft.Log) []any {
 	return responses
 }
 
-// applySome applies and publishes the first entries, and returns their number.
+// applySome applies a prefix of logs, publishes the state and returns the prefix's length.
 func (m *Machine) applySome(logs []*raft.Log, responses []any) int {
 	before := m.State()
 	before.Changes = nil

@@ -102,7 +102,7 @@ func (s State) writeGrowth(o Operation) (gross, net int64) {
 		gross += tree.EstimateMemory(0, 8*o.Value.Len())
 		return gross, gross
 	case OpSet, OpUpdate:
-		if len(path) == 0 && o.Value.Kind() == tree.Array { // it does not replace the root
+		if len(path) == 0 && o.Value.Kind() == tree.Array { // an array is merged into the root
 			return gross, gross
 		}
 		return gross, parents + mergeGrowth(item, key, o.Value)
@@ -173,8 +173,8 @@ func (b Backup) Memory() int64 {
 	return b.Tree.Root().Memory() + int64(len(b.Lives))*restoredLifetimeMemory
 }
 
-// MemoryFull returns the result for a command that the leader rejected because the
-// state would take would bytes of memory, which exceeds limit.
+// MemoryFull returns the result for a command that the leader rejected because the resulting state
+// would exceed the memory limit. Both sizes are in bytes.
 func MemoryFull(would, limit int64) Answer {
 	return (&QuotaError{What: QuotaMemory, Would: uint64(would), Limit: uint64(limit)}).answer(nil, 0, false)
 }

@@ -51,8 +51,8 @@ const (
 	// OpExpire gives the item a lease of Value milliseconds, replacing any existing
 	// lease. The item is removed when the lease expires.
 	OpExpire OperationKind = 14
-	// OpPersist removes the item's lease and detaches it from its owners, so that it is
-	// no longer removed automatically.
+	// OpPersist removes the item's lease and OpDeleteWhenEmpty mark and detaches it from its
+	// owners, so that it is no longer removed automatically.
 	OpPersist OperationKind = 15
 	// OpKeepWhile adds the item at Keeper as an owner of the item at Path. An item is
 	// removed when any of its owners is removed.
@@ -76,7 +76,7 @@ const (
 	OpDeleteWhenEmpty OperationKind = 21
 )
 
-// operationKinds is indexed by kind. Kind 0 is none.
+// operationKinds is indexed by OperationKind. Index 0 is unused.
 var operationKinds = [...]struct {
 	name string
 	// value reports whether such operations have a value.
@@ -136,7 +136,7 @@ func (k OperationKind) grows() bool {
 	return k.known() && !operationKinds[k].life && k != OpRemove && k != OpDelete && !k.agrees()
 }
 
-// agrees reports whether operations of this kind change the settings, and not the tree.
+// agrees reports whether operations of this kind change the settings instead of the tree.
 func (k OperationKind) agrees() bool { return k == OpQuota || k == OpSettings }
 
 // OperationKindOf returns the kind with the given name and reports whether there is
@@ -155,8 +155,8 @@ type Operation struct {
 	// Kind is the action to perform.
 	Kind OperationKind
 	// Path is the target item, or the parent for OpCreate. An empty path is the root,
-	// except in the lifetime operations (OpExpire to OpOnLeave). There it means the
-	// item that the previous operation wrote, such as the child made by OpCreate.
+	// except in the lifetime operations (OpExpire to OpOnLeave, and OpDeleteWhenEmpty). There
+	// it means the item that the previous operation wrote, such as the child made by OpCreate.
 	Path tree.Path
 	// Value is the operand. It is ignored unless Kind.CarriesValue is true.
 	Value tree.Value
@@ -224,7 +224,7 @@ func (o Operation) validateKeeper() error {
 	return o.Keeper.Validate()
 }
 
-// validateKind refuses a value of a kind that the operation can never take.
+// validateKind rejects a value of a kind that the operation never accepts.
 func (o Operation) validateKind(kind tree.Kind) error {
 	switch o.Kind {
 	case OpAdd, OpMin, OpMax:

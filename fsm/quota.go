@@ -51,7 +51,7 @@ func UsageOf(item tree.Item) Usage {
 	return Usage{Items: uint64(item.Count()), Bytes: uint64(item.Bytes()), Children: uint64(item.Len())}
 }
 
-// quotaFields are the members of a quota as a value, and in an error.
+// quotaFields names the limits of a quota, in its encoded value and in errors.
 var quotaFields = [...]string{"items", "bytes", "children"}
 
 func (u Usage) fields() [3]uint64 { return [...]uint64{u.Items, u.Bytes, u.Children} }
@@ -110,7 +110,7 @@ func quotasIn(settings *tree.Tree) []PathQuota {
 	var all []PathQuota
 	for _, item := range list.Children() {
 		encoded, _ := item.Child(quotaPath)
-		path, _, _ := tree.ConsumePath(encoded.Value().Bytes()) // as it was written
+		path, _, _ := tree.ConsumePath(encoded.Value().Bytes()) // written by setQuota
 		limits, _ := item.Child(quotaLimits)
 		quota, _ := quotaOf(limits.Value())
 		all = append(all, PathQuota{path, quota})

@@ -119,8 +119,8 @@ func (q Quota) exceeded(usage Usage, growth uint64) bool {
 	return false
 }
 
-// overQuota returns the first quota that is now exceeded in a measure that the
-// operations increased, or nil. If widen is not nil, it gives the limits to apply.
+// overQuota returns the first quota that is now exceeded in a measure that the operations
+// increased, or nil. If widen is not nil, it adjusts each quota before the check.
 func (d *Draft) overQuota(operations []Operation, before tree.Mark, widen func(Quota) Quota) *QuotaError {
 	for quota := range d.concerned(operations) {
 		if widen != nil {
@@ -139,7 +139,8 @@ func (d *Draft) overQuota(operations []Operation, before tree.Mark, widen func(Q
 	return nil
 }
 
-// violated returns the first measure in which usage exceeds both q and former, or nil.
+// violated returns an error for the first measure in which usage exceeds both q and the previous
+// usage, or nil.
 func (q PathQuota) violated(usage, former Usage) *QuotaError {
 	now, then := usage.fields(), former.fields()
 	for i, limit := range Usage(q.Quota).fields() {

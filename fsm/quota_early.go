@@ -6,16 +6,16 @@ import (
 	"example.com/gstate/tree"
 )
 
-// earlyCost is the cost from which a command's values are compared with the quotas
-// before they are built. Smaller ones are cheap to build and roll back.
+// earlyCost is the minimum cost at which a command's values are checked against the quotas before
+// they are built. Smaller commands are cheap to build and roll back.
 const earlyCost = 1 << 20
 
-// certainlyOverQuota returns a quota that the operations must exceed, or nil if only
-// applying them can tell. It examines the last operation that writes the tree, whose
-// value nothing can remove again. QuotaError.Would is then a lower bound.
+// certainlyOverQuota returns a quota that the operations are certain to exceed, or nil if they must
+// be applied to find out. It examines only the last operation that writes the tree, because no
+// later operation can remove that value. QuotaError.Would is then a lower bound.
 //
-// Below costLevel it returns only what applying the operations would, so that a log
-// with such a command replays in little memory.
+// Below costLevel it returns only the exact error that applying the operations would produce, so
+// that an old log with such a command replays identically and in little memory.
 func (d *Draft) certainlyOverQuota(operations []Operation) *QuotaError {
 	if d.cost.spent < earlyCost || slices.ContainsFunc(operations, func(o Operation) bool { return o.Kind == OpQuota }) {
 		return nil
@@ -32,7 +32,7 @@ func (d *Draft) certainlyOverQuota(operations []Operation) *QuotaError {
 	depth := tree.MaxDepth
 	switch {
 	case o.Kind == OpCreate, o.Kind == OpAppend && (!exists || target.Kind() == tree.Array):
-		depth = len(o.Path) // the new key is not known, nor which quota it has
+		depth = len(o.Path) // the new key is unknown, so skip quotas below the parent
 		o.Path, target = o.valuePath(), tree.Item{}
 	case o.Kind == OpSet, o.Kind == OpInsert && !exists, (o.Kind == OpUpdate || o.Kind == OpReplace) && exists:
 	default:
@@ -48,18 +48,18 @@ func (d *Draft) certainlyOverQuota(operations []Operation) *QuotaError {
 		if len(quota.Path) >= len(o.Path) {
 			least = d.usageWithin(o.Value, quota.Path[len(o.Path):])
 		} else if least = (Usage{Items: uint64(whole.Items), Bytes: uint64(whole.Bytes)}); alone && item.Len() > 0 {
-			// Everything beside the target stays.
+			// Items outside the target are unaffected.
 			least.Items += uint64(item.Count() - target.Count())
 			least.Bytes += uint64(item.Bytes() - target.Bytes())
 			if target.Exists() {
 				least.Items--
 			} else {
-				least.Bytes = uint64(whole.Bytes) // a leaf on the path may be lost
+				least.Bytes = uint64(whole.Bytes) // a leaf on the path may be overwritten
 			}
 		}
 		over := quota.violated(least, UsageOf(item))
 		if !d.cost.enforced && (over == nil || over.What != quotaFields[0] || len(quota.Path) >= len(o.Path)) {
-			return nil // only the items of the first quota above the target are exact
+			return nil // only the item count of the first quota above the target is exact
 		}
 		if over != nil {
 			return over

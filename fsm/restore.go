@@ -112,7 +112,7 @@ func EncodeRestoreAt(p Parts, at RestorePoint, conditions []Condition) ([]byte, 
 	return append(append(binary.AppendUvarint(nil, at.Floor), flagByte(at.Foreign)), body...), nil
 }
 
-// stage keeps one part.
+// stage stores one part of a backup in the staging area.
 func (d *Draft) stage(part Part, now uint64) Answer {
 	id := tree.StringValue(strconv.FormatUint(part.Restore, 10))
 	if there, _ := d.lives.edit.Get(atStaged.Child(stagedRestore)); !there.Value().Equal(id) {
@@ -177,7 +177,7 @@ func join(staged tree.Item, parts Parts) (io.Reader, bool) {
 		return nil, false
 	}
 	readers := make([]io.Reader, 0, list.Len())
-	for _, part := range list.Children() { // by number
+	for _, part := range list.Children() { // in numeric order
 		readers = append(readers, part.Value().Reader())
 	}
 	return io.MultiReader(readers...), true

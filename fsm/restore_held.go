@@ -7,10 +7,10 @@ import (
 	"example.com/gstate/tree"
 )
 
-// A client that holds a lease relies on it until it runs out, without asking again.
-// If a restore removed a lock's entry, the next client would acquire the lock while
-// the holder is still working. KindRestoreAt therefore carries the current leased and
-// ephemeral items over, with their creation revisions and lifetimes:
+// A client that holds a lease relies on it until it expires, without checking again. If a restore
+// removed a lock's entry, the next client would acquire the lock while the holder is still working.
+// KindRestoreAt therefore preserves the current leased and ephemeral items, with their creation
+// revisions and lifetimes:
 //
 //	the backup has, at the item's path     result
 //	nothing, or another temporary item     the current item
@@ -36,8 +36,8 @@ func (s pathSet) covers(path tree.Path) bool {
 	return false
 }
 
-// carryInto returns b with the items of s that survive the restore, and the lifetimes
-// of those items. The returned backup has no lifetimes of its own for them.
+// carryInto adds the items of s that survive the restore to b, and returns the result together with
+// their lifetimes. The returned backup has no lifetime operations for those items.
 func (s State) carryInto(b Backup) (Backup, []holding) {
 	temporary, leases := pathSet{}, map[string]uint64{}
 	for _, o := range b.Lives {
@@ -104,8 +104,8 @@ func (s State) copyItem(edit *tree.Edit, path tree.Path) bool {
 	return edit.Set(path, item.Value()) == nil
 }
 
-// resume gives the carried items their lifetimes again. It returns the operations
-// that delete those whose owners did not survive.
+// resume reapplies the lifetimes of the preserved items. It returns the operations that delete the
+// items whose owners did not survive the restore.
 func (d *Draft) resume(held []holding) (orphans []Operation) {
 	for _, h := range held {
 		operations := h.operations()

@@ -2,14 +2,13 @@ package fsm
 
 import "example.com/gstate/tree"
 
-// Some lists of the lifetime index have no bound on their length: the owners in a
-// removed subtree, the owners of one item, and all records. From costLevel on, a
-// command works on such a list until its cleanup budget is spent, and stores what
-// remains in the index. Until then a removed item keeps its record, which is harmless
-// because a record names the creation revision of its item.
+// Some lists in the lifetime index are unbounded: the owners in a removed subtree, the owners of
+// one item, and the list of all records. From costLevel on, a command processes such a list until
+// its cleanup budget is spent, and queues the rest in the index. Meanwhile a removed item keeps its
+// record, which is harmless because a record includes its item's creation revision.
 
-// scan ends the records in a list whose items no longer exist, from the key from on.
-// If the budget runs out, it returns the key at which to continue; otherwise "".
+// scan ends the records in list whose items no longer exist, starting at the given key. It returns
+// the key at which to continue if the budget runs out, and otherwise "".
 func (d *Draft) scan(list tree.Path, from string) (next string) {
 	const chunk = 256
 	for {
@@ -31,8 +30,8 @@ func (d *Draft) scan(list tree.Path, from string) (next string) {
 	}
 }
 
-// keysFrom returns up to n keys of a list, from the key from on, or from the first
-// if from is empty.
+// keysFrom returns up to n keys of list, starting at the given key, or at the first if that key is
+// empty.
 func (l lives) keysFrom(list tree.Path, from string, n int) []string {
 	item, _ := l.edit.Get(list)
 	position := 0
@@ -49,15 +48,14 @@ func (l lives) keysFrom(list tree.Path, from string, n int) []string {
 	return keys
 }
 
-// scanOrQueue scans a list of the "beneath" index, and queues the part for which the
-// budget does not suffice.
+// scanOrQueue scans a list of the "beneath" index, and queues the rest if the budget runs out.
 func (d *Draft) scanOrQueue(list tree.Path) {
 	if next := d.scan(list, ""); next != "" {
 		d.lives.enqueue(map[string]tree.Value{endScan: tree.StringValue(list[1]), endFrom: tree.StringValue(next)})
 	}
 }
 
-// resumeScan continues the queued scan at the path at.
+// resumeScan continues a queued scan. The first argument is its location in the queue.
 func (d *Draft) resumeScan(at tree.Path, queued tree.Item) {
 	list, _ := queued.Child(endScan)
 	from, _ := queued.Child(endFrom)
@@ -86,18 +84,19 @@ func (d *Draft) sweep() {
 	d.lives.set(tree.Path{livesSweep}, tree.IntValue(int64(2*all.Len())))
 }
 
-// releasedAtOnce is the number of owners above which release queues the work.
+// releasedAtOnce is the most owners that an item is detached from immediately. With more, the work
+// is queued.
 const releasedAtOnce = 16
 
-// queueRelease detaches an item from all its owners in constant time. The owners
-// still list it as a dependent until resumeRelease reaches them, but
-// Draft.removeKept trusts only the item's own list.
+// queueRelease detaches an item from all its owners in constant time. The owners still list the
+// item as a dependent until resumeRelease reaches them. That is safe because Draft.removeKept
+// checks the item's own list of owners.
 func (l lives) queueRelease(kept life) {
 	at := l.enqueue(map[string]tree.Value{endKey: tree.StringValue(kept.key)})
 	l.must(l.edit.Move(tree.Path{livesOf, kept.key, lifeKeepers}, at.Child(lifeKeepers)))
 }
 
-// resumeRelease updates one owner of the queued release at the path at.
+// resumeRelease updates the next owner of an item that queueRelease detached.
 func (l lives) resumeRelease(at tree.Path, queued tree.Item) {
 	l.cost.charge(recordCost)
 	keepers, _ := queued.Child(lifeKeepers)

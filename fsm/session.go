@@ -34,19 +34,19 @@ const (
 // window of sequence numbers because a node has many commands in flight.
 type session struct {
 	id uint64
-	// used is the index of the last entry that carried one of its commands, and
-	// seen the time on the replicated clock.
+	// used is the log index of the session's last command. The second field is the time of that
+	// command on the replicated clock.
 	used, seen uint64
-	// floor is the sequence of answers[0]; what is below it is forgotten.
+	// floor is the sequence number of the first slot. Results below it are discarded.
 	floor uint64
-	// answers holds a slot for each sequence from floor on.
+	// answers holds one slot for each sequence number from floor on.
 	answers []slot
-	// owner is the table's epoch in which this value was made: a session of
-	// an older epoch is shared with a snapshot and is copied before a change.
+	// owner is the table epoch in which this copy was created. A session from an older epoch may be
+	// shared with a snapshot, and is copied before it is modified.
 	owner uint64
 }
 
-// slot holds the answer to one sequence, once there is one.
+// slot holds the result for one sequence number, once the command has been applied or cancelled.
 type slot struct {
 	answered bool
 	answer   Answer
@@ -56,7 +56,7 @@ type slot struct {
 // provides an immutable view for snapshots.
 type sessionTable struct {
 	sessions map[uint64]*session
-	// last is the number of the session opened last. All others are lower.
+	// last is the most recently assigned session ID, which is also the highest.
 	last uint64
 	// now is the replicated clock.
 	now uint64
@@ -90,13 +90,13 @@ func (t *sessionTable) tick(now uint64) {
 	maps.DeleteFunc(t.sessions, func(_ uint64, s *session) bool { return now-s.seen >= SessionTTL })
 }
 
-// oldest returns the number of the session used least recently.
+// oldest returns the ID of the least recently used session.
 func (t *sessionTable) oldest() uint64 {
 	return slices.MinFunc(slices.Collect(maps.Values(t.sessions)), compareUse).id
 }
 
-// trim evicts the least recently used sessions until at most most remain, skipping
-// those for which spared returns true.
+// trim evicts the least recently used sessions until no more than the given number remain. It skips
+// the sessions for which the callback returns true.
 func (t *sessionTable) trim(most int, spared func(session uint64) bool) {
 	for _, s := range slices.SortedFunc(maps.Values(t.sessions), compareUse) {
 		if len(t.sessions) > most && !spared(s.id) {
@@ -144,12 +144,12 @@ func (t *sessionTable) find(h Header) (*slot, Code) {
 	case h.Floor != 0 || h.Sequence == 0:
 		return nil, CodeInvalid
 	case h.Sequence >= s.floor+MaxWindow:
-		return nil, CodeUnknownSession // it cannot have been sent
+		return nil, CodeUnknownSession // beyond the window, so never sent
 	}
 	return s.slot(h.Sequence)
 }
 
-// slot returns the slot of a sequence.
+// slot returns the slot for a sequence number, extending the window if necessary.
 func (s *session) slot(sequence uint64) (*slot, Code) {
 	if sequence < s.floor {
 		return nil, CodeAnswered
@@ -178,7 +178,7 @@ func (t *sessionTable) owned(id uint64) *session {
 	return &own
 }
 
-// forget drops the answers below floor.
+// forget advances the floor and discards the results below it.
 func (s *session) forget(floor uint64) {
 	if floor <= s.floor {
 		return
@@ -187,7 +187,7 @@ func (s *session) forget(floor uint64) {
 	if rest := s.answers[drop:]; uint64(len(rest)) > drop {
 		s.answers = rest
 	} else {
-		s.answers = slices.Delete(s.answers, 0, int(drop)) // few are moved, and the room is used again
+		s.answers = slices.Delete(s.answers, 0, int(drop)) // moves few slots and reuses the capacity
 	}
 	s.floor = floor
 }
@@ -200,7 +200,7 @@ func (t *sessionTable) freeze() frozenSessions {
 	return frozenSessions{last: t.last, sessions: t.sorted()}
 }
 
-// sorted returns the sessions by number.
+// sorted returns the sessions, sorted by ID.
 func (t *sessionTable) sorted() []*session {
 	return slices.SortedFunc(maps.Values(t.sessions), func(a, b *session) int {
 		return cmp.Compare(a.id, b.id)
@@ -219,7 +219,7 @@ func (t *sessionTable) summary() []byte {
 	return summary
 }
 
-// frozenSessions is what a snapshot holds of the table.
+// frozenSessions is an immutable view of the session table, for a snapshot.
 type frozenSessions struct {
 	last     uint64
 	sessions []*session

@@ -23,7 +23,7 @@ const (
 type rules struct {
 	// settings is the tree from which they were parsed.
 	settings *tree.Tree
-	// list is the item of that tree from which quotas was built.
+	// list is the item of that tree from which the quota trie was built.
 	list   tree.Item
 	quotas *quotaNode
 	limits Settings
@@ -42,8 +42,8 @@ func (d *Draft) agreed() rules {
 	return d.rules
 }
 
-// limits returns the configured settings. Unlike agreed it does not parse the quotas,
-// which a transaction may change with every operation.
+// limits returns the configured settings. It avoids parsing the quotas, which a transaction may
+// change with every operation.
 func (d *Draft) limits() Settings {
 	if d.rules.settings == d.settings {
 		return d.rules.limits
@@ -51,7 +51,7 @@ func (d *Draft) limits() Settings {
 	return chosenIn(d.settings)
 }
 
-// levelIn returns the feature level that settings have.
+// levelIn returns the feature level stored in a settings tree.
 func levelIn(settings *tree.Tree) Level {
 	level, _ := settings.Get(tree.Path{settingLevel})
 	return Level(level.Value().Int())
@@ -65,7 +65,7 @@ func (b *batch) raise(level Level) {
 	}
 }
 
-// agree writes one setting; null removes it.
+// agree writes a value to the settings tree. Null removes the path.
 func (d *Draft) agree(path tree.Path, value tree.Value) {
 	edit := d.settings.Edit()
 	err := edit.Delete(path)
@@ -73,7 +73,7 @@ func (d *Draft) agree(path tree.Path, value tree.Value) {
 		err = edit.Set(path, value)
 	}
 	if err != nil {
-		panic(fmt.Sprintf("settings: %v", err)) // no input can cause it
+		panic(fmt.Sprintf("settings: %v", err)) // unreachable for any input
 	}
 	d.settings = edit.Tree()
 }

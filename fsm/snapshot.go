@@ -54,7 +54,7 @@ type snapshot struct {
 	sessions frozenSessions
 }
 
-// Persist implements raft.FSMSnapshot: it streams, beside running applies.
+// Persist implements raft.FSMSnapshot. It streams the snapshot while further entries are applied.
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	if err := s.write(sink); err != nil {
 		return errors.Join(fmt.Errorf("writing snapshot of entry %d: %w", s.state.Index, err), sink.Cancel())
@@ -62,8 +62,7 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	return sink.Close()
 }
 
-// Release implements raft.FSMSnapshot. What a snapshot holds is garbage
-// collected with it.
+// Release implements raft.FSMSnapshot. A snapshot holds only garbage-collected memory.
 func (s *snapshot) Release() {}
 
 func (s *snapshot) write(w io.Writer) error {
@@ -81,7 +80,7 @@ func (s *snapshot) write(w io.Writer) error {
 	return s.state.Lives.Encode(w)
 }
 
-// head returns everything before the tree.
+// head returns the bytes that precede the trees: the fixed header and the session section.
 func (s *snapshot) head() []byte {
 	section := binary.AppendUvarint(nil, s.state.Index)
 	section = binary.AppendUvarint(section, s.state.Term)
@@ -90,8 +89,7 @@ func (s *snapshot) head() []byte {
 	return sealSection(snapshotVersion(s.state.Level), section)
 }
 
-// sealSection returns the section behind the header that tells its version,
-// length and checksum.
+// sealSection prefixes section with the magic bytes, the version, its length and its checksum.
 func sealSection(version byte, section []byte) []byte {
 	return appendSealed(append([]byte(snapshotMagic), version), section)
 }
@@ -181,10 +179,10 @@ func readSnapshot(source io.Reader, workers tree.Workers) (State, *sessionTable,
 	return state, sessions, nil
 }
 
-// snapshotFixedBytes is the size of what stands before the section.
+// snapshotFixedBytes is the size of the fixed header: magic bytes, version, length and checksum.
 const snapshotFixedBytes = len(snapshotMagic) + 1 + 4 + 4
 
-// readHead reads the version of a snapshot and its section.
+// readHead reads a snapshot's version and its verified session section.
 func readHead(r io.Reader) (version byte, section []byte, err error) {
 	var fixed [snapshotFixedBytes]byte
 	if _, err := io.ReadFull(r, fixed[:]); err != nil {
@@ -204,7 +202,7 @@ func readHead(r io.Reader) (version byte, section []byte, err error) {
 	return version, section, nil
 }
 
-// decodeSection reads the state without its trees.
+// decodeSection decodes the session section: the index, term, clock and sessions.
 func decodeSection(section []byte) (State, *sessionTable, error) {
 	d := decoder{rest: section}
 	state := State{Index: d.uvarint(), Term: d.uvarint(), Clock: d.uvarint()}
@@ -212,8 +210,8 @@ func decodeSection(section []byte) (State, *sessionTable, error) {
 	return state, sessions, d.end()
 }
 
-// readSection reads the section before the tree. It takes memory as bytes
-// arrive, so that a false length costs no more than the file has.
+// readSection reads a section and verifies its checksum. It allocates as data arrives, so a corrupt
+// length cannot cause an allocation much larger than the file.
 func readSection(r io.Reader, size, checksum uint32) ([]byte, error) {
 	section, err := io.ReadAll(io.LimitReader(r, int64(size)))
 	if err != nil {

@@ -80,7 +80,7 @@ func (o Operation) String() string {
 	return text
 }
 
-// placeText is the text of a path, with a dot for the root.
+// placeText formats a path, with "." for the root.
 func placeText(path tree.Path) string {
 	if len(path) == 0 {
 		return "."

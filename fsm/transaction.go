@@ -12,14 +12,14 @@ import (
 type Draft struct {
 	edit  *tree.Edit
 	lives lives
-	// session is that of the present command.
+	// session is the session ID of the current command.
 	session uint64
 	// created counts the children that the current transaction has made with OpCreate.
 	// The field written is the path that its last operation wrote.
 	created int
 	written tree.Path
-	// young lists the records of items created in the current change. If the same
-	// change replaces such an item, the creation revision cannot distinguish the two.
+	// young lists the records of items created in the current change. If the same change replaces
+	// such an item, the creation revision cannot distinguish the old item from the new.
 	young []life
 	// emptied lists the objects that the current change has left without children.
 	emptied []tree.Path
@@ -33,14 +33,14 @@ type Draft struct {
 	// restored reports that a backup was restored, so the journal does not describe how
 	// the tree changed.
 	restored bool
-	// settings is the settings tree (setting.go), and rules is its parsed form.
+	// settings is the settings tree, and rules is its parsed form.
 	settings *tree.Tree
 	rules    rules
 	// size is the encoded size of the current command, and work is the remaining
 	// MaxQueryWork budget of its conditions.
 	size, work int
 	cost       meter
-	// journal bounds what the draft retains of its changes.
+	// journal tracks the memory that the edit's journal retains.
 	journal journalSize
 }
 
@@ -96,7 +96,7 @@ func (d *Draft) Apply(t Transaction) Answer {
 	return d.apply(t)
 }
 
-// apply is like Apply for a command whose estimate has been charged.
+// apply is like Apply for a command whose estimated cost has already been charged.
 func (d *Draft) apply(t Transaction) Answer {
 	answer := d.decideAndOperate(t)
 	answer.Revision = d.edit.Revision()
@@ -184,7 +184,7 @@ func (d *Draft) undo() (undo func(), present tree.Mark) {
 	}, mark
 }
 
-// commit ends a change.
+// commit finishes the current change, which gets the next revision if it modified the tree.
 func (d *Draft) commit() {
 	d.deleteEmptied()
 	if d.lives.sweepDue() {

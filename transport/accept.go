@@ -34,7 +34,7 @@ func (t *Transport) accept() {
 	}
 }
 
-// pause waits, but not beyond Close.
+// pause sleeps for d or until the transport closes.
 func (t *Transport) pause(d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -44,7 +44,7 @@ func (t *Transport) pause(d time.Duration) {
 	}
 }
 
-// receive begins the service of an accepted connection.
+// receive registers an accepted connection and starts a goroutine to serve it.
 func (t *Transport) receive(raw net.Conn) {
 	c, err := t.track(raw, "", 0)
 	if err != nil {

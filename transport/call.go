@@ -70,8 +70,7 @@ func (t *Transport) callSelf(ctx context.Context, kind Kind, body []byte) outcom
 	}
 }
 
-// handleSelf runs a handler for this node and returns what a remote caller
-// would get.
+// handleSelf runs a local handler and returns the same outcome that a remote caller would get.
 func (t *Transport) handleSelf(ctx context.Context, kind Kind, body []byte) outcome {
 	response, failed := t.handle(ctx, t.cfg.ID, kind, body, t.cfg.MaxBodyBytes)
 	if failed != nil {
@@ -80,13 +79,13 @@ func (t *Transport) handleSelf(ctx context.Context, kind Kind, body []byte) outc
 	return outcome{response: response}
 }
 
-// handle runs the handler of a kind and returns its response, of at most limit
-// bytes, or why there is none.
+// handle runs the handler for kind and returns either a response of at most limit bytes or a
+// failure.
 func (t *Transport) handle(ctx context.Context, from string, kind Kind, body []byte, limit int) ([]byte, *failure) {
 	return respond(ctx, t.handlers[kind].Load(), from, body, limit)
 }
 
-// respond is handle with the handler that was found, nil if none was.
+// respond is like Transport.handle for a given handler, which is nil if none is registered.
 func respond(ctx context.Context, h *Handler, from string, body []byte, limit int) ([]byte, *failure) {
 	if h == nil {
 		return nil, &failure{code: failedKind}

@@ -43,9 +43,8 @@ const (
 	// MaxErrorBytes is the length to which a handler's error message is truncated.
 	MaxErrorBytes = 4 << 10
 
-	// maxWireBytes is the largest size or count that is put into a 32-bit field
-	// of the protocol: half of what would go in, so that it fits an int on
-	// every machine.
+	// maxWireBytes is the largest size or count allowed in a 32-bit protocol field. It fits an int
+	// on every platform.
 	maxWireBytes = 1<<31 - 1
 )
 
@@ -143,8 +142,8 @@ func (c Config) Validate() error {
 	))
 }
 
-// ownCertificate reports that this node has the certificate of another one, which
-// every peer would refuse.
+// ownCertificate returns an error if TLS is configured without a certificate for this node's ID.
+// Every peer would reject such a node.
 func (c Config) ownCertificate() error {
 	network, ok := c.Network.(TLS)
 	switch {
@@ -159,8 +158,7 @@ func (c Config) ownCertificate() error {
 	return errors.New("TLS.Credentials returned no certificate")
 }
 
-// withDefaults returns the configuration with every zero optional field filled
-// in.
+// withDefaults returns c with unset optional fields set to their defaults.
 func (c Config) withDefaults() Config {
 	if c.Network == nil {
 		c.Network = Loopback

@@ -5,28 +5,26 @@ import (
 	"sync"
 )
 
-// conn is a connection that the transport keeps track of, so that Close finds
-// every one, whoever uses it.
+// conn is a connection that the transport tracks, so that Transport.Close can close it even after
+// it has been handed to Raft.
 type conn struct {
 	net.Conn
 	t *Transport
 
-	// peer is the id of the other node and stream the use of the connection;
-	// both are zero until an accepted one has said them. Guarded by
-	// Transport.mu.
+	// peer is the remote node's ID, and stream is the connection's type. On an incoming connection
+	// both are zero until the handshake succeeds. Guarded by Transport.mu.
 	peer   string
 	stream streamType
 
-	// accepted tells that the connection counts towards Config.MaxConns.
-	// Guarded by Transport.mu.
+	// accepted is set if the connection counts towards Config.MaxConns. Guarded by Transport.mu.
 	accepted bool
 
-	// closing makes Close idempotent, and closeError is what it returned first.
+	// closing makes Close idempotent, and closeError is the result of the first call.
 	closing    sync.Once
 	closeError error
 }
 
-// Close ends the connection; further calls return what the first one did.
+// Close closes the connection. Later calls return the same result as the first.
 func (c *conn) Close() error {
 	c.closing.Do(func() {
 		c.t.forget(c)
@@ -67,8 +65,8 @@ func (t *Transport) admit(c *conn, peer string, stream streamType) error {
 	return nil
 }
 
-// forget takes a connection off the list. It must not be called with mu held,
-// and so no connection is closed under it.
+// forget unregisters a connection. It acquires t.mu, so no connection may be closed while that lock
+// is held.
 func (t *Transport) forget(c *conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -88,9 +86,8 @@ func (t *Transport) closeWhere(match func(*conn) bool) {
 	}
 }
 
-// connsWhere returns the connections that match. They are collected under mu
-// and closed by the caller without it, because closing a connection takes it
-// off the list.
+// connsWhere returns the connections that match. The caller closes them without holding t.mu,
+// because closing a connection acquires that lock.
 func (t *Transport) connsWhere(match func(*conn) bool) []*conn {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -2,19 +2,19 @@ package transport
 
 import "fmt"
 
-// failureCode says why a request got no response.
+// failureCode identifies why a request failed on the server.
 type failureCode byte
 
 const (
-	failedHandler  failureCode = 1 // the handler returned an error; the text is the error's
+	failedHandler  failureCode = 1 // the handler returned an error; the text is its message
 	failedKind     failureCode = 2 // there is no handler for the kind
-	failedTooLarge failureCode = 3 // the response is larger than the caller reads
+	failedTooLarge failureCode = 3 // the response exceeds the caller's limit
 )
 
-// maxFailureBytes is the size of the largest failure: its code and its text.
+// maxFailureBytes is the maximum encoded size of a failure: the code and the text.
 const maxFailureBytes = 1 + MaxErrorBytes
 
-// failure is the answer to a request that got no response.
+// failure is the error reply that a server sends in place of a response.
 type failure struct {
 	code failureCode
 	text string
@@ -26,7 +26,7 @@ func (f *failure) encode() []byte {
 	return append([]byte{byte(f.code)}, text...)
 }
 
-// decodeFailure returns the failure that a body of a frameFailure holds.
+// decodeFailure decodes the body of a frameFailure.
 func decodeFailure(body []byte) (*failure, error) {
 	if len(body) == 0 || len(body) > maxFailureBytes {
 		return nil, fmt.Errorf("%w: failure frame has an invalid length of %d bytes", ErrMalformed, len(body))
@@ -34,8 +34,8 @@ func decodeFailure(body []byte) (*failure, error) {
 	return &failure{code: failureCode(body[0]), text: string(body[1:])}, nil
 }
 
-// err returns what the caller gets. A code that this version does not know is a
-// failure of the handler: the request has reached it.
+// err converts f to the error that the caller receives. An unknown code is treated as a handler
+// error, because the request may have reached the handler.
 func (f *failure) err() error {
 	switch f.code {
 	case failedKind:

@@ -8,16 +8,15 @@ import (
 	"io"
 )
 
-// frameType says what a frame means. A connection for requests carries
-// requests, cancels and pings from the dialling side, and responses, failures
-// and pongs back.
+// frameType identifies the type of a frame. On an RPC connection, the client sends requests,
+// cancels and pings, and the server sends responses, failures and pongs.
 type frameType uint8
 
 const (
-	frameRequest  frameType = 1 // body: the handler's
-	frameResponse frameType = 2 // body: the caller's
-	frameFailure  frameType = 3 // body: one byte of failureCode, and text
-	frameCancel   frameType = 4 // the caller of this id gave up
+	frameRequest  frameType = 1 // body: the request payload
+	frameResponse frameType = 2 // body: the response payload
+	frameFailure  frameType = 3 // body: a failureCode byte, then text
+	frameCancel   frameType = 4 // the caller abandoned the request with this ID
 	framePing     frameType = 5
 	framePong     frameType = 6
 )
@@ -32,33 +31,31 @@ const (
 	frameSumAt       = 14
 )
 
-// readChunkBytes is how much memory a body is given before its bytes have come:
-// a peer that announces a large body and sends nothing costs no more than this.
+// readChunkBytes is the initial allocation for a frame body. It bounds the memory used by a peer
+// that announces a large body and then sends nothing.
 const readChunkBytes = 64 << 10
 
-// castagnoli is the table of CRC32C, which has an instruction on the usual
-// processors.
+// castagnoli is the CRC-32C table. Common CPUs compute that checksum in hardware.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// frame is one message of a connection for requests.
+// frame is one message on an RPC connection.
 type frame struct {
 	typ  frameType
 	kind Kind
 
-	// id ties an answer to its request; it is unique on a connection until it
-	// was answered.
+	// id matches a reply to its request. It is unique among a connection's pending requests.
 	id   uint64
 	body []byte
 
-	// holds is, in an answer, the size of its request: what goes back to the
-	// window once the answer is on its way. It does not travel.
+	// holds is set in a reply to the size of its request, which is released from the window just
+	// before the reply is written. It is not transmitted.
 	holds int
 }
 
-// isAnswer reports whether the frame ends a request.
+// isAnswer reports whether f completes a request, as a response or a failure.
 func (f frame) isAnswer() bool { return f.typ == frameResponse || f.typ == frameFailure }
 
-// writeFrame writes a frame to w, which keeps its first error.
+// writeFrame writes f to w without flushing. Errors of a bufio.Writer are sticky.
 func writeFrame(w *bufio.Writer, f frame) error {
 	var space [frameHeaderBytes]byte
 	header := append(w.AvailableBuffer(), space[:]...)
@@ -74,9 +71,9 @@ func writeFrame(w *bufio.Writer, f frame) error {
 	return err
 }
 
-// readFrame reads one frame with a body of at most limit bytes. Between two
-// frames the end of the connection is io.EOF, inside of one
-// io.ErrUnexpectedEOF; everything wrong with the frame itself is ErrMalformed.
+// readFrame reads one frame with a body of at most limit bytes. It returns io.EOF if the connection
+// closes between frames, io.ErrUnexpectedEOF if it closes within a frame, and an error that wraps
+// ErrMalformed if the frame is invalid.
 func readFrame(r *bufio.Reader, limit int) (frame, error) {
 	peeked, err := r.Peek(frameHeaderBytes)
 	if err != nil {
@@ -102,7 +99,7 @@ func readFrame(r *bufio.Reader, limit int) (frame, error) {
 	return f, nil
 }
 
-// readBody reads n bytes into memory that grows as they come.
+// readBody reads n bytes into a buffer that grows as data arrives.
 func readBody(r *bufio.Reader, n int) ([]byte, error) {
 	body := make([]byte, min(n, readChunkBytes))
 	for done := 0; ; {
@@ -117,13 +114,12 @@ func readBody(r *bufio.Reader, n int) ([]byte, error) {
 	}
 }
 
-// frameSum is the CRC32C of the header before the sum, and the body.
+// frameSum returns the CRC-32C of the header, without its checksum field, and the body.
 func frameSum(header, body []byte) uint32 {
 	return crc32.Update(crc32.Checksum(header[:frameSumAt], castagnoli), castagnoli, body)
 }
 
-// cutOff turns an end of the connection after some bytes of a message into
-// io.ErrUnexpectedEOF.
+// cutOff converts io.EOF to io.ErrUnexpectedEOF if part of a message was already read.
 func cutOff(err error, done int) error {
 	if err == io.EOF && done > 0 {
 		return io.ErrUnexpectedEOF

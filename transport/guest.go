@@ -12,7 +12,7 @@ import (
 // or cluster ID there. It may send one request per connection, of a kind registered
 // with HandleGuests.
 const (
-	// maxGuestBytes bounds a guest's question and its answer.
+	// maxGuestBytes limits the body of a guest's request and of its response.
 	maxGuestBytes = 64 << 10
 	// maxGuests limits concurrent guest requests. Further ones get an error. Guests do
 	// not count towards Config.MaxConns.
@@ -52,7 +52,7 @@ func Ask(ctx context.Context, network Network, from, address string, kind Kind, 
 	return answer, causeOr(ctx, err)
 }
 
-// exchange sends a question and reads its answer.
+// exchange sends one request on c and reads the response.
 func exchange(c net.Conn, question frame) ([]byte, error) {
 	w := bufio.NewWriter(c)
 	if err := writeFrame(w, question); err != nil {
@@ -89,12 +89,12 @@ func (t *Transport) HandleGuests(kind Kind, h Handler) {
 	t.guestHandlers[kind].Store(&h)
 }
 
-// serveGuest answers the one question of a guest.
+// serveGuest serves a guest's single request and closes the connection.
 func (t *Transport) serveGuest(c *conn, p preface) {
 	defer c.Close()
 	c.SetDeadline(time.Now().Add(t.cfg.HandshakeTimeout))
 	if oldest := t.expect(c); oldest != nil {
-		oldest.Close() // it is still a stranger's connection that says nothing
+		oldest.Close() // an idle guest counts as a pending handshake
 	}
 	question, err := readFrame(bufio.NewReader(c), maxGuestBytes)
 	if !t.heard(c) || err != nil || question.typ != frameRequest {
@@ -108,7 +108,7 @@ func (t *Transport) serveGuest(c *conn, p preface) {
 	c.SetDeadline(time.Now().Add(t.cfg.HandshakeTimeout))
 	w := bufio.NewWriter(c)
 	if writeFrame(w, reply) == nil {
-		_ = w.Flush() // a guest that has gone asks again
+		_ = w.Flush() // on failure the guest retries
 	}
 }
 

@@ -9,12 +9,11 @@ import (
 	"time"
 )
 
-// longAgo is a deadline that ends whatever waits.
+// longAgo is a deadline in the past, which interrupts blocked reads and writes.
 var longAgo = time.Unix(1, 0)
 
-// dial connects to a node and shakes hands. It waits until ctx ends,
-// Config.HandshakeTimeout at the most. Nothing but the preface has been sent
-// when it fails.
+// dial connects to a node and performs the handshake. It blocks until ctx is done, for at most
+// Config.HandshakeTimeout. If it fails, nothing but the handshake request has been sent.
 func (t *Transport) dial(ctx context.Context, id string, stream streamType) (*conn, terms, error) {
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.HandshakeTimeout)
 	defer cancel()
@@ -35,8 +34,7 @@ func (t *Transport) dial(ctx context.Context, id string, stream streamType) (*co
 	return c, limits, err
 }
 
-// addresses returns where a node may be found, the address of Config.Resolve
-// first.
+// addresses returns a node's distinct addresses, starting with the one from Config.Resolve.
 func (t *Transport) addresses(id, first string) []string {
 	all := []string{first}
 	if t.cfg.Alternatives != nil {
@@ -90,8 +88,8 @@ func (t *Transport) dialFirst(ctx context.Context, addresses []string, p preface
 	return first.c, first.limits, nil
 }
 
-// dialAt connects to an address and says the preface there. From track on Close
-// finds the connection, so a handshake never outlives the transport.
+// dialAt connects to address and performs the handshake. It registers the connection first, so that
+// Close interrupts the handshake.
 func (t *Transport) dialAt(ctx context.Context, address string, p preface) (*conn, terms, error) {
 	raw, err := t.cfg.Network.Dial(ctx, address)
 	if err != nil {
@@ -136,8 +134,8 @@ func introduce(ctx context.Context, c net.Conn, p preface) (terms, error) {
 	return a.terms, nil
 }
 
-// causeOr returns why ctx ended if it did, and else err, which may only be its
-// consequence.
+// causeOr returns the context's cause if ctx is done, because err may be only a consequence of
+// that. Otherwise it returns err.
 func causeOr(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -184,7 +182,7 @@ func (t *Transport) examine(c *conn, p preface) error {
 	}
 	switch {
 	case p.stream == streamGuest:
-		return nil // it does not know yet what others have to know
+		return nil // a guest knows neither the cluster ID nor this node's ID
 	case p.cluster != t.cfg.Cluster:
 		return refuse(refusedCluster, "the listening node is in cluster %q, the dialing node in %q", t.cfg.Cluster, p.cluster)
 	case p.to != t.cfg.ID:

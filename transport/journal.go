@@ -11,45 +11,44 @@ import (
 // cause. It is far above any cluster's size.
 const maxRelations = 256
 
-// journal logs changes in the connection state of each peer. It suppresses repeats,
-// because a dead peer is dialed many times per second. Connects and disconnects are
-// logged at debug level, and rejections as warnings.
+// journal logs changes in the connection state of each peer. It suppresses repeats, because a dead
+// peer is dialed many times per second. Connects and disconnects are logged at debug level, and
+// rejections as warnings.
 type journal struct {
 	log hclog.Logger
 
 	mu struct {
 		sync.Mutex
 
-		// states holds the reason last logged for each relation; nil stands for
-		// good. At most maxRelations.
+		// states holds the last logged error class for each key, or nil for connected. It has at
+		// most maxRelations entries.
 		states map[relation]error
 	}
 }
 
-// relation identifies a connection state that the journal tracks.
+// relation is the key under which a connection state is tracked.
 type relation struct {
-	// event names what is tried, as it is logged.
+	// event is eventDial or eventAccept.
 	event  string
 	stream streamType
 
-	// peer is the node's id, or empty for a peer that did not say who it is.
+	// peer is the remote node's ID, or empty if the handshake did not provide one.
 	peer string
 }
 
-// events of the log.
+// Values of the "event" log field.
 const (
 	eventDial   = "dial"
 	eventAccept = "accept"
 )
 
-// reasons are the errors between which a change is worth a line; all others
-// count as one.
+// reasons lists the error classes. A change of class is logged; a repeat is not.
 var reasons = []error{
 	ErrWrongCluster, ErrWrongNode, ErrUnknownPeer, ErrVersion, ErrBusy,
 	ErrNoAddress, ErrMalformed, ErrConnLost,
 }
 
-// errUnreachable stands for the errors that are none of the reasons.
+// errUnreachable is the class of all other errors.
 var errUnreachable = errors.New("peer is unreachable")
 
 func newJournal(log hclog.Logger) *journal {
@@ -80,7 +79,8 @@ func (j *journal) note(r relation, err error, details ...any) {
 	j.log.Log(level, message, append(details, "error", err)...)
 }
 
-// changed records the state of a relation and reports whether it is a new one.
+// changed records the state for r and reports whether it differs from the previous one. It ignores
+// new keys once there are maxRelations.
 func (j *journal) changed(r relation, state error) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -6,47 +6,45 @@ import (
 	"sync"
 )
 
-// link is the calling end of a connection for requests. A call has its place in
-// the window first, then its id, and then its frame in the outbox; it ends by
-// an answer, by its context, or with the link.
+// link is the client side of an RPC connection. A call acquires window capacity, gets an ID, and
+// then queues its request frame. It completes when the reply arrives, its context is done or the
+// connection fails.
 type link struct {
 	*stream
 	window *window
 
-	// maxRequest is the largest body that the peer reads, in bytes.
+	// maxRequest is the largest request body that the peer accepts, in bytes.
 	maxRequest int
 
 	mu struct {
 		sync.Mutex
 
-		// calls holds what waits for an answer. A call whose caller gave up
-		// stays until its answer comes, because it takes a place on the serving
-		// side until then.
+		// calls holds the calls that await a reply. An abandoned call remains until its reply
+		// arrives, because it occupies the server's window until then.
 		calls map[uint64]*call
 
-		// last is the id given out last.
+		// last is the most recently assigned request ID.
 		last uint64
 
-		// err is why the link ended; nil while it has not.
+		// err is the reason the connection failed, or nil while it is open.
 		err error
 	}
 }
 
-// call is one request under way.
+// call is one request in flight.
 type call struct {
 	id   uint64
 	size int
 
-	// done has one slot, so that the answer is delivered without waiting, even
-	// if nobody wants it any more.
+	// done has capacity 1, so delivering the outcome never blocks, even if the caller is gone.
 	done chan outcome
 }
 
-// outcome is how a call ended.
+// outcome is the result of a call.
 type outcome struct {
 	response []byte
 
-	// sent tells, beside an error, that the request may have left this node.
+	// sent reports, if err is not nil, that the request may have left this node.
 	sent bool
 	err  error
 }
@@ -63,7 +61,7 @@ func newLink(c *conn, limits terms, cfg Config) *link {
 	return l
 }
 
-// call sends a request and waits for its answer, until ctx ends.
+// call sends a request and waits for the reply until ctx is done.
 func (l *link) call(ctx context.Context, kind Kind, body []byte) outcome {
 	if len(body) > l.maxRequest {
 		return outcome{err: tooLarge("request", len(body), l.maxRequest)}
@@ -75,8 +73,8 @@ func (l *link) call(ctx context.Context, kind Kind, body []byte) outcome {
 	if err != nil {
 		return outcome{err: err}
 	}
-	// Should the link end between begin and put, fail has an outcome in done as
-	// well; put knows better.
+	// If the connection has failed since the call was registered, c.done holds an outcome too. The
+	// error from put takes precedence, because it proves that nothing was sent.
 	if err := l.out.put(frame{typ: frameRequest, kind: kind, id: c.id, body: body}); err != nil {
 		return outcome{err: err}
 	}
@@ -88,8 +86,8 @@ func (l *link) call(ctx context.Context, kind Kind, body []byte) outcome {
 	}
 }
 
-// begin gives a request its id. Ids start anew on every link, so an answer can
-// only meet a call of its own connection.
+// begin registers a call and assigns its ID. IDs are per connection, so a reply can match only a
+// call on the same connection.
 func (l *link) begin(size int) (*call, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -109,13 +107,13 @@ func (l *link) abandon(c *call) (sent bool) {
 		l.finish(c.id)
 		return false
 	}
-	// It is of no use to a connection that has ended meanwhile.
+	// An error means that the connection has failed, which cancels the handler too.
 	_ = l.out.put(frame{typ: frameCancel, id: c.id})
 	return true
 }
 
-// finish takes a call off the list, gives its place back, and returns it; nil
-// if there is none with this id.
+// finish unregisters a call, releases its window capacity and returns it. It returns nil for an
+// unknown ID.
 func (l *link) finish(id uint64) *call {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -128,7 +126,7 @@ func (l *link) finish(id uint64) *call {
 	return c
 }
 
-// receive delivers answers until the connection ends, and returns why it did.
+// receive delivers replies until the connection fails, and returns the cause.
 func (l *link) receive() error {
 	for {
 		f, err := l.read()
@@ -144,7 +142,7 @@ func (l *link) receive() error {
 	}
 }
 
-// deliver gives an answer to its call.
+// deliver completes the call that f replies to.
 func (l *link) deliver(f frame) error {
 	result := outcome{response: f.body, sent: true}
 	if !f.isAnswer() {
@@ -165,9 +163,8 @@ func (l *link) deliver(f frame) error {
 	return nil
 }
 
-// fail ends the link and every call on it. What was still queued has certainly
-// not been sent: the writer takes frames off the queue before it writes the
-// first byte of them.
+// fail fails all pending and future calls. Requests that are still queued are reported as not sent,
+// which is safe because the writer dequeues a frame before it writes the first byte.
 func (l *link) fail(reason error) {
 	if reason != ErrClosed {
 		reason = fmt.Errorf("%w: %w", ErrConnLost, reason)
@@ -183,7 +180,7 @@ func (l *link) fail(reason error) {
 	l.window.close()
 }
 
-// stop lets no further call begin and returns those that wait.
+// stop rejects further calls and returns the pending ones.
 func (l *link) stop(reason error) map[uint64]*call {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -193,7 +190,7 @@ func (l *link) stop(reason error) map[uint64]*call {
 	return calls
 }
 
-// tooLarge returns the error for a body above a limit.
+// tooLarge returns the error for a body that exceeds limit.
 func tooLarge(what string, size, limit int) error {
 	return fmt.Errorf("%s: %w: %s", what, ErrTooLarge, overLimit(size, limit))
 }

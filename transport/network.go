@@ -31,8 +31,8 @@ var Plaintext Network = tcp{}
 // with [ErrPlaintext]. It is the default Network.
 var Loopback Network = tcp{control: onlyLoopback}
 
-// onlyLoopback refuses an address of another machine, or one that others reach,
-// once its name is resolved.
+// onlyLoopback is a socket control function that rejects non-loopback addresses. It runs after name
+// resolution.
 func onlyLoopback(_, address string, _ syscall.RawConn) error {
 	if at, err := netip.ParseAddrPort(address); err == nil && at.Addr().Unmap().IsLoopback() {
 		return nil
@@ -40,9 +40,8 @@ func onlyLoopback(_, address string, _ syscall.RawConn) error {
 	return fmt.Errorf("%w, not on %q; configure TLS (Network: transport.TLS) to connect machines", ErrPlaintext, address)
 }
 
-// A peer whose machine vanished is noticed on an idle connection after 10 s + 3
-// * 5 s. The system's default of some minutes would keep connections, and what
-// waits on them, for as long.
+// keepAlive detects a dead peer on an idle connection after 25 s: 10 s idle and 3 probes 5 s apart.
+// With the system default, the connection and its callers would hang for minutes.
 var keepAlive = net.KeepAliveConfig{
 	Enable:   true,
 	Idle:     10 * time.Second,
@@ -50,10 +49,10 @@ var keepAlive = net.KeepAliveConfig{
 	Count:    3,
 }
 
-// tcp sends writes at once, because frames are packed before they are written:
-// Go's dialer and listener set TCP_NODELAY on their own.
+// tcp is a Network over TCP. Go enables TCP_NODELAY by default, which suits the transport because
+// it batches frames itself.
 type tcp struct {
-	// control may refuse an address before it is used; nil refuses none.
+	// control, if not nil, can reject an address before it is used.
 	control func(network, address string, c syscall.RawConn) error
 }
 

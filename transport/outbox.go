@@ -6,15 +6,14 @@ import (
 	"sync"
 )
 
-// outbox is the queue of frames between many senders and the one goroutine that
-// writes a connection. Putting never waits: what may be queued is bounded by
-// the window of the connection, and the limit here only stops a peer that
-// breaks the rules.
+// outbox queues frames from many senders for a connection's single writer goroutine. Adding a frame
+// never blocks. The flow-control window bounds the queue, so only a peer that violates the protocol
+// can make it reach its limit.
 type outbox struct {
-	// limit is the largest number of queued frames.
+	// limit is the maximum number of queued frames.
 	limit int
 
-	// wake has one slot, filled when the writer has something to look at.
+	// wake has capacity 1, and signals the writer when a frame is queued or the queue closes.
 	wake chan struct{}
 
 	mu struct {
@@ -24,12 +23,12 @@ type outbox struct {
 	}
 }
 
-// outboxSpare is the room for pings and pongs, of which an honest peer has one
-// or two waiting.
+// outboxSpare is the extra capacity for pings and pongs. With a well-behaved peer, at most one or
+// two are queued.
 const outboxSpare = 16
 
-// newOutbox returns an outbox for a connection with so many requests at once:
-// each of them can have its request and a cancel, or an answer, in the queue.
+// newOutbox returns a queue for the given number of concurrent requests. Each can have two frames
+// queued on the client (request and cancel), or one on the server.
 func newOutbox(requests int) *outbox {
 	return &outbox{limit: 2*requests + outboxSpare, wake: make(chan struct{}, 1)}
 }
@@ -49,8 +48,8 @@ func (o *outbox) put(f frame) error {
 	return nil
 }
 
-// withdraw takes back the request with this id and reports whether it was still
-// queued, that is, never sent.
+// withdraw removes the request with the given ID from the queue. It reports whether the request was
+// still queued, and therefore never sent.
 func (o *outbox) withdraw(id uint64) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -62,9 +61,8 @@ func (o *outbox) withdraw(id uint64) bool {
 	return true
 }
 
-// take returns all queued frames, which count as sent from now on, and reports
-// whether the outbox is open. The memory of the former batch is used for the
-// next frames.
+// take dequeues all frames, which count as sent from now on, and reports whether the queue is still
+// open. It reuses the memory of the previous batch, which the caller passes in.
 func (o *outbox) take(former []frame) (batch []frame, open bool) {
 	clear(former)
 	o.mu.Lock()
@@ -74,7 +72,7 @@ func (o *outbox) take(former []frame) (batch []frame, open bool) {
 	return batch, !o.mu.closed
 }
 
-// close ends the outbox and returns the frames that were never sent.
+// close closes the queue and returns the frames that were never sent.
 func (o *outbox) close() []frame {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -85,7 +83,7 @@ func (o *outbox) close() []frame {
 	return left
 }
 
-// signal fills the slot of wake, if it is not filled yet.
+// signal wakes the writer without blocking.
 func (o *outbox) signal() {
 	select {
 	case o.wake <- struct{}{}:

@@ -4,21 +4,19 @@ import (
 	"context"
 )
 
-// peer is the way to one node: being dialled, and then connected. It is used
-// once; after the end of its connection the next call makes another one, which
-// asks for the address anew.
+// peer is one outgoing RPC connection to a node, from the start of the dial until it closes. It is
+// not reused: the next call creates a new peer, which resolves the address again.
 type peer struct {
 	id string
 
-	// ready is closed when the dial has ended; link and err are set before and
-	// not changed after.
+	// ready is closed when the dial has finished. The fields below are immutable from then on.
 	ready chan struct{}
 	link  *link
 	err   error
 }
 
-// connect returns a connection to a node. Concurrent callers share one dial,
-// which goes on when they give up.
+// connect returns the RPC connection to a node, dialing if necessary. Concurrent callers share one
+// dial, which continues even if their contexts are cancelled.
 func (t *Transport) connect(ctx context.Context, id string) (*link, error) {
 	p, err := t.peer(id)
 	if err != nil {
@@ -32,7 +30,7 @@ func (t *Transport) connect(ctx context.Context, id string) (*link, error) {
 	}
 }
 
-// peer returns the way to a node, and begins it where there is none.
+// peer returns the current peer for a node. If there is none, it starts a dial.
 func (t *Transport) peer(id string) (*peer, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -48,11 +46,9 @@ func (t *Transport) peer(id string) (*peer, error) {
 	return p, nil
 }
 
-// attach dials a peer and serves the connection to its end. The dial is bounded
-// by Config.HandshakeTimeout and not by any caller's context, because the
-// others wait for it as well. After the end the peer is detached before its
-// calls fail, so that a caller who tries again does not meet the same
-// connection.
+// attach dials p and reads from the connection until it closes. The dial is shared, so it is
+// bounded by Config.HandshakeTimeout and not by any caller's context. The peer is unregistered
+// before its calls fail, so that a retry gets a new connection.
 func (t *Transport) attach(p *peer) {
 	c, limits, err := t.dial(t.ctx, p.id, streamRequests)
 	if err != nil {
@@ -74,7 +70,7 @@ func (t *Transport) attach(p *peer) {
 	t.journal.note(relation{eventDial, streamRequests, p.id}, err)
 }
 
-// detach lets the next call dial anew.
+// detach unregisters p, so that the next call dials again.
 func (t *Transport) detach(p *peer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

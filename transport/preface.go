@@ -7,25 +7,24 @@ import (
 	"io"
 )
 
-// protocolVersion is the version of the handshake and of everything after it.
-// The layout of a greeting's head is the same in all versions, so that nodes of
-// different ones can tell.
+// protocolVersion is the version of the handshake and of everything after it. The handshake header
+// has the same layout in all versions, so that nodes can detect a mismatch.
 const protocolVersion = 1
 
-// magic starts everything that a node of gstate says first.
+// magic starts every handshake message.
 const magic = "gstP"
 
-// Layout of a greeting; docs/formats.md has the tables.
+// Layout of a handshake message; docs/formats.md has the tables.
 const (
 	greetingHeadBytes = 8
 	greetingSumBytes  = 4
 
-	// maxGreetingBytes limits what follows the head: five times what version 1
-	// needs, so that later versions can say more and still be answered.
+	// maxGreetingBytes limits the size after the header. It is five times what version 1 needs, so
+	// that a longer message from a later version still gets a response.
 	maxGreetingBytes = 4 << 10
 )
 
-// streamType says what a connection is used for.
+// streamType identifies what a connection is used for.
 type streamType byte
 
 const (
@@ -49,11 +48,10 @@ func (s streamType) String() string {
 type preface struct {
 	stream streamType
 
-	// maxBody is the largest response that the dialling node reads, in bytes.
+	// maxBody is the largest response body that the dialing node accepts, in bytes.
 	maxBody int
 
-	// cluster is the dialling node's cluster, from its id, and to the id of the
-	// node that it means to reach.
+	// The dialing node's cluster ID and node ID, and the ID of the node that it expects to reach.
 	cluster, from, to string
 }
 
@@ -65,8 +63,8 @@ func (p preface) encode() []byte {
 	return encodeGreeting(byte(p.stream), payload)
 }
 
-// readPreface reads what a dialling node says. The error is ErrVersion if that
-// node speaks another version, and ErrMalformed if it is no node at all.
+// readPreface reads a handshake request. The error wraps ErrVersion if the peer uses another
+// protocol version, and ErrMalformed if the data is corrupt or belongs to another protocol.
 func readPreface(r io.Reader) (preface, error) {
 	stream, payload, err := readGreeting(r)
 	if err != nil {
@@ -93,11 +91,11 @@ type terms struct {
 
 // answer is the handshake response, sent by the accepting node.
 type answer struct {
-	// code is accepted or the reason for the refusal.
+	// code reports success or the reason for the rejection.
 	code refusalCode
 	terms
 
-	// detail says more about a refusal, for people; cut to MaxNameBytes.
+	// detail is a human-readable explanation of a rejection, truncated to MaxNameBytes.
 	detail string
 }
 
@@ -109,8 +107,7 @@ func (a answer) encode() []byte {
 	return encodeGreeting(byte(a.code), payload)
 }
 
-// readAnswer reads the answer to a preface, with the same errors as
-// readPreface.
+// readAnswer reads a handshake response. It returns the same errors as readPreface.
 func readAnswer(r io.Reader) (answer, error) {
 	code, payload, err := readGreeting(r)
 	if err != nil {
@@ -125,7 +122,7 @@ func readAnswer(r io.Reader) (answer, error) {
 	return a, d.finish("handshake response")
 }
 
-// encodeGreeting puts the head before a payload and the checksum behind it.
+// encodeGreeting returns a handshake message: header, payload and checksum.
 func encodeGreeting(tag byte, payload []byte) []byte {
 	b := append([]byte(magic), protocolVersion, tag)
 	b = binary.BigEndian.AppendUint16(b, uint16(len(payload)+greetingSumBytes))
@@ -162,19 +159,19 @@ func readGreeting(r io.Reader) (tag byte, payload []byte, err error) {
 	return tag, covered[greetingHeadBytes:], nil
 }
 
-// appendName appends a text of at most MaxNameBytes, with its length before it.
+// appendName appends a length-prefixed string of at most MaxNameBytes.
 func appendName(b []byte, name string) []byte {
 	return append(append(b, byte(len(name))), name...)
 }
 
-// decoder takes fields off the front of a payload. After a field that is not
-// there or out of its range all others are zero, and finish reports it.
+// decoder reads fields from the front of a payload. After a missing or out-of-range field, all
+// reads return zero values and finish returns an error.
 type decoder struct {
 	rest []byte
 	bad  bool
 }
 
-// take returns the next n bytes, or n zero bytes.
+// take returns the next n bytes, or n zero bytes after an error.
 func (d *decoder) take(n int) []byte {
 	if d.bad || len(d.rest) < n {
 		d.bad = true

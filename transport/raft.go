@@ -35,14 +35,14 @@ func (t *Transport) StreamLayer() raft.StreamLayer {
 	return l
 }
 
-// streamLayer is the part of a transport that Raft uses.
+// streamLayer implements raft.StreamLayer on a Transport.
 type streamLayer struct {
 	t *Transport
 
 	// arrived hands accepted connections to Accept.
 	arrived chan *conn
 
-	// ctx ends when the layer or the transport closes.
+	// ctx is cancelled when the layer or the transport closes.
 	ctx context.Context
 	end context.CancelCauseFunc
 }
@@ -57,30 +57,30 @@ func (l *streamLayer) Accept() (net.Conn, error) {
 	}
 }
 
-// raftConn is an accepted connection as Raft's reader sees it. That logs every
-// end of a connection but io.EOF as an error, also the end that this node's own
-// Close makes.
+// raftConn wraps an incoming Raft connection. Raft logs every read error except io.EOF, so raftConn
+// reports a local close as io.EOF.
 type raftConn struct {
 	*conn
-	// begun says that a request has begun, and is not answered.
+	// begun is set from the first read of a request until its response is written.
 	begun atomic.Bool
 }
 
-// Write writes an answer, after which the peer may be silent for any time.
+// Write writes a response. The peer may then be idle indefinitely.
 func (c *raftConn) Write(b []byte) (int, error) {
 	c.begun.Store(false)
 	return c.conn.Write(b)
 }
 
-// Read reads as the connection does, as long as its peer is heeded, and is not silent within
-// a request for Config.SilenceTimeout: Raft does nothing else while it reads a snapshot.
+// Read returns io.EOF once the peer is no longer authorized. It closes the connection if the peer
+// stalls within a request for Config.SilenceTimeout, because Raft does nothing else while it reads
+// a snapshot.
 func (c *raftConn) Read(b []byte) (int, error) {
 	if c.begun.Load() {
 		defer time.AfterFunc(c.t.cfg.SilenceTimeout, func() { c.Close() }).Stop()
 	}
 	n, err := c.conn.Read(b)
 	c.begun.Store(true)
-	if !c.t.cfg.Heeded(c.peer) { // which was set before Raft got the connection
+	if !c.t.cfg.Heeded(c.peer) { // c.peer was set before Raft got the connection
 		return 0, io.EOF
 	}
 	if errors.Is(err, net.ErrClosed) {
@@ -89,11 +89,10 @@ func (c *raftConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Dial connects to the Raft of the node whose id the address is. The timeout
-// bounds the dial and the handshake; beyond Config.HandshakeTimeout it does not
-// reach, and zero means just that. A connection that becomes ready while the
-// layer closes is closed: either its handshake sees the end of ctx, or Close
-// finds it on the list.
+// Dial opens a Raft connection to the node whose ID is the given address. The timeout covers the
+// dial and the handshake. It is capped at Config.HandshakeTimeout, which is also its default. A
+// connection that is established while the layer closes does not leak: either its handshake sees
+// the cancelled context, or Close finds it registered.
 func (l *streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	if timeout <= 0 {
 		timeout = l.t.cfg.HandshakeTimeout
@@ -107,12 +106,11 @@ func (l *streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Co
 	return c, nil
 }
 
-// Addr returns this node's id as an address.
+// Addr returns this node's ID as an address.
 func (l *streamLayer) Addr() net.Addr { return nodeAddr(l.t.cfg.ID) }
 
-// Close ends the layer and its connections. It is idempotent. A layer that was
-// replaced closes nothing any more: its connections ended when it was, and
-// those that are open belong to its successor.
+// Close closes the layer and all Raft connections. It is idempotent. A layer that has been replaced
+// closes no connections, because the open ones belong to its successor.
 func (l *streamLayer) Close() error {
 	l.end(ErrClosed)
 	if l.t.dropLayer(l) {
@@ -121,16 +119,16 @@ func (l *streamLayer) Close() error {
 	return nil
 }
 
-// nodeAddr is a node's id in the form of an address.
+// nodeAddr is a node ID as a net.Addr.
 type nodeAddr string
 
 // Network returns "gstate".
 func (nodeAddr) Network() string { return "gstate" }
 
-// String returns the node's id.
+// String returns the node ID.
 func (a nodeAddr) String() string { return string(a) }
 
-// streamLayer returns the layer that takes Raft's connections, or nil.
+// streamLayer returns the active stream layer, or nil.
 func (t *Transport) streamLayer() *streamLayer {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -148,9 +146,9 @@ func (t *Transport) dropLayer(l *streamLayer) bool {
 	return true
 }
 
-// handOver gives an accepted connection to Raft. A Raft that does not take it,
-// because it hangs or has not started to accept, must not hold this goroutine
-// for ever.
+// handOver passes an incoming connection to Raft. It closes the connection after
+// Config.HandshakeTimeout if Raft is stuck or not yet accepting, so that the goroutine does not
+// leak.
 func (t *Transport) handOver(c *conn) {
 	l := t.streamLayer()
 	if l == nil {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// refusalCode is how a refusal travels. The numbers are part of the protocol.
+// refusalCode is the status of a handshake response. The numbers are part of the protocol.
 type refusalCode byte
 
 const (
@@ -18,7 +18,7 @@ const (
 	lastRefusalCode             = refusedBusy
 )
 
-// refusalReasons holds the error of each code.
+// refusalReasons maps each code to its sentinel error.
 var refusalReasons = [lastRefusalCode + 1]error{
 	refusedVersion: ErrVersion,
 	refusedCluster: ErrWrongCluster,
@@ -27,7 +27,7 @@ var refusalReasons = [lastRefusalCode + 1]error{
 	refusedBusy:    ErrBusy,
 }
 
-// refusal is why the accepting node does not take a connection.
+// refusal is the error with which the accepting node rejects a handshake.
 type refusal struct {
 	code   refusalCode
 	detail string
@@ -40,8 +40,7 @@ func refuse(code refusalCode, format string, args ...any) *refusal {
 // Error returns the reason and the detail.
 func (r *refusal) Error() string { return fmt.Sprintf("%v: %s", r.Unwrap(), r.detail) }
 
-// Unwrap returns the sentinel of the code. A code that is not known here comes
-// from a later version.
+// Unwrap returns the code's sentinel error. An unknown code must come from a later version.
 func (r *refusal) Unwrap() error {
 	if r.code == accepted || r.code > lastRefusalCode {
 		return ErrVersion
@@ -49,8 +48,8 @@ func (r *refusal) Unwrap() error {
 	return refusalReasons[r.code]
 }
 
-// refusalOf returns the refusal for an error of the handshake, and nil if the
-// peer cannot understand one.
+// refusalOf returns the rejection to send for a handshake error, or nil if the connection should be
+// closed without a response.
 func refusalOf(err error) *refusal {
 	if r, ok := errors.AsType[*refusal](err); ok {
 		return r

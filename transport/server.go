@@ -6,34 +6,33 @@ import (
 	"sync"
 )
 
-// server is the serving end of a connection for requests.
+// server is the server side of an RPC connection.
 type server struct {
 	*stream
 	t *Transport
 
-	// from is the id of the calling node.
+	// from is the ID of the calling node.
 	from string
 
-	// window has the limits that the calling node was told.
+	// window enforces the limits that were announced in the handshake.
 	window *window
 
-	// maxResponse is the largest body that the peer reads, in bytes.
+	// maxResponse is the largest response body that the peer accepts, in bytes.
 	maxResponse int
 
-	// ctx ends with the connection.
+	// ctx is cancelled when the connection closes.
 	ctx    context.Context
 	cancel context.CancelFunc
 
 	mu struct {
 		sync.Mutex
 
-		// running holds what ends the context of each request whose handler has
-		// not returned.
+		// running holds the cancel function of each request in progress, by ID.
 		running map[uint64]context.CancelFunc
 	}
 }
 
-// serve answers the requests on an accepted connection until it ends.
+// serve serves RPCs on an incoming connection until it closes.
 func (t *Transport) serve(c *conn, p preface) {
 	s := &server{
 		stream:      newStream(c, t.cfg.MaxRequests, t.cfg),
@@ -53,7 +52,7 @@ func (t *Transport) serve(c *conn, p preface) {
 	t.log.Debug("RPC connection closed", "peer", p.from, "error", err)
 }
 
-// receive takes frames until the connection ends, and returns why it did.
+// receive processes frames until the connection fails, and returns the cause.
 func (s *server) receive() error {
 	for {
 		f, err := s.read()
@@ -66,7 +65,7 @@ func (s *server) receive() error {
 	}
 }
 
-// take acts on one frame.
+// take dispatches one frame.
 func (s *server) take(f frame) error {
 	switch f.typ {
 	case frameRequest:
@@ -80,10 +79,9 @@ func (s *server) take(f frame) error {
 	return fmt.Errorf("%w: unexpected frame of type %d from the client", ErrMalformed, f.typ)
 }
 
-// begin starts the handler of a request, on a goroutine of its own, because a
-// slow one must not delay others; the window bounds their number. It waits
-// while the peer has more requests under way than it was told, and nothing more
-// is read from it until then.
+// begin starts a request's handler on its own goroutine, so that a slow handler does not delay
+// others. The window bounds their number: if the peer exceeds the announced limits, this call
+// blocks, and nothing more is read from the connection meanwhile.
 func (s *server) begin(f frame) error {
 	if err := s.window.acquire(s.ctx, len(f.body)); err != nil {
 		return err
@@ -98,7 +96,7 @@ func (s *server) begin(f frame) error {
 	return nil
 }
 
-// register gives a request the context that a cancel ends.
+// register returns the context for a request's handler, which a cancel frame cancels.
 func (s *server) register(id uint64) (context.Context, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -110,8 +108,8 @@ func (s *server) register(id uint64) (context.Context, error) {
 	return ctx, nil
 }
 
-// answer runs the handler and queues what it returned. The request keeps its
-// place in the window until settle.
+// answer runs the handler and queues the reply. The request occupies the window until the reply is
+// about to be written.
 func (s *server) answer(ctx context.Context, request frame) {
 	size := len(request.body)
 	response, failed := s.t.handle(ctx, s.from, request.kind, request.body, s.maxResponse)
@@ -125,9 +123,8 @@ func (s *server) answer(ctx context.Context, request frame) {
 	}
 }
 
-// finish ends the context of a request, after its handler or because the caller
-// has given up. It takes the request off the list, so a cancel that crosses the
-// answer finds nothing, which is no mistake of the peer.
+// finish cancels a request's context and unregisters it, when the handler returns or a cancel frame
+// arrives. An unknown ID is not an error, because a cancel frame can cross the reply.
 func (s *server) finish(id uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

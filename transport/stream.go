@@ -7,50 +7,47 @@ import (
 	"time"
 )
 
-// Sizes of the buffers of a connection for requests: a few hundred small frames
-// for one system call. Larger bodies bypass them.
+// Buffer sizes of an RPC connection. One system call can move a few hundred small frames. Larger
+// bodies bypass the buffers.
 const (
 	readBufferBytes  = 64 << 10
 	writeBufferBytes = 64 << 10
 )
 
-// pingsPerSilence is how often the dialling side sends a ping within the time
-// that a connection may be silent: some may come late before a living peer is
-// taken for dead.
+// pingsPerSilence is the number of pings that the client sends per idle timeout, so that a few late
+// pings do not close a healthy connection.
 const pingsPerSilence = 4
 
-// stream carries frames over one connection: its owner reads, one goroutine
-// writes, and everybody may put frames into the outbox.
+// stream carries frames over one connection. Its owner reads, one writer goroutine writes, and any
+// goroutine may queue frames.
 type stream struct {
 	conn *conn
 
-	// reader is used by the owner alone.
+	// reader is used only by the owner.
 	reader *bufio.Reader
 
-	// out is what the writer sends.
+	// out holds the frames that the writer has yet to send.
 	out *outbox
 
-	// silence is how long a read or write may wait for the peer.
+	// silence is the idle timeout of each read and write.
 	silence time.Duration
 
-	// maxBody is the largest body of a frame that this end reads, in bytes. It
-	// has room for a failure even where Config.MaxBodyBytes has not.
+	// maxBody is the largest frame body that this end accepts, in bytes. It is at least
+	// maxFailureBytes, even if Config.MaxBodyBytes is smaller.
 	maxBody int
 
-	// pings tells that this end sends pings, as the dialling one does.
+	// pings is set on the client side, which sends pings.
 	pings bool
 
-	// taken is called by the writer with every frame just before it is written;
-	// nil on the dialling end.
+	// taken is called by the writer just before it writes each frame. It is nil on the client.
 	taken func(frame)
 
-	// writeError has one slot, for the reason for which the writer stopped
-	// before the reader did.
+	// writeError has capacity 1, and passes the writer's error to the reader.
 	writeError chan error
 }
 
-// newStream returns the stream of a connection whose handshake is done;
-// requests is how many may be under way on it.
+// newStream returns the stream for a connection that has completed its handshake and allows the
+// given number of concurrent requests.
 func newStream(c *conn, requests int, cfg Config) *stream {
 	return &stream{
 		conn:       c,
@@ -62,8 +59,7 @@ func newStream(c *conn, requests int, cfg Config) *stream {
 	}
 }
 
-// read returns the next frame. When the writer failed first, its reason is the
-// error.
+// read returns the next frame. If the writer failed first, read returns the writer's error.
 func (s *stream) read() (frame, error) {
 	f, err := readFrame(s.reader, s.maxBody)
 	if err == nil {
@@ -76,9 +72,8 @@ func (s *stream) read() (frame, error) {
 	return frame{}, err
 }
 
-// write sends what is put into the outbox until that is closed or the
-// connection fails, and then closes the connection, which ends the reader as
-// well.
+// write sends queued frames until the queue is closed or the connection fails. It then closes the
+// connection, which also stops the reader.
 func (s *stream) write() {
 	defer s.conn.Close()
 	ticks, stop := s.pingTicks()
@@ -99,11 +94,10 @@ func (s *stream) write() {
 	}
 }
 
-// drain writes until the outbox is empty, and only then flushes: everything
-// that is put while a batch is being written goes into the same system call.
-// Before the flush it lets other goroutines run once: those that an answer has
-// just woken put their next request, which measured three times the calls at 64
-// callers and a few percent less at one.
+// drain writes until the queue is empty and only then flushes, so frames queued in the meantime
+// share a system call. It yields once before flushing, so that callers just woken by a reply can
+// queue their next request. That triples throughput with 64 callers, and costs a few percent with
+// one.
 func (s *stream) drain(w *bufio.Writer, batch []frame) (former []frame, open bool, err error) {
 	for yielded := false; ; {
 		batch, open = s.out.take(batch)
@@ -136,7 +130,7 @@ func (s *stream) writeBatch(w *bufio.Writer, batch []frame) error {
 	return nil
 }
 
-// pingTicks returns when pings are due: never, on the end that sends none.
+// pingTicks returns the ping ticker's channel, or nil if this end sends no pings.
 func (s *stream) pingTicks() (ticks <-chan time.Time, stop func()) {
 	if !s.pings {
 		return nil, func() {}

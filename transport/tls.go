@@ -83,8 +83,8 @@ func (n TLS) below() Network {
 	return n.Network
 }
 
-// serverConfig lets no connection be resumed, so that a certificate that is not
-// trusted any more, or has expired, opens none.
+// serverConfig disables session resumption, so that an expired or no longer trusted certificate
+// cannot open new connections.
 func (n TLS) serverConfig() *tls.Config {
 	own := n.Credentials()
 	return &tls.Config{
@@ -96,9 +96,8 @@ func (n TLS) serverConfig() *tls.Config {
 	}
 }
 
-// clientConfig disables the standard verification, which checks the host name,
-// because members are identified by node ID. VerifyConnection checks the
-// certificate chain, and confirm checks the ID.
+// clientConfig disables the standard verification, which checks the host name, because members are
+// identified by node ID. VerifyConnection checks the certificate chain, and dialAt checks the ID.
 func (n TLS) clientConfig() *tls.Config {
 	own := n.Credentials()
 	return &tls.Config{
@@ -110,14 +109,14 @@ func (n TLS) clientConfig() *tls.Config {
 			for _, certificate := range state.PeerCertificates[1:] {
 				between.AddCert(certificate)
 			}
-			// The default use of a certificate here is that of a server.
+			// With no KeyUsages, Verify requires a server certificate.
 			_, err := state.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: own.Authorities, Intermediates: between})
 			return err
 		},
 	}
 }
 
-// tlsListener accepts connections with the credentials of that moment.
+// tlsListener wraps each accepted connection in TLS, with the current credentials.
 type tlsListener struct {
 	net.Listener
 	network TLS
@@ -131,11 +130,11 @@ func (l tlsListener) Accept() (net.Conn, error) {
 	return provenConn{tls.Server(raw, l.network.serverConfig())}, nil
 }
 
-// provenConn is a connection whose other end has shown a certificate.
+// provenConn is a TLS connection whose handshake requires a certificate from the peer.
 type provenConn struct{ *tls.Conn }
 
-// confirm returns why the other end is not the member with this id, or nil. The
-// handshake must be over.
+// confirm returns an error unless the peer's certificate was issued for the member with the given
+// ID. The TLS handshake must be complete. A plaintext connection always passes.
 func confirm(c net.Conn, id string) error {
 	proven, ok := c.(provenConn)
 	if !ok {
@@ -165,7 +164,7 @@ type provenError struct{ error }
 
 func (e provenError) Unwrap() error { return e.error }
 
-// afterProof marks the error of a confirmed connection, if that has a certificate.
+// afterProof wraps err in a provenError if c uses TLS. The peer's ID must already be verified.
 func afterProof(c net.Conn, err error) error {
 	if _, proven := c.(provenConn); proven {
 		return provenError{err}

@@ -16,7 +16,7 @@ import (
 // part of the protocol between nodes and are never reused.
 type Kind uint8
 
-// kinds is how many kinds there are.
+// kinds is the number of possible Kind values.
 const kinds = 1 << 8
 
 // Handler serves requests of one [Kind]. Each request runs on its own goroutine,
@@ -40,47 +40,45 @@ type Transport struct {
 	journal  *journal
 	listener net.Listener
 
-	// handlers holds the handler of each kind, nil where there is none.
+	// handlers holds the handler for each kind, or nil.
 	handlers [kinds]atomic.Pointer[Handler]
 
-	// guestHandlers are those that answer guests, and guests has one slot for
-	// each of them that is being answered.
+	// guestHandlers holds the handlers for guests. The channel is a semaphore that limits
+	// concurrent guest requests.
 	guestHandlers [kinds]atomic.Pointer[Handler]
 	guests        chan struct{}
 
-	// own is the window of the requests that this node sends to itself.
+	// own is the flow-control window for calls that this node makes to itself.
 	own *window
 
-	// ctx ends, with ErrClosed as its cause, when the transport closes.
+	// ctx is cancelled with the cause ErrClosed when the transport closes.
 	ctx context.Context
 	end context.CancelCauseFunc
 
 	traffic
 
-	// running counts all goroutines. It is only added to under mu, before
-	// closed is set.
+	// running counts all goroutines. It is incremented only under mu, while closed is false.
 	running sync.WaitGroup
 
-	// mu is held for moments only, and no other lock is taken under it.
+	// mu is held only briefly, and no other lock is acquired under it.
 	mu struct {
 		sync.Mutex
 		closed bool
 
-		// conns holds every open connection, accepted and dialled.
+		// conns holds every open connection, incoming and outgoing.
 		conns map[*conn]struct{}
 
-		// greeting holds the accepted connections that have not been answered yet,
-		// the oldest first; at most maxGreetings.
+		// greeting holds the incoming connections whose handshake or guest request has not been
+		// read yet, oldest first. It has at most maxGreetings entries.
 		greeting []*conn
 
-		// accepted is the number of those that count towards Config.MaxConns.
+		// accepted is the number of connections that count towards Config.MaxConns.
 		accepted int
 
-		// peers holds the nodes that requests go to, from the first dial to the
-		// end of the connection.
+		// peers holds the outgoing RPC connections by node ID, including dials in progress.
 		peers map[string]*peer
 
-		// layer takes Raft's connections; nil while Raft is not running.
+		// layer receives incoming Raft connections. It is nil while Raft is not running.
 		layer *streamLayer
 	}
 }
@@ -118,7 +116,7 @@ func Open(ctx context.Context, cfg Config) (*Transport, error) {
 	return t, nil
 }
 
-// listen starts to listen and gives a taken address its own error.
+// listen starts listening, and wraps ErrAddressInUse if the address is taken.
 func listen(ctx context.Context, cfg Config) (net.Listener, error) {
 	listener, err := cfg.Network.Listen(ctx, cfg.Listen)
 	if errors.Is(err, syscall.EADDRINUSE) {
@@ -173,8 +171,7 @@ func (t *Transport) shut() bool {
 	return first
 }
 
-// start runs f on a goroutine that Close waits for, and reports whether it did:
-// it does not after Close.
+// start runs f on a goroutine that Close waits for. After Close it does nothing and returns false.
 func (t *Transport) start(f func()) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -19,20 +19,18 @@ type window struct {
 		// 0 <= requests <= maxRequests and 0 <= bytes <= maxBytes.
 		requests, bytes int
 
-		// waiting are the requests that found no room, first come first served.
-		// Nobody waits while the first one would fit.
+		// waiting is the FIFO queue of blocked requests. Its first entry never fits the window.
 		waiting []*waiter
 
 		closed bool
 	}
 }
 
-// waiter is a request that waits for room.
+// waiter is a request that waits for capacity.
 type waiter struct {
 	size int
 
-	// granted is closed when the request has its room, or when the window is
-	// closed.
+	// granted is closed when the request is admitted or the window is closed.
 	granted chan struct{}
 }
 
@@ -40,9 +38,8 @@ func newWindow(maxRequests, maxBytes int) *window {
 	return &window{maxRequests: maxRequests, maxBytes: maxBytes}
 }
 
-// acquire waits until a request with a body of size bytes may start, ctx ends,
-// or the window is closed. A size above maxBytes would wait for ever; bodies
-// are held against a smaller limit before.
+// acquire blocks until a request with a body of size bytes fits, ctx is done or the window is
+// closed. A size above maxBytes would never fit, so callers must check the body limit first.
 func (w *window) acquire(ctx context.Context, size int) error {
 	wait, err := w.enter(size)
 	if wait == nil {
@@ -57,7 +54,7 @@ func (w *window) acquire(ctx context.Context, size int) error {
 	}
 }
 
-// enter takes room and returns nil, or returns what to wait for.
+// enter reserves capacity and returns nil, or queues the request and returns its waiter.
 func (w *window) enter(size int) (*waiter, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -74,8 +71,7 @@ func (w *window) enter(size int) (*waiter, error) {
 	return wait, nil
 }
 
-// giveUp ends a wait. Room that was granted in the same moment goes to the
-// next.
+// giveUp cancels a wait. If capacity was granted concurrently, giveUp releases it.
 func (w *window) giveUp(wait *waiter) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -89,7 +85,7 @@ func (w *window) giveUp(wait *waiter) {
 	}
 }
 
-// release gives back the room of one request.
+// release frees the capacity of one request.
 func (w *window) release(size int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -102,7 +98,7 @@ func (w *window) giveBack(size int) {
 	w.grant()
 }
 
-// grant gives room to those who wait, in order.
+// grant admits waiting requests in order while they fit. w.mu must be held.
 func (w *window) grant() {
 	for len(w.mu.waiting) > 0 && w.fits(w.mu.waiting[0].size) {
 		first := w.mu.waiting[0]
@@ -117,7 +113,7 @@ func (w *window) fits(size int) bool {
 	return w.mu.requests < w.maxRequests && w.mu.bytes+size <= w.maxBytes
 }
 
-// state returns ErrConnLost after close.
+// state returns ErrConnLost if the window is closed.
 func (w *window) state() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -127,7 +123,7 @@ func (w *window) state() error {
 	return nil
 }
 
-// close ends all waiting with ErrConnLost.
+// close fails all pending and future acquire calls with ErrConnLost.
 func (w *window) close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -23,8 +23,7 @@ const (
 	// Valid is the default validity period of an issued certificate.
 	Valid = 365 * 24 * time.Hour
 
-	// clockSkew is how far the clock of a machine may be behind that of the one
-	// that made the certificate.
+	// clockSkew is how far a verifier's clock may lag behind the issuer's.
 	clockSkew = 5 * time.Minute
 )
 
@@ -109,11 +108,11 @@ func (a *Authority) Issue(r Request) (Pair, error) {
 	return encode(certificate, key)
 }
 
-// template is the certificate that a request asks for, without its key. That of
-// a member serves for both ends of a connection.
+// template returns the certificate template for r. A member certificate is valid for both server
+// and client authentication.
 func (a *Authority) template(r Request) *x509.Certificate {
 	template := &x509.Certificate{
-		Subject:               pkix.Name{CommonName: "gstate " + string(r.Name.Role)}, // for people alone
+		Subject:               pkix.Name{CommonName: "gstate " + string(r.Name.Role)}, // informational only
 		URIs:                  []*url.URL{r.Name.URI()},
 		NotBefore:             time.Now().Add(-clockSkew),
 		NotAfter:              r.NotAfter,
@@ -140,7 +139,7 @@ func (a *Authority) template(r Request) *x509.Certificate {
 	return template
 }
 
-// sign makes a certificate out of a template. It gets a random serial number.
+// sign creates a certificate from template, with a random serial number.
 func sign(template, parent *x509.Certificate, public crypto.PublicKey, key crypto.Signer) (*x509.Certificate, error) {
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, public, key)
 	if err != nil {
@@ -149,7 +148,7 @@ func sign(template, parent *x509.Certificate, public crypto.PublicKey, key crypt
 	return x509.ParseCertificate(der)
 }
 
-// encode returns the PEM forms.
+// encode returns the certificate and key in PEM.
 func encode(certificate *x509.Certificate, key crypto.Signer) (Pair, error) {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {

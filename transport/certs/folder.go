@@ -22,7 +22,7 @@ const (
 	AuthorityFile = "ca.crt"
 )
 
-// files are all of them, in the order in which Folder keeps their states.
+// files lists the files of a certificate directory, in the order in which they are loaded.
 var files = [...]string{CertificateFile, KeyFile, AuthorityFile}
 
 // Credentials are the identity and the trusted CAs of one end of a connection.
@@ -58,15 +58,14 @@ type Folder struct {
 	mu struct {
 		sync.Mutex
 		credentials Credentials
-		// states are those of the files that credentials were read from.
+		// states describes the files from which the credentials were loaded.
 		states [len(files)]state
-		// failed says that the present files cannot be used, and that this was
-		// reported.
+		// failed is set once a reload failure has been reported, until a reload succeeds.
 		failed bool
 	}
 }
 
-// state tells a file from what it was before.
+// state holds the file attributes that are compared to detect a change.
 type state struct {
 	size     int64
 	modified time.Time
@@ -99,9 +98,9 @@ func (f *Folder) Credentials() Credentials {
 	return f.mu.credentials
 }
 
-// read reads the files if they have changed. The states are taken first: what is
-// written while they are read is seen the next time. Files that do not fit
-// together, as between the writing of the one and the other, are tried again.
+// read reloads the files if they have changed. It stats them before reading, so the next call
+// detects a concurrent write. If the files do not match, as in the middle of a rotation, the next
+// call retries.
 func (f *Folder) read() error {
 	var states [len(files)]state
 	for i, name := range files {

@@ -17,8 +17,7 @@ func ServerConfig(credentials func() Credentials) *tls.Config {
 				Certificates: []tls.Certificate{own.Certificate},
 				ClientAuth:   tls.VerifyClientCertIfGiven,
 				ClientCAs:    own.Authorities,
-				// A connection that is resumed would bring along a certificate
-				// that is trusted no more.
+				// A resumed session could carry a certificate that is no longer trusted.
 				SessionTicketsDisabled: true,
 			}, nil
 		},

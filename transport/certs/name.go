@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// scheme begins the URI by which a certificate names its holder.
+// scheme is the scheme of the URI that identifies a certificate's holder.
 const scheme = "gstate"
 
 // Name is the identity of a certificate's holder. It is stored as a URI subject

@@ -11,12 +11,10 @@ import (
 	"time"
 )
 
-// authorityFolder is where a Store has the authority, beside the folders of those
-// that it has signed for.
+// authorityFolder is the subdirectory of a Store that holds the CA.
 const authorityFolder = "authority"
 
-// authorityKeyFile is the key of the authority, which nobody needs who runs a
-// member.
+// authorityKeyFile holds the CA's private key, which is not needed to run a node.
 const authorityKeyFile = "ca.key"
 
 // Store is a directory that holds a CA and one subdirectory for each issued
@@ -25,7 +23,7 @@ const authorityKeyFile = "ca.key"
 type Store struct {
 	path      string
 	authority *Authority
-	// trusted is the authority's certificate.
+	// trusted is the CA certificate in PEM.
 	trusted []byte
 }
 
@@ -58,7 +56,7 @@ func OpenStore(path string) (*Store, error) {
 	return &Store{path, authority, pair.Certificate}, nil
 }
 
-// hasCertificates reports whether a folder has any that Issue has made.
+// hasCertificates reports whether the directory contains certificates written by Store.Issue.
 func hasCertificates(path string) bool {
 	found, _ := fs.Glob(os.DirFS(path), "*-*/"+CertificateFile) // the pattern is well-formed
 	return len(found) > 0
@@ -97,8 +95,8 @@ func (s *Store) Issue(r Request) (folder string, err error) {
 	})
 }
 
-// makeFolder writes files for their owner alone into a new folder, which gets its
-// name when all of them are there.
+// makeFolder atomically creates a directory with the given files, accessible only to their owner.
+// It writes a temporary directory and renames it.
 func makeFolder(at string, contents map[string][]byte) error {
 	if err := os.MkdirAll(filepath.Dir(at), 0o700); err != nil {
 		return err
@@ -107,7 +105,7 @@ func makeFolder(at string, contents map[string][]byte) error {
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(unfinished) // of no effect once it is renamed
+	defer os.RemoveAll(unfinished) // no-op after the rename
 	for name, content := range contents {
 		if err := writeSynced(filepath.Join(unfinished, name), content); err != nil {
 			return err
@@ -122,8 +120,8 @@ func makeFolder(at string, contents map[string][]byte) error {
 	return syncDirectory(filepath.Dir(at))
 }
 
-// writeSynced writes a new file for its owner alone, and flushes it. Otherwise a power
-// failure could leave an empty key in a directory that is never overwritten.
+// writeSynced creates a file with mode 0600 and fsyncs it. Otherwise a power failure could leave an
+// empty key in a directory that is never overwritten.
 func writeSynced(name string, content []byte) error {
 	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
@@ -133,7 +131,7 @@ func writeSynced(name string, content []byte) error {
 	return errors.Join(err, file.Sync(), file.Close())
 }
 
-// syncDirectory flushes the names in a directory, which Windows does not support.
+// syncDirectory fsyncs a directory. It does nothing on Windows, which does not support that.
 func syncDirectory(name string) error {
 	if runtime.GOOS == "windows" {
 		return nil

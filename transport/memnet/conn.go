@@ -14,24 +14,22 @@ import (
 type conn struct {
 	net *Network
 
-	// local and remote are fixed, and may be read without the lock.
+	// local and remote are immutable, and may be read without the lock.
 	local, remote address
 
-	// in is what the other end writes, out what this end writes.
+	// in carries data from the peer, and out carries data to the peer.
 	in, out *flow
 
-	// wake is signalled when anything changes that a Read or Write of this end
-	// waits for.
+	// wake is signalled on any change that can unblock a Read or Write on this end.
 	wake *sync.Cond
 
-	// closed tells that Close was called, or that the host crashed.
+	// closed is set by Close or when the host crashes.
 	closed bool
 
-	// readBy and writeBy are the deadlines.
 	readBy, writeBy deadline
 }
 
-// connect makes the two ends of a connection.
+// connect creates the two ends of a connection.
 func (n *Network) connect(from, to address) (dialled, accepted *conn) {
 	dialled = &conn{net: n, local: from, remote: to, wake: sync.NewCond(&n.mu.Mutex)}
 	accepted = &conn{net: n, local: to, remote: from, wake: sync.NewCond(&n.mu.Mutex)}
@@ -41,7 +39,7 @@ func (n *Network) connect(from, to address) (dialled, accepted *conn) {
 	return dialled, accepted
 }
 
-// flow makes one direction of a connection.
+// flow creates one direction of a connection.
 func (n *Network) flow(from, to *conn) {
 	sender, _ := split(from.local.String())
 	receiver, _ := split(to.local.String())
@@ -49,7 +47,7 @@ func (n *Network) flow(from, to *conn) {
 	from.out, to.in = f, f
 }
 
-// Read waits for data, the end of the peer, Close or the read deadline.
+// Read blocks until data arrives, either end closes or the read deadline passes.
 func (c *conn) Read(p []byte) (int, error) {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
@@ -70,8 +68,8 @@ func (c *conn) Read(p []byte) (int, error) {
 	}
 }
 
-// Write waits for room in the peer's buffer, Close or the write deadline. It
-// fails once the end of the peer has arrived here.
+// Write blocks while the buffer is full, until Close or the write deadline. It fails once the
+// peer's close or reset has arrived.
 func (c *conn) Write(p []byte) (int, error) {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
@@ -97,9 +95,8 @@ func (c *conn) Write(p []byte) (int, error) {
 	}
 }
 
-// state returns why this end can do nothing now, or nil. It comes before
-// everything else in Read and Write: as with sockets, a passed deadline wins
-// over bytes that are there.
+// state returns an error if this end is closed or the deadline has passed. Read and Write check it
+// first: as with sockets, an expired deadline takes precedence over buffered data.
 func (c *conn) state(d *deadline) error {
 	switch {
 	case c.closed:
@@ -114,8 +111,7 @@ func (c *conn) failure(op string, err error) error {
 	return &net.OpError{Op: op, Net: "mem", Source: c.local, Addr: c.remote, Err: err}
 }
 
-// Close ends this end: what was written before still arrives, and after it the
-// peer reads EOF.
+// Close closes this end. The peer reads the data that was already written, and then io.EOF.
 func (c *conn) Close() error {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
@@ -126,9 +122,8 @@ func (c *conn) Close() error {
 	return nil
 }
 
-// shut ends this end and sends the reason to the peer. What the peer has sent
-// is dropped, and what it still sends will be when it arrives; it learns of the
-// end only when the reason has come through the route back.
+// shut closes this end and sends the given error to the peer. Unread data is dropped, and so is
+// data that arrives later. The peer sees the close only when the route delivers the error.
 func (c *conn) shut(end error) {
 	if c.closed {
 		return
@@ -157,10 +152,10 @@ func (c *conn) SetDeadline(t time.Time) error {
 	return c.setDeadlines(t, &c.readBy, &c.writeBy)
 }
 
-// SetReadDeadline sets when reads give up, those that wait already included.
+// SetReadDeadline sets the deadline for future and pending reads.
 func (c *conn) SetReadDeadline(t time.Time) error { return c.setDeadlines(t, &c.readBy) }
 
-// SetWriteDeadline sets when writes give up, those that wait already included.
+// SetWriteDeadline sets the deadline for future and pending writes.
 func (c *conn) SetWriteDeadline(t time.Time) error { return c.setDeadlines(t, &c.writeBy) }
 
 func (c *conn) setDeadlines(t time.Time, deadlines ...*deadline) error {
@@ -176,7 +171,7 @@ func (c *conn) setDeadlines(t time.Time, deadlines ...*deadline) error {
 	return nil
 }
 
-// wakeUp lets waiting reads and writes look at their deadlines.
+// wakeUp makes blocked reads and writes recheck their deadlines.
 func (c *conn) wakeUp() {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()

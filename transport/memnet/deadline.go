@@ -2,19 +2,18 @@ package memnet
 
 import "time"
 
-// deadline is a time at which waiting ends. Its fields are guarded by
-// Network.mu; the zero value never passes.
+// deadline is a read or write deadline. Its fields are guarded by Network.mu. The zero value never
+// expires.
 type deadline struct {
 	at time.Time
 
-	// timer wakes whoever waits; it is kept and reset, because a deadline is
-	// often set before every read.
+	// timer wakes blocked calls. It is reused, because callers often set a deadline before every
+	// read.
 	timer *time.Timer
 }
 
-// set moves the deadline; the zero time removes it. wake is called when it
-// passes, and may be called when it has been removed: who waits looks at the
-// time again.
+// set changes the deadline, or removes it if at is zero. It calls wake when the deadline passes.
+// Spurious calls are possible, so a woken waiter must recheck the time.
 func (d *deadline) set(at time.Time, wake func()) {
 	d.at = at
 	switch wait := time.Until(at); {
@@ -26,7 +25,7 @@ func (d *deadline) set(at time.Time, wake func()) {
 	}
 }
 
-// passed reports whether the time has come.
+// passed reports whether the deadline has expired.
 func (d *deadline) passed() bool {
 	return !d.at.IsZero() && !time.Now().Before(d.at)
 }

@@ -146,7 +146,7 @@ func (n *Network) Crash(host string) {
 	n.settle()
 }
 
-// change alters the faults of one route and lets what may move now move.
+// change modifies the faults of one route and delivers any data that is no longer blocked.
 func (n *Network) change(from, to string, alter func(*faults)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -154,14 +154,14 @@ func (n *Network) change(from, to string, alter func(*faults)) {
 	n.settle()
 }
 
-// healCuts ends every Cut, under the lock; settle has to follow.
+// healCuts undoes every Cut. The caller must hold n.mu, and then deliver the unblocked data.
 func (n *Network) healCuts() {
 	for _, f := range n.mu.routes {
 		f.cut = false
 	}
 }
 
-// settle delivers what faults no longer keep back, and lets dials look again.
+// settle delivers the data that is no longer blocked, and wakes pending dials.
 func (n *Network) settle() {
 	for _, c := range n.mu.conns {
 		c.in.deliver()
@@ -170,8 +170,7 @@ func (n *Network) settle() {
 	n.changed.Broadcast()
 }
 
-// groupOf returns the number of the group that a host is in, and the number
-// after the last when it is in none.
+// groupOf returns the index of the group that contains host, or len(groups) if none does.
 func groupOf(host string, groups [][]string) int {
 	for i, group := range groups {
 		if slices.Contains(group, host) {

@@ -11,39 +11,39 @@ const BufferBytes = 256 << 10
 
 // flow is one direction of a connection. Its fields are guarded by Network.mu.
 //
-// Invariants: held = len(inbox) + the data in sent; held <= BufferBytes;
-// nothing follows an end in sent.
+// Invariants: held = inbox.Len() + the bytes in flight; held <= BufferBytes; a segment that closes
+// the flow is the last in flight.
 type flow struct {
 	net      *Network
 	route    route
 	from, to *conn
 
-	// sent is on its way, in order; its first segment arrives when its time has
-	// come and the route is open.
+	// sent holds the segments in flight, in order. The first arrives once it is due and the route
+	// is not blocked.
 	sent []segment
 
-	// inbox has arrived and was not read yet.
+	// inbox holds the data that has arrived but has not been read.
 	inbox bytes.Buffer
 
-	// end is what the reader gets after the inbox; nil while more may arrive.
+	// end is the error that Read returns once inbox is empty, or nil while the flow is open.
 	end error
 
-	// held is how many bytes are in the flow.
+	// held is the number of bytes in flight or unread.
 	held int
 
-	// waiting tells that a timer runs for the arrival of the first segment.
+	// waiting is set while a timer is pending for the first segment.
 	waiting bool
 }
 
-// segment is what one write, or the end of the writer, puts on its way.
+// segment is a unit of delivery: the data of one write, or the writer's close or reset.
 type segment struct {
 	data []byte
 	end  error
 	due  time.Time
 }
 
-// send puts data, or the end, on its way. The latency is the one at this
-// moment: a later Delay does not move what is on its way already.
+// send queues a segment for delivery. It uses the current latency, so a later Delay does not affect
+// segments already in flight.
 func (f *flow) send(s segment) {
 	if d := f.net.delay(f.route, len(s.data)); d > 0 {
 		s.due = time.Now().Add(d)
@@ -53,8 +53,7 @@ func (f *flow) send(s segment) {
 	f.deliver()
 }
 
-// deliver lets everything arrive whose time has come, and comes back for the
-// rest by itself.
+// deliver delivers the segments that are due, and schedules itself for the rest.
 func (f *flow) deliver() {
 	if f.net.blocked(f.route) {
 		return
@@ -70,8 +69,7 @@ func (f *flow) deliver() {
 	}
 }
 
-// wait returns how long it is until a segment may arrive. A segment that was
-// sent without delay knows no time.
+// wait returns the time until s is due, or 0 if s was sent without latency.
 func (f *flow) wait(s segment) time.Duration {
 	if s.due.IsZero() {
 		return 0
@@ -79,8 +77,7 @@ func (f *flow) wait(s segment) time.Duration {
 	return time.Until(s.due)
 }
 
-// comeBack delivers again after a time. One timer is enough: the first segment
-// is always the next to arrive.
+// comeBack schedules another delivery. One timer is enough, because segments arrive in order.
 func (f *flow) comeBack(wait time.Duration) {
 	if f.waiting {
 		return
@@ -94,7 +91,7 @@ func (f *flow) comeBack(wait time.Duration) {
 	})
 }
 
-// arrive gives a segment to the reader. What comes to a closed end is dropped.
+// arrive passes a segment to the reader, or drops its data if the reader has closed.
 func (f *flow) arrive(s segment) {
 	if f.to.closed {
 		f.held -= len(s.data)
@@ -108,7 +105,7 @@ func (f *flow) arrive(s segment) {
 	f.from.wake.Broadcast()
 }
 
-// read moves what has arrived to p and lets a waiting writer go on.
+// read moves data from inbox to p and wakes a blocked writer.
 func (f *flow) read(p []byte) int {
 	n, _ := f.inbox.Read(p)
 	f.held -= n
@@ -116,8 +113,7 @@ func (f *flow) read(p []byte) int {
 	return n
 }
 
-// lose drops what is on its way, an end included; what has arrived stays
-// readable.
+// lose drops all segments in flight, including a close. Data that has arrived stays readable.
 func (f *flow) lose() {
 	for _, s := range f.sent {
 		f.held -= len(s.data)

@@ -33,7 +33,7 @@ func (h *Host) Listen(ctx context.Context, at string) (net.Listener, error) {
 	return l, nil
 }
 
-// listen completes the address and takes it, under the lock.
+// listen fills in the default host and port and binds the address. Network.mu must be held.
 func (h *Host) listen(at string) (*listener, error) {
 	host, port := split(at)
 	if host == "" {
@@ -76,9 +76,8 @@ func (h *Host) Dial(ctx context.Context, to string) (net.Conn, error) {
 	return c, nil
 }
 
-// dial goes through the states of a connection attempt, under the lock, and
-// looks at all of them again after each wait: a packet that has arrived finds
-// the listener and the faults as they are then.
+// dial performs a connection attempt. Network.mu must be held. It rechecks every condition after
+// each wait, so the attempt sees the listener and the faults as they are when it arrives.
 func (h *Host) dial(ctx context.Context, to string) (*conn, error) {
 	host, _ := split(to)
 	there, back := route{h.name, host}, route{host, h.name}
@@ -104,7 +103,7 @@ func (h *Host) dial(ctx context.Context, to string) (*conn, error) {
 	}
 }
 
-// travel waits, without the lock, until a packet has gone there and back.
+// travel releases n.mu and sleeps for the round-trip time d, or until ctx is done.
 func (n *Network) travel(ctx context.Context, d time.Duration) {
 	if d <= 0 {
 		return

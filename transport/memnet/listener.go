@@ -7,30 +7,25 @@ import (
 	"syscall"
 )
 
-// maxQueue is how many connections wait for Accept before dials have to wait:
-// the backlog of a small server.
+// maxQueue is the listen backlog. Dials block while this many connections await Accept.
 const maxQueue = 128
 
-// listener hands dialled connections to Accept. Its fields are guarded by
-// Network.mu.
+// listener implements net.Listener. Its fields are guarded by Network.mu.
 type listener struct {
 	net  *Network
 	host string
 	addr address
 
-	// queue holds the connections that were dialled and not accepted yet; at
-	// most maxQueue.
+	// queue holds the connections that await Accept, at most maxQueue.
 	queue []*conn
 
 	// wake is signalled when the queue grows or the listener closes.
 	wake *sync.Cond
 
-	// closed tells that Accept returns no connection any more.
 	closed bool
 }
 
-// connect makes a connection from a host and returns the dialled end; the other
-// one waits for Accept.
+// connect creates a connection from a host, queues one end for Accept and returns the other.
 func (l *listener) connect(from *Host) *conn {
 	local := address(fmt.Sprintf("%s:%d", from.name, l.net.nextPort()))
 	dialled, accepted := l.net.connect(local, l.addr)
@@ -39,7 +34,7 @@ func (l *listener) connect(from *Host) *conn {
 	return dialled
 }
 
-// Accept waits for a connection or for Close.
+// Accept blocks until a connection arrives or the listener is closed.
 func (l *listener) Accept() (net.Conn, error) {
 	l.net.mu.Lock()
 	defer l.net.mu.Unlock()
@@ -55,8 +50,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-// Close stops listening and resets the connections that nobody accepted.
-// Accepted ones live on.
+// Close stops listening and resets the queued connections. Accepted connections stay open.
 func (l *listener) Close() error {
 	l.net.mu.Lock()
 	defer l.net.mu.Unlock()
@@ -67,8 +61,8 @@ func (l *listener) Close() error {
 	return nil
 }
 
-// shut ends the listener, by Close or with its host, and lets the dials that
-// wait for its queue see that nobody listens.
+// shut closes the listener, for Close or Crash. It wakes the dials that are blocked on a full
+// backlog, which then fail.
 func (l *listener) shut() {
 	l.closed = true
 	l.net.mu.listeners = remove(l.net.mu.listeners, l)
@@ -80,5 +74,5 @@ func (l *listener) shut() {
 	l.net.changed.Broadcast()
 }
 
-// Addr returns the address that was listened at, with the port that was chosen.
+// Addr returns the listening address, with the actual port if port 0 was requested.
 func (l *listener) Addr() net.Addr { return l.addr }

@@ -11,48 +11,44 @@ import (
 // direction between two hosts. Create one with [New]. Its methods are safe for
 // concurrent use and do not block.
 type Network struct {
-	// mu guards all state of the network, its connections included: one lock,
-	// so that a fault acts on everything at the same moment. Nothing waits
-	// under it but the conditions built on it.
+	// mu guards all state of the network, including its connections, so that a fault takes effect
+	// everywhere at once. Blocking calls release it while they wait.
 	mu struct {
 		sync.Mutex
 
-		// hosts holds the living Host of each name, in the order of their
-		// making.
+		// hosts holds the current Host of each name, in creation order.
 		hosts []*Host
 
 		// routes holds the faults of each route that ever had one.
 		routes map[route]*faults
 
-		// paused holds the names of the hosts that a Pause is on.
+		// paused reports for each host name whether the host is paused.
 		paused map[string]bool
 
-		// listeners and conns hold the open listeners and the open ends of
-		// connections, in the order of their making. They are lists and not
-		// maps, so that faults act in the same order in every run.
+		// listeners and conns hold the open listeners and connection ends in creation order. They
+		// are slices, not maps, so that faults apply in a deterministic order.
 		listeners []*listener
 		conns     []*conn
 
-		// lastPort is the port given out last where none was asked for.
+		// lastPort is the most recently assigned ephemeral port.
 		lastPort int
 	}
 
-	// changed is signalled, with mu held, when something changes that a dial
-	// waits for: faults, listeners, and the end of a context.
+	// changed is signalled, with mu held, on any event that can unblock a dial: a change of faults
+	// or listeners, or a context cancellation.
 	changed *sync.Cond
 }
 
-// firstPort starts the ports that the network chooses; the number is the one
-// Linux starts with.
+// firstPort is the start of the ephemeral port range, as on Linux.
 const firstPort = 32768
 
 // route is one direction between two hosts.
 type route struct{ from, to string }
 
-// faults is what is wrong with a route. The zero value is a perfect one.
+// faults holds the faults injected on one route. The zero value has none.
 type faults struct {
 	cut, held bool
-	// latency says how long what is sent is under way; nil means no time.
+	// latency returns the delivery time for a write of the given size. Nil means no delay.
 	latency func(size int) time.Duration
 }
 
@@ -89,7 +85,7 @@ func (n *Network) Conns() int {
 	return len(n.mu.conns)
 }
 
-// faultsOf returns the faults of a route, to be changed under mu.
+// faultsOf returns the mutable faults of a route, creating them if necessary. n.mu must be held.
 func (n *Network) faultsOf(r route) *faults {
 	f := n.mu.routes[r]
 	if f == nil {
@@ -99,13 +95,13 @@ func (n *Network) faultsOf(r route) *faults {
 	return f
 }
 
-// blocked reports whether what is sent on the route is kept back.
+// blocked reports whether a Cut, Hold or Pause applies to the route.
 func (n *Network) blocked(r route) bool {
 	f := n.mu.routes[r]
 	return n.mu.paused[r.from] || n.mu.paused[r.to] || f != nil && (f.cut || f.held)
 }
 
-// delay returns the latency of so many bytes on a route.
+// delay returns the latency of size bytes on a route.
 func (n *Network) delay(r route, size int) time.Duration {
 	if f := n.mu.routes[r]; f != nil && f.latency != nil {
 		return f.latency(size)
@@ -113,13 +109,13 @@ func (n *Network) delay(r route, size int) time.Duration {
 	return 0
 }
 
-// nextPort returns a port that was not given out before.
+// nextPort returns a new ephemeral port. Ports are never reused.
 func (n *Network) nextPort() int {
 	n.mu.lastPort++
 	return n.mu.lastPort
 }
 
-// wakeDials lets every waiting dial look again.
+// wakeDials makes every blocked dial recheck its conditions.
 func (n *Network) wakeDials() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -136,7 +132,7 @@ func (n *Network) listening(at string) *listener {
 	return nil
 }
 
-// remove takes one element out of a list.
+// remove deletes element from list.
 func remove[T comparable](list []T, element T) []T {
 	return slices.DeleteFunc(list, func(e T) bool { return e == element })
 }
@@ -150,8 +146,7 @@ func (address) Network() string { return "mem" }
 // String returns the address as it was given to Listen or Dial.
 func (a address) String() string { return string(a) }
 
-// split returns the host and the port of an address; an address without a colon
-// is a host alone.
+// split returns the host and port of an address. Without a colon, the port is empty.
 func split(address string) (host, port string) {
 	i := strings.LastIndexByte(address, ':')
 	if i < 0 {
