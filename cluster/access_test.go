@@ -9,7 +9,6 @@ import (
 	"example.com/gstate/tree"
 )
 
-// paths is the text of some paths.
 func paths(list []tree.Path) string { return fmt.Sprintf("%q", list) }
 
 func TestAccessNamesAllThatATransactionReadsAndWrites(t *testing.T) {

@@ -8,8 +8,7 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// moveAll changes the port in the list of those who have formed the cluster, for nodes
-// that are started from now on.
+// moveAll changes every initial member's port. It affects only nodes that start afterwards.
 func (v *virtual) moveAll(port string) {
 	for i := range v.peers {
 		v.peers[i].Address = v.peers[i].ID + ":" + port
@@ -28,7 +27,7 @@ func addresses(node *cluster.Node) map[string]string {
 	return found
 }
 
-// TestMemberThatHasMovedTellsTheOthers: only its own configuration has changed.
+// TestMemberThatHasMovedTellsTheOthers changes the address only in the moved node's own Config.
 func TestMemberThatHasMovedTellsTheOthers(t *testing.T) {
 	inVirtualTime(t, 3, withToken, func(t *testing.T, v *virtual) {
 		v.leader()
@@ -62,8 +61,8 @@ func TestMemberThatHasMovedTellsTheOthers(t *testing.T) {
 	})
 }
 
-// TestAllMembersMoveAtOnce, those who have formed the cluster and those who have
-// joined it: what the log says is wrong for all.
+// TestAllMembersMoveAtOnce moves both initial and joined members, so that every address in the log
+// is stale.
 func TestAllMembersMoveAtOnce(t *testing.T) {
 	inVirtualTime(t, 3, withToken, func(t *testing.T, v *virtual) {
 		v.leader()
@@ -72,7 +71,7 @@ func TestAllMembersMoveAtOnce(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		for _, id := range []string{"b", "c"} { // a, d and e are left: most have no list of the others
+		for _, id := range []string{"b", "c"} { // leaves a, d and e, of which only a has Config.Peers
 			if err := v.nodes["a"].RemoveMember(within(t, time.Minute), id); err != nil {
 				t.Fatal(err)
 			}

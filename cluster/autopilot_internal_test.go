@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestNextVoter names members by their states: v is a voter, V one that is silent for
-// long, L the leader, r a nonvoter that is ready, n one that is not, and N a silent one.
+// TestNextVoter encodes each member as a letter: L is the leader, v a voter, V a long-unreachable
+// voter, r an eligible non-voter, n an ineligible one, and N an unreachable one.
 func TestNextVoter(t *testing.T) {
 	now := time.Now()
 	for _, test := range []struct {
@@ -55,7 +55,8 @@ func TestNextVoter(t *testing.T) {
 	}
 }
 
-// TestMemberIsReadyAsSoonAsADeadOneIsReplaced, and after ten seconds at the latest.
+// TestMemberIsReadyAsSoonAsADeadOneIsReplaced checks that a non-voter is eligible after
+// ReplaceAfter or 10 s, whichever is shorter.
 func TestMemberIsReadyAsSoonAsADeadOneIsReplaced(t *testing.T) {
 	now := time.Now()
 	for replaceAfter, want := range map[time.Duration]time.Duration{time.Second: time.Second, time.Minute: 10 * time.Second} {
@@ -68,7 +69,7 @@ func TestMemberIsReadyAsSoonAsADeadOneIsReplaced(t *testing.T) {
 	}
 }
 
-// TestFormerVoterIsNotReadyAtOnce: the time in which it had a vote does not count.
+// TestFormerVoterIsNotReadyAtOnce checks that time as a voter does not count toward eligibility.
 func TestFormerVoterIsNotReadyAtOnce(t *testing.T) {
 	now, upToDate := time.Now(), standing{applied: 9, votes: true}
 	member := health{voter: true}.after(upToDate, nil, 9, now.Add(-time.Hour))

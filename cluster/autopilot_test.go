@@ -8,7 +8,7 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// TestClusterOfOneGrowsToThreeVoters, and to five when that is chosen.
+// TestClusterOfOneGrowsToThreeVoters also checks growth to five voters when that is configured.
 func TestClusterOfOneGrowsToThreeVoters(t *testing.T) {
 	inVirtualTime(t, 1, withToken, func(t *testing.T, v *virtual) {
 		v.set(v.leader(), 1)
@@ -30,8 +30,8 @@ func TestClusterOfOneGrowsToThreeVoters(t *testing.T) {
 	})
 }
 
-// TestVoteOfADeadMemberGoesToOneThatIsReady, and not to one that wants none. The dead
-// one comes back without a vote.
+// TestVoteOfADeadMemberGoesToOneThatIsReady also checks that a node with Config.Nonvoter is not
+// promoted, and that the dead member returns as a non-voter.
 func TestVoteOfADeadMemberGoesToOneThatIsReady(t *testing.T) {
 	tier.Slow(t)
 	inVirtualTime(t, 3, withToken, func(t *testing.T, v *virtual) {

@@ -16,10 +16,10 @@ import (
 	"example.com/gstate/tree"
 )
 
-// BenchmarkBackup measures backups of a million items of 128 bytes into a file, and their
-// restores, with real files and fsync: the first into a new cluster, the others over as many
-// other items. A write that runs beside these tells how long the longest has waited. One node
-// has the machine for itself, as a member usually has; three share it.
+// BenchmarkBackup backs up and restores a million 128-byte items, with real files and fsync. The
+// first restore is into an empty cluster, and later ones replace as many other items. A concurrent
+// writer measures the longest write latency. One node has the machine to itself, as in production;
+// three nodes share it.
 func BenchmarkBackup(b *testing.B) {
 	for _, members := range []int{1, 3} {
 		b.Run(fmt.Sprint("nodes=", members), func(b *testing.B) { backUpAndRestore(b, openReal(b, members, nil)) })
@@ -54,7 +54,7 @@ func backUpAndRestore(b *testing.B, nodes []*cluster.Node) {
 	b.ReportMetric((<-waited).Seconds(), "s/longest-write")
 }
 
-// manyItems is a backup of so many items, each of 128 bytes.
+// manyItems returns a backup with the given number of 128-byte items.
 func manyItems(tb testing.TB, key string, items int) cluster.Backup {
 	edit := tree.New().Edit()
 	for i := range items {
@@ -66,10 +66,9 @@ func manyItems(tb testing.TB, key string, items int) cluster.Backup {
 	return cluster.Backup{Tree: edit.Tree()}
 }
 
-// BenchmarkBackupUnderWrites takes backups of 100,000 items of 128 bytes, one after the other,
-// while writers try 25,000 writes a second, on three nodes with real files. It reports how many
-// were made during the backups. Each has to have what the writes up to its revision have left,
-// by what their callers were told.
+// BenchmarkBackupUnderWrites takes consecutive backups of 100,000 128-byte items on three nodes
+// with real files, under a target load of 25,000 writes per second. It reports the writes made
+// during the backups, and verifies each backup against the acknowledged writes.
 func BenchmarkBackupUnderWrites(b *testing.B) {
 	const items = 100_000
 	nodes := openReal(b, 3, nil)
@@ -96,8 +95,8 @@ func BenchmarkBackupUnderWrites(b *testing.B) {
 	}
 }
 
-// writeAtRate changes so many items in turn, at most rate a second, until stop is called. That
-// returns the writes by their revisions.
+// writeAtRate writes the items round-robin, at most rate per second, until stop is called. stop
+// returns the writes in revision order.
 func writeAtRate(b *testing.B, nodes []*cluster.Node, items, rate int) (stop func() []toldWrite) {
 	const writers = 5000
 	ctx, cancel := context.WithCancel(b.Context())
@@ -127,13 +126,13 @@ func writeAtRate(b *testing.B, nodes []*cluster.Node, items, rate int) (stop fun
 	}
 }
 
-// toldWrite is a write that was acknowledged.
+// toldWrite is an acknowledged write.
 type toldWrite struct {
 	revision   uint64
 	key, value string
 }
 
-// mustBeAfter demands that a tree has what the writes up to its revision have left.
+// mustBeAfter checks that got reflects the writes up to its revision.
 func mustBeAfter(b *testing.B, got *tree.Tree, writes []toldWrite) {
 	b.Helper()
 	want := make(map[string]string)
@@ -171,7 +170,7 @@ func backUpTo(tb testing.TB, node *cluster.Node, name string) tree.Digest {
 	return wrote.Tree.Digest()
 }
 
-// longestWrite writes until done is closed.
+// longestWrite writes until done is closed, and returns the highest latency.
 func longestWrite(ctx context.Context, node *cluster.Node, done <-chan struct{}) (longest time.Duration) {
 	for i := 0; ; i++ {
 		select {

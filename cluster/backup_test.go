@@ -14,7 +14,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// slowWriter lets time pass, and with it writes, between the pieces of a backup.
+// slowWriter sleeps before each chunk of a backup, so that writes interleave with it.
 type slowWriter struct{ bytes.Buffer }
 
 func (w *slowWriter) Write(p []byte) (int, error) {
@@ -31,7 +31,7 @@ func mustRead(t *testing.T, data []byte) cluster.Backup {
 	return b
 }
 
-// filled is a backup of a few MiB: it travels in several parts.
+// filled returns a backup of a few MiB, which is restored in several parts.
 func filled(t *testing.T, key string) cluster.Backup {
 	t.Helper()
 	edit := tree.New().Edit()
@@ -83,8 +83,8 @@ func TestBackupUnderWritesIsTheStateAtOneRevision(t *testing.T) {
 	})
 }
 
-// Watches of the latest see the former content and the restored one, and nothing
-// between; that of every change is told that it cannot know them all.
+// Ordinary watches see the old state and then the restored one, with nothing in between. A watch of
+// every change learns that it has missed some.
 func TestWatchesSeeARestoreAsOneStep(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		ctx := within(t, time.Hour)
@@ -177,7 +177,7 @@ func TestWriteOnWhatWasReadBeforeARestoreIsRefused(t *testing.T) {
 	})
 }
 
-// A member that leads is closed after each part, and comes back.
+// The leader is restarted after each part.
 func TestRestoreOutlivesLeaders(t *testing.T) {
 	inVirtualTime(t, 5, nil, func(t *testing.T, v *virtual) {
 		node, ctx := v.nodes[v.follower()], within(t, time.Hour)
@@ -216,7 +216,7 @@ func TestRestoreOutlivesLeaders(t *testing.T) {
 	})
 }
 
-// Of two restores at once one wins, and the other is told.
+// Of two concurrent restores, one succeeds and the other returns an error.
 func TestRestoreThatLosesItsPlaceSaysSo(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		ctx, first := within(t, time.Hour), v.nodes["a"]
@@ -255,7 +255,7 @@ func TestBackupEndsWithItsContext(t *testing.T) {
 	})
 }
 
-// TestRestoreOnItsWayCausesNoSnapshots: each would have all that has arrived of it.
+// TestRestoreOnItsWayCausesNoSnapshots matters because each snapshot would copy all staged parts.
 func TestRestoreOnItsWayCausesNoSnapshots(t *testing.T) {
 	small := func(cfg *cluster.Config) { cfg.SnapshotBytes = 1 << 20 }
 	inVirtualTime(t, 1, small, func(t *testing.T, v *virtual) {

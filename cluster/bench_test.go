@@ -11,8 +11,8 @@ import (
 	"example.com/gstate/cluster/wal"
 )
 
-// BenchmarkWrites measures acknowledged writes a second: 128-byte values over
-// 10,000 keys, writers spread over all nodes, real files and fsync.
+// BenchmarkWrites measures acknowledged writes per second: 128-byte values over 10,000 keys,
+// writers spread over all nodes, real files and fsync.
 func BenchmarkWrites(b *testing.B) {
 	for _, setup := range []struct {
 		name    string
@@ -27,7 +27,7 @@ func BenchmarkWrites(b *testing.B) {
 	}
 }
 
-// withStorage is for openReal.
+// withStorage returns an option for openReal that sets Config.Storage.
 func withStorage(storage *cluster.Storage) func(*cluster.Config) {
 	return func(cfg *cluster.Config) { cfg.Storage = storage }
 }
@@ -37,15 +37,14 @@ func benchmarkWrites(b *testing.B, nodes []*cluster.Node, writers int) {
 	b.ReportAllocs()
 	b.ResetTimer()
 	share(b, writers, func(w, i int) error {
-		key := fmt.Sprintf("key-%d", i*7919%10_000) // far from the one before, as those of many writers are
+		key := fmt.Sprintf("key-%d", i*7919%10_000) // scattered, as with independent writers
 		_, err := nodes[w%len(nodes)].Set(b.Context(), path("bench", key), value+fmt.Sprint(i))
 		return err
 	})
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "writes/s")
 }
 
-// BenchmarkLinearizableReads measures reads a second on a follower of three
-// nodes.
+// BenchmarkLinearizableReads measures reads per second on a follower in a three-node cluster.
 func BenchmarkLinearizableReads(b *testing.B) {
 	for _, readers := range []int{1, 64, 256} {
 		b.Run(fmt.Sprintf("readers=%d", readers), func(b *testing.B) {
@@ -69,9 +68,8 @@ func BenchmarkLinearizableReads(b *testing.B) {
 	}
 }
 
-// BenchmarkTransactions measures transactions a second that read and write one
-// item, from 64 callers on three nodes. So many in a hundred are about the same
-// item, and run again when others come in between.
+// BenchmarkTransactions measures read-modify-write transactions per second from 64 callers on three
+// nodes. The given percentage of them share one item, and retry on conflict.
 func BenchmarkTransactions(b *testing.B) {
 	for _, conflicts := range []int{0, 10, 90} {
 		b.Run(fmt.Sprintf("conflicts=%d%%", conflicts), func(b *testing.B) {
@@ -97,7 +95,7 @@ func BenchmarkTransactions(b *testing.B) {
 	}
 }
 
-// share has so many callers do b.N calls together.
+// share distributes b.N calls over the given number of goroutines.
 func share(b *testing.B, callers int, call func(caller, i int) error) {
 	var next atomic.Int64
 	var all sync.WaitGroup

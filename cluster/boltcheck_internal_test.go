@@ -63,8 +63,8 @@ func TestLegitimateLogFilesAreAccepted(t *testing.T) {
 	reopened("without one again", func(*raftboltdb.BoltStore) {})
 }
 
-// TestLogFilesOfManyHistoriesAreAccepted also shows that a branch's keys are
-// always the first ones of its children, which bbolt nowhere says.
+// TestLogFilesOfManyHistoriesAreAccepted also confirms an undocumented property of bbolt: each key
+// in a branch equals the first key of its child.
 func TestLogFilesOfManyHistoriesAreAccepted(t *testing.T) {
 	for seed := range uint64(tier.Pick(2, 8)) {
 		random := rand.New(rand.NewPCG(seed, 1))
@@ -90,9 +90,9 @@ func TestLogFilesOfManyHistoriesAreAccepted(t *testing.T) {
 	}
 }
 
-// TestEveryByteCounts flips one bit of each byte that is neither value nor
-// unused. What a key and a value are is left to what reads the entries. The
-// last value of a page may become longer: what is behind it is ignored.
+// TestEveryByteCounts flips one bit in each structural byte. The contents of keys and values are
+// checked elsewhere. The last value of a page may grow undetected, because trailing bytes are
+// ignored.
 func TestEveryByteCounts(t *testing.T) {
 	content := usedFile(t)
 	l := layoutOf(content)
@@ -117,11 +117,9 @@ func TestEveryByteCounts(t *testing.T) {
 	}
 }
 
-// TestWhatIsAcceptedOpensWithAllItsKeys flips random bits. What is accepted
-// must not end the process that opens it, nor have other keys. That cannot be
-// seen from within. Where one page refers to another the flip may lead to a
-// former version of the page: it is as good as the right one, except for its
-// keys.
+// TestWhatIsAcceptedOpensWithAllItsKeys flips random bits. An accepted file must open without
+// crashing, which takes a subprocess to observe, and have the same keys. The exception is a flipped
+// page reference, which may point to an older, valid version of the page with other keys.
 func TestWhatIsAcceptedOpensWithAllItsKeys(t *testing.T) {
 	content := usedFile(t)
 	want, err := openElsewhere(writeFile(t, content))
@@ -143,15 +141,14 @@ func TestWhatIsAcceptedOpensWithAllItsKeys(t *testing.T) {
 		content[i] ^= bit
 	}
 	t.Logf("%d files accepted", accepted)
-	// The test would see what it looks for.
+	// Confirm that the test can detect a crash.
 	content[l.leaves[3]]++
 	if _, err := openElsewhere(writeFile(t, content)); err == nil {
 		t.Error("a damaged file did not end the process that opened it")
 	}
 }
 
-// openElsewhere opens a file for writing in another process, and returns which
-// keys it has then.
+// openElsewhere opens a file for writing in a subprocess, and returns the keys found there.
 func openElsewhere(path string) (keys string, err error) {
 	command := exec.Command(os.Args[0])
 	command.Env = append(os.Environ(), givenFile+"="+path, "GORACE=atexit_sleep_ms=0")
@@ -161,8 +158,7 @@ func openElsewhere(path string) (keys string, err error) {
 
 const givenFile = "GSTATE_TEST_BOLT_FILE"
 
-// TestMain lets the process that openElsewhere starts print the keys of a file,
-// and all others run the tests.
+// TestMain prints a file's keys when started by openElsewhere, and otherwise runs the tests.
 func TestMain(m *testing.M) {
 	path := os.Getenv(givenFile)
 	if path == "" {
@@ -174,7 +170,7 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// printKeys opens a file as a member does, and then reads it.
+// printKeys opens a file as a node does, and prints its keys.
 func printKeys(path string) error {
 	store, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: boltOptions(false)})
 	if err != nil {

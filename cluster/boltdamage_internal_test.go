@@ -23,8 +23,8 @@ func TestDamagedLogFilesAreRefused(t *testing.T) {
 	}
 }
 
-// damages are those of a log file that was used for some time. The root bucket
-// has conf, which is inline, before logs; the root of logs is a branch.
+// damages lists ways to corrupt usedFile. Its root bucket has the inline bucket conf, then logs,
+// whose root is a branch page.
 var damages = map[string]struct {
 	spoil func(l *layout)
 	want  string

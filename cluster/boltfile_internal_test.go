@@ -17,7 +17,7 @@ func openBoltStore(t testing.TB, path string) *raftboltdb.BoltStore {
 	return openPaged(t, path, os.Getpagesize())
 }
 
-// openPaged makes a file with pages as other machines have them.
+// openPaged creates a store with the given page size, to simulate other platforms.
 func openPaged(t testing.TB, path string, pageSize int) *raftboltdb.BoltStore {
 	t.Helper()
 	options := boltOptions(false)
@@ -30,7 +30,7 @@ func openPaged(t testing.TB, path string, pageSize int) *raftboltdb.BoltStore {
 	return store
 }
 
-// storeEntries stores entries with as many bytes as size says, in batches.
+// storeEntries stores entries first to last in batches. size returns the length of each.
 func storeEntries(t testing.TB, store *raftboltdb.BoltStore, first, last uint64, size func(uint64) int) {
 	t.Helper()
 	var batch []*raft.Log
@@ -63,7 +63,7 @@ func deleteEntries(t testing.TB, store *raftboltdb.BoltStore, first, last uint64
 	}
 }
 
-// someLarge makes every fiftieth entry go on over several pages.
+// someLarge makes every 50th entry span several pages.
 func someLarge(i uint64) int {
 	if i%50 == 0 {
 		return 10_000
@@ -71,10 +71,10 @@ func someLarge(i uint64) int {
 	return int(i % 100)
 }
 
-// firstEntry is that of usedFile.
+// firstEntry is the first log index in usedFile.
 const firstEntry = 101
 
-// usedFile returns the content of a log that was used for some time.
+// usedFile returns the content of a log file after appends and compaction.
 func usedFile(t testing.TB) []byte {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "raft.db")
@@ -106,15 +106,14 @@ func writeFile(t testing.TB, content []byte) (path string) {
 	return path
 }
 
-// layout tells what the bytes of a file are, by a walk of the test's own.
+// layout classifies the bytes of a bbolt file, independently of the code under test.
 type layout struct {
 	content  []byte
 	pageSize int
-	// kept are the bytes that are neither values nor unused.
+	// kept holds the offsets of the structural bytes: those that are neither values nor unused.
 	kept []int
-	// pointers are those of them that say in which page another one is, and
-	// ignored those of a bucket's sequence, which is not used, and of the
-	// length of a page's last value.
+	// pointers is the subset of kept that holds page references. ignored is the subset that holds a
+	// bucket's unused sequence or the length of a page's last value.
 	pointers, ignored map[int]bool
 	// leaves, branches and buckets are the offsets of pages and bucket values.
 	leaves, branches, buckets []int
@@ -129,7 +128,7 @@ func layoutOf(content []byte) *layout {
 	return l
 }
 
-// newest is the offset of the newer meta page.
+// newest returns the offset of the newer meta page.
 func (l *layout) newest() int {
 	if l.u64(64) < l.u64(l.pageSize+64) {
 		return l.pageSize
@@ -196,13 +195,13 @@ func (l *layout) put16(at, n int) { binary.NativeEndian.PutUint16(l.content[at:]
 func (l *layout) put32(at, n int) { binary.NativeEndian.PutUint32(l.content[at:], uint32(n)) }
 func (l *layout) put64(at, n int) { binary.NativeEndian.PutUint64(l.content[at:], uint64(n)) }
 
-// meta changes the newest meta page as a whole.
+// meta sets a field of the newer meta page and recomputes the checksums.
 func (l *layout) meta(at, n int) {
 	l.put64(l.newest()+16+at, n)
 	sealMetas(l.content)
 }
 
-// overflowing is a leaf that goes on over several pages.
+// overflowing returns the offset of a leaf that spans several pages.
 func (l *layout) overflowing() int {
 	for _, at := range l.leaves {
 		if l.u32(at+12) > 0 {
@@ -212,13 +211,13 @@ func (l *layout) overflowing() int {
 	panic("no page goes on")
 }
 
-// copyKey makes one element's key that of another one of the same page.
+// copyKey overwrites one element's key with that of another on the same page.
 func (l *layout) copyKey(to, from int) {
 	at := func(e int) int { return e + l.u32(e+4) }
 	copy(l.content[at(to):at(to)+8], l.content[at(from):])
 }
 
-// sealMetas makes the checksums right, as of metas that say something else.
+// sealMetas recomputes the checksums of both meta pages.
 func sealMetas(content []byte) {
 	for at, n := 0, 0; n < 2 && at+80 <= len(content); n++ {
 		hash := fnv.New64a()

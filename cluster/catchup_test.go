@@ -66,8 +66,8 @@ func TestFollowerThatMissedManyWritesCatchesUpThroughASnapshot(t *testing.T) {
 	if got.Digest() != want.Digest() || !got.Root().Value().Equal(want.Root().Value()) {
 		t.Error("the follower serves other content")
 	}
-	// The state is shown before the log is told of the snapshot that brought it,
-	// and what comes after that is applied later than both.
+	// The restored state is published before the log records the snapshot. A later write is applied
+	// after both.
 	after, err := nodes[0].Set(within(t, 30*time.Second), path("after"), true)
 	if err != nil {
 		t.Fatal(err)
@@ -80,8 +80,7 @@ func TestFollowerThatMissedManyWritesCatchesUpThroughASnapshot(t *testing.T) {
 	}
 }
 
-// TestMemberThatReturnsIsServedAtOnce: the engine alone waits longer and longer
-// before it tries a member again, up to ten seconds.
+// TestMemberThatReturnsIsServedAtOnce guards against Raft's replication backoff of up to 10 s.
 func TestMemberThatReturnsIsServedAtOnce(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		id := v.follower()
@@ -104,7 +103,7 @@ func TestMemberThatReturnsIsServedAtOnce(t *testing.T) {
 	})
 }
 
-// throttled is a network whose connections carry so many bytes a second.
+// throttled is a network whose connections are limited to rate bytes per second.
 type throttled struct {
 	transport.Network
 	rate int
@@ -131,8 +130,8 @@ func (c throttledConn) Write(b []byte) (written int, err error) {
 	return written, err
 }
 
-// TestMemberThatMissedLargeWritesCatchesUpOverASlowLink: the engine gives one
-// message ten seconds, whatever its size, and repeats it then.
+// TestMemberThatMissedLargeWritesCatchesUpOverASlowLink guards against Raft's 10 s RPC timeout,
+// which ignores the message size and leads to a retry of the same message.
 func TestMemberThatMissedLargeWritesCatchesUpOverASlowLink(t *testing.T) {
 	tier.Slow(t)
 	tune := func(cfg *cluster.Config) { cfg.Network, cfg.SnapshotBytes = throttled{cfg.Network, 1 << 20}, 1<<40 }

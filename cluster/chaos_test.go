@@ -14,10 +14,10 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// TestPromisesHoldUnderRandomFaults writes to and reads from all nodes while
-// links are cut, held, delayed and reset, and nodes are stopped and lose their disks, at
-// random, and checks each promise. One seed takes no snapshots, the others all the time;
-// the last has five nodes. The harness makes such runs of many seeds.
+// TestPromisesHoldUnderRandomFaults checks the guarantees while clients use all nodes. At random,
+// links are cut, stalled, delayed and reset, and nodes stop or lose their disks. The first seed
+// takes no snapshots, the others take them constantly, and the last has five nodes. The harness
+// runs many more seeds.
 func TestPromisesHoldUnderRandomFaults(t *testing.T) {
 	for seed := range uint64(tier.Pick(1, 3)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -38,7 +38,7 @@ func TestPromisesHoldUnderRandomFaults(t *testing.T) {
 	}
 }
 
-// chaos is one run: what clients were told, to be compared with what is.
+// chaos is one run. It records the clients' results, to compare them with the final state.
 type chaos struct {
 	*virtual
 	random *rand.Rand
@@ -46,7 +46,7 @@ type chaos struct {
 	told         sync.Mutex
 	acknowledged map[string]uint64 // revisions by key
 	refused      map[string]error  // certainly not applied
-	// newest is the newest acknowledged revision.
+	// newest is the highest acknowledged revision.
 	newest atomic.Uint64
 }
 
@@ -72,7 +72,7 @@ func (c *chaos) run() {
 	c.check()
 }
 
-// write inserts keys of its own, with contexts that end at once or never.
+// write inserts unique keys, with random timeouts from milliseconds to an hour.
 func (c *chaos) write(ctx context.Context, id string, w int, random *rand.Rand) {
 	for i := 0; ctx.Err() == nil; i++ {
 		time.Sleep(time.Duration(random.IntN(tier.Pick(120, 40))) * time.Millisecond)
@@ -137,7 +137,7 @@ func (c *chaos) readLocally(ctx context.Context, id string) {
 	}
 }
 
-// fault does something to a node or to a link, with a liking for the leader.
+// fault injects a random node or link fault, biased toward the leader.
 func (c *chaos) fault() {
 	victim, other := c.anyone(), c.anyone()
 	if leader, ok := c.nodes[victim].Leader(); ok && c.random.IntN(2) == 0 {
@@ -160,13 +160,14 @@ func (c *chaos) fault() {
 		c.restart(victim, time.Duration(c.random.IntN(5000))*time.Millisecond)
 	case 9:
 		if c.othersAreWell(victim) {
-			delete(c.disks, victim) // the node that is open has it until it ends
+			delete(c.disks, victim) // the running node keeps the disk until it stops
 			c.restart(victim, time.Duration(c.random.IntN(5000))*time.Millisecond)
 		}
 	}
 }
 
-// othersAreWell says that a member may lose its disk: had a majority, they could not go on.
+// othersAreWell reports whether all other members are ready, so that id can safely lose its disk.
+// The cluster cannot recover if a quorum does.
 func (c *chaos) othersAreWell(id string) bool {
 	for _, peer := range c.peers {
 		if peer.ID != id && !c.nodes[peer.ID].Status().Ready {

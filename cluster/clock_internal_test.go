@@ -11,7 +11,7 @@ import (
 	"example.com/gstate/fsm"
 )
 
-// rounds ends when it has been asked too often whether it has ended.
+// rounds is a context that cancels itself after too many polls, to detect a busy loop.
 type rounds struct {
 	context.Context
 	end   context.CancelFunc
@@ -27,8 +27,8 @@ func (r *rounds) Err() error {
 	return r.Context.Err()
 }
 
-// TestLeaderThatIsReplacedWhileItsDiskIsSlowStandsStill: its engine knows the new
-// leader, and says that the own reign is over when its disk has written.
+// TestLeaderThatIsReplacedWhileItsDiskIsSlowStandsStill checks that keepTime does not spin when
+// Raft knows the new leader, but reports the loss of leadership only after a slow disk write.
 func TestLeaderThatIsReplacedWhileItsDiskIsSlowStandsStill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &Node{cfg: Config{ID: "a"}, leadership: newLeadership(nil, nil, hclog.NewNullLogger())}

@@ -14,8 +14,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// leaseBound is how much later than its lease an item may be gone, while there
-// is a leader.
+// leaseBound is how long an item may outlive its TTL while there is a leader.
 const leaseBound = 250 * time.Millisecond
 
 var leased = path("sessions", "anna")
@@ -34,7 +33,7 @@ func lives(node *cluster.Node) bool {
 	return ok
 }
 
-// awaitEnd waits until the item is gone on a node, and returns when it was.
+// awaitEnd waits until the item is deleted on node, and returns the time of the deletion.
 func awaitEnd(t *testing.T, node *cluster.Node) time.Time {
 	t.Helper()
 	for event, err := range node.Watch(within(t, 24*time.Hour), tree.Subtree(leased)) {
@@ -112,8 +111,8 @@ func TestLeaseThatIsRefreshedDoesNotEnd(t *testing.T) {
 	})
 }
 
-// TestElectionPausesLeases: whoever could not refresh a lease because nobody
-// led must not lose it, and each new leader goes on from what was left.
+// TestElectionPausesLeases checks that time without a leader, when renewal is impossible, does not
+// count against a lease. Each new leader resumes from the remaining TTL.
 func TestElectionPausesLeases(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		const ttl = 10 * time.Second
@@ -148,8 +147,8 @@ func TestElectionPausesLeases(t *testing.T) {
 	})
 }
 
-// TestLeaseSurvivesARestartOfAllMembers, and a snapshot: what was left before
-// is left afterwards.
+// TestLeaseSurvivesARestartOfAllMembers checks that the remaining TTL survives a snapshot and a
+// restart.
 func TestLeaseSurvivesARestartOfAllMembers(t *testing.T) {
 	often := func(cfg *cluster.Config) { cfg.SnapshotAge, cfg.TrailingLogs = time.Second, 1 }
 	inVirtualTime(t, 3, often, func(t *testing.T, v *virtual) {
@@ -176,8 +175,8 @@ func TestLeaseSurvivesARestartOfAllMembers(t *testing.T) {
 	})
 }
 
-// TestDeposedLeaderEndsNoLease: one that still believes that it leads, because
-// its own lease is long, ticks in vain.
+// TestDeposedLeaderEndsNoLease gives the leader a long leader lease, so that it keeps proposing
+// ticks after it is deposed. They must have no effect.
 func TestDeposedLeaderEndsNoLease(t *testing.T) {
 	tune := func(cfg *cluster.Config) {
 		if cfg.ID == "a" {
@@ -208,9 +207,8 @@ func TestDeposedLeaderEndsNoLease(t *testing.T) {
 	})
 }
 
-// TestLeaseDoesNotEndWithAStandstill: while the leader could store nothing, nobody
-// could refresh a lease. All that time was counted at the moment at which it got
-// on, before anybody could write again.
+// TestLeaseDoesNotEndWithAStandstill stalls the leader's writes, which blocks renewals. The stall
+// must not be charged to leases when the leader resumes, before clients can write again.
 func TestLeaseDoesNotEndWithAStandstill(t *testing.T) {
 	patient := func(cfg *cluster.Config) { cfg.HeartbeatTimeout, cfg.ElectionTimeout = 2*time.Minute, 2*time.Minute }
 	inVirtualTime(t, 3, patient, func(t *testing.T, v *virtual) {
@@ -238,8 +236,8 @@ func TestLeaseDoesNotEndWithAStandstill(t *testing.T) {
 	})
 }
 
-// TestIdleClusterHardlyWrites: ticks cost an entry each, and are made often only
-// for leases; a checkpoint every ten seconds goes with them.
+// TestIdleClusterHardlyWrites checks that frequent ticks, which cost an entry each plus a
+// checkpoint every 10 s, happen only while a lease exists.
 func TestIdleClusterHardlyWrites(t *testing.T) {
 	tier.Slow(t)
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
@@ -261,7 +259,7 @@ func TestIdleClusterHardlyWrites(t *testing.T) {
 	})
 }
 
-// TestTicksDoNotDelayClose: a leader without a majority has one on its way.
+// TestTicksDoNotDelayClose closes a leader that has lost its quorum while a tick is in flight.
 func TestTicksDoNotDelayClose(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		leader := v.leader()
@@ -279,9 +277,8 @@ func TestTicksDoNotDelayClose(t *testing.T) {
 	})
 }
 
-// TestNoLeaseEndsEarly grants many short leases at any moment between two
-// ticks. One began with a tick that had been measured before it was granted,
-// and ended almost a millisecond early.
+// TestNoLeaseEndsEarly grants many short leases at random points between ticks. A lease would
+// expire early if it started with a tick that was measured before the grant.
 func TestNoLeaseEndsEarly(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		v.leader()
@@ -290,7 +287,7 @@ func TestNoLeaseEndsEarly(t *testing.T) {
 		for i := range 300 {
 			pause := 20_000
 			if i%5 == 0 {
-				pause = 3_000_000 // no lease is left, and so no tick is under way
+				pause = 3_000_000 // all leases expire, so no tick is in flight
 			}
 			time.Sleep(time.Duration(random.IntN(pause)) * time.Microsecond)
 			ttl := time.Duration(1+random.IntN(300)) * time.Millisecond

@@ -34,7 +34,7 @@ func TestLeaderThatClosesHandsOverToALivingMember(t *testing.T) {
 		old, dead := v.leader(), v.follower()
 		v.stop(dead)
 		v.stop(old)
-		synctest.Wait() // the old leader may hear of the new one before that tells itself
+		synctest.Wait() // the old leader may see the new one before that node reports itself
 		for id, node := range v.nodes {
 			if leader, _ := node.Leader(); leader != id {
 				t.Errorf("%s, the last one, takes %q for the leader", id, leader)
@@ -91,8 +91,8 @@ func TestWriteUnderWayWhenTheNodeClosesHasAnUnknownOutcome(t *testing.T) {
 	})
 }
 
-// TestNodesCloseUnderLoad closes and reopens nodes in turn while all of them
-// are written to. The bubble finds what they leave behind, and what hangs.
+// TestNodesCloseUnderLoad restarts the nodes in turn under write load. The synctest bubble detects
+// leaked goroutines and deadlocks.
 func TestNodesCloseUnderLoad(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		v.leader()
@@ -151,9 +151,8 @@ func TestCloseMayBeCalledByManyAtOnce(t *testing.T) {
 	})
 }
 
-// TestLeaderThatClosesIsNotHeldUpByItsTransfer: the engine does not answer the
-// request for a transfer while its disk hangs (hashicorp/raft#696 is another way
-// to wait for that answer for ever).
+// TestLeaderThatClosesIsNotHeldUpByItsTransfer covers a transfer future that never completes
+// because the disk hangs. hashicorp/raft#696 is another cause of the same hang.
 func TestLeaderThatClosesIsNotHeldUpByItsTransfer(t *testing.T) {
 	tune, disks := onFailingDisks()
 	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// TestCommitOfTheEnginesOwnEntriesIsKnownAtOnce: no write follows them that would tell of it.
+// TestCommitOfTheEnginesOwnEntriesIsKnownAtOnce covers barriers and configurations that no write
+// follows to carry the commit index.
 func TestCommitOfTheEnginesOwnEntriesIsKnownAtOnce(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		knownAfter := func(entry string, err error) {
@@ -30,7 +31,7 @@ func TestCommitOfTheEnginesOwnEntriesIsKnownAtOnce(t *testing.T) {
 	})
 }
 
-// TestIdleLeaderSendsLittleButHeartbeats, of which there are seven a second.
+// TestIdleLeaderSendsLittleButHeartbeats expects about seven heartbeats per second.
 func TestIdleLeaderSendsLittleButHeartbeats(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		comeToRest()

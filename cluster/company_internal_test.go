@@ -9,10 +9,10 @@ import (
 func TestSmallEntryWaitsForTheWritersOfTheLastOne(t *testing.T) {
 	const ms, us = time.Millisecond, time.Microsecond
 	for name, test := range map[string]struct {
-		// The last entry had so many commands, and is answered after a time.
+		// The previous batch had last commands and completed after took.
 		last int
 		took time.Duration
-		// Then commands come at these times, each of so many bytes.
+		// New commands of the given size arrive at these times.
 		come  []time.Duration
 		bytes int
 		goes  time.Duration

@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// TestOutageDuringAFormerLeadershipIsForgotten: another node has led meanwhile, and has
-// told how it ended.
+// TestOutageDuringAFormerLeadershipIsForgotten checks that a stale outage is dropped: another
+// leader has since logged its end.
 func TestOutageDuringAFormerLeadershipIsForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer

@@ -81,7 +81,7 @@ func Example_featureFlags() {
 				continue // and report it
 			}
 			if err != nil {
-				return // the node is closed, or ctx has ended
+				return // the node is closed, or ctx is done
 			}
 			value := event.Value
 			live[instance].Store(&value)

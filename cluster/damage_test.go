@@ -20,9 +20,9 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// TestMemberWhoseNewestSnapshotIsDamagedDoesNotStartFromAnOlderOne: what came
-// with the snapshot is in no log. The member would show an old state, and
-// answer for entries that it no longer has.
+// TestMemberWhoseNewestSnapshotIsDamagedDoesNotStartFromAnOlderOne covers an installed snapshot,
+// whose entries are not in the log. With an older snapshot the member would serve stale state and
+// lack entries that it has acknowledged.
 func TestMemberWhoseNewestSnapshotIsDamagedDoesNotStartFromAnOlderOne(t *testing.T) {
 	t.Parallel()
 	for name, file := range map[string]string{"state": "state.bin", "description": "meta.json"} {
@@ -41,8 +41,8 @@ func TestMemberWhoseNewestSnapshotIsDamagedDoesNotStartFromAnOlderOne(t *testing
 	}
 }
 
-// installed leaves the closed third member of a cluster with a snapshot of its
-// own and a newer one that the leader sent, with no log between.
+// installed returns the stopped third member of a cluster. It has a snapshot of its own and a newer
+// one from the leader, without the entries in between.
 func installed(t *testing.T) (cfg cluster.Config, newest uint64) {
 	var configs []cluster.Config
 	nodes := openReal(t, 3, func(cfg *cluster.Config) {
@@ -63,12 +63,12 @@ func installed(t *testing.T) (cfg cluster.Config, newest uint64) {
 	for i := 0; nodes[0].Status().SnapshotIndex < missed+10 || nodes[1].Status().SnapshotIndex < missed+10; i++ {
 		write(i)
 	}
-	configs[2].SnapshotEntries = 1 << 40 // no further one of its own
+	configs[2].SnapshotEntries = 1 << 40 // take no more snapshots
 	returned := open(t, configs[2])
 	if _, err := returned.ReadAt(within(t, 20*time.Second), nodes[0].Tree().Revision()); err != nil {
 		t.Fatal(err)
 	}
-	returned.Close() // the log is told of the snapshot after the state is shown
+	returned.Close() // the log records the snapshot after the state is published
 	newest = returned.Status().SnapshotIndex
 	if newest <= missed {
 		t.Fatal("it was sent no snapshot: the test tests nothing")
@@ -89,8 +89,8 @@ func (u unreadable) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return u.SnapshotStore.Open(id)
 }
 
-// TestMemberThatCannotReadTheSnapshotItWasSentKeepsItsLog: it goes on from
-// where it was, under any leader, and takes the snapshot once it can.
+// TestMemberThatCannotReadTheSnapshotItWasSentKeepsItsLog checks that the member resumes from its
+// old position under any leader, and installs the snapshot once it is readable.
 func TestMemberThatCannotReadTheSnapshotItWasSentKeepsItsLog(t *testing.T) {
 	for name, trailing := range map[string]map[string]uint64{
 		"the next leader has as short a log": {"a": 1, "b": 1, "c": 1},
@@ -149,8 +149,8 @@ func (r rotten) GetLog(index uint64, entry *raft.Log) error {
 	return err
 }
 
-// TestEntryThatRotsStopsTheNodeAndNotTheProcess: the engine panics over an entry
-// that it cannot read when it is to be applied.
+// TestEntryThatRotsStopsTheNodeAndNotTheProcess guards against Raft's panic when it cannot read an
+// entry to apply it.
 func TestEntryThatRotsStopsTheNodeAndNotTheProcess(t *testing.T) {
 	now := new(atomic.Bool)
 	tune := func(cfg *cluster.Config) {
@@ -187,8 +187,8 @@ func TestEntryThatRotsStopsTheNodeAndNotTheProcess(t *testing.T) {
 	})
 }
 
-// TestFirstStartThatWasInterruptedIsBegunAnew, also with a list of members that
-// was mended meanwhile: nothing has run on what it left.
+// TestFirstStartThatWasInterruptedIsBegunAnew also corrects the peer list in between, which is safe
+// because Raft has not run yet.
 func TestFirstStartThatWasInterruptedIsBegunAnew(t *testing.T) {
 	cfg := alone(t)
 	open(t, cfg).Close()
@@ -207,8 +207,8 @@ func TestFirstStartThatWasInterruptedIsBegunAnew(t *testing.T) {
 	}
 }
 
-// TestUnfinishedSnapshotsOfFormerProcessesAreRemoved: each process that was killed
-// while it wrote one has left a folder as large as the state, for ever.
+// TestUnfinishedSnapshotsOfFormerProcessesAreRemoved matters because each crash during a snapshot
+// would otherwise leak a directory as large as the state.
 func TestUnfinishedSnapshotsOfFormerProcessesAreRemoved(t *testing.T) {
 	cfg := alone(t)
 	open(t, cfg).Close()
@@ -225,8 +225,8 @@ func TestUnfinishedSnapshotsOfFormerProcessesAreRemoved(t *testing.T) {
 	}
 }
 
-// TestSnapshotThatAnotherProcessWritesIsLeftAlone: who does not get the folder
-// removes nothing from it.
+// TestSnapshotThatAnotherProcessWritesIsLeftAlone checks that a node that cannot lock the data
+// directory deletes nothing from it.
 func TestSnapshotThatAnotherProcessWritesIsLeftAlone(t *testing.T) {
 	t.Parallel()
 	cfg := alone(t)
@@ -243,8 +243,7 @@ func TestSnapshotThatAnotherProcessWritesIsLeftAlone(t *testing.T) {
 	}
 }
 
-// TestOpenWithAStoreOfItsOwnIsTheSameAtEveryStart: only the snapshots are in the
-// folder.
+// TestOpenWithAStoreOfItsOwnIsTheSameAtEveryStart keeps only the snapshots in the data directory.
 func TestOpenWithAStoreOfItsOwnIsTheSameAtEveryStart(t *testing.T) {
 	cfg, logs := alone(t), raft.NewInmemStore()
 	cfg.Tune = func(e *cluster.Engine) { e.Logs, e.Stable = logs, logs }
@@ -253,8 +252,8 @@ func TestOpenWithAStoreOfItsOwnIsTheSameAtEveryStart(t *testing.T) {
 	}
 }
 
-// TestLogThatIsLostWhileItIsOpenStopsTheNodeAndNotTheProcess: it is read through a memory
-// map, where what a disk cannot read is a signal, as is what a file no longer has.
+// TestLogThatIsLostWhileItIsOpenStopsTheNodeAndNotTheProcess matters because the log is
+// memory-mapped, so a disk read error or a truncated file raises a signal.
 func TestLogThatIsLostWhileItIsOpenStopsTheNodeAndNotTheProcess(t *testing.T) {
 	head := int64(2 * os.Getpagesize())
 	for name, damage := range map[string]func(*os.File) error{
@@ -291,8 +290,8 @@ func TestLogThatIsLostWhileItIsOpenStopsTheNodeAndNotTheProcess(t *testing.T) {
 	}
 }
 
-// TestMemberCatchesUpThoughTheLeadersSnapshotHasRotted: the engine would try the same file
-// for ever, or send what its meta.json says now.
+// TestMemberCatchesUpThoughTheLeadersSnapshotHasRotted guards against Raft retrying the same
+// corrupt file forever, or sending a corrupt meta.json.
 func TestMemberCatchesUpThoughTheLeadersSnapshotHasRotted(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

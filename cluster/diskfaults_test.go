@@ -23,7 +23,7 @@ var diskFaults = map[string][]string{
 	"a damaged identity":                     {"corrupt encoding", "identity.json"},
 }
 
-// mustSay fails the test unless err contains every one of at least one text.
+// mustSay fails the test unless texts is non-empty and err contains all of them.
 func mustSay(t *testing.T, err error, texts []string) {
 	t.Helper()
 	if len(texts) == 0 {

@@ -20,8 +20,7 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// alter gives a node another state than the others have. The next write lets them
-// compare it.
+// alter makes one node's state diverge, and then writes so that the members compare their states.
 func (v *virtual) alter(id string) {
 	v.t.Helper()
 	v.mustBeAt(uint64(fsm.KnownLevel))
@@ -32,14 +31,13 @@ func (v *virtual) alter(id string) {
 	}
 }
 
-// comeToRest waits until the members of a cluster in which nobody writes have
-// compared their states for the last time.
+// comeToRest waits until an idle cluster has made its last checkpoint.
 func comeToRest() {
 	time.Sleep(time.Minute)
 	synctest.Wait()
 }
 
-// mustDiverge waits until a node has stopped because of its state.
+// mustDiverge waits until a node has stopped because it diverged.
 func (v *virtual) mustDiverge(id string) {
 	v.t.Helper()
 	select {
@@ -70,8 +68,8 @@ func TestMemberWhoseStateDiffersStopsAndTheOthersGoOn(t *testing.T) {
 	}
 }
 
-// TestEqualMembersAreNeverTakenForDifferent while they are restarted, cut off and
-// upgraded, lead in turn, and install snapshots: after each few entries there is one.
+// TestEqualMembersAreNeverTakenForDifferent looks for false divergence across restarts, partitions,
+// upgrades, leader changes and frequent snapshot installs.
 func TestEqualMembersAreNeverTakenForDifferent(t *testing.T) {
 	tier.Slow(t)
 	for seed := range uint64(tier.Pick(1, 3)) {
@@ -95,7 +93,7 @@ func TestEqualMembersAreNeverTakenForDifferent(t *testing.T) {
 						v.start(id)
 					}
 					for i := range 20 {
-						// Some fail, since their node is cut off.
+						// Some writes fail because their node is partitioned.
 						ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 						_, _ = v.nodes[v.peers[random.IntN(3)].ID].Apply(ctx, cluster.Set(path("n", fmt.Sprint(i%5)), round), cluster.Expire(cluster.Written, time.Minute))
 						cancel()
@@ -103,7 +101,7 @@ func TestEqualMembersAreNeverTakenForDifferent(t *testing.T) {
 					v.net.HealAll()
 					time.Sleep(time.Duration(random.IntN(8000)) * time.Millisecond)
 				}
-				time.Sleep(time.Minute) // the lease ends
+				time.Sleep(time.Minute) // the lease expires
 				comeToRest()
 				v.converged()
 				for id, node := range v.nodes {
@@ -116,7 +114,7 @@ func TestEqualMembersAreNeverTakenForDifferent(t *testing.T) {
 	}
 }
 
-// TestMembersGoOnWhenNoMajorityAgrees, and the log says it.
+// TestMembersGoOnWhenNoMajorityAgrees also checks that the disagreement is logged.
 func TestMembersGoOnWhenNoMajorityAgrees(t *testing.T) {
 	var log bytes.Buffer
 	shared := hclog.New(&hclog.LoggerOptions{Output: &log, Level: hclog.Error})
@@ -135,8 +133,7 @@ func TestMembersGoOnWhenNoMajorityAgrees(t *testing.T) {
 	})
 }
 
-// TestClusterAtRestWritesNothing: an entry now and then would cost a snapshot now
-// and then.
+// TestClusterAtRestWritesNothing matters because occasional entries would each trigger a snapshot.
 func TestClusterAtRestWritesNothing(t *testing.T) {
 	for _, members := range []int{1, 3} {
 		inVirtualTime(t, members, nil, func(t *testing.T, v *virtual) {
@@ -154,8 +151,9 @@ func TestClusterAtRestWritesNothing(t *testing.T) {
 	}
 }
 
-// TestMemberThatDivergedRejoinsOnlyWhenTold, with the state of the others, since its own
-// snapshot is wrong, too. It keeps what it had, and begins when a majority of the others answers.
+// TestMemberThatDivergedRejoinsOnlyWhenTold checks that after Rejoin the member takes the others'
+// state, because its own snapshot is wrong too. It keeps the dump, and starts once a majority of
+// the others responds.
 func TestMemberThatDivergedRejoinsOnlyWhenTold(t *testing.T) {
 	dir := t.TempDir()
 	withFolder := func(cfg *cluster.Config) {

@@ -15,13 +15,12 @@ import (
 	"time"
 )
 
-// TestEmbeddingBringsTheseModules and no others, nor what is not for embedding: who
-// adds a module makes every service that embeds a node carry it, and says here that
-// it is worth that.
+// TestEmbeddingBringsTheseModules pins the modules and packages that cluster depends on. Every
+// service that embeds a node inherits them, so an addition must be deliberate.
 func TestEmbeddingBringsTheseModules(t *testing.T) {
 	want := []string{
 		"github.com/hashicorp/go-hclog", "github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb/v2", "go.etcd.io/bbolt",
-		// What those bring along.
+		// Indirect dependencies.
 		"github.com/armon/go-metrics", "github.com/boltdb/bolt", "github.com/fatih/color",
 		"github.com/hashicorp/go-immutable-radix", "github.com/hashicorp/go-metrics", "github.com/hashicorp/go-msgpack/v2",
 		"github.com/hashicorp/golang-lru", "github.com/mattn/go-colorable", "github.com/mattn/go-isatty", "golang.org/x/sys",
@@ -41,7 +40,7 @@ func TestEmbeddingBringsTheseModules(t *testing.T) {
 	}
 }
 
-// dependencies returns the modules that a package needs, and the packages of our own.
+// dependencies returns the external modules, and the packages of this module, that name depends on.
 func dependencies(t *testing.T, name string) (modules, own []string) {
 	const format = "{{with .Module}}{{if .Main}}{{$.ImportPath}}{{else}}{{.Path}}{{end}}{{end}}"
 	output, err := exec.Command("go", "list", "-deps", "-f", format, name).Output()
@@ -59,12 +58,11 @@ func dependencies(t *testing.T, name string) (modules, own []string) {
 	return slices.Compact(modules), own
 }
 
-// idle is for how long BenchmarkEmbedding looks at processes that do nothing.
+// idle is how long BenchmarkEmbedding observes idle processes.
 const idle = 10 * time.Second
 
-// BenchmarkEmbedding measures what a program costs that opens a node and does
-// nothing else, beside one with the engine and its store alone, and one that does
-// nothing at all. The processes are three members of a cluster.
+// BenchmarkEmbedding compares the footprint of an idle node with that of bare hashicorp/raft and
+// its store, and of an empty program. Each runs as three processes, one per member.
 func BenchmarkEmbedding(b *testing.B) {
 	for _, program := range []string{"hello", "engine", "node"} {
 		b.Run(program, func(b *testing.B) {
@@ -82,7 +80,7 @@ func BenchmarkEmbedding(b *testing.B) {
 			}
 			started := runProcesses(b, binary, 0)
 			idled := runProcesses(b, binary, idle)
-			b.ReportMetric(0, "ns/op") // says nothing
+			b.ReportMetric(0, "ns/op") // meaningless here
 			b.ReportMetric(float64(file.Size())/1e6, "MB")
 			b.ReportMetric(float64(len(info.Deps)), "modules")
 			b.ReportMetric(float64(started.open.Microseconds())/1e3, "ms-to-open")
@@ -92,14 +90,14 @@ func BenchmarkEmbedding(b *testing.B) {
 	}
 }
 
-// cost is what one process has taken, on average.
+// cost is the average resource usage of one process.
 type cost struct {
 	open      time.Duration
 	processor time.Duration
 	resident  int64
 }
 
-// runProcesses runs three processes until all are ready, and for a while more.
+// runProcesses runs three processes until all are ready, and then for idle.
 func runProcesses(b *testing.B, binary string, idle time.Duration) (average cost) {
 	addresses := []string{freeAddress(b), freeAddress(b), freeAddress(b)}
 	type process struct {
@@ -144,8 +142,7 @@ func runProcesses(b *testing.B, binary string, idle time.Duration) (average cost
 	return average
 }
 
-// residentBytes returns how much memory a process has, or 0 where the system has no
-// file that tells.
+// residentBytes returns the resident set size of a process, or 0 without /proc.
 func residentBytes(pid int) int64 {
 	var size, resident int64
 	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))

@@ -30,9 +30,9 @@ func Example_embedding() {
 		log.Fatal(err)
 	}
 	defer node.Close()              // hands over leadership
-	if node.WaitReady(ctx) == nil { // two of the three are up
+	if node.WaitReady(ctx) == nil { // a quorum is up
 		_, err := node.Insert(ctx, tree.Path{"users", os.Args[1]}, map[string]any{"age": 41})
-		log.Print("inserted: ", err) // <nil>, or that an earlier run has done so
+		log.Print("inserted: ", err) // <nil>, or "item exists" after an earlier run
 	}
 	for event, err := range node.Watch(ctx, tree.Subtree(tree.Path{"users"})) {
 		if err != nil {

@@ -9,8 +9,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// OpenRelease is Open for a node of a release that knows the feature levels up to
-// one. One that knows none cannot be asked for it either.
+// OpenRelease is like Open, but simulates a release that supports feature levels up to known. At
+// level 0 the node also lacks the level RPC.
 func OpenRelease(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 	node, err := openAt(ctx, cfg, known)
 	if err == nil && known == 0 {
@@ -20,22 +20,22 @@ func OpenRelease(ctx context.Context, cfg Config, known fsm.Level) (*Node, error
 	return node, err
 }
 
-// AwaitLevel is what a write does that needs a feature level.
+// AwaitLevel waits for a feature level, as a write that needs it does.
 func (n *Node) AwaitLevel(ctx context.Context, level fsm.Level) error {
 	return n.awaitLevel(ctx, level)
 }
 
-// Compared reports whether this node knows that a majority has its present state.
+// Compared reports whether a checkpoint has confirmed that a quorum shares this node's state.
 func (n *Node) Compared() bool { return n.progress.now().Compared }
 
-// Alter applies commands to the state of this node alone. The engine must be at rest.
+// Alter applies commands to this node's state only. Raft must be idle.
 func (n *Node) Alter(commands ...[]byte) {
 	state := n.machine.State()
 	n.machine.Apply(&raft.Log{Index: state.Index, Term: state.Term, Type: raft.LogCommand, Data: fsm.EncodeEntry(commands)})
 }
 
-// ReadByVerifyLeader reads by the recipe that is commonly taken for a
-// linearizable read on the engine's leader, and is none: readindex.go says why.
+// ReadByVerifyLeader reads with Raft's VerifyLeader, a common recipe that is not actually
+// linearizable; see readindex.go.
 func (n *Node) ReadByVerifyLeader() (*tree.Tree, error) {
 	index := n.raft.CommitIndex()
 	if err := n.raft.VerifyLeader().Error(); err != nil {
@@ -45,59 +45,58 @@ func (n *Node) ReadByVerifyLeader() (*tree.Tree, error) {
 	return state.Tree, err
 }
 
-// Watched returns how many queries are watched, how many of them a write can
-// concern, and whether a tree is kept for them.
+// Watched returns the number of watched queries, how many of them are in the matcher, and whether
+// the hub retains a tree.
 func (n *Node) Watched() (queries, matched int, kept bool) {
 	n.hub.mu.Lock()
 	defer n.hub.mu.Unlock()
-	n.hub.mu.matcher.Concerned(tree.Write{}, func(*topic) { matched++ }) // one that can concern all
+	n.hub.mu.matcher.Concerned(tree.Write{}, func(*topic) { matched++ }) // a root write matches all
 	return len(n.hub.mu.topics), matched, n.hub.mu.tree != nil
 }
 
-// Result returns what Value was made from.
+// Result returns the query result from which Value was built.
 func (e Event) Result() *tree.Result { return e.result }
 
-// BeginTransfer transfers leadership without a look at whether the other one answers.
+// BeginTransfer starts a leadership transfer without checking that the target is reachable.
 func (n *Node) BeginTransfer(to string) {
 	n.start(func(ctx context.Context) { _ = n.yield(ctx, to) })
 }
 
-// BeginAddMember writes a change of the members without waiting for anything.
+// BeginAddMember proposes a configuration change and does not wait for it.
 func (n *Node) BeginAddMember(id, address string) {
 	n.startOnEngine(func() { _ = n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(address), 0, 0).Error() })
 }
 
-// Forward sends a command to another node as if that were this one's leader.
+// Forward forwards a command to another node, whether or not that node is the leader.
 func (n *Node) Forward(ctx context.Context, to string, command []byte) error {
 	_, err := n.transport.Call(ctx, to, kindForward, fsm.AppendList(nil, [][]byte{command}))
 	return err
 }
 
-// ClaimTerm tells another node, by the engine's connection and by a commit notice, that
-// this one leads in a term.
+// ClaimTerm claims leadership in term to another node, with both an AppendEntries RPC and a commit
+// notification.
 func (n *Node) ClaimTerm(ctx context.Context, to string, term uint64) {
 	claim := notice{leader: n.cfg.ID, term: term}.request()
 	_ = n.raftTransport.NetworkTransport.AppendEntries(raft.ServerID(to), raft.ServerAddress(to), claim, new(raft.AppendEntriesResponse))
 	_, _ = n.transport.Call(ctx, to, kindCommitted, encodeNumbers(1, term))
 }
 
-// TakeSnapshot takes one now.
+// TakeSnapshot takes a snapshot immediately.
 func (n *Node) TakeSnapshot() error { return n.raft.Snapshot().Error() }
 
-// LoseTransfer has this node stand for election as after a transfer of leadership, and then
-// hear that another has won.
+// LoseTransfer makes this node campaign as after a leadership transfer, and then lose to winner.
 func (n *Node) LoseTransfer(ctx context.Context, winner string) {
 	term := n.raft.CurrentTerm() + 1
 	n.raftTransport.inject(ctx, timeoutNow())
 	n.raftTransport.inject(ctx, notice{leader: winner, term: term}.request())
 }
 
-// MeasureDiskBy lets a function say how many bytes are free.
+// MeasureDiskBy replaces the measurement of free disk space.
 func (c *Config) MeasureDiskBy(free func() uint64) {
 	c.freeBytes = func(string) (uint64, bool) { return free(), true }
 }
 
-// Route makes one attempt to have a leader propose an encoded command.
+// Route makes one attempt to propose an encoded command through leader.
 func (n *Node) Route(ctx context.Context, leader string, command []byte) (fsm.Answer, error) {
 	result, err := n.route(ctx, leader, [][]byte{command})
 	if err != nil {

@@ -8,9 +8,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// TestLogIsFlushedWithEachWrite: a power cut takes what was written and not
-// flushed, which no kill of a process shows. The store does not tell how it
-// writes, so this looks at the file within it.
+// TestLogIsFlushedWithEachWrite checks that fsync is enabled, which killing a process cannot show.
+// The store does not expose the setting, so the test inspects its bbolt handle.
 func TestLogIsFlushedWithEachWrite(t *testing.T) {
 	var s stores
 	if err := s.openBolt(filepath.Join(t.TempDir(), logFile), snapshots{}, false, hclog.NewNullLogger()); err != nil {

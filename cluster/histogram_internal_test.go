@@ -26,7 +26,7 @@ func TestHistogramCountsEachValueAtItsBound(t *testing.T) {
 func TestHistogramOfTimesIsInSeconds(t *testing.T) {
 	var h histogram
 	h.took(1500*time.Millisecond, 2)
-	h.took(-time.Second, 1) // a clock that went back
+	h.took(-time.Second, 1) // the clock went backward
 	s := h.times()
 	if s.Value != 3 || s.Buckets[len(s.Buckets)-1].Count != 3 {
 		t.Errorf("%+v", s)
@@ -38,8 +38,8 @@ func TestHistogramOfTimesIsInSeconds(t *testing.T) {
 	}
 }
 
-// BenchmarkMeasuring is what the metrics cost a batch of writes on the node that makes
-// it: the times of its way, and their places in the histograms.
+// BenchmarkMeasuring measures the cost of metrics per write batch on the submitting node: taking
+// the timestamps and updating the histograms.
 func BenchmarkMeasuring(b *testing.B) {
 	o := &outbox{}
 	batch := &batch{writes: []*write{{since: time.Now()}}, passage: new(passage)}

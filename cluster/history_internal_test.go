@@ -11,7 +11,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// written is a history with states to which one change after the other led.
+// written feeds a history with consecutive states.
 type written struct {
 	*testing.T
 	history history
@@ -24,27 +24,27 @@ func newWritten(t *testing.T) *written {
 	return w
 }
 
-// batch adds a state with so many more changes, which hold so many bytes together.
+// batch adds a state with the given number of changes and total retained bytes.
 func (w *written) batch(changes, bytes int) {
 	w.write(changes)
 	w.history.add(w.state, bytes)
 }
 
-// batches adds so many states, with so many changes each.
+// batches calls batch states times.
 func (w *written) batches(states, changes, bytes int) {
 	for range states {
 		w.batch(changes, bytes)
 	}
 }
 
-// restore adds a state with more changes, which are not known.
+// restore adds a state whose changes are unknown, as after a snapshot install.
 func (w *written) restore(changes int) {
 	w.write(changes)
 	w.state.Changes = nil
 	w.history.add(w.state, 0)
 }
 
-// write makes the next state.
+// write advances the state by the given number of changes.
 func (w *written) write(changes int) {
 	edit := w.state.Tree.Edit()
 	w.state.Changes = nil
@@ -58,7 +58,7 @@ func (w *written) write(changes int) {
 	w.state.Tree = edit.Tree()
 }
 
-// oldest returns the first revision since which all changes are known.
+// oldest returns the oldest revision from which the history can resume.
 func (w *written) oldest() uint64 {
 	for revision := uint64(0); ; revision++ {
 		if _, known := w.history.since(revision); known {
@@ -70,12 +70,12 @@ func (w *written) oldest() uint64 {
 	}
 }
 
-// TestHistoryRemembersWhatItPromises: the last 8,192 changes or 32 MiB of memory,
-// whichever is less, and little more.
+// TestHistoryRemembersWhatItPromises checks that the history retains the last 8,192 changes or 32
+// MiB, whichever is less, and little more.
 func TestHistoryRemembersWhatItPromises(t *testing.T) {
 	for name, c := range map[string]struct {
 		write func(w *written)
-		// The bounds of the oldest revision that is remembered.
+		// Bounds on the oldest retained revision.
 		least, most uint64
 	}{
 		"nothing":                  {func(w *written) {}, 0, 0},
@@ -104,8 +104,8 @@ func TestHistoryRemembersWhatItPromises(t *testing.T) {
 	}
 }
 
-// TestHistoryGivesEachChangeOnce since each revision that it remembers, and no
-// other revision.
+// TestHistoryGivesEachChangeOnce resumes from every retained revision, and checks that other
+// revisions are rejected.
 func TestHistoryGivesEachChangeOnce(t *testing.T) {
 	w := newWritten(t)
 	w.restore(3)
@@ -137,7 +137,7 @@ func from(first, last uint64) (all []uint64) {
 	return all
 }
 
-// TestHistoryThatIsReadStaysAsItWas while more is added.
+// TestHistoryThatIsReadStaysAsItWas checks that later additions do not modify returned segments.
 func TestHistoryThatIsReadStaysAsItWas(t *testing.T) {
 	w := newWritten(t)
 	w.batches(300, 1, 1)
@@ -160,8 +160,8 @@ func TestHistoryThatIsReadStaysAsItWas(t *testing.T) {
 	}
 }
 
-// TestSmallCommandsThatWriteMuchFillNoMemory: each adds one element to an array and
-// has written all of it.
+// TestSmallCommandsThatWriteMuchFillNoMemory uses commands that each add one array element, and so
+// rewrite the whole array.
 func TestSmallCommandsThatWriteMuchFillNoMemory(t *testing.T) {
 	tier.Slow(t)
 	const elements, commands = 20_000, 150
@@ -183,8 +183,8 @@ func TestSmallCommandsThatWriteMuchFillNoMemory(t *testing.T) {
 	runtime.KeepAlive(h)
 }
 
-// TestReaderMakesLittleAgain: one that is up to date nothing but what was applied at
-// once, and one that goes on from an old revision no more than a segment.
+// TestReaderMakesLittleAgain checks that an up-to-date watcher replays only the latest batch, and
+// one that resumes from an old revision at most one extra segment.
 func TestReaderMakesLittleAgain(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 3))
 	var h history
@@ -229,7 +229,7 @@ func TestReaderMakesLittleAgain(t *testing.T) {
 	}
 }
 
-// TestHistoryOfLargeBatchesKeepsFewTrees, each of which the collector has to read.
+// TestHistoryOfLargeBatchesKeepsFewTrees matters because the garbage collector scans every tree.
 func TestHistoryOfLargeBatchesKeepsFewTrees(t *testing.T) {
 	const batch = 256
 	w := newWritten(t)

@@ -62,7 +62,7 @@ type reader struct {
 	topic *topic
 	// every requests a wakeup for each change that may affect the query, not only for new results.
 	every bool
-	// wake receives a value when an update is pending or the hub stops.
+	// wake receives a value when an update is pending or the watch ends.
 	wake chan struct{}
 	news news
 }

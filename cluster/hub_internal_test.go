@@ -13,8 +13,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// hubbed is a state machine with a node that has nothing but its hub: there is no
-// engine between them.
+// hubbed connects a state machine directly to a node that has only a hub, without Raft.
 type hubbed struct {
 	tb       testing.TB
 	machine  *fsm.Machine
@@ -36,7 +35,7 @@ func newHubbed(tb testing.TB) *hubbed {
 	return h
 }
 
-// entry applies an entry of some commands, and returns the answer to the first.
+// entry applies an entry with the given commands, and returns the result of the first.
 func (h *hubbed) entry(commands ...[]byte) fsm.Answer {
 	h.tb.Helper()
 	h.index++
@@ -63,7 +62,7 @@ func (h *hubbed) operate(operations ...fsm.Operation) {
 	h.entry(h.command(operations...))
 }
 
-// command returns the next command, of these operations.
+// command encodes the operations as the session's next command.
 func (h *hubbed) command(operations ...fsm.Operation) []byte {
 	h.tb.Helper()
 	body, err := fsm.EncodeBody(fsm.Transaction{Operations: operations})
@@ -75,7 +74,7 @@ func (h *hubbed) command(operations ...fsm.Operation) []byte {
 	return fsm.AppendCommand(nil, fsm.KindApply, header, body)
 }
 
-// watchEach begins n watches, each of a path of its own.
+// watchEach starts n watches, each on its own path.
 func (h *hubbed) watchEach(n int) []*reader {
 	readers := make([]*reader, n)
 	for i := range readers {
@@ -84,7 +83,7 @@ func (h *hubbed) watchEach(n int) []*reader {
 	return readers
 }
 
-// Whoever stops watching leaves nothing behind.
+// A stopped watch leaks nothing.
 func TestHubForgetsWatchesThatHaveEnded(t *testing.T) {
 	h := newHubbed(t)
 	h.set(tree.Path{"items", "item-1", "a"}, 1)
@@ -103,13 +102,13 @@ func TestHubForgetsWatchesThatHaveEnded(t *testing.T) {
 	}
 }
 
-// concerned returns how many queries the last write can concern.
+// concerned returns how many queries the last write may affect.
 func (h *hubbed) concerned() (n int) {
 	h.hub.mu.matcher.Concerned(h.machine.State().Changes[0].Writes[0], func(*topic) { n++ })
 	return n
 }
 
-// BenchmarkWriteBesideWatches applies a write that concerns none of so many watches.
+// BenchmarkWriteBesideWatches applies a write that affects none of n watches.
 func BenchmarkWriteBesideWatches(b *testing.B) {
 	for n := 1; n <= 100_000; n *= 10 {
 		b.Run(fmt.Sprintf("watches=%d", n), func(b *testing.B) {
@@ -123,7 +122,7 @@ func BenchmarkWriteBesideWatches(b *testing.B) {
 	}
 }
 
-// BenchmarkJoinAndLeave begins and ends a watch beside so many others.
+// BenchmarkJoinAndLeave starts and stops one watch while n others are active.
 func BenchmarkJoinAndLeave(b *testing.B) {
 	for n := 1; n <= 100_000; n *= 10 {
 		b.Run(fmt.Sprintf("watches=%d", n), func(b *testing.B) {
@@ -137,7 +136,7 @@ func BenchmarkJoinAndLeave(b *testing.B) {
 	}
 }
 
-// BenchmarkWake applies a write, and ends when so many watches have its result.
+// BenchmarkWake measures the time from applying a write until all watches have its result.
 func BenchmarkWake(b *testing.B) {
 	for _, form := range []struct {
 		name string
@@ -172,8 +171,7 @@ func BenchmarkWake(b *testing.B) {
 	}
 }
 
-// BenchmarkIdleWatch tells the bytes of memory that a watch takes while nothing
-// happens, without the goroutine that waits for it.
+// BenchmarkIdleWatch reports the memory of an idle watch, excluding its consumer's goroutine.
 func BenchmarkIdleWatch(b *testing.B) {
 	const watches = 100_000
 	for _, form := range []struct {
@@ -205,8 +203,8 @@ func heap() int64 {
 	return int64(stats.HeapAlloc)
 }
 
-// TestManyWatchesBeginAndEndBesideWrites, and indexes and views too: nothing is left of
-// them, and what one gets first is what there was when it began.
+// TestManyWatchesBeginAndEndBesideWrites checks that watches, indexes and views leak nothing, and
+// that their first result includes everything applied before they started.
 func TestManyWatchesBeginAndEndBesideWrites(t *testing.T) {
 	const watches, watchers = 10_000, 8
 	h := newHubbed(t)
@@ -237,7 +235,7 @@ func TestManyWatchesBeginAndEndBesideWrites(t *testing.T) {
 	}
 }
 
-// beginAndEnd begins a watch, a view or an index, looks once, and ends it.
+// beginAndEnd starts a watch, a view or an index, reads it once and stops it.
 func (h *hubbed) beginAndEnd(t *testing.T, i int) {
 	at := tree.Path{"items", fmt.Sprint("item-", i%64)}
 	before := h.progress.now().Tree.Revision()
@@ -259,7 +257,7 @@ func (h *hubbed) beginAndEnd(t *testing.T, i int) {
 			t.Errorf("a view begins with revision %d after %d", revision, before)
 		}
 	default:
-		defer func() { _ = recover() }() // of the reader, whose watch must end with it
+		defer func() { _ = recover() }() // the consumer's panic must stop its watch
 		w := &watch{node: h.node, query: tree.Subtree(at), options: watchOptions{every: i%2 == 0}}
 		w.yield = func(e Event, _ error) bool {
 			if e.Revision < before {

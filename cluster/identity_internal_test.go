@@ -8,9 +8,8 @@ import (
 	"testing"
 )
 
-// TestBitThatFlipsInTheIdentityMakesNoMemberForgetItsLog: one in the name of the
-// field "formed" made the member one that has yet to form, and whose log is
-// nothing that anybody relies on. It was removed.
+// TestBitThatFlipsInTheIdentityMakesNoMemberForgetItsLog guards against a bit flip in the key
+// "formed", which would make the member look unbootstrapped and delete its log.
 func TestBitThatFlipsInTheIdentityMakesNoMemberForgetItsLog(t *testing.T) {
 	cfg := Config{ID: "a", Cluster: "c", Dir: t.TempDir(), Peers: []Peer{{ID: "a", Address: "x:1"}, {ID: "b", Address: "x:2"}}}
 	formed := newIdentity(cfg)

@@ -8,9 +8,8 @@ import (
 	"testing"
 )
 
-// allowed says which packages of this module, and which others outside the
-// standard library, each package of the library may import. The packages of
-// jepsen-like, which are not named, may import each other alone.
+// allowed lists the imports outside the standard library that each package may use. Unlisted
+// packages in jepsen-like may import only each other.
 var allowed = map[string][]string{
 	"tree":             {},
 	"fsm":              {"tree", "github.com/hashicorp/raft"},
@@ -37,12 +36,11 @@ var allowed = map[string][]string{
 		"cluster", "tree", "transport/memnet",
 		"github.com/hashicorp/go-hclog", "github.com/hashicorp/raft",
 	},
-	// What the operating system is asked for that the standard library does
-	// not ask.
+	// System calls that the standard library lacks.
 	"jepsen-like/network": {"golang.org/x/sys/unix"},
-	// A second opinion, by others.
+	// An independent linearizability checker.
 	"jepsen-like/checker": {"github.com/anishathalye/porcupine"},
-	// Planted bugs are patch files.
+	// Injected bugs are patch files.
 	"jepsen-like/mutants":      {"github.com/bluekeyes/go-gitdiff/gitdiff"},
 	"jepsen-like/disk":         {"golang.org/x/sys/unix"},
 	"jepsen-like/nodes":        {"golang.org/x/sys/unix"},

@@ -16,7 +16,7 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// usedFolder returns a member whose data folder has a snapshot and a log.
+// usedFolder returns a member whose data directory has a snapshot and a log.
 func usedFolder(t *testing.T) (cfg cluster.Config, node *cluster.Node) {
 	t.Helper()
 	nodes := openReal(t, 1, func(c *cluster.Config) {
@@ -32,7 +32,7 @@ func usedFolder(t *testing.T) (cfg cluster.Config, node *cluster.Node) {
 	return cfg, node
 }
 
-// contentsOf has the sum and the mode of each file beneath a folder.
+// contentsOf returns the checksum and mode of each file under dir.
 func contentsOf(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	contents := map[string]string{}
@@ -84,7 +84,7 @@ func TestInspectTellsWhatAFolderHasAndChangesNothing(t *testing.T) {
 	}
 }
 
-// A damaged folder is described, whatever is damaged, and as far as it can be read.
+// Inspect describes as much of a directory as it can read, whichever file is corrupt.
 func TestInspectDescribesADamagedFolder(t *testing.T) {
 	t.Parallel()
 	cfg, node := usedFolder(t)
@@ -92,12 +92,12 @@ func TestInspectDescribesADamagedFolder(t *testing.T) {
 	for name := range contentsOf(t, cfg.Dir) {
 		content, err := os.ReadFile(name)
 		if err != nil || len(content) == 0 {
-			continue // a folder
+			continue // a directory
 		}
 		t.Run(filepath.Base(name), func(t *testing.T) {
 			for _, damage := range []func() []byte{
 				func() []byte { return nil },
-				func() []byte { return content[:len(content)/3] }, // half of a log's file may be unused
+				func() []byte { return content[:len(content)/3] }, // half of a log file may be unused
 				func() []byte { return append(slices.Repeat([]byte{0xff}, 64), content[min(64, len(content)):]...) },
 			} {
 				if err := os.WriteFile(name, damage(), 0o600); err != nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// dyingStable stores so many numbers, and no more.
+// dyingStable simulates a crash: it stores only the first left numbers.
 type dyingStable struct {
 	raft.StableStore
 	left int
@@ -20,8 +20,8 @@ func (s *dyingStable) SetUint64(key []byte, value uint64) error {
 	return s.StableStore.SetUint64(key, value)
 }
 
-// TestMemberThatDiesWhileItIsAdmittedElectsNoOldLog: who has a vote takes part at its next
-// start, and must know by then with which entry it was admitted.
+// TestMemberThatDiesWhileItIsAdmittedElectsNoOldLog checks the write order. A member with a stored
+// vote participates after a restart, so the entry that admitted it must be stored first.
 func TestMemberThatDiesWhileItIsAdmittedElectsNoOldLog(t *testing.T) {
 	for stored := range 5 {
 		stable := &dyingStable{raft.NewInmemStore(), stored}

@@ -12,14 +12,14 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// reigns notes which instances run what only one is to run.
+// reigns records which nodes are running the leader-only function.
 type reigns struct {
 	mu      sync.Mutex
-	terms   []uint64 // of all that have begun
+	terms   []uint64 // of every run that started
 	running map[string]uint64
 }
 
-// lead is what a service runs on the node with this id.
+// lead returns the leader-only function for node id.
 func (r *reigns) lead(id string) func(context.Context, uint64) error {
 	return func(ctx context.Context, term uint64) error {
 		r.note(id, term)
@@ -38,7 +38,7 @@ func (r *reigns) note(id string, term uint64) {
 	}
 }
 
-// present returns who runs now, and the term of who began last.
+// present returns the nodes that are running the function, and the term of the latest run.
 func (r *reigns) present() (ids []string, term uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -93,7 +93,7 @@ func TestWorkOfTheLeaderEndsWithTheNode(t *testing.T) {
 			ended <- v.nodes["a"].WhileLeading(t.Context(), func(ctx context.Context, _ uint64) error {
 				close(begun)
 				<-ctx.Done()
-				return nil // that it gave up is no result
+				return nil // nil after cancellation must not count as success
 			})
 		}()
 		<-begun
@@ -115,7 +115,7 @@ func TestWorkOfTheLeaderThatIsDoneIsNotRepeated(t *testing.T) {
 	})
 }
 
-// TestEveryObserverSeesWhoLeadsNow, however slow it is and however many there are.
+// TestEveryObserverSeesWhoLeadsNow uses many observers, including slow ones.
 func TestEveryObserverSeesWhoLeadsNow(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		ctx, cancel := context.WithCancel(t.Context())

@@ -10,8 +10,8 @@ import (
 	"example.com/gstate/fsm"
 )
 
-// upgradeInVirtualTime runs a test on three nodes of which some begin with a
-// release that knows no feature levels.
+// upgradeInVirtualTime runs test on three nodes. Those named in earlier start with a release that
+// predates feature levels.
 func upgradeInVirtualTime(t *testing.T, earlier string, test func(t *testing.T, v *virtual)) {
 	inVirtualTime(t, 0, nil, func(t *testing.T, v *virtual) {
 		v.releases = map[string]fsm.Level{}
@@ -28,7 +28,7 @@ func upgradeInVirtualTime(t *testing.T, earlier string, test func(t *testing.T, 
 	})
 }
 
-// upgrade starts a node again with the present release.
+// upgrade restarts a node with the current release.
 func (v *virtual) upgrade(id string) {
 	v.t.Helper()
 	v.stop(id)
@@ -97,8 +97,8 @@ func TestReleaseIsTakenBackBeforeTheLevelIsRaised(t *testing.T) {
 	})
 }
 
-// TestEarlierReleaseSaysWhyItStopsAtALaterLevel, which it finds in the log, in a
-// snapshot of its own, and in one that the leader sends.
+// TestEarlierReleaseSaysWhyItStopsAtALaterLevel covers an unsupported level in the log, in a local
+// snapshot and in a snapshot from the leader.
 func TestEarlierReleaseSaysWhyItStopsAtALaterLevel(t *testing.T) {
 	short := func(cfg *cluster.Config) { cfg.SnapshotAge, cfg.TrailingLogs = time.Second, 1 }
 	for name, found := range map[string]struct {
@@ -128,7 +128,8 @@ func TestEarlierReleaseSaysWhyItStopsAtALaterLevel(t *testing.T) {
 	}
 }
 
-// TestMembersDoNotChangeBesideAReleaseThatWouldNotStartAgain, but that one may be removed.
+// TestMembersDoNotChangeBesideAReleaseThatWouldNotStartAgain also checks that the member with the
+// old release can still be removed.
 func TestMembersDoNotChangeBesideAReleaseThatWouldNotStartAgain(t *testing.T) {
 	upgradeInVirtualTime(t, "b", func(t *testing.T, v *virtual) {
 		v.leadBy("a")

@@ -8,7 +8,7 @@ import (
 	"example.com/gstate/fsm"
 )
 
-// readThrough is a store that decodes into the memory that it is given, and keeps that.
+// readThrough is a store that decodes into the caller's buffer and then caches that buffer.
 type readThrough struct {
 	raft.LogStore
 	kept map[uint64]raft.Log

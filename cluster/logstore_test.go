@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// recordingStore notes the ranges that are deleted, and fails on demand.
+// recordingStore records deleted ranges, and fails on demand.
 type recordingStore struct {
 	*raft.InmemStore
 	deleted []string
@@ -94,7 +94,7 @@ func TestFirstFailedWriteIsTheLast(t *testing.T) {
 		}
 	}
 	cause := below.fail
-	below.fail = nil // the disk works again, but what it has kept is unknown
+	below.fail = nil // the disk recovers, but its contents are unknown
 	if err := store.StoreLog(&raft.Log{Index: 2}); !errors.Is(err, cause) {
 		t.Errorf("a write after a failed one: %v", err)
 	}
@@ -106,7 +106,7 @@ func TestFirstFailedWriteIsTheLast(t *testing.T) {
 	}
 }
 
-// TestEntryThatIsMissingFromTheMiddleIsDamage: told that there is none, the engine panics.
+// TestEntryThatIsMissingFromTheMiddleIsDamage guards against Raft's panic on ErrLogNotFound.
 func TestEntryThatIsMissingFromTheMiddleIsDamage(t *testing.T) {
 	below, store, failures := storeOf(t, 9)
 	if err := errors.Join(store.DeleteRange(1, 2), below.DeleteRange(5, 5)); err != nil {
