@@ -11,8 +11,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// smallBackup has items, a lease, a keeper, something for the end of an item, and
-// an item that lives with an instance.
+// smallBackup returns a backup with items, a lease, an owner, on-leave operations and an ephemeral
+// item.
 func smallBackup(t testing.TB) Backup {
 	t.Helper()
 	m := smallMachine(t)
@@ -97,7 +97,7 @@ func TestBackupTellsErrorsOfItsReaderAndWriter(t *testing.T) {
 	}
 }
 
-// Whoever makes a backup by hand cannot bring in what State.Lasting never gives.
+// A crafted backup cannot contain operations that State.Lasting never returns.
 func TestBackupWithOtherOperationsIsRefused(t *testing.T) {
 	for _, o := range []Operation{
 		set(t, "a", `1`), {Kind: OpEphemeral, Path: tree.Path{"a"}, Value: tree.IntValue(1)}, {Kind: OpExpire, Path: tree.Path{"a"}, Value: tree.IntValue(0)},
@@ -110,8 +110,8 @@ func TestBackupWithOtherOperationsIsRefused(t *testing.T) {
 	}
 }
 
-// The input is what stands in the sections behind their checksums, which would
-// keep the fuzzer out, and the tree between them.
+// The input is the contents of the sections and the tree between them. The test adds the checksums,
+// which the fuzzer could not guess.
 func FuzzDecodeBackup(f *testing.F) {
 	var encoded bytes.Buffer
 	b := smallBackup(f)
@@ -134,7 +134,7 @@ func FuzzDecodeBackup(f *testing.F) {
 	})
 }
 
-// restoreInto restores a backup into an empty machine, in parts of some bytes.
+// restoreInto restores a backup into m, in several parts.
 func restoreInto(t testing.TB, m *Machine, b Backup) Answer {
 	t.Helper()
 	index := m.State().Index + 1
@@ -143,13 +143,13 @@ func restoreInto(t testing.TB, m *Machine, b Backup) Answer {
 	return answers[len(answers)-1]
 }
 
-// openedAbove is opened, at the feature level of restores.
+// openedAbove opens a session and raises the feature level to the one that restores require.
 func openedAbove(t testing.TB, m *Machine, index uint64) uint64 {
 	t.Helper()
 	return applied(t, m, commandLog(index, openCommand(), EncodeRaise(KindRestore.Level())))[0].Detail
 }
 
-// restoreCommands are the commands of a new session that restore a backup.
+// restoreCommands returns the commands with which a new session restores a backup.
 func restoreCommands(t testing.TB, session uint64, data []byte, conditions []Condition) [][]byte {
 	t.Helper()
 	var commands [][]byte
@@ -160,7 +160,7 @@ func restoreCommands(t testing.TB, session uint64, data []byte, conditions []Con
 		header := Header{session, uint64(len(commands) + 1), 1}
 		commands = append(commands, AppendCommand(nil, kind, header, body))
 	}
-	size := len(data)/12 + 1 // more than ten, so that their order is that of numbers
+	size := len(data)/12 + 1 // more than 10 parts, to test numeric ordering
 	parts := Parts{Restore: session}
 	for source := bytes.NewReader(data); source.Len() > 0; parts.Count++ {
 		part, _ := io.ReadAll(io.LimitReader(source, int64(size)))

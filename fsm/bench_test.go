@@ -42,8 +42,8 @@ func grown(b *testing.B, n int) (m *Machine, session uint64) {
 	return m, session
 }
 
-// benchmarkEntries returns n entries to be applied to a grown machine one after
-// the other. The window is kept short, as instances do.
+// benchmarkEntries returns n consecutive entries for a populated machine. Like a real node, it
+// keeps the session's window short.
 func benchmarkEntries(session uint64, n, commands int) []*raft.Log {
 	logs := make([]*raft.Log, 0, n)
 	sequence := uint64(benchmarkItems)
@@ -81,9 +81,9 @@ func BenchmarkApply(b *testing.B) {
 	}
 }
 
-// BenchmarkInsertUnderQuotas inserts into a million items: without quotas, beside a
-// thousand, under one that has room, under one that is exceeded, where each write is
-// refused, and under one that is nearly taken, with a thousand beside.
+// BenchmarkInsertUnderQuotas inserts into a tree of a million items: without quotas, with 1,000
+// unrelated quotas, under a quota with headroom, under an exceeded quota that rejects every write,
+// and under a nearly full quota with 1,000 unrelated ones.
 func BenchmarkInsertUnderQuotas(b *testing.B) {
 	const items, commands = 1_000_000, 64
 	m, session := grown(b, items)

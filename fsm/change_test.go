@@ -4,8 +4,7 @@ import (
 	"testing"
 )
 
-// What a machine tells of its changes is all that has happened: made again on the
-// tree before, it gives the tree after, down to the metadata.
+// Replaying State.Changes on the previous tree must reproduce the new tree, including metadata.
 func TestChangesGiveTheTreeAgain(t *testing.T) {
 	for seed := range uint64(40) {
 		machine := New(nil)

@@ -12,13 +12,13 @@ import (
 	"example.com/gstate/tree"
 )
 
-// checkpointLog is an entry that makes a checkpoint.
+// checkpointLog returns an entry with a checkpoint command.
 func checkpointLog(index uint64, agreed Checkpoint) *raft.Log {
 	return commandLog(index, EncodeCheckpoint(agreed))
 }
 
-// compared returns the logs with a checkpoint in every entry, which tells what a replica
-// had at the one before, as the leader's do.
+// compared adds a checkpoint command to every entry. Like the leader's, each carries the digest of
+// the previous checkpoint.
 func compared(t *testing.T, logs []*raft.Log) []*raft.Log {
 	t.Helper()
 	m, with := New(nil), []*raft.Log{commandLog(0, EncodeRaise(1))}
@@ -38,8 +38,7 @@ func compared(t *testing.T, logs []*raft.Log) []*raft.Log {
 	return with
 }
 
-// TestEqualReplicasNeverDiffer, whether they have applied all entries or came by a
-// snapshot, and in whatever batches: replay fails when one has stopped.
+// Replicas must agree regardless of batching and snapshots. The replay fails if one stops.
 func TestEqualReplicasNeverDiffer(t *testing.T) {
 	for seed := range uint64(tier.Pick(6, 30)) {
 		logs := compared(t, planLogs(t, randomPlan(seed, 1500), everything))
@@ -58,7 +57,7 @@ func TestEqualReplicasNeverDiffer(t *testing.T) {
 	}
 }
 
-// TestCheckpointIsFixed: members of different releases compare theirs.
+// The digest must not change, because members of different releases compare it.
 func TestCheckpointIsFixed(t *testing.T) {
 	m := smallMachine(t)
 	applied(t, m, commandLog(4, openCommand(), EncodeRaise(1), EncodeTick(250)))
@@ -103,7 +102,7 @@ func TestReplicaThatDiffersStopsAtTheNextCheckpoint(t *testing.T) {
 	}
 }
 
-// TestCheckpointThatAReplicaHasNotNotedIsNotCompared: it came by a snapshot.
+// A replica that skipped a checkpoint by installing a snapshot has nothing to compare.
 func TestCheckpointThatAReplicaHasNotNotedIsNotCompared(t *testing.T) {
 	m := raised(t, New(nil))
 	applied(t, m, checkpointLog(2, Checkpoint{}))

@@ -2,7 +2,7 @@ package fsm
 
 import "testing"
 
-// settingsCommand has the operation that chooses settings.
+// settingsCommand returns a command with an OpSettings operation.
 func settingsCommand() Command {
 	chosen := Settings{KeyBytes: 100, Depth: 16, ValueBytes: 65536, Watches: 200, Voters: 5}
 	return Command{

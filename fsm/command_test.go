@@ -13,8 +13,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// everyCommand has each kind of condition, and of operation but those of
-// everyLife.
+// everyCommand returns a command with every kind of condition and of data operation.
 func everyCommand(t testing.TB) Command {
 	t.Helper()
 	path := tree.Path{"users", "x.y", ""}
@@ -56,7 +55,7 @@ func everyCommand(t testing.TB) Command {
 	return Command{Kind: KindApply, Header: Header{Session: 4096, Sequence: 300, Floor: 7}, Transaction: transaction}
 }
 
-// everyLife has each kind of operation on what an item lives with.
+// everyLife returns a command with every kind of lifetime operation.
 func everyLife() Command {
 	path := tree.Path{"users", "x.y"}
 	return Command{
@@ -74,7 +73,7 @@ func everyLife() Command {
 	}
 }
 
-// restoring are a part of a backup and what puts the parts together.
+// restoring returns a KindStage command and a KindRestore command.
 func restoring() (stage, restore Command) {
 	header := Header{Session: 4096, Sequence: 300, Floor: 7}
 	stage = Command{Kind: KindStage, Header: header, Part: Part{Restore: 300, Number: 2, Bytes: []byte("part")}}
@@ -83,7 +82,7 @@ func restoring() (stage, restore Command) {
 	return stage, restore
 }
 
-// links has a link wherever a command has values.
+// links returns a command with a link in every place that holds a value.
 func links(t testing.TB) Command {
 	t.Helper()
 	query, err := tree.ParseQuery([]byte(`{"_":"$count","where":{"b":{"_":"$ref","path":"users"}}}`))
@@ -126,7 +125,7 @@ func TestCommandIsDecodedAsItWasEncoded(t *testing.T) {
 	}
 }
 
-// encodeCommand encodes as a caller does.
+// encodeCommand encodes a command through the exported API.
 func encodeCommand(t testing.TB, command Command) []byte {
 	t.Helper()
 	switch command.Kind {

@@ -13,13 +13,13 @@ import (
 	"example.com/gstate/tree"
 )
 
-// adversary draws the most expensive valid commands that it can. At scale 1 they reach
-// the limits of a command; a larger scale divides all sizes.
+// adversary generates the most expensive valid commands that it can. At scale 1 they reach the
+// limits of a command; a larger scale divides all sizes.
 type adversary struct {
 	*rand.Rand
 	t     *testing.T
 	scale int
-	// base is the path below which everything happens: short, deep, or deep and long.
+	// base is the prefix of all paths: short, deep, or deep with long keys.
 	base tree.Path
 }
 
@@ -34,7 +34,7 @@ func (a *adversary) count(bytes, most int) int {
 	return max(1, min(most, MaxCommandBytes*9/10/(bytes+len(tree.AppendPath(nil, a.base))*2+16))/a.scale)
 }
 
-// state fills a machine with what makes operations expensive.
+// state fills a machine with data that makes operations expensive.
 func (a *adversary) state(d *driver) {
 	n := 100_000 / a.scale
 	record := parseValue(a.t, `{"a":[1,{}],"b":"text"}`)
@@ -55,7 +55,7 @@ func (a *adversary) state(d *driver) {
 	}
 }
 
-// value draws an array of about n items that cost the most for their encoded size.
+// value generates an array of about n items with the highest cost for their encoded size.
 func (a *adversary) value(n int) tree.Value {
 	unit := []string{`null`, `{}`, `[[[[]]]]`, `{"":{"":0}}`, `"a"`, `{"_":"$ref","path":"a.a.a"}`}[a.IntN(6)]
 	element := parseValue(a.t, unit)
@@ -65,7 +65,7 @@ func (a *adversary) value(n int) tree.Value {
 	return tree.ArrayValue(slices.Repeat([]tree.Value{element}, n/len(tree.AppendValue(nil, element))+1)...)
 }
 
-// operations draws many operations of one kind, which share the size of a command.
+// operations generates operations of one kind, which together fit into one command.
 func (a *adversary) operations(kind OperationKind) []Operation {
 	n := []int{1, 16, a.count(0, MaxOperations/2)}[a.IntN(3)]
 	if kind == OpDeleteWhenEmpty {
@@ -112,7 +112,7 @@ func (a *adversary) operations(kind OperationKind) []Operation {
 	return operations
 }
 
-// conditions draws many conditions of one kind, which hold unless they are too large.
+// conditions generates many conditions of one kind, which hold unless they are too large.
 func (a *adversary) conditions(kind ConditionKind, state *tree.Tree) []Condition {
 	c := Condition{Kind: kind, Path: a.base.Child([]string{"words", "records"}[a.IntN(2)]), Revision: state.Revision()}
 	item, _ := state.Get(c.Path)

@@ -200,7 +200,7 @@ func TestManyUnionsAndDifferencesAreCheap(t *testing.T) {
 	}
 }
 
-// The reference sets the whole array after every operation, as the first release did.
+// The reference implementation sets the whole array after every operation.
 func TestUnionAndDifferenceEqualSettingTheWholeArray(t *testing.T) {
 	at := tree.Path{"set"}
 	for seed := range uint64(tier.Pick(150, 20_000)) {
@@ -283,7 +283,7 @@ func TestLargeCleanupsPauseAndFinish(t *testing.T) {
 		n    int
 		link func(key string) Operation
 		end  Operation
-		// left is the number of dependents that outlive the end.
+		// left is the number of dependents that must survive.
 		left int
 	}{
 		"many owners": {few, func(key string) Operation { return keep(kept.Child(key), owners.Child(key)) },

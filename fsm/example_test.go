@@ -9,8 +9,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Two instances insert at the same path. What Raft does between them, to put
-// their commands into one order, is left out.
+// Two nodes insert at the same path. The example omits Raft, which would order their commands.
 func Example() {
 	machine := fsm.New(nil)
 	open := fsm.AppendCommand(nil, fsm.KindOpenSession, fsm.Header{}, nil)
@@ -31,7 +30,7 @@ func Example() {
 	for _, answer := range apply(machine, 2, commands...) {
 		fmt.Println(answer.Explain(transaction))
 	}
-	// The first one did not hear its answer, and tries again.
+	// The first node lost the response and retries.
 	fmt.Println(apply(machine, 3, commands[0])[0].Explain(transaction))
 	fmt.Println(machine.State().Tree.Revision())
 	// Output:
@@ -41,7 +40,7 @@ func Example() {
 	// 1
 }
 
-// apply applies one entry and returns the answers to its commands.
+// apply applies one entry and returns the results of its commands.
 func apply(machine *fsm.Machine, index uint64, commands ...[]byte) []fsm.Answer {
 	log := &raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: fsm.EncodeEntry(commands)}
 	return machine.Apply(log).(fsm.Applied).Answers

@@ -47,7 +47,7 @@ func persist(t testing.TB, m *Machine) []byte {
 // nopCloser returns a source for Restore.
 func nopCloser(data []byte) io.ReadCloser { return io.NopCloser(bytes.NewReader(data)) }
 
-// restored returns a machine made from a snapshot.
+// restored returns a machine restored from a snapshot.
 func restored(t testing.TB, snapshot []byte) *Machine {
 	t.Helper()
 	m := New(nil)
@@ -57,7 +57,7 @@ func restored(t testing.TB, snapshot []byte) *Machine {
 	return m
 }
 
-// commandLog returns a log slot of term 1 that carries the commands.
+// commandLog returns a log entry of term 1 that contains the commands.
 func commandLog(index uint64, commands ...[]byte) *raft.Log {
 	return &raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: EncodeEntry(commands)}
 }
@@ -65,7 +65,7 @@ func commandLog(index uint64, commands ...[]byte) *raft.Log {
 // openCommand returns the command that opens a session.
 func openCommand() []byte { return AppendCommand(nil, KindOpenSession, Header{}, nil) }
 
-// applyCommand returns a command with a body that EncodeBody would refuse, too.
+// applyCommand encodes a KindApply command without validating it.
 func applyCommand(header Header, conditions []Condition, operations []Operation) []byte {
 	return transactionCommand(header, Transaction{Conditions: conditions, Operations: operations})
 }
@@ -84,7 +84,7 @@ func applied(t testing.TB, m *Machine, log *raft.Log) []Answer {
 	return response.Answers
 }
 
-// opened opens a session by entry index and returns its number.
+// opened opens a session in the entry at index and returns its ID.
 func opened(t testing.TB, m *Machine, index uint64) uint64 {
 	t.Helper()
 	return applied(t, m, commandLog(index, openCommand()))[0].Detail

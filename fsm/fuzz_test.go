@@ -12,8 +12,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// What can be decoded is encoded to the same bytes: each command has one form,
-// so that none can mean two things.
+// Any command that decodes must re-encode to the same bytes, because the encoding is canonical.
 func FuzzDecodeCommand(f *testing.F) {
 	f.Add(openCommand())
 	f.Add(encodeCommand(f, everyCommand(f)))
@@ -39,7 +38,7 @@ func FuzzDecodeCommand(f *testing.F) {
 	})
 }
 
-// The input is an entry behind its checksum, which would keep the fuzzer out.
+// The input is an entry's body. The test adds the checksum, which the fuzzer could not guess.
 func FuzzDecodeEntry(f *testing.F) {
 	f.Add(EncodeEntry(nil)[entryHeaderBytes:])
 	f.Add(EncodeEntry([][]byte{openCommand(), {}, []byte("third")})[entryHeaderBytes:])
@@ -55,7 +54,7 @@ func FuzzDecodeEntry(f *testing.F) {
 	})
 }
 
-// sealEntry returns the entry with that body.
+// sealEntry prefixes body with the entry version and checksum.
 func sealEntry(body []byte) []byte {
 	entry := binary.LittleEndian.AppendUint32([]byte{entryVersion}, crc32.Checksum(body, castagnoli))
 	return append(entry, body...)
@@ -89,7 +88,7 @@ func FuzzDecodeCheckpoint(f *testing.F) {
 	})
 }
 
-// The input is the version, the section behind its checksum, and what follows it.
+// The input is the version, the session section and the trees. The test adds the checksum.
 func FuzzRestore(f *testing.F) {
 	for _, m := range []*Machine{smallMachine(f), raised(f, smallMachine(f))} {
 		data := persist(f, m)
@@ -112,8 +111,8 @@ func FuzzRestore(f *testing.F) {
 	})
 }
 
-// Two replicas agree on any log, though one of them gets it in one batch and
-// the other entry by entry and with a snapshot between.
+// Two replicas must agree on any log, although one applies it in a single batch and the other entry
+// by entry, with a snapshot in between.
 func FuzzApply(f *testing.F) {
 	for seed := range uint64(4) {
 		f.Add(randomPlan(seed, 300), uint8(seed*3))
@@ -129,7 +128,7 @@ func FuzzApply(f *testing.F) {
 	})
 }
 
-// Commands of arbitrary bytes: each replica refuses them, or stops, alike.
+// Given arbitrary command bytes, all replicas must reject them or stop in the same way.
 func FuzzApplyCommand(f *testing.F) {
 	f.Add(openCommand())
 	f.Add(applyCommand(Header{sessionsPerEntry, 1, 1}, nil, everyCommand(f).Operations))

@@ -11,10 +11,9 @@ import (
 	"example.com/gstate/tree"
 )
 
-// golden reads testdata/golden/name: hexadecimal digits with spaces, and
-// comments behind #. A golden file is what a release has written to disks. It
-// is never edited: a new version of a format gets a file of its own, and the
-// old one must still be read.
+// golden reads testdata/golden/name, which holds hex digits, spaces and # comments. A golden file
+// records what a release wrote to disk and is never edited. A new format version gets a new file,
+// and the old one must stay readable.
 func golden(t *testing.T, name string) []byte {
 	t.Helper()
 	text, err := os.ReadFile("testdata/golden/" + name)
@@ -33,7 +32,7 @@ func golden(t *testing.T, name string) []byte {
 	return data
 }
 
-// mustBeGolden compares what this build writes with what was written.
+// mustBeGolden compares this build's encoding with a golden file.
 func mustBeGolden(t *testing.T, name string, got []byte) {
 	t.Helper()
 	if !bytes.Equal(got, golden(t, name)) {
@@ -88,8 +87,8 @@ func TestEntryFormatIsThatOfVersion1(t *testing.T) {
 	}
 }
 
-// The tree of a snapshot has a version of its own, and golden files in its own
-// package: here only what stands before it is compared byte by byte.
+// Package tree has its own format version and golden files, so only the bytes before the trees are
+// compared here.
 func TestSnapshotFormatIsThatOfItsVersion(t *testing.T) {
 	for name, m := range map[string]*Machine{
 		"snapshot.v1": smallMachine(t),
@@ -106,8 +105,7 @@ func TestSnapshotFormatIsThatOfItsVersion(t *testing.T) {
 	}
 }
 
-// TestLivesHaveTheFormOfVersion1: a snapshot brings the tree of lives as it is,
-// so that its form is a format, too.
+// Snapshots contain the lifetime index verbatim, so its layout is part of the format.
 func TestLivesHaveTheFormOfVersion1(t *testing.T) {
 	l := newLeaser(t)
 	expire := func(key string, ttl int64) Operation {
@@ -125,7 +123,7 @@ func TestLivesHaveTheFormOfVersion1(t *testing.T) {
 	}
 }
 
-// TestSettingsHaveTheFormOfVersion1: a snapshot brings them as they are, too.
+// Snapshots contain the settings tree verbatim, so its layout is part of the format.
 func TestSettingsHaveTheFormOfVersion1(t *testing.T) {
 	for name, command := range map[string]Command{"settings.v1": quotaCommand(), "settings_chosen.v1": settingsCommand()} {
 		m := raised(t, New(nil))

@@ -8,7 +8,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// leaser applies one entry after the other to a machine, in one session.
+// leaser applies successive entries to a machine, in one session.
 type leaser struct {
 	t        *testing.T
 	m        *Machine
@@ -43,8 +43,7 @@ func leased(key string, ttl int64) []Operation {
 	return []Operation{{Kind: OpInsert, Path: path}, {Kind: OpExpire, Path: path, Value: tree.IntValue(ttl)}}
 }
 
-// TestLeasesOfGoneItemsDoNotPileUp: an item that is removed before its time
-// leaves its lease behind.
+// An item that is removed before its lease expires leaves a stale record, which must be collected.
 func TestLeasesOfGoneItemsDoNotPileUp(t *testing.T) {
 	tier.Slow(t)
 	l := newLeaser(t)
@@ -71,8 +70,7 @@ func TestLeasesOfGoneItemsDoNotPileUp(t *testing.T) {
 	}
 }
 
-// TestTickRemovesNoMoreThanItsShare: the rest goes with the next ones, which
-// are needed at once.
+// The remaining leases expire in the following ticks, which are due immediately.
 func TestTickRemovesNoMoreThanItsShare(t *testing.T) {
 	l := newLeaser(t)
 	const items = 2*expiredAtOnce + 10
@@ -90,7 +88,7 @@ func TestTickRemovesNoMoreThanItsShare(t *testing.T) {
 	}
 }
 
-// TestLeaseRunsFromItsBeginningToItsEnd: that is with the second tick.
+// A lease starts at the second tick after it is granted.
 func TestLeaseRunsFromItsBeginningToItsEnd(t *testing.T) {
 	l := newLeaser(t)
 	l.apply(l.command(leased("a", 5)...))
@@ -102,8 +100,7 @@ func TestLeaseRunsFromItsBeginningToItsEnd(t *testing.T) {
 	}
 }
 
-// TestGoneItemDoesNotKeepTheClockTicking: its lease would else wait for its end,
-// with an entry of the log each second.
+// A stale lease would otherwise cause one log entry per second until it expires.
 func TestGoneItemDoesNotKeepTheClockTicking(t *testing.T) {
 	l := newLeaser(t)
 	l.apply(l.command(leased("a", MaxLease)...))
@@ -125,7 +122,7 @@ func TestClockDoesNotOverflow(t *testing.T) {
 		l.m.Apply(commandLog(l.index+1, EncodeTick(MaxLease)))
 		l.index++
 	}
-	// Its session has ended long ago.
+	// The original session has expired.
 	l.index++
 	l.session, l.sequence = opened(t, l.m, l.index), 0
 	l.apply(l.command(leased("a", MaxLease)...))

@@ -16,8 +16,7 @@ func raised(t testing.TB, m *Machine) *Machine {
 	return m
 }
 
-// TestReplicaOfAnEarlierReleaseStopsAtALevelThatItDoesNotKnow: at the command that
-// raises it, and at a snapshot that has it.
+// The replica must stop both at the command that raises the level and at a snapshot of that level.
 func TestReplicaOfAnEarlierReleaseStopsAtALevelThatItDoesNotKnow(t *testing.T) {
 	byLog, bySnapshot := NewAt(0, nil), NewAt(0, nil)
 	byLog.Apply(commandLog(1, openCommand(), EncodeRaise(1)))
@@ -36,7 +35,7 @@ func TestReplicaOfAnEarlierReleaseStopsAtALevelThatItDoesNotKnow(t *testing.T) {
 	}
 }
 
-// TestWhatNeedsALevelIsRefusedBelowIt, as by a release that does not know it.
+// The command is rejected just as a release without that level would reject it.
 func TestWhatNeedsALevelIsRefusedBelowIt(t *testing.T) {
 	operationKinds[OpAdd].level, conditionKinds[CondHeld].level = 1, 1
 	defer func() { operationKinds[OpAdd].level, conditionKinds[CondHeld].level = 0, 0 }()
@@ -62,8 +61,8 @@ func TestWhatNeedsALevelIsRefusedBelowIt(t *testing.T) {
 	}
 }
 
-// TestQueriesOfConditionsShareTheirWork: thousands of them in one command would hold up
-// every replica for minutes. At level 0 they do not, since earlier releases decide so.
+// Without a shared budget, thousands of queries in one command would stall every replica for
+// minutes. At level 0 the budget is per query, to match earlier releases.
 func TestQueriesOfConditionsShareTheirWork(t *testing.T) {
 	const children = 1000
 	elements := make([]tree.Value, children)
@@ -82,7 +81,7 @@ func TestQueriesOfConditionsShareTheirWork(t *testing.T) {
 	}
 }
 
-// TestConditionsOnLargeValuesHoldUpNoReplica, from level 2 on: earlier releases count items alone.
+// From level 2 on, large values count by their size. Lower levels count only items.
 func TestConditionsOnLargeValuesHoldUpNoReplica(t *testing.T) {
 	tier.Slow(t)
 	at, large := tree.Path{"large"}, tree.BytesValue(make([]byte, tree.MaxValueBytes))

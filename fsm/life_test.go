@@ -23,8 +23,8 @@ func (l *leaser) lives() int {
 	return all.Len()
 }
 
-// TestCascadeEndsNoMoreThanItsShare: a chain of any length holds up no replica;
-// the rest of it goes with the next ticks, which are needed at once.
+// A chain of any length must not stall a replica. The rest of the cascade runs in the following
+// ticks, which are due immediately.
 func TestCascadeEndsNoMoreThanItsShare(t *testing.T) {
 	l := newLeaser(t)
 	const items = 2*cascadeAtOnce + 10
@@ -51,8 +51,7 @@ func TestCascadeEndsNoMoreThanItsShare(t *testing.T) {
 	}
 }
 
-// TestLeavingWaitsBehindABacklog: a session that ends while a long chain is worked
-// off makes no change that is another's.
+// The change that ends a session must not include steps of an earlier, unfinished cascade.
 func TestLeavingWaitsBehindABacklog(t *testing.T) {
 	l := newLeaser(t)
 	l.insert("keeper")
@@ -72,8 +71,7 @@ func TestLeavingWaitsBehindABacklog(t *testing.T) {
 	}
 }
 
-// TestCascadeSparesWhoCameAfterwards: what was to go with its keeper, but was
-// removed and came again before its turn, is another item.
+// A dependent that is removed and recreated before the cascade reaches it is a different item.
 func TestCascadeSparesWhoCameAfterwards(t *testing.T) {
 	l := newLeaser(t)
 	l.insert("keeper")
@@ -99,8 +97,7 @@ func TestCascadeSparesWhoCameAfterwards(t *testing.T) {
 	}
 }
 
-// TestItemThatIsFreedBeforeItsTurnStays: what is to go with its keeper goes on
-// being written to until it does.
+// A dependent accepts writes until the cascade reaches it, so it can still be detached.
 func TestItemThatIsFreedBeforeItsTurnStays(t *testing.T) {
 	tier.Slow(t)
 	for name, free := range map[string]func(l *leaser, kept tree.Path){
@@ -133,7 +130,7 @@ func TestItemThatIsFreedBeforeItsTurnStays(t *testing.T) {
 	}
 }
 
-// TestItemFreedWithTheEndOfItsKeeperStays, whatever else its life says.
+// An item that is detached in the change that removes its owner must survive.
 func TestItemFreedWithTheEndOfItsKeeperStays(t *testing.T) {
 	l := newLeaser(t)
 	keeper, kept := tree.Path{"keeper"}, tree.Path{"kept"}
@@ -146,8 +143,8 @@ func TestItemFreedWithTheEndOfItsKeeperStays(t *testing.T) {
 	}
 }
 
-// TestItemKeptAgainAfterItCameAgainGoesWithItsKeeper: the life of the item before
-// takes nothing with it. The keeper may be kept by the item in turn.
+// The stale record of a recreated item must not affect its new dependency, even if the dependency
+// is mutual.
 func TestItemKeptAgainAfterItCameAgainGoesWithItsKeeper(t *testing.T) {
 	keeper, kept := tree.Path{"keeper"}, tree.Path{"kept"}
 	keep := Operation{Kind: OpKeepWhile, Path: kept, Keeper: keeper}
@@ -177,8 +174,7 @@ func TestItemKeptAgainAfterItCameAgainGoesWithItsKeeper(t *testing.T) {
 	}
 }
 
-// TestItemThatComesAgainInOneTransactionHasNothingOfTheOneBefore: both are made by
-// one revision.
+// The old and the new item have the same creation revision.
 func TestItemThatComesAgainInOneTransactionHasNothingOfTheOneBefore(t *testing.T) {
 	keeper, item, deep := tree.Path{"keeper"}, tree.Path{"item"}, tree.Path{"item", "deep"}
 	given := []Operation{
@@ -202,8 +198,7 @@ func TestItemThatComesAgainInOneTransactionHasNothingOfTheOneBefore(t *testing.T
 	}
 }
 
-// TestItemMadeAgainWhenItsKeeperLeavesHasNothingOfTheOneBefore: all of it is one
-// revision.
+// The removal and the recreation happen in the same revision.
 func TestItemMadeAgainWhenItsKeeperLeavesHasNothingOfTheOneBefore(t *testing.T) {
 	l := newLeaser(t)
 	keeper, deep := tree.Path{"keeper"}, tree.Path{"item", "deep"}
@@ -220,7 +215,7 @@ func TestItemMadeAgainWhenItsKeeperLeavesHasNothingOfTheOneBefore(t *testing.T) 
 	}
 }
 
-// TestOperationsForLeavingThatAreTooLargeAreRefused: they would stop every replica.
+// Oversized on-leave operations would otherwise stop every replica.
 func TestOperationsForLeavingThatAreTooLargeAreRefused(t *testing.T) {
 	l := newLeaser(t)
 	l.insert("a")
@@ -240,8 +235,7 @@ func TestOperationsForLeavingThatAreTooLargeAreRefused(t *testing.T) {
 	}
 }
 
-// TestWritesBesideKeepersCostNoMore: what follows is looked up, and not searched
-// among all that anything keeps.
+// Affected owners are found through the index, not by scanning all owners.
 func TestWritesBesideKeepersCostNoMore(t *testing.T) {
 	allocations := func(keepers int) float64 {
 		l := newLeaser(t)
@@ -268,8 +262,7 @@ func TestWritesBesideKeepersCostNoMore(t *testing.T) {
 	}
 }
 
-// TestObjectWrittenBesideAKeeperIsNotWalked: where nothing keeps anything, nothing
-// is looked for.
+// A written value is not traversed where the subtree contains no owners.
 func TestObjectWrittenBesideAKeeperIsNotWalked(t *testing.T) {
 	allocations := func(size int) float64 {
 		members := map[string]tree.Value{}
@@ -287,7 +280,7 @@ func TestObjectWrittenBesideAKeeperIsNotWalked(t *testing.T) {
 	}
 }
 
-// TestOperationsForLeavingCountForTheShare: they are as much work as removals.
+// On-leave operations count towards cascadeAtOnce, because they cost as much as removals.
 func TestOperationsForLeavingCountForTheShare(t *testing.T) {
 	l := newLeaser(t)
 	l.insert("keeper")
@@ -314,8 +307,7 @@ func TestOperationsForLeavingCountForTheShare(t *testing.T) {
 	}
 }
 
-// TestRefreshOfManyItemsCostsNoMore: it grants one lease, which is that of them
-// all.
+// A refresh renews one lease, which covers all the session's items.
 func TestRefreshOfManyItemsCostsNoMore(t *testing.T) {
 	allocations := func(items int) float64 {
 		l := newLeaser(t)
@@ -330,8 +322,7 @@ func TestRefreshOfManyItemsCostsNoMore(t *testing.T) {
 	}
 }
 
-// TestWritesWithoutLivesPayNothingForThem: a write that changes nothing shows
-// what all of them pay.
+// A write that changes nothing measures the overhead that every write pays.
 func TestWritesWithoutLivesPayNothingForThem(t *testing.T) {
 	draft := NewDraft(tree.New())
 	write := Transaction{Operations: []Operation{{Kind: OpSet, Path: tree.Path{"a"}, Value: tree.IntValue(1)}}}
@@ -341,8 +332,7 @@ func TestWritesWithoutLivesPayNothingForThem(t *testing.T) {
 	}
 }
 
-// TestKeptItemsThatAreGoneDoNotPileUp: neither do the lists of those that kept
-// them.
+// Stale records of dependents must be collected, along with their entries in the owners' lists.
 func TestKeptItemsThatAreGoneDoNotPileUp(t *testing.T) {
 	tier.Slow(t)
 	l := newLeaser(t)
@@ -360,7 +350,7 @@ func TestKeptItemsThatAreGoneDoNotPileUp(t *testing.T) {
 	}
 }
 
-// TestNothingIsLeftOfALifeThatSaysNothing: neither of the life nor in any list.
+// An empty record must be removed from the index and from every list in it.
 func TestNothingIsLeftOfALifeThatSaysNothing(t *testing.T) {
 	l := newLeaser(t)
 	a, b := tree.Path{"a"}, tree.Path{"b"}
@@ -386,8 +376,7 @@ func TestNothingIsLeftOfALifeThatSaysNothing(t *testing.T) {
 	}
 }
 
-// TestRefusedTransactionEndsNoLaterLease: what it had made at a path is forgotten
-// with it, also in the batch that both are in.
+// Lifetime records must be rolled back with their transaction, even within one batch.
 func TestRefusedTransactionEndsNoLaterLease(t *testing.T) {
 	l := newLeaser(t)
 	a, lease := tree.Path{"a"}, tree.IntValue(MaxLease)
@@ -412,8 +401,7 @@ func TestRefusedTransactionEndsNoLaterLease(t *testing.T) {
 	}
 }
 
-// TestSessionThatKeepsNothingMoreHasNoLease: else its instance would refresh it
-// for ever.
+// Otherwise the session's node would refresh the lease forever.
 func TestSessionThatKeepsNothingMoreHasNoLease(t *testing.T) {
 	l := newLeaser(t)
 	const items = 3 * goneAtOnce
@@ -434,8 +422,7 @@ func TestSessionThatKeepsNothingMoreHasNoLease(t *testing.T) {
 	}
 }
 
-// TestRefreshedSessionStays: an instance that only keeps its items alive is not
-// silent.
+// A refresh counts as activity, so the session does not expire.
 func TestRefreshedSessionStays(t *testing.T) {
 	l := newLeaser(t)
 	l.insert("a", Operation{Kind: OpEphemeral, Value: tree.IntValue(SessionTTL)})
@@ -451,8 +438,7 @@ func TestRefreshedSessionStays(t *testing.T) {
 	l.insert("c")
 }
 
-// TestKeysCreatedLaterDoNotDependOnTheBatch: those that are made because an item
-// has left count from the beginning of their own change.
+// Keys that on-leave operations generate are numbered from the start of their own change.
 func TestKeysCreatedLaterDoNotDependOnTheBatch(t *testing.T) {
 	leaving := []Operation{{Kind: OpCreate, Path: tree.Path{"left"}}}
 	logs := func(l *leaser) (commands [][]byte) {
@@ -479,8 +465,7 @@ func TestKeysCreatedLaterDoNotDependOnTheBatch(t *testing.T) {
 	}
 }
 
-// TestNestedOperationsForLeavingAreNotRead: a stack has an end, and an input need
-// not have one.
+// Decoding nested on-leave operations recursively could overflow the stack.
 func TestNestedOperationsForLeavingAreNotRead(t *testing.T) {
 	deep := []Operation{{Kind: OpDelete, Path: tree.Path{"a"}}}
 	for range 3 {

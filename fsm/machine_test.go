@@ -57,7 +57,7 @@ func TestApplyAnswersWithTheEntry(t *testing.T) {
 	}
 }
 
-// A path and a value may each be good, and too deep together.
+// A path and a value can each be valid, but too deep in combination.
 func TestValueTooDeepForItsPlaceIsRefused(t *testing.T) {
 	m := New(nil)
 	id := opened(t, m, 1)
@@ -94,7 +94,7 @@ func TestOldTreesStayAsTheyAre(t *testing.T) {
 	}
 }
 
-// Revisions are dense: a watch finds a gap only where changes were lost.
+// Revisions are consecutive, so a watch sees a gap only where changes were lost.
 func TestRevisionsAreDense(t *testing.T) {
 	m := New(nil)
 	revision := uint64(0)
@@ -114,8 +114,8 @@ func TestRevisionsAreDense(t *testing.T) {
 	}
 }
 
-// A defect of ours must not end the process, and must not be seen half done:
-// here a full table of sessions that are nil, when another one is opened.
+// A bug must not crash the process or expose a partly applied batch. The test causes a panic by
+// opening a session while the table is full of nil sessions.
 func TestPanicStopsTheMachineBeforeItsBatch(t *testing.T) {
 	m := New(nil)
 	id := opened(t, m, 1)
@@ -150,7 +150,7 @@ func TestPanicStopsTheMachineBeforeItsBatch(t *testing.T) {
 	}
 }
 
-// Readers take the state while entries are applied.
+// Readers call State while entries are being applied.
 func TestStateMayBeReadFromAnywhere(t *testing.T) {
 	logs := planLogs(t, randomPlan(5, 3000), everything)
 	m := New(nil)
@@ -166,8 +166,8 @@ func TestStateMayBeReadFromAnywhere(t *testing.T) {
 	readers.Wait()
 }
 
-// mustRise reads the state until done is closed: it never goes back, and it is
-// of one moment.
+// mustRise reads the state until done is closed, and checks that it is consistent and never moves
+// backwards.
 func mustRise(t *testing.T, m *Machine, done <-chan struct{}) {
 	var last State
 	for {

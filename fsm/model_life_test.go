@@ -10,23 +10,22 @@ import (
 	"example.com/gstate/tree"
 )
 
-// modelLives is what the model knows of how long items live, by the keys that
-// the machine gives them: where several things follow from one, their order is
-// that of the keys.
+// modelLives is the model's lifetime index. It uses the machine's keys, because key order
+// determines the order of a cascade's steps.
 type modelLives struct {
 	of    map[string]*modelLife
 	ended []modelEnd
-	// sessions counts the lives of sessions, each of which is another.
+	// sessions counts session records, to give each a unique creation number.
 	sessions uint64
 }
 
 type modelLife struct {
 	key     string
-	path    tree.Path // nil of a session
+	path    tree.Path // nil for a session
 	created uint64
 	session uint64
-	// ttl is 0 without a lease, due before the second tick; ticked says that
-	// there was a first.
+	// ttl is 0 without a lease, and due is 0 until the second tick. The flag is set by the first
+	// tick.
 	ttl, due uint64
 	ticked   bool
 	keepers  map[string]uint64
@@ -61,7 +60,7 @@ func (m *model) alive(l *modelLife) bool {
 	return l.path == nil || m.has(l.path) && m.stamps.created[pathKey(l.path)] == l.created
 }
 
-// life returns the life of the item at a path.
+// life returns the lifetime record of the item at path.
 func (m *model) life(path tree.Path) *modelLife {
 	key, created := itemKey(path), m.stamps.created[pathKey(path)]
 	if old := m.lives.of[key]; old != nil && old.created == created {
@@ -73,7 +72,7 @@ func (m *model) life(path tree.Path) *modelLife {
 	return m.lives.of[key]
 }
 
-// operateLife makes an operation on how long an item lives.
+// operateLife applies a lifetime operation.
 func (m *model) operateLife(o Operation) Code {
 	if len(o.Path) == 0 {
 		o.Path = m.written
@@ -90,7 +89,7 @@ func (m *model) operateLife(o Operation) Code {
 	}
 	m.written = o.Path
 	if o.Kind == OpKeepWhile {
-		m.life(o.Path) // its end may be that of the life of the keeper
+		m.life(o.Path) // ending a stale record here may delete the owner's record
 		m.keep(o.Path, m.life(o.Keeper))
 		return CodeOK
 	}
@@ -136,7 +135,7 @@ func (m *model) keepBySession(item *modelLife, ttl uint64) {
 	m.keep(item.path, session)
 }
 
-// release frees an item of one keeper, or of all.
+// release detaches an item from one owner, or from all if which is empty.
 func (m *model) release(item *modelLife, which string) {
 	for key := range item.keepers {
 		if which != "" && which != key {
@@ -150,7 +149,7 @@ func (m *model) release(item *modelLife, which string) {
 	}
 }
 
-// prune forgets a life that says nothing.
+// prune deletes an empty record.
 func (m *model) prune(l *modelLife) {
 	if !l.follows() && (l.path == nil || l.ttl == 0 && len(l.keepers) == 0) {
 		delete(m.lives.of, l.key)
@@ -165,8 +164,8 @@ func (m *model) end(l *modelLife) {
 	}
 }
 
-// noteEnds ends the lives from which something follows, or which the same change
-// has made, and which an operation has ended, one member of a merged object after the other.
+// noteEnds ends the lifetimes of items that o removed, if they have dependents or on-leave
+// operations or were created in the current change. It visits a merged object field by field.
 func (m *model) noteEnds(o Operation) {
 	if o.Value.Kind() == tree.Object && (o.Kind == OpSet || o.Kind == OpUpdate) {
 		for key, member := range o.Value.Members() {
@@ -189,8 +188,7 @@ func (m *model) noteEnds(o Operation) {
 	}
 }
 
-// cascade does all that follows from the ends of lives. Plans are too short for
-// its limit.
+// cascade runs all queued cascades. Generated logs are too short to reach cascadeAtOnce.
 func (m *model) cascade() {
 	for len(m.lives.ended) > 0 {
 		first := m.lives.ended[0]
@@ -220,7 +218,7 @@ func (m *model) makeLeave(operations []Operation) {
 	work := m.clone()
 	for _, o := range operations {
 		if _, code := work.operate(o); code != CodeOK {
-			// The keys that were taken are not taken again.
+			// Generated keys are not reused after a rollback.
 			m.created, m.written = work.created, work.written
 			return
 		}
@@ -228,7 +226,7 @@ func (m *model) makeLeave(operations []Operation) {
 	*m = *work
 }
 
-// tick moves the clock on, and ends what is overdue, the earliest first.
+// tick advances the clock and expires leases, earliest first.
 func (m *model) tick(elapsed uint64) {
 	m.clock += elapsed
 	m.created = 0
@@ -263,7 +261,7 @@ func (m *model) tick(elapsed uint64) {
 	m.commit()
 }
 
-// refresh grants the lease of a session again.
+// refresh renews a session's lease.
 func (m *model) refresh(session uint64) Code {
 	held := m.lives.of[sessionKey(session)]
 	if held == nil {
@@ -282,7 +280,7 @@ func (m *model) refresh(session uint64) Code {
 	return CodeOK
 }
 
-// leave ends the lease of a session.
+// leave revokes a session's lease.
 func (m *model) leave(session uint64) {
 	m.created = 0
 	if held := m.lives.of[sessionKey(session)]; held != nil {
@@ -292,7 +290,7 @@ func (m *model) leave(session uint64) {
 	m.commit()
 }
 
-// compareLeases holds the leases of the machine against the model.
+// compareLeases compares the machine's leases with the model's.
 func (m *model) compareLeases(t *testing.T, state State) {
 	t.Helper()
 	for _, l := range m.lives.of {

@@ -13,9 +13,9 @@ import (
 	"example.com/gstate/tree"
 )
 
-// model is the machine again, written for nothing but to be right: the tree is
-// nested maps that are copied for each operation, a session never forgets. It
-// knows objects and leaves, no arrays.
+// model is a naive reference implementation of the machine. Its tree is nested maps that are copied
+// for each operation, and its sessions keep all results. It supports objects and leaves, but not
+// arrays.
 type model struct {
 	root     map[string]any
 	revision uint64
@@ -24,8 +24,8 @@ type model struct {
 	lives    modelLives
 	sessions map[uint64]*modelSession
 	last     uint64
-	// session, created and written are those of the present transaction, and
-	// changed says whether it has changed anything.
+	// session, created and written describe the current transaction, and changed reports whether it
+	// has modified the tree.
 	session uint64
 	created int
 	written tree.Path
@@ -34,8 +34,8 @@ type model struct {
 
 // stamps holds revisions for each path in its text form.
 type stamps struct {
-	// created is the revision that made the item, modified that of the newest
-	// change of the item itself, and newest that of anything beneath it, too.
+	// created is the item's creation revision, modified is the last change to the item itself, and
+	// newest is the last change in its subtree.
 	created, modified, newest map[string]uint64
 }
 
@@ -61,7 +61,7 @@ func newModel() *model {
 	}
 }
 
-// answer is what the machine must answer to a command.
+// answer returns the result that the machine must return for a command.
 func (m *model) answer(data []byte, index uint64) Answer {
 	command, err := DecodeCommand(data)
 	if err != nil {
@@ -99,7 +99,7 @@ func (m *model) answer(data []byte, index uint64) Answer {
 	return s.answers[h.Sequence]
 }
 
-// resolve answers a question about a command.
+// resolve applies a KindResolve command.
 func (m *model) resolve(s *modelSession, h Header) Answer {
 	switch {
 	case h.Floor != 0 || h.Sequence == 0:
@@ -115,7 +115,7 @@ func (m *model) resolve(s *modelSession, h Header) Answer {
 	return s.answers[h.Sequence]
 }
 
-// decide applies a command to a copy, which it keeps if nothing is refused.
+// decide applies a command to a copy of the model, and keeps the copy on success.
 func (m *model) decide(command Command) Answer {
 	operations, answer := command.Operations, Answer{Revision: m.revision}
 	for i, c := range command.Conditions {
@@ -160,13 +160,13 @@ func (m *model) commit() {
 	m.changed = false
 }
 
-// put takes a new root.
+// put replaces the root and updates the revisions.
 func (m *model) put(root map[string]any) {
 	m.changed = m.stamps.note("", m.root, root, m.revision+1) || m.changed
 	m.root = root
 }
 
-// operate makes one operation.
+// operate applies one operation.
 func (m *model) operate(o Operation) (tree.Value, Code) {
 	var result tree.Value
 	if o.Kind >= OpExpire {
@@ -235,7 +235,7 @@ func (m *model) check(c Condition) (Code, uint64) {
 
 func isNumeric(kind OperationKind) bool { return kind == OpAdd || kind == OpMin || kind == OpMax }
 
-// computed returns what an operation on a number sets.
+// computed converts a numeric operation to the equivalent set operation.
 func computed(root map[string]any, o Operation) (Operation, Code) {
 	if !isNumeric(o.Kind) || len(o.Path) == 0 {
 		return o, CodeOK
@@ -291,7 +291,7 @@ func operated(root map[string]any, o Operation) (map[string]any, Code) {
 	return with(root, o.Path, value, false), CodeOK
 }
 
-// merged is what becomes of old when value is set.
+// merged returns the result of merging value into old.
 func merged(old, value any) any {
 	members, isObject := value.(map[string]any)
 	if !isObject {
@@ -307,7 +307,7 @@ func merged(old, value any) any {
 	return result
 }
 
-// with returns a copy of object with the value at path, or without it.
+// with returns a copy of object in which path is set to value, or removed.
 func with(object map[string]any, path tree.Path, value any, remove bool) map[string]any {
 	if len(path) == 0 {
 		return value.(map[string]any)
@@ -340,7 +340,7 @@ func lookup(value any, path tree.Path) (any, bool) {
 	return value, true
 }
 
-// pathKey names a path in stamps. The keys of plans have no slash.
+// pathKey returns the map key for a path. Generated keys contain no slash.
 func pathKey(path tree.Path) string {
 	if len(path) == 0 {
 		return ""
@@ -348,8 +348,8 @@ func pathKey(path tree.Path) string {
 	return "/" + strings.Join(path, "/")
 }
 
-// note stamps all items that differ between two values at path, or beneath
-// which something does. It reports whether any does.
+// note records revision for every item at or below path whose subtree differs between the two
+// values. It reports whether there is a difference.
 func (s stamps) note(path string, before, after any, revision uint64) bool {
 	if reflect.DeepEqual(before, after) {
 		return false
@@ -373,10 +373,10 @@ func (s stamps) note(path string, before, after any, revision uint64) bool {
 	return true
 }
 
-// newChild is what note sees where nothing was. No value equals it.
+// newChild is a placeholder for a missing item. No value equals it.
 var newChild any = make(chan int)
 
-// compare holds the tree against the model.
+// compare checks that the tree matches the model.
 func (m *model) compare(t *testing.T, got *tree.Tree) {
 	t.Helper()
 	if value := got.Root().Value().Any(); !reflect.DeepEqual(value, any(m.root)) || got.Revision() != m.revision {

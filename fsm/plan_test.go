@@ -10,27 +10,27 @@ import (
 	"example.com/gstate/tree"
 )
 
-// vocabulary is what plans choose from.
+// vocabulary is the set of values and operation kinds from which a log is generated.
 type vocabulary struct {
 	values []string
 	kinds  []OperationKind
 }
 
 var (
-	// planPaths are few, so that commands meet.
+	// planPaths is short, so that commands conflict.
 	planPaths = []string{"", "a", "a", "b", "a.a", "a.b", "b.a", "a.a.a", "c"}
 
-	// plain has no arrays, whose rules the naive model does not know.
+	// plain has no arrays, which the model does not support.
 	plain = vocabulary{plainValues, []OperationKind{
 		OpSet, OpInsert, OpUpdate, OpReplace, OpRemove, OpDelete, OpAdd, OpMin, OpMax, OpCreate, OpExpire, OpExpire, OpPersist,
 		OpKeepWhile, OpKeepWhile, OpEphemeral, OpOnLeave,
 	}}
-	// living is mostly of how long items live.
+	// living consists mostly of lifetime operations.
 	living = vocabulary{plainValues, []OperationKind{
 		OpInsert, OpInsert, OpSet, OpReplace, OpRemove, OpDelete, OpDelete, OpCreate,
 		OpExpire, OpPersist, OpKeepWhile, OpKeepWhile, OpKeepWhile, OpEphemeral, OpOnLeave,
 	}}
-	// bounded is mostly of what grows under quotas.
+	// bounded consists mostly of quotas and of writes that grow the tree.
 	bounded    = vocabulary{allValues, []OperationKind{OpQuota, OpSet, OpInsert, OpUpdate, OpReplace, OpAppend, OpUnion, OpCreate, OpAdd, OpDelete}}
 	everything = vocabulary{allValues, append([]OperationKind{OpAppend, OpUnion, OpDifference, OpQuota}, plain.kinds...)}
 
@@ -39,10 +39,9 @@ var (
 	allValues = append([]string{`[]`, `[1,2]`, `{"a":[{"b":1},2]}`, `1.0`, `{"_":"$bytes","base64":"AAE="}`, `{"_":"$ref","path":"a"}`}, plainValues...)
 )
 
-// plan makes a log from bytes: any input gives one, and the same input gives
-// the same one. What it makes is mostly good: commands of open sessions in
-// order. Some of it is retries, numbers that were forgotten, sessions that are
-// not, and commands that no encoder wrote.
+// plan deterministically generates a log from arbitrary bytes. Most commands are valid and in
+// order, in open sessions. The rest are retries, sequence numbers below the floor, unknown sessions
+// and corrupt commands.
 type plan struct {
 	t      testing.TB
 	input  []byte
@@ -52,14 +51,14 @@ type plan struct {
 
 	logs     []*raft.Log
 	commands [][]byte
-	// last is the number of the session opened last, as the table has it.
+	// last is the most recent session ID, as the session table would assign it.
 	last     uint64
 	sessions []uint64
-	// sequences holds the last sequence of each session.
+	// sequences holds the last sequence number of each session.
 	sequences map[uint64]uint64
 }
 
-// planLogs returns the log that input stands for.
+// planLogs returns the log generated from input.
 func planLogs(t testing.TB, input []byte, words vocabulary) []*raft.Log {
 	p := &plan{t: t, input: input, kinds: words.kinds, sequences: map[uint64]uint64{}}
 	for _, json := range words.values {
@@ -74,7 +73,7 @@ func planLogs(t testing.TB, input []byte, words vocabulary) []*raft.Log {
 	return p.logs
 }
 
-// randomPlan returns a plan of n bytes that depends on seed alone.
+// randomPlan returns n bytes of generator input, determined by seed.
 func randomPlan(seed uint64, n int) []byte {
 	input := make([]byte, n)
 	source := rand.New(rand.NewPCG(seed, 0))
@@ -135,7 +134,7 @@ func (p *plan) open(index uint64) []byte {
 	return openCommand()
 }
 
-// resolve resolves a command that has come or may yet come.
+// resolve returns a KindResolve for a past or future command.
 func (p *plan) resolve() []byte {
 	session := p.sessions[p.next(len(p.sessions))]
 	header := Header{Session: session, Sequence: uint64(p.next(int(p.sequences[session]) + 4))}
@@ -145,7 +144,7 @@ func (p *plan) resolve() []byte {
 	return AppendCommand(nil, KindResolve, header, nil)
 }
 
-// retry repeats a command, but does not open a session unforeseen.
+// retry repeats a command, unless that would open a session that the generator does not track.
 func (p *plan) retry(command []byte) []byte {
 	if Kind(command[0]) == KindOpenSession {
 		return p.damaged()
@@ -153,8 +152,7 @@ func (p *plan) retry(command []byte) []byte {
 	return command
 }
 
-// damaged returns a command that is cut or changed somewhere after its kind
-// and version.
+// damaged returns a command that is truncated or corrupted after its kind and version.
 func (p *plan) damaged() []byte {
 	command := transactionCommand(p.header(), p.transaction())
 	at := 2 + p.next(len(command)-2)
@@ -217,7 +215,7 @@ func (p *plan) operations() []Operation {
 	for range max(p.next(6)-1, 1) {
 		operations = append(operations, p.operation())
 	}
-	// Some are about what the one before has written.
+	// Some lifetime operations target the item that the previous operation wrote.
 	for i := 1; i < len(operations); i++ {
 		if operations[i].Kind >= OpExpire && p.next(2) == 0 {
 			operations[i].Path = nil
@@ -254,7 +252,7 @@ func (p *plan) operation() Operation {
 	return o
 }
 
-// plainOperation returns one that may be made when an item leaves, mostly.
+// plainOperation returns an operation that is usually valid as an on-leave operation.
 func (p *plan) plainOperation() Operation {
 	for range 8 {
 		if o := p.operation(); o.Kind.plain() {

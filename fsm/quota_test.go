@@ -12,7 +12,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// quotaCommand has the operation that sets a quota.
+// quotaCommand returns a command with an OpQuota operation.
 func quotaCommand() Command {
 	quota := Quota{Items: 1000, Bytes: 1 << 20, Children: 300}
 	return Command{
@@ -35,8 +35,7 @@ func TestQuotaErrorIsWhatTheAnswerHas(t *testing.T) {
 	}
 }
 
-// TestQuotasFarFromTheirLimitsCostNoWayBack: a write under one that has room is made
-// as it would be without.
+// A write under a quota with enough headroom needs no savepoint.
 func TestQuotasFarFromTheirLimitsCostNoWayBack(t *testing.T) {
 	draft := NewDraft(tree.New())
 	if err := draft.setQuota(Operation{Path: tree.Path{"users"}, Value: Quota{Items: 1000}.Value()}); err != nil {
@@ -53,8 +52,7 @@ func TestQuotasFarFromTheirLimitsCostNoWayBack(t *testing.T) {
 	}
 }
 
-// TestCommandsGrowByNoMoreThanTheirSizeAllows: nearQuota relies on it. Nothing grows more
-// than a long list of what takes one byte.
+// nearQuota relies on growthPerByte. The worst case is a long array of one-byte values.
 func TestCommandsGrowByNoMoreThanTheirSizeAllows(t *testing.T) {
 	m := New(nil)
 	session := opened(t, m, 1)
@@ -76,7 +74,7 @@ func TestCommandsGrowByNoMoreThanTheirSizeAllows(t *testing.T) {
 	}
 }
 
-// grownBy applies an entry and returns by how much the tree has grown for each byte of it.
+// grownBy applies an entry and returns the tree's growth per byte of the entry.
 func grownBy(m *Machine, log *raft.Log) float64 {
 	before, most := UsageOf(m.State().Tree.Root()).fields(), 0.0
 	m.Apply(log)
@@ -86,8 +84,7 @@ func grownBy(m *Machine, log *raft.Log) float64 {
 	return most
 }
 
-// TestQuotasHoldForAnyWrites compares, after each of many random commands, what stands
-// beneath the quotas with what they allow: nothing grows beyond them.
+// After each of many random commands, no subtree may have grown beyond its quota.
 func TestQuotasHoldForAnyWrites(t *testing.T) {
 	refused := map[string]int{}
 	for seed := range uint64(20) {
@@ -101,7 +98,7 @@ func TestQuotasHoldForAnyWrites(t *testing.T) {
 			}
 			after := m.State()
 			if after.Settings != before.Settings {
-				before = after // a quota that is less than there was is no growth
+				before = after // lowering a quota below the current usage is not growth
 			}
 			for _, quota := range after.Quotas() {
 				then, _ := before.Tree.Get(quota.Path)
@@ -141,8 +138,8 @@ func TestQuotaBeyondTheirGreatestNumberIsRefused(t *testing.T) {
 	}
 }
 
-// leaves reports whether items went by no operation on them: what is then written is
-// not refused.
+// leaves reports whether any item was removed automatically. The on-leave operations that follow
+// may exceed a quota.
 func leaves(changes []Change) bool {
 	for _, change := range changes {
 		if len(change.Expelled) > 0 {

@@ -11,14 +11,14 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// outcome is all that a replica shows of a log.
+// outcome is everything observable about a replica after it has applied a log.
 type outcome struct {
 	responses []any
 	// snapshot covers the tree with its metadata and the sessions.
 	snapshot []byte
 }
 
-// replay applies logs in batches of the size, 0 for one batch.
+// replay applies logs in batches of the given size, or in one batch if size is 0.
 func replay(t testing.TB, m *Machine, logs []*raft.Log, size int) outcome {
 	t.Helper()
 	var o outcome
@@ -49,8 +49,8 @@ func (o outcome) mustEqual(t testing.TB, want outcome, what string) {
 	}
 }
 
-// throughSnapshot replays logs on a machine that is exchanged, after prefix
-// entries, for one made from its snapshot.
+// throughSnapshot replays the first prefix entries, restores a new machine from a snapshot, and
+// replays the rest on that machine.
 func throughSnapshot(t testing.TB, logs []*raft.Log, prefix int) outcome {
 	t.Helper()
 	before := replay(t, New(nil), logs[:prefix], 0)
@@ -59,8 +59,7 @@ func throughSnapshot(t testing.TB, logs []*raft.Log, prefix int) outcome {
 	return after
 }
 
-// Replicas get the same log in other batches, and some of them get a part of it
-// as a snapshot. None of that may be seen.
+// The outcome must not depend on batching, or on whether a snapshot replaces part of the log.
 func TestReplayGivesTheSameOutcome(t *testing.T) {
 	for seed := range uint64(tier.Pick(6, 30)) {
 		logs := planLogs(t, randomPlan(seed, 3000), everything)
@@ -81,7 +80,7 @@ func TestReplayGivesTheSameOutcome(t *testing.T) {
 	}
 }
 
-// The plans must reach what they are meant to test.
+// The generated logs must cover the outcomes that they are meant to test.
 func TestPlansReachEveryOutcome(t *testing.T) {
 	seen, removed := map[Code]int{}, map[Reason]int{}
 	for seed := range uint64(150) {

@@ -22,8 +22,8 @@ func mustHave(t *testing.T, m *Machine, want string) {
 	}
 }
 
-// What lived with an instance goes, as if the instance had, and what it leaves
-// comes; all else is as it was.
+// A restore removes the backup's ephemeral items and runs their on-leave operations. Everything
+// else is restored unchanged.
 func TestRestoreGivesTheItemsAndTheirLives(t *testing.T) {
 	m, b := New(nil), smallBackup(t)
 	if answer := restoreInto(t, m, b); answer.Code != CodeOK || answer.Revision != m.State().Tree.Revision() || answer.Revision <= b.Tree.Revision() {
@@ -59,8 +59,8 @@ func TestRestoreBringsQuotasBackBesideThoseOfOtherPaths(t *testing.T) {
 	}
 }
 
-// A backup of what was restored is the backup, but for its revisions. It is one
-// without instances, and without what is written when items leave.
+// A backup of a restored state equals the original backup except for revisions. The test uses no
+// ephemeral items or on-leave operations.
 func TestBackupOfARestoredStateHasTheSameContent(t *testing.T) {
 	for seed := range uint64(50) {
 		m, again := New(nil), New(nil)
@@ -100,7 +100,7 @@ func mustHaveNothingStaged(t *testing.T, m *Machine) {
 	}
 }
 
-// One restore takes the place of another that was not finished.
+// A new restore replaces an unfinished one.
 func TestRestoreTakesThePlaceOfAnUnfinishedOne(t *testing.T) {
 	m := New(nil)
 	first := restoreCommands(t, openedAbove(t, m, 1), encodeBackup(t, Backup{Tree: tree.New()}), nil)
@@ -130,7 +130,7 @@ func TestUnfinishedRestoreIsDroppedInTime(t *testing.T) {
 	mustHaveNothingStaged(t, m)
 }
 
-// A backup that cannot be read is refused by every replica alike, and none stops.
+// Every replica rejects a corrupt backup in the same way, and none stops.
 func TestRestoreOfADamagedBackupIsRefused(t *testing.T) {
 	m := smallMachine(t)
 	before := m.State().Tree
@@ -142,7 +142,7 @@ func TestRestoreOfADamagedBackupIsRefused(t *testing.T) {
 	}
 }
 
-// A tree that was damaged in memory is written with sound checksums.
+// A tree that was corrupted in memory is written with valid checksums.
 func TestRestoreOfABackupWithAnotherDigestIsRefused(t *testing.T) {
 	m, backup := smallMachine(t), smallBackup(t)
 	before, digest, data := m.State().Tree, backup.Tree.Digest(), encodeBackup(t, backup)
@@ -159,8 +159,8 @@ func TestRestoreOfABackupWithAnotherDigestIsRefused(t *testing.T) {
 	}
 }
 
-// Replicas get the log of a restore in other batches, and some a part of it as a
-// snapshot, with half of the parts in it.
+// Replicas apply a restore in different batches, and some from a snapshot that holds half of the
+// staged parts.
 func TestRestoreIsAlikeOnEveryReplica(t *testing.T) {
 	for seed := range uint64(10) {
 		other := New(nil)

@@ -13,25 +13,25 @@ import (
 	"example.com/gstate/tree"
 )
 
-// ownSession is the name of the session that a script has from entry 1 on.
+// ownSession is the name of the default session, which entry 1 of every script opens.
 const ownSession = "own"
 
 // scriptRun is a machine that a script drives. The verbs:
 //
 //	entry [version 2 | checksum wrong | cut short]
-//	                commands, a line each, in one entry; a line "next" begins
-//	                another entry of the same batch. The words damage the last.
-//	configuration   an entry of Raft's own
+//	                one command per line, in one entry; a line "next" starts another
+//	                entry of the same batch. The options corrupt the last entry.
+//	configuration   a Raft configuration entry
 //	crowd N         one entry that opens N sessions
 //	tree, sessions, state, leases, level
-//	                what the machine holds
-//	items           the value of the tree alone
-//	expelled        what the last batch has removed by no operation on it
+//	                prints that part of the machine's state
+//	items           prints the tree's value without metadata
+//	expelled        prints the items that the last batch removed automatically
 //	changes         the changes of the last batch, with their reasons and writes
-//	snapshot NAME   keeps a snapshot
-//	restore NAME    puts it into a new machine
+//	snapshot NAME   saves a snapshot
+//	restore NAME    restores it into a new machine
 //	restore NAME here
-//	                puts it into this machine
+//	                restores it into the current machine
 type scriptRun struct {
 	t         *testing.T
 	machine   *Machine
@@ -113,7 +113,7 @@ func (r *scriptRun) entries(lines []string, damage string) string {
 	return text.String()
 }
 
-// describe returns a line for each answer. It learns the numbers of sessions.
+// describe returns one line per result, and records the IDs of new sessions.
 func (r *scriptRun) describe(response any, commands []scriptCommand) string {
 	got := response.(Applied)
 	if got.Err != nil {
@@ -134,7 +134,7 @@ func (r *scriptRun) describe(response any, commands []scriptCommand) string {
 	return text
 }
 
-// describeSuccess tells the branch and the results of a command that was made.
+// describeSuccess formats the branch and the results of a successful command.
 func describeSuccess(a Answer) string {
 	text := "ok"
 	if a.Else {
@@ -202,8 +202,8 @@ func (r *scriptRun) describeSessions() string {
 	return text.String()
 }
 
-// describeLeases tells the clock, when it is needed next, and a line for each
-// item and each session of the script with a lease.
+// describeLeases formats the clock, the next tick, and one line for each item and named session
+// with a lease.
 func (r *scriptRun) describeLeases() string {
 	state := r.machine.State()
 	text := fmt.Sprintf("clock %d", state.Clock)

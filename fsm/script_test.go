@@ -16,10 +16,9 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the outputs in testdata/script")
 
-// A script is blocks that blank lines separate. A block is lines of input, the
-// line "----" and the output that the input must have. Lines that begin with #
-// are comments. The first other line is what to do; see scriptRun for the
-// verbs and scriptRun.command for the commands of an entry.
+// A script consists of blocks separated by blank lines. A block has input lines, the line "----"
+// and the expected output. Lines that begin with # are comments. The first other line is the verb;
+// see scriptRun for the verbs and scriptRun.command for the commands of an entry.
 const outputMark = "----"
 
 // block is one step of a script.
@@ -86,27 +85,26 @@ func (b block) lines() []string {
 	return lines
 }
 
-// scriptCommand is a command of a script with what its answer is explained by.
+// scriptCommand is an encoded command together with what is needed to explain its result.
 type scriptCommand struct {
 	encoded     []byte
 	opens       string
 	transaction Transaction
 }
 
-// command reads one line of an entry:
+// command parses one line of an entry:
 //
 //	open NAME                 opens a session, which scripts call NAME
 //	resolve NAME.SEQUENCE     resolves a command of that session
-//	tick MILLISECONDS         moves the clock on
+//	tick MILLISECONDS         advances the clock
 //	raise LEVEL               raises the feature level
-//	refresh NAME, leave NAME  are about the lease of that session
+//	refresh NAME, leave NAME  renew or revoke the lease of that session
 //	@NAME.SEQUENCE/FLOOR ...  a command of that session; without /FLOOR it is 1
-//	...                       a command of a session of the script's own
+//	...                       a command of the default session
 //	raw HEX                   any bytes
 //
-// The dots stand for "if" conditions and operations with "; " between them. The
-// operations after a lone "else" are those of the other branch. Those of an
-// on-leave have " & " between them.
+// The dots are "if" conditions and operations, separated by "; ". The operations after a lone
+// "else" form the else branch. On-leave operations are separated by " & ".
 func (r *scriptRun) command(line string) scriptCommand {
 	verb, rest, _ := strings.Cut(line, " ")
 	switch {
@@ -148,8 +146,8 @@ func (r *scriptRun) command(line string) scriptCommand {
 	return c
 }
 
-// header reads "@NAME.SEQUENCE/FLOOR " off the line. A line without it gets
-// the next sequence of the script's own session, and awaits no other answer.
+// header consumes "@NAME.SEQUENCE/FLOOR " from the line. A line without it gets the next sequence
+// number of the default session, with no other result outstanding.
 func (r *scriptRun) header(line *string) Header {
 	text, ok := strings.CutPrefix(*line, "@")
 	if !ok {
@@ -171,8 +169,8 @@ func (r *scriptRun) number(text string) uint64 {
 	return n
 }
 
-// condition reads "kind path rest". Of a result, rest is the query beneath the
-// path, " = " and the result, or "nothing".
+// condition parses "kind path rest". For a result condition, rest is the query relative to path, "
+// = ", and the expected result or "nothing".
 func (r *scriptRun) condition(text string) Condition {
 	word, path, rest := r.words(text)
 	kind, known := ConditionKindOf(word)

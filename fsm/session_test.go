@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// claimed claims a sequence and, if it has none, gives it an answer that tells
-// where it came from.
+// claimed claims a sequence number. If the slot is empty, it stores a result that identifies this
+// call.
 func claimed(t *testing.T, table *sessionTable, header Header, index uint64) Answer {
 	t.Helper()
 	slot, code := table.claim(header, index)
@@ -72,8 +72,7 @@ func TestSessionIsCopiedOncePerSnapshot(t *testing.T) {
 	}
 }
 
-// TestEvictionDoesNotDependOnTheOrderOfAMap: of sessions that were used by one
-// entry, every replica must lose the same one.
+// Among sessions last used by the same entry, every replica must evict the same one.
 func TestEvictionDoesNotDependOnTheOrderOfAMap(t *testing.T) {
 	for range 20 {
 		table := newSessionTable()
@@ -87,7 +86,7 @@ func TestEvictionDoesNotDependOnTheOrderOfAMap(t *testing.T) {
 	}
 }
 
-// An old state takes the table back, while instances go on.
+// Restoring an old state resets the table, while nodes keep using their session IDs.
 func TestSessionNumbersAreNeverGivenTwice(t *testing.T) {
 	table := newSessionTable()
 	table.open(5)

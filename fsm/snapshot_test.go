@@ -16,7 +16,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// smallMachine has a bit of everything that a snapshot holds.
+// smallMachine returns a machine with some of everything that a snapshot holds.
 func smallMachine(t testing.TB) *Machine {
 	t.Helper()
 	m := New(nil)
@@ -30,8 +30,7 @@ func smallMachine(t testing.TB) *Machine {
 	return m
 }
 
-// mustRefuse checks that a snapshot is refused with the error, by a machine
-// that is then as it was.
+// mustRefuse checks that restoring a snapshot fails with want and leaves the machine unchanged.
 func mustRefuse(t *testing.T, source io.Reader, want error) {
 	t.Helper()
 	m := smallMachine(t)
@@ -141,7 +140,7 @@ func withSection(snapshot []byte, more int) []byte {
 	return append(sealSection(1, section[:size+more]), snapshot[snapshotFixedBytes+size:]...)
 }
 
-// failingAfter returns a source that gives data and then the error.
+// failingAfter returns a reader that yields data and then err.
 func failingAfter(data []byte, err error) io.Reader {
 	return io.MultiReader(bytes.NewReader(data), iotest.ErrReader(err))
 }
@@ -161,7 +160,7 @@ func TestPersistCancelsWhenTheSinkFails(t *testing.T) {
 	}
 }
 
-// Raft persists a snapshot beside further applies.
+// Raft persists a snapshot while further entries are applied.
 func TestSnapshotIsOfItsMoment(t *testing.T) {
 	logs := planLogs(t, randomPlan(7, 6000), everything)
 	m := New(nil)

@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// BenchmarkCall measures calls over a loopback connection; the body goes there
-// and back.
+// BenchmarkCall measures echo calls over a loopback connection.
 func BenchmarkCall(b *testing.B) {
 	for _, callers := range []int{1, 64} {
 		for _, size := range []int{128, 16 << 10} {

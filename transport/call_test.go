@@ -40,7 +40,7 @@ func TestCallCarriesBodiesOfEverySize(t *testing.T) {
 	})
 }
 
-// A call to another node and a call to oneself have the same results.
+// Remote and local calls must have the same results.
 func TestCallErrors(t *testing.T) {
 	tests := []struct {
 		name    string
@@ -285,8 +285,7 @@ func TestCallThatEndsWhileItWaitsForItsPlaceWasNotSent(t *testing.T) {
 	}
 }
 
-// blockWriter makes the writer of the connection from a to b wait for the
-// network, with one large request taken.
+// blockWriter blocks the writer of the connection from a to b in the middle of a large request.
 func blockWriter(w *world, a *Transport) (large <-chan error) {
 	w.mustCall(a, "b")
 	w.net.Cut("a", "b")

@@ -10,7 +10,7 @@ import (
 	"example.com/gstate/transport/memnet"
 )
 
-// kindUpper is a request for the body in capitals.
+// kindUpper requests the body in upper case.
 const kindUpper transport.Kind = 1
 
 func Example() {
@@ -18,7 +18,7 @@ func Example() {
 	network := memnet.New()
 	open := func(id string) *transport.Transport {
 		t, err := transport.Open(ctx, transport.Config{
-			Network: network.Host(id), // leave it out for TCP
+			Network: network.Host(id), // omit for TCP
 			Listen:  id + ":7000",
 			Cluster: "example",
 			ID:      id,

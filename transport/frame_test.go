@@ -38,7 +38,7 @@ func sameFrame(a, b frame) bool {
 	return a.typ == b.typ && a.kind == b.kind && a.id == b.id && bytes.Equal(a.body, b.body)
 }
 
-// Every flipped bit is noticed: by the limit, by the end, or by the checksum.
+// Every flipped bit is detected, by the size limit, an unexpected EOF or the checksum.
 func TestDamagedFrameIsNotRead(t *testing.T) {
 	whole := encodeFrame(frame{typ: frameRequest, kind: 3, id: 17, body: []byte("some body")})
 	for bit := range 8 * len(whole) {
@@ -73,8 +73,8 @@ func TestAnnouncedBodyCostsNoMemoryBeforeItComes(t *testing.T) {
 	}
 }
 
-// FuzzFrame reads arbitrary bytes: nothing panics, every error is one of the
-// expected ones, and what is read is written as the same bytes again.
+// FuzzFrame decodes arbitrary bytes. Decoding must not panic, must return only expected errors, and
+// must round-trip.
 func FuzzFrame(f *testing.F) {
 	f.Add([]byte{})
 	f.Add(encodeFrame(frame{typ: framePing}))
@@ -106,8 +106,7 @@ func TestFailuresComeBackAsTheyWere(t *testing.T) {
 	}
 }
 
-// TestNumbersOnTheWire: members of two releases talk to each other during an
-// upgrade, so no number may get another meaning.
+// Wire constants must not change, because a cluster mixes releases during an upgrade.
 func TestNumbersOnTheWire(t *testing.T) {
 	for name, test := range map[string]struct{ got, want []byte }{
 		"frames":   {[]byte{byte(frameRequest), byte(frameResponse), byte(frameFailure), byte(frameCancel), byte(framePing), byte(framePong)}, []byte{1, 2, 3, 4, 5, 6}},

@@ -33,8 +33,7 @@ func TestGuestIsAnsweredOnlyWhatIsForGuests(t *testing.T) {
 	})
 }
 
-// TestGuestsThatSayNothingHoldNobodyUp opens more connections than are waited for, and
-// asks on none.
+// The test opens more than maxGreetings guest connections and sends no request on any of them.
 func TestGuestsThatSayNothingHoldNobodyUp(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a := w.open("a")
@@ -67,8 +66,7 @@ func TestGuestsThatSayNothingHoldNobodyUp(t *testing.T) {
 	})
 }
 
-// TestNodeIsFoundAtEitherAddressWhileItMoves: nobody is at the other one, or
-// another node, or nothing answers there.
+// The other address has no listener, has a different node, or is unresponsive.
 func TestNodeIsFoundAtEitherAddressWhileItMoves(t *testing.T) {
 	for name, other := range map[string]string{"nobody": "b:9", "another node": "c:1", "silence": "d:1"} {
 		for _, first := range []bool{true, false} {

@@ -56,7 +56,7 @@ func TestPeersThatDoNotBelongTogetherRefuseEachOther(t *testing.T) {
 	}
 }
 
-// optional returns an edit that does nothing in the place of none.
+// optional returns edit, or a no-op if edit is nil.
 func optional(edit func(*Config)) func(*Config) {
 	if edit == nil {
 		return func(*Config) {}
@@ -129,7 +129,7 @@ func TestConnectionsBeyondTheLimitAreRefused(t *testing.T) {
 	})
 }
 
-// strangersAt returns how many connections have not yet said who they are.
+// strangersAt returns the number of connections with a pending handshake.
 func strangersAt(t *Transport) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -145,7 +145,7 @@ func TestStrangersThatSayNothingKeepNobodyOut(t *testing.T) {
 			strangers = append(strangers, w.connect("b"))
 			synctest.Wait()
 		}
-		w.mustCall(a, "b") // at once
+		w.mustCall(a, "b") // without waiting for a timeout
 		expectEnd(w, strangers[0])
 		if n := strangersAt(b); n >= maxGreetings {
 			w.Errorf("%d strangers are waited for", n)
@@ -169,7 +169,7 @@ func TestStrangersAreDroppedUnanswered(t *testing.T) {
 	tests := []struct {
 		name string
 		says []byte
-		// waits tells that only the deadline of the handshake ends it.
+		// waits is set if only the handshake timeout closes the connection.
 		waits bool
 	}{
 		{name: "nothing", waits: true},
@@ -194,7 +194,7 @@ func TestStrangersAreDroppedUnanswered(t *testing.T) {
 	}
 }
 
-// expectEnd expects that the peer closes a connection without saying more.
+// expectEnd checks that the peer closes the connection without sending more data.
 func expectEnd(w *world, r io.Reader) {
 	w.Helper()
 	got, err := io.ReadAll(r)

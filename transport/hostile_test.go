@@ -10,8 +10,7 @@ import (
 	"time"
 )
 
-// member connects to node "a" as a member that keeps to the protocol up to
-// here.
+// member connects to node "a" and completes a valid handshake.
 func member(w *world) net.Conn {
 	w.Helper()
 	c := w.connect("a")
@@ -47,7 +46,7 @@ func TestServingSideDropsAPeerThatBreaksTheRules(t *testing.T) {
 	tests := []struct {
 		name string
 		says []byte
-		// after is how long it takes to notice.
+		// after is the time until the violation is detected.
 		after time.Duration
 	}{
 		{name: "garbage", says: make([]byte, 1000)},
@@ -129,8 +128,8 @@ func TestAnswersThatNobodyReadsStopFurtherRequests(t *testing.T) {
 	})
 }
 
-// impostor answers the preface of one connection to "b:1" as node b does, and
-// gives it to the test.
+// impostor accepts one connection at "b:1", completes the handshake as node b, and passes the
+// connection to serve.
 func impostor(w *world, serve func(c net.Conn)) {
 	w.Helper()
 	l, err := w.net.Host("b").Listen(w.Context(), "b:1")
@@ -204,8 +203,7 @@ func TestPeerThatDoesNotReadIsDropped(t *testing.T) {
 		done := make(chan struct{})
 		impostor(w, func(c net.Conn) {
 			defer close(done)
-			// Pongs keep the calling side hearing something, so that only its
-			// writes have to wait.
+			// Pongs prevent a read timeout on the client, so that only its writes block.
 			for {
 				if _, err := c.Write(encodeFrame(frame{typ: framePong})); err != nil {
 					return

@@ -7,13 +7,12 @@ import (
 	"testing/synctest"
 )
 
-// TestRequestThatWasTakenBackGivesItsPlaceBack: nobody answers what was never
-// sent.
+// An unsent request gets no reply, so withdrawing it must release its window capacity.
 func TestRequestThatWasTakenBackGivesItsPlaceBack(t *testing.T) {
 	l := newLink(&conn{}, terms{maxBody: 10, maxRequests: 1, maxRequestBytes: 10}, Config{}.withDefaults())
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
-		<-l.out.wake // it is in the queue, and there is no writer
+		<-l.out.wake // the request is queued, and no writer is running
 		cancel()
 	}()
 	if result := l.call(ctx, 1, []byte("x")); result.sent || !errors.Is(result.err, context.Canceled) {
@@ -26,8 +25,7 @@ func TestRequestThatWasTakenBackGivesItsPlaceBack(t *testing.T) {
 	}
 }
 
-// TestCallAfterALostConnectionDialsAnew: whoever tries again at once must not
-// meet the connection that has just ended.
+// An immediate retry must not reuse the connection that has just failed.
 func TestCallAfterALostConnectionDialsAnew(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a := w.open("a")

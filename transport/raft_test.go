@@ -180,7 +180,7 @@ func (n *raftNode) stop(w *world) {
 	n.transport.Close()
 }
 
-// leaderAmong waits for one of the nodes to lead.
+// leaderAmong waits until one of the nodes is the leader, and returns its ID.
 func leaderAmong(w *world, nodes map[string]*raftNode) string {
 	w.Helper()
 	for range 60 {

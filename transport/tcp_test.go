@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// addressBook tells where the nodes that were opened by openTCP listen.
+// addressBook maps the IDs of nodes opened by openTCP to their addresses.
 type addressBook struct{ sync.Map }
 
 func (b *addressBook) resolve(id string) (string, bool) {
@@ -104,10 +104,8 @@ func TestCloseOverTCPLeavesNothing(t *testing.T) {
 // inCall matches a goroutine that serves a connection.
 func inCall(stack string) bool { return strings.Contains(stack, "(*Transport).attend") }
 
-// ownGoroutines returns the stacks of the goroutines that execute code of a
-// transport. A goroutine that Close has waited for may not have left the
-// scheduler yet, so their mere number would say nothing; but it executes none
-// of our code any more.
+// ownGoroutines returns the stacks of the goroutines that are running transport code. Counting
+// goroutines would be unreliable, because one that Close has waited for may not have exited yet.
 func ownGoroutines() []string {
 	stacks := make([]byte, 1<<20)
 	stacks = stacks[:runtime.Stack(stacks, true)]

@@ -14,7 +14,7 @@ import (
 	"example.com/gstate/transport/certs"
 )
 
-// authority signs for a test.
+// authority is a CA for tests.
 type authority struct {
 	tb   testing.TB
 	made *certs.Authority
@@ -29,8 +29,8 @@ func newAuthority(tb testing.TB) authority {
 	return authority{tb, made}
 }
 
-// credentials returns those of a holder, who trusts in this authority. They end
-// after so long; 0 means later than any test.
+// credentials issues a certificate for name that trusts this CA. It expires after the given
+// duration, or outlasts the test if that is 0.
 func (a authority) credentials(name certs.Name, valid time.Duration) certs.Credentials {
 	a.tb.Helper()
 	request := certs.Request{Name: name}
@@ -52,24 +52,24 @@ func (a authority) credentials(name certs.Name, valid time.Duration) certs.Crede
 	return credentials
 }
 
-// withCertificate lets a node speak TLS with a certificate for its own id.
+// withCertificate configures TLS with a certificate for the node's own ID.
 func (a authority) withCertificate(cfg *Config) {
 	own := a.credentials(certs.Member(cfg.ID), 0)
 	cfg.Network = TLS{Network: cfg.Network, Credentials: func() certs.Credentials { return own }}
 }
 
-// dishonest is TLS for a node that does not look at its own certificate.
+// dishonest wraps TLS so that Config.Validate does not check the node's own certificate.
 type dishonest struct{ TLS }
 
-// withTLS lets a node speak TLS with these credentials, whatever they are.
+// withTLS configures TLS with the given credentials, without validating them.
 func withTLS(credentials certs.Credentials) func(*Config) {
 	return func(cfg *Config) {
 		cfg.Network = dishonest{TLS{Network: cfg.Network, Credentials: func() certs.Credentials { return credentials }}}
 	}
 }
 
-// mustRefuse has a node call a member of the cluster, and the other way round, and
-// expects that neither sees a request. It returns what the member's log has to say.
+// mustRefuse makes a misconfigured node and a member call each other, and checks that no request is
+// delivered in either direction.
 func mustRefuse(w *world, cluster authority, edit func(*Config), reason string) {
 	w.Helper()
 	b := w.open("b", cluster.withCertificate)

@@ -14,8 +14,8 @@ func TestWindowGrantsInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWindow(10, 100)
 		w.acquire(t.Context(), 60)
-		// One at a time fits, in this order; the second one would fit beside
-		// what is there at first.
+		// Only one request fits at a time. The second would fit beside the initial request, but
+		// must wait its turn.
 		sizes := []int{70, 35, 80}
 		order := make(chan int, len(sizes))
 		for i, size := range sizes {
@@ -87,8 +87,8 @@ func TestClosedWindowLetsNobodyIn(t *testing.T) {
 	})
 }
 
-// Requests of random sizes that come, stay and give up at random never exceed
-// the limits, and leave the window empty.
+// Requests of random sizes that acquire, release and cancel at random must never exceed the limits,
+// and must leave the window empty.
 func TestWindowKeepsItsLimits(t *testing.T) {
 	const maxRequests, maxBytes = 5, 100
 	synctest.Test(t, func(t *testing.T) {

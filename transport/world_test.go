@@ -16,19 +16,19 @@ import (
 	"example.com/gstate/transport/memnet"
 )
 
-// Kinds that every node of a world has a handler for.
+// Request kinds used by the tests.
 const (
 	kindEcho    Kind = 1 // returns the body
 	kindRefuse  Kind = 2 // returns an error with the body as its text
-	kindWait    Kind = 3 // returns when its context ends
-	kindLarge   Kind = 4 // returns more than anybody reads
+	kindWait    Kind = 3 // blocks until its context is done
+	kindLarge   Kind = 4 // returns an oversized response
 	kindMissing Kind = 9 // has no handler
 )
 
-// waitTime is longer than anything here takes without a fault.
+// waitTime exceeds the duration of any operation in the absence of faults.
 const waitTime = time.Minute
 
-// world is a few nodes on one in-memory network, inside a bubble.
+// world is a set of nodes on one in-memory network, inside a synctest bubble.
 type world struct {
 	*testing.T
 	net *memnet.Network
@@ -37,13 +37,12 @@ type world struct {
 	mu struct {
 		sync.Mutex
 
-		// addresses overrides where a node is found; others are at "<id>:1".
+		// addresses overrides the default address of a node, "<id>:1".
 		addresses map[string]string
 	}
 }
 
-// inWorld runs a test in a bubble, which fails when a goroutine stays, and
-// checks that no connection does.
+// inWorld runs a test in a synctest bubble, and fails it if a goroutine or connection leaks.
 func inWorld(t *testing.T, test func(w *world)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -111,15 +110,14 @@ func (w *world) resolve(id string) (string, bool) {
 	return id + ":1", true
 }
 
-// place says where a node is found from now on; the empty address means
-// nowhere.
+// place changes the address that a node's ID resolves to. An empty address makes resolution fail.
 func (w *world) place(id, address string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.mu.addresses[id] = address
 }
 
-// mustCall calls and expects the body back.
+// mustCall makes an echo call and checks the response.
 func (w *world) mustCall(t *Transport, to string) {
 	w.Helper()
 	got, err := t.Call(w.Context(), to, kindEcho, []byte("hello"))
@@ -128,8 +126,7 @@ func (w *world) mustCall(t *Transport, to string) {
 	}
 }
 
-// mustFail expects a CallError for a reason, which says whether the request was
-// sent.
+// mustFail checks that err is a *CallError with the given cause and Sent flag.
 func (w *world) mustFail(err error, reason error, sent bool) *CallError {
 	w.Helper()
 	called, ok := errors.AsType[*CallError](err)
@@ -144,7 +141,7 @@ func (w *world) mustFail(err error, reason error, sent bool) *CallError {
 	return called
 }
 
-// background starts a call and returns where its error comes.
+// background starts a call and returns a channel that receives its error.
 func (w *world) background(ctx context.Context, t *Transport, to string, kind Kind, body []byte) <-chan error {
 	done := make(chan error, 1)
 	go func() {
@@ -154,7 +151,7 @@ func (w *world) background(ctx context.Context, t *Transport, to string, kind Ki
 	return done
 }
 
-// connect dials a node as a stranger would, from the host "stranger".
+// connect opens a raw connection to a node from the host "stranger".
 func (w *world) connect(id string) net.Conn {
 	w.Helper()
 	c, err := w.net.Host("stranger").Dial(w.Context(), id+":1")
@@ -165,7 +162,7 @@ func (w *world) connect(id string) net.Conn {
 	return c
 }
 
-// lines collects a log.
+// lines captures log output.
 type lines struct {
 	mu struct {
 		sync.Mutex

@@ -15,7 +15,7 @@ import (
 	"example.com/gstate/transport/certs"
 )
 
-// open opens a new store in a folder of the test.
+// open opens a new store in a temporary directory.
 func open(t *testing.T) (path string, store *certs.Store) {
 	t.Helper()
 	path = filepath.Join(t.TempDir(), "certs")
@@ -26,7 +26,7 @@ func open(t *testing.T) (path string, store *certs.Store) {
 	return path, store
 }
 
-// issue signs a certificate into the store.
+// issue issues a certificate and returns its directory.
 func issue(t *testing.T, store *certs.Store, r certs.Request) (folder string) {
 	t.Helper()
 	folder, err := store.Issue(r)
@@ -36,7 +36,7 @@ func issue(t *testing.T, store *certs.Store, r certs.Request) (folder string) {
 	return folder
 }
 
-// leaf reads the certificate in a folder.
+// leaf reads the certificate in a directory.
 func leaf(t *testing.T, folder string) *x509.Certificate {
 	t.Helper()
 	block, _ := pem.Decode(read(t, filepath.Join(folder, certs.CertificateFile)))
@@ -143,7 +143,7 @@ func TestStoreWithoutItsKeyIsRefused(t *testing.T) {
 	}
 }
 
-// TestStoreWhoseAuthorityIsElsewhereMakesNoOther: nobody would trust what that one signs.
+// Existing certificate holders would not trust a new CA.
 func TestStoreWhoseAuthorityIsElsewhereMakesNoOther(t *testing.T) {
 	for _, name := range []certs.Name{certs.Member("a"), certs.Client("ops")} {
 		path, store := open(t)
@@ -164,7 +164,7 @@ func TestStoreWhoseAuthorityIsElsewhereMakesNoOther(t *testing.T) {
 	}
 }
 
-// folder opens a folder whose reports are gathered.
+// folder opens a certificate directory and collects the errors that it reports.
 func folder(t *testing.T, path string) (*certs.Folder, *[]error) {
 	t.Helper()
 	var reports []error
@@ -175,8 +175,8 @@ func folder(t *testing.T, path string) (*certs.Folder, *[]error) {
 	return opened, &reports
 }
 
-// replace copies a file between folders. What is written within one tick of the
-// file system's clock may have the time of the former one.
+// replace copies a file between directories and sets its modification time, because two writes
+// within one tick of the file system's clock can get the same time.
 func replace(t *testing.T, from, to, name string, at time.Time) {
 	t.Helper()
 	path := filepath.Join(to, name)

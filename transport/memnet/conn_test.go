@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// inNetwork runs a test in a bubble, with a connection from host "a" to host
-// "b" that is closed at the end.
+// inNetwork runs a test in a synctest bubble, with a connection from host "a" to host "b" that is
+// closed afterwards.
 func inNetwork(t *testing.T, test func(t *testing.T, n *Network, a, b net.Conn)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -31,7 +31,7 @@ func inNetwork(t *testing.T, test func(t *testing.T, n *Network, a, b net.Conn))
 	})
 }
 
-// join makes a connection between two hosts.
+// join connects two hosts.
 func join(t *testing.T, n *Network, from, to string) (dialled, accepted net.Conn) {
 	t.Helper()
 	l := listen(t, n, to, to+":0")
@@ -55,7 +55,7 @@ func listen(t *testing.T, n *Network, host, address string) net.Listener {
 	return l
 }
 
-// receive reads as much as was sent and compares.
+// receive reads len(want) bytes and checks that they equal want.
 func receive(t *testing.T, c net.Conn, want string) {
 	t.Helper()
 	got := make([]byte, len(want))

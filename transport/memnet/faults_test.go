@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// arrived returns what can be read without waiting.
+// arrived returns the data that can be read without blocking.
 func arrived(c net.Conn) string {
 	synctest.Wait()
 	c.SetReadDeadline(time.Now().Add(time.Nanosecond))
@@ -98,8 +98,7 @@ func TestCutHidesTheEnd(t *testing.T) {
 	})
 }
 
-// Its bytes reach the closed end, which drops them, and only the news of the
-// end cannot come back.
+// The closed end drops the data, and the cut keeps its close from reaching the writer.
 func TestWriterThatCannotLearnOfTheEndGoesOn(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *Network, a, b net.Conn) {
 		const size = 4 * BufferBytes
@@ -384,7 +383,7 @@ func TestPartitionReplacesTheFormerOne(t *testing.T) {
 	}
 }
 
-// Whatever cuts, holds and delays do at random, what arrives is what was sent.
+// Under random cuts, holds and delays, the received data must equal the sent data.
 func TestFaultsNeverLoseReorderOrInventBytes(t *testing.T) {
 	for seed := range uint64(20) {
 		inNetwork(t, func(t *testing.T, n *Network, a, b net.Conn) {
@@ -417,8 +416,7 @@ func TestFaultsNeverLoseReorderOrInventBytes(t *testing.T) {
 	}
 }
 
-// disturb changes faults until it is stopped, and now and then heals all of
-// them.
+// disturb injects random faults until it is stopped, and occasionally heals them all.
 func disturb(n *Network, random *rand.Rand, stop <-chan struct{}) {
 	faults := []func(){
 		func() { n.Cut("a", "b") },
