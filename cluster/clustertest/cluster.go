@@ -18,11 +18,9 @@ const (
 	// [Cluster.Advance] and [Cluster.RandomFaults] reset the allowance to their
 	// duration plus MaxWait.
 	MaxWait = 30 * time.Minute
-	// patience is how long the kit waits for what a sound cluster does within
-	// some seconds.
+	// patience is the timeout for operations that a healthy cluster completes in a few seconds.
 	patience = time.Minute
-	// latency is that of all links. Without one everything would happen in the
-	// same instant.
+	// latency is the delay of every link. Without it, all events would share one virtual instant.
 	latency = 500 * time.Microsecond
 )
 
@@ -41,14 +39,14 @@ type Cluster struct {
 	seed    uint64
 	random  *rand.Rand
 	members []*member
-	// overtime ends a test that waits for ever.
+	// overtime fails a test that exceeds MaxWait.
 	overtime *time.Timer
-	// ending are the nodes that were killed, until nothing of them is left.
+	// ending tracks killed nodes that are still shutting down.
 	ending sync.WaitGroup
 
-	// mu guards the state of all members, and what follows. Nothing waits under it.
+	// mu guards the state of all members and the fields below. It is never held while blocking.
 	mu sync.Mutex
-	// done is what was done to the cluster, a line each.
+	// done is the event log for the failure report.
 	done []string
 	told told
 }
@@ -90,7 +88,7 @@ func New(t testing.TB, n int, tune ...func(*cluster.Config)) *Cluster {
 			t.Log(c.report())
 		}
 		c.close()
-		time.Sleep(patience) // for what the test has started to end, too
+		time.Sleep(patience) // let the test's goroutines exit
 	})
 	for _, id := range c.IDs() {
 		c.setDelay(id, latency)
@@ -104,21 +102,21 @@ func New(t testing.TB, n int, tune ...func(*cluster.Config)) *Cluster {
 	return c
 }
 
-// inBubble reports whether the caller is in a bubble of testing/synctest.
+// inBubble reports whether the caller is in a synctest bubble.
 func inBubble() (in bool) {
 	defer func() { in = recover() == nil }()
 	synctest.Wait()
 	return true
 }
 
-// soon returns a context that ends when the kit has waited long enough.
+// soon returns a context with the default timeout.
 func (c *Cluster) soon() context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	c.t.Cleanup(cancel)
 	return ctx
 }
 
-// expire ends a test that takes too long.
+// expire fails a test that has timed out, and closes all nodes to unblock it.
 func (c *Cluster) expire() {
 	c.t.Errorf("test timed out after %v of virtual time, closing all nodes: a call is blocked forever, or a long sleep should use Advance", MaxWait)
 	c.close()

@@ -34,8 +34,8 @@ func (c *Cluster) Converged() *tree.Tree {
 	}
 }
 
-// trees returns what each node that runs has. A linearizable read is needed: after a
-// restart a node does not know yet what of its log is committed.
+// trees returns the tree of each running node. It uses linearizable reads, because a restarted node does
+// not yet know how much of its log is committed.
 func (c *Cluster) trees(ctx context.Context) ([]*tree.Tree, error) {
 	var trees []*tree.Tree
 	for _, id := range c.running() {
@@ -51,7 +51,7 @@ func (c *Cluster) trees(ctx context.Context) ([]*tree.Tree, error) {
 	return trees, nil
 }
 
-// running returns the ids of the nodes that nobody has ended.
+// running returns the IDs of the nodes that have not been killed or closed.
 func (c *Cluster) running() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -64,7 +64,7 @@ func (c *Cluster) running() []string {
 	return ids
 }
 
-// differ says where trees of one revision are not the same, if they are not.
+// differ describes where trees of the same revision differ. It returns "" if they are equal.
 func differ(trees []*tree.Tree) string {
 	for _, t := range trees[1:] {
 		if t.Digest() == trees[0].Digest() {

@@ -9,10 +9,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// errKilled is what a node that was killed gets from its disk.
+// errKilled is returned by a killed node's disk writes.
 var errKilled = errors.New("the node was killed")
 
-// disk is what a node has flushed. It outlives the node.
+// disk holds a node's durable state, which survives restarts.
 type disk struct {
 	*raft.InmemStore
 
@@ -26,36 +26,35 @@ type disk struct {
 
 func newDisk() *disk { return &disk{InmemStore: raft.NewInmemStore()} }
 
-// slow lets each write take so long.
+// slow sets how long each write takes.
 func (d *disk) slow(flush time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.mu.flush = flush
 }
 
-// mount returns the disk for one start of a node.
+// mount returns a handle to the disk for one run of a node.
 func (d *disk) mount() *mount {
 	m := &mount{disk: d}
 	m.ctx, m.end = context.WithCancel(context.Background())
 	return m
 }
 
-// mount is a disk as one start of a node sees it: a raft.LogStore and a
-// raft.StableStore. After cut, that node changes nothing any more.
+// mount is the raft.LogStore and raft.StableStore for one run of a node. After cut, all writes fail.
 type mount struct {
 	*disk
 	ctx context.Context
 	end context.CancelFunc
 }
 
-// cut loses what is being written.
+// cut simulates a power failure: writes in progress are lost.
 func (m *mount) cut() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.end()
 }
 
-// write makes a change when the time of its flush has passed.
+// write waits for the flush delay and then applies change, unless the node has been killed.
 func (m *mount) write(change func() error) error {
 	m.flush()
 	m.mu.Lock()
@@ -66,9 +65,8 @@ func (m *mount) write(change func() error) error {
 	return change()
 }
 
-// flush takes as long as the disk does. On a fast one there is no timer: in virtual
-// time, Go 1.26 crashes under the race detector when several goroutines at once wait
-// for timers whose time has come already.
+// flush waits for the disk's flush delay. It creates no timer for a zero delay: in virtual time, Go 1.26
+// crashes under the race detector when several goroutines wait on expired timers at once.
 func (m *mount) flush() {
 	m.mu.Lock()
 	takes := m.mu.flush

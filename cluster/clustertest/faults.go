@@ -22,7 +22,7 @@ func (c *Cluster) Partition(ids ...string) {
 // nodes to catch up.
 func (c *Cluster) Heal() { c.split(nil, "healed the partition") }
 
-// split cuts all links between these nodes and the others, and heals the rest.
+// split cuts all links between the given nodes and the others, and heals all other links.
 func (c *Cluster) split(ids []string, what string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -98,7 +98,7 @@ func (c *Cluster) Lag(id string, late time.Duration) {
 	c.note("delayed traffic to %s by %v", id, late)
 }
 
-// setDelay sets how long everything is under way to a node.
+// setDelay sets the latency of all links to a node.
 func (c *Cluster) setDelay(id string, d time.Duration) {
 	for _, other := range c.IDs() {
 		if other != id {

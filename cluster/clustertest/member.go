@@ -12,26 +12,25 @@ import (
 	"example.com/gstate/transport/memnet"
 )
 
-// member is a node with what outlives it. Cluster.mu guards all but id and disk.
+// member is the state of a node across restarts. Cluster.mu guards all fields except id and disk.
 type member struct {
 	id   string
 	disk *disk
 
-	// node is the one that was started last, with its view of the disk and what
-	// it has logged.
+	// node, mounted and log belong to the most recent run.
 	node    *cluster.Node
 	mounted *mount
 	log     *tail
 
 	killed, paused bool
-	// away says that a Partition has named it.
+	// away reports whether the current Partition names this node.
 	away bool
 }
 
 func (m *member) runs() bool { return !m.ended() && !m.paused }
 
-// ended reports whether somebody has ended the node. One that has stopped by
-// itself has not.
+// ended reports whether the node was killed or closed. It is false for a node that stopped itself after a
+// failure.
 func (m *member) ended() bool {
 	select {
 	case <-m.node.Done():
@@ -41,12 +40,12 @@ func (m *member) ended() bool {
 	}
 }
 
-// hears reports whether what the other one sends reaches m.
+// hears reports whether messages from other reach m.
 func (m *member) hears(other *member) bool {
 	return m.runs() && other.runs() && m.away == other.away
 }
 
-// member returns the one with this id, and ends the test if there is none.
+// member returns the member with the given ID, or calls t.Fatal.
 func (c *Cluster) member(id string) *member {
 	c.t.Helper()
 	i := slices.IndexFunc(c.members, func(m *member) bool { return m.id == id })
@@ -102,7 +101,7 @@ func (c *Cluster) Restart(id string) *cluster.Node {
 	return node
 }
 
-// end closes a node that runs.
+// end resumes the member's node and shuts it down gracefully, unless it was killed.
 func (c *Cluster) end(m *member) {
 	c.Resume(m.id)
 	c.mu.Lock()
@@ -164,8 +163,8 @@ func (c *Cluster) Leader() string {
 	return ""
 }
 
-// leading returns the id of the node that a majority hears and takes for its
-// leader, itself included.
+// leading returns the ID of the node that a quorum, including the node itself, can reach and regards as
+// leader. It returns "" if there is none.
 func (c *Cluster) leading() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()

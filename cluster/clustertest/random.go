@@ -17,7 +17,7 @@ func seed() uint64 {
 	return cmp.Or(seed, 1)
 }
 
-// fault is what RandomFaults does to a node, and how it ends.
+// fault is a pair of functions that inject and undo a fault on one node.
 type fault struct{ begin, end func(c *Cluster, id string) }
 
 var faults = []fault{

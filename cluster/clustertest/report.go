@@ -31,7 +31,7 @@ func (l *tail) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// end drops all further lines: a dead node says nothing.
+// end discards all further lines, so that a killed node logs nothing.
 func (l *tail) end() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -49,12 +49,12 @@ func since(began time.Time) string {
 	return fmt.Sprintf("%8.3fs", time.Since(began).Seconds())
 }
 
-// note notes what was done to the cluster, with c.mu held.
+// note appends to the event log. The caller must hold c.mu.
 func (c *Cluster) note(format string, args ...any) {
 	c.done = append(c.done, since(c.began)+" "+fmt.Sprintf(format, args...))
 }
 
-// report says what a person wants to know of a cluster whose test has failed.
+// report describes the cluster's state for a failed test.
 func (c *Cluster) report() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -74,7 +74,7 @@ func (c *Cluster) report() string {
 	return b.String()
 }
 
-// String says how a node is, and whom it follows.
+// String describes the node's status and its leader.
 func (m *member) String() string {
 	s := m.node.Status()
 	text := fmt.Sprintf("  %s: %s in term %d, leader %q, revision %d, digest %x", m.id, s.Role, s.Term, s.Leader, s.Revision, s.Digest[:4])

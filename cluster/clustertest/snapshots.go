@@ -9,18 +9,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// snapshotsKept is as many as a node keeps in its folder.
+// snapshotsKept matches the number of snapshots that a node retains in its data directory.
 const snapshotsKept = 2
 
-// snapshot is one that is complete.
+// snapshot is a stored snapshot.
 type snapshot struct {
 	meta    raft.SnapshotMeta
 	content []byte
 }
 
-// snapshots is the part of a disk with the snapshots: a raft.SnapshotStore.
-// raft.InmemSnapshotStore would also show those that a node has begun and not
-// finished when it was killed.
+// snapshots is a disk's raft.SnapshotStore. Unlike raft.InmemSnapshotStore, it does not expose a snapshot
+// that was incomplete when the node was killed.
 type snapshots struct{ *mount }
 
 // Create implements raft.SnapshotStore.
@@ -55,7 +54,7 @@ func (s snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return nil, nil, fmt.Errorf("no snapshot %q", id)
 }
 
-// sink is a snapshot that is being written: a raft.SnapshotSink.
+// sink is the raft.SnapshotSink of a snapshot that is being written.
 type sink struct {
 	disk *mount
 	snapshot
@@ -73,7 +72,7 @@ func (s *sink) Write(p []byte) (int, error) {
 // Cancel implements raft.SnapshotSink.
 func (s *sink) Cancel() error { return nil }
 
-// Close implements raft.SnapshotSink: the snapshot is there from now on.
+// Close implements raft.SnapshotSink. It makes the snapshot durable and visible.
 func (s *sink) Close() error {
 	s.meta.Size = int64(len(s.content))
 	return s.disk.write(func() error {

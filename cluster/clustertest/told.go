@@ -12,15 +12,15 @@ import (
 	"example.com/gstate/tree"
 )
 
-// told is what callers were told of their writes.
+// told records the write outcomes that callers observed.
 type told struct {
-	// kept is what was acknowledged last, by the text of each path.
+	// kept holds the last acknowledged write for each path.
 	kept map[string]promise
-	// doubted are the writes of unknown outcome. They may also come late.
+	// doubted holds the writes with unknown outcome, which may be applied at any later time.
 	doubted []promise
 }
 
-// promise is that a leaf has a value, or that nothing is at a path.
+// promise is the expectation that a leaf has a value, or that a path does not exist.
 type promise struct {
 	path  tree.Path
 	value tree.Value
@@ -62,7 +62,7 @@ func (c *Cluster) Removed(path tree.Path, err error) {
 	})
 }
 
-// leaves returns what there is beneath a path when its item has this value.
+// leaves returns one expectation for each leaf of v when v is stored at path.
 func leaves(path tree.Path, v tree.Value) []promise {
 	if v.Kind() != tree.Object || v.Len() == 0 {
 		return []promise{{path: slices.Clone(path), value: v}}
@@ -74,7 +74,8 @@ func leaves(path tree.Path, v tree.Value) []promise {
 	return all
 }
 
-// tell notes promises, which take the place of the former ones that are over.
+// tell records a write's outcome. An acknowledged write removes the earlier expectations for which over
+// returns true.
 func (c *Cluster) tell(promises []promise, err error, over func(former promise) bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -112,15 +113,15 @@ func (c *Cluster) NothingLost() {
 	}
 }
 
-// excuse reports whether a write of unknown outcome, which was made as the state
-// shows, can be why a promise does not hold.
+// excuse reports whether an overlapping write with unknown outcome, whose effect is visible in state,
+// explains why p does not hold.
 func (t told) excuse(p promise, state *tree.Tree) bool {
 	return slices.ContainsFunc(t.doubted, func(d promise) bool {
 		return (d.path.HasPrefix(p.path) || p.path.HasPrefix(d.path)) && d.broken(state) == ""
 	})
 }
 
-// broken says how a promise does not hold, or nothing.
+// broken describes how state violates p. It returns "" if p holds.
 func (p promise) broken(state *tree.Tree) string {
 	item, there := state.Get(p.path)
 	switch {

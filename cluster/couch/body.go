@@ -25,7 +25,7 @@ const (
 	MaxDocuments = 1 << 16
 )
 
-// checkCount refuses a request with too many documents.
+// checkCount rejects a request with more than MaxDocuments documents.
 func checkCount(n int) error {
 	if n > MaxDocuments {
 		return &refusal{http.StatusRequestEntityTooLarge, "too_large", fmt.Sprintf("The request has %d documents, the limit is %d.", n, MaxDocuments)}
@@ -33,15 +33,14 @@ func checkCount(n int) error {
 	return nil
 }
 
-// readBody decodes the body of a request into dst, and returns what it has read. It
-// waits for it until the call's time is over.
+// readBody decodes the JSON request body into dst. It reads only until the request's deadline.
 func (c *call) readBody(dst any) error {
 	if c.r.ContentLength > MaxBodyBytes {
 		return &refusal{http.StatusRequestEntityTooLarge, "too_large", fmt.Sprintf("The body has %d bytes, the limit is %d.", c.r.ContentLength, MaxBodyBytes)}
 	}
 	deadline, _ := c.ctx.Deadline()
-	// Without it the server's own bounds the body. After the last byte the server takes it
-	// back by itself.
+	// If w does not support deadlines, only the server's own timeouts apply. The server clears the
+	// deadline after the last byte.
 	_ = http.NewResponseController(c.w).SetReadDeadline(deadline)
 	text, err := c.memory.Read(c.ctx, http.MaxBytesReader(c.w, c.r.Body, MaxBodyBytes), c.r.ContentLength)
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
@@ -56,7 +55,7 @@ func (c *call) readBody(dst any) error {
 	return decode(text, dst)
 }
 
-// decode reads JSON whose numbers lose no digits.
+// decode parses a single JSON value, preserving the precision of numbers.
 func decode(text []byte, dst any) error {
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
@@ -69,18 +68,18 @@ func decode(text []byte, dst any) error {
 	return nil
 }
 
-// sent is a document as a client sends it.
+// sent is a document received from a client.
 type sent struct {
 	id string
-	// revision is the one on which the client has based it, or with revisions of its
-	// own this one, with those that led to it.
+	// revision is the revision that the client's edit is based on. With new_edits=false, it is the
+	// document's own revision and its ancestors.
 	revision history
 	deleted  bool
 	content  tree.Value
 	size     int
 }
 
-// special are the members that CouchDB has a meaning for.
+// special holds the document fields that CouchDB reserves.
 type special struct {
 	ID          string         `json:"_id"`
 	Rev         string         `json:"_rev"`
@@ -89,14 +88,13 @@ type special struct {
 	Attachments map[string]any `json:"_attachments,omitempty"`
 }
 
-// revisionList is how clients have a history.
+// revisionList is the wire form of a history, as in the _revisions field.
 type revisionList struct {
 	Start int64    `json:"start"`
 	IDs   []string `json:"ids"`
 }
 
-// parseMembers reads an object that a client sends: what has a meaning for CouchDB, and
-// the other members.
+// parseMembers splits a document from a client into its reserved fields and its content.
 func (d database) parseMembers(text json.RawMessage) (own special, content map[string]tree.Value, err error) {
 	if err := decode(text, &own); err != nil {
 		return own, nil, err
@@ -117,7 +115,7 @@ func (d database) parseMembers(text json.RawMessage) (own special, content map[s
 	return own, content, nil
 }
 
-// parseDocument reads a document.
+// parseDocument parses a document from a client.
 func (d database) parseDocument(text json.RawMessage) (sent, error) {
 	own, content, err := d.parseMembers(text)
 	doc := sent{id: own.ID, deleted: own.Deleted, content: tree.ObjectValue(content), size: len(text)}
@@ -133,14 +131,14 @@ func (d database) parseDocument(text json.RawMessage) (sent, error) {
 	return doc, err
 }
 
-// GState writes a link as {"_": "$ref", "path": ["users", "anna"]}, and means the
-// path in its own state: that is the database.
+// GState encodes a link as {"_": "$ref", "path": ["users", "anna"]}. The path is relative to GState's own
+// state, which is the database.
 const (
 	linkMember = "_"
 	linkForm   = "$ref"
 )
 
-// inward returns content of a client as it stands in the tree: with links.
+// inward converts a client's content to its form in the tree, turning GState links into tree links.
 func (d database) inward(content any) any {
 	switch v := content.(type) {
 	case []any:
@@ -158,7 +156,7 @@ func (d database) inward(content any) any {
 	return content
 }
 
-// linkOf returns the keys of the path that a link of GState leads along.
+// linkOf returns the keys of the target path if v is a GState link.
 func linkOf(v map[string]any) (keys []string, ok bool) {
 	if v[linkMember] != linkForm {
 		return nil, false
@@ -186,7 +184,7 @@ func linkOf(v map[string]any) (keys []string, ok bool) {
 	return keys, true
 }
 
-// outward is the reverse of inward. A link that leads out of the database is null.
+// outward is the inverse of inward. A link that points outside the database becomes null.
 func (d database) outward(v tree.Value) tree.Value {
 	switch v.Kind() {
 	case tree.Link:
@@ -215,10 +213,10 @@ func (d database) outward(v tree.Value) tree.Value {
 	return v
 }
 
-// answerTimeout is how long a client may take to read a piece of an answer.
+// answerTimeout is how long a client may take to read one chunk of a response.
 const answerTimeout = 30 * time.Second
 
-// answer sends a body as JSON.
+// answer writes body as a JSON response.
 func (c *call) answer(status int, body any) error {
 	text, err := marshal(body)
 	if err != nil {
@@ -226,11 +224,11 @@ func (c *call) answer(status int, body any) error {
 	}
 	c.w.Header().Set("Content-Type", "application/json")
 	c.w.WriteHeader(status)
-	_, _ = c.Write(text) // that the client is gone is nothing that anybody could be told
+	_, _ = c.Write(text) // a write error cannot be reported to the client
 	return nil
 }
 
-// Write sends a piece of an answer, for which the client has some time.
+// Write writes one chunk of the response with a new write deadline.
 func (c *call) Write(piece []byte) (int, error) {
 	err := http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(answerTimeout))
 	if err != nil && !errors.Is(err, http.ErrNotSupported) {
@@ -239,14 +237,14 @@ func (c *call) Write(piece []byte) (int, error) {
 	return c.w.Write(piece)
 }
 
-// pieceBytes is the size of the pieces in which long answers are sent.
+// pieceBytes is the chunk size of long responses.
 const pieceBytes = 32 << 10
 
-// list sends an object whose last member is an array, element by element, so that no
-// list is held in memory. An error ends the answer early, which clients notice.
+// list streams an object whose last field is an array, one element at a time, so that the encoded list is
+// never held in memory. An error aborts the response, which the client detects.
 func (c *call) list(head string, elements iter.Seq2[any, error]) {
 	c.w.Header().Set("Content-Type", "application/json")
-	out := bufio.NewWriterSize(c, pieceBytes) // it remembers its error
+	out := bufio.NewWriterSize(c, pieceBytes) // write errors are sticky
 	out.WriteString(head + "[")
 	separator := "\n"
 	for element, err := range elements {
@@ -264,7 +262,7 @@ func (c *call) list(head string, elements iter.Seq2[any, error]) {
 	_ = out.Flush()
 }
 
-// marshal returns a line of JSON.
+// marshal encodes v as one line of JSON, without escaping HTML.
 func marshal(v any) ([]byte, error) {
 	var text bytes.Buffer
 	encoder := json.NewEncoder(&text)

@@ -13,19 +13,18 @@ import (
 	"example.com/gstate/cluster/web"
 )
 
-// position is a place in the order of changes, in which a document stands where it was
-// changed last. It is what clients take for a sequence number.
+// position is a sequence ID of the changes feed. Each document appears in the feed once, at the position
+// of its latest change.
 type position struct {
-	// revision is that of the tree, and id that of the last document which this change
-	// made, as one may make several.
+	// revision is a tree revision. id orders the documents changed in the same revision.
 	revision uint64
 	id       string
 }
 
-// endOf comes after all ids, since these are UTF-8.
+// endOf sorts after every document ID, because IDs are valid UTF-8.
 const endOf = "\xff"
 
-// String returns the form that clients have: 17-items.5, or 17 after all of a revision.
+// String returns the wire form: "17-items.5", or "17" for the end of revision 17.
 func (p position) String() string {
 	if p.id == endOf {
 		return strconv.FormatUint(p.revision, 10)
@@ -33,7 +32,7 @@ func (p position) String() string {
 	return strconv.FormatUint(p.revision, 10) + "-" + p.id
 }
 
-// parsePosition is the reverse of String.
+// parsePosition is the inverse of position.String.
 func parsePosition(text string) (position, error) {
 	number, id, within := strings.Cut(text, "-")
 	revision, err := strconv.ParseUint(number, 10, 64)
@@ -50,10 +49,10 @@ func (p position) compare(other position) int {
 	return cmp.Or(cmp.Compare(p.revision, other.revision), strings.Compare(p.id, other.id))
 }
 
-// position returns where the document stands in the order of changes.
+// position returns the position of the document's latest change.
 func (d document) position() position { return position{d.changed, d.id} }
 
-// changes tells which documents were changed since a position, at once or as it happens.
+// changes serves _changes as a normal, longpoll or continuous feed.
 func (h *handler) changes(c *call) error {
 	if err := c.demand(web.Read, c.db.path); err != nil {
 		return err
@@ -62,7 +61,7 @@ func (h *handler) changes(c *call) error {
 	if err != nil {
 		return err
 	}
-	t, err := h.node.ReadAt(c.ctx, asked.since.revision) // no client sees the state go back
+	t, err := h.node.ReadAt(c.ctx, asked.since.revision) // the client must never see an older state
 	if err != nil {
 		return err
 	}
@@ -77,18 +76,17 @@ func (h *handler) changes(c *call) error {
 	return f.follow(first)
 }
 
-// asked is what a client wants to know of changes.
+// asked holds the parameters of a _changes request.
 type asked struct {
 	feed        string
 	since       position
-	now         bool // since is where the database is
+	now         bool // since=now: start at the database's current position
 	limit       int
 	descending  bool
 	includeDocs bool
-	// ids are the documents that it is about, nil for all.
+	// ids is the _doc_ids filter, or nil for all documents.
 	ids map[string]bool
-	// heartbeat is the time between signs of life; zero for none, and then the feed
-	// ends after timeout.
+	// heartbeat is the keep-alive interval. If it is zero, the feed ends after timeout.
 	heartbeat, timeout time.Duration
 }
 
@@ -96,12 +94,11 @@ const (
 	// MinHeartbeat is the shortest "heartbeat" interval that a changes feed
 	// accepts. A shorter one gets status 400.
 	MinHeartbeat = time.Second
-	// defaultFeedTime is CouchDB's, both for the timeout and for heartbeat=true.
+	// defaultFeedTime is CouchDB's default for both timeout and heartbeat=true.
 	defaultFeedTime = time.Minute
 )
 
-// asked reads the parameters of changes. Those that mean nothing here are passed over,
-// as CouchDB does.
+// asked parses the parameters of _changes. Like CouchDB, it ignores unknown ones.
 func (c *call) asked() (a asked, err error) {
 	a.feed, a.descending, a.includeDocs = cmp.Or(c.query.Get("feed"), "normal"), c.flag("descending"), c.flag("include_docs")
 	if !slices.Contains([]string{"normal", "longpoll", "continuous"}, a.feed) {
@@ -116,14 +113,14 @@ func (c *call) asked() (a asked, err error) {
 	if a.limit, err = c.number("limit", 1<<31); err != nil {
 		return a, err
 	}
-	a.limit = max(a.limit, 1) // as CouchDB has it
+	a.limit = max(a.limit, 1) // CouchDB treats limit=0 as 1
 	if err := c.askedTimes(&a); err != nil {
 		return a, err
 	}
 	return a, c.askedIDs(&a)
 }
 
-// askedTimes reads how long a feed lasts, and how often it shows that it lives.
+// askedTimes parses the timeout and heartbeat parameters.
 func (c *call) askedTimes(a *asked) error {
 	timeout, err := c.number("timeout", int(defaultFeedTime.Milliseconds()))
 	if err != nil {
@@ -144,7 +141,7 @@ func (c *call) askedTimes(a *asked) error {
 	return nil
 }
 
-// askedIDs reads which documents a feed is about.
+// askedIDs parses the _doc_ids filter.
 func (c *call) askedIDs(a *asked) error {
 	filter := c.query.Get("filter")
 	if filter == "" {
@@ -170,7 +167,7 @@ func (c *call) askedIDs(a *asked) error {
 	return err
 }
 
-// change is how clients are told of a change.
+// change is one row of a changes feed.
 type change struct {
 	Seq     string          `json:"seq"`
 	ID      string          `json:"id"`
@@ -179,7 +176,7 @@ type change struct {
 	Doc     json.RawMessage `json:"doc,omitempty"`
 }
 
-// line returns the line that tells of a document.
+// line returns the encoded feed row for a document.
 func (f *feed) line(found document) ([]byte, error) {
 	told := change{
 		Seq: found.position().String(), ID: found.id, Deleted: found.deleted(),

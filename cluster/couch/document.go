@@ -10,32 +10,31 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Members of documents and databases in the tree. Those of databases begin with what
-// no id of a document begins with.
+// Keys of documents and databases in the tree. The reserved keys of a database begin with an underscore,
+// which no document ID does.
 const (
-	// revMember has the history of a document.
+	// revMember holds a document's history.
 	revMember = "_rev"
-	// valueMember is where GState's adapter has the value of an item. It makes an
-	// object a document that has none of the other.
+	// valueMember is where GState's adapter stores an item's value. An object with this key is a document
+	// even without revMember.
 	valueMember = "v"
-	// tombstones has the histories of deleted documents, by their ids.
+	// tombstones holds the histories of deleted documents, by ID.
 	tombstones = "_deleted"
-	// locals stands beside the databases. It has, by their names, the documents that are
-	// not replicated.
+	// locals is a sibling of the databases. It holds their local (unreplicated) documents, by database
+	// name.
 	locals = "_local"
 )
 
-// database is the part of the tree that clients take for a database.
+// database is a subtree that is served as a CouchDB database.
 type database struct {
 	name string
 	path tree.Path
 }
 
-// at returns the path of a document. Its id is that path, from the database on, with
-// dots between the keys.
+// at returns the path of a document. A document's ID is its dotted path relative to the database.
 func (d database) at(id string) tree.Path { return d.path.Child(strings.Split(id, ".")...) }
 
-// tombstone returns where the history of a document stands that was deleted.
+// tombstone returns the path that holds a deleted document's history.
 func (d database) tombstone(id string) tree.Path { return d.path.Child(tombstones, id) }
 
 // locals returns the parent of the database's local documents.
@@ -44,13 +43,13 @@ func (d database) locals() tree.Path { return d.path[:len(d.path)-1].Child(local
 // local returns the path of a local document, which is not replicated.
 func (d database) local(id string) tree.Path { return d.locals().Child(id) }
 
-// last returns the position after all changes.
+// last returns the position after the database's latest change.
 func (d database) last(t *tree.Tree) position {
 	root, _ := t.Get(d.path)
 	return position{root.Newest(), endOf}
 }
 
-// checkID refuses what no document can be called.
+// checkID returns an error if id is not a valid document ID.
 func (d database) checkID(id string) error {
 	switch {
 	case id == "":
@@ -68,25 +67,25 @@ func (d database) checkID(id string) error {
 	return nil
 }
 
-// document is what a database has under an id, at one moment.
+// document is the state of one document ID at one tree revision.
 type document struct {
 	id string
-	// history is empty if there never was such a document.
+	// history is empty if the document never existed.
 	history history
-	// item is the document itself. It does not exist if it is deleted.
+	// item is the document's item. It does not exist if the document is deleted.
 	item tree.Item
-	// recorded says that the tree has the history as it is. It has not where the
-	// last change was made by somebody who knows nothing of CouchDB.
+	// recorded reports whether history is stored in the tree. It is false if the last write bypassed this
+	// package, in which case history is derived.
 	recorded bool
-	// changed is the revision of the tree that has changed the document last.
+	// changed is the tree revision of the document's latest change.
 	changed uint64
 }
 
-// deleted reports whether there was a document.
+// deleted reports whether the document once existed and has been deleted.
 func (d document) deleted() bool { return !d.item.Exists() && len(d.history.ids) > 0 }
 
-// get returns the document with an id. It is without an item and a history if there
-// is and was none, as where another document stands above.
+// get returns the document with the given ID. The result has no item and no history if the document never
+// existed, or if its path is inside another document.
 func (d database) get(t *tree.Tree, id string) document {
 	if d.checkID(id) != nil {
 		return document{id: id}
@@ -105,8 +104,7 @@ func (d database) get(t *tree.Tree, id string) document {
 	return document{id: id, history: was, recorded: wasDeleted, changed: buried.Newest()}
 }
 
-// live returns a document that is there. was is the history of one that was deleted
-// under this id before.
+// live returns the document for an existing item. was is the history from its tombstone, if any.
 func live(id string, item tree.Item, was history) document {
 	found := document{id: id, item: item, history: was, changed: item.Newest()}
 	rev, _ := item.Child(revMember)
@@ -119,8 +117,7 @@ func live(id string, item tree.Item, was history) document {
 	return found
 }
 
-// isDocument reports whether an object is a document, and not one that has some
-// beneath it.
+// isDocument reports whether item is a document, as opposed to a leaf or a container of documents.
 func isDocument(item tree.Item) bool {
 	if item.Kind() != tree.Object {
 		return false
@@ -132,7 +129,7 @@ func isDocument(item tree.Item) bool {
 	return ok && !isDocument(value)
 }
 
-// own yields the members that the document has beside those that are CouchDB's.
+// own yields the document's fields, except those that CouchDB reserves.
 func (d document) own() iter.Seq2[string, tree.Item] {
 	return func(yield func(string, tree.Item) bool) {
 		for key, member := range d.item.Children() {
@@ -143,7 +140,7 @@ func (d document) own() iter.Seq2[string, tree.Item] {
 	}
 }
 
-// content returns them as one value.
+// content returns the document's unreserved fields as an object.
 func (d document) content() tree.Value {
 	members := make(map[string]tree.Value)
 	for key, member := range d.own() {
@@ -152,8 +149,7 @@ func (d document) content() tree.Value {
 	return tree.ObjectValue(members)
 }
 
-// body returns the document as clients get it, with the revisions that led to it if
-// they are wanted.
+// body returns the document's JSON. It includes _revisions if revisions is set.
 func (d document) body(db database, revisions bool) (json.RawMessage, error) {
 	head := special{ID: d.id, Rev: d.history.revision(), Deleted: d.deleted()}
 	if revisions {
@@ -172,8 +168,7 @@ func (d document) body(db database, revisions bool) (json.RawMessage, error) {
 	return append(text, '}'), err
 }
 
-// all yields each document that was changed after a revision of the tree, and those
-// that were deleted since, in no order.
+// all yields, in no particular order, each document changed or deleted after tree revision since.
 func (d database) all(t *tree.Tree, since uint64) iter.Seq[document] {
 	return func(yield func(document) bool) {
 		root, _ := t.Get(d.path)
@@ -199,7 +194,7 @@ func (d database) all(t *tree.Tree, since uint64) iter.Seq[document] {
 	}
 }
 
-// items yields the documents that are there and were changed after a revision.
+// items yields the existing documents that changed after tree revision since.
 func (d database) items(t *tree.Tree, since uint64) iter.Seq2[string, tree.Item] {
 	return func(yield func(string, tree.Item) bool) {
 		if root, _ := t.Get(d.path); root.Newest() > since {
@@ -208,7 +203,7 @@ func (d database) items(t *tree.Tree, since uint64) iter.Seq2[string, tree.Item]
 	}
 }
 
-// beneath yields the documents beneath an item, whose ids begin with prefix.
+// beneath yields the documents below item that changed after since. Their IDs begin with prefix.
 func beneath(item tree.Item, prefix string, since uint64, yield func(string, tree.Item) bool) bool {
 	for key, child := range item.Children() {
 		if child.Newest() <= since || child.IsLeaf() || strings.Contains(key, ".") || prefix == "" && strings.HasPrefix(key, "_") {
@@ -227,8 +222,7 @@ func beneath(item tree.Item, prefix string, since uint64, yield func(string, tre
 	return true
 }
 
-// idAt returns the id of the document that an item belongs to, or of the deleted one
-// whose history it is.
+// idAt returns the ID of the document that contains path, or whose tombstone is at path.
 func (d database) idAt(t *tree.Tree, path tree.Path) (id string, ok bool) {
 	keys := path[len(d.path):]
 	if len(keys) == 2 && keys[0] == tombstones {

@@ -13,26 +13,25 @@ import (
 	"example.com/gstate/tree"
 )
 
-// feed is an answer that tells of changes.
+// feed holds the state of one _changes response.
 type feed struct {
 	handler *handler
 	call    *call
 	asked   asked
-	// told is the tree that the client has been told of, up to at.
+	// told is the tree whose changes are being sent. The client has those up to at.
 	told *tree.Tree
 	at   position
 	out  *bufio.Writer
-	// sent is how many changes were, and pending how many there are beyond the limit.
+	// sent counts the changes sent, and pending those omitted because of the limit.
 	sent, pending int
 }
 
-// changedSince returns the documents of the told tree that were changed after a
-// position, in the order of their last changes.
+// changedSince returns the documents of f.told that changed after since, ordered by position.
 func (f *feed) changedSince(since position) []document {
 	var changed []document
 	from := since.revision
 	if since.id != endOf && from > 0 {
-		from-- // some of this revision are yet to be told
+		from-- // some changes of this revision may not have been sent yet
 	}
 	for found := range f.call.db.all(f.told, from) {
 		changed = append(changed, found)
@@ -40,7 +39,7 @@ func (f *feed) changedSince(since position) []document {
 	return f.sort(changed, since)
 }
 
-// sort leaves what the client wants to know, in order.
+// sort keeps the documents that come after since and pass the filter, and orders them by position.
 func (f *feed) sort(changed []document, since position) []document {
 	changed = slices.DeleteFunc(changed, func(d document) bool {
 		return d.position().compare(since) <= 0 || f.asked.ids != nil && !f.asked.ids[d.id]
@@ -49,7 +48,7 @@ func (f *feed) sort(changed []document, since position) []document {
 	return changed
 }
 
-// list answers with changes and their end.
+// list writes a complete response with the given changes.
 func (f *feed) list(changed []document) error {
 	if f.asked.descending {
 		slices.Reverse(changed)
@@ -62,20 +61,20 @@ func (f *feed) list(changed []document) error {
 	return nil
 }
 
-// open sends what comes before all changes.
+// open writes the headers and the start of the response.
 func (f *feed) open() error {
 	f.call.w.Header().Set("Content-Type", "application/json")
-	f.call.w.Header().Set("X-Accel-Buffering", "no") // proxies of the nginx kind would gather changes
+	f.call.w.Header().Set("X-Accel-Buffering", "no") // disable response buffering in nginx and similar proxies
 	if f.asked.feed == "continuous" {
 		return nil
 	}
 	return f.write([]byte("{\"results\":[\n"))
 }
 
-// errTold says that the client has all that it wanted.
+// errTold signals that the feed is complete.
 var errTold = errors.New("feed is complete")
 
-// tell sends changes, as many as are wanted.
+// tell writes changes. It returns errTold when the limit is reached.
 func (f *feed) tell(changed []document) error {
 	for n, found := range changed {
 		line, err := f.line(found)
@@ -100,14 +99,13 @@ func (f *feed) tell(changed []document) error {
 	return nil
 }
 
-// finish sends what comes after all changes, whatever has ended them: the client can go
-// on from there.
+// finish writes the end of the response, however the feed ended, so that the client can resume.
 func (f *feed) finish() {
-	end, _ := marshal(map[string]any{"last_seq": f.at.String(), "pending": f.pending}) // always has a JSON form
+	end, _ := marshal(map[string]any{"last_seq": f.at.String(), "pending": f.pending}) // cannot fail
 	if f.asked.feed != "continuous" {
 		end = append([]byte("],\n"), end[1:]...)
 	}
-	_ = errors.Join(f.write(end), f.out.Flush()) // the last piece: nobody is left to be told
+	_ = errors.Join(f.write(end), f.out.Flush()) // an error cannot be reported to the client
 }
 
 func (f *feed) write(piece []byte) error {
@@ -115,8 +113,8 @@ func (f *feed) write(piece []byte) error {
 	return err
 }
 
-// flush sends what was written on its way. Between pieces there is no deadline: HTTP/2
-// would end the stream when it passes.
+// flush sends the buffered output and clears the write deadline. HTTP/2 resets the stream when a deadline
+// passes, even between writes.
 func (f *feed) flush() error {
 	control := http.NewResponseController(f.call.w)
 	err := errors.Join(f.out.Flush(), control.Flush())
@@ -124,7 +122,7 @@ func (f *feed) flush() error {
 	return err
 }
 
-// follow answers with changes as they happen, after those that already have.
+// follow sends the changes in first, then streams new changes as they happen.
 func (f *feed) follow(first []document) error {
 	select {
 	case f.handler.feeds <- struct{}{}:
@@ -155,7 +153,7 @@ func (f *feed) follow(first []document) error {
 	return nil
 }
 
-// news tells what has come up to a revision, or that there is nothing.
+// news sends the changes up to at least revision, or a heartbeat if there are none.
 func (f *feed) news(ctx context.Context, revision uint64) error {
 	if err := f.handler.authorize(f.call); err != nil {
 		return err
@@ -184,9 +182,9 @@ func (f *feed) news(ctx context.Context, revision uint64) error {
 	return errors.Join(err, f.flush())
 }
 
-// changedIn goes on to a tree, and returns the documents that differ there. For those
-// that others have removed, without a history that tells it, it returns updates which
-// write one: they come back as changes.
+// changedIn advances the feed to t and returns the documents that changed. For each document that was
+// deleted without a tombstone, by a write that bypassed this package, it returns an update that writes
+// one. The deletion then appears as a later change.
 func (f *feed) changedIn(t *tree.Tree) (changed []document, gone []update) {
 	db, before := f.call.db, f.told
 	f.told = t
@@ -200,7 +198,7 @@ func (f *feed) changedIn(t *tree.Tree) (changed []document, gone []update) {
 	}
 	for id := range ids {
 		was, is := db.get(before, id), db.get(t, id)
-		_, stands := t.Get(db.at(id)) // perhaps as a part of another document now
+		_, stands := t.Get(db.at(id)) // the path may now be part of another document
 		if was.item.Exists() && !stands && is.changed <= before.Revision() {
 			gone = append(gone, bury(was, before.Revision()))
 		} else if len(is.history.ids) > 0 {

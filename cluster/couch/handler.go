@@ -64,24 +64,24 @@ func Handler(node Node, cfg Config) http.Handler {
 	return &handler{node: node, cfg: cfg, bodies: intake.NewPool(node), feeds: make(chan struct{}, cmp.Or(max(cfg.MaxFeeds, 0), DefaultMaxFeeds))}
 }
 
-// handler is the http.Handler.
+// handler implements the CouchDB protocol.
 type handler struct {
 	node Node
 	cfg  Config
-	// feeds holds one token for each feed that waits for changes.
+	// feeds is a semaphore with one token for each feed that is waiting for changes.
 	feeds chan struct{}
 	// bodies bounds the memory of request bodies.
 	bodies *intake.Pool
 }
 
-// call is one request on its way.
+// call holds the state of one request.
 type call struct {
 	w http.ResponseWriter
 	r *http.Request
-	// ctx ends with the time of the request; that of r only with the connection.
+	// ctx expires after Timeout. r's context is cancelled only when the connection closes.
 	ctx context.Context
 	db  database
-	// id is that of the document which the request is about, if it is about one.
+	// id is the document ID in the URL, if any.
 	id     string
 	query  url.Values
 	rights web.Rights
@@ -89,7 +89,7 @@ type call struct {
 	memory intake.Body
 }
 
-// crossOrigin refuses writes that a browser makes for a page of another site.
+// crossOrigin rejects cross-origin writes from browsers.
 var crossOrigin = http.NewCrossOriginProtection()
 
 // ServeHTTP implements http.Handler.
@@ -106,7 +106,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// refuse answers with an error.
+// refuse writes the error response for err.
 func (c *call) refuse(err error) {
 	told := refusalOf(err)
 	switch told.status {
@@ -115,10 +115,10 @@ func (c *call) refuse(err error) {
 	case http.StatusTooManyRequests:
 		c.w.Header().Set("Retry-After", "1")
 	}
-	_ = c.answer(told.status, told) // two strings always have a JSON form
+	_ = c.answer(told.status, told) // encoding two strings cannot fail
 }
 
-// serve answers the request, or returns why it cannot, having sent nothing.
+// serve handles a request. If it returns an error, no response has been sent.
 func (h *handler) serve(c *call) error {
 	resource, err := h.locate(c)
 	if err != nil {
@@ -126,7 +126,7 @@ func (h *handler) serve(c *call) error {
 	}
 	method := c.r.Method
 	if method == http.MethodHead {
-		method = http.MethodGet // net/http leaves out the body
+		method = http.MethodGet // net/http omits the body
 	}
 	serve, ok := resource[method]
 	if !ok {
@@ -141,7 +141,7 @@ func (h *handler) serve(c *call) error {
 	return c.rights.Redact(serve(h, c))
 }
 
-// authorize finds out what the caller may do.
+// authorize authenticates the caller and sets c.rights.
 func (h *handler) authorize(c *call) (err error) {
 	c.rights = func(web.Right, tree.Path) bool { return true }
 	if h.cfg.Authorize != nil {
@@ -150,7 +150,7 @@ func (h *handler) authorize(c *call) (err error) {
 	return err
 }
 
-// demand refuses a caller who has no such right on an item.
+// demand returns an error unless the caller has right on path.
 func (c *call) demand(right web.Right, path tree.Path) error {
 	if !c.rights(right, path) {
 		return forbidden("This request needs %v permission on %q.", right, path)
@@ -158,7 +158,7 @@ func (c *call) demand(right web.Right, path tree.Path) error {
 	return nil
 }
 
-// resource is what a URL path leads to: what serves it, by methods.
+// resource maps the HTTP methods of a URL path to their handlers.
 type resource map[string]func(h *handler, c *call) error
 
 var (
@@ -166,7 +166,7 @@ var (
 	databases = resource{http.MethodGet: (*handler).info, http.MethodPut: (*handler).create, http.MethodPost: (*handler).post}
 	documents = resource{http.MethodGet: (*handler).get, http.MethodPut: (*handler).put, http.MethodDelete: (*handler).delete}
 	local     = resource{http.MethodGet: (*handler).getLocal, http.MethodPut: (*handler).putLocal, http.MethodDelete: (*handler).deleteLocal}
-	// special resources of a database, by their names.
+	// endpoints holds the special resources of a database, by name.
 	endpoints = map[string]resource{
 		"_all_docs":           {http.MethodGet: (*handler).allDocs, http.MethodPost: (*handler).allDocs},
 		"_bulk_docs":          {http.MethodPost: (*handler).bulkDocs},
@@ -177,8 +177,8 @@ var (
 	}
 )
 
-// locate finds what the URL path leads to: /, /{db}, /{db}/{id} and others. A slash in
-// an id is escaped, but for that after _local.
+// locate returns the resource for the URL path, such as /, /{db} or /{db}/{id}, and sets c.db and c.id.
+// Slashes in an ID must be escaped, except for the one after _local.
 func (h *handler) locate(c *call) (resource, error) {
 	var segments []string
 	for segment := range strings.SplitSeq(strings.Trim(c.r.URL.EscapedPath(), "/"), "/") {
@@ -212,14 +212,14 @@ func (h *handler) locate(c *call) (resource, error) {
 	return documents, c.db.checkID(c.id)
 }
 
-// welcome says what a client of CouchDB looks for. The version is that of the protocol.
+// welcome serves the greeting that CouchDB clients expect. The version refers to the protocol.
 func (h *handler) welcome(c *call) error {
 	return c.answer(http.StatusOK, map[string]any{
 		"couchdb": "Welcome", "version": "3.3.3", "features": []string{}, "vendor": map[string]string{"name": "gstate"},
 	})
 }
 
-// info tells of a database. Each is there; one without documents is empty.
+// info serves a database's metadata. Every database exists implicitly, and may be empty.
 func (h *handler) info(c *call) error {
 	if err := c.demand(web.Read, c.db.path); err != nil {
 		return err
@@ -239,7 +239,7 @@ func (h *handler) info(c *call) error {
 	})
 }
 
-// create makes a database, which need not be made to be used.
+// create creates a database. A database can also be used without being created.
 func (h *handler) create(c *call) error {
 	if err := c.demand(web.Write, c.db.path); err != nil {
 		return err
@@ -254,16 +254,15 @@ func (h *handler) create(c *call) error {
 	return c.answer(http.StatusCreated, map[string]bool{"ok": true})
 }
 
-// ensureFullCommit is what older replicators ask for. Every write is flushed anyway.
+// ensureFullCommit is a no-op for older replicators. Every write is already durable.
 func (h *handler) ensureFullCommit(c *call) error {
 	return c.answer(http.StatusCreated, map[string]any{"ok": true, "instance_start_time": "0"})
 }
 
-// flag returns a parameter that is true or false.
+// flag returns a boolean URL parameter.
 func (c *call) flag(name string) bool { return c.query.Get(name) == "true" }
 
-// number returns a parameter that is a whole number from 0, or otherwise if it is not
-// given.
+// number returns a non-negative integer URL parameter, or otherwise if the parameter is absent.
 func (c *call) number(name string, otherwise int) (int, error) {
 	if !c.query.Has(name) {
 		return otherwise, nil

@@ -10,16 +10,16 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Local documents are where replicators write how far they are. They are in no list and
-// no feed, and have no history: their revisions count.
+// Local documents hold replicators' checkpoints. They appear in no listing or feed and have no history:
+// their revision is a counter.
 
-// localNumber returns that of the revision of a local document, 0 if there is none.
+// localNumber returns the revision counter of a local document, or 0 if it does not exist.
 func localNumber(item tree.Item) int64 {
 	rev, _ := item.Child(revMember)
 	return rev.Value().Int()
 }
 
-// localHistory is that number as clients have it: 0-17.
+// localHistory returns the history whose revision is the counter in wire form, such as 0-17.
 func localHistory(number int64) history {
 	if number == 0 {
 		return history{}
@@ -27,7 +27,7 @@ func localHistory(number int64) history {
 	return history{ids: []string{strconv.FormatInt(number, 10)}}
 }
 
-// getLocal answers with a local document.
+// getLocal serves a local document.
 func (h *handler) getLocal(c *call) error {
 	if err := c.demand(web.Read, c.db.path); err != nil {
 		return err
@@ -69,8 +69,8 @@ func (h *handler) deleteLocal(c *call) error {
 	return h.changeLocal(c, http.StatusOK, c.query.Get("rev"), func(int64) cluster.Op { return cluster.Delete(c.db.local(c.id)) })
 }
 
-// changeLocal makes the next revision of a local document, if the client knows the
-// present one, and answers with the status.
+// changeLocal writes the next revision of a local document, if revision matches the current one, and
+// responds with status.
 func (h *handler) changeLocal(c *call, status int, revision string, change func(number int64) cluster.Op) error {
 	if err := c.demand(web.Write, c.db.path); err != nil {
 		return err

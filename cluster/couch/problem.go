@@ -10,8 +10,7 @@ import (
 	"example.com/gstate/cluster/web"
 )
 
-// refusal is an error as CouchDB tells it: with a code for programs, and a reason for
-// people.
+// refusal is an error in CouchDB's format: a machine-readable code and a human-readable reason.
 type refusal struct {
 	status int
 	Code   string `json:"error"`
@@ -38,8 +37,8 @@ func forbidden(format string, args ...any) error {
 	return &refusal{http.StatusForbidden, "forbidden", fmt.Sprintf(format, args...)}
 }
 
-// refusalOf returns how an error is told: with the status of the HTTP interface, and
-// CouchDB's name for that.
+// refusalOf converts err to CouchDB's format. It uses the status from package web and CouchDB's name for
+// that status.
 func refusalOf(err error) *refusal {
 	if told, ok := errors.AsType[*refusal](err); ok {
 		return told

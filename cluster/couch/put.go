@@ -20,7 +20,7 @@ func (h *handler) put(c *call) error {
 	return h.writeOne(c, doc, http.StatusCreated)
 }
 
-// post writes a document that names itself, or is given a name.
+// post writes the document in the body, and generates an ID if it has none.
 func (h *handler) post(c *call) error {
 	doc, err := c.readDocument()
 	if err != nil {
@@ -41,15 +41,14 @@ func (h *handler) delete(c *call) error {
 	return h.writeOne(c, doc, http.StatusOK)
 }
 
-// newID returns an id that nobody else gives.
+// newID returns a random document ID.
 func newID() string {
 	var random [16]byte
-	_, _ = rand.Read(random[:]) // it never fails
+	_, _ = rand.Read(random[:]) // never fails
 	return hex.EncodeToString(random[:])
 }
 
-// readDocument reads the document in the body, whose revision may also stand in the
-// URL or the header.
+// readDocument reads the document in the body. Its revision may also be given in the URL or a header.
 func (c *call) readDocument() (sent, error) {
 	var body json.RawMessage
 	if err := c.readBody(&body); err != nil {
@@ -62,8 +61,7 @@ func (c *call) readDocument() (sent, error) {
 	return doc, c.setRevision(&doc)
 }
 
-// setRevision sets the revision on which the client has based a document, if it stands
-// in the URL or in the header.
+// setRevision sets doc's base revision from the rev parameter or the If-Match header, if present.
 func (c *call) setRevision(doc *sent) (err error) {
 	text := c.query.Get("rev")
 	if text == "" {
@@ -75,7 +73,7 @@ func (c *call) setRevision(doc *sent) (err error) {
 	return err
 }
 
-// written tells of one document that was written, or why not.
+// written is the result of writing one document.
 type written struct {
 	OK     bool   `json:"ok,omitempty"`
 	ID     string `json:"id"`
@@ -84,7 +82,7 @@ type written struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// writeOne writes a document and answers with its revision.
+// writeOne writes a document and responds with its revision.
 func (h *handler) writeOne(c *call, doc sent, status int) error {
 	if err := c.mayWrite(doc.id); err != nil {
 		return err
@@ -101,7 +99,7 @@ func (h *handler) writeOne(c *call, doc sent, status int) error {
 	return c.answer(status, written{OK: true, ID: doc.id, Rev: made.revision})
 }
 
-// mayWrite refuses an id that is none, and a caller who may not write the document.
+// mayWrite returns an error if id is invalid or the caller may not write the document.
 func (c *call) mayWrite(id string) error {
 	if err := c.db.checkID(id); err != nil {
 		return err
@@ -109,8 +107,8 @@ func (c *call) mayWrite(id string) error {
 	return c.demand(web.Write, c.db.at(id))
 }
 
-// bulkDocs writes many documents, each by itself. With new_edits=false, as replicators
-// write, only those are told of that were refused.
+// bulkDocs writes many documents, each of which succeeds or fails independently. With new_edits=false,
+// which replicators use, the response lists only the failures.
 func (h *handler) bulkDocs(c *call) error {
 	var body struct {
 		Docs     []json.RawMessage `json:"docs"`
@@ -160,7 +158,7 @@ func (c *call) refused(id string, err error) written {
 	return written{ID: id, Error: told.Code, Reason: told.Reason}
 }
 
-// failures returns those that were not written, which may be none.
+// failures returns the results of the failed writes. It never returns nil.
 func failures(all []written) []written {
 	failed := []written{}
 	for _, w := range all {

@@ -11,7 +11,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// get answers with a document.
+// get serves a document.
 func (h *handler) get(c *call) error {
 	if err := c.demand(web.Read, c.db.at(c.id)); err != nil {
 		return err
@@ -23,7 +23,7 @@ func (h *handler) get(c *call) error {
 	asked := c.query.Get("rev")
 	switch {
 	case asked != "" && asked != found.history.revision() && !c.flag("latest"):
-		return errMissing // former revisions are not kept
+		return errMissing // old revisions are not stored
 	case asked == "" && found.deleted():
 		return errDeleted
 	case len(found.history.ids) == 0:
@@ -37,7 +37,8 @@ func (h *handler) get(c *call) error {
 	return c.answer(http.StatusOK, body)
 }
 
-// find returns the document with an id. If its history is wanted, it is one that stays.
+// find returns the document with the given ID. If forGood is set, it first stores a derived history, so
+// that later revisions descend from the one the client sees.
 func (h *handler) find(c *call, id string, forGood bool) (document, error) {
 	t, err := h.node.ReadAt(c.ctx, 0)
 	if err != nil {
@@ -54,7 +55,7 @@ func (h *handler) find(c *call, id string, forGood bool) (document, error) {
 	return c.db.get(t, id), err
 }
 
-// row is a document in a list.
+// row is one row of an _all_docs response.
 type row struct {
 	ID    string          `json:"id,omitempty"`
 	Key   string          `json:"key"`
@@ -63,13 +64,13 @@ type row struct {
 	Error string          `json:"error,omitempty"`
 }
 
-// listed is what a list says of a document.
+// listed is a document's revision in a listing or a feed.
 type listed struct {
 	Rev     string `json:"rev"`
 	Deleted bool   `json:"deleted,omitempty"`
 }
 
-// allDocs lists documents by their ids.
+// allDocs serves _all_docs.
 func (h *handler) allDocs(c *call) error {
 	if err := c.demand(web.Read, c.db.path); err != nil {
 		return err
@@ -109,7 +110,7 @@ func (h *handler) allDocs(c *call) error {
 	return nil
 }
 
-// row returns how a list tells of a document.
+// row returns the _all_docs row for a document.
 func (c *call) row(found document) (any, error) {
 	if len(found.history.ids) == 0 {
 		return row{Key: found.id, Error: "not_found"}, nil
@@ -127,16 +128,16 @@ func (c *call) row(found document) (any, error) {
 	return made, err
 }
 
-// selection says which documents a list has.
+// selection holds the parameters of an _all_docs request.
 type selection struct {
-	keys        []string // nil if it is not by keys
+	keys        []string // nil unless the request lists keys
 	start, end  *string
-	exclusive   bool // end itself is not in it
+	exclusive   bool // end is excluded
 	descending  bool
 	skip, limit int
 }
 
-// selection reads the parameters of a list.
+// selection parses the parameters of _all_docs.
 func (c *call) selection() (s selection, err error) {
 	s.descending, s.exclusive = c.flag("descending"), c.query.Get("inclusive_end") == "false"
 	if s.skip, err = c.number("skip", 0); err != nil {
@@ -184,7 +185,7 @@ func (s selection) among(all []document) []document {
 	return all
 }
 
-// revsDiff tells which revisions a database lacks, so that a replicator sends them.
+// revsDiff serves _revs_diff, which reports the revisions that a replicator needs to send.
 func (h *handler) revsDiff(c *call) error {
 	if err := c.demand(web.Read, c.db.path); err != nil {
 		return err
@@ -214,8 +215,7 @@ func (h *handler) revsDiff(c *call) error {
 	return c.answer(http.StatusOK, diff)
 }
 
-// bulkGet answers with documents and the revisions that led to them. There is one
-// revision of each, the present one.
+// bulkGet serves documents with their histories. Only the current revision of each is available.
 func (h *handler) bulkGet(c *call) error {
 	if err := c.demand(web.Read, c.db.path); err != nil {
 		return err
@@ -253,7 +253,7 @@ func (h *handler) bulkGet(c *call) error {
 	return nil
 }
 
-// got returns how bulkGet answers for one document.
+// got returns the _bulk_get result for one document.
 func (c *call) got(t *tree.Tree, id, revision string) (any, error) {
 	found := c.db.get(t, id)
 	if len(found.history.ids) == 0 || revision != "" && revision != found.history.revision() && !c.flag("latest") {

@@ -10,30 +10,29 @@ import (
 	"example.com/gstate/tree"
 )
 
-// maxRevisions is how many revisions of a document are remembered. A device that
-// has missed more finds its own one no more among them, and keeps it as a conflict.
+// maxRevisions is the maximum length of a history. A device that has missed more revisions no longer
+// finds its own in the history, and keeps it as a conflict.
 const maxRevisions = 100
 
-// historyBytes is about the size of a long history.
+// historyBytes is the approximate size of a full history.
 const historyBytes = maxRevisions * 33
 
-// maxGeneration is what generations may be that come from outside. Above there is room
-// for as many updates as a document will see, and all stay exact in JavaScript.
+// maxGeneration is the highest generation accepted from a replicator. The range up to endGeneration is
+// enough for all later updates, and every generation is exact as a JavaScript number.
 const (
 	maxGeneration = 1 << 50
 	endGeneration = 1 << 52
 )
 
-// history is the revision of a document, and those that led to it. The empty one is
-// that of a document that never was.
+// history is a document's revision and its ancestors. It is empty if the document never existed.
 type history struct {
-	// generation is that of ids[0]; each of the others has one less.
+	// generation is the generation of ids[0]. It decreases by one for each following ID.
 	generation int64
-	// ids are the revisions without their generations, the newest first.
+	// ids are the revision IDs without their generations, newest first.
 	ids []string
 }
 
-// revision returns the newest one as clients know it, such as 3-c0ffee.
+// revision returns the newest revision in wire form, such as 3-c0ffee.
 func (h history) revision() string {
 	if len(h.ids) == 0 {
 		return ""
@@ -41,8 +40,7 @@ func (h history) revision() string {
 	return strconv.FormatInt(h.generation, 10) + "-" + h.ids[0]
 }
 
-// String returns the form in which the tree has it: the revision, and after commas
-// the ids before.
+// String returns the form stored in the tree: the revision and its ancestors' IDs, separated by commas.
 func (h history) String() string {
 	if len(h.ids) < 2 {
 		return h.revision()
@@ -50,7 +48,7 @@ func (h history) String() string {
 	return h.revision() + "," + strings.Join(h.ids[1:], ",")
 }
 
-// parseHistory reads what String has written, and a revision as clients send it.
+// parseHistory parses the output of history.String, or a single revision from a client.
 func parseHistory(text string) (history, error) {
 	number, ids, _ := strings.Cut(text, "-")
 	generation, err := strconv.ParseInt(number, 10, 64)
@@ -60,7 +58,7 @@ func parseHistory(text string) (history, error) {
 	return newHistory(generation, strings.Split(ids, ","))
 }
 
-// newHistory checks what comes from outside.
+// newHistory validates untrusted input and returns it as a history.
 func newHistory(generation int64, ids []string) (history, error) {
 	if generation < 1 || generation > endGeneration || len(ids) == 0 || int64(len(ids)) > generation {
 		return history{}, badRequest("Invalid revisions: generation %d with %d ids", generation, len(ids))
@@ -73,20 +71,20 @@ func newHistory(generation int64, ids []string) (history, error) {
 	return history{generation, ids[:min(len(ids), maxRevisions)]}, nil
 }
 
-// has reports whether a revision is the newest one or led to it.
+// has reports whether other's newest revision is in h.
 func (h history) has(other history) bool {
 	back := h.generation - other.generation
 	return len(other.ids) > 0 && back >= 0 && back < int64(len(h.ids)) && h.ids[back] == other.ids[0]
 }
 
-// next returns the history after a change. The id follows from the revision before
-// and from the content, so that the same change has the same one everywhere.
+// next returns the history after a change. The new ID is a hash of the previous revision and the content,
+// so the same change gets the same ID on every node.
 func (h history) next(content tree.Value, deleted bool) history {
 	return h.extend(h.generation+1, strconv.FormatBool(deleted)+string(tree.AppendValue(nil, content)))
 }
 
-// extend returns the history with a newer revision of a generation. Those between,
-// which never were, have ids that nobody else gives.
+// extend returns h extended to the given generation. The IDs of the new revisions, including any that
+// fill a gap, are hashes of h's revision, the generation and why.
 func (h history) extend(generation int64, why string) history {
 	var ids []string
 	for g := generation; g > h.generation && len(ids) < maxRevisions; g-- {
@@ -96,8 +94,7 @@ func (h history) extend(generation int64, why string) history {
 	return history{generation, slices.Concat(ids, h.ids)}.cut()
 }
 
-// onto returns the history with what an older one of the same document remembers
-// of the time before.
+// onto returns h with the earlier ancestors from older, if h descends from older.
 func (h history) onto(older history) history {
 	if !h.has(older) {
 		return h
@@ -110,8 +107,7 @@ func (h history) cut() history {
 	return h
 }
 
-// beats reports whether clients take this revision for the present one if a document
-// has both, and neither is of a deletion.
+// beats reports whether h wins a conflict with other under CouchDB's rule, if neither is a deletion.
 func (h history) beats(other history) bool {
 	if h.generation != other.generation {
 		return h.generation > other.generation

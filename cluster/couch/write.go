@@ -9,25 +9,25 @@ import (
 	"example.com/gstate/tree"
 )
 
-// update is a change of a document that is yet to be decided.
+// update is a pending change to one document.
 type update struct {
 	id string
-	// size is about how many bytes it takes.
+	// size is the approximate size of the write in bytes.
 	size int
-	// decide says what the document is to become, by what is there. It may be called
-	// several times, as others come in between.
+	// decide computes the document's next state from its current one. It is called again after a conflict
+	// with a concurrent write.
 	decide func(found document) (next, error)
 }
 
-// next is what a document becomes.
+// next is the state that an update gives a document.
 type next struct {
-	// history is empty if nothing is to be done.
+	// history is empty if nothing needs to be written.
 	history history
 	becomes kind
-	content tree.Value // if it becomes another one
+	content tree.Value // used only if becomes is another
 }
 
-// kind is what becomes of the content of a document.
+// kind is the effect of an update on a document's content.
 type kind uint8
 
 const (
@@ -36,13 +36,14 @@ const (
 	deleted
 )
 
-// outcome is what has become of an update: the document's revision, or an error.
+// outcome is the result of an update: the document's revision, or an error.
 type outcome struct {
 	id, revision string
 	err          error
 }
 
-// write makes updates, each of them or not, and returns their outcomes in order.
+// write applies updates, each of which succeeds or fails independently, and returns their outcomes in
+// order.
 func (h *handler) write(ctx context.Context, d database, updates []update) []outcome {
 	outcomes := make([]outcome, 0, len(updates))
 	for len(updates) > 0 {
@@ -53,15 +54,15 @@ func (h *handler) write(ctx context.Context, d database, updates []update) []out
 	return outcomes
 }
 
-// One write of the cluster has 4,096 conditions at most, of which each key in the ids
-// of documents costs one or two, and 4 MiB.
+// Limits of one batch of updates. A command may have at most 4 MiB and 4,096 conditions, and each key of
+// a document ID needs one or two conditions.
 const (
 	maxRoundKeys  = 1024
 	maxRoundBytes = 2 << 20
 )
 
-// together returns how many of the updates can be made by one write: none of them may
-// be about a document that another one is about, or that is beneath it.
+// together returns how many of the leading updates fit in one transaction. No two of them may affect the
+// same document, or documents of which one is below the other.
 func together(updates []update) int {
 	ids, above := make(map[string]bool), make(map[string]bool)
 	keys, size := 0, 0
@@ -81,7 +82,7 @@ func together(updates []update) int {
 	return len(updates)
 }
 
-// parentsOf returns the ids that those beneath which a document stands would have.
+// parentsOf returns the IDs of id's ancestors: "a" and "a.b" for "a.b.c".
 func parentsOf(id string) []string {
 	var parents []string
 	for i := range len(id) {
@@ -92,10 +93,9 @@ func parentsOf(id string) []string {
 	return parents
 }
 
-// writeRound makes updates as one write of the cluster. Whatever was decided on is a
-// condition of it, so that it is refused where it is applied if this node did not know
-// the present state; then, and before any document is refused, the updates are decided
-// anew on a linearizable read.
+// writeRound commits updates in one optimistic transaction. It plans them against the local tree, and
+// turns what it read into conditions, so the transaction fails if that tree was stale. After such a
+// failure, and before rejecting any document, it plans again from a linearizable read.
 func (h *handler) writeRound(ctx context.Context, d database, updates []update) []outcome {
 	t, err := h.node.ReadAt(ctx, 0)
 	for current := false; err == nil; current = true {
@@ -123,13 +123,12 @@ func (h *handler) writeRound(ctx context.Context, d database, updates []update) 
 	return outcomes
 }
 
-// isFull reports whether a write was refused for what it would have left: without some
-// of its updates it may pass.
+// isFull reports whether a write exceeded a quota or size limit, so that a smaller one may succeed.
 func isFull(err error) bool {
 	return errors.Is(err, cluster.ErrQuota) || errors.Is(err, cluster.ErrTooLarge)
 }
 
-// isStale reports whether a write was refused since somebody else was faster.
+// isStale reports whether a write was rejected because of a concurrent write.
 func isStale(err error) bool {
 	if errors.Is(err, cluster.ErrOutcomeUnknown) {
 		return false
@@ -137,8 +136,7 @@ func isStale(err error) bool {
 	return errors.Is(err, cluster.ErrConflict) || errors.Is(err, cluster.ErrExists) || errors.Is(err, cluster.ErrNotFound)
 }
 
-// plan decides the updates on a tree, and returns the write that makes those which are
-// not refused.
+// plan evaluates updates against t and returns a transaction for those that are not rejected.
 func (d database) plan(t *tree.Tree, updates []update) (all cluster.Transaction, outcomes []outcome) {
 	for _, u := range updates {
 		one, revision, err := d.planOne(t, u)
@@ -148,7 +146,7 @@ func (d database) plan(t *tree.Tree, updates []update) (all cluster.Transaction,
 	return all, outcomes
 }
 
-// planOne decides one update on a tree.
+// planOne evaluates one update against t, and returns its transaction and resulting revision.
 func (d database) planOne(t *tree.Tree, u update) (cluster.Transaction, string, error) {
 	found := d.get(t, u.id)
 	become, err := u.decide(found)
@@ -177,7 +175,7 @@ func (d database) planOne(t *tree.Tree, u update) (cluster.Transaction, string, 
 	return made, become.history.revision(), nil
 }
 
-// unchanged is the condition that what stands at a path is as it is in a tree.
+// unchanged returns the condition that the item at path, or its absence, is the same as in t.
 func unchanged(t *tree.Tree, path tree.Path) cluster.Condition {
 	if _, exists := t.Get(path); !exists {
 		return cluster.Missing(path)
@@ -185,7 +183,7 @@ func unchanged(t *tree.Tree, path tree.Path) cluster.Condition {
 	return cluster.Unmodified(path, t.Revision())
 }
 
-// operations returns what makes a document what it is to become.
+// operations returns the operations that put a document into the state become.
 func (d database) operations(become next, at, tombstone tree.Path, stands bool) []cluster.Op {
 	switch become.becomes {
 	case deleted:
@@ -204,7 +202,7 @@ func (d database) operations(become next, at, tombstone tree.Path, stands bool) 
 	return []cluster.Op{put, cluster.Delete(tombstone)}
 }
 
-// becomes is what a document becomes that a client sends.
+// becomes returns the next state for a document received from a client, with history h.
 func (s sent) becomes(h history) next {
 	if s.deleted {
 		return next{history: h, becomes: deleted}
@@ -212,7 +210,7 @@ func (s sent) becomes(h history) next {
 	return next{history: h, content: s.content}
 }
 
-// edit is the update of a client that knows the present revision.
+// edit returns the update for an ordinary write, which must name the current revision.
 func edit(doc sent) update {
 	return update{doc.id, doc.size, func(found document) (next, error) {
 		given, present := doc.revision.revision(), found.history.revision()
@@ -228,13 +226,12 @@ func edit(doc sent) update {
 	}}
 }
 
-// replicated is the update of a client that brings a revision which was made
-// elsewhere.
+// replicated returns the update for a revision that was created elsewhere (new_edits=false).
 //
-// If that was made without knowledge of the present one, both cannot stay: a document
-// has one revision here. What the cluster has decided stands, and gets a revision that
-// wins on all devices; the other one stays as a conflict where it was made. Only a
-// deletion gives way to a document.
+// Only one revision of a document is stored. If the incoming revision conflicts with the current one, the
+// cluster keeps its content and, if necessary, gives it a new revision that wins on all devices. The
+// incoming revision remains as a conflict on its source. The exception is a stored deletion, which loses
+// to a live document.
 func replicated(doc sent) update {
 	return update{doc.id, doc.size, func(found document) (next, error) {
 		theirs, ours := doc.revision, found.history
@@ -254,8 +251,8 @@ func replicated(doc sent) update {
 	}}
 }
 
-// record is the update that writes down the history of a document which others have
-// changed, before it leaves the cluster: what follows must be known to come after it.
+// record returns the update that stores the derived history of a document changed outside this package.
+// It must precede replication, so that later revisions descend from the replicated one.
 func record(id string) update {
 	return update{id, historyBytes, func(found document) (next, error) {
 		if found.recorded || !found.item.Exists() {
@@ -265,8 +262,8 @@ func record(id string) update {
 	}}
 }
 
-// bury is the update that writes down that others have removed a document, after a
-// revision of the tree.
+// bury returns the update that writes a tombstone for a document that was deleted outside this package
+// after tree revision since.
 func bury(gone document, since uint64) update {
 	return update{gone.id, historyBytes, func(found document) (next, error) {
 		if found.item.Exists() || found.changed > since {

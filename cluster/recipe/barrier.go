@@ -12,11 +12,11 @@ import (
 	"example.com/gstate/tree"
 )
 
-// maxParties keeps the write that opens a barrier, of some operations for each
-// party, well within what one command may have.
+// maxParties keeps the write that opens a barrier, which has a few operations per party, well within the
+// limit of one command.
 const maxParties = 1000
 
-// metTTLs is for how many ttl the others keep word for a party that is cut off.
+// metTTLs is how many TTLs a release marker is kept for a disconnected party.
 const metTTLs = 4
 
 // Barrier blocks callers until n of them are waiting, then releases those n
@@ -26,8 +26,8 @@ const metTTLs = 4
 type Barrier struct {
 	node Node
 	path tree.Path
-	// Who has arrived stands at waiting; the write of the nth moves all of them
-	// to met, where each removes itself.
+	// Each party that arrives adds an entry under waiting. The nth party's write moves all entries to
+	// met, and each party then deletes its own.
 	waiting, met tree.Path
 	n            int
 	ttl          time.Duration
@@ -71,11 +71,11 @@ func (b *Barrier) Wait(ctx context.Context) error {
 	}
 }
 
-// arrive waits for the others, as long as the lease is not lost.
+// arrive joins the barrier and waits until it opens or the party's lease is lost.
 func (b *Barrier) arrive(ctx context.Context, key string) (met bool, err error) {
 	run := func(tx *cluster.Tx) error {
 		if _, met := tx.Get(b.met.Child(key)); met {
-			return nil // while this instance took the place for lost
+			return nil // the barrier opened while this party considered its lease lost
 		}
 		return b.enter(tx, key)
 	}
@@ -87,8 +87,8 @@ func (b *Barrier) arrive(ctx context.Context, key string) (met bool, err error) 
 	return b.await(ctx, place, key)
 }
 
-// enter joins those that wait, and opens the barrier if all are there. A place
-// that has stood under the key before is taken anew.
+// enter adds a waiting party, or opens the barrier if the party is the nth. It replaces any earlier entry
+// with the same key.
 func (b *Barrier) enter(tx *cluster.Tx, key string) error {
 	keys := slices.DeleteFunc(tx.Keys(b.waiting), func(other string) bool { return other == key })
 	if len(keys)+1 < b.n {
@@ -104,7 +104,7 @@ func (b *Barrier) enter(tx *cluster.Tx, key string) error {
 	return tx.Do(append(ops, deleteWhenEmpty(b.met, b.path)...)...)
 }
 
-// await waits until the party has met the others.
+// await waits until the barrier releases the party.
 func (b *Barrier) await(ctx context.Context, place *lease, key string) (met bool, err error) {
 	wait, stop := both(ctx, place.ctx)
 	defer stop()
@@ -126,8 +126,7 @@ func (b *Barrier) await(ctx context.Context, place *lease, key string) (met bool
 	return false, err
 }
 
-// withdrawMet removes what has told a party that it has met the others. Its
-// lease does it otherwise.
+// withdrawMet deletes a party's release marker. If that fails, the marker expires with its lease.
 func withdrawMet(node Node, path tree.Path, ttl time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), ttl)
 	defer cancel()

@@ -27,8 +27,7 @@ type Leader struct {
 // token, context and write condition.
 type Leadership struct{ *Held }
 
-// resignTime is how long RunWhileLeader waits to hand over at its end. The
-// lease does it otherwise.
+// resignTime bounds the wait for a resignation on exit. If the resignation fails, the lease expires.
 const resignTime = time.Second
 
 // NewElection returns the election stored at path, which must not be used for
@@ -76,7 +75,7 @@ func (e *Election) Leader(ctx context.Context) (leader Leader, ok bool, err erro
 	return leader, ok, nil
 }
 
-// leaderIn returns who leads in a state.
+// leaderIn returns the leader according to t.
 func (e *Election) leaderIn(t *tree.Tree) (Leader, bool) {
 	places := e.line.all(t)
 	if len(places) == 0 {
@@ -130,11 +129,12 @@ func (e *Election) RunWhileLeader(
 	}
 }
 
-// run runs the function once. It is over unless leadership was lost.
+// run calls the function once and then resigns. over is false if the leadership was lost, in which case
+// the caller campaigns again.
 func (l *Leadership) run(
 	ctx context.Context, run func(ctx context.Context, token uint64) error,
 ) (over bool, err error) {
-	defer l.leave(ctx) // also when run panics
+	defer l.leave(ctx) // even if run panics
 	work, stop := both(ctx, l.Context())
 	defer stop()
 	err = run(work, l.Token())
@@ -147,7 +147,7 @@ func (l *Leadership) run(
 	return true, err
 }
 
-// leave resigns, for a while.
+// leave resigns, even if ctx is cancelled, and waits at most resignTime.
 func (l *Leadership) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), resignTime)
 	defer cancel()

@@ -48,7 +48,7 @@ func (h *Held) Unlock(ctx context.Context) error {
 	return wrap("unlock", h.lease.path, h.lease.end(ctx, "unlock"))
 }
 
-// heldContext is the context of a lease.
+// heldContext is a lease's context. Its Err method checks the deadline first.
 type heldContext struct {
 	context.Context
 	lease *lease

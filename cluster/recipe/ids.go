@@ -19,11 +19,11 @@ type IDs struct {
 	node Node
 	path tree.Path
 	size int64
-	// left is the block: it is in the channel while nobody takes from it.
+	// left holds the current block. Receiving from it locks the block.
 	left chan block
 }
 
-// block is the ids from next to last.
+// block is the inclusive range of IDs from next to last.
 type block struct{ next, last int64 }
 
 // NewIDs returns the ID generator stored at path, where the highest reserved number

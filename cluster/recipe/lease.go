@@ -11,32 +11,31 @@ import (
 	"example.com/gstate/tree"
 )
 
-// lease is an item that this instance has inserted and keeps alive, as long as
-// its term is renewed.
+// lease is an item with a TTL that this instance created. It is valid until its Term expires.
 type lease struct {
 	*Term
 	node Node
 	path tree.Path
 	// token is the revision that created the item.
 	token uint64
-	// kept is closed when nobody refreshes the lease any more.
+	// kept is closed when no goroutine refreshes the lease any longer.
 	kept chan struct{}
 
 	mu struct {
 		sync.Mutex
-		// doubt is the ending whose outcome is unknown.
+		// doubt is the last release attempt, if its outcome is unknown.
 		doubt *doubt
 	}
 }
 
-// doubt is a write that may have ended a lease, and how it would have.
+// doubt identifies a release whose outcome is unknown. how is the kind of release, such as "ack".
 type doubt struct {
 	id  cluster.WriteID
 	how string
 }
 
-// take makes the operations and an item under a lease as one write. Nobody
-// refreshes it: see keep. When it fails no item stays for longer than a lease.
+// take atomically inserts a leased item and applies more. It does not start refreshing the lease; see
+// keep. If take fails, any item that it created is deleted or expires within ttl.
 func take(
 	ctx context.Context, node Node, path tree.Path, value any, ttl time.Duration, more ...cluster.Op,
 ) (*lease, error) {
@@ -50,8 +49,8 @@ func leased(path tree.Path, value any, ttl time.Duration) []cluster.Op {
 	return []cluster.Op{cluster.Insert(path, value), cluster.Expire(path, ttl)}
 }
 
-// deleteWhenEmpty returns the operations that mark a recipe's containers. They must
-// be the last of their write: see [cluster.DeleteWhenEmpty].
+// deleteWhenEmpty returns the operations that mark a recipe's containers. They must come last in their
+// write: see [cluster.DeleteWhenEmpty].
 func deleteWhenEmpty(containers ...tree.Path) []cluster.Op {
 	ops := make([]cluster.Op, len(containers))
 	for i, path := range containers {
@@ -60,15 +59,15 @@ func deleteWhenEmpty(containers ...tree.Path) []cluster.Op {
 	return ops
 }
 
-// write is a way to make operations.
+// write is a function that commits one write.
 type write func(ctx context.Context) (cluster.Result, error)
 
-// transact returns the write of a transaction.
+// transact returns a write that runs a transaction.
 func transact(node Node, run func(tx *cluster.Tx) error) write {
 	return func(ctx context.Context) (cluster.Result, error) { return node.Transact(ctx, run) }
 }
 
-// takeBy is take by a write that does what leased says.
+// takeBy is like take, but uses a custom write, which must include the operations from leased.
 func takeBy(
 	ctx context.Context, node Node, path tree.Path, ttl time.Duration, write write,
 ) (*lease, error) {
@@ -80,7 +79,7 @@ func takeBy(
 	if err != nil {
 		return nil, err
 	}
-	// The lease outlives the call that has taken it, and its deadline.
+	// The lease must outlive the caller's context and its deadline.
 	term := NewTerm(context.WithoutCancel(ctx), ttl, sent, func() error {
 		return fmt.Errorf("%w: not refreshed before its deadline", ErrLost)
 	})
@@ -88,10 +87,10 @@ func takeBy(
 	return l, nil
 }
 
-// keep refreshes the lease until it is released or lost.
+// keep starts a goroutine that refreshes the lease until it is released or lost.
 func (l *lease) keep() { go l.refreshes() }
 
-// unkept says that nobody refreshes the lease.
+// unkept marks the lease as not refreshed in the background. Call either keep or unkept, once.
 func (l *lease) unkept() { close(l.kept) }
 
 func (l *lease) refreshes() {
@@ -104,12 +103,12 @@ func (l *lease) refreshes() {
 		case refused(err), errors.Is(err, cluster.ErrClosed):
 			l.lose(err)
 		default:
-			pause = l.ttl / RetriesPerTTL // the deadline ends the attempts
+			pause = l.ttl / RetriesPerTTL // retry until the lease's deadline
 		}
 	}
 }
 
-// pause waits; it is false when the lease has ended meanwhile.
+// pause waits for d. It returns false if the lease ended in the meantime.
 func (l *lease) pause(d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -132,20 +131,20 @@ func (l *lease) extend(ctx context.Context) error {
 	return err
 }
 
-// held is the condition that the item is there, and is this one.
+// held returns the condition that the item exists and belongs to this lease.
 func (l *lease) held() cluster.Condition { return cluster.Held(l.path, l.token) }
 
-// lose ends the lease, since the cluster has or cannot be asked.
+// lose marks the lease as lost, because the cluster has deleted it or the node has stopped.
 func (l *lease) lose(cause error) { l.End(fmt.Errorf("%w: %w", ErrLost, cause)) }
 
-// quit ends the lease here, and waits until nobody refreshes it.
+// quit ends the lease locally and waits for the refresh goroutine to exit.
 func (l *lease) quit() {
 	l.End(nil)
 	<-l.kept
 }
 
-// end quits, and ends the item, with other operations, if it is still there:
-// else ErrLost. It may be called again after an error, by the same how.
+// end calls quit, then atomically deletes the item and applies ops. It returns ErrLost if the item is no
+// longer held. After an error it may be called again with the same how.
 func (l *lease) end(ctx context.Context, how string, ops ...cluster.Op) error {
 	l.quit()
 	if done, err := l.resolve(ctx, how); done {
@@ -161,7 +160,8 @@ func (l *lease) end(ctx context.Context, how string, ops ...cluster.Op) error {
 	return err
 }
 
-// resolve finds out whether an earlier end has happened after all.
+// resolve determines whether an earlier release with unknown outcome was applied. If done is true, the
+// caller must return err instead of releasing again.
 func (l *lease) resolve(ctx context.Context, how string) (done bool, err error) {
 	l.mu.Lock()
 	open := l.mu.doubt
@@ -186,21 +186,21 @@ func (l *lease) setDoubt(d *doubt) {
 	l.mu.doubt = d
 }
 
-// abandon ends the lease without waiting for the cluster.
+// abandon ends the lease locally and deletes its item in the background.
 func (l *lease) abandon() {
 	l.quit()
 	go withdraw(l.node, l.path, l.ttl, l.token)
 }
 
-// withdraw removes an item under a lease, as well as it can: it tries until the
-// lease would have ended anyway, or the node is closed.
+// withdraw makes a best-effort attempt to delete a leased item. It gives up when the lease would have
+// expired anyway, or when the node is closed.
 func withdraw(node Node, path tree.Path, ttl time.Duration, token uint64) {
 	ctx, cancel := context.WithTimeout(context.Background(), ttl)
 	defer cancel()
 	_, _ = node.Apply(ctx, cluster.Remove(path).If(cluster.Held(path, token)))
 }
 
-// withdrawUnknown is withdraw for an item that may come to be.
+// withdrawUnknown is like withdraw, for an item whose creation has an unknown outcome.
 func withdrawUnknown(node Node, path tree.Path, ttl time.Duration, id cluster.WriteID) {
 	ctx, cancel := context.WithTimeout(context.Background(), ttl)
 	defer cancel()

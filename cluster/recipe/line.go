@@ -13,30 +13,29 @@ import (
 	"example.com/gstate/tree"
 )
 
-// line is where instances stand in line, each with an item of its own under a
-// lease, in the order in which the items were created. Nothing is written when
-// one moves up: it sees those before it go. The key of an item is unique, so
-// that a place that was left never comes back.
+// line is a FIFO wait queue. Each waiter owns one leased entry, and entries are ordered by creation
+// revision. Advancing needs no write: a waiter watches for the deletion of earlier entries. Keys are
+// unique, so a deleted entry never reappears.
 type line struct {
 	node Node
 	path tree.Path
 	ttl  time.Duration
-	// what is the verb for errors.
+	// what names the operation in errors.
 	what string
-	// cleanup ends each write that joins, so that the cluster deletes the recipe's
-	// items with its last entry.
+	// cleanup is appended to each write that adds an entry, so that the cluster deletes the recipe's
+	// items along with the last entry.
 	cleanup []cluster.Op
 }
 
-// place is one item of a line.
+// place is one entry of a wait queue.
 type place struct {
 	key     string
 	created uint64
 	value   tree.Value
 }
 
-// turn decides from those that stand before, the first one first, whether it is
-// one's turn. If not, it returns what to watch until it may be.
+// turn decides whether a waiter must keep waiting, given the entries ahead of it, oldest first. If so, it
+// also returns the query to watch.
 type turn func(before []place) (watch tree.Query, wait bool)
 
 func newLine(node Node, path tree.Path, ttl time.Duration, what string) (line, error) {
@@ -45,7 +44,7 @@ func newLine(node Node, path tree.Path, ttl time.Duration, what string) (line, e
 	return l, wrap("new "+what, path, err)
 }
 
-// wrap adds what was done, and where, to an error.
+// wrap prefixes err with the operation and the path. It returns nil if err is nil.
 func wrap(what string, path tree.Path, err error) error {
 	if err == nil {
 		return nil
@@ -53,8 +52,8 @@ func wrap(what string, path tree.Path, err error) error {
 	return fmt.Errorf("%s %v: %w", what, path, err)
 }
 
-// enter stands in line until it is its turn. more is made with the write that
-// joins. When a lease is lost meanwhile it starts again, at the end.
+// enter joins the queue and blocks until turn admits the caller. The operations in more are applied
+// atomically with the join. If the lease is lost while waiting, enter rejoins at the back.
 func (l line) enter(ctx context.Context, value any, turn turn, more ...cluster.Op) (*Held, error) {
 	more = slices.Concat(more, l.cleanup)
 	for {
@@ -77,8 +76,7 @@ func (l line) enter(ctx context.Context, value any, turn turn, more ...cluster.O
 	}
 }
 
-// await waits until it is the turn of the place, and fails when ctx or the
-// lease ends.
+// await blocks until turn admits the entry. It fails if ctx is done or the lease is lost.
 func (l line) await(ctx context.Context, held *Held, turn turn) error {
 	ctx, stop := both(ctx, held.lease.ctx)
 	defer stop()
@@ -94,7 +92,7 @@ func (l line) await(ctx context.Context, held *Held, turn turn) error {
 	}
 }
 
-// awaitChange waits until there is something else to wait for, or nothing.
+// awaitChange blocks until turn admits the entry or returns a different query to watch.
 func (l line) awaitChange(ctx context.Context, watch tree.Query, token uint64, turn turn) error {
 	for _, err := range l.node.Watch(ctx, watch) {
 		if err != nil {
@@ -107,7 +105,7 @@ func (l line) awaitChange(ctx context.Context, watch tree.Query, token uint64, t
 	return nil
 }
 
-// all returns the places of the line, in its order.
+// all returns the queue's entries in t, oldest first.
 func (l line) all(t *tree.Tree) []place {
 	item, _ := t.Get(l.path)
 	places := make([]place, 0, item.Len())
@@ -118,9 +116,9 @@ func (l line) all(t *tree.Tree) []place {
 	return places
 }
 
-// before returns the places before the one with the token. Since that one is in
-// the local tree, all of those that still stand are there too; it may have some
-// that do not, whose going is still to be seen.
+// before returns the entries ahead of the one with token. That entry is in the local tree, so every
+// earlier entry that still exists is too. The result may include entries whose deletion has not been
+// applied locally yet.
 func (l line) before(token uint64) []place {
 	places := l.all(l.node.Tree())
 	n, _ := slices.BinarySearchFunc(places, token, func(p place, token uint64) int {
@@ -129,16 +127,16 @@ func (l line) before(token uint64) []place {
 	return places[:n]
 }
 
-// watch returns the query for one place.
+// watch returns the query for one entry.
 func (l line) watch(p place) tree.Query { return tree.Subtree(l.path.Child(p.key)) }
 
-// watchAll returns the query for the coming and going of all.
+// watchAll returns a query whose result changes whenever an entry is added or deleted.
 func (l line) watchAll() tree.Query { return shape(childKeys).At(l.path) }
 
-// childKeys is the form of a query for the keys of an item's children.
+// childKeys is the query shape that selects the keys of an item's children.
 var childKeys = map[string]any{"_": "$key"}
 
-// shape returns the query of a form that is part of this program.
+// shape compiles a constant query shape. It panics if the shape is invalid.
 func shape(form map[string]any) tree.Query {
 	query, err := tree.NewQuery(form)
 	if err != nil {

@@ -18,13 +18,13 @@ import (
 type Membership struct {
 	directory *Members
 	path      tree.Path
-	// owner tells this entry from another one under the same name.
+	// owner is a random ID that distinguishes this entry from others with the same name.
 	owner string
-	// data is in the channel while nobody changes it.
+	// data holds the current data. Receiving from it locks the entry for writing.
 	data   chan tree.Value
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-	// kept is closed when the entry is not refreshed any more.
+	// kept is closed when the refresh goroutine has exited.
 	kept chan struct{}
 }
 
@@ -65,13 +65,13 @@ func (m *Members) Join(ctx context.Context, name string, data any) (*Membership,
 	return s, nil
 }
 
-// entry returns the operations that make the entry.
+// entry returns the operations that create the entry.
 func (s *Membership) entry(data tree.Value) []cluster.Op {
 	ops := leased(s.path, map[string]any{"owner": s.owner, "data": data}, s.directory.ttl)
 	return append(ops, cluster.DeleteWhenEmpty(s.directory.path))
 }
 
-// own is the condition that the entry is there, and is this one.
+// own returns the condition that the entry exists and belongs to this registration.
 func (s *Membership) own() cluster.Condition {
 	return cluster.Equals(s.path.Child("owner"), s.owner)
 }
@@ -93,8 +93,8 @@ func (s *Membership) Update(ctx context.Context, data any) error {
 	return wrap("update", s.path, s.write(ctx, &value))
 }
 
-// write refreshes the entry, with new data unless nil. Data that is there
-// already is no change.
+// write refreshes the entry, and replaces its data unless data is nil. Rewriting the same data does not
+// count as a change.
 func (s *Membership) write(ctx context.Context, data *tree.Value) error {
 	var last tree.Value
 	select {
@@ -121,7 +121,7 @@ func (s *Membership) write(ctx context.Context, data *tree.Value) error {
 	return err
 }
 
-// keep refreshes the entry until it is left or replaced, or the node is closed.
+// keep refreshes the entry until Leave is called, the entry is replaced, or the node is closed.
 func (s *Membership) keep() {
 	defer close(s.kept)
 	timer := time.NewTimer(s.directory.ttl / RefreshesPerTTL)

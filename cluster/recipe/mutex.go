@@ -42,8 +42,8 @@ func (m *Mutex) Lock(ctx context.Context) (*Held, error) {
 	return m.line.enter(ctx, true, m.first)
 }
 
-// first is the turn of whoever has nobody before: until then it waits for the
-// one right before, and nobody else wakes up when that one goes.
+// first admits the waiter at the head of the queue. Every other waiter watches only its predecessor, so a
+// release wakes one waiter.
 func (m *Mutex) first(before []place) (tree.Query, bool) {
 	if len(before) == 0 {
 		return tree.Query{}, false

@@ -53,7 +53,7 @@ var (
 	ErrReplaced = errors.New("replaced by another instance with the same name")
 )
 
-// validate refuses what no recipe can work with.
+// validate checks the arguments common to all recipes.
 func validate(node Node, path tree.Path) error {
 	switch {
 	case node == nil:
@@ -64,8 +64,7 @@ func validate(node Node, path tree.Path) error {
 	return path.Validate()
 }
 
-// validateLeased is validate for a recipe with leases. It returns ttl, or the
-// default for zero.
+// validateLeased is like validate, but also checks ttl. It returns ttl, or DefaultTTL if ttl is zero.
 func validateLeased(node Node, path tree.Path, ttl time.Duration) (time.Duration, error) {
 	if ttl == 0 {
 		ttl = DefaultTTL
@@ -76,17 +75,16 @@ func validateLeased(node Node, path tree.Path, ttl time.Duration) (time.Duration
 	return ttl, validate(node, path)
 }
 
-// refused reports whether the state itself refused a write that rested on the
-// presence or absence of an item.
+// refused reports whether the state machine rejected a write because of an item's presence, absence or a
+// failed condition.
 func refused(err error) bool {
 	return errors.Is(err, cluster.ErrExists) || errors.Is(err, cluster.ErrNotFound) ||
 		errors.Is(err, cluster.ErrConflict)
 }
 
-// passing reports, after a moment, whether a call that waits until ctx ends
-// should go on: the write was not made, since there was no leader for as long
-// as the node is set to wait for one, or too many writes waited. If ctx ends, the
-// error tells that too.
+// passing reports whether *err is transient (ErrNoLeader or ErrBusy, so nothing was written) and the
+// caller should retry. It backs off before returning true. If ctx is done by then, it adds the cause to
+// *err and returns false.
 func passing(ctx context.Context, ttl time.Duration, err *error) bool {
 	if !errors.Is(*err, cluster.ErrNoLeader) && !errors.Is(*err, cluster.ErrBusy) {
 		return false
@@ -99,7 +97,7 @@ func passing(ctx context.Context, ttl time.Duration, err *error) bool {
 	return false
 }
 
-// wait waits so long, or until ctx ends.
+// wait sleeps for d, or until ctx is done.
 func wait(ctx context.Context, d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -109,8 +107,8 @@ func wait(ctx context.Context, d time.Duration) {
 	}
 }
 
-// both returns a context that ends with either, with the cause of the one that
-// ended first, and has the values of ctx.
+// both returns a context that has ctx's values and is cancelled when ctx or other is, with the cause of
+// whichever was first.
 func both(ctx, other context.Context) (context.Context, context.CancelFunc) {
 	merged, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(other, func() { cancel(context.Cause(other)) })

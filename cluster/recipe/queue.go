@@ -39,12 +39,12 @@ type QueueConfig struct {
 type Queue struct {
 	node Node
 	path tree.Path
-	// A task stands at tasks under a key that Put has created; while a worker
-	// has it, an item under the same key with a lease stands at taken.
+	// Each task is stored under tasks, with a key that Put generates. While a worker owns the task, a
+	// leased item with the same key exists under taken.
 	tasks, taken, dead tree.Path
 	ttl                time.Duration
 	deliveries         int64
-	// changes is the query that takers watch: the keys of both.
+	// changes is the query that Take watches: the keys under tasks and taken.
 	changes tree.Query
 }
 
@@ -116,11 +116,11 @@ func (q *Queue) Take(ctx context.Context) (*Task, error) {
 	}
 }
 
-// spread is among how many tasks a taker chooses when another was faster: so
-// that not all try the same one again.
+// spread is how many tasks a worker chooses from after losing a race, so that the losers do not all
+// contend for the same task again.
 const spread = 16
 
-// takeAny takes one of the tasks that nobody has, if there is any.
+// takeAny claims an available task. It returns nil if there is none.
 func (q *Queue) takeAny(ctx context.Context) (*Task, error) {
 	for among := 1; ; among = spread {
 		free := q.free(among)
@@ -134,7 +134,7 @@ func (q *Queue) takeAny(ctx context.Context) (*Task, error) {
 	}
 }
 
-// free returns the first tasks that nobody has, as far as this node knows.
+// free returns the first unclaimed tasks in the local tree, up to most.
 func (q *Queue) free(most int) (free []tree.Item) {
 	now := q.node.Tree()
 	tasks, _ := now.Get(q.tasks)
@@ -150,11 +150,12 @@ func (q *Queue) free(most int) (free []tree.Item) {
 	return free
 }
 
-// take takes one task, or buries it and returns none.
+// take claims a task. If the task has used up its deliveries, take moves it to the dead letters and
+// returns nil.
 func (q *Queue) take(ctx context.Context, item tree.Item) (*Task, error) {
 	task := taskOf(q, item)
 	counter := q.tasks.Child(task.key).Child("deliveries")
-	// Each taking counts: while this holds nobody has taken it since.
+	// Every claim increments the counter, so an unchanged counter means no claim in between.
 	same := cluster.Equals(counter, task.deliveries)
 	if task.deliveries >= q.deliveries {
 		_, err := q.node.Apply(ctx, cluster.Insert(q.dead.Child(task.key), item.Value()),
@@ -167,7 +168,7 @@ func (q *Queue) take(ctx context.Context, item tree.Item) (*Task, error) {
 	if err != nil {
 		return nil, err
 	}
-	task.lease.unkept() // a worker that hangs must lose it
+	task.lease.unkept() // a hung worker must lose the task
 	task.deliveries++
 	return task, nil
 }

@@ -81,11 +81,11 @@ func NewReaction(node Node, path tree.Path, query tree.Query, cfg ReactionConfig
 	return r, nil
 }
 
-// reads reports whether a query reads anything that stands at the path or beneath.
+// reads reports whether query reads path or anything below it.
 func reads(query tree.Query, path tree.Path) (does bool) {
 	edit := tree.New().Edit()
 	_ = edit.Set(path, tree.StringValue("before"))
-	edit = edit.Tree().Edit() // in which all above stands
+	edit = edit.Tree().Edit() // a tree in which all ancestors of path exist
 	edit.KeepJournal()
 	_ = edit.Set(path, tree.StringValue("after"))
 	var matcher tree.Matcher[bool]
@@ -96,7 +96,7 @@ func reads(query tree.Query, path tree.Path) (does bool) {
 	return does
 }
 
-// log is what is told of failures by default.
+// log is the default for ReactionConfig.Failed.
 func (r *Reaction) log(change Change, err error) {
 	slog.Error("reaction failed", "path", r.path, "revision", change.Revision, "error", err)
 }

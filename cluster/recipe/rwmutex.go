@@ -13,7 +13,7 @@ import (
 // Leases and fencing work as for [Mutex]. It is safe for concurrent use.
 type RWMutex struct{ line line }
 
-// The values of the places.
+// Values of the queue's entries.
 const (
 	reading = "read"
 	writing = "write"
@@ -53,7 +53,8 @@ func (m *RWMutex) alone(before []place) (tree.Query, bool) {
 	return m.line.watch(before[len(before)-1]), true
 }
 
-// withReaders waits for the last writer before: those before that one go first.
+// withReaders admits a reader that has no writer ahead of it. It watches only the nearest writer, because
+// earlier writers acquire the lock before that one.
 func (m *RWMutex) withReaders(before []place) (tree.Query, bool) {
 	for i := len(before) - 1; i >= 0; i-- {
 		if before[i].value.Str() != reading {

@@ -11,37 +11,38 @@ import (
 )
 
 const (
-	// storeChanges and storeWithin bound what a crash lets happen again.
+	// storeChanges and storeWithin bound how many changes are redelivered after a crash.
 	storeChanges = 64
 	storeWithin  = time.Second
-	// storeRevisions bounds how far the cursor is behind the tree while nothing
-	// concerns the reaction: nodes remember eight times as many changes.
+	// storeRevisions bounds the cursor's lag while no change affects the query. Nodes retain eight times
+	// as many revisions.
 	storeRevisions = 1024
-	// markEvery is how soon it is known that nothing concerns the reaction.
+	// markEvery is the interval of the progress events that advance an idle reaction.
 	markEvery = storeWithin / 10
 
-	// A change that has failed is handed again after a pause that doubles.
+	// retryFirst and retryMost bound the exponential backoff after a handler fails.
 	retryFirst = 100 * time.Millisecond
 	retryMost  = 10 * time.Second
 )
 
-// shift is the time for which this instance runs a reaction.
+// shift is one period during which this instance is a reaction's active instance.
 type shift struct {
 	*Reaction
 	leads *Leadership
 	react func(ctx context.Context, change Change) error
-	// resumed says that it goes on from a cursor.
+	// resumed reports whether the run started from a stored cursor.
 	resumed bool
-	// done is the revision up to which everything is handled, stored is the cursor.
+	// done is the revision up to which all changes are handled. stored is the stored cursor.
 	done, stored uint64
-	// handled is how many changes are handled and not stored, from that time on.
+	// handled counts the changes handled since the cursor was stored, and since is when the first of them
+	// arrived.
 	handled int
 	since   time.Time
 }
 
 // run handles changes until ctx or the leadership ends. It never returns nil.
 func (s *shift) run(ctx context.Context) error {
-	defer s.leave(ctx) // also when the goroutine exits in the function
+	defer s.leave(ctx) // even if the handler calls runtime.Goexit
 	work, stop := both(s.leads.lease.ctx, ctx)
 	defer stop()
 	work = heldContext{work, s.leads.lease}
@@ -63,9 +64,9 @@ func (s *shift) run(ctx context.Context) error {
 	return err
 }
 
-// resume reads the cursor. Since this instance has seen all before it leave the
-// line, its tree has all that they could write. A cursor that is ahead of the tree
-// came with data of another cluster, and is taken for none.
+// resume reads the cursor and returns the watch options. The local tree shows that all earlier instances
+// have left the queue, so it includes all their cursor writes. A cursor that is ahead of the tree came
+// from another cluster's data and is ignored.
 func (s *shift) resume() ([]cluster.WatchOption, error) {
 	options := []cluster.WatchOption{cluster.EveryChange(), cluster.Progress(markEvery)}
 	now := s.node.Tree()
@@ -84,8 +85,8 @@ func (s *shift) resume() ([]cluster.WatchOption, error) {
 	return append(options, cluster.Since(cursor)), nil
 }
 
-// take handles an event, unless it only says that nothing has changed, and stores
-// the cursor when it is time.
+// take passes an event to the handler, unless the event only reports progress, and stores the cursor when
+// that is due.
 func (s *shift) take(ctx context.Context, event cluster.Event) error {
 	whole := event.Reset || event.Synced && !s.resumed
 	if whole || !event.Synced && !event.Progress {
@@ -105,7 +106,7 @@ func (s *shift) take(ctx context.Context, event cluster.Event) error {
 	return nil
 }
 
-// handle runs the function until it succeeds.
+// handle calls the handler until it succeeds or ctx is done.
 func (s *shift) handle(ctx context.Context, change Change) error {
 	for pause := retryFirst; ctx.Err() == nil; pause = min(2*pause, retryMost) {
 		err := s.attempt(ctx, change)
@@ -120,7 +121,7 @@ func (s *shift) handle(ctx context.Context, change Change) error {
 	return context.Cause(ctx)
 }
 
-// attempt runs the function once, and makes an error of a panic.
+// attempt calls the handler once, and converts a panic to an error.
 func (s *shift) attempt(ctx context.Context, change Change) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
@@ -130,7 +131,7 @@ func (s *shift) attempt(ctx context.Context, change Change) (err error) {
 	return s.react(ctx, change)
 }
 
-// store moves the cursor, unless another instance has taken over.
+// store writes the cursor, unless another instance has taken over.
 func (s *shift) store(ctx context.Context) error {
 	move := s.move().If(s.leads.Condition())
 	_, err := s.node.Apply(ctx, move)
@@ -148,8 +149,7 @@ func (s *shift) store(ctx context.Context) error {
 
 func (s *shift) move() cluster.Op { return cluster.Set(s.cursor, s.done) }
 
-// leave lets the next instance go on, from here: the cursor goes with the write
-// that ends the leadership.
+// leave hands over to the next instance. It stores the cursor atomically with the resignation.
 func (s *shift) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), resignTime)
 	defer cancel()

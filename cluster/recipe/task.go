@@ -19,7 +19,7 @@ type Task struct {
 	lease      *lease
 }
 
-// taskOf reads a task that nobody has taken yet.
+// taskOf converts an item to an unclaimed Task.
 func taskOf(q *Queue, item tree.Item) *Task {
 	value, _ := item.Child("value")
 	deliveries, _ := item.Child("deliveries")

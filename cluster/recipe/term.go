@@ -13,9 +13,8 @@ const (
 	// RetriesPerTTL sets the retry interval: a failed refresh is retried after TTL
 	// / RetriesPerTTL.
 	RetriesPerTTL = 20
-	// marginOfTTL is the part of a lease on which its holder does not rely: it
-	// covers clocks of different speed, and the time that a program needs to
-	// notice that its context has ended.
+	// marginOfTTL sets the safety margin, TTL / marginOfTTL, that a holder does not rely on. It covers
+	// clock drift and the time a program needs to notice that its context is cancelled.
 	marginOfTTL = 5
 )
 
@@ -35,7 +34,7 @@ type Term struct {
 
 	mu struct {
 		sync.Mutex
-		// until is the local end, at which timer looks.
+		// until is the local deadline, at which timer fires.
 		until time.Time
 		timer *time.Timer
 	}

@@ -12,14 +12,12 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// The library reads the last segment up to the first frame that makes no sense, and
-// takes what follows for a write that a crash has torn. That is right only if
-// nothing was stored after it: a damage further ahead would cost all entries from
-// there on, in silence. So what lies behind is searched for later writes.
+// raft-wal reads the last segment up to the first invalid frame, and treats the rest as a write torn by a
+// crash. That is correct only if nothing was written afterwards: corruption earlier in the segment would
+// silently drop all later entries. recoverTail therefore searches the rest for complete writes.
 //
-// A segment is a header and frames, each a multiple of 8 bytes: entries, and after
-// those of one write a commit with the checksum of what lies between it and the
-// commit before.
+// A segment is a header followed by frames, each a multiple of 8 bytes. A write consists of entry frames
+// and a commit frame, which holds the checksum of all bytes since the previous commit frame.
 const (
 	headerBytes = 32
 	frameBytes  = 8
@@ -31,13 +29,13 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// recoverTail checks the last segment of a log that nobody uses, and sees that it is on disk.
+// recoverTail checks the last segment of a closed log for corruption, and makes it durable.
 func recoverTail(dir string) error {
 	segments, err := filepath.Glob(filepath.Join(dir, "*.wal"))
 	if err != nil || len(segments) == 0 {
 		return err
 	}
-	path := slices.Max(segments) // names begin with the first index
+	path := slices.Max(segments) // file names begin with the segment's first index
 	content, err := os.ReadFile(path)
 	if err != nil {
 		return err
@@ -48,10 +46,10 @@ func recoverTail(dir string) error {
 	return rewrite(path, content[:soundBytes(content)])
 }
 
-// rewrite writes the beginning of a file again as it is, and flushes it and its name. What a
-// process wrote last may be in the system's cache alone, and the engine tells its leader that
-// it has stored all that it can read. A flush is not enough: after one has failed, Linux takes
-// the pages for written.
+// rewrite writes content back to the start of the file, and syncs the file and its directory. The
+// previous process's last write may be only in the page cache, yet Raft acknowledges to the leader every
+// entry that it can read. An fsync alone is not enough: after a failed fsync, Linux marks the pages as
+// clean.
 func rewrite(path string, content []byte) error {
 	file, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
@@ -68,8 +66,7 @@ func rewrite(path string, content []byte) error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// damage returns where the first write begins that is not as it was made though
-// later ones follow, or 0.
+// damage returns the offset of the first corrupt write if a valid write follows it, and otherwise 0.
 func damage(segment []byte) int {
 	sound := soundBytes(segment)
 	for at := sound; at+frameBytes <= len(segment); at += frameBytes {
@@ -80,8 +77,8 @@ func damage(segment []byte) int {
 	return 0
 }
 
-// soundBytes returns where the writes end that follow each other from the beginning
-// and have their checksums. That of the first one is also of the header.
+// soundBytes returns the length of the longest prefix of complete writes with valid checksums. The first
+// write's checksum also covers the header.
 func soundBytes(segment []byte) int {
 	sound := 0
 	for at := headerBytes; ; {
@@ -99,13 +96,12 @@ func soundBytes(segment []byte) int {
 	}
 }
 
-// hasSum reports whether the commit at a place has the checksum of what lies between
-// it and the former one.
+// hasSum reports whether the commit frame at offset commit holds the checksum of segment[from:commit].
 func hasSum(segment []byte, from, commit int) bool {
 	return binary.LittleEndian.Uint32(segment[commit+4:]) == crc32.Checksum(segment[from:commit], castagnoli)
 }
 
-// followed reports whether a whole write begins here.
+// followed reports whether a complete write with a valid checksum begins at offset from.
 func followed(segment []byte, from int) bool {
 	for at := from; ; {
 		next := frameEnd(segment, at)
@@ -119,8 +115,8 @@ func followed(segment []byte, from int) bool {
 	}
 }
 
-// frameEnd returns where the frame at a place ends, or 0 if there is none. The zeros that
-// fill up the last frame of a segment may be missing.
+// frameEnd returns the end offset of the frame at offset at, or 0 if there is no valid frame. The padding
+// of a segment's last frame may be missing.
 func frameEnd(segment []byte, at int) int {
 	if at+frameBytes > len(segment) {
 		return 0

@@ -18,14 +18,14 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// folder is where the log is, in the data folder.
+// folder is the log's subdirectory of the data directory.
 const folder = "raft.wal"
 
-// segmentBytes is how large a part of the log is, each of which is a file that has its
-// room from the beginning. The library's own 64 MiB are more than most logs of ours.
+// segmentBytes is the size of a segment file, which is preallocated. raft-wal's default of 64 MiB exceeds
+// the size of a typical gstate log.
 const segmentBytes = 8 << 20
 
-// lockWait is how long a start waits for a predecessor that is just ending.
+// lockWait is how long open waits for an exiting process to release the log.
 const lockWait = time.Second
 
 // Storage selects the write-ahead log when assigned to [cluster.Config.Storage].
@@ -34,7 +34,7 @@ const lockWait = time.Second
 // [cluster.ErrCorrupt] if it is damaged.
 var Storage = &cluster.Storage{Name: folder, Open: open, View: view}
 
-// open opens the log in a folder, and makes it if there is none.
+// open opens the log in dir, creating it if necessary.
 func open(dir string, log hclog.Logger) (cluster.LogStore, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
@@ -56,8 +56,8 @@ func open(dir string, log hclog.Logger) (cluster.LogStore, error) {
 	return wal, nil
 }
 
-// segmentList is the library's file of that list, a memory map. The node makes errors of the
-// faults within its own calls; a new segment is begun on a goroutine of the library.
+// segmentList wraps raft-wal's memory-mapped metadata store to turn memory faults into errors. The node
+// does that for its own calls, but raft-wal rotates segments on a separate goroutine.
 type segmentList struct{ metadb.BoltMetaDB }
 
 // CommitState implements types.MetaStore.
@@ -71,8 +71,7 @@ func (l *segmentList) CommitState(state types.PersistentState) (err error) {
 	return l.BoltMetaDB.CommitState(state)
 }
 
-// view opens a copy of the log in a folder, since the library writes into what it
-// opens.
+// view opens a temporary copy of the log in dir, because raft-wal modifies any log that it opens.
 func view(dir string) (cluster.LogStore, error) {
 	if err := checkLock(dir); err != nil {
 		return nil, err
@@ -90,7 +89,7 @@ func view(dir string) (cluster.LogStore, error) {
 	return nil, errors.Join(err, os.RemoveAll(copied))
 }
 
-// viewed is a copy that ends with its use.
+// viewed is a temporary copy of a log, which Close deletes.
 type viewed struct {
 	cluster.LogStore
 	dir string
@@ -99,7 +98,7 @@ type viewed struct {
 // Close implements io.Closer.
 func (v *viewed) Close() error { return errors.Join(v.LogStore.Close(), os.RemoveAll(v.dir)) }
 
-// checkLock sees that nobody else has the log: the library would wait for ever.
+// checkLock fails if the log is already open elsewhere. raft-wal would wait for the lock forever.
 func checkLock(dir string) error {
 	path := filepath.Join(dir, metadb.FileName)
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {

@@ -11,21 +11,20 @@ import (
 	"time"
 )
 
-// jsonType is the media type of bodies, both ways.
+// jsonType is the media type of request and response bodies.
 const jsonType = "application/json"
 
-// answerTimeout is how long a client may take to read an answer: some MiB over
-// a slow link.
+// answerTimeout is how long a client may take to read a response. It allows for a few MiB over a slow
+// link.
 const answerTimeout = 30 * time.Second
 
-// answer sends body as JSON. It returns an error only if there is no JSON form
-// of body, and has then sent nothing: that the client is gone by now is
-// nothing that anybody could be told.
+// answer writes body as a JSON response. It fails only if body cannot be encoded, in which case nothing
+// has been sent. Write errors are ignored, because they cannot be reported to the client.
 func answer(w http.ResponseWriter, status int, body any) error {
 	return send(w, status, jsonType, body)
 }
 
-// send is answer with a media type.
+// send is like answer, but uses the given media type.
 func send(w http.ResponseWriter, status int, mediaType string, body any) error {
 	var text bytes.Buffer
 	if err := encode(&text, body); err != nil {
@@ -63,16 +62,15 @@ func answerStreamed(ctx context.Context, w http.ResponseWriter, body content) er
 }
 
 func writeHeader(w http.ResponseWriter, status int, mediaType string, length int) {
-	// A client that does not read must not hold the response for ever. A writer
-	// without deadlines leaves the bound to its server.
+	// The deadline keeps a client that does not read from blocking the handler forever. If w does not
+	// support deadlines, only the server's own timeouts apply.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(answerTimeout))
 	w.Header().Set("Content-Type", mediaType)
 	w.Header().Set("Content-Length", strconv.Itoa(length))
 	w.WriteHeader(status)
 }
 
-// encode appends body as one line of JSON. Characters that mean something in
-// HTML stay as they are: no answer is HTML.
+// encode appends body as one line of JSON. It does not escape HTML, because no response is HTML.
 func encode(text *bytes.Buffer, body any) error {
 	encoder := json.NewEncoder(text)
 	encoder.SetEscapeHTML(false)

@@ -70,7 +70,7 @@ func (r Rights) Redact(err error) error {
 	return redacted
 }
 
-// everything are the rights of all callers where there is no Config.Authorize.
+// everything grants all permissions. It applies when Config.Authorize is nil.
 func everything(Right, tree.Path) bool { return true }
 
 var (
@@ -82,28 +82,26 @@ var (
 	errForbidden = errors.New("permission denied")
 )
 
-// audience says who may use an endpoint, whatever it is asked about.
+// audience is the class of callers that may use an endpoint, regardless of the paths in the request.
 type audience uint8
 
 const (
-	// administrators have Admin for the whole tree. It is the zero value, so that
-	// an endpoint of which nobody has thought is closed.
+	// administrators have Admin on the root. This is the zero value, so an endpoint is restricted by
+	// default.
 	administrators audience = iota
-	// readers and writers have that right for the whole tree.
+	// readers and writers have Read and Write, respectively, on the root.
 	readers
 	writers
-	// callers are all who are known: the endpoint demands the rights on each path
-	// that it comes to.
+	// callers are all authenticated clients. The endpoint checks permissions on each path it accesses.
 	callers
-	// anybody is not even asked who it is.
+	// anybody requires no authentication.
 	anybody
 )
 
-// demands are the rights on the whole tree.
+// demands maps an audience to the permission that it requires on the root.
 var demands = map[audience]Right{administrators: Admin, readers: Read, writers: Write}
 
-// authorize finds out what the caller may do, and refuses who may not use the
-// endpoint.
+// authorize sets c.rights, and rejects a caller that is not in the endpoint's audience.
 func (h *handler) authorize(c *call, who audience) error {
 	c.rights = everything
 	if h.cfg.Authorize == nil || who == anybody {
@@ -120,7 +118,7 @@ func (h *handler) authorize(c *call, who audience) error {
 	return nil
 }
 
-// demand refuses a caller who does not have a right on all of the paths.
+// demand returns an error unless the caller has right on every path.
 func (c *call) demand(right Right, paths ...tree.Path) error {
 	for _, path := range paths {
 		if !c.rights(right, path) {
@@ -130,12 +128,12 @@ func (c *call) demand(right Right, paths ...tree.Path) error {
 	return nil
 }
 
-// errFurther is the refusal of a query that starts where the caller may read and
-// leads out of there. It does not say where to: a link may stand beneath another.
+// errFurther rejects a query that starts at a readable path and leads to an unreadable one. It omits the
+// target path, which may itself come from a link that the caller may not read.
 var errFurther = fmt.Errorf(`%w: the query follows a link or "#" to a path that the caller may not read`, errForbidden)
 
-// demandReads refuses a query that has read more than the caller may. The first of
-// the paths is the query's own.
+// demandReads returns an error unless the caller may read every path that a query has read. paths[0] is
+// the query's own path.
 func (c *call) demandReads(paths []tree.Path) error {
 	if err := c.demand(Read, paths[0]); err != nil {
 		return err
@@ -171,7 +169,7 @@ func (h *handler) examineWatch(c *call, query tree.Query, reads []tree.Path) err
 	return c.demandReads(append([]tree.Path{query.Path()}, reads...))
 }
 
-// decide makes a transaction if the caller may.
+// decide checks the caller's permissions and commits the transaction.
 func (h *handler) decide(ctx context.Context, c *call, transaction cluster.Transaction) (cluster.Result, error) {
 	reads, writes := transaction.Access()
 	if err := c.demand(Write, writes...); err != nil {
@@ -184,5 +182,5 @@ func (h *handler) decide(ctx context.Context, c *call, transaction cluster.Trans
 	return result, c.rights.Redact(err)
 }
 
-// challenge says by which scheme a caller can make itself known.
+// challenge sets the WWW-Authenticate header of a 401 response.
 func challenge(header http.Header) { header.Set("WWW-Authenticate", `Bearer realm="gstate"`) }

@@ -18,8 +18,8 @@ const backupType = "application/octet-stream"
 // larger backup gets status 413, and one that exceeds the cluster's memory limit 507.
 const MaxBackupBytes = 1 << 30
 
-// backup streams a backup of the tree that the options demand, or of a later one.
-// A client that takes longer than Config.EventTimeout for a piece is given up.
+// backup streams a backup that is at least as recent as the read options require. It disconnects a client
+// that takes longer than Config.EventTimeout to accept a chunk.
 func (h *handler) backup(ctx context.Context, c *call) error {
 	if _, err := h.read(ctx, c.options); err != nil {
 		return err
@@ -28,14 +28,13 @@ func (h *handler) backup(ctx context.Context, c *call) error {
 	out := &patientWriter{w: c.w, control: http.NewResponseController(c.w), patience: h.cfg.EventTimeout}
 	_, err := h.node.Backup(c.r.Context(), out)
 	if err != nil && out.begun {
-		// The status has been sent: only a connection that breaks tells the client
-		// that this is not all.
+		// The status has been sent, so only an aborted connection can signal a truncated backup.
 		panic(http.ErrAbortHandler)
 	}
 	return err
 }
 
-// patientWriter gives the client some time for each piece.
+// patientWriter sets a new write deadline for each chunk.
 type patientWriter struct {
 	w        http.ResponseWriter
 	control  *http.ResponseController
@@ -43,17 +42,15 @@ type patientWriter struct {
 	begun    bool
 }
 
-// Write implements io.Writer. A writer without deadlines leaves the bound to its
-// server.
+// Write implements io.Writer. If w does not support deadlines, only the server's own timeouts apply.
 func (p *patientWriter) Write(piece []byte) (int, error) {
 	p.begun = true
 	_ = p.control.SetWriteDeadline(time.Now().Add(p.patience))
 	return p.w.Write(piece)
 }
 
-// restore makes the state that of the backup in the body, under the conditions of
-// the header. Its timeout is that of each step: it ends when nothing has arrived for
-// so long, here or in the cluster.
+// restore replaces the state with the backup in the body, subject to the conditional headers. The
+// request's timeout limits the time without progress, both in the upload and in replication.
 func (h *handler) restore(waiting context.Context, c *call) error {
 	if err := h.ended(); err != nil {
 		return err
@@ -94,11 +91,10 @@ func (h *handler) restore(waiting context.Context, c *call) error {
 	return answer(c.w, http.StatusOK, written{revision})
 }
 
-// progressHeader is what an informational answer has: "bytes arrived/total".
+// progressHeader is the header of a 102 response. Its value is "bytes arrived/total".
 const progressHeader = "Gstate-Progress"
 
-// tellProgress sends an informational answer, which clients of HTTP/1.0 do not
-// know.
+// tellProgress sends a 102 Processing response, except to HTTP/1.0 clients, which do not support it.
 func (c *call) tellProgress(arrived, total int64) {
 	if !c.r.ProtoAtLeast(1, 1) {
 		return
@@ -141,19 +137,18 @@ func (c *call) readBackup(node Node) (cluster.Backup, error) {
 	case err != nil:
 		return backup, bodyError(err)
 	}
-	// The server reads on, to see whether the client goes away, and would take a timeout for that.
+	// The server keeps reading to detect a disconnect, and would mistake a timeout for one.
 	_ = body.control.SetReadDeadline(time.Time{})
 	return backup, nil
 }
 
-// patientReader gives the client some time for each piece.
+// patientReader sets a new read deadline for each chunk.
 type patientReader struct {
 	r        io.Reader
 	control  *http.ResponseController
 	patience time.Duration
 }
 
-// Read implements io.Reader.
 func (p *patientReader) Read(piece []byte) (int, error) {
 	_ = p.control.SetReadDeadline(time.Now().Add(p.patience))
 	return p.r.Read(piece)

@@ -15,8 +15,8 @@ import (
 // for the largest write, 4 MiB, in base64. A larger body gets status 413.
 const MaxBodyBytes = 6 << 20
 
-// readBody returns the whole body of a request. It waits for it until ctx
-// ends, so that a client which stalls does not hold the connection for ever.
+// readBody returns the whole request body. It reads only until ctx's deadline, so that a stalled client
+// cannot hold the connection forever.
 func (c *call) readBody(ctx context.Context) ([]byte, error) {
 	if err := checkContentType(c.r.Header); err != nil {
 		return nil, err
@@ -24,9 +24,9 @@ func (c *call) readBody(ctx context.Context) ([]byte, error) {
 	if c.r.ContentLength > MaxBodyBytes {
 		return nil, fmt.Errorf("%w: body has %d bytes, the limit is %d", cluster.ErrTooLarge, c.r.ContentLength, int64(MaxBodyBytes))
 	}
-	// A writer without deadlines leaves the bound to its server. The deadline
-	// is not taken back: after the last byte the server does so itself, and
-	// after an error it must not wait for the rest, which it would skip.
+	// If w does not support deadlines, only the server's own timeouts apply. The deadline is not cleared:
+	// the server clears it after the last byte, and after an error it keeps the server from blocking
+	// while it discards the rest of the body.
 	deadline, _ := ctx.Deadline()
 	_ = http.NewResponseController(c.w).SetReadDeadline(deadline)
 	body, err := c.memory.Read(ctx, http.MaxBytesReader(c.w, c.r.Body, MaxBodyBytes), c.r.ContentLength)
@@ -36,7 +36,7 @@ func (c *call) readBody(ctx context.Context) ([]byte, error) {
 	return body, nil
 }
 
-// bodyError says why a body could not be read.
+// bodyError maps an error from reading the body to an API error.
 func bodyError(err error) error {
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return fmt.Errorf("%w: body exceeds the limit of %d bytes", cluster.ErrTooLarge, tooLarge.Limit)
@@ -50,12 +50,11 @@ func bodyError(err error) error {
 	return invalid("cannot read the request body: %v", err)
 }
 
-// formType is what curl calls every body that it is not told the type of.
+// formType is curl's default Content-Type for a request body.
 const formType = "application/x-www-form-urlencoded"
 
-// checkContentType refuses a body that calls itself something else than JSON,
-// or is compressed. One without a type, or with curl's, is taken for JSON: that
-// of a true form is none.
+// checkContentType rejects a body that is compressed or declares a type other than JSON. A missing type
+// and curl's default are treated as JSON; real form data then fails to parse.
 func checkContentType(header http.Header) error {
 	if encoding := header.Get("Content-Encoding"); encoding != "" && encoding != "identity" {
 		return invalid("Content-Encoding %.40q is not supported: send the body uncompressed", encoding)

@@ -8,20 +8,18 @@ import (
 	"example.com/gstate/tree"
 )
 
-// A clause is one condition or operation of a transaction in JSON: an object
-// in which the name of its kind leads to a path, such as "set", and beside it
-// stands what that kind takes, such as "value".
+// A clause is the JSON object for one condition or operation of a transaction. One field names the kind,
+// such as "set", and holds the path. Other fields, such as "value", hold the arguments.
 
-// form is how clauses of one kind are written, and what they become.
+// form describes the fields of one kind of clause and how to parse it.
 type form[T any] struct {
-	// needs is the name of what must stand beside the kind, and may of what may
-	// stand there; empty for kinds that have none.
+	// needs and may name the required and the optional argument field. Either can be empty.
 	needs, may string
-	// read returns what a clause of this kind, with these names, stands for.
+	// read converts a clause of this kind to a condition or an operation.
 	read func(clause fields, kind string) (T, error)
 }
 
-// forms are those of a list, by kind.
+// forms maps each kind that a list accepts to its form.
 type forms[T any] map[string]form[T]
 
 // conditionForms has a form for each constructor of a cluster.Condition.
@@ -43,7 +41,7 @@ var operationForms = func() forms[cluster.Op] {
 	return all
 }()
 
-// leaveForms has those that may stand among the operations of on-leave.
+// leaveForms has the operations that may be nested in on-leave.
 var leaveForms = forms[cluster.Op]{
 	"set":        valued(cluster.Set),
 	"insert":     valued(cluster.Insert),
@@ -64,7 +62,7 @@ var leaveForms = forms[cluster.Op]{
 	"ephemeral":  taking("ttl", fields.ttl, cluster.Ephemeral),
 }
 
-// bare is the form of a kind that takes a path alone.
+// bare returns the form of a kind that takes only a path.
 func bare[T any](make func(tree.Path) T) form[T] {
 	return form[T]{read: func(clause fields, kind string) (made T, err error) {
 		path, err := clause.path(kind)
@@ -75,22 +73,22 @@ func bare[T any](make func(tree.Path) T) form[T] {
 	}}
 }
 
-// valued is the form of a kind that takes a value.
+// valued returns the form of a kind that takes a value.
 func valued[T any](make func(tree.Path, any) T) form[T] {
 	return taking("value", fields.value, func(path tree.Path, value tree.Value) T { return make(path, value) })
 }
 
-// numbered is the form of a kind that takes a revision under a name.
+// numbered returns the form of a kind that takes a revision in the named field.
 func numbered[T any](name string, make func(tree.Path, uint64) T) form[T] {
 	return taking(name, fields.revision, make)
 }
 
-// listed is the form of a kind that takes elements of an array.
+// listed returns the form of a kind that takes a list of values.
 func listed[T any](make func(tree.Path, ...any) T) form[T] {
 	return taking("values", fields.elements, func(path tree.Path, elements []any) T { return make(path, elements...) })
 }
 
-// taking is the form of a kind that takes one thing beside its path.
+// taking returns the form of a kind that takes one argument besides its path.
 func taking[T, V any](name string, read func(fields, string) (V, error), make func(tree.Path, V) T) form[T] {
 	return form[T]{needs: name, read: func(clause fields, kind string) (made T, err error) {
 		path, err := clause.path(kind)
@@ -105,7 +103,7 @@ func taking[T, V any](name string, read func(fields, string) (V, error), make fu
 	}}
 }
 
-// readMatches reads the one kind that is about a query, and not about a path.
+// readMatches parses "matches", the only kind that takes a query instead of a path.
 func readMatches(clause fields, kind string) (cluster.Condition, error) {
 	query, err := clause.query(kind, "path")
 	if err != nil {
@@ -118,8 +116,7 @@ func readMatches(clause fields, kind string) (cluster.Condition, error) {
 	return cluster.Matches(query, result), nil
 }
 
-// names returns every name that a clause may have: the kinds, and then what
-// stands beside them.
+// names returns every valid field name of a clause: the kinds, followed by their arguments.
 func (f forms[T]) names() []string {
 	names := slices.Sorted(maps.Keys(f))
 	for _, kind := range names {
@@ -132,7 +129,7 @@ func (f forms[T]) names() []string {
 	return names
 }
 
-// read returns what a clause stands for.
+// read validates a clause and converts it to a condition or an operation.
 func (f forms[T]) read(clause fields) (made T, err error) {
 	kind, err := f.kindOf(clause)
 	if err != nil {
@@ -150,7 +147,7 @@ func (f forms[T]) read(clause fields) (made T, err error) {
 	return known.read(clause, kind)
 }
 
-// kindOf returns the one name of a kind that the clause has.
+// kindOf returns the kind of a clause, which must name exactly one.
 func (f forms[T]) kindOf(clause fields) (string, error) {
 	var kinds []string
 	for _, name := range slices.Sorted(maps.Keys(clause)) {

@@ -8,12 +8,10 @@ import (
 	"example.com/gstate/tree"
 )
 
-// dateConditions are headers with a condition that has no meaning here: items
-// have revisions, and no dates.
+// dateConditions are the unsupported conditional headers. Items have revisions, not dates.
 var dateConditions = []string{"If-Unmodified-Since", "If-Modified-Since", "If-Range"}
 
-// refuseConditions refuses every header with a condition, for requests that
-// would drop it.
+// refuseConditions rejects all conditional headers, for endpoints that would otherwise ignore them.
 func refuseConditions(header http.Header) error {
 	for _, name := range append([]string{"If-Match", "If-None-Match"}, dateConditions...) {
 		if len(header.Values(name)) > 0 {
@@ -23,15 +21,14 @@ func refuseConditions(header http.Header) error {
 	return nil
 }
 
-// conditionsOf returns what the header of a write demands of the item at path:
+// conditionsOf converts the conditional headers of a write to conditions on the item at path:
 //
-//	If-Match: 17        it is there, and unmodified since revision 17
-//	If-Match: "17"      the same: an entity tag as ETag gives it
-//	If-Match: *         it is there
-//	If-None-Match: *    nothing is there
+//	If-Match: 17        the item exists and is unmodified since revision 17
+//	If-Match: "17"      the same, quoted as in ETag
+//	If-Match: *         the item exists
+//	If-None-Match: *    the item does not exist
 //
-// Other forms of these headers are refused: a condition that is not understood
-// must not be dropped.
+// Other forms are rejected, because an unsupported condition must not be ignored.
 func conditionsOf(header http.Header, path tree.Path) ([]cluster.Condition, error) {
 	for _, name := range dateConditions {
 		if header.Get(name) != "" {
@@ -59,7 +56,7 @@ func conditionsOf(header http.Header, path tree.Path) ([]cluster.Condition, erro
 	return conditions, nil
 }
 
-// parseMatch reads the value of If-Match.
+// parseMatch parses the value of If-Match.
 func parseMatch(text string, path tree.Path) (cluster.Condition, error) {
 	if text == "*" {
 		return cluster.Exists(path), nil
@@ -72,7 +69,7 @@ func parseMatch(text string, path tree.Path) (cluster.Condition, error) {
 	return cluster.Unmodified(path, revision), err
 }
 
-// single returns the value of a header that may stand there once.
+// single returns the value of a header that may appear at most once.
 func single(header http.Header, name string) (text string, given bool, err error) {
 	values := header.Values(name)
 	switch len(values) {

@@ -27,7 +27,7 @@ type jsonWriter struct {
 	scratch bytes.Buffer
 }
 
-// text writes s as it is.
+// text writes s verbatim.
 func (j *jsonWriter) text(s string) *jsonWriter { return j.write(append(j.buffer(len(s)), s...)) }
 
 func (j *jsonWriter) number(n uint64) *jsonWriter {
@@ -42,7 +42,7 @@ func (j *jsonWriter) quoted(s string) *jsonWriter {
 	return j.text(`"`).text(s).text(`"`)
 }
 
-// buffer returns an empty slice with room for n bytes, which is valid until the next call.
+// buffer returns an empty slice with capacity for n bytes, which is valid until the next call.
 func (j *jsonWriter) buffer(n int) []byte {
 	j.scratch.Reset()
 	j.scratch.Grow(n)
@@ -89,19 +89,18 @@ func writeList[T any](j *jsonWriter, elements []T, write func(T)) {
 	j.text("]")
 }
 
-// errTooLong stops a content that exceeds the limit of a measure.
+// errTooLong is returned by a measure whose limit is exceeded.
 var errTooLong = errors.New("the content is too long")
 
 // measure is a writer that counts bytes. It fails beyond limit, or when ctx is done.
 type measure struct {
 	ctx           context.Context
 	length, limit int
-	// kept has all the bytes, as long as there are at most keep.
+	// kept holds the bytes written. It is complete only if length <= keep.
 	kept []byte
 	keep int
 }
 
-// Write implements io.Writer.
 func (m *measure) Write(piece []byte) (int, error) {
 	if m.length += len(piece); m.length <= m.keep {
 		m.kept = append(m.kept, piece...)

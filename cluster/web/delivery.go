@@ -11,8 +11,7 @@ import (
 // "progress" parameter.
 const MinProgress = time.Second
 
-// delivery returns how a watch is to deliver, from the revision that the client
-// has seen on, if any.
+// delivery returns the watch options for the request. since is the revision to resume from, or nil.
 func (o *options) delivery(since *uint64) []cluster.WatchOption {
 	// Results are streamed from the tree, so no watch needs their values.
 	asked := []cluster.WatchOption{cluster.OnlyChanges()}
@@ -56,8 +55,8 @@ func (o *options) setPace(text string) (err error) {
 	return nil
 }
 
-// rest waits until a watch may send its next event, or until ctx ends. Nothing is
-// queued meanwhile: the watch goes on with the latest result.
+// rest waits for the pace interval, or until ctx is done. Events are not queued meanwhile: the watch
+// continues with the latest result.
 func (o *options) rest(ctx context.Context) {
 	if o.pace == 0 {
 		return

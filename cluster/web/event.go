@@ -7,15 +7,15 @@ import (
 	"example.com/gstate/tree"
 )
 
-// The names of the events that have no result: a client that listens for
-// results alone does not see them. That of an event with a result is empty.
+// Names of the SSE events that carry no result. Events with a result are unnamed, so a client that
+// listens only for results does not receive these.
 const (
 	syncedEvent   = "synced"
 	progressEvent = "progress"
 	errorEvent    = "error"
 )
 
-// expelled is an item that was removed by no operation on it.
+// expelled describes an item that was deleted automatically.
 type expelled struct {
 	Path     string `json:"path"`
 	Revision uint64 `json:"revision"`
@@ -35,22 +35,21 @@ func frameOf(fields string, data any) content {
 	return func(j *jsonWriter) { j.text(fields).text("data: ").small(data).text("\n\n") }
 }
 
-// eventField is the field with the name of an event that has one.
+// eventField returns the SSE field that names an event.
 func eventField(name string) string { return "event: " + name + "\n" }
 
-// idField is the field of an event that a client may go on from.
+// idField returns the SSE id field, which holds the revision that a client can resume from.
 func idField(revision uint64) string { return fmt.Sprintf("id: %d\n", revision) }
 
-// teller makes frames of the events of a watch.
+// teller converts the events of one watch to SSE frames.
 type teller struct {
-	// resumed says that the client has the result of the revision that the
-	// watch goes on from.
+	// resumed reports that the client already has the result at the revision it resumes from.
 	resumed bool
-	// deltas, changes and onlyChanges are what the client has asked for.
+	// These options come from the request's parameters.
 	deltas, changes, onlyChanges, onlyRevisions bool
-	// begun says that a result was sent.
+	// begun reports whether a result has been sent.
 	begun bool
-	// existed and value are those of the previous event.
+	// existed and value are Exists and Value of the previous event.
 	existed bool
 	value   tree.Value
 }
@@ -121,19 +120,18 @@ func writeChange(j *jsonWriter, d tree.Delta) {
 	j.text("}")
 }
 
-// tellsResult reports whether an event is sent with its result: one of only changes
-// is if they do not lead from what the client has.
+// tellsResult reports whether e is sent with its result. With only-changes, that is needed only when the
+// client has no result to apply the changes to.
 func (t *teller) tellsResult(e cluster.Event) bool {
 	return !t.onlyChanges || e.Reset || !t.resumed && !t.begun
 }
 
-// isOnlySynced reports whether an event of a resumed watch says no more than
-// that nothing is left to tell.
+// isOnlySynced reports whether e only signals that a resumed watch has caught up.
 func isOnlySynced(e cluster.Event) bool {
 	return e.Synced && !e.Reset && len(e.Changes()) == 0
 }
 
-// expelledOf returns the form of what was expelled, for clients.
+// expelledOf returns e.Expelled in its JSON form.
 func expelledOf(e cluster.Event) []expelled {
 	var list []expelled
 	for _, gone := range e.Expelled {

@@ -13,24 +13,23 @@ import (
 	"example.com/gstate/tree"
 )
 
-// fields are the members of a JSON object by their names, each as it was
-// written: what stands there is read by package tree, so that no number loses
-// digits and no key appears twice.
+// fields maps the field names of a JSON object to their raw values. Package tree parses the values, so
+// that numbers keep their precision and duplicate keys are rejected.
 type fields map[string]json.RawMessage
 
-// has reports whether there is a member with that name, be it null.
+// has reports whether the named field is present, even if it is null.
 func (f fields) has(name string) bool {
 	_, ok := f[name]
 	return ok
 }
 
-// value returns the member as a value.
+// value parses the named field as a value.
 func (f fields) value(name string) (tree.Value, error) {
 	value, err := tree.ParseJSON(f[name])
 	return value, within(name, err)
 }
 
-// elements returns the elements of the member, an array.
+// elements parses the named field as an array.
 func (f fields) elements(name string) ([]any, error) {
 	list, err := f.value(name)
 	if err != nil {
@@ -46,10 +45,10 @@ func (f fields) elements(name string) ([]any, error) {
 	return elements, nil
 }
 
-// revision returns the member as a revision.
+// revision parses the named field as a revision.
 func (f fields) revision(name string) (uint64, error) { return parseRevision(name, string(f[name])) }
 
-// ttl returns the member as the time of a lease.
+// ttl parses the named field as a lease TTL.
 func (f fields) ttl(name string) (time.Duration, error) {
 	text, err := f.value(name)
 	if err != nil {
@@ -61,7 +60,7 @@ func (f fields) ttl(name string) (time.Duration, error) {
 	return parseTTL(name, text.Str())
 }
 
-// leave returns the member as operations that are made when an item leaves.
+// leave parses the named field as a list of operations that run when an item is deleted.
 func (f fields) leave(name string) (ops []cluster.Op, err error) {
 	r := newBodyReader(f[name])
 	if err := readClauses(r, name, leaveForms, &ops); err != nil {
@@ -70,7 +69,7 @@ func (f fields) leave(name string) (ops []cluster.Op, err error) {
 	return ops, r.end()
 }
 
-// path returns the member as a path.
+// path parses the named field as a path.
 func (f fields) path(name string) (tree.Path, error) {
 	value, err := f.value(name)
 	if err != nil {
@@ -80,8 +79,7 @@ func (f fields) path(name string) (tree.Path, error) {
 	return path, within(name, err)
 }
 
-// query returns the query with a shape, evaluated at a path: each the member of
-// that name, if there is one.
+// query builds a query from the fields named by shape and path. Either field may be absent.
 func (f fields) query(shape, path string) (tree.Query, error) {
 	if !f.has(path) {
 		return newQuery(f[shape], nil)
@@ -93,8 +91,7 @@ func (f fields) query(shape, path string) (tree.Query, error) {
 	return newQuery(f[shape], &at)
 }
 
-// pathOf returns the path that stands in a body as its text, or as the array of
-// its keys, of which each is taken as it is.
+// pathOf converts value to a path. The value is a path string or an array of literal keys.
 func pathOf(value tree.Value) (tree.Path, error) {
 	switch value.Kind() {
 	case tree.String:
@@ -112,7 +109,7 @@ func pathOf(value tree.Value) (tree.Path, error) {
 	return nil, invalid("expected a path (a string or an array of keys), got %v", value.Kind())
 }
 
-// within says in which member an error was; nil stays nil.
+// within prefixes err with a field name. It returns nil if err is nil.
 func within(name string, err error) error {
 	if err == nil {
 		return nil
@@ -120,16 +117,15 @@ func within(name string, err error) error {
 	return fmt.Errorf("%s: %w", name, err)
 }
 
-// bodyReader reads a body of known names from front to back. The structs of
-// encoding/json would take names in any case, and the last of two members with
-// one name: a client would never learn what was dropped.
+// bodyReader is a strict, streaming parser for request bodies. Decoding into a struct would match names
+// case-insensitively and silently keep the last of two duplicate fields.
 type bodyReader struct{ decoder *json.Decoder }
 
 func newBodyReader(body []byte) bodyReader {
 	return bodyReader{json.NewDecoder(bytes.NewReader(body))}
 }
 
-// parseFields reads a body that is an object with no other names than these.
+// parseFields parses a body that is a single object with only the known fields.
 func parseFields(body []byte, known ...string) (fields, error) {
 	r := newBodyReader(body)
 	read, err := r.fields(known)
@@ -139,7 +135,7 @@ func parseFields(body []byte, known ...string) (fields, error) {
 	return read, err
 }
 
-// fields reads an object with no other names than these.
+// fields reads an object with only the known fields.
 func (r bodyReader) fields(known []string) (fields, error) {
 	read := fields{}
 	err := r.object(known, func(name string) error {
@@ -153,8 +149,8 @@ func (r bodyReader) fields(known []string) (fields, error) {
 	return read, err
 }
 
-// object reads an object with no other names than these, each at most once.
-// field must read the value that follows its name.
+// object reads an object with only the known fields, each at most once. It calls field for each name, and
+// field must consume the value.
 func (r bodyReader) object(known []string, field func(name string) error) error {
 	if err := r.delimiter('{', "an object"); err != nil {
 		return err
@@ -180,7 +176,7 @@ func (r bodyReader) object(known []string, field func(name string) error) error 
 	return r.delimiter('}', "a comma or }")
 }
 
-// array reads an array; element must read one element.
+// array reads an array. Each call of element must consume one element.
 func (r bodyReader) array(element func() error) error {
 	if err := r.delimiter('[', "an array"); err != nil {
 		return err
@@ -193,7 +189,7 @@ func (r bodyReader) array(element func() error) error {
 	return r.delimiter(']', "a comma or ]")
 }
 
-// delimiter reads a bracket; want says what its absence is the lack of.
+// delimiter consumes the given bracket. want describes the expected input in the error.
 func (r bodyReader) delimiter(bracket json.Delim, want string) error {
 	token, err := r.decoder.Token()
 	if err != nil {
@@ -205,7 +201,7 @@ func (r bodyReader) delimiter(bracket json.Delim, want string) error {
 	return nil
 }
 
-// end demands that nothing follows.
+// end returns an error if any input remains.
 func (r bodyReader) end() error {
 	if _, err := r.decoder.Token(); err != io.EOF {
 		return invalid("JSON near byte %d: unexpected data after the object", r.decoder.InputOffset())
@@ -213,7 +209,7 @@ func (r bodyReader) end() error {
 	return nil
 }
 
-// malformed returns the error of a text that is not JSON.
+// malformed converts a JSON decoding error to an API error.
 func (r bodyReader) malformed(err error) error {
 	// Since Go 1.27, a truncation that Decoder.More finds is a SyntaxError, which
 	// only its text distinguishes from others.

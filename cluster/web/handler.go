@@ -155,15 +155,13 @@ func Handler(node Node, cfg Config) http.Handler {
 	}
 }
 
-// handler is the http.Handler. It has no other state than what watches share.
+// handler implements the API. Its only mutable state is the limits that requests share.
 type handler struct {
 	node Node
 	cfg  Config
-	// watches holds one token for each open watch stream, and its capacity is
-	// how many there may be.
+	// watches is a semaphore with one token for each open watch stream.
 	watches chan struct{}
-	// framing holds one token for each large event that is being made into a
-	// frame, for which there is half of the processors.
+	// framing limits the concurrent encoding of large events to half of the CPUs.
 	framing tokens
 	// bodies bounds the memory of request bodies.
 	bodies *intake.Pool
@@ -171,16 +169,15 @@ type handler struct {
 	restoring chan struct{}
 }
 
-// call is one request on its way, with all that its URL says.
+// call holds the state of one request, including its parsed URL.
 type call struct {
 	w http.ResponseWriter
-	// r's context ends with the connection, and not with the timeout.
+	// r's context is cancelled when the connection closes, not when the timeout expires.
 	r *http.Request
 	options
-	// path is that of the item which a /v1/state/ request is about, or one key: the
-	// id of the member that a /v1/members/ request is about.
+	// path is the item's path for /v1/state/, or the member ID as a single key for /v1/members/.
 	path tree.Path
-	// rights are the caller's.
+	// rights are the caller's permissions.
 	rights Rights
 	// memory is reserved for the request body until the request ends.
 	memory intake.Body
@@ -195,12 +192,12 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// crossOrigin refuses writes that a browser makes for a page of another site.
+// crossOrigin rejects cross-origin writes from browsers.
 var crossOrigin = http.NewCrossOriginProtection()
 
 var errCrossOrigin = errors.New("cross-origin write rejected")
 
-// serve answers the request, or returns why it cannot, having sent nothing.
+// serve handles a request. If it returns an error, no response has been sent.
 func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	resource, path, err := locate(r.URL.EscapedPath())
 	if err != nil {
@@ -210,8 +207,8 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	// Since a body may call itself a form's, a web page of another site could
-	// send one through its visitor's browser.
+	// The API accepts the form media type, so a page on another site could send a write through a
+	// visitor's browser without a CORS preflight.
 	if err := crossOrigin.Check(r); err != nil {
 		return fmt.Errorf("%w: %w", errCrossOrigin, err)
 	}

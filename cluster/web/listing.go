@@ -14,31 +14,31 @@ const (
 	// defaultListed is the limit of a request without a "limit" parameter.
 	defaultListed = 100
 
-	// shownBytes is the length up to which a list has the values of strings and bytes.
+	// shownBytes is the maximum length of a string or bytes value that a listing includes.
 	shownBytes = 256
 )
 
-// entry is an item without what is beneath it.
+// entry describes one item in a listing.
 type entry struct {
-	// Path is there where the items of a list have not one parent.
+	// Path is set only in search results, whose items have different parents.
 	Path string `json:"path,omitempty"`
 	Key  string `json:"key"`
 	Kind string `json:"kind"`
-	// Length is the number of children, and of a string or bytes that of bytes.
+	// Length is the number of children, or the length in bytes of a string or bytes value.
 	Length int `json:"length"`
-	// Items is the number of items beneath, at all levels.
+	// Items is the number of descendants.
 	Items int `json:"items"`
-	// Value is there for leaves that are not long.
+	// Value is set for leaves of at most shownBytes.
 	Value *tree.Value `json:"value,omitempty"`
-	// Created, Modified and Version are what they are in child.
+	// Created, Modified and Version have the same meaning as in writeChildren.
 	Created  uint64 `json:"created"`
 	Modified uint64 `json:"modified"`
 	Version  uint64 `json:"version"`
-	// Children are the first ones, if a list has also what is beneath them.
+	// Children holds the first children if the requested depth includes them.
 	Children []entry `json:"children,omitempty"`
 }
 
-// entryOf returns what a list says of an item.
+// entryOf returns the listing entry for an item.
 func entryOf(key string, item tree.Item) entry {
 	e := entry{
 		Key: key, Kind: item.Kind().String(), Length: item.Len(), Items: item.Count(),
@@ -55,9 +55,8 @@ func entryOf(key string, item tree.Item) entry {
 	return e
 }
 
-// children answers with a part of the children of the item at a path, in time for
-// what it lists: so a client shows an item with a million children. That there is no
-// item is no error, as for a query.
+// children serves one page of an item's children. The cost depends on the page size, so a client can
+// browse an item with a million children. As in a query, a missing item is not an error.
 func (h *handler) children(ctx context.Context, c *call) error {
 	t, path, err := h.listed(ctx, c)
 	if err != nil {
@@ -81,8 +80,7 @@ func (h *handler) children(ctx context.Context, c *call) error {
 	})
 }
 
-// entriesOf returns what a list says of the children from a place on, at most so many
-// of them. It is never nil.
+// entriesOf returns the entries of at most limit children, starting at offset. It never returns nil.
 func entriesOf(item tree.Item, offset, limit int) []entry {
 	entries := []entry{}
 	for key, child := range item.ChildrenFrom(offset) {
@@ -94,9 +92,8 @@ func entriesOf(item tree.Item, offset, limit int) []entry {
 	return entries
 }
 
-// deepen adds to the entries of an item's children their own children, down to a depth
-// at which the entries themselves are 1. It goes level by level, and ends where the list
-// has no room for the next children: a client asks for these by themselves.
+// deepen fills in the Children of entries breadth-first, down to depth; entries are at depth 1. It stops
+// before the listing would exceed MaxListed, and the client requests the rest separately.
 func deepen(parent tree.Item, entries []entry, depth, limit int) {
 	type siblings struct {
 		parent  tree.Item
@@ -120,7 +117,7 @@ func deepen(parent tree.Item, entries []entry, depth, limit int) {
 	}
 }
 
-// listed returns the tree and the path that a list is about; without one, the root.
+// listed checks read permission, and returns the tree and the path to list. The default is the root.
 func (h *handler) listed(ctx context.Context, c *call) (*tree.Tree, tree.Path, error) {
 	var path tree.Path
 	if c.options.path != nil {

@@ -10,7 +10,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// members is the answer to /v1/members, and to each change of them.
+// members is the response to /v1/members and to every membership change.
 type members struct {
 	Members []member `json:"members"`
 }
@@ -22,13 +22,12 @@ type member struct {
 	Voter   bool   `json:"voter"`
 	Leader  bool   `json:"leader"`
 	Self    bool   `json:"self"`
-	// LastContact is a time in RFC 3339, and Behind a number of entries. Only the
-	// leader knows them.
+	// LastContact is an RFC 3339 time, and Behind is a number of log entries. Only the leader sets them.
 	LastContact string `json:"last_contact,omitempty"`
 	Behind      uint64 `json:"behind,omitempty"`
 }
 
-// members answers with the members of the cluster as the node knows them.
+// members serves the membership known to the local node.
 func (h *handler) members(_ context.Context, c *call) error {
 	body := members{Members: []member{}}
 	for _, m := range h.node.Members() {
@@ -37,7 +36,7 @@ func (h *handler) members(_ context.Context, c *call) error {
 	return answer(c.w, http.StatusOK, body)
 }
 
-// describe returns a member in its form as JSON.
+// describe converts a member to its JSON form.
 func describe(m cluster.Member) member {
 	told := member{ID: m.ID, Address: m.Address, Voter: m.Voter, Leader: m.Leader, Self: m.Self, Behind: m.Behind}
 	if !m.LastContact.IsZero() {
@@ -46,7 +45,7 @@ func describe(m cluster.Member) member {
 	return told
 }
 
-// addMember makes the instance in the body a member.
+// addMember adds the node named in the body as a non-voter.
 func (h *handler) addMember(ctx context.Context, c *call) error {
 	asked, err := c.readFields(ctx, "id", "address")
 	if err != nil {
@@ -68,7 +67,7 @@ func (h *handler) removeMember(ctx context.Context, c *call) error {
 	return h.changed(ctx, c, h.node.RemoveMember(ctx, c.path[0]))
 }
 
-// changeMember makes the member in the URL what the body says.
+// changeMember promotes, demotes or transfers leadership to the member in the URL.
 func (h *handler) changeMember(ctx context.Context, c *call) error {
 	asked, err := c.readFields(ctx, "voter", "leader")
 	if err != nil {
@@ -87,7 +86,7 @@ func (h *handler) changeMember(ctx context.Context, c *call) error {
 	return h.changed(ctx, c, change(ctx, c.path[0]))
 }
 
-// readFields reads a body that is an object with these fields.
+// readFields reads a request body that is an object with only the known fields.
 func (c *call) readFields(ctx context.Context, known ...string) (fields, error) {
 	body, err := c.readBody(ctx)
 	if err != nil {
@@ -97,7 +96,7 @@ func (c *call) readFields(ctx context.Context, known ...string) (fields, error) 
 	return asked, within("body", err)
 }
 
-// changed answers a change with the members that there are then.
+// changed responds to a membership change with the new membership, or returns err.
 func (h *handler) changed(ctx context.Context, c *call, err error) error {
 	if err != nil {
 		return err

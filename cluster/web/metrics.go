@@ -12,12 +12,10 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// textFormat is the media type of Prometheus' text format. All systems that collect
-// metrics read it.
+// textFormat is the media type of the Prometheus text exposition format.
 const textFormat = "text/plain; version=0.0.4; charset=utf-8"
 
-// metrics answers with what the node measures. A stopped node answers too: its last
-// figures say what it was doing.
+// metrics serves the node's metrics. It also works on a stopped node, to help diagnose the failure.
 func (h *handler) metrics(_ context.Context, c *call) error {
 	var text strings.Builder
 	all := c.rights(Read, nil) || c.rights(Metrics, nil)
@@ -78,10 +76,10 @@ func writeValue(text *strings.Builder, name, labels string, value float64) {
 	text.WriteString(" " + number(value) + "\n")
 }
 
-// number is how the format has it; of infinity, +Inf.
+// number formats a sample value. Infinity becomes +Inf, as the format requires.
 func number(value float64) string { return strconv.FormatFloat(value, 'g', -1, 64) }
 
-// escaped returns a help text, or a label's value, which stands in quotes.
+// escaped escapes a help text or, if quoted is set, a label value.
 func escaped(text string, quoted bool) string {
 	text = strings.ReplaceAll(text, `\`, `\\`)
 	if quoted {

@@ -13,58 +13,54 @@ import (
 	"example.com/gstate/tree"
 )
 
-// options are the parameters of a URL, each checked by itself.
+// options holds the parsed URL parameters of a request.
 type options struct {
 	// timeout is how long the request may wait, never 0.
 	timeout time.Duration
-	// revision is the least that the tree must have to be read.
+	// revision is the minimum revision of the tree to read.
 	revision uint64
-	// linearizable asks for a tree with every write acknowledged so far.
+	// linearizable requests a tree that includes every acknowledged write.
 	linearizable bool
-	// ttl is the lease that a write gives to its item, and ephemeral how long the
-	// session of this node may be silent that it is to live with; 0 for neither.
+	// ttl is the TTL of the written item's lease. ephemeral ties the item to this node's session, and is
+	// how long the session may go unrenewed. 0 means unset.
 	ttl, ephemeral time.Duration
-	// keeper is the item that it is to live with, nil for none.
+	// keeper is the path of the written item's owner, or nil.
 	keeper *tree.Path
 	// deleteEmptyParent marks the item's parent with cluster.DeleteWhenEmpty.
 	deleteEmptyParent bool
-	// replace makes a set remove what the value does not mention.
+	// replace makes a set delete the fields that the value omits.
 	replace bool
-	// children asks a get for the metadata of the item's children too.
+	// children makes a get include the metadata of the item's children.
 	children bool
-	// from and offset say with which child a list begins, limit how many it has, depth
-	// how many levels, and text what is searched for.
+	// from and offset select the first child of a listing. limit is the page size, and depth the number
+	// of levels. text is the search string, or a watch's query in text form.
 	from                 *string
 	offset, limit, depth int
 	text                 string
-	// held is the condition of if-held, nil for none.
+	// held is the if-held condition, or nil.
 	held *cluster.Condition
-	// query and path say what to watch; nil when they are not given, which is
-	// not the same as an empty one.
+	// query and path select what to watch. nil means absent, which differs from empty.
 	query []byte
 	path  *tree.Path
-	// since is the revision that a watch goes on from, nil for none.
+	// since is the revision that a watch resumes from, or nil.
 	since *uint64
-	// every asks a watch for each change by itself, and endWhenSlow for its end
-	// when one may be missing.
+	// every requests one event per change. endWhenSlow ends the watch if a change may be missed.
 	every, endWhenSlow bool
 	// requireLeader ends a watch when the node has no leader.
 	requireLeader bool
-	// delta asks a watch for what differs between results, changes for the parts of
-	// the tree that this is, and onlyChanges for these without the results.
+	// delta requests a JSON Patch between results. changes requests the changed parts of the tree, and
+	// onlyChanges requests them without the results.
 	delta, changes, onlyChanges bool
-	// onlyRevisions asks a watch for neither, and pace for no more than one event in
-	// so long.
+	// onlyRevisions omits both results and changes. pace is the minimum interval between events.
 	onlyRevisions bool
 	pace          time.Duration
-	// progress is the time after which a watch without changes says so, and a
-	// restore how far it is; 0 for never.
+	// progress is the interval of progress reports for an idle watch or a restore. 0 disables them.
 	progress time.Duration
-	// empty asks that a backup is restored only into an empty tree.
+	// empty makes a restore fail unless the tree is empty.
 	empty bool
 }
 
-// parameters says how each parameter is read.
+// parameters maps each URL parameter to its parser.
 var parameters = map[string]func(o *options, text string) error{
 	"timeout":  (*options).setTimeout,
 	"revision": (*options).setRevision,
@@ -103,8 +99,8 @@ var parameters = map[string]func(o *options, text string) error{
 	"delete-empty-parent": asked("delete-empty-parent", func(o *options) *bool { return &o.deleteEmptyParent }),
 }
 
-// parseOptions reads the parameters of a URL. Those outside takes are refused:
-// a misspelt one would silently weaken a read or widen a write.
+// parseOptions parses the URL parameters. It rejects any but timeout that are not in takes, because
+// ignoring a misspelled one would silently weaken a read or widen a write.
 func parseOptions(rawQuery string, takes []string) (options, error) {
 	parsed := options{timeout: DefaultTimeout, limit: defaultListed}
 	values, err := url.ParseQuery(rawQuery)
@@ -140,7 +136,7 @@ func (o *options) setTimeout(text string) error {
 	return nil
 }
 
-// lives returns the operations that say how long the item at a path lives.
+// lives returns the operations that set the lifetime of the item at path.
 func (o *options) lives(path tree.Path) ([]cluster.Op, error) {
 	var lives []cluster.Op
 	if o.ttl > 0 {
@@ -161,7 +157,7 @@ func (o *options) lives(path tree.Path) ([]cluster.Op, error) {
 	return lives, nil
 }
 
-// parseTTL reads the time of a lease; name says in the error where it stood.
+// parseTTL parses a lease TTL. name identifies the input in the error.
 func parseTTL(name, text string) (time.Duration, error) {
 	ttl, err := time.ParseDuration(text)
 	if err != nil || ttl <= 0 {
@@ -183,7 +179,7 @@ func (o *options) setRead(text string) error {
 	return nil
 }
 
-// asked returns how a parameter is read that asks for something or not.
+// asked returns the parser of a boolean parameter.
 func asked(name string, field func(*options) *bool) func(*options, string) error {
 	return func(o *options, text string) (err error) {
 		if *field(o), err = strconv.ParseBool(text); err != nil {
@@ -193,7 +189,7 @@ func asked(name string, field func(*options) *bool) func(*options, string) error
 	}
 }
 
-// counted returns how a parameter is read that is a number from 0 to most.
+// counted returns the parser of an integer parameter in the range [0, most].
 func counted(name string, most int, field func(*options) *int) func(*options, string) error {
 	return func(o *options, text string) (err error) {
 		if *field(o), err = strconv.Atoi(text); err != nil || *field(o) < 0 || *field(o) > most {
@@ -203,7 +199,7 @@ func counted(name string, most int, field func(*options) *int) func(*options, st
 	}
 }
 
-// setHeld reads PATH:TOKEN. A key may have a colon in it, a token has none.
+// setHeld parses PATH:TOKEN. It splits at the last colon, because a key may contain colons.
 func (o *options) setHeld(text string) error {
 	colon := strings.LastIndexByte(text, ':')
 	if colon < 0 {
@@ -231,7 +227,7 @@ func (o *options) setKeeper(text string) error {
 	return within("parameter while", err)
 }
 
-// parseRevision reads a revision; name says in the error where it stood.
+// parseRevision parses a revision. name identifies the input in the error.
 func parseRevision(name, text string) (uint64, error) {
 	revision, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// outcome finds out what has become of the write whose id is in the body. It is
-// no get: a write that has not been applied is given up by the question.
+// outcome resolves the write whose ID is in the body. It is a POST because it has a side effect: a write
+// that has not been applied yet is abandoned.
 func (h *handler) outcome(ctx context.Context, c *call) error {
 	body, err := c.readBody(ctx)
 	if err != nil {
@@ -28,7 +28,7 @@ func (h *handler) outcome(ctx context.Context, c *call) error {
 	return answer(c.w, http.StatusOK, decided{Revision: result.Revision, Else: result.Else, Results: results})
 }
 
-// parseWrite reads the body of the question.
+// parseWrite parses the body of an outcome request.
 func parseWrite(body []byte) (cluster.WriteID, error) {
 	asked, err := parseFields(body, "write")
 	if err != nil {

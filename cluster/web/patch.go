@@ -7,21 +7,19 @@ import (
 	"example.com/gstate/tree"
 )
 
-// reach is how many elements further along patch looks for one that has moved
-// on: elements that come or go in the middle of an array are found as long as
-// no more of them do so at one place.
+// reach is how far patch looks ahead for a shifted array element. Runs of up to this many insertions or
+// deletions in the middle of an array are detected.
 const reach = 8
 
 // step is one operation of a JSON Patch (RFC 6902).
 type step struct {
 	Op, Path string
-	// Value is what is added or put in the place; nil for a remove.
+	// Value is the added or replacement value. It is nil for a remove.
 	Value *tree.Value
 }
 
-// patch returns the steps that make the JSON of before that of now, in the order
-// in which they are to be applied; there are none when both are equal. The same
-// values give the same steps.
+// patch returns the JSON Patch that transforms before into now, which is empty if they are equal. The
+// result is deterministic.
 func patch(before, now tree.Value) []step {
 	p := patcher{steps: []step{}}
 	p.value(make([]byte, 0, 128), before, now)
@@ -51,15 +49,14 @@ func splicePatch(splices []tree.Splice) []step {
 	return p.steps
 }
 
-// patcher gathers steps. The places that it is given are JSON Pointers (RFC
-// 6901) whose spare capacity is for those beneath: only a step copies one.
+// patcher accumulates the steps of a patch. Each place argument is a JSON Pointer (RFC 6901). Pointers to
+// children reuse its spare capacity, so it is copied only when a step is recorded.
 type patcher struct {
 	steps []step
 }
 
-// value makes the value at a place what it is now. What is equal is passed over
-// before any lists are made of it. Bytes and all other leaves change as a whole,
-// since a pointer into the form of bytes would lead nowhere in the tree.
+// value diffs two values. It skips equal values before allocating any lists. All leaves are replaced
+// whole, including bytes: a pointer into their JSON form would match no path in the tree.
 func (p *patcher) value(place []byte, before, now tree.Value) {
 	switch kind := now.Kind(); {
 	case now.Equal(before):
@@ -72,7 +69,7 @@ func (p *patcher) value(place []byte, before, now tree.Value) {
 	}
 }
 
-// object walks both lists of members, which are in the order of their keys.
+// object diffs two objects by merging their members, which are sorted by key.
 func (p *patcher) object(place []byte, before, now []keyed) {
 	for len(before) > 0 || len(now) > 0 {
 		switch order := compareFirst(before, now); {
@@ -89,10 +86,9 @@ func (p *patcher) object(place []byte, before, now []keyed) {
 	}
 }
 
-// array goes through the elements from the first on, so that what is before at
-// is as it is now already, and at is the place of the next step. The elements
-// that both end with are left out, so that they are never taken for moved ones.
-// The given elements begin at the index first.
+// array diffs two runs of array elements that begin at index first. It works from left to right: the
+// elements before at already match now, and the next step applies at at. The common suffix is trimmed
+// first, so that its elements are never mistaken for shifted ones.
 func (p *patcher) array(place []byte, first int, before, now []tree.Value) {
 	same := commonEnd(before, now)
 	before, now = before[:len(before)-same], now[:len(now)-same]
@@ -118,9 +114,8 @@ func (p *patcher) put(op string, place []byte, value tree.Value) {
 	p.steps = append(p.steps, step{op, string(place), &value})
 }
 
-// moved tells how many elements are gone before the one that comes first now,
-// or how many have come before the one that was first. Neither is so when the
-// two correspond, be it that one was changed into the other.
+// moved returns how many elements were deleted (gone) or inserted (come) at the front of the array. Both
+// are 0 if the first elements are equal, or if one is treated as a modification of the other.
 func moved(before, now []tree.Value) (gone, come int) {
 	if len(before) == 0 || len(now) == 0 {
 		return len(before), len(now)
@@ -139,7 +134,7 @@ func moved(before, now []tree.Value) (gone, come int) {
 	return 0, 0
 }
 
-// commonEnd counts the elements that both arrays end with.
+// commonEnd returns the length of the common suffix of two arrays.
 func commonEnd(before, now []tree.Value) int {
 	n := 0
 	for n < len(before) && n < len(now) && before[len(before)-1-n].Equal(now[len(now)-1-n]) {
@@ -148,13 +143,13 @@ func commonEnd(before, now []tree.Value) int {
 	return n
 }
 
-// keyed is a member of an object: its value with its key.
+// keyed is a key-value pair of an object.
 type keyed struct {
 	key   string
 	value tree.Value
 }
 
-// membersOf returns the members of an object in the order of their keys.
+// membersOf returns the members of an object, sorted by key.
 func membersOf(object tree.Value) []keyed {
 	members := make([]keyed, 0, object.Len())
 	for key, value := range object.Members() {
@@ -172,8 +167,7 @@ func elementsOf(array tree.Value) []tree.Value {
 	return elements
 }
 
-// compareFirst compares the keys of the first members; where there is no member
-// any more, the other one is the lesser.
+// compareFirst compares the first keys of two lists. An empty list sorts last.
 func compareFirst(before, now []keyed) int {
 	switch {
 	case len(before) == 0:
@@ -184,15 +178,15 @@ func compareFirst(before, now []keyed) int {
 	return tree.CompareKeys(before[0].key, now[0].key)
 }
 
-// pointerEscapes are those of RFC 6901.
+// pointerEscapes escapes a key as RFC 6901 requires.
 var pointerEscapes = strings.NewReplacer("~", "~0", "/", "~1")
 
-// memberPlace is the pointer of a member of the object at a place.
+// memberPlace appends an object key to the JSON Pointer place.
 func memberPlace(place []byte, key string) []byte {
 	return append(append(place, '/'), pointerEscapes.Replace(key)...)
 }
 
-// elementPlace is the pointer of an element of the array at a place.
+// elementPlace appends an array index to the JSON Pointer place.
 func elementPlace(place []byte, i int) []byte {
 	return strconv.AppendInt(append(place, '/'), int64(i), 10)
 }

@@ -9,16 +9,13 @@ import (
 	"example.com/gstate/tree"
 )
 
-// stateRoot is the URL path of the root of the tree, with or without a slash
-// behind it.
+// stateRoot is the URL path of the tree's root. A trailing slash is optional.
 const stateRoot = "/v1/state"
 
-// parsePath returns the path of an item from what follows stateRoot in an
-// escaped URL path: a slash and a percent-encoded key for each level. Nothing,
-// and a single slash, are the root.
+// parsePath parses the part of an escaped URL path after stateRoot, which has a slash and a
+// percent-encoded key for each level. "" and "/" denote the root.
 //
-// Keys are taken as they are written. There is no cleaning, as it would let a
-// write arrive at another item than the one that was named.
+// Keys are literal. The path is not cleaned, because that could redirect a write to another item.
 func parsePath(escaped string) (tree.Path, error) {
 	if escaped == "" || escaped == "/" {
 		return nil, nil

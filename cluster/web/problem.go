@@ -9,39 +9,37 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// problemType is the media type of an error, that of RFC 9457.
+// problemType is the media type of an error response (RFC 9457).
 const problemType = "application/problem+json"
 
-// problem is the body of every answer that is not a success.
+// problem is the body of every error response.
 type problem struct {
-	// Type says that Title and Status have no meaning beyond HTTP's.
+	// Type is always "about:blank": Title and Status have only their HTTP meaning.
 	Type   string `json:"type"`
 	Title  string `json:"title"`
 	Status int    `json:"status"`
-	// Code is what programs decide by; see outcomes.
+	// Code is the machine-readable error code; see outcomes.
 	Code string `json:"code"`
-	// Detail is the error's text, for people.
+	// Detail is the human-readable error text.
 	Detail string `json:"detail"`
-	// Path is the text of the path that the error is about, if any.
+	// Path is the path that the error refers to, if any.
 	Path string `json:"path,omitempty"`
-	// Revision is that of the tree that refused, or of the change that a
-	// condition found, if it came that far.
+	// Revision is the revision at which the request was rejected, or that of the change that made a
+	// condition fail. It is 0 if the request did not reach the tree.
 	Revision uint64 `json:"revision,omitempty"`
-	// Write is the id of a write whose outcome is unknown: /v1/outcome takes
-	// it.
+	// Write is the ID of a write whose outcome is unknown, for use with /v1/outcome.
 	Write string `json:"write,omitempty"`
 }
 
-// outcome is how an error is told.
+// outcome maps an error to its HTTP status and error code.
 type outcome struct {
 	err    error
 	status int
 	code   string
 }
 
-// outcomes maps errors; the first that matches counts. That of an unknown
-// outcome is therefore first: its cause may be any of the others, but the
-// client must not take the write for refused.
+// outcomes is searched in order. ErrOutcomeUnknown must come first: it may wrap any of the other errors,
+// and the client must not conclude that the write was rejected.
 var outcomes = []outcome{
 	{cluster.ErrOutcomeUnknown, http.StatusGatewayTimeout, "outcome_unknown"},
 	{cluster.ErrGivenUp, http.StatusGone, "given_up"},
@@ -66,13 +64,12 @@ var outcomes = []outcome{
 	{cluster.ErrClosed, http.StatusServiceUnavailable, "closed"},
 	{cluster.ErrNotReady, http.StatusServiceUnavailable, "not_ready"},
 	{context.DeadlineExceeded, http.StatusGatewayTimeout, "timeout"},
-	// The client or the server has ended the request before the node could
-	// answer; only in the second case somebody may still read this.
+	// The client disconnected or the server cancelled the request. Only in the second case can the
+	// response still be read.
 	{context.Canceled, http.StatusServiceUnavailable, "closed"},
 }
 
-// outcomeOf returns how err is told. What is not in the table is a fault of
-// this side.
+// outcomeOf returns the status and code for err. An error not in outcomes is an internal error.
 func outcomeOf(err error) outcome {
 	for _, known := range outcomes {
 		if errors.Is(err, known.err) {
@@ -87,11 +84,11 @@ func outcomeOf(err error) outcome {
 // same mapping. It returns 500 for nil and for errors that it does not recognize.
 func StatusOf(err error) int { return outcomeOf(err).status }
 
-// retryAfter is the number of seconds after which a client that met a full
-// queue may try again: the queue of a working cluster drains in less.
+// retryAfter is the Retry-After value, in seconds, of a 429 response. A healthy cluster drains its queue
+// in less time.
 const retryAfter = "1"
 
-// problemOf returns how the error is told.
+// problemOf returns the response body for err.
 func problemOf(err error) problem {
 	told := outcomeOf(err)
 	body := problem{
@@ -117,7 +114,7 @@ func RejectBusy(w http.ResponseWriter, reason string) {
 	writeProblem(w, fmt.Errorf("%w: %s", cluster.ErrBusy, reason))
 }
 
-// writeProblem answers with the error.
+// writeProblem writes the error response for err.
 func writeProblem(w http.ResponseWriter, err error) {
 	body := problemOf(err)
 	if body.Status == http.StatusTooManyRequests {
@@ -126,6 +123,6 @@ func writeProblem(w http.ResponseWriter, err error) {
 	if body.Status == http.StatusUnauthorized {
 		challenge(w.Header())
 	}
-	// Strings and numbers always have a JSON form.
+	// Encoding strings and integers cannot fail.
 	_ = send(w, body.Status, problemType, body)
 }

@@ -8,7 +8,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// query answers with the result of the query in the body.
+// query evaluates the query in the request body.
 func (h *handler) query(ctx context.Context, c *call) error {
 	body, err := c.readBody(ctx)
 	if err != nil {
@@ -32,9 +32,8 @@ func (h *handler) query(ctx context.Context, c *call) error {
 	})
 }
 
-// parseQuestion reads the body of a query: its shape in the form that
-// tree.ParseQuery reads, its path, or both. A misspelt name is refused: without
-// its path, a query would be answered from the root.
+// parseQuestion parses a query request, which has a shape in the syntax of tree.ParseQuery, a path, or
+// both. Unknown fields are rejected: with a misspelled "path", the query would run at the root.
 func parseQuestion(body []byte) (tree.Query, error) {
 	asked, err := parseFields(body, "query", "path")
 	if err != nil {
@@ -43,9 +42,8 @@ func parseQuestion(body []byte) (tree.Query, error) {
 	return asked.query("query", "path")
 }
 
-// newQuery returns the query with a shape, evaluated at a path. Either may be
-// nil, but not both: without a path the root is meant, or the path that the
-// shape brings along; without a shape, the whole value.
+// newQuery builds a query from a shape and a path, at most one of which may be nil. A nil path means the
+// path inside the shape, or else the root. A nil shape selects the whole value.
 func newQuery(shape []byte, at *tree.Path) (tree.Query, error) {
 	switch {
 	case shape == nil && at == nil:

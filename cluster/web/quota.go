@@ -8,7 +8,7 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// quotas is the answer to /v1/quotas.
+// quotas is the response to /v1/quotas.
 type quotas struct {
 	Quotas []quota `json:"quotas"`
 }
@@ -18,18 +18,18 @@ type quota struct {
 	Path  string `json:"path"`
 	Quota usage  `json:"quota"`
 	Usage usage  `json:"usage"`
-	// Share is how much is taken, where most is: 1 is all of it.
+	// Share is the used fraction of the limit that is closest to being reached; 1 means full.
 	Share float64 `json:"share"`
 }
 
-// usage is cluster.Usage as JSON. In a quota 0 is no limit.
+// usage is cluster.Usage as JSON. In a quota, 0 means unlimited.
 type usage struct {
 	Items    uint64 `json:"items"`
 	Bytes    uint64 `json:"bytes"`
 	Children uint64 `json:"children"`
 }
 
-// quotas answers with all quotas.
+// quotas serves all quotas with their usage.
 func (h *handler) quotas(ctx context.Context, c *call) error {
 	if _, err := h.node.ReadAt(ctx, 0); err != nil { // waits for a node that has just started
 		return err
@@ -44,8 +44,8 @@ func (h *handler) quotas(ctx context.Context, c *call) error {
 // setQuota sets the quota in the body.
 func (h *handler) setQuota(ctx context.Context, c *call) error { return h.agree(ctx, c, parseQuota) }
 
-// agree makes the operation that parse reads from the body, which changes what holds for
-// the cluster and no item: it has no conditions.
+// agree commits the operation that parse extracts from the body. The operation changes cluster-wide
+// configuration and no item, so conditional headers are rejected.
 func (h *handler) agree(ctx context.Context, c *call, parse func(body []byte) (cluster.Op, error)) error {
 	if err := refuseConditions(c.r.Header); err != nil {
 		return err
@@ -65,7 +65,7 @@ func (h *handler) agree(ctx context.Context, c *call, parse func(body []byte) (c
 	return answer(c.w, http.StatusOK, written{result.Revision})
 }
 
-// parseQuota reads a quota with its path.
+// parseQuota parses a quota and its path.
 func parseQuota(body []byte) (cluster.Op, error) {
 	read, err := parseFields(body, "path", "items", "bytes", "children")
 	if err == nil && !read.has("path") {
@@ -84,7 +84,7 @@ func parseQuota(body []byte) (cluster.Op, error) {
 	return cluster.SetQuota(path, limits), err
 }
 
-// limit returns the member as a limit.
+// limit parses the named field as a positive integer.
 func (f fields) limit(name string) (uint64, error) {
 	value, err := f.value(name)
 	if err == nil && value.Int() < 1 {

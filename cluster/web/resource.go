@@ -12,44 +12,42 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Errors of a request that names nothing that is served. Their code is that
-// of invalid input, since no item was looked for.
+// Routing errors. Their code is "invalid" rather than "not_found", because no item was looked up.
 var (
 	errNoResource = errors.New("no such resource")
 	errMethod     = errors.New("method not allowed")
 )
 
-// endpoint is what one method does with a resource.
+// endpoint handles one HTTP method of a resource.
 type endpoint struct {
-	// serve answers the call, or returns why it cannot, having sent nothing.
-	// ctx ends with the request's timeout.
+	// serve handles the call. If it returns an error, no response has been sent. ctx expires with the
+	// request's timeout.
 	serve func(h *handler, ctx context.Context, c *call) error
-	// takes names the URL parameters that it understands, beside timeout.
+	// takes lists the accepted URL parameters, in addition to timeout.
 	takes []string
-	// who may use it; administrators if it does not say.
+	// who is the class of callers allowed. The default is administrators.
 	who audience
 }
 
-// resource is what a URL path leads to: endpoints by method.
+// resource maps the HTTP methods of a URL path to their endpoints.
 type resource map[string]endpoint
 
-// consistency is the parameters of a read, and itemRead those of an item's.
+// consistency lists the parameters of every read, and itemRead those of reading an item.
 var (
 	consistency = []string{"read", "revision"}
 	itemRead    = []string{"read", "revision", "children"}
 )
 
-// life is the parameters that say how long a written item lives, and itemWrite
-// those of a write that stores one.
+// life lists the parameters that set an item's lifetime, and itemWrite those of storing an item.
 var (
 	life      = []string{"ttl", "ephemeral", "while"}
 	itemWrite = append([]string{"if-held", "delete-empty-parent"}, life...)
 )
 
-// watching is the parameters of a watch.
+// watching lists the parameters of a watch.
 var watching = []string{"query", "text", "path", "since", "every", "end-when-slow", "delta", "changes", "only-changes", "only-revisions", "pace", "progress", "require-leader"}
 
-// items is the resource of every path at and beneath stateRoot.
+// items is the resource for stateRoot and every path below it.
 var items = resource{
 	http.MethodGet:    {serve: (*handler).get, who: callers, takes: itemRead},
 	http.MethodHead:   {serve: (*handler).get, who: callers, takes: itemRead},
@@ -59,19 +57,20 @@ var items = resource{
 	http.MethodDelete: {serve: (*handler).remove, who: callers, takes: []string{"if-held"}},
 }
 
-// membersRoot begins the URL path of each member.
+// membersRoot is the URL path prefix of a single member.
 const membersRoot = "/v1/members/"
 
-// oneMember is the resource of every member.
+// oneMember is the resource for a single member.
 var oneMember = resource{
 	http.MethodPatch:  {serve: (*handler).changeMember},
 	http.MethodDelete: {serve: (*handler).removeMember},
 }
 
-// resources holds all others, by path.
+// resources holds the resources that have a fixed URL path.
 var resources = map[string]resource{
 	"/v1/transaction": {http.MethodPost: {serve: (*handler).transact, who: callers}},
-	// The id of a write does not say whose it was, and the question may end it.
+	// This needs Write on the root: a write ID does not identify its caller, and the request may abandon
+	// the write.
 	"/v1/outcome":  {http.MethodPost: {serve: (*handler).outcome, who: writers}},
 	"/v1/query":    {http.MethodPost: {serve: (*handler).query, who: callers, takes: consistency}},
 	"/v1/watch":    {http.MethodGet: {serve: (*handler).watch, who: callers, takes: watching}},
@@ -102,14 +101,13 @@ var resources = map[string]resource{
 	"/readyz":  readOnly(anybody, (*handler).ready),
 }
 
-// readOnly returns the resource that can only be asked for.
+// readOnly returns a resource that supports only GET and HEAD.
 func readOnly(who audience, serve func(*handler, context.Context, *call) error) resource {
 	only := endpoint{serve: serve, who: who}
 	return resource{http.MethodGet: only, http.MethodHead: only}
 }
 
-// locate returns the resource that an escaped URL path leads to and, for an
-// item or a member, its path.
+// locate returns the resource for an escaped URL path and, for an item or a member, its path.
 func locate(escaped string) (resource, tree.Path, error) {
 	if found, ok := resources[escaped]; ok {
 		return found, nil, nil
@@ -125,8 +123,7 @@ func locate(escaped string) (resource, tree.Path, error) {
 	return items, path, err
 }
 
-// endpoint returns what method does. When it does nothing here, the header
-// says which methods would.
+// endpoint returns the endpoint for method. If there is none, it sets the Allow header and fails.
 func (r resource) endpoint(header http.Header, method string) (endpoint, error) {
 	found, ok := r[method]
 	if !ok {

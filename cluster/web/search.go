@@ -8,8 +8,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// search answers with the items at and beneath a path that have a text in their key,
-// or as leaves in their value, in whatever case.
+// search serves the items in a subtree whose key or leaf value contains the text, ignoring case.
 func (h *handler) search(ctx context.Context, c *call) error {
 	t, path, err := h.listed(ctx, c)
 	if err != nil {
@@ -42,14 +41,14 @@ type hit struct {
 	item tree.Item
 }
 
-// searcher is one search.
+// searcher holds the state of one search.
 type searcher struct {
 	ctx  context.Context
 	text string
-	// path is that of the item that is looked at.
+	// path is the path of the item being visited.
 	path  tree.Path
 	found []hit
-	// limit is how many items may be found, and work how many are still looked at.
+	// limit is the maximum number of hits, and work is the remaining work budget.
 	limit, work int
 	// checked is the value of work when ctx was last checked.
 	checked int
@@ -70,7 +69,7 @@ func (s *searcher) spend(bytes int) bool {
 	return s.work >= 0 && s.ctx.Err() == nil
 }
 
-// look looks at an item and all beneath it, and reports whether it came to the end.
+// look searches item and its descendants. It returns false if the search stopped early.
 func (s *searcher) look(item tree.Item) bool {
 	if !item.Exists() {
 		return true

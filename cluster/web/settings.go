@@ -20,7 +20,7 @@ type settings struct {
 	Voters       int `json:"voters"`
 }
 
-// settings answers with the settings that hold.
+// settings serves the settings in effect.
 func (h *handler) settings(ctx context.Context, c *call) error {
 	if _, err := h.node.ReadAt(ctx, 0); err != nil { // waits for a node that has just started
 		return err
@@ -43,7 +43,7 @@ func (h *handler) setSettings(ctx context.Context, c *call) error {
 	return h.agree(ctx, c, parseSettings)
 }
 
-// parseSettings reads settings, of which those that are left out are 0.
+// parseSettings parses a settings request. Omitted settings are 0.
 func parseSettings(body []byte) (cluster.Op, error) {
 	read, err := parseFields(body, "key_bytes", "depth", "value_bytes", "command_bytes", "operations", "sessions", "watches", "voters")
 	var chosen cluster.Settings

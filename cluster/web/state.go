@@ -9,12 +9,12 @@ import (
 	"example.com/gstate/tree"
 )
 
-// written is the answer to a write: the revision of the tree after it.
+// written is the response to a write. It holds the resulting revision.
 type written struct {
 	Revision uint64 `json:"revision"`
 }
 
-// get answers with the item at the call's path.
+// get serves the item at the request's path.
 func (h *handler) get(ctx context.Context, c *call) error {
 	if err := c.demand(Read, c.path); err != nil {
 		return err
@@ -38,8 +38,8 @@ func (h *handler) get(ctx context.Context, c *call) error {
 	})
 }
 
-// read returns a tree as the options demand it. A node that has ended gives
-// none: what it has would grow old without anybody noticing.
+// read returns a tree with the requested consistency. It fails on a stopped node, whose tree would
+// silently become stale.
 func (h *handler) read(ctx context.Context, o options) (*tree.Tree, error) {
 	if err := h.ended(); err != nil {
 		return nil, err
@@ -53,8 +53,7 @@ func (h *handler) read(ctx context.Context, o options) (*tree.Tree, error) {
 	return h.node.ReadAt(ctx, o.revision)
 }
 
-// set merges the body into what stands at the path or, if asked to replace,
-// puts it in the place of what stands there.
+// set merges the body into the item at the path, or overwrites the item if replace is set.
 func (h *handler) set(ctx context.Context, c *call) error {
 	operation := cluster.Set
 	if c.replace {
@@ -63,22 +62,22 @@ func (h *handler) set(ctx context.Context, c *call) error {
 	return h.store(ctx, c, http.StatusOK, operation)
 }
 
-// insert puts the body where nothing stands yet.
+// insert creates an item from the body. The path must not exist.
 func (h *handler) insert(ctx context.Context, c *call) error {
 	return h.store(ctx, c, http.StatusCreated, cluster.Insert)
 }
 
-// update merges the body into what must stand at the path.
+// update merges the body into the item at the path, which must exist.
 func (h *handler) update(ctx context.Context, c *call) error {
 	return h.store(ctx, c, http.StatusOK, cluster.Update)
 }
 
-// remove removes what must stand at the path.
+// remove deletes the item at the path, which must exist.
 func (h *handler) remove(ctx context.Context, c *call) error {
 	return h.write(ctx, c, http.StatusOK, cluster.Remove(c.path))
 }
 
-// store makes the operation with the body as its value.
+// store commits operation with the request body as its value.
 func (h *handler) store(ctx context.Context, c *call, status int, operation func(tree.Path, any) cluster.Op) error {
 	body, err := c.readBody(ctx)
 	if err != nil {
@@ -91,7 +90,7 @@ func (h *handler) store(ctx context.Context, c *call, status int, operation func
 	return h.write(ctx, c, status, operation(c.path, value))
 }
 
-// write makes the operation under the conditions of the header.
+// write commits operation with the request's conditions and lifetime parameters.
 func (h *handler) write(ctx context.Context, c *call, status int, operation cluster.Op) error {
 	conditions, err := conditionsOf(c.r.Header, c.path)
 	if err != nil {

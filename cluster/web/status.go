@@ -27,16 +27,16 @@ type status struct {
 	SnapshotIndex uint64       `json:"snapshot_index"`
 	DiskFree      uint64       `json:"disk_free"`
 	DiskLow       bool         `json:"disk_low"`
-	// Error says why the node has stopped by itself, and is empty otherwise.
+	// Error is the failure that stopped the node, if any.
 	Error string `json:"error"`
 }
 
-// health is the answer of a node that runs, and of one that is ready.
+// health is the success response of /healthz and /readyz.
 type health struct {
 	Status string `json:"status"`
 }
 
-// status answers with what the node knows of itself, also when it has stopped.
+// status serves the local node's status, even if the node has stopped.
 func (h *handler) status(_ context.Context, c *call) error {
 	s := h.node.Status()
 	body := status{
@@ -64,7 +64,7 @@ func (h *handler) status(_ context.Context, c *call) error {
 	return answer(c.w, http.StatusOK, body)
 }
 
-// health is for whoever restarts what has stopped.
+// health serves the liveness probe.
 func (h *handler) health(_ context.Context, c *call) error {
 	if err := h.ended(); err != nil {
 		return err
@@ -72,7 +72,7 @@ func (h *handler) health(_ context.Context, c *call) error {
 	return answer(c.w, http.StatusOK, health{Status: "ok"})
 }
 
-// ready is for whoever sends traffic to those that can take it.
+// ready serves the readiness probe.
 func (h *handler) ready(_ context.Context, c *call) error {
 	if err := h.node.Status().NotReady; err != nil {
 		return err
@@ -80,8 +80,7 @@ func (h *handler) ready(_ context.Context, c *call) error {
 	return answer(c.w, http.StatusOK, health{Status: "ready"})
 }
 
-// ended returns why the node has ended, or nil while it runs. Unlike its
-// status, this costs nothing.
+// ended returns an error if the node has stopped. It is much cheaper than Node.Status.
 func (h *handler) ended() error {
 	select {
 	case <-h.node.Done():
@@ -91,8 +90,7 @@ func (h *handler) ended() error {
 	}
 }
 
-// closed returns the error of a node that has ended; the reason is nil when it
-// was closed.
+// closed returns the error for a stopped node. reason is nil if the node was closed normally.
 func closed(reason error) error {
 	if reason == nil {
 		return cluster.ErrClosed

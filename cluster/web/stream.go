@@ -13,22 +13,21 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// keepAliveFrame is a comment, which clients skip.
+// keepAliveFrame is an SSE comment, which clients ignore.
 const keepAliveFrame = ": keep-alive\n\n"
 
-// stream is an answer of server-sent events. Two goroutines write to it: that
-// of the request, and one that keeps the stream alive.
+// stream is a response of server-sent events (SSE). Two goroutines write to it: the request's goroutine
+// and the keep-alive goroutine.
 type stream struct {
 	w       http.ResponseWriter
 	cfg     Config
 	control *http.ResponseController
-	// keeper is the goroutine that keeps the stream alive.
+	// keeper tracks the keep-alive goroutine.
 	keeper sync.WaitGroup
-	// opened says that the header is sent. It belongs to the goroutine of the
-	// request.
+	// opened reports whether the header has been sent. Only the request's goroutine accesses it.
 	opened bool
-	// turn holds a token while a frame is written: whoever has put it there
-	// may use w and control. That takes cfg.EventTimeout at most.
+	// turn is a lock that guards w and control while a frame is written. A client can prolong a write by
+	// at most cfg.EventTimeout.
 	turn chan struct{}
 	// framing is shared with the other streams of the handler.
 	framing tokens
@@ -38,17 +37,17 @@ func newStream(w http.ResponseWriter, cfg Config, framing tokens) *stream {
 	return &stream{w: w, cfg: cfg, framing: framing, control: http.NewResponseController(w), turn: make(chan struct{}, 1)}
 }
 
-// open sends the header at its first call, and starts to keep the stream alive
-// until ctx ends; cancel is called when that cannot be done any more.
+// open sends the header and starts the keep-alive goroutine, unless it has done so already. The goroutine
+// runs until ctx is done or a write fails, and then calls cancel.
 func (s *stream) open(ctx context.Context, cancel context.CancelFunc) error {
 	if s.opened {
 		return nil
 	}
 	s.w.Header().Set("Content-Type", "text/event-stream")
-	// Proxies of the nginx kind would gather events otherwise.
+	// Disable response buffering in nginx and similar proxies.
 	s.w.Header().Set("X-Accel-Buffering", "no")
 	err := s.control.Flush()
-	// A flush to a client that is gone has used up the header too.
+	// The header counts as sent even if the flush failed because the client disconnected.
 	s.opened = !errors.Is(err, http.ErrNotSupported)
 	if err != nil {
 		return fmt.Errorf("opening a stream: %w", err)
@@ -60,12 +59,11 @@ func (s *stream) open(ctx context.Context, cancel context.CancelFunc) error {
 	return nil
 }
 
-// lasting are the errors for which a watch must not simply be opened again.
+// lasting lists the errors after which a client must not simply reconnect.
 var lasting = []error{cluster.ErrSlow, cluster.ErrNoLeader, cluster.ErrTooLarge, ErrUnauthenticated, errForbidden}
 
-// end returns err while the client can still be told of it by an answer, else
-// nil. The end of an open stream says all, but when the client must not simply
-// open it again.
+// end returns err if the header has not been sent, so that it becomes an error response. Otherwise it
+// returns nil, after sending an error event if the client must not simply reconnect.
 func (s *stream) end(err error) error {
 	if !s.opened {
 		return err
@@ -76,11 +74,10 @@ func (s *stream) end(err error) error {
 	return nil
 }
 
-// wait returns when nothing writes to the stream any more. The context given
-// to open must have ended.
+// wait waits for the keep-alive goroutine to exit. The context passed to open must be done.
 func (s *stream) wait() { s.keeper.Wait() }
 
-// keepAlive writes comments until ctx ends or the client takes none.
+// keepAlive writes comments periodically until ctx is done or a write fails.
 func (s *stream) keepAlive(ctx context.Context) {
 	ticker := time.NewTicker(s.cfg.KeepAlive)
 	defer ticker.Stop()
@@ -96,8 +93,7 @@ func (s *stream) keepAlive(ctx context.Context) {
 	}
 }
 
-// comment writes one comment, or nothing while an event is being written: the
-// stream is not silent then.
+// comment writes a keep-alive comment, unless an event is being written.
 func (s *stream) comment() error {
 	select {
 	case s.turn <- struct{}{}:
@@ -152,11 +148,10 @@ func (t tokens) release() { <-t }
 type largeFrame struct {
 	stream   *stream
 	ctx      context.Context
-	timeLeft time.Duration // of EventTimeout, which only the client's reading uses up
+	timeLeft time.Duration // remainder of EventTimeout; only time spent writing to the client counts
 	holding  bool
 }
 
-// Write implements io.Writer.
 func (f *largeFrame) Write(piece []byte) (int, error) {
 	f.pause()
 	start := time.Now()
@@ -182,8 +177,8 @@ func (f *largeFrame) pause() {
 
 func (s *stream) endTurn() { <-s.turn }
 
-// write sends a frame, or a piece of one, in the caller's turn, and waits until it is on its way.
-// After an error the stream is broken.
+// write writes and flushes all or part of a frame. The caller must hold s.turn. After an error the stream
+// is unusable.
 func (s *stream) write(frame []byte, timeout time.Duration) error {
 	if err := s.setDeadline(time.Now().Add(timeout)); err != nil {
 		return err
@@ -194,14 +189,13 @@ func (s *stream) write(frame []byte, timeout time.Duration) error {
 	if err := s.control.Flush(); err != nil {
 		return err
 	}
-	// Between frames there is no deadline, neither this one nor that of the
-	// server: HTTP/2 would end the stream when it passes, even though nothing
-	// is being written.
+	// Clear the deadline between frames, including the server's own. HTTP/2 resets the stream when the
+	// deadline passes, even if no write is in progress.
 	return s.setDeadline(time.Time{})
 }
 
-// setDeadline bounds the writes that follow. A ResponseWriter that knows no
-// deadlines leaves the bound to its server.
+// setDeadline sets the write deadline. If the ResponseWriter does not support deadlines, only the
+// server's own timeouts apply.
 func (s *stream) setDeadline(at time.Time) error {
 	if err := s.control.SetWriteDeadline(at); !errors.Is(err, http.ErrNotSupported) {
 		return err

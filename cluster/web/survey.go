@@ -7,7 +7,7 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// survey is the answer to /v1/survey.
+// survey is the response to /v1/survey.
 type survey struct {
 	Members []memberReport `json:"members"`
 }
@@ -15,7 +15,7 @@ type survey struct {
 // memberReport is cluster.MemberReport as JSON.
 type memberReport struct {
 	member
-	// Error is why the member has not answered, and empty if it has.
+	// Error explains why the member did not respond. It is empty if the member responded.
 	Error string `json:"error,omitempty"`
 	// RoundTrip is in seconds.
 	RoundTrip float64      `json:"round_trip"`
@@ -30,8 +30,7 @@ type memberReport struct {
 	WriteTime float64 `json:"write_time"`
 }
 
-// survey answers with how all members are. It is a success also when none of the
-// others answers.
+// survey serves a health report for every member. It succeeds even if no other member responds.
 func (h *handler) survey(ctx context.Context, c *call) error {
 	body := survey{Members: []memberReport{}}
 	for _, r := range h.node.Survey(ctx) {

@@ -9,24 +9,21 @@ import (
 	"example.com/gstate/tree"
 )
 
-// maxClauses is the greatest length of a list in a transaction. It is the limit
-// of package fsm, which would refuse a longer one too, but not before all of it
-// is in memory: a body has room for hundreds of thousands.
+// maxClauses is the maximum length of a list in a transaction. Package fsm has the same limit, but checks
+// it only after the whole list is in memory, and a body can hold hundreds of thousands of clauses.
 const maxClauses = 4096
 
-// decided is the answer to a transaction.
+// decided is the response to a transaction.
 type decided struct {
-	// Revision is that of the tree after it.
+	// Revision is the revision after the transaction.
 	Revision uint64 `json:"revision"`
-	// Else says that a condition did not hold, and that the operations of
-	// "else" were made.
+	// Else reports that a condition failed and the "else" branch was applied.
 	Else bool `json:"else"`
-	// Results has what each operation of the branch that was made gave, null
-	// for those that give nothing.
+	// Results has one value per operation of the applied branch; null for an operation without a result.
 	Results []tree.Value `json:"results"`
 }
 
-// transact makes the transaction in the body.
+// transact commits the transaction in the body.
 func (h *handler) transact(ctx context.Context, c *call) error {
 	if err := refuseConditions(c.r.Header); err != nil {
 		return err
@@ -46,7 +43,7 @@ func (h *handler) transact(ctx context.Context, c *call) error {
 	return answer(c.w, http.StatusOK, decidedAs(transaction, result))
 }
 
-// decidedAs returns the answer of the result to this transaction.
+// decidedAs builds the response from a transaction and its result.
 func decidedAs(transaction cluster.Transaction, result cluster.Result) decided {
 	operations := transaction.Then
 	if result.Else {
@@ -59,9 +56,8 @@ func decidedAs(transaction cluster.Transaction, result cluster.Result) decided {
 	return decided{Revision: result.Revision, Else: result.Else, Results: results}
 }
 
-// parseTransaction reads the body of a transaction. Whatever is not understood
-// is an error that says where: a condition that was dropped would let through
-// what it was to stop.
+// parseTransaction parses the body of a transaction. Any unrecognized input is an error, because ignoring
+// a condition would allow the write that it was meant to prevent.
 func parseTransaction(body []byte) (transaction cluster.Transaction, err error) {
 	r := newBodyReader(body)
 	err = r.object([]string{"if", "then", "else"}, func(name string) error {
@@ -82,9 +78,8 @@ func parseTransaction(body []byte) (transaction cluster.Transaction, err error) 
 	return transaction, err
 }
 
-// readClauses reads a list into one that is never nil afterwards, so that an
-// empty one can be told from none. What names a clause in errors, with its
-// place from 1 on, as package fsm does.
+// readClauses parses a list of clauses. It leaves *into non-nil, to distinguish an empty list from an
+// absent one. As in package fsm, errors identify a clause by what and its 1-based position.
 func readClauses[T any](r bodyReader, what string, known forms[T], into *[]T) error {
 	*into = []T{}
 	names, queryTokens := known.names(), 0

@@ -9,8 +9,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// errWatches is the refusal of a watch above Config.MaxWatches, or the settings of the
-// cluster.
+// errWatches rejects a watch that exceeds Config.MaxWatches or the cluster's Watches setting.
 var errWatches = errors.New("busy: too many watches are open")
 
 // watch streams the results of the query in the URL.
@@ -41,7 +40,7 @@ func (h *handler) watch(ctx context.Context, c *call) error {
 	return h.follow(c, query, since)
 }
 
-// watched returns the query in the URL, in whichever form it is.
+// watched returns the query in the URL, which is in JSON or text form.
 func (c *call) watched() (tree.Query, error) {
 	switch {
 	case c.text == "":
@@ -55,9 +54,9 @@ func (c *call) watched() (tree.Query, error) {
 	return tree.ParseQueryText(c.text)
 }
 
-// resume returns the revision that the client has seen, be it on this node or on
-// another, nil for none. It waits until the node has it: what a client sees never
-// goes back, and a node that does not get there says so in time.
+// resume returns the revision that the client last saw on any node, or nil. It waits for the local node
+// to reach that revision, so that the client never sees an older state. A node that lags too far behind
+// times out.
 func (h *handler) resume(ctx context.Context, c *call) (*uint64, error) {
 	since, err := c.seen()
 	if err != nil || since == nil {
@@ -67,8 +66,8 @@ func (h *handler) resume(ctx context.Context, c *call) (*uint64, error) {
 	return since, err
 }
 
-// seen returns the revision of the last event that the client has. The header is
-// newer than the URL, which an EventSource opens again as it was.
+// seen returns the revision of the client's last event, or nil. Last-Event-ID takes precedence over the
+// since parameter, because an EventSource reconnects with its original URL.
 func (c *call) seen() (*uint64, error) {
 	text, given, err := single(c.r.Header, "Last-Event-ID")
 	if err != nil || !given {
@@ -78,32 +77,32 @@ func (c *call) seen() (*uint64, error) {
 	return &revision, err
 }
 
-// bound refuses a query that reads now what the caller may not see, or that looks at
-// too many items: each change of what it sees would be as much work again.
+// bound rejects a query that currently reads a path that the caller may not read, or that exceeds the
+// work limit. Every change to the query's inputs would cost that much work again.
 func (h *handler) bound(ctx context.Context, c *call, query tree.Query) error {
 	t, err := h.read(ctx, options{})
 	if err != nil {
 		return err
 	}
-	if c.onlyRevisions { // has no shape, and sends nothing of the item
+	if c.onlyRevisions { // the query has no shape, and events carry no data
 		return c.demand(Read, query.Path())
 	}
 	_, err = h.evaluate(ctx, c, query, t)
 	return err
 }
 
-// follow streams until the client goes away or takes too long, or the node is
-// closed. It returns an error only if the stream was never opened.
+// follow streams events until the client disconnects or times out, or the node is closed. It returns an
+// error only if the stream was never opened.
 //
-// A client that reads slowly blocks this goroutine alone, in a write: the node
-// queues nothing for it, and what every=true goes back to, it remembers anyhow.
+// A slow client blocks only this goroutine. The node queues no events for it: every=true replays from the
+// history that the node retains anyway.
 func (h *handler) follow(c *call, query tree.Query, since *uint64) error {
 	ctx, cancel := context.WithCancel(c.r.Context())
 	out := newStream(c.w, h.cfg, h.framing)
 	defer out.wait()
 	defer cancel()
 	told := &teller{resumed: since != nil, deltas: c.options.delta, changes: c.options.changes, onlyChanges: c.options.onlyChanges, onlyRevisions: c.options.onlyRevisions}
-	var refusal error // as it is told, without the node's words around it
+	var refusal error // the authorization error, without the node's wrapping
 	guard := cluster.GuardLinks(func(reads []tree.Path) error {
 		refusal = h.examineWatch(c, query, reads)
 		return refusal

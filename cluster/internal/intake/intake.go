@@ -34,7 +34,7 @@ type Pool struct {
 	// size sets capacity and maxValues, once, when the first body is read.
 	size     func()
 	capacity int64
-	// maxValues is the most JSON values in one body.
+	// maxValues is the maximum number of JSON values in one body.
 	maxValues int64
 
 	mu   sync.Mutex

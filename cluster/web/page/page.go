@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// files are what a browser gets, as they are.
+// files holds the static assets, which are served unmodified.
 //
 //go:embed files
 var files embed.FS
@@ -40,7 +40,7 @@ type Node struct {
 	URL string `json:"url"`
 }
 
-// root is the URL path of the page, and assets begins those of its other files.
+// root is the URL path of the page, and assets is the prefix of its other files.
 const (
 	root   = "/"
 	assets = "/page/"
@@ -53,7 +53,7 @@ func Handler(next http.Handler, cfg Config) http.Handler {
 	h := &handler{next: next, served: map[string]file{}}
 	entries, err := files.ReadDir("files")
 	if err != nil {
-		panic(err) // it is in the program
+		panic(err) // the files are embedded
 	}
 	for _, entry := range entries {
 		content, err := files.ReadFile(path.Join("files", entry.Name()))
@@ -70,7 +70,7 @@ func Handler(next http.Handler, cfg Config) http.Handler {
 		Faults bool   `json:"faults"`
 	}{cfg.Edit, append([]Node{}, cfg.Nodes...), cfg.Faults})
 	if err != nil {
-		panic(err) // strings and bools have a JSON form
+		panic(err) // encoding strings and bools cannot fail
 	}
 	h.add(assets+"config.json", settings)
 	return h
@@ -78,11 +78,11 @@ func Handler(next http.Handler, cfg Config) http.Handler {
 
 type handler struct {
 	next http.Handler
-	// served has the files by their URL paths.
+	// served maps URL paths to files.
 	served map[string]file
 }
 
-// file is one file as it is served.
+// file is a static file with its ETag.
 type file struct {
 	name, tag string
 	content   []byte
@@ -108,7 +108,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	http.ServeContent(w, r, found.name, time.Time{}, bytes.NewReader(found.content))
 }
 
-// types are those of the files. What the system takes for them may differ.
+// types maps extensions to media types, independently of the system's MIME database.
 var types = map[string]string{
 	".html": "text/html; charset=utf-8",
 	".css":  "text/css; charset=utf-8",
@@ -117,8 +117,8 @@ var types = map[string]string{
 	".svg":  "image/svg+xml",
 }
 
-// headers confine the page to itself: no other site's code, styles or pictures, no
-// frames around it, no markup made of text, and no word of it to other sites.
+// headers isolate the page. They forbid external scripts, styles and images, framing, building markup
+// from strings, and sending a referrer.
 var headers = map[string]string{
 	"Content-Security-Policy": "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 		"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'",
@@ -127,6 +127,6 @@ var headers = map[string]string{
 	"Referrer-Policy":              "no-referrer",
 	"Cross-Origin-Opener-Policy":   "same-origin",
 	"Cross-Origin-Resource-Policy": "same-origin",
-	// A new release is seen with the next look; what is the same is not sent again.
+	// Revalidate on every load, so that a new release takes effect immediately.
 	"Cache-Control": "no-cache",
 }

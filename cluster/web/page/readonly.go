@@ -28,9 +28,9 @@ func ReadOnly(authorize func(*http.Request) (web.Rights, error)) func(*http.Requ
 	}
 }
 
-// fromBrowser reports whether a browser has made the request. Browsers send Origin with
-// everything that could change something, and Sec-Fetch-Site, where they trust the
-// connection, with all; no script can take either away.
+// fromBrowser reports whether r came from a browser. Browsers send Origin with every request that could
+// change state, and Sec-Fetch-Site with every request to a trustworthy origin. Scripts cannot remove
+// either header.
 func fromBrowser(r *http.Request) bool {
 	return r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != ""
 }

@@ -19,8 +19,7 @@ type File struct {
 	mu struct {
 		sync.Mutex
 		policy *Policy
-		// size and modified are those of the file when it was last read, be it
-		// in vain.
+		// size and modified describe the file at the last successful load.
 		size     int64
 		modified time.Time
 		failed   bool
@@ -56,7 +55,7 @@ func (f *File) present() *Policy {
 	return f.mu.policy
 }
 
-// read reads the file if it has changed, or could not be read the last time.
+// read reloads the file, unless it is unchanged since the last successful load.
 func (f *File) read() error {
 	info, err := os.Stat(f.path)
 	if err != nil {

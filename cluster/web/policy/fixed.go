@@ -13,7 +13,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// everything is what those may do for whom there is no policy.
+// everything grants all permissions.
 func everything(web.Right, tree.Path) bool { return true }
 
 // Certificates grants full access to any request with a verified, unexpired gstate
@@ -52,6 +52,6 @@ func Local(r *http.Request) (web.Rights, error) {
 // put its hash, from [SumOf], in the policy.
 func NewToken() string {
 	var random [32]byte
-	_, _ = rand.Read(random[:]) // it never fails
+	_, _ = rand.Read(random[:]) // never fails
 	return "gstate_" + base64.RawURLEncoding.EncodeToString(random[:])
 }

@@ -14,10 +14,10 @@ import (
 	"example.com/gstate/tree"
 )
 
-// sumPrefix begins the text of a Sum.
+// sumPrefix is the prefix of a Sum in text form.
 const sumPrefix = "sha256:"
 
-// rights are the names of the rights.
+// rights lists the permissions that a policy can grant.
 var rights = []web.Right{web.Read, web.Write, web.Admin, web.Metrics}
 
 // Parse parses a policy in the JSON format shown in the package documentation. It
@@ -44,7 +44,7 @@ func Parse(content []byte) (*Policy, error) {
 	return nil, fmt.Errorf("line %d: %w", 1+bytes.Count(content[:r.at(err)], []byte("\n")), err)
 }
 
-// checkLast refuses a caller that cannot be told from another one, or is none.
+// checkLast rejects the last caller if it has no credentials or shares one with another caller.
 func (p *Policy) checkLast() error {
 	last := p.callers[len(p.callers)-1]
 	if last.token == (Sum{}) && last.certificate == "" {
@@ -58,10 +58,10 @@ func (p *Policy) checkLast() error {
 	return nil
 }
 
-// reader reads JSON piece by piece, to know where it is.
+// reader parses JSON token by token, so that errors can report their position.
 type reader struct{ *json.Decoder }
 
-// at returns how far the reader had come at an error.
+// at returns the input offset at which err occurred.
 func (r reader) at(err error) int64 {
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok && syntax.Offset > r.InputOffset() {
 		return syntax.Offset
@@ -69,8 +69,8 @@ func (r reader) at(err error) int64 {
 	return r.InputOffset()
 }
 
-// object reads an object and has member read the value of each name, which may be
-// there once. Its errors say at which name they were.
+// object reads an object and rejects duplicate names. It calls member to consume the value of each name,
+// and prefixes any error from member with that name.
 func (r reader) object(member func(name string) error) error {
 	if token, err := r.Token(); err != nil {
 		return unexpected(err)
@@ -83,7 +83,7 @@ func (r reader) object(member func(name string) error) error {
 		if err != nil {
 			return unexpected(err)
 		}
-		name, _ := token.(string) // names are strings
+		name, _ := token.(string) // object keys are always strings
 		if slices.Contains(seen, name) {
 			return fmt.Errorf("%q appears twice", name)
 		}
@@ -96,7 +96,7 @@ func (r reader) object(member func(name string) error) error {
 	return unexpected(err)
 }
 
-// caller reads what is said of a caller.
+// caller reads a caller's entry into c.
 func (r reader) caller(c *caller) error {
 	return r.object(func(name string) (err error) {
 		switch name {
@@ -117,7 +117,7 @@ func (r reader) caller(c *caller) error {
 	})
 }
 
-// grant reads the right on a path.
+// grant reads the permission granted on path.
 func (r reader) grant(path string) (made grant, err error) {
 	if made.path, err = tree.ParsePath(path); err != nil {
 		return made, err
@@ -136,8 +136,8 @@ func (r reader) grant(path string) (made grant, err error) {
 	return made, nil
 }
 
-// sum reads the sum of a token. What is no sum may be the token itself, which must
-// not come into a log.
+// sum reads a token's hash. The error omits invalid input, which may be the token itself and must not be
+// logged.
 func (r reader) sum() (sum Sum, err error) {
 	text, err := r.text()
 	if err != nil {

@@ -23,15 +23,14 @@ type Policy struct {
 // caller is one entry of a policy.
 type caller struct {
 	name string
-	// token is the sum of the caller's token; zero, which is that of none, for a
-	// caller without one.
+	// token is the hash of the caller's token, or zero if the caller has no token.
 	token Sum
-	// certificate is what the caller's certificate calls it; empty for none.
+	// certificate is the name in the caller's client certificate, or empty.
 	certificate string
 	grants      []grant
 }
 
-// grant is a right on everything at and beneath a path.
+// grant is a permission on the subtree at path.
 type grant struct {
 	right web.Right
 	path  tree.Path
@@ -61,8 +60,7 @@ func (p *Policy) Authorize(r *http.Request) (web.Rights, error) {
 	return found.may, nil
 }
 
-// find returns who makes the request. A token that is wrong is refused, whatever
-// certificate is there.
+// find identifies the caller of r. An invalid token is rejected even if the certificate is valid.
 func (p *Policy) find(r *http.Request) (*caller, error) {
 	if header := r.Header.Get("Authorization"); header != "" {
 		scheme, token, _ := strings.Cut(header, " ")
@@ -80,7 +78,8 @@ func (p *Policy) find(r *http.Request) (*caller, error) {
 	return nil, fmt.Errorf("%w: a bearer token or a client certificate listed in the policy is required", web.ErrUnauthenticated)
 }
 
-// byToken compares with all callers, so that the time tells nothing.
+// byToken returns the caller with the given token hash. It compares all entries in constant time, to
+// avoid a timing side channel.
 func (p *Policy) byToken(sum Sum) (*caller, error) {
 	var found *caller
 	for i := range p.callers {
@@ -94,8 +93,7 @@ func (p *Policy) byToken(sum Sum) (*caller, error) {
 	return found, nil
 }
 
-// may implements web.Rights. There is nothing that takes a right away: what holds
-// for an item holds for all beneath it.
+// may implements web.Rights. There are no deny rules: a grant covers the whole subtree.
 func (c *caller) may(right web.Right, path tree.Path) bool {
 	return slices.ContainsFunc(c.grants, func(g grant) bool {
 		included := g.right == right || g.right > right && g.right != web.Metrics
