@@ -8,9 +8,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// statePath is the URL path of what stands at a path of the tree: each key
-// percent-encoded, so that a slash in a key is no separator. The empty key has
-// no form in a URL; the error says so.
+// statePath returns the URL path of the item at p. Each key is percent-encoded, so a slash in a key
+// is not a separator. An empty key cannot be expressed in a URL and is an error.
 func statePath(p tree.Path) (string, error) {
 	segments := make([]string, len(p))
 	for i, key := range p {
@@ -22,8 +21,8 @@ func statePath(p tree.Path) (string, error) {
 	return "/v1/state/" + strings.Join(segments, "/"), nil
 }
 
-// segment encodes one key. Keys of dots alone are encoded whole, because
-// proxies take them for steps in a file tree.
+// segment percent-encodes one key. The keys "." and ".." are encoded too, because proxies would
+// resolve them as relative path segments.
 func segment(key string) string {
 	if key == "." || key == ".." {
 		return strings.ReplaceAll(key, ".", "%2E")
@@ -31,8 +30,7 @@ func segment(key string) string {
 	return url.PathEscape(key)
 }
 
-// parseTarget reads the text of a path, as people type it, into a URL path. The
-// error is about the text.
+// parseTarget converts a path typed by the user into a URL path.
 func parseTarget(text string) (string, error) {
 	path, err := tree.ParsePath(text)
 	if err != nil {

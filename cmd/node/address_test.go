@@ -29,8 +29,8 @@ func TestBaseURLsAreCompleted(t *testing.T) {
 	}
 }
 
-// FuzzStatePath checks that a path comes out of its URL again, whatever the
-// keys are, and that no key can break out of its segment.
+// FuzzStatePath checks that every path round-trips through its URL, and that no key can escape its
+// segment.
 func FuzzStatePath(f *testing.F) {
 	for _, seed := range []string{"", "users.anna", `"a/b"."..".".".x`, `"?"."#x"."%2F"."+"."\u0000"`, `"é日本"`, `a."".b`} {
 		f.Add(seed)
@@ -59,7 +59,7 @@ func FuzzStatePath(f *testing.F) {
 	})
 }
 
-// decodedPath is the path that a URL names, by the contract.
+// decodedPath decodes the path in a URL as the HTTP API specifies.
 func decodedPath(t *testing.T, u *url.URL) tree.Path {
 	t.Helper()
 	rest, ok := strings.CutPrefix(u.EscapedPath(), "/v1/state/")

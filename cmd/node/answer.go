@@ -10,50 +10,45 @@ import (
 	"unicode/utf16"
 )
 
-// answer is what a node says to a write, a get, a query, and in an event of a
-// watch. A field that the kind of call does not have is zero.
+// answer is a node's response to a write, get or query, or one event of a watch. Fields that do not
+// apply to the request are zero.
 type answer struct {
-	// Revision is that of the tree that the answer was taken from, or that the
-	// write made.
+	// Revision is the revision that was read, or that the write created.
 	Revision uint64 `json:"revision"`
-	// Value is the subtree that a get found.
+	// Value is the subtree returned by a get.
 	Value json.RawMessage `json:"value"`
-	// Result is that of a query, null when there is nothing.
+	// Result is the result of a query, or null if there is none.
 	Result json.RawMessage `json:"result"`
-	// Exists is false when a query found nothing. It is missing in a node's
-	// answer when it is true.
+	// Exists is false if a query found nothing. Nodes omit it when it is true.
 	Exists *bool `json:"exists"`
-	// Modified is the newest revision at or beneath the item.
+	// Modified is the revision of the last change to the item or its descendants.
 	Modified uint64 `json:"modified"`
-	// Synced is set where an event ends what was missed before the watch.
+	// Synced is set on the event that completes the replay of earlier changes.
 	Synced bool `json:"synced"`
-	// Reset says that changes may have been missed before an event.
+	// Reset reports that changes may have been missed before this event.
 	Reset bool `json:"reset"`
-	// Reasons say what has made the change of an event.
+	// Reasons lists the causes of the event.
 	Reasons []string `json:"reasons"`
-	// Expelled is what was removed since the event before by no write to it.
+	// Expelled lists the items deleted automatically since the previous event.
 	Expelled []expelled `json:"expelled"`
-	// Changes say in what the result differs from that of the event before.
+	// Changes lists the differences from the previous event's result.
 	Changes []change `json:"changes"`
-	// mark says that an event has no result, only a revision up to which there
-	// was no other event.
+	// mark reports that the event has no result and only advances the watch's revision.
 	mark bool
 }
 
-// change is a part of the tree that differs; what was not or is not there is
-// empty.
+// change is a difference at one path. Old is empty for a new item, and New for a deleted one.
 type change struct {
 	Path string          `json:"path"`
 	Old  json.RawMessage `json:"old,omitempty"`
 	New  json.RawMessage `json:"new,omitempty"`
 }
 
-// String says what the part was and is.
 func (c change) String() string {
 	return fmt.Sprintf("%s: %s -> %s", c.Path, orNothing(c.Old), orNothing(c.New))
 }
 
-// orNothing is a value, or a word for none.
+// orNothing returns value as text, or a placeholder if it is nil.
 func orNothing(value json.RawMessage) string {
 	if value == nil {
 		return "(nothing)"
@@ -61,28 +56,27 @@ func orNothing(value json.RawMessage) string {
 	return string(value)
 }
 
-// expelled is an item that was removed by no write to it.
+// expelled is an item that was deleted automatically, for example by lease expiry.
 type expelled struct {
 	Path     string `json:"path"`
 	Revision uint64 `json:"revision"`
 	Reason   string `json:"reason"`
 }
 
-// String says what went why, in the node's own word if it is a newer one.
+// String returns the path and the reason. An unknown reason is printed as received.
 func (e expelled) String() string {
 	return fmt.Sprintf("%s: %s", e.Path, cmp.Or(expelledWhy[e.Reason], e.Reason))
 }
 
-// expelledWhy are the reasons in words.
+// expelledWhy maps reason codes to display text.
 var expelledWhy = map[string]string{
 	"lease":   "lease expired",
 	"session": "session ended",
 	"keeper":  "owner was removed",
 }
 
-// parseAnswer reads the body of a successful answer. An error of a write means
-// that it was done, and that what answered is not understood; so it has no
-// status of its own.
+// parseAnswer decodes the body of a successful response. Its error has no specific exit status;
+// client.ask has already reported an undecodable response to a write as a *lostError.
 func parseAnswer(body []byte) (answer, error) {
 	var a answer
 	if err := json.Unmarshal(body, &a); err != nil {
@@ -91,11 +85,11 @@ func parseAnswer(body []byte) (answer, error) {
 	return a, nil
 }
 
-// found says whether a query or an event has a result.
+// found reports whether a query or event has a result.
 func (a answer) found() bool { return a.Exists == nil || *a.Exists }
 
-// indented is JSON as people read it: numbers, keys and their order as they
-// came. It is not decoded on the way, so that no number loses digits.
+// indented formats JSON for display. It does not decode the value, so key order and the precision
+// of numbers are preserved.
 func indented(value json.RawMessage) string {
 	var b bytes.Buffer
 	if json.Indent(&b, value, "", "  ") != nil {
@@ -104,8 +98,8 @@ func indented(value json.RawMessage) string {
 	return visible(b.String())
 }
 
-// visible escapes in lines of JSON, as JSON may, what is no visible character: the
-// text is of others, and must not steer the terminal.
+// visible replaces unprintable characters other than newlines with JSON escapes, so that untrusted
+// text cannot control the terminal.
 func visible(text string) string {
 	var b strings.Builder
 	for _, r := range text {

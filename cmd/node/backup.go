@@ -18,20 +18,19 @@ import (
 	"example.com/gstate/tree"
 )
 
-// saving are the flags of the commands that fetch the whole state.
+// saving holds the flags of the commands that download the whole state.
 type saving struct {
 	calling
-	// local takes what the node has now.
+	// local reads the node's local state, which may be stale.
 	local bool
 }
 
-// register adds the flags to cmd.
 func (s *saving) register(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&s.local, "local", false, "use the node's local state, which may be stale; needs no quorum if the node has caught up since it started")
 	s.registerNodes(cmd)
 }
 
-// fetch writes a backup of the cluster to target, and returns it verified.
+// fetch downloads a backup to target, verifies it and returns it.
 func (c *calling) fetch(cmd *cobra.Command, local bool, target io.Writer) (cluster.Backup, error) {
 	nodes, err := c.client(cmd)
 	if err != nil {
@@ -49,7 +48,6 @@ func (c *calling) fetch(cmd *cobra.Command, local bool, target io.Writer) (clust
 	return nodes.download(cmd.Context(), r, shown.counting(target))
 }
 
-// newBackupCommand returns the command that takes a backup.
 func newBackupCommand() *cobra.Command {
 	var flags saving
 	cmd := &cobra.Command{
@@ -81,12 +79,11 @@ longest time without progress.`,
 	return cmd
 }
 
-// aboutBackup says on one line what a backup has.
+// aboutBackup returns a one-line summary of b.
 func aboutBackup(b cluster.Backup) string {
 	return fmt.Sprintf("revision %d, %d items, digest %v", b.Tree.Revision(), b.Tree.Len(), b.Tree.Digest())
 }
 
-// newVerifyCommand returns the command that verifies a backup.
 func newVerifyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify FILE|-",
@@ -119,7 +116,7 @@ truncated.`,
 	return cmd
 }
 
-// readBackup reads and verifies a backup in a file, or on stdin for the name -.
+// readBackup reads and verifies the named backup file, or stdin if name is "-".
 func readBackup(name string, stdin io.Reader) (cluster.Backup, error) {
 	source := stdin
 	if name != "-" {
@@ -137,7 +134,6 @@ func readBackup(name string, stdin io.Reader) (cluster.Backup, error) {
 	return b, nil
 }
 
-// newDiffCommand returns the command that compares two backups.
 func newDiffCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "diff OLD NEW",
@@ -167,9 +163,8 @@ two backups. It exits with status 0 whether or not they differ.`,
 	}
 }
 
-// differenceText is a change as diff prints it, empty for one of metadata alone. Of
-// an object or an array it says only that it is one: what is in it has lines of its
-// own.
+// differenceText formats a change for diff, or returns "" if only metadata changed. Objects and
+// arrays are shown without their children, which get separate lines.
 func differenceText(change tree.Change) string {
 	old, new := itselfText(change.Old), itselfText(change.New)
 	path := visible(change.Path.String())
@@ -184,7 +179,7 @@ func differenceText(change tree.Change) string {
 	return ""
 }
 
-// itselfText is the value of an item without what is beneath it.
+// itselfText formats the value of an item without its children.
 func itselfText(i tree.Item) string {
 	if i.IsLeaf() {
 		return visible(i.Value().String())
@@ -195,7 +190,7 @@ func itselfText(i tree.Item) string {
 	return "{}"
 }
 
-// importing makes a backup of the JSON of a whole state.
+// importing converts the JSON of a whole state into a backup.
 func importing(data []byte) (cluster.Backup, error) {
 	value, err := tree.ParseJSON(data)
 	if err != nil {
@@ -211,7 +206,7 @@ func importing(data []byte) (cluster.Backup, error) {
 	return cluster.Backup{Time: time.Now(), Tree: edit.Tree()}, nil
 }
 
-// encoded is a backup as it is sent.
+// encoded returns b in the backup file format.
 func encoded(b cluster.Backup) ([]byte, error) {
 	var buffer bytes.Buffer
 	_, err := b.WriteTo(&buffer)

@@ -71,7 +71,7 @@ func TestExportedStateIsImportedAsItWas(t *testing.T) {
 	}
 }
 
-// What is there under the name stays until the new backup is complete.
+// An existing file must survive until the new backup is complete.
 func TestBackupThatBreaksOffLeavesTheFormerOne(t *testing.T) {
 	var data bytes.Buffer
 	if _, err := (cluster.Backup{Tree: tree.New()}).WriteTo(&data); err != nil {
@@ -90,7 +90,7 @@ func TestBackupThatBreaksOffLeavesTheFormerOne(t *testing.T) {
 	runProgram(t.Context(), "", "verify", name).check(t, exitError, "", "not a gstate backup")
 }
 
-// A restore goes to the next address only if it did not arrive at the one before.
+// A restore is sent to the next address only if it certainly did not reach the previous one.
 func TestRestoreIsSentOnce(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "empty")
 	var data bytes.Buffer

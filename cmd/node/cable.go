@@ -12,22 +12,21 @@ import (
 	"example.com/gstate/transport"
 )
 
-// The words by which a demo cuts off a member that it has started, and connects it
-// again.
+// Commands that the demo sends to a node's standard input to partition and reconnect it.
 const (
 	cutOrder     = "cut"
 	connectOrder = "connect"
 )
 
-// obey does what stands on the lines of the input, until it ends.
+// obey applies one command per line until input ends.
 func (c *cable) obey(input io.Reader) {
 	for lines := bufio.NewScanner(input); lines.Scan(); {
 		c.cut(lines.Text() == cutOrder)
 	}
 }
 
-// cable is a network that can be cut: nothing comes or goes then, and what was
-// connected is not any more.
+// cable is a network that can be partitioned. A partition closes all open connections and rejects
+// new ones in both directions.
 type cable struct {
 	transport.Network
 	mu struct {
@@ -39,14 +38,14 @@ type cable struct {
 
 var errCut = errors.New("the demo has disconnected this node")
 
-// newCable returns a cable in front of a network; nil is the library's own choice.
+// newCable wraps network, or transport.Loopback if network is nil.
 func newCable(network transport.Network) *cable {
 	c := &cable{Network: cmp.Or(network, transport.Loopback)}
 	c.mu.conns = make(map[*cableConn]struct{})
 	return c
 }
 
-// cut breaks all connections and lets none come about, or allows them again.
+// cut starts or heals the partition.
 func (c *cable) cut(cut bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -58,7 +57,7 @@ func (c *cable) cut(cut bool) {
 	}
 }
 
-// hold returns the connection as one that ends with a cut.
+// hold tracks conn so that a partition closes it. During a partition it closes conn and fails.
 func (c *cable) hold(conn net.Conn) (net.Conn, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -93,7 +92,7 @@ type cableListener struct {
 	cable *cable
 }
 
-// Accept returns the next connection that does not come while the cable is cut.
+// Accept returns the next connection, dropping those that arrive during a partition.
 func (l *cableListener) Accept() (net.Conn, error) {
 	for {
 		conn, err := l.Listener.Accept()

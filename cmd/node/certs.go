@@ -13,10 +13,10 @@ import (
 	"example.com/gstate/transport/certs"
 )
 
-// localHosts are the names at which each member is reached on its own machine.
+// localHosts are the loopback names included in every member's certificate.
 var localHosts = []string{"localhost", "127.0.0.1", "::1"}
 
-// signing is what 'node certs' is told.
+// signing holds the flags of the certs command.
 type signing struct {
 	out     string
 	peers   []cluster.Peer
@@ -25,7 +25,6 @@ type signing struct {
 	days    int
 }
 
-// newCertsCommand returns the command that makes the certificates of a cluster.
 func newCertsCommand() *cobra.Command {
 	var s signing
 	cmd := &cobra.Command{
@@ -67,7 +66,7 @@ reloads them.`,
 	return cmd
 }
 
-// make makes what is missing, and prints a line for each folder.
+// make issues the missing certificates and prints a line for each directory.
 func (s *signing) make(cmd *cobra.Command) error {
 	store, err := certs.OpenStore(s.out)
 	if err != nil {
@@ -89,8 +88,8 @@ func (s *signing) make(cmd *cobra.Command) error {
 	return nil
 }
 
-// requests are the certificates that were asked for. A member is reached by HTTPS
-// at the host of its address in --peers, and on its own machine.
+// requests returns the certificates to issue. A member's certificate is valid for --host, the
+// loopback names and the host of its address in --peers.
 func (s *signing) requests() []certs.Request {
 	until := time.Now().AddDate(0, 0, s.days)
 	var requests []certs.Request

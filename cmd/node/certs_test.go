@@ -9,7 +9,7 @@ import (
 	"example.com/gstate/transport/certs"
 )
 
-// TestCertsPromisesNoDayAfterTheEndOfTheAuthority, with which each certificate ends.
+// A certificate cannot outlive its CA, so the printed expiry date must not either.
 func TestCertsPromisesNoDayAfterTheEndOfTheAuthority(t *testing.T) {
 	dir := t.TempDir()
 	said := mustRun(t, "", "certs", "--out", dir, "--client", "ops", "--days", "7300")

@@ -17,42 +17,35 @@ import (
 )
 
 const (
-	// dialTimeout leaves room for one lost packet. It is far below the default
-	// --timeout, so that an address where nobody answers leaves time for the
-	// next one.
+	// dialTimeout allows for one lost packet. It is far below the default --timeout, so an
+	// unresponsive address leaves time for the next one.
 	dialTimeout = 2 * time.Second
 
-	// answerGrace is how much longer than the node itself this side waits: the
-	// node's own "too late" says more about a write than a connection that was
-	// given up.
+	// answerGrace is how much longer the client waits than the node. The node's timeout response
+	// says more about a write than an abandoned connection does.
 	answerGrace = time.Second
 
-	// maxAnswerBytes limits what one answer, or one event of a stream, may
-	// have: the whole of a large tree, but not the memory of the machine.
+	// maxAnswerBytes limits one response or stream event. It fits a large tree but bounds memory
+	// use.
 	maxAnswerBytes = 1 << 30
 )
 
-// client calls the nodes of a cluster over HTTP. It is safe for concurrent use.
+// client is an HTTP client for the nodes of a cluster. It is safe for concurrent use.
 type client struct {
-	// bases are the URLs of the nodes without a slash at the end, in the order
-	// in which they are tried. Not empty.
+	// bases are the node URLs in the order to try, without trailing slashes. It is never empty.
 	bases []string
-	// timeout bounds a call over all addresses, and how long a stream may take
-	// to begin.
+	// timeout bounds a call across all addresses, and the time to open a stream.
 	timeout time.Duration
-	// http keeps connections between calls, until close.
+	// http pools connections until close is called.
 	http *http.Client
-	// answered is the node that was the last to do what it was asked; nil if
-	// nobody wants to know.
+	// answered, if not nil, records the last node that responded successfully.
 	answered *atomic.Pointer[string]
-	// streaming is the node whose stream is open, and holds nil while none is;
-	// nil if nobody wants to know.
+	// streaming, if not nil, records the node whose stream is open. It holds nil between streams.
 	streaming *atomic.Pointer[string]
 }
 
-// newClient returns a client of the nodes at these addresses: URLs, or just
-// host:port. The error names the address that is neither. It does not dial; the
-// caller closes the client after its last call.
+// newClient returns a client for addresses, each a URL or host:port. It does not dial. The caller
+// must close the client.
 func newClient(addresses []string, timeout time.Duration, own credentials) (*client, error) {
 	c := &client{timeout: timeout, http: newHTTPClient(own)}
 	for _, address := range addresses {
@@ -68,10 +61,9 @@ func newClient(addresses []string, timeout time.Duration, own credentials) (*cli
 	return c, nil
 }
 
-// newHTTPClient returns an http.Client that sends each request at most once: it
-// follows no redirection, and net/http repeats by itself only what it could not
-// send at all. Proxies of the environment are not used: the addresses are those
-// of the nodes.
+// newHTTPClient returns an http.Client that sends each request at most once: it does not follow
+// redirects, and net/http retries only requests that it could not send. Proxy settings in the
+// environment are ignored, because the addresses name the nodes directly.
 func newHTTPClient(own credentials) *http.Client {
 	transport := &http.Transport{
 		DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
@@ -88,9 +80,8 @@ func newHTTPClient(own credentials) *http.Client {
 	return client
 }
 
-// baseURL completes the address of a node to a URL without a slash at the end; the
-// scheme is for one that has none. A path in it stays: the nodes may be served
-// beneath a prefix.
+// baseURL converts a node address to a URL without a trailing slash, using scheme if the address
+// has none. It keeps the path, because nodes may be served under a prefix.
 func baseURL(address, scheme string) (string, error) {
 	if !strings.Contains(address, "://") {
 		address = scheme + "://" + address
@@ -102,36 +93,32 @@ func baseURL(address, scheme string) (string, error) {
 	return strings.TrimRight(u.Scheme+"://"+u.Host+u.EscapedPath(), "/"), nil
 }
 
-// close gives up the connections that wait for a further call.
+// close closes idle connections.
 func (c *client) close() { c.http.CloseIdleConnections() }
 
-// request is one call, whichever node takes it. It is only read, so that it can
-// be sent again to the next one.
+// request is an HTTP request that is not tied to a node. Sending does not modify it, so it can be
+// retried on another node.
 type request struct {
-	// method is that of HTTP.
 	method string
 	// path is percent-encoded and begins with a slash.
 	path string
-	// query are the parameters of the URL beside the timeout; nil means none.
+	// query holds the URL parameters other than the timeout. It may be nil.
 	query url.Values
-	// header has what the call needs beside the type of the body; nil is none.
+	// header holds the headers other than Content-Type. It may be nil.
 	header http.Header
-	// body is JSON; empty means none.
+	// body is JSON, or empty.
 	body []byte
-	// file is what is sent in the place of body, of size bytes; nil means nothing.
+	// file, if not nil, supplies size bytes to send instead of body.
 	file io.Reader
 	size int64
-	// write says that a call that arrived may have changed the tree, so that it
-	// is never sent twice.
+	// write marks a request that is not idempotent. It is never resent once it may have arrived.
 	write bool
 }
 
-// call sends r to the first address that takes it, and returns the body of the
-// answer. The next address is tried when r certainly did not arrive, and if r
-// reads also when this node cannot serve it, or is silent. It waits until ctx
-// ends, at the longest for the client's timeout and answerGrace. The error is a
-// *problem from a node, a *lostError, or an *unreachableError when no address
-// was left.
+// call sends r and returns the response body. It tries the next address if r certainly did not
+// arrive or, for a read, if the node is slow or cannot serve it. It waits until ctx is done, for at
+// most the client's timeout plus answerGrace. The error is a *problem from a node, a *lostError, or
+// an *unreachableError if every address failed.
 func (c *client) call(ctx context.Context, r request) ([]byte, error) {
 	deadline := time.Now().Add(c.timeout)
 	if r.write {
@@ -140,13 +127,13 @@ func (c *client) call(ctx context.Context, r request) ([]byte, error) {
 	return c.callAny(ctx, r, deadline)
 }
 
-// callOnce sends r to one address after the other, until it may have arrived at
-// one. That one has all the time that is left.
+// callOnce tries the addresses in order until r may have arrived at one. Each attempt gets all the
+// remaining time.
 func (c *client) callOnce(ctx context.Context, r request, deadline time.Time) ([]byte, error) {
 	return c.once(ctx, func(base string) ([]byte, error) { return c.ask(ctx, base, r, time.Until(deadline)) })
 }
 
-// once tries one address after the other until the call may have arrived.
+// once calls try for each address in order, until the request may have arrived.
 func (c *client) once(ctx context.Context, try func(base string) ([]byte, error)) ([]byte, error) {
 	failed := &unreachableError{}
 	for _, base := range c.bases {
@@ -162,8 +149,8 @@ func (c *client) once(ctx context.Context, try func(base string) ([]byte, error)
 	return nil, failed.orOnly()
 }
 
-// ask makes one attempt at one address, and returns the body of a successful
-// answer. budget is how long the node may take. The errors are those of call.
+// ask sends r to one node, which may take up to budget, and returns the body of a successful
+// response. It returns the same errors as call.
 func (c *client) ask(ctx context.Context, base string, r request, budget time.Duration) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, budget+answerGrace)
 	defer cancel()
@@ -182,8 +169,8 @@ func (c *client) ask(ctx context.Context, base string, r request, budget time.Du
 	case response.StatusCode >= http.StatusMultipleChoices:
 		return nil, readProblem(base, r, response, body)
 	}
-	// Success that does not come from a node, but from a login page between,
-	// say, leaves open what became of a write.
+	// A success response from something other than a node, such as a proxy's login page, leaves the
+	// outcome of a write unknown.
 	if _, err := parseAnswer(body); err != nil && r.write {
 		return nil, &lostError{base: base, write: true, err: err}
 	}
@@ -193,12 +180,10 @@ func (c *client) ask(ctx context.Context, base string, r request, budget time.Du
 	return body, nil
 }
 
-// send makes the HTTP request, and waits for the head of the answer until ctx
-// ends. The error is a *dialError when nothing of the request left this
-// process, else a *lostError. The caller closes the body.
+// send sends r and waits for the response headers. The error is a *dialError if no part of the
+// request left this process, and otherwise a *lostError. The caller must close the body.
 func (c *client) send(ctx context.Context, base string, r request) (*http.Response, error) {
-	// connected is set, perhaps by a goroutine of net/http, once there is a
-	// connection on which the request may have gone out.
+	// connected is set, possibly by a net/http goroutine, once the request may have been sent.
 	var connected atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
@@ -243,9 +228,8 @@ func (r request) at(ctx context.Context, base string) (*http.Request, error) {
 	return out, nil
 }
 
-// withTimeout returns the query with the time that the node may take, in whole
-// milliseconds and at least one, since a node refuses none. The query itself is
-// left as it is.
+// withTimeout returns a copy of query with a timeout parameter. The timeout is rounded to
+// milliseconds and is at least 1 ms, because nodes reject zero.
 func withTimeout(query url.Values, budget time.Duration) url.Values {
 	extended := url.Values{"timeout": {max(budget, time.Millisecond).Round(time.Millisecond).String()}}
 	for name, values := range query {

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// clusterSettings are what administrators choose for the cluster as a whole.
+// clusterSettings are the cluster-wide settings.
 type clusterSettings struct {
 	KeyBytes     int `json:"key_bytes,omitempty"`
 	Depth        int `json:"depth,omitempty"`
@@ -21,7 +21,6 @@ type clusterSettings struct {
 	Voters       int `json:"voters,omitempty"`
 }
 
-// newSettingsCommand returns the command that shows the settings and changes them.
 func newSettingsCommand() *cobra.Command {
 	var flags calling
 	var chosen clusterSettings
@@ -58,14 +57,13 @@ be removed. The default limits are also the highest allowed.`,
 		if err != nil {
 			return err
 		}
-		// Made twice it is the same, so it may go to the next address.
+		// The request is idempotent, so it may be retried on the next address.
 		return flags.write(cmd, request{method: http.MethodPut, path: "/v1/settings", body: body})
 	}
 	return cmd
 }
 
-// wantPositive refuses a setting that is given as less than 1. A node would take 0 for
-// one that is not to be changed.
+// wantPositive rejects settings below 1, because a node treats 0 as "leave unchanged".
 func wantPositive(cmd *cobra.Command) (err error) {
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
 		if value, failed := cmd.Flags().GetInt(flag.Name); failed == nil && value < 1 {
@@ -75,7 +73,7 @@ func wantPositive(cmd *cobra.Command) (err error) {
 	return err
 }
 
-// showSettings prints a row for each setting, by the name of its flag.
+// showSettings prints one row per setting, labeled with its flag name.
 func (c *calling) showSettings(cmd *cobra.Command) error {
 	body, err := c.send(cmd, request{method: http.MethodGet, path: "/v1/settings"})
 	if err != nil {

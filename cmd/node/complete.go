@@ -15,23 +15,22 @@ import (
 )
 
 const (
-	// completionTimeout is how long a shell waits for the nodes when somebody presses
-	// Tab. What they do not say by then is not offered.
+	// completionTimeout bounds the requests for one shell completion.
 	completionTimeout = time.Second
 
-	// maxOffered is how many paths are offered. Of more, a few would lead astray: the
-	// shell types what they have in common.
+	// maxOffered is the most paths to offer. If more match, none are offered: the shell would
+	// insert the common prefix of a truncated list, which could be wrong.
 	maxOffered = 1000
 )
 
-// The completions that are the same everywhere.
+// Completions shared by all commands.
 var (
 	completeFile   = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)
 	completeFolder = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs)
 )
 
-// completeFlags completes the values of those flags whose kind in the help says what they
-// can be: a file, a directory, or one of some words.
+// completeFlags registers completions for flags whose usage placeholder is "file", "directory" or a
+// list of alternatives such as "bolt|wal".
 func completeFlags(cmd *cobra.Command) {
 	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
 		switch kind, _ := pflag.UnquoteUsage(flag); {
@@ -45,10 +44,10 @@ func completeFlags(cmd *cobra.Command) {
 	})
 }
 
-// completeFlag says how the values of a flag are completed, which cmd has.
+// completeFlag registers a completion for the named flag of cmd.
 func completeFlag(cmd *cobra.Command, name string, complete cobra.CompletionFunc) {
 	if err := cmd.RegisterFlagCompletionFunc(name, complete); err != nil {
-		panic(err) // there is no such flag, or it is completed already
+		panic(err) // the flag does not exist or already has a completion
 	}
 }
 
@@ -60,8 +59,8 @@ func (c *calling) completePath(cmd *cobra.Command, args []string, typed string) 
 	return c.completePathFlag(cmd, args, typed)
 }
 
-// completePathFlag completes the value of a flag as a path, by what stands in the tree:
-// one level at a time, and without a word where the nodes do not answer.
+// completePathFlag completes a flag value as a path in the tree, one level at a time. It fails
+// silently if no node responds.
 func (c *calling) completePathFlag(cmd *cobra.Command, _ []string, typed string) (paths []cobra.Completion, directive cobra.ShellCompDirective) {
 	c.forCompletion(cmd, func(ctx context.Context, nodes *client) {
 		var leaf bool
@@ -75,7 +74,7 @@ func (c *calling) completePathFlag(cmd *cobra.Command, _ []string, typed string)
 	return paths, directive | cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveKeepOrder
 }
 
-// completeMember completes the first argument of a command as the id of a member.
+// completeMember completes the first argument of a command as a member ID.
 func (c *calling) completeMember(cmd *cobra.Command, args []string, _ string) (ids []cobra.Completion, _ cobra.ShellCompDirective) {
 	if len(args) == 0 {
 		c.forCompletion(cmd, func(ctx context.Context, nodes *client) {
@@ -90,8 +89,8 @@ func (c *calling) completeMember(cmd *cobra.Command, args []string, _ string) (i
 	return ids, cobra.ShellCompDirectiveNoFileComp
 }
 
-// forCompletion calls ask with the nodes that the command line so far and the environment
-// name, and not at all if these are wrong.
+// forCompletion calls ask with a client configured from the partial command line and the
+// environment. It does nothing if that configuration is invalid.
 func (c *calling) forCompletion(cmd *cobra.Command, ask func(context.Context, *client)) {
 	nodes, err := c.client(cmd)
 	if err != nil {
@@ -104,9 +103,8 @@ func (c *calling) forCompletion(cmd *cobra.Command, ask func(context.Context, *c
 	ask(ctx, nodes)
 }
 
-// completions returns the paths that begin with a text and have no further key, and
-// whether there is only one, beneath which nothing is. Behind the whole path of an item
-// come those beneath it.
+// completions returns the paths that complete the last key of typed, and reports whether the only
+// match has no children. If typed is itself the only match, it completes that item's children.
 func (c *client) completions(ctx context.Context, typed string) (paths []string, leaf bool) {
 	paths = c.pathsFrom(ctx, typed)
 	if len(paths) != 1 {
@@ -126,8 +124,7 @@ func (c *client) completions(ctx context.Context, typed string) (paths []string,
 	return paths, false
 }
 
-// pathsFrom returns the paths that begin with a text and have no further key, and one
-// more than maxOffered if there are so many. It returns none if the nodes do not answer.
+// pathsFrom returns up to maxOffered+1 paths that complete the last key of typed, or nil on error.
 func (c *client) pathsFrom(ctx context.Context, typed string) (paths []string) {
 	parent, key := partPath(typed)
 	query, err := tree.Subtree(parent).Select(tree.Keys().Where(tree.Field("$key").HasPrefix(key)).Limit(maxOffered + 1))
@@ -142,7 +139,7 @@ func (c *client) pathsFrom(ctx context.Context, typed string) (paths []string) {
 	return paths
 }
 
-// keys returns the result of a query for keys, and none if the nodes do not answer.
+// keys runs a query that selects keys and returns them, or nil on error.
 func (c *client) keys(ctx context.Context, query tree.Query) (keys []string) {
 	body, err := json.Marshal(map[string]tree.Query{"query": query})
 	if err != nil {
@@ -158,8 +155,7 @@ func (c *client) keys(ctx context.Context, query tree.Query) (keys []string) {
 	return keys
 }
 
-// partPath parts the text of a path that is still typed into the path above the last key,
-// and what is known of that key.
+// partPath splits a partially typed path into its parent and the prefix of its last key.
 func partPath(typed string) (parent tree.Path, key string) {
 	for dot := len(typed); ; {
 		if dot = strings.LastIndexByte(typed[:dot], '.'); dot <= 0 {
@@ -171,7 +167,7 @@ func partPath(typed string) (parent tree.Path, key string) {
 	}
 }
 
-// keySoFar is the beginning of a key of which this is the beginning of the text.
+// keySoFar unquotes a partially typed key.
 func keySoFar(text string) string {
 	if !strings.HasPrefix(text, `"`) {
 		return text

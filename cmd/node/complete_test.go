@@ -10,8 +10,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// completed returns what a shell is offered, without the last line, which has the
-// directive, and whether it may type a space behind it.
+// completed returns the completions offered to a shell, and whether the shell may append a space.
 func completed(t *testing.T, args ...string) (offered []string, space bool) {
 	t.Helper()
 	got := runProgram(t.Context(), "", append([]string{"__complete"}, args...)...)
@@ -58,7 +57,7 @@ func TestPathsAreCompletedLevelByLevel(t *testing.T) {
 	}
 }
 
-// TestWhateverIsAPathIsCompleted, and each id of a member, in all commands.
+// Every command must complete its path and member ID arguments.
 func TestWhateverIsAPathIsCompleted(t *testing.T) {
 	url := stillNodeWith(t, `{"users": 1}`)
 	for _, cmd := range allOf(newRootCommand("node")) {
@@ -78,7 +77,7 @@ func TestWhateverIsAPathIsCompleted(t *testing.T) {
 	}
 }
 
-// TestCompletionIsSilentWhereNodesAre, and none of them is asked for long.
+// Completion must offer nothing, and return quickly, if the nodes fail.
 func TestCompletionIsSilentWhereNodesAre(t *testing.T) {
 	silent := script(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	lost := script(t, func(w http.ResponseWriter, r *http.Request) {

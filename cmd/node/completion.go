@@ -10,8 +10,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// shells are those that can complete this program's command line, with what writes the
-// script for it.
+// shells maps each supported shell to the generator of its completion script.
 var shells = map[string]func(root *cobra.Command, out io.Writer) error{
 	"bash":       func(root *cobra.Command, out io.Writer) error { return root.GenBashCompletionV2(out, true) },
 	"fish":       func(root *cobra.Command, out io.Writer) error { return root.GenFishCompletion(out, true) },
@@ -19,7 +18,6 @@ var shells = map[string]func(root *cobra.Command, out io.Writer) error{
 	"zsh":        (*cobra.Command).GenZshCompletion,
 }
 
-// newCompletionCommand returns the command that prints a script for a shell.
 func newCompletionCommand() *cobra.Command {
 	names := slices.Sorted(maps.Keys(shells))
 	return &cobra.Command{

@@ -22,7 +22,7 @@ func TestNoClientKeepsTheHealthProbeOut(t *testing.T) {
 	const stalled = " HTTP/1.1\r\nHost: s\r\nContent-Length: 9\r\n"
 	for name, test := range map[string]struct {
 		sent string
-		// other is the status of an ordinary request beside those connections.
+		// other is the expected status of an ordinary request while those connections are open.
 		other int
 	}{
 		"idle":                   {"", 200},
@@ -93,8 +93,8 @@ func probeBeside(t *testing.T, sent string, other int) {
 	}
 }
 
-// sendRaw sends the head of a request to the server of a member, and reads until the
-// connection ends, for a minute at most.
+// sendRaw sends request headers to a node's HTTP server, and reads until the connection closes or a
+// minute has passed.
 func sendRaw(t *testing.T, handler http.HandlerFunc, head string) (answer []byte, err error) {
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New()
@@ -104,7 +104,7 @@ func sendRaw(t *testing.T, handler http.HandlerFunc, head string) (answer []byte
 		}
 		server := newServer(handler, shield{}, hclog.NewNullLogger())
 		go server.Serve(listener)
-		defer time.Sleep(time.Second) // a server lingers on connections that it gave up
+		defer time.Sleep(time.Second) // a server lingers on connections that it has closed
 		defer server.Close()
 		c, failed := network.Host("client").Dial(t.Context(), "server:80")
 		if failed != nil {

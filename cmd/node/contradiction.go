@@ -7,20 +7,19 @@ import (
 	"strings"
 )
 
-// claim is something that a report says, and another one must not say
-// otherwise.
+// claim is a fact from a node's status on which all nodes must agree.
 type claim struct {
-	// about is what the claim is about, such as the leader of a term; claims
-	// about different things do not contradict each other.
+	// about is the subject, such as the leader of a term. Only claims with the same subject can
+	// conflict.
 	about string
-	// says is what the report says of it.
+	// says is the reported value.
 	says string
-	// by is the id of the node that says so.
+	// by is the ID of the reporting node.
 	by string
 }
 
-// claims are those of a report, in the order in which an operator would doubt
-// them. What a node does not know, it does not claim.
+// claims returns the claims of r in the order in which an operator should check them. It omits
+// values that the node does not know.
 func (r report) claims() []claim {
 	var claims []claim
 	add := func(about, says string) {
@@ -42,9 +41,8 @@ func (r report) claims() []claim {
 	return claims
 }
 
-// contradictions returns an error that names the claims of the reports that
-// cannot all be true of one cluster, each with the first two nodes that differ;
-// nil means that there are none.
+// contradictions returns an error that lists each subject on which the reports disagree, with the
+// first two nodes that differ. It returns nil if they agree.
 func contradictions(reports []report) error {
 	first := make(map[string]claim)
 	told := make(map[string]bool)
@@ -64,8 +62,8 @@ func contradictions(reports []report) error {
 	return errors.Join(found...)
 }
 
-// assess returns what is wrong with the reports: contradictions, which are
-// worse than silence, and the addresses that did not answer.
+// assess returns an error if the reports disagree or an address did not respond. Disagreement takes
+// precedence.
 func assess(reports []report) error {
 	found := contradictions(reports)
 	if found == nil {

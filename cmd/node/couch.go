@@ -6,8 +6,8 @@ import (
 	"example.com/gstate/cluster/web"
 )
 
-// couchRights gives callers that speak as to CouchDB the rights that they have over the
-// other port. A token is there the password of any user, as in http://x:TOKEN@host:5984.
+// couchRights adapts authorize for CouchDB clients, which get the same permissions as on the main
+// HTTP port. They pass the token as the password of any user, as in http://x:TOKEN@host:5984.
 func couchRights(authorize func(*http.Request) (web.Rights, error)) func(*http.Request) (web.Rights, error) {
 	if authorize == nil {
 		return nil

@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// TestTokenIsAPasswordForClientsOfCouchDB calls a real member as who may, who may not,
-// and who is unknown.
+// TestTokenIsAPasswordForClientsOfCouchDB calls a real node as an authorized, a forbidden and an
+// unknown client.
 func TestTokenIsAPasswordForClientsOfCouchDB(t *testing.T) {
 	addresses, err := freeAddresses(2)
 	if err != nil {
@@ -64,12 +64,12 @@ func TestCouchPortIsGuardedAsTheOther(t *testing.T) {
 	got.check(t, exitError, "", "HTTP without TLS is allowed only on loopback addresses; create certificates")
 }
 
-// clientsVariable names a folder whose node_modules has nano of version 6, pouchdb-core
-// with pouchdb-adapter-http, -adapter-memory and -replication, and in gstate a clone of
+// clientsVariable names a directory whose node_modules holds nano 6, pouchdb-core with
+// pouchdb-adapter-http, -adapter-memory and -replication, and, as gstate, a clone of
 // https://github.com/giapnguyen74/gstate.
 const clientsVariable = "COUCH_CLIENTS"
 
-// clientsFolder returns the folder of the JavaScript clients, or skips the test.
+// clientsFolder returns the directory of the JavaScript clients, or skips the test.
 func clientsFolder(t *testing.T) string {
 	t.Helper()
 	folder := os.Getenv(clientsVariable)
@@ -79,21 +79,22 @@ func clientsFolder(t *testing.T) string {
 	return filepath.Join(folder, "node_modules")
 }
 
-// javascript returns how Node.js runs a program with the clients in a folder.
+// javascript returns a command that runs program in Node.js with the modules in the given
+// directory.
 func javascript(ctx context.Context, folder, program string, args ...string) *exec.Cmd {
 	command := exec.CommandContext(ctx, "node", append([]string{program}, args...)...)
 	command.Dir, command.Env, command.Stderr = folder, append(os.Environ(), "NODE_PATH="+folder), os.Stderr
 	return command
 }
 
-// fleet is three real members, of which the last one started serves clients of CouchDB.
+// fleet is a cluster of three processes. Node c serves the CouchDB API.
 type fleet struct {
 	args    map[string][]string
 	members map[string]*running
 	urls    []string
 }
 
-// fleetLife is longer than each test with a fleet.
+// fleetLife bounds the lifetime of the processes, and exceeds every test that uses them.
 const fleetLife = 3 * time.Minute
 
 func startFleet(t *testing.T, couch string) *fleet {
@@ -110,14 +111,13 @@ func startFleet(t *testing.T, couch string) *fleet {
 	}
 	f.args["c"] = append(f.args["c"], "--couch", couch)
 	f.members["a"], f.members["b"] = startProgramFor(t, fleetLife, f.args["a"]...), startProgramFor(t, fleetLife, f.args["b"]...)
-	f.members["a"].await(t, "is ready") // so that c does not lead
+	f.members["a"].await(t, "is ready") // so that c is not the leader
 	f.members["c"] = startProgramFor(t, fleetLife, f.args["c"]...)
 	f.members["c"].await(t, "is ready")
 	return f
 }
 
-// killLeader kills the member that leads, unless clients of CouchDB are served by it,
-// and starts it again.
+// killLeader kills and restarts the leader, unless it is the node that serves the CouchDB API.
 func (f *fleet) killLeader(t *testing.T) (killed bool) {
 	t.Helper()
 	got := runProgram(t.Context(), "", "status", "--json", "--addr", f.urls[2])
@@ -128,17 +128,17 @@ func (f *fleet) killLeader(t *testing.T) (killed bool) {
 	leader := found[1]
 	_ = f.members[leader].command.Process.Kill()
 	f.members[leader].wait()
-	time.Sleep(5 * time.Second) // the others elect a leader meanwhile, and write
+	time.Sleep(5 * time.Second) // the others elect a leader and accept writes
 	f.members[leader] = startProgramFor(t, fleetLife, f.args[leader]...)
 	f.members[leader].await(t, "is ready")
 	return true
 }
 
-// TestSampleOfTheOriginalRunsUnchanged runs GState's couchdb/index.js for a minute, which
-// inserts an item every two seconds and follows them, and kills the leader meanwhile.
+// TestSampleOfTheOriginalRunsUnchanged runs GState's couchdb/index.js for a minute and kills the
+// leader meanwhile. The script inserts an item every 2 s and watches the items.
 func TestSampleOfTheOriginalRunsUnchanged(t *testing.T) {
 	folder := clientsFolder(t)
-	f := startFleet(t, "127.0.0.1:5984") // the sample has the address
+	f := startFleet(t, "127.0.0.1:5984") // the sample hard-codes this address
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	sample := javascript(ctx, folder, "gstate/couchdb/index.js")
@@ -174,7 +174,7 @@ func TestSampleOfTheOriginalRunsUnchanged(t *testing.T) {
 	t.Logf("%d inserts arrived once each", len(told))
 }
 
-// TestPouchDBReplicatesBothWays runs testdata/pouchdb.js, which says what is wrong.
+// TestPouchDBReplicatesBothWays runs testdata/pouchdb.js, which reports its own failures.
 func TestPouchDBReplicatesBothWays(t *testing.T) {
 	folder := clientsFolder(t)
 	program, err := filepath.Abs("testdata/pouchdb.js")

@@ -14,18 +14,15 @@ import (
 	"example.com/gstate/transport/certs"
 )
 
-// credentials are what a caller shows to the nodes. Zero is nothing, for nodes that
-// ask for nothing.
+// credentials authenticate the client to the nodes. The zero value is anonymous plain HTTP.
 type credentials struct {
-	// tls has the authority of the nodes, and the caller's certificate if there is
-	// one; nil for neither.
+	// tls holds the cluster's CA and the client certificate, if any. It is nil without --certs.
 	tls *tls.Config
-	// token goes with each request; empty for none.
+	// token, if not empty, is sent with each request.
 	token string
 }
 
-// scheme is that of an address without one: who has certificates calls nodes that
-// speak TLS.
+// scheme returns the default URL scheme for node addresses.
 func (c credentials) scheme() string {
 	if c.tls != nil {
 		return "https"
@@ -33,12 +30,12 @@ func (c credentials) scheme() string {
 	return "http"
 }
 
-// tokenVariable has the token itself. There is no flag for it: other users of a
-// machine see the arguments of every process.
+// tokenVariable names the environment variable that holds the token. There is no flag for it,
+// because other local users can read a process's arguments.
 const tokenVariable = environmentPrefix + "TOKEN"
 
-// credentials reads what the flags and the environment name. The error is a usage
-// error, and has nothing of a token.
+// credentials loads the credentials named by the flags and the environment. Its error is a usage
+// error and never contains the token.
 func (c *calling) credentials(cmd *cobra.Command) (own credentials, err error) {
 	own.token = os.Getenv(tokenVariable)
 	if c.tokenFile != "" {
@@ -54,10 +51,10 @@ func (c *calling) credentials(cmd *cobra.Command) (own credentials, err error) {
 	return own, nil
 }
 
-// callerTLS reads a caller's folder. It may have the authority of the nodes alone, for
-// one who is known by a token.
+// callerTLS loads a client's certificate directory. For a client that uses a token, the directory
+// may contain only the CA certificate.
 func callerTLS(path string) (*tls.Config, error) {
-	// Once is enough: certificates are good for months, and commands end sooner.
+	// Reloading is unnecessary: certificates are valid for months, and commands exit sooner.
 	folder, err := certs.OpenFolder(path, func(error) {})
 	if err == nil {
 		return folder.Credentials().ClientConfig(), nil
@@ -72,13 +69,13 @@ func callerTLS(path string) (*tls.Config, error) {
 	return &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: authorities}, nil
 }
 
-// bearer sends requests with a token.
+// bearer is a transport that adds a bearer token to each request.
 type bearer struct {
 	*http.Transport
 	token string
 }
 
-// RoundTrip implements http.RoundTripper, which leaves the request as it is.
+// RoundTrip implements http.RoundTripper, which must not modify the request.
 func (b bearer) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	r.Header.Set("Authorization", "Bearer "+b.token)

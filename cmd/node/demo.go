@@ -15,34 +15,33 @@ import (
 )
 
 const (
-	// defaultWriting makes the whole demo last 15 to 20 s: the leader is down
-	// long enough to see the others go on.
+	// defaultWriting makes the whole demo last 15 to 20 s. The leader stays down long enough to
+	// show the other nodes making progress.
 	defaultWriting = 12 * time.Second
 
-	// minWriting leaves time for one election while the leader is down. A
-	// slower one makes the demo longer and not fail.
+	// minWriting allows for one election while the leader is down. A slower election lengthens the
+	// demo but does not fail it.
 	minWriting = 3 * time.Second
 )
 
 var (
-	// errNotHeld is the end of a demo in which a check did not hold.
+	// errNotHeld is returned if a check of the demo failed.
 	errNotHeld = errors.New("the demo found a violated guarantee")
 
-	// errInterrupted is the end of a demo that could not show everything.
+	// errInterrupted is returned if the demo was stopped early.
 	errInterrupted = errors.New("the demo was interrupted")
 )
 
-// demo are the flags of the demo.
+// demo holds the flags of the demo command.
 type demo struct {
-	// writing is how long the scene with the crash writes.
+	// writing is the duration of the leader crash scenario.
 	writing time.Duration
-	// keep leaves the members running after the last scene.
+	// keep leaves the nodes running after the last scenario.
 	keep bool
-	// dir is the folder for data and logs; empty means one of the demo's own.
+	// dir is the directory for data and logs. If empty, a temporary directory is used.
 	dir string
 }
 
-// newDemoCommand returns the command that shows it all.
 func newDemoCommand() *cobra.Command {
 	var flags demo
 	cmd := &cobra.Command{
@@ -75,10 +74,9 @@ them, or open the web UI to kill, pause and disconnect nodes.`,
 	return cmd
 }
 
-// run plays the demo in its folder, and ends all its processes. A folder of the
-// demo's own stays only when something was wrong, for its logs. When nobody
-// reads what it tells any more (demo | head), that is an interruption: the
-// signal would otherwise end the process with its folder left behind.
+// run runs the demo and stops all its processes. A temporary directory is kept only after a
+// failure, for its logs. SIGPIPE (as in "demo | head") counts as an interrupt, because its default
+// action would leave the directory behind.
 func (d *demo) run(cmd *cobra.Command) error {
 	ctx, release := signal.NotifyContext(cmd.Context(), syscall.SIGPIPE)
 	defer release()
@@ -98,9 +96,9 @@ func (d *demo) run(cmd *cobra.Command) error {
 	return &hintedError{err: err, hint: "see the logs in " + filepath.Join(dir, "*.log")}
 }
 
-// folder makes the folder for the demo, and returns what removes it again, if
-// it may be removed. A folder that the user names must be empty: members of an
-// earlier demo have other addresses, and would not find each other.
+// folder creates the demo's directory and returns a function that removes it if it is temporary. A
+// directory named by the user must be empty, because the data of an earlier demo refers to
+// different peer addresses.
 func (d *demo) folder() (dir string, remove func() error, err error) {
 	if d.dir == "" {
 		dir, err = os.MkdirTemp("", "gstate-demo-")
@@ -116,9 +114,8 @@ func (d *demo) folder() (dir string, remove func() error, err error) {
 	return d.dir, func() error { return nil }, err
 }
 
-// play shows all scenes and, if asked to, leaves the stage open until ctx ends.
-// A scene that cannot go on ends the demo with its error; checks that do not
-// hold are counted, and end it with errNotHeld after the last scene.
+// play runs all scenarios and, with --keep, then waits until ctx is done. A scenario error aborts
+// the demo. Failed checks are counted, and reported as errNotHeld at the end.
 func (d *demo) play(ctx context.Context, s *stage) error {
 	s.say("gstate: three nodes share one state tree. Everything below runs in " +
 		"real processes that communicate over TCP and store their data on disk.")
@@ -150,8 +147,7 @@ func (d *demo) play(ctx context.Context, s *stage) error {
 	return nil
 }
 
-// close tells what the demo has shown, unless the error will say otherwise, and
-// what to try next, unless that follows.
+// close prints the conclusion if all checks passed, and suggests --keep unless kept is set.
 func (s *stage) close(kept bool) {
 	if s.broken > 0 {
 		return
@@ -163,10 +159,11 @@ func (s *stage) close(kept bool) {
 	}
 }
 
-// stayOpen leaves the members running until ctx ends, with a page that shows them and
-// does things to them.
+// stayOpen keeps the nodes running until ctx is done, and serves a web UI that shows them and
+// injects faults.
 func (s *stage) stayOpen(ctx context.Context) error {
-	// From here on it is also the end of a browser's connection, which is no reason to stop.
+	// From here on a closed browser connection can also raise SIGPIPE, which must not stop the
+	// demo.
 	signal.Ignore(syscall.SIGPIPE)
 	theatre, err := s.openTheatre()
 	if err != nil {
@@ -179,7 +176,7 @@ func (s *stage) stayOpen(ctx context.Context) error {
 	}
 	s.title("The nodes keep running until you press Ctrl-C. Try:")
 	s.say("%s in a browser: the web UI, with buttons to kill, pause and disconnect nodes", theatre.url)
-	// What is copied into a shell must stay on its line, however long that is.
+	// These lines are not wrapped, so that they can be pasted into a shell.
 	fmt.Fprintf(s.out, "   export GSTATE_ADDR=%s\n", strings.Join(bases, ","))
 	for _, command := range []string{"status", "top", "tree items", "watch --query 'items[] $key'"} {
 		fmt.Fprintf(s.out, "   %s %s\n", s.program, command)

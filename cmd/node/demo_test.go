@@ -59,9 +59,8 @@ func TestDemoHoldsWithRealProcesses(t *testing.T) {
 	again.check(t, exitError, "", dir+" is not empty; set --data to a new or empty directory")
 }
 
-// startDemo starts the demo as a process whose temporary folder is dir, and
-// returns it once its cluster has formed, with a stream from each of its
-// members that breaks when the member ends.
+// startDemo starts the demo as a process with TMPDIR set to dir, and waits for its cluster to
+// bootstrap. It returns one stream per node, which ends when that node exits.
 func startDemo(t *testing.T, dir string) (demo *running, streams []io.Reader) {
 	t.Helper()
 	t.Setenv("TMPDIR", dir)
@@ -77,7 +76,7 @@ func startDemo(t *testing.T, dir string) (demo *running, streams []io.Reader) {
 	return demo, streams
 }
 
-// openStream begins to watch the root of a member's tree.
+// openStream opens a watch on the root of a node's tree.
 func openStream(t *testing.T, url string) io.Reader {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -94,8 +93,8 @@ func openStream(t *testing.T, url string) io.Reader {
 	return response.Body
 }
 
-// checkGone checks that the processes at the other end of the streams end, and
-// whether they end their streams.
+// checkGone checks that the processes behind the streams exit and, if inOrder is set, that they
+// close the streams cleanly.
 func checkGone(t *testing.T, streams []io.Reader, inOrder bool) {
 	t.Helper()
 	for n, stream := range streams {
@@ -145,7 +144,7 @@ func TestDemoThatNobodyReadsLeavesNothingBehind(t *testing.T) {
 }
 
 func TestDemoThatFailsNamesItsLogs(t *testing.T) {
-	t.Setenv(asProgram, "broken") // for the members
+	t.Setenv(asProgram, "broken") // inherited by the nodes
 	dir := filepath.Join(t.TempDir(), "demo")
 	got := runProgram(t.Context(), "", "demo", "--data", dir)
 	if got.code != exitError || !strings.Contains(got.stderr, "node a: the process exited; see the logs in "+dir) {

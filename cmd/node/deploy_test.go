@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// deployed returns the files of the folder deploy by their names.
+// deployed returns the contents of the files in the deploy directory, by name.
 func deployed(t *testing.T) map[string]string {
 	t.Helper()
 	entries, err := os.ReadDir("deploy")
@@ -33,7 +33,7 @@ func textOf(t *testing.T, name string) string {
 	return string(content)
 }
 
-// matched returns the first groups of all matches, sorted, each once.
+// matched returns the first group of every match, sorted and deduplicated.
 func matched(pattern, text string) []string {
 	var found []string
 	for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
@@ -78,8 +78,7 @@ func TestGuideSaysOfEachAlarmWhatToDo(t *testing.T) {
 	}
 }
 
-// TestDeployedSettingsAreThoseOfTheProgram: a variable that is misspelt would be
-// ignored.
+// A misspelled variable in a deploy file would be silently ignored.
 func TestDeployedSettingsAreThoseOfTheProgram(t *testing.T) {
 	flags := newRunCommand().Flags()
 	for name, text := range deployed(t) {

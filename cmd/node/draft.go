@@ -16,16 +16,16 @@ import (
 	"example.com/gstate/tree"
 )
 
-// draft is a value that the user edits as JSON, in a file of its own.
+// draft is a temporary file in which the user edits a value as JSON.
 type draft struct {
 	file string
-	// before is the text that the file had first.
+	// before is the file's original content.
 	before []byte
 }
 
-// newDraft writes the text into a new file, which nobody else may read.
+// newDraft writes text to a new file that only its owner can read.
 func newDraft(text string) (*draft, error) {
-	file, err := os.CreateTemp("", "gstate-edit-*.json") // by the ending editors know what it is
+	file, err := os.CreateTemp("", "gstate-edit-*.json") // the extension selects the editor's mode
 	if err != nil {
 		return nil, err
 	}
@@ -33,8 +33,8 @@ func newDraft(text string) (*draft, error) {
 	return &draft{file.Name(), []byte(text)}, errors.Join(err, file.Close())
 }
 
-// edit opens the editor, again as long as the text is no value and the user wants to mend
-// it. It returns the text, and nil if its value is the same as before or it is empty.
+// edit opens the editor, and offers to reopen it while the text is invalid. It returns the text, or
+// nil if the text is empty or the value is unchanged.
 func (d *draft) edit(cmd *cobra.Command) ([]byte, error) {
 	for {
 		if err := openEditor(d.file); err != nil {
@@ -58,8 +58,7 @@ func (d *draft) edit(cmd *cobra.Command) ([]byte, error) {
 	}
 }
 
-// confirmed asks a question, and reports whether the answer is yes, or nothing. The end
-// of the input is no.
+// confirmed asks a question and reports whether the reply is yes or empty. EOF counts as no.
 func confirmed(cmd *cobra.Command, question string) bool {
 	fmt.Fprint(cmd.ErrOrStderr(), question)
 	var answer string
@@ -67,17 +66,16 @@ func confirmed(cmd *cobra.Command, question string) bool {
 	return err != io.EOF && (answer == "" || strings.HasPrefix(strings.ToLower(answer), "y"))
 }
 
-// openEditor returns when the user's editor has ended.
+// openEditor runs the user's editor and waits for it to exit.
 func openEditor(file string) error {
-	// The interrupt key is the editor's own while that runs, and ends this program before
-	// and afterwards.
+	// Ctrl-C belongs to the editor while it runs. Before and after, it terminates this program.
 	signal.Reset(os.Interrupt)
 	interrupts := make(chan os.Signal, 1)
 	signal.Notify(interrupts, os.Interrupt)
 	defer signal.Stop(interrupts)
 	name := cmp.Or(os.Getenv("VISUAL"), os.Getenv("EDITOR"), "vi")
-	editor := exec.Command("sh", "-c", name+` "$1"`, "sh", file) // as git and others do it: there may be arguments
-	if editor.Err != nil {                                       // there is no shell, as on Windows
+	editor := exec.Command("sh", "-c", name+` "$1"`, "sh", file) // like git, allow arguments in name
+	if editor.Err != nil {                                       // no shell, as on Windows
 		editor = exec.Command(name, file)
 	}
 	editor.Stdin, editor.Stdout, editor.Stderr = os.Stdin, os.Stdout, os.Stderr
@@ -87,8 +85,8 @@ func openEditor(file string) error {
 	return nil
 }
 
-// kept returns the error after which a text was not written, with what the user can do
-// now. The file stays if the text is not the first one.
+// kept handles an error that prevented the write. If the text was edited, it keeps the file and
+// adds recovery steps to the error. Otherwise it removes the file.
 func (d *draft) kept(path tree.Path, err error) error {
 	text, failed := os.ReadFile(d.file)
 	if failed != nil {

@@ -13,7 +13,6 @@ import (
 	"example.com/gstate/tree"
 )
 
-// newEditCommand returns the command that opens a value in an editor.
 func newEditCommand() *cobra.Command {
 	var flags calling
 	cmd := &cobra.Command{
@@ -45,7 +44,7 @@ file that the error names.`,
 	return cmd
 }
 
-// edit lets the user change the value at a path, and writes it if it is another then.
+// edit opens the value at path in an editor, and writes it back if it changed.
 func (c *calling) edit(cmd *cobra.Command, path tree.Path) error {
 	target, err := statePath(path)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// refusing starts a node that has one value, and answers writes of it with a status.
+// refusing starts a fake node that serves one value and responds to writes with status.
 func refusing(t *testing.T, status int, answer string) *scripted {
 	return script(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet {
@@ -31,7 +31,7 @@ func TestEditWritesWhatHasChanged(t *testing.T) {
 		written             string // empty for no write
 		exit                int
 		stdout, stderr      string
-		kept                string // empty where no file is left
+		kept                string // empty if no file should remain
 	}{
 		{"a change", `sed -i s/41/42/`, "", 200, done, "{\n  \"age\": 42,\n  \"name\": \"Anna\"\n}\n", exitOK, "revision 10\n", "", ""},
 		{"nothing", `true`, "", 200, done, "", exitOK, "unchanged, nothing was written\n", "", ""},

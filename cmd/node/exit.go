@@ -15,85 +15,71 @@ import (
 	"example.com/gstate/tree"
 )
 
-// The exit statuses, which scripts rely on: a number keeps its meaning for
-// ever.
+// Exit statuses. Scripts rely on them, so their meanings must never change.
 const (
 	exitOK = 0
-	// exitError is every error that has no status of its own.
+	// exitError covers all errors without a more specific status.
 	exitError = 1
-	// exitUsage: the command line, or a value in it, is wrong and would be at
-	// any time.
+	// exitUsage: the command line or a value is invalid, and a retry cannot succeed.
 	exitUsage = 2
-	// exitNotFound: nothing stands at the path.
+	// exitNotFound: the path does not exist.
 	exitNotFound = 3
-	// exitExists: something stands already where an insert wants to be the
-	// first.
+	// exitExists: the path to insert already exists.
 	exitExists = 4
-	// exitConflict: the item was changed since the revision that the caller
-	// knows, or another condition does not hold.
+	// exitConflict: the item changed after the given revision, or another condition failed.
 	exitConflict = 5
-	// exitUnavailable: no node could serve the call now. Nothing was written;
-	// the same call may succeed later.
+	// exitUnavailable: no node could serve the request. Nothing was written; a retry may succeed.
 	exitUnavailable = 6
-	// exitUnknown: a write was sent and its answer was lost. It may have been
-	// applied, or may be yet.
+	// exitUnknown: a write's response was lost. The write may have been applied, or may still be.
 	exitUnknown = 7
-	// exitWrongKind: the operation is not for what stands at the path.
+	// exitWrongKind: the operation does not apply to the type of the item.
 	exitWrongKind = 8
-	// exitGivenUp: the write whose outcome was asked for was not applied, and
-	// never will be.
+	// exitGivenUp: the write passed to the outcome command was not applied and never will be.
 	exitGivenUp = 9
-	// exitForbidden: the nodes do not know the caller, or it may not do that.
+	// exitForbidden: authentication failed or permission was denied.
 	exitForbidden = 10
 )
 
-// nothingError is the end of a query to which the tree has no answer.
+// nothingError reports that a query found nothing.
 type nothingError struct {
-	// path is the text of the path that the shape was applied to.
+	// path is the queried path.
 	path string
 }
 
-// Error returns what the query has found.
 func (e *nothingError) Error() string { return "not found" }
 
-// usageError is a command line that cannot be understood, or a value in it that
-// no node would take.
+// usageError reports an invalid command line, or a value that every node would reject.
 type usageError struct {
-	// command is the one to ask for help: "node set".
+	// command is the command whose help to suggest, such as "node set".
 	command string
-	// err names the flag or argument and what it should be.
+	// err names the flag or argument and the expected form.
 	err error
 }
 
-// Error returns what is wrong.
 func (e *usageError) Error() string { return e.err.Error() }
 
-// Unwrap returns the cause.
 func (e *usageError) Unwrap() error { return e.err }
 
-// usagef makes the usageError of a command, with a text as fmt.Errorf makes it.
+// usagef returns a usageError for cmd, formatted as by fmt.Errorf.
 func usagef(cmd *cobra.Command, format string, args ...any) error {
 	return &usageError{command: cmd.CommandPath(), err: fmt.Errorf(format, args...)}
 }
 
-// hintedError is an error of this program with what the reader can do about it.
+// hintedError is an error with a suggested remedy.
 type hintedError struct {
 	err error
 	// hint is the next step, in the imperative.
 	hint string
-	// code is the exit status; 0 is exitError.
+	// code is the exit status. Zero means exitError.
 	code int
 }
 
-// Error returns what went wrong; explain adds the hint.
+// Error omits the hint, which explain adds.
 func (e *hintedError) Error() string { return e.err.Error() }
 
-// Unwrap returns the cause.
 func (e *hintedError) Unwrap() error { return e.err }
 
-// explain returns the exit status of err and the next step for its reader,
-// which follows the text of the error on the same line; the step is empty where
-// none is known.
+// explain returns the exit status for err, and a hint to append to its message, if there is one.
 func explain(err error) (code int, hint string) {
 	if usage, ok := errors.AsType[*usageError](err); ok {
 		return exitUsage, "; see: " + usage.command + " --help"
@@ -108,17 +94,14 @@ func explain(err error) (code int, hint string) {
 	return outcome.code, "; " + outcome.hint
 }
 
-// outcome is what one kind of failed call means for the caller.
+// outcome is the exit status and optional hint for one kind of failure.
 type outcome struct {
-	// code is the exit status.
 	code int
-	// hint is the next step, empty when none is known.
 	hint string
 }
 
-// outcomes has the meaning of the codes that a node answers with. They are
-// stable, as the exit statuses are; what a later release adds counts as
-// exitError.
+// outcomes maps the error codes of the HTTP API, which are stable, to exit statuses and hints. A
+// code added by a later release yields exitError.
 var outcomes = map[string]outcome{
 	"not_found":       {exitNotFound, "list existing items with 'node tree'"},
 	"exists":          {exitExists, "use 'node update' to change it, or 'node set' to create or change it"},
@@ -141,15 +124,15 @@ var outcomes = map[string]outcome{
 	"internal":        {exitError, "check the node's log"},
 }
 
-// notFound is the outcome of a call that has found nothing at a path.
+// notFound returns the outcome for a path that does not exist.
 func notFound(path string) outcome {
 	known := outcomes["not_found"]
 	known.hint = cmp.Or(slashHint(path), aboveHint(path), known.hint)
 	return known
 }
 
-// aboveHint is the next step after nothing was found at a path: to look at the one above
-// it, where that needs no quotes in a shell. It is empty for other paths.
+// aboveHint suggests listing the parent of a missing path. It returns "" for a top-level path, or
+// one that would need shell quoting.
 func aboveHint(path string) string {
 	dot := strings.LastIndexByte(path, '.')
 	special := func(r rune) bool {
@@ -161,9 +144,8 @@ func aboveHint(path string) string {
 	return "list existing items with 'node tree " + path[:dot] + "'"
 }
 
-// slashHint is the next step after nothing was found at a path, the text of one
-// of package tree, that has a slash in it: most likely its keys were meant to
-// be parted there, as they are in a URL. It is empty for other paths.
+// slashHint suggests the dotted form of a missing path that contains slashes, which were probably
+// meant as separators, as in a URL. It returns "" for other paths.
 func slashHint(path string) string {
 	keys, err := tree.ParsePath(path)
 	if err != nil || !strings.Contains(path, "/") {
@@ -179,9 +161,8 @@ func slashHint(path string) string {
 	return "separate keys with dots: " + parted.String()
 }
 
-// outcomeOf classifies the errors of calls to a node. The order counts: that a
-// write may have been made goes before every reason why nobody knows, and what
-// a node has said before what others did not.
+// outcomeOf classifies the error of a request. Order matters: a write's unknown outcome takes
+// precedence over its cause, and a node's response over failures to reach other nodes.
 func outcomeOf(err error) outcome {
 	lost, isLost := errors.AsType[*lostError](err)
 	if isLost && lost.write {
@@ -200,7 +181,7 @@ func outcomeOf(err error) outcome {
 		return outcome{exitError, "stop the node first, or use a copy of its data directory"}
 	case untrusted:
 		return outcome{exitUnavailable, certsHint}
-	case errors.Is(err, context.Canceled): // interrupted by the user, who knows
+	case errors.Is(err, context.Canceled): // the user interrupted, so no hint is needed
 		return outcome{code: exitError}
 	case notSent || isLost:
 		return outcome{exitUnavailable, "is a node running at that address? start one with 'node run', or set --addr"}

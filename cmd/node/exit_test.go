@@ -2,7 +2,7 @@ package main
 
 import "testing"
 
-// TestExitStatusesKeepTheirNumbers: scripts know them.
+// Scripts depend on these numbers.
 func TestExitStatusesKeepTheirNumbers(t *testing.T) {
 	for want, got := range []int{
 		exitOK, exitError, exitUsage, exitNotFound, exitExists, exitConflict, exitUnavailable, exitUnknown, exitWrongKind, exitGivenUp,

@@ -12,7 +12,6 @@ import (
 	"example.com/gstate/tree"
 )
 
-// newExportCommand returns the command that writes the whole state as JSON.
 func newExportCommand() *cobra.Command {
 	var flags saving
 	cmd := &cobra.Command{

@@ -12,26 +12,23 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// problem is the refusal of a node: it has understood the call, and says why it
-// did not do it.
+// problem is an error response from a node.
 type problem struct {
-	// Code is the stable name of the reason, a key of outcomes; one that is
-	// missing there comes from a later release.
+	// Code is the stable error code. It is a key of outcomes unless the node runs a later release.
 	Code string `json:"code"`
-	// Detail is the reason for people.
+	// Detail is the human-readable message.
 	Detail string `json:"detail"`
-	// Title is what stands in for an empty Detail.
+	// Title is used if Detail is empty.
 	Title string `json:"title,omitempty"`
-	// Path is the text of the path that the refusal is about, if any.
+	// Path is the path that the error concerns, if any.
 	Path string `json:"path,omitempty"`
-	// Revision is that of the tree that refused, or of the change that a
-	// condition found; zero if it came not that far.
+	// Revision is the revision at which the request was rejected, or that of the conflicting
+	// change. It is zero if the request failed before it was evaluated.
 	Revision uint64 `json:"revision,omitempty"`
-	// hint is the next step where the command knows a better one than the code.
+	// hint, if set, overrides the default hint for Code.
 	hint string
 }
 
-// Error returns the reason.
 func (p *problem) Error() string {
 	if p.Detail == "" {
 		return p.Title
@@ -39,8 +36,7 @@ func (p *problem) Error() string {
 	return p.Detail
 }
 
-// outcome returns what the refusal means; an unknown code means no more than
-// that there was an error.
+// outcome returns the exit status and hint for p. An unknown code yields exitError.
 func (p *problem) outcome() outcome {
 	known, ok := outcomes[p.Code]
 	switch {
@@ -54,9 +50,8 @@ func (p *problem) outcome() outcome {
 	return known
 }
 
-// refusalJSON is the refusal of a node as --json prints it: one line of JSON.
-// It says no when the executed command was not asked for JSON, and when err is
-// none of a node alone.
+// refusalJSON formats a node's error response as one line of JSON. It returns false if the command
+// was run without --json, or if err is not itself a *problem.
 func refusalJSON(executed *cobra.Command, err error) (text string, ok bool) {
 	refusal, ok := err.(*problem)
 	flag := executed.Flag(jsonFlag)
@@ -67,8 +62,8 @@ func refusalJSON(executed *cobra.Command, err error) (text string, ok bool) {
 	return string(data), err == nil
 }
 
-// isDecision says that err is the answer to what was asked, which another node
-// would give too: a refusal that is not about the state of the node itself.
+// isDecision reports whether err is a rejection that any node would return, as opposed to one
+// caused by the state of the responding node.
 func isDecision(err error) bool {
 	refusal, ok := errors.AsType[*problem](err)
 	if !ok {
@@ -78,19 +73,18 @@ func isDecision(err error) bool {
 	return code != exitUnavailable && code != exitError
 }
 
-// certsHint is what to do where nodes and caller do not come to speak TLS.
+// certsHint is the hint for TLS failures between the client and a node.
 const certsHint = "set --certs to a client directory created by 'node certs'"
 
-// readProblem makes the error of an answer that is not a success. A failure
-// that does not have the form of a node's answer, such as that of a proxy
-// between, says nothing about whether a write went through. Refusals by others
-// (a status below 500) do: they have kept the request from the node.
+// readProblem converts an unsuccessful response into an error. A 5xx response that is not in a
+// node's format, such as one from a proxy, leaves the outcome of a write unknown. A foreign
+// response with a lower status means that the request did not reach the node.
 func readProblem(base string, r request, response *http.Response, body []byte) error {
 	var p problem
 	if json.Unmarshal(body, &p) == nil && p.Code != "" {
 		return &p
 	}
-	if bytes.Contains(body, []byte("HTTP request to an HTTPS server")) { // as net/http says it
+	if bytes.Contains(body, []byte("HTTP request to an HTTPS server")) { // net/http's message
 		return &hintedError{err: fmt.Errorf("%s requires HTTPS, but the request used HTTP", base), hint: certsHint}
 	}
 	err := fmt.Errorf("returned %s, which is not a gstate response", response.Status)
@@ -100,34 +94,28 @@ func readProblem(base string, r request, response *http.Response, body []byte) e
 	return fmt.Errorf("%s %w", base, err)
 }
 
-// dialError is a call that certainly did not arrive: there was no connection to
-// send it on.
+// dialError reports that a request was certainly not sent, because no connection was established.
 type dialError struct {
-	// base is the URL of the node that was to be called.
+	// base is the URL of the node.
 	base string
-	// err is why, as net/http says it.
+	// err is the error from net/http.
 	err error
 }
 
-// Error returns the address and the reason.
 func (e *dialError) Error() string { return e.base + ": " + causeOf(e.err).Error() }
 
-// Unwrap returns the reason.
 func (e *dialError) Unwrap() error { return e.err }
 
-// lostError is a call that may have arrived, but whose answer did not come
-// back.
+// lostError reports that a request may have arrived, but its response was lost.
 type lostError struct {
-	// base is the URL of the node that was called.
+	// base is the URL of the node.
 	base string
-	// write says that the call was a write, whose outcome is unknown now.
+	// write reports that the request was a write, whose outcome is now unknown.
 	write bool
-	// err is what broke the call off.
+	// err is the failure that interrupted the request.
 	err error
 }
 
-// Error returns the address and the reason, and says what that means for a
-// write.
 func (e *lostError) Error() string {
 	text := e.base + ": " + causeOf(e.err).Error()
 	if e.write {
@@ -136,10 +124,9 @@ func (e *lostError) Error() string {
 	return text
 }
 
-// Unwrap returns what broke the call off.
 func (e *lostError) Unwrap() error { return e.err }
 
-// causeOf takes off what net/http puts around an error, which repeats the URL.
+// causeOf unwraps a *url.Error, whose message would repeat the URL.
 func causeOf(err error) error {
 	if wrapped, ok := errors.AsType[*url.Error](err); ok {
 		return wrapped.Err
@@ -147,13 +134,12 @@ func causeOf(err error) error {
 	return err
 }
 
-// unreachableError is a call that no address took.
+// unreachableError reports that a request failed at every address.
 type unreachableError struct {
-	// attempts are the errors of the addresses, in the order they were tried.
+	// attempts holds one error per address, in the order tried.
 	attempts []error
 }
 
-// Error returns the texts of all attempts on one line.
 func (e *unreachableError) Error() string {
 	texts := make([]string, len(e.attempts))
 	for i, err := range e.attempts {
@@ -162,12 +148,10 @@ func (e *unreachableError) Error() string {
 	return "no node could be reached: " + strings.Join(texts, "; ")
 }
 
-// Unwrap returns the errors of all attempts.
 func (e *unreachableError) Unwrap() []error { return e.attempts }
 
-// orOnly returns the one attempt where there was only one, else what a node has
-// said where one has said something, since no leader is not the same as no
-// node, else e.
+// orOnly returns the most informative error: the only attempt, or else the first error response
+// from a node, since "no leader" says more than "unreachable". Otherwise it returns e.
 func (e *unreachableError) orOnly() error {
 	for _, err := range e.attempts {
 		if _, said := errors.AsType[*problem](err); said || len(e.attempts) == 1 {

@@ -6,23 +6,21 @@ import (
 	"time"
 )
 
-// readPatience is how long a node may be silent to a read before the next one
-// is asked as well. A healthy node is silent for longer only if it was asked to
-// wait for something; then the next one waits beside it.
+// readPatience is how long to wait for a read before also sending it to the next node. A healthy
+// node takes longer only if the request makes it wait, and then both nodes wait.
 const readPatience = 2 * time.Second
 
-// attempt is what became of a read at one address.
+// attempt is the result of a read at one address.
 type attempt struct {
-	// index is that of the address.
+	// index is the position of the address in client.bases.
 	index int
 	body  []byte
 	err   error
 }
 
-// callAny sends a read to the first address, and to the next one when all that
-// were asked have failed, or when the last one is silent. None is given up for
-// that: each may take until the deadline, as one does that was asked to wait
-// for a revision. The first answer counts, or the first decision against it.
+// callAny performs a hedged read. It adds the next address when all earlier attempts have failed or
+// the latest one is slow. Slow attempts run until the deadline, because they may be waiting for a
+// revision. The first success or definitive rejection is returned.
 func (c *client) callAny(ctx context.Context, r request, deadline time.Time) ([]byte, error) {
 	first := c.hedge(ctx, r, deadline, min(readPatience, c.timeout/time.Duration(len(c.bases))))
 	return first.body, first.err
@@ -44,8 +42,8 @@ func (c *client) hedge(ctx context.Context, r request, deadline time.Time, delay
 	return c.firstAnswer(ctx, ask, answers, delay)
 }
 
-// firstAnswer calls ask for the addresses one by one, as callAny says, and
-// returns the first answer that counts.
+// firstAnswer calls ask for each address as described at callAny, and returns the first success or
+// definitive rejection.
 func (c *client) firstAnswer(ctx context.Context, ask func(index int), answers <-chan attempt, delay time.Duration) attempt {
 	failed := &unreachableError{attempts: make([]error, len(c.bases))}
 	silence := time.NewTimer(delay)

@@ -12,20 +12,19 @@ import (
 	"time"
 )
 
-// slowNode answers a request after some time; one without an answer refuses
-// connections then.
+// slowNode is a fake node that responds after a delay. With an empty response it refuses the
+// connection instead.
 type slowNode struct {
 	after  time.Duration
 	answer string
 }
 
-// slowClient returns a client of nodes at a, b and so on, and what they were
-// asked: the node, when, and how long it was told to wait. It may be read when
-// no call is under way.
+// slowClient returns a client of the nodes a, b and so on, and a log of their requests: node, time
+// and timeout. The log may be read while no call is in progress.
 func slowClient(timeout time.Duration, nodes ...slowNode) (c *client, asked *[]string) {
 	asked = new([]string)
 	begin := time.Now()
-	requests := make(chan string, 1) // holds the right to append
+	requests := make(chan string, 1) // a mutex for the log
 	requests <- ""
 	c = &client{timeout: timeout, http: &http.Client{Transport: roundTripper(func(r *http.Request) (*http.Response, error) {
 		<-requests

@@ -11,7 +11,6 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// newInspectCommand returns the command that shows a data folder.
 func newInspectCommand() *cobra.Command {
 	var asJSON bool
 	var entries int
@@ -55,7 +54,7 @@ exits with status 1.`,
 	return cmd
 }
 
-// folderText is a data folder for people.
+// folderText formats the contents of a data directory for display.
 func folderText(f cluster.Folder, entries []cluster.FolderEntry) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { b.WriteString(visible(fmt.Sprintf(format, args...)) + "\n") }
@@ -82,7 +81,7 @@ func folderText(f cluster.Folder, entries []cluster.FolderEntry) string {
 	return b.String()
 }
 
-// entryText is an entry for people: a line for each command.
+// entryText formats a log entry, with one line per command.
 func entryText(e cluster.FolderEntry) string {
 	head := fmt.Sprintf("  %d term %d  ", e.Index, e.Term)
 	if e.Err != nil {
@@ -94,7 +93,7 @@ func entryText(e cluster.FolderEntry) string {
 	return head + strings.Join(e.Commands, "\n"+strings.Repeat(" ", len(head)))
 }
 
-// folderJSON is a data folder for programs.
+// folderJSON returns the contents of a data directory in the form that --json prints.
 func folderJSON(f cluster.Folder, entries []cluster.FolderEntry) any {
 	type object = map[string]any
 	snapshots, sessions, log, damage := []object{}, []object{}, []object{}, []string{}
@@ -121,7 +120,7 @@ func folderJSON(f cluster.Folder, entries []cluster.FolderEntry) any {
 	}
 }
 
-// errorText is the text of an error, nil for none.
+// errorText returns the message of err, or nil if err is nil.
 func errorText(err error) any {
 	if err == nil {
 		return nil

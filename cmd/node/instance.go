@@ -13,29 +13,24 @@ import (
 	"example.com/gstate/tree"
 )
 
-// instance is one instance of the service: a member's process and a client that
-// speaks to that member alone.
+// instance is one node of the demo: its process, and a client for that node only.
 type instance struct {
-	// id is that of the member.
 	id string
-	// base is the URL of the member.
+	// base is the node's URL.
 	base string
-	// nodes calls this member and no other, so that what the instance is told
-	// is what this member knows.
+	// nodes calls only this node, so responses reflect its local state.
 	nodes *client
-	// log is the file with all that the process has printed.
+	// log is the path of the file that receives the process's output.
 	log string
-	// arguments are those of the process.
+	// arguments is the process's command line.
 	arguments []string
-	// process is the present or last one, nil before the first. The goroutine
-	// that plays the scenes sets it, and after the last scene the page's orders
-	// do, one at a time (plights).
+	// process is the current or most recent process, or nil before the first start. It is set by
+	// the goroutine that runs the scenarios, and afterwards under the fault injector's mutex.
 	process *process
 }
 
-// cast makes the instances, whose processes are not started yet: a, b and c.
-// Their folders and logs lie in dir. Each has the same list of members, with
-// ports that were free a moment ago.
+// cast creates nodes a, b and c without starting them. Their data directories and logs are in dir.
+// They share one peer list, with ports that were free a moment ago.
 func cast(dir string) ([]*instance, error) {
 	addresses, err := freeAddresses(2 * stageSize)
 	if err != nil {
@@ -71,8 +66,8 @@ func (i *instance) start() (err error) {
 	return nil
 }
 
-// waitReady waits until the member knows a leader and has caught up, at the
-// longest for startTimeout. The error is errEnded when its process ends before.
+// waitReady waits up to startTimeout until the node knows a leader and has caught up. It returns
+// errEnded if the process exits first.
 func (i *instance) waitReady(ctx context.Context) error {
 	late := fmt.Errorf("not ready after %v", startTimeout)
 	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, late)
@@ -83,9 +78,8 @@ func (i *instance) waitReady(ctx context.Context) error {
 	return nil
 }
 
-// write makes one write through this instance, with the method of the contract
-// that stands for it, and returns its revision. value is JSON, or empty. It
-// waits for callTimeout at the longest; the errors are those of client.call.
+// write sends one write to this node and returns its revision. method is the HTTP method, and value
+// is JSON or empty. The timeout is callTimeout, and the errors are those of client.call.
 func (i *instance) write(ctx context.Context, method string, path tree.Path, value string) (uint64, error) {
 	target, err := statePath(path)
 	if err != nil {
@@ -99,8 +93,8 @@ func (i *instance) write(ctx context.Context, method string, path tree.Path, val
 	return answer.Revision, err
 }
 
-// read evaluates a shape query in this instance's own tree, and decodes the
-// result into into, which keeps its value when there is nothing.
+// read evaluates a query on the node's local tree and decodes the result. It leaves into unchanged
+// if there is no result.
 func (i *instance) read(ctx context.Context, shape string, into any) (uint64, error) {
 	return i.query(ctx, request{body: []byte(`{"query":` + shape + `}`)}, into)
 }
@@ -123,27 +117,26 @@ func (i *instance) query(ctx context.Context, r request, into any) (uint64, erro
 	return answer.Revision, nil
 }
 
-// status returns what the member says of itself.
+// status returns the node's status.
 func (i *instance) status(ctx context.Context) (nodeStatus, error) {
 	var s nodeStatus
 	_, err := i.nodes.fetch(ctx, "/v1/status", &s)
 	return s, err
 }
 
-// confirm waits until this member has the revision and, when that is 0, every
-// write that was acknowledged before. It returns the revision that the member
-// then has.
+// confirm waits until the node has applied revision or, if that is 0, every write acknowledged
+// before the call. It returns the node's revision.
 func (i *instance) confirm(ctx context.Context, revision uint64) (uint64, error) {
 	query := url.Values{"read": {readLinearizable}}
 	if revision > 0 {
 		query = url.Values{"revision": {strconv.FormatUint(revision, 10)}}
 	}
-	// Any query would do; this one has a small answer.
+	// Any query would do. This one has a small result.
 	var leaves map[string]any
 	return i.query(ctx, request{query: query, body: []byte(`{"query":1}`)}, &leaves)
 }
 
-// show returns what this instance reads at a path once it has the revision.
+// show returns the value at path once the node has applied revision.
 func (i *instance) show(ctx context.Context, path tree.Path, revision uint64) (json.RawMessage, error) {
 	target, err := statePath(path)
 	if err != nil {

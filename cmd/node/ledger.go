@@ -7,31 +7,26 @@ import (
 	"time"
 )
 
-// ledger is what became of each write of the demo as its writer was told. It is
-// safe for concurrent use.
+// ledger records the result of each demo write, as its writer saw it. It is safe for concurrent
+// use.
 type ledger struct {
 	mu struct {
 		sync.Mutex
-		// acknowledged, refused and unknown are the keys of the writes; each
-		// write is in one of them.
+		// The key of each write is in exactly one of these lists.
 		acknowledged, refused, unknown []string
-		// next is closed when the next write is acknowledged; nil while nobody
-		// waits for that.
+		// next is closed at the next acknowledgment. It is nil if there are no waiters.
 		next chan struct{}
-		// last is when a write was last acknowledged, zero before the first.
+		// last is the time of the latest acknowledgment, or zero.
 		last time.Time
-		// pause is the longest time between two writes that were acknowledged
-		// one after the other.
+		// pause is the longest gap between consecutive acknowledgments.
 		pause time.Duration
 	}
 }
 
-// newLedger returns an empty ledger.
 func newLedger() *ledger { return new(ledger) }
 
-// record notes that the write of key has ended with err. A refusal is taken at
-// its word: the node, or a dial that failed, says that the write was not made,
-// and the audit will hold it to that.
+// record stores the result of the write of key. A rejection or a failed dial means that the write
+// was not applied, which the audit later verifies.
 func (l *ledger) record(key string, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -54,16 +49,15 @@ func (l *ledger) record(key string, err error) {
 	}
 }
 
-// acknowledged returns how many writes were acknowledged so far.
+// acknowledged returns the number of acknowledged writes.
 func (l *ledger) acknowledged() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.mu.acknowledged)
 }
 
-// awaitNext waits until a further write is acknowledged, at the longest for the
-// given time: that none was is for the caller to find. The error is that of ctx
-// when it ends before.
+// awaitNext waits up to atMost for another acknowledgment. A timeout is not an error; the caller
+// must check for it. It returns ctx.Err() if ctx is done first.
 func (l *ledger) awaitNext(ctx context.Context, atMost time.Duration) error {
 	l.mu.Lock()
 	if l.mu.next == nil {
@@ -81,15 +75,14 @@ func (l *ledger) awaitNext(ctx context.Context, atMost time.Duration) error {
 	}
 }
 
-// account is a copy of a ledger at one moment.
+// account is a snapshot of the recorded write results.
 type account struct {
 	acknowledged, refused, unknown []string
-	// pause is the longest time between two writes that were acknowledged one
-	// after the other.
+	// pause is the longest gap between consecutive acknowledgments.
 	pause time.Duration
 }
 
-// account returns what the ledger has now. The caller owns the copy.
+// account returns a copy of the results recorded so far.
 func (l *ledger) account() account {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -101,18 +94,16 @@ func (l *ledger) account() account {
 	}
 }
 
-// audit is what a member's tree has of an account.
+// audit is the result of comparing a node's tree with the recorded writes.
 type audit struct {
-	// acknowledged, refused and unknown count the writes of the account that
-	// were found.
+	// These count the recorded writes that were found in the tree.
 	acknowledged, refused, unknown int
-	// foreign counts what was found and has no writer, or not the value that
-	// its writer wrote.
+	// foreign counts the items that match no recorded write.
 	foreign int
 }
 
-// audit compares the account with what was found: the value of each key, which
-// is the key itself. A key with another value counts as foreign.
+// audit compares the recorded writes with the items found. Each item's value must equal its key;
+// otherwise the item counts as unexpected.
 func (a account) audit(found map[string]string) audit {
 	var result audit
 	count := func(keys []string) (n int) {
@@ -128,8 +119,8 @@ func (a account) audit(found map[string]string) audit {
 	return result
 }
 
-// holds says whether nothing is lost, nothing refused was made, and nothing is
-// there that nobody wrote.
+// holds reports whether the tree has every acknowledged write, no rejected write and nothing
+// unexpected.
 func (r audit) holds(a account) bool {
 	return r.acknowledged == len(a.acknowledged) && r.refused == 0 && r.foreign == 0
 }

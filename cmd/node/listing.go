@@ -12,34 +12,33 @@ import (
 	"example.com/gstate/tree"
 )
 
-// listing is what a node says of an item and the first of its children.
+// listing is a node's response that describes an item and one page of its children.
 type listing struct {
 	Revision uint64 `json:"revision"`
-	// Exists is false when nothing stands at the path; the rest is zero then.
+	// Exists is false if the path does not exist. The fields below are then zero.
 	Exists bool       `json:"exists"`
 	Item   listedItem `json:"item"`
-	// Offset is how many children come before those listed, which stand here and in
-	// Item.
+	// Offset is the number of children before the listed ones. Children equals Item.Children.
 	Offset   int          `json:"offset"`
 	Children []listedItem `json:"children"`
 }
 
-// listedItem is an item of a list.
+// listedItem describes one item of a listing.
 type listedItem struct {
 	Key  string `json:"key"`
 	Kind string `json:"kind"`
-	// Length is the number of children, and of a string or bytes that of bytes.
+	// Length is the number of children, or the byte length of a string or byte string.
 	Length int `json:"length"`
-	// Items is the number of items beneath, at all levels.
+	// Items is the number of descendants.
 	Items int `json:"items"`
-	// Value is missing where it is long, and where there may be children.
+	// Value is omitted for long values, objects and arrays.
 	Value json.RawMessage `json:"value"`
-	// Children are the first ones, as far as the list has room for them.
+	// Children holds the first children, as many as fit in the response.
 	Children []listedItem `json:"children"`
 }
 
-// children lists an item and some of its children, as the parameters of the contract
-// say. It costs the node what it lists, however large the item is.
+// children lists an item and the children that parameters select. The cost to the node depends on
+// the size of the response, not of the item.
 func (c *client) children(ctx context.Context, path tree.Path, parameters url.Values) (listing, error) {
 	r := request{method: http.MethodGet, path: "/v1/children", query: withParameter(parameters, "path", path.String())}
 	body, err := c.call(ctx, r)
@@ -54,20 +53,20 @@ func (c *client) children(ctx context.Context, path tree.Path, parameters url.Va
 	return found, nil
 }
 
-// upTo is the parameter for a list of so many children.
+// upTo returns the parameters that request at most limit children.
 func upTo(limit int) url.Values {
 	return url.Values{"limit": {strconv.Itoa(min(limit, web.MaxListed))}}
 }
 
-// branch says whether other items can stand beneath this one.
+// branch reports whether the item is an object or an array.
 func (l listedItem) branch() bool {
 	return l.Kind == tree.Object.String() || l.Kind == tree.Array.String()
 }
 
-// maxSummary is how much of a value a summary shows, in characters.
+// maxSummary is the maximum length of a value in a summary, in characters.
 const maxSummary = 60
 
-// summary is the item on a short line: its value, or how much is beneath it.
+// summary returns the item's abbreviated value, or its number of descendants.
 func (l listedItem) summary() string {
 	var link struct{ Path string }
 	switch {

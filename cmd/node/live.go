@@ -8,27 +8,27 @@ import (
 	"time"
 )
 
-// liveTick is the time between two drawings when nothing changes: the view says
-// how long that has been, and a terminal may have got another size.
+// liveTick is the redraw interval while nothing changes. Redrawing updates the elapsed time and
+// adapts to a resized terminal.
 const liveTick = time.Second
 
-// live shows results in place on a terminal. One goroutine at a time may use it.
+// live displays watch results in place on a terminal. It is not safe for concurrent use.
 type live struct {
 	nodes  *client
 	screen *screen
 	view   liveView
-	// count ends the watch after so many results; zero means never.
+	// count is the number of results after which to exit. Zero means no limit.
 	count uint64
 }
 
-// arrival is what a watch has yielded.
+// arrival is an event or error yielded by a watch.
 type arrival struct {
 	event answer
 	err   error
 }
 
-// follow shows results until the watch ends, and leaves the last one on the
-// terminal. That the user interrupts it is how a watch ends well.
+// follow displays results until the watch ends, and leaves the last one on the terminal. An
+// interrupt is the normal way to stop, not an error.
 func (l *live) follow(ctx context.Context, query url.Values) error {
 	var feeding sync.WaitGroup
 	defer feeding.Wait()
@@ -49,7 +49,7 @@ func (l *live) follow(ctx context.Context, query url.Values) error {
 	return nil
 }
 
-// feed passes on what the watch yields, until it ends or ctx does.
+// feed forwards watch events to arrivals until the watch ends or ctx is done.
 func (l *live) feed(ctx context.Context, query url.Values, arrivals chan<- arrival) {
 	for event, err := range l.nodes.watch(ctx, query) {
 		select {
@@ -60,8 +60,7 @@ func (l *live) feed(ctx context.Context, query url.Values, arrivals chan<- arriv
 	}
 }
 
-// show draws what arrives, and time as it passes, until there have been count
-// results or no more arrive.
+// show redraws on each event and tick, until it has shown count results or the watch ends.
 func (l *live) show(arrivals <-chan arrival) error {
 	ticks := time.NewTicker(liveTick)
 	defer ticks.Stop()

@@ -6,22 +6,21 @@ import (
 	"example.com/gstate/tree"
 )
 
-// outline returns the result of an event as an indented tree: a line for each
-// leaf, without the commas and brackets that would make a change beside a line
-// one of that line too.
+// outline formats an event's result as an indented tree with one line per leaf. It omits commas and
+// brackets, which would make the neighbors of a changed line differ too.
 func outline(event answer) []string {
 	if !event.found() {
 		return []string{"(nothing)"}
 	}
 	value, err := tree.ParseJSON(event.Result)
 	if err != nil {
-		// A query can give what no item could be, such as the key "#".
+		// A query result need not be a valid item. It may contain the key "#", for example.
 		return strings.Split(indented(event.Result), "\n")
 	}
 	return outlineOf(value)
 }
 
-// outlineOf returns the lines of a value, never none.
+// outlineOf formats value as one or more lines.
 func outlineOf(value tree.Value) []string {
 	var lines []string
 	for key, child := range value.Members() {
@@ -36,7 +35,7 @@ func outlineOf(value tree.Value) []string {
 	return lines
 }
 
-// titled puts a title before a value on one line, and above one with children.
+// titled puts title on the same line as a childless value, or above a value with children.
 func titled(title string, value tree.Value) []string {
 	lines := outlineOf(value)
 	if value.Kind() < tree.Array || value.Len() == 0 {
@@ -45,8 +44,7 @@ func titled(title string, value tree.Value) []string {
 	return append([]string{title}, hanging("  ", lines)...)
 }
 
-// hanging puts a sign before the first line, and as much space before the
-// others.
+// hanging prefixes the first line with sign, and indents the others by its width.
 func hanging(sign string, lines []string) []string {
 	space := strings.Repeat(" ", len(sign))
 	for i, line := range lines {
@@ -57,8 +55,7 @@ func hanging(sign string, lines []string) []string {
 	return lines
 }
 
-// fitted cuts text to one row of so many columns, with what is no visible
-// character escaped.
+// fitted escapes unprintable characters and truncates text to one row of the given width.
 func fitted(text string, width int) string {
 	cells := make([]rune, 0, max(width, 0)+1)
 	for _, r := range strings.ReplaceAll(visible(text), "\n", `\u000a`) {

@@ -10,11 +10,11 @@ import (
 	"golang.org/x/term"
 )
 
-// What terminals are told (ECMA-48, and DEC's private modes).
+// Terminal control sequences (ECMA-48 and DEC private modes).
 const (
 	hideCursor = "\x1b[?25l"
 	showCursor = "\x1b[?25h"
-	// Without wrapping a row stays one, be its characters as wide as they may.
+	// With wrapping off, a row occupies one line even if it contains wide characters.
 	wrapOff      = "\x1b[?7l"
 	wrapOn       = "\x1b[?7h"
 	clearScreen  = "\x1b[H\x1b[2J"
@@ -23,32 +23,31 @@ const (
 	plainText    = "\x1b[m"
 )
 
-// colours are those of the rows; the others have none.
+// colours maps row kinds to text attributes. Other kinds are plain.
 var colours = map[rowKind]string{
 	rowStatus: "\x1b[1m", rowGone: "\x1b[33m", rowNew: "\x1b[32m", rowRemoved: "\x1b[31m", rowMore: "\x1b[2m",
 	rowBranch: "\x1b[1m",
 }
 
-// The size of a terminal that does not say how large it is.
+// The default size, for a terminal that does not report one.
 const (
 	usualWidth  = 80
 	usualHeight = 24
 )
 
-// screen draws a view in place on a terminal, below what stands there already.
+// screen draws a view in place on a terminal, below the existing output.
 type screen struct {
 	out io.Writer
-	// size asks the terminal how many columns and rows it has.
+	// size returns the terminal's current size.
 	size func() (width, height int)
-	// coloured is false when the user wants no colours.
+	// coloured is false if NO_COLOR is set.
 	coloured bool
-	// width and height are the size at the last drawing, which has left the
-	// cursor so many rows below the first one of the view.
+	// width and height are the terminal's size at the last draw, and drawn is the number of rows
+	// written.
 	width, height, drawn int
 }
 
-// screenOn returns the screen of a terminal; out may be none, or one that cannot
-// draw in place.
+// screenOn returns a screen for out, or false if out is not a terminal that can draw in place.
 func screenOn(out io.Writer) (*screen, bool) {
 	file, ok := unescaped(out).(*os.File)
 	if kind := os.Getenv("TERM"); !ok || kind == "" || kind == "dumb" || !term.IsTerminal(int(file.Fd())) {
@@ -64,31 +63,30 @@ func screenOn(out io.Writer) (*screen, bool) {
 	return &screen{out: file, size: size, coloured: os.Getenv("NO_COLOR") == ""}, true
 }
 
-// begin prepares the terminal. end must follow, whatever it returns.
+// begin prepares the terminal. The caller must call end even if begin fails.
 func (s *screen) begin() error {
 	_, err := io.WriteString(s.out, hideCursor+wrapOff)
 	return err
 }
 
-// end leaves the terminal as it was, with the last view above the cursor. The
-// ^C that the user's interrupt leaves on the screen goes. A terminal that is
-// gone has nothing to be left clean.
+// end restores the terminal, leaves the last view above the cursor and erases an echoed ^C. It
+// ignores write errors, because a closed terminal needs no cleanup.
 func (s *screen) end() { _, _ = io.WriteString(s.out, "\r"+clearBelow+wrapOn+showCursor) }
 
-// picture is what can be drawn.
+// picture is a view that a screen can draw.
 type picture interface {
-	// rows returns what there is to see in so many columns and rows, at least one.
+	// rows returns at least one row, fitted to the given size.
 	rows(width, height int, now time.Time) []row
 }
 
-// draw puts the view in the place of the one before.
+// draw replaces the previous view with view.
 func (s *screen) draw(view picture, now time.Time) error {
 	width, height := s.size()
 	var b strings.Builder
 	b.WriteString(s.back(width, height))
-	rows := view.rows(width, height-1, now) // the cursor needs one
+	rows := view.rows(width, height-1, now) // leave a row for the cursor
 	for _, r := range rows {
-		// To clear behind the text would take its last character where it fills the row.
+		// Clear first: clearing after the text would erase the last character of a full row.
 		b.WriteString(clearLineEnd + s.painted(r) + "\n")
 	}
 	b.WriteString(clearBelow)
@@ -97,8 +95,8 @@ func (s *screen) draw(view picture, now time.Time) error {
 	return err
 }
 
-// back leads to where the first row is to be. A terminal that has changed its
-// size may have moved the rows or broken them in two, and is begun anew.
+// back returns the sequence that moves the cursor to the view's first row. After a resize it clears
+// the screen instead, because the terminal may have moved or rewrapped the rows.
 func (s *screen) back(width, height int) string {
 	switch {
 	case s.drawn == 0:
@@ -109,7 +107,7 @@ func (s *screen) back(width, height int) string {
 	return fmt.Sprintf("\r\x1b[%dA", s.drawn)
 }
 
-// painted is the text of a row in its colour.
+// painted returns the text of r with its color codes.
 func (s *screen) painted(r row) string {
 	if colour := colours[r.kind]; s.coloured && colour != "" {
 		return colour + r.text + plainText

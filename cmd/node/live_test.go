@@ -14,7 +14,7 @@ import (
 	"github.com/creack/pty"
 )
 
-// drawnIn is a screen of this size that keeps what it is told.
+// drawnIn returns a screen of the given size, and a buffer that records its output.
 func drawnIn(width, height int) (*screen, *bytes.Buffer) {
 	var out bytes.Buffer
 	return &screen{out: &out, size: func() (int, int) { return width, height }}, &out
@@ -44,14 +44,14 @@ func TestScreenDrawsInPlace(t *testing.T) {
 	}
 }
 
-// TestLiveViewTellsTimeAndNode while nothing changes, and when the node is gone.
+// The view must update the elapsed time while nothing changes, and show a lost connection.
 func TestLiveViewTellsTimeAndNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes, writer := pipedClient()
 		first := nodes.http.Transport
 		nodes.http.Transport = roundTripper(func(r *http.Request) (*http.Response, error) {
 			if r.Header.Get("Last-Event-ID") != "" {
-				<-r.Context().Done() // nobody answers any more
+				<-r.Context().Done() // the node no longer responds
 				return nil, context.Cause(r.Context())
 			}
 			return first.RoundTrip(r)
@@ -82,16 +82,15 @@ func TestLiveViewTellsTimeAndNode(t *testing.T) {
 	})
 }
 
-// liveOn returns a live view in a terminal of a usual size, and what that is
-// told.
+// liveOn returns a live view on a default-sized terminal, and the terminal's output.
 func liveOn(nodes *client) (*live, *bytes.Buffer) {
 	screen, out := drawnIn(usualWidth, usualHeight)
 	nodes.streaming = new(atomic.Pointer[string])
 	return &live{nodes: nodes, screen: screen, view: liveView{subject: "a"}}, out
 }
 
-// terminalRun runs the program on a pseudo terminal, and returns its status and
-// what the terminal was told. It is interrupted once until has appeared.
+// terminalRun runs the program on a pseudo-terminal, and returns its exit status and output. It
+// interrupts the program once the output contains until.
 func terminalRun(t *testing.T, until string, args ...string) (code int, told string) {
 	t.Helper()
 	ours, theirs, err := pty.Open()
@@ -120,7 +119,7 @@ func terminalRun(t *testing.T, until string, args ...string) (code int, told str
 	}
 }
 
-// waiting starts a node with one event, whose stream then stays open.
+// waiting starts a fake node that sends text and keeps the stream open.
 func waiting(t *testing.T, text string) *scripted {
 	return script(t, func(w http.ResponseWriter, r *http.Request) {
 		io.WriteString(w, text)

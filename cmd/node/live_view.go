@@ -9,25 +9,23 @@ import (
 	"github.com/aymanbagabas/go-udiff/lcs"
 )
 
-// maxGoneRows is how many rows tell why items went: enough for a few, and never
-// so many that they hide the result.
+// maxGoneRows limits the rows that list automatic deletions, so that they cannot hide the result.
 const maxGoneRows = 3
 
-// rowKind says what a row of the view is, for its colour.
+// rowKind determines the color and prefix of a row.
 type rowKind uint8
 
-// The kinds of rows.
 const (
-	rowStatus  rowKind = iota // what is watched, and how it goes
-	rowGone                   // why an item went
-	rowSame                   // a line of the result
-	rowNew                    // one that the result before did not have
-	rowRemoved                // one that the result before had
-	rowMore                   // what there was no room for
-	rowBranch                 // an item of a tree with others beneath it
+	rowStatus  rowKind = iota // the status line
+	rowGone                   // an automatic deletion
+	rowSame                   // an unchanged line of the result
+	rowNew                    // a line added since the previous result
+	rowRemoved                // a line removed since the previous result
+	rowMore                   // a count of omitted lines
+	rowBranch                 // a tree item with children
 )
 
-// marks stand before the text of a row, and tell its kind without colours.
+// marks are the row prefixes, which distinguish the kinds without color.
 var marks = [...]string{rowGone: "! ", rowSame: "  ", rowNew: "+ ", rowRemoved: "- ", rowMore: "  "}
 
 // row is one line of the view.
@@ -36,27 +34,25 @@ type row struct {
 	text string
 }
 
-// liveView is what there is to see. Its zero value has no result yet.
+// liveView is the display state of a watch. The zero value has no result yet.
 type liveView struct {
-	// subject is what is watched, in the user's words.
+	// subject is the watched path or query, as the user typed it.
 	subject string
-	// node is where results come from, empty if from nowhere now.
+	// node is the URL of the connected node, or empty while disconnected.
 	node string
-	// revision is that of the last result, and since when it came; zero before
-	// the first.
+	// revision and since are the last result's revision and arrival time, or zero.
 	revision uint64
 	since    time.Time
-	// lines are those of the last result, and body has those of the one before
-	// that are gone too.
+	// lines is the last result, and body is its diff against the previous result.
 	lines []string
 	body  []row
-	// step says how the last result came about, as far as that is known.
+	// step describes the cause of the last result, if known.
 	step string
-	// gone is what was removed by no write to it since the result before.
+	// gone lists the items deleted automatically since the previous result.
 	gone []expelled
 }
 
-// update makes an event the last result.
+// update makes event the current result.
 func (v *liveView) update(event answer, at time.Time) {
 	before := v.lines
 	v.lines = outline(event)
@@ -67,7 +63,7 @@ func (v *liveView) update(event answer, at time.Time) {
 	v.revision, v.since, v.step, v.gone = event.Revision, at, stepOf(event), event.Expelled
 }
 
-// stepOf says how the result of an event came about.
+// stepOf describes the cause of an event for the status line.
 func stepOf(event answer) string {
 	switch {
 	case event.Reset:
@@ -78,8 +74,7 @@ func stepOf(event answer) string {
 	return ""
 }
 
-// compareLines returns the lines as they are now, and before each place that
-// has changed those that stood there.
+// compareLines returns a line diff, with removed lines ahead of their replacements.
 func compareLines(before, now []string) []row {
 	rows := make([]row, 0, len(now))
 	add := func(kind rowKind, lines []string) {
@@ -98,8 +93,7 @@ func compareLines(before, now []string) []row {
 	return rows
 }
 
-// rows returns what a terminal shows that has room for so many columns and
-// rows: with their marks, and each within the width. There is always one.
+// rows returns at least one row, prefixed and fitted to the given size.
 func (v *liveView) rows(width, height int, now time.Time) []row {
 	rows := append([]row{{rowStatus, v.status(now)}}, v.goneRows()...)
 	rows = append(rows, cutBody(v.body, height-len(rows))...)
@@ -110,7 +104,7 @@ func (v *liveView) rows(width, height int, now time.Time) []row {
 	return rows
 }
 
-// status is the first row.
+// status returns the text of the first row.
 func (v *liveView) status(now time.Time) string {
 	node := "no node"
 	if v.node != "" {
@@ -124,7 +118,7 @@ func (v *liveView) status(now time.Time) string {
 	return fmt.Sprintf("%s: revision %d%s, unchanged for %v, from %s", subject, v.revision, v.step, unchanged, node)
 }
 
-// goneRows tell why items went.
+// goneRows returns the rows that list automatic deletions.
 func (v *liveView) goneRows() []row {
 	var rows []row
 	for i, gone := range v.gone {
@@ -136,8 +130,7 @@ func (v *liveView) goneRows() []row {
 	return rows
 }
 
-// cutBody returns what fits into so many rows, the last of which tells how much
-// does not.
+// cutBody truncates body to height rows. If it does, the last row counts the omitted ones.
 func cutBody(body []row, height int) []row {
 	if len(body) <= height {
 		return body

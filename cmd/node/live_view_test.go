@@ -12,16 +12,16 @@ import (
 	"example.com/gstate/tree"
 )
 
-// came is an event with a result, or with nothing if that is empty.
+// came returns an event with the given result, or with none if result is empty.
 func came(revision uint64, result string, gone ...expelled) answer {
 	exists := result != ""
 	return answer{Revision: revision, Result: json.RawMessage(result), Exists: &exists, Expelled: gone}
 }
 
-// at is a time of a test, so many seconds after its begin.
+// at returns the time that is the given number of seconds into a test.
 func at(seconds int) time.Time { return time.Unix(1000, 0).Add(time.Duration(seconds) * time.Second) }
 
-// seen is what a view shows in a terminal, row by row.
+// seen renders a view as text.
 func seen(v *liveView, width, height int, now time.Time) string {
 	var text strings.Builder
 	for _, r := range v.rows(width, height, now) {
@@ -183,8 +183,7 @@ func TestTextFromElsewhereDoesNotSteerTheTerminal(t *testing.T) {
 	}
 }
 
-// TestComparedLinesAreThoseOfBothResults for many pairs: without the marked ones
-// of each kind they are the lines of one result.
+// TestComparedLinesAreThoseOfBothResults checks that both inputs can be rebuilt from a diff.
 func TestComparedLinesAreThoseOfBothResults(t *testing.T) {
 	for seed := range uint64(500) {
 		random := rand.New(rand.NewPCG(seed, 1))

@@ -14,23 +14,22 @@ import (
 	"example.com/gstate/tree"
 )
 
-// The variables that tell the command which lock it runs under.
+// Environment variables that identify the lock to COMMAND.
 const (
 	lockPathVariable  = environmentPrefix + "LOCK_PATH"
 	lockTokenVariable = environmentPrefix + "LOCK_TOKEN"
 )
 
-// locking are the flags of lock.
+// locking holds the flags of the lock command.
 type locking struct {
 	calling
-	// ttl is the lease of the place in line.
+	// ttl is the lease duration of the queue entry.
 	ttl time.Duration
-	// wait is how long others may have the lock, if limited says so.
+	// wait is the longest time to wait for the lock. It applies only if limited is set.
 	wait    time.Duration
 	limited bool
 }
 
-// newLockCommand returns the command that runs another one under a lock.
 func newLockCommand() *cobra.Command {
 	var flags locking
 	cmd := &cobra.Command{
@@ -92,8 +91,8 @@ statuses apply.`,
 	return cmd
 }
 
-// lockArguments is the check of the command line. The two dashes are demanded,
-// since without them a flag of the command would be taken for one of lock.
+// lockArguments validates the arguments. It requires "--", because otherwise COMMAND's flags would
+// be parsed as flags of lock.
 func lockArguments(cmd *cobra.Command, args []string) error {
 	dash := cmd.ArgsLenAtDash()
 	switch {
@@ -109,8 +108,8 @@ func lockArguments(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// run takes the lock, runs the command, and gives the lock back. What can be
-// known to be wrong is said before the lock is asked for.
+// run acquires the lock, runs the command and releases the lock. It validates what it can before
+// joining the queue.
 func (l *locking) run(cmd *cobra.Command, args []string) error {
 	path, err := l.check(cmd, args[0])
 	if err != nil {
@@ -143,7 +142,7 @@ func (l *locking) run(cmd *cobra.Command, args []string) error {
 	return runLocked(ctx, command, held, note)
 }
 
-// check returns the path of the lock. The error is a usage error.
+// check validates the flags and returns the lock's path. Its error is a usage error.
 func (l *locking) check(cmd *cobra.Command, text string) (tree.Path, error) {
 	path, err := tree.ParsePath(text)
 	switch {
@@ -165,7 +164,7 @@ func (l *locking) check(cmd *cobra.Command, text string) (tree.Path, error) {
 	return path, nil
 }
 
-// deadline is when the waiting for others ends; zero means never.
+// deadline returns the time at which to stop waiting for the lock, or zero for no limit.
 func (l *locking) deadline() time.Time {
 	if !l.limited {
 		return time.Time{}
@@ -173,8 +172,8 @@ func (l *locking) deadline() time.Time {
 	return time.Now().Add(l.wait)
 }
 
-// whoAmI is what a place in line shows to people who look at it: the machine,
-// the process, and the command without its arguments, which may be secret.
+// whoAmI returns the human-readable value of a queue entry: host, process ID and command name. It
+// omits the arguments, which may contain secrets.
 func whoAmI(command string) string {
 	host, err := os.Hostname()
 	if err != nil {

@@ -10,31 +10,29 @@ import (
 )
 
 const (
-	// restTime is how long what a command leaves behind in its group has to
-	// end: it may be at that already, when both got a signal and the command was
-	// faster.
+	// restTime is the grace period for processes that outlive the command. They may already be
+	// shutting down because of the same signal.
 	restTime = 5 * time.Second
 
-	// restPause is the time between two looks at what is left: no system tells
-	// when a group has ended.
+	// restPause is the polling interval for those processes. No system reports when a process group
+	// becomes empty.
 	restPause = 20 * time.Millisecond
 )
 
 // child is a job whose command is a direct child of this process.
 type child struct {
 	command *exec.Cmd
-	// group says that the process leads a group of its own.
+	// group reports that the command leads its own process group.
 	group bool
-	// asked says that the group was sent a signal to end.
+	// asked reports that the group was sent a signal to exit.
 	asked atomic.Bool
-	// ended is closed when the process is gone, and with it its group.
+	// ended is closed when the process and its group are gone.
 	ended chan struct{}
-	// err is what the waiting for it has failed with. It may be read once ended
-	// is closed.
+	// err is the result of Wait. It may be read once ended is closed.
 	err error
 }
 
-// startChild starts the command. One goroutine inside ends with it.
+// startChild starts the command, and a goroutine that exits with it.
 func startChild(command *exec.Cmd) (*child, error) {
 	c := &child{command: command, ended: make(chan struct{}), group: separate(command)}
 	if err := command.Start(); err != nil {
@@ -48,8 +46,8 @@ func (c *child) done() <-chan struct{} { return c.ended }
 
 func (c *child) renewed() {}
 
-// wait collects the process, and ends what is left of its group then, so that
-// nothing goes on without the lock.
+// wait reaps the process and then stops the rest of its group, so that nothing keeps running
+// without the lock.
 func (c *child) wait() {
 	defer close(c.ended)
 	c.err = c.command.Wait()
@@ -66,8 +64,7 @@ func (c *child) wait() {
 	c.kill()
 }
 
-// end asks the group to end, and kills it when that takes longer than the
-// grace. It returns when the process and its group are gone.
+// end sends SIGTERM to the group, and SIGKILL after grace. It returns when the group is gone.
 func (c *child) end(grace time.Duration) {
 	c.terminate()
 	select {
@@ -78,8 +75,8 @@ func (c *child) end(grace time.Duration) {
 	}
 }
 
-// status returns the exit status of the process, which must be gone. The error
-// is one of its input or output, which this program has copied.
+// status returns the exit status of the process, which must have exited. An error means that
+// copying its input or output failed.
 func (c *child) status() (int, error) {
 	if _, ok := errors.AsType[*exec.ExitError](c.err); ok || c.err == nil {
 		return exitStatus(c.command.ProcessState), nil

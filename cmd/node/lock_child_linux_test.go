@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestCommandOfAKilledHolderEndsWithIt kills lock without giving it a chance to
-// do anything; the next one has the lock when its lease has ended.
+// TestCommandOfAKilledHolderEndsWithIt sends SIGKILL to lock. The next waiter acquires the lock
+// when the lease expires.
 func TestCommandOfAKilledHolderEndsWithIt(t *testing.T) {
 	t.Parallel()
 	node, pipe := openLockNode(t), makePipe(t)
@@ -28,16 +28,15 @@ func TestCommandOfAKilledHolderEndsWithIt(t *testing.T) {
 	node.checkFree(t)
 }
 
-// terminal is a terminal that a test types at.
+// terminal is the master side of a pseudo-terminal.
 type terminal struct {
 	*os.File
-	// screen is what is shown.
+	// screen reads the program's output.
 	screen *bufio.Reader
-	// program is the other side.
+	// program is the program's side.
 	program *os.File
 }
 
-// openTerminal opens a terminal.
 func openTerminal(t *testing.T) *terminal {
 	t.Helper()
 	typed, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
@@ -60,7 +59,7 @@ func openTerminal(t *testing.T) *terminal {
 	return &terminal{File: typed, screen: bufio.NewReader(typed), program: program}
 }
 
-// await reads lines up to one with this text.
+// await reads lines until one contains text.
 func (s *terminal) await(t *testing.T, text string) {
 	t.Helper()
 	for {
@@ -74,8 +73,8 @@ func (s *terminal) await(t *testing.T, text string) {
 	}
 }
 
-// TestCommandUsesTheTerminalOfItsLock types at a command, which the terminal
-// would stop if it were in the background, and interrupts it.
+// TestCommandUsesTheTerminalOfItsLock sends input and Ctrl-C to a command. In a background process
+// group, reading the terminal would suspend it.
 func TestCommandUsesTheTerminalOfItsLock(t *testing.T) {
 	t.Setenv(asProgram, "1")
 	node, screen := openLockNode(t), openTerminal(t)
@@ -90,7 +89,7 @@ func TestCommandUsesTheTerminalOfItsLock(t *testing.T) {
 	if err := command.Start(); err != nil {
 		t.Fatal(err)
 	}
-	screen.program.Close() // the screen ends when nobody else has it open
+	screen.program.Close() // so that reads end when the command closes its side
 	screen.await(t, "running")
 	screen.WriteString("hello\n")
 	screen.await(t, "read hello")

@@ -7,25 +7,21 @@ import (
 	"os/exec"
 )
 
-// separate leaves the command where it is: it cannot be ended with all that it
-// starts here.
+// separate does nothing, because this system cannot signal a process group.
 func separate(*exec.Cmd) bool { return false }
 
-// otherSignals are none: there are no others here.
+// otherSignals is empty on this system.
 var otherSignals []os.Signal
 
-// pass leaves it to the system: what it sends to the programs of a console
-// reaches the command by itself.
+// pass does nothing, because the system delivers console signals to the command directly.
 func (c *child) pass(os.Signal) {}
 
-// terminate kills: there is no other way here to end a process.
+// terminate kills the command, because this system has no graceful alternative.
 func (c *child) terminate() { c.kill() }
 
-// kill ends the command.
 func (c *child) kill() { _ = c.command.Process.Kill() }
 
-// remains says nobody: the command has no group.
+// remains returns false, because the command has no process group.
 func (c *child) remains() bool { return false }
 
-// exitStatus is the status of the process.
 func exitStatus(state *os.ProcessState) int { return state.ExitCode() }

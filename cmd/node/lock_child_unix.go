@@ -10,10 +10,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// separate gives the command a process group of its own, so that it can be
-// ended with all that it starts, and says whether it did. A command in the
-// foreground of a terminal stays in the group of this process: in another one
-// the terminal would stop it when it reads, and a Ctrl-Z would stop it alone.
+// separate gives the command its own process group, so that it can be stopped together with its
+// children, and reports whether it did. In the foreground of a terminal the command stays in the
+// current group. Otherwise reading the terminal would suspend it, and Ctrl-Z would not suspend both
+// processes.
 func separate(command *exec.Cmd) bool {
 	tieToParent(command)
 	if command.SysProcAttr == nil {
@@ -23,8 +23,7 @@ func separate(command *exec.Cmd) bool {
 	return command.SysProcAttr.Setpgid
 }
 
-// inForeground says whether the input is the terminal in whose foreground the
-// group of this process is.
+// inForeground reports whether input is a terminal with this process in its foreground group.
 func inForeground(input any) bool {
 	file, ok := input.(*os.File)
 	if !ok {
@@ -34,12 +33,11 @@ func inForeground(input any) bool {
 	return err == nil && foreground == unix.Getpgrp()
 }
 
-// otherSignals are those that are passed on beside the ones that ask for an end:
-// they would end this process, and so the command, whatever it makes of them.
+// otherSignals are forwarded in addition to the shutdown signals. By default they would terminate
+// this process, and with it a command that handles them.
 var otherSignals = []os.Signal{syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2}
 
-// pass sends a signal on that this process got. In the foreground of a terminal
-// those that it sends have reached the command already.
+// pass forwards a signal to the command, unless the terminal has already delivered it.
 func (c *child) pass(s os.Signal) {
 	number, ok := s.(syscall.Signal)
 	if !ok {
@@ -63,17 +61,15 @@ func sentByTerminal(s syscall.Signal) bool {
 // asksToExit reports whether the signal is a request to exit.
 func asksToExit(s syscall.Signal) bool { return s == syscall.SIGTERM || sentByTerminal(s) }
 
-// terminate asks the command to end.
 func (c *child) terminate() { c.send(syscall.SIGTERM) }
 
-// kill ends the command.
 func (c *child) kill() { c.send(syscall.SIGKILL) }
 
-// remains says that somebody is left in the group of the command.
+// remains reports whether any process is left in the command's group.
 func (c *child) remains() bool { return c.group && syscall.Kill(-c.command.Process.Pid, 0) == nil }
 
-// send sends a signal to the group, or to the process if that has none of its
-// own. It fails only when nobody is left.
+// send signals the command's group, or the process if it has no group of its own. Errors are
+// ignored, because they mean that no process is left.
 func (c *child) send(s syscall.Signal) {
 	if c.group {
 		_ = syscall.Kill(-c.command.Process.Pid, s)
@@ -82,7 +78,7 @@ func (c *child) send(s syscall.Signal) {
 	_ = c.command.Process.Signal(s)
 }
 
-// exitStatus is the status of the process as shells give it.
+// exitStatus returns the process's exit status as a shell would report it.
 func exitStatus(state *os.ProcessState) int {
 	if status, ok := state.Sys().(syscall.WaitStatus); ok {
 		return shellStatus(status)

@@ -16,8 +16,8 @@ import (
 	"time"
 )
 
-// makePipe makes a named pipe. As long as a command or what it has started has
-// it open, its reader has no end.
+// makePipe creates a FIFO. Its reader gets EOF only when the command and all its descendants have
+// closed it.
 func makePipe(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "pipe")
@@ -27,7 +27,7 @@ func makePipe(t *testing.T) string {
 	return path
 }
 
-// openPipe opens the pipe when the command has done so.
+// openPipe opens the FIFO for reading, once the command has opened it.
 func openPipe(t *testing.T, path string) *bufio.Reader {
 	t.Helper()
 	// Opening a FIFO blocks until it has a writer. If the command never starts, this
@@ -59,7 +59,7 @@ func awaitLine(t *testing.T, lives *bufio.Reader) string {
 	return strings.TrimSpace(line)
 }
 
-// awaitEnd waits until nobody has the pipe open any more.
+// awaitEnd waits until every writer has closed the FIFO.
 func awaitEnd(t *testing.T, lives *bufio.Reader) {
 	t.Helper()
 	if text, err := lives.ReadString('\n'); !errors.Is(err, io.EOF) {
@@ -67,9 +67,8 @@ func awaitEnd(t *testing.T, lives *bufio.Reader) {
 	}
 }
 
-// TestCommandIsGoneBeforeAnotherCanHaveTheLock cuts a holder off. Its command
-// does not listen to SIGTERM; it holds the end of a pipe, as does what it has
-// started. When that ends the item must still be there.
+// TestCommandIsGoneBeforeAnotherCanHaveTheLock partitions a holder whose command ignores SIGTERM.
+// The command and its child hold a pipe open. At EOF, the queue entry must still exist.
 func TestCommandIsGoneBeforeAnotherCanHaveTheLock(t *testing.T) {
 	t.Parallel()
 	node, pipe := openLockNode(t), makePipe(t)
@@ -97,8 +96,7 @@ func TestCommandIsGoneBeforeAnotherCanHaveTheLock(t *testing.T) {
 	node.awaitPlaces(t, 0)
 }
 
-// signalled starts lock with a command that runs until it has ended by itself,
-// and has said so.
+// signalled runs script under lock, and waits until the script reports that it is running.
 func signalled(t *testing.T, url, script string) (*running, *bufio.Reader) {
 	t.Helper()
 	pipe := makePipe(t)
@@ -110,8 +108,8 @@ func signalled(t *testing.T, url, script string) (*running, *bufio.Reader) {
 	return holding, lives
 }
 
-// TestSignalsReachTheCommand has commands that wait in steps: a shell that a
-// signal meets right before it reads would read on, and handle it afterwards.
+// Most scripts poll instead of reading: a shell that gets a signal just before a read defers the
+// trap until the read returns.
 func TestSignalsReachTheCommand(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
@@ -169,8 +167,7 @@ func TestSignalsReachTheCommandAgain(t *testing.T) {
 	}
 }
 
-// TestSignalWhileTheLockIsGivenBack sends a second signal when the command has
-// ended after the first.
+// TestSignalWhileTheLockIsGivenBack sends a second signal while the lock is being released.
 func TestSignalWhileTheLockIsGivenBack(t *testing.T) {
 	node := openLockNode(t)
 	removing, again := make(chan struct{}, 1), make(chan struct{})
@@ -199,8 +196,7 @@ func TestSignalWhileTheLockIsGivenBack(t *testing.T) {
 	node.checkFree(t)
 }
 
-// TestWhatTheCommandLeavesBehindEndsWithIt starts something that would outlive
-// the command.
+// The command starts a process that would outlive it.
 func TestWhatTheCommandLeavesBehindEndsWithIt(t *testing.T) {
 	t.Parallel()
 	node := openLockNode(t)
@@ -216,8 +212,7 @@ func TestWhatTheCommandLeavesBehindEndsWithIt(t *testing.T) {
 	node.checkFree(t)
 }
 
-// TestWhatTheCommandLeavesBehindIsKilledInTheEnd starts something that does not
-// listen to SIGTERM.
+// The command leaves behind a process that ignores SIGTERM.
 func TestWhatTheCommandLeavesBehindIsKilledInTheEnd(t *testing.T) {
 	t.Parallel()
 	node := openLockNode(t)
@@ -230,7 +225,7 @@ func TestWhatTheCommandLeavesBehindIsKilledInTheEnd(t *testing.T) {
 	node.checkFree(t)
 }
 
-// TestPausedHolderEndsItsCommand stops a holder until another has the lock.
+// TestPausedHolderEndsItsCommand suspends a holder until another process has acquired the lock.
 func TestPausedHolderEndsItsCommand(t *testing.T) {
 	t.Parallel()
 	node, pipe := openLockNode(t), makePipe(t)

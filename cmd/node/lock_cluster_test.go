@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// threeMembers starts three members as processes, and returns them and their
-// addresses by their ids, and which of them leads.
+// threeMembers starts three nodes as processes. It returns them and their URLs by ID, and the
+// leader's ID.
 func threeMembers(t *testing.T) (members map[string]*running, urls map[string]string, leader string) {
 	t.Helper()
 	addresses, err := freeAddresses(3)
@@ -26,8 +26,7 @@ func threeMembers(t *testing.T) (members map[string]*running, urls map[string]st
 	return members, urls, leader
 }
 
-// TestLockOutlivesTheLeader kills the leader, which all that follows talks to,
-// while one holds the lock and another waits for it.
+// TestLockOutlivesTheLeader kills the leader while a holder and a waiter are connected to it.
 func TestLockOutlivesTheLeader(t *testing.T) {
 	t.Parallel()
 	members, urls, leader := threeMembers(t)
@@ -64,7 +63,7 @@ func revisionOf(t *testing.T, text string) uint64 {
 	return revision
 }
 
-// awaitStanding waits until so many stand in line.
+// awaitStanding waits until the queue has want entries.
 func awaitStanding(t *testing.T, addresses string, want int) {
 	t.Helper()
 	watching := startProgram(t, "watch", "--query", `{"locks":{"report":{"_":"$key"}}}`, "--addr", addresses)

@@ -10,31 +10,28 @@ import (
 	"example.com/gstate/tree"
 )
 
-// The exit statuses of lock that are not the command's own. They are those of
-// timeout(1) and of shells, so that they seldom mean something to the command
-// too.
+// Exit statuses of lock itself. They follow timeout(1) and shells, so they rarely collide with
+// those of COMMAND.
 const (
-	// exitNotGot: others had the lock for as long as --wait allowed.
+	// exitNotGot: the lock was not acquired within --wait.
 	exitNotGot = 124
-	// exitLockLost: the lock was lost before the command had ended.
+	// exitLockLost: the lock was lost before the command exited.
 	exitLockLost = 125
-	// exitCannotRun: there is such a command, but it cannot be run.
+	// exitCannotRun: the command exists but cannot be run.
 	exitCannotRun = 126
-	// exitNoCommand: there is no such command.
+	// exitNoCommand: the command was not found.
 	exitNoCommand = 127
-	// exitSignal is added to the number of the signal that ended the command.
+	// exitSignal is added to the number of the signal that terminated the command.
 	exitSignal = 128
 )
 
-// commandStatus is the exit status of the command that ran under a lock, if it
-// is not zero. It is passed on without a word: the command has said what was to
-// be said.
+// commandStatus is the nonzero exit status of COMMAND. The program exits with it and prints
+// nothing, because COMMAND reports its own errors.
 type commandStatus int
 
-// Error returns the status.
 func (s commandStatus) Error() string { return "exit status " + strconv.Itoa(int(s)) }
 
-// statusError returns the commandStatus, and nil for zero.
+// statusError returns status as an error, or nil if it is zero.
 func statusError(status int) error {
 	if status == exitOK {
 		return nil
@@ -42,7 +39,7 @@ func statusError(status int) error {
 	return commandStatus(status)
 }
 
-// cannotRun is the error of a command that did not start.
+// cannotRun returns the error for a command that failed to start.
 func cannotRun(err error) error {
 	if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
 		return &hintedError{fmt.Errorf("COMMAND not found: %w", err), "use its full path, or check $PATH", exitNoCommand}
@@ -50,7 +47,7 @@ func cannotRun(err error) error {
 	return &hintedError{fmt.Errorf("COMMAND cannot be run: %w", err), "check its permissions and its #! line", exitCannotRun}
 }
 
-// lockLost is the error of a lock that did not last as long as the command.
+// lockLost returns the error for a lock that was lost while the command ran.
 func lockLost(path tree.Path, cause error) error {
 	return &hintedError{fmt.Errorf("lock %s was lost while COMMAND ran: %w", path, cause),
 		"another process may have acquired it: check for work that COMMAND left unfinished", exitLockLost}

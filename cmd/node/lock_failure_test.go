@@ -14,7 +14,7 @@ import (
 	"example.com/gstate/cluster/recipe"
 )
 
-// isInsert and isRemoval tell the writes of lock apart.
+// isInsert and the two functions below classify the writes of lock.
 func isInsert(r *http.Request) bool {
 	return r.Method == http.MethodPost && strings.HasPrefix(r.URL.Path, "/v1/state/")
 }
@@ -23,20 +23,19 @@ func isRemoval(r *http.Request) bool { return strings.Contains(bodyOf(r), `"remo
 
 func isRefresh(r *http.Request) bool { return strings.Contains(bodyOf(r), `"expire"`) }
 
-// refuse answers with a code of the contract.
+// refuse responds with an API error code.
 func refuse(w http.ResponseWriter, status int, code string) {
 	w.WriteHeader(status)
 	io.WriteString(w, `{"code":"`+code+`","detail":"`+code+` on purpose","write":"2048-17"}`)
 }
 
-// hang gives no answer until the client is gone, which a server notices only
-// when it has read the body.
+// hang blocks until the client disconnects, which a server notices only after reading the body.
 func hang(r *http.Request) {
 	bodyOf(r)
 	<-r.Context().Done()
 }
 
-// arrives waits for what a server tells.
+// arrives waits for a notification from a test server.
 func arrives(t *testing.T, told <-chan struct{}) {
 	t.Helper()
 	select {
@@ -92,8 +91,7 @@ func TestWritesOfUnknownOutcomeAreResolved(t *testing.T) {
 	}
 }
 
-// TestRemovalThatIsAnsweredLateIsNoLoss sends the removal to another node too,
-// which finds nothing there any more.
+// The removal is retried on another node, which finds the entry already gone.
 func TestRemovalThatIsAnsweredLateIsNoLoss(t *testing.T) {
 	t.Parallel()
 	node := openLockNode(t)
@@ -117,8 +115,7 @@ func TestInsertThatNobodyAnswersLeavesNothing(t *testing.T) {
 		}
 		node.handler.ServeHTTP(w, r)
 	})
-	// With each attempt after the first the item is there already, and the list
-	// is lost too.
+	// Every retry finds that the entry exists, and the response to the list request is lost too.
 	lists := node.front(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet {
 			hangUp(w, r)
@@ -179,8 +176,7 @@ func TestPlaceThatIsLostInLineIsTakenAnew(t *testing.T) {
 	node.checkFree(t)
 }
 
-// TestRemovedLockEndsItsCommand removes the item of a holder, as an operator
-// could.
+// TestRemovedLockEndsItsCommand removes the holder's queue entry, as an operator might.
 func TestRemovedLockEndsItsCommand(t *testing.T) {
 	t.Parallel()
 	node := openLockNode(t)
@@ -226,7 +222,7 @@ func TestHolderGoesOnWithAnotherAddress(t *testing.T) {
 		"sh", "-c", "echo running; read x; echo ended")
 	holding.await(t, "running")
 	first.vanish()
-	for range recipe.RefreshesPerTTL + 1 { // longer than the lease that it began with
+	for range recipe.RefreshesPerTTL + 1 { // longer than the initial lease
 		arrives(t, refreshed)
 	}
 	io.WriteString(holding.input.(io.Writer), "\n")
@@ -237,7 +233,7 @@ func TestHolderGoesOnWithAnotherAddress(t *testing.T) {
 	node.checkFree(t)
 }
 
-// TestSilentNodeIsAskedOnce: a lock makes many calls, and each would wait.
+// A lock makes many calls, and must not wait for an unresponsive node in each.
 func TestSilentNodeIsAskedOnce(t *testing.T) {
 	t.Parallel()
 	node := openLockNode(t)
@@ -274,8 +270,7 @@ func TestWaiterGoesOnWithAnotherAddress(t *testing.T) {
 	node.checkFree(t)
 }
 
-// TestWaiterSeesBeyondAWatchThatIsCutOff watches at a node that is cut off from
-// the others from then on, and says nothing new.
+// The waiter's watch is on a node that becomes partitioned and sends no further events.
 func TestWaiterSeesBeyondAWatchThatIsCutOff(t *testing.T) {
 	t.Parallel()
 	node := openLockNode(t)
@@ -302,8 +297,7 @@ func TestWaiterSeesBeyondAWatchThatIsCutOff(t *testing.T) {
 	(<-waiting).check(t, exitOK, "mine\n", "")
 }
 
-// TestWaiterReadsNoTreeFromBeforeItsPlace: in one that a node has which lags
-// nobody may stand in line.
+// On a lagging node, a tree older than the waiter's own entry could show an empty queue.
 func TestWaiterReadsNoTreeFromBeforeItsPlace(t *testing.T) {
 	node := openLockNode(t)
 	held := node.mutex(t)

@@ -16,8 +16,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// withdrawTime bounds the attempt to remove an item that may have come to be: a
-// node that is there answers sooner, and else the lease ends it.
+// withdrawTime bounds the removal of a queue entry that may have been created. A healthy node
+// responds sooner, and otherwise the lease expires.
 const withdrawTime = 2 * time.Second
 
 // deleteEmptyParent is the parameter that makes the cluster delete the lock's item
@@ -25,30 +25,27 @@ const withdrawTime = 2 * time.Second
 const deleteEmptyParent = "delete-empty-parent"
 
 var (
-	// errWaited is the cause of a waiting that has taken as long as it may.
+	// errWaited reports that --wait has elapsed.
 	errWaited = errors.New("not acquired within --wait")
-	// errPlaceGone: the cluster does not have the item any more.
+	// errPlaceGone reports that the queue entry no longer exists.
 	errPlaceGone = errors.New("its queue entry is gone: the lease expired or the entry was removed")
 )
 
-// lockLine is the line at the path of a lock, in the form of cluster/recipe:
-// each who has the lock or waits for it has an item beneath, under a lease, and
-// the one that was created first has it. The key of an item is unique, so that
-// a write of it may be sent again, and to other nodes, without a second one
-// coming to be.
+// lockLine is the wait queue of a lock, in the format of cluster/recipe. The holder and each waiter
+// own a leased child of path, and the oldest child holds the lock. Keys are unique, so an insert
+// can be retried on any node without creating a second entry.
 type lockLine struct {
 	nodes *client
 	path  tree.Path
 	ttl   time.Duration
-	// who is the value of an item, for people.
+	// who is the human-readable value of this process's entry.
 	who string
-	// note tells the user something, on one line.
+	// note prints a one-line message for the user.
 	note func(format string, args ...any)
 }
 
-// enter stands in line until nobody is before, ctx ends, or others are still
-// before at the deadline, if there is one. A place that is lost meanwhile is
-// taken anew, at the end.
+// enter joins the queue and waits until it holds the lock, ctx is done, or a nonzero deadline
+// passes. If the entry is lost meanwhile, enter rejoins at the end of the queue.
 func (l *lockLine) enter(ctx context.Context, deadline time.Time) (*place, error) {
 	for {
 		p, lost, err := l.stand(ctx, deadline)
@@ -64,8 +61,7 @@ func (l *lockLine) enter(ctx context.Context, deadline time.Time) (*place, error
 	}
 }
 
-// stand stands in line once. When it fails since the place was lost, lost says
-// why.
+// stand joins the queue once and waits for the lock. If the entry is lost, lost is the cause.
 func (l *lockLine) stand(ctx context.Context, deadline time.Time) (p *place, lost, err error) {
 	if p, err = l.join(ctx); errors.Is(err, errPlaceGone) {
 		return nil, err, err
@@ -80,15 +76,15 @@ func (l *lockLine) stand(ctx context.Context, deadline time.Time) (p *place, los
 	return p, lost, err
 }
 
-// giveUp leaves the line.
+// giveUp leaves the queue.
 func (l *lockLine) giveUp(p *place) {
 	if err := p.release(); err != nil && !errors.Is(err, errPlaceGone) {
 		l.note("lock %s: could not remove the queue entry, which expires within %v: %w", l.path, l.ttl, err)
 	}
 }
 
-// join inserts an item at the end of the line, and keeps it alive. When it
-// fails, no item stays for longer than a lease.
+// join appends an entry to the queue and starts refreshing its lease. After a failure, any entry
+// that was created expires within one TTL.
 func (l *lockLine) join(ctx context.Context) (*place, error) {
 	path := l.path.Child(rand.Text())
 	sent := time.Now()
@@ -102,9 +98,8 @@ func (l *lockLine) join(ctx context.Context) (*place, error) {
 	return newPlace(l.nodes, path, token, l.ttl, sent), nil
 }
 
-// insert makes the item and returns its token. A write of unknown outcome is
-// made again, which shows what has become of it: the key is this call's own, so
-// that what stands there can only be from an earlier attempt.
+// insert creates the entry and returns its fencing token. It retries after an unknown outcome. The
+// key is unique to this call, so an existing item must come from an earlier attempt.
 func (l *lockLine) insert(ctx context.Context, path tree.Path) (token uint64, err error) {
 	deadline := time.Now().Add(l.nodes.timeout)
 	for {
@@ -124,7 +119,7 @@ func (l *lockLine) insertOnce(ctx context.Context, path tree.Path, budget time.D
 	if err != nil {
 		return 0, err
 	}
-	// No write, in that it may be sent to several nodes.
+	// The write field is left unset, so that the request may be sent to several nodes.
 	insert := request{method: http.MethodPost, path: target, query: withParameter(nil, "ttl", l.ttl.String()), body: value}
 	insert.query.Set(deleteEmptyParent, "true")
 	body, err := l.nodes.within(budget).call(ctx, insert)
@@ -142,7 +137,7 @@ func (l *lockLine) insertOnce(ctx context.Context, path tree.Path, budget time.D
 	return answer.Revision, err
 }
 
-// tokenOf returns the token of an item that was there a moment ago.
+// tokenOf returns the fencing token of an entry that existed a moment ago.
 func (l *lockLine) tokenOf(ctx context.Context, path tree.Path) (uint64, error) {
 	places, err := l.list(ctx, url.Values{"read": {readLinearizable}})
 	if err != nil && !isRefusal(err, "not_found") {
@@ -154,7 +149,7 @@ func (l *lockLine) tokenOf(ctx context.Context, path tree.Path) (uint64, error) 
 	return 0, errPlaceGone
 }
 
-// withdraw removes an item that may have come to be, as well as it can.
+// withdraw makes a best-effort attempt to remove an entry that may have been created.
 func (l *lockLine) withdraw(path tree.Path) {
 	target, err := statePath(path)
 	if err != nil {
@@ -164,16 +159,15 @@ func (l *lockLine) withdraw(path tree.Path) {
 		call(context.Background(), request{method: http.MethodDelete, path: target})
 }
 
-// standing is one item of a line, as the contract lists children.
+// standing is a queue entry as the HTTP API lists it.
 type standing struct {
 	Key     string `json:"key"`
 	Created uint64 `json:"created"`
-	// who is for people: the text at the item, or its key.
+	// who is the entry's value for display, or its key if the value is not a string.
 	who string
 }
 
-// list returns who stands in line, in order. parameters say how new the tree
-// must be that is read.
+// list returns the queue entries, oldest first. parameters set the consistency of the read.
 func (l *lockLine) list(ctx context.Context, parameters url.Values) ([]standing, error) {
 	target, err := statePath(l.path)
 	if err != nil {
@@ -192,7 +186,7 @@ func (l *lockLine) list(ctx context.Context, parameters url.Values) ([]standing,
 		return nil, fmt.Errorf("cannot decode the response: %w", err)
 	}
 	var values map[string]json.RawMessage
-	_ = json.Unmarshal(listed.Value, &values) // they are for people only
+	_ = json.Unmarshal(listed.Value, &values) // only used for display
 	for n, s := range listed.Children {
 		if json.Unmarshal(values[s.Key], &listed.Children[n].who) != nil {
 			listed.Children[n].who = s.Key
@@ -202,13 +196,13 @@ func (l *lockLine) list(ctx context.Context, parameters url.Values) ([]standing,
 	return listed.Children, nil
 }
 
-// indexOf returns where the item at the path stands, -1 for nowhere.
+// indexOf returns the position of the entry at path, or -1.
 func indexOf(places []standing, path tree.Path) int {
 	return slices.IndexFunc(places, func(s standing) bool { return s.Key == path[len(path)-1] })
 }
 
-// await waits until nobody stands before the place. It watches only the one
-// right before: nobody else wakes up when that one goes.
+// await waits until p is first in the queue. It watches only its immediate predecessor, so a
+// release wakes one waiter.
 func (l *lockLine) await(ctx context.Context, p *place, deadline time.Time) error {
 	ctx, stop := merge(ctx, p.Context())
 	defer stop()
@@ -236,7 +230,7 @@ func (l *lockLine) await(ctx context.Context, p *place, deadline time.Time) erro
 	}
 }
 
-// notGot is the error of a waiting that took too long behind these.
+// notGot returns the error for a wait that timed out behind the given entries.
 func notGot(before []standing) error {
 	more := ""
 	if others := len(before) - 1; others > 0 {
@@ -245,8 +239,8 @@ func notGot(before []standing) error {
 	return &hintedError{fmt.Errorf("%w: held by %s%s", errWaited, before[0].who, more), "try again, or increase --wait", exitNotGot}
 }
 
-// before returns who stands before the place in a tree that has the revision,
-// or a newer one. It tries until the waiting ends, but at least once.
+// before returns the entries ahead of p, as of revision or later. It tries at least once, and
+// retries until waiting is done.
 func (l *lockLine) before(ctx, waiting context.Context, p *place, revision uint64) ([]standing, error) {
 	since := url.Values{"revision": {strconv.FormatUint(revision, 10)}}
 	for {
@@ -267,8 +261,8 @@ func (l *lockLine) before(ctx, waiting context.Context, p *place, revision uint6
 	}
 }
 
-// awaitEnd waits until the item at the path, which stood there at the revision,
-// is gone, and returns the revision of a tree without it.
+// awaitEnd waits for the deletion of the entry at path, which existed at revision. It returns a
+// revision at which the entry is gone.
 func (l *lockLine) awaitEnd(ctx context.Context, p *place, path tree.Path, revision uint64) (uint64, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -293,29 +287,28 @@ func (l *lockLine) awaitEnd(ctx context.Context, p *place, path tree.Path, revis
 	return 0, context.Cause(ctx)
 }
 
-// goneBy is the cause that ends a watch when its end was seen otherwise.
+// goneBy is the cause that cancels the watch when a lease refresh detects the deletion first.
 type goneBy struct{ revision uint64 }
 
 func (g *goneBy) Error() string { return fmt.Sprintf("gone by revision %d", g.revision) }
 
-// isRefusal says that a node has refused the call with this code.
+// isRefusal reports whether err is an error response with the given code.
 func isRefusal(err error, code string) bool {
 	refusal, ok := errors.AsType[*problem](err)
 	return ok && refusal.Code == code
 }
 
-// isInDoubt says that a call may have done what it was to do: a node does not
-// know the outcome, or its answer was lost.
+// isInDoubt reports whether a failed request may have taken effect: the response was lost, or the
+// node does not know the outcome.
 func isInDoubt(err error) bool {
 	_, lost := errors.AsType[*lostError](err)
 	return lost || isRefusal(err, "outcome_unknown")
 }
 
-// isSettled says that the call was certainly not made, and will not be.
+// isSettled reports whether a failed request certainly had no effect and never will.
 func isSettled(err error) bool { return isDecision(err) && !isRefusal(err, "outcome_unknown") }
 
-// merge returns a context that ends with either, with the cause of the one that
-// ended first.
+// merge returns a context that is canceled with the cause of whichever parent is done first.
 func merge(ctx, other context.Context) (context.Context, context.CancelFunc) {
 	merged, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(other, func() { cancel(context.Cause(other)) })

@@ -13,41 +13,38 @@ import (
 	"example.com/gstate/tree"
 )
 
-// place is an item in a line that this process has inserted and keeps alive.
-// Its term is that of cluster/recipe, whose line this is too.
-//
-// One goroutine inside refreshes it, which ends with the lease or by release.
+// place is a queue entry owned by this process. It tracks its lease deadline with recipe.Term, as
+// cluster/recipe does. A goroutine refreshes the lease until it is lost or released.
 type place struct {
 	*recipe.Term
 	nodes *client
 	path  tree.Path
-	// token is the revision that created the item.
+	// token is the fencing token: the revision that created the entry.
 	token uint64
 	ttl   time.Duration
-	// kept is closed when nobody refreshes the lease any more.
+	// kept is closed when the refresh goroutine has exited.
 	kept chan struct{}
 	// renewals holds a value when the deadline has moved since the last receive.
 	renewals chan struct{}
 
 	mu struct {
 		sync.Mutex
-		// failed is why the last refresh failed, nil if it did not.
+		// failed is the error of the last refresh, or nil.
 		failed error
-		// ahead is the one that stands before, nil for none.
+		// ahead is the entry being waited for, or nil.
 		ahead *ahead
 	}
 }
 
-// ahead is the item right before a place, and what to do when a refresh finds
-// out that it is gone by a revision. The one who waits watches it too, but at a
-// node that may be cut off from the others without knowing it.
+// ahead is the preceding queue entry, with a callback for when a refresh finds it deleted. The
+// waiter also watches that entry, but the watched node may be partitioned without having noticed.
 type ahead struct {
 	path tree.Path
 	gone func(revision uint64)
 }
 
-// newPlace returns the place of an item whose insertion was sent at that time,
-// and begins to refresh it. The caller ends it with release.
+// newPlace starts refreshing an entry whose insert was sent at the given time. The caller must call
+// release.
 func newPlace(nodes *client, path tree.Path, token uint64, ttl time.Duration, sent time.Time) *place {
 	p := &place{nodes: nodes, path: path, token: token, ttl: ttl, kept: make(chan struct{}), renewals: make(chan struct{}, 1)}
 	p.Term = recipe.NewTerm(context.Background(), ttl, sent, p.late)
@@ -55,7 +52,7 @@ func newPlace(nodes *client, path tree.Path, token uint64, ttl time.Duration, se
 	return p
 }
 
-// standBehind says who is right before.
+// standBehind sets the predecessor.
 func (p *place) standBehind(a *ahead) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -68,7 +65,7 @@ func (p *place) behind() *ahead {
 	return p.mu.ahead
 }
 
-// late is why a lease has ended that was not refreshed in time.
+// late returns the error for a lease that was not refreshed in time.
 func (p *place) late() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -79,13 +76,13 @@ func (p *place) late() error {
 	return errors.New(text)
 }
 
-// lost returns why the lease has ended, and nil while it has not.
+// lost returns the reason that the lease ended, or nil while it is valid.
 func (p *place) lost() error {
 	p.Check()
 	return context.Cause(p.Context())
 }
 
-// refreshes refreshes the lease until it ends, first some time after sent.
+// refreshes renews the lease until it ends. The first interval is measured from sent.
 func (p *place) refreshes(sent time.Time) {
 	defer close(p.kept)
 	next := func() time.Duration { return p.ttl/recipe.RefreshesPerTTL - time.Since(sent) }
@@ -101,21 +98,20 @@ func (p *place) refreshes(sent time.Time) {
 			p.End(err)
 		default:
 			p.remember(err)
-			wait = p.ttl / recipe.RetriesPerTTL // the deadline ends the attempts
+			wait = p.ttl / recipe.RetriesPerTTL // retry until the lease deadline
 		}
 	}
 }
 
-// remember keeps why the last refresh failed, nil if it did not, for the error of
-// a lease that ends.
+// remember records the result of the last refresh, for the error of an expired lease.
 func (p *place) remember(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.mu.failed = err
 }
 
-// extend refreshes the lease once, at that time. Who stands behind another
-// demands that this one is there, and learns from the refusal that it is not.
+// extend refreshes the lease once, counting from sent. A waiter makes the refresh conditional on
+// the existence of its predecessor, so a rejection reveals that the predecessor is gone.
 func (p *place) extend(sent time.Time) error {
 	before := p.behind()
 	_, err := p.refresh(before)
@@ -136,8 +132,8 @@ func (p *place) extend(sent time.Time) error {
 	return err
 }
 
-// refresh makes the write of extend, and returns its revision. It may be sent
-// to several nodes: made twice, it does the same.
+// refresh sends the write for extend and returns its revision. The write is idempotent, so it may
+// be sent to several nodes.
 func (p *place) refresh(before *ahead) (uint64, error) {
 	var conditions []map[string]any
 	if before != nil {
@@ -155,8 +151,8 @@ func (p *place) refresh(before *ahead) (uint64, error) {
 	return answer.Revision, err
 }
 
-// transaction is the call of an operation under the conditions that the item is
-// the one with the token, and under these.
+// transaction returns a request that applies operation if the entry still has its token and the
+// other conditions hold.
 func (p *place) transaction(operation map[string]any, conditions ...map[string]any) (request, error) {
 	held := map[string]any{"held": p.path, "token": p.token}
 	body, err := json.Marshal(map[string]any{
@@ -166,15 +162,14 @@ func (p *place) transaction(operation map[string]any, conditions ...map[string]a
 	return request{method: http.MethodPost, path: "/v1/transaction", body: body}, err
 }
 
-// isMissing says that a condition refused the call since nothing stands there.
+// isMissing reports whether a request was rejected because path does not exist.
 func isMissing(err error, path tree.Path) bool {
 	refusal, ok := errors.AsType[*problem](err)
 	return ok && refusal.Code == "not_found" && refusal.Path == path.String()
 }
 
-// release ends the lease here, and then removes the item, or returns
-// errPlaceGone when that was gone before. It tries for as long as a call may
-// take, but not after the lease would have ended anyway.
+// release ends the lease locally and removes the entry. It returns errPlaceGone if the entry was
+// already gone. It retries for the client's timeout, but not past the lease's expiry.
 func (p *place) release() error {
 	p.End(nil)
 	<-p.kept
@@ -183,8 +178,8 @@ func (p *place) release() error {
 		return err
 	}
 	deadline := time.Now().Add(min(p.nodes.timeout, p.Left()+p.ttl-recipe.Reliable(p.ttl)))
-	// At first to one node alone: only then a refusal says that the item was
-	// gone before, and not that another node has just removed it.
+	// Send the first attempt to only one node. A rejection then proves that the entry was already
+	// gone, rather than removed by a duplicate request.
 	once := remove
 	once.write = true
 	patience := min(readPatience, p.nodes.timeout, max(time.Until(deadline), streamPause))
@@ -197,10 +192,10 @@ func (p *place) release() error {
 		_, err = p.nodes.within(time.Until(deadline)).call(context.Background(), remove)
 	}
 	if isGone(err) {
-		return nil // removed by an attempt whose answer was lost
+		return nil // removed by an attempt whose response was lost
 	}
 	return err
 }
 
-// isGone says that the condition on the item refused the call.
+// isGone reports whether a request was rejected because the entry is no longer held.
 func isGone(err error) bool { return isRefusal(err, "not_found") || isRefusal(err, "conflict") }

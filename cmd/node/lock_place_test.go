@@ -15,10 +15,9 @@ import (
 	"example.com/gstate/tree"
 )
 
-// refreshing is what a node answers to refreshes, one after the other; it is
-// silent to those that follow.
+// refreshing lists a fake node's responses to successive refreshes. Later refreshes hang.
 type refreshing []struct {
-	// after is how long it takes.
+	// after is the delay of the response.
 	after  time.Duration
 	status int
 	body   string
@@ -36,7 +35,7 @@ func TestLeaseEndsHereBeforeItEndsThere(t *testing.T) {
 	for _, test := range []struct {
 		name    string
 		answers refreshing
-		// asked is when the node got a refresh, ended when the lease of 15 s ended.
+		// asked holds the times of the refreshes, and ended is when the 15 s lease ends locally.
 		asked []time.Duration
 		ended time.Duration
 		cause string
@@ -85,8 +84,7 @@ func TestLeaseEndsHereBeforeItEndsThere(t *testing.T) {
 	}
 }
 
-// TestLongLeaseIsRefreshed: a node waits for a minute at most, and refuses to be
-// asked for more.
+// A refresh of a long lease must not exceed the node's maximum request timeout of 1 minute.
 func TestLongLeaseIsRefreshed(t *testing.T) {
 	node := openLockNode(t)
 	nodes, err := newClient([]string{node.url}, defaultTimeout, credentials{})
@@ -115,7 +113,7 @@ func TestGraceEndsBeforeTheLeaseDoes(t *testing.T) {
 	}
 }
 
-// TestRefreshDemandsItsOwnItem compares the text that is sent.
+// TestRefreshDemandsItsOwnItem checks the exact body of a refresh.
 func TestRefreshDemandsItsOwnItem(t *testing.T) {
 	p := &place{path: lockPath.Child("a.b"), token: 7}
 	before := tree.Path{"locks", "report", "K"}

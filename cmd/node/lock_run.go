@@ -10,13 +10,12 @@ import (
 	"time"
 )
 
-// signalRoom is how many signals may come before the first is passed on: one
-// of each kind, and again while somebody is impatient.
+// signalRoom is the capacity of the signal channel: one signal of each kind, plus a few repeats.
 const signalRoom = 8
 
-// graceOf is the time between SIGTERM and SIGKILL when the lock is lost. The
-// local end is at 80% of a ttl, and 15% later the command is gone: 5% before
-// another can have the lock, unless this process was paused.
+// graceOf returns the time between SIGTERM and SIGKILL when the lock is lost. The local lease
+// deadline is at 80% of the TTL and the grace period is 15%. The command is thus killed 5% of the
+// TTL before another process can acquire the lock, unless this process was paused.
 func graceOf(ttl time.Duration) time.Duration { return ttl * 3 / 20 }
 
 // job is the running command with the processes that it has started.
@@ -33,9 +32,8 @@ type job interface {
 	status() (int, error)
 }
 
-// runLocked runs the command under the lock, and gives the lock back when the
-// command has ended. Its error says what the command ended with, or that the
-// lock was lost before.
+// runLocked runs the command and then releases the lock. Its error carries the command's exit
+// status, or reports that the lock was lost.
 func runLocked(
 	ctx context.Context, command *exec.Cmd, held *place, note func(format string, args ...any),
 ) error {
@@ -47,12 +45,11 @@ func runLocked(
 	var err error
 	if ctx.Err() == nil {
 		status, err = execute(command, held, signals)
-	} else { // a signal came before it was listened to here
+	} else { // a signal arrived before the call to Notify
 		err = fmt.Errorf("lock %s: interrupted before COMMAND was started: %w", path, context.Cause(ctx))
 	}
-	// Signals stay caught while the lock is given back, which takes as long as a
-	// call at most: one that came before may be told here only now, and would end
-	// this process with the lock in its hands.
+	// Keep catching signals during the release, which takes at most one request timeout. An earlier
+	// signal may be delivered only now, and would kill this process while it holds the lock.
 	lost := held.lost()
 	released := held.release()
 	switch {
@@ -69,8 +66,8 @@ func runLocked(
 	return statusError(status)
 }
 
-// execute runs the command until it has ended, and returns its exit status. It
-// passes signals on, and ends the command when the lock is lost.
+// execute runs the command and returns its exit status. It forwards signals, and stops the command
+// if the lock is lost.
 func execute(command *exec.Cmd, held *place, signals <-chan os.Signal) (int, error) {
 	child, err := startJob(command, held)
 	if err != nil {

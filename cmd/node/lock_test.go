@@ -65,8 +65,7 @@ func TestLockGivesItsInputAndOutputsToTheCommand(t *testing.T) {
 	}
 }
 
-// TestCommandWritesUnderItsLock writes with what stands in the environment, and
-// again when another has the lock.
+// TestCommandWritesUnderItsLock writes with the current fencing token, and then with a stale one.
 func TestCommandWritesUnderItsLock(t *testing.T) {
 	node := openLockNode(t)
 	file := filepath.Join(t.TempDir(), "environment")
@@ -193,7 +192,7 @@ func TestLockThatIsNotGotNamesItsHolder(t *testing.T) {
 	lock(soon(t), node.url, "--wait", "0", "--", "true").
 		check(t, exitNotGot, "", fmt.Sprintf("held by %s, process %d: sh;", host, running.command.Process.Pid))
 	running.input.Close()
-	if code := running.wait(); code != 1 { // read has met the end of its input
+	if code := running.wait(); code != 1 { // read fails at EOF
 		t.Errorf("status %d, stderr %s", code, running.stderr)
 	}
 }

@@ -19,20 +19,20 @@ import (
 	"example.com/gstate/tree"
 )
 
-// lockPath is the path of the lock in the tests of lock, and lockText its text.
+// lockPath is the lock that the tests use, and lockText is its string form.
 var lockPath = tree.Path{"locks", "report"}
 
 const lockText = "locks.report"
 
-// lockNode is a member in this process that is a cluster by itself.
+// lockNode is an in-process one-node cluster.
 type lockNode struct {
 	*cluster.Node
 	handler http.Handler
-	// url is where it can be reached.
+	// url is the address of its HTTP server.
 	url string
 }
 
-// openLockNode opens a member, which is closed at the end of the test.
+// openLockNode opens a node that is closed at the end of the test.
 func openLockNode(t *testing.T) *lockNode {
 	t.Helper()
 	node, err := cluster.Open(t.Context(), cluster.Config{
@@ -53,13 +53,13 @@ func openLockNode(t *testing.T) *lockNode {
 	return n
 }
 
-// front is a server before a node, which can be taken away.
+// front is an HTTP server in front of a node, which a test can shut down.
 type front struct {
 	*httptest.Server
 	gone atomic.Bool
 }
 
-// front starts a server, which may lead to the node or not.
+// front starts a server whose handler decides whether requests reach the node.
 func (n *lockNode) front(t *testing.T, serve http.HandlerFunc) *front {
 	t.Helper()
 	f := &front{}
@@ -76,30 +76,28 @@ func (n *lockNode) front(t *testing.T, serve http.HandlerFunc) *front {
 	return f
 }
 
-// vanish breaks off all that the server is asked. A call that comes between
-// the end of the connections and the end of the server must find nobody
-// either: the server would wait for it.
+// vanish aborts all requests and closes the server. It also drops requests that arrive in between,
+// because Close would wait for them.
 func (f *front) vanish() {
 	f.gone.Store(true)
 	f.CloseClientConnections()
 	f.Close()
 }
 
-// losing serves the node's answer to nobody: the call is made, and the
-// connection breaks.
+// losing executes a request, and then drops the connection without responding.
 func (n *lockNode) losing(w http.ResponseWriter, r *http.Request) {
 	n.handler.ServeHTTP(httptest.NewRecorder(), r)
 	hangUp(w, r)
 }
 
-// bodyOf returns the body of a request, which can still be served afterwards.
+// bodyOf returns the body of r and leaves it readable.
 func bodyOf(r *http.Request) string {
 	body, _ := io.ReadAll(r.Body)
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	return string(body)
 }
 
-// soon returns a context that ends when a test has waited long enough.
+// soon returns a context with the standard test timeout.
 func soon(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -107,13 +105,13 @@ func soon(t *testing.T) context.Context {
 	return ctx
 }
 
-// places returns how many stand in line.
+// places returns the length of the queue.
 func (n *lockNode) places() int {
 	item, _ := n.Tree().Get(lockPath)
 	return item.Len()
 }
 
-// awaitPlaces waits until so many stand in line.
+// awaitPlaces waits until the queue has want entries.
 func (n *lockNode) awaitPlaces(t *testing.T, want int) {
 	t.Helper()
 	for _, err := range n.Watch(soon(t), tree.Subtree(lockPath)) {
@@ -126,7 +124,7 @@ func (n *lockNode) awaitPlaces(t *testing.T, want int) {
 	}
 }
 
-// last returns the path of the one who has come last.
+// last returns the path of the newest queue entry.
 func (n *lockNode) last() tree.Path {
 	item, _ := n.Tree().Get(lockPath)
 	var last tree.Item
@@ -138,7 +136,7 @@ func (n *lockNode) last() tree.Path {
 	return lockPath.Child(last.Key())
 }
 
-// mutex takes the lock as a member does.
+// mutex acquires the lock through recipe.Mutex.
 func (n *lockNode) mutex(t *testing.T) *recipe.Held {
 	t.Helper()
 	mutex, err := recipe.NewMutex(n.Node, lockPath, 0)
@@ -152,7 +150,6 @@ func (n *lockNode) mutex(t *testing.T) *recipe.Held {
 	return held
 }
 
-// unlock gives it back.
 func unlock(t *testing.T, held *recipe.Held) {
 	t.Helper()
 	if err := held.Unlock(soon(t)); err != nil {
@@ -160,19 +157,19 @@ func unlock(t *testing.T, held *recipe.Held) {
 	}
 }
 
-// lock runs lock in this process, at these addresses.
+// lock runs the lock command in this process.
 func lock(ctx context.Context, addresses string, args ...string) result {
 	return runProgram(ctx, "", append([]string{"lock", lockText, "--addr", addresses}, args...)...)
 }
 
-// goLock is lock in a goroutine.
+// goLock runs the lock command in a goroutine.
 func goLock(ctx context.Context, addresses string, args ...string) <-chan result {
 	ended := make(chan result, 1)
 	go func() { ended <- lock(ctx, addresses, args...) }()
 	return ended
 }
 
-// checkFree checks that nobody has the lock, or waits for it.
+// checkFree checks that the lock has no holder and no waiters.
 func (n *lockNode) checkFree(t *testing.T) {
 	t.Helper()
 	if left := n.places(); left != 0 {

@@ -11,19 +11,17 @@ import (
 	"syscall"
 )
 
-// main ends the process with the status that run returns. The signals that ask
-// for an end also end run's context; a demo or a member then stops in order.
+// main exits with the status that run returns. A shutdown signal cancels run's context, so that a
+// node or the demo stops gracefully.
 func main() {
 	ctx, release := signal.NotifyContext(context.Background(), endSignals(signal.Ignored)...)
-	// From the first signal on the default action stands again, so that a
-	// second one ends the process at once.
+	// Restore the default action after the first signal, so that a second one exits immediately.
 	context.AfterFunc(ctx, release)
 	os.Exit(run(ctx, os.Args, os.Stdin, os.Stdout, os.Stderr))
 }
 
-// endSignals are those that ask for an end in order. A terminal that is closed
-// asks for it too (SIGHUP), unless the program was started to outlive it, by
-// nohup: then that signal is ignored, and to listen for it would undo that.
+// endSignals returns the signals that request a graceful shutdown. It omits SIGHUP if that is
+// ignored, because catching it would defeat nohup.
 func endSignals(ignored func(os.Signal) bool) []os.Signal {
 	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !ignored(syscall.SIGHUP) {
@@ -32,11 +30,9 @@ func endSignals(ignored func(os.Signal) bool) []os.Signal {
 	return signals
 }
 
-// run is the whole program: it executes the command that args name, of which
-// the first is the program itself, and returns the exit status. It returns soon
-// after ctx ends; what a command was asked to leave in order by then, it leaves
-// in order. Results go to stdout, everything else, such as the one line of an
-// error, to stderr.
+// run executes the command line args, including the program name, and returns the exit status. If
+// ctx is canceled, it returns as soon as the command has cleaned up. Results go to stdout, and
+// everything else to stderr.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	name := programName(args[0])
 	root := newRootCommand(name)
@@ -61,8 +57,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	return code
 }
 
-// oneLine is the text of err on one line, so that a log collector and a person
-// who greps keep it together.
+// oneLine returns the message of err on one line, for log collectors and grep.
 func oneLine(err error) string {
 	return strings.Join(strings.FieldsFunc(err.Error(), func(r rune) bool { return r == '\n' || r == '\r' }), "; ")
 }

@@ -11,10 +11,9 @@ import (
 	"unicode/utf8"
 )
 
-// asProgram is the environment variable that makes the test binary behave as
-// the program itself, so that tests and the demo in them start real processes
-// without building anything: "1" for the program, "broken" for one that ends at
-// once.
+// asProgram is the environment variable that makes the test binary act as the program, so that
+// tests can start real processes without a build. "1" runs the program, and "broken" fails
+// immediately.
 const asProgram = "NODE_TEST_AS_PROGRAM"
 
 func TestMain(m *testing.M) {
@@ -38,7 +37,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// result is what a run of the program left behind.
+// result is the exit status and output of one run of the program.
 type result struct {
 	code           int
 	stdout, stderr string
@@ -51,8 +50,7 @@ func runProgram(ctx context.Context, stdin string, args ...string) result {
 	return result{code, stdout.String(), stderr.String()}
 }
 
-// check compares a result with what is wanted: the status, the whole of stdout,
-// and a part of stderr.
+// check verifies the exit status, all of stdout, and a substring of stderr.
 func (r result) check(t *testing.T, code int, stdout, stderrPart string) {
 	t.Helper()
 	if r.code != code {
@@ -117,7 +115,7 @@ func TestEveryCommandHasHelpWithAnExample(t *testing.T) {
 			}
 			for line := range strings.Lines(got.stdout) {
 				if strings.Contains(line, " node ") {
-					line += "  " // it is gstate where the program is called so
+					line += "  " // allow for the longer name gstate
 				}
 				if utf8.RuneCountInString(line) > usualWidth+1 {
 					t.Errorf("line is too long for a terminal: %s", line)

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// newManCommand returns the command that writes the manual pages of all commands.
 func newManCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "man DIR",
@@ -39,11 +38,11 @@ and of /usr/local/share/man.`,
 	}
 }
 
-// manualName is what the page of a command is called.
+// manualName returns the name of a command's man page.
 func manualName(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.CommandPath(), " ", "-") }
 
-// manual is the page of a command in the language of man(7), from the texts of its help.
-// The library's own way would take these for Markdown, and bring two modules.
+// manual formats a command's help as a man(7) page. Cobra's generator would treat the help as
+// Markdown and add two module dependencies.
 func manual(cmd *cobra.Command) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, ".TH %s 1 \"\" \"%s\"\n", roff(strings.ToUpper(manualName(cmd))), roff(cmd.Root().Name()+" "+cmd.Root().Version))
@@ -69,7 +68,7 @@ func manual(cmd *cobra.Command) string {
 	return b.String()
 }
 
-// roffFlag is a paragraph about a flag.
+// roffFlag formats the paragraph for a flag.
 func roffFlag(flag *pflag.Flag) string {
 	kind, usage := pflag.UnquoteUsage(flag)
 	name := "--" + flag.Name
@@ -84,8 +83,7 @@ func roffFlag(flag *pflag.Flag) string {
 	return fmt.Sprintf(".TP\n\\fB%s\\fR %s\n%s\n", roff(name), roff(kind), roff(usage))
 }
 
-// roffText is the text of a help. Lines that begin with a space stay as they are, others
-// are filled.
+// roffText formats help text. Indented lines are kept as they are, and others are filled.
 func roffText(text string) string {
 	var b strings.Builder
 	kept := false
@@ -109,7 +107,7 @@ func roffText(text string) string {
 	return b.String()
 }
 
-// roff is a text that means nothing to roff.
+// roff escapes text for roff.
 func roff(text string) string {
 	var b strings.Builder
 	for i, r := range text {

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// TestEachCommandHasAManualPage that has its flags, and no text that is taken for a request.
+// Each page must list the command's flags, and contain no text that roff would take for a request.
 func TestEachCommandHasAManualPage(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "man1")
 	if got := runAs(t, "gstate", "man", dir); got.code != exitOK || got.stdout+got.stderr != "" {

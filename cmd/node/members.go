@@ -11,8 +11,6 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// newMembersCommand returns the command that lists the members, with those that
-// change them below it.
 func newMembersCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "members",
@@ -85,8 +83,8 @@ func newAddMemberCommand() *cobra.Command {
 	return cmd
 }
 
-// printMembers sends a request and prints the members that it is answered with. A
-// change may be sent again to the next address: it says what is to be so.
+// printMembers sends r and prints the members in the response. Membership changes are idempotent,
+// so r may be retried on the next address.
 func (c *calling) printMembers(cmd *cobra.Command, r request) error {
 	body, err := c.send(cmd, r)
 	if refusal, ok := errors.AsType[*problem](err); ok && refusal.Code == "not_found" {
@@ -108,7 +106,6 @@ func (c *calling) printMembers(cmd *cobra.Command, r request) error {
 	return c.printTable(cmd, body, "MEMBER\tADDRESS\tROLE\tLAST CONTACT\tBEHIND", rows)
 }
 
-// role is what the member is in the cluster.
 func (m memberInfo) role() string {
 	switch {
 	case m.Leader:
@@ -119,7 +116,7 @@ func (m memberInfo) role() string {
 	return "nonvoter"
 }
 
-// row is the member as a line of the table.
+// row formats the member as a table row.
 func (m memberInfo) row() string {
 	contact, behind := "-", "-"
 	if !m.LastContact.IsZero() {

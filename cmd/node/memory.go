@@ -15,10 +15,10 @@ const burstBytes = 16 << 20
 // initialMemoryLimit is the limit before limitMemory has lowered it.
 var initialMemoryLimit = sync.OnceValue(cluster.ProcessMemoryLimit)
 
-// limitMemory settles the node's memory budget and, unless GOMEMLIMIT is set, makes the
-// garbage collector keep the process within it. Without a soft limit, the heap grows
-// to twice its live size. The remaining quarter is for memory that the Go runtime
-// does not count, and for allocations during a collection.
+// limitMemory determines the node's memory budget and, unless GOMEMLIMIT is set, makes the garbage
+// collector keep the process within it. Without a soft limit, the heap grows to twice its live
+// size. A quarter of the budget is left for memory that the Go runtime does not count, and for
+// allocations during a collection.
 func (c *runConfig) limitMemory() {
 	available := max(initialMemoryLimit(), cluster.MinMemoryBudget)
 	c.node.MemoryBudget = cmp.Or(c.node.MemoryBudget, available)

@@ -16,9 +16,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// memory is a cluster that exists only in this process: members that share one
-// tree, and break a promise when asked to. It speaks as much of the contract as
-// the scenes of the demo need.
+// memory is a fake in-process cluster whose nodes share one tree, and which can violate guarantees
+// on request. It implements as much of the HTTP API as the demo needs.
 type memory struct {
 	faults faults
 	mu     struct {
@@ -29,19 +28,18 @@ type memory struct {
 	}
 }
 
-// faults are the broken promises.
+// faults selects the guarantees to violate.
 type faults struct {
-	// staleUpdates says that an update creates what is missing.
+	// staleUpdates makes an update create a missing item.
 	staleUpdates bool
-	// quietly says that the refusal of an update changes the tree all the same.
+	// quietly makes a rejected update change the tree.
 	quietly bool
-	// differs says that member c has another digest.
+	// differs gives node c a different digest.
 	differs bool
-	// renames says that watchers are told other keys than were inserted, mutes
-	// that they are told no more than the first result.
+	// renames sends wrong keys to watchers, and mutes sends them only the first result.
 	renames, mutes bool
-	// forgets and invents are jobs that member b does not have, and has for no
-	// reason.
+	// forgets is a job that node b lacks, and invents is one that it has although it was never
+	// written.
 	forgets, invents string
 }
 
@@ -51,8 +49,7 @@ func newMemory(f faults) *memory {
 	return m
 }
 
-// stage returns a stage whose members are those of the memory, and what is said
-// on it.
+// stage returns a demo that runs on the fake cluster, and its output.
 func (m *memory) stage() (*stage, *bytes.Buffer) {
 	var said bytes.Buffer
 	s := &stage{out: &said}
@@ -64,7 +61,7 @@ func (m *memory) stage() (*stage, *bytes.Buffer) {
 	return s, &said
 }
 
-// serve answers for one member.
+// serve handles a request to the node with the given ID.
 func (m *memory) serve(id string, w http.ResponseWriter, r *http.Request) {
 	m.mu.Lock()
 	now := m.mu.tree
@@ -88,12 +85,12 @@ func (m *memory) serve(id string, w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// pathOf returns the path of the tree in the URL of a request.
+// pathOf returns the tree path in a request URL.
 func pathOf(u *url.URL) tree.Path {
 	return strings.Split(strings.TrimPrefix(u.Path, "/v1/state/"), "/")
 }
 
-// query answers a query, at member b with one job too few or too many.
+// query handles a query. On node b it can drop or add a job.
 func (m *memory) query(id string, now *tree.Tree, w http.ResponseWriter, r *http.Request) {
 	var body struct {
 		Query json.RawMessage `json:"query"`
@@ -112,7 +109,7 @@ func (m *memory) query(id string, now *tree.Tree, w http.ResponseWriter, r *http
 	fmt.Fprintf(w, `{"revision":%d,"result":%s}`, now.Revision(), value)
 }
 
-// write makes a write, or refuses it.
+// write applies or rejects a write.
 func (m *memory) write(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	value, _ := tree.ParseJSON(body)
@@ -171,8 +168,7 @@ func (m *memory) watch(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// handlerTransport is a network of one handler, without sockets, so that it can
-// be used in virtual time.
+// handlerTransport calls a handler directly, without sockets, so that it works in virtual time.
 type handlerTransport http.HandlerFunc
 
 // RoundTrip implements http.RoundTripper. The body of the response is a stream
@@ -207,7 +203,7 @@ func (w *pipeResponse) Write(p []byte) (int, error) {
 	return w.body.Write(p)
 }
 
-// failedChecks returns the claims on a stage that did not hold.
+// failedChecks returns the failed checks in the demo's output.
 func failedChecks(t *testing.T, said string) []string {
 	t.Helper()
 	var claims []string

@@ -8,19 +8,18 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// sourceName is what the program is called in the texts of this package: the
-// name of its folder, which 'go run' gives it too. Whoever builds it chooses
-// another, since node is also the name of a JavaScript runtime.
+// sourceName is the program's name in this package's help texts and hints. It is the directory
+// name, which 'go run' also uses. Builds should choose another name, because node is also a
+// JavaScript runtime.
 const sourceName = "node"
 
-// programName is what the program was called, without the folder that it lies
-// in and without the ending that executables have on Windows.
+// programName returns the base name of arg0 without the Windows ".exe" suffix.
 func programName(arg0 string) string {
 	return strings.TrimSuffix(filepath.Base(arg0), ".exe")
 }
 
-// typed is what a reader types to call the program: its name, or 'go run' where that
-// has built it in a folder of its own.
+// typed returns what the user types to run the program: its name, or a 'go run' command if it runs
+// from a go-build directory.
 func typed(arg0, name string) string {
 	if programName(arg0) == sourceName && strings.Contains(filepath.ToSlash(arg0), "/go-build") {
 		return "go run ./cmd/node"
@@ -28,12 +27,11 @@ func typed(arg0, name string) string {
 	return name
 }
 
-// invocations finds the calls of this program in a text, such as 'node get', and
-// the names of its manual pages, such as node-get.1: its name with a command behind
-// it. A node of a cluster is none.
+// invocations matches the program's name followed by a subcommand, as in 'node get' or node-get.1.
+// It does not match other uses of the word node.
 type invocations struct{ pattern *regexp.Regexp }
 
-// commandsOf returns what finds the calls of root's commands.
+// commandsOf returns a matcher for root's subcommands.
 func commandsOf(root *cobra.Command) invocations {
 	var names []string
 	for _, command := range root.Commands() {
@@ -42,15 +40,14 @@ func commandsOf(root *cobra.Command) invocations {
 	return invocations{regexp.MustCompile(`\b` + sourceName + `[ -](` + strings.Join(names, "|") + `)\b`)}
 }
 
-// as returns the text with the program called by its name.
+// as replaces the program's name in text with name.
 func (i invocations) as(name, text string) string {
 	return i.pattern.ReplaceAllStringFunc(text, func(call string) string {
 		return name + strings.TrimPrefix(call, sourceName)
 	})
 }
 
-// nameProgram puts the program's name into the help of a command, so that what a reader
-// copies from there runs.
+// nameProgram substitutes name into a command's help, so that its examples run as shown.
 func (i invocations) nameProgram(command *cobra.Command, name string) {
 	command.Long = i.as(name, command.Long)
 	command.Example = i.as(name, command.Example)

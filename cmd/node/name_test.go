@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// runAs runs the program within the test process, as it was called.
+// runAs runs the program in the test process. args includes the program name.
 func runAs(t *testing.T, args ...string) result {
 	t.Helper()
 	var stdout, stderr bytes.Buffer

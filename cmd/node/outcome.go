@@ -9,7 +9,6 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// newOutcomeCommand returns the command that asks what has become of a write.
 func newOutcomeCommand() *cobra.Command {
 	var flags calling
 	cmd := &cobra.Command{
@@ -36,7 +35,7 @@ record of the write.`,
 		if err != nil {
 			return err
 		}
-		// Asked twice it answers the same, so it may go to the next address.
+		// The request is idempotent, so it may be retried on the next address.
 		return flags.transact(cmd, request{method: http.MethodPost, path: "/v1/outcome", body: body})
 	}
 	return cmd

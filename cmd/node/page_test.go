@@ -10,7 +10,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// TestThePageIsForWhatItsModeSays asks a member as its page in a browser does.
+// TestThePageIsForWhatItsModeSays sends the requests that the web UI would send from a browser.
 func TestThePageIsForWhatItsModeSays(t *testing.T) {
 	for mode, want := range map[pageMode][2]int{pageRead: {200, 403}, pageWrite: {200, 200}, pageOff: {404, 200}} {
 		handler := mode.handler(&lone{tree: tree.New()}, policy.Local)

@@ -4,8 +4,8 @@ package main
 
 import "errors"
 
-// canPause says that processes can be stopped on this system, and go on.
+// canPause reports whether this system can suspend and resume processes.
 const canPause = false
 
-// pause stops the child where it is, or lets it go on.
+// pause is not supported on this system.
 func (p *process) pause(bool) error { return errors.ErrUnsupported }

@@ -4,10 +4,10 @@ package main
 
 import "syscall"
 
-// canPause says that processes can be stopped on this system, and go on.
+// canPause reports whether this system can suspend and resume processes.
 const canPause = true
 
-// pause stops the child where it is, or lets it go on.
+// pause suspends or resumes the child.
 func (p *process) pause(on bool) error {
 	if on {
 		return p.command.Process.Signal(syscall.SIGSTOP)

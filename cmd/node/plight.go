@@ -12,19 +12,18 @@ import (
 	"example.com/gstate/tree"
 )
 
-// plights are what the user of a demo does to its members.
+// plights injects the faults that the user requests in the demo's web UI.
 type plights struct {
 	mu struct {
 		sync.Mutex
 		members map[string]*plight
-		// hush ends the traffic, nil without any.
+		// hush stops the background writes. It is nil while they are off.
 		hush context.CancelFunc
 	}
 	traffic sync.WaitGroup
 }
 
-// plight is what was done to one member. It is told as JSON, with the names of the
-// faults that can be done to it on this system.
+// plight is the fault state of one node. Its JSON keys name the faults that this system supports.
 type plight struct {
 	instance *instance
 	Killed   bool  `json:"kill"`
@@ -44,7 +43,7 @@ func newPlights(instances []*instance) *plights {
 	return f
 }
 
-// tell answers with what was done to whom.
+// tell responds with the fault state of every node.
 func (f *plights) tell(w http.ResponseWriter, _ *http.Request) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -52,10 +51,10 @@ func (f *plights) tell(w http.ResponseWriter, _ *http.Request) {
 	_ = json.NewEncoder(w).Encode(map[string]any{"members": f.mu.members, "traffic": f.mu.hush != nil})
 }
 
-// maxOrder is far more than an order has.
+// maxOrder limits the body of a fault request, in bytes.
 const maxOrder = 1 << 10
 
-// change does something to a member, or takes it back.
+// change handles a request to inject or clear a fault.
 func (f *plights) change(w http.ResponseWriter, r *http.Request) {
 	var order struct {
 		Member, Fault string
@@ -72,7 +71,7 @@ func (f *plights) change(w http.ResponseWriter, r *http.Request) {
 	f.tell(w, r)
 }
 
-// do does what is not yet so.
+// do turns a fault on or off. It is idempotent.
 func (f *plights) do(member, fault string, on bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -94,7 +93,7 @@ func (f *plights) do(member, fault string, on bool) error {
 	return nil
 }
 
-// kill kills the member, or starts it again as if nothing had happened to it.
+// kill kills or restarts the node, and clears its other faults.
 func (p *plight) kill(on bool) error {
 	if on {
 		p.instance.process.kill()
@@ -108,7 +107,7 @@ func (p *plight) kill(on bool) error {
 	return nil
 }
 
-// write lets each instance write all the time, one goroutine each, or ends that.
+// write starts or stops one background writer per node. f.mu must be held.
 func (f *plights) write(on bool) {
 	if f.mu.hush != nil {
 		f.mu.hush()
@@ -124,7 +123,7 @@ func (f *plights) write(on bool) {
 	}
 }
 
-// writeOn counts in an item of the instance's own until ctx ends.
+// writeOn writes an increasing counter to the node's own item until ctx is done.
 func (i *instance) writeOn(ctx context.Context) {
 	wait := writePause
 	for n := 1; pause(ctx, wait) == nil; n++ {
@@ -135,9 +134,8 @@ func (i *instance) writeOn(ctx context.Context) {
 	}
 }
 
-// undo ends the traffic, and lets those go on that are paused: they could not stop. Who
-// asks for something from then on finds no member: it would come back to life while the
-// others stop.
+// undo stops the background writes and resumes paused nodes, so that they can shut down. It also
+// clears the node map, so that a late request cannot restart a node during shutdown.
 func (f *plights) undo() {
 	defer f.traffic.Wait()
 	f.mu.Lock()
@@ -145,13 +143,13 @@ func (f *plights) undo() {
 	f.write(false)
 	for _, p := range f.mu.members {
 		if p.Paused != nil && *p.Paused {
-			_ = p.instance.process.pause(false) // who is gone has stopped
+			_ = p.instance.process.pause(false) // fails only if the process has exited
 		}
 	}
 	f.mu.members = nil
 }
 
-// cut cuts the child off from the other members, or connects it again.
+// cut partitions the child from its peers, or reconnects it.
 func (p *process) cut(on bool) error {
 	order := connectOrder
 	if on {

@@ -5,13 +5,13 @@ import (
 	"net/http"
 )
 
-// port is an address at which a member serves HTTP.
+// port is one of a node's HTTP listeners, with its server.
 type port struct {
 	net.Listener
 	server *http.Server
 }
 
-// listen takes the addresses that the settings name, in their order: --http, --couch.
+// listen binds --http and then, if set, --couch.
 func (c *runConfig) listen() (ports []*port, err error) {
 	addresses := []string{c.http}
 	if c.couch != "" {
@@ -37,7 +37,7 @@ func closePorts(ports []*port) {
 	}
 }
 
-// accept serves who connects, until the server is shut down.
+// accept serves connections until the server is shut down.
 func (p *port) accept() error {
 	if p.server.TLSConfig != nil {
 		return p.server.ServeTLS(p, "", "") // TLSConfig has the certificate

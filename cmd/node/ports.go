@@ -8,27 +8,24 @@ import (
 	"strconv"
 )
 
-// The ports that freeAddresses chooses from lie below those that systems hand
-// out to outgoing connections (32768 and up on Linux, 49152 and up elsewhere):
-// otherwise a connection could take the port of a member while it is down.
+// This port range is below the ephemeral ports (from 32768 on Linux and 49152 elsewhere), so an
+// outgoing connection cannot take a node's port while the node is down.
 const (
 	firstPort = 20000
 	lastPort  = 29999
 )
 
-// portTries is how many ports are tried for each address: a machine on which a
-// hundred random ports of ten thousand are taken has other troubles.
+// portTries is the number of random ports to try for each address.
 const portTries = 100
 
 // errNoPort is returned when no free port was found.
 var errNoPort = errors.New("no free port")
 
-// freeAddresses returns n different loopback addresses on which nobody listens
-// now. Nothing reserves them: a program that takes one before it is used makes
-// the member that wanted it say so and end.
+// freeAddresses returns n distinct loopback addresses that are currently free. They are not
+// reserved: if another program takes one first, the node exits with an error.
 func freeAddresses(n int) ([]string, error) {
 	addresses := make([]string, 0, n)
-	var held []net.Listener // kept until the end, so that no address is found twice
+	var held []net.Listener // kept open so that no address is chosen twice
 	defer func() {
 		for _, listener := range held {
 			_ = listener.Close()

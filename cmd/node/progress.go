@@ -6,19 +6,19 @@ import (
 	"time"
 )
 
-// progressPause is the time between two looks at how far something is.
+// progressPause is the minimum time between progress updates.
 const progressPause = 100 * time.Millisecond
 
-// progress says on one line of a terminal how far a command is, and nothing
-// elsewhere.
+// progress shows a command's progress on one line of a terminal. Without a terminal it does
+// nothing.
 type progress struct {
-	// out is nil where there is no terminal.
+	// out is nil if there is no terminal.
 	out  io.Writer
 	what string
 	last time.Time
 }
 
-// progressOn returns the progress of something, such as "backup", on stderr.
+// progressOn returns a progress line on stderr, labeled with what.
 func progressOn(stderr io.Writer, what string) *progress {
 	if _, ok := screenOn(stderr); !ok {
 		return &progress{}
@@ -26,7 +26,7 @@ func progressOn(stderr io.Writer, what string) *progress {
 	return &progress{out: stderr, what: what}
 }
 
-// show says how many bytes have arrived, of how many if that is known.
+// show displays the number of bytes transferred, or a percentage if total is positive.
 func (p *progress) show(arrived, total int64) {
 	if p.out == nil || time.Since(p.last) < progressPause && arrived != total {
 		return
@@ -39,14 +39,14 @@ func (p *progress) show(arrived, total int64) {
 	fmt.Fprintf(p.out, "\r%s: %s%s", p.what, text, clearLineEnd)
 }
 
-// end takes the line away.
+// end erases the line.
 func (p *progress) end() {
 	if p.out != nil {
 		fmt.Fprint(p.out, "\r"+clearLineEnd)
 	}
 }
 
-// counting returns a writer that shows what has gone through it to target.
+// counting wraps target in a writer that reports its progress to p.
 func (p *progress) counting(target io.Writer) io.Writer {
 	return &countedWriter{target: target, shown: p}
 }
@@ -65,7 +65,7 @@ func (w *countedWriter) Write(piece []byte) (int, error) {
 	return n, err
 }
 
-// byteSize is a number of bytes for people, as in "1.4 MiB".
+// byteSize formats a size for display, as in "1.4 MiB".
 func byteSize(bytes int64) string {
 	size, unit := float64(bytes), 0
 	units := []string{"bytes", "KiB", "MiB", "GiB", "TiB"}

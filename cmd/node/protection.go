@@ -16,22 +16,20 @@ import (
 	"example.com/gstate/transport/certs"
 )
 
-// renewal is how long before the end of a certificate a member that starts says so.
+// renewal is the remaining certificate validity below which a node warns at startup.
 const renewal = 30 * 24 * time.Hour
 
-// protection is how a member is guarded against others on its network. Without any
-// setting it is open to callers on this machine, and closed to all others.
+// protection holds a node's TLS and authorization flags. By default, only local clients have
+// access.
 type protection struct {
-	// certs is the folder with the member's certificate; empty means plain text.
+	// certs is the node's certificate directory. If empty, TLS is off.
 	certs string
-	// policy is the file that says who may do what; empty means none.
+	// policy is the path of the policy file, if any.
 	policy string
-	// plaintext allows plain text beyond this machine, and anonymous that nobody
-	// is asked who calls.
+	// plaintext allows unencrypted non-loopback traffic, and anonymous disables authentication.
 	plaintext, anonymous bool
 }
 
-// register adds the settings to flags.
 func (p *protection) register(flags *pflag.FlagSet) {
 	flags.StringVar(&p.certs, "certs", "", "`directory` with this node's certificate, created by the certs command; enables TLS on all ports")
 	flags.StringVar(&p.policy, "policy", "", "policy `file` with the permissions of HTTP clients (default: any client certificate has full access)")
@@ -39,7 +37,7 @@ func (p *protection) register(flags *pflag.FlagSet) {
 	flags.BoolVar(&p.anonymous, "insecure-anonymous", false, "give every client that can reach the HTTP port full access")
 }
 
-// check reports settings that contradict each other.
+// check rejects conflicting flags.
 func (p *protection) check() error {
 	switch {
 	case p.certs != "" && p.plaintext:
@@ -50,17 +48,17 @@ func (p *protection) check() error {
 	return nil
 }
 
-// shield is what the settings come to for a running member.
+// shield is the TLS and authorization configuration of a running node.
 type shield struct {
-	// network is that of the members; nil is the library's own choice.
+	// network carries peer traffic. If nil, package cluster uses its default.
 	network transport.Network
-	// https is nil for HTTP in plain text.
+	// https is nil for plain HTTP.
 	https *tls.Config
-	// authorize is nil where everybody may do everything.
+	// authorize is nil if every client has full access.
 	authorize func(*http.Request) (web.Rights, error)
 }
 
-// shield opens the files, which are read again whenever they change.
+// shield loads the certificate and policy files, which are reloaded whenever they change.
 func (p *protection) shield(logger hclog.Logger) (s shield, err error) {
 	if p.plaintext {
 		s.network = transport.Plaintext
@@ -79,8 +77,8 @@ func (p *protection) shield(logger hclog.Logger) (s shield, err error) {
 	return s, err
 }
 
-// authorization returns who decides what a caller may do. Whoever can call over
-// loopback alone is on this machine.
+// authorization returns the function that determines a client's permissions. The default,
+// policy.Local, relies on the listener being restricted to loopback.
 func (p *protection) authorization(logger hclog.Logger) (func(*http.Request) (web.Rights, error), error) {
 	switch {
 	case p.anonymous:
@@ -97,18 +95,19 @@ func (p *protection) authorization(logger hclog.Logger) (func(*http.Request) (we
 	return policy.Local, nil
 }
 
-// warn returns what reports errors to the log.
+// warn returns a function that logs an error as a warning.
 func warn(logger hclog.Logger, text string) func(error) {
 	return func(err error) { logger.Warn(text, "error", err) }
 }
 
-// Why a member does not serve HTTP at an address.
+// Errors for an HTTP address that would be exposed without protection.
 var (
 	errPlainHTTP     = errors.New("HTTP without TLS is allowed only on loopback addresses")
 	errAnonymousHTTP = errors.New("HTTP without --certs or --policy is allowed only on loopback addresses")
 )
 
-// guard refuses a listener that others than this machine's would reach unprotected.
+// guard rejects a non-loopback listener that lacks TLS or authentication, unless the --insecure
+// flags allow it.
 func (p *protection) guard(listener net.Listener) error {
 	at, ok := listener.Addr().(*net.TCPAddr)
 	switch {

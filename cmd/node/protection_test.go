@@ -9,7 +9,7 @@ import (
 	"example.com/gstate/cluster/web/policy"
 )
 
-// file writes a file of the test and returns its path.
+// file writes a temporary file and returns its path.
 func file(t *testing.T, name, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
@@ -19,8 +19,8 @@ func file(t *testing.T, name, text string) string {
 	return path
 }
 
-// TestProtectedMemberServesWhomItKnows runs a real member with TLS and a policy, and
-// calls it as who may, who may not, and who is unknown.
+// TestProtectedMemberServesWhomItKnows runs a real node with TLS and a policy, and calls it as an
+// authorized, a forbidden and an unknown client.
 func TestProtectedMemberServesWhomItKnows(t *testing.T) {
 	dir := t.TempDir()
 	made := runProgram(t.Context(), "", "certs", "--out", dir, "--peers", "a=127.0.0.1:7001", "--client", "ops", "--days", "10")

@@ -11,14 +11,13 @@ import (
 	"example.com/gstate/tree"
 )
 
-// usage is how much stands at a path, or the most that may.
+// usage is the size of a subtree, or a quota on it.
 type usage struct {
 	Items    uint64 `json:"items,omitempty"`
 	Bytes    uint64 `json:"bytes,omitempty"`
 	Children uint64 `json:"children,omitempty"`
 }
 
-// newQuotasCommand returns the command that shows the quotas and sets one.
 func newQuotasCommand() *cobra.Command {
 	var flags calling
 	var limits usage
@@ -66,7 +65,7 @@ and writes that do not increase usage, are always allowed.`,
 		if err != nil {
 			return err
 		}
-		// Set twice it is the same, so it may go to the next address.
+		// The request is idempotent, so it may be retried on the next address.
 		return flags.write(cmd, request{method: http.MethodPut, path: "/v1/quotas", body: body})
 	}
 	return cmd
@@ -97,7 +96,7 @@ func (c *calling) showQuotas(cmd *cobra.Command) error {
 	return c.printTable(cmd, body, "PATH\tITEMS\tBYTES\tCHILDREN\tUSED", rows)
 }
 
-// taken is a number with its limit, if it has one.
+// taken formats a usage with its limit, if there is one.
 func taken(usage, limit uint64) string {
 	if limit == 0 {
 		return fmt.Sprint(usage)

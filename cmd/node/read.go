@@ -19,17 +19,15 @@ const (
 	readLinearizable = "linearizable"
 )
 
-// reading are the flags of the commands that read once.
+// reading holds the flags of get and query.
 type reading struct {
 	calling
 	// level is readLocal or readLinearizable.
 	level string
-	// revision is what the node must have reached before it answers; 0 means
-	// any.
+	// revision is the minimum revision that the node must have applied, or 0.
 	revision uint64
 }
 
-// register adds the flags to cmd.
 func (r *reading) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&r.level, "read", readLocal,
@@ -39,8 +37,7 @@ func (r *reading) register(cmd *cobra.Command) {
 	completeFlag(cmd, "read", cobra.FixedCompletions([]string{readLocal, readLinearizable}, cobra.ShellCompDirectiveNoFileComp))
 }
 
-// query returns the parameters of the URL that the flags ask for. The error is
-// a usage error.
+// query returns the URL parameters for the flags. Its error is a usage error.
 func (r *reading) query(cmd *cobra.Command) (url.Values, error) {
 	query := url.Values{}
 	switch r.level {
@@ -56,8 +53,8 @@ func (r *reading) query(cmd *cobra.Command) (url.Values, error) {
 	return query, nil
 }
 
-// ask sends a read to the first node that can serve it as the flags demand, and
-// returns the answer, decoded and as it came.
+// ask sends a read with the consistency that the flags request, and returns the decoded and the raw
+// response.
 func (r *reading) ask(cmd *cobra.Command, ask request) (answer, []byte, error) {
 	query, err := r.query(cmd)
 	if err != nil {
@@ -72,7 +69,6 @@ func (r *reading) ask(cmd *cobra.Command, ask request) (answer, []byte, error) {
 	return parsed, body, err
 }
 
-// newGetCommand returns the command that reads one path.
 func newGetCommand() *cobra.Command {
 	var flags reading
 	var raw bool
@@ -108,8 +104,7 @@ write for a compare-and-swap.`,
 	return cmd
 }
 
-// valueText is a value as get prints it: indented JSON, or the bare text of a
-// string if raw asks for it. Other values have no raw form and stay JSON.
+// valueText formats a value as indented JSON. If raw is set, a string is printed without quotes.
 func valueText(value json.RawMessage, raw bool) string {
 	var text string
 	if raw && json.Unmarshal(value, &text) == nil {
@@ -118,8 +113,8 @@ func valueText(value json.RawMessage, raw bool) string {
 	return indented(value)
 }
 
-// newQueryCommand returns the command that evaluates a shape query once. That
-// nothing is there is an answer, which --json prints, and also an exit status.
+// newQueryCommand returns the query command. If the query finds nothing, --json still prints the
+// response, and the exit status is exitNotFound.
 func newQueryCommand() *cobra.Command {
 	var flags reading
 	var at string
@@ -174,9 +169,8 @@ Options such as "where" and "order" go next to "_".`,
 	return cmd
 }
 
-// queryRequest makes the request of a query from its text or JSON, or from
-// standard input, and the path it is applied to. Both are checked here as the
-// node will check them; the error is a usage error.
+// queryRequest builds a request from a query (text, JSON or "-" for standard input) and the path at
+// which to evaluate it. It validates both as a node would, and its error is a usage error.
 func queryRequest(cmd *cobra.Command, shape, at string) (tree.Query, request, error) {
 	data, err := readInput(shape, cmd.InOrStdin())
 	if err != nil {
@@ -206,9 +200,8 @@ func queryRequest(cmd *cobra.Command, shape, at string) (tree.Query, request, er
 	return query, request{method: http.MethodPost, path: "/v1/query", body: body}, nil
 }
 
-// jsonQuery matches the beginning of a query in JSON, and of no text: where a text
-// has a key in quotes, no colon follows it. That 1 is JSON is for the ease of
-// those who know it; the path is "1".
+// jsonQuery matches the start of a query in JSON form. In the text form, a colon never follows a
+// quoted key. A bare 1 is treated as JSON for convenience; the path must be written "1".
 var jsonQuery = regexp.MustCompile(`^\s*(\{\s*"([^"\\]|\\.)*"\s*:|1(\.0)?\s*$)`)
 
 // parseQuery reads a query in either of its forms, JSON or text.

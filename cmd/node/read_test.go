@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// contextEndingAfter returns a context that ends when the channel is closed.
+// contextEndingAfter returns a context that is canceled when the channel is closed.
 func contextEndingAfter(t *testing.T, closed <-chan struct{}) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {

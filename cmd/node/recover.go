@@ -10,8 +10,6 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// newRecoverCommand returns the command that begins a new cluster with what is left
-// of one.
 func newRecoverCommand() *cobra.Command {
 	var config runConfig
 	cmd := &cobra.Command{
@@ -58,14 +56,14 @@ cluster reject each other's connections.`,
 	return cmd
 }
 
-// recoveryText says what was done, or would be.
+// recoveryText describes what a recovery did, or would do in a dry run.
 func recoveryText(r cluster.Recovery) string {
 	f := r.Folder
 	text := fmt.Sprintf("member %s has %d items at revision %d, as of log entry %d\n", f.ID, f.Tree.Len(), f.Tree.Revision(), f.Applied)
 	if len(r.Answered) > 0 {
 		text += fmt.Sprintf("reachable, but not a quorum: %s; stop them\n", strings.Join(r.Answered, ", "))
 	}
-	if len(r.Silent) > 0 { // none are known when an interrupted recovery is finished
+	if len(r.Silent) > 0 { // empty when resuming an interrupted recovery
 		text += fmt.Sprintf("unreachable: %s; writes that only they stored are lost\n", strings.Join(r.Silent, ", "))
 	}
 	if r.Former == "" {

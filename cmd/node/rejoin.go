@@ -8,8 +8,6 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// newRejoinCommand returns the command that lets a member open again whose state
-// was another one than that of the majority.
 func newRejoinCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "rejoin DIR",

@@ -9,13 +9,10 @@ import (
 	"strings"
 )
 
-// digestColumns is how much of a digest the table shows: enough to see at a
-// glance that two differ.
+// digestColumns is the length of an abbreviated digest, enough to tell two apart.
 const digestColumns = 7
 
-// printReports writes the reports as JSON or as a table, a row for each
-// address. Below it stand the members that no report is from, and why a member
-// has stopped by itself.
+// printReports writes the reports as JSON, or as a table with one row per address and notes below.
 func printReports(out io.Writer, reports []report, asJSON bool) error {
 	if asJSON {
 		text, err := json.Marshal(map[string]any{"nodes": reports})
@@ -35,7 +32,7 @@ func printReports(out io.Writer, reports []report, asJSON bool) error {
 	return printNotes(out, reports)
 }
 
-// printNotes writes what does not fit into a row.
+// printNotes lists the members without a report, and the errors of nodes that have stopped.
 func printNotes(out io.Writer, reports []report) error {
 	var notes strings.Builder
 	ids, failed := unheard(reports)
@@ -55,9 +52,9 @@ func printNotes(out io.Writer, reports []report) error {
 	return err
 }
 
-// row is the report as a line of the table.
+// row formats the report as a table row.
 func (r report) row() string {
-	s, address := r.status, strings.TrimPrefix(r.URL, "http://") // --addr takes it so, too
+	s, address := r.status, strings.TrimPrefix(r.URL, "http://") // also a valid --addr
 	if r.err != nil {
 		return "?\tunknown\t\t\t\t\t\t\t" + address
 	}
@@ -70,10 +67,9 @@ func (r report) row() string {
 		s.ID, s.Role, cmp.Or(s.Leader, "-"), s.Term, ready, s.Revision, digest, s.Items, address)
 }
 
-// unheard are the ids of the members that a node named and no report is from,
-// in the order they were named, and how many addresses failed to answer. Which
-// of the members lives at such an address, nobody knows: nodes know each
-// other's addresses, but not the URLs that people reach them at.
+// unheard returns the IDs of known members without a report, in order of first mention, and the
+// number of addresses that failed. The two cannot be matched, because nodes know only each other's
+// peer addresses, not their HTTP URLs.
 func unheard(reports []report) (ids []string, failed int) {
 	seen := make(map[string]bool)
 	for _, r := range reports {
@@ -92,8 +88,7 @@ func unheard(reports []report) (ids []string, failed int) {
 	return ids, failed
 }
 
-// silent returns an error that names the addresses that did not answer, with
-// the reason of each, and nil when all did.
+// silent returns an error that lists the addresses that did not respond, or nil if all did.
 func silent(reports []report) error {
 	var failed []error
 	for _, r := range reports {

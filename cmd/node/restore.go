@@ -12,7 +12,7 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// restoreHelp is what restore and import say of what they do to a cluster.
+// restoreHelp is the help text shared by restore and import.
 const restoreHelp = `
 
 All other items are removed, except leased and ephemeral items that clients
@@ -27,10 +27,10 @@ or standard error is redirected.
 --timeout is the longest time without progress. If the response is lost, the
 exit status is 7.`
 
-// restoring are the flags of the commands that replace the whole state.
+// restoring holds the flags of restore and import.
 type restoring struct {
 	calling
-	// empty and unmodified are conditions.
+	// empty and unmodified are the preconditions --if-empty and --if-unmodified.
 	empty      bool
 	unmodified uint64
 	// dry only shows what would change, and yes skips the confirmation.
@@ -39,7 +39,6 @@ type restoring struct {
 
 var errNotEmpty = &hintedError{errors.New("the cluster is not empty"), "list its items with 'node tree', or omit --if-empty to replace them", exitConflict}
 
-// register adds the flags to cmd.
 func (r *restoring) register(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&r.empty, "if-empty", false, "proceed only if the cluster has no items")
 	cmd.Flags().Uint64Var(&r.unmodified, "if-unmodified", 0, "proceed only if nothing changed after this `revision`")
@@ -48,7 +47,7 @@ func (r *restoring) register(cmd *cobra.Command) {
 	r.calling.register(cmd)
 }
 
-// replace makes the state of the cluster that of the backup, and says so.
+// replace replaces the cluster's state with b and prints the result.
 func (r *restoring) replace(cmd *cobra.Command, b cluster.Backup) error {
 	if r.dry {
 		return r.dryRun(cmd, b)
@@ -88,7 +87,6 @@ func (r *restoring) replace(cmd *cobra.Command, b cluster.Backup) error {
 	return r.printAnswer(cmd, body, fmt.Sprintf("revision %d, %d items", answer.Revision, b.Tree.Len()))
 }
 
-// newRestoreCommand returns the command that restores a backup.
 func newRestoreCommand() *cobra.Command {
 	var flags restoring
 	cmd := &cobra.Command{
@@ -112,7 +110,6 @@ with it. Leases resume with the time they had left.` + restoreHelp,
 	return cmd
 }
 
-// newImportCommand returns the command that replaces the whole state by JSON.
 func newImportCommand() *cobra.Command {
 	var flags restoring
 	cmd := &cobra.Command{

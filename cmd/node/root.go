@@ -10,11 +10,10 @@ import (
 )
 
 const (
-	// defaultAddress is where 'node run' serves HTTP unless told otherwise.
+	// defaultAddress is the default HTTP address of 'node run'.
 	defaultAddress = "127.0.0.1:8001"
 
-	// defaultTimeout covers an election with much to spare; it is also what a
-	// node allows by itself.
+	// defaultTimeout comfortably covers an election, and matches the node's own default.
 	defaultTimeout = 10 * time.Second
 
 	// maxTimeout is the longest wait that a node accepts.
@@ -29,9 +28,8 @@ const (
 	groupMend  = "mend"
 )
 
-// newRootCommand returns the program's command with all that hang below it,
-// for a program of this name. It prints neither errors nor usage by itself: run
-// prints one line.
+// newRootCommand returns the command tree for a program with the given name. It prints neither
+// errors nor usage, because run prints one line instead.
 func newRootCommand(name string) *cobra.Command {
 	root := &cobra.Command{
 		Use:     name,
@@ -61,10 +59,10 @@ Exit status (lock returns the status of its command):
   node watch users`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
-		// A suggestion is at most two letters away from what was typed.
+		// Suggest commands within an edit distance of 2.
 		SuggestionsMinimumDistance: 2,
-		// The library's own check of arguments has several lines to say about
-		// an unknown command; so all pass here, to get one line below.
+		// Cobra's error for an unknown command spans several lines. Accept any arguments, and
+		// report the error in RunE instead.
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
@@ -91,14 +89,14 @@ Exit status (lock returns the status of its command):
 	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
 	calls := commandsOf(root)
 	for _, command := range allOf(root) {
-		command.Flags().SortFlags = false // those of the command itself come before those of all
+		command.Flags().SortFlags = false // list a command's own flags before the shared ones
 		completeFlags(command)
 		calls.nameProgram(command, name)
 	}
 	return root
 }
 
-// allOf returns a command with all that hang below it.
+// allOf returns command and all its descendants.
 func allOf(command *cobra.Command) []*cobra.Command {
 	all := []*cobra.Command{command}
 	for _, sub := range command.Commands() {
@@ -107,7 +105,7 @@ func allOf(command *cobra.Command) []*cobra.Command {
 	return all
 }
 
-// addCommands hangs commands below root, in one group of its help.
+// addCommands adds commands to root, in one help group.
 func addCommands(root *cobra.Command, group string, commands ...*cobra.Command) {
 	for _, command := range commands {
 		command.GroupID = group
@@ -115,8 +113,7 @@ func addCommands(root *cobra.Command, group string, commands ...*cobra.Command) 
 	}
 }
 
-// unknownCommand is the usage error for a command that does not exist, with one
-// that was perhaps meant.
+// unknownCommand returns the usage error for an unknown command, with suggestions if there are any.
 func unknownCommand(root *cobra.Command, name string) error {
 	if near := root.SuggestionsFor(name); len(near) > 0 {
 		return usagef(root, "unknown command %q: did you mean %s?", name, strings.Join(near, " or "))
@@ -124,8 +121,7 @@ func unknownCommand(root *cobra.Command, name string) error {
 	return usagef(root, "unknown command %q", name)
 }
 
-// arguments makes the check that a command was given exactly what these names
-// stand for.
+// arguments returns a validator that requires exactly the named positional arguments.
 func arguments(names ...string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {
@@ -140,32 +136,29 @@ func arguments(names ...string) cobra.PositionalArgs {
 	}
 }
 
-// calling are the flags of every command that calls nodes.
+// calling holds the flags shared by all client commands.
 type calling struct {
-	// addresses are those of the nodes, as newClient takes them.
+	// addresses are node URLs or host:port pairs.
 	addresses []string
-	// certs is the folder with the caller's certificate; empty means none.
+	// certs is the client's certificate directory, if any.
 	certs string
-	// tokenFile has the caller's token; empty means none.
+	// tokenFile is the file with the client's token, if any.
 	tokenFile string
-	// timeout bounds the call over all addresses, or how long a stream may take
-	// to begin.
+	// timeout bounds a call across all addresses, and the time to open a stream.
 	timeout time.Duration
-	// json asks for the node's answer as it is, for programs; for its refusal
-	// too.
+	// json prints the node's response, including an error response, as JSON.
 	json bool
 }
 
-// jsonFlag is the name of the flag that asks for JSON.
 const jsonFlag = "json"
 
-// register adds the flags to cmd.
+// register adds the connection flags and --json to cmd.
 func (c *calling) register(cmd *cobra.Command) {
 	c.registerNodes(cmd)
 	cmd.Flags().BoolVar(&c.json, jsonFlag, false, "print the full response as JSON, and errors from a node as JSON on stderr")
 }
 
-// registerNodes adds those of the flags to cmd that say whom to call.
+// registerNodes adds only the connection flags to cmd.
 func (c *calling) registerNodes(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringSliceVar(&c.addresses, "addr", []string{defaultAddress}, "`URL`s of nodes, tried in order (GSTATE_ADDR)")
@@ -176,8 +169,8 @@ func (c *calling) registerNodes(cmd *cobra.Command) {
 		"timeout for the request across all addresses; at most 1m (GSTATE_TIMEOUT)")
 }
 
-// client returns the client that the flags and the environment describe. The
-// caller closes it. The error is a usage error.
+// client returns a client configured by the flags and the environment. The caller must close it.
+// The error is a usage error.
 func (c *calling) client(cmd *cobra.Command) (*client, error) {
 	if err := fillFlags(cmd, []string{"addr", "certs", "token-file", "timeout"}, fromEnvironment()); err != nil {
 		return nil, err
@@ -196,8 +189,7 @@ func (c *calling) client(cmd *cobra.Command) (*client, error) {
 	return made, nil
 }
 
-// send makes one call and returns the body of the answer. It waits until
-// --timeout is over at the latest.
+// send makes one call, bounded by --timeout, and returns the response body.
 func (c *calling) send(cmd *cobra.Command, r request) ([]byte, error) {
 	nodes, err := c.client(cmd)
 	if err != nil {
@@ -207,8 +199,7 @@ func (c *calling) send(cmd *cobra.Command, r request) ([]byte, error) {
 	return nodes.callConnected(cmd.Context(), r)
 }
 
-// printAnswer writes the answer of a node as one line of JSON if --json asks
-// for it, else the text for people.
+// printAnswer prints the raw response if --json is set, and text otherwise.
 func (c *calling) printAnswer(cmd *cobra.Command, answer []byte, text string) error {
 	if c.json {
 		text = strings.TrimSpace(string(answer))
@@ -217,7 +208,7 @@ func (c *calling) printAnswer(cmd *cobra.Command, answer []byte, text string) er
 	return err
 }
 
-// printTable is printAnswer with a table for people. Tabs part its columns.
+// printTable is like printAnswer, but prints a table of tab-separated rows instead of text.
 func (c *calling) printTable(cmd *cobra.Command, answer []byte, heading string, rows []string) error {
 	if c.json {
 		return c.printAnswer(cmd, answer, "")

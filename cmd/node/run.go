@@ -21,38 +21,33 @@ import (
 )
 
 const (
-	// shutdownTimeout bounds an orderly stop. Handing over leadership takes one
-	// election at most; service managers commonly kill after 10 s or more, and
-	// a node that was killed loses nothing.
+	// shutdownTimeout bounds a graceful shutdown. A leadership transfer takes at most one election.
+	// Service managers usually kill after 10 s or more, and a killed node loses no data.
 	shutdownTimeout = 8 * time.Second
 
-	// firstReminder is longer than a first election, so that a cluster that
-	// forms as it should is not complained of.
+	// firstReminder delays the first "no leader" warning beyond a normal first election.
 	firstReminder = 5 * time.Second
 
-	// nextReminder keeps the last reminder on the screen of who looks. The pause
-	// then doubles up to reminderPauseMax, which keeps the log of a long night
-	// small.
+	// nextReminder is short enough to keep a recent warning on screen. The interval then doubles up
+	// to reminderPauseMax, which keeps the log small.
 	nextReminder     = 30 * time.Second
 	reminderPauseMax = 15 * time.Minute
 
-	// headerTimeout ends connections that open and then say nothing.
+	// headerTimeout closes connections that send no request.
 	headerTimeout = 5 * time.Second
 
-	// bodyTimeout is how long a body may take that no handler reads: the server skips it
-	// before it sends a refusal.
+	// bodyTimeout bounds a request body that no handler reads. The server drains such a body before
+	// it sends an error response.
 	bodyTimeout = 10 * time.Second
 
-	// idleTimeout is longer than the pause between the requests of a client
-	// that polls each minute.
+	// idleTimeout keeps the connection of a client that polls once a minute.
 	idleTimeout = 2 * time.Minute
 
-	// maxHeaderBytes holds the longest path: 64 keys of 1 KiB, each byte
-	// percent-encoded as three, are 192 KiB, and a query may stand behind it.
+	// maxHeaderBytes fits the longest path plus a query. 64 keys of 1 KiB are 192 KiB when fully
+	// percent-encoded.
 	maxHeaderBytes = 512 << 10
 )
 
-// newRunCommand returns the command that runs a member.
 func newRunCommand() *cobra.Command {
 	var config runConfig
 	cmd := &cobra.Command{
@@ -105,8 +100,7 @@ cluster.json used in the examples:
 		defer cancel()
 		if config.untilInputEnds {
 			config.cable = newCable(nil)
-			// This goroutine ends with its input, at the latest with the
-			// process: a read cannot be called off.
+			// The read cannot be canceled, so this goroutine runs until EOF or process exit.
 			go func() {
 				defer cancel()
 				config.cable.obey(cmd.InOrStdin())
@@ -120,9 +114,9 @@ cluster.json used in the examples:
 	return cmd
 }
 
-// serve runs a member until ctx ends, which is no error, or until the member
-// stops by itself. The HTTP addresses are taken first, so that a wrong one costs
-// no election, and are served while the member opens; see startupHandler.
+// serve runs a node until ctx is done, which is not an error, or until the node fails. It binds the
+// HTTP addresses first, so that a bad address causes no election, and serves them while the node
+// opens; see startupHandler.
 func serve(ctx context.Context, config *runConfig, out, logs io.Writer) error {
 	logger := config.logger(logs)
 	shield, err := config.protection.shield(logger)
@@ -158,9 +152,8 @@ func serve(ctx context.Context, config *runConfig, out, logs io.Writer) error {
 	})
 }
 
-// newServer returns an HTTP server of a member. It has no deadline for whole
-// answers, because watches have no end: the handlers have their own
-// for what they read and write.
+// newServer returns an HTTP server for a node. It has no write timeout, because watches are
+// unbounded. Handlers set their own deadlines.
 func newServer(handler http.Handler, shield shield, logger hclog.Logger) *http.Server {
 	server := &http.Server{
 		Handler:           handler,
@@ -175,19 +168,19 @@ func newServer(handler http.Handler, shield shield, logger hclog.Logger) *http.S
 	return server
 }
 
-// member is a running member with its HTTP servers.
+// member is a running node with its HTTP servers.
 type member struct {
 	// node is nil until it has opened.
 	node *cluster.Node
-	// ports serve the node, and nothing else.
+	// ports are the node's HTTP listeners.
 	ports []*port
-	// url is where the first of them can be reached.
+	// url is the URL of the first port.
 	url    string
 	logger hclog.Logger
 }
 
-// serve serves until ctx ends or the node or a server stops, and leaves
-// nothing running behind. The error says why it stopped without being asked to.
+// serve runs until ctx is done or the node or a server stops, and then shuts everything down. It
+// returns the cause of an unrequested stop.
 func (m *member) serve(ctx context.Context, out io.Writer, open opener) error {
 	working, stop := context.WithCancelCause(ctx)
 	var work sync.WaitGroup
@@ -247,8 +240,7 @@ func openUntil(ctx context.Context, open opener) (*cluster.Node, error) {
 	return node, err
 }
 
-// announce waits until the member is ready or ctx ends, and prints the line
-// that tells people and programs so.
+// announce waits until the node is ready, and prints the line that users and scripts wait for.
 func (m *member) announce(ctx context.Context, out io.Writer) {
 	if m.node.WaitReady(ctx) != nil {
 		return
@@ -258,7 +250,7 @@ func (m *member) announce(ctx context.Context, out io.Writer) {
 		status.ID, m.url, status.Cluster, counted(len(m.node.Members()), "member"), status.Leader, status.Revision)
 }
 
-// counted is a number with the noun it counts.
+// counted formats n with noun, pluralized if needed.
 func counted(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun
@@ -266,8 +258,8 @@ func counted(n int, noun string) string {
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
-// remind says what the member waits for as long as it has known no leader, so
-// that whoever has started one member of three is told to start another.
+// remind logs warnings until the node first learns of a leader, so that a user who has started only
+// one node of three knows to start another.
 func (m *member) remind(ctx context.Context) {
 	var ids []string
 	for _, known := range m.node.Members() {
@@ -278,9 +270,8 @@ func (m *member) remind(ctx context.Context) {
 	})
 }
 
-// remindUntil calls remind some time after it was called, and then again and
-// again, more and more seldom, until known is true or ctx ends. known is asked
-// before each time.
+// remindUntil calls remind at growing intervals until known returns true or ctx is done. It calls
+// known before each reminder.
 func remindUntil(ctx context.Context, known func() bool, remind func()) {
 	wait, next := firstReminder, nextReminder
 	for pause(ctx, wait) == nil && !known() {
@@ -289,8 +280,8 @@ func remindUntil(ctx context.Context, known func() bool, remind func()) {
 	}
 }
 
-// shutdown stops in order: no new connections, leadership handed over, streams
-// and requests ended. What does not end within shutdownTimeout is broken off.
+// shutdown stops accepting connections, transfers leadership, and drains streams and requests. It
+// aborts whatever remains after shutdownTimeout.
 func (m *member) shutdown() error {
 	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
 	defer cancel()
@@ -304,7 +295,7 @@ func (m *member) shutdown() error {
 	}
 	var err error
 	if m.node != nil {
-		// The node's end is what ends the streams that the servers wait for.
+		// Stopping the node ends the streams that the servers are waiting for.
 		err = m.node.Shutdown(ctx)
 	}
 	draining.Wait()
@@ -314,12 +305,11 @@ func (m *member) shutdown() error {
 	return nil
 }
 
-// secureHint is what to do where plain text would leave the machine.
+// secureHint is the hint for an unencrypted non-loopback address.
 const secureHint = "create certificates with 'node certs' and set --certs, or allow unencrypted traffic with --insecure-plaintext"
 
-// explainStart adds to an error of the start what the operator can do about it.
-// The first match counts: cluster's own error for an address in use wraps the
-// system's, which alone means the HTTP address.
+// explainStart adds a hint to a startup error. The first match wins: cluster.ErrAddressInUse wraps
+// EADDRINUSE, which on its own refers to an HTTP address.
 func explainStart(err error, config *runConfig) error {
 	for _, known := range []struct {
 		err  error

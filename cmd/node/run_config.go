@@ -15,40 +15,38 @@ import (
 	"example.com/gstate/cluster/web"
 )
 
-// defaultHTTP is loopback, since whoever reaches the HTTP port may read and
-// write the tree.
+// defaultHTTP is a loopback address, because by default every client has full access.
 const defaultHTTP = "127.0.0.1:8001"
 
-// runConfig is everything that 'node run' can be told.
+// runConfig holds the settings of 'node run'.
 type runConfig struct {
-	// node is what the cluster package is told; a zero field is its default.
+	// node is passed to cluster.Open. Zero fields select the defaults.
 	node cluster.Config
 	// http is the address of the HTTP server.
 	http string
-	// page says what the live page is for.
+	// page is the mode of the web UI.
 	page pageMode
-	// couch is the address for clients of CouchDB; empty means none.
+	// couch is the address of the CouchDB API, or empty to disable it.
 	couch string
-	// protection guards both ports.
+	// protection applies to all ports.
 	protection protection
-	// logLevel is the name of the least level that is logged, one of hclog's.
+	// logLevel is the name of the minimum hclog level.
 	logLevel string
-	// logJSON asks for a log for programs.
+	// logJSON selects JSON log lines.
 	logJSON bool
-	// file is the settings file; empty means none.
+	// file is the path of the config file, if any.
 	file string
-	// untilInputEnds stops the node when standard input ends. A program that
-	// starts nodes holds the other end of that pipe, and so takes them with it
-	// however it dies.
+	// untilInputEnds stops the node at EOF on standard input. A parent process holds the other end
+	// of the pipe, so its nodes stop however it dies.
 	untilInputEnds bool
-	// cable is what that program can cut, nil without it.
+	// cable lets that parent partition the node. It is nil unless untilInputEnds is set.
 	cable *cable
 }
 
-// register adds the flags to cmd and returns the names of those that are
-// settings, which may also come from the environment and the settings file.
+// register adds the flags to cmd, and returns the names of those that the environment and the
+// config file may also set.
 func (c *runConfig) register(cmd *cobra.Command) (settings []string) {
-	// A request waits as long as it says itself.
+	// Let each request's own timeout bound the wait for a leader.
 	c.node.LeaderWait = web.MaxTimeout
 	flags := pflag.NewFlagSet("settings", pflag.ContinueOnError)
 	flags.SortFlags = false
@@ -97,8 +95,8 @@ func (c *runConfig) register(cmd *cobra.Command) (settings []string) {
 	return settings
 }
 
-// fill completes the flags from the environment and the settings file, and
-// checks them. The error is a usage error.
+// fill sets the remaining flags from the environment and the config file, and validates them. Its
+// error is a usage error.
 func (c *runConfig) fill(cmd *cobra.Command, settings []string) error {
 	if err := fillFlags(cmd, []string{"config"}, fromEnvironment()); err != nil {
 		return err
@@ -117,8 +115,8 @@ func (c *runConfig) fill(cmd *cobra.Command, settings []string) error {
 	return c.check(cmd)
 }
 
-// check reports what is missing or contradicts itself, in the words of the
-// flags. The finer rules are cluster's own, in the words of its Config.
+// check reports missing or conflicting settings by their flag names. cluster.Config.Validate checks
+// the rest, and uses field names.
 func (c *runConfig) check(cmd *cobra.Command) error {
 	switch {
 	case c.node.ID == "":
@@ -143,8 +141,8 @@ func (c *runConfig) check(cmd *cobra.Command) error {
 	return nil
 }
 
-// logTime is the form of a time in the log. Unlike time.RFC3339Nano it keeps
-// zeros at the end, so that what follows stands in one column.
+// logTime is the timestamp format of the log. Unlike time.RFC3339Nano it keeps trailing zeros, so
+// that the lines align.
 const logTime = "2006-01-02T15:04:05.000000Z07:00"
 
 // logger returns the logger that the settings describe.
@@ -158,11 +156,9 @@ func (c *runConfig) logger(out io.Writer) hclog.Logger {
 	})
 }
 
-// peerList is the flag form of the members: a=host:port,b=host:port. It
-// implements pflag.Value.
+// peerList is a pflag.Value for a list of members: a=host:port,b=host:port.
 type peerList []cluster.Peer
 
-// String returns the form that Set reads.
 func (l *peerList) String() string {
 	pairs := make([]string, len(*l))
 	for i, peer := range *l {
@@ -171,8 +167,7 @@ func (l *peerList) String() string {
 	return strings.Join(pairs, ",")
 }
 
-// Set replaces the list by the one in text. The error names the part of it that
-// is no member, or one that is there twice.
+// Set replaces the list. It rejects malformed entries and duplicate IDs.
 func (l *peerList) Set(text string) error {
 	*l = nil
 	for pair := range strings.SplitSeq(text, ",") {
@@ -188,5 +183,4 @@ func (l *peerList) Set(text string) error {
 	return nil
 }
 
-// Type names the form in the help.
 func (l *peerList) Type() string { return "id=address,..." }

@@ -18,13 +18,13 @@ import (
 	"time"
 )
 
-// patience bounds what a test waits for a real process.
+// patience is the timeout for waiting on a real process.
 const patience = 20 * time.Second
 
-// running is a child process that is this program.
+// running is a child process that runs this program.
 type running struct {
 	command *exec.Cmd
-	// stdout is what it prints, lines the lines of that.
+	// stdout is its standard output, which lines scans.
 	stdout io.Closer
 	lines  *bufio.Scanner
 	stderr *strings.Builder
@@ -32,14 +32,13 @@ type running struct {
 	input io.Closer
 }
 
-// startProgram starts this program as a process of its own, which is killed at
-// the end of the test at the latest.
+// startProgram starts this program as a child process, which is killed when the test ends.
 func startProgram(t *testing.T, args ...string) *running {
 	t.Helper()
 	return startProgramFor(t, patience, args...)
 }
 
-// startProgramFor is startProgram for one that is killed after a time.
+// startProgramFor is like startProgram, but kills the process after the given duration.
 func startProgramFor(t *testing.T, life time.Duration, args ...string) *running {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), life)
@@ -51,7 +50,7 @@ func startProgramFor(t *testing.T, life time.Duration, args ...string) *running 
 	r := &running{command: exec.CommandContext(ctx, program, args...), stderr: new(strings.Builder)}
 	r.command.Env = append(os.Environ(), asProgram+"=1")
 	r.command.Stderr = r.stderr
-	r.command.WaitDelay = time.Second // what it leaves behind may hold its stderr
+	r.command.WaitDelay = time.Second // its descendants may keep stderr open
 	stdout, err := r.command.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -66,8 +65,7 @@ func startProgramFor(t *testing.T, life time.Duration, args ...string) *running 
 	return r
 }
 
-// await reads lines up to one that matches, and returns what the pattern's
-// groups matched.
+// await reads lines until one matches pattern, and returns the submatches.
 func (r *running) await(t *testing.T, pattern string) []string {
 	t.Helper()
 	for expression := regexp.MustCompile(pattern); r.lines.Scan(); {
@@ -79,13 +77,13 @@ func (r *running) await(t *testing.T, pattern string) []string {
 	return nil
 }
 
-// wait waits for the end and returns the exit status.
+// wait waits for the process and returns its exit status.
 func (r *running) wait() int {
 	_ = r.command.Wait()
 	return r.command.ProcessState.ExitCode()
 }
 
-// single returns the arguments of a member that is a cluster by itself.
+// single returns the arguments that run a one-node cluster.
 func single(t *testing.T, dir string) []string {
 	t.Helper()
 	addresses, err := freeAddresses(1)
@@ -132,8 +130,8 @@ func TestMemberStopsInOrderOnSIGTERM(t *testing.T) {
 }
 
 func TestClosedTerminalStopsAMemberInOrder(t *testing.T) {
-	// A signal that the tests ignore, since they were started by nohup, the
-	// member would ignore too; one that they listen to, it would not.
+	// Under nohup the child would inherit an ignored SIGHUP. Catching it here restores the default
+	// action in the child.
 	heard := make(chan os.Signal, 1)
 	signal.Notify(heard, syscall.SIGHUP)
 	defer signal.Stop(heard)
@@ -157,7 +155,7 @@ func TestMemberThatWasToOutliveItsTerminalDoes(t *testing.T) {
 func TestMemberWithoutLeaderSaysSoAgainAndAgain(t *testing.T) {
 	tests := []struct {
 		name string
-		// known is when a leader is known, after when the member ends.
+		// known is when a leader becomes known, and after is when the node stops.
 		known, after time.Duration
 		want         []time.Duration
 	}{
@@ -200,8 +198,8 @@ func TestLoneMemberOfThreeNamesThoseItWaitsFor(t *testing.T) {
 	}
 }
 
-// awaitedText calls then when the text has been written to it. Only a logger
-// writes to it, one line at a time.
+// awaitedText is a writer that calls then once it has received text. It is not safe for concurrent
+// use.
 type awaitedText struct {
 	text    string
 	then    func()
@@ -259,7 +257,7 @@ func TestMemberThatCannotStartSaysWhatToDo(t *testing.T) {
 	}
 }
 
-// runOnce runs a member in this process until it is ready, and stops it.
+// runOnce runs a node in this process until it is ready, and stops it.
 func runOnce(t *testing.T, args []string) result {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

@@ -12,23 +12,18 @@ import (
 )
 
 const (
-	// writersEach is the number of writers at each instance: some, so that
-	// their writes meet.
+	// writersEach is the number of writers per node, enough to make writes concurrent.
 	writersEach = 2
 
-	// writePause keeps the numbers such that the whole content can be read back
-	// and compared in a moment.
+	// writePause limits the write rate, so that all items can be read back and compared quickly.
 	writePause = 5 * time.Millisecond
 
-	// refusedPause is how long a writer waits after a refusal, most often
-	// because its instance is down.
+	// refusedPause is a writer's backoff after an error, which usually means that its node is down.
 	refusedPause = 100 * time.Millisecond
 )
 
-// crash writes from all instances for the given time, meanwhile kills the
-// leader and starts it again, and returns when the last write has ended. What
-// became of each write is in the ledger then, and nobody writes any more. When
-// ctx ends, so do the writes.
+// crash writes through all nodes for the given duration, while it kills and restarts the leader. On
+// return, all writers have stopped and writes holds every result. Canceling ctx stops the writers.
 func (s *stage) crash(ctx context.Context, writing time.Duration, writes *ledger) error {
 	s.title("The leader is killed under load")
 	s.say("%d writers on each node insert jobs for %v.", writersEach, writing)
@@ -37,7 +32,7 @@ func (s *stage) crash(ctx context.Context, writing time.Duration, writes *ledger
 		return err
 	}
 	var writers sync.WaitGroup
-	quit := make(chan struct{}) // closed to let the writers end after the write that each is at
+	quit := make(chan struct{}) // closed to stop the writers after their current write
 	for _, i := range s.instances {
 		for n := range writersEach {
 			writers.Go(func() { i.writeJobs(ctx, i.id+strconv.Itoa(n), quit, writes) })
@@ -49,7 +44,7 @@ func (s *stage) crash(ctx context.Context, writing time.Duration, writes *ledger
 	return err
 }
 
-// leader returns the instance whose member leads.
+// leader returns the current leader.
 func (s *stage) leader(ctx context.Context) (*instance, error) {
 	status, err := s.instances[0].status(ctx)
 	if err != nil {
@@ -58,8 +53,7 @@ func (s *stage) leader(ctx context.Context) (*instance, error) {
 	return s.named(status.Leader)
 }
 
-// killAndReturn kills the leader a quarter into the time of writing, and starts
-// it again when five eighths are over.
+// killAndReturn kills the leader after 1/4 of the writing time, and restarts it after 5/8.
 func (s *stage) killAndReturn(ctx context.Context, leader *instance, writing time.Duration, writes *ledger) error {
 	if err := pause(ctx, writing/4); err != nil {
 		return err
@@ -75,11 +69,10 @@ func (s *stage) killAndReturn(ctx context.Context, leader *instance, writing tim
 	return s.comeBack(ctx, leader, writing*3/8)
 }
 
-// goOnWithout tells how the others elect a leader, and lets them work; both
-// takes the given time, or longer, until a write was acknowledged: on a loaded
-// machine the writers may come late to it, or the election itself. A
-// linearizable read is what finds out who was elected: it is answered only once
-// there is a leader that can confirm that it leads.
+// goOnWithout reports the election of a new leader and lets the writers run. It takes the given
+// duration, or longer if a loaded machine delays the election or the next acknowledged write. A
+// linearizable read detects the election, because it completes only once a leader has confirmed its
+// leadership.
 func (s *stage) goOnWithout(ctx context.Context, killed *instance, long time.Duration, writes *ledger) error {
 	begin := time.Now()
 	survivor := s.other(killed)
@@ -98,8 +91,7 @@ func (s *stage) goOnWithout(ctx context.Context, killed *instance, long time.Dur
 	return pause(ctx, long-time.Since(begin))
 }
 
-// comeBack starts the member again and lets all work; both takes the given
-// time.
+// comeBack restarts the killed node and lets the writers run, for the given duration in total.
 func (s *stage) comeBack(ctx context.Context, killed *instance, long time.Duration) error {
 	begin := time.Now()
 	if err := killed.start(); err != nil {
@@ -114,7 +106,7 @@ func (s *stage) comeBack(ctx context.Context, killed *instance, long time.Durati
 	return pause(ctx, long-took)
 }
 
-// other returns an instance that is not this one.
+// other returns a node other than the given one.
 func (s *stage) other(than *instance) *instance {
 	if s.instances[0] != than {
 		return s.instances[0]
@@ -122,10 +114,9 @@ func (s *stage) other(than *instance) *instance {
 	return s.instances[1]
 }
 
-// writeJobs inserts jobs with names of its own, one after the other, until quit
-// is closed or ctx ends. No name is tried twice: an insert that is repeated
-// after its answer was lost could meet itself. Each job's value is its own
-// name, so that a mix-up would show.
+// writeJobs inserts uniquely named jobs until quit is closed or ctx is done. It never retries a
+// name, because a retry after a lost response could conflict with the first attempt. Each job's
+// value is its key, so that a mix-up is detectable.
 func (i *instance) writeJobs(ctx context.Context, name string, quit <-chan struct{}, writes *ledger) {
 	wait := writePause
 	for n := 0; ; n++ {
@@ -145,8 +136,8 @@ func (i *instance) writeJobs(ctx context.Context, name string, quit <-chan struc
 	}
 }
 
-// pause waits for a time, which may be negative and is over then, or until ctx
-// ends, which is its error.
+// pause sleeps for the given duration, which may be negative, or until ctx is done. It returns
+// ctx.Err().
 func pause(ctx context.Context, long time.Duration) error {
 	select {
 	case <-time.After(long):

@@ -5,11 +5,10 @@ import (
 	"time"
 )
 
-// formLimit is the promise of the first scene: from nothing to a cluster that
-// takes writes.
+// formLimit is the time within which the demo's cluster must bootstrap and accept writes.
 const formLimit = 5 * time.Second
 
-// form starts the members and waits until all are ready.
+// form starts the nodes and waits until all are ready.
 func (s *stage) form(ctx context.Context) (err error) {
 	s.title("Three nodes bootstrap a cluster")
 	if s.instances, err = cast(s.dir); err != nil {

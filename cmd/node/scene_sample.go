@@ -15,28 +15,26 @@ import (
 )
 
 const (
-	// sampleItems and samplePause make the scene last two seconds.
+	// sampleItems and samplePause make the scenario last 2 s.
 	sampleItems = 8
 	samplePause = 250 * time.Millisecond
 
-	// sampleQuery asks for the keys of all items.
+	// sampleQuery selects the keys of all items.
 	sampleQuery = `{"items":{"_":"$key"}}`
 )
 
-// sighting is one result that the watching instance was given.
+// sighting is one result received by the watching node.
 type sighting struct {
 	revision uint64
-	// keys are those of the items, in the order of the tree, which is that of
-	// their times.
+	// keys are the item keys in tree order, which is also chronological.
 	keys []string
-	// err is why there will be no more; nil in all but the last one.
+	// err is set only in the last value, and is why the watch ended.
 	err error
 }
 
-// sample plays the sample of the original GState: one instance inserts
-// items.<time>, another watches the keys. It ends when the watcher was told of
-// all items; results that were replaced by newer ones on the way are not
-// missed.
+// sample runs the example of the original GState: one node inserts items.<time> while another
+// watches the keys. It returns when the watcher has seen all items. Intermediate results may be
+// skipped.
 func (s *stage) sample(ctx context.Context) error {
 	writer, watcher := s.instances[0], s.instances[2]
 	s.title("One node writes, another watches")
@@ -47,7 +45,7 @@ func (s *stage) sample(ctx context.Context) error {
 	sightings := watcher.sight(ctx)
 	defer func() {
 		cancel()
-		for range sightings { // until the watching goroutine has ended
+		for range sightings { // wait for the watch goroutine to exit
 		}
 	}()
 	inserted, last, err := s.insertAndSee(ctx, writer, watcher, sightings)
@@ -59,8 +57,8 @@ func (s *stage) sample(ctx context.Context) error {
 	return nil
 }
 
-// insertAndSee inserts items, tells what the watcher is told meanwhile, and
-// returns the keys that were inserted and the last sighting.
+// insertAndSee inserts items while printing the watcher's results. It returns the inserted keys and
+// the last result.
 func (s *stage) insertAndSee(
 	ctx context.Context, writer, watcher *instance, sightings <-chan sighting,
 ) (inserted []string, last sighting, err error) {
@@ -71,14 +69,14 @@ func (s *stage) insertAndSee(
 		select {
 		case <-due.C:
 			if len(inserted) == sampleItems {
-				continue // all that is left is to be told of them
+				continue // only the watcher's results are outstanding
 			}
 			key, err := s.insertItem(ctx, writer)
 			if err != nil {
 				return nil, last, err
 			}
 			inserted = append(inserted, key)
-		case seen := <-sightings: // closed when ctx has ended
+		case seen := <-sightings: // closed when ctx is done
 			if err := cmp.Or(seen.err, ctx.Err()); err != nil {
 				return nil, last, err
 			}
@@ -92,8 +90,8 @@ func (s *stage) insertAndSee(
 	return inserted, last, nil
 }
 
-// insertItem inserts an item named after the present time in milliseconds,
-// which sorts as a number, and returns its key.
+// insertItem inserts an item and returns its key, the current time in milliseconds, which sorts
+// numerically.
 func (s *stage) insertItem(ctx context.Context, writer *instance) (key string, err error) {
 	key = strconv.FormatInt(time.Now().UnixMilli(), 10)
 	path := tree.Path{"items", key}
@@ -105,8 +103,8 @@ func (s *stage) insertItem(ctx context.Context, writer *instance) (key string, e
 	return key, nil
 }
 
-// checkSighting tells a result, and says so aloud only when it does not come
-// after the last one: no member may show a watcher an older state again.
+// checkSighting prints a result, and fails a check if it is older than the previous one. A watch
+// must never go back in time.
 func (s *stage) checkSighting(watcher *instance, last, seen sighting) {
 	s.say("%s sees revision %d, keys: %d", watcher.id, seen.revision, len(seen.keys))
 	if seen.revision < last.revision || len(seen.keys) < len(last.keys) {
@@ -114,9 +112,8 @@ func (s *stage) checkSighting(watcher *instance, last, seen sighting) {
 	}
 }
 
-// sight watches sampleQuery until ctx ends, in a goroutine that then closes the
-// channel. While the scene does not take a result, the node replaces it by
-// newer ones.
+// sight watches sampleQuery in a goroutine, which closes the channel when ctx is done. The node
+// coalesces results while the receiver is slow.
 func (i *instance) sight(ctx context.Context) <-chan sighting {
 	sightings := make(chan sighting)
 	go func() {
@@ -132,7 +129,7 @@ func (i *instance) sight(ctx context.Context) <-chan sighting {
 	return sightings
 }
 
-// sightingOf reads what a watch has yielded.
+// sightingOf decodes a watch event.
 func sightingOf(event answer, err error) sighting {
 	var result struct {
 		Items []string `json:"items"`

@@ -10,11 +10,9 @@ import (
 	"example.com/gstate/tree"
 )
 
-// staleUpdate plays the six steps of a stale update: what one instance has
-// removed, another one that has not noticed cannot bring back by updating it.
-// Whether the item exists is decided where the log has the update, behind the
-// removal, and not where the second instance looks; so every member decides the
-// same, and none needs to be asked.
+// staleUpdate shows in six steps that a stale update cannot recreate a removed item. Existence is
+// checked when the update is applied from the log, after the removal, and not against the sender's
+// local tree. Every replica therefore reaches the same result without coordination.
 func (s *stage) staleUpdate(ctx context.Context) error {
 	first, second := s.instances[0], s.instances[1]
 	user := tree.Path{"users", "anna"}
@@ -37,7 +35,7 @@ func (s *stage) staleUpdate(ctx context.Context) error {
 	}
 	s.say("3) Node %s removes %s: revision %d. The form still shows the user.", first.id, user, revision)
 
-	// What every member has now is what it must still have in the end.
+	// Every node's tree must be unchanged at the end.
 	before, err := s.settle(ctx)
 	if err != nil {
 		return err
@@ -47,8 +45,8 @@ func (s *stage) staleUpdate(ctx context.Context) error {
 	return s.staleOutcome(ctx, err, before)
 }
 
-// staleOutcome plays the last two steps: err is what became of the update,
-// before what the members had.
+// staleOutcome runs the last two steps. err is the result of the update, and before is the state of
+// the nodes before it.
 func (s *stage) staleOutcome(ctx context.Context, err error, before []view) error {
 	refusal, refused := errors.AsType[*problem](err)
 	s.check(refused && refusal.Code == "not_found", "5) The update is ordered after the removal, so it is rejected: %v.", err)

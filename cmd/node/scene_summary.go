@@ -8,10 +8,8 @@ import (
 	"time"
 )
 
-// summarize reads everything back from every member, and tells what became of
-// the writes. Nobody may be writing any more. Three things are checked: what
-// was acknowledged is everywhere, what was refused is nowhere, and all members
-// have one and the same tree.
+// summarize reads all jobs from every node and prints the results. All writers must have stopped.
+// It checks that every node has all acknowledged writes, no rejected write, and the same tree.
 func (s *stage) summarize(ctx context.Context, writes *ledger) error {
 	account := writes.account()
 	s.title("Every write is checked on every node")
@@ -38,8 +36,8 @@ func (s *stage) summarize(ctx context.Context, writes *ledger) error {
 	return nil
 }
 
-// audit compares what each member has of the jobs with the account. Each member
-// answers from its own tree, so that a write that one of them lacks is seen.
+// audit compares each node's jobs with the recorded writes. It uses local reads, so it detects a
+// write that only one node lacks.
 func (s *stage) audit(ctx context.Context, account account) ([]audit, error) {
 	audits := make([]audit, len(s.instances))
 	for n, i := range s.instances {
@@ -54,8 +52,7 @@ func (s *stage) audit(ctx context.Context, account account) ([]audit, error) {
 	return audits, nil
 }
 
-// table tells what was found at each member, next to what its writers were
-// told.
+// table prints the writes found on each node next to the recorded totals.
 func (s *stage) table(account account, views []view, audits []audit) error {
 	table := tabwriter.NewWriter(s.out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "\n   NODE\tREVISION\tDIGEST\tACKNOWLEDGED\tREJECTED\tUNKNOWN\tOTHER")

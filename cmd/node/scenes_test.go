@@ -12,13 +12,12 @@ import (
 	"unicode/utf8"
 )
 
-// scenes are those that need no processes, in their order.
+// scenes runs the demo scenarios that need no processes.
 func (s *stage) scenes(ctx context.Context, writes *ledger) error {
 	return errors.Join(s.sample(ctx), s.staleUpdate(ctx), s.writeSome(ctx, writes), s.summarize(ctx, writes))
 }
 
-// writeSome lets every instance make 200 writes, and stops them before any is
-// at the next one.
+// writeSome makes 200 writes on every node, and stops the writers between two writes.
 func (s *stage) writeSome(ctx context.Context, writes *ledger) error {
 	ctx, cancel := context.WithTimeout(ctx, 200*writePause+writePause/2)
 	defer cancel()
@@ -30,7 +29,7 @@ func (s *stage) writeSome(ctx context.Context, writes *ledger) error {
 	return nil
 }
 
-// onOneLine is what was said, however it was broken into lines.
+// onOneLine collapses whitespace, which undoes line wrapping.
 func onOneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
 
 func TestScenesHoldOnAClusterThatKeepsItsPromises(t *testing.T) {
@@ -61,7 +60,7 @@ func TestScenesCatchAClusterThatBreaksAPromise(t *testing.T) {
 	tests := []struct {
 		name   string
 		faults faults
-		want   []string // the beginnings of the claims that do not hold
+		want   []string // prefixes of the failed checks
 	}{
 		{"a stale update is accepted", faults{staleUpdates: true}, []string{"5) ", "6) "}},
 		{"a refused update leaves a trace", faults{quietly: true}, []string{"6) "}},

@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// scripted is a node that gives one prepared answer and notes what it was
-// asked.
+// scripted is a fake node that records its requests and sends prepared responses.
 type scripted struct {
 	url string
 	mu  struct {
@@ -19,13 +18,13 @@ type scripted struct {
 	}
 }
 
-// asked is one request as it arrived, without the timeout parameter.
+// asked is a recorded request, without its timeout parameter.
 type asked struct {
 	method, path, query, body string
 	ifMatch, contentType      string
 }
 
-// answerWith starts a node that answers every request with a status and a body.
+// answerWith starts a fake node that responds to every request with status and body.
 func answerWith(t *testing.T, status int, body string) *scripted {
 	t.Helper()
 	return script(t, func(w http.ResponseWriter, _ *http.Request) {
@@ -35,14 +34,13 @@ func answerWith(t *testing.T, status int, body string) *scripted {
 	})
 }
 
-// refuseWith starts a node that refuses every request with a code of the
-// contract.
+// refuseWith starts a fake node that rejects every request with an API error code.
 func refuseWith(t *testing.T, status int, code, detail string) *scripted {
 	t.Helper()
 	return answerWith(t, status, `{"type":"about:blank","title":"Refused","code":"`+code+`","detail":"`+detail+`"}`)
 }
 
-// script starts a node that notes each request and then answers with handle.
+// script starts a fake node that records each request and passes it to handle.
 func script(t *testing.T, handle http.HandlerFunc) *scripted {
 	t.Helper()
 	s := &scripted{}
@@ -75,15 +73,14 @@ func rejectsProbe(w http.ResponseWriter, body string) bool {
 	return body == probeQuery
 }
 
-// requests returns what the node was asked so far.
+// requests returns the requests recorded so far.
 func (s *scripted) requests() []asked {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.mu.asked)
 }
 
-// only returns the one request that the node was asked, and fails the test when
-// there were more or less.
+// only returns the recorded request, and fails the test unless there is exactly one.
 func (s *scripted) only(t *testing.T) asked {
 	t.Helper()
 	requests := s.requests()
@@ -93,7 +90,7 @@ func (s *scripted) only(t *testing.T) asked {
 	return requests[0]
 }
 
-// hangUp breaks the connection off without an answer.
+// hangUp closes the connection without responding.
 func hangUp(w http.ResponseWriter, _ *http.Request) {
 	conn, _, err := http.NewResponseController(w).Hijack()
 	if err == nil {
@@ -101,7 +98,7 @@ func hangUp(w http.ResponseWriter, _ *http.Request) {
 	}
 }
 
-// nobody returns the address of a port where nobody listens.
+// nobody returns the URL of a closed port.
 func nobody(t *testing.T) string {
 	t.Helper()
 	server := httptest.NewServer(nil)

@@ -19,8 +19,8 @@ import (
 // program reads.
 const environmentPrefix = "GSTATE_"
 
-// settingsExample is a settings file for a member of three on one machine. That
-// it lacks the id lets it serve several: on machines of their own, all of them.
+// settingsExample is a config file for one of three nodes on one machine. It omits the ID, so that
+// nodes on separate machines can share such a file.
 const settingsExample = `  {
     "peers": {"a": "127.0.0.1:7001", "b": "127.0.0.1:7002",
               "c": "127.0.0.1:7003"},
@@ -29,20 +29,16 @@ const settingsExample = `  {
     "snapshot-age": "30m"
   }`
 
-// source is a place where the text of a flag can come from when the command
-// line does not have it.
+// source supplies values for flags that are not on the command line.
 type source struct {
-	// label names the place of one flag for an error: "environment variable
-	// GSTATE_ID".
+	// label describes a flag's origin for errors, as in "environment variable GSTATE_ID".
 	label func(flag string) string
-	// lookup returns the text, and whether the place has one.
+	// lookup returns a flag's value and whether it is set.
 	lookup func(flag string) (string, bool)
 }
 
-// fillFlags sets each flag of names that the command line left out from the
-// first source that has it. So the command line goes before the environment,
-// the environment before a file, and a file before the default. What comes from
-// a source is read as the command line is; the error says where it stood.
+// fillFlags sets each named flag that is not on the command line from the first source that has it.
+// Values are parsed like command-line values, and an error names the source.
 func fillFlags(cmd *cobra.Command, names []string, sources ...source) error {
 	for _, name := range names {
 		for _, from := range sources {
@@ -58,14 +54,13 @@ func fillFlags(cmd *cobra.Command, names []string, sources ...source) error {
 	return nil
 }
 
-// environmentName is the variable of a flag: GSTATE_SNAPSHOT_ENTRIES for
-// --snapshot-entries.
+// environmentName returns a flag's variable name, such as GSTATE_SNAPSHOT_AGE for --snapshot-age.
 func environmentName(flag string) string {
 	return environmentPrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// fromEnvironment is the source of the variables. An empty one counts as not
-// set, since that is how service managers and compose files unset them.
+// fromEnvironment returns the source for environment variables. An empty variable counts as unset,
+// because that is how service managers and Compose files unset one.
 func fromEnvironment() source {
 	return source{
 		label: func(flag string) string { return "environment variable " + environmentName(flag) },
@@ -76,9 +71,8 @@ func fromEnvironment() source {
 	}
 }
 
-// fromFile is the source of a settings file: a JSON object with the names of
-// flags as keys. The error names the first key that is no flag of names, or the
-// value that no flag can have.
+// fromFile returns the source for a config file, a JSON object keyed by flag names. It rejects keys
+// that are not in names, and values of unsupported types.
 func fromFile(path string, names []string) (source, error) {
 	texts, err := readSettings(path)
 	if err != nil {
@@ -95,8 +89,8 @@ func fromFile(path string, names []string) (source, error) {
 	}, nil
 }
 
-// readSettings reads a settings file and writes each value as a flag would be
-// given. Numbers are taken as they are written, so that none loses digits.
+// readSettings reads a config file and converts each value to flag syntax. Numbers are kept as
+// written, so they lose no precision.
 func readSettings(path string) (map[string]string, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -120,8 +114,7 @@ func readSettings(path string) (map[string]string, error) {
 	return texts, nil
 }
 
-// settingText writes a value of a settings file as a flag would be given; an
-// object as key=value,key=value.
+// settingText converts a JSON value to flag syntax. An object becomes key=value,key=value.
 func settingText(value any) (string, error) {
 	switch value := value.(type) {
 	case string:
@@ -144,8 +137,7 @@ func settingText(value any) (string, error) {
 	return "", errors.New("want a string, a number, true, false, or an object of strings")
 }
 
-// withoutPath takes the path out of an error of package os whose text names it
-// elsewhere already.
+// withoutPath unwraps an *os.PathError, for messages that already name the path.
 func withoutPath(err error) error {
 	if wrapped, ok := errors.AsType[*os.PathError](err); ok {
 		return wrapped.Err

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// settled returns what 'node run' would run with, given these arguments.
+// settled returns the configuration of 'node run' for the given arguments.
 func settled(t *testing.T, args ...string) (*runConfig, error) {
 	t.Helper()
 	var config runConfig
@@ -23,7 +23,7 @@ func settled(t *testing.T, args ...string) (*runConfig, error) {
 	return &config, cmd.ExecuteContext(t.Context())
 }
 
-// settingsFile writes a settings file and returns its path.
+// settingsFile writes a config file and returns its path.
 func settingsFile(t *testing.T, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "settings.json")

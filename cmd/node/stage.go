@@ -11,53 +11,49 @@ import (
 )
 
 const (
-	// stageSize is the smallest number of members that goes on without one of
-	// them.
+	// stageSize is the smallest cluster that tolerates a failure.
 	stageSize = 3
 
-	// stageTimeout is the engine's default halved: a demo is watched, and an
-	// election that follows from a busy machine does it no harm.
+	// stageTimeout is half the default Raft timeout. It shortens the demo's failover, and a
+	// spurious election on a busy machine is harmless.
 	stageTimeout = 500 * time.Millisecond
 
 	// callTimeout bounds each call of the demo. It covers several elections.
 	callTimeout = 8 * time.Second
 
-	// startTimeout bounds how long members may take to be ready, also on a
-	// machine that is busy with other things.
+	// startTimeout bounds the time for a node to become ready, even on a busy machine.
 	startTimeout = 20 * time.Second
 )
 
-// stage is what the scenes of the demo share: the members, and the voice that
-// tells what happens. One goroutine plays the scenes; only that one speaks.
+// stage is the state shared by the demo's scenarios: the nodes and the output. Only the goroutine
+// that runs the scenarios prints.
 type stage struct {
-	// out is where the demo tells what it does.
 	out io.Writer
-	// program is what this program was called, for what the reader may type.
+	// program is the command that runs this program, for use in suggestions.
 	program string
-	// dir has the members' folders and logs.
+	// dir holds the nodes' data directories and logs.
 	dir string
-	// instances are those of the service, in the order of their ids; none
-	// before the first scene.
+	// instances are the nodes, ordered by ID. The first scenario creates them.
 	instances []*instance
-	// scene numbers the titles.
+	// scene is the number of the current scenario.
 	scene int
-	// broken counts the checks that did not hold.
+	// broken counts the failed checks.
 	broken int
 }
 
-// title begins a scene.
+// title prints the heading of the next scenario.
 func (s *stage) title(text string) {
 	s.scene++
 	fmt.Fprintf(s.out, "\n%d. %s\n", s.scene, text)
 }
 
-// say tells one line, indented below the title of its scene.
+// say prints an indented, wrapped message.
 func (s *stage) say(format string, args ...any) {
 	fmt.Fprintf(s.out, "   %s\n", wrapped(fmt.Sprintf(format, args...), "   "))
 }
 
-// wrapped breaks a text between words, where a line that has the indent before it would be
-// longer than a usual terminal is wide.
+// wrapped word-wraps text to the default terminal width, and prefixes continuation lines with
+// indent.
 func wrapped(text, indent string) string {
 	var b strings.Builder
 	column := len(indent)
@@ -78,8 +74,8 @@ func wrapped(text, indent string) string {
 	return b.String()
 }
 
-// check tells whether what the line claims held. The demo goes on either way,
-// so that it shows all that is wrong, but it will not end with status 0.
+// check prints the result of a check. After a failure the demo continues, to show every failure,
+// but exits with a nonzero status.
 func (s *stage) check(held bool, format string, args ...any) {
 	verdict := "[ ok ]"
 	if !held {
@@ -88,8 +84,7 @@ func (s *stage) check(held bool, format string, args ...any) {
 	fmt.Fprintf(s.out, "   %s %s\n", verdict, wrapped(fmt.Sprintf(format, args...), "          "))
 }
 
-// stop ends all members in order, and waits until their processes are gone, at
-// the longest a little over stopPatience.
+// stop shuts all nodes down gracefully and waits for them, for little more than stopPatience.
 func (s *stage) stop() {
 	var stopping sync.WaitGroup
 	for _, i := range s.instances {
@@ -101,7 +96,7 @@ func (s *stage) stop() {
 	stopping.Wait()
 }
 
-// named returns the instance with this id.
+// named returns the node with the given ID.
 func (s *stage) named(id string) (*instance, error) {
 	for _, i := range s.instances {
 		if i.id == id {

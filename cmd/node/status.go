@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// newStatusCommand returns the command that asks all nodes.
 func newStatusCommand() *cobra.Command {
 	var flags calling
 	cmd := &cobra.Command{
@@ -36,8 +35,8 @@ or the digest of a revision.`,
 		defer nodes.close()
 		reports := nodes.askAll(cmd.Context())
 		if contradictions(reports) != nil {
-			// A node that was asked in the midst of an election may name the
-			// former leader with the new term; it does not do so twice.
+			// During an election a node may briefly report the old leader with the new term, so
+			// poll again.
 			reports = nodes.askAll(cmd.Context())
 		}
 		if err := printReports(cmd.OutOrStdout(), reports, flags.json); err != nil {
@@ -48,71 +47,66 @@ or the digest of a revision.`,
 	return cmd
 }
 
-// nodeStatus is what a node says of itself.
+// nodeStatus is the response of /v1/status.
 type nodeStatus struct {
-	// ID is the node's id, Cluster the name of its cluster.
 	ID      string `json:"id"`
 	Cluster string `json:"cluster"`
 	// Role is leader, follower, candidate or stopped.
 	Role string `json:"role"`
-	// Leader is the id of the member that this node takes for the leader, empty
-	// when it knows none.
+	// Leader is the ID of the leader known to this node, or empty.
 	Leader string `json:"leader"`
-	// Term is Raft's.
+	// Term is the Raft term.
 	Term uint64 `json:"term"`
-	// Ready says that the node has caught up and may take traffic.
+	// Ready reports that the node has caught up and can take traffic.
 	Ready bool `json:"ready"`
-	// Revision, Digest and Items are those of the node's own tree.
+	// Revision, Digest and Items describe the node's local tree.
 	Revision uint64 `json:"revision"`
 	Digest   string `json:"digest"`
 	Items    int    `json:"items"`
-	// Error is why the node has stopped by itself, else empty.
+	// Error is the failure that stopped the node, if any.
 	Error string `json:"error"`
 }
 
-// memberInfo is one member as a node knows it.
+// memberInfo is one entry in a node's member list.
 type memberInfo struct {
-	// ID is the member's id.
 	ID string `json:"id"`
-	// Address is where other members reach it; it is no URL.
+	// Address is the peer address, not an HTTP URL.
 	Address string `json:"address"`
-	// Voter says that it takes part in elections and majorities.
+	// Voter reports that the member votes and counts toward the quorum.
 	Voter bool `json:"voter"`
-	// Leader says that the node takes it for the leader, Self that it is the
-	// node.
+	// Leader marks the leader known to the responding node, and Self marks that node.
 	Leader bool `json:"leader"`
 	Self   bool `json:"self"`
-	// LastContact is when it has last answered the leader, and Behind how many
-	// entries it lacked then. Only the leader knows.
+	// LastContact is when the member last responded to the leader, and Behind is how many entries
+	// it lacked then. Only the leader sets them.
 	LastContact time.Time `json:"last_contact,omitzero"`
 	Behind      uint64    `json:"behind,omitempty"`
 }
 
-// report is what one address answered.
+// report is the result of polling one address.
 type report struct {
-	// URL is the address that was asked.
+	// URL is the polled address.
 	URL string `json:"url"`
-	// Status is the node's own status as it came, nil when there was no answer.
+	// Status is the raw status response, or nil on error.
 	Status json.RawMessage `json:"status,omitempty"`
-	// Members are those that the node knows.
+	// Members is the node's member list.
 	Members []memberInfo `json:"members,omitempty"`
-	// Error is why there was no answer, empty when there was one.
+	// Error is the message of err, or empty.
 	Error string `json:"error,omitempty"`
 
-	// status is Status, decoded; zero when there was no answer.
+	// status is the decoded Status.
 	status nodeStatus
-	// err is what Error is the text of.
+	// err is why the poll failed, or nil.
 	err error
 }
 
-// only returns a client of one of the nodes, which shares its connections with
-// this one and needs no closing.
+// only returns a client for a single node. It shares its connections with c and need not be closed.
 func (c *client) only(base string) *client {
 	return &client{bases: []string{base}, timeout: c.timeout, http: c.http}
 }
 
-// askAll asks every address at once, and returns the reports in the order of
-// the addresses. It waits for the slowest, as long as a call may take.
+// askAll polls all addresses concurrently and returns the reports in address order. It waits for
+// the slowest node, up to the client's timeout.
 func (c *client) askAll(ctx context.Context) []report {
 	reports := make([]report, len(c.bases))
 	var asking sync.WaitGroup
@@ -123,8 +117,7 @@ func (c *client) askAll(ctx context.Context) []report {
 	return reports
 }
 
-// report asks the one node of c. It always returns a report: that a node does
-// not answer is what this is for.
+// report polls the single node of c. A failure is recorded in the result.
 func (c *client) report(ctx context.Context, base string) report {
 	r := report{URL: base}
 	var known struct {
@@ -141,7 +134,7 @@ func (c *client) report(ctx context.Context, base string) report {
 	return r
 }
 
-// fetch reads what stands at a URL path into into, and returns it as it came.
+// fetch GETs a URL path, decodes the response into into, and returns the raw body.
 func (c *client) fetch(ctx context.Context, path string, into any) (json.RawMessage, error) {
 	body, err := c.call(ctx, request{method: http.MethodGet, path: path})
 	if err != nil {

@@ -9,14 +9,14 @@ import (
 	"testing"
 )
 
-// statusOf starts a node with this status that knows the members a, b and c.
+// statusOf starts a fake node with the given status and the members a, b and c.
 func statusOf(t *testing.T, status string) *scripted {
 	t.Helper()
 	return statusAmong(t, status, `[{"id":"a","address":"h1:7001","voter":true,"leader":true,"self":true},`+
 		`{"id":"b","address":"h2:7001"},{"id":"c","address":"h3:7001"}]`)
 }
 
-// statusAmong starts a node with this status that knows these members.
+// statusAmong starts a fake node with the given status and members.
 func statusAmong(t *testing.T, status, members string) *scripted {
 	t.Helper()
 	return script(t, func(w http.ResponseWriter, r *http.Request) {
@@ -94,7 +94,7 @@ func TestStatusWarnsOfNodesThatContradictEachOther(t *testing.T) {
 	first := answer("a", "shop", "a", 3, 17, "0123")
 	tests := []struct {
 		name, second, members string
-		want                  string // empty means that the two are of one cluster
+		want                  string // empty if the two nodes agree
 	}{
 		{"who are equal", answer("b", "shop", "a", 3, 17, "0123"), members, ""},
 		{"who are at different terms and revisions", answer("b", "shop", "b", 4, 18, "4567"), members, ""},
@@ -163,7 +163,7 @@ func TestStatusAsJSONHasEveryAnswer(t *testing.T) {
 	}
 }
 
-// host is a URL as the table has it.
+// host formats a URL as the status table does.
 func host(url string) string { return strings.TrimPrefix(url, "http://") }
 
 // fields returns the lines of a table with single spaces between the cells.

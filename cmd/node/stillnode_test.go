@@ -10,7 +10,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// stillNode is a node that has one tree for ever.
+// stillNode is a fake node whose tree never changes.
 type stillNode struct {
 	web.Node
 	tree *tree.Tree
@@ -27,8 +27,7 @@ func (s stillNode) Members() []cluster.Member {
 	return []cluster.Member{{ID: "a", Address: "h1:7001", Voter: true, Leader: true, Self: true}, {ID: "b", Address: "h2:7001"}}
 }
 
-// stillNodeWith starts the HTTP interface of a node with this JSON as its tree, and returns
-// its URL.
+// stillNodeWith serves the HTTP API for a fixed tree, given as JSON, and returns its URL.
 func stillNodeWith(t *testing.T, json string) string {
 	t.Helper()
 	value, err := tree.ParseJSON([]byte(json))

@@ -9,11 +9,9 @@ import (
 	"example.com/gstate/cluster/wal"
 )
 
-// storageFlag is the flag form of how a member keeps its log. It implements
-// pflag.Value.
+// storageFlag is a pflag.Value that selects the log storage.
 type storageFlag struct{ chosen **cluster.Storage }
 
-// String returns the form that Set reads.
 func (f storageFlag) String() string {
 	if f.chosen == nil || *f.chosen == nil {
 		return "bolt"
@@ -21,7 +19,6 @@ func (f storageFlag) String() string {
 	return "wal"
 }
 
-// Set takes one of the two names.
 func (f storageFlag) Set(name string) error {
 	switch name {
 	case "bolt":
@@ -34,10 +31,9 @@ func (f storageFlag) Set(name string) error {
 	return nil
 }
 
-// Type names the form in the help.
 func (storageFlag) Type() string { return "bolt|wal" }
 
-// storageOf returns how the log is kept in a data folder that exists.
+// storageOf detects the log storage of an existing data directory. It returns nil for bbolt.
 func storageOf(dir string) *cluster.Storage {
 	if _, err := os.Stat(filepath.Join(dir, wal.Storage.Name)); err == nil {
 		return wal.Storage

@@ -14,9 +14,8 @@ import (
 	"time"
 )
 
-// silenceLimit is three of a node's keep-alive comments, which come every 15 s:
-// a stream that is silent for longer has lost its node without being told, and
-// another one is tried.
+// silenceLimit is the idle timeout of a stream: three of the node's 15 s keep-alive intervals.
+// After that the connection is presumed dead, and the next address is tried.
 const silenceLimit = 45 * time.Second
 
 // failoverProgress and failoverSilence replace the keep-alive interval and
@@ -27,23 +26,19 @@ const (
 	failoverSilence  = 10 * time.Second
 )
 
-// streamPause is the time between two streams: short enough for a person who
-// watches.
+// streamPause is the delay before reconnecting, short enough for interactive use.
 const streamPause = 200 * time.Millisecond
 
 // requireLeader is the parameter that ends a watch on a node without a leader.
 const requireLeader = "require-leader"
 
-// errSilent is the cause of a stream that was given up because nothing came,
-// neither a result nor a comment.
+// errSilent reports that a stream or transfer was aborted because it was idle for too long.
 var errSilent = errors.New("timed out waiting for data from the node")
 
-// watch yields the present result of what query asks for, and then each new
-// one. When a stream breaks, it goes on with the next address from where it was,
-// and yields nothing older than before and nothing twice. It waits until ctx ends, and
-// ends with one error: the context's, the refusal of a node, or that of the
-// addresses when a whole round of them brought nothing. Nodes that only lack a
-// leader are retried for the client's timeout, to outlast a slow election.
+// watch yields the current result of query and then each new one. If a stream breaks, it resumes at
+// the next address, and never yields an older or duplicate result. The sequence ends with one
+// error: the cause of ctx, a node's rejection, or the failures of a full round of addresses. Nodes
+// that only lack a leader are retried for the client's timeout, to outlast a slow election.
 func (c *client) watch(ctx context.Context, query url.Values) iter.Seq2[answer, error] {
 	return func(yield func(answer, error) bool) {
 		at := &position{every: query.Get("every") == "true"}
@@ -65,17 +60,15 @@ func (c *client) watch(ctx context.Context, query url.Values) iter.Seq2[answer, 
 			if len(failed.attempts) == len(c.bases) && slices.ContainsFunc(failed.attempts, isLeaderless) && time.Now().Before(giveUp) {
 				failed.attempts = nil
 			}
-			// A stream that breaks soon after it has begun would otherwise be
-			// opened again and again at full speed.
+			// Avoid a busy loop if streams keep breaking right after they open.
 			_ = pause(ctx, streamPause)
 		}
 		yield(answer{}, failed.orOnly())
 	}
 }
 
-// follow yields what is new on one stream, and moves the position on. It says
-// whether the stream brought any event, and why it broke; that is nil when
-// yield wants no more.
+// follow yields the new results of one stream and advances at. It reports whether any event
+// arrived, and returns the stream's error, or nil if yield returned false.
 func (c *client) follow(
 	ctx context.Context, base string, query url.Values, at *position, yield func(answer, error) bool,
 ) (brought bool, err error) {
@@ -91,10 +84,10 @@ func (c *client) follow(
 	return brought, nil
 }
 
-// stream yields the events of one node until the stream breaks, which is the
-// error it ends with: from the beginning, or what has come after the revision
-// since, whose result is known. The node has the client's timeout to begin it, and
-// says itself when it cannot, as when it has not reached since.
+// stream yields the events of one node, and finally the error that broke the stream. If since is
+// not nil, it resumes after that revision, whose result the caller already has. The node must start
+// the stream within the client's timeout, and returns an error if it cannot, for example because it
+// has not reached since.
 func (c *client) stream(ctx context.Context, base string, query url.Values, since *uint64) iter.Seq2[answer, error] {
 	return func(yield func(answer, error) bool) {
 		ctx, cancel := context.WithCancelCause(ctx)
@@ -124,8 +117,8 @@ func (c *client) stream(ctx context.Context, base string, query url.Values, sinc
 	}
 }
 
-// open begins a stream at one node, once the node has reached the revision
-// since, if any. The caller closes the body.
+// open opens a stream at one node, which first waits to reach revision since, if not nil. The
+// caller must close the body.
 func (c *client) open(ctx context.Context, base string, query url.Values, since *uint64) (io.ReadCloser, error) {
 	r := request{method: http.MethodGet, path: "/v1/watch", query: withTimeout(query, c.timeout)}
 	if since != nil {
@@ -149,8 +142,7 @@ func isUnknownParameter(err error, name string) bool {
 	return isRefusal(err, "invalid") && strings.Contains(err.Error(), strconv.Quote(name))
 }
 
-// begin sends a request and returns the body of its answer when that has begun. The
-// caller closes it.
+// begin sends r and returns the unread body of a successful response. The caller must close it.
 func (c *client) begin(ctx context.Context, base string, r request) (io.ReadCloser, error) {
 	response, err := c.send(ctx, base, r)
 	if err != nil {
@@ -167,15 +159,14 @@ func (c *client) begin(ctx context.Context, base string, r request) (io.ReadClos
 	return nil, readProblem(base, r, response, body)
 }
 
-// streams notes the node whose stream is open, nil for none.
+// streams records the node whose stream is open, or nil.
 func (c *client) streams(base *string) {
 	if c.streaming != nil {
 		c.streaming.Store(base)
 	}
 }
 
-// streamsFrom returns the node whose stream is open, empty for none. The client
-// must have streaming.
+// streamsFrom returns the node whose stream is open, or "". c.streaming must not be nil.
 func (c *client) streamsFrom() string {
 	if base := c.streaming.Load(); base != nil {
 		return *base
@@ -183,8 +174,7 @@ func (c *client) streamsFrom() string {
 	return ""
 }
 
-// patientReader puts an alarm off by patience with every read that brings
-// something.
+// patientReader implements an idle timeout: every read that returns data resets the timer.
 type patientReader struct {
 	reader   io.Reader
 	alarm    *time.Timer

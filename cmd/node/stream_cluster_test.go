@@ -13,8 +13,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// breaking is a client of the nodes whose streams break off, be it within an
-// event: each after a few bytes more than the one before.
+// breaking returns a client whose streams break, even in the middle of an event. Each stream lasts
+// a few bytes longer than the previous one.
 func breaking(nodes *clustertest.Cluster) (c *client, streams *int) {
 	streams = new(int)
 	return &client{bases: []string{"http://a", "http://b"}, timeout: time.Minute, http: &http.Client{Transport: roundTripper(func(r *http.Request) (*http.Response, error) {
@@ -31,8 +31,7 @@ func breaking(nodes *clustertest.Cluster) (c *client, streams *int) {
 	})}}, streams
 }
 
-// TestWatchOfEveryChangeNeitherLosesNorRepeatsOne while it goes from node to node
-// and others write.
+// The watch keeps switching nodes during concurrent writes.
 func TestWatchOfEveryChangeNeitherLosesNorRepeatsOne(t *testing.T) {
 	clustertest.Run(t, 2, func(t *testing.T, c *clustertest.Cluster) {
 		const changes = 200
@@ -49,7 +48,7 @@ func TestWatchOfEveryChangeNeitherLosesNorRepeatsOne(t *testing.T) {
 			}
 		})
 		watching, streams := breaking(c)
-		next := int64(-1) // nothing stands there at the beginning
+		next := int64(-1) // the item does not exist at first
 		for event, err := range watching.watch(t.Context(), url.Values{"path": {"n"}, "every": {"true"}, "since": {"0"}}) {
 			if err != nil {
 				t.Fatal(err)

@@ -8,14 +8,13 @@ import (
 	"iter"
 )
 
-// isMark has the names of the events that matter here, and says of each whether
-// it has no result. The usual event has no name.
+// isMark holds the known event names, and is true for those without a result. Ordinary events are
+// unnamed.
 var isMark = map[string]bool{"": false, "message": false, "synced": true, "progress": true}
 
-// readEvents yields the events of a server-sent stream. Of the fields only the
-// name and the data matter here, since an event's data has its revision too.
-// Events of other names are passed over, as the standard demands. It ends with an
-// error: io.EOF where the node ended the stream between two events.
+// readEvents yields the events of a server-sent event stream. It ignores the id field, because the
+// data includes the revision, and skips unknown event names, as the standard requires. It ends with
+// an error, which is io.EOF if the node closed the stream.
 func readEvents(r io.Reader) iter.Seq2[answer, error] {
 	return func(yield func(answer, error) bool) {
 		for sent, err := range readFrames(r) {
@@ -35,14 +34,14 @@ func readEvents(r io.Reader) iter.Seq2[answer, error] {
 	}
 }
 
-// frame is an event as it is sent.
+// frame is an undecoded server-sent event.
 type frame struct {
 	name string
 	data []byte
 }
 
-// readFrames yields the events that have data, as the standard demands, and ends
-// like readEvents. Comments and other fields are passed over.
+// readFrames yields the events that have data, as the standard requires, and ends like readEvents.
+// It skips comments and other fields.
 func readFrames(r io.Reader) iter.Seq2[frame, error] {
 	return func(yield func(frame, error) bool) {
 		lines := bufio.NewReader(r)
@@ -64,7 +63,7 @@ func readFrames(r io.Reader) iter.Seq2[frame, error] {
 	}
 }
 
-// take adds a line.
+// take adds one line of the stream to f.
 func (f *frame) take(line []byte) {
 	field, value, _ := bytes.Cut(line, []byte(":"))
 	value = bytes.TrimPrefix(value, []byte(" "))
@@ -76,8 +75,7 @@ func (f *frame) take(line []byte) {
 	}
 }
 
-// readLine returns the next line without its end. A line longer than limit is
-// an error.
+// readLine returns the next line without its terminator. A line longer than limit is an error.
 func readLine(r *bufio.Reader, limit int) ([]byte, error) {
 	var line []byte
 	for {

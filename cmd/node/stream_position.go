@@ -2,22 +2,19 @@ package main
 
 import "bytes"
 
-// position is how far a watch has come, over all its streams. Its zero value is
-// at the beginning.
+// position tracks the progress of a watch across reconnections. The zero value is the start.
 type position struct {
-	// every says that the watch is of every change.
+	// every reports that the watch delivers every change.
 	every bool
-	// since is the revision up to which streams have told what there was, nil
-	// before any has.
+	// since is the last revision received, or nil before the first event.
 	since *uint64
-	// last is the last result, if there was one.
+	// last is the last result delivered, if any.
 	last answer
 }
 
-// moves takes an event into account, and says whether it is one for whoever
-// watches: newer, and another result. A stream that was opened again may begin
-// with a result that was seen already; that of a watch of every change is told
-// again when others may have been missed between.
+// moves records an event, and reports whether to deliver it: it must be newer and have a different
+// result, because a reopened stream may repeat the last one. A watch of every change also delivers
+// an equal result if changes may have been missed.
 func (p *position) moves(event answer) bool {
 	if p.since != nil && event.Revision <= *p.since {
 		return false
@@ -30,7 +27,7 @@ func (p *position) moves(event answer) bool {
 	return true
 }
 
-// sameResult says whether both have one result. The zero answer has none.
+// sameResult reports whether a and other have equal results. It is false if other is zero.
 func (a answer) sameResult(other answer) bool {
 	if other.Result == nil && other.Exists == nil {
 		return false

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// roundTripper lets a function stand in for the network.
+// roundTripper adapts a function to http.RoundTripper.
 type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
@@ -72,12 +72,11 @@ func TestStreamThatDoesNotBeginIsGivenUp(t *testing.T) {
 	})
 }
 
-// streams is what the nodes of a test stream, by host: one text for each stream
-// in turn, after which the host is gone.
+// streams holds the bodies of each host's successive streams. After the last one, the host refuses
+// connections.
 type streams map[string][]string
 
-// watched returns the results of a watch over nodes that stream this, and the
-// error that the watch ends with.
+// watched runs a watch over s, and returns its results, its requests and its final error.
 func (s streams) watched(t *testing.T, query url.Values, hosts ...string) (results []string, asked []string, ended error) {
 	nodes := &client{timeout: time.Second, http: &http.Client{Transport: roundTripper(func(r *http.Request) (*http.Response, error) {
 		asked = append(asked, r.Host+" from "+r.Header.Get("Last-Event-ID"))
@@ -103,12 +102,12 @@ func (s streams) watched(t *testing.T, query url.Values, hosts ...string) (resul
 	return results, asked, ended
 }
 
-// mark is an event without a result, as a node sends it.
+// mark encodes an event without a result.
 func mark(name string, revision int) string {
 	return fmt.Sprintf("event: %s\nid: %d\ndata: {\"revision\":%d}\n\n", name, revision, revision)
 }
 
-// reset is an event before which changes may have been missed.
+// reset encodes an event before which changes may have been missed.
 func reset(revision int, result string) string {
 	return strings.Replace(event(revision, result), "}\n", `,"reset":true}`+"\n", 1)
 }
@@ -215,8 +214,7 @@ func TestLineBeyondTheLimitIsRefused(t *testing.T) {
 	}
 }
 
-// FuzzReadEvents checks that no stream makes the reader panic or go on after
-// its end.
+// FuzzReadEvents checks that the reader never panics, and yields nothing after an error.
 func FuzzReadEvents(f *testing.F) {
 	for _, seed := range []string{event(1, "1"), mark("synced", 2), "event: x\n\n", "data: 1\n\ndata: {}\n\n", "data\n\n", ":\n", "data: {\"exists\":false}\r\n\r\n"} {
 		f.Add(seed)

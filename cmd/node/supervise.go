@@ -13,37 +13,33 @@ import (
 	"time"
 )
 
-// stopPatience is how long a process may take to stop in order before it is
-// killed; more than 'node run' takes.
+// stopPatience is how long a child has to shut down before it is killed. It exceeds the child's own
+// shutdown timeout.
 const stopPatience = shutdownTimeout + 2*time.Second
 
-// errEnded is the cause of waiting for a process that is gone.
+// errEnded reports that a child exited before it became ready.
 var errEnded = errors.New("the process exited")
 
-// process is a child that runs this same program. It ends with this process,
-// however that dies: it watches its standard input, whose other end is here,
-// and on Linux the kernel kills it.
-//
-// One goroutine inside belongs to it and ends with the child; stop and kill
-// wait for it.
+// process is a child process that runs this program. It exits however the parent dies: it watches
+// its standard input for EOF, and on Linux the kernel kills it. One goroutine reaps the child, and
+// stop and kill wait for that goroutine.
 type process struct {
 	// command is the child. Its state may be read once ended is closed.
 	command *exec.Cmd
-	// input is the pipe whose end tells the child to stop in order. Signals
-	// would do that too, but not on every system, and not when this process is
-	// killed. It also takes the orders of a cable.
+	// input is the child's standard input. Closing it requests a graceful shutdown, which unlike a
+	// signal works on every system and when the parent is killed. It also carries partition
+	// commands.
 	input io.WriteCloser
-	// log is the file that the child prints to; wait closes it.
+	// log receives the child's output. It is closed when the child exits.
 	log *os.File
 	// ready is closed when the child has printed its first line.
 	ready chan struct{}
-	// ended is closed when the child is gone and its log is complete.
+	// ended is closed when the child has exited and its log is complete.
 	ended chan struct{}
 }
 
-// startProcess runs this program with args, without waiting for it to be ready.
-// What it prints is added to the file logPath. The caller ends it with stop or
-// kill.
+// startProcess starts this program with args, and appends its output to logPath. It does not wait
+// for the child to be ready. The caller must call stop or kill.
 func startProcess(logPath string, args ...string) (*process, error) {
 	program, err := os.Executable()
 	if err != nil {
@@ -69,9 +65,8 @@ func startProcess(logPath string, args ...string) (*process, error) {
 	return p, nil
 }
 
-// withoutSettings removes the settings of 'node run' from an environment: the
-// child gets its own on the command line, and should have no others from the
-// shell that the demo was started in.
+// withoutSettings removes the GSTATE_ variables from an environment, so that settings in the user's
+// shell do not affect the demo's nodes.
 func withoutSettings(environment []string) []string {
 	var kept []string
 	for _, variable := range environment {
@@ -82,16 +77,15 @@ func withoutSettings(environment []string) []string {
 	return kept
 }
 
-// wait collects the child. How it ended stands in its log; here only the fact
-// counts.
+// wait reaps the child. It ignores the exit status, since the log explains any failure.
 func (p *process) wait() {
 	_ = p.command.Wait()
 	_ = p.log.Close()
 	close(p.ended)
 }
 
-// waitReady waits until the child is ready. The error is errEnded when the
-// child ends before, or ctx's cause.
+// waitReady waits until the child is ready. It returns errEnded if the child exits first, or the
+// cause of ctx.
 func (p *process) waitReady(ctx context.Context) error {
 	select {
 	case <-p.ready:
@@ -103,15 +97,14 @@ func (p *process) waitReady(ctx context.Context) error {
 	}
 }
 
-// kill ends the child at once, as SIGKILL does, and waits until it is gone.
+// kill kills the child and waits for it to exit.
 func (p *process) kill() {
-	_ = p.command.Process.Kill() // fails only when the child is gone already
+	_ = p.command.Process.Kill() // fails only if the child has already exited
 	<-p.ended
 }
 
-// stop lets the child stop in order, and kills it when that takes longer than
-// stopPatience. It waits until the child is gone. Calling it again, or after
-// kill, does nothing.
+// stop shuts the child down gracefully, kills it after stopPatience, and waits for it to exit. It
+// does nothing if the child has already exited.
 func (p *process) stop() {
 	_ = p.input.Close()
 	select {
@@ -121,9 +114,8 @@ func (p *process) stop() {
 	}
 }
 
-// firstLine copies what is written to it, and closes seen at the end of the
-// first line. Only the one goroutine that os/exec has for a child's output
-// writes to it.
+// firstLine copies its input, and closes seen at the first newline. Its only writer is the os/exec
+// goroutine that copies the child's output.
 type firstLine struct {
 	copy io.Writer
 	seen chan struct{}

@@ -5,13 +5,10 @@ import (
 	"syscall"
 )
 
-// tieToParent has the kernel kill the child when this process dies, even a
-// child that hangs. To the kernel, the parent is the thread that started the
-// child: Go's runtime keeps its threads unless a goroutine ends that is locked
-// to one, and none here is.
-//
-// The child is put into a process group of its own, so that an interrupt typed
-// at the terminal reaches only the demo, which stops its children in order.
+// tieToParent makes the kernel kill the child when this process dies, even if the child hangs.
+// Pdeathsig refers to the thread that started the child, but Go ends a thread only when a goroutine
+// locked to it exits, which never happens here. The child gets its own process group, so that
+// Ctrl-C reaches only the demo, which then stops its children gracefully.
 func tieToParent(command *exec.Cmd) {
 	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }

@@ -4,6 +4,5 @@ package main
 
 import "os/exec"
 
-// tieToParent leaves it to the child to notice that its standard input has
-// ended.
+// tieToParent does nothing here. The child must detect EOF on its standard input.
 func tieToParent(*exec.Cmd) {}

@@ -6,7 +6,7 @@ import (
 	"text/tabwriter"
 )
 
-// table returns the lines of a table for people. Tabs part its columns.
+// table aligns a heading and rows whose columns are separated by tabs.
 func table(heading string, rows []string) string {
 	var text strings.Builder
 	columns := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
@@ -14,6 +14,6 @@ func table(heading string, rows []string) string {
 	for _, row := range rows {
 		fmt.Fprintln(columns, row)
 	}
-	columns.Flush() // a strings.Builder has no errors
+	columns.Flush() // writes to a strings.Builder cannot fail
 	return text.String()
 }

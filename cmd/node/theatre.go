@@ -14,9 +14,8 @@ import (
 	"example.com/gstate/cluster/web/policy"
 )
 
-// theatre serves the live page of the members that a demo keeps: through whichever of
-// them the user likes, also when the others are dead. One goroutine serves it, and
-// ends with close.
+// theatre serves the web UI of 'demo --keep'. It proxies to whichever node the user selects, so the
+// UI works while other nodes are down. Its goroutine runs until close.
 type theatre struct {
 	url     string
 	plights *plights
@@ -24,7 +23,7 @@ type theatre struct {
 	serving sync.WaitGroup
 }
 
-// openTheatre starts to serve the page at a free port of this machine.
+// openTheatre serves the web UI on a free loopback port.
 func (s *stage) openTheatre() (*theatre, error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -36,11 +35,11 @@ func (s *stage) openTheatre() (*theatre, error) {
 		return nil, errors.Join(err, listener.Close())
 	}
 	t.server = &http.Server{Handler: handler, ReadHeaderTimeout: headerTimeout, ErrorLog: log.New(io.Discard, "", 0)}
-	t.serving.Go(func() { _ = t.server.Serve(listener) }) // its end is close
+	t.serving.Go(func() { _ = t.server.Serve(listener) }) // returns when close is called
 	return t, nil
 }
 
-// handler serves the page, the faults, and each member beneath its id.
+// handler serves the web UI, the fault API, and a proxy to each node under its ID.
 func (t *theatre) handler(instances []*instance) (http.Handler, error) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /faults", t.plights.tell)
@@ -59,8 +58,7 @@ func (t *theatre) handler(instances []*instance) (http.Handler, error) {
 	return localOnly(page.Handler(mux, offers)), nil
 }
 
-// localOnly refuses what the members would refuse if they were asked themselves: pages
-// of other sites, also those that give this machine's address their own name.
+// localOnly rejects cross-origin and DNS rebinding requests, as the nodes behind the proxy would.
 func localOnly(next http.Handler) http.Handler {
 	return http.NewCrossOriginProtection().Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, err := policy.Local(r); err != nil {
@@ -71,8 +69,8 @@ func localOnly(next http.Handler) http.Handler {
 	}))
 }
 
-// close ends the page, and what was done to the members but for their deaths, so that
-// they can stop in order.
+// close stops the server and the background writes, and resumes paused nodes so that they can shut
+// down gracefully.
 func (t *theatre) close() {
 	_ = t.server.Close()
 	t.serving.Wait()

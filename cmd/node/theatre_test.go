@@ -11,8 +11,8 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// TestTheDemoDoesToMembersWhatItsPageAsks runs three real processes, and does each
-// fault to one of them: the others go on, and it comes back.
+// TestTheDemoDoesToMembersWhatItsPageAsks injects each fault into one of three real processes. The
+// other two must stay available, and the node must recover.
 func TestTheDemoDoesToMembersWhatItsPageAsks(t *testing.T) {
 	tier.Slow(t)
 	t.Setenv(asProgram, "1")
@@ -47,7 +47,7 @@ func TestTheDemoDoesToMembersWhatItsPageAsks(t *testing.T) {
 	}
 }
 
-// order asks the page's server for a fault.
+// order sends a fault request to the demo's web UI server.
 func order(t *testing.T, url, member, fault string, on bool) {
 	t.Helper()
 	state := map[bool]string{true: "true", false: "false"}[on]
@@ -63,7 +63,7 @@ func order(t *testing.T, url, member, fault string, on bool) {
 	}
 }
 
-// awaitAlone waits until the member cannot confirm a read any more.
+// awaitAlone waits until a linearizable read on the node fails.
 func awaitAlone(t *testing.T, i *instance) {
 	t.Helper()
 	deadline := time.Now().Add(patience)
@@ -80,7 +80,7 @@ func awaitAlone(t *testing.T, i *instance) {
 	}
 }
 
-// TestTheDemoListensToItsOwnPageAlone asks as a page of another site would.
+// TestTheDemoListensToItsOwnPageAlone sends cross-site and DNS rebinding requests.
 func TestTheDemoListensToItsOwnPageAlone(t *testing.T) {
 	s := &stage{}
 	theatre, err := s.openTheatre()
@@ -114,8 +114,7 @@ func TestTheDemoListensToItsOwnPageAlone(t *testing.T) {
 	}
 }
 
-// TestMemberDoesNotComeBackWhileTheDemoStops: a request of the page may still be on its
-// way when the user ends the demo.
+// A request from the web UI may still be in flight when the user stops the demo.
 func TestMemberDoesNotComeBackWhileTheDemoStops(t *testing.T) {
 	dead := &instance{id: "a", log: t.TempDir()} // not a file: a start would fail
 	plights := newPlights([]*instance{dead})

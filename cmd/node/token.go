@@ -13,7 +13,6 @@ import (
 	"example.com/gstate/cluster/web/policy"
 )
 
-// newTokenCommand returns the command that makes the token of a caller.
 func newTokenCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "token FILE",

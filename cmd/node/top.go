@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// newTopCommand returns the command that shows how a cluster is doing.
 func newTopCommand() *cobra.Command {
 	var flags calling
 	var once bool
@@ -65,7 +64,7 @@ exits.`,
 	return cmd
 }
 
-// samples yields a sample, and another one whenever so long has passed, until ctx ends.
+// samples yields a sample immediately and then after each interval, until ctx is done.
 func (c *client) samples(ctx context.Context, every time.Duration) iter.Seq[sample] {
 	return func(yield func(sample) bool) {
 		for ctx.Err() == nil && yield(c.preferQuorum(ctx).sample(ctx)) {
@@ -77,7 +76,7 @@ func (c *client) samples(ctx context.Context, every time.Duration) iter.Seq[samp
 	}
 }
 
-// liveTop draws each sample in the place of the one before.
+// liveTop redraws the screen for each sample.
 func liveTop(samples iter.Seq[sample], screen *screen) error {
 	defer screen.end()
 	if err := screen.begin(); err != nil {

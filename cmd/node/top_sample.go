@@ -13,28 +13,28 @@ import (
 	"example.com/gstate/cluster/web"
 )
 
-// sample is what nodes have told at one moment.
+// sample is one poll of the cluster.
 type sample struct {
 	at time.Time
-	// members are all of the cluster, as one node has asked them; err is why it has not.
+	// members is the result of one node's health poll of all members, and err is its error.
 	members []memberReport
 	err     error
-	// writes are those made on each member, by its id, and spent those in each stage on
-	// each node that has told its metrics; both since its start.
+	// writes holds totals by member ID, and stages by node and write stage, for the nodes that
+	// returned metrics. Both count from the node's start.
 	writes map[string]spent
 	stages map[nodeStage]spent
-	// largest are the children of the root, the one with most beneath it first.
+	// largest holds the root's children, by descending number of descendants.
 	largest []listedItem
 }
 
-// nodeStage is a stage of the writes on the node with this address.
+// nodeStage identifies one write stage on one node.
 type nodeStage struct{ base, name string }
 
-// spent is how long so many writes took together.
+// spent is a number of writes and their total latency.
 type spent struct{ writes, seconds float64 }
 
-// come is what one of the sums has grown by. Where there was none before, or a greater one,
-// as before a restart, that is nothing.
+// come returns the increase of one total between two samples. It returns zero if the total is new
+// or has decreased, as after a restart.
 func come[K comparable](before, now map[K]spent, of K) spent {
 	was, known := before[of]
 	if !known || now[of].writes < was.writes {
@@ -43,24 +43,24 @@ func come[K comparable](before, now map[K]spent, of K) spent {
 	return spent{now[of].writes - was.writes, now[of].seconds - was.seconds}
 }
 
-// memberReport is how a member is, in its own words.
+// memberReport is a member's entry in the health poll.
 type memberReport struct {
 	memberInfo
-	// Error is why it has not answered, and empty if it has.
+	// Error is why the member did not respond, or empty.
 	Error string `json:"error"`
-	// RoundTrip is in seconds, from the node that has asked.
+	// RoundTrip is the round-trip time from the polling node, in seconds.
 	RoundTrip float64 `json:"round_trip"`
 	Role      string  `json:"role"`
 	Term      uint64  `json:"term"`
 	Ready     bool    `json:"ready"`
 	Revision  uint64  `json:"revision"`
 	Items     int     `json:"items"`
-	// Writes were made on the member since its start, and took WriteTime in seconds.
+	// Writes counts the node's writes since its start, and WriteTime is their total in seconds.
 	Writes    float64 `json:"writes"`
 	WriteTime float64 `json:"write_time"`
 }
 
-// sample asks the nodes how all is, everything at once, and waits for the slowest.
+// sample sends all its requests concurrently and waits for the slowest.
 func (c *client) sample(ctx context.Context) sample {
 	taken := sample{at: time.Now(), writes: make(map[string]spent), stages: make(map[nodeStage]spent)}
 	var asking sync.WaitGroup
@@ -91,8 +91,8 @@ func (c *client) sample(ctx context.Context) sample {
 	return taken
 }
 
-// largest returns the children of the root by how much is beneath them. There are none
-// where the node does not tell, or cannot list them all.
+// largest returns the root's children by descending number of descendants. It returns nil if the
+// request fails or the list is incomplete.
 func (c *client) largest(ctx context.Context) []listedItem {
 	root, err := c.children(ctx, nil, upTo(web.MaxListed))
 	if err != nil || len(root.Children) < root.Item.Length {
@@ -102,10 +102,10 @@ func (c *client) largest(ctx context.Context) []listedItem {
 	return root.Children
 }
 
-// stageMetric is a line of the metrics that tells of a stage.
+// stageMetric matches the sum and count lines of the write stage metric.
 var stageMetric = regexp.MustCompile(`(?m)^gstate_write_stage_seconds_(sum|count)\{stage="(\w+)"\} (\S+)$`)
 
-// addStages adds what the metrics of a node tell of the stages.
+// addStages parses a node's write stage metrics into s.
 func (s *sample) addStages(base string, metrics []byte) {
 	for _, match := range stageMetric.FindAllSubmatch(metrics, -1) {
 		value, _ := strconv.ParseFloat(string(match[3]), 64)

@@ -15,7 +15,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// clientOf is a client of nodes in virtual time, by their ids.
+// clientOf returns a client of the clustertest nodes with the given IDs.
 func clientOf(nodes *clustertest.Cluster, ids ...string) *client {
 	c := &client{timeout: 10 * time.Second, http: &http.Client{Transport: roundTripper(func(r *http.Request) (*http.Response, error) {
 		return handlerTransport(web.Handler(nodes.Node(r.URL.Host), web.Config{}).ServeHTTP).RoundTrip(r)
@@ -26,8 +26,8 @@ func clientOf(nodes *clustertest.Cluster, ids ...string) *client {
 	return c
 }
 
-// TestTopShowsWhatHasHappenedSinceTheLastLook: 20 writes on one member in ten seconds,
-// and 10 on another, which is then cut off.
+// In one 10 s interval, one node gets 20 writes and another gets 10. The second is then
+// partitioned.
 func TestTopShowsWhatHasHappenedSinceTheLastLook(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		leader, followers := c.Leader(), c.Followers()
@@ -92,7 +92,7 @@ func TestTopIsDrawnInPlace(t *testing.T) {
 	})
 }
 
-// TestTopIsPrintedOnceWhereNoTerminalIs, also when the node tells nothing but the members.
+// top must also work if the node serves only the health poll.
 func TestTopIsPrintedOnceWhereNoTerminalIs(t *testing.T) {
 	node := script(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/v1/survey" {

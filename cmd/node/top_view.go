@@ -9,13 +9,13 @@ import (
 // maxLargest is how many of the largest children of the root are shown.
 const maxLargest = 5
 
-// topView is what top shows: how all is, and what has come since the sample before.
+// topView is the display state of top. Rates come from the difference between two samples.
 type topView struct{ before, now sample }
 
-// next makes a sample the present one.
+// next makes taken the current sample.
 func (v *topView) next(taken sample) { v.before, v.now = v.now, taken }
 
-// rows returns what a terminal shows that has room for so many columns and rows.
+// rows returns at least one row, fitted to the given size.
 func (v *topView) rows(width, height int, _ time.Time) []row {
 	rows := v.all()
 	rows = rows[:max(min(len(rows), height), 1)]
@@ -25,7 +25,7 @@ func (v *topView) rows(width, height int, _ time.Time) []row {
 	return rows
 }
 
-// all returns a row that says how it goes, and the tables.
+// all returns the status line and the tables.
 func (v *topView) all() []row {
 	if v.now.err != nil {
 		return []row{{rowGone, oneLine(v.now.err)}}
@@ -40,13 +40,13 @@ func (v *topView) all() []row {
 	}
 	for i, m := range v.now.members {
 		if m.Error != "" {
-			rows[3+i].kind = rowGone // behind the title, a space and the heading
+			rows[3+i].kind = rowGone // after the title, a blank row and the heading
 		}
 	}
 	return rows
 }
 
-// latest is the report of the member that has most of the state.
+// latest returns the report with the highest revision.
 func (v *topView) latest() (latest memberReport) {
 	for _, m := range v.now.members {
 		if m.Revision >= latest.Revision {
@@ -56,7 +56,7 @@ func (v *topView) latest() (latest memberReport) {
 	return latest
 }
 
-// title says who leads, and how large the state is.
+// title summarizes the leader and the size of the state.
 func (v *topView) title() string {
 	leader, latest := "no leader", v.latest()
 	for _, m := range v.now.members {
@@ -67,7 +67,7 @@ func (v *topView) title() string {
 	return fmt.Sprintf("%s, term %d, revision %d, %d items", leader, latest.Term, latest.Revision, latest.Items)
 }
 
-// members is a table with a row for each member.
+// members returns the table of members.
 func (v *topView) members() string {
 	var rows []string
 	for _, m := range v.now.members {
@@ -89,7 +89,7 @@ func (v *topView) members() string {
 	return table("MEMBER\tROLE\tREADY\tBEHIND\tWRITES/S\tLATENCY\tROUND TRIP", rows)
 }
 
-// stages is a table of how long writes took in each, on the nodes that tell.
+// stages returns the table of write stages, summed over the nodes that returned metrics.
 func (v *topView) stages() string {
 	var rows []string
 	for _, name := range []string{"queue", "forward", "commit", "apply"} {
@@ -106,7 +106,7 @@ func (v *topView) stages() string {
 	return table("STAGE\tWRITES/S\tLATENCY", rows)
 }
 
-// largest is a table of what has most items beneath it.
+// largest returns the table of the top-level items with the most descendants.
 func (v *topView) largest() string {
 	var rows []string
 	for _, item := range v.now.largest[:min(len(v.now.largest), maxLargest)] {
@@ -115,8 +115,7 @@ func (v *topView) largest() string {
 	return table("LARGEST\tITEMS", rows)
 }
 
-// pace says how many writes there were in a second, and how long one took. Before the
-// second sample nobody knows.
+// pace formats the write rate and mean latency. Both are "-" until the second sample.
 func (v *topView) pace(all spent) (rate, latency string) {
 	if v.before.at.IsZero() {
 		return "-", "-"
@@ -128,5 +127,5 @@ func (v *topView) pace(all spent) (rate, latency string) {
 	return rate, latency
 }
 
-// milliseconds is a time in seconds, for people.
+// milliseconds formats a duration given in seconds.
 func milliseconds(seconds float64) string { return fmt.Sprintf("%.1f ms", 1000*seconds) }

@@ -12,9 +12,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// newTransactionCommand returns the command that sends a transaction. Its text
-// is the node's own: this side looks at no more of it than whether it is JSON,
-// so that whatever a later node understands can be sent too.
+// newTransactionCommand returns the transaction command. It checks only that the input is JSON, so
+// it can send operations that later releases add.
 func newTransactionCommand() *cobra.Command {
 	var flags calling
 	cmd := &cobra.Command{
@@ -75,8 +74,7 @@ A PATH is a string, or an array of keys: ["users", "anna@example.com"].
 	return cmd
 }
 
-// readTransaction returns the transaction that the argument is, or leads to.
-// The error is a usage error, and nothing was sent.
+// readTransaction reads the transaction and checks its JSON syntax. Its error is a usage error.
 func readTransaction(cmd *cobra.Command, arg string) ([]byte, error) {
 	body, err := transactionInput(cmd, arg)
 	if err != nil {
@@ -107,17 +105,17 @@ func transactionInput(cmd *cobra.Command, arg string) ([]byte, error) {
 	return body, err
 }
 
-// decision is what a node says to a transaction.
+// decision is a node's response to a transaction.
 type decision struct {
-	// Revision is that of the tree after it.
+	// Revision is the revision after the transaction.
 	Revision uint64 `json:"revision"`
-	// Else says that a condition did not hold, and "else" was made.
+	// Else reports that a condition failed and the else branch ran.
 	Else bool `json:"else"`
-	// Results has what each operation of the branch gave, null for nothing.
+	// Results holds the result of each operation in the branch, or null if it has none.
 	Results []json.RawMessage `json:"results"`
 }
 
-// text is the decision for people.
+// text formats the response for display.
 func (d decision) text() string {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "revision %d", d.Revision)
@@ -132,7 +130,7 @@ func (d decision) text() string {
 	return b.String()
 }
 
-// transact sends a transaction and prints what was decided.
+// transact sends a transaction and prints its result.
 func (c *calling) transact(cmd *cobra.Command, r request) error {
 	body, err := c.send(cmd, r)
 	if err != nil {

@@ -112,8 +112,7 @@ func TestTransactionThatCannotBeReadIsAUsageError(t *testing.T) {
 	}
 }
 
-// lone is a node of a tree that only it has, which makes transactions and
-// nothing else.
+// lone is a fake node with a private tree that supports only transactions.
 type lone struct {
 	web.Node
 	tree *tree.Tree
@@ -124,8 +123,7 @@ func (l *lone) Decide(_ context.Context, transaction cluster.Transaction) (resul
 	return result, err
 }
 
-// TestTransactionsOfTheHelpWork sends the examples of the help to the HTTP
-// interface itself, first as they are and then again.
+// TestTransactionsOfTheHelpWork sends each example in the help twice to the real HTTP handler.
 func TestTransactionsOfTheHelpWork(t *testing.T) {
 	examples := regexp.MustCompile(`(?s)'(\{.*?\})'|END'\n(.*?)  END`).FindAllStringSubmatch(newTransactionCommand().Example, -1)
 	if len(examples) != 2 {

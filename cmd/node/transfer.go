@@ -13,11 +13,11 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// A backup has no time in which it must have arrived: it may be large. It is given
-// up when nothing has got on for the client's timeout.
+// A backup can be large, so a transfer has no overall deadline. It is aborted if it makes no
+// progress for the client's timeout.
 
-// download writes the backup of the first node that gives one to target, and returns
-// it once it is verified to its end. A backup that breaks off is not begun anew.
+// download writes a backup from the first available node to target, and returns it once it is fully
+// verified. It does not restart an interrupted download.
 func (c *client) download(ctx context.Context, r request, target io.Writer) (cluster.Backup, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -46,9 +46,8 @@ func (c *client) download(ctx context.Context, r request, target io.Writer) (clu
 	return cluster.Backup{}, failed.orOnly()
 }
 
-// upload restores a backup by the first node that it may have reached, and returns
-// the body of the answer. progress is told how many bytes of how many the cluster
-// has.
+// upload sends a backup to restore, to at most one node, and returns the response body. It calls
+// progress with the number of bytes that the cluster has received, and the total.
 func (c *client) upload(ctx context.Context, r request, backup []byte, progress func(arrived, total int64)) ([]byte, error) {
 	c, err := c.requireQuorum(ctx)
 	if err != nil {
@@ -76,7 +75,7 @@ func (c *client) upload(ctx context.Context, r request, backup []byte, progress 
 	})
 }
 
-// answerOf sends a write and returns the whole body of a successful answer.
+// answerOf sends a write and returns the whole body of a successful response.
 func (c *client) answerOf(ctx context.Context, base string, r request) ([]byte, error) {
 	body, err := c.begin(ctx, base, r)
 	if err != nil {

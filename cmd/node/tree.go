@@ -16,7 +16,6 @@ import (
 	"example.com/gstate/tree"
 )
 
-// newTreeCommand returns the command that draws what stands at a path.
 func newTreeCommand() *cobra.Command {
 	var flags calling
 	var depth, limit int
@@ -69,21 +68,21 @@ items.`,
 	return cmd
 }
 
-// drawing draws items as a tree, and asks for them as it comes to them.
+// drawing prints items as a tree, and fetches them as needed.
 type drawing struct {
 	nodes *client
 	out   *bufio.Writer
-	// screen is nil where there is no terminal: lines are neither cut nor coloured.
+	// screen is nil without a terminal. Lines are then neither truncated nor colored.
 	screen *screen
-	// limit is how many children of an item are drawn.
+	// limit is the maximum number of children shown per item.
 	limit int
-	// revision is that of the first answer, and no later one is older.
+	// revision is the revision of the first response, and the minimum for later requests.
 	revision uint64
-	// items counts those that are drawn beneath the first one.
+	// items counts the descendants shown so far.
 	items int
 }
 
-// What stands before an item, and before what is beneath it.
+// Line prefixes for an item and for its descendants.
 const (
 	twig     = "├── "
 	bough    = "│   "
@@ -91,8 +90,7 @@ const (
 	noBough  = "    "
 )
 
-// draw draws what stands at a path, down to so many levels beneath it, and says at the
-// end how much of it that was.
+// draw prints the item at path and depth levels below it, followed by a count of the items shown.
 func (d *drawing) draw(ctx context.Context, path tree.Path, depth int) error {
 	found, err := d.list(ctx, path, depth)
 	if err != nil {
@@ -115,8 +113,7 @@ func (d *drawing) draw(ctx context.Context, path tree.Path, depth int) error {
 	return nil
 }
 
-// list asks for an item and as much of what is beneath it as is drawn and fits into an
-// answer.
+// list fetches an item and as many of the descendants to show as fit in one response.
 func (d *drawing) list(ctx context.Context, path tree.Path, depth int) (listing, error) {
 	parameters := upTo(d.limit)
 	parameters.Set("depth", strconv.Itoa(min(depth, tree.MaxDepth)))
@@ -124,7 +121,7 @@ func (d *drawing) list(ctx context.Context, path tree.Path, depth int) (listing,
 	return d.nodes.children(ctx, path, parameters)
 }
 
-// beneath draws the children of an item, with what is beneath them.
+// beneath prints the descendants of an item.
 func (d *drawing) beneath(ctx context.Context, path tree.Path, item listedItem, indent string, depth int) error {
 	if depth == 0 || item.Items == 0 {
 		return nil
@@ -153,7 +150,7 @@ func (d *drawing) beneath(ctx context.Context, path tree.Path, item listedItem, 
 	return nil
 }
 
-// item draws the line of an item, of which so many levels are to follow.
+// item prints the line for an item that has depth levels left to show.
 func (d *drawing) item(before, name string, item listedItem, depth int) {
 	switch {
 	case item.Items > 0 && depth == 0:
@@ -167,7 +164,7 @@ func (d *drawing) item(before, name string, item listedItem, depth int) {
 	}
 }
 
-// line writes a line. An error shows when the writer is flushed.
+// line prints one line. Flush reports any write error.
 func (d *drawing) line(before string, r row) {
 	r.text = visible(r.text)
 	if d.screen != nil {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// grove is a tree with something of every kind.
+// grove is a tree with a value of every kind.
 const grove = `{"users": {"anna": {"age": 41, "tags": ["x", "y"]}, "a.b": null}, "none": {}, "empty": [], "boss": {"_": "$ref", "path": "users.anna"},
 	"key": {"_": "$bytes", "base64": "AP8="}, "long": "0123456789012345678901234567890123456789012345678901234567890123456789", "evil\n\u001b": "\u001b[2J\n", "story": "STORY"}`
 
@@ -45,7 +45,7 @@ func TestTreeShowsWhatStandsThere(t *testing.T) {
 	runProgram(t.Context(), "", "tree", "users.carl", "--addr", url).check(t, exitNotFound, "", "not found")
 }
 
-// TestTreeAsksForWhatOneAnswerHasNoRoomFor: all 60 times 40 items are drawn.
+// All 60 x 40 items must be shown, although they do not fit in one response.
 func TestTreeAsksForWhatOneAnswerHasNoRoomFor(t *testing.T) {
 	forty := "[" + strings.Repeat("0,", 39) + "0]"
 	url := stillNodeWith(t, `{"many": [`+strings.Repeat(forty+",", 59)+forty+`]}`)

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// newVersionCommand returns the command for those who do not look for --version.
+// newVersionCommand returns the subcommand equivalent of --version.
 func newVersionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "version",
@@ -22,9 +22,8 @@ func newVersionCommand() *cobra.Command {
 	}
 }
 
-// buildVersion says what this program was built from: the version of the
-// module, which has the commit in it unless the commit is a release, and the Go
-// release. A build outside of version control has no more to say than (devel).
+// buildVersion returns the module version, Go release and platform. The module version includes the
+// commit unless that is a release, and is "(devel)" for a build outside version control.
 func buildVersion() string {
 	version := "(devel)"
 	if build, ok := debug.ReadBuildInfo(); ok && build.Main.Version != "" {

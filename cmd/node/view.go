@@ -5,34 +5,30 @@ import (
 	"fmt"
 )
 
-// view is what one member has at one moment.
+// view identifies the state of one node's tree at one moment.
 type view struct {
-	// id is that of the member.
 	id string
-	// revision and digest are those of its tree. Equal digests mean equal
-	// trees, items and metadata alike.
+	// revision and digest identify the tree. Equal digests imply equal items and metadata.
 	revision uint64
 	digest   string
 }
 
-// String is the view as the demo tells it.
 func (v view) String() string {
 	return fmt.Sprintf("%s has revision %d, digest %s", v.id, v.revision, v.digest[:min(len(v.digest), digestColumns)])
 }
 
-// sameTree says whether both are the same state: equal revisions and digests.
+// sameTree reports whether the revisions and digests are equal.
 func (v view) sameTree(other view) bool {
 	return v.revision == other.revision && v.digest == other.digest
 }
 
-// settleTries is how often settle begins again when a write of unknown outcome
-// was applied between two members' answers. One such write costs one try, and a
-// crash leaves no more of them than there were writers.
+// settleTries bounds the attempts to find all nodes at one revision. Each write of unknown outcome
+// that is applied during an attempt costs one retry, and a crash leaves at most one such write per
+// writer.
 const settleTries = 10
 
-// settle waits until every member has everything that was written, and returns
-// the view of each. Nobody else may be writing; then all views have one
-// revision, and if they do not, the caller's comparison will say so.
+// settle waits until the nodes have converged and returns their states. All writers must have
+// stopped. If the revisions still differ, the caller's comparison reports it.
 func (s *stage) settle(ctx context.Context) (views []view, err error) {
 	for range settleTries {
 		views, err = s.views(ctx)
@@ -43,9 +39,8 @@ func (s *stage) settle(ctx context.Context) (views []view, err error) {
 	return views, nil
 }
 
-// views returns the view of each member, once it has everything that was
-// acknowledged before: the first member finds out by a linearizable read which
-// revision that is, and the others wait until they have it.
+// views returns each node's state once it has applied every acknowledged write. A linearizable read
+// on the first node determines the revision that the others wait for.
 func (s *stage) views(ctx context.Context) ([]view, error) {
 	revision, err := s.instances[0].confirm(ctx, 0)
 	if err != nil {
@@ -65,7 +60,7 @@ func (s *stage) views(ctx context.Context) ([]view, error) {
 	return views, nil
 }
 
-// atOneRevision says whether all views have the same revision.
+// atOneRevision reports whether all revisions are equal.
 func atOneRevision(views []view) bool {
 	for _, v := range views {
 		if v.revision != views[0].revision {

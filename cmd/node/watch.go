@@ -17,28 +17,27 @@ import (
 	"example.com/gstate/tree"
 )
 
-// watching are the flags of watch.
+// watching holds the flags of the watch command.
 type watching struct {
 	calling
 	// shape is the query to watch, if the flag was given.
 	shape string
-	// count ends the watch after so many results; zero means never.
+	// count is the number of results after which to exit. Zero means no limit.
 	count uint64
-	// plain asks for a line for each result on a terminal too.
+	// plain prints one line per result, even on a terminal.
 	plain bool
-	// every asks for each change, and changes for the parts that differ.
+	// every requests every change, and changes requests the changed items.
 	every, changes bool
-	// since is the revision to go on from, if the flag was given.
+	// since is the revision to resume after, if the flag was given.
 	since uint64
 	// local keeps watching a node that has no leader.
 	local bool
 }
 
-// progressTime is how often a watch of every change wants to hear how far the
-// node is: when it goes on elsewhere, that node must remember from there on.
+// progressTime is the interval of progress events for --every. They keep the resume revision
+// recent, so that another node still retains it after a failover.
 const progressTime = 10 * time.Second
 
-// newWatchCommand returns the command that follows a result.
 func newWatchCommand() *cobra.Command {
 	var flags watching
 	cmd := &cobra.Command{
@@ -97,7 +96,6 @@ not fit are counted. Otherwise, or with --plain, --json, --every, --since or
 	return cmd
 }
 
-// register adds the flags to cmd.
 func (w *watching) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&w.shape, "query", "", "watch this `query` instead of a path; see the query command for the syntax")
@@ -110,18 +108,16 @@ func (w *watching) register(cmd *cobra.Command) {
 	w.calling.register(cmd)
 }
 
-// sinceFlag is the name of the flag that asks to go on from a revision; any
-// revision may be given, also 0.
+// sinceFlag names the flag with the revision to resume after. Zero is a valid value.
 const sinceFlag = "since"
 
-// lines says whether each result is to be a line on a terminal too. What is drawn
-// in place shows the latest result and what has changed in it, but not each
-// change, and nothing before there is a result.
+// lines reports whether to print one line per result even on a terminal. The in-place view shows
+// only the latest result and its diff, and nothing until there is a result.
 func (w *watching) lines(cmd *cobra.Command) bool {
 	return w.plain || w.json || w.every || w.changes || cmd.Flags().Changed(sinceFlag)
 }
 
-// query returns the parameters of the stream. The error is a usage error.
+// query returns the URL parameters of the watch. Its error is a usage error.
 func (w *watching) query(cmd *cobra.Command, args []string) (url.Values, error) {
 	query, err := w.subject(cmd, args)
 	if err != nil {
@@ -143,8 +139,8 @@ func (w *watching) query(cmd *cobra.Command, args []string) (url.Values, error) 
 	return query, nil
 }
 
-// subject returns the parameters for the path or the shape that is watched: one
-// of them must be given. The error is a usage error.
+// subject returns the parameter for the watched path or query, exactly one of which must be given.
+// Its error is a usage error.
 func (w *watching) subject(cmd *cobra.Command, args []string) (url.Values, error) {
 	byShape := cmd.Flags().Changed("query")
 	if byShape == (len(args) == 1) || len(args) > 1 {
@@ -163,8 +159,7 @@ func (w *watching) subject(cmd *cobra.Command, args []string) (url.Values, error
 	return url.Values{"path": {args[0]}}, nil
 }
 
-// follow prints results until the watch ends. That the user interrupts it is
-// how a watch ends well.
+// follow prints results until the watch ends. An interrupt is the normal way to stop, not an error.
 func (w *watching) follow(cmd *cobra.Command, nodes *client, query url.Values) error {
 	var printed uint64
 	for event, err := range nodes.watch(cmd.Context(), query) {
@@ -198,11 +193,10 @@ func (w *watching) print(cmd *cobra.Command, event answer) error {
 	return w.printAnswer(cmd, line, "")
 }
 
-// missedText tells that Reset is set in an event.
+// missedText is printed for an event with Reset set.
 const missedText = "changes may have been missed"
 
-// eventText is a result as people read it, with what there is to say of it in
-// brackets.
+// eventText formats a result for display, with notes in parentheses.
 func eventText(event answer) string {
 	text := fmt.Sprintf("revision %d: %s", event.Revision, event.Result)
 	if !event.found() {
@@ -223,18 +217,17 @@ func eventText(event answer) string {
 // watchLine is a result as --json prints it.
 type watchLine struct {
 	Revision uint64 `json:"revision"`
-	// Exists is false when there is nothing; Result is null then, as it is for
-	// a null in the tree.
+	// Exists distinguishes a missing result from a stored null. Result is null for both.
 	Exists bool            `json:"exists"`
 	Result json.RawMessage `json:"result"`
-	// Synced is set where all is told that was missed before, and Reset where
-	// changes may have been missed.
+	// Synced marks the end of the replay of earlier changes. Reset reports that changes may have
+	// been missed.
 	Synced bool `json:"synced,omitempty"`
 	Reset  bool `json:"reset,omitempty"`
-	// Reasons say what has made the change.
+	// Reasons lists the causes of the change.
 	Reasons []string `json:"reasons,omitempty"`
-	// Expelled is what was removed since the line before by no write to it.
+	// Expelled lists the items deleted automatically since the previous line.
 	Expelled []expelled `json:"expelled,omitempty"`
-	// Changes say in what the result differs from that of the line before.
+	// Changes lists the differences from the previous line's result.
 	Changes []change `json:"changes,omitempty"`
 }

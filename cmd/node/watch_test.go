@@ -11,7 +11,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// event is one event as a node sends it.
+// event encodes a watch event as a node sends it.
 func event(revision int, result string) string {
 	exists := "true"
 	if result == "null" {
@@ -20,8 +20,7 @@ func event(revision int, result string) string {
 	return fmt.Sprintf("id: %d\ndata: {\"revision\":%d,\"result\":%s,\"exists\":%s}\n\n", revision, revision, result, exists)
 }
 
-// streaming starts a node whose streams have this text and then break off;
-// those after the last text are refused.
+// streaming starts a fake node that serves one text per stream, and then rejects further requests.
 func streaming(t *testing.T, texts ...string) *scripted {
 	t.Helper()
 	var next atomic.Int64
@@ -37,7 +36,7 @@ func streaming(t *testing.T, texts ...string) *scripted {
 	})
 }
 
-// TestWatchSaysWhyItemsWent, on the line of the result without them.
+// The reason for an automatic deletion appears on the line of the result that lacks the item.
 func TestWatchSaysWhyItemsWent(t *testing.T) {
 	gone := func(reason string) string {
 		return fmt.Sprintf(`id: 9`+"\n"+`data: {"revision":9,"result":null,"exists":false,"expelled":[{"path":"users.a","revision":8,"reason":%q}]}`+"\n\n", reason)
@@ -85,7 +84,7 @@ func TestWatchPrintsResults(t *testing.T) {
 	}
 }
 
-// TestWatchPrintsTheStep beside the result, in both forms.
+// Reasons and changes are printed with the result, as text and as JSON.
 func TestWatchPrintsTheStep(t *testing.T) {
 	const data = `"exists":true,"synced":true,"reset":true,"reasons":["write","keeper"],` +
 		`"changes":[{"path":"a.b","old":1,"new":null},{"path":"a.c","new":{}},{"path":"a.d","old":[2]}]}`
@@ -96,7 +95,7 @@ func TestWatchPrintsTheStep(t *testing.T) {
 	runProgram(t.Context(), "", "watch", "--addr", node.url, "a", "--count", "1", "--json").check(t, exitOK, want, "")
 }
 
-// TestWatchGoesOnFromARevision at a real node.
+// TestWatchGoesOnFromARevision tests --since against a real node.
 func TestWatchGoesOnFromARevision(t *testing.T) {
 	node := openLockNode(t)
 	for i := range 4 {
@@ -145,8 +144,7 @@ func TestDamagedStreamIsAnError(t *testing.T) {
 	}
 }
 
-// TestValuesOfOthersDoNotSteerTheTerminal: JSON needs to escape but few of the
-// characters that would.
+// JSON encoders escape only a few of the characters that can control a terminal.
 func TestValuesOfOthersDoNotSteerTheTerminal(t *testing.T) {
 	const value, shown = "{\"\u009b2J\":\"\u202ea\U000e0001日\"}", `{"\u009b2J":"\u202ea\udb40\udc01日"}`
 	node := script(t, func(w http.ResponseWriter, r *http.Request) {

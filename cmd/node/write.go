@@ -16,25 +16,23 @@ import (
 	"example.com/gstate/tree"
 )
 
-// maxInputBytes is more than a node takes (4 MiB and the room around it), so
-// that the node's own limit decides.
+// maxInputBytes exceeds a node's limit (4 MiB plus overhead), so that the node's limit applies.
 const maxInputBytes = 8 << 20
 
-// verb is one kind of write: what it is called here, and what it is in the
-// contract of the HTTP interface.
+// verb describes one write command and its HTTP request.
 type verb struct {
-	// name is that of the command.
+	// name is the command's name.
 	name string
-	// method and query are those of the request.
+	// method and query define the HTTP request.
 	method string
 	query  url.Values
-	// value says that the command takes a VALUE.
+	// value reports that the command takes a VALUE argument.
 	value bool
-	// short, long and example are the help that is the verb's own.
+	// short, long and example are the command-specific help.
 	short, long, example string
 }
 
-// verbs are the writes, in the order of HTTP's methods.
+// verbs lists the write commands.
 var verbs = []verb{
 	{
 		name: "set", method: http.MethodPut, value: true,
@@ -86,8 +84,8 @@ func newWriteCommands() []*cobra.Command {
 	return commands
 }
 
-// newWriteCommand returns the command of one verb. --if-unmodified counts only
-// when it is given: revision 0 is a condition too, which no item meets.
+// newWriteCommand returns the command for v. --if-unmodified applies whenever it is given, because
+// revision 0 is a valid condition, which no item meets.
 func newWriteCommand(v verb) *cobra.Command {
 	var flags calling
 	var unmodified uint64
@@ -129,7 +127,7 @@ func newWriteCommand(v verb) *cobra.Command {
 	return cmd
 }
 
-// withParameter returns the parameters with another beside them.
+// withParameter returns a copy of query with one parameter set.
 func withParameter(query url.Values, name, value string) url.Values {
 	query = maps.Clone(query)
 	if query == nil {
@@ -139,8 +137,7 @@ func withParameter(query url.Values, name, value string) url.Values {
 	return query
 }
 
-// What the help of every write has at its end, and that of every write with a
-// value before it.
+// Help text appended to the write commands. valueHelp is only for those that take a VALUE.
 const (
 	valueHelp = `VALUE is JSON. Use - to read it from standard input. Put -- before a negative
 number.
@@ -151,8 +148,8 @@ not arrive. If the response is lost, the write is not retried and the exit
 status is 7.`
 )
 
-// writeRequest makes the request of a verb from its arguments, reading standard
-// input if they say so. The error is a usage error, and nothing was sent.
+// writeRequest builds the request for v from its arguments, reading standard input for "-". Its
+// error is a usage error.
 func writeRequest(cmd *cobra.Command, v verb, args []string) (request, error) {
 	path, err := parseTarget(args[0])
 	if err != nil {
@@ -165,9 +162,8 @@ func writeRequest(cmd *cobra.Command, v verb, args []string) (request, error) {
 	return r, err
 }
 
-// readValue returns the VALUE of a write as it was given, once it has passed
-// the checks that the node will make: an error here says more about what was
-// typed.
+// readValue returns the VALUE argument unchanged, after validating it as a node would. A local
+// error can describe the mistake better.
 func readValue(cmd *cobra.Command, arg string) ([]byte, error) {
 	data, err := readInput(arg, cmd.InOrStdin())
 	if err != nil {
@@ -183,8 +179,8 @@ func readValue(cmd *cobra.Command, arg string) ([]byte, error) {
 	return data, nil
 }
 
-// readInput returns the argument itself or, for "-", all of stdin up to
-// maxInputBytes, and an error if that is nothing. It waits until stdin ends.
+// readInput returns arg or, if arg is "-", all of stdin. Input that is empty or larger than
+// maxInputBytes is an error.
 func readInput(arg string, stdin io.Reader) ([]byte, error) {
 	if arg != "-" {
 		return []byte(arg), nil

@@ -10,7 +10,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// ifHeldFlag is the name of the flag, and of the parameter in the contract.
+// ifHeldFlag is the name of both the flag and the URL parameter.
 const ifHeldFlag = "if-held"
 
 // ifHeld is the flag that makes a write conditional on a lock.
@@ -24,9 +24,8 @@ func registerIfHeld(cmd *cobra.Command) *ifHeld {
 	return held
 }
 
-// add returns the parameters with the condition beside them, if it was given.
-// An empty one counts as given: a script whose variables are empty must not
-// write without its lock. The error is a usage error.
+// add returns query with the condition added, if the flag was given. An empty value is a usage
+// error, so that a script with unset variables cannot write without its lock.
 func (h *ifHeld) add(cmd *cobra.Command, query url.Values) (url.Values, error) {
 	if !cmd.Flags().Changed(ifHeldFlag) {
 		return query, nil

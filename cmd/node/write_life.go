@@ -7,8 +7,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// life are the flags of a write that say how long the item lives. What it can
-// be, the node decides.
+// life holds the flags that set an item's lifetime. The node validates them.
 type life struct {
 	ttl, ephemeral time.Duration
 	keeper         string
@@ -22,8 +21,7 @@ func (l *life) register(cmd *cobra.Command) {
 		"remove the item when the node that handles the write shuts down or is unreachable for this `duration`")
 }
 
-// addTo returns the parameters of a write with those of the flags that were
-// given.
+// addTo returns query with a parameter added for each flag that was given.
 func (l *life) addTo(cmd *cobra.Command, query url.Values) url.Values {
 	for name, text := range map[string]string{"ttl": l.ttl.String(), "ephemeral": l.ephemeral.String(), "while": l.keeper} {
 		if cmd.Flags().Changed(name) {

@@ -108,7 +108,7 @@ func TestWriteIsSentOnce(t *testing.T) {
 		name  string
 		first func(t *testing.T) string // returns the first address
 		exit  int
-		// second says that the write was then sent to the second address.
+		// second reports that the write should reach the second address.
 		second bool
 		stderr string
 	}{
@@ -176,7 +176,7 @@ func TestRefusalOfANodeIsJSONWhenAskedFor(t *testing.T) {
 	if got.code != exitConflict || got.stdout != "" || got.stderr != want {
 		t.Errorf("exit status %d, stdout %q, stderr %q", got.code, got.stdout, got.stderr)
 	}
-	// What no node has said stays text.
+	// An error that does not come from a node stays plain text.
 	got = runProgram(t.Context(), "", "update", "a", "1", "--json", "--addr", nobody(t))
 	got.check(t, exitUnavailable, "", "node: http://")
 }

@@ -15,11 +15,10 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// TestClusterOfProcessesLivesThroughItsYears: three members become five, one is
-// replaced, two leave, one dies and its vote goes to another member by itself, and all are
-// restarted at other addresses and with other settings, one after the other as for an
-// upgrade. Nothing that was acknowledged meanwhile is lost. For how long writes stand still
-// is held in virtual time, by cluster.TestClusterLivesThroughItsYears.
+// TestClusterOfProcessesLivesThroughItsYears runs a series of membership changes under load. Three
+// members grow to five, one is replaced, two leave, and one dies and is replaced as a voter
+// automatically. Then a rolling restart changes all addresses and settings. No acknowledged write
+// may be lost. Package cluster tests the length of write stalls in virtual time.
 func TestClusterOfProcessesLivesThroughItsYears(t *testing.T) {
 	tier.Slow(t)
 	t.Setenv("GSTATE_JOIN_TOKEN", "secret")
@@ -81,18 +80,18 @@ func TestClusterOfProcessesLivesThroughItsYears(t *testing.T) {
 	}
 }
 
-// years is a cluster of processes that changes.
+// years is a cluster of processes whose membership changes.
 type years struct {
 	t *testing.T
-	// peers is the list of the founders, and raft and http where each member is. Those
-	// that live long are later elsewhere.
+	// peers lists the initial members. raft and http hold each node's addresses, and later holds
+	// its peer address after the rolling restart.
 	peers             string
 	raft, http, later map[string]string
 	dirs              map[string]string
 	running           map[string]*running
 }
 
-// beginYears starts the founders. Others have their addresses already.
+// beginYears allocates addresses for all nodes and starts the initial members.
 func beginYears(t *testing.T, founders ...string) *years {
 	t.Helper()
 	y := &years{t: t, raft: map[string]string{}, http: map[string]string{}, later: map[string]string{}, dirs: map[string]string{}, running: map[string]*running{}}
@@ -117,7 +116,7 @@ func beginYears(t *testing.T, founders ...string) *years {
 	return y
 }
 
-// launch starts the process of a member, with the same settings at each start.
+// launch starts a node's process without waiting for it.
 func (y *years) launch(id string, more ...string) {
 	y.t.Helper()
 	settings := []string{"run", "--until-input-ends", "--id", id, "--data", y.dirs[id], "--http", y.http[id], "--heartbeat", "500ms", "--election", "500ms", "--replace-after", "1s"}
@@ -129,7 +128,7 @@ func (y *years) launch(id string, more ...string) {
 	y.running[id] = startProgramFor(y.t, 2*time.Minute, append(settings, more...)...)
 }
 
-// start starts a member and waits until it is ready.
+// start starts a node and waits until it is ready.
 func (y *years) start(id string, more ...string) {
 	y.t.Helper()
 	y.launch(id, more...)
@@ -146,7 +145,7 @@ func (y *years) stop(id string) {
 	}
 }
 
-// kill ends a member that will not come back.
+// kill kills a node permanently.
 func (y *years) kill(id string) {
 	y.t.Helper()
 	if err := y.running[id].command.Process.Kill(); err != nil {
@@ -155,7 +154,7 @@ func (y *years) kill(id string) {
 	y.running[id].wait()
 }
 
-// await looks at the members after each write, until all are as they should be.
+// await polls the members after each write, until all of them satisfy is.
 func (y *years) await(writes *ledger, is func(memberInfo) bool) {
 	y.t.Helper()
 	nodes := y.client(y.all()...)
@@ -176,14 +175,14 @@ func (y *years) await(writes *ledger, is func(memberInfo) bool) {
 	}
 }
 
-// join makes an instance a voter.
+// join starts a node and promotes it to a voter.
 func (y *years) join(id string) {
 	y.t.Helper()
 	y.start(id)
 	y.members("promote", id)
 }
 
-// awaitRemoved waits until the process of a member that was removed has ended.
+// awaitRemoved waits for the process of a removed member to exit.
 func (y *years) awaitRemoved(id string) {
 	y.t.Helper()
 	if code := y.running[id].wait(); code == exitOK || !strings.Contains(y.running[id].stderr.String(), "is no longer a member") {
@@ -191,19 +190,19 @@ func (y *years) awaitRemoved(id string) {
 	}
 }
 
-// members runs 'node members' with the arguments, on whichever node answers.
+// members runs 'node members' against any node that responds.
 func (y *years) members(arguments ...string) string {
 	y.t.Helper()
 	return y.run(append([]string{"members"}, arguments...)...)
 }
 
-// run runs a command on whichever node answers.
+// run runs a command against any node that responds.
 func (y *years) run(arguments ...string) string {
 	y.t.Helper()
 	return mustRun(y.t, "", append(arguments, "--addr", strings.Join(y.all(), ","), "--timeout", "20s")...)
 }
 
-// all returns the addresses for HTTP, of which some answer.
+// all returns the HTTP addresses of all nodes, including stopped ones.
 func (y *years) all() []string {
 	var all []string
 	for _, id := range strings.Split("dfgeabc", "") {
@@ -222,5 +221,5 @@ func (y *years) client(addresses ...string) *client {
 	return c
 }
 
-// everyone stands for an instance that knows all addresses.
+// everyone returns a demo client that uses all addresses.
 func (y *years) everyone() *instance { return &instance{nodes: y.client(y.all()...)} }
