@@ -120,7 +120,7 @@ func (m Map[T]) AllFrom(t *tree.Tree) iter.Seq2[Entry[T], error] {
 	}
 }
 
-// item returns the object at the path, and none with an error.
+// item returns the object at the map's path, or the zero Item if it is missing or on error.
 func (m Map[T]) item(t *tree.Tree) (tree.Item, error) {
 	item, exists := t.Get(m.path)
 	if exists && item.Kind() != tree.Object {

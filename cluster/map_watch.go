@@ -67,8 +67,7 @@ func (m Map[T]) Watch(ctx context.Context, options ...WatchOption) iter.Seq2[Map
 	}
 }
 
-// event returns an event with what has changed since the one before, and the errors
-// of what has come and is no T.
+// event converts e to a MapEvent. failures has an error for each new value that cannot be decoded.
 func (m Map[T]) event(e Event) (typed MapEvent[T], failures []error) {
 	typed = MapEvent[T]{Event: e, Whole: e.Reset || e.before == nil}
 	var old tree.Item
@@ -93,17 +92,16 @@ func (m Map[T]) event(e Event) (typed MapEvent[T], failures []error) {
 	return typed, failures
 }
 
-// wholeChanged reports whether the map has come, gone, or become another kind. Then
-// nothing else has changed.
+// wholeChanged reports whether the map itself was created, deleted or changed its kind. That is
+// then the only delta.
 func (m Map[T]) wholeChanged(deltas []tree.Delta) bool {
 	return len(deltas) == 1 && len(deltas[0].Path) == len(m.path)
 }
 
-// changedKeys returns the keys of the entries in which something has changed, in
-// their order.
+// changedKeys returns the keys of the changed entries, in key order.
 func (m Map[T]) changedKeys(deltas []tree.Delta, old, now tree.Item) []string {
 	var keys []string
-	if m.wholeChanged(deltas) { // from or to what has no entries
+	if m.wholeChanged(deltas) { // at most one of old and now has entries
 		for _, item := range []tree.Item{old, now} {
 			for key := range item.Children() {
 				keys = append(keys, key)
@@ -114,11 +112,11 @@ func (m Map[T]) changedKeys(deltas []tree.Delta, old, now tree.Item) []string {
 	for _, delta := range deltas {
 		keys = append(keys, delta.Path[len(m.path)])
 	}
-	return slices.Compact(keys) // several may be beneath one entry
+	return slices.Compact(keys) // several deltas may be under one entry
 }
 
-// newMapChange returns how an entry differs between two objects. The error says why
-// the new value is no T; that of the old one was told when it came.
+// newMapChange returns how an entry differs between two objects. It returns a decoding error only
+// for the new value; an error in the old value was reported by an earlier event.
 func newMapChange[T any](key string, old, now tree.Item) (MapChange[T], error) {
 	change := MapChange[T]{Key: key}
 	if item, was := old.Child(key); was {
@@ -134,8 +132,7 @@ func newMapChange[T any](key string, old, now tree.Item) (MapChange[T], error) {
 	return change, err
 }
 
-// objectOnly returns item if it is an object, and otherwise the zero Item, which has no
-// entries.
+// objectOnly returns item if it is an object, and otherwise the zero Item.
 func objectOnly(item tree.Item) tree.Item {
 	if item.Kind() != tree.Object {
 		return tree.Item{}

@@ -7,19 +7,19 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// mappedStore gives errors to a store that reads a file through a memory map, as bbolt does, also
-// within raft-wal. There a sector that cannot be read is a SIGBUS, and a page that has
-// rotted a panic: either would end the process that we are embedded in.
+// mappedStore converts faults to errors for a store that memory-maps its file, as bbolt does, also
+// inside raft-wal. In such a store an unreadable sector raises SIGBUS and a corrupt page causes a
+// panic. Either would crash the host process.
 //
-// The first of them is final, since it may have left a lock of the store taken. Close then
-// waits as it does for a disk that hangs.
+// The first fault is sticky, because it may have left a lock in the store held. Close may then
+// block, as it does on a hung disk.
 type mappedStore struct {
 	below LogStore
 	path  string
 	fault atomic.Pointer[error]
 }
 
-// use makes one call of the store below.
+// use runs one call to the underlying store, and converts a fault to an error.
 func (s *mappedStore) use(call func() error) (err error) {
 	if fault := s.fault.Load(); fault != nil {
 		return *fault
@@ -32,7 +32,7 @@ func (s *mappedStore) use(call func() error) (err error) {
 	return err
 }
 
-// readMapped is use for a call with a result.
+// readMapped is like use for a call that returns a value.
 func readMapped[T any](s *mappedStore, call func() (T, error)) (result T, err error) {
 	err = s.use(func() (err error) {
 		result, err = call()

@@ -149,15 +149,15 @@ func (n *Node) changeMember(ctx context.Context, operation string, c change) err
 	if err != nil {
 		return &Error{Operation: operation, Err: err}
 	}
-	if c.Action != actRemove || c.Member != n.cfg.ID { // nobody tells a member that was removed
+	if c.Action != actRemove || c.Member != n.cfg.ID { // a removed member never learns of the commit
 		n.awaitMembers(ctx, result.Index)
 	}
 	return nil
 }
 
-// awaitMembers waits until this node has heard of a configuration that is committed, so
-// that who has changed the members here also finds them so here. It waits no longer than
-// the election timeout: the change is made in any case.
+// awaitMembers waits until this node knows that the configuration at index is committed, so that
+// the caller sees its own change in Members. It gives up after the election timeout; the change is
+// committed either way.
 func (n *Node) awaitMembers(ctx context.Context, index uint64) {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.ElectionTimeout)
 	defer cancel()

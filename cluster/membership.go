@@ -19,31 +19,32 @@ import (
 type membership struct {
 	// peers are Config.Peers.
 	peers []Peer
-	// clusterID is that of the node's identity. It is set before the transport opens.
+	// clusterID is the ID from the node's identity. It is set before the transport opens.
 	clusterID string
-	// engine is set when it has started.
+	// engine is set once Raft has started.
 	engine atomic.Pointer[raft.Raft]
-	// settled says that this node will not do without its log: see settle.
+	// settled is set once this node may vote, and will not restart without its log. See
+	// Node.settle.
 	settled atomic.Bool
-	// newcomer is nil once this node takes part.
+	// newcomer is non-nil while this node has no log and may not participate.
 	newcomer atomic.Pointer[newcomer]
 
 	mu struct {
 		sync.Mutex
 		committed raft.Configuration
 		index     uint64
-		// last is the last configuration that the engine has read from the log at
-		// the start, which may not be committed.
+		// last is the last configuration that Raft read from the log at startup. It may be
+		// uncommitted.
 		last      raft.Configuration
 		lastIndex uint64
-		changed   signal // of committed
-		// heard is where members have said themselves that they are, when there
-		// was no leader to write it down.
+		changed   signal // fires when committed changes
+		// heard holds addresses learned outside the log, such as those that members report while
+		// there is no leader to commit them.
 		heard map[string]string
 	}
 }
 
-// hear notes where members are, by their ids.
+// hear records addresses learned outside the log, keyed by member ID.
 func (m *membership) hear(addresses map[string]string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -53,14 +54,14 @@ func (m *membership) hear(addresses map[string]string) {
 	maps.Copy(m.mu.heard, addresses)
 }
 
-// heardOf returns the ids of the members that have said where they are, or others of them.
+// heardOf returns the IDs of the members whose addresses were learned outside the log.
 func (m *membership) heardOf() []string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return slices.Collect(maps.Keys(m.mu.heard))
 }
 
-// commit notes a committed configuration, unless a newer one is known.
+// commit records a committed configuration, unless a newer one is known.
 func (m *membership) commit(index uint64, configuration raft.Configuration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -74,9 +75,8 @@ func (m *membership) commitLocked(index uint64, configuration raft.Configuration
 	}
 }
 
-// found notes a configuration that the engine reads from the log when it starts.
-// A log has at most one that is not committed, the last; and the first entry of
-// all is committed by definition.
+// found records a configuration that Raft reads from the log at startup. Only the last
+// configuration in a log can be uncommitted, and the bootstrap entry is committed by definition.
 func (m *membership) found(entry *raft.Log) {
 	if entry.Type != raft.LogConfiguration || m.engine.Load() != nil {
 		return
@@ -93,8 +93,8 @@ func (m *membership) found(entry *raft.Log) {
 	}
 }
 
-// committed returns the newest committed configuration, its index in the log, 0
-// if none is known, and a channel that is closed when there is a newer one.
+// committed returns the newest committed configuration, its log index (0 if none is known), and a
+// channel that is closed when a newer one is committed.
 func (m *membership) committed() (configuration raft.Configuration, index uint64, changed <-chan struct{}) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -110,7 +110,7 @@ func (m *membership) latest() raft.Configuration {
 	return configuration
 }
 
-// voters returns the ids of all voters of the latest configuration.
+// voters returns the IDs of the voters in the latest configuration.
 func (m *membership) voters() []string { return votersOf(m.latest()) }
 
 func votersOf(configuration raft.Configuration) []string {
@@ -123,7 +123,7 @@ func votersOf(configuration raft.Configuration) []string {
 	return voters
 }
 
-// serverOf returns the member with this id.
+// serverOf returns the member with the given ID.
 func serverOf(configuration raft.Configuration, id string) (raft.Server, bool) {
 	i := slices.IndexFunc(configuration.Servers, func(s raft.Server) bool { return string(s.ID) == id })
 	if i < 0 {
@@ -132,15 +132,15 @@ func serverOf(configuration raft.Configuration, id string) (raft.Server, bool) {
 	return configuration.Servers[i], true
 }
 
-// has reports whether the latest configuration has a member.
+// has reports whether id is a member of the latest configuration.
 func (m *membership) has(id string) bool {
 	_, ok := serverOf(m.latest(), id)
 	return ok
 }
 
-// addresses returns where a member may be found, the likeliest first. When the
-// log and Config.Peers differ either may be the newer one: the member has moved
-// and could tell nobody, or the list was written before it did.
+// addresses returns a member's candidate addresses, most likely first. If the log and Config.Peers
+// differ, either may be newer: the member may have moved while it could not update the log, or
+// Config.Peers may predate the move.
 func (m *membership) addresses(id string) []string {
 	var found []string
 	add := func(address string) {
@@ -162,7 +162,7 @@ func (m *membership) addresses(id string) []string {
 	add(m.mu.heard[id])
 	m.mu.Unlock()
 	if len(found) == 0 && checkAddress(id) == nil {
-		return []string{id} // a member that is named by its address
+		return []string{id} // the member's ID is its address
 	}
 	return found
 }
@@ -175,7 +175,7 @@ func (m *membership) address(id string) (string, bool) {
 	return "", false
 }
 
-// startLog is the log as the engine reads it: see membership.found.
+// startLog wraps the log to observe the configurations that Raft reads at startup.
 type startLog struct {
 	raft.LogStore
 	members *membership

@@ -114,7 +114,7 @@ func (n *Node) watchMemory(ctx context.Context) {
 		leader, _, elected := n.leadership.current()
 		_, _, reconfigured := n.members.committed()
 		if leader == n.cfg.ID && n.pollBudgets(ctx) {
-			n.pollBudgets(ctx) // tells the members what has changed
+			n.pollBudgets(ctx) // sends the updated budgets to the members
 		}
 		m := n.Memory()
 		low := m.Share() >= memoryWarning
@@ -148,7 +148,7 @@ func (n *Node) pollBudgets(ctx context.Context) (changed bool) {
 		byID[n.cfg.ID] = int64(n.cfg.MemoryBudget)
 		maps.DeleteFunc(byID, func(id string, _ int64) bool { return !voters[id] })
 	})
-	request, _ := json.Marshal(n.budgets.load()) // a map of numbers always has a JSON form
+	request, _ := json.Marshal(n.budgets.load()) // a map of integers always marshals
 	_, _ = askEach(ctx, n, members, func(ctx context.Context, member Member) error {
 		if member.Self {
 			return nil

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// unlimitedMemory stands for a limit that is not set or not known. Sums of a few such
-// values do not overflow.
+// unlimitedMemory represents a limit that is unset or unknown. Sums of a few such values do not
+// overflow.
 const unlimitedMemory = 1 << 60
 
 // ProcessMemoryLimit returns the memory available to this process in bytes: the

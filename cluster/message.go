@@ -8,65 +8,58 @@ import (
 	"example.com/gstate/transport"
 )
 
-// The kinds of requests between members, each with its body and its answer. A
-// number is never given a second meaning, and a body never another form: that
-// would be another kind. Numbers are uvarints in their shortest form.
+// The RPCs between members. A kind's number is never reused and its body format never changes; a
+// new format needs a new kind. Numbers are encoded as shortest-form uvarints, and booleans as 0 or
+// 1. Kinds marked * are also served to peers that have not joined.
 //
-//	kind           request                   answer
-//	kindForward    fsm.AppendList of         a status, then: of forwardOK the entry's index
-//	               commands                  and term and fsm.AppendAnswers; else a text
-//	kindReadIndex  nothing                   an index
-//	kindTerm       nothing                   a term
-//	kindCommitted  the index and the term    nothing
-//	               of an entry
-//	kindLevel      nothing                   a feature level
-//	kindCheckpoint nothing                   fsm.AppendCheckpoint of the last one
-//	kindReport     nothing                   the place of the role in reportRoles, the term, 1 if ready,
-//	                                         the revision, the items, 1 if the disk is low,
-//	                                         the writes, their time in microseconds
-//	kindJoin       application, as JSON      admission, as JSON; for guests
-//	kindChange     change, as JSON           changed, as JSON
-//	kindStanding   nothing                   the last applied entry, and 1 for a member
-//	                                         that would like to vote, else 0
-//	kindMember     where the node is         1 for a member, else 0
-//	kindAttend     nothing                   none before the member ends
-//	kindSucceed    the index and the term    nothing, or an error that says why not
-//	               of the last entry
-//	kindLog        nothing, from a member    1 if somebody has one, else 0
-//	               that has no log
-//	kindInstance   an id                     Node.instance of the member that has it, and of
-//	                                         others nothing; for guests
-//	kindMemory     the voters' memory        the member's memory budget
-//	               budgets, as JSON
-//	kindReadInTerm the term of who asks      an index
-//	kindOrigin     an id                     origin, as JSON, empty from others; for guests
+//	kind            request                    response
+//	kindForward     commands (fsm.AppendList)  a status byte; after forwardOK the entry's index,
+//	                                           its term and fsm.AppendAnswers, else an error text
+//	kindReadIndex   empty                      read index
+//	kindTerm        empty                      current term
+//	kindCommitted   an entry's index and term  empty
+//	kindLevel       empty                      feature level
+//	kindCheckpoint  empty                      last checkpoint (fsm.AppendCheckpoint)
+//	kindReport      empty                      role (index in reportRoles), term, ready, revision,
+//	                                           items, disk low, writes, write time in microseconds
+//	kindJoin *      application, as JSON       admission, as JSON
+//	kindChange      change, as JSON            changed, as JSON
+//	kindStanding    empty                      applied index, willing to vote
+//	kindMember      the sender's address       whether the sender is a member
+//	kindAttend      empty                      none until the receiver stops
+//	kindSucceed     last log index and term    empty to agree, or an error with the objection
+//	kindLog         empty (sender has no log)  whether any member is known to have a log
+//	kindInstance *  member ID                  Node.instance; empty if the receiver has another ID
+//	kindMemory      voters' budgets, as JSON   the receiver's memory budget
+//	kindReadInTerm  the sender's term          read index
+//	kindOrigin *    member ID                  origin, as JSON; zero if the receiver has another ID
 const (
 	kindForward    transport.Kind = 1  // commands for the leader: forward.go
-	kindReadIndex  transport.Kind = 2  // how far a linearizable read must wait: readindex.go
-	kindTerm       transport.Kind = 3  // a member's present term: readindex.go
-	kindCommitted  transport.Kind = 4  // a committed entry that nothing follows: commitnotice.go
-	kindLevel      transport.Kind = 5  // the highest feature level that a member knows: level.go
+	kindReadIndex  transport.Kind = 2  // read index for a linearizable read: readindex.go
+	kindTerm       transport.Kind = 3  // a member's current term: readindex.go
+	kindCommitted  transport.Kind = 4  // commit index notification: commitnotice.go
+	kindLevel      transport.Kind = 5  // the highest feature level that a member supports: level.go
 	kindCheckpoint transport.Kind = 6  // the last checkpoint of a member: divergence.go
-	kindJoin       transport.Kind = 8  // an instance would like to be a member: join.go
-	kindChange     transport.Kind = 9  // a change of the members, for the leader: change.go
-	kindStanding   transport.Kind = 10 // how far a member is: step.go
-	kindMember     transport.Kind = 11 // whether the node that asks is a member: removal.go
-	kindReport     transport.Kind = 12 // how a member is: survey.go
-	kindAttend     transport.Kind = 13 // to know when the leader dies: succession.go
-	kindSucceed    transport.Kind = 14 // who takes the place of one that has: succession.go
-	kindLog        transport.Kind = 15 // whether the cluster is formed: newcomer.go
-	kindInstance   transport.Kind = 16 // which instance has an id: renewal.go
-	kindReadInTerm transport.Kind = 17 // kindReadIndex, of a member that tells its term: readindex.go
+	kindJoin       transport.Kind = 8  // join request: join.go
+	kindChange     transport.Kind = 9  // membership change, for the leader: change.go
+	kindStanding   transport.Kind = 10 // a member's replication progress: step.go
+	kindMember     transport.Kind = 11 // whether the sender is still a member: removal.go
+	kindReport     transport.Kind = 12 // health poll: survey.go
+	kindAttend     transport.Kind = 13 // liveness long poll to the leader: succession.go
+	kindSucceed    transport.Kind = 14 // request to replace a dead leader: succession.go
+	kindLog        transport.Kind = 15 // whether the cluster is bootstrapped: newcomer.go
+	kindInstance   transport.Kind = 16 // which process runs a member ID: renewal.go
+	kindReadInTerm transport.Kind = 17 // kindReadIndex with the sender's term: readindex.go
 	kindMemory     transport.Kind = 20 // memory budgets: memory.go
 	kindOrigin     transport.Kind = 24 // which cluster a node belongs to: peers.go
 )
 
-// The statuses of an answer to kindForward.
+// The status byte of a response to kindForward.
 const (
 	forwardOK byte = 0
-	// forwardRefused: certainly not proposed, as by a node that does not lead.
+	// forwardRefused means that the commands were not proposed, for example by a non-leader.
 	forwardRefused byte = 1
-	// forwardUnknown: proposed, and then the leadership was lost.
+	// forwardUnknown means that the commands may have been proposed, and the outcome is unknown.
 	forwardUnknown byte = 2
 )
 
@@ -105,7 +98,7 @@ func decodeForwarded(body []byte) (proposed, error) {
 	return result, err
 }
 
-// encodeNumbers returns the numbers one after the other.
+// encodeNumbers encodes the numbers as consecutive uvarints.
 func encodeNumbers(numbers ...uint64) []byte {
 	var body []byte
 	for _, number := range numbers {
@@ -114,7 +107,7 @@ func encodeNumbers(numbers ...uint64) []byte {
 	return body
 }
 
-// decodeNumbers is the inverse of encodeNumbers. Nothing may follow.
+// decodeNumbers is the inverse of encodeNumbers. It rejects trailing bytes.
 func decodeNumbers(body []byte, numbers ...*uint64) error {
 	rest, err := consumeNumbers(body, numbers...)
 	if err == nil && len(rest) > 0 {
@@ -123,8 +116,7 @@ func decodeNumbers(body []byte, numbers ...*uint64) error {
 	return err
 }
 
-// consumeNumbers reads numbers from the front of a body and returns what
-// follows.
+// consumeNumbers decodes numbers from the front of body and returns the rest.
 func consumeNumbers(body []byte, numbers ...*uint64) (rest []byte, err error) {
 	for _, number := range numbers {
 		value, size := binary.Uvarint(body)

@@ -61,13 +61,13 @@ func gauge[N int | int64 | uint64 | float64](name, help string, value N) Metric 
 	return Metric{Name: name, Help: help, Kind: Gauge, Samples: []Sample{{Value: float64(value)}}}
 }
 
-// timestamp is a gauge of a time. Prometheus wants the time at which something happened
-// or will, and not how long ago that is.
+// timestamp returns a gauge of Unix time. Prometheus convention is to export the time of an event
+// rather than its age.
 func timestamp(name, help string, at time.Time) Metric {
 	return gauge(name, help, float64(at.UnixMilli())/1000)
 }
 
-// state is a gauge that is 1 or 0.
+// state returns a gauge that is 1 for true and 0 for false.
 func state(name, help string, is bool) Metric {
 	if is {
 		return gauge(name, help, 1)
@@ -79,7 +79,7 @@ func distribution(name, help string, counted Sample) Metric {
 	return Metric{Name: name, Help: help, Kind: Histogram, Samples: []Sample{counted}}
 }
 
-// runtimeMetrics are those of the whole process.
+// runtimeMetrics returns the Go runtime's metrics, which cover the whole process.
 func runtimeMetrics() []Metric {
 	samples := []metrics.Sample{
 		{Name: "/sched/goroutines:goroutines"},

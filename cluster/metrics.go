@@ -96,9 +96,9 @@ func (n *Node) diskMetrics() []Metric {
 	}
 }
 
-// logFileBytes returns the size of the log's files, 0 where Tune has given the store.
+// logFileBytes returns the size of the log's files, or 0 if Tune supplied the store.
 func (n *Node) logFileBytes() (size int64) {
-	// A file may go while the folder is read, which is no error.
+	// Files may be deleted during the walk, so errors are ignored.
 	_ = filepath.WalkDir(filepath.Join(n.cfg.Dir, n.cfg.Storage.name()), func(_ string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return nil

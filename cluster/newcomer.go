@@ -18,7 +18,7 @@ import (
 // accepts entries. If it finds a member with a log, it must first be readmitted;
 // see renewal.go. docs/architecture.md describes the failures that this prevents.
 
-// newcomer is what a member without a log has learned from the others.
+// newcomer holds what a member without a log has learned from its peers.
 type newcomer struct {
 	founders int
 	// met signals contact with another member without a log. Its capacity is 1.
@@ -64,7 +64,7 @@ func (n *Node) classify() error {
 // writes itself.
 const formationIndex = 1
 
-// hear notes whether another member has a log.
+// hear records whether another member has a log.
 func (c *newcomer) hear(id string, log bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -80,14 +80,14 @@ func (c *newcomer) hear(id string, log bool) {
 	}
 }
 
-// heard reports whether somebody has a log, and whether a majority has none.
+// heard reports whether any member has a log, and whether a quorum of the initial members has none.
 func (c *newcomer) heard() (formed, forms bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.mu.formed, len(c.mu.alike)+1 > c.founders/2
 }
 
-// hearForeign notes whether a peer with another cluster ID has a log.
+// hearForeign records whether a peer with another cluster ID has a log.
 func (c *newcomer) hearForeign(id string, log bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -110,7 +110,7 @@ func (c *newcomer) mismatch() error {
 		ErrPeersMismatch, slices.Sorted(maps.Keys(c.mu.foreign)), growthAdvice)
 }
 
-// admit lets a newcomer take part.
+// admit allows a member that started without a log to vote and accept entries.
 func (m *membership) admit() {
 	m.settled.Store(true)
 	m.newcomer.Store(nil)
@@ -144,7 +144,7 @@ func (n *Node) introduceSelf(ctx context.Context) {
 			return
 		}
 		select {
-		case <-c.met: // they would else form the cluster without this one
+		case <-c.met: // retry now, or the others bootstrap without this member
 		case <-time.After(joinPause):
 		case <-ctx.Done():
 		}
@@ -181,8 +181,8 @@ func (n *Node) askLog(ctx context.Context, c *newcomer, id string) error {
 	return nil
 }
 
-// serveLog tells a newcomer whether the cluster is formed, as far as this member knows. Who
-// asks has no log itself.
+// serveLog reports whether this member knows the cluster to be bootstrapped. The request implies
+// that the sender has no log.
 func (n *Node) serveLog(_ context.Context, from string, _ []byte) ([]byte, error) {
 	formed := n.raft.LastIndex() > formationIndex
 	if c := n.members.newcomer.Load(); c != nil {
@@ -205,7 +205,7 @@ func (n *Node) comeBack(ctx context.Context) {
 		}
 		return
 	}
-	// The engine, which runs already, learns of the term by a heartbeat of its leader.
+	// Raft is already running, so it learns the new term from an injected leader heartbeat.
 	n.raftTransport.inject(ctx, notice{leader: renewed.Leader, term: renewed.Term}.request())
 	if ctx.Err() != nil {
 		return

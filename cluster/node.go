@@ -24,13 +24,13 @@ type Node struct {
 	cfg      Config
 	identity identity
 	log      hclog.Logger
-	// known is the highest feature level that this node knows.
+	// known is the highest feature level that this node supports.
 	known fsm.Level
 	// opened is when Open was called.
 	opened time.Time
 	// levelTried is closed once this node has tried to raise the feature level.
 	levelTried chan struct{}
-	// engineLog is where the engine logs to.
+	// engineLog is Raft's logger.
 	engineLog *engineLog
 
 	machine       *fsm.Machine
@@ -53,13 +53,11 @@ type Node struct {
 	announcers    atomic.Pointer[[]*announcer]
 
 	members *membership
-	// changing has one slot, for the change of the members that this node makes
-	// as the leader.
+	// changing is a semaphore that limits the leader to one membership change at a time.
 	changing chan struct{}
-	// admission is what the cluster has told this node when it joined, nil at all
-	// later starts.
+	// admission is the cluster's response if this node joined or rejoined during Open, else nil.
 	admission *admission
-	// instance tells this node from others that were opened with its id.
+	// instance is a random token that distinguishes this node from others with the same ID.
 	instance string
 	// ownsLog reports that the log is in the data directory, not supplied by Tune.
 	ownsLog bool
@@ -93,7 +91,7 @@ type Node struct {
 // [ErrLevel].
 func Open(ctx context.Context, cfg Config) (*Node, error) { return openAt(ctx, cfg, fsm.KnownLevel) }
 
-// openAt is Open for a node that knows the feature levels up to one.
+// openAt is like Open for a node that supports feature levels up to known.
 func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -139,8 +137,8 @@ func (n *Node) isSoleVoter() bool {
 	return len(voters) == 1 && voters[0] == n.cfg.ID
 }
 
-// open opens the parts from the bottom up. After an error, teardown closes
-// those that were opened.
+// open opens the node's components from the bottom up. After an error, teardown closes those that
+// were opened.
 func (n *Node) open(ctx context.Context) error {
 	notify := make(chan bool, 1)
 	engine := &Engine{Config: n.raftConfig(notify)}
@@ -148,8 +146,8 @@ func (n *Node) open(ctx context.Context) error {
 		n.cfg.Tune(engine)
 		engine.Config = cmp.Or(engine.Config, n.raftConfig(notify))
 		engine.Config.LocalID, engine.Config.NotifyCh = raft.ServerID(n.cfg.ID), notify
-		engine.Config.BatchApplyCh = false             // a buffered entry would get no answer at the end
-		engine.Config.NoSnapshotRestoreOnStart = false // the state is in memory alone
+		engine.Config.BatchApplyCh = false             // a buffered entry's future would hang at shutdown
+		engine.Config.NoSnapshotRestoreOnStart = false // the state is held only in memory
 	}
 	if err := n.openFolder(engine); err != nil {
 		return err
@@ -166,7 +164,7 @@ func (n *Node) open(ctx context.Context) error {
 		Listen:  n.cfg.Listen,
 		Cluster: n.identity.ClusterID,
 		ID:      n.cfg.ID,
-		// Who is no member yet, or none any more, has questions to ask: see stranger.go.
+		// Non-members may connect, and are authorized per RPC; see stranger.go.
 		Known:        func(string) bool { return true },
 		Heeded:       n.members.heeds,
 		Resolve:      n.members.address,
@@ -197,8 +195,8 @@ func (n *Node) open(ctx context.Context) error {
 	return nil
 }
 
-// openFolder claims the data folder and opens the stores. A node whose stores
-// are all brought along needs no folder.
+// openFolder claims the data directory and opens the stores. A node needs no directory if Tune
+// supplies all its stores.
 func (n *Node) openFolder(engine *Engine) (err error) {
 	n.identity = newIdentity(n.cfg)
 	if n.cfg.Dir != "" {
@@ -219,11 +217,10 @@ func (n *Node) openFolder(engine *Engine) (err error) {
 	return err
 }
 
-// openRaft forms the cluster if this member has no log yet, and starts the
-// engine. All members do the same with the same list, so that the first entry
-// of their logs is the same.
+// openRaft bootstraps the cluster if this member has no log yet, and starts Raft. All initial
+// members bootstrap from the same list, so their first log entries are identical.
 //
-// It does so on a goroutine of its own, which ends early if a store fails: see
+// The work runs on its own goroutine, because a store failure calls runtime.Goexit; see
 // stableStore.
 func (n *Node) openRaft(engine *Engine) error {
 	var problem error
@@ -274,9 +271,9 @@ func (n *Node) startRaft(engine *Engine) error {
 	return n.electLone()
 }
 
-// electLone makes the only voter of a cluster its leader at once: it has nobody to
-// hear from. The engine looks for a leader when its timeout is made shorter, and so
-// that is made longer before.
+// electLone makes a sole voter start an election without waiting for the heartbeat timeout. Raft
+// checks for a leader immediately when its timeout is shortened, so electLone lengthens the timeout
+// and then restores it.
 func (n *Node) electLone() error {
 	if !n.isSoleVoter() {
 		return nil
@@ -287,11 +284,9 @@ func (n *Node) electLone() error {
 	return errors.Join(n.raft.ReloadConfig(longer), n.raft.ReloadConfig(own))
 }
 
-// form writes the first entry of the log, or what a member that has joined begins
-// with. The engine first stores its term and
-// then the entry: a member that ended between the two has begun to form, and
-// is formed here, though the engine by itself would take it for a member that
-// has lost its log.
+// form writes the bootstrap entry or, for a member that has just joined, the initial vote. Raft
+// stores its term before the bootstrap entry. After a crash between the two writes, Raft would
+// refuse to bootstrap, as for a member that has lost its log; form completes the bootstrap instead.
 func (n *Node) form(cfg *raft.Config) error {
 	stores := n.stores
 	last, err := stores.logs.LastIndex()
@@ -314,8 +309,8 @@ func (n *Node) form(cfg *raft.Config) error {
 	return err
 }
 
-// forming shows the engine a term that it has stored itself while forming a
-// cluster as none. A later term stands: it is not to be forgotten.
+// forming hides term 1, which an interrupted bootstrap leaves behind, from raft.BootstrapCluster.
+// Later terms are not hidden, because they must never be overwritten.
 type forming struct{ raft.StableStore }
 
 // GetUint64 implements raft.StableStore.
@@ -327,8 +322,8 @@ func (f forming) GetUint64(key []byte) (uint64, error) {
 	return value, err
 }
 
-// formationOf returns the engine's first configuration. It has no addresses, which
-// may differ between those who form the cluster: see membership.
+// formationOf returns the bootstrap configuration. It omits addresses, which may differ between the
+// initial members' peer lists; see membership.
 func formationOf(founders []string) raft.Configuration {
 	var formation raft.Configuration
 	for _, id := range founders {
@@ -346,11 +341,11 @@ func (n *Node) raftConfig(notify chan<- bool) *raft.Config {
 	cfg.HeartbeatTimeout = n.cfg.HeartbeatTimeout
 	cfg.ElectionTimeout = n.cfg.ElectionTimeout
 	cfg.LeaderLeaseTimeout = cfg.HeartbeatTimeout / 2
-	// That often an idle leader repeats its commit index, for who has missed the notice.
+	// An idle leader resends its commit index this often, in case a commit notification was lost.
 	cfg.CommitTimeout = min(cfg.HeartbeatTimeout, DefaultHeartbeatTimeout) / 4
 	cfg.MaxAppendEntries = n.cfg.memoryShare(32*fsm.MaxCommandBytes, 2, appendedEntries)
 	cfg.TrailingLogs = n.cfg.TrailingLogs
-	// Snapshots are ours to trigger: see snapshotter.
+	// The snapshotter triggers snapshots instead of Raft.
 	cfg.SnapshotThreshold = math.MaxUint64
 	cfg.SnapshotInterval = 24 * time.Hour
 	cfg.NotifyCh = notify
@@ -359,11 +354,11 @@ func (n *Node) raftConfig(notify chan<- bool) *raft.Config {
 	return cfg
 }
 
-// appendedEntries is how many entries the engine sends in one message. Ours are
-// batches, so that its default of 64 would be too much.
+// appendedEntries is the most entries in one AppendEntries RPC. Each entry is a batch of commands,
+// so Raft's default of 64 is too high.
 const appendedEntries = 16
 
-// assemble connects the parts above the engine.
+// assemble wires up the components that depend on Raft.
 func (n *Node) assemble(notify <-chan bool) {
 	n.leadership = newLeadership(n.raft, notify, n.log)
 	n.leadership.answering, n.leadership.later = n.answering, n.raftTransport.later
@@ -424,7 +419,7 @@ func (n *Node) startAll() {
 	n.log.Info("member started", "id", n.cfg.ID, "cluster", n.identity.ClusterID, "address", n.transport.Addr())
 }
 
-// published is called by the state machine, on the goroutine that applies.
+// published is the state machine's callback. It runs on the apply goroutine.
 func (n *Node) published(state fsm.State) {
 	n.progress.publish(state)
 	if state.Err != nil {
@@ -432,9 +427,9 @@ func (n *Node) published(state fsm.State) {
 	}
 }
 
-// catchUp notes when this node is up to date for the first time.
+// catchUp drives the node's first catch-up after Open, even if the user never calls WaitReady.
 func (n *Node) catchUp(ctx context.Context) {
-	_ = n.WaitReady(ctx) // else the node has ended
+	_ = n.WaitReady(ctx) // fails only if the node stops
 }
 
 // WaitReady blocks until a leader is known and this node has applied everything

@@ -23,7 +23,7 @@ import (
 type Op struct {
 	operation  fsm.Operation
 	conditions []Condition
-	// err is why the value could not be converted.
+	// err is the error from converting the value.
 	err error
 }
 

@@ -174,7 +174,7 @@ func (o *outbox) await(ctx context.Context, w *write, told *WriteTrace) (fsm.Ans
 		return fsm.Answer{}, o.cluster.explainWait(context.Cause(ctx))
 	}
 	o.remember(w)
-	told.ID, told.Sent = w.id, w.passage.sent // the rest may be written now
+	told.ID, told.Sent = w.id, w.passage.sent // the other timestamps may be written concurrently
 	return fsm.Answer{}, &UnknownOutcome{ID: w.id, Err: context.Cause(ctx)}
 }
 

@@ -75,7 +75,7 @@ func (l *parallelLog) write() {
 		err := l.LogStore.StoreLogs(batch)
 		l.mu.Lock()
 		if err != nil {
-			return // the latch tells everybody
+			return // waiters get the error from the latch
 		}
 		l.mu.taken = slices.Delete(l.mu.taken, 0, len(batch))
 		l.mu.written.fire()

@@ -71,9 +71,8 @@ func (n *Node) origins(ctx context.Context) []origin {
 	return found
 }
 
-// hasOtherLog reports whether a peer that rejected this node's cluster ID belongs to
-// a bootstrapped cluster of the same name. A peer that cannot say, such as one of an
-// older release, is assumed to.
+// hasOtherLog reports whether a peer that rejected this node's cluster ID belongs to a bootstrapped
+// cluster of the same name. It returns true if the peer does not respond, as in older releases.
 func (n *Node) hasOtherLog(ctx context.Context, id string) bool {
 	peer, _ := n.cfg.peer(id)
 	found, err := n.askOrigin(ctx, peer)

@@ -24,12 +24,12 @@ type progress struct {
 		changed signal
 		// err, once set, is the reason that no more states will be published.
 		err error
-		// history has the last changes.
+		// history holds the most recent changes.
 		history history
 	}
 }
 
-// now returns the present state. It never waits.
+// now returns the current state without blocking.
 func (p *progress) now() fsm.State { return *p.state.Load() }
 
 // publish is called by the state machine after each batch of entries.
@@ -69,7 +69,7 @@ func (p *progress) remembered() uint64 {
 	return p.mu.history.begin()
 }
 
-// close ends all waits, now and later, with err.
+// close makes all current and future waits fail with err.
 func (p *progress) close(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -87,8 +87,8 @@ func (p *progress) next() (fsm.State, <-chan struct{}, error) {
 	return p.now(), p.mu.changed.wait(), p.mu.err
 }
 
-// await returns the first state for which done is true. It waits until ctx
-// ends, whose cause it then returns, or until progress is closed.
+// await returns the first state for which done is true. It fails with the cause of ctx, or with the
+// error given to close.
 func (p *progress) await(ctx context.Context, done func(fsm.State) bool) (fsm.State, error) {
 	for {
 		state, changed, err := p.next()

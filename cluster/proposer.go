@@ -52,7 +52,7 @@ type proposer struct {
 	commits, sizes histogram
 }
 
-// proposal is a batch of encoded commands from one instance.
+// proposal is a batch of encoded commands from one node.
 type proposal struct {
 	commands [][]byte
 	bytes    int
@@ -141,11 +141,11 @@ func (p *proposer) hold(ctx context.Context, patience time.Duration) (release fu
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	p.holds.Add(1)
-	_, _ = p.propose(ctx, nil) // is refused in its turn
+	_, _ = p.propose(ctx, nil) // rejected after all earlier proposals have their results
 	return func() { p.holds.Add(-1) }
 }
 
-// gather waits for one proposal, and adds more while they fit and company allows.
+// gather waits for one proposal, and adds more while they fit and the group commit window is open.
 // left is a proposal that did not fit, for the next group.
 func (p *proposer) gather(ctx context.Context, first *proposal) (batch []*proposal, left *proposal) {
 	if first == nil {
@@ -279,7 +279,7 @@ type certainError struct{ error }
 
 func (e certainError) Unwrap() error { return e.error }
 
-// certain reports whether err says that nothing was proposed.
+// certain reports whether err guarantees that nothing was proposed.
 func certain(err error) bool {
 	_, ok := errors.AsType[certainError](err)
 	return ok

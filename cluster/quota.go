@@ -69,14 +69,14 @@ func (n *Node) Quotas() []QuotaUse {
 }
 
 const (
-	// quotaWarning is the share of a quota from which on the log warns of it.
+	// quotaWarning is the fraction of a quota from which the leader logs a warning.
 	quotaWarning = 0.8
-	// quotaPause is how often quotas are looked at for that.
+	// quotaPause is how often the leader checks quota usage.
 	quotaPause = 10 * time.Second
 )
 
-// watchQuotas warns of each quota that is nearly taken, once until there is room
-// again, while this node leads.
+// watchQuotas logs a warning for each nearly full quota while this node leads. It warns again only
+// after the usage has dropped below quotaWarning.
 func (n *Node) watchQuotas(ctx context.Context) {
 	pause := time.NewTicker(quotaPause)
 	defer pause.Stop()

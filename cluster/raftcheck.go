@@ -11,7 +11,7 @@ import (
 // malformed requests are rejected first. Well-formed but false requests are not
 // guarded against.
 
-// checkAppend returns nil if the entries follow each other, and the engine can read them.
+// checkAppend returns an error unless the entries are consecutive and Raft can decode them.
 func checkAppend(message *raft.AppendEntriesRequest) error {
 	for i, entry := range message.Entries {
 		index := message.PrevLogEntry + 1 + uint64(i)
@@ -31,7 +31,7 @@ func checkAppend(message *raft.AppendEntriesRequest) error {
 	return nil
 }
 
-// checkConfiguration returns nil if the engine can decode a configuration.
+// checkConfiguration returns an error if Raft cannot decode the configuration.
 func checkConfiguration(data []byte) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {

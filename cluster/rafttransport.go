@@ -14,13 +14,11 @@ import (
 	"example.com/gstate/transport"
 )
 
-// raftTransport is the engine's own network transport over our port, with some
-// additions: requests of this node's own making (commit notices) can be put
-// among those from the network; messages and elections respect what snapshotLog
-// knows of the log; and heartbeats take their turn with all other messages.
+// raftTransport runs raft.NetworkTransport over the node's port, with three additions. The node can
+// inject its own RPCs, such as commit notifications. RPCs and elections are checked against
+// snapshotLog. Heartbeats reach Raft in sequence with all other RPCs.
 //
-// Members are addressed by their ids: transport finds the present address at each
-// dial.
+// Members are addressed by ID; package transport resolves the current address on each dial.
 type raftTransport struct {
 	*raft.NetworkTransport
 	requests chan raft.RPC
@@ -30,30 +28,28 @@ type raftTransport struct {
 	contacts *contacts
 	members  *membership
 	room     *room
-	// engine is set when the engine has started.
+	// engine is set once Raft has started.
 	engine atomic.Pointer[raft.Raft]
-	// heartbeats has room for one that is answered, and that the engine has not seen.
+	// heartbeats buffers one heartbeat that has been acknowledged but not yet passed to Raft.
 	heartbeats chan raft.RPC
-	// later has room for the term of one, if that is after the engine's.
+	// later buffers the term of one heartbeat, if that term is newer than Raft's.
 	later chan uint64
 }
 
 const (
-	// raftConns is how many idle connections to a member the engine keeps:
-	// one for votes and one for entries outside the pipeline.
+	// raftConns is how many idle connections Raft keeps per member: one for votes and one for
+	// entries outside the pipeline.
 	raftConns = 2
-	// raftIOTimeout bounds one message of the engine. It is its own default,
-	// which it scales by size for snapshots.
+	// raftIOTimeout bounds one Raft RPC. It is Raft's default, which Raft scales by size for
+	// snapshots.
 	raftIOTimeout = 10 * time.Second
-	// messageBytes is how much of the log goes into one message. A link that
-	// carries that in raftIOTimeout, 4 Mbit/s with the greatest command, can
-	// bring a member up to date.
+	// messageBytes limits the entry data in one RPC. A member can catch up over any link that
+	// carries one RPC within raftIOTimeout, which is 4 Mbit/s for the largest command.
 	messageBytes = 1 << 20
-	// rpcsInFlight is one, which switches the engine's pipelining off: with it
-	// a leader that learns of a newer term from an answer, while the next
-	// message waits for its place, never ends that replication, and its
-	// shutdown waits for it for ever (hashicorp/raft#612). Entries are batches
-	// already, so that one message at a time is as fast.
+	// rpcsInFlight is 1, which disables Raft's pipelining. With pipelining, replication deadlocks
+	// if a response reveals a newer term while the next RPC waits for a slot, and shutdown then
+	// hangs (hashicorp/raft#612). Entries are already batches, so one RPC at a time is just as
+	// fast.
 	rpcsInFlight = 1
 )
 
@@ -79,7 +75,7 @@ func newRaftTransport(t *transport.Transport, stores *stores, members *membershi
 	}
 }
 
-// byID gives the engine members' ids in the place of their addresses.
+// byID makes Raft use member IDs as addresses.
 type byID struct{}
 
 // ServerAddr implements raft.ServerAddressProvider.
@@ -90,9 +86,9 @@ func (byID) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 // Consumer implements raft.Transport.
 func (t *raftTransport) Consumer() <-chan raft.RPC { return t.requests }
 
-// run passes on the requests from the network until ctx ends.
+// run forwards requests from the network to Raft until ctx is done.
 func (t *raftTransport) run(ctx context.Context) {
-	var skipping sync.WaitGroup // ends with the connections
+	var skipping sync.WaitGroup // its goroutines exit when their connections close
 	defer skipping.Wait()
 	for {
 		select {
@@ -125,7 +121,7 @@ func (t *raftTransport) pass(ctx context.Context, request raft.RPC) {
 	}
 }
 
-// admit prepares a message for the engine, or returns why that must not see it.
+// admit validates and adjusts an RPC for Raft. It returns an error if Raft must not see the RPC.
 func (t *raftTransport) admit(ctx context.Context, message any) error {
 	switch message := message.(type) {
 	case *raft.AppendEntriesRequest:
@@ -149,24 +145,23 @@ func (t *raftTransport) admit(ctx context.Context, message any) error {
 		return t.consider(&message.RPCHeader, message.LastLogTerm, message.LastLogIndex)
 	case *raft.TimeoutNowRequest:
 		if t.engine.Load().State() != raft.Follower {
-			// A candidate would go on storing changes of the members, and count votes as before.
+			// A candidate would store new configurations, but still count votes by the old one.
 			return errors.New("this member is already the leader or a candidate")
 		}
-		return t.mayStand() // else its new term would depose the leader for nothing
+		return t.mayStand() // otherwise its new term would depose the leader needlessly
 	}
 	return nil
 }
 
-// redialPause is how often a leader tries a member that it cannot reach.
+// redialPause is the interval at which a leader retries an unreachable member.
 const redialPause = 100 * time.Millisecond
 
-// AppendEntries implements raft.Transport. Of a member that does not answer it
-// tells the engine only when this node no longer leads, or it was removed: the engine would wait
-// longer and longer before it tries again, up to ten seconds, and a member that
-// has returned would be of no use for so long.
+// AppendEntries implements raft.Transport. It retries an unreachable member until this node stops
+// leading or the member is removed. Given the error, Raft would back off for up to 10 s, and a
+// member that has returned would be unusable for that long.
 //
-// It sends no more entries than firstEntries says. The engine reads from args
-// how far the member is after it, and goes on from there.
+// It sends only the entries that firstEntries selects, and truncates args.Entries to match. Raft
+// derives the member's next index from args.
 func (t *raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if t.over(args.Term) {
 		return raft.ErrLeadershipLost
@@ -185,8 +180,8 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 	}
 }
 
-// bounded returns a message with no more entries than firstEntries says, and no commit of
-// what this node's own disk does not have yet: see parallelLog.
+// bounded returns a copy of message with its entries limited by firstEntries, and its commit index
+// limited to the entries on the local disk; see parallelLog.
 func (t *raftTransport) bounded(message *raft.AppendEntriesRequest) raft.AppendEntriesRequest {
 	bounded := *message
 	bounded.Entries = firstEntries(message.Entries)
@@ -194,9 +189,8 @@ func (t *raftTransport) bounded(message *raft.AppendEntriesRequest) raft.AppendE
 	return bounded
 }
 
-// firstEntries returns the first of the entries, up to messageBytes, and one at
-// least: the engine counts them, and raftIOTimeout is for a message of any
-// size.
+// firstEntries returns the longest prefix of entries within messageBytes, but at least one entry.
+// Raft limits only the number of entries, and raftIOTimeout does not scale with their size.
 func firstEntries(entries []*raft.Log) []*raft.Log {
 	bytes := 0
 	for i, entry := range entries {
@@ -207,35 +201,33 @@ func firstEntries(entries []*raft.Log) []*raft.Log {
 	return entries
 }
 
-// over reports whether this node is in a later term. The engine puts messages together
-// without a lock, so that parts of one may then be a successor's.
+// over reports whether this node has moved past term. Raft builds RPCs without a lock, so an RPC of
+// that term may contain data from a later leader.
 func (t *raftTransport) over(term uint64) bool {
 	engine := t.engine.Load()
 	return engine != nil && engine.CurrentTerm() > term
 }
 
-// leads reports whether this node still leads in the term.
+// leads reports whether this node is still the leader of term.
 func (t *raftTransport) leads(term uint64) bool {
 	engine := t.engine.Load()
 	return engine != nil && engine.State() == raft.Leader && engine.CurrentTerm() == term
 }
 
-// heard notes the outcome of a message, unless it failed since this node ends or the
-// member was removed.
+// heard records the outcome of an RPC, unless this node is stopping or the member was removed.
 func (t *raftTransport) heard(id raft.ServerID, index uint64, err error) {
 	if !t.IsShutdown() && t.members.has(string(id)) {
 		t.contacts.note(id, index, err)
 	}
 }
 
-// inject lets the engine handle a request of this node's own making, and returns its
-// answer: nil if there is none.
+// inject passes a locally created RPC to Raft, and returns the response or nil.
 func (t *raftTransport) inject(ctx context.Context, request any) any {
 	answer, _ := t.ask(ctx, raft.RPC{Command: request})
 	return answer.Response
 }
 
-// ask passes a request on and waits for the answer. It is false when ctx ends before.
+// ask passes an RPC to Raft and waits for the response. It returns false if ctx is done first.
 func (t *raftTransport) ask(ctx context.Context, request raft.RPC) (raft.RPCResponse, bool) {
 	answers := make(chan raft.RPCResponse, 1)
 	request.RespChan = answers

@@ -39,9 +39,9 @@ var errNotLeading = errors.New("this node is not the leader, or has not applied 
 // round. A reader joins only a round that starts after its arrival, because an
 // earlier round could miss writes acknowledged since.
 type readIndexes struct {
-	// ask makes one round. It waits until it has an answer, or ctx ends.
+	// ask runs one round. It blocks until it has a read index or ctx is done.
 	ask func(ctx context.Context) (uint64, error)
-	// start runs a function on a goroutine of the node, whose context it gets.
+	// start runs a function on a goroutine that the node owns, with the node's context.
 	start func(func(ctx context.Context)) bool
 	// confirmed is the newest confirmation, nil before the first.
 	confirmed atomic.Pointer[confirmation]
@@ -50,7 +50,7 @@ type readIndexes struct {
 		sync.Mutex
 		// next is the round that has not started yet, or nil if no reader waits.
 		next *round
-		// asking says that a round is under way.
+		// asking reports that a round is in progress.
 		asking bool
 	}
 }
@@ -87,8 +87,8 @@ func (r *readIndexes) await(ctx context.Context) (uint64, error) {
 	}
 }
 
-// join returns the next round, and starts it if none is under way. It returns nil
-// when the node has ended.
+// join returns the next round, and starts it if none is in progress. It returns nil if the node has
+// stopped.
 func (r *readIndexes) join() *round {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -116,7 +116,7 @@ func (r *readIndexes) rounds(ctx context.Context) {
 	}
 }
 
-// take begins the next round, or returns nil if nobody waits.
+// take starts the next round, or returns nil if no reader is waiting.
 func (r *readIndexes) take() *round {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -125,7 +125,7 @@ func (r *readIndexes) take() *round {
 	return next
 }
 
-// askReadIndex makes attempts until one gives an answer or ctx ends.
+// askReadIndex retries until it has a read index or ctx is done.
 func (n *Node) askReadIndex(ctx context.Context) (uint64, error) {
 	for attempt := 0; ; attempt++ {
 		leader, err := n.leadership.await(ctx)
@@ -140,7 +140,7 @@ func (n *Node) askReadIndex(ctx context.Context) (uint64, error) {
 	}
 }
 
-// readIndexFrom makes one attempt with the node that seems to lead.
+// readIndexFrom makes one attempt to get a read index from the presumed leader.
 func (n *Node) readIndexFrom(ctx context.Context, leader string) (uint64, error) {
 	if leader == n.cfg.ID {
 		return n.confirm(ctx)
@@ -184,7 +184,7 @@ func (n *Node) serveReadInTerm(ctx context.Context, from string, body []byte) ([
 	return encodeNumbers(index), err
 }
 
-// serveReadIndex lets another node's readers take part in this one's rounds.
+// serveReadIndex adds another node's request to this node's next round.
 func (n *Node) serveReadIndex(ctx context.Context, _ string, _ []byte) ([]byte, error) {
 	if _, own, _ := n.leadership.current(); own.term == 0 {
 		return nil, errNotLeading
@@ -258,7 +258,7 @@ func majority(answers <-chan error, n int) error {
 	}
 }
 
-// askTerm returns nil when the voter's present term is at most term.
+// askTerm returns nil if the voter's current term is at most term.
 func (n *Node) askTerm(ctx context.Context, voter string, term uint64) error {
 	present := n.raft.CurrentTerm()
 	if voter != n.cfg.ID {
@@ -279,7 +279,7 @@ func (n *Node) askTerm(ctx context.Context, voter string, term uint64) error {
 // serveTerm returns this node's current term, which Raft stores before exposing it.
 func (n *Node) serveTerm(context.Context, string, []byte) ([]byte, error) {
 	if n.members.newcomer.Load() != nil {
-		return nil, errUnsettled // it may have known a later one
+		return nil, errUnsettled // it may have lost a later term with its log
 	}
 	return encodeNumbers(n.raft.CurrentTerm()), nil
 }

@@ -78,7 +78,7 @@ func Recover(ctx context.Context, cfg Config, dry bool) (Recovery, error) {
 	return r, r.begin(ctx, cfg)
 }
 
-// read reads the data folder, and refuses one with which nothing can be begun.
+// read inspects the data directory, and rejects one that cannot be recovered with cfg.
 func (r *Recovery) read(cfg Config) (err error) {
 	if r.Folder, err = Inspect(cfg.Dir, cfg.Storage, nil); err != nil {
 		return err
@@ -86,7 +86,7 @@ func (r *Recovery) read(cfg Config) (err error) {
 	if len(r.Folder.Damage) > 0 {
 		return fmt.Errorf("%w: %w", ErrCorrupt, errors.Join(r.Folder.Damage...))
 	}
-	// Members of two clusters with one id would take each other for their own.
+	// The new cluster needs its own ID, or members of the two clusters would accept each other.
 	mustRename := r.Folder.ClusterID == newIdentity(Config{ID: cfg.ID, Cluster: r.Folder.Cluster, Peers: alone(cfg)}).ClusterID
 	switch renames := cfg.Cluster != r.Folder.Cluster; {
 	case r.Folder.ID != cfg.ID, renames && !mustRename:
@@ -97,7 +97,7 @@ func (r *Recovery) read(cfg Config) (err error) {
 	return nil
 }
 
-// askOthers asks all other voters whether they are there.
+// askOthers probes the other voters, and fails if a quorum is still running.
 func (r *Recovery) askOthers(ctx context.Context, cfg Config) error {
 	members, err := r.findable(cfg)
 	if err != nil {
@@ -133,11 +133,11 @@ func (r *Recovery) askOthers(ctx context.Context, cfg Config) error {
 	return ctx.Err()
 }
 
-// recoverPatience is how long a member may take to say that it is there: some lost
-// packets, and a machine that is busy with the end of the others.
+// recoverPatience is the timeout of one probe. It allows for packet loss, and for a machine that is
+// under load because the others have failed.
 const recoverPatience = 5 * time.Second
 
-// answers reports whether a member runs, in whatever state.
+// answers reports whether a member is running, in any state.
 func answers(ctx context.Context, t *transport.Transport, id string) bool {
 	ctx, cancel := context.WithTimeout(ctx, recoverPatience)
 	defer cancel()
@@ -146,8 +146,7 @@ func answers(ctx context.Context, t *transport.Transport, id string) bool {
 	return err == nil || ok && failed.Reached()
 }
 
-// findable returns what is known of where the voters are. There must be an address of
-// each.
+// findable returns a membership that resolves the voters' addresses. It fails if a voter has none.
 func (r *Recovery) findable(cfg Config) (*membership, error) {
 	members := &membership{peers: cfg.Peers}
 	members.commit(1, r.Folder.configuration)
@@ -159,10 +158,10 @@ func (r *Recovery) findable(cfg Config) (*membership, error) {
 	return members, nil
 }
 
-// alone is the list of members that has this one.
+// alone returns a peer list with only this member.
 func alone(cfg Config) []Peer { return []Peer{{ID: cfg.ID, Address: cfg.Advertise}} }
 
-// fill makes a cluster of this member alone that has the state of the former one.
+// fill bootstraps a single-member cluster in dir, and restores the old cluster's state into it.
 func (r *Recovery) fill(ctx context.Context, cfg Config, dir string) error {
 	cfg.Dir, cfg.Peers, cfg.Join, cfg.Discover = dir, alone(cfg), nil, nil
 	node, err := Open(ctx, cfg)

@@ -117,7 +117,7 @@ func (r Ref[T]) UpdateIn(tx *Tx, change func(T) (T, error), conditions ...Condit
 	if err != nil {
 		return r.failed("update", tx.Revision(), err)
 	}
-	known, err := tree.ValueOf(value) // now, for change may write to what value points to
+	known, err := tree.ValueOf(value) // before change, which may modify what value points to
 	if err != nil {
 		return r.failed("update", tx.Revision(), err)
 	}

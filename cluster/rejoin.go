@@ -57,8 +57,8 @@ func Rejoin(dir string) error {
 	return nil
 }
 
-// markRejoining notes in the data folder that the member has no log any more, before that
-// is so, and leaves the identity that it had in the other one.
+// markRejoining saves the member's identity in folder, and marks the identity in dir as having no
+// log. It must run before the log is moved.
 func markRejoining(dir, folder string) error {
 	path := filepath.Join(dir, identityFile)
 	content, err := os.ReadFile(path)
@@ -70,7 +70,7 @@ func markRejoining(dir, folder string) error {
 		return fmt.Errorf("%w: %s: %w", ErrCorrupt, path, err)
 	}
 	if found.Rejoins {
-		return nil // a former call has ended early
+		return nil // an earlier call was interrupted
 	}
 	if err := found.write(filepath.Join(folder, identityFile)); err != nil {
 		return err
@@ -79,7 +79,7 @@ func markRejoining(dir, folder string) error {
 	return found.write(path)
 }
 
-// rejoin lets this member, whose log was set aside, begin as one that has just joined.
+// rejoin has this member readmitted after Rejoin, so that it starts like a newly joined one.
 func (n *Node) rejoin(ctx context.Context) error {
 	renewed, err := n.renew(ctx, n.formerMembers())
 	if err != nil {
@@ -90,8 +90,8 @@ func (n *Node) rejoin(ctx context.Context) error {
 	return nil
 }
 
-// formerMembers returns the ids of the other members as the log had them that was set
-// aside, and notes where they are.
+// formerMembers returns the IDs of the other members in Config.Peers and in the log that Rejoin
+// moved away, and records their addresses.
 func (n *Node) formerMembers() []string {
 	known := make(map[string]string)
 	for _, peer := range n.cfg.Peers {

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// A member that missed its own removal would start elections forever. Its log
-// cannot tell it, because a lagging log also has configurations from before the
-// member joined. So a member that has had no leader for a while asks the others,
-// and trusts only a response backed by a linearizable read.
+// A member that missed its own removal would start elections forever. It cannot rely on its log,
+// because a lagging log also has configurations from before the member joined. So a member that has
+// had no leader for a while asks the others, and trusts only a response backed by a linearizable
+// read.
 
 // watchRemoval stops this node when the cluster has removed it.
 func (n *Node) watchRemoval(ctx context.Context) {
@@ -32,7 +32,7 @@ func (n *Node) noteRemoval() error {
 	return n.noteIdentity(func(i *identity) { i.Removed = true })
 }
 
-// awaitLeaderless waits until no leader was known for some elections.
+// awaitLeaderless waits until no leader has been known for about two election rounds.
 func (n *Node) awaitLeaderless(ctx context.Context) error {
 	patience := 2 * (n.cfg.HeartbeatTimeout + n.cfg.ElectionTimeout)
 	for {
@@ -51,8 +51,8 @@ func (n *Node) awaitLeaderless(ctx context.Context) error {
 	}
 }
 
-// askWhetherRemoved asks all others at once, and returns when one says so, or all
-// have answered.
+// askWhetherRemoved asks all other members concurrently, and reports whether any of them confirms
+// that this node was removed.
 func (n *Node) askWhetherRemoved(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.ElectionTimeout)
 	defer cancel()
@@ -76,8 +76,8 @@ func (n *Node) askWhetherRemoved(ctx context.Context) bool {
 	return false
 }
 
-// others returns the ids of all members that this node knows, but itself: those of its
-// log, and those of which it has heard, since the log may be from before they joined.
+// others returns the IDs of all other known members. It includes those learned outside the log,
+// because the local log may predate their joining.
 func (n *Node) others() []string {
 	ids := n.members.heardOf()
 	for _, server := range n.members.latest().Servers {
@@ -87,9 +87,9 @@ func (n *Node) others() []string {
 	return slices.DeleteFunc(slices.Compact(ids), func(id string) bool { return id == n.cfg.ID })
 }
 
-// serveMember tells a node whether it is a member, after a linearizable read: what
-// this one has heard of may be old. The node may know no leader because it has moved,
-// and is not found any more; so it says where it is.
+// serveMember reports whether the sender is a member. It does a linearizable read first, because
+// the local configuration may be stale. The request carries the sender's address, because a sender
+// that has moved may be leaderless only because the leader cannot find it.
 func (n *Node) serveMember(ctx context.Context, from string, address []byte) ([]byte, error) {
 	if err := checkAddress(string(address)); err != nil {
 		return nil, err

@@ -23,7 +23,7 @@ func (n *Node) renew(ctx context.Context, others []string) (changed, error) {
 	for first := true; ; first = false {
 		var problems []string
 		answers, _ := askEach(ctx, n, others, func(ctx context.Context, id string) renewal { return n.askRenewal(ctx, id, wanted) })
-		for _, answer := range answers { // there are none when the node is closing
+		for _, answer := range answers { // empty if the node is closing
 			if answer.err == nil || errors.Is(answer.err, ErrExists) {
 				return answer.changed, answer.err
 			}
@@ -40,8 +40,7 @@ func (n *Node) renew(ctx context.Context, others []string) (changed, error) {
 	}
 }
 
-// renewal is the answer of a member that was asked for it. That of all but the leader is an
-// error.
+// renewal is one member's response to a readmission request. Only the leader's can succeed.
 type renewal struct {
 	changed
 	err error
@@ -78,13 +77,13 @@ func (n *Node) checkInstance(ctx context.Context, c change) error {
 	if c.Action != actRenew {
 		return nil
 	}
-	// Who asks waits for an election timeout, and where the member was may be nobody.
+	// The old address may not respond, and the requester waits only one election timeout.
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.ElectionTimeout/2)
 	defer cancel()
 	addresses := n.members.addresses(c.Member)
 	instances, _ := askEach(ctx, n, addresses, func(ctx context.Context, address string) string {
 		answer, _ := transport.Ask(ctx, n.cfg.Network, n.cfg.ID, address, kindInstance, []byte(c.Member))
-		return string(answer) // none from who does not answer, or is somebody else
+		return string(answer) // empty if the peer is unreachable or has another ID
 	})
 	for i, instance := range instances {
 		if instance != "" && instance != c.Instance {
@@ -94,7 +93,7 @@ func (n *Node) checkInstance(ctx context.Context, c change) error {
 	return nil
 }
 
-// serveInstance tells instances of one id apart.
+// serveInstance returns this node's instance token, if the node has the requested ID.
 func (n *Node) serveInstance(_ context.Context, _ string, id []byte) ([]byte, error) {
 	if string(id) != n.cfg.ID {
 		return nil, nil

@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	// partBytes is the size of a part of a backup: with what is around it, it fills an entry.
+	// partBytes is the size of one part of a backup. With its framing, a part fills one log entry.
 	partBytes = entryBytes - 1<<10
-	// partsInFlight is how many are on their way at once: enough that the log never waits for
-	// the next one, and few enough that other writes pass.
+	// partsInFlight is how many parts are uploaded at once: enough to keep the log busy, and few
+	// enough not to starve other writes.
 	partsInFlight = 32
 )
 
@@ -112,7 +112,7 @@ func (n *Node) restoreCommand(b Backup, parts fsm.Parts, conditions []fsm.Condit
 	return fsm.KindRestoreAt, body, err
 }
 
-// stagingError says that the parts of a restore are not there, if the answer does.
+// stagingError returns ErrConflict if the result shows that the staged parts were discarded.
 func stagingError(answer fsm.Answer) error {
 	if answer.Code == fsm.CodeNotFound && answer.At == 0 {
 		return fmt.Errorf("%w: another restore has superseded this one", ErrConflict)
@@ -120,7 +120,7 @@ func stagingError(answer fsm.Answer) error {
 	return nil
 }
 
-// stage brings a backup to all members, and returns what its parts are called.
+// stage uploads a backup through the log to all members, and returns the reference to its parts.
 func (n *Node) stage(ctx context.Context, b Backup, progress func(int64)) (fsm.Parts, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -140,7 +140,7 @@ func (n *Node) stage(ctx context.Context, b Backup, progress func(int64)) (fsm.P
 	return s.parts, err
 }
 
-// stager is a writer that brings what it is given into the state machine.
+// stager is an io.Writer that uploads its input to the state machine in parts.
 type stager struct {
 	node     *Node
 	ctx      context.Context
@@ -149,7 +149,7 @@ type stager struct {
 	buffer   []byte
 	progress func(int64)
 
-	// slots has room for partsInFlight, whose goroutines are in wg.
+	// slots is a semaphore with capacity partsInFlight. wg tracks the uploading goroutines.
 	slots chan struct{}
 	wg    sync.WaitGroup
 	mu    sync.Mutex
@@ -172,8 +172,7 @@ func (s *stager) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// flush sends the buffer as the next part. The first one must have arrived before
-// the others are sent.
+// flush sends the buffer as the next part. The first part must be applied before any other is sent.
 func (s *stager) flush() error {
 	body, err := fsm.EncodePart(fsm.Part{Restore: s.parts.Restore, Number: s.parts.Count, Bytes: s.buffer})
 	if err != nil {
@@ -197,8 +196,8 @@ func (s *stager) flush() error {
 	return nil
 }
 
-// send brings one part, or ends the whole. That a part may have arrived leaves
-// nothing open: it changes nothing.
+// send uploads one part, and cancels the whole upload if that fails. An unknown outcome is reported
+// as a plain failure, because a staged part does not change the tree.
 func (s *stager) send(body []byte, size int64) {
 	answer, err := s.node.outbox.command(s.ctx, fsm.KindStage, body)
 	if unknown, ok := errors.AsType[*UnknownOutcome](err); ok {

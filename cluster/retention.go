@@ -18,12 +18,12 @@ const (
 	// snapshotsKept is two: the newest, and the one before, from which a member
 	// can start if the newest is damaged and the log still reaches back to it.
 	snapshotsKept = 2
-	// allSnapshots is how many the engine's store is told to keep.
+	// allSnapshots is the retention count given to Raft's snapshot store.
 	allSnapshots = math.MaxInt
 )
 
-// removeSuperseded removes the snapshots that are not kept before the one with this id, which
-// has just been completed. dir is the data folder, or empty where the store is not ours.
+// removeSuperseded deletes the snapshots older than id, which has just been completed, except for
+// those within snapshotsKept. dir is the data directory, or empty if Tune supplied the store.
 func removeSuperseded(dir, id string) error {
 	if dir == "" {
 		return nil
@@ -42,7 +42,7 @@ func removeSuperseded(dir, id string) error {
 	return err
 }
 
-// compareSnapshots orders ids as the engine does, the oldest first.
+// compareSnapshots orders snapshot IDs as Raft does, oldest first.
 func compareSnapshots(a, b string) int {
 	indexA, termA, _ := parseSnapshotID(a)
 	indexB, termB, _ := parseSnapshotID(b)

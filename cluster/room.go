@@ -29,10 +29,10 @@ var (
 
 // room tracks the free space in the data directory.
 type room struct {
-	// free is in bytes, 0 if that cannot be told.
+	// free is in bytes, or 0 if unknown.
 	free      atomic.Uint64
 	low, full atomic.Bool
-	// log is the path of the log, empty if that is not in the data folder.
+	// log is the path of the Raft log, or empty if the log is not in the data directory.
 	log  string
 	gone atomic.Bool
 }
@@ -48,7 +48,7 @@ func (r *room) refusal() error {
 	return nil
 }
 
-// watchRoom looks at the disk until ctx ends.
+// watchRoom checks the disk periodically until ctx is done.
 func (n *Node) watchRoom(ctx context.Context) {
 	for ; ctx.Err() == nil; sleep(ctx, roomCheck) {
 		if n.mustStandAside() {
@@ -64,7 +64,7 @@ func (n *Node) standAside(ctx context.Context) {
 	release := n.proposer.hold(ctx, 0)
 	defer release()
 	for n.mustStandAside() {
-		// It fails where this node does not lead, and while no other can.
+		// The transfer fails if this node is not the leader, or no other voter can take over.
 		_, _ = n.lead(ctx, change{Action: actTransfer})
 		if sleep(ctx, roomCheck); ctx.Err() != nil {
 			return
@@ -73,7 +73,7 @@ func (n *Node) standAside(ctx context.Context) {
 	n.log.Info("member resumed accepting writes", "folder", n.cfg.Dir, "free_bytes", n.room.free.Load())
 }
 
-// mustStandAside looks at the disk, and reports whether this member can store nothing.
+// mustStandAside refreshes the disk state, and reports whether this member cannot store entries.
 func (n *Node) mustStandAside() bool {
 	if n.room.log != "" {
 		_, err := os.Stat(n.room.log)

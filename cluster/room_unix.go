@@ -4,7 +4,7 @@ package cluster
 
 import "syscall"
 
-// freeBytes returns how much an ordinary user may still write at dir.
+// freeBytes returns the space available to an unprivileged user on dir's file system.
 func freeBytes(dir string) (free uint64, ok bool) {
 	var stat syscall.Statfs_t
 	if dir == "" || syscall.Statfs(dir, &stat) != nil {

@@ -17,17 +17,15 @@ const sealBytes = 4
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// sealedEntry returns an entry as it is stored: the checksum of all that it
-// means is in Extensions, a field that the engine leaves to others. The
-// original, which goes to followers, stays as it is.
+// sealedEntry returns a copy of entry for storage, with a checksum of its index, term, type and
+// data in Extensions, which Raft leaves to the application. Followers are sent the original.
 func sealedEntry(entry *raft.Log) *raft.Log {
 	sealed := *entry
 	sealed.Extensions = sumEntry(entry)
 	return &sealed
 }
 
-// unsealEntry checks the entry that was read for an index, and takes the
-// checksum off.
+// unsealEntry verifies the entry that was read for index, and strips its checksum.
 func unsealEntry(index uint64, entry *raft.Log) error {
 	if entry.Index != index {
 		return fmt.Errorf("%w: entry %d contains index %d", ErrCorrupt, index, entry.Index)
@@ -47,8 +45,7 @@ func sumEntry(entry *raft.Log) []byte {
 	return binary.LittleEndian.AppendUint32(nil, sum)
 }
 
-// sealedValue returns a value as it is stored under a key: with the checksum of
-// both before it.
+// sealedValue returns value for storage, prefixed with a checksum of key and value.
 func sealedValue(key, value []byte) []byte {
 	sum := crc32.Update(crc32.Checksum(key, castagnoli), castagnoli, value)
 	return append(binary.LittleEndian.AppendUint32(nil, sum), value...)

@@ -87,8 +87,8 @@ func (n *Node) endSession(ctx context.Context) error {
 	return ErrClosed
 }
 
-// commandSession makes one attempt to have a command about this node's session
-// applied, and waits until it is applied here.
+// commandSession makes one attempt to commit a command for this node's session, and waits until the
+// command is applied locally.
 func (n *Node) commandSession(ctx context.Context, kind fsm.Kind) error {
 	leader, err := n.awaitLeader(ctx)
 	if err != nil {

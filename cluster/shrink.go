@@ -10,24 +10,23 @@ import (
 )
 
 const (
-	// shrunkFrom is the size from which a log file is made smaller. Less is left
-	// to it, to be used again.
+	// shrunkFrom is the size from which a log file is compacted. A smaller file keeps its free
+	// pages for reuse.
 	shrunkFrom = 128 << 20
-	// copiedAtOnce is how much of a log file one transaction of its copy takes.
+	// copiedAtOnce is how many bytes the compaction copies per bbolt transaction.
 	copiedAtOnce = 16 << 20
 )
 
-// shrinkLog replaces a log file of some size by a copy without its free pages, if
-// these are more than half of it: bbolt uses them again but never gives them back,
-// so that a log that was long once would take its room for ever.
+// shrinkLog replaces a log file of at least from bytes with a compacted copy, if half or more of
+// the file is free pages. bbolt reuses free pages but never returns them to the file system.
 //
-// The former file, emptied, stays locked until unlock is called, which is to be as
-// long as the log is used: another process that has found it just before it was
-// replaced would take it for the log. After an error the log is as it was.
+// The old file is truncated and stays locked until unlock is called. The caller must hold that lock
+// while it uses the log, or a process that opened the path just before the replacement would use
+// the old file as the log. After an error the log's contents are unchanged.
 func shrinkLog(path string, from int64) (unlock func() error, err error) {
 	unlock = func() error { return nil }
 	dense := path + ".dense"
-	if err := removeFile(dense); err != nil { // what a crash has left
+	if err := removeFile(dense); err != nil { // left by a crash
 		return unlock, err
 	}
 	file, err := os.OpenFile(path, os.O_WRONLY, 0)
@@ -69,10 +68,10 @@ func used(db *bbolt.DB) (bytes int64) {
 	return bytes
 }
 
-// copyDense copies a file of bbolt, and returns when the copy is on disk.
+// copyDense writes a compacted copy of a bbolt database to path, and syncs it.
 func copyDense(from *bbolt.DB, path string) error {
 	options := boltOptions(false)
-	options.NoSync = true // but for the last one
+	options.NoSync = true // synced once at the end
 	to, err := bbolt.Open(path, 0o600, options)
 	if err != nil {
 		return err

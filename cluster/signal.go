@@ -1,10 +1,9 @@
 package cluster
 
-// signal wakes all who wait for the next change of something. It belongs to
-// what it is about: both are guarded by the same mutex, so that whoever takes
-// the channel together with the present value misses no change.
+// signal broadcasts the next change of a value. It must be guarded by the same mutex as the value,
+// so that a goroutine that reads the value and calls wait under the lock misses no change.
 type signal struct {
-	// next is closed by fire; nil while nobody waits.
+	// next is closed by fire. It is nil while there are no waiters.
 	next chan struct{}
 }
 
@@ -16,7 +15,7 @@ func (s *signal) wait() <-chan struct{} {
 	return s.next
 }
 
-// fire wakes all who wait. It costs nothing when nobody does.
+// fire wakes all waiters. It does nothing if there are none.
 func (s *signal) fire() {
 	if s.next != nil {
 		close(s.next)

@@ -25,8 +25,7 @@ func (s slogSink) Accept(part string, level hclog.Level, message string, args ..
 	s.logger.Log(context.Background(), slogLevel(level), message, append([]any{"part", part}, args...)...)
 }
 
-// slogLevel returns the level of the same name. Both count in even steps, and
-// slog's are 4 apart.
+// slogLevel returns the slog level of the same name. hclog's levels are 1 apart, and slog's 4.
 func slogLevel(level hclog.Level) slog.Level {
 	return slog.LevelInfo + 4*slog.Level(level-hclog.Info)
 }

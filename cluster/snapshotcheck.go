@@ -17,30 +17,30 @@ import (
 	"example.com/gstate/fsm"
 )
 
-// snapshots is what a member has of them when it starts.
+// snapshots describes the snapshots that a member finds at startup.
 type snapshots struct {
-	// index and term are those of the newest that can be read, 0 without one.
-	// It is the one from which the engine starts.
+	// index and term identify the newest readable snapshot, from which Raft starts. They are 0 if
+	// there is none.
 	index, term uint64
-	// newest is the index of the newest there is, and damage why it cannot be
-	// read, nil if it can.
+	// newest is the index of the newest snapshot, readable or not. damage is the reason that it is
+	// unreadable, or nil.
 	newest uint64
 	damage error
-	// damaged are the ids of all that cannot be read.
+	// damaged is true for the IDs of the unreadable snapshots.
 	damaged map[string]bool
-	// verified is the newest that can be read.
+	// verified is the newest readable snapshot.
 	verified *verifiedSnapshot
-	// founders are the members of one that has no seal.
+	// founders is the configuration expected of a snapshot without a membersSeal file.
 	founders raft.Configuration
 }
 
-// verifiedSnapshot is the content of a snapshot that was read to its end.
+// verifiedSnapshot is a snapshot whose content has been read and verified in full.
 type verifiedSnapshot struct {
 	meta *raft.SnapshotMeta
 	fsm.Verified
 }
 
-// found adds one snapshot; problem is why it cannot be read.
+// found records one snapshot. problem is the reason that it is unreadable, or nil.
 func (s *snapshots) found(index, term uint64, problem error) {
 	switch {
 	case problem == nil && index >= s.index:
@@ -53,10 +53,10 @@ func (s *snapshots) found(index, term uint64, problem error) {
 	}
 }
 
-// readSnapshots reads snapshots to their ends, the newest first, until one is good: that
-// takes as long as starting from it. founders is the configuration of one that has no
-// seal. dir is the folder of the engine's own store, or empty: that store passes over
-// what it cannot list.
+// readSnapshots verifies snapshots in full, newest first, until one is intact. That takes as long
+// as restoring it. founders is the configuration expected of a snapshot without a membersSeal file.
+// dir is the data directory if store is Raft's file store, and otherwise empty. It is scanned
+// because that store silently skips the snapshots that it cannot list.
 func readSnapshots(store raft.SnapshotStore, founders raft.Configuration, dir string) (snapshots, error) {
 	all := snapshots{damaged: make(map[string]bool), founders: founders}
 	list, err := store.List()
@@ -80,7 +80,7 @@ func readSnapshots(store raft.SnapshotStore, founders raft.Configuration, dir st
 	return all, all.findUnlisted(dir, listed)
 }
 
-// findUnlisted adds the snapshots in the folder that the store has passed over.
+// findUnlisted records as damaged the snapshots in dir that the store did not list.
 func (s *snapshots) findUnlisted(dir string, listed map[string]bool) error {
 	entries, err := os.ReadDir(filepath.Join(dir, snapshotsFolder))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -94,10 +94,10 @@ func (s *snapshots) findUnlisted(dir string, listed map[string]bool) error {
 	return err
 }
 
-// removeUnfinished removes the snapshots that former processes have begun and not
-// finished. The engine's store passes over them and keeps them for ever: a disk
-// that was full when a snapshot was taken would stay so. The names of the others are flushed:
-// a process may have ended before it did that, and the log is cut for them. dir may be empty.
+// removeUnfinished deletes the incomplete snapshots of earlier processes. Raft's store skips them
+// but never deletes them, so a disk that filled up during a snapshot would stay full. It also syncs
+// the snapshots directory: a process may have crashed before doing so, and log compaction relies on
+// the complete snapshots being durable. dir may be empty.
 func removeUnfinished(dir string) error {
 	if dir == "" {
 		return nil
@@ -114,24 +114,24 @@ func removeUnfinished(dir string) error {
 	return nil
 }
 
-// unfinishedSuffix is at the end of the name of a snapshot that is being written.
+// unfinishedSuffix ends the directory name of a snapshot that is being written.
 const unfinishedSuffix = ".tmp"
 
-// stateFile has the content of a snapshot, in its folder.
+// stateFile is the file in a snapshot's directory that holds its content.
 const stateFile = "state.bin"
 
-// snapshotsFolder is where the engine's store keeps them.
+// snapshotsFolder is the subdirectory in which Raft's file store keeps snapshots.
 const snapshotsFolder = "snapshots"
 
-// parseSnapshotID reads the name that the engine's store gives a snapshot:
-// term, index and time. One that is not complete has another.
+// parseSnapshotID parses the "term-index-time" name that Raft's file store gives a snapshot. ok is
+// false for an unfinished snapshot.
 func parseSnapshotID(id string) (index, term uint64, ok bool) {
 	var milliseconds uint64
 	_, err := fmt.Sscanf(id, "%d-%d-%d", &term, &index, &milliseconds)
 	return index, term, err == nil && id == fmt.Sprintf("%d-%d-%d", term, index, milliseconds)
 }
 
-// check returns what is wrong with a snapshot, or nil.
+// check returns the reason that a snapshot is corrupt, or nil.
 func (s *snapshots) check(store raft.SnapshotStore, meta *raft.SnapshotMeta, dir string) error {
 	err := checkMeta(meta)
 	if err == nil && dir != "" {
@@ -146,8 +146,7 @@ func (s *snapshots) check(store raft.SnapshotStore, meta *raft.SnapshotMeta, dir
 	return nil
 }
 
-// checkMeta checks what a snapshot's meta.json says against what is known from
-// elsewhere, since the engine's store has no checksum over it.
+// checkMeta checks a snapshot's meta.json for consistency, because that file has no checksum.
 func checkMeta(meta *raft.SnapshotMeta) error {
 	if index, term, ok := parseSnapshotID(meta.ID); ok && (index != meta.Index || term != meta.Term) {
 		return fmt.Errorf("meta.json has last entry %d of term %d, which does not match the snapshot's name", meta.Index, meta.Term)
@@ -158,12 +157,12 @@ func checkMeta(meta *raft.SnapshotMeta) error {
 	return nil
 }
 
-// membersSeal is the file beside a snapshot's meta.json with the checksum of the
-// members that it lists. A snapshot from before members could change has none, and
-// lists the founders.
+// membersSeal is the file next to meta.json that holds the checksum of the snapshot's
+// configuration. Snapshots written before membership changes were supported lack it, and list the
+// initial members.
 const membersSeal = "members.sum"
 
-// checkMembers checks the members that a snapshot lists. dir is the snapshot's own.
+// checkMembers verifies a snapshot's configuration. dir is the snapshot's own directory.
 func checkMembers(meta *raft.SnapshotMeta, founders raft.Configuration, dir string) error {
 	seal, err := os.ReadFile(filepath.Join(dir, membersSeal))
 	switch {
@@ -185,15 +184,15 @@ func sumMembers(configuration raft.Configuration, index uint64) string {
 	return fmt.Sprintf("%08x\n", crc32.Update(sum, castagnoli, binary.BigEndian.AppendUint64(nil, index)))
 }
 
-// sealMembers writes membersSeal for a snapshot that has just been begun.
+// sealMembers writes the membersSeal file of a snapshot that has just been created.
 func sealMembers(dir, id string, configuration raft.Configuration, index uint64) error {
 	path := filepath.Join(dir, snapshotsFolder, id+unfinishedSuffix, membersSeal)
 	return writeDurably(path, []byte(sumMembers(configuration, index)))
 }
 
-// readBack checks a snapshot in the data folder that has just been written, before the log
-// and older ones are given up for it, and removes one that is damaged. The engine's store
-// compares the file with the checksum of what was written when it opens it.
+// readBack verifies a newly written snapshot in the data directory before the log is compacted and
+// older snapshots are deleted, and removes it if it is corrupt. Opening it is enough, because
+// Raft's file store verifies the content's checksum in Open.
 func (s *snapshotStore) readBack(id string) error {
 	if s.dir == "" {
 		return nil
@@ -206,8 +205,8 @@ func (s *snapshotStore) readBack(id string) error {
 	return content.Close()
 }
 
-// recheck checks the meta.json of a snapshot in the data folder once more, before another
-// member is told what it says.
+// recheck verifies the meta.json of a snapshot in the data directory again, before the metadata is
+// sent to another member.
 func (s *snapshotStore) recheck(meta *raft.SnapshotMeta) error {
 	if s.dir == "" {
 		return nil
@@ -223,8 +222,8 @@ func (s *snapshotStore) recheck(meta *raft.SnapshotMeta) error {
 	return nil
 }
 
-// readContent reads the state, which says itself with which entry it ends. The
-// engine counts its own entries, too, which the state machine does not see.
+// readContent verifies a snapshot's content against meta. The content's last index may be lower
+// than meta.Index, because the state machine does not see Raft's internal entries.
 func readContent(store raft.SnapshotStore, meta *raft.SnapshotMeta) (*verifiedSnapshot, error) {
 	_, content, err := store.Open(meta.ID)
 	if err != nil {
@@ -245,7 +244,7 @@ func readContent(store raft.SnapshotStore, meta *raft.SnapshotMeta) (*verifiedSn
 	return &verifiedSnapshot{meta, state}, nil
 }
 
-// verifySnapshot reads the content of a snapshot, with all processors.
+// verifySnapshot decodes and verifies a snapshot's content, using all CPUs.
 func verifySnapshot(content io.Reader) (fsm.Verified, error) {
 	return fsm.VerifySnapshot(content, new(sync.WaitGroup))
 }

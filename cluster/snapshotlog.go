@@ -31,8 +31,8 @@ import (
 //     is detected after a restart.
 type snapshotLog struct {
 	raft.LogStore
-	// made is the snapshot that was completed last, never nil. Before the first of
-	// this process it has the time of the start, and the size of the one before.
+	// made describes the last completed snapshot, and is never nil. Until this process completes
+	// one, it has the start time and the size of the newest existing snapshot.
 	made atomic.Pointer[snapshotMade]
 	// alone is held while a snapshot is taken or installed, and is only ever
 	// try-locked. Raft treats the snapshot that finishes last as the newest. If that
@@ -42,20 +42,18 @@ type snapshotLog struct {
 
 	mu struct {
 		sync.Mutex
-		// index and term are those of the last entry of the newest snapshot
-		// that the state is, or is newer than.
+		// index and term identify the last entry of the newest snapshot that the state includes.
 		index, term uint64
-		// taint says that the log reaches index, with another entry there.
+		// taint reports that the log has a conflicting entry at index.
 		taint bool
 	}
 }
 
-// newSnapshotLog also ends what an earlier process did not: the engine has not
-// read the log yet, so that a false one can be deleted as a whole.
+// newSnapshotLog wraps logs, and finishes any cleanup that an earlier process left undone. Raft has
+// not read the log yet, so a log that conflicts with the snapshot can be deleted entirely.
 //
-// A member whose newest snapshot is damaged may start from an older one only if
-// the log leads from there to where the damaged one was. Else it would have
-// lost what it has acknowledged.
+// If the newest snapshot is damaged, the member may start from an older one only if the log covers
+// the gap between the two. Otherwise it would lose entries that it has acknowledged.
 func newSnapshotLog(logs raft.LogStore, from snapshots) (*snapshotLog, error) {
 	s := &snapshotLog{LogStore: logs}
 	s.made.Store(&snapshotMade{at: time.Now()})
@@ -86,8 +84,8 @@ func (s *snapshotLog) bounds() (first, last uint64, err error) {
 	return first, last, err
 }
 
-// compare returns the last index of the log, and whether the log goes with a
-// snapshot that ends with this entry: it has the entry, or begins after it.
+// compare returns the log's last index, and whether the log is consistent with a snapshot that ends
+// at index and term: the log has that entry, starts after it, or is empty.
 func (s *snapshotLog) compare(index, term uint64) (last uint64, matches bool, err error) {
 	first, last, err := s.bounds()
 	if err != nil {
@@ -134,10 +132,9 @@ func (s *snapshotLog) tainted() bool {
 	return s.mu.taint
 }
 
-// stored is called when a snapshot is complete, before the engine uses it. One
-// that the log does not go with came from the leader, and nothing is done until
-// the state machine has taken it: it may turn out to be unreadable, and the log is
-// still needed.
+// stored is called when a snapshot is complete, before Raft uses it. A snapshot that does not match
+// the log came from the leader, and is ignored until the state machine has restored it: if it turns
+// out to be unreadable, the log is still needed.
 func (s *snapshotLog) stored(index, term uint64) error {
 	_, matches, err := s.compare(index, term)
 	if err != nil {
@@ -151,10 +148,10 @@ func (s *snapshotLog) stored(index, term uint64) error {
 	return nil
 }
 
-// restored is called when the state machine has taken a snapshot, while the
-// engine waits for it. The engine remembers a log that reaches the snapshot,
-// and would miss its entries; a shorter one it no longer needs. At a start
-// newSnapshotLog has done the same.
+// restored is called when the state machine has restored a snapshot, while Raft is blocked on it. A
+// mismatched log that ends before the snapshot is deleted. One that reaches the snapshot is only
+// marked as tainted, because Raft still expects to find its entries. At startup, newSnapshotLog has
+// already dealt with both cases.
 func (s *snapshotLog) restored(index, term uint64) error {
 	last, matches, err := s.compare(index, term)
 	if err == nil && !matches && last < index {
@@ -175,9 +172,9 @@ func (s *snapshotLog) coverLocked(index, term uint64, taint bool) {
 	}
 }
 
-// GetLog implements raft.LogStore. The engine panics over an entry that it
-// cannot read, which would end the process that we are embedded in: its goroutine
-// ends instead, as in stableStore, and the node, which has been told, stops.
+// GetLog implements raft.LogStore. Raft panics on an unreadable entry, which would crash the host
+// process. So GetLog exits the calling goroutine instead, as stableStore does. The underlying store
+// has already reported the error to the node, which stops.
 func (s *snapshotLog) GetLog(index uint64, entry *raft.Log) error {
 	err := s.LogStore.GetLog(index, entry)
 	if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
@@ -186,10 +183,9 @@ func (s *snapshotLog) GetLog(index uint64, entry *raft.Log) error {
 	return err
 }
 
-// StoreLogs implements raft.LogStore. The first entries after a snapshot end a
-// taint: the engine has just deleted the false entries after the snapshot, and
-// those before it go first, so that no end of the process in between leaves
-// good entries behind false ones.
+// StoreLogs implements raft.LogStore. The first entries after a snapshot clear the taint. Raft has
+// just truncated the stale entries after the snapshot. The stale entries up to it are deleted
+// before the append, so that a crash cannot leave valid entries after stale ones.
 func (s *snapshotLog) StoreLogs(logs []*raft.Log) error {
 	if s.tainted() {
 		if err := s.forget(s.newest()); err != nil {
@@ -205,7 +201,7 @@ func (s *snapshotLog) StoreLogs(logs []*raft.Log) error {
 // StoreLog implements raft.LogStore.
 func (s *snapshotLog) StoreLog(log *raft.Log) error { return s.StoreLogs([]*raft.Log{log}) }
 
-// forget deletes the log up to an index.
+// forget deletes the log entries up to and including last.
 func (s *snapshotLog) forget(last uint64) error {
 	first, err := s.LogStore.FirstIndex()
 	if err != nil || first == 0 || first > last {
@@ -214,16 +210,14 @@ func (s *snapshotLog) forget(last uint64) error {
 	return s.LogStore.DeleteRange(first, last)
 }
 
-// accept prepares a message for the engine, which compares the entry before the
-// new ones with its log, and has none to compare where the log was compacted.
-// What the newest snapshot covers is committed, and every leader of this or a
-// later term has it; one of an earlier term the engine refuses in any case. Of
-// that only what the engine says is applied counts: it may have failed to use
-// the snapshot, and its log would get a gap.
+// accept adjusts an AppendEntries request for Raft, whose consistency check fails if the previous
+// entry has been compacted. The check can be skipped for entries that the newest snapshot covers:
+// they are committed, so every leader of this or a later term has them, and Raft rejects earlier
+// terms anyway. Only entries up to Raft's applied index count as covered, because Raft may have
+// failed to install the snapshot, and its log would then get a gap.
 //
-// It also bounds the commit index by the last entry of the message, as Raft
-// (figure 2) does: the engine takes the last entry of its log, which may be one
-// that the leader has not compared yet.
+// accept also limits the commit index to the request's last entry, as in figure 2 of the Raft
+// paper. hashicorp/raft uses the last entry of its own log, which may not match the leader's.
 func (s *snapshotLog) accept(message *raft.AppendEntriesRequest, applied uint64) {
 	message.LeaderCommitIndex = min(message.LeaderCommitIndex, message.PrevLogEntry+uint64(len(message.Entries)))
 	covered := min(s.newest(), applied)
@@ -233,25 +227,25 @@ func (s *snapshotLog) accept(message *raft.AppendEntriesRequest, applied uint64)
 	for len(message.Entries) > 0 && message.Entries[0].Index <= covered {
 		message.Entries = message.Entries[1:]
 	}
-	// Without a previous entry the engine compares none.
+	// Raft skips the consistency check if there is no previous entry.
 	message.PrevLogEntry, message.PrevLogTerm = 0, 0
 }
 
-// restoredMachine is the engine's view of the state machine: it tells the log
-// which snapshot was taken, and the node who its members are.
+// restoredMachine wraps the state machine for Raft. It reports restored snapshots to the log, and
+// committed configurations to the membership.
 type restoredMachine struct {
 	*fsm.Machine
 	log     *snapshotLog
 	own     *parallelLog
 	members *membership
-	// committed is told of the last entry of a batch before that is applied.
+	// committed is called with the last entry of each batch, before the batch is applied.
 	committed func(*raft.Log)
-	// applies is how long batches of entries took.
+	// applies records the time to apply each batch.
 	applies histogram
 }
 
-// ApplyBatch implements raft.BatchingFSM. It also takes the members from the
-// entries, which are committed. A leader whose disk has failed applies nothing more.
+// ApplyBatch implements raft.BatchingFSM. It also records the committed configurations in the
+// batch. A leader whose disk has failed applies nothing more.
 func (m *restoredMachine) ApplyBatch(logs []*raft.Log) []any {
 	if err := m.own.await(context.Background(), logs[len(logs)-1].Index); err != nil {
 		m.Machine.Stop(err)
@@ -287,15 +281,15 @@ func (m *restoredMachine) Restore(source io.ReadCloser) error {
 	return m.log.restored(snapshot.meta.Index, snapshot.meta.Term)
 }
 
-// snapshotSource is an open snapshot that knows which one it is.
+// snapshotSource is an open snapshot with its metadata.
 type snapshotSource struct {
 	io.ReadCloser
 	meta *raft.SnapshotMeta
-	// verified is its content, if that was read before the engine started.
+	// verified is the content, if it was verified before Raft started.
 	verified *fsm.Verified
 }
 
-// verify returns the content.
+// verify returns the verified content, reading it if necessary.
 func (s *snapshotSource) verify() (fsm.Verified, error) {
 	if s.verified != nil {
 		return *s.verified, nil
@@ -303,8 +297,8 @@ func (s *snapshotSource) verify() (fsm.Verified, error) {
 	return verifySnapshot(s)
 }
 
-// sourceOf returns the snapshot that the engine lets the state machine read: what was
-// completed last may be another one.
+// sourceOf unwraps the snapshot that Raft passes to Restore, which is not necessarily the one that
+// was completed last.
 func sourceOf(source io.ReadCloser) (*snapshotSource, error) {
 	for {
 		switch s := source.(type) {

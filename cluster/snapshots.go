@@ -8,23 +8,23 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// snapshotCheck is how often the thresholds are looked at.
+// snapshotCheck is how often the snapshot thresholds are checked.
 const snapshotCheck = time.Second
 
-// snapshotter takes a snapshot when the log since the last one has become long,
-// large or old. The engine itself looks at the number of entries alone.
+// snapshotter takes a snapshot when the log since the last one exceeds a threshold of entries,
+// bytes or age. Raft's own trigger considers only the number of entries.
 type snapshotter struct {
 	node *Node
-	// index, bytes and at are those of the last snapshot.
+	// index, bytes and at describe the last snapshot.
 	index, bytes uint64
 	at           time.Time
-	// trailing is how many entries may stay behind one, however small.
+	// trailing is the most entries to keep in the log after a snapshot, however small they are.
 	trailing uint64
-	// again is when the next may be tried after one has failed.
+	// again is the earliest time to retry a failed snapshot.
 	again time.Time
 }
 
-// run looks at the thresholds until ctx ends.
+// run checks the thresholds until ctx is done.
 func (s *snapshotter) run(ctx context.Context) {
 	s.at, s.trailing = time.Now(), s.node.raft.ReloadableConfig().TrailingLogs
 	ticker := time.NewTicker(snapshotCheck)
@@ -42,8 +42,8 @@ func (s *snapshotter) run(ctx context.Context) {
 	}
 }
 
-// due reports whether a threshold is reached, or the last snapshot is missed. One that came
-// from the leader in the meantime counts as one of ours.
+// due reports whether a threshold is reached, or the newest snapshot is damaged or missing. A
+// snapshot installed from the leader counts like a local one.
 func (s *snapshotter) due() bool {
 	state := s.node.progress.now()
 	if state.Bytes < s.bytes {
@@ -60,13 +60,13 @@ func (s *snapshotter) due() bool {
 	}
 	cfg := s.node.cfg
 	return state.Index-s.index >= cfg.SnapshotEntries ||
-		// The parts of a restore are gone at its end: a snapshot would write them for nothing.
+		// Staged parts of a restore are temporary, so they do not count toward the threshold.
 		state.Bytes-s.bytes >= cfg.SnapshotBytes+state.Staged() ||
 		time.Since(s.at) >= cfg.SnapshotAge
 }
 
-// take makes a snapshot. When it fails it is tried again, for a tenth of the time at most:
-// the log only grows meanwhile.
+// take takes a snapshot. After a failure it backs off, so that retries use at most a tenth of the
+// time. The only cost of the delay is a longer log.
 func (s *snapshotter) take() {
 	state, began := s.node.progress.now(), time.Now()
 	err := s.boundLog()
@@ -85,8 +85,8 @@ func (s *snapshotter) take() {
 	s.node.log.Info("snapshot taken", "entry", state.Index, "revision", state.Tree.Revision(), "took", time.Since(began))
 }
 
-// boundLog tells the engine, which counts entries alone, how many of them may
-// stay behind the next snapshot.
+// boundLog sets Raft's TrailingLogs for the next snapshot. Raft counts only entries, so
+// Config.TrailingBytes is converted to a count.
 func (s *snapshotter) boundLog() error {
 	engine := s.node.raft.ReloadableConfig()
 	engine.TrailingLogs = s.node.stores.stored.trailing(s.trailing, s.node.cfg.TrailingBytes)

@@ -15,40 +15,39 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// snapshotStore is the engine's view of the snapshots: it tells the log of each
-// new one, and does not show those that were found damaged. The engine would
-// believe what such a one says about itself, or try to send it for ever.
+// snapshotStore wraps the snapshot store for Raft. It reports each new snapshot to the log, and
+// hides damaged ones. Raft would trust a damaged snapshot's metadata, or retry sending it forever.
 type snapshotStore struct {
 	raft.SnapshotStore
 	log *snapshotLog
-	// latch is closed by a write that hangs. One that fails costs the snapshot alone.
+	// latch is set if a write hangs. A write that fails aborts only its snapshot.
 	latch *latch
-	// room returns why a snapshot may grow no more.
+	// room returns an error if there is no disk space for a snapshot to grow.
 	room func() error
-	// damaged holds the ids of those that were at the start, and rotted of those that
-	// could not be opened since.
+	// damaged holds the IDs of the snapshots found corrupt at startup, and rotted the IDs of those
+	// that have failed to open since.
 	damaged map[string]bool
 	rotted  sync.Map
-	// missed says that the newest is one of them, or gone: the snapshotter takes another.
+	// missed is set if the newest snapshot is damaged or missing. The snapshotter then takes
+	// another.
 	missed atomic.Bool
-	// founders are the members of a snapshot that has no seal.
+	// founders is the configuration expected of a snapshot without a membersSeal file.
 	founders raft.Configuration
-	// dir is the folder of the engine's own store, or empty.
+	// dir is the data directory, or empty if Tune supplied the store.
 	dir string
-	// verified is the one from which the engine starts, until it has opened it.
+	// verified holds the snapshot from which Raft starts, until Raft opens it.
 	verified atomic.Pointer[verifiedSnapshot]
 }
 
-// snapshotMade is what is measured of a snapshot, one of this node's own or one of
-// the leader's.
+// snapshotMade holds the metrics of a snapshot, whether taken locally or installed from the leader.
 type snapshotMade struct {
 	at    time.Time
 	took  time.Duration
 	bytes int
 }
 
-// List implements raft.SnapshotStore. Without the newest it lists none, since the log may
-// not reach back to an older one.
+// List implements raft.SnapshotStore. It fails if the newest snapshot is damaged or missing,
+// because the log may not reach back to an older one.
 func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	newest := uint64(0)
 	if s.dir != "" {
@@ -66,8 +65,8 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	return list, err
 }
 
-// Open implements raft.SnapshotStore. The first call is that of the starting engine: what was
-// verified for it is not opened again, for which the store below would read all of it.
+// Open implements raft.SnapshotStore. The first call comes from Raft's startup, and gets the
+// content that was already verified. The underlying store would read the whole snapshot again.
 func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if known := s.verified.Swap(nil); known != nil && known.meta.ID == id {
 		return known.meta, &snapshotSource{io.NopCloser(new(bytes.Buffer)), known.meta, &known.Verified}, nil
@@ -101,11 +100,11 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 	return sink, nil
 }
 
-// snapshotStride is after how many bytes of a snapshot the free room is looked at, and how many
-// the slowest disk that does not hang is taken to flush in a second.
+// snapshotStride is how many bytes of a snapshot are written between free-space checks. It is also
+// the lowest flush rate, in bytes per second, at which a disk does not count as hung.
 const snapshotStride = 2 << 20
 
-// snapshotSink is a snapshot that is being written, up to the entry with index and term.
+// snapshotSink is a snapshot that is being written. index and term identify its last entry.
 type snapshotSink struct {
 	raft.SnapshotSink
 	store       *snapshotStore
@@ -143,8 +142,8 @@ func (s *snapshotSink) Cancel() error {
 	return s.end(func() error { return errors.Join(s.SnapshotSink.Cancel(), s.discard()) })
 }
 
-// end makes the first Close or Cancel, both of which flush. The engine calls them again after
-// the state machine.
+// end runs only the first Close or Cancel, under a watchdog because both flush. Raft calls them
+// again after the state machine has done so.
 func (s *snapshotSink) end(how func() error) error {
 	if s.ended {
 		return nil
@@ -154,7 +153,7 @@ func (s *snapshotSink) end(how func() error) error {
 	return how()
 }
 
-// complete makes a snapshot that is on disk the newest.
+// complete verifies a snapshot that is on disk, makes it the newest, and deletes superseded ones.
 func (s *snapshotSink) complete() error {
 	made := &snapshotMade{at: time.Now(), took: time.Since(s.began), bytes: s.bytes}
 	if err := s.store.readBack(s.ID()); err != nil {
@@ -168,13 +167,13 @@ func (s *snapshotSink) complete() error {
 	return removeSuperseded(s.store.dir, s.ID())
 }
 
-// discard gives the room of an unfinished snapshot back. After a failed write the engine's
-// store leaves the file where it is, and open: so it is emptied first.
+// discard frees the disk space of an unfinished snapshot. After a failed write Raft's store leaves
+// the file in place and open, so the file is truncated before it is removed.
 func (s *snapshotSink) discard() error {
 	if s.store.dir == "" {
 		return nil
 	}
 	own := filepath.Join(s.store.dir, snapshotsFolder, s.ID()+unfinishedSuffix)
-	_ = os.Truncate(filepath.Join(own, stateFile), 0) // mostly it is gone
+	_ = os.Truncate(filepath.Join(own, stateFile), 0) // usually already deleted
 	return os.RemoveAll(own)
 }

@@ -8,15 +8,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// stableStore guards the store of term and vote. The engine panics when it
-// cannot store its term, which would end the process that we are embedded in.
-// So a failure ends the goroutine instead: the engine stands still, as it must
-// without a store, until the node, which has been told, shuts it down.
+// stableStore wraps the store for the term and vote. Raft panics if it cannot store its term, which
+// would crash the host process. So a failed write reports the error to the node and exits the
+// calling goroutine instead. Raft then makes no progress, as safety requires, until the node shuts
+// it down.
 //
-// Numbers are stored as values, so that both are sealed.
+// Numbers are stored as byte values, so that they get a checksum too.
 type stableStore struct {
 	raft.StableStore
-	// latch is closed also by a value that cannot be read. It is nil where nothing is written.
+	// latch is set by a failed read as well as a failed write. It is nil for a read-only store.
 	latch *latch
 }
 
@@ -29,10 +29,10 @@ func (s *stableStore) Set(key, value []byte) error {
 	return nil
 }
 
-// Get implements raft.StableStore. What was never set is nil, and no error.
+// Get implements raft.StableStore. It returns nil and no error for a missing key.
 func (s *stableStore) Get(key []byte) ([]byte, error) {
 	value, err := s.StableStore.Get(key)
-	if err != nil && err.Error() == "not found" { // by which the engine knows it, too
+	if err != nil && err.Error() == "not found" { // Raft also matches on this text
 		return nil, nil
 	}
 	if err == nil && value != nil {

@@ -120,7 +120,7 @@ func (n *Node) canLose(ctx context.Context, configuration raft.Configuration, id
 	return errNotLeading
 }
 
-// canPromote reports why a nonvoter cannot become a voter yet.
+// canPromote returns an error if a non-voter cannot become a voter yet.
 func (n *Node) canPromote(ctx context.Context, configuration raft.Configuration, id string) error {
 	if err := n.awaitCaughtUp(ctx, id); err != nil {
 		return err
@@ -150,7 +150,7 @@ func (n *Node) awaitCaughtUp(ctx context.Context, id string) error {
 	}
 }
 
-// majorityAnswers returns nil if a majority of the voters could store an entry of this leader.
+// majorityAnswers returns nil if a quorum of the given voters can store this leader's entries.
 func (n *Node) majorityAnswers(ctx context.Context, voters []string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, n.cfg.ElectionTimeout, errNoMajority)
 	defer cancel()
@@ -165,7 +165,7 @@ func (n *Node) canStore(ctx context.Context, id string, goal uint64) error {
 	if err := n.askTerm(ctx, id, n.raft.CurrentTerm()); err != nil {
 		return err
 	}
-	// An older release does not tell of its room.
+	// This fails if the member's disk is full. Older releases do not have the RPC.
 	if _, err := n.askStanding(ctx, id); err != nil && !errors.Is(err, transport.ErrNoHandler) {
 		return err
 	}
@@ -187,7 +187,7 @@ type standing struct {
 	votes bool
 }
 
-// askStanding asks a member how far it is.
+// askStanding asks a member for its replication progress.
 func (n *Node) askStanding(ctx context.Context, id string) (standing, error) {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.ElectionTimeout)
 	defer cancel()

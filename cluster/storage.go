@@ -47,8 +47,8 @@ func (s *Storage) view(path string) (LogStore, error) {
 	return s.View(path)
 }
 
-// open opens the log of a member and reads all of it, so that a damage is found now.
-// What a first start did not finish is made anew, as in openBolt.
+// open opens a member's log and reads all of it, so that corruption is detected at startup. As in
+// openBolt, the log of an interrupted first start is deleted and recreated.
 func (s *Storage) open(dir string, from snapshots, formed bool, log hclog.Logger) (store LogStore, err error) {
 	path := filepath.Join(dir, s.Name)
 	err = catchFaults(func() (err error) {

@@ -18,32 +18,30 @@ import (
 )
 
 const (
-	// cachedEntries is the most recent entries that are kept in memory for
-	// followers. An entry is at most a few MiB, and mostly a few KiB.
+	// cachedEntries is how many recent entries are cached in memory for replication. An entry is at
+	// most a few MiB, and usually a few KiB.
 	cachedEntries = 128
-	// lockWait is how long Open waits for a predecessor that is just ending.
+	// lockWait is how long Open waits for an exiting process to release the log's file lock.
 	lockWait = time.Second
 )
 
-// stores are the engine's three stores and what closes them. The log is, from
-// the engine down: snapshotLog, a cache of recent entries, parallelLog, logStore,
-// mappedStore, the file.
+// stores holds Raft's three stores and the function that closes them. The log's layers are, from
+// Raft down: snapshotLog, a cache of recent entries, parallelLog, logStore, mappedStore, the file.
 type stores struct {
 	logs      raft.LogStore
 	stable    raft.StableStore
 	snapshots raft.SnapshotStore
 	close     func() error
 
-	// stored, parallel and covered are within logs.
+	// stored, parallel and covered are layers of logs.
 	stored   *logStore
 	parallel *parallelLog
 	covered  *snapshotLog
-	// checked is snapshots, once it is guarded.
+	// checked is snapshots with its concrete type. It is set by guard.
 	checked *snapshotStore
 }
 
-// openStores opens in the data folder what engine does not bring along, and
-// puts the guards around it.
+// openStores opens the stores that Tune did not supply in the data directory, and wraps all stores.
 func (n *Node) openStores(engine *Engine) (*stores, error) {
 	dir := n.cfg.Dir
 	s := &stores{logs: engine.Logs, stable: engine.Stable, snapshots: engine.Snapshots, close: func() error { return nil }}
@@ -67,7 +65,7 @@ func (n *Node) openStores(engine *Engine) (*stores, error) {
 		if err := s.openLog(n.cfg.Storage, dir, from, n.identity.Formed, n.log); err != nil {
 			return nil, err
 		}
-		// The log is ours now, and so are the snapshots.
+		// This process now holds the log's lock, so no other process is writing a snapshot.
 		if err := removeUnfinished(folder); err != nil {
 			return nil, errors.Join(err, s.close())
 		}
@@ -78,7 +76,7 @@ func (n *Node) openStores(engine *Engine) (*stores, error) {
 	return s, nil
 }
 
-// openLog opens the log and the stable state in the data folder.
+// openLog opens the log and the stable store in the data directory.
 func (s *stores) openLog(storage *Storage, dir string, from snapshots, formed bool, log hclog.Logger) error {
 	if storage == nil {
 		return s.openBolt(filepath.Join(dir, logFile), from, formed, log)
@@ -91,7 +89,7 @@ func (s *stores) openLog(storage *Storage, dir string, from snapshots, formed bo
 	return nil
 }
 
-// take uses a store for what was not brought along.
+// take uses store as the log and as the stable store, except where Tune supplied one.
 func (s *stores) take(store LogStore, closeIt func() error) {
 	if s.logs == nil {
 		s.logs = store
@@ -102,10 +100,9 @@ func (s *stores) take(store LogStore, closeIt func() error) {
 	s.close = closeIt
 }
 
-// openBolt opens the file that holds both the log and the stable state. A file
-// that is damaged is found here, and not by a crash of the process later. One
-// that a first start did not finish is made anew: the engine has never run on
-// it, and it may name other members.
+// openBolt opens the file that holds both the log and the stable state. It verifies the file first,
+// so that corruption does not crash the process later. The file of an interrupted first start is
+// recreated: Raft has never run on it, and it may list other members.
 func (s *stores) openBolt(path string, from snapshots, formed bool, log hclog.Logger) error {
 	err := checkLog(path, from.index)
 	if !formed && !errors.Is(err, ErrInUse) {
@@ -131,9 +128,9 @@ func (s *stores) openBolt(path string, from snapshots, formed bool, log hclog.Lo
 	return nil
 }
 
-// viewBolt opens that file and changes nothing in it.
+// viewBolt opens the bbolt file read-only.
 func viewBolt(path string) (LogStore, error) {
-	// A file whose structure is wrong must not be opened: see boltcheck.go.
+	// It is unsafe to open a file with a corrupt page structure; see boltcheck.go.
 	if err := catchFaults(func() error { return checkPages(path) }); err != nil {
 		return nil, boltError(path, err)
 	}
@@ -144,7 +141,7 @@ func viewBolt(path string) (LogStore, error) {
 	return bolt, nil
 }
 
-// removeFile removes a file that may not be there.
+// removeFile removes a file, and succeeds if it does not exist.
 func removeFile(path string) error {
 	err := os.Remove(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -153,8 +150,8 @@ func removeFile(path string) error {
 	return err
 }
 
-// boltOptions leaves the list of free pages in memory: written with each
-// transaction, it has made large stores slow in every system that kept it.
+// boltOptions keeps bbolt's freelist in memory only. Writing it with every transaction is known to
+// make large stores slow.
 func boltOptions(readOnly bool) *bbolt.Options {
 	return &bbolt.Options{
 		Timeout:        lockWait,
@@ -164,7 +161,7 @@ func boltOptions(readOnly bool) *bbolt.Options {
 	}
 }
 
-// guard wraps the stores for the engine.
+// guard wraps the raw stores in the layers that Raft uses.
 func (s *stores) guard(from snapshots, folder string, cached int, failed func(error), room func() error) error {
 	latch := &latch{failed: failed}
 	s.stable = &stableStore{StableStore: s.stable, latch: latch}
@@ -200,7 +197,7 @@ func (s *stores) guard(from snapshots, folder string, cached int, failed func(er
 	return err
 }
 
-// entries returns how many entries the log has, 0 when it cannot tell.
+// entries returns the number of entries in the log, or 0 on error.
 func (s *stores) entries() uint64 {
 	first, last, err := s.covered.bounds()
 	if err != nil || first == 0 {
@@ -209,7 +206,7 @@ func (s *stores) entries() uint64 {
 	return last - first + 1
 }
 
-// boltError explains why the log file cannot be opened, unless err is nil.
+// boltError wraps an error from opening the log file with its sentinel. It returns nil for nil.
 func boltError(path string, err error) error {
 	switch {
 	case err == nil:

@@ -11,22 +11,21 @@ import (
 	"example.com/gstate/transport"
 )
 
-// Fast failover. A follower normally detects a dead leader by the heartbeat
-// timeout, which is long so that load does not cause elections. But if only the
-// leader's process has died, its kernel closes connections and refuses new ones
-// immediately. So each member keeps a long poll open to the leader. When the poll
-// fails and the next connection is refused:
+// Fast failover. A follower normally detects a dead leader by the heartbeat timeout, which is long
+// so that load does not cause elections. But if only the leader's process has died, its kernel
+// closes connections and refuses new ones immediately. So each member keeps a long poll open to the
+// leader. When the poll fails and the next connection is refused:
 //
-//  1. The member asks all voters, itself included, whether they also find the
-//     leader dead and have no newer log. A fault on one link therefore causes no
-//     election, and only one of several concurrent requesters wins.
-//  2. If a quorum agrees and nobody objects, it starts an election as in a
-//     leadership transfer, in which the others vote although they know a leader.
+//  1. The member asks all voters, itself included, whether they also find the leader dead and have
+//     no newer log. A fault on one link therefore causes no election, and only one of several
+//     concurrent requesters wins.
+//  2. If a quorum agrees and no voter objects, the member starts an election as in a leadership
+//     transfer, in which the others vote although they know a leader.
 //
-// The election itself is ordinary Raft. If the leader's host is down, the heartbeat
-// timeout applies.
+// The election itself is ordinary Raft. If the leader's host is down, the heartbeat timeout
+// applies.
 
-// watchLeader keeps a request open with the leader, whoever it is.
+// watchLeader keeps a long poll open to the current leader, across leader changes.
 func (n *Node) watchLeader(ctx context.Context) {
 	for n.leadership.awaitOther(ctx, n.cfg.ID) == nil {
 		leader, _, _ := n.leadership.current()
@@ -34,14 +33,14 @@ func (n *Node) watchLeader(ctx context.Context) {
 	}
 }
 
-// attend keeps a request open with one leader, as long as that is the leader.
+// attend keeps a long poll open to leader until the leader changes.
 func (n *Node) attend(ctx context.Context, leader string) {
 	ctx, cancel := n.leadership.whileLeads(ctx, leader)
 	defer cancel()
 	for attempt := 0; ctx.Err() == nil; attempt++ {
 		_, err := n.transport.Call(ctx, leader, kindAttend, nil)
 		if errors.Is(err, transport.ErrConnLost) {
-			attempt = 0 // it has answered until now
+			attempt = 0 // the leader was reachable until now, so reset the backoff
 		}
 		if errors.Is(err, syscall.ECONNREFUSED) && n.succeeds(ctx) {
 			n.raftTransport.inject(ctx, timeoutNow())
@@ -57,15 +56,15 @@ func (n *Node) serveAttend(ctx context.Context, _ string, _ []byte) ([]byte, err
 	return nil, context.Cause(ctx)
 }
 
-// succeeds asks whether this node is to stand for election in the place of a leader that
-// is dead.
+// succeeds reports whether the voters agree that this node should campaign to replace a dead
+// leader.
 func (n *Node) succeeds(ctx context.Context) bool {
 	index, term, err := n.lastEntry(ctx)
 	if err != nil {
 		return false
 	}
 	voters := n.members.voters()
-	asking, stop := context.WithTimeout(ctx, n.cfg.HeartbeatTimeout/4) // some may be silent
+	asking, stop := context.WithTimeout(ctx, n.cfg.HeartbeatTimeout/4) // some voters may be unreachable
 	defer stop()
 	answers, _ := askEach(asking, n, voters, func(ctx context.Context, voter string) error {
 		_, err := n.transport.Call(ctx, voter, kindSucceed, encodeNumbers(index, term))
@@ -80,7 +79,7 @@ func (n *Node) succeeds(ctx context.Context) bool {
 			agreed++
 		}
 	}
-	refused := errors.Is(asking.Err(), context.Canceled) // or another leads meanwhile
+	refused := errors.Is(asking.Err(), context.Canceled) // also if a new leader was elected meanwhile
 	return !refused && agreed > len(voters)/2
 }
 
@@ -93,7 +92,7 @@ func (n *Node) serveSucceed(ctx context.Context, from string, body []byte) ([]by
 	}
 	leader, _, _ := n.leadership.current()
 	if leader == "" {
-		return nil, ErrNoLeader // the heartbeat timeout is over here, and an election under way
+		return nil, ErrNoLeader // the heartbeat timeout has expired here; an election is running
 	}
 	if _, err := n.transport.Call(ctx, leader, kindTerm, nil); !errors.Is(err, syscall.ECONNREFUSED) {
 		return nil, fmt.Errorf("this member cannot confirm that leader %q is down", leader)
@@ -109,8 +108,8 @@ func (n *Node) serveSucceed(ctx context.Context, from string, body []byte) ([]by
 	return nil, nil
 }
 
-// lastEntry returns the last entry that this node has, when the engine has stored what a
-// leader had sent: it handles one message after the other, and ignores one of term 0.
+// lastEntry returns this node's last entry, after Raft has stored everything received so far. Raft
+// handles RPCs in order and ignores one with term 0, so injecting one acts as a barrier.
 func (n *Node) lastEntry(ctx context.Context) (index, term uint64, err error) {
 	n.raftTransport.inject(ctx, notice{}.request())
 	return n.raftTransport.log.lastEntry()

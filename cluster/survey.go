@@ -64,14 +64,14 @@ func (n *Node) askReport(ctx context.Context, member Member) MemberReport {
 	return report
 }
 
-// serveReport tells another member how this one is.
+// serveReport returns this member's health report.
 func (n *Node) serveReport(context.Context, string, []byte) ([]byte, error) {
 	var report MemberReport
 	report.fill(n)
 	return report.encode(), nil
 }
 
-// fill takes what a node knows of itself.
+// fill sets the report's fields from the local node.
 func (r *MemberReport) fill(n *Node) {
 	s := n.Status()
 	r.Role, r.Term, r.Ready, r.Revision, r.Items, r.DiskLow = s.Role, s.Term, s.Ready, s.Revision, s.Items, s.DiskLow
@@ -79,10 +79,10 @@ func (r *MemberReport) fill(n *Node) {
 	r.Writes, r.WriteTime = writes, time.Duration(microseconds)*time.Microsecond
 }
 
-// reportRoles are the roles by their numbers in an encoded report.
+// reportRoles lists the roles in the order of their wire values.
 var reportRoles = []Role{RoleStopped, RoleFollower, RoleCandidate, RoleLeader}
 
-// encode returns what a member says of itself.
+// encode returns the wire form of the fields that fill sets.
 func (r *MemberReport) encode() []byte {
 	return encodeNumbers(uint64(slices.Index(reportRoles, r.Role)), r.Term, number(r.Ready), r.Revision, uint64(r.Items), number(r.DiskLow),
 		r.Writes, uint64(r.WriteTime.Microseconds()))
@@ -102,7 +102,7 @@ func (r *MemberReport) decode(body []byte) error {
 	return nil
 }
 
-// number is 1 for true.
+// number returns 1 for true and 0 for false.
 func number(is bool) uint64 {
 	if is {
 		return 1

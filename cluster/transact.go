@@ -123,7 +123,7 @@ func (c contention) enter(ctx context.Context) (leave func()) {
 	return func() {}
 }
 
-// contentionPatience is the time of a few hundred commits.
+// contentionPatience bounds the wait for a turn. It is the duration of a few hundred commits.
 const contentionPatience = time.Second
 
 // backOff waits before the next attempt, or returns the cause of ctx.

@@ -20,8 +20,7 @@ import (
 // transfer to a member that stores nothing blocks all writes until that member
 // recovers (hashicorp/raft#696).
 
-// handOver transfers leadership, if this node has it. It waits for an election timeout at
-// most.
+// handOver transfers leadership if this node is the leader. It waits at most one election timeout.
 func (n *Node) handOver() {
 	if _, own, _ := n.leadership.current(); own.term == 0 || len(n.members.voters()) == 1 {
 		return
@@ -33,7 +32,7 @@ func (n *Node) handOver() {
 	}
 }
 
-// transfer makes a voter the leader in this node's place, or any if the id is empty.
+// transfer transfers leadership to the voter to, or to any other voter if to is empty.
 func (n *Node) transfer(ctx context.Context, to string) error {
 	if to == n.cfg.ID {
 		return nil
@@ -52,7 +51,7 @@ func (n *Node) transfer(ctx context.Context, to string) error {
 		return err
 	}
 	if err = n.yield(attempt, successor); err != nil {
-		// The writers have their turn before the next attempt.
+		// Let writes proceed for a while before the next attempt blocks them again.
 		leading, cancel := n.leadership.whileLeads(ctx, n.cfg.ID)
 		defer cancel()
 		sleep(leading, n.cfg.ElectionTimeout)
@@ -60,8 +59,7 @@ func (n *Node) transfer(ctx context.Context, to string) error {
 	return err
 }
 
-// successor returns the first of the voters that answers, and has stored what is in the
-// log now.
+// successor returns the first of the voters to respond and store this node's current last entry.
 func (n *Node) successor(ctx context.Context, voters []string) (string, error) {
 	ctx, cancel := n.leadership.whileLeads(ctx, n.cfg.ID)
 	defer cancel()
@@ -85,11 +83,11 @@ func (n *Node) successor(ctx context.Context, voters []string) (string, error) {
 	}
 }
 
-// yield takes steps 2 and 3, and waits until another member leads.
+// yield performs steps 2 and 3, and waits until another member leads.
 func (n *Node) yield(ctx context.Context, successor string) error {
 	leading, cancel := n.leadership.whileLeads(ctx, n.cfg.ID)
 	defer cancel()
-	// It may be this node's own disk that the last writes wait for.
+	// The wait is bounded because the pending writes may be blocked on this node's own disk.
 	release := n.proposer.hold(leading, n.cfg.ElectionTimeout/4)
 	defer release()
 	if err := n.raftTransport.contacts.await(leading, successor, n.raft.LastIndex()); err != nil {
@@ -104,8 +102,8 @@ func (n *Node) yield(ctx context.Context, successor string) error {
 	return n.leadership.awaitOther(ctx, n.cfg.ID)
 }
 
-// timeoutNow returns the message that makes a voter stand for election, in which the others
-// vote though they know a leader.
+// timeoutNow returns the RPC that makes a voter start an election in which the others vote even
+// though they know a leader.
 func timeoutNow() *raft.TimeoutNowRequest {
 	return &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
 }

@@ -22,7 +22,7 @@ type Entry[T any] struct {
 	Revision uint64
 }
 
-// newEntry returns an item of the tree as an entry. With an error it has no value.
+// newEntry decodes an item into an Entry. After an error the entry has no value.
 func newEntry[T any](t *tree.Tree, path tree.Path, item tree.Item) (Entry[T], error) {
 	entry := Entry[T]{Exists: item.Exists(), Revision: item.Newest()}
 	if len(path) > 0 {
@@ -66,7 +66,7 @@ func takesNull[T any]() bool {
 func put(path tree.Path, value any, conditions []Condition) []Op {
 	write := Set(path, value).If(conditions...)
 	if len(path) > 0 && write.operation.Value.Kind() != tree.Object {
-		return []Op{write} // it replaces by itself
+		return []Op{write} // Set already overwrites with a non-object value
 	}
 	// Replace needs an existing item. Set of an empty object creates one if it is
 	// missing, and leaves an existing object unchanged. The root cannot be replaced,
@@ -90,7 +90,7 @@ func keepUnknown[T any](stored, known, written tree.Value) tree.Value {
 
 func withUnknown(stored, known, written tree.Value) tree.Value {
 	if written.Equal(known) {
-		return stored // also where T has lost something of it: a link is a string to it
+		return stored // keeps what the round trip lost: T decodes a link as a string
 	}
 	if stored.Kind() != tree.Object || known.Kind() != tree.Object || written.Kind() != tree.Object {
 		return written

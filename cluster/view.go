@@ -23,11 +23,10 @@ type View[S any] struct {
 	mu struct {
 		sync.Mutex
 		state S
-		// result is the one that the state is of, or a later one that does not
-		// differ from it anywhere.
+		// result is the result that state was computed from, or a later one with no deltas to it.
 		result   *shown
 		revision uint64
-		// untold is what has come since.
+		// untold accumulates the causes of changes that have not been passed to reduce yet.
 		untold causes
 	}
 }
@@ -91,13 +90,13 @@ func (v *View[S]) Get() (state S, revision uint64) {
 		v.mu.state = v.reduce(v.mu.state, v.event(result.Load(), present.Revision()))
 		v.mu.result, v.mu.untold = result, causes{}
 	case len(result.Load().Deltas(v.mu.result.Load())) == 0:
-		v.mu.result = result // so that no old tree is kept
+		v.mu.result = result // releases the old tree
 	}
 	v.mu.revision = present.Revision()
 	return v.mu.state, v.mu.revision
 }
 
-// event returns the step to a result.
+// event returns the event that leads from the view's previous result to result.
 func (v *View[S]) event(result *tree.Result, revision uint64) Event {
 	e := Event{Revision: revision, result: result, begins: v.mu.result == nil}
 	if e.Exists = result.Exists(); !v.onlyChanges {

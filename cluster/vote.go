@@ -19,7 +19,7 @@ var errUnsettled = errors.New("this member has just joined and has not caught up
 // errTainted keeps this node from being elected; see snapshotLog.
 var errTainted = errors.New("this node's log conflicts with its snapshot; waiting for the leader to repair it")
 
-// mayStand returns why this node must not be elected.
+// mayStand returns the reason that this node must not campaign, or nil.
 func (t *raftTransport) mayStand() error {
 	if t.log.tainted() {
 		return errTainted
@@ -54,9 +54,9 @@ func (t *raftTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddre
 	return err
 }
 
-// checkRepeated compares logs for a vote that Raft believes it has already granted,
-// where Raft skips the comparison. Raft stores a vote's term before the candidate,
-// so a crash in between leaves a vote for an earlier term's candidate.
+// checkRepeated compares logs for a vote that Raft treats as already granted, where Raft skips the
+// comparison. Raft stores a vote's term before the candidate, so a crash in between leaves a vote
+// for an earlier term's candidate.
 func (t *raftTransport) checkRepeated(request *raft.RequestVoteRequest) error {
 	voted, err := t.stable.GetUint64(keyVoteTerm)
 	if err != nil || voted != request.Term {
@@ -69,8 +69,7 @@ func (t *raftTransport) checkRepeated(request *raft.RequestVoteRequest) error {
 	return err
 }
 
-// consider returns nil if this member may vote for a candidate whose log ends with this
-// entry.
+// consider returns nil if this member may vote for a candidate with the given last log entry.
 func (t *raftTransport) consider(candidate *raft.RPCHeader, term, index uint64) error {
 	if !t.members.settled.Load() || precedes(term, index, t.stable) {
 		return errUnsettled

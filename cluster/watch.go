@@ -44,7 +44,7 @@ type Event struct {
 	Progress bool
 
 	result, before *tree.Result
-	// begins says that all that is there is a change: in the first event of a View.
+	// begins marks the first event of a View, whose Changes list the whole result as added.
 	begins bool
 }
 
@@ -77,7 +77,7 @@ func (e Event) Reads() []tree.Path {
 // result without building its value.
 func (e Event) Results() (current, previous *tree.Result) { return e.result, e.before }
 
-// value is Value also with OnlyChanges.
+// value returns the whole result, even with OnlyChanges.
 func (e Event) value() tree.Value {
 	value, _ := e.result.Value()
 	return value
@@ -89,7 +89,7 @@ type Reasons = fsm.Reasons
 // WatchOption configures [Node.Watch], [Ref.Watch] or [Map.Watch].
 type WatchOption func(*watchOptions)
 
-// watchOptions are how a watch delivers.
+// watchOptions holds the settings made by WatchOption values.
 type watchOptions struct {
 	every, endWhenSlow bool
 	onlyChanges        bool
@@ -180,28 +180,27 @@ func (n *Node) Watch(ctx context.Context, query tree.Query, options ...WatchOpti
 	}
 }
 
-// errStopped says that the reader of a watch wants no more.
+// errStopped means that the consumer has stopped iterating.
 var errStopped = errors.New("the consumer stopped the watch")
 
-// watch is one loop over the results of a query.
+// watch is the state of one iteration over a query's results.
 type watch struct {
 	node    *Node
 	query   tree.Query
 	options watchOptions
 	yield   func(Event, error) bool
 	reader  *reader
-	// result is the last one, of the tree with the revision.
+	// result is the query's latest result, as of revision.
 	result   *shown
 	revision uint64
-	// told is the result of the last event, and untold what has come that no event has told of
-	// yet. toldAt is when that was yielded, if marks of progress go by it.
+	// told is the result of the last event, and toldAt is when it was yielded (set only with the
+	// Progress option). untold accumulates the causes that no event has reported yet.
 	told   *shown
 	toldAt time.Time
 	untold causes
 }
 
-// run yields events until the watch ends, which is errStopped when the reader
-// wants no more.
+// run yields events until the watch ends. It returns errStopped if the consumer stops it.
 func (w *watch) run(ctx context.Context) error {
 	if err := w.node.awaitServing(ctx); err != nil {
 		return err
@@ -235,7 +234,7 @@ func (w *watch) run(ctx context.Context) error {
 	}
 }
 
-// begin yields the first events, up to the one that is Synced.
+// begin yields the initial events, up to and including the Synced one.
 func (w *watch) begin(ctx context.Context) error {
 	result, present, _ := w.node.hub.take(w.reader)
 	first := Event{Synced: true}
@@ -262,9 +261,9 @@ func (w *watch) begin(ctx context.Context) error {
 	return w.tell(first, result, present.Revision())
 }
 
-// await waits for news, or until a mark of progress is due, which it reports. The ends of ctx
-// and of the node wake the reader as news does: a select over their channels, which all watches
-// share, would take more time than all else that a watch does for an event.
+// await waits for an update, or until a progress event is due, which it reports. Cancellation of
+// ctx and node shutdown also arrive through the wake channel. Their own channels are shared by many
+// watches, and a select on them would cost more than all other work per event.
 func (w *watch) await(ctx context.Context) (due bool, err error) {
 	if err := w.ended(ctx); err != nil {
 		return false, err
@@ -283,7 +282,7 @@ func (w *watch) await(ctx context.Context) (due bool, err error) {
 	}
 }
 
-// ended returns why the watch is over, or nil.
+// ended returns the reason that the watch must end, or nil.
 func (w *watch) ended(ctx context.Context) error {
 	switch life := w.node.life.ctx; {
 	case ctx.Err() != nil:
@@ -294,7 +293,7 @@ func (w *watch) ended(ctx context.Context) error {
 	return nil
 }
 
-// look yields what has come since the last call.
+// look yields the changes since the last call.
 func (w *watch) look(ctx context.Context) error {
 	if w.options.every {
 		return w.each(ctx)
@@ -302,7 +301,7 @@ func (w *watch) look(ctx context.Context) error {
 	return w.latest()
 }
 
-// latest yields the present result if it is another one.
+// latest yields the current result if it has changed.
 func (w *watch) latest() error {
 	result, present, news := w.node.hub.take(w.reader)
 	if err := w.admit(result.Load()); err != nil {
@@ -316,7 +315,7 @@ func (w *watch) latest() error {
 	return w.tell(Event{Reasons: w.untold.reasons}, result, present.Revision())
 }
 
-// admit returns why nothing may depend on a result: see GuardLinks.
+// admit authorizes a result that follows links; see GuardLinks.
 func (w *watch) admit(result *tree.Result) error {
 	if w.options.guard == nil || !result.Follows() {
 		return nil
@@ -324,9 +323,8 @@ func (w *watch) admit(result *tree.Result) error {
 	return w.options.guard(result.Reads())
 }
 
-// pass goes on to a result that is equal to the last one. It takes the place of the
-// one that was told, so that nothing old is kept, unless it has other items that
-// give the same.
+// pass advances to a result that equals the previous one, without an event. The result also
+// replaces told, to release the old tree, unless it has the same value from different items.
 func (w *watch) pass(result *shown, revision uint64) {
 	w.revision = revision
 	if result.Load() == w.result.Load() {
@@ -337,7 +335,7 @@ func (w *watch) pass(result *shown, revision uint64) {
 	}
 }
 
-// tell completes an event and yields it.
+// tell fills in the remaining fields of an event and yields it.
 func (w *watch) tell(e Event, result *shown, revision uint64) error {
 	e.result, e.Revision = result.Load(), revision
 	if err := cmp.Or(w.admit(e.result), e.result.Err()); err != nil {

@@ -13,7 +13,7 @@ import (
 // time, from a tree in the node's history. It therefore sees every state of the
 // query, even within one applied batch.
 
-// each yields the changes that have come since the last call.
+// each yields every change since the last call.
 func (w *watch) each(ctx context.Context) error {
 	_, present, news := w.node.hub.take(w.reader)
 	after := max(w.revision, news.quiet)
@@ -25,8 +25,7 @@ func (w *watch) each(ctx context.Context) error {
 	return w.eachIn(ctx, segments, after, present)
 }
 
-// eachIn yields those of the changes in segments that are after a revision, up to
-// that of a tree.
+// eachIn yields the changes in segments after the revision after, up to the revision of present.
 func (w *watch) eachIn(ctx context.Context, segments []segment, after uint64, present *tree.Tree) error {
 	if len(segments) == 0 {
 		w.revision = after
@@ -49,7 +48,7 @@ func (w *watch) eachIn(ctx context.Context, segments []segment, after uint64, pr
 	return nil
 }
 
-// change yields one change, if it is one of the result.
+// change replays one change, and yields an event if it alters the result.
 func (w *watch) change(redo *redo, change fsm.Change) error {
 	next, concerned := redo.next(w.result.Load(), change)
 	if err := w.admit(next); err != nil {
@@ -65,7 +64,7 @@ func (w *watch) change(redo *redo, change fsm.Change) error {
 	return w.tell(Event{Reasons: change.Reasons}, newShown(next), change.Revision)
 }
 
-// reset yields the present result, since changes may have been missed.
+// reset yields the current result with Reset set, because changes may have been missed.
 func (w *watch) reset() error {
 	if w.options.endWhenSlow {
 		return ErrSlow
@@ -75,8 +74,8 @@ func (w *watch) reset() error {
 	return w.tell(Event{Reset: true}, result, present.Revision())
 }
 
-// resultAt returns the result for an earlier revision, with segments that have all
-// changes since; it is false when the node does not remember them.
+// resultAt returns the result at an earlier revision, and segments with all changes since. It
+// returns false if the history does not reach back that far.
 func (w *watch) resultAt(revision uint64) (*tree.Result, []segment, bool) {
 	state, segments, known := w.node.progress.since(revision)
 	if !known || len(segments) == 0 {
@@ -87,19 +86,19 @@ func (w *watch) resultAt(revision uint64) (*tree.Result, []segment, bool) {
 	return w.query.Result(redo.edit.Tree()), segments, true
 }
 
-// redo makes the writes again that can concern one result: for its query, the draft
-// is the tree of the last change that was made. All writes are made where the query
-// goes through links, as what these will lead to is not known before.
+// redo replays the writes that can affect one result. For that query, edit is equivalent to the
+// tree after the last replayed change. If the query follows links, all writes are replayed, because
+// the links' future targets are unknown.
 type redo struct {
 	segments []segment
-	present  *tree.Tree // that of the last change to be made
+	present  *tree.Tree // the tree after the last change to replay
 	all      bool
 	matcher  tree.Matcher[struct{}]
 	edit     *tree.Edit
 }
 
-// newRedo returns a redo that begins where the segments do, for the writes that
-// concern the result, or for all if that is nil.
+// newRedo returns a redo positioned at the start of segments. It replays the writes that can affect
+// result, or all writes if result is nil.
 func newRedo(segments []segment, present *tree.Tree, result *tree.Result) *redo {
 	r := &redo{segments: segments, present: present, edit: segments[0].before.Edit(), all: result == nil || result.Follows()}
 	if !r.all {
@@ -108,14 +107,14 @@ func newRedo(segments []segment, present *tree.Tree, result *tree.Result) *redo 
 	return r
 }
 
-// concerns reports whether a write is one of those to be made.
+// concerns reports whether a write must be replayed.
 func (r *redo) concerns(write tree.Write) bool {
 	concerned := r.all
 	r.matcher.Concerned(write, func(struct{}) { concerned = true })
 	return concerned
 }
 
-// make makes the writes of the next change, and reports whether there are any.
+// make replays the relevant writes of the next change, and reports whether there were any.
 func (r *redo) make(change fsm.Change) (concerned bool) {
 	for _, write := range change.Writes {
 		if r.concerns(write) {
@@ -126,17 +125,16 @@ func (r *redo) make(change fsm.Change) (concerned bool) {
 	return concerned
 }
 
-// makeAll makes all writes up to a revision.
+// makeAll replays the changes up to and including revision.
 func (r *redo) makeAll(revision uint64) {
 	for change := range changesUpTo(r.segments, revision) {
 		r.make(change)
 	}
 }
 
-// next makes a change and returns the result after it, which was result before, and
-// whether the change can concern it. With the first link that it meets it begins anew
-// and makes all writes. After the last change it is the present tree's, so that nothing
-// old is kept.
+// next replays a change. It returns the updated result, and whether the change can affect it. When
+// the result first follows a link, next restarts the replay with all writes. For the last change it
+// uses the present tree, so that the result retains no old tree.
 func (r *redo) next(result *tree.Result, change fsm.Change) (next *tree.Result, concerned bool) {
 	before := r.edit.Tree()
 	if change.Revision == r.present.Revision() {
@@ -152,7 +150,7 @@ func (r *redo) next(result *tree.Result, change fsm.Change) (next *tree.Result, 
 	return next, concerned
 }
 
-// changesUpTo returns an iterator over all changes up to a revision.
+// changesUpTo returns an iterator over the changes up to and including revision.
 func changesUpTo(segments []segment, revision uint64) iter.Seq[fsm.Change] {
 	return func(yield func(fsm.Change) bool) {
 		for _, s := range segments {
