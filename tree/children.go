@@ -2,38 +2,34 @@ package tree
 
 import "iter"
 
-// children holds the child records of one record in the order of CompareKeys,
-// with totals over all beneath them. It is copied and owned together with its
-// record.
+// children holds the child records of one record in CompareKeys order, with totals over all
+// descendants. It is copied and owned together with its record.
 type children struct {
-	root   *page  // nil when there are none
-	length int    // children
-	totals        // of the children and all beneath them
-	newest uint64 // newest revision of the record itself or anything beneath it
-	array  bool   // set as an array; it counts as one only while isArray
+	root   *page  // nil if there are no children
+	length int    // number of direct children
+	totals        // over all descendants
+	newest uint64 // latest revision that changed the record or a descendant
+	array  bool   // written as an array; see isArray
 }
 
-// totals are sums over a subtree. The link count shows in constant time that a
-// query cannot meet a link. Counts are 32 bits wide (two billion items would take
-// 200 GB), which keeps children in the 48-byte size class.
+// totals are sums over a subtree. The link count shows in constant time that a query cannot reach a
+// link. Counts are 32 bits wide (2 billion items would take 200 GB), which keeps children in the
+// 48-byte size class.
 type totals struct {
-	bytes int   // of keys and content: see Item.Bytes
+	bytes int   // size of keys and content; see Item.Bytes
 	count int32 // items
-	links int32 // those that are links
+	links int32 // items that are links
 }
 
-// add adds what changed when an item with all beneath it went from before to
-// after.
+// add updates t for a subtree whose totals changed from before to after.
 func (t *totals) add(before, after totals) {
 	t.bytes += after.bytes - before.bytes
 	t.count += after.count - before.count
 	t.links += after.links - before.links
 }
 
-// isArray reports whether the children are the elements of an array: flagged as
-// one, with the keys 0 to length-1. The last key decides: as keys are distinct
-// and indices come first and by number, length keys of which the last is
-// length-1 leave no gap.
+// isArray reports whether the children were written as an array and have the keys 0 to length-1.
+// Checking the last key is enough, because keys are distinct and indexes sort first, numerically.
 func (c *children) isArray() bool {
 	if !c.array || c.length == 0 {
 		return c.array
@@ -46,7 +42,7 @@ func (c *children) isArray() bool {
 // most keys differ in length.
 const fewChildren = 8
 
-// get returns the child with that key, or nil.
+// get returns the child with the given key, or nil.
 func (c *children) get(key string) *record {
 	if c.root != nil && c.length <= fewChildren {
 		return c.root.scan(key)
@@ -64,11 +60,10 @@ func (c *children) get(key string) *record {
 	return nil
 }
 
-// The two changing methods below keep length, but not totals and newest: their
-// caller knows what else changes beneath the same parent and sums up once.
+// put and remove maintain length, but not totals and newest. The caller updates those once for all
+// its changes under the parent.
 
-// put adds r, or puts it in the place of the child with the same key. r must be
-// complete: its key may not change.
+// put adds r, or replaces the child with the same key. The key of r must not change afterwards.
 func (c *children) put(o *owner, r *record) {
 	if c.root == nil {
 		c.root = &page{owner: o}
@@ -84,8 +79,8 @@ func (c *children) put(o *owner, r *record) {
 	}
 }
 
-// remove takes away the child with that key, which must be there. A root page
-// that runs out of records gives way to the only page beneath it.
+// remove deletes the child with the given key, which must exist. A root page left without records
+// is replaced by its only child page.
 func (c *children) remove(o *owner, key string) {
 	c.root = c.root.remove(o, key)
 	if len(c.root.records) == 0 {
@@ -107,9 +102,8 @@ func (c *children) all() iter.Seq[*record] {
 	}
 }
 
-// newChildren returns children made of records, sorted and with distinct keys,
-// for a parent that was itself last changed by revision modified. It copies
-// records.
+// newChildren builds children from a copy of records, which must be sorted and have distinct keys.
+// The argument modified is the parent's own modification revision.
 func newChildren(o *owner, records []*record, modified uint64, array bool) *children {
 	c := &children{root: newPages(o, records), length: len(records), newest: modified, array: array}
 	for _, r := range records {
@@ -119,7 +113,7 @@ func newChildren(o *owner, records []*record, modified uint64, array bool) *chil
 	return c
 }
 
-// tag is the tag of the parent's content in binary forms.
+// tag returns the parent's tag in the binary encoding.
 func (c *children) tag() byte {
 	if c.array {
 		return tagArray

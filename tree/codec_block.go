@@ -8,15 +8,14 @@ import (
 	"io"
 )
 
-// blockReader reads the header, the blocks one after another, and the trailer.
-// It asks for exactly the bytes that it knows to be there, so that what follows
-// the encoding stays in r. Nothing of a block is used before its checksum has
-// been verified, and no memory is taken for a length beyond maxBlockBytes.
+// blockReader reads the header, blocks and trailer of an encoding. It never reads ahead, so data
+// after the encoding stays in r. It verifies a block's checksum before using the block, and rejects
+// a length above maxBlockBytes before allocating.
 type blockReader struct {
 	r       io.Reader
 	offset  int64   // bytes read from r
-	buf     []byte  // the block read last; its memory is used again
-	payload scanner // what is in it
+	buf     []byte  // the current block; reused
+	payload scanner // over the current block's payload
 }
 
 // header reads and checks the header.
@@ -34,8 +33,8 @@ func (b *blockReader) header() error {
 	return nil
 }
 
-// item returns the scanner at the start of the next item, in the present block
-// or in the next one, which is read when the present one has been used up.
+// item returns a scanner positioned at the next item. It reads the next block if the current one is
+// exhausted.
 func (b *blockReader) item() (*scanner, error) {
 	if len(b.payload.rest()) > 0 {
 		return &b.payload, nil
@@ -58,8 +57,7 @@ func (b *blockReader) item() (*scanner, error) {
 	return &b.payload, nil
 }
 
-// trailer reads the trailer, which must come next: the items are complete, so
-// anything else is surplus.
+// trailer reads the trailer. All items have been read, so any other data here is an error.
 func (b *blockReader) trailer() (trailer, error) {
 	if rest := b.payload.rest(); len(rest) > 0 {
 		return trailer{}, fmt.Errorf("byte %d: %w: data after the last item", b.offset-int64(len(rest)+crcBytes), ErrCorrupt)
@@ -79,8 +77,7 @@ func (b *blockReader) trailer() (trailer, error) {
 	return parseTrailer(content), nil
 }
 
-// length reads the number at the start of a block or of the trailer, and leaves
-// it in buf.
+// length reads the length field of a block or the trailer, and leaves its bytes in buf.
 func (b *blockReader) length() (uint32, error) {
 	length, err := b.read(lengthBytes)
 	if err != nil {
@@ -89,7 +86,8 @@ func (b *blockReader) length() (uint32, error) {
 	return binary.BigEndian.Uint32(length), nil
 }
 
-// sealed reads n bytes and the CRC over them and their length, which is in buf.
+// sealed reads n bytes and verifies the CRC after them. The CRC also covers the length field, which
+// must still be in buf.
 func (b *blockReader) sealed(n int) ([]byte, error) {
 	start := b.offset - lengthBytes
 	crc := crc32.Checksum(b.buf, castagnoli)
@@ -104,8 +102,8 @@ func (b *blockReader) sealed(n int) ([]byte, error) {
 	return content, nil
 }
 
-// read reads n bytes into buf. An end of the stream here is a damaged encoding,
-// while other errors are the reader's own and say nothing about it.
+// read reads n bytes into buf. EOF means a truncated encoding and wraps ErrCorrupt. Other errors
+// from r do not imply corruption.
 func (b *blockReader) read(n int) ([]byte, error) {
 	if cap(b.buf) < n {
 		b.buf = make([]byte, n)

@@ -26,7 +26,7 @@ type Workers interface {
 	Wait()
 }
 
-// alone is the caller as its own worker.
+// alone implements Workers by running each function on the calling goroutine.
 type alone struct{}
 
 func (alone) Go(work func()) { work() }
@@ -51,15 +51,15 @@ func DecodeWith(r io.Reader, workers Workers) (*Tree, error) {
 // decoder builds records from the bottom up.
 type decoder struct {
 	blocks  blockReader
-	path    Path // of the item that is being read, for errors
+	path    Path // of the current item, for errors
 	workers Workers
-	leaves  []*record // that no worker has yet
-	// items and bytes count what has been read, and limit, unless 0, bounds its memory.
+	leaves  []*record // not yet passed to a worker
+	// items and bytes count what has been decoded. A nonzero limit bounds its estimated memory.
 	items, bytes int
 	limit        int64
 }
 
-// tree reads everything.
+// tree decodes the whole encoding.
 func (d *decoder) tree() (*Tree, error) {
 	if err := d.blocks.header(); err != nil {
 		return nil, err
@@ -79,7 +79,7 @@ func (d *decoder) tree() (*Tree, error) {
 	return verify(root, end)
 }
 
-// verify returns the tree with that root if it is the one that end speaks of.
+// verify checks root against the trailer and returns the tree.
 func verify(root *record, end trailer) (*Tree, error) {
 	if count := uint64(root.kids.count); count != end.items {
 		return nil, fmt.Errorf("%w: found %d items, but the trailer records %d", ErrCorrupt, count, end.items)
@@ -97,8 +97,8 @@ func verify(root *record, end trailer) (*Tree, error) {
 	return t, nil
 }
 
-// record reads an item and everything beneath it; before is the sibling in
-// front of it, if any. After an error path is where it happened.
+// record reads an item and its descendants. The argument before is the previous sibling, or nil.
+// After an error, d.path is the path of the failing item.
 func (d *decoder) record(before *record) (*record, error) {
 	s, err := d.blocks.item()
 	if err != nil {
@@ -141,11 +141,12 @@ func (d *decoder) record(before *record) (*record, error) {
 	return r, nil
 }
 
-// leavesAtOnce is how many leaves a worker gets: some milliseconds of work. The digests of those
-// that are left over, and of parents, are computed at the end.
+// leavesAtOnce is the number of leaves in a worker's batch, a few milliseconds of work. The digests
+// of the remaining leaves and of all parents are computed at the end.
 const leavesAtOnce = 4096
 
-// digestLater has a worker compute the digest of a leaf, of which nothing else changes any more.
+// digestLater queues a leaf for a worker to compute its digest. The caller must not modify the leaf
+// afterwards.
 func (d *decoder) digestLater(leaf *record) {
 	if d.leaves = append(d.leaves, leaf); len(d.leaves) < leavesAtOnce {
 		return
@@ -160,9 +161,8 @@ func (d *decoder) digestLater(leaf *record) {
 	})
 }
 
-// metadata reads the revisions and the version of r. An item has at most one
-// version for each revision, and a later modified revision must not wrap around
-// to an early one.
+// metadata reads and validates the revisions and version of r. An item has at most one version per
+// revision, and the modification revision must not overflow.
 func (d *decoder) metadata(s *scanner, r *record) {
 	r.created = s.uvarint()
 	later := s.uvarint()
@@ -176,9 +176,8 @@ func (d *decoder) metadata(s *scanner, r *record) {
 	}
 }
 
-// children reads n items, whose parent is at path. The slice grows with what is
-// read, never by n alone. After an error path is left as it is, to say where it
-// was.
+// children reads the n children of the item at d.path. It does not preallocate, because n is
+// untrusted. After an error, d.path is the path of the failing item.
 func (d *decoder) children(n uint64) ([]*record, error) {
 	var kids []*record
 	var before *record

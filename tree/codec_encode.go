@@ -31,11 +31,10 @@ func (t *Tree) Encode(w io.Writer) error {
 // encoder writes blocks. After the first error it does nothing.
 type encoder struct {
 	w   io.Writer
-	buf []byte // the block being filled, room for its length included
+	buf []byte // the current block, starting with space for its length
 	err error
 }
 
-// write passes b to the writer.
 func (e *encoder) write(b []byte) {
 	if e.err == nil {
 		_, e.err = e.w.Write(b)
@@ -45,8 +44,7 @@ func (e *encoder) write(b []byte) {
 // begin starts a block.
 func (e *encoder) begin() { e.buf = append(e.buf[:0], make([]byte, lengthBytes)...) }
 
-// flush writes the block, unless it is empty, and leaves the buffer to be begun
-// again.
+// flush writes the current block unless it is empty. Call begin before adding more data.
 func (e *encoder) flush() {
 	if n := len(e.buf) - lengthBytes; n > 0 {
 		e.seal(uint32(n))
@@ -60,13 +58,12 @@ func (e *encoder) seal(length uint32) {
 	e.write(e.buf)
 }
 
-// record adds r and everything beneath it.
+// record encodes r and its descendants.
 func (e *encoder) record(r *record) {
 	if e.err != nil {
 		return
 	}
-	// An item is never split, so that the decoder needs no more than one block
-	// at a time.
+	// Items are never split, so the decoder needs only one block at a time.
 	if len(e.buf) >= lengthBytes+blockBytes {
 		e.flush()
 		e.begin()

@@ -40,14 +40,14 @@ func DiffAt(old, new *Tree, p Path) iter.Seq[Change] {
 	}
 }
 
-// differ is one walk over two trees.
+// differ holds the state of one Diff traversal.
 type differ struct {
 	pairing
-	path  Path // of the item that is being visited
+	path  Path // of the current item
 	yield func(Change) bool
 }
 
-// child visits a child of the item that is being visited.
+// child visits a child of the current item.
 func (d *differ) child(a, b *record) bool {
 	present := a
 	if a == nil {
@@ -59,8 +59,8 @@ func (d *differ) child(a, b *record) bool {
 	return more
 }
 
-// item visits the item at path, of which a and b, never both nil and never the
-// same, are what the trees hold.
+// item visits the item at d.path, given its old and new records. The records are distinct, and one
+// may be nil.
 func (d *differ) item(a, b *record) bool {
 	if !sameItself(a, b) && !d.yield(Change{Path: slices.Clone(d.path), Old: Item{a}, New: Item{b}}) {
 		return false
@@ -68,8 +68,7 @@ func (d *differ) item(a, b *record) bool {
 	return d.children(a, b)
 }
 
-// sameItself reports whether an item is the same in two trees but for what is
-// beneath it.
+// sameItself reports whether a and b have equal metadata, kind and leaf value, ignoring children.
 func sameItself(a, b *record) bool {
 	if a == nil || b == nil {
 		return false

@@ -19,19 +19,16 @@ type Digest [16]byte
 // String returns d as 32 hexadecimal digits.
 func (d Digest) String() string { return hex.EncodeToString(d[:]) }
 
-// digestSum is a sum of digests, in two lanes that overflow. Addition makes it
-// independent of the order and the grouping of what is added, so every page
-// keeps the sum of what lies beneath it and a change to one of a million
-// children adds up a few pages.
+// digestSum is a sum of digests in two wrapping 64-bit lanes. Addition is commutative and
+// associative, so each page can cache the sum of its subtree, and changing one of a million
+// children updates only a few pages.
 type digestSum [2]uint64
 
-// add adds other to s.
 func (s *digestSum) add(other digestSum) {
 	s[0] += other[0]
 	s[1] += other[1]
 }
 
-// subtract takes other away from s.
 func (s *digestSum) subtract(other digestSum) {
 	s[0] -= other[0]
 	s[1] -= other[1]
@@ -59,29 +56,27 @@ func (p *page) withdraw(i int) {
 	}
 }
 
-// lanes is d as a sum of one.
+// lanes converts d to a digestSum.
 func (d Digest) lanes() digestSum {
 	return digestSum{binary.BigEndian.Uint64(d[:8]), binary.BigEndian.Uint64(d[8:])}
 }
 
-// digester computes the digests that are missing. It writes to records and
-// pages that a draft owns, and to no others: whatever a draft did not make has
-// its digest. A real digest of zero would be computed again and again; that
-// takes one item in 2^128.
+// digester computes missing digests. It writes only to records and pages that the draft owns,
+// because all others already have digests. Zero means missing, so a digest that really is zero
+// (probability 2^-128) would be recomputed every time.
 type digester struct {
-	buf []byte // what is hashed, kept for its memory
+	buf []byte // hash input; reused
 }
 
-// tree returns the digest of the tree with that root and revision.
+// tree returns the digest of the tree with the given root and revision.
 func (d *digester) tree(root *record, revision uint64) Digest {
 	contribution := d.record(root)
 	d.buf = binary.BigEndian.AppendUint64(append(d.buf[:0], contribution[:]...), revision)
 	return d.hash()
 }
 
-// record returns the contribution of r. It hashes the key, what stands there (a
-// leaf in binary form; for a parent the tag and the sum over its children), and
-// the created and modified revisions and the version, eight bytes each.
+// record returns the digest of r. It hashes the key, the content (an encoded leaf, or a parent's
+// tag and the sum of its children's digests), and then created, modified and version, 8 bytes each.
 func (d *digester) record(r *record) Digest {
 	if r.digest != (Digest{}) {
 		return r.digest
@@ -105,7 +100,7 @@ func (d *digester) record(r *record) Digest {
 	return r.digest
 }
 
-// page returns the sum over the records in p and beneath. A nil page has none.
+// page returns the sum of the record digests in the subtree of p, which may be nil.
 func (d *digester) page(p *page) digestSum {
 	if p == nil {
 		return digestSum{}
@@ -120,7 +115,7 @@ func (d *digester) page(p *page) digestSum {
 		d.deposit(p, bits.TrailingZeros64(p.pending))
 	}
 	p.summed = true
-	if p.heads == nil && p.size >= minRecords { // for fewer they are not worth their memory
+	if p.heads == nil && p.size >= minRecords { // not worth the memory for fewer records
 		p.heads = headsOf(p.records)
 	}
 	return p.sum

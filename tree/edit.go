@@ -23,13 +23,13 @@ type Edit struct {
 	owner     *owner
 	root      *record
 	revision  uint64 // of the last committed change
-	changed   bool   // operations since then have changed something
-	published *Tree  // the tree the draft came from or published last
+	changed   bool   // the draft has uncommitted changes
+	published *Tree  // the last published tree, initially the base tree
 
-	made       int // of the present operation: items on its path that were made, or had been leaves
-	gone       int // of the present operation: items that it has replaced or removed
+	made       int // items on the current operation's path that were created or had been leaves
+	gone       int // items that the current operation replaced or removed
 	journaling bool
-	journal    []Write // of all operations since the draft began, if journaling
+	journal    []Write // all operations since the draft began, if journaling
 }
 
 // Set merges v into the item at p, creating the item if necessary. Missing
@@ -190,8 +190,7 @@ func (e *Edit) Rollback(m Mark) {
 // digest, which costs one hash for each changed item and each ancestor of one.
 func (e *Edit) Tree() *Tree {
 	e.Commit()
-	// Whatever changes anything copies the root first, so the same root is the
-	// same content.
+	// Every modification copies the root first, so the same root means the same content.
 	if e.root != e.published.root || e.revision != e.published.revision {
 		e.owner = new(owner)
 		e.published = newTree(e.root, e.revision)
@@ -199,7 +198,7 @@ func (e *Edit) Tree() *Tree {
 	return e.published
 }
 
-// write carries out a write at p, which is not the root.
+// write writes v at p, which must not be the root.
 func (e *Edit) write(p Path, v Value, exact bool) {
 	root, changed := e.writer(exact).write(e.root, "", p, v)
 	e.root, e.changed = root, e.changed || changed
@@ -221,7 +220,7 @@ func (e *Edit) mergeRoot(v Value) {
 	}
 }
 
-// remove removes the item at p, and reports whether there was one.
+// remove removes the item at p and reports whether it existed.
 func (e *Edit) remove(p Path) bool {
 	if e.root.descend(p) == nil {
 		return false
@@ -231,19 +230,18 @@ func (e *Edit) remove(p Path) bool {
 	return true
 }
 
-// writer returns what carries out one operation of the present change.
+// writer returns a writer for one operation of the current change.
 func (e *Edit) writer(exact bool) writer {
 	e.made, e.gone = 0, 0
 	return writer{owner: e.owner, revision: e.revision + 1, exact: exact, made: &e.made, gone: &e.gone}
 }
 
-// errAt returns the error of an operation at p.
+// errAt returns a PathError with a copy of p.
 func errAt(op string, p Path, err error) error {
 	return &PathError{Op: op, Path: slices.Clone(p), Err: err}
 }
 
-// admit refuses a path at which nothing can stand and a value that cannot stand
-// there.
+// admit validates p, and v as a value to be stored at p.
 func admit(op string, p Path, v Value) error {
 	if err := p.Validate(); err != nil {
 		return errAt(op, p, err)
@@ -254,7 +252,7 @@ func admit(op string, p Path, v Value) error {
 	return nil
 }
 
-// admitBelowRoot is admit for operations that the root does not know.
+// admitBelowRoot validates p and v for operations that do not apply to the root.
 func admitBelowRoot(op string, p Path, v Value) error {
 	if len(p) == 0 {
 		return &PathError{Op: op, Err: fmt.Errorf("the path must not be empty: only Set can write to the root: %w", ErrInvalid)}

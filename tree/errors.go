@@ -32,8 +32,7 @@ var (
 	ErrVersion = errors.New("unknown encoding version")
 )
 
-// maxErrorPath bounds the text of a path in an error, in bytes: a path may have
-// 64 KiB, a log line should not.
+// maxErrorPath limits the bytes of a path in an error message. A full path can be 64 KiB long.
 const maxErrorPath = 256
 
 // PathError records a failed operation, its path and the cause.

@@ -5,30 +5,29 @@ import (
 	"math/bits"
 )
 
-// heads is a search index for one page. It maps each key to a number made of the
-// first bytes after the page's common prefix. The numbers are contiguous, so a
-// search avoids a cache miss for each key compared.
+// heads is a search index for one page. It maps each key to a number made of the first bytes after
+// the page's common prefix. The numbers are contiguous, so a search avoids a cache miss for each
+// key compared.
 //
-// A heads is built when its page is published and never changes. It has no
-// pointers, so the garbage collector does not scan it.
+// The index is built when its page is published and is immutable. It has no pointers, so the
+// garbage collector does not scan it.
 type heads struct {
-	// common[:length] is what all keys of the page begin with, as far as it fits into a size
-	// class of 576 bytes: it is not part of their numbers. It is empty where there is an
-	// index, which its length orders first.
+	// common[:length] is the common prefix of the page's keys, truncated so that the struct fits
+	// the 576-byte size class. It is empty if any key is an array index, because those sort by
+	// length first.
 	length uint8
 	common [63]byte
-	// numbers are in rows of one cache line. Behind those of the keys stands one that is
-	// greater than any.
+	// numbers has one cache line per row. Unused entries hold MaxUint64 as a sentinel.
 	numbers [rowLength][rowLength]uint64
 }
 
-// rowLength is the root of maxRecords+1.
+// rowLength is the square root of maxRecords+1.
 const rowLength = 8
 
-// headBytes is how many bytes of a key its number has.
+// headBytes is the number of key bytes that a number encodes.
 const headBytes = 7
 
-// headsOf returns the heads of a page with these records.
+// headsOf builds the search index for a page's records.
 func headsOf(records []*record) *heads {
 	h := new(heads)
 	if first := records[0].key; !isIndex(first) {
@@ -42,12 +41,12 @@ func headsOf(records []*record) *heads {
 	return h
 }
 
-// at returns the place of the number of a record.
+// at returns a pointer to the number of record i.
 func (h *heads) at(i uint) *uint64 { return &h.numbers[i/rowLength%rowLength][i%rowLength] }
 
-// search returns the bounds of the records, of n in all, that have the same number as
-// key. Where none has, both bounds are the place at which it would stand. whole says that
-// the number has all of the key, so that no other key has it.
+// search returns the range [low, high) of the page's n records that have the same number as key. An
+// empty range is the insertion point. If whole is true, the number encodes all of key, so no other
+// key shares it.
 func (h *heads) search(key string, n int) (low, high int, whole bool) {
 	if common := h.common[:h.length]; len(common) > 0 {
 		switch begin := key[:min(len(key), len(common))]; {
@@ -84,10 +83,10 @@ func (h *heads) rank(number uint64) int {
 		less(row[4]) + less(row[5]) + less(row[6]))
 }
 
-// number returns the number of a key that begins with what is common. When it is less
-// than that of another key, then so is the key.
+// number encodes a key that starts with the common prefix. The encoding preserves order: a smaller
+// number implies a smaller key.
 func (h *heads) number(key string) uint64 {
-	const other, longest = 1 << 63, 127 // indices come first, by their lengths
+	const other, longest = 1 << 63, 127 // array indexes sort first, by length
 	if !isIndex(key) {
 		rest := key[h.length:]
 		return other | firstBytes(rest)>>8<<7 | uint64(min(len(rest), headBytes+1))
@@ -98,8 +97,7 @@ func (h *heads) number(key string) uint64 {
 	return uint64(len(key))<<56 | firstBytes(key)>>8
 }
 
-// firstBytes returns the first eight bytes of s, or what there is, as a number that
-// orders as they do.
+// firstBytes returns the first 8 bytes of s, padded with zeros, as a big-endian integer.
 func firstBytes(s string) (number uint64) {
 	if len(s) >= 8 {
 		return uint64(s[7]) | uint64(s[6])<<8 | uint64(s[5])<<16 | uint64(s[4])<<24 |
@@ -118,7 +116,7 @@ func fourBytes(s string) uint64 {
 	return uint64(uint32(s[3]) | uint32(s[2])<<8 | uint32(s[1])<<16 | uint32(s[0])<<24)
 }
 
-// commonBytes returns how many bytes a and b have in common at their beginning.
+// commonBytes returns the length of the common prefix of a and b.
 func commonBytes(a, b string) int {
 	n := 0
 	for n < min(len(a), len(b)) && a[n] == b[n] {

@@ -15,7 +15,7 @@ import (
 // Build one with [IndexQuery] and [IndexOf]. Because it is backed by a [Result],
 // updating it for a later tree takes time proportional to the changes.
 type Index struct {
-	record *record // whose children these are
+	record *record // parent of the indexed children
 	by     operand
 	list   choiceList
 }
@@ -59,8 +59,8 @@ func (q Query) EvalIndexed(t *Tree, indexes ...Index) (Value, bool) {
 	return e.query(q)
 }
 
-// indexed returns the children of r that an index leaves for the selection; ordered
-// says that they are in its order. It is not ok when no index helps.
+// indexed uses an index to find the children of r that may satisfy s. If ordered is true, they are
+// already in the order of s. If no index helps, ok is false.
 func (e *evaluation) indexed(r *record, s *selection) (found iter.Seq2[Path, *record], ordered, ok bool) {
 	if e == nil || s.match != nil {
 		return nil, false, false
@@ -82,11 +82,10 @@ func (e *evaluation) indexed(r *record, s *selection) (found iter.Seq2[Path, *re
 // because they then have to be sorted by key again.
 const indexGain = 4
 
-// is reports whether both operands are the same.
+// is reports whether the operands are equal.
 func (o operand) is(other operand) bool { return o.key == other.key && o.path.Equal(other.path) }
 
-// bounds returns the places in the list between which all children are that can meet
-// the condition.
+// bounds returns a range [from, to) of the list that contains every child satisfying where.
 func (x Index) bounds(where condition) (from, to int) {
 	to = x.list.length()
 	for _, t := range where {
@@ -101,7 +100,7 @@ func (x Index) bounds(where condition) (from, to int) {
 	return from, max(from, to)
 }
 
-// testBounds is bounds for one test of the field.
+// testBounds is like bounds, for one test of the indexed field.
 func (x Index) testBounds(t test) (from, to int) {
 	switch t.operator {
 	case "=":
@@ -128,7 +127,7 @@ func (x Index) testBounds(t test) (from, to int) {
 	return 0, x.list.length()
 }
 
-// boundsOfAny is bounds for a field that equals one of the values, which are sorted.
+// boundsOfAny is like bounds, for a field that must equal one of the sorted values.
 func (x Index) boundsOfAny(sorted []Value) (from, to int) {
 	if len(sorted) == 0 {
 		return 0, 0
@@ -164,8 +163,8 @@ func beyondPrefix(prefix Value) func(Value) bool {
 	}
 }
 
-// between returns the children between two places. In the descending order those
-// with one value are still in the order of their keys.
+// between iterates over the children at positions [from, to). Children with equal field values are
+// in ascending key order even if descending is set.
 func (x Index) between(e *evaluation, from, to int, descending bool) iter.Seq2[Path, *record] {
 	return func(yield func(Path, *record) bool) {
 		for from < to {
@@ -187,12 +186,11 @@ func (x Index) between(e *evaluation, from, to int, descending bool) iter.Seq2[P
 	}
 }
 
-// firstLike returns the place of the first child that has the same value in the field
-// as the one at a place.
+// firstLike returns the position of the first child whose field equals that of the given child.
 func (x Index) firstLike(place int) int {
 	one := x.list.at(place)
 	switch {
-	case place == 0 || !sameField(x.list.at(place-1), one): // as most are: this spares the search
+	case place == 0 || !sameField(x.list.at(place-1), one): // common case: skip the search
 		return place
 	case !one.has[0]:
 		return 0
@@ -200,7 +198,7 @@ func (x Index) firstLike(place int) int {
 	return x.first(atLeast(one.by[0]))
 }
 
-// sameField reports whether both have the same value in the field of an index.
+// sameField reports whether a and b have equal values in the indexed field.
 func sameField(a, b *choice) bool {
 	return a.has[0] == b.has[0] && compareValues(a.by[0], b.by[0]) == 0
 }

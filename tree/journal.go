@@ -24,7 +24,7 @@ type Write struct {
 	// objects. The rest were created or had been leaves.
 	standing int
 
-	// gone is how many items it has replaced or removed.
+	// gone is the number of items that the write replaced or removed.
 	gone int
 
 	// from is the first index that a splice wrote.
@@ -42,7 +42,7 @@ func (w Write) Bytes() int {
 	return bytes
 }
 
-// memory returns how much memory v takes beside itself.
+// memory returns the bytes that v references, excluding the Value itself.
 func (v Value) memory() int {
 	bytes := 0
 	switch v.Kind() {
@@ -64,12 +64,12 @@ func (v Value) memory() int {
 	return bytes
 }
 
-// writeForm tells the operations of a draft apart.
+// writeForm is the type of a journaled operation.
 type writeForm uint8
 
 const (
 	formMerge   writeForm = iota // objects are merged
-	formExact                    // the item becomes equal to the value
+	formExact                    // the item is overwritten
 	formRemoval                  // the item is removed
 	formSplice                   // the tail of an array is replaced
 )
@@ -115,15 +115,15 @@ func (e *Edit) Redo(w Write) {
 	}
 }
 
-// note adds the operation that was just made to the journal.
+// note appends the operation just applied to the journal.
 func (e *Edit) note(p Path, v Value, form writeForm) {
 	if e.journaling {
 		e.journal = append(e.journal, Write{e.revision + 1, p, v, form, len(p) - e.made, e.gone, 0})
 	}
 }
 
-// rollbackJournal makes the journal again what it was at a mark. What is noted next
-// goes elsewhere than what was taken back, to which other marks may return.
+// rollbackJournal restores the journal saved in a mark. It clips the slice so that later appends do
+// not overwrite the undone entries, which other marks may still reference.
 func (e *Edit) rollbackJournal(was []Write) {
 	if len(was) != len(e.journal) || len(was) > 0 && &was[0] != &e.journal[0] {
 		e.journal = slices.Clip(was)

@@ -34,7 +34,7 @@ const (
 // exceeded. The result shares no memory with data.
 func ParseJSON(data []byte) (Value, error) { return strictRules.parseJSON(data, 0) }
 
-// parseJSON is ParseJSON at a depth within an outer value.
+// parseJSON is like ParseJSON, for a value nested depth levels deep.
 func (r rules) parseJSON(data []byte, depth int) (Value, error) {
 	j := jsonReader{rules: r, src: data}
 	v, err := j.value(depth)
@@ -47,27 +47,24 @@ func (r rules) parseJSON(data []byte, depth int) (Value, error) {
 	return v, nil
 }
 
-// jsonReader reads JSON text from front to back. Its methods leave at behind
-// what they read, and after an error where the error is. It exists beside
-// encoding/json because that one takes the last of two members with the same
-// key, replaces what is not UTF-8 without a word, and has to be told to keep
-// the digits of integers.
+// jsonReader is a recursive-descent JSON parser. Its methods advance j.at past what they read, or
+// to the position of an error. Package encoding/json is unsuitable: it accepts duplicate keys,
+// silently replaces invalid UTF-8, and by default loses the digits of large integers.
 type jsonReader struct {
-	rules rules  // what the reserved keys mean
-	src   []byte // all of the text
-	at    int    // how much of it has been read
+	rules rules // how to treat reserved keys
+	src   []byte
+	at    int // read offset in src
 }
 
-// errorf returns an error at the present position.
+// errorf returns an ErrInvalid error at the current offset.
 func (j *jsonReader) errorf(format string, args ...any) error {
 	return fmt.Errorf("json byte %d: %s: %w", j.at, fmt.Sprintf(format, args...), ErrInvalid)
 }
 
-// wrap returns err with the present position.
+// wrap adds the current offset to err.
 func (j *jsonReader) wrap(err error) error { return fmt.Errorf("json byte %d: %w", j.at, err) }
 
-// peek skips white space and returns the next byte without reading it, 0 at the
-// end.
+// peek skips white space and returns the next byte without consuming it, or 0 at the end.
 func (j *jsonReader) peek() byte {
 	for ; j.at < len(j.src); j.at++ {
 		switch c := j.src[j.at]; c {
@@ -122,9 +119,8 @@ func (j *jsonReader) literal() (Value, error) {
 	return v, nil
 }
 
-// number reads the longest run of bytes that numbers are made of. Whether they
-// make one is seen afterwards, so that an error shows the whole of what was
-// meant as a number.
+// number consumes all bytes that can occur in a number before validating them, so that an error
+// quotes the whole token.
 func (j *jsonReader) number() (Value, error) {
 	end := j.at
 	for end < len(j.src) && strings.IndexByte("+-.eE0123456789", j.src[end]) >= 0 {
@@ -138,7 +134,7 @@ func (j *jsonReader) number() (Value, error) {
 	return v, nil
 }
 
-// array reads an array; the caller has seen its bracket and checked depth.
+// array reads an array. The caller has peeked at the bracket and checked depth.
 func (j *jsonReader) array(depth int) (Value, error) {
 	var elements []Value
 	err := j.list(']', func() error {
@@ -149,8 +145,8 @@ func (j *jsonReader) array(depth int) (Value, error) {
 	return arrayOf(elements), err
 }
 
-// object reads an object; the caller has seen its bracket and checked depth.
-// Its members are sorted here, which also brings equal keys together.
+// object reads an object. The caller has peeked at the brace and checked depth. Sorting the members
+// makes duplicate keys adjacent.
 func (j *jsonReader) object(depth int) (Value, error) {
 	var members []member
 	err := j.list('}', func() error {
@@ -203,9 +199,8 @@ func (j *jsonReader) list(closing byte, part func() error) error {
 	}
 }
 
-// text reads a string in quotes; the caller has seen the first quote. Whole
-// runs without an escape are copied at once. The limits of keys and of leaves
-// differ, so the length is checked by the caller.
+// text reads a quoted string. The caller has peeked at the opening quote, and must check the
+// length, because keys and leaves have different limits.
 func (j *jsonReader) text() (string, error) {
 	j.at++
 	var b []byte
@@ -235,11 +230,10 @@ func (j *jsonReader) text() (string, error) {
 	return "", j.errorf("unterminated string")
 }
 
-// escapes is what follows a backslash, each byte followed by what it stands
-// for.
+// escapes holds pairs of bytes: an escape character and the byte that it denotes.
 const escapes = "\"\"\\\\//b\bf\fn\nr\rt\t"
 
-// escape reads a backslash and what it escapes.
+// escape reads an escape sequence.
 func (j *jsonReader) escape() (rune, error) {
 	if j.at+1 >= len(j.src) {
 		return 0, j.errorf("unterminated string")
@@ -257,8 +251,8 @@ func (j *jsonReader) escape() (rune, error) {
 	return 0, j.errorf("unknown escape sequence")
 }
 
-// unicode reads one \uXXXX or the two of a surrogate pair. Half a pair is an
-// error: no UTF-8 can stand for it, so it could not be written back.
+// unicode reads one \uXXXX escape or a surrogate pair. An unpaired surrogate is an error, because
+// UTF-8 cannot represent it.
 func (j *jsonReader) unicode() (rune, error) {
 	high, err := j.hex()
 	if err != nil || !utf16.IsSurrogate(high) {
@@ -275,8 +269,7 @@ func (j *jsonReader) unicode() (rune, error) {
 	return r, nil
 }
 
-// hex reads one \uXXXX. Four digits at once keep strconv from reading a sign or
-// an underscore.
+// hex reads one \uXXXX escape. ParseUint with base 16 rejects signs and underscores.
 func (j *jsonReader) hex() (rune, error) {
 	if len(j.src)-j.at < 6 || j.src[j.at] != '\\' || j.src[j.at+1] != 'u' {
 		return 0, j.errorf("expected \\u and four hexadecimal digits")
@@ -289,9 +282,8 @@ func (j *jsonReader) hex() (rune, error) {
 	return rune(n), nil
 }
 
-// parseSpecial returns the value that an object with a reserved key stands for.
-// What is no known form is an error, so that forms can be added without
-// changing the meaning of anything stored.
+// parseSpecial converts an object with the key "_" to a Bytes or Link value. Unknown forms are
+// errors, so that new forms can be added without changing the meaning of stored data.
 func parseSpecial(members []member) (Value, error) {
 	object := objectOf(members)
 	form, _ := object.Get(mapKey)
@@ -306,7 +298,7 @@ func parseSpecial(members []member) (Value, error) {
 	return Value{}, fmt.Errorf("key %q is reserved: %w", mapKey, ErrInvalid)
 }
 
-// parseBytes reads the content of bytes.
+// parseBytes decodes the base64 content of a Bytes value.
 func parseBytes(text string) (Value, error) {
 	b, err := base64.StdEncoding.Strict().DecodeString(text)
 	if err != nil {

@@ -20,12 +20,12 @@ func (i Item) WriteTo(w io.Writer) (int64, error) {
 	return stream(w, func(out *jsonWriter) { out.record(i.rec) })
 }
 
-// flushBytes is the length at which a jsonWriter passes its buffer on.
+// flushBytes is the buffer length at which a jsonWriter flushes.
 const flushBytes = 16 << 10
 
 var streamWriters = sync.Pool{New: func() any { return &jsonWriter{buf: make([]byte, 0, flushBytes+2*MaxKeyBytes)} }}
 
-// stream runs write with a jsonWriter that passes its output on to w.
+// stream calls write with a jsonWriter that flushes to w.
 func stream(w io.Writer, write func(*jsonWriter)) (int64, error) {
 	out := streamWriters.Get().(*jsonWriter)
 	out.to = w
@@ -39,7 +39,7 @@ func stream(w io.Writer, write func(*jsonWriter)) (int64, error) {
 	return written, err
 }
 
-// spill flushes a full buffer, and reports whether the output continues.
+// spill flushes the buffer if it is full. It returns false after a write error.
 func (w *jsonWriter) spill() bool {
 	if w.to != nil && len(w.buf) >= flushBytes {
 		w.flush()
@@ -86,8 +86,7 @@ func (w *jsonWriter) open(kind Kind) jsonList {
 	return l
 }
 
-// next begins an element, or the member with the given key. It reports whether the
-// output continues.
+// next begins an element, or the member with the given key. It returns false after a write error.
 func (l *jsonList) next(key string) bool {
 	if l.begun {
 		l.w.buf = append(l.w.buf, ',')

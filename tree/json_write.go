@@ -34,20 +34,19 @@ func (v Value) String() string {
 	return string(w.buf)
 }
 
-// jsonWriter appends JSON to buf. It goes on after an error, so that String can
-// show any value.
+// jsonWriter appends JSON to buf. It continues after an encoding error, so that Value.String can
+// format any value.
 type jsonWriter struct {
 	buf   []byte
-	err   error // the first number that JSON cannot express
-	plain bool  // write Bytes as a string in base64, as encoding/json does, and links as the text of their paths
+	err   error // for the first number that JSON cannot represent
+	plain bool  // write Bytes as base64 strings, as encoding/json does, and links as path strings
 
 	// to, if set, receives buf whenever it has grown to flushBytes.
 	to      io.Writer
 	written int64
-	failed  error // from to; it ends the output
+	failed  error // the first write error; stops the output
 }
 
-// value appends v.
 func (w *jsonWriter) value(v Value) {
 	switch v.Kind() {
 	case Null:
@@ -71,8 +70,8 @@ func (w *jsonWriter) value(v Value) {
 	}
 }
 
-// float appends f so that it does not read as an integer. Like encoding/json it
-// turns to exponents where plain digits get long.
+// float appends f in a form that parses back as a Float. Like encoding/json, it uses an exponent
+// for very large and very small magnitudes.
 func (w *jsonWriter) float(f float64) {
 	if err := checkFloat(f); err != nil && w.err == nil {
 		w.err = err
@@ -81,8 +80,7 @@ func (w *jsonWriter) float(f float64) {
 	if abs := math.Abs(f); abs != 0 && (abs < 1e-6 || abs >= 1e21) {
 		format = 'e'
 	}
-	// Neither a fraction nor an exponent would read as an Int; NaN and Inf have
-	// letters already.
+	// A number without a fraction or exponent would parse as an Int. "IN" matches Inf and NaN.
 	start := len(w.buf)
 	w.buf = strconv.AppendFloat(w.buf, f, format, -1, 64)
 	if !strings.ContainsAny(string(w.buf[start:]), ".eIN") {
@@ -113,7 +111,6 @@ func (w *jsonWriter) link(p Path) {
 	w.buf = append(appendQuoted(w.buf, p.String()), '}')
 }
 
-// array appends an array.
 func (w *jsonWriter) array(elements []Value) {
 	w.buf = append(w.buf, '[')
 	for i, element := range elements {
@@ -127,7 +124,6 @@ func (w *jsonWriter) array(elements []Value) {
 	w.buf = append(w.buf, ']')
 }
 
-// object appends an object.
 func (w *jsonWriter) object(members []member) {
 	w.buf = append(w.buf, '{')
 	for i, m := range members {
@@ -142,9 +138,8 @@ func (w *jsonWriter) object(members []member) {
 	w.buf = append(w.buf, '}')
 }
 
-// appendQuoted appends s as a JSON string with as few escapes as JSON permits,
-// so that a string has one form. Bytes that are not UTF-8 become the
-// replacement character.
+// appendQuoted appends s as a canonical JSON string, escaping only quotes, backslashes and ASCII
+// control characters. Invalid UTF-8 becomes U+FFFD.
 func appendQuoted(dst []byte, s string) []byte {
 	const hex = "0123456789abcdef"
 	dst = append(dst, '"')

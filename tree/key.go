@@ -12,8 +12,7 @@ import (
 // path.
 const MaxKeyBytes = 1024
 
-// The reserved keys carry meaning in queries and in the JSON form of values, so
-// that no item can have them.
+// Reserved keys have a special meaning in queries and JSON values, so items cannot use them.
 const (
 	mapKey    = "_" // in a query: every child; in a JSON object: a special form such as bytes
 	anchorKey = "#" // in a query: the root of the tree, at any depth
@@ -38,8 +37,8 @@ func CompareKeys(a, b string) int {
 	}
 }
 
-// isIndex reports whether key is a canonical decimal index. It is part of every
-// comparison; for most keys the first byte decides.
+// isIndex reports whether key is a canonical decimal index. It runs in every key comparison, and
+// rejects most keys at the first byte.
 func isIndex(key string) bool {
 	if key == "" || key[0] < '0' || key[0] > '9' {
 		return false
@@ -55,11 +54,10 @@ func isIndex(key string) bool {
 	return true
 }
 
-// indexKey is the key of the element with index i of an array.
+// indexKey returns the key of array element i.
 func indexKey(i int) string { return strconv.Itoa(i) }
 
-// checkKey reports what forbids key as the key of an item. The empty key is
-// legal.
+// checkKey validates an item key. The empty key is valid.
 func checkKey(key string) error {
 	switch {
 	case len(key) > MaxKeyBytes:
@@ -72,8 +70,7 @@ func checkKey(key string) error {
 	return nil
 }
 
-// parseIndex is the reverse of indexKey, for indices that an array in memory
-// can have.
+// parseIndex is the inverse of indexKey. It fails for an index that overflows int.
 func parseIndex(key string) (int, bool) {
 	if !isIndex(key) {
 		return 0, false

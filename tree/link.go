@@ -21,7 +21,7 @@ const (
 // diffs treat a link as an ordinary leaf.
 func LinkValue(p Path) Value { return linkOf(slices.Clone(p)) }
 
-// linkOf returns the link that keeps p, which nobody may change any more.
+// linkOf returns a link that takes ownership of p.
 func linkOf(p Path) Value {
 	return Value{num: uint64(len(p)), ref: linkData(unsafe.SliceData(p))}
 }
@@ -30,7 +30,7 @@ func linkOf(p Path) Value {
 // and nil for other kinds.
 func (v Value) Link() Path { return slices.Clone(v.target()) }
 
-// target is the path of a Link; the caller must not change it.
+// target returns the path of a Link. The caller must not modify it.
 func (v Value) target() Path {
 	data, _ := v.ref.(linkData)
 	if data == nil {
@@ -39,7 +39,7 @@ func (v Value) target() Path {
 	return unsafe.Slice(data, v.num)
 }
 
-// checkLink refuses a path at which no item can stand.
+// checkLink validates a link's target path.
 func checkLink(p Path) error {
 	if err := p.Validate(); err != nil {
 		return fmt.Errorf("link: %w", err)
@@ -47,9 +47,8 @@ func checkLink(p Path) error {
 	return nil
 }
 
-// parseLink reads the path of a link as ParsePath does. The original marks
-// paths from the root by the anchor in front; ours all are, so it may stand
-// there and says nothing.
+// parseLink parses a link's target as ParsePath does. It ignores a leading "#", with which the
+// original GState marks absolute paths, because all targets are absolute here.
 func parseLink(text string) (Value, error) {
 	rest, marked := strings.CutPrefix(text, anchorKey+".")
 	switch {
@@ -65,6 +64,5 @@ func parseLink(text string) (Value, error) {
 	return linkOf(p), nil
 }
 
-// comparePaths is the order of links, and of items in a tree: key by key, a
-// parent before what is beneath it.
+// comparePaths orders paths key by key, parents first. Links and items sort in this order.
 func comparePaths(a, b Path) int { return slices.CompareFunc(a, b, CompareKeys) }

@@ -10,13 +10,13 @@ type Matcher[T any] struct {
 	root matchNode[T]
 }
 
-// matchNode is what is read at one path.
+// matchNode is a trie node. Its slots list the results that read its path.
 type matchNode[T any] struct {
 	kids  map[string]*matchNode[T]
 	slots []slot[T]
 }
 
-// slot is the interest of one result in one path: its point with that number.
+// slot registers one path of one result, by its index in entry.points.
 type slot[T any] struct {
 	entry *Match[T]
 	point int
@@ -26,7 +26,7 @@ type slot[T any] struct {
 type Match[T any] struct {
 	value  T
 	points []point
-	places []int // of each point, its place among the slots of its node
+	places []int // for each path, the index of its slot in its trie node
 }
 
 // point is a path that a query reads.
@@ -55,7 +55,7 @@ func (m *Matcher[T]) Follow(entry *Match[T], r, next *Result) {
 	}
 }
 
-// put adds the points of a result.
+// put adds the paths that r reads to the trie.
 func (m *Matcher[T]) put(entry *Match[T], r *Result) {
 	entry.points = r.points()
 	entry.places = make([]int, len(entry.points))
@@ -92,8 +92,8 @@ func (m *Matcher[T]) Concerned(w Write, yield func(T)) {
 	}
 }
 
-// yield passes on what reads at the node: all of it when the item itself has
-// changed, else only what reads beneath it.
+// yield yields the results registered at n: all of them if the item itself changed, and otherwise
+// only those that read its descendants.
 func (n *matchNode[T]) yield(yield func(T), itself bool) {
 	for _, s := range n.slots {
 		if itself || s.entry.points[s.point].deep {
@@ -102,7 +102,7 @@ func (n *matchNode[T]) yield(yield func(T), itself bool) {
 	}
 }
 
-// replaced passes on what reads at the node or beneath it.
+// replaced yields every result registered at or below n.
 func (n *matchNode[T]) replaced(yield func(T)) {
 	n.yield(yield, true)
 	for _, kid := range n.kids {
@@ -110,8 +110,8 @@ func (n *matchNode[T]) replaced(yield func(T)) {
 	}
 }
 
-// merged passes on what reads beneath the node what an object can have changed that
-// was merged there. It looks at the lesser of the two: the members, or what is read.
+// merged yields the results below n that merging the object v at n may have changed. It iterates
+// over the members of v or the children of n, whichever are fewer.
 func (n *matchNode[T]) merged(v Value, yield func(T)) {
 	if v.Len() > len(n.kids) {
 		for key, kid := range n.kids {
@@ -128,7 +128,7 @@ func (n *matchNode[T]) merged(v Value, yield func(T)) {
 	}
 }
 
-// given is merged for a member of the object, which may have made the item itself.
+// given handles the member v of a merged object, which may have created the item at n.
 func (n *matchNode[T]) given(v Value, yield func(T)) {
 	if v.Kind() != Object {
 		n.replaced(yield)
@@ -138,7 +138,7 @@ func (n *matchNode[T]) given(v Value, yield func(T)) {
 	n.merged(v, yield)
 }
 
-// reach returns the node at the path beneath n, and makes what is missing.
+// reach returns the node at p below n, creating missing nodes.
 func (n *matchNode[T]) reach(p Path) *matchNode[T] {
 	for _, key := range p {
 		kid := n.kids[key]
@@ -154,8 +154,8 @@ func (n *matchNode[T]) reach(p Path) *matchNode[T] {
 	return n
 }
 
-// remove takes away the slot with that place at the path beneath n; its last one
-// moves there. It reports whether nothing is left of n.
+// remove deletes the given slot from the node at p below n by moving the node's last slot into its
+// position. It reports whether n is now empty.
 func (n *matchNode[T]) remove(p Path, place int) (empty bool) {
 	if len(p) == 0 {
 		last := len(n.slots) - 1
@@ -185,7 +185,7 @@ func (r *Result) points() []point {
 // pointList collects the paths that a query reads.
 type pointList struct {
 	points []point
-	keys   int // in the paths of all points
+	keys   int // total keys in the collected paths
 }
 
 // maxPointKeys bounds the memory of a pointList. Beyond it, the fields of an item are

@@ -2,21 +2,21 @@ package tree
 
 import "iter"
 
-// writer carries out one operation on records: it returns the changed record
-// and leaves the given one alone, unless the draft owns it; then both are the
-// same record. Its input has been checked, so nothing can fail half-way.
+// writer applies one operation to records, copy-on-write. Its methods return the changed record,
+// which is the given record only if the draft owns it. The input is already validated, so an
+// operation cannot fail partway.
 type writer struct {
 	owner    *owner
-	revision uint64 // of the change that the operation is part of
-	exact    bool   // objects replace instead of being merged; arrays always do
-	made     *int   // counts the items on the path that were made, or had been leaves
+	revision uint64 // of the change that contains the operation
+	exact    bool   // replace objects instead of merging them; arrays are always replaced
+	made     *int   // counts the items on the path that were created or had been leaves
 	gone     *int   // counts the items that were replaced or removed
-	splicing bool   // the value replaces the elements of an array from the index from on
+	splicing bool   // the value replaces an array's elements starting at index from
 	from     int
 }
 
-// write writes v at p beneath old, which has that key and is nil when nothing
-// stands there. Without a change it returns old.
+// write writes v at p below old, the record for key, which is nil if the item does not exist. It
+// returns old and false if nothing changes.
 func (w writer) write(old *record, key string, p Path, v Value) (*record, bool) {
 	if old == nil || old.isLeaf() {
 		*w.made++
@@ -28,7 +28,7 @@ func (w writer) write(old *record, key string, p Path, v Value) (*record, bool) 
 		return w.apply(old, key, v)
 	}
 	kid := old.child(p[0])
-	before := kid.totals() // before write, which may change kid in place
+	before := kid.totals() // read first: write may modify the child in place
 	next, changed := w.write(kid, p[0], p[1:], v)
 	if !changed {
 		return old, false
@@ -38,12 +38,11 @@ func (w writer) write(old *record, key string, p Path, v Value) (*record, bool) 
 	return parent, true
 }
 
-// apply writes v where old stands.
+// apply writes v over old, which may be nil.
 func (w writer) apply(old *record, key string, v Value) (*record, bool) {
 	switch {
 	case old == nil:
-		// A new item is built whole, which costs a fraction of merging its
-		// children one by one.
+		// Building a new item at once is much cheaper than merging its children one by one.
 		return w.build(key, v), true
 	case v.isLeaf():
 		return w.leaf(old, v)
@@ -59,7 +58,7 @@ func (w writer) apply(old *record, key string, v Value) (*record, bool) {
 	}
 }
 
-// leaf puts the leaf v in the place of old.
+// leaf replaces old with the leaf v.
 func (w writer) leaf(old *record, v Value) (*record, bool) {
 	if old.isLeaf() && old.value.Equal(v) {
 		return old, false
@@ -71,7 +70,7 @@ func (w writer) leaf(old *record, v Value) (*record, bool) {
 	return r, true
 }
 
-// merge writes the children of v beneath old, an array or object.
+// merge writes the children of v into old, an array or object.
 func (w writer) merge(old *record, v Value) (r *record, changed bool) {
 	r = old
 	for key, value := range v.children() {
@@ -86,9 +85,8 @@ func (w writer) merge(old *record, v Value) (r *record, changed bool) {
 	return r, changed
 }
 
-// replace makes the children of old, an array or object, exactly those of v.
-// Whether it is an array follows v only when the item itself changes, so that
-// an equal value changes nothing.
+// replace makes the children of old, an array or object, equal to those of v. It updates the array
+// flag only if the keys or the kind differ, so that writing an equal value is a no-op.
 func (w writer) replace(old *record, v Value) (*record, bool) {
 	if old.kids.length > 2*v.Len()+maxRecords {
 		r, _ := w.merge(w.keepOnly(old, v), v)
@@ -100,8 +98,7 @@ func (w writer) replace(old *record, v Value) (*record, bool) {
 			surplus = append(surplus, kid.key)
 		}
 	}
-	// Without a surplus v has every key of old, so equal lengths mean equal
-	// keys.
+	// With no surplus, v has every key of old, so equal lengths imply equal keys.
 	sameKeys := len(surplus) == 0 && v.Len() == old.kids.length
 	sameKind := v.Kind() == old.kind()
 	r := old
@@ -136,7 +133,7 @@ func (w writer) keepOnly(old *record, v Value) *record {
 	return r
 }
 
-// remove removes the item at p beneath old. It must be there.
+// remove removes the item at p below old. The item must exist.
 func (w writer) remove(old *record, p Path) *record {
 	r := old.own(w.owner)
 	if len(p) == 1 {
@@ -151,8 +148,7 @@ func (w writer) remove(old *record, p Path) *record {
 	return r
 }
 
-// drop takes the child with that key, which must be there, away from parent,
-// which the draft owns.
+// drop removes the child with the given key, which must exist. The draft must own parent.
 func (w writer) drop(parent *record, key string) {
 	kid := parent.kids.get(key).totals()
 	*w.gone += int(kid.count)
@@ -160,9 +156,9 @@ func (w writer) drop(parent *record, key string) {
 	parent.kids.remove(w.owner, key)
 }
 
-// adopt puts next in the place of kid, which was that much and may be nil,
-// beneath parent, which the draft owns. A kid changed in place is where it
-// belongs: what the draft owns stands in pages that it owns.
+// adopt replaces a child of parent with next and updates the totals. The draft must own parent. The
+// old child may be nil, and before holds its totals from before the write. A child modified in
+// place needs no put, because a record that the draft owns is always in pages that the draft owns.
 func (w writer) adopt(parent, kid *record, before totals, next *record) {
 	if kid == nil {
 		parent.touch(w.revision)
@@ -174,8 +170,8 @@ func (w writer) adopt(parent, kid *record, before totals, next *record) {
 	parent.kids.newest = w.revision
 }
 
-// parent returns old, or the new item with that key when old is nil, as a
-// record that can have children. A leaf loses its value.
+// parent returns old as an owned record that can have children. It creates the item if old is nil,
+// and discards the value if old is a leaf.
 func (w writer) parent(old *record, key string) *record {
 	if old == nil {
 		r := w.create(key)
@@ -195,7 +191,7 @@ func (w writer) create(key string) *record {
 	return &record{owner: w.owner, key: key, created: w.revision, modified: w.revision, version: 1}
 }
 
-// build returns the record of a new item with that value.
+// build returns the record of a new item with the value v.
 func (w writer) build(key string, v Value) *record {
 	r := w.create(key)
 	if v.isLeaf() {
@@ -215,8 +211,8 @@ func (w writer) buildChildren(v Value) *children {
 	return newChildren(w.owner, records, w.revision, v.Kind() == Array)
 }
 
-// children returns an iterator over the elements of an array or the members of
-// an object by the keys that they have in the tree, in order.
+// children iterates in order over the elements of an array or the members of an object, with the
+// keys that they have in a tree.
 func (v Value) children() iter.Seq2[string, Value] {
 	if v.Kind() != Array {
 		return v.Members()

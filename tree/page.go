@@ -2,35 +2,33 @@ package tree
 
 import "slices"
 
-// The bounds of a page other than the root. With 63 records a page's slice
-// fills a size class of 512 bytes; a million children make a tree of four
-// levels, and copying one path for a change stays at a few kilobytes.
+// The size limits of a non-root page. With 63 records, a page's slice fits the 512-byte size class.
+// A million children need 4 levels, so a change copies only a few kilobytes.
 const (
 	maxRecords = 63
 	minRecords = maxRecords / 2
 )
 
-// page is a page of the B-tree that holds the children of one record. A page
-// with n records has no pages beneath it or n+1, and keys in pages[i] lie
-// between those of records[i-1] and records[i]. All pages without pages are
-// equally deep. But for the root, minRecords <= len(records) <= maxRecords; the
-// root has at least one record.
+// page is a node of the copy-on-write B-tree that holds the children of one record. A page with n
+// records has either 0 or n+1 child pages, and the keys in pages[i] lie between those of
+// records[i-1] and records[i]. All leaf pages have the same depth. The root has at least 1 record,
+// and every other page has minRecords <= len(records) <= maxRecords.
 //
-// Changing methods take the token of the draft and must be called on the page
-// they return or on one that is owned.
+// Mutating methods take the draft's owner token. Those that return a page copy the receiver if
+// necessary; the others require a receiver that the draft owns.
 type page struct {
 	owner   *owner
 	records []*record
 	pages   []*page
-	sum     digestSum // of the contributions of all records here and beneath, once summed
-	size    int32     // how many records those are
+	sum     digestSum // of all record digests in the subtree; valid if summed
+	size    int32     // records in the subtree; valid if summed
 	summed  bool
-	heads   *heads // of the records' keys; nil for few records here and beneath, and since one came or went
-	pending uint64 // while carriesSum: bit i says that records[i] and pages[i] are missing from sum and size
+	heads   *heads // search index; nil for a small subtree and after the keys have changed
+	pending uint64 // while carriesSum: bit i is set if sum and size omit records[i] and pages[i]
 }
 
-// own returns p when o owns it, else a copy that o owns, with room for one more
-// record. Its sum has to be completed either way.
+// own returns p if o owns it, and otherwise a copy that o owns, with capacity for one more record.
+// In both cases the sum is incomplete until the page is published.
 func (p *page) own(o *owner) *page {
 	if p.owner == o {
 		return p
@@ -44,8 +42,8 @@ func (p *page) own(o *owner) *page {
 	return c
 }
 
-// search returns the position of the record with that key, or where it would be
-// and in which page beneath.
+// search returns the index of the record with the given key. If the key is not found, i is both its
+// insertion point and the index of the child page that may hold it.
 func (p *page) search(key string) (i int, found bool) {
 	low, high := 0, len(p.records)
 	if p.heads != nil {
@@ -68,7 +66,7 @@ func (p *page) search(key string) (i int, found bool) {
 	return low, false
 }
 
-// scan returns the record of p itself with that key, or nil.
+// scan searches p linearly for key, ignoring child pages. It returns nil if there is no match.
 func (p *page) scan(key string) *record {
 	for _, r := range p.records {
 		if r.key == key {
@@ -86,8 +84,8 @@ func (p *page) last() *record {
 	return p.records[len(p.records)-1]
 }
 
-// walk calls yield for the records in order until it returns false, and reports
-// whether it never did.
+// walk calls yield for each record of the subtree in order. It stops and returns false if yield
+// does.
 func (p *page) walk(yield func(*record) bool) bool {
 	for i, r := range p.records {
 		if p.pages != nil && !p.pages[i].walk(yield) {
@@ -100,7 +98,7 @@ func (p *page) walk(yield func(*record) bool) bool {
 	return p.pages == nil || p.pages[len(p.records)].walk(yield)
 }
 
-// count returns the number of records here and beneath.
+// count returns the number of records in the subtree.
 func (p *page) count() int {
 	if p.summed {
 		return int(p.size)
@@ -108,7 +106,7 @@ func (p *page) count() int {
 	return p.countBefore(len(p.pages)) + len(p.records)
 }
 
-// countBefore returns the number of records in the first n pages beneath.
+// countBefore returns the number of records in the subtrees of the first n child pages.
 func (p *page) countBefore(n int) int {
 	count := 0
 	for _, beneath := range p.pages[:min(n, len(p.pages))] {
@@ -117,7 +115,7 @@ func (p *page) countBefore(n int) int {
 	return count
 }
 
-// position returns how many records have lesser keys.
+// position returns the number of records in the subtree that sort before key.
 func (p *page) position(key string) int {
 	i, found := p.search(key)
 	switch {
@@ -129,7 +127,7 @@ func (p *page) position(key string) int {
 	return i + p.countBefore(i) + p.pages[i].position(key)
 }
 
-// walkFrom is walk without the first n records.
+// walkFrom is like walk, but skips the first n records.
 func (p *page) walkFrom(n int, yield func(*record) bool) bool {
 	for i, r := range p.records {
 		if p.pages != nil {
@@ -148,8 +146,8 @@ func (p *page) walkFrom(n int, yield func(*record) bool) bool {
 	return p.pages == nil || p.pages[len(p.records)].walkFrom(n, yield)
 }
 
-// put adds r or replaces the record with its key. The page it returns may have
-// one record too many: the caller splits it.
+// put adds r or replaces the record with the same key. The returned page may exceed maxRecords by
+// one, in which case the caller must split it.
 func (p *page) put(o *owner, r *record) (self *page, added bool) {
 	p = p.own(o)
 	i, found := p.search(r.key)
@@ -170,9 +168,8 @@ func (p *page) put(o *owner, r *record) (self *page, added bool) {
 	return p, added
 }
 
-// split moves the upper half of pages[i], which o owns, to a new page behind
-// it, and the record between the halves up into p. The upper half is copied, so
-// that the lower one does not keep it in memory.
+// split moves the upper half of pages[i], which o must own, to a new right sibling, and the median
+// record up into p. The upper half is copied so that the halves share no backing array.
 func (p *page) split(o *owner, i int) {
 	left := p.pages[i]
 	p.heads, left.heads = nil, nil
@@ -187,8 +184,8 @@ func (p *page) split(o *owner, i int) {
 	}
 }
 
-// remove takes away the record with that key, which must be there. The page it
-// returns may have one record too few: the caller fills it.
+// remove deletes the record with the given key, which must exist. The returned page may be one
+// short of minRecords, in which case the caller must fill it.
 func (p *page) remove(o *owner, key string) *page {
 	p = p.own(o)
 	i, found := p.search(key)
@@ -196,8 +193,7 @@ func (p *page) remove(o *owner, key string) *page {
 	case found && p.pages == nil:
 		p.records, p.heads = slices.Delete(p.records, i, i+1), nil
 	case found:
-		// Only a page without pages can lose a record. The greatest lesser key
-		// lies in one and can take the place.
+		// Records can be deleted only from leaf pages, so replace this one with its predecessor.
 		p.records[i], p.heads = p.pages[i].last(), nil
 		p.pages[i] = p.pages[i].remove(o, p.records[i].key)
 		p.fill(o, i)
@@ -209,8 +205,8 @@ func (p *page) remove(o *owner, key string) *page {
 	return p
 }
 
-// fill makes sure that pages[i], which o owns, has minRecords: it takes one
-// from a neighbour that can spare one, or else joins the two.
+// fill ensures that pages[i], which o must own, has at least minRecords records. It borrows a
+// record from a sibling if possible, and otherwise merges with a sibling.
 func (p *page) fill(o *owner, i int) {
 	switch {
 	case len(p.pages[i].records) >= minRecords:
@@ -225,8 +221,8 @@ func (p *page) fill(o *owner, i int) {
 	}
 }
 
-// rotateRight moves the last record of pages[i] up into p, and the one that
-// stood there down to the front of pages[i+1].
+// rotateRight moves the last record of pages[i] up into p, and the old separator down to the front
+// of pages[i+1].
 func (p *page) rotateRight(o *owner, i int) {
 	left, right := p.pages[i].own(o), p.pages[i+1]
 	p.heads, left.heads, right.heads = nil, nil, nil
@@ -241,8 +237,8 @@ func (p *page) rotateRight(o *owner, i int) {
 	}
 }
 
-// rotateLeft moves the first record of pages[i+1] up into p, and the one that
-// stood there down to the end of pages[i].
+// rotateLeft moves the first record of pages[i+1] up into p, and the old separator down to the end
+// of pages[i].
 func (p *page) rotateLeft(o *owner, i int) {
 	left, right := p.pages[i], p.pages[i+1].own(o)
 	p.heads, left.heads, right.heads = nil, nil, nil
@@ -256,7 +252,7 @@ func (p *page) rotateLeft(o *owner, i int) {
 	}
 }
 
-// join puts records[i] and all of pages[i+1] at the end of pages[i].
+// join merges records[i] and pages[i+1] into pages[i].
 func (p *page) join(o *owner, i int) {
 	left, right := p.pages[i].own(o), p.pages[i+1]
 	p.heads, left.heads = nil, nil
@@ -267,9 +263,9 @@ func (p *page) join(o *owner, i int) {
 	p.pages = slices.Delete(p.pages, i+1, i+2)
 }
 
-// newPages returns the root page over records, sorted and with distinct keys,
-// or nil when there are none. It copies records, so that no page keeps the
-// memory of another.
+// newPages bulk-loads a B-tree and returns its root, or nil if records is empty. The records must
+// be sorted and have distinct keys. Each page copies its part of the slice, so that no page retains
+// another's memory.
 func newPages(o *owner, records []*record) *page {
 	if len(records) == 0 {
 		return nil
@@ -281,13 +277,12 @@ func newPages(o *owner, records []*record) *page {
 	return packPage(o, records, full)
 }
 
-// packPage returns a page over records where a page of that height holds fewer
-// than full, and gives it as few pages beneath it as can be, filled evenly.
+// packPage builds a subtree over records, with as few child pages as possible, evenly filled. The
+// argument full sets the height: it is 1 more than the capacity of a subtree of that height.
 //
-// Sizes are counted in gaps, one more than the records: a page of n pages with
-// m gaps each has n*m gaps. As the root has more gaps than one page of the next
-// height, each of the n >= 2 pages beneath it is at least half full, and so are
-// all pages beneath those.
+// Sizes are counted in gaps (records + 1): a page with n children of m gaps each has n*m gaps. The
+// root has more gaps than one child can hold, so each of its n >= 2 children is at least half full,
+// and so are all their descendants.
 func packPage(o *owner, records []*record, full int) *page {
 	if full == maxRecords+1 {
 		return &page{owner: o, records: slices.Clone(records)}

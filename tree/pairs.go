@@ -1,25 +1,21 @@
 package tree
 
-// pairing finds where two B-trees differ. What they share it steps over without
-// looking inside, so for trees of which one came from the other the work is in
-// proportion to the changes between them.
+// pairing finds the differences between two B-trees. It skips shared pages, so if one tree was
+// derived from the other, the work is proportional to the changes.
 type pairing struct {
-	visit  func(a, b *record) bool // false ends the search
-	steps  int                     // pages and records looked at, for the test that holds them to what changed
-	before int                     // records of a before those that are visited, in published trees
+	visit  func(a, b *record) bool // returns false to stop
+	steps  int                     // pages and records examined; tests check its bound
+	before int                     // position in the old tree of the record being visited; published trees only
 }
 
-// children calls visit for every key whose records beneath a and b are not the
-// same record, in order; one of the two is nil when only the other side has the
-// key. It reports whether visit never returned false. A record without
-// children, or a nil one, has an empty B-tree.
+// children calls visit, in key order, for each key whose child records in a and b are not
+// identical. One record is nil if only the other side has the key. It stops and returns false if
+// visit does. A leaf or nil record counts as an empty B-tree.
 //
-// Both cursors move on together: past the same page or record at once, else
-// into a page, the one with more levels first. So two versions of a page are
-// entered one after the other, and their pages meet again. Where pages were
-// split, joined or moved to another level, the cursors may enter a page that
-// both sides have, but only its first pages and records: from there on they
-// stand before the same pages.
+// Two cursors advance together. They skip a page or record that both point to, and otherwise
+// descend into the taller page first. Two versions of a page are therefore entered consecutively,
+// and their children line up again. After a split, merge or change of height, the cursors may
+// descend into a shared page, but only along its left edge before they realign.
 func (w *pairing) children(a, b *record) bool {
 	var left, right cursor
 	left.start(a)
@@ -48,8 +44,8 @@ func (w *pairing) children(a, b *record) bool {
 	}
 }
 
-// records moves past x or y or both, whichever have the lesser key; one of them
-// may be nil, at the end of its side.
+// records visits and skips whichever of x and y has the smaller key, or both if the keys are equal.
+// A nil record marks the end of its side.
 func (w *pairing) records(left, right *cursor, x, y *record) bool {
 	order := 0
 	switch {
@@ -77,29 +73,27 @@ func (w *pairing) records(left, right *cursor, x, y *record) bool {
 	return more
 }
 
-// maxHeight bounds the levels of a B-tree: with at least 32 pages to a page, 13
-// levels hold 2^63 records. One more frame holds the root page itself.
+// maxHeight bounds the height of a B-tree: with a fanout of at least 32, 13 levels hold 2^63
+// records. A cursor needs one more frame for the root page itself.
 const maxHeight = 13
 
-// cursor stands before a page or a record of a B-tree and moves on in the order
-// of keys: over what it is before, or into it when it is a page. The zero
-// cursor is at the end.
+// cursor is a position in a B-tree, before a page or a record. It advances in key order by skipping
+// the next element or descending into it. The zero cursor is at the end.
 type cursor struct {
 	frames [maxHeight + 1]frame
 	depth  int // frames in use
-	levels int // levels of the whole B-tree
+	levels int // height of the B-tree
 }
 
-// frame is a position among the pages and records of one page: before
-// pages[at/2] when at is even, and before records[at/2] when it is odd. Without
-// pages it is always odd.
+// frame is a position within one page: before pages[at/2] if at is even, and before records[at/2]
+// if it is odd. In a leaf page it is always odd.
 type frame struct {
 	pages   []*page
 	records []*record
 	at      int
 }
 
-// start puts the cursor before the root page of the children of r.
+// start positions c before the root page of the children of r.
 func (c *cursor) start(r *record) {
 	if r == nil || r.kids == nil || r.kids.root == nil {
 		return
@@ -114,11 +108,10 @@ func (c *cursor) start(r *record) {
 	}
 }
 
-// level is the number of levels of a page that the cursor is before.
+// level returns the height of the page at the cursor.
 func (c *cursor) level() int { return c.levels - c.depth + 1 }
 
-// peek returns what the cursor is before: a page, or a record, or nothing at
-// the end.
+// peek returns the page or the record at the cursor. Both are nil at the end.
 func (c *cursor) peek() (*page, *record) {
 	for c.depth > 0 {
 		f := &c.frames[c.depth-1]
@@ -134,7 +127,7 @@ func (c *cursor) peek() (*page, *record) {
 	return nil, nil
 }
 
-// skip moves over what the cursor is before; it must not be at the end.
+// skip advances past the next page or record. The cursor must not be at the end.
 func (c *cursor) skip() {
 	f := &c.frames[c.depth-1]
 	f.at++
@@ -143,7 +136,7 @@ func (c *cursor) skip() {
 	}
 }
 
-// enter moves into p, the page that the cursor is before.
+// enter descends into p, which must be the page at the cursor.
 func (c *cursor) enter(p *page) {
 	c.skip()
 	c.frames[c.depth] = frame{pages: p.pages, records: p.records}

@@ -13,7 +13,7 @@ import (
 // root is the empty string; the path made of one empty key is `""`.
 func (p Path) String() string { return p.text(isBare) }
 
-// text returns a text of p in which the keys that bare is false for are quoted.
+// text formats p, quoting the keys for which bare returns false.
 func (p Path) text(bare func(key string) bool) string {
 	var b []byte
 	for i, key := range p {
@@ -25,7 +25,7 @@ func (p Path) text(bare func(key string) bool) string {
 	return string(b)
 }
 
-// appendKey appends a key, as it is if bare says so, and else in quotes.
+// appendKey appends key, quoted unless bare returns true for it.
 func appendKey(dst []byte, key string, bare func(key string) bool) []byte {
 	if bare(key) {
 		return append(dst, key...)
@@ -46,7 +46,7 @@ func ParsePath(text string) (Path, error) {
 	switch text {
 	case "":
 		return nil, nil
-	case ".": // as in queries, and as many would write it
+	case ".": // a likely mistake, because queries write the root this way
 		return nil, fmt.Errorf("path %q: use the empty string for the root: %w", text, ErrInvalid)
 	}
 	var p Path
@@ -63,9 +63,8 @@ func ParsePath(text string) (Path, error) {
 	return p, p.Validate()
 }
 
-// eachKey calls take for the keys of a path's text, at most MaxDepth, each with
-// the byte where it starts. Whether one that is not quoted may stand bare is left
-// to take.
+// eachKey calls take with each key of a path's text and its byte offset, for at most MaxDepth keys.
+// The callback must validate unquoted keys.
 func eachKey(text string, take func(at int, key string, quoted bool) error) error {
 	if !utf8.ValidString(text) {
 		return fmt.Errorf("path text is not UTF-8: %w", ErrInvalid)
@@ -101,9 +100,8 @@ func (p *Path) UnmarshalJSON(data []byte) (err error) {
 	return err
 }
 
-// parseKey reads the key that starts at byte at of text and returns where it
-// ends. Quoted keys are read by the reader of JSON strings: whoever can write
-// JSON can write a path.
+// parseKey reads the key at the given offset of text and returns its end offset. Quoted keys are
+// JSON strings, so any JSON library can quote them.
 func parseKey(text string, at int) (key string, end int, err error) {
 	if at < len(text) && text[at] == '"' {
 		j := jsonReader{src: []byte(text), at: at}
@@ -119,14 +117,13 @@ func parseKey(text string, at int) (key string, end int, err error) {
 	return text[at:end], end, nil
 }
 
-// errBare is the error of a key that would be ambiguous without its quotes.
+// errBare returns the error for an unquoted key that needs quotes.
 func errBare(at int, key string) error {
 	return fmt.Errorf("path byte %d: key %.40q must be quoted: %w", at, key, ErrInvalid)
 }
 
-// isBare reports whether key stands for itself in the text of a path. The rule
-// looks at ASCII alone, so that it does not depend on a version of Unicode. The
-// star and the brackets are kept free for path patterns.
+// isBare reports whether key can appear unquoted in a path. The rule considers only ASCII, so it
+// does not depend on the Unicode version. The star and brackets are reserved for patterns.
 func isBare(key string) bool {
 	return key != "" && strings.IndexFunc(key, func(r rune) bool {
 		return r <= ' ' || r == 0x7f || strings.ContainsRune(`."\*?[]{}(),`, r)

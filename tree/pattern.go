@@ -6,23 +6,23 @@ import (
 	"slices"
 )
 
-// pattern is a path of which some keys are left open. It is immutable, has 1 to
-// MaxDepth segments, and no two in a row that stand for any number of keys.
+// pattern is an immutable path with wildcards. It has 1 to MaxDepth segments, and never two
+// consecutive ** segments.
 type pattern []segment
 
-// segment is a key of a pattern, or what stands for keys.
+// segment is a literal key or a wildcard.
 type segment struct {
-	key  string // unless wild says otherwise
+	key  string // for oneKey only
 	wild wildcard
 }
 
-// wildcard says for which keys a segment stands.
+// wildcard specifies which keys a segment matches.
 type wildcard uint8
 
 const (
-	oneKey  wildcard = iota // the key of the segment
+	oneKey  wildcard = iota // the segment's literal key
 	anyKey                  // "*": any one key
-	anyKeys                 // "**": any number of keys, also none
+	anyKeys                 // "**": zero or more keys
 )
 
 // The texts of the wildcards.
@@ -31,8 +31,7 @@ const (
 	anyKeysText = "**"
 )
 
-// parsePattern reads the text of a pattern: that of a path, in which * and **
-// may stand for keys. In quotes they are keys like others.
+// parsePattern parses a path in which unquoted * and ** are wildcards.
 func parsePattern(text string) (pattern, error) {
 	var p pattern
 	err := eachKey(text, func(at int, key string, quoted bool) error {
@@ -55,8 +54,7 @@ func parsePattern(text string) (pattern, error) {
 	return p, err
 }
 
-// with returns p with one more segment at its end. A ** after another one says
-// nothing.
+// with appends s to p, collapsing consecutive ** segments.
 func (p pattern) with(s segment) pattern {
 	if s.wild == anyKeys && len(p) > 0 && p[len(p)-1].wild == anyKeys {
 		return p
@@ -67,7 +65,7 @@ func (p pattern) with(s segment) pattern {
 // isAnyChild reports whether p is "*", the pattern of all children.
 func (p pattern) isAnyChild() bool { return len(p) == 1 && p[0].wild == anyKey }
 
-// isOpen reports whether paths of any length match p.
+// isOpen reports whether p contains **, and so matches paths of unbounded length.
 func (p pattern) isOpen() bool {
 	return slices.ContainsFunc(p, func(s segment) bool { return s.wild == anyKeys })
 }
@@ -75,7 +73,7 @@ func (p pattern) isOpen() bool {
 // String is the inverse of parsePattern.
 func (p pattern) String() string { return p.text(isBare) }
 
-// text returns a text of p in which the keys that bare is false for are quoted.
+// text formats p, quoting the keys for which bare returns false.
 func (p pattern) text(bare func(key string) bool) string {
 	var b []byte
 	for i, s := range p {
@@ -99,14 +97,14 @@ func (p pattern) text(bare func(key string) bool) string {
 // are.
 type awaited uint64
 
-// start returns what is awaited before the first key.
+// start returns the state before the first key.
 func (p pattern) start() awaited {
 	at, _ := p.await(0, 0)
 	return at
 }
 
-// await adds segment i to what is awaited, and what may come in its place when
-// it stands for no key. The pattern may end there if no segment is left.
+// await adds segment i to the state, and the segment after it if segment i is **, which may match
+// no keys. It also reports whether the pattern can end here.
 func (p pattern) await(at awaited, i int) (_ awaited, ends bool) {
 	for ; i < len(p); i++ {
 		at |= 1 << i
@@ -117,8 +115,8 @@ func (p pattern) await(at awaited, i int) (_ awaited, ends bool) {
 	return at, true
 }
 
-// step returns what is awaited after key, which is nothing when no path that
-// goes on from there can match, and whether the path up to key matches.
+// step returns the state after key, and whether the path up to key matches. The state is empty if
+// no longer path can match.
 func (p pattern) step(at awaited, key string) (next awaited, matches bool) {
 	for ; at != 0; at &= at - 1 {
 		i := bits.TrailingZeros64(uint64(at))
@@ -135,7 +133,7 @@ func (p pattern) step(at awaited, key string) (next awaited, matches bool) {
 	return next, matches
 }
 
-// onlyKey returns the key without which nothing matches, if there is just one.
+// onlyKey returns the next key if the state accepts exactly one literal key.
 func (p pattern) onlyKey(at awaited) (key string, only bool) {
 	s := p[bits.TrailingZeros64(uint64(at))]
 	return s.key, s.wild == oneKey && at&(at-1) == 0

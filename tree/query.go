@@ -10,32 +10,31 @@ import "slices"
 // ([ParseQueryText]), from Go maps ([NewQuery]) or with [Subtree] and
 // [Query.Select].
 type Query struct {
-	at    Path   // the item that the query is about
+	at    Path   // where the query is evaluated
 	shape *shape // nil: the whole value
 }
 
-// shape is what a query wants of one item. It is immutable.
+// shape is the immutable projection that a query applies to one item.
 type shape struct {
 	form   shapeForm
-	each   *shape     // of formEach: what is wanted of every child
-	fields []field    // of formFields: sorted by key
-	which  *selection // of formKeys, formEach and formCount: of which children
-	width  int        // an upper bound on the steps for one item; see measured
+	each   *shape     // formEach: the shape of each child
+	fields []field    // formFields: sorted by key
+	which  *selection // formKeys, formEach, formCount: the selected children
+	width  int        // an upper bound on the steps for one item
 }
 
-// shapeForm tells the forms of a shape apart.
+// shapeForm is the type of a shape.
 type shapeForm uint8
 
 const (
 	formLeaves shapeForm = iota // 1 or {}: the children that are leaves
 	formKeys                    // {"_": "$key"}: the keys of the children
-	formCount                   // {"_": "$count"}: how many children there are
+	formCount                   // {"_": "$count"}: the number of children
 	formEach                    // {"_": shape}: all children, as an array
-	formFields                  // {"key": shape, ...}: some children
+	formFields                  // {"key": shape, ...}: named children
 )
 
-// field is one child that a shape asks for. The key "#" stands for the root of
-// the tree.
+// field is a named child in a shape. The key "#" refers to the root of the tree.
 type field struct {
 	key   string
 	shape *shape
@@ -95,20 +94,20 @@ func (q Query) eval(root *record) (Value, bool) {
 // evaluation is one run of a query over one tree.
 type evaluation struct {
 	root    *record
-	anchors map[*shape]anchored // what the shapes under "#" gave; made when first needed
+	anchors map[*shape]anchored // cached results of shapes under "#"; allocated lazily
 	meter
 
 	indexes  []Index
-	followed *[]Path // where links led, if that is asked for
+	followed *[]Path // if not nil, collects the targets of followed links
 }
 
-// anchored is what a shape under "#" gave, and the work that it took.
+// anchored is the cached result of a shape under "#", with the work that it cost.
 type anchored struct {
 	value Value
 	work  int
 }
 
-// query returns what q reads; it is false when nothing is there.
+// query evaluates q. It returns false if there is no result.
 func (e *evaluation) query(q Query) (Value, bool) {
 	r := e.root.descend(q.at)
 	if r == nil {
@@ -117,8 +116,8 @@ func (e *evaluation) query(q Query) (Value, bool) {
 	return e.shape(r, q.shape)
 }
 
-// shape returns what s wants of r; it is false when r is a link that leads
-// nowhere. Only a whole value has links in it.
+// shape applies s to r. It returns false if r is a dangling link. A nil shape returns the whole
+// value without following links.
 func (e *evaluation) shape(r *record, s *shape) (Value, bool) {
 	if s == nil {
 		return e.whole(r), true
@@ -129,7 +128,7 @@ func (e *evaluation) shape(r *record, s *shape) (Value, bool) {
 	return e.form(r, s), true
 }
 
-// whole returns the value of r, as far as the work allows.
+// whole returns the value of r, or null if the work or size limit is exceeded.
 func (e *evaluation) whole(r *record) Value {
 	if !e.spendOn(r) || !e.keeps(r.size()) {
 		return Value{}
@@ -137,7 +136,7 @@ func (e *evaluation) whole(r *record) Value {
 	return r.content()
 }
 
-// form returns what s wants of r, which is no link.
+// form applies s to r, which must not be a link.
 func (e *evaluation) form(r *record, s *shape) Value {
 	if r.isLeaf() {
 		return e.whole(r)
@@ -170,7 +169,7 @@ func (e *evaluation) leaves(r *record) Value {
 	return objectOf(members)
 }
 
-// keys returns an array of the keys of children of r.
+// keys returns an array of the keys of the selected children of r.
 func (e *evaluation) keys(r *record, which *selection) Value {
 	var keys []Value
 	for kid := range which.of(e, r) {
@@ -184,7 +183,7 @@ func (e *evaluation) keys(r *record, which *selection) Value {
 	return arrayOf(keys)
 }
 
-// count returns how many children of r there are.
+// count returns the number of selected children of r.
 func (e *evaluation) count(r *record, which *selection) Value {
 	if which == nil {
 		return IntValue(int64(r.kids.length))
@@ -196,8 +195,8 @@ func (e *evaluation) count(r *record, which *selection) Value {
 	return IntValue(n)
 }
 
-// each returns an array of what s wants of children of r, or an object of it by
-// their keys.
+// each applies s.each to the selected children of r. It returns an array, or an object if the
+// selection is keyed.
 func (e *evaluation) each(r *record, s *shape) Value {
 	var members []member
 	for kid := range s.which.of(e, r) {
@@ -211,7 +210,7 @@ func (e *evaluation) each(r *record, s *shape) Value {
 	return s.which.valueOf(members)
 }
 
-// fields returns an object of what is wanted of some children of r.
+// fields returns an object of the results for the named children of r.
 func (e *evaluation) fields(r *record, fields []field) Value {
 	var members []member
 	if e.keeps(0) {
@@ -221,7 +220,7 @@ func (e *evaluation) fields(r *record, fields []field) Value {
 		if !e.spend(1) || !e.step(keySteps(f.key)) {
 			break
 		}
-		// No item has the anchor's key, so it cannot hide a child.
+		// The key "#" is reserved, so it cannot shadow a child.
 		if f.key == anchorKey {
 			if v := e.anchor(f.shape); e.keeps(1) {
 				members = append(members, member{f.key, v})
@@ -246,7 +245,7 @@ func (e *evaluation) anchor(s *shape) Value {
 		return a.value
 	}
 	left := e.left
-	v, _ := e.shape(e.root, s) // the root is no link
+	v, _ := e.shape(e.root, s) // the root is never a link
 	if e.anchors == nil {
 		e.anchors = make(map[*shape]anchored)
 	}

@@ -37,7 +37,7 @@ func (q Query) Select(shape Shape) (Query, error) {
 // [Whole], [Each], [Keys] or [Count]. Shapes are immutable. A nil Shape is
 // equivalent to Fields().
 type Shape interface {
-	// form returns what NewQuery takes for the shape.
+	// form returns the shape as an argument for NewQuery.
 	form() (any, error)
 }
 
@@ -78,7 +78,7 @@ func (s FieldShape) form() (any, error) {
 	form := make(map[string]any, len(s.fields))
 	for _, key := range slices.SortedFunc(maps.Keys(s.fields), CompareKeys) {
 		var err error
-		if key == mapKey { // which would make a map of it
+		if key == mapKey { // would turn the shape into a map
 			err = checkKey(key)
 		} else {
 			form[key], err = formOf(s.fields[key])
@@ -102,8 +102,8 @@ func (wholeShape) form() (any, error) { return valueForm, nil }
 // sorted and paginated. Create one with [Each], [Keys] or [Count]. Its methods
 // return modified copies.
 type MapShape struct {
-	word    string // keyForm, countForm, or none
-	each    Shape  // if there is no word
+	word    string // keyForm, countForm or empty
+	each    Shape  // used if word is empty
 	where   []any
 	order   []any
 	clauses map[string]any
@@ -268,7 +268,7 @@ func (o Operand) Missing() Condition { return o.test("exists", false) }
 
 func (o Operand) test(operator string, v any) Condition {
 	if o.text == wordAnd || o.text == wordOr || o.text == wordNot {
-		return Condition{map[string]any{o.text: nil}} // no operand, which Select then says
+		return Condition{map[string]any{o.text: nil}} // not a valid operand; Select reports the error
 	}
 	return Condition{map[string]any{o.text: map[string]any{operator: v}}}
 }

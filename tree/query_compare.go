@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// sameContent is Equal, but that a number is one whatever its kind.
+// sameContent is like Value.Equal, but compares an Int and a Float numerically.
 func sameContent(a, b Value) bool {
 	if isNumeric(a) && isNumeric(b) {
 		return compareNumbers(a, b) == 0
@@ -15,8 +15,8 @@ func sameContent(a, b Value) bool {
 	return a.Equal(b)
 }
 
-// compareContent is compareValues, but that it orders arrays and objects too, so
-// that it gives 0 for the same content alone.
+// compareContent is like compareValues, but also orders arrays and objects, so it returns 0 only if
+// sameContent is true.
 func compareContent(a, b Value) int {
 	if by := compareValues(a, b); by != 0 || a.Kind() < Array {
 		return by
@@ -43,9 +43,8 @@ func compareExactly(a, b Value) int {
 
 func isNumeric(v Value) bool { return v.Kind() == Int || v.Kind() == Float }
 
-// orderedKind is the place of a kind among all, in the order in which a result
-// is sorted. Both kinds of numbers have one place, and so have arrays and
-// objects, which are not ordered among themselves.
+// orderedKind returns the sort rank of the kind of v. Int and Float share a rank, and so do Array
+// and Object.
 func orderedKind(v Value) int {
 	switch v.Kind() {
 	case Null:
@@ -64,8 +63,8 @@ func orderedKind(v Value) int {
 	return 7
 }
 
-// compareValues orders two values: by the places of their kinds, and then by
-// what they are.
+// compareValues orders values by the rank of their kind, then by content. All arrays and objects
+// compare equal.
 func compareValues(a, b Value) int {
 	if by := orderedKind(a) - orderedKind(b); by != 0 {
 		return by
@@ -92,8 +91,8 @@ func boolOrder(b bool) int {
 	return 0
 }
 
-// compareNumbers orders two numbers exactly: a float that is too large for an
-// integer is beyond all of them, and else is compared by its whole part first.
+// compareNumbers compares two numbers without rounding. An Int is compared with a Float's integer
+// part first, and then with its fraction.
 func compareNumbers(a, b Value) int {
 	switch {
 	case a.Kind() == Int && b.Kind() == Int:

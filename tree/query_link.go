@@ -1,11 +1,9 @@
 package tree
 
-// Shapes and operands go through links, paths do not: what stands at a path,
-// be it that of a query or of a link, is what Get says. So whether a link leads
-// anywhere can be told from the records at the paths in a chain of them.
+// Shapes and operands follow links, but paths do not: the path of a query or link is resolved as by
+// Tree.Get. A link's resolution therefore depends only on the records at the paths in its chain.
 
-// target returns r, or when it is a link what that leads to, which is none; nil
-// when nothing is there.
+// target returns r, or its final target if r is a link. It returns nil for a dangling link.
 func (e *evaluation) target(r *record) *record {
 	if !r.isLink() {
 		return r
@@ -13,8 +11,7 @@ func (e *evaluation) target(r *record) *record {
 	return e.follow(r)
 }
 
-// follow goes along a chain of links to its end. Links that lead to each other
-// have none, so the number of hops is bounded.
+// follow resolves a chain of links. It gives up after MaxDepth hops, because links can form cycles.
 func (e *evaluation) follow(r *record) *record {
 	for hops := 0; r.isLink(); hops++ {
 		if hops == MaxDepth || !e.spend(1) {
@@ -32,7 +29,7 @@ func (e *evaluation) follow(r *record) *record {
 	return r
 }
 
-// finding is what an operand finds in a child.
+// finding is the value of an operand for one child.
 type finding struct {
 	// value is the leaf at the operand's path, or the one that a link there leads to.
 	// An array or object is represented by an empty array until load builds it.
@@ -40,7 +37,7 @@ type finding struct {
 	exists  bool
 	link    *record // nil unless the operand's path holds a link
 	unbuilt *record // the array or object that value represents
-	steps   int     // the most that one comparison with the item takes
+	steps   int     // upper bound on the steps for one comparison with the item
 }
 
 // find returns the item that the operand names. It allocates nothing.
@@ -78,8 +75,8 @@ func (f *finding) load(t test) {
 	}
 }
 
-// against returns what is compared with given: with a link the one that stands
-// there, and else the value.
+// against returns the value to compare with given: the unresolved link if given is a link, and the
+// resolved value otherwise.
 func (f finding) against(given Value) (found Value, exists bool) {
 	switch {
 	case given.Kind() != Link:
@@ -90,7 +87,7 @@ func (f finding) against(given Value) (found Value, exists bool) {
 	return f.link.value, true
 }
 
-// is reports whether what was found is equal to given.
+// is reports whether the operand's value equals given.
 func (f finding) is(given Value) bool {
 	found, exists := f.against(given)
 	return exists && (f.unbuilt == nil || given.isLeaf()) && sameContent(found, given)

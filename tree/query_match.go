@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// items returns the items beneath r that the selection chooses from: its
-// children, or what matches the pattern, in the order of paths and with them. A path
-// is valid only until the next one is yielded.
+// items iterates in path order over the candidates of s below r: the children of r, or the
+// descendants that match the pattern, with their relative paths. A path is valid only until the
+// next iteration.
 func (s *selection) items(e *evaluation, r *record) iter.Seq2[Path, *record] {
 	return func(yield func(Path, *record) bool) {
 		if s != nil && s.match != nil {
@@ -23,16 +23,15 @@ func (s *selection) items(e *evaluation, r *record) iter.Seq2[Path, *record] {
 	}
 }
 
-// matching is one walk over the items that match a pattern. Its methods report
-// whether it goes on.
+// matching is a traversal of the items that match a pattern. Its methods return false to stop.
 type matching struct {
 	e       *evaluation
 	pattern pattern
 	yield   func(Path, *record) bool
 }
 
-// beneath visits what may match beneath r, which stands at path. Where only one
-// key can match it is looked up.
+// beneath visits the descendants of r, the item at path, that may match. If only one key can match,
+// it looks that key up instead of scanning.
 func (m *matching) beneath(r *record, at awaited, path Path) bool {
 	path = slices.Grow(path, 1)
 	if key, only := m.pattern.onlyKey(at); only {
@@ -47,8 +46,8 @@ func (m *matching) beneath(r *record, at awaited, path Path) bool {
 	return true
 }
 
-// item visits a child of what stands at path, and what may match beneath it. It
-// writes behind the keys of path, where its siblings have been.
+// item visits a child of the item at path, and its descendants that may match. Siblings reuse the
+// backing array of path.
 func (m *matching) item(kid *record, at awaited, path Path) bool {
 	next, matches := m.pattern.step(at, kid.key)
 	path = append(path, kid.key)
@@ -60,9 +59,8 @@ func (m *matching) item(kid *record, at awaited, path Path) bool {
 	return next == 0 || kid.isLeaf() || m.beneath(kid, next, path)
 }
 
-// named returns r with the text of a path in the place of its key: that is the
-// key of what matches a pattern, to conditions and in results. A nil record
-// stays nil.
+// named returns a copy of r whose key is the text of p, or nil if r is nil. Conditions and results
+// use this text as the key of an item that matches a pattern.
 func (r *record) named(p Path) *record {
 	if r == nil {
 		return nil
@@ -72,9 +70,8 @@ func (r *record) named(p Path) *record {
 	return &named
 }
 
-// pairs calls visit for what the selection chooses from beneath a and b, where that
-// is not the same record in both; one of the two is nil where only the other side
-// has it. A path is valid only during the call.
+// pairs calls visit for each candidate of s whose records below a and b are not identical. One
+// record is nil if only the other side has the item. The path is valid only during the call.
 func (s *selection) pairs(a, b *record, visit func(p Path, x, y *record)) {
 	if s != nil && s.match != nil {
 		m := pairMatching{s.match, visit}
@@ -87,14 +84,14 @@ func (s *selection) pairs(a, b *record, visit func(p Path, x, y *record)) {
 	})
 }
 
-// pairMatching is one walk over the items that match a pattern, in two trees.
+// pairMatching is a traversal of the items that match a pattern and differ between two trees.
 type pairMatching struct {
 	pattern pattern
 	visit   func(p Path, x, y *record)
 }
 
-// beneath visits what may match beneath a and b, which stand at path and of which
-// one may be nil.
+// beneath visits the descendants of a and b, the records at path, that may match. One of a and b
+// may be nil.
 func (m *pairMatching) beneath(a, b *record, at awaited, path Path) {
 	path = slices.Grow(path, 1)
 	if key, only := m.pattern.onlyKey(at); only {
@@ -109,7 +106,7 @@ func (m *pairMatching) beneath(a, b *record, at awaited, path Path) {
 	})
 }
 
-// item visits a child of what stands at path, and what may match beneath it.
+// item visits a child of the item at path, and its descendants that may match.
 func (m *pairMatching) item(x, y *record, at awaited, path Path) {
 	key := keyOf(x, y)
 	next, matches := m.pattern.step(at, key)

@@ -2,14 +2,14 @@ package tree
 
 import "fmt"
 
-// What stands for itself in the text of a query.
+// Keywords of the JSON query form.
 const (
 	keyForm   = "$key"   // {"_": "$key"}: keys of children
 	countForm = "$count" // {"_": "$count"}: their number
-	valueForm = "$value" // in the place of a shape: all that stands there
+	valueForm = "$value" // as a shape: the whole value
 	atForm    = "$at"    // {"_": "$at", "path": ..., "query": ...}: evaluated at a path
-	pathField = "path"   // of atForm: the path as text, required
-	bodyField = "query"  // of atForm: the shape; without it, the whole value
+	pathField = "path"   // in atForm: the path as text; required
+	bodyField = "query"  // in atForm: the shape; defaults to the whole value
 )
 
 // ParseQuery parses a query from JSON. Each form applies to one array or object:
@@ -94,7 +94,7 @@ func NewQuery(v any) (Query, error) {
 	return queryOf(value)
 }
 
-// queryOf returns the query whose form v is.
+// queryOf builds a query from its JSON form.
 func queryOf(v Value) (Query, error) {
 	if form, _ := v.Get(mapKey); form.Str() == atForm {
 		return queryAt(v)
@@ -106,8 +106,8 @@ func queryOf(v Value) (Query, error) {
 	return Query{shape: s}.checked()
 }
 
-// checked returns q if its canonical JSON is within the limits, as that of every
-// query has to be: it may nest deeper than what q was read from.
+// checked returns q, or an error if its canonical JSON exceeds the limits. The canonical form can
+// nest deeper than the input did, and must always parse back.
 func (q Query) checked() (Query, error) {
 	if _, err := queryRules.parseJSON([]byte(q.String()), 0); err != nil {
 		return Query{}, fmt.Errorf("canonical JSON of query %.40s...: %w", q, err)
@@ -115,7 +115,7 @@ func (q Query) checked() (Query, error) {
 	return q, nil
 }
 
-// queryAt reads the form that has a path.
+// queryAt parses the "$at" form.
 func queryAt(v Value) (Query, error) {
 	var q Query
 	for key, value := range v.Members() {
@@ -139,7 +139,7 @@ func queryAt(v Value) (Query, error) {
 	return q.checked()
 }
 
-// shapeOf returns the shape whose form v is.
+// shapeOf builds a shape from its JSON form.
 func shapeOf(v Value) (*shape, error) {
 	if v.Str() == valueForm {
 		return nil, nil
@@ -164,8 +164,7 @@ func shapeOf(v Value) (*shape, error) {
 	return measured(s), nil
 }
 
-// mapShapeOf returns the shape of the map v, which is about children and wants
-// inner of them.
+// mapShapeOf builds a map from its JSON form v, whose "_" member is inner.
 func mapShapeOf(v, inner Value) (*shape, error) {
 	which, err := selectionOf(v)
 	if err != nil {
@@ -190,7 +189,7 @@ func mapShapeOf(v, inner Value) (*shape, error) {
 	return measured(s), nil
 }
 
-// checkKeyed refuses a map whose result is to be by keys, but has none.
+// checkKeyed rejects "keyed" together with "$key" or "$count".
 func (s *shape) checkKeyed() error {
 	if s.form != formEach && s.which != nil && s.which.keyed {
 		return fmt.Errorf("keyed cannot be combined with %q or %q: %w", keyForm, countForm, ErrInvalid)
@@ -198,11 +197,10 @@ func (s *shape) checkKeyed() error {
 	return nil
 }
 
-// isOne reports whether v is the number 1 in either kind.
+// isOne reports whether v is 1 or 1.0.
 func isOne(v Value) bool { return v.Int() == 1 || v.Float() == 1 }
 
-// queryError returns an error about the outermost form; its position grows as
-// it is passed up.
+// queryError returns an error with an empty position. Callers prepend keys with errNested.
 func queryError(text string) error {
 	return &PathError{Op: "query", Err: fmt.Errorf("%s: %w", text, ErrInvalid)}
 }
@@ -220,7 +218,7 @@ func (q *Query) UnmarshalJSON(data []byte) (err error) {
 	return err
 }
 
-// value returns the form of q.
+// value returns the canonical JSON form of q.
 func (q Query) value() Value {
 	if q.shape != nil && len(q.at) == 0 {
 		return q.shape.value()
@@ -233,7 +231,7 @@ func (q Query) value() Value {
 	return objectOf(members)
 }
 
-// value returns the form of s.
+// value returns the canonical JSON form of s.
 func (s *shape) value() Value {
 	if s == nil {
 		return StringValue(valueForm)
@@ -255,7 +253,7 @@ func (s *shape) value() Value {
 	return objectOf(members)
 }
 
-// mapValue returns the form of a map that wants inner.
+// mapValue returns the JSON form of the map s, with inner as its "_" member.
 func (s *shape) mapValue(inner Value) Value {
 	members := []member{{mapKey, inner}}
 	if s.which != nil {

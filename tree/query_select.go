@@ -8,24 +8,24 @@ import (
 	"slices"
 )
 
-// selection says which children a map is about, and in which order. It is
-// immutable; nil means all of them, in the order of their keys.
+// selection filters, sorts and paginates the children for a map. It is immutable. A nil selection
+// selects all children in key order.
 type selection struct {
-	match pattern // about what matches beneath instead; nil for children
+	match pattern // selects matching descendants; nil for direct children
 	where condition
 	order []ordering
 	// sortBy is order without repeated operands, which cannot affect the order of two
 	// children. repeated lists the omitted operands other than "$key".
 	sortBy   []ordering
 	repeated []operand
-	after    []Value   // the values of order, and then the key, of the child before the first
-	last     candidate // that child, as far as after says
+	after    []Value   // the cursor: a value for each sort field, then the key
+	last     candidate // the cursor as a candidate
 	offset   int
 	limit    int  // noLimit for none
 	keyed    bool // the result is an object, by key
 }
 
-// ordering is what children are ordered by, and how.
+// ordering is a sort field and its direction.
 type ordering struct {
 	by         operand
 	descending bool
@@ -35,23 +35,23 @@ type ordering struct {
 // noLimit is the limit of a selection that has none.
 const noLimit = -1
 
-// The fields of a selection, beside "_" in the form of a map.
+// The clauses that may appear next to "_" in the JSON form of a map.
 const (
 	selectWhere, selectOrder, selectAfter                = "where", "order", "after"
 	selectOffset, selectLimit, selectKeyed, orderFalling = "offset", "limit", "keyed", "desc"
 	selectMatch                                          = "match"
 )
 
-// candidate is a child that may be in the result, with what it is ordered by. In
-// what matches a pattern the key of the record is the text of the path.
+// candidate is a child that may be in the result, with its sort values. For a pattern match, the
+// record's key is the text of the relative path.
 type candidate struct {
 	record *record
-	path   Path    // of what matches a pattern; nil for a child
+	path   Path    // relative path of a pattern match; nil for a child
 	by     []Value // parallel to sortBy; a missing value is the zero Value, with has false
 	has    []bool
 }
 
-// of returns the children of r that are selected.
+// of iterates over the selected children of r, in result order.
 func (s *selection) of(e *evaluation, r *record) iter.Seq[*record] {
 	if s == nil {
 		return r.kids.all()
@@ -130,7 +130,7 @@ func (s *selection) sorted(e *evaluation, items iter.Seq2[Path, *record]) []rank
 	return list[from:to]
 }
 
-// source returns what the selection chooses from, and whether that is in order.
+// source returns the candidates of s, and reports whether they are already in result order.
 func (s *selection) source(e *evaluation, r *record) (items iter.Seq2[Path, *record], sorted bool) {
 	if items, sorted, ok := e.indexed(r, s); ok {
 		return items, sorted
@@ -215,7 +215,7 @@ func (s *selection) setOrder(order []ordering) {
 	}
 }
 
-// window returns from where to where the result goes in a list of so many.
+// window returns the range [from, to) that offset and limit select from a list of that length.
 func (s *selection) window(length int) (from, to int) {
 	if s == nil {
 		return 0, length
@@ -230,9 +230,8 @@ func (s *selection) window(length int) (from, to int) {
 // isKeyed reports whether the result is an object.
 func (s *selection) isKeyed() bool { return s != nil && s.keyed }
 
-// valueOf returns the result of a map out of what it wants of each child that is in
-// it, in order: an object by their keys if it is to be one, else an array. It may
-// change members.
+// valueOf assembles the result of a map from the ordered results of its children: an object if s is
+// keyed, and an array otherwise. It may modify and retain members.
 func (s *selection) valueOf(members []member) Value {
 	if s.isKeyed() {
 		sortMembers(members)
@@ -245,8 +244,7 @@ func (s *selection) valueOf(members []member) Value {
 	return arrayOf(elements)
 }
 
-// selectionOf returns the selection whose form stands beside "_" in v, nil when
-// there is none.
+// selectionOf parses the clauses next to "_" in v. It returns nil if there are none.
 func selectionOf(v Value) (*selection, error) {
 	if v.Len() == 1 {
 		return nil, nil
@@ -266,7 +264,7 @@ func selectionOf(v Value) (*selection, error) {
 	return s.orNone(), nil
 }
 
-// orNone returns s, or nil if it says nothing.
+// orNone returns s, or nil if all its clauses have their default values.
 func (s *selection) orNone() *selection {
 	if len(s.members()) == 0 {
 		return nil
@@ -274,7 +272,7 @@ func (s *selection) orNone() *selection {
 	return s
 }
 
-// goOn sets last to the child that after names, once all of the form is read.
+// goOn validates the cursor and derives s.last from it. Call it after reading all clauses.
 func (s *selection) goOn() (err error) {
 	if s.after == nil {
 		return nil
@@ -285,7 +283,7 @@ func (s *selection) goOn() (err error) {
 	}
 	s.last = candidate{record: &record{key: s.after[n].Str()}, by: make([]Value, n), has: make([]bool, n)}
 	for i, value := range s.after[:n] {
-		if s.last.has[i] = value.Kind() != Array; s.last.has[i] { // [] stands for a missing value
+		if s.last.has[i] = value.Kind() != Array; s.last.has[i] { // [] represents a missing value
 			s.last.by[i] = value
 		}
 	}
@@ -297,7 +295,7 @@ func (s *selection) goOn() (err error) {
 	return err
 }
 
-// read takes one field of the form.
+// read parses one clause.
 func (s *selection) read(key string, v Value) (err error) {
 	switch key {
 	case selectMatch:
@@ -324,7 +322,7 @@ func (s *selection) read(key string, v Value) (err error) {
 	return err
 }
 
-// matchOf returns the pattern whose text v is; nil for that of all children.
+// matchOf parses a match clause. It returns nil for "*", which is the same as no pattern.
 func matchOf(v Value) (pattern, error) {
 	if v.Kind() != String {
 		return nil, fmt.Errorf("expected a pattern string such as \"*.tags.**\", not %.40s: %w", v, ErrInvalid)
@@ -336,7 +334,7 @@ func matchOf(v Value) (pattern, error) {
 	return p, nil
 }
 
-// orderOf returns the order whose form v is: one operand or an array of them.
+// orderOf parses an order clause: one sort field or an array of them.
 func orderOf(v Value) ([]ordering, error) {
 	if v.Kind() != Array {
 		o, err := orderingOf(v)
@@ -356,8 +354,7 @@ func orderOf(v Value) ([]ordering, error) {
 	return order, nil
 }
 
-// orderingOf returns the ordering whose form v is: the text of an operand, or
-// {"desc": text}.
+// orderingOf parses one sort field: the text of an operand, or {"desc": text}.
 func orderingOf(v Value) (o ordering, err error) {
 	if falling, ok := v.Get(orderFalling); ok && v.Len() == 1 {
 		o.descending, v = true, falling
@@ -369,7 +366,7 @@ func orderingOf(v Value) (o ordering, err error) {
 	return o, err
 }
 
-// cursorOf returns the values of a cursor, of which the last one is a key.
+// cursorOf parses an after clause: an array of values that ends with a key.
 func cursorOf(v Value) ([]Value, error) {
 	v, err := literal(v)
 	if err != nil {
@@ -382,7 +379,7 @@ func cursorOf(v Value) ([]Value, error) {
 	return values, nil
 }
 
-// countOf returns a number of children.
+// countOf parses an offset or limit.
 func countOf(v Value) (int, error) {
 	n := v.Int()
 	if v.Kind() != Int || n < 0 || n > math.MaxInt32 {
@@ -391,7 +388,7 @@ func countOf(v Value) (int, error) {
 	return int(n), nil
 }
 
-// members returns the fields of the form, in the order of their keys.
+// members returns the clauses of s in JSON form, sorted by key.
 func (s *selection) members() []member {
 	var members []member
 	add := func(given bool, key string, value Value) {

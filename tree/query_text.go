@@ -59,26 +59,26 @@ func ParseQueryText(text string) (Query, error) {
 	return q.checked()
 }
 
-// The words of the text form that are not those of a form in JSON.
+// Keywords that exist only in the text form.
 const (
 	textAnd, textOr, textNot = "and", "or", "not"
 	textExists, textMissing  = "exists", "missing"
-	textSelf                 = "." // the path without keys
+	textSelf                 = "." // the empty path
 )
 
-// textClauses are the words that begin a clause, and textWords all that can stand
-// where an operand does.
+// textClauses are the keywords that begin a clause. textWords are all keywords that can appear in
+// the position of an operand.
 var (
 	textClauses = []string{selectMatch, selectOrder, selectAfter, selectOffset, selectLimit, selectKeyed}
 	textWords   = append([]string{textAnd, textOr, textNot}, textClauses...)
 )
 
-// isTextBare reports whether key stands for itself in a text.
+// isTextBare reports whether key can appear unquoted in a text query.
 func isTextBare(key string) bool {
 	return isBare(key) && !strings.ContainsAny(key, textStops) && key[0] != '-' && key[0] != '$'
 }
 
-// query reads all of the text.
+// query parses the whole text.
 func (r *textReader) query() (q Query) {
 	if !utf8.ValidString(r.text) {
 		r.fail(0, fmt.Errorf("text is not UTF-8: %w", ErrInvalid))
@@ -131,7 +131,7 @@ func (r *textReader) key() (key string, at int) {
 
 func (r *textReader) atShape() bool { c := r.peek(); return c == '{' || c == '[' }
 
-// shape reads a shape, which is that of leaves if none comes next.
+// shape reads an optional shape. The default is {}.
 func (r *textReader) shape() *shape {
 	r.enter()
 	defer r.leave()
@@ -146,7 +146,7 @@ func (r *textReader) shape() *shape {
 	return &shape{form: formLeaves}
 }
 
-// fields reads fields up to the brace behind them.
+// fields reads a field list and its closing brace.
 func (r *textReader) fields() *shape {
 	s := &shape{form: formFields}
 	keys := make(map[string]bool)
@@ -165,7 +165,7 @@ func (r *textReader) fields() *shape {
 	return s
 }
 
-// mapShape reads a map behind its bracket.
+// mapShape reads a map after its opening bracket.
 func (r *textReader) mapShape() *shape {
 	s := &shape{form: formEach, which: r.selection()}
 	r.peek()
@@ -182,7 +182,7 @@ func (r *textReader) mapShape() *shape {
 	return s
 }
 
-// selection reads a selection, and the bracket behind it.
+// selection reads a selection and its closing bracket.
 func (r *textReader) selection() *selection {
 	s := &selection{limit: noLimit}
 	if r.peek() != ']' && !slices.Contains(textClauses, r.token()) {
@@ -201,7 +201,7 @@ func (r *textReader) selection() *selection {
 	return s.orNone()
 }
 
-// clause reads the clause that begins with a word, which stands at a byte.
+// clause reads the rest of the clause whose keyword is word, found at the given offset.
 func (r *textReader) clause(s *selection, word string, at int) {
 	var given Value
 	switch word {
@@ -227,7 +227,7 @@ func (r *textReader) clause(s *selection, word string, at int) {
 	}
 }
 
-// order reads what to order by.
+// order reads a list of sort fields.
 func (r *textReader) order() []ordering {
 	var order []ordering
 	for more := true; more; more = r.accept(',') {
@@ -253,7 +253,7 @@ func (r *textReader) operand() operand {
 	return o
 }
 
-// condition reads conditions of which one is to hold.
+// condition reads a disjunction.
 func (r *textReader) condition() condition {
 	either := []condition{r.all()}
 	for r.acceptWord(textOr) {
@@ -262,7 +262,7 @@ func (r *textReader) condition() condition {
 	return anyOf(either...)
 }
 
-// all reads conditions that are all to hold.
+// all reads a conjunction.
 func (r *textReader) all() condition {
 	all := []condition{r.one()}
 	for r.acceptWord(textAnd) {
@@ -271,7 +271,7 @@ func (r *textReader) all() condition {
 	return allOf(all...)
 }
 
-// one reads a test, a negation or what stands in parentheses.
+// one reads a comparison, a negation or a parenthesized condition.
 func (r *textReader) one() condition {
 	r.enter()
 	defer r.leave()
@@ -290,7 +290,7 @@ func (r *textReader) one() condition {
 	return c
 }
 
-// comparison reads an operand and what it is to pass.
+// comparison reads an operand and its test.
 func (r *textReader) comparison() condition {
 	about := r.operand()
 	operator := r.operator()
@@ -312,10 +312,10 @@ func (r *textReader) comparison() condition {
 	return condition{{word: about.String(), about: about, tests: []test{one}}}
 }
 
-// textOperators are the operators, each before those that it begins with.
+// textOperators lists the operators. Each precedes any operator that is a prefix of it.
 var textOperators = []string{"!=", "<=", ">=", "<", ">", "=", "in", "prefix", textExists, textMissing}
 
-// operator reads an operator: a word, or signs that stand for themselves.
+// operator reads an operator. Symbolic operators need no surrounding white space.
 func (r *textReader) operator() string {
 	word := r.token()
 	for _, operator := range textOperators {

@@ -26,7 +26,7 @@ func (q Query) Text() string {
 	return path + text
 }
 
-// text returns the text of s behind that of a key, where leaves need none.
+// text returns the text of s as it follows a key. It is empty for the default shape, {}.
 func (s *shape) text() string {
 	if s == nil {
 		return " " + valueForm
@@ -120,8 +120,8 @@ func (c condition) text() string {
 	return strings.Join(all, " "+textAnd+" ")
 }
 
-// eitherText returns the text of a term of which one condition is to hold. Those
-// in it bind closer, unless they are such terms too.
+// eitherText returns the text of an "$or" term. Only nested "$or" terms need parentheses, because
+// everything else binds more tightly.
 func (t term) eitherText() string {
 	either := make([]string, 0, len(t.of))
 	for _, c := range t.of {

@@ -6,44 +6,42 @@ import (
 	"strings"
 )
 
-// condition is what a map demands of a child for it to be in the result: all of
-// its terms, sorted by their words, of which each operand has one. It is
-// immutable.
+// condition is an immutable conjunction of terms that filters children. The terms are sorted by
+// word, and each operand has at most one term.
 type condition []term
 
-// term is one demand: of the value of an operand, or of conditions.
+// term is a set of tests on one operand, a disjunction or a negation.
 type term struct {
-	word  string      // as it is written: "$or", "$not", or the text of the operand
-	about operand     // unless word is one of those two
+	word  string      // "$or", "$not" or the text of the operand
+	about operand     // unused for "$or" and "$not"
 	tests []test      // of the operand, sorted by operator; all must hold
-	of    []condition // of "$or" and "$not"
+	of    []condition // the arguments of "$or" or "$not"
 }
 
-// What joins conditions, in the place of an operand.
+// Logical operators, which appear in the position of an operand.
 const (
 	wordAnd = "$and"
 	wordOr  = "$or"
 	wordNot = "$not"
 )
 
-// operand is where the value that is tested, or ordered by, stands: at a path
-// beneath the child, or in its key.
+// operand names the value to test or sort by: the child's key, or a path relative to the child.
 type operand struct {
 	key  bool
 	path Path
 }
 
-// test compares the value of an operand with one that the query gives.
+// test compares the value of an operand with a literal.
 type test struct {
 	operator string
 	value    Value
-	sorted   []Value // of "in": the elements of the value, sorted by compareContent
+	sorted   []Value // for "in": the elements of the value, sorted by compareContent
 	items    int     // in the value, or in the largest element for "in"
-	steps    int     // the most that one comparison with the value takes
+	steps    int     // upper bound on the steps for one comparison with the value
 }
 
-// operators says whether what is there passes a test. Where there is nothing, it
-// passes no test but that for it, and "!=".
+// operators maps each operator to its predicate. A missing field satisfies only "!=" and "exists":
+// false.
 var operators = map[string]func(f finding, t test) bool{
 	"=":      func(f finding, t test) bool { return f.is(t.value) },
 	"!=":     func(f finding, t test) bool { return !f.is(t.value) },
@@ -56,7 +54,7 @@ var operators = map[string]func(f finding, t test) bool{
 	"exists": func(f finding, t test) bool { return f.exists == t.value.Bool() },
 }
 
-// ordered is the operator of values of one kind that have an order.
+// ordered returns the predicate of an inequality. Values of different sort ranks never satisfy it.
 func ordered(holds func(order int) bool) func(finding, test) bool {
 	return func(f finding, t test) bool {
 		found, exists := f.against(t.value)
@@ -64,8 +62,9 @@ func ordered(holds func(order int) bool) func(finding, test) bool {
 	}
 }
 
-// isIn is finding.is for one of the elements. What a link leads to is no link, so
-// each of the two can only be one of those that it is compared with.
+// isIn reports whether the operand equals an element of t, as finding.is defines it. A resolved
+// value is never a link, so it cannot match a link element, and an unresolved link matches only
+// those.
 func isIn(f finding, t test) bool {
 	return f.exists && f.unbuilt == nil && t.has(f.value) || f.link != nil && t.has(f.link.value)
 }
@@ -80,7 +79,7 @@ func hasPrefix(f finding, t test) bool {
 	return f.exists && f.value.Kind() == String && strings.HasPrefix(f.value.Str(), t.value.Str())
 }
 
-// holds reports whether all demands are met by a child.
+// holds reports whether child satisfies every term.
 func (c condition) holds(e *evaluation, child *record) bool {
 	for _, t := range c {
 		if !t.holds(e, child) {
@@ -111,12 +110,12 @@ func (t term) holds(e *evaluation, child *record) bool {
 	return true
 }
 
-// conditionOf returns the condition whose form v is.
+// conditionOf builds a condition from its JSON form.
 func conditionOf(v Value) (condition, error) {
 	if v.Kind() != Object {
 		return nil, queryError(fmt.Sprintf("expected an object of conditions, not %.40s", v))
 	}
-	var own, inner []condition // of the members of v, and of what stands under "$and"
+	var own, inner []condition // from the members of v, and from "$and"
 	for word, of := range v.Members() {
 		var one condition
 		var err error
@@ -133,7 +132,7 @@ func conditionOf(v Value) (condition, error) {
 	return allOf(append(own, inner...)...), nil
 }
 
-// memberOf returns the condition whose form a member of an object is.
+// memberOf builds a condition from one member of its JSON form.
 func memberOf(word string, of Value) (condition, error) {
 	switch word {
 	case wordNot:
@@ -151,8 +150,8 @@ func memberOf(word string, of Value) (condition, error) {
 	return condition{{word: about.String(), about: about, tests: tests}}, err
 }
 
-// allOf returns the condition that demands all of these. What they demand of one
-// operand comes together, and is otherwise as they have it.
+// allOf returns the conjunction of conditions. It merges terms with the same operand, and keeps the
+// order of tests with the same operator.
 func allOf(conditions ...condition) condition {
 	terms := slices.Concat(conditions...)
 	slices.SortStableFunc(terms, func(a, b term) int { return CompareKeys(a.word, b.word) })
@@ -171,7 +170,7 @@ func allOf(conditions ...condition) condition {
 	return c
 }
 
-// anyOf returns the condition that demands one of these.
+// anyOf returns the disjunction of conditions.
 func anyOf(conditions ...condition) condition {
 	if len(conditions) == 1 {
 		return conditions[0]
@@ -179,7 +178,7 @@ func anyOf(conditions ...condition) condition {
 	return condition{{word: wordOr, of: conditions}}
 }
 
-// not returns the condition that demands what c does not.
+// not returns the negation of c.
 func not(c condition) condition { return condition{{word: wordNot, of: []condition{c}}} }
 
 func conditionsOf(v Value) ([]condition, error) {
@@ -197,8 +196,7 @@ func conditionsOf(v Value) ([]condition, error) {
 	return list, nil
 }
 
-// operandOf returns the operand whose text it is: "$key", or that of a path,
-// which is empty for the child itself.
+// operandOf parses an operand: "$key" or a path. The empty path is the child itself.
 func operandOf(text string) (operand, error) {
 	if text == keyForm {
 		return operand{key: true}, nil
@@ -223,8 +221,7 @@ func (o operand) String() string {
 	return text
 }
 
-// testsOf returns the tests whose form v is: an object of operators, or a value
-// that is to be equal.
+// testsOf parses an object of operators, or a plain value as a test for equality.
 func testsOf(v Value) ([]test, error) {
 	if _, special := v.Get(mapKey); special || v.Kind() != Object {
 		value, err := literal(v)
@@ -249,11 +246,11 @@ func testsOf(v Value) ([]test, error) {
 	return tests, nil
 }
 
-// literal returns the value that stands in a query as itself: one that a tree
-// may have, bytes and links in their forms in JSON.
+// literal converts part of a query to a storable value, decoding the special forms of bytes and
+// links.
 func literal(v Value) (Value, error) { return ParseJSON([]byte(v.String())) }
 
-// newTest returns a test, or an error for one that no value could pass.
+// newTest returns a test, and an error if the operator or its argument is invalid.
 func newTest(operator string, value Value) (test, error) {
 	t := test{operator: operator, value: value, items: value.itemCount()}
 	t.steps = t.items + value.weight()/stepBytes
@@ -266,7 +263,7 @@ func newTest(operator string, value Value) (test, error) {
 	return t, checkTest(operator, value)
 }
 
-// checkTest refuses a test that no value could pass.
+// checkTest rejects an unknown operator, or an argument of the wrong kind.
 func checkTest(operator string, value Value) error {
 	var want string
 	switch operator {
@@ -296,9 +293,8 @@ func checkTest(operator string, value Value) error {
 	return fmt.Errorf("expected %s, not %.40s: %w", want, value, ErrInvalid)
 }
 
-// value returns the form of the condition: an object of its terms. What finds no
-// place in it, because an object has each key once, goes into others under
-// "$and".
+// value returns the JSON form of c, an object of its terms. Terms that would duplicate a key go
+// into further objects under "$and".
 func (c condition) value() Value {
 	var members []member
 	for _, t := range c {
@@ -315,8 +311,7 @@ func (c condition) value() Value {
 	return objectOf(first)
 }
 
-// values returns the forms of a term: several where its operand has an operator
-// more than once.
+// values returns the JSON forms of t. There are several if an operator occurs more than once.
 func (t term) values() []Value {
 	switch t.word {
 	case wordNot:
@@ -339,7 +334,7 @@ func (t term) values() []Value {
 // object has a duplicate key. It returns at least one object.
 func objectsOf(members []member) []Value {
 	objects := [][]member{nil}
-	equal := 0 // how many before this one have its key
+	equal := 0 // number of preceding members with the same key
 	for i, m := range members {
 		if equal++; i == 0 || members[i-1].key != m.key {
 			equal = 0

@@ -50,7 +50,7 @@ func (e *Edit) evalWithin(q Query, work *int, rules accounting) (v Value, exists
 	return v, exists, err
 }
 
-// limitedQuery is query with an error for an evaluation that was stopped.
+// limitedQuery evaluates q, and returns an error if it is canceled or exceeds the work limit.
 func (e *evaluation) limitedQuery(q Query) (v Value, exists bool, err error) {
 	work := e.left
 	switch v, exists = e.query(q); {
@@ -72,7 +72,7 @@ const (
 	countItems                   // items: levels 0 and 1
 )
 
-// The exchange rates of work.
+// Conversions between bytes, steps and work units.
 const (
 	itemBytes = 256 // bytes per unit
 	itemSteps = 8   // small steps per unit
@@ -93,8 +93,8 @@ type meter struct {
 	polls    uint
 	canceled error
 
-	// If capped is set, the evaluation builds only room more items of its result, and
-	// then goes on counting without building.
+	// If capped is set, the evaluation builds a limited number of further result items, and then
+	// continues to count work without building.
 	capped bool
 	room   int
 }
@@ -165,7 +165,7 @@ func (e *evaluation) spendOn(r *record) bool {
 	return e.spend(max(r.weight()/itemBytes-r.size(), 0))
 }
 
-// keeps reports whether the evaluation builds so many more items of its result.
+// keeps charges items against the cap on result size, and reports whether to build them.
 func (e *evaluation) keeps(items int) bool {
 	if e.capped && e.room >= 0 {
 		e.room -= items

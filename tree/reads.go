@@ -23,7 +23,7 @@ func (r *Result) Reads() []Path {
 	return slices.Concat(r.query.named(), r.afresh.followed)
 }
 
-// named returns the paths that q reads whatever stands there: the first is its own.
+// named returns the paths that q reads in any tree: its own path, then those read through "#".
 func (q Query) named() []Path {
 	paths := []Path{q.Path()}
 	var anchors pointList

@@ -1,36 +1,32 @@
 package tree
 
-// owner is the token of a draft. A record or page whose owner is the draft's
-// present token was made by that draft and is reachable from nowhere else, so
-// it is changed in place; every other one is copied first. The draft takes a
-// new token, and so freezes all it has made, when it publishes a tree or sets a
-// mark. Tokens are compared by address.
+// owner is a draft's copy-on-write token, compared by address. A record or page with the draft's
+// current token is reachable only from that draft, and is modified in place. Any other is copied
+// first. Publishing a tree or setting a mark replaces the token, which freezes all earlier writes.
 type owner struct {
-	_ byte // distinct pointers to a struct without size may be equal
+	_ byte // pointers to distinct zero-size values may compare equal
 }
 
-// record is what a tree holds of one item. It is immutable once the draft that
-// made it has taken a new token; only digest is filled in later, by that draft,
-// before the tree is published.
+// record stores one item. It is immutable once its draft has replaced the owner token, except that
+// the draft fills in digest before it publishes the tree.
 //
-// Memory counts here: a leaf takes one record of 96 bytes, its share of a page,
-// and its key and content.
+// Keep this struct small: each leaf costs a 96-byte record, a share of a page, and its key and
+// content.
 type record struct {
 	owner    *owner
 	key      string
-	value    Value     // the content of a leaf; null when kids is set
+	value    Value     // the content of a leaf; otherwise null
 	kids     *children // nil for a leaf
-	created  uint64    // revision that made the item
-	modified uint64    // newest revision that changed the item itself; created <= modified
-	version  uint64    // changes of the item itself, its creation being 1; version <= modified-created+1
-	digest   Digest    // contribution to the parent's digest; zero until it is computed
+	created  uint64    // revision that created the item
+	modified uint64    // latest revision that changed the item itself; created <= modified
+	version  uint64    // changes to the item itself, starting at 1; version <= modified-created+1
+	digest   Digest    // added into the parent's digest; zero until computed
 }
 
 // newRoot returns the root of the empty tree.
 func newRoot() *record { return &record{kids: new(children), version: 1} }
 
-// own returns r when o owns it, else a copy that o owns. The copy's digest has
-// to be computed anew.
+// own returns r if o owns it, and otherwise a copy that o owns, with its digest cleared.
 func (r *record) own(o *owner) *record {
 	if r.owner == o {
 		return r
@@ -44,8 +40,7 @@ func (r *record) own(o *owner) *record {
 	return &c
 }
 
-// touch records that revision changes the item itself. Any number of changes in
-// one revision are one version.
+// touch marks the item itself as modified at revision. The version increases once per revision.
 func (r *record) touch(revision uint64) {
 	if r.modified != revision {
 		r.modified = revision
@@ -53,10 +48,9 @@ func (r *record) touch(revision uint64) {
 	}
 }
 
-// isLeaf reports whether r has a value of its own.
 func (r *record) isLeaf() bool { return r.kids == nil }
 
-// isLink reports whether r is a link. A nil record is none.
+// isLink reports whether r, which may be nil, is a link.
 func (r *record) isLink() bool {
 	if r == nil || r.kids != nil {
 		return false
@@ -65,7 +59,7 @@ func (r *record) isLink() bool {
 	return link
 }
 
-// child returns the child with that key, or nil when there is none or r is nil.
+// child returns the child with the given key, or nil. The receiver may be nil.
 func (r *record) child(key string) *record {
 	if r == nil || r.kids == nil {
 		return nil
@@ -73,7 +67,7 @@ func (r *record) child(key string) *record {
 	return r.kids.get(key)
 }
 
-// descend returns the record at p beneath r, or nil.
+// descend returns the record at p below r, or nil.
 func (r *record) descend(p Path) *record {
 	for _, key := range p {
 		if r = r.child(key); r == nil {
@@ -83,7 +77,7 @@ func (r *record) descend(p Path) *record {
 	return r
 }
 
-// newest is the newest revision that changed r or anything beneath it.
+// newest returns the latest revision that changed r or a descendant.
 func (r *record) newest() uint64 {
 	if r.kids == nil {
 		return r.modified
@@ -91,8 +85,7 @@ func (r *record) newest() uint64 {
 	return r.kids.newest
 }
 
-// size is the number of items that r stands for: itself and all beneath it. A
-// nil record has none.
+// size returns the number of items in the subtree, including r, or 0 if r is nil.
 func (r *record) size() int {
 	switch {
 	case r == nil:
@@ -104,7 +97,7 @@ func (r *record) size() int {
 	}
 }
 
-// totals is size, with how many of these items are links, and their bytes.
+// totals returns the totals of the subtree, including r, which may be nil.
 func (r *record) totals() totals {
 	switch {
 	case r == nil:
@@ -118,10 +111,10 @@ func (r *record) totals() totals {
 	}
 }
 
-// scalarBytes is what a leaf without a length of its own counts for.
+// scalarBytes is the logical size of a leaf other than a string or bytes.
 const scalarBytes = 8
 
-// leafBytes is the size of a leaf's content.
+// leafBytes returns the logical size of a leaf's content.
 func (v Value) leafBytes() int {
 	switch v.ref.(type) {
 	case stringData, bytesData:
@@ -130,7 +123,6 @@ func (v Value) leafBytes() int {
 	return scalarBytes
 }
 
-// kind is the kind of the item.
 func (r *record) kind() Kind {
 	switch {
 	case r.kids == nil:
@@ -142,7 +134,7 @@ func (r *record) kind() Kind {
 	}
 }
 
-// content is the value of the item with everything beneath it.
+// content builds the value of the item and its descendants.
 func (r *record) content() Value {
 	switch r.kind() {
 	case Array:

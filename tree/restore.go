@@ -32,9 +32,8 @@ func (e *Edit) RestoreAt(t *Tree, floor uint64, touch bool) uint64 {
 	return e.revision
 }
 
-// restorer makes records that are equal to those of another tree, in one revision.
-// What it does not have to change it shares with the draft, and it changes nothing
-// in place.
+// restorer makes a draft's content equal to that of another tree in one revision. It shares
+// unchanged records with the draft and modifies nothing in place.
 type restorer struct {
 	owner    *owner
 	revision uint64
@@ -42,8 +41,8 @@ type restorer struct {
 	touch bool
 }
 
-// record returns what stands in the place of old, which is nil when nothing does,
-// to be equal to from. That is old itself when it is equal already.
+// record returns the replacement for old, which may be nil, with the content of from. It returns
+// old itself if nothing has to change.
 func (r restorer) record(old, from *record) *record {
 	if !from.isLeaf() {
 		return r.parent(old, from)
@@ -56,7 +55,7 @@ func (r restorer) record(old, from *record) *record {
 	return made
 }
 
-// parent is record for an array or object.
+// parent implements record for an array or object.
 func (r restorer) parent(old, from *record) *record {
 	itself := r.touch || old == nil || old.isLeaf() || old.kind() != from.kind() || old.kids.length != from.kids.length
 	beneath := false
@@ -77,14 +76,14 @@ func (r restorer) parent(old, from *record) *record {
 	}
 	array := from.kids.array
 	if !itself {
-		array = old.kids.array // what it was set as stays, as with Replace
+		array = old.kids.array // keep the array flag, as Replace does
 	}
 	made := r.place(old, from.key, itself)
 	made.value, made.kids = Value{}, newChildren(r.owner, kids, made.modified, array)
 	return made
 }
 
-// seek returns the one of sorted records that has a key, or nil, and those after it.
+// seek returns the record with the given key, or nil, and the sorted records after that key.
 func seek(records []*record, key string) (found *record, rest []*record) {
 	for i, r := range records {
 		if r.key == key {
@@ -97,8 +96,8 @@ func seek(records []*record, key string) (found *record, rest []*record) {
 	return nil, nil
 }
 
-// place returns a record for the place of old, or of nothing, without its content.
-// itself says that more has changed than what is beneath it.
+// place returns a copy of old, or a new record if old is nil, for the caller to fill with content.
+// The flag reports that the item itself changed, and not only its descendants.
 func (r restorer) place(old *record, key string, itself bool) *record {
 	if old == nil {
 		return &record{owner: r.owner, key: key, created: r.revision, modified: r.revision, version: 1}

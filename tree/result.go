@@ -19,9 +19,8 @@ import "slices"
 type Result struct {
 	query Query
 	root  *part
-	// afresh is set instead when the query reads the root from anywhere, goes through
-	// links, or may look at the same items again and again for another reason: then a
-	// result is evaluated anew each time, and at once.
+	// afresh is set instead of root if the query is not incremental (see Result). Such a result is
+	// evaluated eagerly and in full for each tree.
 	afresh *afresh
 }
 
@@ -34,12 +33,12 @@ const MaxAfreshWork = 1 << 20
 type afresh struct {
 	value  Value
 	exists bool
-	// followed are the paths to which links led.
+	// followed lists the targets of the followed links, sorted and without duplicates.
 	followed []Path
 	err      error
 }
 
-// newAfresh evaluates a query.
+// newAfresh evaluates q in full, within MaxAfreshWork.
 func newAfresh(q Query, root *record) *afresh {
 	var r afresh
 	e := evaluation{root: root, meter: limit(MaxAfreshWork), followed: &r.followed}
@@ -80,8 +79,7 @@ func (r *Result) Next(old, new *Tree) *Result {
 	return r
 }
 
-// untouched reports whether nothing differs on which a result without parts
-// depends.
+// untouched reports whether every path that r reads has the same record in both trees.
 func (r *Result) untouched(old, new *Tree) bool {
 	for _, p := range r.points() {
 		if old.root.descend(p.path) != new.root.descend(p.path) {
@@ -183,7 +181,7 @@ func (s *shape) overlaps(within bool) bool {
 	return s.each.overlaps(within)
 }
 
-// linked reports whether s may go through a link that is r or beneath it.
+// linked reports whether applying s to r may follow a link.
 func (s *shape) linked(r *record) bool {
 	switch {
 	case s == nil || r == nil:

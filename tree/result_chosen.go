@@ -10,10 +10,10 @@ import (
 // of them.
 type chosen struct {
 	list  choiceList
-	count int // of formCount, instead of the list
+	count int // used instead of list for formCount
 }
 
-// newChosen returns what s, a map, has of r.
+// newChosen evaluates the selection of the map s on r.
 func newChosen(s *shape, r *record) *chosen {
 	c := new(chosen)
 	var choices []*choice
@@ -33,10 +33,10 @@ func newChosen(s *shape, r *record) *chosen {
 	return c
 }
 
-// ordered reports whether there is an order but that of keys.
+// ordered reports whether s has sort fields.
 func (s *selection) ordered() bool { return s != nil && len(s.order) > 0 }
 
-// compareChoices orders two choices of a list.
+// compareChoices compares two selected children in result order.
 func (s *selection) compareChoices(a, b *choice) int {
 	if s == nil {
 		return CompareKeys(a.record.key, b.record.key)
@@ -44,8 +44,8 @@ func (s *selection) compareChoices(a, b *choice) int {
 	return s.compare(a.candidate, b.candidate)
 }
 
-// choose returns the child, or what matches a pattern, as a choice if the map s
-// selects it, else nil. It may be nil.
+// choose returns a list entry for a child or pattern match, or nil if the record is nil or the map
+// s does not select it.
 func (s *shape) choose(path Path, kid *record) *choice {
 	switch {
 	case kid == nil:
@@ -62,8 +62,8 @@ func (s *shape) choose(path Path, kid *record) *choice {
 	return one
 }
 
-// next returns what s has of b, where c is that of a. It returns c itself when
-// there is no difference.
+// next returns the state of the map s for b, given its state c for a. It returns c itself if no
+// selected child differs.
 func (c *chosen) next(s *shape, a, b *record) *chosen {
 	edit, count, touched := c.list.edit(s.which.compareChoices), c.count, false
 	s.which.pairs(a, b, func(path Path, x, y *record) {
@@ -85,8 +85,7 @@ func (c *chosen) next(s *shape, a, b *record) *chosen {
 	return &chosen{list: edit.list(), count: count}
 }
 
-// swap puts is in the place of the choice that was compares as equal to. Either may
-// be nil.
+// swap replaces the entry that compares equal to the old entry with the new one. Either may be nil.
 func (e *listEdit) swap(s *shape, was, is *choice) {
 	if was != nil {
 		was = e.find(was)
@@ -102,7 +101,7 @@ func (e *listEdit) swap(s *shape, was, is *choice) {
 	}
 }
 
-// follow takes over what was made for the same child before.
+// follow derives the entry's cached result from that of the same child's previous entry.
 func (one *choice) follow(s *shape, was *choice) {
 	if p := was.part.Load(); p != nil {
 		one.part.Store(p.next(s.each, was.record, one.record))
@@ -112,7 +111,7 @@ func (one *choice) follow(s *shape, was *choice) {
 	}
 }
 
-// valueOf returns the value of s.
+// valueOf builds the result of the map s.
 func (c *chosen) valueOf(s *shape) Value {
 	if s.form == formCount {
 		from, to := s.which.window(c.count)
@@ -125,7 +124,7 @@ func (c *chosen) valueOf(s *shape) Value {
 	return s.which.valueOf(members)
 }
 
-// window returns an iterator over the choices in the result of the map s.
+// window iterates over the entries in the result of the map s.
 func (c *chosen) window(s *shape) iter.Seq[*choice] {
 	w := s.which.windowOf(c.list)
 	return func(yield func(*choice) bool) {
@@ -137,7 +136,7 @@ func (c *chosen) window(s *shape) iter.Seq[*choice] {
 	}
 }
 
-// valueOf returns the value of the choice in the result of the map s.
+// valueOf returns the child's value in the result of the map s, building it on first use.
 func (one *choice) valueOf(s *shape) Value {
 	switch {
 	case s.form == formKeys:
@@ -153,7 +152,7 @@ func (one *choice) valueOf(s *shape) Value {
 	return v
 }
 
-// partOf returns the part of the choice in the result of the map s.
+// partOf returns the child's incremental result in the map s, building it on first use.
 func (one *choice) partOf(s *shape) *part {
 	if p := one.part.Load(); p != nil {
 		return p
@@ -163,15 +162,14 @@ func (one *choice) partOf(s *shape) *part {
 	return p
 }
 
-// windowOf returns the part of the list that is in the result.
+// windowOf returns the range of l that offset and limit select.
 func (s *selection) windowOf(l choiceList) listWindow {
 	from, to := s.window(l.length())
 	return listWindow{l.cursor(from), to - from}
 }
 
-// compare calls both for the choices of which the children have one place in the
-// order in c and in other, unless c and other share them. It returns those that
-// have no such place in other, by key, and those that have none in c.
+// compare merges the windows of c and other, skipping shared entries. It calls both for each pair
+// with the same sort position. It returns the entries only in c, by key, and those only in other.
 func (c *chosen) compare(s *shape, other *chosen, both func(x, y *choice)) (gone map[string]*choice, come []*choice) {
 	gone = make(map[string]*choice)
 	w := windowPair{s.which.windowOf(c.list), s.which.windowOf(other.list)}
@@ -190,7 +188,7 @@ func (c *chosen) compare(s *shape, other *chosen, both func(x, y *choice)) (gone
 	}
 }
 
-// at returns the path of the item beneath that of the map.
+// at appends the child's relative path to the path of the map.
 func (one *choice) at(of Path) Path {
 	if one.path != nil {
 		return append(of, one.path...)

@@ -50,10 +50,10 @@ func (r *Result) Deltas(since *Result) []Delta {
 	return d.list
 }
 
-// deltaList gathers deltas. The paths given to its methods may be appended to.
+// deltaList collects deltas. Its methods may append to the paths they are given.
 type deltaList struct {
 	list []Delta
-	// all says that what has come is told child by child.
+	// all reports an added container child by child.
 	all bool
 }
 
@@ -61,14 +61,14 @@ func (d *deltaList) add(p Path, was, is Value, had, has bool) {
 	d.list = append(d.list, Delta{Path: slices.Clone(p), Old: was, New: is, Was: had, Is: has})
 }
 
-// addChanged is add for what was there and is there, if that is not equal.
+// addChanged adds a delta for a value present in both results, unless it is unchanged.
 func (d *deltaList) addChanged(at Path, was, is Value) {
 	if !was.Equal(is) {
 		d.add(at, was, is, true, true)
 	}
 }
 
-// parts adds what differs between two parts of s, either of which may be nil.
+// parts adds the differences between two parts of s, either of which may be nil.
 func (d *deltaList) parts(s *shape, at Path, p, q *part) {
 	switch {
 	case p == q:
@@ -91,8 +91,8 @@ func (d *deltaList) parts(s *shape, at Path, p, q *part) {
 	}
 }
 
-// plain adds what differs between what the plain shape s wants of two records,
-// either of which may be nil.
+// plain adds the differences between the results of the plain shape s for a and b, either of which
+// may be nil.
 func (d *deltaList) plain(s *shape, at Path, a, b *record) {
 	switch {
 	case a == b:
@@ -109,7 +109,7 @@ func (d *deltaList) plain(s *shape, at Path, a, b *record) {
 	}
 }
 
-// shape is plain for parents and a shape.
+// shape implements plain for a non-nil shape and two arrays or objects.
 func (d *deltaList) shape(s *shape, at Path, a, b *record) {
 	switch s.form {
 	case formCount:
@@ -132,8 +132,7 @@ func (d *deltaList) shape(s *shape, at Path, a, b *record) {
 	}
 }
 
-// child adds a child of a map, either of which may be nil, if what s wants of it
-// differs.
+// child adds one delta for a child of a map if its result under s differs. One record may be nil.
 func (d *deltaList) child(s *shape, at Path, x, y *record) {
 	if x != nil && y != nil {
 		d.addChanged(at, fresh(s, x), fresh(s, y))
@@ -142,7 +141,7 @@ func (d *deltaList) child(s *shape, at Path, x, y *record) {
 	}
 }
 
-// addIf is add, with null for what was not or is not there.
+// addIf is like add, but sets the absent value to null.
 func (d *deltaList) addIf(at Path, was, is Value, had, has bool) {
 	if !had {
 		was = Value{}
@@ -157,8 +156,8 @@ func (d *deltaList) counts(at Path, was, is int) {
 	d.addChanged(at, IntValue(int64(was)), IntValue(int64(is)))
 }
 
-// leaf adds how a child differs, either of which may be nil, that counts only as a
-// leaf.
+// leaf adds the delta for a child under formLeaves, where a non-leaf counts as missing. Either
+// record may be nil.
 func (d *deltaList) leaf(at Path, x, y *record) {
 	if !sameLeaf(x, y) {
 		had, has := x != nil && x.isLeaf(), y != nil && y.isLeaf()
@@ -173,7 +172,7 @@ func leafValue(r *record, is bool) Value {
 	return r.value
 }
 
-// pairs calls visit for the children of a and b that are not the same records.
+// pairs calls visit for the children of a and b whose records are not identical.
 func (d *deltaList) pairs(at Path, a, b *record, visit func(at Path, x, y *record)) {
 	pairs(a, b, func(x, y *record) bool {
 		visit(append(at, keyOf(x, y)), x, y)
@@ -181,7 +180,7 @@ func (d *deltaList) pairs(at Path, a, b *record, visit func(at Path, x, y *recor
 	})
 }
 
-// chosen adds what differs between what the map s has chosen.
+// chosen adds the differences between two states of the map s.
 func (d *deltaList) chosen(s *shape, at Path, p, q *chosen) {
 	if s.form == formCount {
 		from, to := s.which.window(p.count)
@@ -204,8 +203,7 @@ func (d *deltaList) chosen(s *shape, at Path, p, q *chosen) {
 	}
 }
 
-// moved adds a child that has another place in the order. In an object that says
-// nothing by itself.
+// moved adds a child whose sort position changed. In a keyed result, a move alone is not a change.
 func (d *deltaList) moved(s *shape, at Path, x, y *choice) {
 	if was, is := x.valueOf(s), y.valueOf(s); !s.which.isKeyed() || !was.Equal(is) {
 		d.add(at, was, is, true, true)

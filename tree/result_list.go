@@ -166,7 +166,7 @@ func (e *listEdit) remove(one *choice) {
 	}
 }
 
-// change returns c with one put or removed. The result may be empty or too wide.
+// change returns c with the entry put or removed. The result may be empty or too wide.
 func (e *listEdit) change(c *chunk, one *choice, put bool) *chunk {
 	if c.owner != e.owner {
 		c = &chunk{e.owner, slices.Clone(c.choices), slices.Clone(c.chunks), c.size}
@@ -218,7 +218,7 @@ func (e *listEdit) halves(c *chunk) []*chunk {
 type listCursor struct {
 	root  *chunk
 	place int
-	rest  []*choice // of the chunk at the position, from there on
+	rest  []*choice // the remainder of the current leaf chunk
 }
 
 // cursor returns a cursor at the given position.
@@ -268,13 +268,13 @@ func (c *listCursor) shared(other *listCursor) int {
 	return a.size - i
 }
 
-// listWindow is a cursor with the number of choices that are left of the window.
+// listWindow is a cursor with the number of entries remaining in its window.
 type listWindow struct {
 	cursor listCursor
 	left   int
 }
 
-// choice returns the next choice, nil at the end of the window.
+// choice returns the entry at the cursor, or nil at the end of the window.
 func (w *listWindow) choice() *choice {
 	if w.left <= 0 {
 		return nil
@@ -287,14 +287,13 @@ func (w *listWindow) skip(n int) {
 	w.left -= n
 }
 
-// windowPair moves through the windows of two lists with one order.
+// windowPair merges the windows of two lists that have the same sort order.
 type windowPair struct {
 	left, right listWindow
 }
 
-// next returns the next choices, of which one is nil when the other one comes before
-// it, or both when both windows are at their end. What the lists share is passed
-// over.
+// next returns the next pair of entries, skipping those that the lists share. If one entry sorts
+// first, it is returned alone. Both are nil at the end of both windows.
 func (w *windowPair) next(s *selection) (x, y *choice) {
 	for {
 		n := min(w.left.cursor.shared(&w.right.cursor), w.left.left, w.right.left)

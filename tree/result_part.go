@@ -9,9 +9,9 @@ import (
 // immutable except for its lazily built value. It refers only to records that the
 // shape can see, so a long-unchanged part does not retain an old tree.
 type part struct {
-	record *record // of a leaf, and of a plain shape: all that it can see
-	fields []*part // of formFields: by the position of the field, nil where nothing stands
-	chosen *chosen // of a map that selects, or has one beneath it
+	record *record // for a leaf or a plain shape
+	fields []*part // for formFields: parallel to shape.fields; nil for a missing child
+	chosen *chosen // for a map that is not plain
 	value  atomic.Pointer[Value]
 	basis  atomic.Pointer[basis]
 }
@@ -50,7 +50,7 @@ func (s *selection) onlyKeyed() bool {
 	return s.match == nil && s.where == nil && s.order == nil && s.after == nil && s.offset == 0 && s.limit == noLimit
 }
 
-// newPart returns what s gives for r, nil when nothing stands there.
+// newPart returns the result of s for r, or nil if r is nil.
 func newPart(s *shape, r *record) *part {
 	switch {
 	case r == nil:
@@ -73,8 +73,8 @@ func newFields(s *shape, r *record) *part {
 	return p
 }
 
-// next returns the part of b where p is that of a, either of which may be nil. It
-// returns p itself when s sees no difference between the records.
+// next returns the part for b, given the part p for a. Either record may be nil. It returns p
+// itself if no record that s reads has changed.
 func (p *part) next(s *shape, a, b *record) *part {
 	switch {
 	case a == b:
@@ -113,8 +113,7 @@ func (p *part) nextChosen(s *shape, a, b *record) *part {
 	return p
 }
 
-// nextBasis returns what the value of the next part is made out of, if there is
-// anything.
+// nextBasis returns the basis for the successor of p, or nil if there is none.
 func (p *part) nextBasis() *basis {
 	if v := p.value.Load(); v != nil {
 		return &basis{record: p.record, value: *v}
@@ -125,7 +124,7 @@ func (p *part) nextBasis() *basis {
 	return nil
 }
 
-// valueOf returns the value of the part, which is that of s.
+// valueOf returns the value of p, whose shape is s, building it on first use.
 func (p *part) valueOf(s *shape) Value {
 	if v := p.value.Load(); v != nil {
 		return *v
@@ -159,8 +158,7 @@ func (p *part) valueOfFields(s *shape) Value {
 	return objectOf(members)
 }
 
-// fresh returns what s wants of r, which it evaluates anew. There is no link that s
-// goes through.
+// fresh evaluates s on r from scratch. The evaluation must not reach a link to follow.
 func fresh(s *shape, r *record) Value {
 	var e evaluation
 	if s == nil {
@@ -169,14 +167,12 @@ func fresh(s *shape, r *record) Value {
 	return e.form(r, s)
 }
 
-// hasChildren reports whether the part, which is that of s, gives something for each
-// child.
+// hasChildren reports whether p, whose shape is s, is an array or object.
 func (p *part) hasChildren(s *shape) bool {
 	return (p.record == nil || !p.record.isLeaf()) && (s == nil || s.form != formCount)
 }
 
-// emptied returns the part of an item that has no children, and is of the same kind
-// as that of p, which gives something for each.
+// emptied returns a part of the same kind as p without children. It requires p.hasChildren.
 func (p *part) emptied() *part {
 	switch {
 	case p.fields != nil:

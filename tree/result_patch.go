@@ -2,8 +2,8 @@ package tree
 
 import "slices"
 
-// patch returns the result of the plain shape s for b, given its result was for a.
-// It evaluates only the records that differ.
+// patch returns the result of the plain shape s for b, given the result for a. It evaluates only
+// the records that differ.
 func patch(s *shape, was Value, a, b *record) Value {
 	switch {
 	case a == b:
@@ -20,7 +20,7 @@ func patch(s *shape, was Value, a, b *record) Value {
 	return patchShape(s, was, a, b)
 }
 
-// patchShape is patch for parents and a shape.
+// patchShape implements patch for a non-nil shape and two arrays or objects.
 func patchShape(s *shape, was Value, a, b *record) Value {
 	switch s.form {
 	case formCount:
@@ -38,7 +38,7 @@ func patchShape(s *shape, was Value, a, b *record) Value {
 	return patchElements(was, a, b, func(was Value, x, y *record) Value { return patchKid(s.each, was, x, y) })
 }
 
-// patchKid is patch where x may be nil, and then was means nothing.
+// patchKid is like patch, but evaluates y from scratch if x is nil.
 func patchKid(s *shape, was Value, x, y *record) Value {
 	if x == nil {
 		return fresh(s, y)
@@ -46,9 +46,9 @@ func patchKid(s *shape, was Value, x, y *record) Value {
 	return patch(s, was, x, y)
 }
 
-// patchMembers returns the object of b out of that of a, whose members are values
-// of children. of returns that of the child y, which was that of x before if there
-// was one and it was a member; it is false for a child that is no member.
+// patchMembers derives the object for b from the object for a, whose members correspond to
+// children. For each added or changed child y, the callback receives the old member and record, if
+// any, and returns the new member, or false to omit it.
 func patchMembers(was Value, a, b *record, of func(was Value, x, y *record) (Value, bool)) Value {
 	old := was.members()
 	members := make([]member, 0, max(len(old)+b.kids.length-a.kids.length, 0))
@@ -72,7 +72,7 @@ func patchMembers(was Value, a, b *record, of func(was Value, x, y *record) (Val
 	return objectOf(append(members, old...))
 }
 
-// patchElements is patchMembers for an array with an element for each child.
+// patchElements is like patchMembers, for an array with one element per child.
 func patchElements(was Value, a, b *record, of func(was Value, x, y *record) Value) Value {
 	old, taken := was.elements(), 0
 	elements := make([]Value, 0, b.kids.length)
@@ -93,7 +93,7 @@ func patchElements(was Value, a, b *record, of func(was Value, x, y *record) Val
 	return arrayOf(append(elements, old[taken:]...))
 }
 
-// patchFields returns the object of some children of b out of that of a.
+// patchFields derives the object of named children for b from the object for a.
 func patchFields(fields []field, was Value, a, b *record) Value {
 	members := make([]member, 0, min(len(fields), b.kids.length))
 	for _, f := range fields {
@@ -105,7 +105,7 @@ func patchFields(fields []field, was Value, a, b *record) Value {
 	return objectOf(members)
 }
 
-// keyOf returns the key of two records, of which one may be nil.
+// keyOf returns the common key of x and y, one of which may be nil.
 func keyOf(x, y *record) string {
 	if x == nil {
 		return y.key

@@ -1,7 +1,6 @@
 package tree
 
-// sameParts reports whether s gives the same value with both parts, either of
-// which may be nil.
+// sameParts reports whether two parts of s have equal values. Either may be nil.
 func sameParts(s *shape, p, q *part) bool {
 	switch {
 	case p == q:
@@ -15,7 +14,7 @@ func sameParts(s *shape, p, q *part) bool {
 	case p.record != nil && q.record != nil:
 		return samePlain(s, p.record, q.record)
 	}
-	// A leaf against something with children, whose number may be the leaf.
+	// One is a leaf and the other is not. They can still be equal if the shape is a count.
 	return p.valueOf(s).Equal(q.valueOf(s))
 }
 
@@ -28,7 +27,7 @@ func sameFieldParts(s *shape, p, q *part) bool {
 	return true
 }
 
-// same reports whether both give the map s the same value.
+// same reports whether two states of the map s have equal values.
 func (c *chosen) same(s *shape, other *chosen) bool {
 	if s.form == formCount {
 		from, to := s.which.window(c.count)
@@ -42,7 +41,7 @@ func (c *chosen) same(s *shape, other *chosen) bool {
 	return left.left == right.left && sameChoices(s, left, right)
 }
 
-// sameByKey is same where the order does not matter.
+// sameByKey implements same for a keyed map, where order is irrelevant.
 func (c *chosen) sameByKey(s *shape, other *chosen) bool {
 	same := true
 	gone, come := c.compare(s, other, func(x, y *choice) { same = same && x.same(s, y) })
@@ -54,7 +53,7 @@ func (c *chosen) sameByKey(s *shape, other *chosen) bool {
 	return same
 }
 
-// sameChoices reports whether the choices of two windows are the same, one by one.
+// sameChoices reports whether two windows of equal length have pairwise equal values.
 func sameChoices(s *shape, left, right listWindow) bool {
 	for left.left > 0 {
 		n := left.cursor.shared(&right.cursor)
@@ -67,8 +66,7 @@ func sameChoices(s *shape, left, right listWindow) bool {
 	return true
 }
 
-// same reports whether both choices have the same value in the map s. They may be
-// different children.
+// same reports whether two entries have equal values in the map s. Their keys may differ.
 func (one *choice) same(s *shape, other *choice) bool {
 	switch {
 	case one == other:
@@ -81,8 +79,8 @@ func (one *choice) same(s *shape, other *choice) bool {
 	return sameParts(s.each, one.partOf(s), other.partOf(s))
 }
 
-// samePlain reports whether the plain shape s wants the same value of both
-// records, either of which may be nil. They may have different keys.
+// samePlain reports whether the plain shape s has equal results for a and b. Either may be nil, and
+// their keys may differ.
 func samePlain(s *shape, a, b *record) bool {
 	switch {
 	case a == b:
@@ -112,8 +110,8 @@ func samePlain(s *shape, a, b *record) bool {
 	return samePlainArray(s.each, a, b)
 }
 
-// pairs reports whether same is true for all children of a and b that are not the
-// same records.
+// pairs reports whether same returns true for every pair of children of a and b whose records are
+// not identical. It stops at the first false.
 func pairs(a, b *record, same func(x, y *record) bool) bool {
 	w := pairing{visit: same}
 	return w.children(a, b)
@@ -128,9 +126,9 @@ func samePlainFields(fields []field, a, b *record) bool {
 	return true
 }
 
-// samePlainArray reports whether the arrays of what each wants of the children are
-// the same. Children with other keys may give equal elements, so where keys have
-// come or gone the elements are compared by their places.
+// samePlainArray reports whether mapping each over the children of a and b gives equal arrays.
+// Children with different keys may give equal elements, so it compares by position if the keys
+// differ.
 func samePlainArray(each *shape, a, b *record) bool {
 	if a.kids.length != b.kids.length {
 		return false
@@ -150,8 +148,8 @@ func samePlainArray(each *shape, a, b *record) bool {
 	return samePlaces(each, a, b)
 }
 
-// samePlaces reports whether each wants the same value of the first child of a and
-// of b, of the second, and so on. There are as many.
+// samePlaces compares the results of each for the children of a and b by position. Both must have
+// the same number of children.
 func samePlaces(each *shape, a, b *record) bool {
 	var left, right cursor
 	left.start(a)
@@ -179,8 +177,7 @@ func samePlaces(each *shape, a, b *record) bool {
 	}
 }
 
-// sameLeaf reports whether a and b are equal leaves, or neither is a leaf. Nil
-// is none.
+// sameLeaf reports whether a and b are equal leaves, or neither is a leaf. Either may be nil.
 func sameLeaf(a, b *record) bool {
 	aLeaf, bLeaf := a != nil && a.isLeaf(), b != nil && b.isLeaf()
 	if aLeaf && bLeaf {

@@ -55,8 +55,8 @@ func pieceOf(s *shape, p *part) piece {
 
 func plainPiece(s *shape, r *record) piece { return piece{shape: s, record: r, items: r.size()} }
 
-// childPiece returns what the map or leaves shape s has for a child, which may be nil.
-// The inner shape must be plain.
+// childPiece returns the piece for a child, which may be nil, under the map or leaves shape s. The
+// inner shape must be plain.
 func childPiece(s *shape, kid *record) piece {
 	switch {
 	case kid == nil || s == nil:
@@ -69,7 +69,7 @@ func childPiece(s *shape, kid *record) piece {
 	return plainPiece(s.each, kid)
 }
 
-// piece returns what the map s has for the choice, which may be nil.
+// piece returns the piece for the entry, which may be nil, in the map s.
 func (one *choice) piece(s *shape) piece {
 	switch {
 	case one == nil:
@@ -216,7 +216,7 @@ func (l *spliceList) elements(at Path, a, b piece) {
 		return
 	}
 	var old, now []Value
-	start, growth := 0, 0 // of the run in the old array, and of the array before it
+	start, growth := 0, 0 // the run's start in the old array, and the net growth before it
 	endRun := func(next int) {
 		l.add(Splice{Path: at, Old: arrayOf(old), New: arrayOf(now), Was: true, Is: true, Elements: true, Index: start + growth})
 		old, now, start, growth = nil, nil, next, growth+len(now)-len(old)

@@ -5,36 +5,35 @@ import (
 	"fmt"
 )
 
-// scanner reads the binary forms of this package. The first thing wrong stays
-// in err, after which every read gives a zero value; so callers check once, but
-// must not loop on a count without looking at err.
+// scanner decodes this package's binary formats. The first error is sticky, and later reads return
+// zero values. Callers can therefore check err once, but a loop over a decoded count must check it
+// in every iteration.
 type scanner struct {
-	src    []byte // all of the input
-	at     int    // how much of src has been read
-	claims int    // how many elements and members have been preallocated
-	origin int64  // position of src in a longer stream, for errors
-	err    error  // the first error; it wraps ErrCorrupt
+	src    []byte
+	at     int   // read offset in src
+	claims int   // how many elements and members have been preallocated
+	origin int64 // offset of src in the enclosing stream, for errors
+	err    error // the first error; it wraps ErrCorrupt
 }
 
-// rest is what has not been read.
+// rest returns the unread input.
 func (s *scanner) rest() []byte { return s.src[s.at:] }
 
-// fail records err as the reason why the input is corrupt, unless there is an
-// earlier one.
+// fail records err as the cause of corruption, unless an error is already recorded.
 func (s *scanner) fail(err error) {
 	if s.err == nil {
 		s.err = fmt.Errorf("byte %d: %w: %w", s.origin+int64(s.at), ErrCorrupt, err)
 	}
 }
 
-// failf is fail for a reason that wraps nothing.
+// failf is like fail, with a formatted message.
 func (s *scanner) failf(format string, args ...any) {
 	if s.err == nil {
 		s.err = fmt.Errorf("byte %d: %w: %s", s.origin+int64(s.at), ErrCorrupt, fmt.Sprintf(format, args...))
 	}
 }
 
-// take reads n bytes. They are part of src.
+// take reads n bytes. The result aliases src.
 func (s *scanner) take(n int) []byte {
 	if s.err != nil {
 		return nil
@@ -48,7 +47,6 @@ func (s *scanner) take(n int) []byte {
 	return b
 }
 
-// byte reads one byte.
 func (s *scanner) byte() byte {
 	if b := s.take(1); b != nil {
 		return b[0]
@@ -56,8 +54,7 @@ func (s *scanner) byte() byte {
 	return 0
 }
 
-// uvarint reads a number of variable length. The longer forms of a number are
-// refused, so that what is read has one encoding.
+// uvarint reads an unsigned varint. It rejects non-minimal encodings to keep the format canonical.
 func (s *scanner) uvarint() uint64 {
 	if s.err != nil {
 		return 0
@@ -75,8 +72,7 @@ func (s *scanner) uvarint() uint64 {
 	return x
 }
 
-// bytes reads a length of at most limit and as many bytes. They are part of
-// src.
+// bytes reads a length-prefixed byte string of at most limit bytes. The result aliases src.
 func (s *scanner) bytes(limit int, what string) []byte {
 	n := s.uvarint()
 	if n > uint64(limit) {
@@ -109,7 +105,7 @@ func (s *scanner) path() (p Path) {
 	return p
 }
 
-// appendString appends the form that scanner.bytes reads.
+// appendString appends text with a length prefix, as scanner.bytes reads it.
 func appendString[T string | []byte](dst []byte, text T) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(text)))
 	return append(dst, text...)

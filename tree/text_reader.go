@@ -6,24 +6,23 @@ import (
 	"unicode/utf8"
 )
 
-// textReader reads the text of a query from front to back. The first thing wrong
-// stays in err and ends the text: whatever is asked for after it is not there.
+// textReader parses the text form of a query. The first error is sticky and moves the offset to the
+// end of the text, so that parsing stops.
 type textReader struct {
 	text    string
-	src     []byte // the same, for the reader of values
-	at      int    // how much of it has been read
+	src     []byte // text as bytes, for jsonReader
+	at      int    // read offset in text
 	nesting int
 	err     error
 }
 
-// textStops are the characters that end a key outside of quotes, beside a dot.
+// textStops are the characters, other than white space, that end a token outside quotes.
 const textStops = "[]{}(),=<>!"
 
-// maxTextNesting bounds the recursion of a reader. What nests one level deep in
-// JSON nests at most two in a text.
+// maxTextNesting bounds the parser's recursion. One level of JSON needs at most two levels of text.
 const maxTextNesting = 2 * MaxDepth
 
-// fail records that what stands at a byte is wrong, unless err is nil.
+// fail records err at the given byte offset, unless err is nil or an error is already recorded.
 func (r *textReader) fail(at int, err error) {
 	if r.err == nil && err != nil {
 		r.err = fmt.Errorf("query column %d: %w", utf8.RuneCountInString(r.text[:at])+1, err)
@@ -31,7 +30,7 @@ func (r *textReader) fail(at int, err error) {
 	}
 }
 
-// want fails because something else comes next.
+// want records an error that names the expected input and the actual next token.
 func (r *textReader) want(what string) {
 	found := "the end"
 	if token := r.token(); token != "" {
@@ -42,7 +41,7 @@ func (r *textReader) want(what string) {
 	r.fail(r.at, fmt.Errorf("expected %s, not %s: %w", what, found, ErrInvalid))
 }
 
-// enter counts a level of nesting, which leave takes back.
+// enter increments the nesting depth, and leave decrements it.
 func (r *textReader) enter() {
 	if r.nesting++; r.nesting > maxTextNesting {
 		r.fail(r.at, errTooDeep)
@@ -51,8 +50,7 @@ func (r *textReader) enter() {
 
 func (r *textReader) leave() { r.nesting-- }
 
-// peek skips white space and returns the next byte without reading it, 0 at the
-// end.
+// peek skips white space and returns the next byte without consuming it, or 0 at the end.
 func (r *textReader) peek() byte {
 	for ; r.at < len(r.text); r.at++ {
 		if c := r.text[r.at]; strings.IndexByte(" \t\r\n", c) < 0 {
@@ -62,8 +60,7 @@ func (r *textReader) peek() byte {
 	return 0
 }
 
-// token returns the path, pattern or word that comes next without reading it: up
-// to white space or one of the characters that end a key.
+// token returns the next path, pattern or keyword without consuming it.
 func (r *textReader) token() string {
 	r.peek()
 	quoted := false
@@ -80,7 +77,7 @@ func (r *textReader) token() string {
 	return r.text[r.at:]
 }
 
-// take reads a token, and returns where it starts.
+// take consumes a token and returns it with its offset.
 func (r *textReader) take() (token string, at int) {
 	token = r.token()
 	at = r.at
@@ -88,7 +85,7 @@ func (r *textReader) take() (token string, at int) {
 	return token, at
 }
 
-// accept reads a character if it comes next.
+// accept consumes c if it is the next character.
 func (r *textReader) accept(c byte) bool {
 	if r.peek() != c || r.at == len(r.text) {
 		return false
@@ -97,7 +94,7 @@ func (r *textReader) accept(c byte) bool {
 	return true
 }
 
-// acceptWord reads a word if it comes next.
+// acceptWord consumes word if it is the next token.
 func (r *textReader) acceptWord(word string) bool {
 	if r.token() != word {
 		return false
@@ -106,7 +103,7 @@ func (r *textReader) acceptWord(word string) bool {
 	return true
 }
 
-// value reads a value.
+// value reads a JSON value.
 func (r *textReader) value() Value {
 	r.peek()
 	j := jsonReader{src: r.src, at: r.at}

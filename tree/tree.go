@@ -14,7 +14,7 @@ type Tree struct {
 // New returns an empty tree at revision 0.
 func New() *Tree { return newTree(newRoot(), 0) }
 
-// newTree publishes root, which nobody may change any more.
+// newTree computes the digests and publishes root, which must not be modified afterwards.
 func newTree(root *record, revision uint64) *Tree {
 	var d digester
 	return &Tree{root: root, revision: revision, digest: d.tree(root, revision)}

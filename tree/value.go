@@ -54,9 +54,8 @@ type Value struct {
 	ref any       // Null: nil; Bool, Int, Float: the Kind; otherwise a pointer of a type below
 }
 
-// These pointers lead to the first element of the data, and Value.num says how
-// many there are. As distinct types they also tell the kind. With a slice
-// instead, every Value would be larger or would allocate once more.
+// These types point to the first element of a value's data, whose length is Value.num. The type
+// also identifies the kind. A slice would make Value larger or cost another allocation.
 type (
 	stringData *byte
 	bytesData  *byte
@@ -120,19 +119,17 @@ func ObjectValue(members map[string]Value) Value {
 	return objectOf(list)
 }
 
-// arrayOf returns the array that keeps elements, which nobody may change any
-// more.
+// arrayOf returns an array that takes ownership of elements.
 func arrayOf(elements []Value) Value {
 	return Value{num: uint64(len(elements)), ref: arrayData(unsafe.SliceData(elements))}
 }
 
-// objectOf returns the object that keeps members, which are sorted and which
-// nobody may change any more.
+// objectOf returns an object that takes ownership of members, which must be sorted.
 func objectOf(members []member) Value {
 	return Value{num: uint64(len(members)), ref: objectData(unsafe.SliceData(members))}
 }
 
-// sortMembers puts members in the order of CompareKeys.
+// sortMembers sorts members in CompareKeys order.
 func sortMembers(members []member) {
 	slices.SortFunc(members, func(a, b member) int { return CompareKeys(a.key, b.key) })
 }
@@ -197,7 +194,7 @@ func (v Value) Bytes() []byte { return []byte(v.rawBytes()) }
 // other kinds the reader is empty.
 func (v Value) Reader() *strings.Reader { return strings.NewReader(v.rawBytes()) }
 
-// rawBytes is the content of a Bytes value, not copied.
+// rawBytes returns the content of a Bytes value without copying it.
 func (v Value) rawBytes() string {
 	data, _ := v.ref.(bytesData)
 	if data == nil {
@@ -206,7 +203,7 @@ func (v Value) rawBytes() string {
 	return unsafe.String(data, v.num)
 }
 
-// elements is the content of an Array; the caller must not change it.
+// elements returns the content of an Array. The caller must not modify it.
 func (v Value) elements() []Value {
 	data, _ := v.ref.(arrayData)
 	if data == nil {
@@ -215,7 +212,7 @@ func (v Value) elements() []Value {
 	return unsafe.Slice(data, v.num)
 }
 
-// members is the content of an Object; the caller must not change it.
+// members returns the content of an Object. The caller must not modify it.
 func (v Value) members() []member {
 	data, _ := v.ref.(objectData)
 	if data == nil {
@@ -270,8 +267,8 @@ func (v Value) Get(key string) (Value, bool) {
 	return Value{}, false
 }
 
-// shared reports whether two lists are one, as those of what has not changed between
-// two results are: it is equal without a look at what it holds.
+// shared reports whether a and b are the same non-empty slice. Successive results share their
+// unchanged parts, so Equal can skip them.
 func shared[E any](a, b []E) bool {
 	return len(a) == len(b) && len(a) > 0 && &a[0] == &b[0]
 }

@@ -22,7 +22,7 @@ func (v Value) Validate() error { return strictRules.validate(v, MaxDepth) }
 // reject a leaf at the root.
 func (v Value) ValidateAt(p Path) error { return strictRules.validate(v, MaxDepth-len(p)) }
 
-// validate is Validate for a value that may have room levels of children.
+// validate is like Validate, with the given limit on the levels of descendants.
 func (r rules) validate(v Value, room int) error {
 	if err := r.check(v, room); err != nil {
 		return err
@@ -30,8 +30,7 @@ func (r rules) validate(v Value, room int) error {
 	return nil
 }
 
-// check does the work of validate. The concrete type lets every level put its
-// key in front of the position.
+// check implements validate. It returns a *PathError so that each level can prepend its key.
 func (r rules) check(v Value, room int) *PathError {
 	var err error
 	switch v.Kind() {
@@ -52,8 +51,8 @@ func (r rules) check(v Value, room int) *PathError {
 	return nil
 }
 
-// checkChildren checks what an array or an object holds. An empty one needs no
-// room, so that it can stand as deep as a leaf.
+// checkChildren validates the children of an array or object. An empty one adds no depth, so it is
+// allowed wherever a leaf is.
 func (r rules) checkChildren(v Value, room int) *PathError {
 	if room <= 0 && v.Len() > 0 {
 		return &PathError{Op: "validate", Err: errTooDeep}
@@ -74,14 +73,13 @@ func (r rules) checkChildren(v Value, room int) *PathError {
 	return nil
 }
 
-// under puts key in front of the position of e.
+// under prepends key to e.Path.
 func (e *PathError) under(key string) *PathError {
 	e.Path = append(Path{key}, e.Path...)
 	return e
 }
 
-// errNested puts key in front of the position of err, which becomes a PathError
-// of that operation if it is none.
+// errNested prepends key to the path of err, first wrapping err in a PathError for op if necessary.
 func errNested(op, key string, err error) error {
 	if at, ok := errors.AsType[*PathError](err); ok {
 		return at.under(key)
@@ -89,11 +87,10 @@ func errNested(op, key string, err error) error {
 	return &PathError{Op: op, Path: Path{key}, Err: err}
 }
 
-// errTooDeep is the cause when a value nests deeper than its place in the tree
-// allows.
+// errTooDeep means that a value's path and nesting together exceed MaxDepth.
 var errTooDeep = fmt.Errorf("nested deeper than %d levels: %w", MaxDepth, ErrTooLarge)
 
-// checkFloat refuses what JSON has no form for.
+// checkFloat rejects NaN and the infinities, which JSON cannot represent.
 func checkFloat(f float64) error {
 	if math.IsNaN(f) || math.IsInf(f, 0) {
 		return fmt.Errorf("number %v is not finite: %w", f, ErrInvalid)
@@ -101,7 +98,7 @@ func checkFloat(f float64) error {
 	return nil
 }
 
-// checkText refuses a string that is too long or not UTF-8.
+// checkText rejects a string that is too long or not UTF-8.
 func checkText(s string) error {
 	if !utf8.ValidString(s) {
 		return fmt.Errorf("string is not UTF-8: %w", ErrInvalid)
@@ -109,7 +106,7 @@ func checkText(s string) error {
 	return checkLeafSize(len(s))
 }
 
-// checkLeafSize refuses a string or bytes that are too long.
+// checkLeafSize rejects a string or bytes value longer than MaxValueBytes.
 func checkLeafSize(size int) error {
 	if size > MaxValueBytes {
 		return fmt.Errorf("leaf has %d bytes, limit %d: %w", size, MaxValueBytes, ErrTooLarge)

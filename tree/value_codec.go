@@ -6,20 +6,19 @@ import (
 	"math"
 )
 
-// The first byte of a value in binary form, and of the content of an item in
-// the encoding of a tree. The numbers are part of the format: never change one,
-// never use one again.
+// Tags are the first byte of an encoded value, and of an item's content in an encoded tree. They
+// are part of the format: never change or reuse one.
 const (
 	tagNull   = 0
 	tagFalse  = 1
 	tagTrue   = 2
-	tagInt    = 3 // zigzag number of variable length
+	tagInt    = 3 // zigzag varint
 	tagFloat  = 4 // 8 bytes IEEE 754, big-endian
 	tagString = 5 // length, bytes
 	tagBytes  = 6 // length, bytes
 	tagArray  = 7 // count, values
-	tagObject = 8 // count, keys each with its value, sorted
-	tagLink   = 9 // count, keys: a path in the form of AppendPath
+	tagObject = 8 // count, key-value pairs sorted by key
+	tagLink   = 9 // count, keys, as AppendPath writes them
 )
 
 // AppendValue appends the binary encoding of v to dst and returns the extended
@@ -182,7 +181,7 @@ func (s *scanner) leaf(tag byte) Value {
 	}
 }
 
-// float reads the bits of a number.
+// float reads a finite IEEE 754 number.
 func (s *scanner) float() Value {
 	b := s.take(8)
 	if b == nil {
@@ -206,7 +205,7 @@ func preallocate[T any](s *scanner, n uint64) []T {
 	return make([]T, 0, n)
 }
 
-// array reads a count and as many values.
+// array reads a count and that many values.
 func (s *scanner) array(depth int) Value {
 	n := s.uvarint()
 	elements := preallocate[Value](s, n)
@@ -216,7 +215,7 @@ func (s *scanner) array(depth int) Value {
 	return arrayOf(elements)
 }
 
-// object reads a count and as many members, which must be sorted.
+// object reads a count and that many members, which must be sorted.
 func (s *scanner) object(depth int) Value {
 	n := s.uvarint()
 	members := preallocate[member](s, n)

@@ -23,9 +23,9 @@ import (
 // [Value.Validate] is exceeded. A cyclic value fails with one of the two.
 func ValueOf(v any) (Value, error) { return strictRules.valueOf(v, 0) }
 
-// rules say how outside forms become values.
+// rules control how JSON and Go data are converted to values.
 type rules struct {
-	reserved bool // let the reserved keys stand for themselves, as a query needs it
+	reserved bool // treat reserved keys as ordinary keys, as queries require
 }
 
 var (
@@ -33,7 +33,7 @@ var (
 	queryRules  = rules{reserved: true} // for the shape of a query
 )
 
-// valueOf is ValueOf at a depth within the outermost value.
+// valueOf is like ValueOf, for a value nested depth levels deep.
 func (r rules) valueOf(v any, depth int) (Value, error) {
 	if depth > MaxDepth {
 		return Value{}, errTooDeep
@@ -64,8 +64,7 @@ func (r rules) valueOf(v any, depth int) (Value, error) {
 	return r.valueOfJSON(v, depth)
 }
 
-// checkKey is the function checkKey, except for the reserved keys where they
-// stand for themselves.
+// checkKey validates key, allowing the reserved keys if r does.
 func (r rules) checkKey(key string) error {
 	if r.reserved && (key == mapKey || key == anchorKey) {
 		return nil
@@ -73,9 +72,8 @@ func (r rules) checkKey(key string) error {
 	return checkKey(key)
 }
 
-// valueOfNumber converts Go's number types; ok is false when v is of another
-// type. A number keeps the kind that its Go type has, a float64 of 3 being a
-// Float, so that what is read back has the type that was written.
+// valueOfNumber converts Go's numeric types, and returns false for any other type. The Go type
+// determines the kind, so float64(3) is a Float and reads back as one.
 func valueOfNumber(v any) (number Value, ok bool, err error) {
 	switch v.(type) {
 	case int, int8, int16, int32, int64:
@@ -93,8 +91,7 @@ func valueOfNumber(v any) (number Value, ok bool, err error) {
 	return Value{}, false, nil
 }
 
-// valueOfSlice converts the elements of a slice. The depth is checked by
-// valueOf, so a slice that contains itself ends as one that is too deep.
+// valueOfSlice converts a slice. A cyclic slice fails the depth check in valueOf.
 func (r rules) valueOfSlice(list []any, depth int) (Value, error) {
 	elements := make([]Value, len(list))
 	for i, v := range list {
@@ -106,8 +103,7 @@ func (r rules) valueOfSlice(list []any, depth int) (Value, error) {
 	return arrayOf(elements), nil
 }
 
-// valueOfMap converts the members of a map. An error is that of the first bad
-// key in order, whatever the order in which the map is ranged over.
+// valueOfMap converts a map. It processes keys in sorted order, so that errors are deterministic.
 func (r rules) valueOfMap(m map[string]any, depth int) (Value, error) {
 	members := make([]member, 0, len(m))
 	for key := range m {
@@ -123,7 +119,7 @@ func (r rules) valueOfMap(m map[string]any, depth int) (Value, error) {
 	return r.object(members)
 }
 
-// valueOfJSON converts what encoding/json can write.
+// valueOfJSON converts v through encoding/json.
 func (r rules) valueOfJSON(v any, depth int) (Value, error) {
 	text, err := json.Marshal(v)
 	if err != nil {
@@ -132,8 +128,8 @@ func (r rules) valueOfJSON(v any, depth int) (Value, error) {
 	return r.parseJSON(text, depth)
 }
 
-// object returns the object with these sorted members, or the value that their
-// reserved keys stand for.
+// object validates the keys of the sorted members and returns their object, or the value of a
+// special form.
 func (r rules) object(members []member) (Value, error) {
 	for i, m := range members {
 		if i > 0 && members[i-1].key == m.key {
