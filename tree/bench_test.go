@@ -10,8 +10,7 @@ import (
 // benchSizes are the numbers of items that benchmarks run with.
 var benchSizes = []int{1e2, 1e3, 1e4, 1e5, 1e6}
 
-// benchTrees keeps the trees of benchmarks, which take longer to build than
-// most benchmarks run.
+// benchTrees caches trees, which take longer to build than most benchmarks take to run.
 var benchTrees = map[int]*Tree{}
 
 // benchTree is a tree of n items of 128 bytes beneath /shop/items.
@@ -52,8 +51,8 @@ func perSize(b *testing.B, run func(b *testing.B, t *Tree, n int)) {
 	}
 }
 
-// BenchmarkGet reads a few items again and again, whose ways stay in the processor's cache,
-// and many, whose ways through a large tree do not.
+// BenchmarkGet reads 16 paths, which stay in the CPU cache, and 1,024, which in a large tree do
+// not.
 func BenchmarkGet(b *testing.B) {
 	for _, count := range []int{16, 1024} {
 		b.Run(fmt.Sprintf("paths=%d", count), func(b *testing.B) {
@@ -142,7 +141,7 @@ func BenchmarkDigest(b *testing.B) {
 	})
 }
 
-// forget takes the digests out of r and all beneath it.
+// forget clears the digests of r and its descendants.
 func forget(r *record) {
 	r.digest = Digest{}
 	if r.kids == nil {
@@ -156,7 +155,7 @@ func forget(r *record) {
 	}
 }
 
-// forgetSums takes the sums out of p and all beneath it.
+// forgetSums clears the cached sums in the subtree of p.
 func forgetSums(p *page) {
 	p.sum, p.size, p.summed, p.pending = digestSum{}, 0, false, 1<<max(len(p.records), len(p.pages))-1
 	for _, beneath := range p.pages {

@@ -28,8 +28,8 @@ func encode(t testing.TB, tr *Tree) []byte {
 	return b.Bytes()
 }
 
-// sample is a tree with every kind of value, arrays with and without a gap, and
-// items of several revisions. The golden file holds it, so it is never changed.
+// sample returns a tree with every kind of value, arrays with and without a gap, and items of
+// several revisions. It must not change, because the golden file holds its encoding.
 func sample(t testing.TB) *Tree {
 	t.Helper()
 	e := New().Edit()
@@ -140,8 +140,7 @@ func TestDecodeOfAnotherVersion(t *testing.T) {
 	}
 }
 
-// forged is an encoding with right checksums around whatever payloads and
-// trailer it is given.
+// forged returns an encoding with valid checksums around arbitrary payloads and trailer.
 func forged(end trailer, payloads ...string) []byte {
 	b := binary.BigEndian.AppendUint16([]byte(codecMagic), codecVersion)
 	seal := func(length int, content []byte) {
@@ -165,7 +164,7 @@ func item(key string, created, later, version uint64, content string) string {
 	return string(b) + content
 }
 
-// root is the root with n children, made and changed by revision 0 and 9.
+// root encodes a root with n children, created at revision 0 and modified at revision 9.
 func root(n byte) string { return item("", 0, 9, 2, string([]byte{tagObject, n})) }
 
 func TestDecodeChecksEverything(t *testing.T) {
@@ -220,7 +219,7 @@ func TestDecodeNamesTheItemAndTheByte(t *testing.T) {
 	}
 }
 
-// broken fails like a disk or a connection.
+// errBroken simulates an I/O error.
 var errBroken = errors.New("broken")
 
 func TestErrorsOfReaderAndWriterPassThrough(t *testing.T) {
@@ -248,8 +247,7 @@ func (w *breakingWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// FuzzDecode reads the input as it is, and as the payload of a block with right
-// checksums.
+// FuzzDecode decodes the input both as it is and as the payload of a block with valid checksums.
 func FuzzDecode(f *testing.F) {
 	form := encode(f, sample(f))
 	f.Add(form)
@@ -274,7 +272,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// counted are workers that tell how much they were given, and for how much nobody has waited.
+// counted implements Workers, and counts the functions submitted and those not yet waited for.
 type counted struct {
 	group          sync.WaitGroup
 	given, working int
@@ -291,7 +289,8 @@ func (c *counted) Wait() {
 	c.working = 0
 }
 
-// TestWorkersDecodeTheSameTree, and none is left at work, also when the encoding is cut short.
+// TestWorkersDecodeTheSameTree checks that DecodeWith matches Decode and waits for its workers,
+// even if the input is truncated.
 func TestWorkersDecodeTheSameTree(t *testing.T) {
 	e := New().Edit()
 	for i := range 3*leavesAtOnce + 1 {

@@ -27,8 +27,7 @@ func printChange(p Path, hasOld, hasNew bool, old, new Value) string {
 	}
 }
 
-// naiveDiff is what printDiff should give, by looking at every item of both
-// models.
+// naiveDiff computes the expected output of printDiff by comparing every item of both models.
 func naiveDiff(a, b *model) []string { return appendDiff(nil, nil, a, b) }
 
 // appendDiff is naiveDiff for the items a and b at p, one of which may be nil.
@@ -54,7 +53,7 @@ func appendDiff(list []string, p Path, a, b *model) []string {
 	return list
 }
 
-// treeOf is the tree with that content, all of it made by revision 1.
+// treeOf returns a tree with the given content, created at revision 1.
 func treeOf(t testing.TB, json string) *Tree {
 	t.Helper()
 	e := New().Edit()
@@ -139,8 +138,8 @@ func TestDiffCanBeLeftEarly(t *testing.T) {
 	}
 }
 
-// The pages and records looked at are bounded by the number of changes, not by
-// that of items, also where pages split and were joined between the two trees.
+// The pages and records visited are bounded by the number of changes, not of items, even if pages
+// were split or merged between the two trees.
 func TestDiffVisitsOnlyWhatChanged(t *testing.T) {
 	const items = 50_000
 	base := New().Edit()
@@ -177,8 +176,7 @@ func TestDiffVisitsOnlyWhatChanged(t *testing.T) {
 	}
 }
 
-// A single change must not cost more than the positions in the changed pages of
-// both sides: the pages beneath them that both sides have are skipped.
+// A single change costs only the entries of the changed pages. Shared child pages are skipped.
 func TestDiffOfOneChangeSkipsEveryPageThatIsShared(t *testing.T) {
 	e := New().Edit()
 	for i := range 50_000 {

@@ -67,8 +67,8 @@ func TestDigestsThatMustDiffer(t *testing.T) {
 	}
 }
 
-// Digests are part of what replicas of different releases compare, and of the
-// encoding.
+// Digests must not change: they are part of the encoding, and replicas of different releases
+// compare them.
 func TestDigestIsFixed(t *testing.T) {
 	if got, want := New().Digest().String(), "d9bd47ba25e708d066c2e47b4594d554"; got != want {
 		t.Errorf("of the empty tree: %s, want %s", got, want)
@@ -80,8 +80,7 @@ func TestDigestIsFixed(t *testing.T) {
 	}
 }
 
-// Operations leave digests alone; publishing computes those that are missing,
-// each once.
+// Operations compute no digests. Publishing computes each missing digest once.
 func TestDigestsAreComputedWhenATreeIsPublished(t *testing.T) {
 	e := treeOf(t, `{"a":{"b":1},"c":{"d":1}}`).Edit()
 	untouched, _ := e.Get(Path{"c"})
@@ -99,8 +98,8 @@ func TestDigestsAreComputedWhenATreeIsPublished(t *testing.T) {
 	}
 }
 
-// TestDigestOfManyChildrenIsThatFromScratch: sums that are carried from page to page stay
-// right through writes, removals, marks and the ways back to them.
+// TestDigestOfManyChildrenIsThatFromScratch checks that incrementally updated page sums stay
+// correct across writes, removals, marks and rollbacks.
 func TestDigestOfManyChildrenIsThatFromScratch(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	e := New().Edit()
@@ -126,7 +125,8 @@ func TestDigestOfManyChildrenIsThatFromScratch(t *testing.T) {
 	}
 }
 
-// TestSumsAreCarriedThroughThreeLevels while pages are split, filled and joined.
+// TestSumsAreCarriedThroughThreeLevels checks incremental sums while pages are split, refilled and
+// merged.
 func TestSumsAreCarriedThroughThreeLevels(t *testing.T) {
 	tier.Slow(t)
 	const keys, rounds = 12_000, 60
@@ -137,7 +137,7 @@ func TestSumsAreCarriedThroughThreeLevels(t *testing.T) {
 	}
 	for round := range rounds {
 		mark, from := e.Mark(), random.IntN(keys)
-		writes := []int{3, 150}[round/2%2] // few leave the keys of the pages above as they are
+		writes := []int{3, 150}[round/2%2] // small batches leave the keys of interior pages unchanged
 		for i := range writes {
 			switch near := (Path{indexKey(from + i)}); {
 			case i%5 == 4:
@@ -161,7 +161,8 @@ func TestSumsAreCarriedThroughThreeLevels(t *testing.T) {
 	}
 }
 
-// TestDigestOfAWriteReadsOnlyItsWay: of the pages beside it, not even the sums.
+// TestDigestOfAWriteReadsOnlyItsWay checks that updating a digest does not read sibling pages, not
+// even their sums.
 func TestDigestOfAWriteReadsOnlyItsWay(t *testing.T) {
 	e := New().Edit()
 	for i := range 1000 {

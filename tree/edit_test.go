@@ -44,8 +44,8 @@ func step(t testing.TB, e *Edit, line string) error {
 	return nil
 }
 
-// The cases of the original's tests for set and delete, and what its semantics
-// say beside them; S numbers are those of the list of semantics.
+// These cases cover the original GState's tests for set and delete, and its semantics. The S
+// numbers in the names identify rules of those semantics.
 func TestContentAfterOperations(t *testing.T) {
 	for _, test := range []struct {
 		name string
@@ -214,10 +214,10 @@ func TestTheDeepestItem(t *testing.T) {
 	}
 }
 
-// facts are created, modified, version and newest of an item.
+// facts holds an item's Created, Modified, Version and Newest.
 type facts [4]uint64
 
-// factsAt are the facts of the item at the path of that text.
+// factsAt returns the metadata of the item at the given path.
 func factsAt(t testing.TB, tr *Tree, text string) facts {
 	t.Helper()
 	p, err := ParsePath(text)

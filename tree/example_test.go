@@ -9,13 +9,13 @@ import (
 	"example.com/gstate/tree"
 )
 
-// job is a struct as a service has it.
+// job is an example of an application's struct.
 type job struct {
 	Image    string `json:"image"`
 	Replicas int    `json:"replicas"`
 }
 
-// A tree never changes: a draft makes the next one.
+// A tree is immutable. An Edit produces the next one.
 func Example() {
 	value, err := tree.ValueOf(job{Image: "web:1", Replicas: 2})
 	if err != nil {
@@ -41,7 +41,7 @@ func Example() {
 	// 2 {"jobs":{"web":{"image":"web:1","replicas":3}}}
 }
 
-// Changes and their revisions can be taken back until the tree is published.
+// Changes and their revisions can be rolled back until the tree is published.
 func ExampleEdit_Rollback() {
 	edit := tree.New().Edit()
 	if err := edit.Set(tree.Path{"balance"}, tree.IntValue(10)); err != nil {
@@ -169,7 +169,7 @@ func ExampleValue_Decode() {
 	// Output: {Image:web:2 Replicas:5}
 }
 
-// An encoding delimits itself, so it can stand in the middle of a stream.
+// The encoding is self-delimiting, so other data can follow it in a stream.
 func ExampleTree_Encode() {
 	edit := tree.New().Edit()
 	if err := edit.Set(tree.Path{"a"}, tree.StringValue("x")); err != nil {
@@ -190,7 +190,7 @@ func ExampleTree_Encode() {
 	// Output: true more
 }
 
-// A query in Go, and what it is as text and in JSON.
+// A query built in Go, and its text and JSON forms.
 func ExampleQuery_Select() {
 	query, err := tree.Subtree(tree.Path{"users"}).Select(
 		tree.Each(tree.Fields("name").With("tags", tree.Keys())).
@@ -243,8 +243,8 @@ func ExampleParseQueryText() {
 	// query column 14: expected a JSON value (strings need double quotes): json byte 13: expected a value: invalid
 }
 
-// A leaderboard, page by page: the next page begins after the last one's last
-// child, which is named by what the children are ordered by, and its key.
+// Paginating a leaderboard. The cursor for the next page is the sort value and key of the last
+// child on the previous page.
 func ExampleParseQuery_pages() {
 	value, err := tree.ParseJSON([]byte(`{"players": {
 		"anna": {"points": 7}, "bert": {"points": 9}, "carl": {"points": 7}, "dora": {"points": 2}}}`))
@@ -271,7 +271,7 @@ func ExampleParseQuery_pages() {
 	// {"players":["carl"]}
 }
 
-// A job is linked to the user that owns it, and reads with that user's name.
+// A job links to its owner, and a query follows the link to read the owner's name.
 func ExampleLinkValue() {
 	edit := tree.New().Edit()
 	for path, value := range map[string]tree.Value{

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// headKeys are keys that are easy to confuse: indices among names, names that others
-// begin with, zero bytes, and what is alike for longer than a number holds.
+// headKeys returns keys that are easy to confuse: indexes mixed with names, prefixes of other keys,
+// zero bytes, and keys that differ only after the bytes that the search index encodes.
 func headKeys(random *rand.Rand) []string {
 	long := strings.Repeat("9", 130)
 	keys := []string{"0", "00", "01", "9", "10", "1234567", "12345678", "12345679", "123456780", long, long + "1", long + "2"}
@@ -47,8 +47,8 @@ func TestHeadsFindWhatTheKeysFind(t *testing.T) {
 	}
 }
 
-// TestVeryLongIndicesAreFound: from some length on their numbers cannot tell which is longer,
-// and were ordered by their first digits.
+// TestVeryLongIndicesAreFound checks indexes too long for the search index to encode their length.
+// They must not be ordered by their leading digits.
 func TestVeryLongIndicesAreFound(t *testing.T) {
 	edit := New().Edit()
 	var keys []string

@@ -9,8 +9,8 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// Random queries of random trees give with indexes what they give without, also with
-// indexes that were brought from tree to tree.
+// Random queries on random trees have the same results with and without indexes, including
+// incrementally updated ones.
 func TestIndexedQueriesGiveTheSame(t *testing.T) {
 	used := 0
 	for seed := range uint64(tier.Pick(30, 300)) {
@@ -53,7 +53,7 @@ func TestIndexedQueriesGiveTheSame(t *testing.T) {
 	}
 }
 
-// savings is 1 if a query looks at fewer items with the indexes.
+// savings returns 1 if the indexes reduce the work of q.
 func savings(q Query, t *Tree, indexes []Index) int {
 	work := func(indexes []Index) int {
 		e := evaluation{root: t.root, meter: limit(1 << 20), indexes: indexes}
@@ -63,7 +63,7 @@ func savings(q Query, t *Tree, indexes []Index) int {
 	return boolOrder(work(indexes) < work(nil))
 }
 
-// A cursor counts also where the index leaves few children and no order is asked for.
+// A cursor also applies when an index narrows the candidates and there is no order clause.
 func TestIndexedQueryGoesOnAfterAKey(t *testing.T) {
 	tr := treeOf(t, `{"a":{"k1":{"n":3},"k2":{"n":1},"k3":{"n":1},"k4":{"n":1},"k5":{"n":3},"k6":{"n":1},"k7":{"n":1},"k8":{"n":1}}}`)
 	by, err := IndexQuery(Path{"a"}, "n")

@@ -7,9 +7,8 @@ import (
 	"testing"
 )
 
-// check fails the test unless everything that the tree keeps about itself is
-// right: the shape of all B-trees, the totals in every record, and all digests,
-// computed here from scratch and without the sums in pages.
+// check verifies the tree's invariants: the structure of every B-tree, the totals of every record,
+// and every digest, which it recomputes without the cached page sums.
 func check(t testing.TB, tr *Tree) {
 	t.Helper()
 	checkRecord(t, tr.root, nil)
@@ -22,7 +21,7 @@ func check(t testing.TB, tr *Tree) {
 	}
 }
 
-// checkRecord checks r, which stands at p, and all beneath it.
+// checkRecord checks r, the record at p, and its descendants.
 func checkRecord(t testing.TB, r *record, p Path) {
 	t.Helper()
 	switch {
@@ -40,8 +39,7 @@ func checkRecord(t testing.TB, r *record, p Path) {
 	}
 }
 
-// checkChildren checks the children of r and returns the sum of their
-// contributions.
+// checkChildren checks the children of r and returns the sum of their digests.
 func checkChildren(t testing.TB, r *record, p Path) (sum digestSum) {
 	t.Helper()
 	length, newest, all := 0, r.modified, totals{}
@@ -81,8 +79,7 @@ func checkChildren(t testing.TB, r *record, p Path) (sum digestSum) {
 	return sum
 }
 
-// checkPage checks the shape of the B-tree beneath p and the order of its keys,
-// and returns its levels.
+// checkPage checks the structure and key order of the B-tree rooted at p, and returns its height.
 func checkPage(p *page, isRoot bool) (levels int, err error) {
 	if n := len(p.records); n > maxRecords || n < minRecords && !isRoot || n == 0 {
 		return 0, fmt.Errorf("page of %d records", n)
@@ -127,7 +124,7 @@ func checkPage(p *page, isRoot bool) (levels int, err error) {
 	return levels + 1, nil
 }
 
-// firstKey is the least key in p and beneath.
+// firstKey returns the smallest key in the subtree of p.
 func firstKey(p *page) string {
 	for p.pages != nil {
 		p = p.pages[0]
@@ -135,7 +132,7 @@ func firstKey(p *page) string {
 	return p.records[0].key
 }
 
-// naiveContribution is the contribution of r as digester.record documents it.
+// naiveContribution computes the digest of r as digester.record documents it.
 func naiveContribution(r *record, sum digestSum) Digest {
 	content := AppendValue(nil, r.value)
 	if r.kids != nil {
@@ -149,7 +146,7 @@ func naiveContribution(r *record, sum digestSum) Digest {
 	return naiveHash(length, []byte(r.key), content, number(r.created), number(r.modified), number(r.version))
 }
 
-// naiveHash is half of the SHA-256 of parts.
+// naiveHash returns the first half of the SHA-256 of parts.
 func naiveHash(parts ...[]byte) Digest {
 	h := sha256.New()
 	for _, part := range parts {
@@ -158,5 +155,5 @@ func naiveHash(parts ...[]byte) Digest {
 	return Digest(h.Sum(nil)[:16])
 }
 
-// number is n in eight bytes.
+// number encodes n as 8 big-endian bytes.
 func number(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }

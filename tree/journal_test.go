@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// The journal goes back with the draft, to any mark in any order, and a journal that
-// was taken before stays as it was.
+// Rollback restores the journal to any mark in any order, and does not modify a journal returned
+// earlier.
 func TestJournalAfterRollbacks(t *testing.T) {
 	type state struct {
 		mark  Mark
@@ -54,7 +54,7 @@ func writtenPaths(journal []Write) (paths []string) {
 	return paths
 }
 
-// Redo of a whole journal gives every tree that the draft had, to its metadata.
+// Replaying a whole journal reproduces every tree of the draft, including metadata.
 func TestRedoGivesTheSameTrees(t *testing.T) {
 	for seed := range uint64(300) {
 		w := resultWorld{rand.New(rand.NewPCG(seed, 4)), seed%3 == 0}
@@ -80,8 +80,8 @@ func TestRedoGivesTheSameTrees(t *testing.T) {
 	}
 }
 
-// TestWriteTellsTheMemoryThatItHolds, which may be far more than the command that
-// asked for it had.
+// TestWriteTellsTheMemoryThatItHolds checks that Write.Bytes estimates retained memory, which can
+// far exceed the size of the command.
 func TestWriteTellsTheMemoryThatItHolds(t *testing.T) {
 	const items, record, value = 1000, 96, 24
 	numbers := make([]Value, items)

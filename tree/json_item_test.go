@@ -25,7 +25,7 @@ func TestItemsAreWrittenAsJSONAndReadBack(t *testing.T) {
 	}
 }
 
-// pieces notes the longest piece that it is given, and fails after some.
+// pieces is a writer that records its longest write and fails after a number of writes.
 type pieces struct {
 	longest, left int
 }

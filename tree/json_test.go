@@ -162,8 +162,7 @@ func TestValueInsideEncodingJSON(t *testing.T) {
 	}
 }
 
-// FuzzParseJSON holds the reader against encoding/json, which takes everything
-// that this one takes and some more.
+// FuzzParseJSON compares the parser with encoding/json, which accepts a superset of its input.
 func FuzzParseJSON(f *testing.F) {
 	for _, seed := range everyKind {
 		f.Add([]byte(seed))

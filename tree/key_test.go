@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// naiveCompare is CompareKeys by its definition, with numbers as numbers.
+// naiveCompare is a reference implementation of CompareKeys that parses indexes as numbers.
 func naiveCompare(a, b string) int {
 	x, y := naiveIndex(a), naiveIndex(b)
 	switch {
@@ -23,7 +23,7 @@ func naiveCompare(a, b string) int {
 	}
 }
 
-// naiveIndex is the number that key is the canonical decimal form of, or nil.
+// naiveIndex returns the value of a canonical decimal key, or nil for any other key.
 func naiveIndex(key string) *big.Int {
 	n, ok := new(big.Int).SetString(key, 10)
 	if !ok || n.Sign() < 0 || n.String() != key {

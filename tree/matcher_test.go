@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// What a write concerns, of queries that read in different places of one tree.
+// Each write matches the expected queries among several that read different parts of one tree.
 func TestWritesConcernTheResultsThatTheyCanChange(t *testing.T) {
 	const state = `{"users":{"anna":{"name":"Anna","tags":["x"]},"bert":7},"jobs":{}}`
 	queries := []string{
@@ -66,7 +66,7 @@ func TestWritesConcernTheResultsThatTheyCanChange(t *testing.T) {
 	}
 }
 
-// Nothing is left of results that were taken away, in any order.
+// Removing results, in any order, leaves nothing in the trie.
 func TestMatcherForgetsWhatIsRemoved(t *testing.T) {
 	tr := treeOf(t, linked)
 	var m Matcher[string]
@@ -97,7 +97,7 @@ func TestMatcherForgetsWhatIsRemoved(t *testing.T) {
 	}
 }
 
-// What a link leads to concerns a result from when the link comes until it goes.
+// Writes to a link's target match a result only while the link exists.
 func TestMatcherFollowsLinks(t *testing.T) {
 	edit := New().Edit()
 	edit.KeepJournal()

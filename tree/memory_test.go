@@ -9,8 +9,7 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// What an item may cost in memory beside its content: 120 bytes, and half of
-// the content again.
+// An item's memory overhead is limited to 120 bytes plus half the size of its content.
 func TestMemoryPerItem(t *testing.T) {
 	tier.Slow(t)
 	const items, payload = 50_000, 128

@@ -6,13 +6,13 @@ import (
 	"testing"
 )
 
-// model is the plain, slow picture of an item that the tree is held against: a
-// map of children, copied whole by every operation. Operations work on the
-// content alone; metadata follows from comparing the content before and after.
+// model is a simple reference implementation of an item: a map of children that every operation
+// copies in full. Operations change only the content. Metadata is derived by comparing the content
+// before and after.
 type model struct {
 	leaf                       Value
 	kids                       map[string]*model // nil for a leaf
-	array                      bool              // was set as an array
+	array                      bool              // written as an array
 	created, modified, version uint64
 }
 
@@ -43,13 +43,11 @@ func (m *model) clone() *model {
 	return &c
 }
 
-// keys are the keys of the children in the order of a naive definition of
-// CompareKeys.
+// keys returns the keys of the children, sorted by naiveCompare.
 func (m *model) keys() []string {
 	return slices.SortedFunc(maps.Keys(m.kids), naiveCompare)
 }
 
-// kind is the kind that the item shows.
 func (m *model) kind() Kind {
 	if m.kids == nil {
 		return m.leaf.Kind()
@@ -65,7 +63,7 @@ func (m *model) kind() Kind {
 	return Object
 }
 
-// value is the value of the item with all beneath it.
+// value returns the value of the item and its descendants.
 func (m *model) value() Value {
 	switch m.kind() {
 	case Array:
@@ -96,8 +94,7 @@ func (m *model) at(p Path) *model {
 	return m
 }
 
-// with is m with what change makes of the item at p, which is nil when there is
-// none.
+// with returns m with the item at p replaced by the result of change. Nil means a missing item.
 func (m *model) with(p Path, change func(*model) *model) *model {
 	if len(p) == 0 {
 		return change(m)
@@ -142,8 +139,7 @@ func (m *model) mergedRoot(v Value) *model {
 	return m.merged(ObjectValue(members))
 }
 
-// replaced is m after a replace by v. Where neither the keys nor the kind
-// differ it stays what it was set as.
+// replaced returns m after a Replace with v. The array flag is kept if the keys and kind are equal.
 func (m *model) replaced(v Value) *model {
 	c := modelOf(v)
 	if m == nil || m.kids == nil || c.kids == nil {
@@ -158,8 +154,8 @@ func (m *model) replaced(v Value) *model {
 	return c
 }
 
-// stamp gives m, which was old before an operation of that revision, its
-// metadata, and reports whether anything changed.
+// stamp sets the metadata of m, given its state old before the operation at revision. It reports
+// whether anything changed.
 func (m *model) stamp(old *model, revision uint64) (changed bool) {
 	if old == nil {
 		m.created, m.modified, m.version = revision, revision, 1
@@ -180,7 +176,7 @@ func (m *model) stamp(old *model, revision uint64) (changed bool) {
 	return changed
 }
 
-// newest is the newest revision at m or beneath.
+// newest returns the latest revision of m or a descendant.
 func (m *model) newest() uint64 {
 	newest := m.modified
 	for _, kid := range m.kids {
@@ -189,7 +185,7 @@ func (m *model) newest() uint64 {
 	return newest
 }
 
-// count is the number of items beneath m.
+// count returns the number of descendants of m.
 func (m *model) count() int {
 	n := len(m.kids)
 	for _, kid := range m.kids {
@@ -198,8 +194,7 @@ func (m *model) count() int {
 	return n
 }
 
-// compare fails the test unless i, which stands at p, is what m says, in
-// everything an Item tells.
+// compare checks every accessor of i, the item at p, against m.
 func (m *model) compare(t testing.TB, p Path, i Item) {
 	t.Helper()
 	type facts struct {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// holder is a B-tree beside the sorted list of keys that it should hold.
+// holder pairs a B-tree with the sorted keys that it should contain.
 type holder struct {
 	t     *testing.T
 	owner *owner
@@ -15,7 +15,7 @@ type holder struct {
 	keys  []string
 }
 
-// put adds key on both sides.
+// put adds key to the B-tree and the list.
 func (h *holder) put(key string) {
 	i, found := slices.BinarySearchFunc(h.keys, key, CompareKeys)
 	if !found {
@@ -25,7 +25,7 @@ func (h *holder) put(key string) {
 	h.check()
 }
 
-// remove removes key, which is there, on both sides.
+// remove deletes an existing key from the B-tree and the list.
 func (h *holder) remove(key string) {
 	i, _ := slices.BinarySearchFunc(h.keys, key, CompareKeys)
 	h.keys = slices.Delete(slices.Clone(h.keys), i, i+1)
@@ -33,15 +33,14 @@ func (h *holder) remove(key string) {
 	h.check()
 }
 
-// freeze returns h as it is, and lets h go on with a new token.
+// freeze returns a snapshot of h and gives h a new owner token.
 func (h *holder) freeze() holder {
 	frozen := *h
 	h.owner = new(owner)
 	return frozen
 }
 
-// check fails the test unless both sides hold the same and the B-tree is in
-// shape.
+// check verifies the B-tree's invariants and compares it with the list.
 func (h *holder) check() {
 	h.t.Helper()
 	if h.kids.root != nil {
@@ -74,11 +73,11 @@ func order(name string, n int) []int {
 	return list
 }
 
-// orders are the names that order knows.
+// orders lists the names that order accepts.
 var orders = []string{"ascending", "descending", "shuffled"}
 
-// Sizes on both sides of every boundary of a page and of a root with pages,
-// filled and emptied in every pair of orders.
+// The sizes straddle every limit of a leaf page and of a two-level tree. Each tree is filled and
+// emptied in every pair of orders.
 func TestPagesHoldWhatASortedListHolds(t *testing.T) {
 	sizes := []int{1, 2, 3, 30, 31, 32, 33, 62, 63, 64, 65, 94, 95, 96, 97, 127, 128, 129, 160, 200, 300}
 	for _, filling := range orders {
@@ -98,8 +97,8 @@ func TestPagesHoldWhatASortedListHolds(t *testing.T) {
 	}
 }
 
-// A removal in the middle of three levels takes a record from the bottom to the
-// top, and joins pages of pages.
+// Removals from a three-level tree move records from the leaves to the root and merge interior
+// pages.
 func TestPagesOfThreeLevels(t *testing.T) {
 	h := holder{t: t, owner: new(owner)}
 	for i := range 5000 {

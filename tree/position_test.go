@@ -8,8 +8,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// TestChildrenFromAPosition compares pages of children with the list of all, in
-// published trees and in a draft, whose pages are not summed up.
+// TestChildrenFromAPosition checks pagination against the full list of children, in published trees
+// and in a draft, whose pages have no cached sizes.
 func TestChildrenFromAPosition(t *testing.T) {
 	edit := tree.New().Edit()
 	for n := range 5000 {

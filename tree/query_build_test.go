@@ -86,7 +86,7 @@ func TestShapesInGoThatCannotBe(t *testing.T) {
 	}
 }
 
-// TestShapesInGoAreImmutable: what is made of one shape does not show in another.
+// TestShapesInGoAreImmutable checks that deriving a shape from another does not modify either.
 func TestShapesInGoAreImmutable(t *testing.T) {
 	base := Each(Fields("a").With("b", nil)).Where(Field("a").Exists()).OrderBy("a", "b", "c").Limit(3)
 	fields := Fields("a")
@@ -105,7 +105,7 @@ func TestShapesInGoAreImmutable(t *testing.T) {
 	}
 }
 
-// queryMaker makes random queries, each in Go and as the form of its JSON.
+// queryMaker generates random queries, each as a Shape and in JSON form.
 type queryMaker struct{ random *rand.Rand }
 
 func (m queryMaker) one(of ...string) string { return of[m.random.IntN(len(of))] }
@@ -242,8 +242,7 @@ func (m queryMaker) test() (Condition, any) {
 	return f.Equals(v), of("=", v)
 }
 
-// TestGoJSONAndTextSayTheSame: a query has one canonical form, however it is
-// written.
+// TestGoJSONAndTextSayTheSame checks that a query has one canonical form, however it is built.
 func TestGoJSONAndTextSayTheSame(t *testing.T) {
 	tr := treeOf(t, `{"a":{"b":{"x":1},"10":2},"order":{"a b":{"a":1.5},"b":null},"10":"p","é":[1,{"a":"x"}]}`)
 	for seed := range uint64(tier.Pick(1000, 5000)) {

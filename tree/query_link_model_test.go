@@ -7,15 +7,15 @@ import (
 	"testing"
 )
 
-// naiveQuery evaluates the form of a query on a model, for nothing but to be
-// right. It knows conditions of one operand that exists, or that has a value.
+// naiveQuery is a reference evaluator of a query's JSON form on a model. It supports only
+// conditions that test one operand for existence or equality.
 type naiveQuery struct {
 	root     *model
-	followed map[string]bool // the texts of the paths that links led to
+	followed map[string]bool // the targets of the followed links, as text
 }
 
-// target is where m leads through links, nil for nowhere: a chain leads nowhere
-// if it comes by one link twice, as none here is long.
+// target resolves links from m. It returns nil for a dangling link or a cycle. The tests have no
+// chains long enough to reach the hop limit.
 func (n naiveQuery) target(m *model) *model {
 	seen := map[*model]bool{}
 	for m != nil && m.kids == nil && m.leaf.Kind() == Link {
@@ -29,7 +29,7 @@ func (n naiveQuery) target(m *model) *model {
 	return m
 }
 
-// eval is what the form q gives for m; it is false for what is not there.
+// eval evaluates q on m. It returns false if there is no result.
 func (n naiveQuery) eval(m *model, q Value) (Value, bool) {
 	if m = n.target(m); m == nil {
 		return Value{}, false
@@ -61,7 +61,7 @@ func (n naiveQuery) eval(m *model, q Value) (Value, bool) {
 	return ObjectValue(members), true
 }
 
-// each is what the map q gives, which wants each of the children of m.
+// each evaluates the map q, whose inner shape is each, on the children of m.
 func (n naiveQuery) each(m *model, q, each Value) Value {
 	where, conditional := q.Get("where")
 	if each.Str() == "$count" && !conditional {
@@ -111,7 +111,7 @@ func (n naiveQuery) holds(m *model, where Value) bool {
 	return true
 }
 
-// linkDice makes trees and queries that depend on a seed alone.
+// linkDice generates trees and queries deterministically from a seed.
 type linkDice struct{ *rand.Rand }
 
 func (d linkDice) key() string { return []string{"a", "b", "c", "0"}[d.IntN(4)] }
@@ -123,8 +123,7 @@ func (d linkDice) path(most int) (p Path) {
 	return p
 }
 
-// value is a value of up to that many levels, in which every third leaf is no
-// link.
+// value returns a random value of at most the given depth. Two thirds of its leaves are links.
 func (d linkDice) value(levels int) Value {
 	switch n := d.IntN(6); {
 	case levels > 0 && n > 1:
@@ -139,7 +138,7 @@ func (d linkDice) value(levels int) Value {
 	return LinkValue(d.path(3))
 }
 
-// query is the form of a query of up to that many levels.
+// query returns the JSON form of a random query of at most the given depth.
 func (d linkDice) query(levels int) any {
 	if levels == 0 {
 		return 1
@@ -159,7 +158,7 @@ func (d linkDice) query(levels int) any {
 	return map[string]any{d.key(): d.query(levels - 1), d.key(): d.query(levels - 1)}
 }
 
-// selecting is the form of a map, in half of all cases with a condition.
+// selecting returns the JSON form of a map, with a condition half of the time.
 func (d linkDice) selecting(each any) any {
 	q := map[string]any{"_": each}
 	var of any
@@ -207,8 +206,8 @@ func TestQueriesThroughLinksAreThoseOfANaiveOne(t *testing.T) {
 	}
 }
 
-// checkDependence checks that a query reads the same from two trees when its kept
-// result says so, and when what that says it depends on is the same.
+// checkDependence checks that q has equal results for two trees whenever its incremental result
+// says so, or the paths that it depends on are unchanged.
 func checkDependence(t testing.TB, q Query, old, new *Tree) {
 	t.Helper()
 	was, existed, followed := evalFollowing(q, old)

@@ -7,8 +7,7 @@ import (
 	"testing"
 )
 
-// linked is what most queries here are asked of: jobs that belong to users, by
-// links of every sort.
+// linked is the main fixture of this file: jobs that refer to users by every sort of link.
 const linked = `{
 	"users":{"anna":{"name":"Anna","age":41,"boss":{"_":"$ref","path":"users.bert"}},"bert":{"name":"Bert","age":7}},
 	"jobs":{
@@ -99,10 +98,9 @@ func TestNothingIsReadThroughPaths(t *testing.T) {
 	}
 }
 
-// In the original a write through one alias is seen through the others (S20),
-// for an alias is the node itself. Here a write names the one item that it
-// changes, so that who may write at a path, and what a condition on it guards,
-// does not depend on what stands there.
+// In the original GState, a write through one alias is visible through the others, because an alias
+// is the node itself. Here a write changes only the item that it names, so permissions and
+// conditions on a path do not depend on the content there.
 func TestWritesDoNotGoThroughLinksUnlikeS20(t *testing.T) {
 	for _, test := range []struct{ op, want string }{
 		{`set l 5`, `{"l":5,"t":{"a":1}}`},
@@ -134,7 +132,8 @@ func TestWritesDoNotGoThroughLinksUnlikeS20(t *testing.T) {
 	}
 }
 
-// S25, but that a write at the target, and not at the link, makes it whole.
+// A dangling link is repaired by a write to its target. In the original GState, a write to the link
+// repairs it.
 func TestRemovedTargetsLeaveLinksDangling(t *testing.T) {
 	e := treeOf(t, linked).Edit()
 	q := query(t, `{"jobs":{"1":{"title":1,"owner":{"name":1}}}}`)
@@ -205,7 +204,7 @@ func TestQueryWorkCountsEachHop(t *testing.T) {
 	}
 }
 
-// workOf is the least work within which q is done.
+// workOf returns the smallest work limit with which q succeeds.
 func workOf(t *testing.T, q Query, tr *Tree) int {
 	t.Helper()
 	for work := range 1000 {
@@ -297,13 +296,13 @@ func TestPathsAreComparedKeyByKey(t *testing.T) {
 	}
 }
 
-// evalFollowing returns what q reads, and the paths to which links led.
+// evalFollowing returns the result of q and the targets of the links that it followed.
 func evalFollowing(q Query, t *Tree) (v Value, exists bool, followed []Path) {
 	r := newAfresh(q, t.root)
 	return r.value, r.exists, r.followed
 }
 
-// Sixteen links from every item to the root make a tree of sixteen to the eighth.
+// With 16 links back to the root, a query 8 levels deep would visit 16^8 items.
 func TestResultThroughTooManyLinksIsAnError(t *testing.T) {
 	edit := New().Edit()
 	for i := range 16 {

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// forest is what most patterns here are asked of.
+// forest is the main fixture of this file.
 const forest = `{"forest":{
 	"a":{"tags":{"x":1,"y":{"z":2}},"n":3},
 	"b":{"tags":["p","q"],"*":{"tags":5}},
@@ -111,7 +111,7 @@ func TestPatternsThatCannotBe(t *testing.T) {
 		q, err := NewQuery(ObjectValue(map[string]Value{"items": form}))
 		at, ok := errors.AsType[*PathError](err)
 		if text == "\xff" {
-			at, ok = &PathError{Path: Path{"items", "match"}}, true // refused as text, before it is a pattern
+			at, ok = &PathError{Path: Path{"items", "match"}}, true // rejected by the text parser, before pattern parsing
 		}
 		if !errors.Is(err, want) || !ok || !at.Path.Equal(Path{"items", "match"}) {
 			t.Errorf("%.40s gives %v, %v, want %v at items.match", text, q, err, want)
@@ -124,7 +124,7 @@ func TestPatternsThatCannotBe(t *testing.T) {
 	}
 }
 
-// TestWorkOfAPattern: what is looked at is what may match, and no more.
+// TestWorkOfAPattern checks that a pattern visits only the items that can match.
 func TestWorkOfAPattern(t *testing.T) {
 	tr := treeOf(t, forest)
 	for selection, work := range map[string]int{
@@ -151,8 +151,8 @@ func TestWorkOfAPattern(t *testing.T) {
 	}
 }
 
-// TestPatternsTakeNoExponentialTime: a chain of items that all have one key is
-// looked at once, in however many ways it can match.
+// TestPatternsTakeNoExponentialTime checks that a chain of items with the same key is visited once,
+// however many ways it can match.
 func TestPatternsTakeNoExponentialTime(t *testing.T) {
 	e, chain := New().Edit(), Path(slices.Repeat([]string{"a"}, MaxDepth))
 	must(t, e.Set(chain, IntValue(1)))
@@ -198,8 +198,7 @@ func TestResultSeesWhatAPatternSees(t *testing.T) {
 	}
 }
 
-// naiveMatches tries every way in which keys may be shared out to the segments
-// of a pattern.
+// naiveMatches tries every assignment of keys to the segments of a pattern.
 func naiveMatches(segments, keys []string) bool {
 	switch {
 	case len(segments) == 0:
@@ -212,7 +211,7 @@ func naiveMatches(segments, keys []string) bool {
 	return (segments[0] == "*" || segments[0] == keys[0]) && naiveMatches(segments[1:], keys[1:])
 }
 
-// naivePaths lists the paths of all items beneath v, in order.
+// naivePaths lists the paths of all descendants of v, in order.
 func naivePaths(v Value, above []string) [][]string {
 	var paths [][]string
 	for key, value := range v.Members() {
@@ -233,7 +232,8 @@ func randomForest(random *rand.Rand, depth int) map[string]any {
 	return m
 }
 
-// TestPatternsMatchAsANaiveMatcherSays, in order, page by page, and when it is kept.
+// TestPatternsMatchAsANaiveMatcherSays checks order, pagination and incremental results against
+// naiveMatches.
 func TestPatternsMatchAsANaiveMatcherSays(t *testing.T) {
 	for seed := range uint64(4000) {
 		random := rand.New(rand.NewPCG(seed, 2))
@@ -283,8 +283,7 @@ func sameKeys(t *testing.T, tr *Tree, form map[string]any, want []string) {
 	}
 }
 
-// FuzzParsePattern: what is read is written so that it is read again, and what is
-// awaited is what a naive matcher says.
+// FuzzParsePattern checks that patterns round-trip through text and match as naiveMatches does.
 func FuzzParsePattern(f *testing.F) {
 	for _, seed := range []string{`*.tags.**`, `**`, `"*".a`, `a.b`, `***`, `*.`, `"\u0061"`, `_`} {
 		f.Add(seed, "a.b.a")

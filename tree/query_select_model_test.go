@@ -8,15 +8,14 @@ import (
 	"testing"
 )
 
-// naiveChild is a child as the naive selection sees it: its fields as Go data,
-// without those that are missing.
+// naiveChild is a child for naiveSelection, with its existing fields as Go data.
 type naiveChild struct {
 	key    string
 	fields map[string]any
 }
 
-// naiveSelection is a selection written for nothing but to be right. It knows
-// fields that are null, bools, small numbers and strings.
+// naiveSelection is a reference implementation of a selection. It supports fields that are null,
+// bools, small numbers or strings.
 type naiveSelection struct {
 	field, operator string
 	given           any
@@ -26,7 +25,7 @@ type naiveSelection struct {
 	offset, limit   int
 }
 
-// naiveRank puts all values in one order.
+// naiveRank returns the sort key of a field.
 func naiveRank(child naiveChild, field string) (kind int, number float64, text string) {
 	value, there := child.fields[field]
 	if !there {
@@ -70,7 +69,7 @@ func (s naiveSelection) holds(child naiveChild) bool {
 	return holds != s.negated
 }
 
-// keys returns those of the selected children, in their order.
+// keys returns the keys of the selected children, in order.
 func (s naiveSelection) keys(children []naiveChild) []string {
 	var chosen []naiveChild
 	for _, child := range children {
@@ -96,8 +95,7 @@ func (s naiveSelection) keys(children []naiveChild) []string {
 	return keys
 }
 
-// form returns the form of the selection, going on after a child or from the
-// beginning.
+// form returns the JSON form of the selection, with a cursor if after is not nil.
 func (s naiveSelection) form(t *testing.T, after *naiveChild) Value {
 	t.Helper()
 	where := map[string]any{s.field: map[string]any{s.operator: s.given}}
@@ -141,7 +139,8 @@ func randomSelection(random *rand.Rand) naiveSelection {
 	return s
 }
 
-// TestSelectionsAreThoseOfANaiveOne, and of every page of it.
+// TestSelectionsAreThoseOfANaiveOne checks random selections, and each of their pages, against
+// naiveSelection.
 func TestSelectionsAreThoseOfANaiveOne(t *testing.T) {
 	for seed := range uint64(3000) {
 		random := rand.New(rand.NewPCG(seed, 1))
@@ -171,7 +170,7 @@ func TestSelectionsAreThoseOfANaiveOne(t *testing.T) {
 	}
 }
 
-// pages walks through all of the selection by the cursor.
+// pages paginates through the whole selection with a cursor.
 func (s naiveSelection) pages(t *testing.T, tr *Tree, children []naiveChild) {
 	t.Helper()
 	s.offset, s.limit = 0, len(children)

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// team is what most selections here are asked of.
+// team is the main fixture of this file.
 const team = `{"team":{
 	"anna":{"age":41,"role":"admin","tags":["a"]},
 	"bert":{"age":23.5,"role":"user"},
@@ -153,8 +153,8 @@ func TestBytesInASelection(t *testing.T) {
 	}
 }
 
-// TestConditionsHaveOneForm: what is demanded of one operand stands together, and
-// "$and" is only there for what an object has no place for.
+// TestConditionsHaveOneForm checks that tests of one operand are grouped, and that "$and" appears
+// only to avoid duplicate keys.
 func TestConditionsHaveOneForm(t *testing.T) {
 	for where, want := range map[string]string{
 		`{"b":1,"a":2}`: `{"a":{"=":2},"b":{"=":1}}`,
@@ -176,7 +176,7 @@ func TestConditionsHaveOneForm(t *testing.T) {
 	}
 }
 
-// TestOperandsThatLookLikeWords: a key that is written as a word stands in quotes.
+// TestOperandsThatLookLikeWords checks that a key spelled like a keyword is quoted.
 func TestOperandsThatLookLikeWords(t *testing.T) {
 	tr := treeOf(t, `{"a":{"$or":1,"$key":{"x":2}},"b":{"$or":2}}`)
 	for form, want := range map[string]string{
@@ -191,8 +191,8 @@ func TestOperandsThatLookLikeWords(t *testing.T) {
 	}
 }
 
-// TestWorkOfAQueryIsLimited: one item more than it looks at is enough, and one
-// less is not; what it did not look at does not count.
+// TestWorkOfAQueryIsLimited checks that each query succeeds with exactly its expected work, and
+// fails with one unit less.
 func TestWorkOfAQueryIsLimited(t *testing.T) {
 	tr := treeOf(t, team)
 	for form, work := range map[string]int{
@@ -221,8 +221,8 @@ func TestWorkOfAQueryIsLimited(t *testing.T) {
 	}
 }
 
-// TestNumbersOfBothKindsAreComparedExactly: a float of 2^53 and more has no
-// neighbours, and the integers beside it do.
+// TestNumbersOfBothKindsAreComparedExactly checks magnitudes from 2^53 up, where floats cannot
+// represent every integer.
 func TestNumbersOfBothKindsAreComparedExactly(t *testing.T) {
 	for _, test := range []struct {
 		a    int64
@@ -240,7 +240,7 @@ func TestNumbersOfBothKindsAreComparedExactly(t *testing.T) {
 	}
 }
 
-// Random values are in a list when they are equal to one of it.
+// For random values, "in" holds exactly if "=" holds for one of the elements.
 func TestInHoldsWhereOneIsEqual(t *testing.T) {
 	for seed := range uint64(500) {
 		w := resultWorld{rand.New(rand.NewPCG(seed, 5)), true}

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// query is the query of JSON text.
+// query parses a JSON query.
 func query(t testing.TB, text string) Query {
 	t.Helper()
 	q, err := ParseQuery([]byte(text))
@@ -16,12 +16,12 @@ func query(t testing.TB, text string) Query {
 	return q
 }
 
-// shop is what most queries here are asked of.
+// shop is the main fixture of this file.
 const shop = `{"items":{"10":{"name":"ten","price":1.5,"tags":["a","b"]},"9":{"name":"nine","n":null},"x":7,"e":{}},
 	"view":{"title":"shop","list":["9","10"]},"count":2}`
 
-// The cases of the original's tests for get, and what its semantics say beside
-// them; S numbers are those of the list of semantics.
+// These cases cover the original GState's tests for get, and its semantics. The S numbers in the
+// names identify rules of those semantics.
 func TestQueryResults(t *testing.T) {
 	for _, test := range []struct{ name, query, want string }{
 		{"S29 one gives the leaves", `1`, `{"count":2}`},
@@ -71,8 +71,7 @@ func TestQueryAnchorsReadTheRootAtAnyDepth(t *testing.T) {
 	}
 }
 
-// Every level of anchors inside maps would multiply the work by the number of
-// items.
+// Without caching, each level of "#" inside a map would multiply the work by the number of items.
 func TestQueryAnchorsInsideEachOtherTakeLinearTime(t *testing.T) {
 	e := New().Edit()
 	for i := range 1000 {
@@ -211,7 +210,7 @@ func TestQueryTextIsCanonical(t *testing.T) {
 	}
 }
 
-// What a watcher of each query may sleep through, and what must wake it.
+// Each case lists the writes that must and must not change the query's result.
 func TestResultSeesWhatTheQuerySees(t *testing.T) {
 	const content = `{"n":{"k":1,"o":2,"deep":{"x":1,"y":{"z":1}},"list":[1]},"other":{"a":1}}`
 	for _, test := range []struct {
@@ -266,7 +265,7 @@ func TestResultSeesWhatTheQuerySees(t *testing.T) {
 	}
 }
 
-// A leaf that was written away and back is a new item with an equal value.
+// A leaf that is changed and then restored has a new record but an equal value.
 func TestResultComparesLeavesByValue(t *testing.T) {
 	old := treeOf(t, `{"n":{"k":1}}`)
 	e := old.Edit()
@@ -308,7 +307,7 @@ func FuzzParseQuery(f *testing.F) {
 		if same, okAgain := again.Eval(tr); ok != okAgain || !same.Equal(got) {
 			t.Fatalf("%s gives %v, its canonical form %v", data, got, same)
 		}
-		const work = 10_000 // through links it may have no end
+		const work = 10_000 // links can make the work exponential
 		got, ok, err = q.EvalWithin(graph, work)
 		if same, okAgain, errAgain := again.EvalWithin(graph, work); ok != okAgain || !same.Equal(got) || (err == nil) != (errAgain == nil) {
 			t.Fatalf("%s gives %v, %v, its canonical form %v, %v", data, got, err, same, errAgain)

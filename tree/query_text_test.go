@@ -144,7 +144,7 @@ func TestTextsThatCannotBe(t *testing.T) {
 	}
 }
 
-// TestTextsNestAsDeepAsJSON: no query is too deep for its text.
+// TestTextsNestAsDeepAsJSON checks that the deepest valid queries also parse as text.
 func TestTextsNestAsDeepAsJSON(t *testing.T) {
 	for _, form := range []string{
 		strings.Repeat(`{"_":`, MaxDepth) + `1` + strings.Repeat(`}`, MaxDepth),

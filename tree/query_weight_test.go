@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestFewItemsMakeNoHugeResult: each of these gives, or compares, one large thing a hundred times.
+// TestFewItemsMakeNoHugeResult checks queries that return or compare one large value 100 times.
 func TestFewItemsMakeNoHugeResult(t *testing.T) {
 	const work = 2000
 	long := strings.Repeat("k", MaxKeyBytes)

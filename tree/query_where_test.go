@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestConditionsOnWhatIsMissingAreNotFree: many of them, over many children, are
-// as much to do as those on what is there.
+// TestConditionsOnWhatIsMissingAreNotFree checks that conditions on missing fields are charged like
+// those on existing fields.
 func TestConditionsOnWhatIsMissingAreNotFree(t *testing.T) {
 	tr := treeOf(t, `{"a":`+childrenJSON(100)+`}`)
 	repeated := func(n int, form string) string {
@@ -40,7 +40,7 @@ func childrenJSON(n int) string {
 	return `{` + strings.Join(children, ",") + `}`
 }
 
-// TestOneOfManyChoicesIsWhatEqualsAnyOfThem, of whatever kind they are.
+// TestOneOfManyChoicesIsWhatEqualsAnyOfThem checks "in" against "=" for values of every kind.
 func TestOneOfManyChoicesIsWhatEqualsAnyOfThem(t *testing.T) {
 	var values []Value
 	for _, text := range []string{

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestReadsAreAllThatAQueryDependsOn removes everything else, and expects the same
-// result.
+// TestReadsAreAllThatAQueryDependsOn checks that removing everything outside Reads leaves the
+// result unchanged.
 func TestReadsAreAllThatAQueryDependsOn(t *testing.T) {
 	followed := 0
 	for seed := range uint64(3000) {
@@ -40,7 +40,7 @@ func TestReadsAreAllThatAQueryDependsOn(t *testing.T) {
 	}
 }
 
-// keep returns a tree that has nothing but what stands at these paths.
+// keep returns a tree with only the subtrees at the given paths.
 func keep(t *testing.T, whole *Tree, paths []Path) *Tree {
 	t.Helper()
 	edit := New().Edit()

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// Restore is Replace for the whole tree: it leaves alone what is equal, and its
-// revision is beyond both trees.
+// Restore acts as Replace for the whole tree: equal items are untouched, and the new revision
+// exceeds those of both trees.
 func TestRestoreReplacesTheWholeTree(t *testing.T) {
 	for seed := range int64(100) {
 		e, other := New().Edit(), New().Edit()
@@ -35,8 +35,7 @@ func TestRestoreReplacesTheWholeTree(t *testing.T) {
 	}
 }
 
-// randomContent is an object that depends on seed alone; that of the next is much
-// like it.
+// randomContent returns an object determined by seed. Consecutive seeds give similar objects.
 func randomContent(seed int64) Value {
 	members := map[string]Value{"list": ArrayValue(IntValue(seed%3), StringValue("x")), "same": IntValue(1)}
 	for i := range seed % 5 {
@@ -52,7 +51,7 @@ func modelAt(i Item) *model {
 	return m
 }
 
-// take takes over the metadata of the item.
+// take copies the metadata of i and its descendants into m.
 func (m *model) take(i Item) {
 	m.created, m.modified, m.version = i.Created(), i.Modified(), i.Version()
 	for key, kid := range i.Children() {

@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// benchPlayers returns a tree with n players, and one that follows it in which one
-// of them has other points.
+// benchPlayers returns a tree with n players, and a successor in which one player's points differ.
 func benchPlayers(b *testing.B, n int) (*Tree, *Tree) {
 	players := make(map[string]Value, n)
 	for i := range n {
@@ -21,14 +20,13 @@ func benchPlayers(b *testing.B, n int) (*Tree, *Tree) {
 	must(b, edit.Set(nil, ObjectValue(map[string]Value{"players": ObjectValue(players)})))
 	old := edit.Tree()
 	edit = old.Edit()
-	// Of team-0, so that each of the queries sees it.
+	// The player is in team-0, so the change affects every query.
 	must(b, edit.Set(Path{"players", fmt.Sprintf("player-%07d", n/20*10), "points"}, IntValue(int64(n)+1)))
 	return old, edit.Tree()
 }
 
-// BenchmarkResult brings a result from one tree to the next, in which one item of n
-// has changed: with its value, and its deltas alone. The metric "fresh/kept" is how
-// many times longer the query itself takes, measured in the same run.
+// BenchmarkResult updates a result after a change to 1 of n items, building either its value or
+// only its deltas. The metric "fresh/kept" is the speedup over full evaluation in the same run.
 func BenchmarkResult(b *testing.B) {
 	for _, form := range []struct{ name, query string }{
 		{"map", `{"players":{"_":{"name":1,"points":1}}}`},
@@ -64,7 +62,7 @@ func benchKept(b *testing.B, q Query, old, new *Tree, use func(next, last *Resul
 	reportRatio(b, "fresh/kept", func() { q.Eval(new) })
 }
 
-// reportRatio reports how many times longer other takes than what was measured.
+// reportRatio reports the time of other divided by the benchmark's time per operation.
 func reportRatio(b *testing.B, name string, other func()) {
 	measured := float64(b.Elapsed()) / float64(b.N)
 	began, runs := time.Now(), 0
@@ -74,8 +72,7 @@ func reportRatio(b *testing.B, name string, other func()) {
 	b.ReportMetric(float64(time.Since(began))/float64(runs)/measured, name)
 }
 
-// BenchmarkMatcher asks which of so many results a write concerns: none of them, one
-// of them, and a thousand that read the same.
+// BenchmarkMatcher matches a write that affects 0, 1 or 1,000 of n registered results.
 func BenchmarkMatcher(b *testing.B) {
 	for n := 1; n <= 100_000; n *= 10 {
 		var m Matcher[int]

@@ -8,8 +8,8 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// The deltas of a map are what differs between the objects that it gives by key: each
-// child once, in the order of paths, and one that is the same only for another place.
+// The deltas of a map equal the differences between its keyed results: each child appears once, in
+// path order, and an unchanged child appears only if it moved.
 func TestDeltasOfAMapAreTheMembersThatDiffer(t *testing.T) {
 	tier.Slow(t)
 	checked, moved := 0, 0
@@ -67,7 +67,7 @@ func TestDeltasOfAMapAreTheMembersThatDiffer(t *testing.T) {
 	}
 }
 
-// byKey returns what the map q gives as an object.
+// byKey evaluates the map q as if it were keyed.
 func byKey(q Query, t *Tree) Value {
 	which := selection{limit: noLimit}
 	if q.shape.which != nil {
@@ -78,7 +78,7 @@ func byKey(q Query, t *Tree) Value {
 	return v
 }
 
-// keyOfDelta returns the key of a child of the map s, whose path has one key before it.
+// keyOfDelta returns the key of the delta's child in the map s, whose own path has one key.
 func keyOfDelta(s *shape, d Delta) string {
 	if s.which != nil && s.which.match != nil {
 		return d.Path[1:].String()
@@ -86,7 +86,7 @@ func keyOfDelta(s *shape, d Delta) string {
 	return d.Path[1]
 }
 
-// keysOf returns the keys of both objects, each once.
+// keysOf returns the union of the keys of a and b.
 func keysOf(a, b Value) (keys []string) {
 	for _, v := range []Value{a, b} {
 		for key := range v.Members() {
@@ -97,7 +97,7 @@ func keysOf(a, b Value) (keys []string) {
 	return slices.Compact(keys)
 }
 
-// One child of three changes its n, by which it may be ordered.
+// One of three children changes its field n, which some of the queries sort by.
 func TestDeltasOfAChildThatChangesPlaces(t *testing.T) {
 	for form, want := range map[string]int{
 		`1`:                                      0,

@@ -56,7 +56,7 @@ func (c *chunk) checked(t *testing.T) []*choice {
 	return all
 }
 
-// check holds a list against the model.
+// check compares a list with the model.
 func (m listModel) check(t *testing.T, random *rand.Rand, l choiceList) {
 	t.Helper()
 	if got := l.root.checked(t); !slices.Equal(got, m) || l.length() != len(m) {
@@ -85,8 +85,8 @@ func (m listModel) check(t *testing.T, random *rand.Rand, l choiceList) {
 	}
 }
 
-// checkWindows compares two windows of a list: what is in one alone comes, in order,
-// and what is in both does not.
+// checkWindows checks that merging two windows of a list yields, in order, exactly the entries that
+// are in only one of them.
 func (l choiceList) checkWindows(t *testing.T, random *rand.Rand, m listModel) {
 	t.Helper()
 	window := func() (from, to int) {
@@ -115,7 +115,7 @@ func (l choiceList) checkWindows(t *testing.T, random *rand.Rand, m listModel) {
 	}
 }
 
-// Lists follow a model, and those before a change stay as they were.
+// Edited lists match the model, and earlier versions stay unchanged.
 func TestChoiceListFollowsTheModel(t *testing.T) {
 	for seed := range uint64(6) {
 		random := rand.New(rand.NewPCG(seed, 7))
@@ -158,7 +158,7 @@ func TestChoiceListGrowsAndShrinksThroughThreeLevels(t *testing.T) {
 	}
 }
 
-// What a result is made out of is an earlier value, but not for ever.
+// A result keeps an earlier value to patch, but only for a limited number of changes.
 func TestEarlierValueIsKeptForSomeChanges(t *testing.T) {
 	edit := New().Edit()
 	must(t, edit.Set(Path{"a", "b"}, IntValue(-1)))

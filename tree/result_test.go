@@ -16,8 +16,8 @@ import (
 
 var resultSteps = flag.Int("steps", 0, "steps of TestKeptResultsAreFreshOnes; 0 uses the default of the test tier")
 
-// resultWorld makes random trees, writes and queries out of so few keys and values
-// that they meet often.
+// resultWorld generates random trees, writes and queries over so few keys and values that they
+// often overlap.
 type resultWorld struct {
 	*rand.Rand
 	links bool
@@ -58,7 +58,7 @@ func (w resultWorld) value(depth int) Value {
 	return ObjectValue(members)
 }
 
-// write makes one random operation, which may be refused.
+// write applies one random operation, which may fail.
 func (w resultWorld) write(e *Edit) {
 	switch w.IntN(8) {
 	case 0, 1:
@@ -180,15 +180,14 @@ func (w resultWorld) test() any {
 	return w.leaf()
 }
 
-// kept is a query with all that keeps its result.
+// kept is a query with its incrementally maintained state.
 type kept struct {
 	query  Query
 	result *Result
 	was    Value // of the result
 	exists bool
 	match  *Match[*kept]
-	// shadow is a tree to which only the writes come that the matcher says
-	// concern the query.
+	// shadow receives only the writes that the Matcher reports for the query.
 	shadow *Tree
 	// since is some earlier result with its value.
 	since       *Result
@@ -196,8 +195,8 @@ type kept struct {
 	sinceExists bool
 }
 
-// TestKeptResultsAreFreshOnes makes random writes to random trees, and compares
-// for random queries what is kept up to date with what is evaluated afresh.
+// TestKeptResultsAreFreshOnes checks incremental results against full evaluation, for random trees,
+// writes and queries.
 func TestKeptResultsAreFreshOnes(t *testing.T) {
 	const steps = 200
 	for seed := range max(cmp.Or(*resultSteps, tier.Pick(4000, 30_000))/steps, 1) {
@@ -248,7 +247,7 @@ func keepResults(t *testing.T, w resultWorld, steps int) {
 	}
 }
 
-// shadow makes a write on the shadows of the queries that it concerns.
+// shadow replays a write on the shadow trees of the queries that it matches.
 func shadow(write Write, m *Matcher[*kept]) {
 	concerned := map[*kept]bool{}
 	m.Concerned(write, func(k *kept) { concerned[k] = true })
@@ -284,7 +283,7 @@ func (k *kept) check(t *testing.T, w resultWorld, before, now *Tree) {
 		fail("results %v and %v are said to be equal: %v", k.was, value, !same)
 	}
 	if k.result.Follows() || next.Follows() {
-		k.shadow = now // what a link leads to may have changed before the link came
+		k.shadow = now // a link's target may have changed before the link was created
 	}
 	if got, ok := k.query.Eval(k.shadow); ok != exists || !got.Equal(value) {
 		fail("by the writes that concern it %v (%v), afresh %v (%v)", got, ok, value, exists)
@@ -301,7 +300,7 @@ func (k *kept) check(t *testing.T, w resultWorld, before, now *Tree) {
 	k.result, k.was, k.exists = next, value, exists
 }
 
-// checkDeltas holds the deltas between two results of a query against their values.
+// checkDeltas checks the deltas between two results of a query against their values.
 func checkDeltas(fail func(string, ...any), q Query, deltas []Delta, was, is Value, same bool) {
 	if len(deltas) == 0 && !same {
 		fail("no deltas from %v to %v", was, is)
@@ -317,7 +316,7 @@ func checkDeltas(fail func(string, ...any), q Query, deltas []Delta, was, is Val
 	}
 }
 
-// matches reports whether a map in s is about what matches a pattern.
+// matches reports whether any map in s has a pattern.
 func matches(s *shape) bool {
 	if s == nil {
 		return false
@@ -326,7 +325,7 @@ func matches(s *shape) bool {
 		slices.ContainsFunc(s.fields, func(f field) bool { return matches(f.shape) })
 }
 
-// checkReplay makes the deltas of a whole value on the earlier value.
+// checkReplay applies the deltas of a whole value to the earlier value, and expects the later one.
 func checkReplay(fail func(string, ...any), q Query, deltas []Delta, was, is Value) {
 	edit := New().Edit()
 	_ = edit.Set(q.at, was)
@@ -342,8 +341,8 @@ func checkReplay(fail func(string, ...any), q Query, deltas []Delta, was, is Val
 	}
 }
 
-// sameMembers is Equal but for arrays, which deltas do not tell from objects with
-// such keys.
+// sameMembers is like Equal, but does not distinguish an array from an object with the same keys,
+// because deltas do not.
 func sameMembers(a, b Value) bool {
 	if a.isLeaf() || b.isLeaf() {
 		return a.Equal(b)
@@ -360,7 +359,7 @@ func sameMembers(a, b Value) bool {
 	return true
 }
 
-// sameResult reports whether a kept result of q is the same for both trees.
+// sameResult reports whether the incremental result of q is equal for both trees.
 func sameResult(q Query, old, new *Tree) bool {
 	r := q.Result(old)
 	return r.Next(old, new).Equal(r)
@@ -392,7 +391,7 @@ func TestDeltasFromNothingAreTheChildren(t *testing.T) {
 	}
 }
 
-// A result that cannot be given is another one than that of nothing there.
+// A result with an error differs from a result with no value.
 func TestResultBecomesAnErrorWhereNothingWas(t *testing.T) {
 	edit := New().Edit()
 	links := make(map[string]Value)
@@ -417,8 +416,7 @@ func TestResultBecomesAnErrorWhereNothingWas(t *testing.T) {
 	}
 }
 
-// Maps over all beneath inside each other look at an item once for every way to
-// choose them: here at four million.
+// Nested ** patterns visit an item once for each way to match it, here 4 million times in total.
 func TestResultOfPatternsInsideEachOtherIsLimited(t *testing.T) {
 	tier.Slow(t)
 	edit := New().Edit()
@@ -433,7 +431,7 @@ func TestResultOfPatternsInsideEachOtherIsLimited(t *testing.T) {
 	}
 }
 
-// What the root gives is evaluated once, but is in the result a million times.
+// A "#" shape is evaluated once, but appears in the result a million times.
 func TestWorkCountsAnchorsAsOftenAsTheyAreInTheResult(t *testing.T) {
 	edit := New().Edit()
 	for i := range 10 {
@@ -453,8 +451,7 @@ func TestWorkCountsAnchorsAsOftenAsTheyAreInTheResult(t *testing.T) {
 	}
 }
 
-// Whatever a result makes when it is asked for may be asked for by many at once. What
-// they see is the same; the race detector does the rest.
+// Concurrent readers see the same lazily built values. Run with the race detector.
 func TestResultsAreUsedByManyAtOnce(t *testing.T) {
 	for seed := range uint64(100) {
 		w := resultWorld{rand.New(rand.NewPCG(seed, 6)), seed%5 == 0}
@@ -488,8 +485,7 @@ func TestResultsAreUsedByManyAtOnce(t *testing.T) {
 	}
 }
 
-// What children are ordered by is kept, but not the contents of arrays and objects,
-// which have no order among themselves.
+// A result stores sort values, but not the contents of arrays and objects, which all compare equal.
 func TestOrderKeepsNoContents(t *testing.T) {
 	tr := treeOf(t, `{"a":{"1":{"c":{"x":1,"y":2}},"2":{"c":[1,2]}}}`)
 	r := query(t, `{"_":"$at","path":"a","query":{"_":"$key","order":"c"}}`).Result(tr)

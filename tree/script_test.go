@@ -11,8 +11,8 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// scriptKeys and scriptValues are what scripts choose from: few keys, so that
-// operations meet, and every kind of value, among them ones that no tree takes.
+// scriptKeys and scriptValues are the inputs of scripts: few keys, so that operations overlap, and
+// every kind of value, including invalid ones.
 var (
 	scriptKeys   = []string{"a", "b", "0", "1", "2", "3", "10", "x.y", "", "é"}
 	scriptValues = []string{
@@ -31,8 +31,7 @@ var (
 	}
 )
 
-// published is a tree that a script published, with what the model said of it
-// then.
+// published is a tree that a script published, with the model at that time.
 type published struct {
 	tree  *Tree
 	model *model
@@ -59,8 +58,7 @@ type marked struct {
 	changed  bool
 }
 
-// runScript runs input to its end and then checks that all trees it published
-// are what they were.
+// runScript runs input, and then checks that none of the published trees has changed.
 func runScript(t testing.TB, input []byte) {
 	s := &script{t: t, input: input, edit: New().Edit(), model: newModel()}
 	for _, text := range scriptQueries {
@@ -120,7 +118,7 @@ func (s *script) step() {
 	}
 }
 
-// operation runs one write at p on both sides.
+// operation applies one write at p to the draft and the model.
 func (s *script) operation(op int, p Path) {
 	v := Value{}
 	if op < 8 {
@@ -166,7 +164,7 @@ func (s *script) operation(op int, p Path) {
 	}
 }
 
-// unless is err unless ok.
+// unless returns nil if ok, and err otherwise.
 func unless(ok bool, err error) error {
 	if ok {
 		return nil
@@ -174,7 +172,7 @@ func unless(ok bool, err error) error {
 	return err
 }
 
-// commit commits on both sides.
+// commit commits the draft and the model.
 func (s *script) commit() {
 	want := s.changed
 	if s.changed {
@@ -186,8 +184,7 @@ func (s *script) commit() {
 	}
 }
 
-// publish publishes a tree and holds it against the model, and its difference
-// to the one before against a naive one.
+// publish publishes a tree and compares it with the model, and its Diff with naiveDiff.
 func (s *script) publish() {
 	s.commit()
 	tree := s.edit.Tree()
@@ -223,7 +220,7 @@ func (s *script) codec() {
 	}
 }
 
-// randomScript is a script of n bytes that depends on seed alone.
+// randomScript returns a script of n bytes determined by seed.
 func randomScript(seed int64, n int) []byte {
 	input := make([]byte, n)
 	rand.New(rand.NewSource(seed)).Read(input)

@@ -20,8 +20,8 @@ func newTree(root *record, revision uint64) *Tree {
 	return &Tree{root: root, revision: revision, digest: d.tree(root, revision)}
 }
 
-// Revision returns the revision of the change that produced t. Each change
-// increments the revision by 1; only [Edit.Restore] can skip numbers.
+// Revision returns the revision of the change that produced t. Each change increments the revision
+// by 1, but [Edit.Restore] and [Edit.RestoreAt] can skip numbers.
 func (t *Tree) Revision() uint64 { return t.revision }
 
 // Len returns the number of items at all levels, not counting the root.

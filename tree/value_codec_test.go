@@ -83,7 +83,7 @@ func TestConsumeValueRefuses(t *testing.T) {
 	}
 }
 
-// Counts that nothing follows, one inside the other, must not take memory.
+// Nested counts with no data after them must not cause large allocations.
 func TestConsumeValueTakesMemoryForWhatItReads(t *testing.T) {
 	var src []byte
 	for range MaxDepth {

@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// everyKind is a value of each kind, as text, and some that are nearly the
-// same.
+// everyKind holds a JSON value of each kind, and some that are nearly equal.
 var everyKind = []string{
 	`null`, `false`, `true`, `0`, `1`, `-1`, `9223372036854775807`, `-9223372036854775808`, `0.0`, `-0.0`, `1.0`, `1.5`,
 	`1e-7`, `1e+300`, `""`, `"a"`, `"b"`, `"é😀\u0000\""`, `{"_":"$bytes","base64":""}`, `{"_":"$bytes","base64":"YQ=="}`, `{"_":"$bytes","base64":"Yg=="}`,
@@ -145,7 +144,7 @@ func TestValueGetAndIteration(t *testing.T) {
 	}
 }
 
-// person is a struct as users have it.
+// person is a typical application struct.
 type person struct {
 	Name    string            `json:"name"`
 	Age     int64             `json:"age,omitempty"`
@@ -314,7 +313,7 @@ func nested(n int) (v Value) {
 	return v
 }
 
-// long0 is the path of n first elements.
+// long0 returns a path of n keys "0".
 func long0(n int) (p Path) {
 	for range n {
 		p = append(p, "0")

@@ -20,9 +20,8 @@ type vector struct {
 	} `json:"steps"`
 }
 
-// The recorded runs use set, delete and query alone, no references. Arrays are
-// compared in order: the recorder lists the children of a map in our order of
-// keys.
+// The recorded runs use only set, delete and query, without references. Arrays are compared in
+// order, because the recorder lists a map's children in CompareKeys order.
 func TestRecordedRunsOfTheOriginal(t *testing.T) {
 	file, err := os.Open("testdata/gstate-vectors/set-delete-query.jsonl")
 	if err != nil {
@@ -52,7 +51,7 @@ func TestRecordedRunsOfTheOriginal(t *testing.T) {
 // many queries it checked.
 func replay(t *testing.T, v vector) (queries int) {
 	current := New()
-	kept := make(map[string]*Result) // of the queries so far, by their text
+	kept := make(map[string]*Result) // incremental results of the queries so far, by text
 	for i, step := range v.Steps {
 		edit := current.Edit()
 		switch step.Op {
