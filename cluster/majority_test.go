@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// TestWriteIsAcknowledgedOnceAMajorityHasStoredIt: the disks of all members but
-// the leader hang, and then that of one goes on.
+// TestWriteIsAcknowledgedOnceAMajorityHasStoredIt hangs the disks of all followers, and then
+// releases one of them.
 func TestWriteIsAcknowledgedOnceAMajorityHasStoredIt(t *testing.T) {
 	tune, disks := onFailingDisks()
 	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {

@@ -17,7 +17,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// mirror is the map that a reader makes of the changes of a watched Map.
+// mirror is a map rebuilt from the events of Map.Watch.
 type mirror struct {
 	t       *testing.T
 	users   map[string]user
@@ -28,7 +28,7 @@ type mirror struct {
 	done    chan struct{}
 }
 
-// mirrorOf follows a map until ctx ends.
+// mirrorOf maintains a mirror of users until ctx is done.
 func mirrorOf(ctx context.Context, t *testing.T, users cluster.Map[user], options ...cluster.WatchOption) *mirror {
 	m := &mirror{t: t, users: map[string]user{}, done: make(chan struct{})}
 	go func() {
@@ -49,7 +49,7 @@ func mirrorOf(ctx context.Context, t *testing.T, users cluster.Map[user], option
 	return m
 }
 
-// apply makes the changes of an event, which must go with what there was.
+// apply applies an event's changes, whose old values must match the mirror.
 func (m *mirror) apply(event cluster.MapEvent[user]) {
 	m.events = append(m.events, event)
 	if event.Whole {
@@ -71,7 +71,7 @@ func (m *mirror) apply(event cluster.MapEvent[user]) {
 	}
 }
 
-// compare holds what the reader has against the whole value of the event.
+// compare checks the mirror against the event's whole value.
 func (m *mirror) compare(event cluster.MapEvent[user]) {
 	want := map[string]user{}
 	for key, v := range event.Value.Members() {
@@ -85,7 +85,7 @@ func (m *mirror) compare(event cluster.MapEvent[user]) {
 	}
 }
 
-// readAll returns the entries of a tree, without those that are no user.
+// readAll returns the entries in a tree, skipping those that do not decode as a user.
 func readAll(t *testing.T, users cluster.Map[user], from *tree.Tree) map[string]user {
 	all := map[string]user{}
 	for entry, err := range users.AllFrom(from) {
@@ -98,9 +98,9 @@ func readAll(t *testing.T, users cluster.Map[user], from *tree.Tree) map[string]
 	return all
 }
 
-// TestWatchedMapFollowsTheModel writes at random on all instances: through the map,
-// past it, and what is no user or no map. Readers that rebuild the map from the
-// changes have at every event what the whole value has, and in the end all of it.
+// TestWatchedMapFollowsTheModel makes random writes on all nodes, including ones that bypass the
+// Map or have the wrong type. Mirrors built from the changes must match the whole value at every
+// event, and the final state at the end.
 func TestWatchedMapFollowsTheModel(t *testing.T) {
 	for seed := range uint64(tier.Pick(2, 5)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -138,7 +138,7 @@ func TestWatchedMapFollowsTheModel(t *testing.T) {
 	}
 }
 
-// describe returns what a reader has seen, but for the first event.
+// describe returns the events that a mirror has seen, except the first.
 func describe(m *mirror) string {
 	text := fmt.Sprintf("%q\n", m.wrong)
 	for _, event := range m.events[1:] {
@@ -199,8 +199,8 @@ func writeUserAtRandom(ctx context.Context, node *cluster.Node, random *rand.Ran
 	return err
 }
 
-// TestWatchOfAMapTellsOnlyWhatHasChanged: one change in a thousand entries is one
-// change of the event, with both values.
+// TestWatchOfAMapTellsOnlyWhatHasChanged checks that changing one of 1,000 entries yields one
+// change, with the old and new value.
 func TestWatchOfAMapTellsOnlyWhatHasChanged(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		users := cluster.NewMap[user](v.nodes[v.leader()], path("users"))
@@ -234,8 +234,8 @@ func TestWatchOfAMapTellsOnlyWhatHasChanged(t *testing.T) {
 	})
 }
 
-// TestWatchOfAMapGoesOnFromARevision: it tells what has changed since, and all if the
-// node does not remember.
+// TestWatchOfAMapGoesOnFromARevision checks that a resumed watch yields only the later changes, or
+// all entries if the history does not reach back that far.
 func TestWatchOfAMapGoesOnFromARevision(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		users := cluster.NewMap[user](v.nodes[v.leader()], path("users"))
@@ -278,8 +278,7 @@ func TestWatchOfAMapGoesOnFromARevision(t *testing.T) {
 	})
 }
 
-// TestSlowWatchOfAMapBeginsAnew: the reader of every change falls behind by more than
-// the node remembers.
+// TestSlowWatchOfAMapBeginsAnew lets an EveryChange consumer fall behind the node's history.
 func TestSlowWatchOfAMapBeginsAnew(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
@@ -417,7 +416,8 @@ func TestMapOverWhatIsNoObjectIsAnError(t *testing.T) {
 	})
 }
 
-// TestWatchOfAMapTellsOnceThatItIsNone, and not again when something changes within.
+// TestWatchOfAMapTellsOnceThatItIsNone checks that the error is not repeated when the non-object's
+// content changes.
 func TestWatchOfAMapTellsOnceThatItIsNone(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
@@ -443,7 +443,7 @@ func TestWatchOfAMapTellsOnceThatItIsNone(t *testing.T) {
 	})
 }
 
-// TestTypedWatchesWithoutValuesDecodeTheirs: OnlyChanges concerns the untyped event.
+// TestTypedWatchesWithoutValuesDecodeTheirs checks that OnlyChanges affects only the untyped event.
 func TestTypedWatchesWithoutValuesDecodeTheirs(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		users := cluster.NewMap[user](v.nodes[v.leader()], path("users"))

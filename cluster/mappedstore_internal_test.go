@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestEmptiedLogFileNeitherEndsTheProcessNorHangsTheNextCall: bbolt reads its first pages
-// under a lock, which a fault leaves taken. That is also why the store is not closed here.
+// TestEmptiedLogFileNeitherEndsTheProcessNorHangsTheNextCall covers a fault while bbolt reads its
+// meta pages, which leaves a lock held. That is also why the test does not close the store.
 func TestEmptiedLogFileNeitherEndsTheProcessNorHangsTheNextCall(t *testing.T) {
 	for name, call := range map[string]func(stores) error{
 		"first":  func(s stores) error { _, err := s.logs.FirstIndex(); return err },

@@ -13,9 +13,8 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// TestMembersChangeUnderWritesAndFaults lets instances join, leave and change their
-// suffrage at random, while links are cut and nodes restart, and checks the promises
-// of TestPromisesHoldUnderRandomFaults.
+// TestMembersChangeUnderWritesAndFaults randomly adds, removes, promotes and demotes members during
+// partitions and restarts, and checks the same guarantees as TestPromisesHoldUnderRandomFaults.
 func TestMembersChangeUnderWritesAndFaults(t *testing.T) {
 	for seed := range uint64(tier.Pick(1, 2)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -33,13 +32,13 @@ func TestMembersChangeUnderWritesAndFaults(t *testing.T) {
 	}
 }
 
-// churn is one run. The founders are those that clients write to and others join
-// at; they may be removed, but for the first one, and so may be all who join.
+// churn is the state of one run. Clients write to the initial members, and new nodes join through
+// them. Any member but the first may be removed.
 type churn struct {
 	chaos
-	// joined counts those who have joined or tried to.
+	// joined counts the nodes that have tried to join.
 	joined int
-	// leaving holds who was told to leave, and may not have.
+	// leaving lists the members whose removal was requested, and may have failed.
 	leaving []string
 }
 
@@ -68,7 +67,7 @@ func (c *churn) run() {
 	c.check()
 }
 
-// change does something to the members or to the network.
+// change makes a random membership change or injects a network fault.
 func (c *churn) change() {
 	id := c.someone()
 	ctx, cancel := context.WithTimeout(c.t.Context(), time.Duration(c.random.IntN(8000))*time.Millisecond)
@@ -106,7 +105,7 @@ func (c *churn) someone() string {
 	return open[c.random.IntN(len(open))]
 }
 
-// admit starts an instance that joins, when the network lets it.
+// admit starts a node that joins once the network allows it.
 func (c *churn) admit(id string) {
 	if c.joined == 6 {
 		return
@@ -116,7 +115,7 @@ func (c *churn) admit(id string) {
 	c.join(id)
 }
 
-// restart starts a node again as it was started first.
+// restart restarts a node with its original configuration.
 func (c *churn) restart(id string, pause time.Duration) {
 	c.stop(id)
 	time.Sleep(pause)
@@ -128,8 +127,8 @@ func (c *churn) restart(id string, pause time.Duration) {
 	}
 }
 
-// remove has a node removed. It may be removed although the call has failed, so
-// that it is asked for again at the end.
+// remove removes a member. A failed call may still take effect, so the request is repeated at the
+// end of the run.
 func (c *churn) remove(id string) {
 	ctx, cancel := context.WithTimeout(c.t.Context(), 10*time.Second)
 	defer cancel()
@@ -146,7 +145,7 @@ func (c *churn) remove(id string) {
 	}
 }
 
-// sweep closes the nodes that have ended because they were removed.
+// sweep closes the nodes that have stopped because they were removed.
 func (c *churn) sweep() {
 	for id, node := range c.nodes {
 		err := node.Err()

@@ -14,10 +14,10 @@ import (
 
 const joinToken = "the secret of this cluster"
 
-// withToken lets members admit others.
+// withToken sets the join token, so that members admit new nodes.
 func withToken(cfg *cluster.Config) { cfg.JoinToken = joinToken }
 
-// join starts a node that joins through the address of every other one.
+// join starts a node that joins through the addresses of all other nodes.
 func (v *virtual) join(id string, tune ...func(*cluster.Config)) *cluster.Node {
 	v.t.Helper()
 	former := v.tune
@@ -37,7 +37,7 @@ func (v *virtual) join(id string, tune ...func(*cluster.Config)) *cluster.Node {
 	return v.start(id)
 }
 
-// joined is join, and waits until the node is ready.
+// joined is like join, but waits until the node is ready.
 func (v *virtual) joined(id string, tune ...func(*cluster.Config)) *cluster.Node {
 	v.t.Helper()
 	node := v.join(id, tune...)
@@ -47,7 +47,7 @@ func (v *virtual) joined(id string, tune ...func(*cluster.Config)) *cluster.Node
 	return node
 }
 
-// suffrage lists the members as a node tells them, with a star for each voter.
+// suffrage lists the members that a node reports, with a star for each voter.
 func suffrage(node *cluster.Node) string {
 	var ids []string
 	for _, member := range node.Members() {
@@ -60,7 +60,7 @@ func suffrage(node *cluster.Node) string {
 	return strings.Join(ids, " ")
 }
 
-// awaitMembers waits until all open nodes tell the same members.
+// awaitMembers waits until all open nodes report the members in want.
 func (v *virtual) awaitMembers(want string) {
 	v.t.Helper()
 	var got []string
@@ -97,7 +97,7 @@ func TestInstanceJoinsARunningCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		v.awaitMembers("a* b* c* d*")
-		for range 2 { // the same call at each start, also when nobody else is there to ask
+		for range 2 { // a restart uses the same call, even with no other node running
 			v.stopAll()
 			v.join("d")
 			for _, peer := range v.peers {
@@ -219,8 +219,8 @@ func TestMemberIsRemovedWhileItRuns(t *testing.T) {
 	})
 }
 
-// TestMemberThatWasRemovedWhileItWasAwayLearnsSo, and calls no elections that the
-// others have to take part in.
+// TestMemberThatWasRemovedWhileItWasAwayLearnsSo also checks that the removed member does not
+// disrupt the others with elections.
 func TestMemberThatWasRemovedWhileItWasAwayLearnsSo(t *testing.T) {
 	for name, lost := range map[string]bool{"with its log": false, "with an empty folder": true} {
 		t.Run(name, func(t *testing.T) {
@@ -257,8 +257,8 @@ func (v *virtual) mustLearnOfItsRemoval(node *cluster.Node) {
 	}
 }
 
-// TestMemberThatWasRemovedFindsTheOthersByDiscovery: none of them is where it was, and none
-// that it knew is left.
+// TestMemberThatWasRemovedFindsTheOthersByDiscovery covers a removed member whose known peers have
+// all been replaced, at new addresses.
 func TestMemberThatWasRemovedFindsTheOthersByDiscovery(t *testing.T) {
 	tune, _ := onDisk(t)
 	inVirtualTime(t, 3, func(cfg *cluster.Config) { tune(cfg); withToken(cfg) }, func(t *testing.T, v *virtual) {

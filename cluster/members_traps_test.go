@@ -15,9 +15,9 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// TestVoterThatAnotherHasNotHeardOfIsElected: a and d have the entry that gave d a
-// vote, b has not, and a is gone for good. Only d may lead then, for b lacks an
-// acknowledged entry, and only b can elect it.
+// TestVoterThatAnotherHasNotHeardOfIsElected: a and d have the entry that promoted d, b does not,
+// and a is permanently down. Only d may lead, because b lacks an acknowledged entry, and d needs
+// b's vote.
 func TestVoterThatAnotherHasNotHeardOfIsElected(t *testing.T) {
 	inVirtualTime(t, 2, withToken, func(t *testing.T, v *virtual) {
 		v.leadBy("a")
@@ -38,8 +38,8 @@ func TestVoterThatAnotherHasNotHeardOfIsElected(t *testing.T) {
 	})
 }
 
-// TestPromotionThatIsStoredAtOnceIsCommitted: d acknowledges the entry that gives it a vote
-// before the engine counts it as a voter, b is away, and nobody writes.
+// TestPromotionThatIsStoredAtOnceIsCommitted: d acknowledges its own promotion before Raft counts
+// it as a voter, while b is down and there are no further writes.
 func TestPromotionThatIsStoredAtOnceIsCommitted(t *testing.T) {
 	inVirtualTime(t, 2, withToken, func(t *testing.T, v *virtual) {
 		v.leadBy("a")
@@ -55,9 +55,8 @@ func TestPromotionThatIsStoredAtOnceIsCommitted(t *testing.T) {
 	})
 }
 
-// pauseAfterDispatch has a leader's engine pause when it has sent entries on their way, until
-// the test ends. All that it calls there is the metrics of the process, so that the test must
-// not be parallel.
+// pauseAfterDispatch makes a Raft leader pause after it dispatches entries, until the test ends.
+// The only hook there is the process-wide metrics sink, so the test must not be parallel.
 func pauseAfterDispatch(t *testing.T) {
 	use := func(sink metrics.MetricSink) {
 		if _, err := metrics.NewGlobal(&metrics.Config{TimerGranularity: time.Millisecond, FilterDefault: true}, sink); err != nil {
@@ -76,8 +75,8 @@ func (*pausingSink) AddSampleWithLabels(key []string, _ float32, _ []metrics.Lab
 	}
 }
 
-// TestLeaderThatIsElectedAgainDuringItsOldTransferServes: the message of the old
-// transfer is not answered yet.
+// TestLeaderThatIsElectedAgainDuringItsOldTransferServes re-elects a leader while the RPC of its
+// earlier transfer is still pending.
 func TestLeaderThatIsElectedAgainDuringItsOldTransferServes(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		v.leadBy("a")
@@ -105,7 +104,8 @@ func TestLeaderThatIsElectedAgainDuringItsOldTransferServes(t *testing.T) {
 	})
 }
 
-// TestMembersTellNoChangeThatMayBeTakenBack: the leader is cut off with one.
+// TestMembersTellNoChangeThatMayBeTakenBack partitions the leader while it has an uncommitted
+// membership change.
 func TestMembersTellNoChangeThatMayBeTakenBack(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		leader := v.leader()
@@ -131,8 +131,8 @@ func TestMembersTellNoChangeThatMayBeTakenBack(t *testing.T) {
 	})
 }
 
-// TestNonvotersConfirmNoLeader: with them this side of the partition has three of
-// five members, and one of three voters.
+// TestNonvotersConfirmNoLeader leaves the leader with three of five members, but only one of three
+// voters.
 func TestNonvotersConfirmNoLeader(t *testing.T) {
 	inVirtualTime(t, 3, withToken, func(t *testing.T, v *virtual) {
 		leader := v.leader()
@@ -157,7 +157,8 @@ func TestNonvotersConfirmNoLeader(t *testing.T) {
 	})
 }
 
-// TestChangeThatWouldLoseTheMajorityIsRefused, and is made when the others are back.
+// TestChangeThatWouldLoseTheMajorityIsRefused also checks that the change succeeds once the other
+// voters return.
 func TestChangeThatWouldLoseTheMajorityIsRefused(t *testing.T) {
 	inVirtualTime(t, 3, withToken, func(t *testing.T, v *virtual) {
 		leader, away := v.leader(), v.follower()
@@ -177,9 +178,9 @@ func TestChangeThatWouldLoseTheMajorityIsRefused(t *testing.T) {
 	})
 }
 
-// TestMembersThatLostTheirFoldersElectNobodyWhoMissedIt: e and c have lost theirs, were
-// removed and have joined again, and their logs are still empty. d was away all the time:
-// for it they are voters of whom three make a majority.
+// TestMembersThatLostTheirFoldersElectNobodyWhoMissedIt: e and c lost their data directories, were
+// removed and joined again, and their logs are still empty. d was down throughout, so it still
+// counts them as voters that complete its quorum of three.
 func TestMembersThatLostTheirFoldersElectNobodyWhoMissedIt(t *testing.T) {
 	inVirtualTime(t, 5, withToken, func(t *testing.T, v *virtual) {
 		v.leadBy("a")
@@ -208,8 +209,8 @@ func TestMembersThatLostTheirFoldersElectNobodyWhoMissedIt(t *testing.T) {
 	})
 }
 
-// TestMemberGetsItsVoteWhileOthersWrite: it is always some entries behind, for it is
-// farther away than the others.
+// TestMemberGetsItsVoteWhileOthersWrite promotes a member whose higher latency keeps it a few
+// entries behind.
 func TestMemberGetsItsVoteWhileOthersWrite(t *testing.T) {
 	inVirtualTime(t, 3, withToken, func(t *testing.T, v *virtual) {
 		v.leadBy("a")
@@ -245,8 +246,8 @@ func TestMemberGetsItsVoteWhileOthersWrite(t *testing.T) {
 	})
 }
 
-// TestListOfPeersIsOnlyForTheFirstStart: a longer one later makes no members, and Join
-// does in its place.
+// TestListOfPeersIsOnlyForTheFirstStart checks that a longer list at a restart adds no members,
+// whereas Join does.
 func TestListOfPeersIsOnlyForTheFirstStart(t *testing.T) {
 	tune, _ := onDisk(t)
 	inVirtualTime(t, 3, func(cfg *cluster.Config) { tune(cfg); withToken(cfg) }, func(t *testing.T, v *virtual) {
@@ -269,8 +270,8 @@ func TestListOfPeersIsOnlyForTheFirstStart(t *testing.T) {
 	})
 }
 
-// TestTwoInstancesWithOneNameAreNotTakenForOne, and two with names of their own join at
-// the same moment.
+// TestTwoInstancesWithOneNameAreNotTakenForOne also checks that two nodes with distinct IDs can
+// join concurrently.
 func TestTwoInstancesWithOneNameAreNotTakenForOne(t *testing.T) {
 	inVirtualTime(t, 3, withToken, func(t *testing.T, v *virtual) {
 		v.leader()
@@ -303,8 +304,8 @@ func TestTwoInstancesWithOneNameAreNotTakenForOne(t *testing.T) {
 	})
 }
 
-// TestFolderOfAnotherClusterDoesNotJoin, though that has the same name and token, and
-// the log says so.
+// TestFolderOfAnotherClusterDoesNotJoin uses clusters with the same name and token, and checks that
+// the mismatch is logged.
 func TestFolderOfAnotherClusterDoesNotJoin(t *testing.T) {
 	inVirtualTime(t, 3, withToken, func(t *testing.T, v *virtual) {
 		v.set(v.leader(), 1)
@@ -335,8 +336,9 @@ func TestFolderOfAnotherClusterDoesNotJoin(t *testing.T) {
 	})
 }
 
-// TestReplacedLeaderDoesNotTakeAMemberForRemoved: its disk hangs, and it goes on as a leader. It
-// has never heard of the member, which others took for removed then, and removed its folder.
+// TestReplacedLeaderDoesNotTakeAMemberForRemoved asks a deposed leader with a hung disk to remove a
+// member that joined later. If it reported success for the unknown ID, an operator might delete the
+// data directory of a live member.
 func TestReplacedLeaderDoesNotTakeAMemberForRemoved(t *testing.T) {
 	withReplacedLeader(t, func(t *testing.T, old *cluster.Node) {
 		if err := old.RemoveMember(within(t, time.Second), "d"); err == nil {
@@ -345,8 +347,8 @@ func TestReplacedLeaderDoesNotTakeAMemberForRemoved(t *testing.T) {
 	})
 }
 
-// TestRemovalThatComesLateSparesTheSuccessor: the request was given up, and waits in the
-// network while the member is replaced by one of the same name.
+// TestRemovalThatComesLateSparesTheSuccessor delays an abandoned removal request in the network
+// until the member has been replaced by another with the same ID.
 func TestRemovalThatComesLateSparesTheSuccessor(t *testing.T) {
 	inVirtualTime(t, 3, withToken, func(t *testing.T, v *virtual) {
 		v.leadBy("a")
@@ -369,8 +371,9 @@ func TestRemovalThatComesLateSparesTheSuccessor(t *testing.T) {
 	})
 }
 
-// TestReplacedLeaderRefusesNothingByTheMembersThatItKnew: an instance that is refused for
-// good does not start.
+// TestReplacedLeaderRefusesNothingByTheMembersThatItKnew checks that a deposed leader does not
+// reject a join based on its stale configuration. A permanent rejection would keep the node from
+// starting.
 func TestReplacedLeaderRefusesNothingByTheMembersThatItKnew(t *testing.T) {
 	withReplacedLeader(t, func(t *testing.T, old *cluster.Node) {
 		if err := old.DemoteMember(within(t, 3*time.Second), "d"); err == nil || errors.Is(err, cluster.ErrNotFound) {
@@ -398,8 +401,8 @@ func TestLeaderWhoseDiskHangsStopsLeadingWhenItHearsItsSuccessor(t *testing.T) {
 	})
 }
 
-// withReplacedLeader runs a test with a leader whose disk hangs, and that has heard neither of
-// its successor nor of the new member d.
+// withReplacedLeader runs a test with a deposed leader whose disk hangs, and that knows neither its
+// successor nor the new member d.
 func withReplacedLeader(t *testing.T, test func(t *testing.T, old *cluster.Node)) {
 	tune, disks := onFailingDisks()
 	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
@@ -413,7 +416,8 @@ func withReplacedLeader(t *testing.T, test func(t *testing.T, old *cluster.Node)
 	})
 }
 
-// TestMemberThatIsToReplaceItselfIsNotRemoved. Another one can replace it, and that may be repeated.
+// TestMemberThatIsToReplaceItselfIsNotRemoved also checks that replacing the member with another
+// works, and is idempotent.
 func TestMemberThatIsToReplaceItselfIsNotRemoved(t *testing.T) {
 	inVirtualTime(t, 3, withToken, func(t *testing.T, v *virtual) {
 		v.leader()
@@ -432,8 +436,8 @@ func TestMemberThatIsToReplaceItselfIsNotRemoved(t *testing.T) {
 	})
 }
 
-// TestRemovalBesideAHungDiskStopsNoWrites: a voter whose disk hangs answers, and is no part of a
-// majority.
+// TestRemovalBesideAHungDiskStopsNoWrites checks that a voter with a hung disk does not count
+// toward the quorum, although it responds.
 func TestRemovalBesideAHungDiskStopsNoWrites(t *testing.T) {
 	tune, disks := onFailingDisks()
 	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {

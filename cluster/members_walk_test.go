@@ -11,11 +11,10 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// TestClusterLivesThroughItsYears walks through what happens to a cluster in its time,
-// under load: two members join, one dies for good and is replaced, all are restarted
-// one after the other, the cluster shrinks, and all members move, one after the other and
-// then at once. No acknowledged write is lost, and until all are stopped for that writes never
-// stand still for longer than an election.
+// TestClusterLivesThroughItsYears runs a cluster's life cycle under load: two members join, one
+// fails permanently and is replaced, all restart in turn, the cluster shrinks, and all members
+// change address, first in turn and then at once. No acknowledged write is lost. Until the last
+// step stops all nodes, writes never stall for longer than an election.
 func TestClusterLivesThroughItsYears(t *testing.T) {
 	tier.Slow(t)
 	tune := func(cfg *cluster.Config) {
@@ -86,14 +85,14 @@ func TestClusterLivesThroughItsYears(t *testing.T) {
 	})
 }
 
-// walk is the run, with its clients.
+// walk is the state of the run and its clients.
 type walk struct {
 	chaos
 	// longest is the longest time without an acknowledged write.
 	longest time.Duration
 }
 
-// back starts a node again, which is ready before the next one goes.
+// back restarts a node and waits until it is ready.
 func (w *walk) back(id, port string) {
 	if id == "d" || id == "e" {
 		w.join(id, at(id+":"+port))
@@ -105,7 +104,7 @@ func (w *walk) back(id, port string) {
 	}
 }
 
-// measure writes through whichever node takes it, and notes the longest wait.
+// measure writes through any available node, and records the longest stall.
 func (w *walk) measure(ctx context.Context) {
 	for last := time.Now(); ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
 		for _, id := range []string{"a", "b", "d"} {

@@ -40,8 +40,8 @@ func TestForwardedAnswersAreReadAsTheyWereWritten(t *testing.T) {
 	}
 }
 
-// TestBytesOfMessages holds the forms of message.go: members of two releases
-// talk to each other during an upgrade.
+// TestBytesOfMessages pins the wire formats of message.go, because members of two releases
+// communicate during an upgrade.
 func TestBytesOfMessages(t *testing.T) {
 	result := proposed{index: 300, term: 7, answers: []fsm.Answer{{Revision: 9}}}
 	for name, test := range map[string]struct{ got, want []byte }{
@@ -108,8 +108,7 @@ func FuzzDecodeForwarded(f *testing.F) {
 	})
 }
 
-// FuzzRequestOfAMember sends what no member would, of any kind, to a node that leads. It
-// goes on.
+// FuzzRequestOfAMember sends arbitrary requests of any kind to a leader, which must keep running.
 func FuzzRequestOfAMember(f *testing.F) {
 	for kind, body := range map[transport.Kind][]byte{
 		kindForward: fsm.AppendList(nil, [][]byte{fsm.EncodeTick(1)}), kindReadIndex: nil, kindTerm: nil, kindCommitted: encodeNumbers(1, 1),
@@ -138,8 +137,8 @@ func FuzzRequestOfAMember(f *testing.F) {
 	})
 }
 
-// FuzzAnswerOfAMember reads anything as a report, and as the answer to a change or to an
-// application.
+// FuzzAnswerOfAMember decodes arbitrary bytes as a health report, and as the response to a
+// membership change or a join request.
 func FuzzAnswerOfAMember(f *testing.F) {
 	f.Add((&MemberReport{Role: RoleLeader, Term: 3}).encode())
 	f.Add([]byte(`{"leader":"b","term":2,"index":5,"founders":["b"],"members":{"b":"b:1"}}`))

@@ -17,10 +17,9 @@ import (
 	"example.com/gstate/cluster/web"
 )
 
-// BenchmarkScraping measures what it costs that metrics are fetched, ten times a second from
-// each of three nodes, which is 150 times as often as Prometheus does by default. Writes with
-// it and without it take turns, and the median of the pairs counts: %processor of the time of
-// the processor that a write takes, and %rate of the writes a second.
+// BenchmarkScraping measures the cost of scraping three nodes 10 times per second, 150 times
+// Prometheus's default rate. It alternates write bursts with and without scraping, and reports the
+// median over the pairs: %processor for CPU time per write, and %rate for writes per second.
 func BenchmarkScraping(b *testing.B) {
 	nodes := openReal(b, 3, nil)
 	const writes = 50_000
@@ -45,7 +44,7 @@ func BenchmarkScraping(b *testing.B) {
 		}
 		return processorTime(b) - used, time.Since(began)
 	}
-	burst() // so that the first pair is as the others
+	burst() // warm-up
 	var processor, rate []float64
 	for b.Loop() {
 		without, alone := burst()

@@ -19,8 +19,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// measured returns the value of a node's metric, the sum of a histogram, with the
-// number of what this has counted.
+// measured returns the value of a node's metric or, for a histogram, its sum and count.
 func measured(t *testing.T, node *cluster.Node, name, label string) (value float64, count uint64) {
 	t.Helper()
 	for _, metric := range node.Metrics() {
@@ -69,7 +68,7 @@ func TestStagesOfWritesAreMeasured(t *testing.T) {
 		if _, err := node.Set(within(t, time.Minute), path("a"), 1); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Minute) // what the leader writes for itself is done
+		time.Sleep(time.Minute) // lets the leader's internal writes finish
 		before, _ := measured(t, node, "gstate_write_seconds", "")
 		_, commits := measured(t, v.nodes[leader], "gstate_write_stage_seconds", "commit")
 		packed, entries := measured(t, v.nodes[leader], "gstate_entry_writes", "")
@@ -165,14 +164,14 @@ func TestLeaderKnowsHowFarTheOthersAre(t *testing.T) {
 		time.Sleep(time.Second)
 		leader = v.leader()
 		v.set(leader, 1)
-		synctest.Wait() // with no time for a heartbeat
+		synctest.Wait() // does not advance time, so no heartbeat is sent
 		if lag, _ := measured(t, v.nodes[leader], "gstate_member_lag_entries", id); lag != 0 {
 			t.Errorf("%s has caught up, and is %v entries behind", id, lag)
 		}
 	})
 }
 
-// TestWatchesAndSessionsAreCounted: watches are none when they have ended.
+// TestWatchesAndSessionsAreCounted also checks that ended watches are no longer counted.
 func TestWatchesAndSessionsAreCounted(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes["a"]
@@ -228,7 +227,7 @@ func TestSnapshotsAreMeasured(t *testing.T) {
 	})
 }
 
-// TestNodeThatIsNotReadySaysWhy, with numbers that help whoever looks.
+// TestNodeThatIsNotReadySaysWhy checks that the error includes the figures needed for diagnosis.
 func TestNodeThatIsNotReadySaysWhy(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		leader := v.leader()
@@ -310,7 +309,7 @@ func TestTraceFollowsAWriteOnItsWay(t *testing.T) {
 	})
 }
 
-// TestEndOfACertificateIsAMetric, and has no value without one.
+// TestEndOfACertificateIsAMetric also checks that the metric has no sample without a certificate.
 func TestEndOfACertificateIsAMetric(t *testing.T) {
 	authority, err := certs.NewAuthority()
 	if err != nil {

@@ -9,20 +9,20 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// lose stops a node, and what it had is gone.
+// lose stops a node and discards its disk.
 func (v *virtual) lose(id string) {
 	v.stop(id)
 	delete(v.disks, id)
 }
 
-// acknowledgedWithout writes a value that the others have, and not the one given.
+// acknowledgedWithout commits a value on all nodes except id.
 func (v *virtual) acknowledgedWithout(id string, value int) {
 	v.leadBy("a")
 	v.net.Isolate(id)
 	v.set("a", value)
 }
 
-// mustHaveNoLeader gives nodes the time for many elections.
+// mustHaveNoLeader checks that no leader is elected within many election timeouts.
 func (v *virtual) mustHaveNoLeader() {
 	v.t.Helper()
 	time.Sleep(time.Minute)
@@ -33,8 +33,8 @@ func (v *virtual) mustHaveNoLeader() {
 	}
 }
 
-// TestMemberThatLostItsDiskCostsNoWrite: a and c have acknowledged one that b has not. With
-// an empty folder c would elect b.
+// TestMemberThatLostItsDiskCostsNoWrite: a and c have acknowledged a write that b lacks. With an
+// empty data directory, c must not elect b.
 func TestMemberThatLostItsDiskCostsNoWrite(t *testing.T) {
 	for name, order := range map[string][]string{
 		"it comes back to one that has a log": {"b", "c"},
@@ -67,14 +67,14 @@ func TestMemberThatLostItsDiskCostsNoWrite(t *testing.T) {
 	}
 }
 
-// TestMemberThatLostItsDiskFollowsNoFormerLeader: d had a write of a, which stood still
-// then, and has forgotten it for what b has written since. With e, which comes back and
-// cannot be found by the others, a would count three who have it.
+// TestMemberThatLostItsDiskFollowsNoFormerLeader: d stored a write of the partitioned leader a, and
+// later replaced it with entries of the new leader b. e restarts with an empty disk, and only a can
+// reach it. If e accepted the write, a would count a quorum of a, d and e.
 func TestMemberThatLostItsDiskFollowsNoFormerLeader(t *testing.T) {
-	var hidden atomic.Value // from all but a, which e finds
+	var hidden atomic.Value // an address that only a can reach
 	tune := func(cfg *cluster.Config) {
 		if cfg.ID == "a" {
-			cfg.HeartbeatTimeout = time.Minute // it leads for half of that without the others
+			cfg.HeartbeatTimeout = time.Minute // the leader lease is half of this
 		} else {
 			cfg.Network = refusing{cfg.Network, &hidden}
 		}
@@ -114,10 +114,10 @@ func TestMemberThatLostItsDiskFollowsNoFormerLeader(t *testing.T) {
 	})
 }
 
-// TestMemberThatLostItsDiskElectsNobodyWhoWasRemoved: a does not know yet that d has taken
-// its place, and c has forgotten it. As far as both know, they are two of three.
+// TestMemberThatLostItsDiskElectsNobodyWhoWasRemoved: a does not know that d has replaced it, and c
+// has lost that entry with its disk. In their stale configuration, a and c are two of three voters.
 func TestMemberThatLostItsDiskElectsNobodyWhoWasRemoved(t *testing.T) {
-	var hidden atomic.Value // from all but a
+	var hidden atomic.Value // an address that only a can reach
 	tune := func(cfg *cluster.Config) {
 		withToken(cfg)
 		if cfg.ID != "a" {
@@ -138,7 +138,7 @@ func TestMemberThatLostItsDiskElectsNobodyWhoWasRemoved(t *testing.T) {
 		hidden.Store("c:7000")
 		v.net.Heal("a", "c")
 		v.net.Heal("c", "a")
-		for range 2 { // it keeps that over a restart
+		for range 2 { // the restriction survives a restart
 			v.start("c")
 			time.Sleep(time.Minute)
 			if leader, ok := v.nodes["a"].Leader(); ok {
@@ -149,8 +149,8 @@ func TestMemberThatLostItsDiskElectsNobodyWhoWasRemoved(t *testing.T) {
 	})
 }
 
-// TestTwoMembersThatLostTheirDisksBeginNoNewCluster while the third one is there, also if
-// it writes to them before it has answered.
+// TestTwoMembersThatLostTheirDisksBeginNoNewCluster keeps the third member running, and covers its
+// Raft RPCs arriving before its response to the log query.
 func TestTwoMembersThatLostTheirDisksBeginNoNewCluster(t *testing.T) {
 	for _, delay := range []time.Duration{0, 300 * time.Millisecond} {
 		inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
@@ -164,13 +164,13 @@ func TestTwoMembersThatLostTheirDisksBeginNoNewCluster(t *testing.T) {
 			v.start("b")
 			v.start("c")
 			v.mustHaveNoLeader()
-			v.stop("a") // they know by now
+			v.stop("a") // the others now know that the cluster exists
 			v.mustHaveNoLeader()
 		})
 	}
 }
 
-// TestFirstStartIsNotDelayedByOthers that are down or silent, nor by when they come.
+// TestFirstStartIsNotDelayedByOthers covers members that are down, unreachable or started late.
 func TestFirstStartIsNotDelayedByOthers(t *testing.T) {
 	for name, away := range map[string]func(v *virtual){
 		"down":   func(*virtual) {},
@@ -208,8 +208,8 @@ func TestFirstStartIsNotDelayedByOthers(t *testing.T) {
 	}
 }
 
-// TestMemberThatRunsElsewhereIsNotReplaced by an instance with an empty folder, before its
-// machine is gone.
+// TestMemberThatRunsElsewhereIsNotReplaced checks that a node with an empty data directory cannot
+// take a member's ID until the member's host is gone.
 func TestMemberThatRunsElsewhereIsNotReplaced(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		v.set(v.leader(), 1)
@@ -229,7 +229,7 @@ func TestMemberThatRunsElsewhereIsNotReplaced(t *testing.T) {
 		v.set("c", 2)
 		second.Close()
 		v.stop("c")
-		v.net.Isolate("c") // nobody refuses a connection there
+		v.net.Isolate("c") // connections now time out instead of being refused
 		cfg.Dir = t.TempDir()
 		third, err := cluster.Open(t.Context(), cfg)
 		if err != nil {

@@ -20,7 +20,7 @@ import (
 	"example.com/gstate/transport/memnet"
 )
 
-// alone is the configuration of a cluster of one member on real files.
+// alone returns the configuration of a single-member cluster on real files.
 func alone(t *testing.T) cluster.Config {
 	return cluster.Config{
 		ID:               "a",
@@ -199,7 +199,7 @@ func TestOpenRefuses(t *testing.T) {
 	}
 }
 
-// snapshotted leaves a folder whose log begins after a snapshot.
+// snapshotted creates a data directory whose log starts after a snapshot.
 func snapshotted(t *testing.T, cfg cluster.Config) {
 	t.Helper()
 	cfg.SnapshotEntries, cfg.TrailingLogs = 5, 1
@@ -242,7 +242,7 @@ func overwrite(t *testing.T, file string, at int64, content string) {
 	}
 }
 
-// truncate leaves one part of a file in n.
+// truncate cuts a file to 1/n of its size.
 func truncate(t *testing.T, file string, n int64) {
 	t.Helper()
 	info, err := os.Stat(file)
@@ -254,7 +254,7 @@ func truncate(t *testing.T, file string, n int64) {
 	}
 }
 
-// flip changes one bit in every place where the text stands.
+// flip flips one bit in every occurrence of text in the file.
 func flip(t *testing.T, file, text string) {
 	t.Helper()
 	content, err := os.ReadFile(file)
@@ -285,8 +285,8 @@ func TestMembersOfAnotherClusterAreRefused(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		v.leader()
 		before := v.nodes["a"].Status().Term
-		// A member with another list of peers is one of another cluster, even
-		// under the name and at the address of a true member.
+		// A node with a different peer list belongs to another cluster, even if it has the ID and
+		// address of a real member.
 		stranger := v.follower()
 		v.stop(stranger)
 		v.disks[stranger] = nil
@@ -336,8 +336,8 @@ func TestStoreThatFailsStopsTheNodeAndNotTheProcess(t *testing.T) {
 	})
 }
 
-// TestLeaderWhoseDiskHangsIsReplaced: the engine's heartbeats go on while its
-// disk hangs, so that without us nobody would ever replace it.
+// TestLeaderWhoseDiskHangsIsReplaced checks that a leader with a hung disk is replaced. Raft alone
+// would keep sending heartbeats, so no follower would start an election.
 func TestLeaderWhoseDiskHangsIsReplaced(t *testing.T) {
 	tune, disks := onFailingDisks()
 	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
@@ -356,7 +356,7 @@ func TestLeaderWhoseDiskHangsIsReplaced(t *testing.T) {
 		}
 		<-v.nodes[old].Done()
 		mustSay(t, v.nodes[old].Err(), diskFaults["a disk that hangs"])
-		close(hang) // lets the engine end
+		close(hang) // lets Raft shut down
 	})
 }
 
@@ -379,13 +379,13 @@ type failingDisk struct {
 	*raft.InmemStore
 	full  atomic.Bool
 	cause error
-	// left is how many more writes a full disk takes.
+	// left is how many more writes succeed once the disk is full.
 	left int
-	// hang, if not nil, holds up writes until it is closed.
+	// hang, if not nil, blocks writes until it is closed.
 	hang atomic.Pointer[chan struct{}]
 }
 
-// onFailingDisks gives each node a disk of its own, by its id.
+// onFailingDisks gives each node its own failingDisk, keyed by ID.
 func onFailingDisks() (tune func(*cluster.Config), disks map[string]*failingDisk) {
 	disks = make(map[string]*failingDisk)
 	return func(cfg *cluster.Config) {
@@ -395,8 +395,8 @@ func onFailingDisks() (tune func(*cluster.Config), disks map[string]*failingDisk
 	}, disks
 }
 
-// holdUpLeader lets the disk of the leader hang, and the engine wait for it: that does so with
-// a change of the members, and with no write. It ends only when it is let go.
+// holdUpLeader hangs the leader's disk and blocks Raft on it until letGo is called. It uses a
+// membership change, because ordinary writes are stored asynchronously.
 func (v *virtual) holdUpLeader(disks map[string]*failingDisk) (leader string, letGo func()) {
 	v.t.Helper()
 	leader = v.leader()
@@ -425,16 +425,16 @@ func (d *failingDisk) StoreLogs(logs []*raft.Log) error {
 	return d.write(func() error { return d.InmemStore.StoreLogs(logs) })
 }
 
-// StoreLog is not left to the store below, which has one of its own.
+// StoreLog overrides the embedded store's method, which would bypass StoreLogs.
 func (d *failingDisk) StoreLog(log *raft.Log) error { return d.StoreLogs([]*raft.Log{log}) }
 
-// Set stores terms, too: a node seals them as values.
+// Set also receives the terms, because a node stores them as checksummed values.
 func (d *failingDisk) Set(key, value []byte) error {
 	return d.write(func() error { return d.InmemStore.Set(key, value) })
 }
 
-// TestMemberThatEndedWhileFormingFormsAtTheNextStart stops at each of the
-// writes that forming a cluster takes.
+// TestMemberThatEndedWhileFormingFormsAtTheNextStart interrupts the bootstrap at each of its
+// writes.
 func TestMemberThatEndedWhileFormingFormsAtTheNextStart(t *testing.T) {
 	for writes := range 3 {
 		disk := &failingDisk{InmemStore: raft.NewInmemStore(), cause: errors.New("power cut"), left: writes}
@@ -475,8 +475,8 @@ func TestMemberThatHasVotedAndLostItsLogIsNotFormedAnew(t *testing.T) {
 	}
 }
 
-// TestListOfFreePagesIsNotWritten looks at the place of the list in the pages
-// that describe the file: all ones say that there is none.
+// TestListOfFreePagesIsNotWritten reads the freelist's page number from bbolt's meta pages. All
+// ones means that no freelist is stored.
 func TestListOfFreePagesIsNotWritten(t *testing.T) {
 	const atFreelist = 16 + 16 + 16 // page header; magic, version, sizes; root bucket
 	cfg := alone(t)

@@ -15,9 +15,9 @@ import (
 	"example.com/gstate/tree"
 )
 
-// scripted is a router whose attempts go as a test says.
+// scripted is a router whose responses the test controls.
 type scripted struct {
-	// attempt is asked for each attempt but those that open a session.
+	// attempt is called for each attempt, except those that open a session.
 	attempt func(number int, commands []fsm.Command) (proposed, error)
 	// opened counts the sessions.
 	opened   uint64
@@ -59,7 +59,7 @@ func (s *scripted) pause(ctx context.Context, _ int) {
 	}
 }
 
-// accepted answers each command with its sequence as the revision.
+// accepted returns a success for each command, with its sequence number as the revision.
 func accepted(commands []fsm.Command) (proposed, error) {
 	var result proposed
 	for _, command := range commands {
@@ -177,8 +177,8 @@ func TestContextThatEnds(t *testing.T) {
 	}
 }
 
-// TestWriteThatNobodyWaitsForIsResolved: it must not be applied much later,
-// when the way is free again.
+// TestWriteThatNobodyWaitsForIsResolved checks that an abandoned write cannot be applied much
+// later, when the leader is reachable again.
 func TestWriteThatNobodyWaitsForIsResolved(t *testing.T) {
 	var applies, resolves atomic.Int64
 	var free atomic.Bool
@@ -280,8 +280,8 @@ func TestEvictedSession(t *testing.T) {
 	})
 }
 
-// TestWindowOfTheStateMachineIsNotExceeded has one batch stuck while many
-// follow: the state machine would refuse what is too far from it.
+// TestWindowOfTheStateMachineIsNotExceeded blocks one batch while many follow. The state machine
+// would reject sequence numbers too far ahead of the blocked one.
 func TestWindowOfTheStateMachineIsNotExceeded(t *testing.T) {
 	tier.Slow(t)
 	var stuck chan struct{} // made in the bubble
@@ -327,7 +327,7 @@ func TestWindowOfTheStateMachineIsNotExceeded(t *testing.T) {
 func TestFullQueueRefusesAtOnce(t *testing.T) {
 	router := &scripted{attempt: func(_ int, commands []fsm.Command) (proposed, error) { return accepted(commands) }}
 	synctest.Test(t, func(t *testing.T) {
-		o := newOutbox(router, new(room), time.Second) // nobody sends
+		o := newOutbox(router, new(room), time.Second) // run is not started
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		for range queuedBytes / (1 << 20) {
@@ -354,7 +354,7 @@ func TestWritesGatherInBatchesWhileOthersAreUnderWay(t *testing.T) {
 		for i := range batchesInFlight + 100 {
 			go o.write(context.Background(), body)
 			if i < batchesInFlight {
-				synctest.Wait() // each of the first goes alone
+				synctest.Wait() // so each of the first writes is its own batch
 			}
 		}
 		synctest.Wait()
@@ -401,7 +401,8 @@ func TestWritesEndWhenNoDeliveryCanBeStarted(t *testing.T) {
 	})
 }
 
-// TestReadersShareTheRoundThatBeginsAfterThem, and never get the answer of one that had begun.
+// TestReadersShareTheRoundThatBeginsAfterThem checks that a reader never gets the result of a round
+// that started before it.
 func TestReadersShareTheRoundThatBeginsAfterThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		answers := make(chan uint64)

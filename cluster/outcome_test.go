@@ -11,8 +11,7 @@ import (
 	"example.com/gstate/transport/memnet"
 )
 
-// doubtful makes a write on a follower whose context ends before its answer
-// comes, while the fault is there, and returns its id.
+// doubtful makes a write on a follower that times out during the fault, and returns the write's ID.
 func doubtful(t *testing.T, node *cluster.Node, fault func()) cluster.WriteID {
 	t.Helper()
 	if _, err := node.Set(within(t, time.Minute), path("n"), 1); err != nil {
@@ -27,9 +26,8 @@ func doubtful(t *testing.T, node *cluster.Node, fault func()) cluster.WriteID {
 	return unknown.ID
 }
 
-// TestOutcomeOfAWriteWhoseAnswerWasLost asks in all ways: on the instance that
-// made it and on another, while it waits and afterwards, for a write that was
-// applied and one that never arrived.
+// TestOutcomeOfAWriteWhoseAnswerWasLost calls Outcome on the writing node and on another, during
+// and after the fault, for a write that was applied and for one that never arrived.
 func TestOutcomeOfAWriteWhoseAnswerWasLost(t *testing.T) {
 	faults := map[string]struct {
 		fault   func(net *memnet.Network, leader, follower string)
@@ -70,7 +68,7 @@ func TestOutcomeOfAWriteWhoseAnswerWasLost(t *testing.T) {
 	}
 }
 
-// TestOutcomeIsKnownWhenTheInstanceIsGone: whoever has the id can ask.
+// TestOutcomeIsKnownWhenTheInstanceIsGone checks that any node can resolve a write by its ID.
 func TestOutcomeIsKnownWhenTheInstanceIsGone(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		leader, follower := v.leader(), v.follower()
@@ -117,8 +115,7 @@ func TestWriteIDText(t *testing.T) {
 	}
 }
 
-// TestOutcomeEndsWithTheNode, on the leader and on others, asked before and
-// after.
+// TestOutcomeEndsWithTheNode calls Outcome on the leader and on followers, before and after Close.
 func TestOutcomeEndsWithTheNode(t *testing.T) {
 	for _, leads := range []bool{true, false} {
 		t.Run(fmt.Sprint("it leads: ", leads), func(t *testing.T) {
@@ -157,8 +154,8 @@ func TestOutcomeEndsWithTheNode(t *testing.T) {
 	}
 }
 
-// TestOutcomeThatTheClusterHasForgottenIsNotTold: a write below the floor of its
-// session was answered, or not; nobody knows any more.
+// TestOutcomeThatTheClusterHasForgottenIsNotTold checks that a write below its session's floor has
+// an unknown outcome.
 func TestOutcomeThatTheClusterHasForgottenIsNotTold(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		leader, follower := v.leader(), v.follower()
@@ -167,7 +164,7 @@ func TestOutcomeThatTheClusterHasForgottenIsNotTold(t *testing.T) {
 		if _, err := v.nodes[follower].Outcome(within(t, time.Minute), id); err != nil {
 			t.Fatal(err)
 		}
-		for i := range 3 { // their floor is above it
+		for i := range 3 { // these raise the floor above the write
 			if _, err := v.nodes[follower].Set(within(t, time.Minute), path("n"), i); err != nil {
 				t.Fatal(err)
 			}
@@ -178,7 +175,8 @@ func TestOutcomeThatTheClusterHasForgottenIsNotTold(t *testing.T) {
 	})
 }
 
-// TestOutcomeCanBeReadAtOnce on the instance that asked.
+// TestOutcomeCanBeReadAtOnce checks that the node that called Outcome can read the write
+// immediately.
 func TestOutcomeCanBeReadAtOnce(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		leader, follower := v.leader(), v.follower()

@@ -14,7 +14,7 @@ import (
 	"example.com/gstate/fsm"
 )
 
-// heldStore writes when it is let, and says what it has got.
+// heldStore blocks each write until the test releases it, and records the batch sizes.
 type heldStore struct {
 	*raft.InmemStore
 	let    chan error
@@ -56,7 +56,8 @@ func withParallelLog(t *testing.T, test func(t *testing.T, log *parallelLog, dis
 	})
 }
 
-// ended reports whether f has returned by the time that everything waits.
+// ended starts f, and returns a function that reports whether f has returned once all goroutines
+// are blocked.
 func ended(f func()) func() bool {
 	done := make(chan struct{})
 	go func() {
@@ -108,8 +109,9 @@ func TestLeaderTakesCommandsBeforeTheyAreOnItsDisk(t *testing.T) {
 	})
 }
 
-// TestOnlyCommandsOfALeaderAreTakenBeforeTheyAreOnItsDisk: a follower's answer says that
-// entries are stored, and the engine acts on its own by itself.
+// TestOnlyCommandsOfALeaderAreTakenBeforeTheyAreOnItsDisk checks that other writes are synchronous:
+// a follower's response asserts that entries are stored, and Raft acts on its internal entries by
+// itself.
 func TestOnlyCommandsOfALeaderAreTakenBeforeTheyAreOnItsDisk(t *testing.T) {
 	for name, store := range map[string]func(log *parallelLog) error{
 		"follower": func(log *parallelLog) error {
@@ -160,7 +162,7 @@ func TestWhatALeaderCouldNotWriteIsNeverStored(t *testing.T) {
 	})
 }
 
-// neverStored sees what comes of two entries when the disk has failed with cause.
+// neverStored checks the fate of two entries after the disk has failed with cause.
 func neverStored(t *testing.T, cause error, fail func(disk *heldStore)) {
 	withParallelLog(t, func(t *testing.T, log *parallelLog, disk *heldStore) {
 		if err := log.StoreLogs(commands(2, 3)); err != nil {
@@ -187,8 +189,8 @@ func neverStored(t *testing.T, cause error, fail func(disk *heldStore)) {
 	})
 }
 
-// TestNobodyActsOnWhatALeaderHasNotWritten: not the state machine, not those whom it tells
-// how much is committed, and not its successor, who counts what this node answers.
+// TestNobodyActsOnWhatALeaderHasNotWritten covers the state machine, the commit index sent to
+// followers, and the responses to a new leader.
 func TestNobodyActsOnWhatALeaderHasNotWritten(t *testing.T) {
 	withParallelLog(t, func(t *testing.T, log *parallelLog, disk *heldStore) {
 		if err := log.StoreLogs(commands(2, 3)); err != nil {
@@ -215,8 +217,8 @@ func TestNobodyActsOnWhatALeaderHasNotWritten(t *testing.T) {
 	})
 }
 
-// TestFollowerIsNotToldToShowAnEntryThatTheLeaderFailedToStore: the engine takes it for
-// committed as soon as one of two others has it, and the next leader may be the third.
+// TestFollowerIsNotToldToShowAnEntryThatTheLeaderFailedToStore: Raft treats the entry as committed
+// once one of two followers has it, but the other follower may become the next leader.
 func TestFollowerIsNotToldToShowAnEntryThatTheLeaderFailedToStore(t *testing.T) {
 	for failure, want := range map[error]uint64{nil: 2, errDiskHangs: 0} {
 		withParallelLog(t, func(t *testing.T, log *parallelLog, disk *heldStore) {

@@ -39,7 +39,7 @@ func TestMajority(t *testing.T) {
 	}
 }
 
-// proposalOf returns a proposal of n commands of so many bytes each.
+// proposalOf returns a proposal of n commands of the given size.
 func proposalOf(n, bytes int) *proposal {
 	return &proposal{commands: make([][]byte, n), bytes: n * bytes}
 }
@@ -72,7 +72,8 @@ func TestGroupTakesWhatWaitsUpToItsLimits(t *testing.T) {
 	}
 }
 
-// TestCommandOfALaterReleaseIsNotProposed: it would stop every member.
+// TestCommandOfALaterReleaseIsNotProposed matters because applying such a command would stop every
+// member.
 func TestCommandOfALaterReleaseIsNotProposed(t *testing.T) {
 	p := newProposer(nil)
 	command := fsm.AppendCommand(nil, 255, fsm.Header{}, nil)
@@ -96,7 +97,7 @@ func TestWhichErrorsOfTheEngineAreCertain(t *testing.T) {
 	}
 }
 
-// TestTickOfAnotherMemberIsNotProposed: time is the leader's alone to tell.
+// TestTickOfAnotherMemberIsNotProposed checks that only the leader advances the replicated clock.
 func TestTickOfAnotherMemberIsNotProposed(t *testing.T) {
 	n := &Node{proposer: newProposer(nil)}
 	n.progress.publish(fsm.New(nil).State())
@@ -110,7 +111,7 @@ func TestTickOfAnotherMemberIsNotProposed(t *testing.T) {
 	}
 }
 
-// appliedFuture is what the engine returns for an entry: its own error, or the answer of the machine.
+// appliedFuture is a raft.ApplyFuture with either a Raft error or a state machine response.
 type appliedFuture struct {
 	applied fsm.Applied
 	err     error

@@ -13,7 +13,7 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// logged keeps what one node says itself, as its level and message.
+// logged records the level and message of one node's own log lines.
 type logged struct {
 	mu    sync.Mutex
 	lines []string
@@ -38,8 +38,8 @@ func (l *logged) take() []string {
 	return l.lines
 }
 
-// TestLogTellsOfAnOutageOnce: which member is gone, that nobody leads, and how it
-// ends. The engine has its own words for the same, several times a second.
+// TestLogTellsOfAnOutageOnce checks that an unreachable member, the loss of the leader and the
+// recovery are each logged once. Raft reports the same events several times per second.
 func TestLogTellsOfAnOutageOnce(t *testing.T) {
 	tier.Slow(t)
 	logs := map[string]*logged{"a": {}, "b": {}, "c": {}}
@@ -81,7 +81,8 @@ func TestLogTellsOfAnOutageOnce(t *testing.T) {
 	})
 }
 
-// TestMemberThatIsClosedDoesNotWarnOfItsAddress, which it tells each new leader.
+// TestMemberThatIsClosedDoesNotWarnOfItsAddress covers the address announcement that a member sends
+// to each new leader.
 func TestMemberThatIsClosedDoesNotWarnOfItsAddress(t *testing.T) {
 	var log logged
 	quiet := func(cfg *cluster.Config) { cfg.Logger = cluster.Slog(slog.New(slog.NewJSONHandler(&log, nil))) }
@@ -99,8 +100,8 @@ func TestMemberThatIsClosedDoesNotWarnOfItsAddress(t *testing.T) {
 	})
 }
 
-// TestFounderThatComesFirstIsNotTakenForOneThatLostItsDisk, though the others elect a leader
-// sooner than it would ask them again.
+// TestFounderThatComesFirstIsNotTakenForOneThatLostItsDisk lets the other members elect a leader
+// before the first one would repeat its log query.
 func TestFounderThatComesFirstIsNotTakenForOneThatLostItsDisk(t *testing.T) {
 	var log logged
 	quick := func(cfg *cluster.Config) {

@@ -49,7 +49,8 @@ func TestWriteBeyondAQuotaIsRefusedOnEveryMember(t *testing.T) {
 	})
 }
 
-// TestLogWarnsOnceOfAQuotaThatIsNearlyTaken, and again after there was room.
+// TestLogWarnsOnceOfAQuotaThatIsNearlyTaken also checks that the warning is repeated after the
+// usage has dropped and risen again.
 func TestLogWarnsOnceOfAQuotaThatIsNearlyTaken(t *testing.T) {
 	var log bytes.Buffer
 	logged := func(cfg *cluster.Config) { cfg.Logger = hclog.New(&hclog.LoggerOptions{Output: &log}) }

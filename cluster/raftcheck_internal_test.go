@@ -13,7 +13,7 @@ import (
 	"example.com/gstate/transport/memnet"
 )
 
-// tap is a network of the engine that keeps what is sent, and answers nothing.
+// tap is a Raft stream layer that records what is sent and never responds.
 type tap struct {
 	raft.StreamLayer
 	net.Conn
@@ -26,8 +26,7 @@ func (t *tap) Write(data []byte) (int, error)                           { return
 func (t *tap) Read([]byte) (int, error)                                 { return 0, io.EOF }
 func (t *tap) Close() error                                             { return nil }
 
-// engineMessages returns messages of each kind as they are on the wire, with some that would
-// make the engine panic.
+// engineMessages returns encoded Raft RPCs of each kind, including some that would make Raft panic.
 func engineMessages() (messages [][]byte) {
 	wire := new(tap)
 	engine := raft.NewNetworkTransport(wire, 1, 0, io.Discard)
@@ -55,8 +54,8 @@ func engineMessages() (messages [][]byte) {
 	return messages
 }
 
-// FuzzEngineStream sends anything on the engine's connection to a follower. The process goes
-// on, and the node can be closed.
+// FuzzEngineStream sends arbitrary bytes on a Raft connection to a follower. The process must not
+// crash, and the node must still close.
 func FuzzEngineStream(f *testing.F) {
 	for _, message := range engineMessages() {
 		f.Add(message)

@@ -15,7 +15,7 @@ import (
 	"example.com/gstate/transport/memnet"
 )
 
-// puppet is the member b, which says to the member a what a test wants.
+// puppet is a fake member b that sends scripted RPCs to the real member a.
 type puppet struct {
 	t      *testing.T
 	stream raft.StreamLayer
@@ -53,7 +53,7 @@ func withPuppet(t *testing.T, test func(t *testing.T, a *Node, b puppet), tunes 
 		}
 		defer a.Close()
 		synctest.Wait()
-		a.members.newcomer.Store(nil) // as if it had met b
+		a.members.newcomer.Store(nil) // as if b had responded to the log query
 		a.members.settled.Store(true)
 		peer, err := transport.Open(t.Context(), transport.Config{
 			Network: network.Host("b"), Listen: "b:7000", Cluster: a.identity.ClusterID, ID: "b", Resolve: a.members.address,
@@ -70,7 +70,7 @@ func withPuppet(t *testing.T, test func(t *testing.T, a *Node, b puppet), tunes 
 	})
 }
 
-// send sends entries or a heartbeat, and waits until all that follows from it is done.
+// send sends entries or a heartbeat, and waits until they are fully processed.
 func (b puppet) send(message raft.AppendEntriesRequest) {
 	b.t.Helper()
 	message.RPCHeader = fromPuppet
@@ -80,14 +80,14 @@ func (b puppet) send(message raft.AppendEntriesRequest) {
 	time.Sleep(4 * flushTime)
 }
 
-// elected reports whether the puppet gets the vote, with a log that ends in a term.
+// elected reports whether the puppet gets the vote in term, with a log that ends in lastTerm.
 func (b puppet) elected(term, lastTerm uint64) bool {
 	var vote raft.RequestVoteResponse
 	err := b.wire.RequestVote("a", "a", &raft.RequestVoteRequest{RPCHeader: fromPuppet, Term: term, LastLogTerm: lastTerm, LastLogIndex: 1}, &vote)
 	return err == nil && vote.Granted
 }
 
-// agree says yes to everything until the test ends.
+// agree responds positively to every RPC until the test ends.
 func (b puppet) agree() {
 	for {
 		select {
@@ -104,7 +104,7 @@ func (b puppet) agree() {
 	}
 }
 
-// TestTermDoesNotGoBackAfterAVote: else the member goes on acknowledging the entries of a
+// TestTermDoesNotGoBackAfterAVote: otherwise the member would keep acknowledging entries from a
 // leader whose successor it has elected.
 func TestTermDoesNotGoBackAfterAVote(t *testing.T) {
 	withPuppet(t, func(t *testing.T, a *Node, b puppet) {
@@ -118,8 +118,8 @@ func TestTermDoesNotGoBackAfterAVote(t *testing.T) {
 	})
 }
 
-// TestDeposedLeaderWritesNoEntryInTheTermOfItsSuccessor: it would take that entry for the
-// successor's own with the same index, and apply it.
+// TestDeposedLeaderWritesNoEntryInTheTermOfItsSuccessor: the old leader would mistake such an entry
+// for its successor's entry at the same index, and apply it.
 func TestDeposedLeaderWritesNoEntryInTheTermOfItsSuccessor(t *testing.T) {
 	withPuppet(t, func(t *testing.T, a *Node, b puppet) {
 		go b.agree()
@@ -136,7 +136,8 @@ func TestDeposedLeaderWritesNoEntryInTheTermOfItsSuccessor(t *testing.T) {
 	})
 }
 
-// TestDeposedLeaderSendsNothingThatItMayHaveFromItsSuccessor: entries, or a commit index.
+// TestDeposedLeaderSendsNothingThatItMayHaveFromItsSuccessor covers both entries and the commit
+// index.
 func TestDeposedLeaderSendsNothingThatItMayHaveFromItsSuccessor(t *testing.T) {
 	withPuppet(t, func(t *testing.T, a *Node, b puppet) {
 		go b.agree()
@@ -160,7 +161,7 @@ func TestVoteThatACrashHasTornElectsNobodyWithAnOlderLog(t *testing.T) {
 			t.Fatal("no vote for an equal log")
 		}
 		b.send(raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 1, PrevLogTerm: 1, Entries: []*raft.Log{{Index: 2, Term: 3, Type: raft.LogNoop}}})
-		if err := a.stores.stable.SetUint64(keyVoteTerm, 9); err != nil { // the first half of a vote for another
+		if err := a.stores.stable.SetUint64(keyVoteTerm, 9); err != nil { // the first half of a vote for another candidate
 			t.Fatal(err)
 		}
 		if older, newer := b.elected(9, 1), b.elected(9, 4); older || !newer {
@@ -195,7 +196,7 @@ func TestLateSnapshotTakesNoChangeOfTheMembersBack(t *testing.T) {
 	})
 }
 
-// halfSnapshot begins to send a snapshot, and then stands still until the test ends.
+// halfSnapshot starts sending a snapshot, and then stalls until the test ends.
 func (b puppet) halfSnapshot() {
 	state, sending := io.Pipe()
 	b.t.Cleanup(func() { sending.Close() })
@@ -216,7 +217,7 @@ func TestMemberVotesThoughItsLeaderStandsStillWithinASnapshot(t *testing.T) {
 	})
 }
 
-// heldSnapshots counts the snapshots that are begun, and lets none go on until let is closed.
+// heldSnapshots counts the snapshots that are created, and blocks them until let is closed.
 type heldSnapshots struct {
 	raft.SnapshotStore
 	begun atomic.Int32

@@ -33,8 +33,8 @@ func TestReadOnAnyNodeReflectsEveryAcknowledgedWrite(t *testing.T) {
 	})
 }
 
-// twoLeaders makes a cluster in which "a" still leads, by its long lease, while
-// "b" or "c" was elected and has acknowledged revision 2. "a" is cut off.
+// twoLeaders creates a cluster in which "a" is partitioned but still leads because of its long
+// lease, while "b" or "c" has been elected and has acknowledged revision 2.
 func twoLeaders(t *testing.T, test func(t *testing.T, v *virtual, newer string)) {
 	tune := func(cfg *cluster.Config) {
 		if cfg.ID == "a" {
@@ -59,8 +59,8 @@ func twoLeaders(t *testing.T, test func(t *testing.T, v *virtual, newer string))
 	})
 }
 
-// TestDeposedLeaderServesNoLinearizableRead: a leader that has been replaced
-// without having heard of it must ask before it answers.
+// TestDeposedLeaderServesNoLinearizableRead checks that a leader that has not noticed its
+// replacement confirms its leadership before it serves a read.
 func TestDeposedLeaderServesNoLinearizableRead(t *testing.T) {
 	twoLeaders(t, func(t *testing.T, v *virtual, newer string) {
 		if read, err := v.nodes["a"].Read(within(t, time.Second)); err == nil {
@@ -77,10 +77,9 @@ func TestDeposedLeaderServesNoLinearizableRead(t *testing.T) {
 	})
 }
 
-// TestLateAnswerConfirmsADeposedLeaderByVerifyLeaderButNotByRead: heartbeats of
-// the old leader reach the others, and their answers come late, when another
-// was elected and has acknowledged a write. A read that begins then must
-// reflect it.
+// TestLateAnswerConfirmsADeposedLeaderByVerifyLeaderButNotByRead delays the responses to the old
+// leader's heartbeats until a new leader has acknowledged a write. A read that starts then must
+// reflect that write.
 func TestLateAnswerConfirmsADeposedLeaderByVerifyLeaderButNotByRead(t *testing.T) {
 	tune := func(cfg *cluster.Config) {
 		if cfg.ID == "a" {
@@ -141,8 +140,8 @@ func TestReadOnOneOfThreeVotersTakesOneRoundTrip(t *testing.T) {
 	})
 }
 
-// TestDeposedLeaderAndItsLastFollowerConfirmNoRead: they are no majority where there are five
-// voters, or the follower is none.
+// TestDeposedLeaderAndItsLastFollowerConfirmNoRead covers the cases in which the two are not a
+// quorum: five voters, or a follower that is a non-voter.
 func TestDeposedLeaderAndItsLastFollowerConfirmNoRead(t *testing.T) {
 	tune := func(cfg *cluster.Config) {
 		withToken(cfg)
@@ -214,8 +213,8 @@ func TestReadWithoutAMajoritySaysNoLeader(t *testing.T) {
 	})
 }
 
-// TestLocalReadsOfOneNodeNeverGoBack looks in all ways at a node that many
-// write to: each look is at least as new as the one before.
+// TestLocalReadsOfOneNodeNeverGoBack uses every read path on a node under concurrent writes. Each
+// read must be at least as new as the previous one.
 func TestLocalReadsOfOneNodeNeverGoBack(t *testing.T) {
 	node := openReal(t, 1, nil)[0]
 	ctx := within(t, tier.Pick(300*time.Millisecond, 2*time.Second))
@@ -243,15 +242,14 @@ func TestLocalReadsOfOneNodeNeverGoBack(t *testing.T) {
 	writers.Wait()
 }
 
-// TestReadWithinIsNeverFurtherBehind lets a member hear late of everything:
-// what it reads must have each write that was acknowledged longer ago than it
-// allows.
+// TestReadWithinIsNeverFurtherBehind delays all messages to one member. Its reads must still
+// include every write acknowledged longer ago than the staleness bound.
 func TestReadWithinIsNeverFurtherBehind(t *testing.T) {
 	const staleness = 100 * time.Millisecond
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		leader, late := v.leader(), v.follower()
 		v.net.Delay(leader, late, 30*time.Millisecond)
-		var acknowledged []time.Time // by revision, from 1 on
+		var acknowledged []time.Time // by revision, starting at 1
 		waited := 0
 		for range 300 {
 			if _, err := v.nodes[leader].Apply(within(t, time.Minute), cluster.Add(path("n"), 1)); err != nil {
@@ -274,7 +272,7 @@ func TestReadWithinIsNeverFurtherBehind(t *testing.T) {
 		if waited == 0 || waited > 50 {
 			t.Errorf("%d of 300 reads waited", waited)
 		}
-		// Cut off, it has proof for as long as it says, and not longer.
+		// After a partition, the last confirmation is valid for exactly the staleness bound.
 		v.net.Isolate(late)
 		time.Sleep(staleness)
 		if read, err := v.nodes[late].ReadWithin(within(t, time.Second), staleness); err == nil {

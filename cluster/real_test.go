@@ -49,20 +49,20 @@ func openReal(tb testing.TB, n int, tune func(*cluster.Config)) []*cluster.Node 
 	return nodes
 }
 
-// Ports for tests lie below those that systems give to outgoing connections,
-// one of which could otherwise take the port of a node that is to come back,
-// and beside those of the other packages' tests, which run at the same time.
+// Test ports lie below the ephemeral range, so that an outgoing connection cannot take the port of
+// a node that is about to restart. They do not overlap the ranges of other packages' tests, which
+// run concurrently.
 const (
 	firstPort = 10_000
 	ports     = 5_000
 )
 
-// nextPort counts from a place that differs between processes.
+// nextPort starts at an offset that differs between processes.
 var nextPort = atomic.Int64{}
 
 func init() { nextPort.Store(int64(os.Getpid() * 61 % ports)) }
 
-// freeAddress returns an address of loopback that nobody listens on.
+// freeAddress returns an unused loopback address.
 func freeAddress(tb testing.TB) string {
 	tb.Helper()
 	for range ports {

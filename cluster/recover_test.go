@@ -15,7 +15,7 @@ import (
 	"example.com/gstate/transport/certs"
 )
 
-// onDisk gives the members of a cluster in virtual time real folders.
+// onDisk gives the members of a virtual-time cluster real data directories.
 func onDisk(t *testing.T) (tune func(*cluster.Config), dir func(id string) string) {
 	root := t.TempDir()
 	dir = func(id string) string { return filepath.Join(root, id) }
@@ -24,7 +24,7 @@ func onDisk(t *testing.T) (tune func(*cluster.Config), dir func(id string) strin
 	}, dir
 }
 
-// configOf is the configuration with which a member is opened.
+// configOf returns the configuration with which a member is opened.
 func (v *virtual) configOf(id string) cluster.Config {
 	cfg := cluster.Config{ID: id, Peers: v.peers, Network: v.net.Host(id), Logger: testLogger(v.t, id)}
 	v.tune(&cfg)
@@ -89,8 +89,8 @@ func TestClusterGoesOnFromOneMemberWhenTwoOfThreeAreLost(t *testing.T) {
 	})
 }
 
-// oldMembersDoNoHarm lets the other members of the former cluster come back: as a
-// majority of it they go on with that, and have nothing to say to the new one.
+// oldMembersDoNoHarm restarts the other members of the old cluster. They form a quorum and resume
+// that cluster, but must not affect the new one.
 func (v *virtual) oldMembersDoNoHarm(node *cluster.Node) {
 	t, ctx := v.t, within(v.t, time.Hour)
 	term := node.Status().Term
@@ -111,7 +111,7 @@ func (v *virtual) oldMembersDoNoHarm(node *cluster.Node) {
 	v.stop("c")
 }
 
-// A member that has joined is in no list: the log says who the voters are and where.
+// A member that has joined has no peer list, so the voters and their addresses come from its log.
 func TestMemberThatHasJoinedBecomesTheClusterThatIsLeft(t *testing.T) {
 	tune, _ := onDisk(t)
 	inVirtualTime(t, 2, func(cfg *cluster.Config) { tune(cfg); withToken(cfg) }, func(t *testing.T, v *virtual) {
@@ -140,7 +140,7 @@ func TestMemberThatHasJoinedBecomesTheClusterThatIsLeft(t *testing.T) {
 	})
 }
 
-// A recovery that ends between its steps is repeated.
+// A recovery that is interrupted between its steps can be repeated.
 func TestInterruptedRecoveryIsRepeated(t *testing.T) {
 	tune, dir := onDisk(t)
 	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
@@ -213,7 +213,7 @@ func TestExpiredCertificateMakesNoSecondClusterBesideALivingOne(t *testing.T) {
 	}
 }
 
-// withCertificates lets members speak TLS. The certificates of some are good for a minute.
+// withCertificates enables TLS. The certificates of the members in brief expire after a minute.
 func withCertificates(t *testing.T, brief []string) func(*cluster.Config) {
 	authority := sync.OnceValues(certs.NewAuthority) // in virtual time
 	return func(cfg *cluster.Config) {

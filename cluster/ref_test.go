@@ -15,14 +15,14 @@ import (
 	"example.com/gstate/tree"
 )
 
-// user is what most tests of typed handles keep.
+// user is the value type in most tests of typed handles.
 type user struct {
 	Name string `json:"name"`
 	Age  int    `json:"age"`
 }
 
-// TestUpdatesOfARefLoseNothing has all instances add to one field at once, while
-// others write beside it.
+// TestUpdatesOfARefLoseNothing increments one field from all nodes concurrently, while other writes
+// change neighboring data.
 func TestUpdatesOfARefLoseNothing(t *testing.T) {
 	const each = 20
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
@@ -64,8 +64,8 @@ func birthday(u user) (user, error) {
 	return u, nil
 }
 
-// TestUpdateOfARefIsDecidedWhereItIsApplied: a late instance updates what it still
-// sees, or does not see yet.
+// TestUpdateOfARefIsDecidedWhereItIsApplied updates an item on a lagging node, which still sees a
+// deleted item or does not see a new one yet.
 func TestUpdateOfARefIsDecidedWhereItIsApplied(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		leader, late := v.leader(), v.follower()
@@ -95,7 +95,7 @@ func TestUpdateOfARefIsDecidedWhereItIsApplied(t *testing.T) {
 	})
 }
 
-// release2 is what a newer release makes of a user.
+// release2 is the user type of a newer release.
 type release2 struct {
 	user
 	Mail  string            `json:"mail"`
@@ -108,7 +108,7 @@ type room2 struct {
 	Quiet bool `json:"quiet"`
 }
 
-// release1 knows less of it.
+// release1 is the user type of an older release, with fewer fields.
 type release1 struct {
 	user
 	Rooms map[string]struct {
@@ -148,8 +148,8 @@ func TestUpdateKeepsFieldsThatTheTypeDoesNotKnow(t *testing.T) {
 	})
 }
 
-// TestUpdateDropsUnknownFieldsThatHideWhatItWrites: encoding/json reads a field by
-// its name in another case, and then does not read what was written.
+// TestUpdateDropsUnknownFieldsThatHideWhatItWrites: encoding/json matches field names
+// case-insensitively, so a preserved field could shadow the written one.
 func TestUpdateDropsUnknownFieldsThatHideWhatItWrites(t *testing.T) {
 	type capital struct{ Age int }
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
@@ -165,8 +165,8 @@ func TestUpdateDropsUnknownFieldsThatHideWhatItWrites(t *testing.T) {
 	})
 }
 
-// TestRefReadsWhatItHasWritten, whatever stood there before, and writing it again
-// is no change.
+// TestRefReadsWhatItHasWritten overwrites values of any kind, and checks that repeating the write
+// changes nothing.
 func TestRefReadsWhatItHasWritten(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
@@ -371,7 +371,7 @@ func TestWritesOfARefThatCannotBe(t *testing.T) {
 	})
 }
 
-// TestWatchOfARefGoesOnAfterAWrongShape, and says where it was.
+// TestWatchOfARefGoesOnAfterAWrongShape also checks that the error names the path.
 func TestWatchOfARefGoesOnAfterAWrongShape(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		node, reader := v.nodes[v.leader()], v.nodes[v.follower()]

@@ -10,7 +10,8 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// TestFlippedBitInAnOldSnapshotCostsNoOther, and it goes when its time has come.
+// TestFlippedBitInAnOldSnapshotCostsNoOther also checks that the corrupt snapshot is deleted once
+// it is superseded.
 func TestFlippedBitInAnOldSnapshotCostsNoOther(t *testing.T) {
 	for name, flipped := range map[string]string{"it has no id": `"IE"`, "it cannot be read": `#ID"`} {
 		t.Run(name, func(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// fillable returns disks of which those of some members are full while the flag is set.
+// fillable simulates full disks on the members that fills selects, while the flag is set.
 func fillable(fills func(id string) bool) (tune func(*cluster.Config), full *atomic.Bool) {
 	full = new(atomic.Bool)
 	return func(cfg *cluster.Config) {
@@ -52,7 +52,7 @@ func TestLeaderWhoseDiskFillsStandsAsideUntilThereIsRoom(t *testing.T) {
 	})
 }
 
-// Whether there is a leader meanwhile depends on who notices first.
+// Whether there is a leader in the meantime depends on which member detects its full disk first.
 func TestClusterWhoseDisksAreAllFullGoesOnWithRoom(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		tune, full := fillable(func(string) bool { return true })

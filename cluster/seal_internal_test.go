@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestStoredEntryWhoseTypeOrTermFlipsIsNotApplied: an entry's own checksum is
-// over its commands alone.
+// TestStoredEntryWhoseTypeOrTermFlipsIsNotApplied matters because the checksum inside an entry's
+// data covers only its commands.
 func TestStoredEntryWhoseTypeOrTermFlipsIsNotApplied(t *testing.T) {
 	for name, spoil := range map[string]func(*raft.Log){
 		"type":     func(l *raft.Log) { l.Type ^= 1 },
@@ -50,8 +50,8 @@ func TestStoredEntryWhoseTypeOrTermFlipsIsNotApplied(t *testing.T) {
 	}
 }
 
-// TestVoteThatFlipsOnDiskIsNotForgotten: a member with a term or a vote that is
-// not its own could vote twice in one term.
+// TestVoteThatFlipsOnDiskIsNotForgotten: a member with a corrupt term or vote could vote twice in
+// one term.
 func TestVoteThatFlipsOnDiskIsNotForgotten(t *testing.T) {
 	below := raft.NewInmemStore()
 	store := &stableStore{StableStore: below, latch: &latch{failed: func(error) {}}}
@@ -101,7 +101,8 @@ func TestVoteThatFlipsOnDiskIsNotForgotten(t *testing.T) {
 	}
 }
 
-// TestEntryThatStandsForAnotherIsNotApplied: its own seal is right.
+// TestEntryThatStandsForAnotherIsNotApplied covers an entry with a valid checksum at the wrong
+// index.
 func TestEntryThatStandsForAnotherIsNotApplied(t *testing.T) {
 	entry := sealedEntry(&raft.Log{Index: 7, Term: 2, Type: raft.LogCommand, Data: []byte("entry")})
 	if err := unsealEntry(8, entry); !errors.Is(err, ErrCorrupt) {

@@ -7,9 +7,9 @@ import (
 	"example.com/gstate/fsm"
 )
 
-// TestSessionDoesNotEndBetweenItsRefreshes, however long it may be silent for the
-// sake of its items: the instance would number its next writes in another one, and
-// no longer refresh the one that keeps them.
+// TestSessionDoesNotEndBetweenItsRefreshes covers a lease TTL longer than the session's own. If the
+// session expired, the node would open a new one and stop refreshing the session that owns its
+// items.
 func TestSessionDoesNotEndBetweenItsRefreshes(t *testing.T) {
 	for _, ttl := range []time.Duration{MinSessionTTL, time.Hour, 24 * time.Hour, 30 * 24 * time.Hour} {
 		if pause := refreshPause(ttl); 2*pause >= min(ttl, fsm.SessionTTL*time.Millisecond) {

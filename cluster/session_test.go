@@ -15,7 +15,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// sessionTTL is how long an instance may be silent in these tests.
+// sessionTTL is the TTL of the session leases in these tests.
 const sessionTTL = 10 * time.Second
 
 var (
@@ -24,8 +24,8 @@ var (
 	counted = path("left")
 )
 
-// attend makes a an instance with an item for as long as it lives, another one
-// that lives with that, and something to do when it leaves.
+// attend gives a node an ephemeral item, a second item that depends on it, and an OnLeave
+// operation.
 func attend(t *testing.T, node *cluster.Node) {
 	t.Helper()
 	mustApply(t, node,
@@ -53,14 +53,14 @@ func attends(node *cluster.Node) bool {
 	return first
 }
 
-// departure is how a node saw the items go.
+// departure records how a node observed the deletion of the items.
 type departure struct {
 	after    time.Duration
 	expelled []cluster.Expelled
 }
 
-// awaitDeparture waits until the items are gone on a node. What makes them go is
-// done once the node's watch has begun, so that it can tell why they went.
+// awaitDeparture waits until the items are deleted on a node. It calls cause after the watch has
+// started, so that the watch reports the reason.
 func awaitDeparture(t *testing.T, node *cluster.Node, cause func()) departure {
 	t.Helper()
 	began := time.Now()
@@ -122,7 +122,7 @@ func TestEphemeralItemLivesAsLongAsItsInstance(t *testing.T) {
 	})
 }
 
-// TestClosedInstanceLeavesAtOnce: others need not wait for its silence.
+// TestClosedInstanceLeavesAtOnce checks that other nodes need not wait for the TTL to expire.
 func TestClosedInstanceLeavesAtOnce(t *testing.T) {
 	for name, end := range map[string]func(*cluster.Node) error{
 		"Close":    (*cluster.Node).Close,
@@ -160,8 +160,8 @@ func TestClosedInstanceLeavesAtOnce(t *testing.T) {
 	}
 }
 
-// TestShorterSilenceIsKeptAtOnce: the one before may have been an hour, a third of
-// which has hardly begun.
+// TestShorterSilenceIsKeptAtOnce checks that a shorter TTL changes the keepalive interval
+// immediately. The previous interval may have been a third of an hour.
 func TestShorterSilenceIsKeptAtOnce(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.follower()]
@@ -175,8 +175,8 @@ func TestShorterSilenceIsKeptAtOnce(t *testing.T) {
 	})
 }
 
-// TestCloseWithoutAMajorityIsBounded, with ephemeral items, of a leader too, and
-// again when it is closed.
+// TestCloseWithoutAMajorityIsBounded closes nodes with ephemeral items, including a leader, and
+// closes them twice.
 func TestCloseWithoutAMajorityIsBounded(t *testing.T) {
 	for _, leads := range []bool{true, false} {
 		t.Run(fmt.Sprintf("leader %v", leads), func(t *testing.T) {
@@ -202,7 +202,8 @@ func TestCloseWithoutAMajorityIsBounded(t *testing.T) {
 	}
 }
 
-// TestDeadInstanceIsGoneAfterItsSilence, not earlier and little later.
+// TestDeadInstanceIsGoneAfterItsSilence checks that the items expire no earlier than the TTL, and
+// not much later.
 func TestDeadInstanceIsGoneAfterItsSilence(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		follower := v.follower()
@@ -210,14 +211,14 @@ func TestDeadInstanceIsGoneAfterItsSilence(t *testing.T) {
 		time.Sleep(time.Minute)
 		other := v.nodes[v.besides(follower)]
 		seen := awaitDeparture(t, other, func() {
-			v.net.Isolate(follower) // what it says while it is closed does not arrive
+			v.net.Isolate(follower) // so the revocation sent by Close is lost
 			v.stop(follower)
 		})
 		seen.mustBe(t, other, sessionTTL-sessionTTL/3, sessionTTL+leaseBound)
 	})
 }
 
-// besides returns the id of another node.
+// besides returns the ID of a node other than id.
 func (v *virtual) besides(id string) string {
 	for _, peer := range v.peers {
 		if peer.ID != id {
@@ -227,7 +228,8 @@ func (v *virtual) besides(id string) string {
 	return ""
 }
 
-// TestInstanceThatWasCutOffBeginsAnew: it has lost its items and nothing else.
+// TestInstanceThatWasCutOffBeginsAnew checks that a node whose session expired in a partition loses
+// only its ephemeral items.
 func TestInstanceThatWasCutOffBeginsAnew(t *testing.T) {
 	tier.Slow(t)
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
@@ -265,8 +267,8 @@ func TestInstanceThatWasCutOffBeginsAnew(t *testing.T) {
 	})
 }
 
-// TestEphemeralItemOutlivesLeaders: neither an election nor another leader ends
-// it, wherever its instance is.
+// TestEphemeralItemOutlivesLeaders checks that elections and leader changes do not expire the item,
+// whichever node owns it.
 func TestEphemeralItemOutlivesLeaders(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		v.leader()
@@ -284,7 +286,7 @@ func TestEphemeralItemOutlivesLeaders(t *testing.T) {
 	})
 }
 
-// TestEphemeralItemOutlivesShortCuts: a refresh that was lost is soon made up for.
+// TestEphemeralItemOutlivesShortCuts checks that a lost keepalive is retried in time.
 func TestEphemeralItemOutlivesShortCuts(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		id := v.follower()
@@ -302,8 +304,8 @@ func TestEphemeralItemOutlivesShortCuts(t *testing.T) {
 	})
 }
 
-// TestNextSessionTakesItsItemsOver: an instance that was started again does not
-// lose what it has set again to the silence of the one before.
+// TestNextSessionTakesItsItemsOver checks that items that a restarted node has set again do not
+// expire with its previous session.
 func TestNextSessionTakesItsItemsOver(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		id := v.follower()
@@ -322,7 +324,7 @@ func TestNextSessionTakesItsItemsOver(t *testing.T) {
 	})
 }
 
-// TestItemOfCreateHasALeaseAtOnce: its key is not known before.
+// TestItemOfCreateHasALeaseAtOnce covers an item whose key is not known before the write.
 func TestItemOfCreateHasALeaseAtOnce(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.follower()]
@@ -357,8 +359,8 @@ func TestItemOfCreateHasALeaseAtOnce(t *testing.T) {
 	})
 }
 
-// TestViewOfATransactionShowsNothingThatFollowsLater: else the function would do
-// what is then refused, for as long as others write.
+// TestViewOfATransactionShowsNothingThatFollowsLater: otherwise the function would issue operations
+// that are then rejected, and retry for as long as other writes continue.
 func TestViewOfATransactionShowsNothingThatFollowsLater(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		v.leader()
@@ -391,8 +393,8 @@ func TestViewOfATransactionShowsNothingThatFollowsLater(t *testing.T) {
 	})
 }
 
-// TestWatchTellsWhyItemsWent, and only of what stood where it looks; also when
-// it comes late, and not again with the next event.
+// TestWatchTellsWhyItemsWent checks that a watch reports only the automatic deletions at its path,
+// does so even if it lags, and does not repeat them in the next event.
 func TestWatchTellsWhyItemsWent(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.follower()]

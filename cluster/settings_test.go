@@ -8,8 +8,8 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// TestLimitsThatAreLoweredHoldOnEveryMember, and nobody is kept from removing what was
-// written before.
+// TestLimitsThatAreLoweredHoldOnEveryMember also checks that existing items above the limits can
+// still be deleted.
 func TestLimitsThatAreLoweredHoldOnEveryMember(t *testing.T) {
 	inVirtualTime(t, 3, withToken, func(t *testing.T, v *virtual) {
 		ctx, large := within(t, time.Minute), path("large")

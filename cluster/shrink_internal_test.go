@@ -11,7 +11,7 @@ import (
 	berrors "go.etcd.io/bbolt/errors"
 )
 
-// longLog makes a log file that had 2500 entries, and has the last ones only.
+// longLog creates a log file that once had 2,500 entries and keeps only the last ones.
 func longLog(t *testing.T, from uint64) (path string, size int64) {
 	t.Helper()
 	path = filepath.Join(t.TempDir(), logFile)
@@ -81,7 +81,7 @@ func TestLogKeepsItsSize(t *testing.T) {
 	}
 }
 
-// TestLogThatCannotBeCopiedIsUsedAsItIs has no room for a copy, as on a full disk.
+// TestLogThatCannotBeCopiedIsUsedAsItIs makes the copy fail, as on a full disk.
 func TestLogThatCannotBeCopiedIsUsedAsItIs(t *testing.T) {
 	path, size := longLog(t, 2401)
 	if err := os.MkdirAll(filepath.Join(path+".dense", "in the way"), 0o700); err != nil {
@@ -98,8 +98,8 @@ func TestLogThatCannotBeCopiedIsUsedAsItIs(t *testing.T) {
 	openBoltStore(t, path)
 }
 
-// TestProcessThatFoundTheFormerLogDoesNotGetIt has a second name for the file, in
-// the place of a process that has opened it already.
+// TestProcessThatFoundTheFormerLogDoesNotGetIt uses a hard link to the old file to simulate a
+// process that has already opened it.
 func TestProcessThatFoundTheFormerLogDoesNotGetIt(t *testing.T) {
 	path, _ := longLog(t, 2401)
 	former := path + ".found"
@@ -114,7 +114,7 @@ func TestProcessThatFoundTheFormerLogDoesNotGetIt(t *testing.T) {
 		t.Error("the former log still takes room")
 	}
 	options := boltOptions(false)
-	options.Timeout = 1 // at once
+	options.Timeout = 1 // fail immediately
 	if _, err := bbolt.Open(former, 0o600, options); !errors.Is(err, berrors.ErrTimeout) {
 		t.Errorf("the former log opens with %v", err)
 	}

@@ -19,8 +19,7 @@ import (
 // testMembers is the configuration of the snapshots below.
 var testMembers = raft.Configuration{Servers: []raft.Server{{ID: "a", Address: "a"}, {ID: "b", Address: "b"}}}
 
-// snapshotFolder makes a folder with a snapshot of entry 28 and one of entry
-// 52.
+// snapshotFolder creates a directory with snapshots at entries 28 and 52.
 func snapshotFolder(t *testing.T) (dir string, store raft.SnapshotStore) {
 	t.Helper()
 	dir = t.TempDir()
@@ -48,9 +47,8 @@ func snapshotFolder(t *testing.T) (dir string, store raft.SnapshotStore) {
 	return dir, store
 }
 
-// TestSnapshotIsNotBelievedWhatItsDescriptionSays flips each bit of the newest
-// meta.json. A wrong term would cost the log, and a wrong index would have
-// entries passed over.
+// TestSnapshotIsNotBelievedWhatItsDescriptionSays flips bits in each byte of the newest meta.json.
+// A wrong term would cause the log to be deleted, and a wrong index would skip entries.
 func TestSnapshotIsNotBelievedWhatItsDescriptionSays(t *testing.T) {
 	dir, store := snapshotFolder(t)
 	list, err := store.List()
@@ -81,8 +79,8 @@ func TestSnapshotIsNotBelievedWhatItsDescriptionSays(t *testing.T) {
 	}
 }
 
-// noticed reports whether the newest snapshot is taken for damaged. One that is
-// not must be shown to the engine as it was.
+// noticed reports whether the newest snapshot is detected as damaged. If it is not, Raft must see
+// its original metadata.
 func noticed(t *testing.T, store raft.SnapshotStore, dir string, want *raft.SnapshotMeta) bool {
 	t.Helper()
 	got, err := readSnapshots(store, testMembers, dir)
@@ -99,8 +97,8 @@ func noticed(t *testing.T, store raft.SnapshotStore, dir string, want *raft.Snap
 		}
 		return true
 	}
-	// The engine does not use Peers in this version, and the index of the
-	// configuration for nothing that it does.
+	// Raft ignores Peers in this snapshot version, and the configuration index does not affect its
+	// behavior.
 	now := *shown[0]
 	now.Peers, now.ConfigurationIndex = want.Peers, want.ConfigurationIndex
 	if got.index != 52 || !reflect.DeepEqual(&now, want) {
@@ -110,15 +108,15 @@ func noticed(t *testing.T, store raft.SnapshotStore, dir string, want *raft.Snap
 	return false
 }
 
-// unopenable is a store of snapshots that opens none.
+// unopenable is a snapshot store whose Open always fails.
 type unopenable struct{ raft.SnapshotStore }
 
 func (unopenable) Open(string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return nil, nil, io.ErrNoProgress
 }
 
-// TestMemberReadsItsSnapshotOnce when it starts: the state machine takes what was read to
-// check it, and whoever comes later reads the store.
+// TestMemberReadsItsSnapshotOnce checks that the state machine reuses the content that was verified
+// at startup, and that later callers read from the store.
 func TestMemberReadsItsSnapshotOnce(t *testing.T) {
 	dir, store := snapshotFolder(t)
 	from, err := readSnapshots(store, testMembers, dir)
@@ -140,8 +138,8 @@ func TestMemberReadsItsSnapshotOnce(t *testing.T) {
 	}
 }
 
-// TestLogMustReplaceADamagedSnapshot: a member starts from an older snapshot
-// only if it has everything since.
+// TestLogMustReplaceADamagedSnapshot checks that a member starts from an older snapshot only if its
+// log has all later entries.
 func TestLogMustReplaceADamagedSnapshot(t *testing.T) {
 	damage := errors.New("damaged")
 	for name, test := range map[string]struct {
@@ -171,8 +169,8 @@ func TestLogMustReplaceADamagedSnapshot(t *testing.T) {
 	}
 }
 
-// TestSnapshotThatIsDamagedWhileItIsWrittenIsNotKept: the engine compacts its log only after
-// a Close without an error.
+// TestSnapshotThatIsDamagedWhileItIsWrittenIsNotKept checks that Close fails, because Raft compacts
+// its log only after a successful Close.
 func TestSnapshotThatIsDamagedWhileItIsWrittenIsNotKept(t *testing.T) {
 	dir := t.TempDir()
 	files, err := raft.NewFileSnapshotStoreWithLogger(dir, allSnapshots, hclog.NewNullLogger())

@@ -22,7 +22,7 @@ func logOf(t *testing.T, first, last, term uint64) *raft.InmemStore {
 	return logs
 }
 
-// openGuard returns the guard of a log as it is at a start.
+// openGuard wraps a log in a snapshotLog, as at startup.
 func openGuard(t *testing.T, logs raft.LogStore, store raft.SnapshotStore) *snapshotLog {
 	t.Helper()
 	from, err := readSnapshots(store, raft.Configuration{}, "")
@@ -36,7 +36,7 @@ func openGuard(t *testing.T, logs raft.LogStore, store raft.SnapshotStore) *snap
 	return s
 }
 
-// receive makes a snapshot of the leader's complete, without taking it.
+// receive stores a snapshot from the leader, without restoring it.
 func receive(t *testing.T, s *snapshotLog, below raft.SnapshotStore, index, term uint64) {
 	t.Helper()
 	store := &snapshotStore{SnapshotStore: below, log: s}
@@ -53,14 +53,14 @@ func receive(t *testing.T, s *snapshotLog, below raft.SnapshotStore, index, term
 	}
 }
 
-// install does with a snapshot of the leader's what the engine does.
+// install stores and restores a snapshot from the leader, as Raft does.
 func install(t *testing.T, s *snapshotLog, below raft.SnapshotStore, index, term uint64) {
 	t.Helper()
 	receive(t, s, below, index, term)
 	take(t, s, below)
 }
 
-// take lets the state machine take the snapshot that was received last.
+// take restores the last received snapshot into the state machine.
 func take(t *testing.T, s *snapshotLog, below raft.SnapshotStore) {
 	t.Helper()
 	store := &snapshotStore{SnapshotStore: below, log: s}
@@ -78,9 +78,9 @@ func take(t *testing.T, s *snapshotLog, below raft.SnapshotStore) {
 	}
 }
 
-// TestOwnSnapshotBesideAnInstalledOneLeavesNoGap: the log was held against the one
-// that was completed last. It kept the entries from before the installed one, those
-// after it followed them, and the next start refused the log.
+// TestOwnSnapshotBesideAnInstalledOneLeavesNoGap checks that the log is compared with the installed
+// snapshot, not with the last completed one. Otherwise it would keep the entries before the
+// installed snapshot, and the next start would reject the log for its gap.
 func TestOwnSnapshotBesideAnInstalledOneLeavesNoGap(t *testing.T) {
 	logs, below, own := logOf(t, 1, 10, 1), raft.NewInmemSnapshotStore(), raft.NewInmemSnapshotStore()
 	s := openGuard(t, logs, below)
@@ -133,7 +133,7 @@ func TestLogThatDoesNotGoWithASnapshot(t *testing.T) {
 			if got := contents(t, logs); got != test.after || s.tainted() != test.tainted {
 				t.Errorf("the log is %s, tainted %v, want %s and %v", got, s.tainted(), test.after, test.tainted)
 			}
-			// The process ends here, and starts again.
+			// Simulate a crash and restart.
 			again := openGuard(t, logs, below)
 			if got := contents(t, logs); got != test.reopened || again.tainted() {
 				t.Errorf("at the next start the log is %s, want %s", got, test.reopened)
@@ -146,7 +146,7 @@ func TestTaintEndsWithTheFirstEntriesAfterTheSnapshot(t *testing.T) {
 	logs, below := logOf(t, 1, 10, 1), raft.NewInmemSnapshotStore()
 	s := openGuard(t, logs, below)
 	install(t, s, below, 5, 2)
-	// The engine finds the conflict at entry 6.
+	// Raft finds the conflict at entry 6.
 	if err := s.DeleteRange(6, 10); err != nil {
 		t.Fatal(err)
 	}
@@ -161,7 +161,7 @@ func TestTaintEndsWithTheFirstEntriesAfterTheSnapshot(t *testing.T) {
 func TestMessagesAreReadByWhatTheSnapshotCovers(t *testing.T) {
 	for name, test := range map[string]struct {
 		previous, first, last, commit uint64
-		applied                       uint64 // 10 if it is 0
+		applied                       uint64 // 0 means 10
 		want                          string
 	}{
 		"after the snapshot":                    {11, 12, 13, 50, 0, "previous 11, entries [12 13], commit 13"},

@@ -11,17 +11,16 @@ import (
 	"example.com/gstate/tree"
 )
 
-// TestMemberWhoseLogContradictsASnapshotCatchesUp cuts off a leader that has
-// entries which never commit, lets the others take a snapshot that ends at the
-// index of one of them, and heals. The engine alone then sends the snapshot
-// for ever (hashicorp/raft#697).
+// TestMemberWhoseLogContradictsASnapshotCatchesUp partitions a leader that has uncommitted entries,
+// lets the others take a snapshot that ends at the index of one of them, and heals the partition.
+// Raft alone would resend the snapshot forever (hashicorp/raft#697).
 func TestMemberWhoseLogContradictsASnapshotCatchesUp(t *testing.T) {
 	for committed := range 4 {
 		t.Run(fmt.Sprint(committed, " writes on the other side"), func(t *testing.T) {
 			often := func(cfg *cluster.Config) { cfg.SnapshotAge, cfg.TrailingLogs = time.Second, 1 }
 			inVirtualTime(t, 3, often, func(t *testing.T, v *virtual) {
 				old, other := v.leader(), v.follower()
-				for _, node := range v.nodes { // each has its session from now on
+				for _, node := range v.nodes { // opens each node's session
 					if _, err := node.Set(within(t, time.Minute), path("n"), 0); err != nil {
 						t.Fatal(err)
 					}
@@ -38,7 +37,7 @@ func TestMemberWhoseLogContradictsASnapshotCatchesUp(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				time.Sleep(10 * time.Second) // a snapshot is taken, the log is cut
+				time.Sleep(10 * time.Second) // waits for a snapshot and log compaction
 				v.net.HealAll()
 				if _, err := v.nodes[other].Set(within(t, time.Minute), path("kept"), "healed"); err != nil {
 					t.Fatal(err)
@@ -49,11 +48,10 @@ func TestMemberWhoseLogContradictsASnapshotCatchesUp(t *testing.T) {
 	}
 }
 
-// TestEntriesThatWereNeverCommittedAreNeverShown lets a leader that was cut
-// off, with entries that nobody else has, catch up by a snapshot, lead again,
-// and bring a member up to date that has lost everything. The false entries lie
-// before the snapshot. How many good ones come before them decides where the
-// engine's messages of a few entries each end, and so whether they would show.
+// TestEntriesThatWereNeverCommittedAreNeverShown lets a partitioned leader with unreplicated
+// entries catch up by a snapshot, lead again, and replicate to a member with an empty log. The
+// stale entries lie before the snapshot. The number of valid entries before them determines where
+// Raft's AppendEntries batches end, and so whether the stale ones would be exposed.
 func TestEntriesThatWereNeverCommittedAreNeverShown(t *testing.T) {
 	for good := 0; good < 17; good += tier.Pick(8, 1) {
 		t.Run(fmt.Sprint(good, " entries before them"), func(t *testing.T) {
@@ -83,7 +81,7 @@ func TestEntriesThatWereNeverCommittedAreNeverShown(t *testing.T) {
 					}
 					time.Sleep(10 * time.Millisecond)
 				}
-				v.tune = func(cfg *cluster.Config) { cfg.SnapshotEntries, cfg.TrailingLogs = 1<<40, 50 } // none of its own
+				v.tune = func(cfg *cluster.Config) { cfg.SnapshotEntries, cfg.TrailingLogs = 1<<40, 50 } // no local snapshots
 				v.stop(old)
 				v.start(old)
 				v.tune = often

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// hindered is a store of snapshots, and its sink, with something before each step.
+// hindered is a snapshot store and sink that runs a hook before each step.
 type hindered struct {
 	raft.SnapshotStore
 	raft.SnapshotSink
@@ -29,7 +29,8 @@ func (h hindered) Write(data []byte) (int, error) { return len(data), h.before("
 func (h hindered) Close() error                   { return h.before("close") }
 func (h hindered) Cancel() error                  { return h.before("cancel") }
 
-// writeHindered writes a snapshot into a folder, and cancels it if that is the step to be hindered.
+// writeHindered writes a snapshot to dir, and calls hinder before step. It cancels the snapshot if
+// step is the cancellation.
 func writeHindered(t *testing.T, dir, step string, hinder func() error) (failure error) {
 	files, err := raft.NewFileSnapshotStoreWithLogger(dir, allSnapshots, hclog.NewNullLogger())
 	if err != nil {

@@ -41,7 +41,7 @@ func TestAllNodesTellTheSameMembersAndLeader(t *testing.T) {
 				t.Fatalf("%s tells %d members", id, len(members))
 			}
 			for i, member := range members {
-				member.LastContact, member.Behind = time.Time{}, 0 // the leader's
+				member.LastContact, member.Behind = time.Time{}, 0 // set only on the leader
 				want := cluster.Member{ID: v.peers[i].ID, Address: v.peers[i].Address, Voter: true, Leader: v.peers[i].ID == leader, Self: v.peers[i].ID == id}
 				if member != want {
 					t.Errorf("%s tells %+v, want %+v", id, member, want)

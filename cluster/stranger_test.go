@@ -12,13 +12,13 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// TestRemovedMemberNeitherWritesNorLeads, by the connections that it has or by new ones.
+// TestRemovedMemberNeitherWritesNorLeads covers both existing and new connections.
 func TestRemovedMemberNeitherWritesNorLeads(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		comeToRest()
 		ctx, leader, id := within(t, time.Minute), v.leader(), v.follower()
 		removed, command := v.nodes[id], fsm.AppendCommand(nil, fsm.KindOpenSession, fsm.Header{}, nil)
-		removed.ClaimTerm(ctx, leader, 1) // which is over, and opens a connection
+		removed.ClaimTerm(ctx, leader, 1) // a stale term; this only opens a connection
 		if err := removed.Forward(ctx, leader, command); err != nil {
 			t.Fatal(err)
 		}
@@ -29,7 +29,7 @@ func TestRemovedMemberNeitherWritesNorLeads(t *testing.T) {
 			t.Errorf("a write of who was removed: %v", err)
 		}
 		term := v.nodes[leader].Status().Term
-		for range 4 { // more than it has connections
+		for range 4 { // more than the pooled connections
 			removed.ClaimTerm(ctx, leader, term+7)
 		}
 		synctest.Wait()
@@ -39,7 +39,8 @@ func TestRemovedMemberNeitherWritesNorLeads(t *testing.T) {
 	})
 }
 
-// TestMemberFollowsALeaderThatJoinedWhileItWasAway, and that is not in its list.
+// TestMemberFollowsALeaderThatJoinedWhileItWasAway covers a leader that is missing from the
+// member's configuration.
 func TestMemberFollowsALeaderThatJoinedWhileItWasAway(t *testing.T) {
 	tier.Slow(t)
 	for _, candidate := range []bool{false, true} {
@@ -65,8 +66,8 @@ func TestMemberFollowsALeaderThatJoinedWhileItWasAway(t *testing.T) {
 	}
 }
 
-// TestMemberThatLeavesTakesItsEphemeralItemsAlong, while it may still write, also when it
-// has to wait for a leader.
+// TestMemberThatLeavesTakesItsEphemeralItemsAlong checks that Leave deletes the items while the
+// node may still write, even if it must first wait for a leader.
 func TestMemberThatLeavesTakesItsEphemeralItemsAlong(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		ctx, leader, leaving := within(t, time.Minute), v.nodes[v.leader()], v.nodes[v.follower()]

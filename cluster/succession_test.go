@@ -13,8 +13,8 @@ import (
 	"example.com/gstate/transport"
 )
 
-// TestLeaderThatDiesIsReplacedAtOnce, and not after the heartbeat timeout, by a member
-// that has all that was acknowledged. Of the five, one was out of reach already.
+// TestLeaderThatDiesIsReplacedAtOnce checks that a member with all acknowledged writes takes over
+// before the heartbeat timeout. One of the five members is already unreachable.
 func TestLeaderThatDiesIsReplacedAtOnce(t *testing.T) {
 	for members, limit := range map[int]time.Duration{3: 200 * time.Millisecond, 5: 600 * time.Millisecond} {
 		inVirtualTime(t, members, nil, func(t *testing.T, v *virtual) {
@@ -45,7 +45,7 @@ func TestLeaderThatDiesIsReplacedAtOnce(t *testing.T) {
 	}
 }
 
-// refusing is the network of a member to which connections to one address are refused.
+// refusing is a network that refuses connections to one address.
 type refusing struct {
 	transport.Network
 	address *atomic.Value
@@ -58,7 +58,7 @@ func (r refusing) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return r.Network.Dial(ctx, address)
 }
 
-// TestLeaderThatOneMemberTakesForDeadStays, whichever member that is.
+// TestLeaderThatOneMemberTakesForDeadStays tries each follower as the member that cannot connect.
 func TestLeaderThatOneMemberTakesForDeadStays(t *testing.T) {
 	refused := map[string]*atomic.Value{"a": {}, "b": {}, "c": {}}
 	refuse := func(cfg *cluster.Config) { cfg.Network = refusing{cfg.Network, refused[cfg.ID]} }

@@ -38,7 +38,7 @@ func TestSurveyNamesTheMemberThatDoesNotAnswer(t *testing.T) {
 		if _, err := v.nodes[leader].Set(within(t, time.Minute), path("a"), 1); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Second) // until the other one has it too
+		time.Sleep(time.Second) // until the other member has the write too
 		checkReports(t, v, v.nodes[leader].Survey(within(t, time.Minute)), silent)
 		for _, report := range v.nodes[silent].Survey(within(t, time.Minute)) {
 			if (report.Err == nil) != report.Self {
@@ -58,7 +58,7 @@ func TestSurveyOfAClosedNode(t *testing.T) {
 	})
 }
 
-// checkReports compares reports with what the nodes say, but for one that is silent.
+// checkReports compares reports with each node's own status, except for the unreachable member.
 func checkReports(t *testing.T, v *virtual, reports []cluster.MemberReport, silent string) {
 	t.Helper()
 	if len(reports) != len(v.peers) {

@@ -8,8 +8,8 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// TestLogOfLargeEntriesIsCutByBytes writes 24 MiB in few entries, which the
-// engine alone would keep behind each snapshot.
+// TestLogOfLargeEntriesIsCutByBytes writes 24 MiB in a few entries, all of which Raft alone would
+// keep after each snapshot.
 func TestLogOfLargeEntriesIsCutByBytes(t *testing.T) {
 	often := func(cfg *cluster.Config) { cfg.SnapshotBytes, cfg.TrailingBytes = 4<<20, 8<<20 }
 	inVirtualTime(t, 1, often, func(t *testing.T, v *virtual) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestTrailReachesBackByBytes holds the trail against a plain list of sizes.
+// TestTrailReachesBackByBytes compares the trail with a plain list of sizes.
 func TestTrailReachesBackByBytes(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for run := range 100 {
@@ -29,7 +29,7 @@ func TestTrailReachesBackByBytes(t *testing.T) {
 		for _, size := range sizes[first-1:] {
 			kept += size
 		}
-		if kept > limit || !cuts && kept+2*markedBytes < limit { // what was cut may count
+		if kept > limit || !cuts && kept+2*markedBytes < limit { // truncated entries may still count
 			t.Errorf("run %d: %d bytes are kept, the limit is %d", run, kept, limit)
 		}
 	}

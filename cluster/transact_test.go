@@ -14,9 +14,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// TestTransfersKeepTheSum has instances move money between the same few
-// accounts at once. No view of any instance may have another sum, or an
-// overdrawn account.
+// TestTransfersKeepTheSum moves money between a few accounts from all nodes concurrently. No node
+// may ever see a different total or an overdrawn account.
 func TestTransfersKeepTheSum(t *testing.T) {
 	const accounts, each = 4, 100
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
@@ -56,7 +55,7 @@ func account(i int) tree.Path { return path("accounts", fmt.Sprint(i)) }
 
 var errTooLittle = errors.New("too little on the account")
 
-// transfers makes twenty transfers, as far as there is enough.
+// transfers makes 20 transfers, as far as the balances allow.
 func transfers(t *testing.T, node *cluster.Node, random *rand.Rand, accounts int) {
 	for range 20 {
 		from, to, amount := random.IntN(accounts), random.IntN(accounts), random.Int64N(60)
@@ -93,8 +92,8 @@ func checkAccounts(t *testing.T, accounts tree.Value, want int64) {
 	}
 }
 
-// meanwhile makes a write through another node when the transaction has read,
-// the first time it runs, and counts the runs.
+// meanwhile makes a write through another node after the reads of a transaction's first attempt,
+// and counts the attempts.
 type meanwhile struct {
 	runs  int
 	write func()
@@ -106,9 +105,8 @@ func (m *meanwhile) happens() {
 	}
 }
 
-// TestTransactionRunsAgainWhenWhatItReadHasChanged: the write of another comes
-// between the reading and the commit. What the transaction did not read does
-// not disturb it.
+// TestTransactionRunsAgainWhenWhatItReadHasChanged makes another write between the reads and the
+// commit. Only a change to what the transaction has read causes a retry.
 func TestTransactionRunsAgainWhenWhatItReadHasChanged(t *testing.T) {
 	keys := parseQuery(t, `{"duty": {"_": "$key"}}`)
 	cases := map[string]struct {
@@ -170,8 +168,8 @@ func TestTransactionRunsAgainWhenWhatItReadHasChanged(t *testing.T) {
 	}
 }
 
-// TestTwoDoNotBothGoOffDuty is the write skew: each sees the other on duty, and
-// goes. Snapshots alone would let both.
+// TestTwoDoNotBothGoOffDuty tests for write skew: each transaction sees the other person on duty
+// and signs off. Snapshot isolation would allow both.
 func TestTwoDoNotBothGoOffDuty(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		v.leader()
@@ -202,9 +200,8 @@ func TestTwoDoNotBothGoOffDuty(t *testing.T) {
 	})
 }
 
-// TestTransactionDoesNotJudgeByAnOldState: an instance that hears late of what
-// others do must not report what it still sees, neither as an error nor as a
-// result.
+// TestTransactionDoesNotJudgeByAnOldState checks that a lagging node returns neither an error nor a
+// result that is based on stale data.
 func TestTransactionDoesNotJudgeByAnOldState(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		leader, late := v.leader(), v.follower()
@@ -317,8 +314,8 @@ func TestTransactionThatCannotBeMade(t *testing.T) {
 	})
 }
 
-// TestTransactionWhoseContextEndsBetweenTriesIsNotMade: each run finds another
-// write in its way.
+// TestTransactionWhoseContextEndsBetweenTriesIsNotMade makes every attempt conflict with another
+// write.
 func TestTransactionWhoseContextEndsBetweenTriesIsNotMade(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]

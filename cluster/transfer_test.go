@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// hangDisk lets the disk of a follower hang with a write, until the function is called.
+// hangDisk hangs a follower's disk during a write, until letGo is called.
 func (v *virtual) hangDisk(disk *failingDisk) (letGo func()) {
 	hang := make(chan struct{})
 	disk.hang.Store(&hang)
@@ -13,8 +13,8 @@ func (v *virtual) hangDisk(disk *failingDisk) (letGo func()) {
 	return func() { close(hang) }
 }
 
-// TestTransfersToAMemberWhoseDiskHangsStopNoWrites: after the second of its own transfers
-// the engine refuses all writes for as long as that member stores nothing.
+// TestTransfersToAMemberWhoseDiskHangsStopNoWrites: with Raft's own transfer, the second attempt
+// would block all writes until that member stores entries again.
 func TestTransfersToAMemberWhoseDiskHangsStopNoWrites(t *testing.T) {
 	tune, disks := onFailingDisks()
 	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
@@ -53,7 +53,7 @@ func TestLeaderWhoseSuccessorVanishesTakesWritesAgain(t *testing.T) {
 		v.leadBy("a")
 		v.set("c", 1)
 		v.net.Delay("c", "a", 20*time.Millisecond)
-		time.AfterFunc(10*time.Millisecond, func() { v.net.Hold("a", "c") }) // its answer is on the way
+		time.AfterFunc(10*time.Millisecond, func() { v.net.Hold("a", "c") }) // its response is already in flight
 		if err := v.nodes["a"].TransferLeadership(within(t, 2*time.Second), "c"); err == nil {
 			t.Fatal("the transfer has succeeded")
 		}
@@ -63,8 +63,8 @@ func TestLeaderWhoseSuccessorVanishesTakesWritesAgain(t *testing.T) {
 	})
 }
 
-// TestFailingTransfersLeaveTimeForWrites: nothing is written that would show the leader that
-// the disk hangs, unless the writers get their turn.
+// TestFailingTransfersLeaveTimeForWrites: the leader can detect the hung disk only if writes
+// proceed between the attempts.
 func TestFailingTransfersLeaveTimeForWrites(t *testing.T) {
 	tune, disks := onFailingDisks()
 	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
@@ -91,7 +91,7 @@ func TestTransferToAnyVoterIsMadeOnce(t *testing.T) {
 		for _, voter := range []string{"a", "b", "c"} {
 			v.net.Delay(voter, "d", time.Millisecond)
 		}
-		v.net.Delay(old, "d", 20*time.Millisecond) // its answer comes after the news
+		v.net.Delay(old, "d", 20*time.Millisecond) // its response arrives after the leader change
 		term := v.nodes[old].Status().Term
 		if err := asker.TransferLeadership(within(t, time.Second), ""); err != nil {
 			t.Fatal(err)

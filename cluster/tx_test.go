@@ -12,8 +12,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// TestPathsMayBeBuiltInTheSameMemory: append gives one path after the other the
-// same array. What was read and what is to be written must not change with it.
+// TestPathsMayBeBuiltInTheSameMemory builds successive paths with append on one backing array. The
+// read set and the pending operations must not alias it.
 func TestPathsMayBeBuiltInTheSameMemory(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
@@ -56,8 +56,8 @@ func TestPathsMayBeBuiltInTheSameMemory(t *testing.T) {
 	})
 }
 
-// TestWhatOwnOperationsMoveDependsOnTheWholeArray: after a difference, the first
-// element is another one, and which, every element decides.
+// TestWhatOwnOperationsMoveDependsOnTheWholeArray: after a Difference, which element comes first
+// depends on every element.
 func TestWhatOwnOperationsMoveDependsOnTheWholeArray(t *testing.T) {
 	keys := parseQuery(t, `{"a": {"_": "$key"}}`)
 	element := func(i int) tree.Path { return path("a", fmt.Sprint(i)) }
@@ -106,7 +106,7 @@ func TestWhatOwnOperationsMoveDependsOnTheWholeArray(t *testing.T) {
 	}
 }
 
-// TestStrongerReadIsNotForgottenForAWeakerOne: the keys alone were read first.
+// TestStrongerReadIsNotForgottenForAWeakerOne reads an item's keys first, and then its whole value.
 func TestStrongerReadIsNotForgottenForAWeakerOne(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
@@ -130,8 +130,8 @@ func TestStrongerReadIsNotForgottenForAWeakerOne(t *testing.T) {
 	})
 }
 
-// TestRefusalThatNoOtherWriteHasCausedEndsTheTransaction: running it again would
-// never end.
+// TestRefusalThatNoOtherWriteHasCausedEndsTheTransaction: a retry would fail in the same way
+// forever.
 func TestRefusalThatNoOtherWriteHasCausedEndsTheTransaction(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
@@ -156,7 +156,8 @@ func TestRefusalThatNoOtherWriteHasCausedEndsTheTransaction(t *testing.T) {
 	})
 }
 
-// TestConditionThatLooksAtTooMuchIsRefused: every member would have to.
+// TestConditionThatLooksAtTooMuchIsRefused matters because every member would have to evaluate the
+// condition.
 func TestConditionThatLooksAtTooMuchIsRefused(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		v.leader()

@@ -8,8 +8,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// A field that T reads as something else than what is stored stays as it is stored,
-// unless it is changed.
+// A field that does not survive a round trip through T keeps its stored form, unless it is changed.
 func TestUpdateLeavesLinksAndBytesInOtherFields(t *testing.T) {
 	type service struct {
 		Address string                `json:"address"`

@@ -79,7 +79,8 @@ func TestViewFollowsWhatChanges(t *testing.T) {
 	})
 }
 
-// TestViewThatPanicsGetsTheSameStepAgain, with all that it tells.
+// TestViewThatPanicsGetsTheSameStepAgain checks that the retry gets the same event, with all its
+// fields.
 func TestViewThatPanicsGetsTheSameStepAgain(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
@@ -114,7 +115,8 @@ func TestViewThatPanicsGetsTheSameStepAgain(t *testing.T) {
 	})
 }
 
-// TestViewStaysWhileItsQueryLooksAtTooMuch, and goes on when it does no more.
+// TestViewStaysWhileItsQueryLooksAtTooMuch also checks that the view resumes once the query is
+// within the limit again.
 func TestViewStaysWhileItsQueryLooksAtTooMuch(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]

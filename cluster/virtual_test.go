@@ -25,24 +25,23 @@ type virtual struct {
 	peers []cluster.Peer
 	disks map[string]*disk
 	nodes map[string]*cluster.Node
-	// changing guards changes of nodes, for clients that look for theirs: see node.
-	// It is not held while a node starts or ends, which may take virtual time: that
-	// stands still while a goroutine waits for a lock.
+	// changing guards nodes against concurrent clients; see node. It is not held while a node
+	// starts or stops, which may take virtual time, because virtual time does not advance while a
+	// goroutine waits for a mutex.
 	changing sync.RWMutex
 	tune     func(*cluster.Config)
-	// releases has the feature levels that nodes know which run an earlier
-	// release.
+	// releases holds the highest feature level of each node that simulates an older release.
 	releases map[string]fsm.Level
 }
 
-// disk is what a node leaves behind when it ends.
+// disk holds the stores that outlive a node.
 type disk struct {
 	logs      *raft.InmemStore
 	snapshots raft.SnapshotStore
 }
 
-// inVirtualTime runs a test on a cluster of n nodes "a", "b"... that are all
-// open. The bubble fails the test when a goroutine is left at its end.
+// inVirtualTime runs a test on a cluster of n open nodes "a", "b" and so on. The synctest bubble
+// fails the test if a goroutine leaks.
 func inVirtualTime(t *testing.T, n int, tune func(*cluster.Config), test func(t *testing.T, v *virtual)) {
 	synctest.Test(t, func(t *testing.T) {
 		v := &virtual{t: t, net: memnet.New(), disks: map[string]*disk{}, nodes: map[string]*cluster.Node{}, tune: tune}
@@ -78,7 +77,7 @@ func (v *virtual) node(id string) *cluster.Node {
 	return v.nodes[id]
 }
 
-// take takes a node away from those who look for it, and leaves it open.
+// take removes a node from nodes and returns it, still open.
 func (v *virtual) take(id string) *cluster.Node {
 	v.changing.Lock()
 	defer v.changing.Unlock()
@@ -90,7 +89,7 @@ func (v *virtual) take(id string) *cluster.Node {
 // open opens a node on its disk.
 func (v *virtual) open(id string) (*cluster.Node, error) { return v.openWithin(id, time.Hour) }
 
-// openWithin is open for a node that may have to wait for others.
+// openWithin is like open, with a timeout for a node that may have to wait for others.
 func (v *virtual) openWithin(id string, d time.Duration) (*cluster.Node, error) {
 	if v.disks[id] == nil {
 		v.disks[id] = &disk{logs: raft.NewInmemStore(), snapshots: raft.NewInmemSnapshotStore()}
@@ -146,8 +145,8 @@ func (v *virtual) leader() string {
 	return ""
 }
 
-// leadBy makes the node with this id the leader. The present one hands over when it
-// is stopped, to whoever answers; so nobody else does. No link may be cut before.
+// leadBy makes node id the leader. The current leader transfers leadership to any reachable voter
+// when it stops, so leadBy leaves only id reachable. The network must not be partitioned already.
 func (v *virtual) leadBy(id string) {
 	v.t.Helper()
 	for range 50 {
@@ -169,7 +168,7 @@ func (v *virtual) leadBy(id string) {
 	v.t.Fatalf("%s does not lead after 50 elections", id)
 }
 
-// follower returns the id of a node that does not lead.
+// follower returns the ID of a follower.
 func (v *virtual) follower() string {
 	v.t.Helper()
 	leader := v.leader()
@@ -182,8 +181,8 @@ func (v *virtual) follower() string {
 	return ""
 }
 
-// behind cuts a node off while something is done, and lets it catch up: it
-// applies at once what was written meanwhile.
+// behind partitions a node while do runs, and then lets it catch up. The node applies the missed
+// writes in a batch.
 func (v *virtual) behind(id string, do func(leader *cluster.Node)) {
 	v.t.Helper()
 	leader := v.nodes[v.leader()]
@@ -196,8 +195,8 @@ func (v *virtual) behind(id string, do func(leader *cluster.Node)) {
 	synctest.Wait()
 }
 
-// converged waits until all nodes have one revision, and fails the test when
-// their digests differ.
+// converged waits until all nodes have the same revision, and fails the test if their digests
+// differ.
 func (v *virtual) converged() {
 	v.t.Helper()
 	newest := uint64(0)

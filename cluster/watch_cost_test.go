@@ -13,8 +13,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// TestThousandWatchesOfAQueryShareItsEvaluation: all have one result, out of which
-// the value is made once.
+// TestThousandWatchesOfAQueryShareItsEvaluation checks that the watches share one result, whose
+// value is built once.
 func TestThousandWatchesOfAQueryShareItsEvaluation(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
@@ -55,7 +55,7 @@ func TestWatchThatEndsLeavesNothingBehind(t *testing.T) {
 		cancel()
 		synctest.Wait()
 		for range node.Watch(t.Context(), tree.Subtree(nil)) {
-			break // by its reader
+			break // the consumer stops the watch
 		}
 		if queries, matched, kept := node.Watched(); queries+matched > 0 || kept {
 			t.Errorf("after their ends: %d queries, %d of them are looked at, %v", queries, matched, kept)
@@ -63,7 +63,7 @@ func TestWatchThatEndsLeavesNothingBehind(t *testing.T) {
 	})
 }
 
-// TestIdleWatchKeepsNoOldTree, of whatever revision, when the ring has lost it.
+// TestIdleWatchKeepsNoOldTree checks that an idle watch retains no tree that has left the history.
 func TestIdleWatchKeepsNoOldTree(t *testing.T) {
 	tier.Slow(t)
 	inEachMode(t, func(t *testing.T, node *cluster.Node, options []cluster.WatchOption) {
@@ -93,8 +93,7 @@ func TestIdleWatchKeepsNoOldTree(t *testing.T) {
 	})
 }
 
-// TestIdleWatchKeepsNoOldResult when its query was concerned, and its result stayed
-// the same.
+// TestIdleWatchKeepsNoOldResult covers writes that affect the query but leave its result unchanged.
 func TestIdleWatchKeepsNoOldResult(t *testing.T) {
 	inEachMode(t, func(t *testing.T, node *cluster.Node, options []cluster.WatchOption) {
 		mustApply(t, node, cluster.Set(path("items", "a"), 1))

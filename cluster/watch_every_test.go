@@ -12,7 +12,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// setAll sets the item n to one value after the other, each in a write of its own.
+// setAll sets the item n to each value in turn, in separate writes.
 func setAll(t *testing.T, node *cluster.Node, values ...any) {
 	t.Helper()
 	for _, value := range values {
@@ -22,7 +22,7 @@ func setAll(t *testing.T, node *cluster.Node, values ...any) {
 	}
 }
 
-// overflow makes writes beside n that take more memory than a node remembers.
+// overflow writes to items other than n until the node's history exceeds its size limit.
 func overflow(t *testing.T, node *cluster.Node) {
 	t.Helper()
 	large := strings.Repeat("x", tree.MaxValueBytes)
@@ -40,8 +40,8 @@ func wantText(t *testing.T, what string, got, want any) {
 	}
 }
 
-// TestEveryChangeOfABatchIsYieldedByItself, with its own revision, where a watch
-// of the latest result has wider steps.
+// TestEveryChangeOfABatchIsYieldedByItself checks that each change has its own event and revision,
+// whereas a default watch coalesces them.
 func TestEveryChangeOfABatchIsYieldedByItself(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		id := v.follower()
@@ -60,8 +60,7 @@ func TestEveryChangeOfABatchIsYieldedByItself(t *testing.T) {
 		setAll(t, v.nodes[id], "f")
 		all := every.results()
 		wantText(t, "every change", all, `[0: nothing 1: "a" 2: "b" 4: "c" 5: "d" 6: "c" 9: "f"]`)
-		// The engine decides how many entries are applied at once, and so how many
-		// steps there are.
+		// The number of events depends on how Raft batches the entries.
 		steps := latest.values()
 		if last := len(steps) - 1; last < 1 || last >= len(all) || steps[0] != "nothing" || steps[last] != `"f"` {
 			t.Errorf("the latest: %v", steps)
@@ -74,7 +73,7 @@ func TestEveryChangeIsYieldedToAReaderThatIsBehind(t *testing.T) {
 		node := v.nodes[v.leader()]
 		slow := pull(t, node, tree.Subtree(path("n")), cluster.EveryChange())
 		slow.wants("0: nothing synced")
-		for i := range 300 { // more than there are between two trees that are kept
+		for i := range 300 { // more than one history segment holds
 			setAll(t, node, i)
 		}
 		slow.wants("1: 0")
@@ -85,7 +84,7 @@ func TestEveryChangeIsYieldedToAReaderThatIsBehind(t *testing.T) {
 	})
 }
 
-// TestEventsOfEveryChangeTellTheirOwnDifference also where the reader is behind.
+// TestEventsOfEveryChangeTellTheirOwnDifference also covers a lagging consumer.
 func TestEventsOfEveryChangeTellTheirOwnDifference(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
@@ -130,8 +129,8 @@ func TestReaderThatFallsOutOfTheRingIsResetOnceAndGoesOn(t *testing.T) {
 	})
 }
 
-// TestWritesBesideDoNotResetAReader: what does not concern its query may leave the
-// ring.
+// TestWritesBesideDoNotResetAReader checks that changes that do not affect the query may leave the
+// history without causing a reset.
 func TestWritesBesideDoNotResetAReader(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
@@ -163,12 +162,12 @@ func TestWatchThatMustMissNothingEndsWhenItsReaderIsSlow(t *testing.T) {
 	})
 }
 
-// installed lets a node miss so many writes that it gets a snapshot.
+// installed makes a node miss enough writes that it must install a snapshot.
 func (v *virtual) installed(id string, values ...any) {
 	v.t.Helper()
 	v.behind(id, func(leader *cluster.Node) {
 		setAll(v.t, leader, values...)
-		time.Sleep(10 * time.Second) // a snapshot is taken, the log is cut
+		time.Sleep(10 * time.Second) // waits for a snapshot and log compaction
 		for i := range 3 {
 			mustApply(v.t, leader, cluster.Set(path("beside"), i))
 		}
@@ -179,7 +178,7 @@ func (v *virtual) installed(id string, values ...any) {
 	}
 }
 
-// cutOften lets nodes take snapshots each second, and leave one entry in the log.
+// cutOften makes nodes take a snapshot every second and keep one trailing log entry.
 func cutOften(cfg *cluster.Config) { cfg.SnapshotAge, cfg.TrailingLogs = time.Second, 1 }
 
 func TestInstalledSnapshotResetsWatchesOfEveryChangeAndIsOneStepForOthers(t *testing.T) {
@@ -204,7 +203,7 @@ func TestInstalledSnapshotResetsWatchesOfEveryChangeAndIsOneStepForOthers(t *tes
 	})
 }
 
-// TestResetTellsWhatWasExpelled as far as the node has seen it.
+// TestResetTellsWhatWasExpelled covers the automatic deletions that the node has applied itself.
 func TestResetTellsWhatWasExpelled(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
@@ -221,8 +220,8 @@ func TestResetTellsWhatWasExpelled(t *testing.T) {
 	})
 }
 
-// TestReaderThatIsAmongOldChangesGetsThemAllBeforeItIsReset: what it has begun to
-// read it reads to its end, whatever leaves the ring meanwhile.
+// TestReaderThatIsAmongOldChangesGetsThemAllBeforeItIsReset checks that a replay that has started
+// runs to its end, even if its changes leave the history meanwhile.
 func TestReaderThatIsAmongOldChangesGetsThemAllBeforeItIsReset(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]

@@ -8,8 +8,9 @@ import (
 	"example.com/gstate/tree"
 )
 
-// TestWhatWentAndCameBackIsToldOnce, with the next event or mark of progress: an item whose lease ends is made anew
-// in the same change, so that the result stays. The reader looks meanwhile.
+// TestWhatWentAndCameBackIsToldOnce recreates an item in the change that expires its lease, so the
+// result stays equal when the watch evaluates it. The next event or progress event must report the
+// deletion once.
 func TestWhatWentAndCameBackIsToldOnce(t *testing.T) {
 	for name, options := range map[string][]cluster.WatchOption{
 		"latest":       {cluster.Progress(100 * time.Millisecond)},
@@ -41,7 +42,8 @@ func TestWhatWentAndCameBackIsToldOnce(t *testing.T) {
 	}
 }
 
-// TestReasonsAreThoseOfChangesThatTheQuerySees, and not of others at its path.
+// TestReasonsAreThoseOfChangesThatTheQuerySees checks that other changes under the query's path
+// contribute no reasons.
 func TestReasonsAreThoseOfChangesThatTheQuerySees(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]

@@ -11,8 +11,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// originalWatch is a case of the watches of the original GState: what a query gives
-// at first, and after each write, where "-" says that it does not fire.
+// originalWatch is a watch test case from the original GState: the query's initial result, and its
+// result after each write. "-" means that the watch does not fire.
 type originalWatch struct {
 	name   string
 	state  string
@@ -44,11 +44,10 @@ func textPath(text string) tree.Path {
 	return p
 }
 
-// originalWatches are the watch cases of the original, by what its semantics say of
-// them, and those in which ours is meant to differ, which say so. Two of its ways have
-// nothing here: a function that is watched by what it reads (S32), for which there is
-// a query or a View, and a callback for watches that reach an item (S41), as nothing
-// here is loaded when it is looked at.
+// originalWatches lists the original's watch cases by the semantic rule that they test. Intentional
+// differences are marked. Two features have no equivalent: watching a function by its reads (S32),
+// which a query or a View replaces, and a callback when a watch reaches an item (S41), because
+// nothing is loaded lazily.
 var originalWatches = []originalWatch{
 	{"S32 the first result comes at once", `{"a":1}`, `{"a":1}`, `{"a":1}`, nil},
 	{"S36 a single value", `{"a":{"b":1,"c":1}}`, `{"a":{"b":1}}`, `{"a":{"b":1}}`, []originalWrite{
@@ -104,7 +103,7 @@ var originalWatches = []originalWatch{
 	{"S36 keys through an alias", `{"items":{"a":{"x":1}},"view":{"first":{"_":"$ref","path":"items.a"}}}`,
 		`{"view":{"_":"$key"}}`, `{"view":["first"]}`, []originalWrite{
 			{set("items.a.x", `2`), "-"},
-			{del("items.a"), `{"view":[]}`}, // a link that leads nowhere is skipped
+			{del("items.a"), `{"view":[]}`}, // a dangling link is skipped
 			{set("items.a", `{"x":3}`), `{"view":["first"]}`},
 		}},
 	{"S28 a root escape", `{"config":{"theme":"dark"},"a":{"b":1}}`, `{"a":{"b":1,"#":{"config":{"theme":1}}}}`,
@@ -176,8 +175,8 @@ func (w *watcher) values() []string {
 	return values
 }
 
-// S35 and S40: a batch, here a write of several operations, fires once, with all of
-// it; in the original one that ends as it began fires all the same (S34).
+// S35 and S40: a batch, here a write of several operations, fires once with all its changes. Unlike
+// in the original (S34), a batch with no net change does not fire.
 func TestTransactionFiresOnceUnlikeS34(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
@@ -197,9 +196,8 @@ func TestTransactionFiresOnceUnlikeS34(t *testing.T) {
 	})
 }
 
-// S32 and S38: a watch is stopped by leaving the loop, also in the middle of a chain
-// of watches in which each writes what the next one reads; and unlike in the
-// original no loop sees the write of another nested in its own.
+// S32 and S38: leaving the loop stops a watch, even within a chain of watches in which each writes
+// what the next one reads. Unlike in the original, notifications are never nested.
 func TestChainOfWatches(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
@@ -216,7 +214,7 @@ func TestChainOfWatches(t *testing.T) {
 			}()
 		}
 		last := watch(t.Context(), node, tree.Subtree(path("c")))
-		synctest.Wait() // it sees all that comes, from the beginning on
+		synctest.Wait() // lets the watch start before any write
 		link("a", "b")
 		link("b", "c")
 		synctest.Wait()

@@ -12,7 +12,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// modes are the ways to watch.
+// modes lists the delivery modes of a watch.
 var modes = map[string][]cluster.WatchOption{"the latest": nil, "every change": {cluster.EveryChange()}}
 
 // inEachMode runs a test on one node for watches of either mode.
@@ -46,8 +46,8 @@ func TestWatchIsSyncedOnceAlsoWhenThereIsNothing(t *testing.T) {
 	})
 }
 
-// TestProgressIsMarkedWhenNothingHasChanged up to a revision, and after each event
-// only when it is due again.
+// TestProgressIsMarkedWhenNothingHasChanged also checks that each event restarts the progress
+// interval.
 func TestProgressIsMarkedWhenNothingHasChanged(t *testing.T) {
 	inEachMode(t, func(t *testing.T, node *cluster.Node, options []cluster.WatchOption) {
 		w := watch(t.Context(), node, tree.Subtree(path("n")), append(options, cluster.Progress(time.Second))...)
@@ -63,8 +63,8 @@ func TestProgressIsMarkedWhenNothingHasChanged(t *testing.T) {
 	})
 }
 
-// TestProgressIsMarkedAmongWritesThatChangeNoResult, although the node has to look
-// at the query for each of them.
+// TestProgressIsMarkedAmongWritesThatChangeNoResult uses writes that each cause the query to be
+// re-evaluated.
 func TestProgressIsMarkedAmongWritesThatChangeNoResult(t *testing.T) {
 	inEachMode(t, func(t *testing.T, node *cluster.Node, options []cluster.WatchOption) {
 		mustApply(t, node, cluster.Set(path("items", "a"), 0))
@@ -94,7 +94,7 @@ func TestWatchTellsWhatHasChangedTheResult(t *testing.T) {
 			mustApply(t, node, ops...)
 			synctest.Wait()
 		}
-		time.Sleep(2 * time.Second) // the lease ends
+		time.Sleep(2 * time.Second) // the lease expires
 		mustApply(t, node, cluster.Remove(path("keeper")))
 		synctest.Wait()
 		var reasons []string
@@ -105,7 +105,7 @@ func TestWatchTellsWhatHasChangedTheResult(t *testing.T) {
 	})
 }
 
-// TestSessionThatEndsIsTheReason on the other nodes.
+// TestSessionThatEndsIsTheReason checks the reason that the other nodes report.
 func TestSessionThatEndsIsTheReason(t *testing.T) {
 	for name, options := range modes {
 		t.Run(name, func(t *testing.T) {
@@ -126,8 +126,8 @@ func TestSessionThatEndsIsTheReason(t *testing.T) {
 	}
 }
 
-// TestExpelledItemThatHasComeBackIsTold: the result is the one before when the
-// reader looks, but an item has gone and another one come.
+// TestExpelledItemThatHasComeBackIsTold deletes and recreates an item, so that the consumer finds
+// an equal result.
 func TestExpelledItemThatHasComeBackIsTold(t *testing.T) {
 	inEachMode(t, func(t *testing.T, node *cluster.Node, options []cluster.WatchOption) {
 		item := path("items", "a")
@@ -145,8 +145,8 @@ func TestExpelledItemThatHasComeBackIsTold(t *testing.T) {
 	})
 }
 
-// TestSlowReaderThatSeesTheOldResultAgainIsToldOfWhatWasExpelled meanwhile, with
-// its next event.
+// TestSlowReaderThatSeesTheOldResultAgainIsToldOfWhatWasExpelled checks that the consumer's next
+// event reports the deletion.
 func TestSlowReaderThatSeesTheOldResultAgainIsToldOfWhatWasExpelled(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
@@ -163,21 +163,22 @@ func TestSlowReaderThatSeesTheOldResultAgainIsToldOfWhatWasExpelled(t *testing.T
 				wantText(t, "the second event", result(event), "4: 2")
 				break
 			}
-			time.Sleep(2 * time.Second) // the lease ends
+			time.Sleep(2 * time.Second) // the lease expires
 			mustApply(t, node, cluster.Set(path("n"), 1))
 			writer.Go(func() {
-				time.Sleep(time.Second) // the reader has looked
+				time.Sleep(time.Second) // the watch has evaluated the result
 				mustApply(t, node, cluster.Set(path("n"), 2))
 			})
 		}
-		writer.Wait() // for the answer, which may come after the event
+		writer.Wait() // the response may arrive after the event
 		if len(told) != 1 || told[0].Revision != 2 {
 			t.Errorf("told of %v", told)
 		}
 	})
 }
 
-// TestSlowReaderOfTheLatestIsToldTheWholeDifference from what it saw last.
+// TestSlowReaderOfTheLatestIsToldTheWholeDifference checks that the changes are relative to the
+// consumer's last event.
 func TestSlowReaderOfTheLatestIsToldTheWholeDifference(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
@@ -193,8 +194,8 @@ func TestSlowReaderOfTheLatestIsToldTheWholeDifference(t *testing.T) {
 	})
 }
 
-// TestChangesTellOfAnItemThatHasTakenThePlaceOfAnEqualOne: that alone is no other
-// result, so the next event tells of it.
+// TestChangesTellOfAnItemThatHasTakenThePlaceOfAnEqualOne: replacing an item with an equal one
+// causes no event, so the next event must include the replacement.
 func TestChangesTellOfAnItemThatHasTakenThePlaceOfAnEqualOne(t *testing.T) {
 	inEachMode(t, func(t *testing.T, node *cluster.Node, options []cluster.WatchOption) {
 		mustApply(t, node, cluster.Set(path("items", "a", "n"), 1))
@@ -207,8 +208,8 @@ func TestChangesTellOfAnItemThatHasTakenThePlaceOfAnEqualOne(t *testing.T) {
 	})
 }
 
-// TestOfManyExpelledASlowReaderIsToldTheLastOnes, where a reader of every change is
-// told of all.
+// TestOfManyExpelledASlowReaderIsToldTheLastOnes also checks that an EveryChange watch reports all
+// of them.
 func TestOfManyExpelledASlowReaderIsToldTheLastOnes(t *testing.T) {
 	tier.Slow(t)
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
@@ -226,7 +227,7 @@ func TestOfManyExpelledASlowReaderIsToldTheLastOnes(t *testing.T) {
 		slow, every := pull(t, node, tree.Subtree(items)), watch(t.Context(), node, tree.Subtree(items), cluster.EveryChange())
 		slow.event()
 		mustApply(t, node, cluster.Remove(path("keeper")))
-		time.Sleep(10 * time.Second) // they go one part after the other
+		time.Sleep(10 * time.Second) // the items expire in several batches
 		synctest.Wait()
 		event, last := slow.event(), every.events[len(every.events)-1]
 		if event.Value.Len() > 0 || len(event.Expelled) != 4096 {

@@ -11,14 +11,14 @@ import (
 	"example.com/gstate/tree"
 )
 
-// watchModel has every tree that there was, one for each revision.
+// watchModel holds the tree of every revision.
 type watchModel struct {
 	*hubbed
 	random *rand.Rand
 	trees  []*tree.Tree
 }
 
-// step applies some random commands at once.
+// step applies a batch of random commands.
 func (m *watchModel) step() {
 	var commands [][]byte
 	for range 1 + m.random.IntN(5) {
@@ -58,13 +58,13 @@ func (m *watchModel) operation() fsm.Operation {
 	return fsm.Operation{Kind: fsm.OpSet, Path: m.path(), Value: number}
 }
 
-// modelWatch is one watch, whose events are held against what the model has.
+// modelWatch is one watch whose events are compared with the model.
 type modelWatch struct {
 	m       *watchModel
 	watch   *watch
 	ctx     context.Context
-	told    uint64 // up to which revision
-	pending bool   // it has not begun
+	told    uint64 // the last revision reported
+	pending bool   // not started yet
 }
 
 func (m *watchModel) watch(query tree.Query, options ...WatchOption) *modelWatch {
@@ -85,8 +85,8 @@ func (mw *modelWatch) result(revision uint64) *tree.Result {
 	return mw.watch.query.Result(mw.m.trees[revision])
 }
 
-// yield takes an event: its value and changes must be those of its revision, and of
-// every change nothing may be passed over.
+// yield checks an event. Its value and changes must match its revision, and an EveryChange watch
+// must skip nothing.
 func (mw *modelWatch) yield(e Event, err error) bool {
 	now, before := mw.result(e.Revision), mw.result(mw.told)
 	want, exists := now.Value()
@@ -107,8 +107,8 @@ func (mw *modelWatch) yield(e Event, err error) bool {
 	return true
 }
 
-// sameChanges reports whether changes are those between two results. Where links are
-// gone through on the way one may tell the whole result, and the other its parts.
+// sameChanges reports whether changes is the difference between two results. If links are followed,
+// one side may report the whole result and the other its parts.
 func (mw *modelWatch) sameChanges(changes []tree.Delta, before, now *tree.Result) bool {
 	isWhole := func(deltas []tree.Delta) bool {
 		if len(deltas) != 1 || !deltas[0].Path.Equal(mw.watch.query.Path()) {
@@ -122,7 +122,7 @@ func (mw *modelWatch) sameChanges(changes []tree.Delta, before, now *tree.Result
 	return fmt.Sprint(changes) == fmt.Sprint(want) || isWhole(changes) || isWhole(want)
 }
 
-// quiet fails if a change up to a revision was not told.
+// quiet fails the test if a change up to revision upTo was not reported.
 func (mw *modelWatch) quiet(upTo uint64) {
 	for revision := mw.told + 1; revision <= upTo; revision++ {
 		if !mw.result(revision).Equal(mw.result(mw.told)) {
@@ -131,7 +131,7 @@ func (mw *modelWatch) quiet(upTo uint64) {
 	}
 }
 
-// look lets the watch take what has come.
+// look lets the watch process its pending changes.
 func (mw *modelWatch) look() {
 	var err error
 	switch {
@@ -157,8 +157,8 @@ func (mw *modelWatch) look() {
 	}
 }
 
-// TestWatchesFollowTheModel has watches in all modes, of all forms of queries, which
-// begin, go on and look at any time while commands are applied several at once.
+// TestWatchesFollowTheModel runs watches of all modes and query forms. They start, resume and poll
+// at random times while commands are applied in batches.
 func TestWatchesFollowTheModel(t *testing.T) {
 	for seed := range uint64(tier.Pick(8, 40)) {
 		m := &watchModel{hubbed: newHubbed(t), random: rand.New(rand.NewPCG(seed, 5)), trees: []*tree.Tree{tree.New()}}
@@ -190,7 +190,7 @@ func TestWatchesFollowTheModel(t *testing.T) {
 	}
 }
 
-// begin begins a watch.
+// begin starts a watch.
 func (m *watchModel) begin(t *testing.T) *modelWatch {
 	texts := []string{`{"a":1}`, `{"a":{"_":"$key"}}`, `{"a":{"_":"$count"}}`, `{"a":{"b":1},"c":{"a":{"_":{"a":1}}}}`, `{"b":{"_":{"#":{"a":1}}}}`, `{"a":{"_":{"a":1},"where":{"b":{"exists":true}}}}`}
 	query := tree.Subtree(m.path()[:m.random.IntN(2)])

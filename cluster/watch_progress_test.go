@@ -9,8 +9,8 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// TestProgressIsToldBesideWritesThatChangeNothing of the result, though they are
-// made where the query reads, and more often than progress is asked for.
+// TestProgressIsToldBesideWritesThatChangeNothing writes where the query reads, more often than the
+// progress interval, without changing the result.
 func TestProgressIsToldBesideWritesThatChangeNothing(t *testing.T) {
 	for name, options := range map[string][]cluster.WatchOption{
 		"latest":       {cluster.Progress(time.Second)},
@@ -43,7 +43,7 @@ func TestProgressIsToldBesideWritesThatChangeNothing(t *testing.T) {
 	}
 }
 
-// count sets a number ten times in a second.
+// count sets a number 10 times per second.
 func count(ctx context.Context, node *cluster.Node) {
 	for i := 0; ctx.Err() == nil; i++ {
 		_, _ = node.Set(ctx, path("jobs", "a", "n"), i)

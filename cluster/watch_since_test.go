@@ -13,8 +13,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// TestWatchGoesOnOnAnotherNodeWithoutGapOrDouble leaves a node at each change in
-// turn, and goes on on the next one while writes go on.
+// TestWatchGoesOnOnAnotherNodeWithoutGapOrDouble resumes on the next node after each change, under
+// concurrent writes.
 func TestWatchGoesOnOnAnotherNodeWithoutGapOrDouble(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		const writes = 30
@@ -46,7 +46,7 @@ func TestWatchGoesOnOnAnotherNodeWithoutGapOrDouble(t *testing.T) {
 				}
 			}
 		}
-		writing.Wait() // for the answers, which may come after the events
+		writing.Wait() // the responses may arrive after the events
 		for i, got := range seen {
 			wantText(t, "the next change", got, fmt.Sprintf("%d: %d", 2*i+1, i))
 		}
@@ -112,7 +112,7 @@ func TestWatchSinceARevisionOfTheFutureWaits(t *testing.T) {
 	})
 }
 
-// withoutMarks returns the results of the events that tell a change.
+// withoutMarks returns the results of the events that report a change.
 func withoutMarks(w *watcher) (results []string) {
 	for i, text := range w.results() {
 		if len(w.events[i].Changes()) > 0 {
@@ -142,7 +142,7 @@ func TestWatchSinceARevisionBeforeTheRingIsReset(t *testing.T) {
 	})
 }
 
-// TestWatchGoesOnAfterARestart: the log that is replayed fills the ring again.
+// TestWatchGoesOnAfterARestart checks that replaying the log refills the history.
 func TestWatchGoesOnAfterARestart(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		id := v.follower()
@@ -160,12 +160,13 @@ func TestWatchGoesOnAfterARestart(t *testing.T) {
 	})
 }
 
-// TestWatchSinceARevisionBeforeTheSnapshotOfARestartIsReset, and one since it is not.
+// TestWatchSinceARevisionBeforeTheSnapshotOfARestartIsReset also checks that a watch from the
+// snapshot's revision on is not reset.
 func TestWatchSinceARevisionBeforeTheSnapshotOfARestartIsReset(t *testing.T) {
 	inVirtualTime(t, 3, cutOften, func(t *testing.T, v *virtual) {
 		id := v.follower()
 		setAll(t, v.nodes[id], 1, 2, 3)
-		time.Sleep(10 * time.Second) // snapshots are taken, the logs are cut
+		time.Sleep(10 * time.Second) // waits for snapshots and log compaction
 		v.stop(id)
 		node, n := v.start(id), tree.Subtree(path("n"))
 		before := watch(t.Context(), node, n, cluster.EveryChange(), cluster.Since(1))

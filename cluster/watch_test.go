@@ -36,7 +36,7 @@ func watch(ctx context.Context, node *cluster.Node, query tree.Query, options ..
 	return w
 }
 
-// results waits until nothing moves, and returns the events as text.
+// results waits until all goroutines are blocked, and returns the events as text.
 func (w *watcher) results() []string {
 	synctest.Wait()
 	var results []string
@@ -54,7 +54,7 @@ func result(event cluster.Event) string {
 	return fmt.Sprintf("%d: %s", event.Revision, text)
 }
 
-// marked is results, with the marks of each event.
+// marked is like results, but includes each event's flags.
 func (w *watcher) marked() []string {
 	results := w.results()
 	for i, event := range w.events {
@@ -76,7 +76,7 @@ func marks(event cluster.Event) (marks string) {
 	return marks
 }
 
-// puller is a watch whose reader takes one event when it wants one.
+// puller is a watch whose events the test pulls one at a time.
 type puller struct {
 	t    *testing.T
 	next func() (cluster.Event, error, bool)
@@ -98,7 +98,7 @@ func (p *puller) event() cluster.Event {
 	return event
 }
 
-// wants demands the next event, with its marks.
+// wants checks the next event, including its flags.
 func (p *puller) wants(want string) {
 	p.t.Helper()
 	event := p.event()
@@ -161,7 +161,7 @@ func TestSlowWatcherGetsTheLatestResult(t *testing.T) {
 			if len(seen) == 2 {
 				break
 			}
-			for i := range 10 { // ten changes while the reader is busy with one
+			for i := range 10 { // ten changes while the consumer is busy with one event
 				if _, err := node.Set(within(t, time.Minute), path("n"), 10*(len(seen)+1)+i); err != nil {
 					t.Fatal(err)
 				}
@@ -185,7 +185,7 @@ func TestChangeThatIsTakenBackBeforeTheReaderLooksIsNone(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// Here the item is a new one, with the same content.
+		// This recreates the item with the same content.
 		if _, err := node.Apply(within(t, time.Minute), cluster.Remove(path("n")), cluster.Insert(path("n"), 1)); err != nil {
 			t.Fatal(err)
 		}
@@ -198,8 +198,8 @@ func TestChangeThatIsTakenBackBeforeTheReaderLooksIsNone(t *testing.T) {
 	})
 }
 
-// TestWatchEndsWithItsContextOrTheNode at once, whatever it waits for, and so does one that begins
-// after that.
+// TestWatchEndsWithItsContextOrTheNode checks that a watch ends immediately in any state, as does
+// one that starts afterwards.
 func TestWatchEndsWithItsContextOrTheNode(t *testing.T) {
 	for _, options := range [][]cluster.WatchOption{nil, {cluster.Progress(time.Hour)}} {
 		inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
@@ -263,8 +263,8 @@ func TestWatchGoesOnAcrossALeaderChange(t *testing.T) {
 	})
 }
 
-// TestWatchesOfPathsThatReadAlikeAreApart: in text, what is no UTF-8 is the same as
-// the sign that stands for it.
+// TestWatchesOfPathsThatReadAlikeAreApart uses a key with invalid UTF-8, which prints the same as
+// the replacement character.
 func TestWatchesOfPathsThatReadAlikeAreApart(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
@@ -276,8 +276,8 @@ func TestWatchesOfPathsThatReadAlikeAreApart(t *testing.T) {
 	})
 }
 
-// TestChangesNameTheItemsThatWereTold: the only element of an array comes from one item
-// at first, and then an equal one from another, which is no change of the result.
+// TestChangesNameTheItemsThatWereTold changes the source of an array's only element to another item
+// with an equal value, which does not change the result.
 func TestChangesNameTheItemsThatWereTold(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]

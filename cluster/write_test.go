@@ -30,8 +30,8 @@ func TestWriteOnAnyNodeIsReadOnThatNodeAtOnce(t *testing.T) {
 			if !ok || item.Modified() != revision {
 				t.Errorf("%s does not see its own write of revision %d", peer.ID, revision)
 			}
-			// The network has no latency: what is left would be a follower that
-			// waits for the engine's next message to learn of the commit.
+			// The network has no latency, so any delay is a follower waiting for Raft's next
+			// message to learn of the commit.
 			if took := time.Since(began); took > time.Millisecond {
 				t.Errorf("a lone write through %s took %v", peer.ID, took)
 			}
@@ -59,9 +59,8 @@ func TestLoneWriteIsSeenElsewhereWithoutWaitingForTheNext(t *testing.T) {
 	})
 }
 
-// TestStaleUpdateIsRefused is the six steps that gstate is made for: one
-// instance removes a user, and another, which has not heard of it and still
-// sees the user, updates it.
+// TestStaleUpdateIsRefused tests gstate's motivating scenario: one instance removes a user, and a
+// lagging instance that still sees the user updates it.
 func TestStaleUpdateIsRefused(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		anna := path("users", "anna")
@@ -73,7 +72,7 @@ func TestStaleUpdateIsRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		v.converged()
-		// 3. Instance 2 hears late of what happens from now on.
+		// 3. Messages to instance 2 are delayed from now on.
 		v.net.Delay(leader, stale, 300*time.Millisecond)
 		// 4. Instance 1 removes the user.
 		removed, err := one.Remove(within(t, time.Minute), anna)
@@ -198,7 +197,8 @@ func TestBadInputIsRefusedWithoutEffect(t *testing.T) {
 	})
 }
 
-// hugeValue has leaves below their limit that are too many for a command.
+// hugeValue returns a value whose leaves are each within the limit, but too large for one command
+// in total.
 func hugeValue() []any {
 	var leaves []any
 	for range 5 {
@@ -215,7 +215,7 @@ func TestWriteWithoutAMajoritySaysNoLeader(t *testing.T) {
 			t.Fatal(err)
 		}
 		v.net.Isolate(id)
-		time.Sleep(5 * time.Second) // it has given up its leader by now
+		time.Sleep(5 * time.Second) // the node has no leader by now
 		began := time.Now()
 		_, err := lonely.Set(context.Background(), path("a"), 2)
 		if !errors.Is(err, cluster.ErrNoLeader) || errors.Is(err, cluster.ErrOutcomeUnknown) {
@@ -239,9 +239,9 @@ func TestWriteWithoutAMajoritySaysNoLeader(t *testing.T) {
 	})
 }
 
-// TestRetriesAcrossLeaderChangesApplyOnce has writers on all nodes insert keys
-// of their own while leaders are cut off. An insert that was repeated under
-// another number would be refused with ErrExists, or be there twice.
+// TestRetriesAcrossLeaderChangesApplyOnce inserts distinct keys from all nodes while leaders are
+// partitioned. An insert retried under another sequence number would fail with ErrExists, or be
+// applied twice.
 func TestRetriesAcrossLeaderChangesApplyOnce(t *testing.T) {
 	for seed := range tier.Pick(1, 5) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -304,8 +304,8 @@ func TestWriteOfEqualContentIsNoChange(t *testing.T) {
 	})
 }
 
-// TestSlowCommitsAreNotTakenForAMissingLeader: writes that wait behind others
-// for longer than LeaderWait have waited for no leader.
+// TestSlowCommitsAreNotTakenForAMissingLeader checks that LeaderWait does not apply to writes that
+// are only queued behind others.
 func TestSlowCommitsAreNotTakenForAMissingLeader(t *testing.T) {
 	tune := func(cfg *cluster.Config) { cfg.LeaderWait = 100 * time.Millisecond }
 	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
