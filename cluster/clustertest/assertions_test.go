@@ -23,7 +23,7 @@ func TestNothingLost(t *testing.T) {
 	for _, test := range []struct {
 		name string
 		test clusterTest
-		want string // of the failure; empty: there is none
+		want string // expected failure text, or empty for none
 	}{
 		{"what was acknowledged is there", func(t testing.TB, c *clustertest.Cluster) {
 			write(t, c, cluster.Insert(anna, user{"Anna"}))
@@ -102,8 +102,7 @@ func TestNothingLost(t *testing.T) {
 	}
 }
 
-// TestConvergedNoticesNodesThatDiffer: three clusters of one node each are taken
-// for one.
+// TestConvergedNoticesNodesThatDiffer treats three single-node clusters as one cluster.
 func TestConvergedNoticesNodesThatDiffer(t *testing.T) {
 	outcome(t, func(t testing.TB, c *clustertest.Cluster) {
 		for i, id := range c.IDs() {
@@ -121,7 +120,7 @@ func TestConvergedNoticesANodeThatIsBehind(t *testing.T) {
 	}).wantFailure(t, "the nodes did not converge: b, at revision 0: ")
 }
 
-// TestFailureSaysWhatAPersonNeeds to see what has happened.
+// TestFailureSaysWhatAPersonNeeds checks the contents of the failure report.
 func TestFailureSaysWhatAPersonNeeds(t *testing.T) {
 	t.Setenv(clustertest.SeedVariable, "7")
 	var leader string
@@ -160,7 +159,7 @@ func TestCallThatWaitsForEverEndsWithTheTest(t *testing.T) {
 	}, alone).wantFailure(t, "timed out after 30m0s")
 }
 
-// alone makes each node a cluster of its own, and lets an hour pass quickly.
+// alone makes each node a single-node cluster, in which an hour of virtual time passes quickly.
 func alone(cfg *cluster.Config) {
 	cfg.Peers = []cluster.Peer{{ID: cfg.ID, Address: cfg.ID + ":7000"}}
 	given := cfg.Tune

@@ -22,7 +22,7 @@ func set(t testing.TB, node *cluster.Node, value int) {
 	}
 }
 
-// value returns what a node has at x, or nothing.
+// value returns the node's local value at x.
 func value(node *cluster.Node) any {
 	item, _ := node.Tree().Get(x)
 	return item.Value().Any()
@@ -68,7 +68,7 @@ func TestPausedNodeHearsLate(t *testing.T) {
 	})
 }
 
-// TestKillLosesWhatIsNotFlushed, and nothing else.
+// TestKillLosesWhatIsNotFlushed also checks that flushed writes survive.
 func TestKillLosesWhatIsNotFlushed(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		set(t, c.Node("a"), 1)
@@ -183,7 +183,7 @@ func TestAdvanceEndsLeases(t *testing.T) {
 	})
 }
 
-// TestRandomFaultsAreMendedAndLoseNothing, with a writer on each node.
+// TestRandomFaultsAreMendedAndLoseNothing runs a writer on each node.
 func TestRandomFaultsAreMendedAndLoseNothing(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		ctx, stop := context.WithCancel(t.Context())
@@ -213,8 +213,8 @@ func TestRandomFaultsAreMendedAndLoseNothing(t *testing.T) {
 	})
 }
 
-// TestServiceMayTakeItsTimeToEnd: a bubble takes what still waits when the test has
-// returned for a deadlock.
+// TestServiceMayTakeItsTimeToEnd guards against a false deadlock: synctest reports one for goroutines
+// that are still blocked when the test returns.
 func TestServiceMayTakeItsTimeToEnd(t *testing.T) {
 	ended := false
 	clustertest.Run(t, 1, func(t *testing.T, _ *clustertest.Cluster) {

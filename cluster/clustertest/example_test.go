@@ -13,15 +13,15 @@ import (
 	"example.com/gstate/tree"
 )
 
-// user is what a toy service keeps.
+// user is the record of a toy service.
 type user struct {
 	Name string `json:"name"`
 }
 
 var anna = tree.Path{"users", "anna"}
 
-// renameStale is a service's function with a bug: it looks whether the user is
-// there, and then writes. The instance may not have heard yet that it is gone.
+// renameStale has a deliberate bug: it checks the local tree and then writes, but the node may not have
+// applied the user's deletion yet.
 func renameStale(ctx context.Context, node *cluster.Node, at tree.Path, name string) error {
 	if _, there := node.Tree().Get(at); !there {
 		return errors.New("no such user")
@@ -30,14 +30,13 @@ func renameStale(ctx context.Context, node *cluster.Node, at tree.Path, name str
 	return err
 }
 
-// rename is the same without the bug: Update is refused where it is applied.
+// rename is the correct version: Update checks that the user exists when the write is applied.
 func rename(ctx context.Context, node *cluster.Node, at tree.Path, name string) error {
 	_, err := node.Update(ctx, at, user{name})
 	return err
 }
 
-// TestRename is the example of the documentation: it finds the bug, and passes without
-// it.
+// TestRename is the documentation's example. It must fail with the bug and pass without it.
 func TestRename(t *testing.T) {
 	testRename := func(rename func(context.Context, *cluster.Node, tree.Path, string) error) *fakeTB {
 		return outcome(t, func(t testing.TB, c *clustertest.Cluster) {
@@ -60,7 +59,7 @@ func TestRename(t *testing.T) {
 	}
 }
 
-// TestTheDocumentationShowsTheExample as it is run.
+// TestTheDocumentationShowsTheExample checks that the documented example matches the tested one.
 func TestTheDocumentationShowsTheExample(t *testing.T) {
 	_, body, _ := strings.Cut(text(t, "example_test.go"), "// The example begins.\n")
 	body, _, found := strings.Cut(body, "// The example ends.\n")
@@ -69,7 +68,7 @@ func TestTheDocumentationShowsTheExample(t *testing.T) {
 	}
 }
 
-// text returns a file without what stands before the text of each line.
+// text returns a file's content without the prefix of each line.
 func text(t *testing.T, name string) string {
 	content, err := os.ReadFile(name)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 )
 
-// fakeTB notes how a test has failed, and what it has logged.
+// fakeTB records a test's failures and log output.
 type fakeTB struct {
 	testing.TB
 	mu       sync.Mutex
@@ -22,7 +22,7 @@ type fakeTB struct {
 	cleanups []func()
 }
 
-// outcome runs a test on three nodes and returns how it went.
+// outcome runs a test on three nodes and returns its recorded result.
 func outcome(t *testing.T, test func(t testing.TB, c *clustertest.Cluster), tune ...func(*cluster.Config)) *fakeTB {
 	fake := &fakeTB{}
 	synctest.Test(t, func(t *testing.T) {
@@ -32,7 +32,7 @@ func outcome(t *testing.T, test func(t testing.TB, c *clustertest.Cluster), tune
 	return fake
 }
 
-// run runs a test to its end, which may be a Fatal, and then its cleanups.
+// run runs a test until it returns or calls Fatal, and then runs its cleanups.
 func (f *fakeTB) run(test func()) {
 	ended := make(chan struct{})
 	go func() {
@@ -70,7 +70,7 @@ func (f *fakeTB) Cleanup(cleanup func()) { f.cleanups = append(f.cleanups, clean
 
 func (f *fakeTB) Log(args ...any) { f.logged = append(f.logged, fmt.Sprint(args...)) }
 
-// wantFailure checks that a test has failed once, and said all of this.
+// wantFailure checks that the test failed exactly once, with a message that contains all texts.
 func (f *fakeTB) wantFailure(t *testing.T, texts ...string) {
 	t.Helper()
 	if len(f.failures) != 1 {

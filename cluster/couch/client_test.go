@@ -14,15 +14,15 @@ import (
 	"example.com/gstate/cluster/couch"
 )
 
-// client speaks to the faces of a cluster's nodes, over their network in memory.
+// client sends CouchDB requests to a cluster's nodes over the in-memory network.
 type client struct {
 	t    *testing.T
 	http http.Client
-	// revisions are all that answers have had, the last one last.
+	// revisions holds the revisions seen in responses, oldest first.
 	revisions []string
 }
 
-// serve lets all nodes serve clients of CouchDB.
+// serve starts a CouchDB server on every node.
 func serve(t *testing.T, c *clustertest.Cluster, cfg couch.Config) *client {
 	for _, id := range c.IDs() {
 		listener, err := c.Network().Host(id).Listen(t.Context(), id+":5984")
@@ -41,8 +41,8 @@ func serve(t *testing.T, c *clustertest.Cluster, cfg couch.Config) *client {
 	}}}
 }
 
-// send sends a request, such as "PUT a/db/id {}" to node a. REV in it is the revision
-// that was seen last, and OLD the one before.
+// send sends a request, such as "PUT a/db/id {}" to node a. REV is replaced by the last revision seen,
+// and OLD by the one before it.
 func (c *client) send(request string) *http.Response {
 	c.t.Helper()
 	if n := len(c.revisions); n > 1 {
@@ -71,7 +71,7 @@ func (c *client) send(request string) *http.Response {
 
 var revision = regexp.MustCompile(`([0-9]+)-([0-9a-f]{32})`)
 
-// note remembers the revisions in an answer, and writes # for what nobody can read.
+// note records the revisions in a response, and replaces their hashes with #.
 func (c *client) note(text string) string {
 	for _, found := range revision.FindAllString(text, -1) {
 		if n := len(c.revisions); n == 0 || c.revisions[n-1] != found {
@@ -81,7 +81,7 @@ func (c *client) note(text string) string {
 	return revision.ReplaceAllString(text, "$1-#")
 }
 
-// call returns the status and the body of the answer to a request.
+// call sends a request and returns the status and body of the response.
 func (c *client) call(request string) string {
 	c.t.Helper()
 	response := c.send(request)
@@ -92,8 +92,8 @@ func (c *client) call(request string) string {
 	return response.Status[:3] + " " + c.note(strings.TrimSpace(string(body)))
 }
 
-// play makes the requests of a script and compares the answers, which stand beneath
-// them; an answer may be cut with "...".
+// play runs a script in which each request is followed by its expected response. "..." abbreviates a
+// response.
 func (c *client) play(script string) {
 	c.t.Helper()
 	lines := strings.Split(strings.TrimSpace(script), "\n")
@@ -106,7 +106,7 @@ func (c *client) play(script string) {
 	}
 }
 
-// follow returns what reads the next line of a feed that says something.
+// follow opens a feed and returns a function that reads its next non-empty line.
 func (c *client) follow(request string) func() string {
 	c.t.Helper()
 	lines := bufio.NewReader(c.send(request).Body)

@@ -205,8 +205,8 @@ func TestEndpoints(t *testing.T) {
 	}
 }
 
-// TestStaleRevisionIsRefusedByTheCluster updates a document through a node that has not
-// heard yet that it is another one.
+// TestStaleRevisionIsRefusedByTheCluster updates a document through a node that has not yet applied its
+// latest revision.
 func TestStaleRevisionIsRefusedByTheCluster(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		client := serve(t, c, couch.Config{})
@@ -292,8 +292,8 @@ func TestBulkOfAnySize(t *testing.T) {
 	})
 }
 
-// TestServicesAndClientsShareTheTree lets a service change documents that clients of
-// CouchDB follow.
+// TestServicesAndClientsShareTheTree changes documents through the Go API while CouchDB clients follow
+// them.
 func TestServicesAndClientsShareTheTree(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		client, node, at := serve(t, c, couch.Config{Root: tree.Path{"couch"}}), c.Node("a"), tree.Path{"couch", "db", "items", "1"}
@@ -331,8 +331,8 @@ func TestServicesAndClientsShareTheTree(t *testing.T) {
 	})
 }
 
-// TestHistoryOfWhatServicesWriteStays replicates a document between two writes of a
-// service: the second has to come after the first for the replicator.
+// TestHistoryOfWhatServicesWriteStays replicates a document between two writes through the Go API. The
+// replicator must see the second write as a descendant of the first.
 func TestHistoryOfWhatServicesWriteStays(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		client, at := serve(t, c, couch.Config{}), tree.Path{"db", "a", "v"}
@@ -353,8 +353,8 @@ func TestHistoryOfWhatServicesWriteStays(t *testing.T) {
 	})
 }
 
-// TestLinksOfTheOriginalAreLinks writes a value as GState's adapter does when two of its
-// parts are one object.
+// TestLinksOfTheOriginalAreLinks writes a value as GState's adapter does when the value refers to one
+// object twice.
 func TestLinksOfTheOriginalAreLinks(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		serve(t, c, couch.Config{}).play(`PUT a/db/x {"v":{"a":{"n":1},"b":{"_":"$ref","path":["x","v","a"]}}}
@@ -371,8 +371,8 @@ func TestLinksOfTheOriginalAreLinks(t *testing.T) {
 	})
 }
 
-// TestDocumentBeyondAQuotaKeepsNoOtherOut: each of a bulk is written by itself, and a
-// full quota is no fault of the server.
+// TestDocumentBeyondAQuotaKeepsNoOtherOut checks that the documents of a bulk write fail independently,
+// and that exceeding a quota is not reported as an internal error.
 func TestDocumentBeyondAQuotaKeepsNoOtherOut(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		if err := c.Node("a").SetQuota(t.Context(), tree.Path{"db"}, cluster.Quota{Children: 2}); err != nil {
@@ -441,7 +441,8 @@ func TestQuietFeedShowsThatItLives(t *testing.T) {
 	})
 }
 
-// TestFeedAboutSomeDocumentsLasts has the ids in its body, for which there is little time.
+// TestFeedAboutSomeDocumentsLasts checks that the deadline for reading the IDs in the body does not end
+// the feed.
 func TestFeedAboutSomeDocumentsLasts(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		client := serve(t, c, couch.Config{})
@@ -466,8 +467,8 @@ func TestFeedsAreBounded(t *testing.T) {
 	})
 }
 
-// TestFeedGoesOnAtAnotherNode follows changes at one node and then at another, which
-// must neither repeat nor lose one.
+// TestFeedGoesOnAtAnotherNode resumes a feed at another node, which must neither repeat nor lose a
+// change.
 func TestFeedGoesOnAtAnotherNode(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		client := serve(t, c, couch.Config{})

@@ -13,7 +13,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// FuzzDocument writes whatever a client may send to an empty database, and reads it.
+// FuzzDocument writes an arbitrary document to an empty database and reads it back.
 func FuzzDocument(f *testing.F) {
 	for _, seed := range []string{
 		`{"_id":"items.17","v":{"text":"aa"}}`, `{"_id":"a","_rev":"3-c,b,a","_deleted":true}`, `null`, `[]`, `{"_id":5}`,
@@ -73,7 +73,7 @@ func (f fixture) Watch(context.Context, tree.Query, ...cluster.WatchOption) iter
 	return func(yield func(cluster.Event, error) bool) { yield(cluster.Event{}, cluster.ErrClosed) }
 }
 
-// FuzzRequest sends what no client would. The answer is JSON, and never the server's fault.
+// FuzzRequest checks that an arbitrary request gets a JSON response and never a server error.
 func FuzzRequest(f *testing.F) {
 	for _, seed := range []string{
 		"GET /", "GET /db", "PUT /db", "PUT /db/a {\"v\":1}", "GET /db/a?rev=1-x&revs=true&open_revs=all", "DELETE /db/a?rev=1-x",
@@ -106,7 +106,7 @@ func FuzzRequest(f *testing.F) {
 	})
 }
 
-// FuzzHistory reads revisions as clients and the tree have them.
+// FuzzHistory parses arbitrary revisions and stored histories.
 func FuzzHistory(f *testing.F) {
 	for _, seed := range []string{"1-a", "3-c,b,a", "", "0-a", "9-", "-1-x", "99999999999999999999-a", strings.Repeat("9", 12) + "-a"} {
 		f.Add(seed)
@@ -126,7 +126,7 @@ func FuzzHistory(f *testing.F) {
 	})
 }
 
-// FuzzPosition reads what clients send as the sequence number that they have seen.
+// FuzzPosition parses arbitrary sequence IDs.
 func FuzzPosition(f *testing.F) {
 	for _, seed := range []string{"0", "17", "17-items.5", "17-", "x", "-1", "18446744073709551616"} {
 		f.Add(seed)

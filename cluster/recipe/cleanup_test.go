@@ -120,7 +120,7 @@ func TestCleanupKeepsOtherItems(t *testing.T) {
 		apply(cluster.Remove(name))
 		checkState(t, c, "a parent with a user's data", `{"order":{},"own":{}}`)
 
-		old := tree.Path{"own", "lock", "old"} // an entry as the first release makes it
+		old := tree.Path{"own", "lock", "old"} // an entry in the format of the first release
 		whileLocked(old[:2], cluster.Insert(old, true), cluster.Expire(old, ttl))
 		checkState(t, c, "another contender", `{"order":{},"own":{"lock":{"old":true}}}`)
 		apply(cluster.Remove(old))

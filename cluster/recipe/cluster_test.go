@@ -9,20 +9,20 @@ import (
 	"example.com/gstate/tree"
 )
 
-// names are those of the nodes in most tests.
+// names are the node IDs in most tests.
 var names = []string{"a", "b", "c"}
 
-// ttl is the lease in most tests.
+// ttl is the lease TTL in most tests.
 const ttl = 10 * time.Second
 
-// within returns a context that ends after that time.
+// within returns a context that times out after d.
 func within(t *testing.T, d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// must returns the value, and fails the test if there is none.
+// must returns a function that returns value, or fails the test if err is not nil.
 func must[T any](value T, err error) func(t *testing.T) T {
 	return func(t *testing.T) T {
 		t.Helper()
@@ -33,7 +33,7 @@ func must[T any](value T, err error) func(t *testing.T) T {
 	}
 }
 
-// children returns how many items stand beneath a path.
+// children returns the number of children of the item at path.
 func children(node *cluster.Node, path tree.Path) int {
 	item, _ := node.Tree().Get(path)
 	return item.Len()

@@ -20,8 +20,7 @@ func electionOn(t *testing.T, node recipe.Node) *recipe.Election {
 	return must(recipe.NewElection(node, electionPath, ttl))(t)
 }
 
-// TestElectionHandsOver by resignation and by the crash of the leader, and
-// observers see who leads.
+// TestElectionHandsOver covers resignation and a crash of the leader, and checks what observers see.
 func TestElectionHandsOver(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		followers := c.Followers()
@@ -63,7 +62,7 @@ func TestElectionHandsOver(t *testing.T) {
 		if err != nil || !ok || leader.Token != last.Token() || leader.Value.Str() != "three" {
 			t.Errorf("the leader is %v, %v, %v", leader, ok, err)
 		}
-		time.Sleep(time.Second) // one that leads for a moment may not be observed
+		time.Sleep(time.Second) // observers may skip a short-lived leader
 		_ = last.Resign(within(t, time.Minute))
 		if _, ok, err := first.Leader(within(t, time.Minute)); ok || err != nil {
 			t.Errorf("nobody leads: %v, %v", ok, err)
@@ -77,8 +76,8 @@ func TestElectionHandsOver(t *testing.T) {
 	})
 }
 
-// TestRunWhileLeaderRunsAgain after leadership was lost, and on another
-// instance meanwhile; never on two at once.
+// TestRunWhileLeaderRunsAgain checks that the function moves to another instance when leadership is lost,
+// later runs again, and never runs on two instances at once.
 func TestRunWhileLeaderRunsAgain(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -126,7 +125,7 @@ func TestRunWhileLeaderRunsAgain(t *testing.T) {
 	})
 }
 
-// TestRunWhileLeaderReturnsWhatRunDoes, and has resigned then.
+// TestRunWhileLeaderReturnsWhatRunDoes also checks that the instance has resigned by then.
 func TestRunWhileLeaderReturnsWhatRunDoes(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		for _, want := range []error{nil, errors.New("enough")} {

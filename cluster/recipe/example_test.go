@@ -14,8 +14,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// storage stands for something outside of the tree that a lock protects. It
-// remembers the greatest token.
+// storage is an external store that a lock protects. It records the highest fencing token seen.
 type storage struct{ token uint64 }
 
 func (s *storage) write(token uint64, text string) error {
@@ -176,7 +175,7 @@ func ExampleReaction() {
 	// true
 }
 
-// exampleNode opens a cluster of one, in memory.
+// exampleNode opens an in-memory single-node cluster.
 func exampleNode() *cluster.Node {
 	disk := raft.NewInmemStore()
 	node, err := cluster.Open(context.Background(), cluster.Config{

@@ -1,5 +1,5 @@
 package recipe
 
-// Withdraw removes what a call has left: on its own, since no call can be made
-// to lose its path to another one at the moment of its withdrawal.
+// Withdraw is exported for tests, because the public API cannot make another holder take the path just
+// before a withdrawal.
 var Withdraw = withdraw

@@ -8,8 +8,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// TestLateWithdrawalSparesTheSuccessor: what a call has left may be gone, and
-// another one in its place, when its withdrawal arrives.
+// TestLateWithdrawalSparesTheSuccessor checks that a delayed withdrawal does not delete a newer item at
+// the same path.
 func TestLateWithdrawalSparesTheSuccessor(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		node, path := c.Node("a"), tree.Path{"members", "x"}

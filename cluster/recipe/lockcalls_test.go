@@ -43,8 +43,7 @@ func TestTryLock(t *testing.T) {
 	})
 }
 
-// TestUnlockWithUnknownOutcome: it can be called again, and says what has
-// become of the first call.
+// TestUnlockWithUnknownOutcome checks that a second Unlock reports the outcome of the first.
 func TestUnlockWithUnknownOutcome(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		id := c.Followers()[0]
@@ -63,7 +62,7 @@ func TestUnlockWithUnknownOutcome(t *testing.T) {
 	})
 }
 
-// TestLockWithUnknownOutcome: the item that may have come to be does not stay.
+// TestLockWithUnknownOutcome checks that an entry that may have been created is deleted.
 func TestLockWithUnknownOutcome(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		id := c.Followers()[0]
@@ -78,8 +77,8 @@ func TestLockWithUnknownOutcome(t *testing.T) {
 	})
 }
 
-// TestCallThatEndsBetweenTwoAttemptsTellsWhy: without a leader it said no more than
-// that there was none.
+// TestCallThatEndsBetweenTwoAttemptsTellsWhy checks that the error includes the context's cause, and not
+// only ErrNoLeader.
 func TestCallThatEndsBetweenTwoAttemptsTellsWhy(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		id := c.Followers()[0]
@@ -93,8 +92,7 @@ func TestCallThatEndsBetweenTwoAttemptsTellsWhy(t *testing.T) {
 	})
 }
 
-// TestLateLeaseIsNotReliedOn: a lock whose write was under way for as long as a
-// lease is not held when it arrives.
+// TestLateLeaseIsNotReliedOn checks that a lock is not considered held if its write took a whole TTL.
 func TestLateLeaseIsNotReliedOn(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		id := c.Followers()[0]

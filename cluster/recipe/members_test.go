@@ -20,7 +20,7 @@ func membersOn(t *testing.T, node recipe.Node) *recipe.Members {
 	return must(recipe.NewMembers(node, tree.Path{"members"}, ttl))(t)
 }
 
-// listed returns the directory as text.
+// listed formats a list of members.
 func listed(members []recipe.Member) string {
 	var text []string
 	for _, m := range members {
@@ -29,7 +29,7 @@ func listed(members []recipe.Member) string {
 	return fmt.Sprint(text)
 }
 
-// TestDirectoryFollowsItsMembers: joins, updates, leaving, and a crash.
+// TestDirectoryFollowsItsMembers covers joins, updates, leaving and a crash.
 func TestDirectoryFollowsItsMembers(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		watch, stop := context.WithCancel(t.Context())
@@ -72,7 +72,7 @@ func TestDirectoryFollowsItsMembers(t *testing.T) {
 	})
 }
 
-// TestMemberComesBackAfterAPartition, with the data that it has by then.
+// TestMemberComesBackAfterAPartition also checks that the entry returns with its latest data.
 func TestMemberComesBackAfterAPartition(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		id, leader := c.Followers()[0], c.Leader()
@@ -95,8 +95,8 @@ func TestMemberComesBackAfterAPartition(t *testing.T) {
 	})
 }
 
-// TestSecondOfANameReplacesTheFirst, as an instance that was started again
-// does; the first ends and does not fight.
+// TestSecondOfANameReplacesTheFirst joins twice with one name, as a restarted instance does. The first
+// registration must end and not reclaim the name.
 func TestSecondOfANameReplacesTheFirst(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		first := must(membersOn(t, c.Node("a")).Join(within(t, time.Minute), "one", 1))(t)

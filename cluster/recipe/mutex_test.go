@@ -24,7 +24,7 @@ func mutexOn(t *testing.T, node recipe.Node) *recipe.Mutex {
 	return must(recipe.NewMutex(node, lockPath, ttl))(t)
 }
 
-// grants records who holds what, as long as they may believe it.
+// grants records the holders of a lock, for as long as each may rely on it.
 type grants struct {
 	mu     sync.Mutex
 	held   []*recipe.Held
@@ -47,7 +47,7 @@ func (g *grants) add(held *recipe.Held) {
 	g.tokens = append(g.tokens, held.Token())
 }
 
-// disturb cuts members off and heals them until ctx ends.
+// disturb partitions and reconnects nodes until ctx is done.
 func disturb(ctx context.Context, c *clustertest.Cluster, random *rand.Rand) {
 	for ctx.Err() == nil {
 		c.Partition(names[random.IntN(len(names))])
@@ -64,9 +64,8 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// TestNeverTwoHoldersAcrossPartitions: no two contexts of one lock are alive at
-// one moment, tokens rise with each grant, and a write under a lock is refused
-// or made while nobody else has it.
+// TestNeverTwoHoldersAcrossPartitions checks that no two holders' contexts are live at once, that tokens
+// increase with each grant, and that a fenced write is applied only while its holder has the lock.
 func TestNeverTwoHoldersAcrossPartitions(t *testing.T) {
 	for seed := range tier.Pick[uint64](1, 2) {
 		clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
@@ -100,7 +99,7 @@ func TestNeverTwoHoldersAcrossPartitions(t *testing.T) {
 	}
 }
 
-// lockAndWrite appends the token to a log, guarded by it.
+// lockAndWrite acquires the lock and appends its token to a log with a fenced write.
 func lockAndWrite(ctx context.Context, t *testing.T, node *cluster.Node, g *grants, random *rand.Rand) {
 	m := mutexOn(t, node)
 	for ctx.Err() == nil {
@@ -115,15 +114,14 @@ func lockAndWrite(ctx context.Context, t *testing.T, node *cluster.Node, g *gran
 			_, _ = node.Apply(held.Context(), add)
 		}
 		if random.IntN(5) == 0 {
-			pause(held.Context(), 40*time.Second) // often until it is lost
+			pause(held.Context(), 40*time.Second) // often until the lock is lost
 		}
 		_ = held.Unlock(ctx)
 	}
 }
 
-// TestPausedHolder: the context of a holder that is cut off for longer than its
-// lease ends before the lock is given to another, and what it writes late is
-// refused.
+// TestPausedHolder partitions a holder for longer than its lease. Its context must be cancelled before
+// the lock is granted again, and its late write must be rejected.
 func TestPausedHolder(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		cut, other := c.Followers()[0], c.Leader()
@@ -156,8 +154,7 @@ func TestPausedHolder(t *testing.T) {
 	})
 }
 
-// TestHolderKeepsItAcrossLeaders: changes of leader, and a long time, take
-// nothing away.
+// TestHolderKeepsItAcrossLeaders checks that a lock survives Raft leader changes and a long hold.
 func TestHolderKeepsItAcrossLeaders(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		holder := c.Followers()[0]
@@ -181,7 +178,7 @@ func TestHolderKeepsItAcrossLeaders(t *testing.T) {
 	})
 }
 
-// TestWaitersAreServedInOrder, and those that gave up are skipped and gone.
+// TestWaitersAreServedInOrder also checks that the entries of cancelled waiters are skipped and deleted.
 func TestWaitersAreServedInOrder(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		first := must(mutexOn(t, c.Node("a")).Lock(within(t, time.Minute)))(t)
@@ -224,7 +221,8 @@ func TestWaitersAreServedInOrder(t *testing.T) {
 	})
 }
 
-// TestCrashedHolderFreesTheLock after its lease, not before and little later.
+// TestCrashedHolderFreesTheLock checks that the lock is released soon after the lease expires, and not
+// before.
 func TestCrashedHolderFreesTheLock(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		crash := c.Followers()[0]
@@ -246,7 +244,7 @@ func TestCrashedHolderFreesTheLock(t *testing.T) {
 	})
 }
 
-// slowNode is a node whose writes take long to return.
+// slowNode is a node whose writes return late.
 type slowNode struct {
 	*cluster.Node
 	delay time.Duration
@@ -258,7 +256,7 @@ func (n slowNode) Apply(ctx context.Context, ops ...cluster.Op) (cluster.Result,
 	return result, err
 }
 
-// TestLeaseCountsFromBeforeItWasSent, and not from the late answer.
+// TestLeaseCountsFromBeforeItWasSent checks that a late response does not extend the local deadline.
 func TestLeaseCountsFromBeforeItWasSent(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		id, leader := c.Followers()[0], c.Leader()

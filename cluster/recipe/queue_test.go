@@ -28,7 +28,6 @@ func queueOn(t *testing.T, node recipe.Node, cfg recipe.QueueConfig) *recipe.Que
 	return must(recipe.NewQueue(node, queuePath, cfg))(t)
 }
 
-// TestTasksAreTakenInOrderAndOnce.
 func TestTasksAreTakenInOrderAndOnce(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		q := queueOn(t, c.Node("a"), recipe.QueueConfig{})
@@ -54,8 +53,8 @@ func TestTasksAreTakenInOrderAndOnce(t *testing.T) {
 	})
 }
 
-// TestTaskIsDeliveredAgain when its lease ends, at once when it is given back,
-// and later when it is extended; the former worker cannot end it.
+// TestTaskIsDeliveredAgain checks redelivery after lease expiry, Nack and Extend, and that the previous
+// worker can no longer finish the task.
 func TestTaskIsDeliveredAgain(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		one, two := queueOn(t, c.Node("a"), recipe.QueueConfig{}), queueOn(t, c.Node("b"), recipe.QueueConfig{})
@@ -93,7 +92,7 @@ func TestTaskIsDeliveredAgain(t *testing.T) {
 	})
 }
 
-// TestTaskBecomesADeadLetter after its deliveries, and the others go on.
+// TestTaskBecomesADeadLetter also checks that the other tasks are still delivered.
 func TestTaskBecomesADeadLetter(t *testing.T) {
 	for _, dead := range []tree.Path{nil, {"dead", "mail"}} {
 		clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
@@ -124,8 +123,8 @@ func TestTaskBecomesADeadLetter(t *testing.T) {
 	}
 }
 
-// TestNoTaskIsLostInFaults: workers crash, hang and are cut off; every task is
-// done, and with an operation in its Ack each has its effect exactly once.
+// TestNoTaskIsLostInFaults crashes, hangs and partitions workers. Every task must complete, and the
+// operation in its Ack must be applied exactly once.
 func TestNoTaskIsLostInFaults(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		tasks, period := tier.Pick(12, 60), tier.Pick(time.Minute, 5*time.Minute)
@@ -159,7 +158,7 @@ func TestNoTaskIsLostInFaults(t *testing.T) {
 	})
 }
 
-// work takes tasks, and does most of them.
+// work takes tasks and completes most of them.
 func work(ctx context.Context, t *testing.T, node *cluster.Node, seed uint64) {
 	random := rand.New(rand.NewPCG(seed, 5))
 	q := queueOn(t, node, recipe.QueueConfig{Deliveries: 1000})
@@ -199,8 +198,7 @@ func TestCounterLosesNothing(t *testing.T) {
 	})
 }
 
-// TestIDsAreUniqueAcrossRestarts, rise on each instance, and a later block has
-// greater ones.
+// TestIDsAreUniqueAcrossRestarts also checks that IDs increase on each instance and from block to block.
 func TestIDsAreUniqueAcrossRestarts(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		seen := map[int64]bool{}

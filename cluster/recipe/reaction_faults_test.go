@@ -17,10 +17,10 @@ import (
 	"example.com/gstate/tree"
 )
 
-// TestReactionMissesNothingInFaults: instances crash, restart and are cut off, the
-// one that reacts most of all, and the function fails and panics. Every change is
-// handled, in order but for repetitions, also when all restart; no two instances are in the function with
-// contexts that are alive; the cursor never goes back.
+// TestReactionMissesNothingInFaults crashes, restarts and partitions instances, mostly the active one,
+// while the handler fails and panics. Every change must be handled, in order except for redeliveries,
+// even if all nodes restart. No two handlers may run with live contexts, and the cursor must never move
+// back.
 func TestReactionMissesNothingInFaults(t *testing.T) {
 	tier.Slow(t)
 	for seed := range tier.Pick[uint64](1, 2) {
@@ -43,24 +43,24 @@ func TestReactionMissesNothingInFaults(t *testing.T) {
 	}
 }
 
-// faulty is a cluster on whose nodes a reaction and a writer run.
+// faulty is a cluster that runs a reaction and a writer on each node.
 type faulty struct {
 	*clustertest.Cluster
 	t             *testing.T
 	random        *rand.Rand
-	life, writing context.Context // of the calls
+	life, writing context.Context // contexts of the reactions and the writers
 	calls         sync.WaitGroup
 
 	mu      sync.Mutex
 	active  []context.Context
-	running string // the instance that was in the function last
+	running string // the instance that last ran the handler
 	tokens  []uint64
 	handled []uint64
 	written []uint64
 	resets  int
 }
 
-// begin lets a node react and write.
+// begin starts the reaction and the writer on a node.
 func (f *faulty) begin(id string) {
 	node, random := f.Node(id), rand.New(rand.NewPCG(f.random.Uint64(), 0))
 	cfg := recipe.ReactionConfig{Failed: func(recipe.Change, error) {}}
@@ -77,7 +77,7 @@ func (f *faulty) begin(id string) {
 	f.calls.Go(func() { f.write(node, pauses) })
 }
 
-// write writes until the node is closed or the test ends that.
+// write writes until the node is closed or f.writing is done.
 func (f *faulty) write(node *cluster.Node, random *rand.Rand) {
 	for f.writing.Err() == nil {
 		pause(f.writing, time.Duration(random.IntN(3000))*time.Millisecond)
@@ -93,7 +93,7 @@ func (f *faulty) write(node *cluster.Node, random *rand.Rand) {
 	}
 }
 
-// react handles a change, or what chance wants.
+// react is the handler. Depending on chance, it injects a fault.
 func (f *faulty) react(ctx context.Context, id string, change recipe.Change, chance int) error {
 	f.enter(ctx, id, change)
 	switch chance {
@@ -102,7 +102,7 @@ func (f *faulty) react(ctx context.Context, id string, change recipe.Change, cha
 	case 1:
 		panic("bad luck")
 	case 2:
-		time.Sleep(25 * time.Second) // also when its context has ended
+		time.Sleep(25 * time.Second) // ignores the cancellation of its context
 	case 3:
 		if pause(ctx, 10*time.Second); ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -116,7 +116,7 @@ func (f *faulty) react(ctx context.Context, id string, change recipe.Change, cha
 	return nil
 }
 
-// enter notes that an instance is in the function, where no other may be.
+// enter records that an instance is in the handler, and checks that no other one is.
 func (f *faulty) enter(ctx context.Context, id string, change recipe.Change) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -137,8 +137,7 @@ func (f *faulty) enter(ctx context.Context, id string, change recipe.Change) {
 	}
 }
 
-// disturb lets the instance that reacts, or another one, crash or be cut off, until
-// ctx ends.
+// disturb crashes or partitions the active instance or another one, until ctx is done.
 func (f *faulty) disturb(ctx context.Context) {
 	for ctx.Err() == nil {
 		id := names[f.random.IntN(len(names))]
@@ -161,7 +160,7 @@ func (f *faulty) disturb(ctx context.Context) {
 	}
 }
 
-// restart starts nodes, once all of them are stopped.
+// restart stops all the given nodes and then starts them.
 func (f *faulty) restart(ids ...string) {
 	for _, id := range ids {
 		f.Node(id).Close()
@@ -172,7 +171,7 @@ func (f *faulty) restart(ids ...string) {
 	}
 }
 
-// check compares what was handled with what has changed, as a node remembers it.
+// check compares the handled changes with a node's retained history.
 func (f *faulty) check(seed uint64) {
 	f.t.Helper()
 	changes, cursors := f.history(ordersPath), f.history(reactionPath.Child("cursor"))
@@ -185,7 +184,7 @@ func (f *faulty) check(seed uint64) {
 			order = append(order, revision)
 		}
 	}
-	// The first event of all is of a revision that need not be one of a change.
+	// The revision of the initial event need not be that of a change.
 	begin := order[0]
 	revisions = slices.DeleteFunc(revisions, func(r uint64) bool { return r < begin })
 	if _, changed := changes[begin]; !changed {
@@ -216,7 +215,7 @@ func (f *faulty) check(seed uint64) {
 		seed, len(order), len(f.handled)-len(order), len(f.tokens), len(cursors))
 }
 
-// history returns all values that have stood at a path, by their revisions.
+// history returns every value that path has had, by revision.
 func (f *faulty) history(path tree.Path) map[uint64]tree.Value {
 	values := map[uint64]tree.Value{}
 	for event, err := range f.Node("a").Watch(f.t.Context(), tree.Subtree(path), cluster.EveryChange(), cluster.Since(0)) {

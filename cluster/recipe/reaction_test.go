@@ -40,7 +40,7 @@ func react(t *testing.T, c *clustertest.Cluster, id string, react func(ctx conte
 	return r
 }
 
-// reacting is a call of OnLeader.
+// reacting is a running call of OnLeader.
 type reacting struct {
 	cancel context.CancelCauseFunc
 	ended  chan error
@@ -48,7 +48,7 @@ type reacting struct {
 
 var errEnough = errors.New("enough")
 
-// end ends it, and fails the test unless it returns why.
+// end cancels the call, and checks that it returns the cause.
 func (r *reacting) end(t *testing.T) {
 	t.Helper()
 	r.cancel(errEnough)
@@ -57,7 +57,7 @@ func (r *reacting) end(t *testing.T) {
 	}
 }
 
-// recorder is a function that notes what it is run for.
+// recorder is a handler that records the changes passed to it.
 type recorder struct {
 	mu   sync.Mutex
 	seen []string
@@ -89,8 +89,7 @@ func describe(change recipe.Change) string {
 	return text
 }
 
-// want fails the test unless this is what has been seen since the last call, when
-// nothing moves.
+// want waits until the cluster is idle, and checks the changes recorded since the last call.
 func (r *recorder) want(t *testing.T, want ...string) {
 	t.Helper()
 	synctest.Wait()
@@ -107,8 +106,8 @@ func order(t *testing.T, node *cluster.Node, n int) uint64 {
 	return must(node.Set(within(t, time.Minute), ordersPath, n))(t)
 }
 
-// TestReactionGoesOnWhereTheLastOneStopped: the first of all gets what is there, and
-// those that follow each change since, also when there was nobody for a while.
+// TestReactionGoesOnWhereTheLastOneStopped checks that the first instance gets the current result, and
+// that each successor gets every later change, even after a period with no instance.
 func TestReactionGoesOnWhereTheLastOneStopped(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		var r recorder
@@ -130,7 +129,7 @@ func TestReactionGoesOnWhereTheLastOneStopped(t *testing.T) {
 			t.Errorf("it took %v", took)
 		}
 		c.Advance(10 * time.Millisecond)
-		r.want(t, "b 5", "b 6") // it has taken over at once
+		r.want(t, "b 5", "b 6") // b took over immediately
 
 		second.end(t)
 		order(t, c.Node("c"), 7)
@@ -143,8 +142,8 @@ func TestReactionGoesOnWhereTheLastOneStopped(t *testing.T) {
 	})
 }
 
-// TestReactionGoesOnElsewhereAfterACrash about a ttl later. What is not stored is
-// handed again: not what was handled more than a second before the last change.
+// TestReactionGoesOnElsewhereAfterACrash expects failover after about one TTL. Changes after the stored
+// cursor are redelivered, but none that was handled more than 1 s before the last change.
 func TestReactionGoesOnElsewhereAfterACrash(t *testing.T) {
 	for _, leader := range []bool{false, true} {
 		clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
@@ -185,8 +184,7 @@ func TestReactionGoesOnElsewhereAfterACrash(t *testing.T) {
 	}
 }
 
-// TestReactionBoundsWhatIsHandedAgain: of changes that come fast, those since the
-// last 64th.
+// TestReactionBoundsWhatIsHandedAgain checks that the cursor is stored every 64 changes in a burst.
 func TestReactionBoundsWhatIsHandedAgain(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		var r recorder
@@ -210,8 +208,8 @@ func TestReactionBoundsWhatIsHandedAgain(t *testing.T) {
 	})
 }
 
-// TestDeposedReactionEndsFirst: the context of an instance that is cut off has
-// ended before another one reacts, and the cursor is the other's.
+// TestDeposedReactionEndsFirst checks that a partitioned instance's context is cancelled before its
+// successor runs, and that only the successor moves the cursor.
 func TestDeposedReactionEndsFirst(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		var r recorder
@@ -226,7 +224,7 @@ func TestDeposedReactionEndsFirst(t *testing.T) {
 			}
 			<-ctx.Done()
 			ended = time.Now()
-			time.Sleep(3 * ttl) // it does not return
+			time.Sleep(3 * ttl) // the handler ignores cancellation
 			_, err := c.Node(cut).Set(within(t, time.Minute), tree.Path{"late"}, 1, change.Condition())
 			late <- err
 			return nil
@@ -263,8 +261,8 @@ func TestDeposedReactionEndsFirst(t *testing.T) {
 	})
 }
 
-// TestReactionRepeatsAChangeThatFailed, by error or panic, until it succeeds, later
-// each time; the next change waits for it.
+// TestReactionRepeatsAChangeThatFailed checks that a change is retried with backoff after an error or a
+// panic, and that the next change waits.
 func TestReactionRepeatsAChangeThatFailed(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		var r recorder
@@ -319,8 +317,7 @@ func TestReactionRepeatsAChangeThatFailed(t *testing.T) {
 	})
 }
 
-// sleeper is a node of a process that can be paused, between a decision to write and
-// the write.
+// sleeper is a node that simulates a process pause just before a write.
 type sleeper struct {
 	*cluster.Node
 	sleep atomic.Int64
@@ -334,7 +331,7 @@ func (s *sleeper) Apply(ctx context.Context, ops ...cluster.Op) (cluster.Result,
 	return s.Node.Apply(ctx, ops...)
 }
 
-// TestDeposedReactionMovesNoCursor, when it wakes up in the middle of that.
+// TestDeposedReactionMovesNoCursor pauses an instance just before it stores the cursor.
 func TestDeposedReactionMovesNoCursor(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		var r recorder
@@ -373,8 +370,8 @@ func TestDeposedReactionMovesNoCursor(t *testing.T) {
 	})
 }
 
-// TestReactionBeginsAnewFromTheWhole when all nodes have started from snapshots that
-// are later than the cursor.
+// TestReactionBeginsAnewFromTheWhole expects a Reset event after all nodes restart from snapshots that
+// are newer than the cursor.
 func TestReactionBeginsAnewFromTheWhole(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		var r recorder
@@ -405,8 +402,8 @@ func TestReactionBeginsAnewFromTheWhole(t *testing.T) {
 	}, func(cfg *cluster.Config) { cfg.SnapshotEntries, cfg.TrailingLogs = 10, 1 })
 }
 
-// TestReactionKeepsUpWithTheTree while nothing concerns it: after more changes than
-// nodes remember nothing is missed.
+// TestReactionKeepsUpWithTheTree checks that the cursor advances during unrelated writes, so that nothing
+// is missed after more of them than the nodes retain.
 func TestReactionKeepsUpWithTheTree(t *testing.T) {
 	tier.Slow(t)
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
@@ -435,7 +432,7 @@ func TestReactionKeepsUpWithTheTree(t *testing.T) {
 	})
 }
 
-// TestReactionRefusesWhatCannotBe, and returns why.
+// TestReactionRefusesWhatCannotBe checks the errors for invalid use.
 func TestReactionRefusesWhatCannotBe(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		node := c.Node("a")

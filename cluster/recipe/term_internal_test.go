@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// TestTermHasEndedAlsoBeforeItsTimerSaysSo: the process was paused meanwhile.
+// TestTermHasEndedAlsoBeforeItsTimerSaysSo simulates a process pause that delays the timer.
 func TestTermHasEndedAlsoBeforeItsTimerSaysSo(t *testing.T) {
 	late := errors.New("late")
 	term := NewTerm(t.Context(), time.Minute, time.Now(), func() error { return late })

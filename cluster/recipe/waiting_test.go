@@ -16,8 +16,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// TestReadersShareAndWritersAreNotStarved: readers keep coming, and the writer
-// gets its turn after those before it.
+// TestReadersShareAndWritersAreNotStarved checks that a writer acquires the lock in FIFO order while
+// readers keep arriving.
 func TestReadersShareAndWritersAreNotStarved(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		on := func(id string) *recipe.RWMutex {
@@ -51,7 +51,7 @@ func TestReadersShareAndWritersAreNotStarved(t *testing.T) {
 	})
 }
 
-// TestSemaphoreIsNeverOverfull, also across partitions, and all get through.
+// TestSemaphoreIsNeverOverfull checks the limit across partitions, and that every waiter gets a permit.
 func TestSemaphoreIsNeverOverfull(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		const places = 3
@@ -94,8 +94,8 @@ func TestSemaphoreOfAnotherSizeIsRefused(t *testing.T) {
 	})
 }
 
-// TestBarrierOpensForExactlyItsParties, again and again, and not for those that
-// gave up.
+// TestBarrierOpensForExactlyItsParties reuses a barrier, and checks that cancelled parties are not
+// counted.
 func TestBarrierOpensForExactlyItsParties(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		path := tree.Path{"start"}
@@ -144,9 +144,8 @@ func TestBarrierOpensForExactlyItsParties(t *testing.T) {
 	})
 }
 
-// TestBarrierWithAPartyThatIsCutOff: a party that has been there when the
-// others met learns of it when it is back, also if it has taken its place for
-// lost meanwhile.
+// TestBarrierWithAPartyThatIsCutOff checks that a party that was counted is released when it reconnects,
+// even if it considered its lease lost in the meantime.
 func TestBarrierWithAPartyThatIsCutOff(t *testing.T) {
 	for _, cut := range []time.Duration{6 * time.Second, 20 * time.Second} {
 		clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
@@ -176,8 +175,8 @@ func TestBarrierWithAPartyThatIsCutOff(t *testing.T) {
 	}
 }
 
-// TestBarrierDoesNotCountAPartyTwice that comes back to the place that it took
-// for lost.
+// TestBarrierDoesNotCountAPartyTwice has a party rejoin while the entry that it considered lost still
+// exists.
 func TestBarrierDoesNotCountAPartyTwice(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		away, leader := c.Followers()[0], c.Leader()
@@ -189,7 +188,7 @@ func TestBarrierDoesNotCountAPartyTwice(t *testing.T) {
 		wait(away)
 		time.Sleep(time.Second)
 		c.Partition(away)
-		time.Sleep(7500 * time.Millisecond) // its place is lost after eight
+		time.Sleep(7500 * time.Millisecond) // the party considers its lease lost after 8 s
 		c.Heal()
 		time.Sleep(time.Minute)
 		if len(passed) > 0 {
@@ -202,7 +201,8 @@ func TestBarrierDoesNotCountAPartyTwice(t *testing.T) {
 	})
 }
 
-// TestCloseEndsAllThatWait with an error, also where no write is under way.
+// TestCloseEndsAllThatWait checks that closing the node fails every waiter, even one with no write in
+// flight.
 func TestCloseEndsAllThatWait(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		node, ctx := c.Node("a"), t.Context()

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// FuzzSegment reads segments as a disk may have left them.
+// FuzzSegment scans arbitrary segment contents.
 func FuzzSegment(f *testing.F) {
 	entry := []byte{frameEntry, 0, 0, 0, 3, 0, 0, 0, 'a', 'b', 'c', 0, 0, 0, 0, 0}
 	whole := make([]byte, headerBytes)

@@ -16,8 +16,8 @@ import (
 	"example.com/gstate/cluster/wal"
 )
 
-// segmentOf stores entries 1 to 20, each by itself, and returns the log's folder with
-// the content of its only segment, and where the entries begin.
+// segmentOf stores entries 1 to 20, one per write. It returns the log's directory, and the path and
+// content of its only segment.
 func segmentOf(t *testing.T) (dir, path string, content []byte) {
 	t.Helper()
 	dir = t.TempDir()
@@ -41,7 +41,7 @@ func segmentOf(t *testing.T) (dir, path string, content []byte) {
 	return dir, segments[0], content[:end(content)]
 }
 
-// end returns where the zeros at the end of a segment begin.
+// end returns the offset of a segment's trailing zeros.
 func end(content []byte) int {
 	for i, b := range slices.Backward(content) {
 		if b != 0 {
@@ -60,8 +60,8 @@ func openStore(t *testing.T, dir string) cluster.LogStore {
 	return store
 }
 
-// TestDamageIsFoundAtTheStart flips a bit of each byte before the last write. A log
-// that opens nevertheless has lost nothing: a few bytes are of no use.
+// TestDamageIsFoundAtTheStart flips a bit in each byte before the last write. A few bytes are unused, so
+// the log may still open, but then it must have all its entries.
 func TestDamageIsFoundAtTheStart(t *testing.T) {
 	dir, path, content := segmentOf(t)
 	write := (len(content) - 32) / 20
@@ -88,8 +88,8 @@ func TestDamageIsFoundAtTheStart(t *testing.T) {
 	}
 }
 
-// TestLogOpensAfterItsEndWasReplaced, as a follower does with what another leader has
-// overruled. The library's release 0.4.0 lost all that was before.
+// TestLogOpensAfterItsEndWasReplaced replaces the log's tail, as a follower does with conflicting
+// entries. raft-wal 0.4.0 lost all earlier entries in that case.
 func TestLogOpensAfterItsEndWasReplaced(t *testing.T) {
 	dir, _, _ := segmentOf(t)
 	store := openStore(t, dir)
@@ -112,7 +112,7 @@ func TestLogOpensAfterItsEndWasReplaced(t *testing.T) {
 	}
 }
 
-// TestTornWriteIsNoDamage leaves out the end of the last write, as a power cut may.
+// TestTornWriteIsNoDamage truncates the last write, as a power failure may.
 func TestTornWriteIsNoDamage(t *testing.T) {
 	dir, path, content := segmentOf(t)
 	write := (len(content) - 32) / 20
@@ -133,8 +133,7 @@ func TestTornWriteIsNoDamage(t *testing.T) {
 	}
 }
 
-// TestDamageIsFoundInTheLastOfSeveralFiles: a log whose end was replaced goes on in
-// another one.
+// TestDamageIsFoundInTheLastOfSeveralFiles replaces the log's tail, which starts a new segment.
 func TestDamageIsFoundInTheLastOfSeveralFiles(t *testing.T) {
 	dir, first, _ := segmentOf(t)
 	store := openStore(t, dir)
@@ -162,11 +161,11 @@ func TestDamageIsFoundInTheLastOfSeveralFiles(t *testing.T) {
 	}
 }
 
-// TestTornWriteWhoseDataLooksLikeLaterWritesIsNoDamage: small numbers do.
+// TestTornWriteWhoseDataLooksLikeLaterWritesIsNoDamage uses small integers, which resemble frame headers.
 func TestTornWriteWhoseDataLooksLikeLaterWritesIsNoDamage(t *testing.T) {
 	dir, path, before := segmentOf(t)
 	var data []byte
-	for range 8 { // wherever in a frame the data begins
+	for range 8 { // try every alignment of the data
 		for _, number := range []uint64{3, 1, 3} {
 			data = binary.LittleEndian.AppendUint64(data, number)
 		}
@@ -191,7 +190,8 @@ func TestTornWriteWhoseDataLooksLikeLaterWritesIsNoDamage(t *testing.T) {
 	}
 }
 
-// TestEntriesThatMayNeverHaveBeenFlushedAreWrittenAgainAtTheStart, and stay as they are.
+// TestEntriesThatMayNeverHaveBeenFlushedAreWrittenAgainAtTheStart also checks that rewriting does not
+// change them.
 func TestEntriesThatMayNeverHaveBeenFlushedAreWrittenAgainAtTheStart(t *testing.T) {
 	dir, path, _ := segmentOf(t)
 	before := time.Unix(1, 0)

@@ -20,7 +20,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// openNode opens the only member of a cluster on a data folder.
+// openNode opens a single-node cluster in the data directory dir.
 func openNode(t *testing.T, dir string, storage *cluster.Storage) (*cluster.Node, error) {
 	t.Helper()
 	node, err := cluster.Open(t.Context(), cluster.Config{
@@ -85,8 +85,7 @@ func TestFolderKeepsItsKindOfLog(t *testing.T) {
 	}
 }
 
-// TestMemberWithoutItsLogOrIdentityDoesNotStart: it would vote as if it had never done
-// so.
+// TestMemberWithoutItsLogOrIdentityDoesNotStart guards against a member voting twice in a term.
 func TestMemberWithoutItsLogOrIdentityDoesNotStart(t *testing.T) {
 	for _, lost := range []string{"identity.json", "raft.wal", "raft.wal/*"} {
 		dir := t.TempDir()
@@ -104,7 +103,7 @@ func TestMemberWithoutItsLogOrIdentityDoesNotStart(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		for range 2 { // a start that is refused leaves nothing that lets the next one pass
+		for range 2 { // a rejected start must leave nothing that lets the next one succeed
 			if _, err := openNode(t, dir, wal.Storage); !errors.Is(err, cluster.ErrCorrupt) {
 				t.Errorf("without %s it starts with %v", lost, err)
 			}
@@ -112,8 +111,8 @@ func TestMemberWithoutItsLogOrIdentityDoesNotStart(t *testing.T) {
 	}
 }
 
-// TestStoppedMemberIsInspectedAndRecovered reads a data folder with this log, which
-// stays as it is, and begins a new cluster with it.
+// TestStoppedMemberIsInspectedAndRecovered inspects a data directory without modifying it, and recovers a
+// new cluster from it.
 func TestStoppedMemberIsInspectedAndRecovered(t *testing.T) {
 	cfg := cluster.Config{
 		ID: "a", Peers: []cluster.Peer{{ID: "a", Address: "a:7000"}, {ID: "b", Address: "b:7000"}},
@@ -125,7 +124,7 @@ func TestStoppedMemberIsInspectedAndRecovered(t *testing.T) {
 			member := cfg
 			member.ID, member.Network = peer.ID, network.Host(peer.ID)
 			if peer.ID == "b" {
-				member.Dir, member.Storage = t.TempDir(), nil // the other kind, in one cluster
+				member.Dir, member.Storage = t.TempDir(), nil // mix both storage types in one cluster
 			}
 			node, err := cluster.Open(t.Context(), member)
 			if err != nil {
@@ -144,7 +143,7 @@ func TestStoppedMemberIsInspectedAndRecovered(t *testing.T) {
 			t.Errorf("the folder of a running member: %v", err)
 		}
 	})
-	// What a crash may have left, which the library removes when it opens the log.
+	// Simulate a file left by a crash, which raft-wal deletes when it opens the log.
 	if err := os.WriteFile(filepath.Join(cfg.Dir, "raft.wal", "00000000000000000001-00000000000000ff.wal"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -176,7 +175,7 @@ func hasX(state *tree.Tree) bool {
 	return ok && item.Value().Int() == 1
 }
 
-// content is that of all files in a folder.
+// content returns the contents of all files in dir.
 func content(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	files := map[string]string{}
@@ -194,8 +193,7 @@ func content(t *testing.T, dir string) map[string]string {
 	return files
 }
 
-// TestFirstStartThatWasInterruptedIsBegunAnew, also with a list of members that was
-// mended meanwhile.
+// TestFirstStartThatWasInterruptedIsBegunAnew also covers a member list that was corrected in between.
 func TestFirstStartThatWasInterruptedIsBegunAnew(t *testing.T) {
 	cfg := cluster.Config{
 		ID: "a", Peers: []cluster.Peer{{ID: "a", Address: "a:7000"}},
@@ -226,8 +224,8 @@ func TestFirstStartThatWasInterruptedIsBegunAnew(t *testing.T) {
 	}
 }
 
-// TestAlteredEntryIsFoundAtTheStart, also one that a snapshot covers, which the engine
-// does not read: it would go to a member that is behind.
+// TestAlteredEntryIsFoundAtTheStart includes an entry covered by a snapshot. Raft does not read that
+// entry at startup, but could send it to a lagging follower.
 func TestAlteredEntryIsFoundAtTheStart(t *testing.T) {
 	cfg := cluster.Config{
 		ID: "a", Peers: []cluster.Peer{{ID: "a", Address: "a:7000"}},
@@ -255,7 +253,7 @@ func TestAlteredEntryIsFoundAtTheStart(t *testing.T) {
 	}
 }
 
-// alter changes an entry of the log, and stores those after it again.
+// alter modifies one log entry and stores the later ones again.
 func alter(t *testing.T, dir string, index uint64) {
 	t.Helper()
 	store := openStore(t, dir)

@@ -9,7 +9,7 @@ import (
 	"example.com/gstate/cluster/web"
 )
 
-// deadlineRecorder notes until when an answer may be written.
+// deadlineRecorder records the write deadline of a response.
 type deadlineRecorder struct {
 	*httptest.ResponseRecorder
 	until time.Time

@@ -10,8 +10,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// TestEndpointIsForAdministratorsUnlessItSaysOtherwise: one that is added without a
-// thought is closed.
+// TestEndpointIsForAdministratorsUnlessItSaysOtherwise checks that a new endpoint is restricted by
+// default.
 func TestEndpointIsForAdministratorsUnlessItSaysOtherwise(t *testing.T) {
 	added := endpoint{serve: func(*handler, context.Context, *call) error { return nil }}
 	for _, has := range []Right{Read, Write, Admin} {

@@ -12,8 +12,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// guest may read what is mine, and write into my box. Who does not say that it is the
-// guest is nobody.
+// guest authenticates only the caller "guest", who may read the item mine and write to the box in it.
 func guest(r *http.Request) (web.Rights, error) {
 	if r.Header.Get("Authorization") != "guest" {
 		return nil, fmt.Errorf("%w: say that you are the guest", web.ErrUnauthenticated)
@@ -25,8 +24,8 @@ func guest(r *http.Request) (web.Rights, error) {
 
 var asGuest = http.Header{"Authorization": {"guest"}}
 
-// withSecret runs a test on a real node that has mine and a secret, which a link in
-// mine leads to: revisions 4 and 5.
+// withSecret runs a test on a real node that has the items mine and secret, written at revisions 4 and 5.
+// A link in mine points to the secret.
 func withSecret(t *testing.T, test func(t *testing.T, node web.Node)) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		apply(t, node, cluster.Set(tree.Path{"secret"}, map[string]any{"code": 7}))
@@ -37,7 +36,7 @@ func withSecret(t *testing.T, test func(t *testing.T, node web.Node)) {
 	})
 }
 
-// refused are requests of the guest for more than it may do.
+// refused lists requests that exceed the guest's permissions.
 var refused = []struct{ name, request string }{
 	{"get beside", "GET /v1/state/secret"},
 	{"get above", "GET /v1/state/"},
@@ -104,8 +103,8 @@ func TestCallerMayDoWhatItHasARightTo(t *testing.T) {
 	})
 }
 
-// TestConditionsAreNoOracle: whether a condition holds that is about a secret, the
-// answer is the same.
+// TestConditionsAreNoOracle checks that the response does not reveal whether a condition on a secret
+// holds.
 func TestConditionsAreNoOracle(t *testing.T) {
 	withSecret(t, func(t *testing.T, node web.Node) {
 		handler := web.Handler(node, web.Config{Authorize: guest})
@@ -135,7 +134,7 @@ func TestNobodyMayAskOnlyForHealth(t *testing.T) {
 	})
 }
 
-// forbidden is the end of a stream that its caller may not see any more.
+// forbidden is the final event of a stream whose caller has lost permission.
 const forbidden = "event: error\ndata: {\"type\":\"about:blank\",\"title\":\"Forbidden\",\"status\":403,\"code\":\"forbidden\",\"detail\":"
 
 func TestWatchEndsWhenALinkLeadsOutOfTheRights(t *testing.T) {
@@ -151,8 +150,8 @@ func TestWatchEndsWhenALinkLeadsOutOfTheRights(t *testing.T) {
 	}
 }
 
-// TestSilenceOfAWatchDoesNotTellWhatALinkLeadsTo: were it refused only when a condition on a
-// secret holds, the secret could be found by bisection.
+// TestSilenceOfAWatchDoesNotTellWhatALinkLeadsTo guards against a side channel: if a watch were rejected
+// only when a condition on a secret holds, bisection would reveal the secret.
 func TestSilenceOfAWatchDoesNotTellWhatALinkLeadsTo(t *testing.T) {
 	const query = `/v1/watch?path=mine&query={%22_%22:%22$key%22,%22where%22:{%22x%22:%22guess%22}}`
 	for _, parameters := range []string{"", "&every=true"} {
@@ -173,8 +172,7 @@ func TestSilenceOfAWatchDoesNotTellWhatALinkLeadsTo(t *testing.T) {
 	}
 }
 
-// TestWatchDoesNotTellWhatALinkLedToBefore: of a revision that the caller only claims
-// to have seen.
+// TestWatchDoesNotTellWhatALinkLedToBefore resumes from a revision that the caller never saw.
 func TestWatchDoesNotTellWhatALinkLedToBefore(t *testing.T) {
 	withSecret(t, func(t *testing.T, node web.Node) {
 		apply(t, node, cluster.Delete(tree.Path{"mine", "link"}))

@@ -86,7 +86,7 @@ func (brokenBackup) Backup(_ context.Context, w io.Writer) (cluster.Backup, erro
 	return cluster.Backup{}, errors.New("broken")
 }
 
-// A client must not take a part for the whole.
+// A client must not mistake a truncated backup for a complete one.
 func TestABackupThatFailsBreaksTheConnection(t *testing.T) {
 	server := httptest.NewServer(web.Handler(brokenBackup{newFakeNode()}, web.Config{}))
 	defer server.Close()
@@ -100,7 +100,7 @@ func TestABackupThatFailsBreaksTheConnection(t *testing.T) {
 	}
 }
 
-// slowRestore gets on each second, for a minute.
+// slowRestore reports progress every second for a minute.
 type slowRestore struct{ *fakeNode }
 
 func (slowRestore) Restore(ctx context.Context, _ cluster.Backup, progress func(arrived, total int64), _ ...cluster.Condition) (uint64, error) {

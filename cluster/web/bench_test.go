@@ -16,21 +16,21 @@ import (
 	"example.com/gstate/tree"
 )
 
-// bench runs a test in virtual time on a node after populate. What the test
-// has started must end with it: the bubble fails otherwise.
+// bench runs a test in virtual time on a populated node. Goroutines that the test starts must exit with
+// it, or synctest fails the test.
 type bench func(t *testing.T, test func(t *testing.T, node web.Node))
 
-// onFake is the bench of a fake node.
+// onFake is a bench that uses a fake node.
 func onFake(t *testing.T, test func(t *testing.T, node web.Node)) {
 	withFake(t, func(t *testing.T, node *fakeNode) { test(t, node) })
 }
 
-// withFake is onFake for tests that make the node fail.
+// withFake is like onFake, for tests that inject faults.
 func withFake(t *testing.T, test func(t *testing.T, node *fakeNode)) {
 	synctest.Test(t, func(t *testing.T) { test(t, populated(t)) })
 }
 
-// onReal is the bench of a cluster of one.
+// onReal is a bench that uses a single-node cluster.
 func onReal(t *testing.T, test func(t *testing.T, node web.Node)) {
 	withCluster(t, 1, func(t *testing.T, nodes []*cluster.Node) {
 		populate(t, nodes[0])
@@ -49,7 +49,7 @@ func withCluster(t *testing.T, n int, test func(t *testing.T, nodes []*cluster.N
 	})
 }
 
-// populate makes the writes that the tests start from: revisions 1 to 3.
+// populate writes the tests' initial state, as revisions 1 to 3.
 func populate(t testing.TB, node web.Node) {
 	t.Helper()
 	for _, op := range []cluster.Op{
@@ -82,7 +82,7 @@ func serve(t *testing.T, server *http.Server) *http.Client {
 		transport.CloseIdleConnections()
 		_ = server.Close()
 		running.Wait()
-		time.Sleep(time.Second) // a server lingers for half of it on a connection that it gave up
+		time.Sleep(time.Second) // net/http lingers for 500 ms on a connection that it closes
 	})
 	return &http.Client{Transport: transport}
 }

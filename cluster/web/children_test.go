@@ -6,7 +6,7 @@ import (
 	"example.com/gstate/cluster/web"
 )
 
-// listings are gets with the metadata of children.
+// listings are GET requests that include the children's metadata.
 var listings = []exchange{
 	{name: "children in the order of their keys", request: "GET /v1/state/users?children=true", status: 200,
 		want: `{"revision":3,"value":{"anna":{"age":41},"bert":{"age":7.0,"key":{"_":"$bytes","base64":"AP8="}}},"modified":2,"version":2,` +
@@ -28,8 +28,8 @@ func TestChildrenOfAFakeNode(t *testing.T) {
 
 func TestChildrenOfARealNode(t *testing.T) { runOnReal(t, listings) }
 
-// TestChildThatIsMadeAnewHasANewToken changes a child, which keeps its creation,
-// and then puts another in its place.
+// TestChildThatIsMadeAnewHasANewToken checks that a child keeps its creation revision when it is
+// modified, but not when it is recreated.
 func TestChildThatIsMadeAnewHasANewToken(t *testing.T) {
 	onFake(t, func(t *testing.T, node web.Node) {
 		handler := web.Handler(node, web.Config{})

@@ -33,15 +33,15 @@ func TestAWatchWithDeltasSaysWhatHasChanged(t *testing.T) {
 				w.expect("id: 7\ndata: {\"revision\":7,\"result\":null,\"exists\":false,\"reasons\":[\"write\"]}\n")
 				apply(t, node, cluster.Insert(anna, []int{1, 2, 3}))
 				w.expect("id: 8\ndata: {\"revision\":8,\"result\":[1,2,3],\"exists\":true,\"reasons\":[\"write\"]}\n")
-				apply(t, node, cluster.Append(anna, 4)) // the whole is shorter
+				apply(t, node, cluster.Append(anna, 4)) // the full result is shorter than a patch
 				w.expect("id: 9\ndata: {\"revision\":9,\"result\":[1,2,3,4],\"exists\":true,\"reasons\":[\"write\"]}\n")
 			})
 		})
 	}
 }
 
-// TestADeltaIsFromTheEventBefore for a client that reads slowly too, which has
-// never had the results between.
+// TestADeltaIsFromTheEventBefore checks that a slow client gets patches relative to the last event that
+// it received.
 func TestADeltaIsFromTheEventBefore(t *testing.T) {
 	onFake(t, func(t *testing.T, node web.Node) {
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})

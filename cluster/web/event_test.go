@@ -9,8 +9,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// TestAWatchOfOnlyChangesHasTheResultWhereTheyDoNotLead: in the first event, but not
-// where a client goes on from what it has.
+// TestAWatchOfOnlyChangesHasTheResultWhereTheyDoNotLead checks that the first event includes the result,
+// unless the client is resuming.
 func TestAWatchOfOnlyChangesHasTheResultWhereTheyDoNotLead(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})

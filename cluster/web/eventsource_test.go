@@ -14,8 +14,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// eventSource is the client that browsers have, as the HTML standard describes it
-// (9.2, Server-sent events).
+// eventSource implements a browser's EventSource (HTML standard, section 9.2, Server-sent events).
 type eventSource struct {
 	client *http.Client
 	target string
@@ -23,11 +22,10 @@ type eventSource struct {
 	lastID string
 }
 
-// message is what an eventSource tells its listeners.
+// message is an event that an eventSource dispatches.
 type message struct{ name, data, lastID string }
 
-// receive connects and dispatches messages until take wants no more, or the
-// stream ends.
+// receive connects and dispatches messages until take returns false or the stream ends.
 func (s *eventSource) receive(t *testing.T, take func(message) bool) {
 	t.Helper()
 	header := http.Header{"Accept": {"text/event-stream"}}
@@ -68,8 +66,7 @@ func (s *eventSource) receive(t *testing.T, take func(message) bool) {
 	}
 }
 
-// readStreamLine reads a line that ends with any of the three ends that lines of a
-// stream may have.
+// readStreamLine reads a line that ends with CR, LF or CRLF.
 func readStreamLine(r *bufio.Reader) (string, error) {
 	var line []byte
 	for {
@@ -90,8 +87,8 @@ func readStreamLine(r *bufio.Reader) (string, error) {
 	}
 }
 
-// TestAnEventSourceThatConnectsAgainMissesNothing: it is cut off after every
-// message, while others write texts that are hard to frame.
+// TestAnEventSourceThatConnectsAgainMissesNothing disconnects after every message, while writers store
+// strings that are hard to frame.
 func TestAnEventSourceThatConnectsAgainMissesNothing(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		source := &eventSource{
@@ -107,7 +104,7 @@ func TestAnEventSourceThatConnectsAgainMissesNothing(t *testing.T) {
 			}
 			source.receive(t, func(m message) bool {
 				if m.name != "message" {
-					return true // a mark, whose id counts all the same
+					return true // an event without a result, whose ID still counts
 				}
 				got := decode[struct {
 					Revision uint64
@@ -133,8 +130,8 @@ func TestAnEventSourceThatConnectsAgainMissesNothing(t *testing.T) {
 	})
 }
 
-// TestAWatchWhoseLinksBlowUpSaysWhyItEnds: else its client would only see the end
-// of a stream, and open it again.
+// TestAWatchWhoseLinksBlowUpSaysWhyItEnds expects an error event, without which the client would just
+// reconnect.
 func TestAWatchWhoseLinksBlowUpSaysWhyItEnds(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		const width = 150

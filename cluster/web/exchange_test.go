@@ -11,16 +11,16 @@ import (
 	"example.com/gstate/cluster/web"
 )
 
-// exchange is one request, and what must come back.
+// exchange is a request and its expected response.
 type exchange struct {
 	name string
 	// request is a method, a target and, if there is one, a body.
 	request string
 	header  http.Header
 	status  int
-	// want is the body of a success.
+	// want is the expected body of a successful response.
 	want string
-	// code, path and says are of a problem: says is a part of its detail.
+	// code, path and says describe the expected error. says is a substring of its detail.
 	code, path, says string
 }
 
@@ -31,14 +31,12 @@ func (e exchange) run(t *testing.T, on bench) {
 	})
 }
 
-// mayWrite reports whether the exchange may have changed the state when it is
-// over; the others can share a node.
+// mayWrite reports whether the exchange may change the state. Exchanges that do not can share a node.
 func (e exchange) mayWrite() bool {
 	return e.code == "" && !strings.HasPrefix(e.request, "GET ") && !strings.HasPrefix(e.request, "POST /v1/query")
 }
 
-// runOnReal performs the exchanges on real nodes, each one that may write on a
-// node of its own.
+// runOnReal performs the exchanges on real nodes. Each exchange that may write gets its own node.
 func runOnReal(t *testing.T, exchanges []exchange) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		handler := web.Handler(node, web.Config{})
@@ -55,8 +53,8 @@ func runOnReal(t *testing.T, exchanges []exchange) {
 	}
 }
 
-// refusalsChangeNothing performs the exchanges that must not write, and compares
-// what the node was before with what it is then.
+// refusalsChangeNothing performs the exchanges that must not write, and checks that the state is
+// unchanged.
 func refusalsChangeNothing(t *testing.T, exchanges []exchange) {
 	for _, e := range exchanges {
 		if e.mayWrite() {
@@ -89,7 +87,7 @@ func (e exchange) perform(t testing.TB, handler http.Handler) *http.Response {
 	return recorder.Result()
 }
 
-// check performs the exchange, compares, and returns the response's header.
+// check performs the exchange, checks the response and returns its header.
 func (e exchange) check(t *testing.T, handler http.Handler) http.Header {
 	t.Helper()
 	response := e.perform(t, handler)
@@ -110,7 +108,7 @@ func (e exchange) check(t *testing.T, handler http.Handler) http.Header {
 	return response.Header
 }
 
-// checkProblem compares the body of an answer that is not a success.
+// checkProblem checks the body of an error response.
 func (e exchange) checkProblem(t *testing.T, header http.Header, body string) {
 	t.Helper()
 	if got := header.Get("Content-Type"); got != "application/problem+json" {
@@ -128,14 +126,14 @@ func (e exchange) checkProblem(t *testing.T, header http.Header, body string) {
 	}
 }
 
-// problem is the body of an error as a client reads it.
+// problem is an error response as a client decodes it.
 type problem struct {
 	Type, Title, Code, Detail, Path, Write string
 	Status                                 int
 	Revision                               uint64
 }
 
-// decode reads exactly one JSON value of a known form.
+// decode decodes exactly one JSON value of type T.
 func decode[T any](t testing.TB, text string) T {
 	t.Helper()
 	var into T

@@ -16,8 +16,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// fakeNode is a cluster of one without consensus: a real tree, changed under a
-// mutex, and faults on demand. It implements web.Node.
+// fakeNode implements web.Node without Raft: a real tree guarded by a mutex, with fault injection.
 type fakeNode struct {
 	// settings are set before the node is used.
 	settings cluster.Settings
@@ -53,14 +52,14 @@ func newFakeNode() *fakeNode {
 	return n
 }
 
-// populated returns a fake node after the three writes of populate.
+// populated returns a fake node with the state from populate.
 func populated(t testing.TB) *fakeNode {
 	n := newFakeNode()
 	populate(t, n)
 	return n
 }
 
-// fail makes every call end with err, those that wait now included.
+// fail makes every call return err, including calls that are blocked.
 func (n *fakeNode) fail(err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -68,7 +67,7 @@ func (n *fakeNode) fail(err error) {
 	n.wakeLocked()
 }
 
-// lag makes local reads see the present tree until catchUp.
+// lag freezes the tree that local reads see, until catchUp is called.
 func (n *fakeNode) lag() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -82,7 +81,7 @@ func (n *fakeNode) catchUp() {
 	n.wakeLocked()
 }
 
-// stop is what Close does to a node; err is its reason to stop by itself.
+// stop simulates Close or, if err is not nil, a fatal failure.
 func (n *fakeNode) stop(err error) {
 	n.setStatus(func(s *cluster.Status) { s.Role, s.Err, s.NotReady = cluster.RoleStopped, err, cluster.ErrClosed })
 	close(n.mu.done)
@@ -122,7 +121,7 @@ func (n *fakeNode) Members() []cluster.Member { return n.mu.members }
 
 func (n *fakeNode) Metrics() []cluster.Metric { return n.mu.metrics }
 
-// Survey answers for itself, and that nobody else does.
+// Survey reports this node as responding and all others as unreachable.
 func (n *fakeNode) Survey(context.Context) []cluster.MemberReport {
 	s := n.Status()
 	var reports []cluster.MemberReport
@@ -137,7 +136,7 @@ func (n *fakeNode) Survey(context.Context) []cluster.MemberReport {
 	return reports
 }
 
-// AddMember and the others change the list of the members.
+// AddMember and the following methods modify the member list.
 func (n *fakeNode) AddMember(_ context.Context, member cluster.Peer) error {
 	n.mu.members = append(n.mu.members, cluster.Member{ID: member.ID, Address: member.Address})
 	return n.mu.fault
@@ -177,7 +176,7 @@ func (n *fakeNode) Quotas() []cluster.QuotaUse { return nil }
 
 func (n *fakeNode) Settings() cluster.Settings { return n.settings }
 
-// Decide makes the transaction on the tree, and publishes it if it is made.
+// Decide applies the transaction, and publishes the new tree if it succeeds.
 func (n *fakeNode) Decide(_ context.Context, transaction cluster.Transaction) (cluster.Result, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -222,7 +221,7 @@ func (n *fakeNode) Backup(_ context.Context, w io.Writer) (cluster.Backup, error
 	return b, err
 }
 
-// Restore arrives in three steps.
+// Restore reports progress in three steps.
 func (n *fakeNode) Restore(ctx context.Context, b cluster.Backup, progress func(arrived, total int64), conditions ...cluster.Condition) (uint64, error) {
 	for arrived := range int64(3) {
 		progress(arrived+1, 3)
@@ -259,7 +258,7 @@ func (n *fakeNode) ReadAt(ctx context.Context, revision uint64) (*tree.Tree, err
 	}
 }
 
-// next returns the local tree and a channel that is closed at the next one.
+// next returns the local tree and a channel that is closed when it changes.
 func (n *fakeNode) next() (*tree.Tree, <-chan struct{}, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

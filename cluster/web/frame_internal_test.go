@@ -12,9 +12,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// TestAThousandWatchesOfALargeResultLeaveProcessorsToTheNode: only so many make
-// their events into text at a time. A small result waits for nobody, and a client
-// that is gone is not waited for.
+// TestAThousandWatchesOfALargeResultLeaveProcessorsToTheNode checks the limit on concurrent encoding of
+// large events. Small results do not wait, and a wait ends when the client disconnects.
 func TestAThousandWatchesOfALargeResultLeaveProcessorsToTheNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := Handler(nil, Config{}).(*handler)

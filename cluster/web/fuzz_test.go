@@ -13,14 +13,14 @@ import (
 	"example.com/gstate/cluster/web"
 )
 
-// codes are those that a client may meet on a node that works, by status.
+// codes lists, by status, the error codes that a healthy node may return.
 var codes = map[int][]string{
 	400: {"invalid"}, 404: {"not_found", "invalid"}, 405: {"invalid"}, 409: {"exists", "wrong_kind"}, 412: {"conflict"},
 	413: {"too_large"}, 503: {"closed"},
 }
 
-// FuzzRequest sends what nobody would. Whatever it is, the answer is one that
-// the documentation names, and a refusal has changed nothing.
+// FuzzRequest checks that an arbitrary request gets a documented response, and that a rejected request
+// changes nothing.
 func FuzzRequest(f *testing.F) {
 	seeds := slices.Concat(reads, writes, conditions, refusals, lists, decisions, malformedTransactions)
 	for _, form := range operationForms {
@@ -41,13 +41,13 @@ func FuzzRequest(f *testing.F) {
 		if err != nil {
 			return // a server would not call the handler
 		}
-		// The client has left, so that nothing waits.
+		// Simulate a disconnected client, so that no request blocks.
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		request := httptest.NewRequestWithContext(ctx, "GET", "/", strings.NewReader(body))
 		request.Method, request.URL = method, parsed
 		request.Header = http.Header{"Content-Type": {contentType}}
-		if ifMatch != "" { // an empty one is refused, and would hide what is behind
+		if ifMatch != "" { // an empty header is rejected early, which would hide later code
 			request.Header.Set("If-Match", ifMatch)
 		}
 		if parsed.Path == "/v1/watch" {
@@ -73,8 +73,8 @@ func FuzzRequest(f *testing.F) {
 	})
 }
 
-// checkResults demands a result for each operation of the branch that was made,
-// as another reader of JSON counts them.
+// checkResults checks that there is one result per operation of the applied branch. It counts them with
+// an independent JSON parser.
 func checkResults(t *testing.T, body, text string) {
 	t.Helper()
 	var asked struct{ Then, Else []json.RawMessage }

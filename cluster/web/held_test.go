@@ -6,8 +6,7 @@ import (
 	"example.com/gstate/cluster/web"
 )
 
-// heldWrites are writes under the condition that an item is still the one that
-// a revision has created. users.bert was created by 2, and "a/b" by 1.
+// heldWrites are writes with an if-held condition. users.bert was created at revision 2, and "a/b" at 1.
 var heldWrites = []exchange{
 	{name: "set while it is held", request: `PUT /v1/state/report?if-held=users.bert:2 1`, status: 200, want: `{"revision":4}`},
 	{name: "insert while it is held", request: `POST /v1/state/report?if-held=users.bert:2&ttl=1m 1`, status: 201, want: `{"revision":4}`},

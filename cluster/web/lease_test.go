@@ -8,7 +8,7 @@ import (
 	"example.com/gstate/cluster/web"
 )
 
-// TestItemThatIsWrittenWithALeaseGoesWithIt writes in each way that takes one.
+// TestItemThatIsWrittenWithALeaseGoesWithIt covers every kind of write that accepts a TTL.
 func TestItemThatIsWrittenWithALeaseGoesWithIt(t *testing.T) {
 	for _, e := range []exchange{
 		{name: "set", request: `PUT /v1/state/leased?ttl=2s 1`, status: 200, want: `{"revision":4}`},

@@ -12,8 +12,7 @@ import (
 	"example.com/gstate/cluster/web"
 )
 
-// TestItemsThatAreWrittenToLiveWithOthersGoWithThem, with the reason in the
-// events of a watch.
+// TestItemsThatAreWrittenToLiveWithOthersGoWithThem also checks the reason in watch events.
 func TestItemsThatAreWrittenToLiveWithOthersGoWithThem(t *testing.T) {
 	withCluster(t, 3, func(t *testing.T, nodes []*cluster.Node) {
 		on := func(i int) http.Handler { return web.Handler(nodes[i], web.Config{}) }
@@ -34,7 +33,7 @@ func TestItemsThatAreWrittenToLiveWithOthersGoWithThem(t *testing.T) {
 			defer close(done)
 			on(2).ServeHTTP(watched, request)
 		}()
-		time.Sleep(time.Second) // the watch has begun
+		time.Sleep(time.Second) // let the watch start
 		if err := nodes[0].Close(); err != nil {
 			t.Fatal(err)
 		}

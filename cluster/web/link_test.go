@@ -9,8 +9,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// TestLinksAreValuesThatQueriesFollow: each exchange goes on where the one
-// before ended.
+// TestLinksAreValuesThatQueriesFollow runs its exchanges in sequence on one state.
 func TestLinksAreValuesThatQueriesFollow(t *testing.T) {
 	const link = `{"_":"$ref","path":"users.anna"}`
 	onReal(t, func(t *testing.T, node web.Node) {

@@ -22,7 +22,7 @@ const (
 	bertEntry  = `{"key":"bert","kind":"object","length":2,"items":2,"created":2,"modified":2,"version":1}`
 )
 
-// lists are lists of children, and searches.
+// lists are requests to /v1/children and /v1/search.
 var lists = []exchange{
 	{name: "all children", request: "GET /v1/children?path=users", status: 200,
 		want: `{"revision":3,"exists":true,"item":` + usersEntry + `,"offset":0,"children":[` + annaEntry + `,` + bertEntry + `]}`},
@@ -76,7 +76,7 @@ func TestListsHaveNoLongValues(t *testing.T) {
 			`{"key":"text","kind":"string","length":257,"items":0,"created":1,"modified":1,"version":1}]}`}.check(t, web.Handler(node, web.Config{}))
 }
 
-// TestListsOfSeveralLevelsHaveALimit, up to which they have whole levels first.
+// TestListsOfSeveralLevelsHaveALimit checks that a listing is filled breadth-first up to the limit.
 func TestListsOfSeveralLevelsHaveALimit(t *testing.T) {
 	node := newFakeNode()
 	thirty := make([]any, 30)
@@ -113,8 +113,8 @@ func TestTheSurveyTellsOfAllMembers(t *testing.T) {
 	}.check(t, web.Handler(populated(t), web.Config{}))
 }
 
-// TestAWatchOfRevisionsIsNoDearerThanItsPace writes more often than the watch wants to
-// hear of it: that it is told of the last write counts.
+// TestAWatchOfRevisionsIsNoDearerThanItsPace writes faster than the watch's pace, and checks that the
+// last write is still reported.
 func TestAWatchOfRevisionsIsNoDearerThanItsPace(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{MaxQueryWork: 1})})

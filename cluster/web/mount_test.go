@@ -7,7 +7,7 @@ import (
 	"example.com/gstate/cluster/web"
 )
 
-// mounted are requests of a handler beneath /gstate.
+// mounted are requests to a handler mounted at /gstate.
 var mounted = []exchange{
 	{name: "the root", request: "GET /gstate/v1/state/", status: 200,
 		want: `{"revision":3,"value":` + wholeTree + `,"modified":3,"version":3}`},
@@ -37,8 +37,7 @@ func TestWithoutAServeMuxNothingIsCleaned(t *testing.T) {
 	exchange{request: "DELETE /gstate/v1/state/users/./anna", status: 404, code: "not_found", path: `users.".".anna`}.check(t, stripped)
 }
 
-// What a ServeMux does is no choice of this package, but its documentation
-// warns of it.
+// This is ServeMux's behavior and not this package's, but the documentation warns about it.
 func TestAServeMuxRedirectsToAnotherItem(t *testing.T) {
 	mux := http.NewServeMux()
 	mux.Handle("/", web.Handler(populated(t), web.Config{}))

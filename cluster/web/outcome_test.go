@@ -26,7 +26,8 @@ func TestOutcome(t *testing.T) {
 	}
 }
 
-// TestProblemOfAnUnknownOutcomeHasTheIDToAskWith sends what it tells back.
+// TestProblemOfAnUnknownOutcomeHasTheIDToAskWith sends the write ID from an error response to
+// /v1/outcome.
 func TestProblemOfAnUnknownOutcomeHasTheIDToAskWith(t *testing.T) {
 	withFake(t, func(t *testing.T, node *fakeNode) {
 		handler := web.Handler(node, web.Config{})

@@ -16,7 +16,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// parsed is the value of a JSON text.
+// parsed parses JSON text.
 func parsed(t testing.TB, text string) tree.Value {
 	t.Helper()
 	v, err := tree.ParseJSON([]byte(text))
@@ -26,7 +26,7 @@ func parsed(t testing.TB, text string) tree.Value {
 	return v
 }
 
-// patchText is the patch between two values as it is sent.
+// patchText returns the JSON of the patch between two values.
 func patchText(t testing.TB, before, now tree.Value) string {
 	t.Helper()
 	var text bytes.Buffer
@@ -36,10 +36,9 @@ func patchText(t testing.TB, before, now tree.Value) string {
 	return strings.TrimSpace(text.String())
 }
 
-// checkApplied lets somebody else's library apply the patch between two values,
-// and compares what comes of it with the second, byte for byte in its canonical
-// form. The library finds nothing beneath an empty key, so that random values
-// have none.
+// checkApplied applies the patch between two values with a third-party library, and compares the
+// canonical form of the result with now. The library cannot resolve a path through an empty key, so
+// random values have no such keys.
 func checkApplied(t testing.TB, before, now tree.Value) {
 	t.Helper()
 	text := patchText(t, before, now)
@@ -95,14 +94,14 @@ func TestAPatchSaysWhatHasChangedAndNoMore(t *testing.T) {
 			if got := patchText(t, before, now); got != test.want {
 				t.Errorf("got  %s\nwant %s", got, test.want)
 			}
-			if test.before != "1" { // the library applies to containers alone
+			if test.before != "1" { // the library patches only containers
 				checkApplied(t, before, now)
 			}
 		})
 	}
 }
 
-// TestOneChangeOfALongArrayIsOneStep wherever it is.
+// TestOneChangeOfALongArrayIsOneStep tries the change at different positions.
 func TestOneChangeOfALongArrayIsOneStep(t *testing.T) {
 	const n = 500
 	elements := make([]tree.Value, n)
@@ -137,7 +136,7 @@ func TestPatchesOfRandomValues(t *testing.T) {
 	}
 }
 
-// TestADeltaHasAllElseOfAnEvent like one with the whole result.
+// TestADeltaHasAllElseOfAnEvent compares a delta event's other fields with those of a full event.
 func TestADeltaHasAllElseOfAnEvent(t *testing.T) {
 	before := parsed(t, `{"a":"a long text that both have, long enough for a delta to be shorter","b":1}`)
 	now := parsed(t, `{"a":"a long text that both have, long enough for a delta to be shorter"}`)
@@ -164,8 +163,7 @@ func TestFitsComparesTheLengthOfTheJSON(t *testing.T) {
 	}
 }
 
-// FuzzPatch makes patches between any two containers, and between what any two
-// seeds make of one.
+// FuzzPatch checks patches between arbitrary containers, and between seeded mutations of one.
 func FuzzPatch(f *testing.F) {
 	f.Add(`{"a":[1,2,{"b/c":1.0}]}`, `{"a":[2,{"b/c":1}],"~":{"_":"$bytes","base64":"AA=="}}`, uint64(1))
 	f.Add(`[1,1,0]`, `[0,1,1]`, uint64(2))
@@ -180,25 +178,24 @@ func FuzzPatch(f *testing.F) {
 	})
 }
 
-// values makes random values. They have few different keys and leaves, so that
-// many are alike.
+// values generates random values from a few keys and leaves, so that many are similar.
 type values struct{ *rand.Rand }
 
 func valuesOf(seed uint64) values { return values{rand.New(rand.NewPCG(seed, 0))} }
 
-// leaves has every kind, and what is easily confused.
+// leaves covers every kind, and values that are easily confused.
 var leaves = []tree.Value{
 	tree.NullValue(), tree.BoolValue(true), tree.IntValue(1), tree.FloatValue(1), tree.FloatValue(-1.5e300), tree.IntValue(math.MinInt64),
 	tree.IntValue(math.MaxInt64), tree.IntValue(1<<53 + 1), tree.StringValue("1"), tree.StringValue(""), tree.StringValue("é<&>\u2028\"\\\n😀"),
 	tree.BytesValue(nil), tree.BytesValue([]byte{0, 255}), tree.ArrayValue(), tree.ObjectValue(nil),
 }
 
-// keys has those that pointers escape, and those that look like indices.
+// keys includes keys that JSON Pointer escapes, and keys that look like indices.
 var keys = []string{"a", "b", "/", "~", "~1", "a/b", "0", "1", "01", "-", "é\n", "10", "<&>", "%41"}
 
 func (r values) key() string { return keys[r.IntN(len(keys))] }
 
-// value is a leaf or a container of so many levels at most.
+// value returns a leaf, or a container that is at most levels deep.
 func (r values) value(levels int) tree.Value {
 	if levels == 0 || r.IntN(3) == 0 {
 		return leaves[r.IntN(len(leaves))]
@@ -218,7 +215,7 @@ func (r values) container(levels int) tree.Value {
 	return tree.ObjectValue(members)
 }
 
-// changed is v after a few changes at its top or beneath.
+// changed returns v with a few random changes at any depth.
 func (r values) changed(v tree.Value) tree.Value {
 	for range 1 + r.IntN(3) {
 		v = r.changedOnce(v)
@@ -268,8 +265,7 @@ func (r values) changedElements(elements []tree.Value) []tree.Value {
 	}
 }
 
-// BenchmarkEvent makes events about a result of 1,000 items of which one has
-// changed: the time for each, and its bytes.
+// BenchmarkEvent measures the time and size of an event when one of 1,000 items has changed.
 func BenchmarkEvent(b *testing.B) {
 	items := make(map[string]tree.Value)
 	for i := range 1000 {

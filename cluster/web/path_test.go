@@ -57,8 +57,7 @@ func TestParsePathRefuses(t *testing.T) {
 	}
 }
 
-// FuzzParsePath holds parsePath against the escaping of net/url, on paths from
-// URLs and on paths from keys.
+// FuzzParsePath compares parsePath with the escaping of net/url, starting from both URLs and keys.
 func FuzzParsePath(f *testing.F) {
 	for _, seed := range []string{
 		"", "/", "//", "/a/b", "/a%2Fb", "/a/", "/%", "/%zz", "/+", "/../.", "/_", "/%23", "/%00", "/\xff", "/ü", "/a?b", "a",
@@ -72,9 +71,8 @@ func FuzzParsePath(f *testing.F) {
 	})
 }
 
-// checkParsed demands that a path which is accepted is one that an item can
-// have, with a key for each segment, and that its canonical form is read as
-// the same path.
+// checkParsed checks that an accepted path is valid, has one key per segment, and round-trips through its
+// canonical form.
 func checkParsed(t *testing.T, escaped string) {
 	path, err := parsePath(escaped)
 	if err != nil {
@@ -94,8 +92,7 @@ func checkParsed(t *testing.T, escaped string) {
 	}
 }
 
-// checkKeys demands that every path without an empty key can be written in a
-// URL, and no other one.
+// checkKeys checks that a path can be written in a URL if and only if it has no empty key.
 func checkKeys(t *testing.T, keys tree.Path) {
 	got, err := parsePath(escapePath(keys))
 	for _, key := range keys {

@@ -8,7 +8,7 @@ import (
 	"example.com/gstate/cluster/web"
 )
 
-// TestAProblemDoesNotRepeatALongRequest, wherever the long text stood.
+// TestAProblemDoesNotRepeatALongRequest puts long text into each part of a request.
 func TestAProblemDoesNotRepeatALongRequest(t *testing.T) {
 	long := strings.Repeat("a+b%22", 20_000)
 	header := func(name string) http.Header { return http.Header{name: {strings.Repeat("x", 100_000)}} }

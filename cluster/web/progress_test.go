@@ -27,7 +27,8 @@ func TestAQuietWatchTellsHowFarItIs(t *testing.T) {
 	})
 }
 
-// TestMarksOfProgressLeaveDeltasAsTheyAre since they have no result.
+// TestMarksOfProgressLeaveDeltasAsTheyAre checks that progress events, which have no result, do not
+// change the base of the next patch.
 func TestMarksOfProgressLeaveDeltasAsTheyAre(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{KeepAlive: time.Hour})})

@@ -19,7 +19,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// refusals are requests that are wrong whatever the state is.
+// refusals are requests that are invalid in any state.
 var refusals = []exchange{
 	// Paths.
 	{name: "a trailing slash", request: "GET /v1/state/users/", status: 400, code: "invalid", says: "empty key cannot be written in a URL"},
@@ -140,7 +140,7 @@ func TestJSONMayCallItselfSo(t *testing.T) {
 	}
 }
 
-// outcomes are the errors of a node, and how they are told.
+// outcomes lists the node's errors and their expected responses.
 var outcomes = []struct {
 	err    error
 	status int
@@ -270,7 +270,7 @@ func TestABodyOfUnknownLengthIsReadUpToTheLimit(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			withFake(t, func(t *testing.T, node *fakeNode) {
 				client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
-				// A reader of a type that net/http does not know has no length.
+				// net/http cannot determine the length of a reader whose type it does not know.
 				if got := put(t, client, "http://server/v1/state/x", io.MultiReader(test.body)); got != test.want {
 					t.Errorf("status %d, want %d", got, test.want)
 				}
@@ -282,8 +282,7 @@ func TestABodyOfUnknownLengthIsReadUpToTheLimit(t *testing.T) {
 	}
 }
 
-// put sends a body of unknown length and returns the status of the answer, 0
-// when there is none because the body could not be sent.
+// put sends a body of unknown length and returns the response's status, or 0 if sending failed.
 func put(t *testing.T, client *http.Client, url string, body io.Reader) int {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), "PUT", url, body)

@@ -12,12 +12,12 @@ import (
 	"example.com/gstate/tree"
 )
 
-// from is the header of a client that has seen a revision.
+// from returns the header that resumes a watch from revision.
 func from(revision uint64) http.Header {
 	return http.Header{"Last-Event-Id": {fmt.Sprint(revision)}}
 }
 
-// marked is the frame of an event without a result.
+// marked returns the frame of an event without a result.
 func marked(name string, revision uint64) string {
 	synced := ""
 	if name == "synced" {
@@ -26,8 +26,7 @@ func marked(name string, revision uint64) string {
 	return fmt.Sprintf("event: %s\nid: %d\ndata: {\"revision\":%d%s}\n", name, revision, revision, synced)
 }
 
-// sent is the frame of an event with a result, or a patch, and all that follows
-// it.
+// sent returns the frame of an event whose fields after the revision are data.
 func sent(revision uint64, data string) string {
 	return fmt.Sprintf("id: %d\ndata: {\"revision\":%d,%s}\n", revision, revision, data)
 }
@@ -119,10 +118,11 @@ func TestAWatchOfEveryChangeGoesOnAtAnotherNode(t *testing.T) {
 	})
 }
 
-// TestANodeThatDoesNotRememberSaysSo whichever way the client wants it.
+// TestANodeThatDoesNotRememberSaysSo resumes from a revision that the node no longer retains, in each
+// delivery mode.
 func TestANodeThatDoesNotRememberSaysSo(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
-		const writes = 40 // of a megabyte each
+		const writes = 40 // 1 MB each
 		for i := range writes {
 			apply(t, node, cluster.Set(tree.Path{"big"}, strings.Repeat(string(rune('!'+i)), 1<<20)))
 		}

@@ -12,8 +12,7 @@ import (
 	"example.com/gstate/cluster/web"
 )
 
-// served is a client of a cluster whose nodes have an HTTP server each, on the
-// network of the cluster.
+// served is a client of a cluster with one HTTP server per node, on the cluster's network.
 type served struct{ client http.Client }
 
 func serveCluster(t *testing.T, c *clustertest.Cluster) *served {
@@ -48,8 +47,8 @@ func (s *served) call(t *testing.T, member, method, target, body string) (int, s
 	return response.StatusCode, readAll(t, response.Body)
 }
 
-// TestAStaleUpdateOverHTTPIsNotFound is the six steps over HTTP: the update is
-// sent to a follower that hears late, and still shows the user.
+// TestAStaleUpdateOverHTTPIsNotFound sends an update to a lagging follower that still shows a deleted
+// user.
 func TestAStaleUpdateOverHTTPIsNotFound(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		s, leader, late := serveCluster(t, c), c.Leader(), c.Followers()[0]
@@ -62,12 +61,12 @@ func TestAStaleUpdateOverHTTPIsNotFound(t *testing.T) {
 		if status, body := s.call(t, late, "GET", anna+"?revision=1", ""); status != 200 {
 			t.Fatalf("get: %d %s", status, body)
 		}
-		// 3, 4: a follower hears late from now on; the user is removed.
+		// 3, 4: a follower starts to lag, and the user is removed.
 		c.Lag(late, 300*time.Millisecond)
 		if status, body := s.call(t, leader, "DELETE", anna, ""); status != 200 || body != "{\"revision\":2}\n" {
 			t.Fatalf("delete: %d %s", status, body)
 		}
-		// 5: that follower still shows the user, and its update is refused.
+		// 5: that follower still shows the user, and its update is rejected.
 		if status, body := s.call(t, late, "GET", anna, ""); status != 200 {
 			t.Fatalf("the follower is not late, the test tests nothing: %d %s", status, body)
 		}

@@ -79,7 +79,7 @@ var writes = []exchange{
 	{name: "remove of the root", request: `DELETE /v1/state/`, status: 400, code: "invalid"},
 }
 
-// conditions are writes that make a demand with their header.
+// conditions are writes with conditional headers.
 var conditions = []exchange{
 	{name: "unmodified since its revision", request: `PATCH /v1/state/users {"x":1}`, header: match("2"), status: 200, want: `{"revision":4}`},
 	{name: "unmodified since an entity tag", request: `PUT /v1/state/users {"x":1}`, header: match(`"2"`), status: 200, want: `{"revision":4}`},

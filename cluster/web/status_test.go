@@ -24,7 +24,7 @@ func TestStatusSaysAllThatTheNodeKnowsOfItself(t *testing.T) {
 	e.check(t, handler)
 }
 
-// healthy and ready are the answers of a node that is.
+// healthy and ready are the probe responses of a running, ready node.
 var (
 	healthy = exchange{request: "GET /healthz", status: 200, want: `{"status":"ok"}`}
 	ready   = exchange{request: "GET /readyz", status: 200, want: `{"status":"ready"}`}

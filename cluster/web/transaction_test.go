@@ -13,7 +13,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// transaction returns the exchange of a body, which starts from populate.
+// transaction returns an exchange that posts body to a populated node.
 func transaction(name, body string) exchange {
 	return exchange{name: name, request: "POST /v1/transaction " + body, status: 200}
 }
@@ -30,7 +30,7 @@ func (e exchange) refused(status int, code, path, says string) exchange {
 
 func (e exchange) malformed(says string) exchange { return e.refused(400, "invalid", "", says) }
 
-// operationForms has each operation, and what it leaves at a path.
+// operationForms lists each operation and the value that it leaves at a path.
 var operationForms = []struct {
 	name, operation string
 	result          string
@@ -75,7 +75,7 @@ func TestTransactionMakesEachOperation(t *testing.T) {
 	}
 }
 
-// conditionForms has each condition, one that holds and one that does not.
+// conditionForms lists a true and a false instance of each condition.
 var conditionForms = []struct {
 	name, holds, fails string
 	status             int
@@ -115,7 +115,7 @@ func TestTransactionDecidesByEachCondition(t *testing.T) {
 	}
 }
 
-// decisions are transactions as a whole.
+// decisions are complete transactions.
 var decisions = []exchange{
 	transaction("several operations", `{"then": [{"remove": "none"}, {"add": "n", "value": 1}, {"add": "n", "value": 2}, {"remove": "n"}]}`).
 		wants(`{"revision":4,"else":false,"results":[null,1,3,null]}`),
@@ -134,7 +134,7 @@ var decisions = []exchange{
 		refused(413, "too_large", "users.anna.age", "add"),
 }
 
-// malformedTransactions are refused whatever the state is.
+// malformedTransactions are rejected in any state.
 var malformedTransactions = []exchange{
 	transaction("no JSON", `set x`).malformed("body: "),
 	transaction("a name without quotes", `{then: []}`).malformed("JSON near byte 1"),
@@ -229,7 +229,7 @@ func TestATransactionIsJSON(t *testing.T) {
 	e.check(t, web.Handler(populated(t), web.Config{}))
 }
 
-// repeated returns a list of n times the clause.
+// repeated returns a JSON array with n copies of clause.
 func repeated(n int, clause string) string {
 	return "[" + strings.TrimSuffix(strings.Repeat(clause+",", n), ",") + "]"
 }
@@ -254,11 +254,11 @@ func TestATransactionIsAsLongAsACommandMayBe(t *testing.T) {
 	}
 }
 
-// nested returns a value with n levels beneath its own.
+// nested returns a value that is nested n levels deep.
 func nested(n int) string { return strings.Repeat(`{"k":`, n) + "1" + strings.Repeat("}", n) }
 
-// TestEveryOperationAndConditionHasAForm fails when package fsm has learned one
-// that cannot be written here.
+// TestEveryOperationAndConditionHasAForm fails if package fsm has an operation or condition that the HTTP
+// API cannot express.
 func TestEveryOperationAndConditionHasAForm(t *testing.T) {
 	check := func(list, name string) {
 		body := `{"` + list + `": [{"` + name + `": "x"}]}`
@@ -273,7 +273,7 @@ func TestEveryOperationAndConditionHasAForm(t *testing.T) {
 		}
 	}
 	for kind := fsm.CondExists; !strings.Contains(kind.String(), "("); kind++ {
-		if kind != fsm.CondResult { // "matches" here, since it has a "result" beside it
+		if kind != fsm.CondResult { // named "matches" here, because "result" is its argument
 			check("if", kind.String())
 		}
 	}

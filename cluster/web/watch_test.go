@@ -41,8 +41,7 @@ func watch(t *testing.T, client *http.Client, target string, header http.Header)
 	return &watcher{t: t, response: response, lines: bufio.NewReader(response.Body)}
 }
 
-// frame returns the text of the next frame without the empty line that ends
-// it, and "EOF" at the end of the stream.
+// frame returns the next frame without its terminating blank line, or "EOF" at the end of the stream.
 func (w *watcher) frame() string {
 	w.t.Helper()
 	var frame strings.Builder
@@ -69,7 +68,7 @@ func (w *watcher) disconnect() {
 	synctest.Wait()
 }
 
-// expect compares the next frames.
+// expect checks the next frames.
 func (w *watcher) expect(frames ...string) {
 	w.t.Helper()
 	for _, want := range frames {
@@ -260,8 +259,7 @@ func TestAReaderThatStopsIsCutOffByAComment(t *testing.T) {
 	})
 }
 
-// gatedWriter is a ResponseWriter that knows neither deadlines nor whether its
-// client is there: each write waits for what gate returns.
+// gatedWriter is a ResponseWriter without deadlines or disconnect detection. Each write blocks on gate.
 type gatedWriter struct {
 	*httptest.ResponseRecorder
 	gate func(frame string) error
@@ -315,7 +313,7 @@ func TestAnEventWaitsForACommentAndNotTheOtherWay(t *testing.T) {
 			}
 			pause := 500 * time.Millisecond
 			if strings.HasPrefix(frame, "id: 4") {
-				pause = 4 * time.Second // the comments of these seconds are left out
+				pause = 4 * time.Second // keep-alive comments are skipped during this time
 			}
 			time.Sleep(pause)
 			writing--
@@ -404,8 +402,7 @@ func TestAWriterThatCannotStreamIsToldSo(t *testing.T) {
 	}
 }
 
-// absentReader is a writer whose client is gone: the header can be written, and
-// goes nowhere.
+// absentReader is a writer whose client has disconnected. Writing the header has no effect.
 type absentReader struct {
 	http.ResponseWriter
 	headers int
@@ -418,8 +415,8 @@ func (w *absentReader) FlushError() error {
 	return io.ErrClosedPipe
 }
 
-// TestAClientThatIsGoneGetsOneHeader: a second one, of a problem, would be
-// a line in the log of every server.
+// TestAClientThatIsGoneGetsOneHeader guards against a second WriteHeader call for an error, which
+// net/http would log.
 func TestAClientThatIsGoneGetsOneHeader(t *testing.T) {
 	writer := &absentReader{ResponseWriter: httptest.NewRecorder()}
 	request := httptest.NewRequestWithContext(t.Context(), "GET", "/v1/watch?path=none", nil)

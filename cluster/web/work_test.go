@@ -6,7 +6,7 @@ import (
 	"example.com/gstate/cluster/web"
 )
 
-// TestQueriesThatLookAtTooMuchAreRefused: at one item more than they may.
+// TestQueriesThatLookAtTooMuchAreRefused exceeds the work limit by one item.
 func TestQueriesThatLookAtTooMuchAreRefused(t *testing.T) {
 	node := populated(t)
 	for _, e := range []exchange{

@@ -17,7 +17,7 @@ import (
 	"example.com/gstate/cluster/web/policy"
 )
 
-// elsewhere answers for what is not of the page.
+// elsewhere handles the requests that the page passes on.
 var elsewhere = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) })
 
 func ask(t *testing.T, handler http.Handler, method, target string, header http.Header) (*http.Response, string) {
@@ -34,7 +34,7 @@ func ask(t *testing.T, handler http.Handler, method, target string, header http.
 	return response, string(body)
 }
 
-// sources are the page's files by the paths at which they are served.
+// sources returns the page's files by URL path.
 func sources(t *testing.T) map[string]string {
 	t.Helper()
 	names, err := filepath.Glob("files/*")
@@ -97,15 +97,15 @@ func TestThePageAsksNoOtherHost(t *testing.T) {
 	host := regexp.MustCompile(`(https?:)?//[a-zA-Z0-9]\S*`)
 	for path, text := range sources(t) {
 		for _, found := range host.FindAllString(text, -1) {
-			if !strings.HasPrefix(found, "http://www.w3.org/2000/svg") { // a name, and no address
+			if !strings.HasPrefix(found, "http://www.w3.org/2000/svg") { // an XML namespace, not an address
 				t.Errorf("%s names %s", path, found)
 			}
 		}
 	}
 }
 
-// TestNoScriptMakesMarkup looks for all that turns a text into markup or code: what is
-// not there, no hostile value can use. The policy of the page forbids it too.
+// TestNoScriptMakesMarkup searches the scripts for APIs that turn strings into markup or code, which a
+// hostile value could exploit. The Content-Security-Policy forbids them too.
 func TestNoScriptMakesMarkup(t *testing.T) {
 	sinks := regexp.MustCompile(`innerHTML|outerHTML|insertAdjacentHTML|document\.write|srcdoc|\beval\b|new Function|setHTML|DOMParser|javascript:`)
 	for path, text := range sources(t) {
@@ -115,7 +115,7 @@ func TestNoScriptMakesMarkup(t *testing.T) {
 	}
 }
 
-// TestEveryModuleIsThere follows the imports, and finds each file used.
+// TestEveryModuleIsThere follows the imports, and checks that every file exists and is used.
 func TestEveryModuleIsThere(t *testing.T) {
 	files := sources(t)
 	used := map[string]bool{"/": true}
@@ -149,8 +149,7 @@ func TestThePageIsToldWhatItMayOffer(t *testing.T) {
 	}
 }
 
-// TestABrowserOnlyReads makes the requests that a page in a browser makes, and those of
-// a program.
+// TestABrowserOnlyReads compares requests from a browser with those from other clients.
 func TestABrowserOnlyReads(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		api := web.Handler(c.Node(c.Leader()), web.Config{Authorize: page.ReadOnly(policy.Local)})

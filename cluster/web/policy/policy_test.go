@@ -18,10 +18,10 @@ import (
 	"example.com/gstate/tree"
 )
 
-// token is that of billing.
+// token is the token of the caller billing.
 var token = policy.NewToken()
 
-// example is a policy as people write one.
+// example is a typical policy.
 var example = `{
   "ops":     {"certificate": "ops", "may": {"": "admin"}},
   "billing": {"token": "` + policy.SumOf(token).String() + `",
@@ -37,14 +37,14 @@ func parse(t *testing.T, text string) *policy.Policy {
 	return parsed
 }
 
-// withToken is a request with an Authorization header.
+// withToken returns a request with an Authorization header.
 func withToken(header string) *http.Request {
 	r := httptest.NewRequest("GET", "/", nil)
 	r.Header.Set("Authorization", header)
 	return r
 }
 
-// withCertificate is a request of a client whose certificate was checked.
+// withCertificate returns a request with a verified client certificate.
 func withCertificate(t *testing.T, name certs.Name, until time.Time) *http.Request {
 	t.Helper()
 	certificate := &x509.Certificate{NotAfter: until}
@@ -66,7 +66,7 @@ func TestCallerHasTheRightsOfItsEntryAndNoOthers(t *testing.T) {
 	}
 	for _, test := range []struct {
 		path    string
-		billing web.Right // the greatest one
+		billing web.Right // the highest permission granted
 	}{
 		{"", 0}, {"invoices", web.Write}, {"invoices.7.sum", web.Write}, {"invoices2", 0}, {"users", 0},
 		{`users."a.b"`, web.Read}, {`users."a.b".age`, web.Read}, {"users.a.b", 0}, {"secret", 0},
@@ -151,7 +151,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// write writes the policy at a time of its own, as an editor does.
+// write writes the policy file and sets its modification time.
 func write(t *testing.T, path, text string, at time.Time) {
 	t.Helper()
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -215,7 +215,7 @@ func TestClientsAreKnownByTheirCertificates(t *testing.T) {
 	}
 }
 
-// TestPageThatHasGivenItsNameThisAddressIsRefused: what is called DNS rebinding.
+// TestPageThatHasGivenItsNameThisAddressIsRefused simulates DNS rebinding.
 func TestPageThatHasGivenItsNameThisAddressIsRefused(t *testing.T) {
 	for host, allowed := range map[string]bool{
 		"127.0.0.1:8001": true, "[::1]:8001": true, "127.0.0.1": true, "[::1]": true, "localhost:8001": true, "LOCALHOST": true,
@@ -229,7 +229,7 @@ func TestPageThatHasGivenItsNameThisAddressIsRefused(t *testing.T) {
 	}
 }
 
-// FuzzAuthorize: no header without the token gives any rights.
+// FuzzAuthorize checks that no header without the token grants any permission.
 func FuzzAuthorize(f *testing.F) {
 	for _, header := range []string{"", "Bearer", "bearer  x ", "Basic b3BzOg==", "Bearer " + policy.SumOf(token).String(), "Bearer " + token[1:]} {
 		f.Add(header)

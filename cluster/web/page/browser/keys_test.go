@@ -8,8 +8,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// TestKeysOfAnyKindAreShownAndReached clicks on items whose keys and values would like to
-// be markup, code, paths or nothing at all. Each leads to its own item.
+// TestKeysOfAnyKindAreShownAndReached clicks on items whose keys and values are empty or look like
+// markup, code or paths. Each click must open the right item.
 func TestKeysOfAnyKindAreShownAndReached(t *testing.T) {
 	browser, url := openBrowser(t), openNode(t)
 	keys := []string{"", " ", "a.b", `"`, `\`, "*", "__proto__", "constructor", "<img src=x onerror=document.title=1>", "x\ny", "\u202egnp.exe", "a/b?c#d&e=f+%41", "😀", "0"}

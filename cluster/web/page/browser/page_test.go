@@ -9,7 +9,7 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// view is a tab with the page, as seen from one member.
+// view is a browser tab that shows the UI of one member.
 type view struct {
 	*testing.T
 	tab  context.Context
@@ -51,7 +51,7 @@ func (v *view) await(expression string) time.Duration {
 	return time.Since(began)
 }
 
-// text returns what an expression gives.
+// text evaluates an expression to a string.
 func (v *view) text(expression string) string {
 	v.Helper()
 	text, err := chromedp.Run(v.tab, chromedp.Evaluate[string](expression))
@@ -61,7 +61,7 @@ func (v *view) text(expression string) string {
 	return text
 }
 
-// click clicks on what a selector finds, and fill puts a text into it.
+// click clicks on the element that selector matches.
 func (v *view) click(selector string) { v.Helper(); v.do(chromedp.Click(chromedp.CSS(selector))) }
 
 func (v *view) fill(selector, text string) {
@@ -69,12 +69,11 @@ func (v *view) fill(selector, text string) {
 	v.do(chromedp.SetValue(chromedp.CSS(selector), ""), chromedp.SendKeys(chromedp.CSS(selector), text))
 }
 
-// leader is who leads, as the page says.
+// leader is an expression for the leader that the page shows.
 const leader = `(document.querySelector('[data-role="leader"]')?.dataset.member ?? '')`
 
-// TestThePageOfAClusterThatLosesItsLeader looks at the cluster through both followers,
-// writes through one and sees it through the other, kills the leader with a button, and
-// sees the cluster go on and heal.
+// TestThePageOfAClusterThatLosesItsLeader opens the UI of both followers, writes through one and sees the
+// write in the other. It then kills the leader with a button, and watches the cluster recover.
 func TestThePageOfAClusterThatLosesItsLeader(t *testing.T) {
 	browser, url := openBrowser(t), openDemo(t)
 	one, other := open(t, browser, url), open(t, browser, url)
@@ -108,8 +107,8 @@ func TestThePageOfAClusterThatLosesItsLeader(t *testing.T) {
 	other.said.check(t)
 }
 
-// reaches writes an age through one page and looks for it on another. It fails if that
-// takes a second or more, five times: once may be the doing of a busy machine.
+// reaches writes an age through one page and waits for it on another. It fails only if five attempts each
+// take 1 s or more, to tolerate a busy machine.
 func (v *view) reaches(other *view, selector string, age int) {
 	v.Helper()
 	var took time.Duration

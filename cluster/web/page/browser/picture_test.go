@@ -11,14 +11,14 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// sizes are those of the pictures.
+// sizes are the window sizes of the screenshots.
 var sizes = []struct {
 	name          string
 	width, height int64
 	mobile        bool
 }{{"phone", 390, 844, true}, {"tablet", 820, 1180, true}, {"desktop", 1440, 1000, false}}
 
-// picture keeps pictures of the page as it is, in all sizes, light and dark.
+// picture saves screenshots of the page in all sizes, light and dark.
 func picture(t *testing.T, v *view, name string) {
 	t.Helper()
 	if *screenshots == "" {
@@ -38,7 +38,7 @@ func picture(t *testing.T, v *view, name string) {
 			if _, err := chromedp.Call(v.tab, emulation.SetEmulatedMedia, look); err != nil {
 				t.Fatal(err)
 			}
-			v.do(chromedp.Sleep(200 * time.Millisecond)) // until it is drawn
+			v.do(chromedp.Sleep(200 * time.Millisecond)) // wait for rendering
 			shot, err := chromedp.Run(v.tab, chromedp.FullScreenshot(100))
 			if err != nil {
 				t.Fatal(err)

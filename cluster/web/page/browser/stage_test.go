@@ -23,10 +23,10 @@ var (
 	screenshots = flag.String("screenshots", "", "`folder` to keep pictures of the page in")
 )
 
-// patience bounds the whole of a test, on a machine that is busy with others too.
+// patience is the timeout of a whole test. It allows for a busy machine.
 const patience = 3 * time.Minute
 
-// findBrowser returns the browser's file, or ends the test.
+// findBrowser returns the path of the browser, or skips the test.
 func findBrowser(t *testing.T) string {
 	names := []string{"chromium", "chromium-browser", "google-chrome", "google-chrome-stable", "chrome"}
 	if *chromium != "" {
@@ -41,7 +41,7 @@ func findBrowser(t *testing.T) string {
 	return ""
 }
 
-// buildNode returns the file of the program that runs nodes.
+// buildNode builds cmd/node and returns the path of the binary.
 func buildNode(t *testing.T) string {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), "node")
@@ -53,8 +53,8 @@ func buildNode(t *testing.T) string {
 	return program
 }
 
-// openDemo runs the demo until it stays open, and returns the URL of its page. It ends
-// with the test.
+// openDemo starts the demo, waits until it is ready and returns the URL of its UI. The demo stops when
+// the test ends.
 func openDemo(t *testing.T) string {
 	t.Helper()
 	demo := exec.Command(buildNode(t), "demo", "--for", "3s", "--keep")
@@ -83,8 +83,8 @@ func openDemo(t *testing.T) string {
 	return ""
 }
 
-// openNode runs a cluster of one with some more settings until the test ends, and returns
-// the URL of its page.
+// openNode runs a single-node cluster with extra settings until the test ends, and returns the URL of its
+// UI.
 func openNode(t *testing.T, settings ...string) string {
 	t.Helper()
 	node := exec.Command(buildNode(t), append([]string{"run", "--until-input-ends", "--id", "a", "--data", filepath.Join(t.TempDir(), "a"),
@@ -108,7 +108,7 @@ func openNode(t *testing.T, settings ...string) string {
 	return regexp.MustCompile(`http://[^ ]+`).FindString(ready)
 }
 
-// set merges a value into the root, as a program that may do everything.
+// set merges a value into the root, as a non-browser client with full access.
 func set(t *testing.T, url, value string) {
 	t.Helper()
 	request, err := http.NewRequest("PUT", url+"/v1/state/?timeout=60s", strings.NewReader(value))
@@ -126,12 +126,12 @@ func set(t *testing.T, url, value string) {
 	}
 }
 
-// openBrowser starts a browser, which ends with the test, and returns its first tab.
+// openBrowser starts a browser for the duration of the test, and returns its first tab.
 func openBrowser(t *testing.T) context.Context {
 	t.Helper()
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(findBrowser(t)))
 	if os.Geteuid() == 0 {
-		options = append(options, chromedp.NoSandbox) // without which it does not start as root
+		options = append(options, chromedp.NoSandbox) // Chromium does not start as root otherwise
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	t.Cleanup(cancel)
@@ -142,13 +142,13 @@ func openBrowser(t *testing.T) context.Context {
 	return ctx
 }
 
-// complaints gathers what a tab writes to its console as errors and warnings.
+// complaints collects the errors and warnings from a tab's console.
 type complaints struct {
 	mu   sync.Mutex
 	told []string
 }
 
-// listen gathers until the tab is closed.
+// listen collects messages until the tab is closed.
 func (c *complaints) listen(tab context.Context) {
 	messages := chromedp.Console(tab)
 	go func() {
@@ -165,7 +165,7 @@ func (c *complaints) listen(tab context.Context) {
 	}()
 }
 
-// check fails the test for each of them.
+// check reports each collected message as a test failure.
 func (c *complaints) check(t *testing.T) {
 	t.Helper()
 	c.mu.Lock()

@@ -11,8 +11,7 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// guarded returns the policy file of a node that knows two callers, of which a guest may
-// read the item guests and no other.
+// guarded returns a policy file with two callers. The guest may read only the item guests.
 func guarded(t *testing.T) string {
 	t.Helper()
 	sum := func(token string) string { return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(token))) }
@@ -24,8 +23,8 @@ func guarded(t *testing.T) string {
 	return file
 }
 
-// TestThePageAsksWhoIsThere gives a token to the page, which then shows what its holder
-// may see, and has forgotten it after a reload.
+// TestThePageAsksWhoIsThere enters a token, and checks that the page shows what the token permits and
+// discards the token on reload.
 func TestThePageAsksWhoIsThere(t *testing.T) {
 	browser, url := openBrowser(t), openNode(t, "--policy", guarded(t))
 	set(t, url, `{"guests": {"name": "Gina"}, "secret": 7}`)

@@ -9,8 +9,8 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
-// TestTheTreeShowsAMillionItems opens an item with a million children by the keyboard
-// alone, and goes to one in the middle. The page never has more than a window of them.
+// TestTheTreeShowsAMillionItems uses only the keyboard to open an item with a million children and go to
+// one in the middle. The page must never hold more than one window of them.
 func TestTheTreeShowsAMillionItems(t *testing.T) {
 	browser, url := openBrowser(t), openNode(t)
 	for part := range 10 {
@@ -27,7 +27,7 @@ func TestTheTreeShowsAMillionItems(t *testing.T) {
 	v.do(chromedp.Focus(chromedp.CSS("#search input")))
 	v.press(kb.Tab, kb.ArrowDown, kb.ArrowRight)
 	v.await(rows + ` === 100`)
-	for _, first := range []int{0, 0, 0, 0, 100, 200} { // the window grows to 500, and moves on then
+	for _, first := range []int{0, 0, 0, 0, 100, 200} { // the window grows to 500 items and then slides
 		shown := v.text(`document.querySelector('[data-key="many"] .more:last-of-type').textContent`)
 		v.press(kb.End, kb.Enter)
 		v.await(`document.querySelector('[data-key="many"] .more:last-of-type').textContent !== '` + shown + `'`)
