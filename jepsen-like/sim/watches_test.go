@@ -9,12 +9,10 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
 func TestWatchesAgree(t *testing.T) {
-	tier.Slow(t)
 	holds(t, "watches")
 }
 
@@ -233,7 +231,9 @@ func (w *watches) ops(c *client) []cluster.Op {
 	case 8:
 		return []cluster.Op{cluster.OnLeave(item, cluster.Set(other, w.value(c)))}
 	case 9:
-		return []cluster.Op{cluster.Union(item.Child("tags"), c.random.IntN(9), c.random.IntN(9), c.random.IntN(9))}
+		// The item may be a leaf, below which Union fails.
+		union := cluster.Union(item.Child("tags"), c.random.IntN(9), c.random.IntN(9), c.random.IntN(9))
+		return []cluster.Op{cluster.Set(item, map[string]any{}), union}
 	}
 	return []cluster.Op{cluster.Set(item, w.value(c))}
 }
