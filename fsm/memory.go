@@ -138,6 +138,16 @@ func (s State) lifetimeGrowth(o Operation) (gross, net int64) {
 	case OpKeepWhile:
 		_, repeated = keepers.Child(itemKey(o.Keeper))
 		gross = lifetimeMemory(6, o.Path) + lifetimeMemory(6+2*len(o.Keeper), o.Keeper)
+	case OpDeleteWhenEmpty:
+		_, repeated = record.Child(lifeEmpty)
+		gross = lifetimeMemory(4, o.Path)
+		// Parents are marked only if the same write creates them.
+		for n := len(o.Path) - 1; n > 0 && n >= len(o.Path)-maxMarkedParents; n-- {
+			if _, exists := s.Tree.Get(o.Path[:n]); exists {
+				break
+			}
+			gross += lifetimeMemory(4, o.Path[:n])
+		}
 	case OpOnLeave:
 		if len(o.Leave) == 0 {
 			return 0, 0

@@ -38,6 +38,9 @@ func TestMemoryDeltaBoundsWhatEachOperationAdds(t *testing.T) {
 	state, applied := New(nil).State(), map[OperationKind]bool{}
 	for range 4000 {
 		o := Operation{Kind: OpSet + OperationKind(r.IntN(int(OpOnLeave))), Path: growthPath(r), Value: growthValue(r, 2)}
+		if r.IntN(20) == 0 {
+			o.Kind = OpDeleteWhenEmpty
+		}
 		switch o.Kind {
 		case OpExpire, OpEphemeral:
 			o.Value = tree.IntValue(60_000)
@@ -67,7 +70,7 @@ func TestMemoryDeltaBoundsWhatEachOperationAdds(t *testing.T) {
 			t.Fatalf("%v at %v with %d bytes added %d, estimated %+v", o.Kind, o.Path, len(body), grown, g)
 		}
 	}
-	if len(applied) != int(OpOnLeave) {
+	if len(applied) != int(OpOnLeave)+1 {
 		t.Errorf("only these kinds were applied: %v", applied)
 	}
 }
