@@ -47,14 +47,26 @@ func (w writer) splice(old *record, key string, tail Value) (r *record, changed 
 		r.touch(w.revision)
 		r.kids.newest = w.revision
 	}
-	for i, element := range tail.elements() {
-		key := indexKey(w.from + i)
-		kid := r.kids.get(key)
+	elements := tail.elements()
+	put := func(kid *record, key string) {
 		before := kid.totals()
-		if next, kidChanged := w.apply(kid, key, element); kidChanged {
+		if next, kidChanged := w.apply(kid, key, elements[0]); kidChanged {
 			r, changed = r.own(w.owner), true
 			w.adopt(r, kid, before, next)
 		}
+		elements = elements[1:]
+	}
+	// Walking the existing elements is several times faster than looking each one up. The
+	// walk stays valid, because replacing an element does not change the shape of the pages.
+	if r.kids.isArray() && w.from < r.kids.length {
+		r.kids.root.walkFrom(w.from, func(kid *record) bool {
+			put(kid, kid.key)
+			return true
+		})
+	}
+	for len(elements) > 0 {
+		key := indexKey(w.from + tail.Len() - len(elements))
+		put(r.kids.get(key), key)
 	}
 	return r, changed
 }
