@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"runtime"
 	"strconv"
 	"strings"
 )
@@ -15,9 +16,26 @@ type content func(*jsonWriter)
 
 // writeTo writes the content to w, and returns the first error.
 func (c content) writeTo(w io.Writer) error {
-	out := jsonWriter{w: w}
+	out := jsonWriter{w: &yieldingWriter{w: w}}
 	c(&out)
 	return out.err
+}
+
+// yieldingWriter lets other goroutines run after every bufferBytes. Otherwise each large
+// response would use its whole 10 ms time slice, and a write would wait for all of them
+// at each of its handoffs between goroutines.
+type yieldingWriter struct {
+	w       io.Writer
+	written int
+}
+
+// Write implements io.Writer.
+func (y *yieldingWriter) Write(p []byte) (int, error) {
+	if y.written += len(p); y.written >= bufferBytes {
+		y.written = 0
+		runtime.Gosched()
+	}
+	return y.w.Write(p)
 }
 
 // jsonWriter writes JSON in pieces. After an error its methods do nothing.
