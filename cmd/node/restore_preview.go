@@ -102,7 +102,7 @@ func (r *restoring) dryRun(cmd *cobra.Command, b cluster.Backup) error {
 		return errNotEmpty
 	}
 	if cmd.Flags().Changed("if-unmodified") && (current.Tree.Root().Newest() > r.unmodified || r.unmodified > revision) {
-		return &hintedError{err: fmt.Errorf("conflict: the cluster is at revision %d, not %d", revision, r.unmodified), code: exitConflict}
+		return &hintedError{err: fmt.Errorf("conflict: the cluster is at revision %d, not %d", revision, r.unmodified), hint: "nothing was changed", code: exitConflict}
 	}
 	p := previewOf(current, b)
 	answer := fmt.Appendf(nil, `{"revision":%d,"removed":%d,"overwritten":%d,"added":%d,"held":%d}`, revision, p.removed, p.overwritten, p.added, p.held)
