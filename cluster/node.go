@@ -213,6 +213,13 @@ func (n *Node) openFolder(engine *Engine) (err error) {
 	}
 	if n.cfg.Dir == "" && n.cfg.joins() {
 		n.identity, err = n.recallIdentity(n.identity)
+	} else if n.cfg.joins() && n.identity.Formed && engine.Logs == nil && n.stores.unused() {
+		// The node was started with a peer list, but never took part in that cluster. Its
+		// directory counts as empty, so that it can join instead.
+		err = errors.Join(n.stores.close(), n.noteIdentity(func(i *identity) { i.Formed = false }))
+		if n.stores = nil; err == nil {
+			return n.openFolder(engine)
+		}
 	}
 	return err
 }

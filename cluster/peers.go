@@ -162,6 +162,13 @@ func (s *stores) initialVoters() ([]string, error) {
 	return slices.Sorted(slices.Values(votersOf(raft.DecodeConfiguration(entry.Data)))), nil
 }
 
+// unused reports whether the stores hold the bootstrap entry and nothing else, not even a vote.
+func (s *stores) unused() bool {
+	last, _, logErr := s.covered.lastEntry()
+	voted, voteErr := s.stable.GetUint64(keyVoteTerm)
+	return last == formationIndex && voted == 0 && logErr == nil && voteErr == nil
+}
+
 // reconfigured reports whether the log has a configuration after the bootstrap entry.
 func (s *stores) reconfigured() (bool, error) {
 	first, last, err := s.covered.bounds()

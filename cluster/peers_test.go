@@ -144,6 +144,25 @@ func TestNodesThatRefusedToBootstrapCanJoin(t *testing.T) {
 	})
 }
 
+// b never reaches a, so nothing tells it that its peer list is wrong.
+func TestNodeThatNeverTookPartInItsPeerListCanJoin(t *testing.T) {
+	tune, _ := onDisk(t)
+	inVirtualTime(t, 1, func(cfg *cluster.Config) { tune(cfg); withToken(cfg) }, func(t *testing.T, v *virtual) {
+		v.set("a", 1)
+		v.stop("a")
+		v.listPeers("abc")
+		v.start("b")
+		v.mustHaveNoLeader()
+		v.stop("b")
+
+		v.listPeers("a")
+		v.start("a")
+		v.joined("b")
+		v.awaitMembers("a* b")
+		v.converged()
+	})
+}
+
 func TestOutdatedPeerListWorksUntilItsNodesRunAnotherCluster(t *testing.T) {
 	tune, _ := onDisk(t)
 	inVirtualTime(t, 1, func(cfg *cluster.Config) { tune(cfg); withToken(cfg) }, func(t *testing.T, v *virtual) {

@@ -50,6 +50,8 @@ type Cluster struct {
 		hindered uint64
 		// risen says that all nodes were to run the newer program at one time.
 		risen bool
+		// sparesListed is set by ListSpares.
+		sparesListed bool
 	}
 }
 
@@ -191,7 +193,7 @@ func (c *Cluster) spawnLocked(n *node, unsound bool) error {
 	if err != nil {
 		return err
 	}
-	process.excuse = NewExcuse(unsound || n.dismissed, n.storage.failing.Load())
+	process.excuse = NewExcuse(unsound || n.dismissed || c.mu.sparesListed, n.storage.failing.Load())
 	n.process = process
 	n.starts++
 	c.waiting.Go(func() { c.watch(n, process) })

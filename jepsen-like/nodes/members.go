@@ -42,6 +42,15 @@ func (c *Cluster) Dismiss(id string) error {
 // Spares returns the ids of the nodes that are no members, and do not run, until Join.
 func (c *Cluster) Spares() []string { return ids(len(c.nodes))[c.config.Count:] }
 
+// ListSpares selects whether nodes start with a --peers list that includes the spares.
+// Operators try that to grow a cluster, although the list only bootstraps one. A node
+// that starts with the longer list may exit with status 1.
+func (c *Cluster) ListSpares(listed bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.sparesListed = listed
+}
+
 // addressLocked returns where a node listens for the others.
 func (c *Cluster) addressLocked(n *node) string {
 	return cmp.Or(n.moved, c.network.Place(n.id).Listen)
@@ -85,13 +94,13 @@ func (c *Cluster) Join(id string) error {
 func (c *Cluster) membership(n *node) []string {
 	peers := maps.Clone(c.network.Place(n.id).Peers)
 	for _, other := range c.nodes {
-		if other.spare {
+		if other.spare && !c.mu.sparesListed {
 			delete(peers, other.id)
 		} else if other.moved != "" {
 			peers[other.id] = other.moved
 		}
 	}
-	if !n.joins {
+	if !n.joins || c.mu.sparesListed {
 		return []string{"--peers", list(peers)}
 	}
 	delete(peers, n.id)
