@@ -9,8 +9,8 @@ import (
 // the configuration in the log. If so many members have moved that there is none,
 // they find each other through Config.Join and exchange addresses directly.
 
-// keepAddress keeps this node's address in the log up to date.
-func (n *Node) keepAddress(ctx context.Context) {
+// advertiseLoop keeps this node's address in the log up to date.
+func (n *Node) advertiseLoop(ctx context.Context) {
 	agreed := "" // the last leader that accepted this node's address
 	for ctx.Err() == nil {
 		leader, _, elected := n.leadership.current()
@@ -18,13 +18,13 @@ func (n *Node) keepAddress(ctx context.Context) {
 		server, known := serverOf(configuration, n.cfg.ID)
 		written := string(server.Address)
 		if known && leader != "" && written != n.cfg.Advertise && (written != n.cfg.ID || leader != agreed) {
-			_, err := n.change(ctx, change{Action: actMove, Member: n.cfg.ID, Address: n.cfg.Advertise})
+			_, err := n.requestChange(ctx, memberChange{Action: actMove, Member: n.cfg.ID, Address: n.cfg.Advertise})
 			if ctx.Err() != nil {
 				return
 			}
 			if err != nil {
 				n.log.Warn("failed to update this member's address in the cluster; retrying", "address", n.cfg.Advertise, "error", err)
-				sleep(ctx, joinPause)
+				sleep(ctx, joinRetryInterval)
 				continue
 			}
 			agreed = leader
@@ -46,22 +46,22 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// lookForMembers exchanges member addresses with all join addresses. It asks them
+// exchangeAddresses exchanges member addresses with all join addresses. It asks them
 // concurrently, because stale addresses may time out.
-func (n *Node) lookForMembers(ctx context.Context) {
+func (n *Node) exchangeAddresses(ctx context.Context) {
 	addresses, _ := n.joinAddresses(ctx)
-	answers, _ := askEach(ctx, n, addresses, func(ctx context.Context, address string) admission {
-		answer, _ := n.apply(ctx, address, true) // a failed request yields no members
+	answers, _ := askEach(ctx, n, addresses, func(ctx context.Context, address string) joinResponse {
+		answer, _ := n.requestJoin(ctx, address, true) // a failed request yields no members
 		return answer
 	})
 	for i, answer := range answers {
-		if len(answer.Founders) == 0 {
+		if len(answer.InitialMembers) == 0 {
 			continue
 		}
-		if found := foundedBy(n.cfg, answer.Founders).ClusterID; found != n.identity.ClusterID {
+		if found := identityFor(n.cfg, answer.InitialMembers).ClusterID; found != n.identity.ClusterID {
 			n.log.Error("join address belongs to a different cluster than the data directory", "address", addresses[i], "cluster", found, "folder", n.identity.ClusterID)
 			continue
 		}
-		n.members.hear(answer.Members)
+		n.members.learnAddresses(answer.Members)
 	}
 }

@@ -27,8 +27,8 @@ func addresses(node *cluster.Node) map[string]string {
 	return found
 }
 
-// TestMemberThatHasMovedTellsTheOthers changes the address only in the moved node's own Config.
-func TestMemberThatHasMovedTellsTheOthers(t *testing.T) {
+// TestMovedMemberAnnouncesItsAddress changes the address only in the moved node's own Config.
+func TestMovedMemberAnnouncesItsAddress(t *testing.T) {
 	inVirtualTime(t, 3, withToken, func(t *testing.T, v *virtual) {
 		v.leader()
 		v.join("d")

@@ -10,20 +10,20 @@ import (
 
 // The leader maintains the number of voters: it promotes eligible non-voters while
 // voters are missing, and replaces a voter that has been unreachable for long. It
-// makes one change at a time, subject to the rules in step.go. This follows
+// makes one change at a time, subject to the rules in configstep.go. This follows
 // hashicorp/raft-autopilot, which is not used because it changes the Raft
 // configuration directly, bypassing those rules and operators' requests.
 
 const (
-	// surveyPause is how often the leader polls the members' progress.
-	surveyPause = time.Second
-	// readyFor is how long a member must be reachable and caught up before it is
+	// healthPollInterval is how often the leader polls the members' progress.
+	healthPollInterval = time.Second
+	// promotionDelay is how long a member must be reachable and caught up before it is
 	// promoted, because a flapping voter would endanger the quorum.
 	// Config.ReplaceAfter is used instead if it is shorter.
-	readyFor = 10 * time.Second
-	// readyBehind is how many entries a caught-up member may lag, since under load
+	promotionDelay = 10 * time.Second
+	// maxPromotionLag is how many entries a caught-up member may lag, since under load
 	// some are always in flight.
-	readyBehind = 256
+	maxPromotionLag = 256
 )
 
 // health is the leader's view of one member. Its times come from the leader's clock.
@@ -31,24 +31,24 @@ type health struct {
 	id    string
 	voter bool
 	self  bool
-	// asked is when this leader first polled the member. answered is the time of the member's last
+	// firstPolled is when this leader first polled the member. answered is the time of the member's last
 	// response, or zero.
-	asked, answered time.Time
-	// ready is since when the member has continuously been a reachable, caught-up
+	firstPolled, lastResponse time.Time
+	// eligibleSince is since when the member has continuously been a reachable, caught-up
 	// non-voter that is willing to vote, or zero.
-	ready time.Time
+	eligibleSince time.Time
 }
 
-// keepVoters polls the members and adjusts the voters while this node is the leader.
-func (n *Node) keepVoters(ctx context.Context) {
-	pause := time.NewTicker(surveyPause)
+// autopilotLoop polls the members and adjusts the voters while this node is the leader.
+func (n *Node) autopilotLoop(ctx context.Context) {
+	pause := time.NewTicker(healthPollInterval)
 	defer pause.Stop()
 	var members []health
 	for {
 		leader, own, changed := n.leadership.current()
 		if own.term > 0 && leader == n.cfg.ID {
-			members = n.survey(ctx, members)
-			n.correctVoters(ctx, members)
+			members = n.pollHealth(ctx, members)
+			n.adjustVoters(ctx, members)
 		} else {
 			members = nil
 		}
@@ -61,20 +61,20 @@ func (n *Node) keepVoters(ctx context.Context) {
 	}
 }
 
-// correctVoters makes at most one promotion or demotion.
-func (n *Node) correctVoters(ctx context.Context, members []health) {
-	next, ok := nextVoter(members, n.Settings().Voters, time.Now(), n.cfg.ReplaceAfter)
+// adjustVoters makes at most one promotion or demotion.
+func (n *Node) adjustVoters(ctx context.Context, members []health) {
+	next, ok := nextVoterChange(members, n.Settings().Voters, time.Now(), n.cfg.ReplaceAfter)
 	if !ok {
 		return
 	}
-	if _, err := n.lead(ctx, next); err != nil {
+	if _, err := n.changeAsLeader(ctx, next); err != nil {
 		n.log.Warn("failed to change the voters; retrying", "change", next.Action, "member", next.Member, "error", err)
 	}
 }
 
-// survey polls all members' progress concurrently, and returns former updated with the results. It
+// pollHealth polls all members' progress concurrently, and returns former updated with the results. It
 // returns nil if the node is closing.
-func (n *Node) survey(ctx context.Context, former []health) []health {
+func (n *Node) pollHealth(ctx context.Context, former []health) []health {
 	known := make(map[string]health)
 	for _, h := range former {
 		known[h.id] = h
@@ -86,42 +86,42 @@ func (n *Node) survey(ctx context.Context, former []health) []health {
 		id := string(server.ID)
 		h, ok := known[id]
 		if !ok {
-			h = health{id: id, self: id == n.cfg.ID, asked: began}
+			h = health{id: id, self: id == n.cfg.ID, firstPolled: began}
 		}
 		h.voter = server.Suffrage == raft.Voter
 		members = append(members, h)
 	}
 	members, _ = askEach(ctx, n, members, func(ctx context.Context, h health) health {
-		now, err := n.askStanding(ctx, h.id)
-		return h.after(now, err, goal, time.Now())
+		now, err := n.askProgress(ctx, h.id)
+		return h.afterPoll(now, err, goal, time.Now())
 	})
 	return members
 }
 
-// after returns h updated with the result of a poll. goal is the leader's commit index at the start
+// afterPoll returns h updated with the result of a poll. goal is the leader's commit index at the start
 // of the poll.
-func (h health) after(now standing, err error, goal uint64, at time.Time) health {
+func (h health) afterPoll(now memberProgress, err error, goal uint64, at time.Time) health {
 	if err != nil {
-		h.ready = time.Time{}
+		h.eligibleSince = time.Time{}
 		return h
 	}
-	h.answered = at
+	h.lastResponse = at
 	switch {
-	case h.voter || !now.votes || now.applied+readyBehind < goal:
-		h.ready = time.Time{}
-	case h.ready.IsZero():
-		h.ready = at
+	case h.voter || !now.votes || now.applied+maxPromotionLag < goal:
+		h.eligibleSince = time.Time{}
+	case h.eligibleSince.IsZero():
+		h.eligibleSince = at
 	}
 	return h
 }
 
-// nextVoter returns the next change toward the wanted number of voters, if any.
+// nextVoterChange returns the next change toward the wanted number of voters, if any.
 //
 // An even number of voters tolerates no more failures than one fewer, so a
 // promotion to an even number waits until two members are eligible. A dead voter is
 // demoted before its replacement is promoted; the other order would temporarily
 // need a larger quorum.
-func nextVoter(members []health, wanted int, now time.Time, replaceAfter time.Duration) (change, bool) {
+func nextVoterChange(members []health, wanted int, now time.Time, replaceAfter time.Duration) (memberChange, bool) {
 	var voters int
 	var ready []string
 	var dead string
@@ -129,19 +129,19 @@ func nextVoter(members []health, wanted int, now time.Time, replaceAfter time.Du
 		switch {
 		case m.voter:
 			voters++
-			if !m.self && now.Sub(m.answered) > replaceAfter && now.Sub(m.asked) > replaceAfter {
+			if !m.self && now.Sub(m.lastResponse) > replaceAfter && now.Sub(m.firstPolled) > replaceAfter {
 				dead = m.id
 			}
-		case !m.ready.IsZero() && now.Sub(m.ready) >= min(readyFor, replaceAfter):
+		case !m.eligibleSince.IsZero() && now.Sub(m.eligibleSince) >= min(promotionDelay, replaceAfter):
 			ready = append(ready, m.id)
 		}
 	}
 	slices.Sort(ready)
 	switch {
 	case dead != "" && (len(ready) > 0 || voters > wanted):
-		return change{Action: actDemote, Member: dead}, true
+		return memberChange{Action: actDemote, Member: dead}, true
 	case voters < wanted && (len(ready) > 1 || len(ready) == 1 && voters%2 == 0):
-		return change{Action: actPromote, Member: ready[0]}, true
+		return memberChange{Action: actPromote, Member: ready[0]}, true
 	}
-	return change{}, false
+	return memberChange{}, false
 }

@@ -39,30 +39,30 @@ func TestNextVoter(t *testing.T) {
 	} {
 		var members []health
 		for i, state := range test.members {
-			m := health{id: string(rune('0' + i)), voter: strings.ContainsRune("vVL", state), self: state == 'L', asked: now.Add(-time.Hour), answered: now}
+			m := health{id: string(rune('0' + i)), voter: strings.ContainsRune("vVL", state), self: state == 'L', firstPolled: now.Add(-time.Hour), lastResponse: now}
 			if strings.ContainsRune("VN", state) {
-				m.answered = now.Add(-time.Hour)
+				m.lastResponse = now.Add(-time.Hour)
 			}
 			if state == 'r' {
-				m.ready = now.Add(-time.Minute)
+				m.eligibleSince = now.Add(-time.Minute)
 			}
 			members = append(members, m)
 		}
-		next, _ := nextVoter(members, test.wanted, now, 10*time.Minute)
+		next, _ := nextVoterChange(members, test.wanted, now, 10*time.Minute)
 		if got := strings.TrimSpace(string(next.Action) + " " + next.Member); got != test.want {
 			t.Errorf("%s, of which %d are to vote: %q, want %q", test.members, test.wanted, got, test.want)
 		}
 	}
 }
 
-// TestMemberIsReadyAsSoonAsADeadOneIsReplaced checks that a non-voter is eligible after
+// TestPromotionDelayIsCappedByReplaceAfter checks that a non-voter is eligible after
 // ReplaceAfter or 10 s, whichever is shorter.
-func TestMemberIsReadyAsSoonAsADeadOneIsReplaced(t *testing.T) {
+func TestPromotionDelayIsCappedByReplaceAfter(t *testing.T) {
 	now := time.Now()
 	for replaceAfter, want := range map[time.Duration]time.Duration{time.Second: time.Second, time.Minute: 10 * time.Second} {
 		for _, ready := range []time.Duration{want - 1, want} {
-			members := []health{{id: "a", voter: true, self: true}, {id: "b", voter: true, answered: now}, {id: "c", answered: now, ready: now.Add(-ready)}}
-			if _, ok := nextVoter(members, 3, now, replaceAfter); ok != (ready == want) {
+			members := []health{{id: "a", voter: true, self: true}, {id: "b", voter: true, lastResponse: now}, {id: "c", lastResponse: now, eligibleSince: now.Add(-ready)}}
+			if _, ok := nextVoterChange(members, 3, now, replaceAfter); ok != (ready == want) {
 				t.Errorf("ready for %v, with a dead one replaced after %v: %v", ready, replaceAfter, ok)
 			}
 		}
@@ -71,10 +71,10 @@ func TestMemberIsReadyAsSoonAsADeadOneIsReplaced(t *testing.T) {
 
 // TestFormerVoterIsNotReadyAtOnce checks that time as a voter does not count toward eligibility.
 func TestFormerVoterIsNotReadyAtOnce(t *testing.T) {
-	now, upToDate := time.Now(), standing{applied: 9, votes: true}
-	member := health{voter: true}.after(upToDate, nil, 9, now.Add(-time.Hour))
+	now, upToDate := time.Now(), memberProgress{applied: 9, votes: true}
+	member := health{voter: true}.afterPoll(upToDate, nil, 9, now.Add(-time.Hour))
 	member.voter = false
-	if got := member.after(upToDate, nil, 9, now).ready; !got.Equal(now) {
+	if got := member.afterPoll(upToDate, nil, 9, now).eligibleSince; !got.Equal(now) {
 		t.Errorf("it is ready since %v before it lost its vote", now.Sub(got))
 	}
 }

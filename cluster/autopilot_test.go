@@ -30,9 +30,9 @@ func TestClusterOfOneGrowsToThreeVoters(t *testing.T) {
 	})
 }
 
-// TestVoteOfADeadMemberGoesToOneThatIsReady also checks that a node with Config.Nonvoter is not
+// TestDeadVoterIsReplacedByEligibleNonvoter also checks that a node with Config.Nonvoter is not
 // promoted, and that the dead member returns as a non-voter.
-func TestVoteOfADeadMemberGoesToOneThatIsReady(t *testing.T) {
+func TestDeadVoterIsReplacedByEligibleNonvoter(t *testing.T) {
 	tier.Slow(t)
 	inVirtualTime(t, 3, withToken, func(t *testing.T, v *virtual) {
 		v.leader()
@@ -51,7 +51,7 @@ func TestVoteOfADeadMemberGoesToOneThatIsReady(t *testing.T) {
 	})
 }
 
-func TestLeaderTellsHowFarMembersAre(t *testing.T) {
+func TestLeaderReportsReplicationProgress(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		leader, away := v.leader(), v.follower()
 		time.Sleep(5 * time.Second)

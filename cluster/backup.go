@@ -26,7 +26,7 @@ type Backup struct {
 	// [tree.Diff] to compare two backups.
 	Tree *tree.Tree
 
-	lives []fsm.Operation
+	lifetimes []fsm.Operation
 }
 
 // Backup streams a consistent copy of this node's current state to w, in chunks of
@@ -46,8 +46,8 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (Backup, error) {
 	if err := n.awaitServing(waiting); err != nil {
 		return Backup{}, err
 	}
-	state := n.progress.now()
-	b := Backup{Cluster: n.cfg.Cluster, Time: time.Now(), Tree: state.Tree, lives: state.Lasting()}
+	state := n.applied.now()
+	b := Backup{Cluster: n.cfg.Cluster, Time: time.Now(), Tree: state.Tree, lifetimes: state.Lasting()}
 	_, err := b.WriteTo(contextWriter{ctx, w})
 	return b, err
 }
@@ -57,7 +57,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (Backup, error) {
 func (b Backup) WriteTo(w io.Writer) (int64, error) {
 	counting := &countingWriter{target: w}
 	taken := uint64(min(max(b.Time.UnixMilli(), 0), math.MaxInt64))
-	err := fsm.Backup{Cluster: b.Cluster, Taken: taken, Tree: b.Tree, Lives: b.lives}.Encode(counting)
+	err := fsm.Backup{Cluster: b.Cluster, Taken: taken, Tree: b.Tree, Lives: b.lifetimes}.Encode(counting)
 	return counting.bytes, err
 }
 
@@ -72,7 +72,7 @@ func backupOf(read fsm.Backup, err error) (Backup, error) {
 		return Backup{}, err
 	}
 	taken := time.UnixMilli(int64(min(read.Taken, math.MaxInt64)))
-	return Backup{Cluster: read.Cluster, Time: taken, Tree: read.Tree, lives: read.Lives}, nil
+	return Backup{Cluster: read.Cluster, Time: taken, Tree: read.Tree, lifetimes: read.Lives}, nil
 }
 
 // TemporaryItem is an item of a [Backup] that is removed automatically at some point,
@@ -92,7 +92,7 @@ type TemporaryItem struct {
 func (b Backup) Temporary() []TemporaryItem {
 	var items []TemporaryItem
 	places := map[string]int{}
-	for _, o := range b.lives {
+	for _, o := range b.lifetimes {
 		if o.Kind != fsm.OpExpire && o.Kind != fsm.OpDelete && o.Kind != fsm.OpKeepWhile {
 			continue
 		}

@@ -84,23 +84,23 @@ func BenchmarkBackupUnderWrites(b *testing.B) {
 		taken[file] = backUpTo(b, nodes[len(taken)%3], file)
 	}
 	b.ReportMetric(float64(nodes[0].Tree().Revision()-before.Revision())/b.Elapsed().Seconds(), "writes/s")
-	told := stop()
+	trace := stop()
 	for file, digest := range taken {
 		content, fileErr := os.ReadFile(file)
 		read, err := cluster.ReadBackup(bytes.NewReader(content))
 		if err := cmp.Or(fileErr, err); err != nil || read.Tree.Digest() != digest {
 			b.Fatalf("a backup is not read with its digest %v: %v", digest, err)
 		}
-		mustBeAfter(b, read.Tree, told)
+		mustBeAfter(b, read.Tree, trace)
 	}
 }
 
 // writeAtRate writes the items round-robin, at most rate per second, until stop is called. stop
 // returns the writes in revision order.
-func writeAtRate(b *testing.B, nodes []*cluster.Node, items, rate int) (stop func() []toldWrite) {
+func writeAtRate(b *testing.B, nodes []*cluster.Node, items, rate int) (stop func() []ackedWrite) {
 	const writers = 5000
 	ctx, cancel := context.WithCancel(b.Context())
-	told := make([][]toldWrite, writers)
+	trace := make([][]ackedWrite, writers)
 	var writing sync.WaitGroup
 	began := time.Now()
 	for w := range writers {
@@ -113,27 +113,27 @@ func writeAtRate(b *testing.B, nodes []*cluster.Node, items, rate int) (stop fun
 					b.Error(err)
 					return
 				}
-				told[w] = append(told[w], toldWrite{revision, key, value})
+				trace[w] = append(trace[w], ackedWrite{revision, key, value})
 			}
 		})
 	}
-	return func() []toldWrite {
+	return func() []ackedWrite {
 		cancel()
 		writing.Wait()
-		all := slices.Concat(told...)
-		slices.SortFunc(all, func(a, b toldWrite) int { return cmp.Compare(a.revision, b.revision) })
+		all := slices.Concat(trace...)
+		slices.SortFunc(all, func(a, b ackedWrite) int { return cmp.Compare(a.revision, b.revision) })
 		return all
 	}
 }
 
-// toldWrite is an acknowledged write.
-type toldWrite struct {
+// ackedWrite is an acknowledged write.
+type ackedWrite struct {
 	revision   uint64
 	key, value string
 }
 
 // mustBeAfter checks that got reflects the writes up to its revision.
-func mustBeAfter(b *testing.B, got *tree.Tree, writes []toldWrite) {
+func mustBeAfter(b *testing.B, got *tree.Tree, writes []ackedWrite) {
 	b.Helper()
 	want := make(map[string]string)
 	for _, w := range writes {

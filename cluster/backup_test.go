@@ -217,7 +217,7 @@ func TestRestoreOutlivesLeaders(t *testing.T) {
 }
 
 // Of two concurrent restores, one succeeds and the other returns an error.
-func TestRestoreThatLosesItsPlaceSaysSo(t *testing.T) {
+func TestSupersededRestoreFails(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		ctx, first := within(t, time.Hour), v.nodes["a"]
 		v.leader()
@@ -255,8 +255,8 @@ func TestBackupEndsWithItsContext(t *testing.T) {
 	})
 }
 
-// TestRestoreOnItsWayCausesNoSnapshots matters because each snapshot would copy all staged parts.
-func TestRestoreOnItsWayCausesNoSnapshots(t *testing.T) {
+// TestRestoreInProgressCausesNoSnapshots matters because each snapshot would copy all staged parts.
+func TestRestoreInProgressCausesNoSnapshots(t *testing.T) {
 	small := func(cfg *cluster.Config) { cfg.SnapshotBytes = 1 << 20 }
 	inVirtualTime(t, 1, small, func(t *testing.T, v *virtual) {
 		mustHave := func(snapshots int) {

@@ -32,7 +32,7 @@ var damages = map[string]struct {
 	"the newest meta page is overwritten": {func(l *layout) { clear(l.content[l.newest() : l.newest()+l.pageSize]) }, "invalid meta page header"},
 	"a meta page is that of an older transaction": {func(l *layout) {
 		l.put64(l.pageSize-l.newest()+64, int(l.u64(l.newest()+64))-3)
-		sealMetas(l.content)
+		fixMetaChecksums(l.content)
 	}, "non-consecutive transactions"},
 	"a meta page is in the other's place":   {func(l *layout) { l.meta(48, int(l.u64(l.newest()+64))+1) }, "belongs in the other meta page"},
 	"the root is a meta page":               {func(l *layout) { l.meta(16, 1) }, "page 1: reference is outside"},
@@ -40,7 +40,7 @@ var damages = map[string]struct {
 	"the file is cut":                       {func(l *layout) { l.content = l.content[:l.u64(l.newest()+56)*uint64(l.pageSize)-1] }, "the file holds"},
 	"the file is cut after its first page":  {func(l *layout) { l.content = l.content[:l.pageSize] }, "page 1: cannot read the meta page"},
 	"the file is cut within the first page": {func(l *layout) { l.content = l.content[:50] }, "page 0: cannot read the meta page"},
-	"page size":                             {func(l *layout) { l.put32(24, 3000); sealMetas(l.content) }, "invalid page size 3000"},
+	"page size":                             {func(l *layout) { l.put32(24, 3000); fixMetaChecksums(l.content) }, "invalid page size 3000"},
 
 	"page id":             {func(l *layout) { l.put64(l.leaves[3], 2) }, "header has page ID 2"},
 	"page flags":          {func(l *layout) { l.put16(l.leaves[3]+8, freelistPage) }, "invalid for a branch or leaf page"},
@@ -82,7 +82,7 @@ var damages = map[string]struct {
 
 	"a freelist where none is":    {func(l *layout) { l.meta(32, l.leaves[3]/l.pageSize) }, "referenced twice"},
 	"a freelist that is none":     {func(l *layout) { l.freelist(1 << 40); l.put16(len(l.content)-l.pageSize+8, leafPage) }, "invalid for a freelist page"},
-	"a freelist that is too long": {func(l *layout) { l.freelist(1 << 40); l.put16(len(l.content)-l.pageSize+10, manyFree) }, "too small for"},
+	"a freelist that is too long": {func(l *layout) { l.freelist(1 << 40); l.put16(len(l.content)-l.pageSize+10, freelistCountOverflow) }, "too small for"},
 	"a freelist beyond the end":   {func(l *layout) { l.meta(32, 1<<40) }, "page 1099511627776: reference is outside"},
 	"a page both free and used": {func(l *layout) {
 		l.freelist(l.leaves[3] / l.pageSize)

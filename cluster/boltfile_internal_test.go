@@ -36,7 +36,7 @@ func storeEntries(t testing.TB, store *raftboltdb.BoltStore, first, last uint64,
 	var batch []*raft.Log
 	for i := first; i <= last; i++ {
 		entry := &raft.Log{Index: i, Term: 1, Type: raft.LogNoop, Data: bytes.Repeat([]byte{byte(i)}, size(i))}
-		batch = append(batch, sealedEntry(entry))
+		batch = append(batch, checksummedEntry(entry))
 		if len(batch) < 20 && i < last {
 			continue
 		}
@@ -50,7 +50,7 @@ func storeEntries(t testing.TB, store *raftboltdb.BoltStore, first, last uint64,
 func storeConf(t testing.TB, store *raftboltdb.BoltStore) {
 	t.Helper()
 	for _, key := range []string{"CurrentTerm", "LastVoteTerm", "LastVoteCand"} {
-		if err := store.Set([]byte(key), sealedValue([]byte(key), []byte("value 12"))); err != nil {
+		if err := store.Set([]byte(key), checksummedValue([]byte(key), []byte("value 12"))); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -198,7 +198,7 @@ func (l *layout) put64(at, n int) { binary.NativeEndian.PutUint64(l.content[at:]
 // meta sets a field of the newer meta page and recomputes the checksums.
 func (l *layout) meta(at, n int) {
 	l.put64(l.newest()+16+at, n)
-	sealMetas(l.content)
+	fixMetaChecksums(l.content)
 }
 
 // overflowing returns the offset of a leaf that spans several pages.
@@ -217,8 +217,8 @@ func (l *layout) copyKey(to, from int) {
 	copy(l.content[at(to):at(to)+8], l.content[at(from):])
 }
 
-// sealMetas recomputes the checksums of both meta pages.
-func sealMetas(content []byte) {
+// fixMetaChecksums recomputes the checksums of both meta pages.
+func fixMetaChecksums(content []byte) {
 	for at, n := 0, 0; n < 2 && at+80 <= len(content); n++ {
 		hash := fnv.New64a()
 		hash.Write(content[at+16 : at+72])

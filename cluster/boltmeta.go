@@ -12,9 +12,9 @@ type boltMeta struct {
 
 	root, freelist uint64
 	// pages is the high-water mark: the number of pages ever allocated.
-	pages         uint64
-	transaction   uint64
-	sum, expected uint64
+	pages              uint64
+	transaction        uint64
+	checksum, expected uint64
 }
 
 func parseMeta(b []byte) boltMeta {
@@ -29,7 +29,7 @@ func parseMeta(b []byte) boltMeta {
 		freelist:    binary.NativeEndian.Uint64(b[32:]),
 		pages:       binary.NativeEndian.Uint64(b[40:]),
 		transaction: binary.NativeEndian.Uint64(b[48:]),
-		sum:         binary.NativeEndian.Uint64(b[56:]),
+		checksum:    binary.NativeEndian.Uint64(b[56:]),
 		expected:    hash.Sum64(),
 	}
 }
@@ -38,10 +38,10 @@ func parseMeta(b []byte) boltMeta {
 func readMeta(file io.ReaderAt, id uint64, at int64) (boltMeta, error) {
 	page := make([]byte, pageHeaderBytes+metaBytes)
 	if err := readAll(file, page, at); err != nil {
-		return boltMeta{}, damagedPage(id, "cannot read the meta page: %w", err)
+		return boltMeta{}, corruptPage(id, "cannot read the meta page: %w", err)
 	}
 	if header := parseHeader(page); header != (pageHeader{id: id, flags: metaPage}) {
-		return boltMeta{}, damagedPage(id, "invalid meta page header: %+v", header)
+		return boltMeta{}, corruptPage(id, "invalid meta page header: %+v", header)
 	}
 	meta := parseMeta(page[pageHeaderBytes:])
 	return meta, meta.check(id)
@@ -50,17 +50,17 @@ func readMeta(file io.ReaderAt, id uint64, at int64) (boltMeta, error) {
 func (m boltMeta) check(id uint64) error {
 	switch {
 	case m.magic != boltMagic:
-		return damagedPage(id, "meta page has magic number %#x, expected %#x", m.magic, uint32(boltMagic))
-	case m.sum != m.expected:
-		return damagedPage(id, "meta page checksum mismatch")
+		return corruptPage(id, "meta page has magic number %#x, expected %#x", m.magic, uint32(boltMagic))
+	case m.checksum != m.expected:
+		return corruptPage(id, "meta page checksum mismatch")
 	case m.version != boltVersion:
-		return damagedPage(id, "meta page has version %d, expected %d", m.version, boltVersion)
+		return corruptPage(id, "meta page has version %d, expected %d", m.version, boltVersion)
 	case m.pageBytes < minPageBytes || m.pageBytes > maxPageBytes || m.pageBytes&(m.pageBytes-1) != 0:
-		return damagedPage(id, "meta page has invalid page size %d", m.pageBytes)
+		return corruptPage(id, "meta page has invalid page size %d", m.pageBytes)
 	case m.flags != 0:
-		return damagedPage(id, "meta page has invalid flags %#x", m.flags)
+		return corruptPage(id, "meta page has invalid flags %#x", m.flags)
 	case m.transaction%2 != id:
-		return damagedPage(id, "transaction %d belongs in the other meta page", m.transaction)
+		return corruptPage(id, "transaction %d belongs in the other meta page", m.transaction)
 	}
 	return nil
 }
@@ -79,14 +79,14 @@ func newestMeta(file io.ReaderAt) (boltMeta, error) {
 		return boltMeta{}, err
 	}
 	if one.pageBytes != zero.pageBytes {
-		return boltMeta{}, damagedPage(1, "page size is %d, but %d in page 0", one.pageBytes, zero.pageBytes)
+		return boltMeta{}, corruptPage(1, "page size is %d, but %d in page 0", one.pageBytes, zero.pageBytes)
 	}
 	older, newer := zero, one
 	if zero.transaction > one.transaction {
 		older, newer = one, zero
 	}
 	if newer.transaction != older.transaction+1 {
-		return boltMeta{}, damagedPage(older.transaction%2, "meta pages have non-consecutive transactions %d and %d", older.transaction, newer.transaction)
+		return boltMeta{}, corruptPage(older.transaction%2, "meta pages have non-consecutive transactions %d and %d", older.transaction, newer.transaction)
 	}
 	return newer, nil
 }
@@ -97,19 +97,19 @@ func (c *boltCheck) visitFreelist() error {
 	if c.meta.freelist == noFreelist {
 		return nil
 	}
-	var n node
+	var n boltNode
 	if err := c.enter(c.meta.freelist, &n); err != nil {
 		return err
 	}
 	if n.flags != freelistPage {
-		return damagedPage(n.page, "flags %#x are invalid for a freelist page", n.flags)
+		return corruptPage(n.page, "flags %#x are invalid for a freelist page", n.flags)
 	}
 	return c.visitFree(&n)
 }
 
-func (c *boltCheck) visitFree(n *node) error {
+func (c *boltCheck) visitFree(n *boltNode) error {
 	at, count := n.at+pageHeaderBytes, uint64(n.count)
-	if count == manyFree {
+	if count == freelistCountOverflow {
 		raw, err := c.read(n, at, 8)
 		if err != nil {
 			return err
@@ -117,7 +117,7 @@ func (c *boltCheck) visitFree(n *node) error {
 		at, count = at+8, binary.NativeEndian.Uint64(raw)
 	}
 	if count > uint64(n.end-at)/8 {
-		return damagedPage(n.page, "freelist is too small for %d free pages", count)
+		return corruptPage(n.page, "freelist is too small for %d free pages", count)
 	}
 	for ; count > 0; at, count = at+8, count-1 {
 		raw, err := c.read(n, at, 8)

@@ -35,8 +35,8 @@ const (
 	boltVersion = 2
 	// noFreelist is the freelist page ID in a file that stores no freelist.
 	noFreelist = 1<<64 - 1
-	// manyFree in a freelist's count field means that the real count precedes the page IDs.
-	manyFree = 1<<16 - 1
+	// freelistCountOverflow in a freelist's count field means that the real count precedes the page IDs.
+	freelistCountOverflow = 1<<16 - 1
 
 	minPageBytes = 1 << 10
 	maxPageBytes = 1 << 24
@@ -61,20 +61,20 @@ func parseHeader(b []byte) pageHeader {
 	}
 }
 
-// element is an element of a branch or leaf page. Sizes are int64 so that sums cannot overflow.
-type element struct {
+// boltElement is an element of a branch or leaf page. Sizes are int64 so that sums cannot overflow.
+type boltElement struct {
 	position, keyBytes, valueBytes int64
 
 	flags uint32 // leaf pages only
 	child uint64 // branch pages only
 }
 
-func parseElement(b []byte, leaf bool) element {
+func parseElement(b []byte, leaf bool) boltElement {
 	number := func(at int) int64 { return int64(binary.NativeEndian.Uint32(b[at:])) }
 	if leaf {
-		return element{flags: uint32(number(0)), position: number(4), keyBytes: number(8), valueBytes: number(12)}
+		return boltElement{flags: uint32(number(0)), position: number(4), keyBytes: number(8), valueBytes: number(12)}
 	}
-	return element{position: number(0), keyBytes: number(4), child: binary.NativeEndian.Uint64(b[8:])}
+	return boltElement{position: number(0), keyBytes: number(4), child: binary.NativeEndian.Uint64(b[8:])}
 }
 
 // readAll fills dst from offset at, or returns an error.
@@ -95,20 +95,20 @@ const (
 	keyWindowBytes = 512
 )
 
-// level holds the buffers and the last key of the page being read at one depth.
-type level struct {
-	head, tail window
+// boltLevel holds the buffers and the last key of the page being read at one depth.
+type boltLevel struct {
+	head, tail readWindow
 	previous   []byte
 }
 
-// window is a buffered byte range of the file.
-type window struct {
+// readWindow is a buffered byte range of the file.
+type readWindow struct {
 	at   int64
 	data []byte
 }
 
 // read returns count bytes of page n. They are valid until the next read at the same depth.
-func (c *boltCheck) read(n *node, at, count int64) ([]byte, error) {
+func (c *boltCheck) read(n *boltNode, at, count int64) ([]byte, error) {
 	l := &c.levels[n.depth]
 	if part := l.head.part(at, count); part != nil {
 		return part, nil
@@ -117,15 +117,15 @@ func (c *boltCheck) read(n *node, at, count int64) ([]byte, error) {
 		return part, nil
 	}
 	if at+count > n.end {
-		return nil, damagedPage(n.page, "page ends before byte %d", at+count-n.at)
+		return nil, corruptPage(n.page, "page ends before byte %d", at+count-n.at)
 	}
 	if err := l.tail.fill(c.file, at, min(n.end-at, max(count, keyWindowBytes))); err != nil {
-		return nil, damagedPage(n.page, "read failed: %w", err)
+		return nil, corruptPage(n.page, "read failed: %w", err)
 	}
 	return l.tail.part(at, count), nil
 }
 
-func (w *window) part(at, count int64) []byte {
+func (w *readWindow) part(at, count int64) []byte {
 	from := at - w.at
 	if from < 0 || from+count > int64(len(w.data)) {
 		return nil
@@ -133,7 +133,7 @@ func (w *window) part(at, count int64) []byte {
 	return w.data[from : from+count]
 }
 
-func (w *window) fill(file io.ReaderAt, at, count int64) error {
+func (w *readWindow) fill(file io.ReaderAt, at, count int64) error {
 	if int64(cap(w.data)) < count {
 		w.data = make([]byte, count)
 	}
@@ -141,6 +141,6 @@ func (w *window) fill(file io.ReaderAt, at, count int64) error {
 	return readAll(file, w.data, at)
 }
 
-func damagedPage(id uint64, format string, args ...any) error {
+func corruptPage(id uint64, format string, args ...any) error {
 	return fmt.Errorf("%w: page %d: %w", ErrCorrupt, id, fmt.Errorf(format, args...))
 }

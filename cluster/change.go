@@ -20,40 +20,40 @@ import (
 // configuration it was made for, and the leader asks for a retry if the
 // configuration has changed since.
 
-// change is the desired state of one member.
-type change struct {
-	Action action `json:"action"`
-	Member string `json:"member"`
+// memberChange is the desired state of one member.
+type memberChange struct {
+	Action changeAction `json:"action"`
+	Member string       `json:"member"`
 	// Address is the member's address, for actAdd and actMove.
 	Address string `json:"address,omitempty"`
 	// Empty reports, for actAdd, that the member's data directory is empty.
 	Empty bool `json:"empty,omitempty"`
-	// Instance is the requester's Node.instance, for actRenew.
+	// Instance is the requester's Node.instance, for actReadmit.
 	Instance string `json:"instance,omitempty"`
 	// Since is the index of a configuration that was committed before the request
 	// was sent. 0 means that the request never becomes outdated.
 	Since uint64 `json:"since,omitempty"`
 }
 
-type action string
+type changeAction string
 
 const (
-	actAdd      action = "add"      // the node is a member
-	actMove     action = "move"     // the member has the given address
-	actPromote  action = "promote"  // the member is a voter
-	actDemote   action = "demote"   // the member is a non-voter
-	actRemove   action = "remove"   // the node is not a member
-	actTransfer action = "transfer" // the member is the leader
-	actRenew    action = "renew"    // a quorum has committed an entry without the member: see renewal.go
+	actAdd      changeAction = "add"      // the node is a member
+	actMove     changeAction = "move"     // the member has the given address
+	actPromote  changeAction = "promote"  // the member is a voter
+	actDemote   changeAction = "demote"   // the member is a non-voter
+	actRemove   changeAction = "remove"   // the node is not a member
+	actTransfer changeAction = "transfer" // the member is the leader
+	actReadmit  changeAction = "renew"    // a quorum has committed an entry without the member: see readmission.go
 )
 
-// changed is the leader's response. Unless Refusal or Outdated is set, the change
+// changeResult is the leader's response. Unless Refusal or Outdated is set, the change
 // is in effect.
-type changed struct {
+type changeResult struct {
 	// Outdated reports that nothing was done, because Index is newer than change.Since.
-	Outdated bool    `json:"outdated,omitempty"`
-	Refusal  refusal `json:"refusal,omitempty"`
-	Text     string  `json:"text,omitempty"`
+	Outdated  bool         `json:"outdated,omitempty"`
+	Rejection rejectReason `json:"refusal,omitempty"`
+	Text      string       `json:"text,omitempty"`
 	// Leader and Term identify the leader that made the change.
 	Leader string `json:"leader,omitempty"`
 	Term   uint64 `json:"term,omitempty"`
@@ -62,11 +62,11 @@ type changed struct {
 	Index uint64 `json:"index,omitempty"`
 }
 
-// refusal is the wire name of a permanent rejection. All other errors are
+// rejectReason is the wire name of a permanent rejection. All other errors are
 // transient, and the request is retried.
-type refusal string
+type rejectReason string
 
-var refusals = map[refusal]error{
+var rejectReasons = map[rejectReason]error{
 	"invalid":   ErrInvalid,
 	"not found": ErrNotFound,
 	"exists":    ErrExists,
@@ -75,9 +75,9 @@ var refusals = map[refusal]error{
 	"denied":    ErrJoinDenied,
 }
 
-// refusalOf returns the wire name of err, or "" if err is transient.
-func refusalOf(err error) refusal {
-	for name, sentinel := range refusals {
+// rejectReasonOf returns the wire name of err, or "" if err is transient.
+func rejectReasonOf(err error) rejectReason {
+	for name, sentinel := range rejectReasons {
 		if errors.Is(err, sentinel) {
 			return name
 		}
@@ -86,52 +86,52 @@ func refusalOf(err error) refusal {
 }
 
 // err returns the rejection as an error, or nil.
-func (c changed) err() error {
-	if c.Refusal == "" {
+func (c changeResult) err() error {
+	if c.Rejection == "" {
 		return nil
 	}
-	sentinel, ok := refusals[c.Refusal]
+	sentinel, ok := rejectReasons[c.Rejection]
 	if !ok {
 		sentinel = ErrInvalid // a reason added by a newer release
 	}
-	return &refusedError{sentinel, c.Text}
+	return &rejectedError{sentinel, c.Text}
 }
 
-// refusedError is a rejection from another node. Its text already includes the
+// rejectedError is a rejection from another node. Its text already includes the
 // sentinel's.
-type refusedError struct {
+type rejectedError struct {
 	sentinel error
 	text     string
 }
 
 // Error returns the remote node's message.
-func (e *refusedError) Error() string { return e.text }
+func (e *rejectedError) Error() string { return e.text }
 
 // Unwrap returns the sentinel.
-func (e *refusedError) Unwrap() error { return e.sentinel }
+func (e *rejectedError) Unwrap() error { return e.sentinel }
 
-// change requests a membership change from the leader, and retries until it is committed, it is
+// requestChange requests a membership change from the leader, and retries until it is committed, it is
 // rejected or ctx is done. The leader may change meanwhile, possibly because of the request.
-func (n *Node) change(ctx context.Context, c change) (changed, error) {
+func (n *Node) requestChange(ctx context.Context, c memberChange) (changeResult, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(n.life.ctx, func() { cancel(ErrClosed) })()
+	defer context.AfterFunc(n.lifecycle.ctx, func() { cancel(ErrClosed) })()
 	var last error
 	first := "" // the leader of the first attempt
 	for attempt := 0; ; attempt++ {
 		leader, err := n.awaitLeaderBriefly(ctx)
 		if err != nil {
-			return changed{}, errors.Join(err, last)
+			return changeResult{}, errors.Join(err, last)
 		}
-		if first = cmp.Or(first, leader); leader != first && c == (change{Action: actTransfer}) {
-			return changed{Leader: leader}, nil // a transfer without a target accepts any new leader
+		if first = cmp.Or(first, leader); leader != first && c == (memberChange{Action: actTransfer}) {
+			return changeResult{Leader: leader}, nil // a transfer without a target accepts any new leader
 		}
 		result, err := n.changeAt(ctx, leader, c)
 		if err == nil {
 			return result, result.err()
 		}
 		if ctx.Err() != nil {
-			return changed{}, errors.Join(context.Cause(ctx), last)
+			return changeResult{}, errors.Join(context.Cause(ctx), last)
 		}
 		last = err
 		n.pause(ctx, attempt)
@@ -146,15 +146,15 @@ func (n *Node) awaitLeaderBriefly(ctx context.Context) (string, error) {
 }
 
 // changeAt makes one attempt against the presumed leader, which may be this node.
-func (n *Node) changeAt(ctx context.Context, leader string, c change) (changed, error) {
+func (n *Node) changeAt(ctx context.Context, leader string, c memberChange) (changeResult, error) {
 	if leader == n.cfg.ID {
-		return n.lead(ctx, c)
+		return n.changeAsLeader(ctx, c)
 	}
 	ctx, cancel := n.leadership.whileLeads(ctx, leader)
 	defer cancel()
 	_, known, _ := n.members.committed()
 	for c.Since = max(known, 1); ; {
-		result, err := n.askChange(ctx, leader, c)
+		result, err := n.sendChange(ctx, leader, c)
 		if err != nil || !result.Outdated {
 			return result, err
 		}
@@ -162,19 +162,19 @@ func (n *Node) changeAt(ctx context.Context, leader string, c change) (changed, 
 	}
 }
 
-// askChange sends a change request to the leader, which must be another node.
-func (n *Node) askChange(ctx context.Context, leader string, c change) (changed, error) {
+// sendChange sends a change request to the leader, which must be another node.
+func (n *Node) sendChange(ctx context.Context, leader string, c memberChange) (changeResult, error) {
 	body, err := json.Marshal(c)
 	if err != nil {
-		return changed{}, err
+		return changeResult{}, err
 	}
 	response, err := n.transport.Call(ctx, leader, kindChange, body)
 	if err != nil {
-		return changed{}, err
+		return changeResult{}, err
 	}
-	var result changed
+	var result changeResult
 	if err := json.Unmarshal(response, &result); err != nil {
-		return changed{}, fmt.Errorf("%w: decoding the leader's response: %w", ErrCorrupt, err)
+		return changeResult{}, fmt.Errorf("%w: decoding the leader's response: %w", ErrCorrupt, err)
 	}
 	return result, nil
 }
@@ -184,57 +184,57 @@ func (n *Node) serveChange(ctx context.Context, from string, body []byte) ([]byt
 	if !n.members.has(from) {
 		return nil, fmt.Errorf("%q is not a member", from)
 	}
-	var c change
+	var c memberChange
 	if err := json.Unmarshal(body, &c); err != nil {
 		return nil, err
 	}
 	if err := n.checkInstance(ctx, c); err != nil {
-		return json.Marshal(changed{Refusal: refusalOf(err), Text: err.Error()})
+		return json.Marshal(changeResult{Rejection: rejectReasonOf(err), Text: err.Error()})
 	}
-	result, err := n.lead(ctx, c)
+	result, err := n.changeAsLeader(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	return json.Marshal(result)
 }
 
-// lead makes a membership change as the leader, one at a time. A permanent
+// changeAsLeader makes a membership change as the leader, one at a time. A permanent
 // rejection is returned in the result, and a transient failure as the error.
-func (n *Node) lead(ctx context.Context, c change) (changed, error) {
+func (n *Node) changeAsLeader(ctx context.Context, c memberChange) (changeResult, error) {
 	select {
 	case n.changing <- struct{}{}:
 		defer func() { <-n.changing }()
 	case <-ctx.Done():
-		return changed{}, context.Cause(ctx)
+		return changeResult{}, context.Cause(ctx)
 	}
 	_, own, _ := n.leadership.current()
 	if own.term == 0 {
-		return changed{}, errNotLeading
+		return changeResult{}, errNotLeading
 	}
 	if _, index, _ := n.members.committed(); c.Since != 0 && c.Since < index {
-		return changed{Outdated: true, Index: index}, nil
+		return changeResult{Outdated: true, Index: index}, nil
 	}
-	err := n.makeSo(ctx, c)
-	if reason := refusalOf(err); reason != "" {
-		return changed{Refusal: reason, Text: err.Error()}, nil
+	err := n.runChangeSteps(ctx, c)
+	if reason := rejectReasonOf(err); reason != "" {
+		return changeResult{Rejection: reason, Text: err.Error()}, nil
 	}
 	_, index, _ := n.members.committed()
-	return changed{Leader: n.cfg.ID, Term: own.term, Index: index}, err
+	return changeResult{Leader: n.cfg.ID, Term: own.term, Index: index}, err
 }
 
-// makeSo applies the steps of a change. Each is based on the configuration
+// runChangeSteps applies the steps of a change. Each is based on the configuration
 // committed by the previous one, and Raft rejects it if the configuration differs.
-func (n *Node) makeSo(ctx context.Context, c change) error {
+func (n *Node) runChangeSteps(ctx context.Context, c memberChange) error {
 	switch c.Action {
 	case actTransfer:
 		return n.transfer(ctx, c.Member)
-	case actRenew:
-		return n.writeRenewal(ctx, c)
+	case actReadmit:
+		return n.writeReadmission(ctx, c)
 	}
 	for stepped := false; ; stepped = true {
 		configuration, index, _ := n.members.committed()
 		next, err := n.nextStep(ctx, configuration, c)
-		if refusalOf(err) != "" {
+		if rejectReasonOf(err) != "" {
 			return cmp.Or(n.confirmMembers(ctx, index), err)
 		}
 		if err != nil || next == nil && stepped {
@@ -243,7 +243,7 @@ func (n *Node) makeSo(ctx context.Context, c change) error {
 		if next == nil {
 			return n.confirmMembers(ctx, index)
 		}
-		if err := n.allKnowChanges(ctx, c); err != nil {
+		if err := n.checkMembershipSupport(ctx, c); err != nil {
 			return err
 		}
 		if err := n.commitStep(ctx, index, next); err != nil {
@@ -256,7 +256,7 @@ func (n *Node) makeSo(ctx context.Context, c change) error {
 // confirmMembers returns nil if index is still the committed configuration. A
 // leader that was deposed without noticing could otherwise answer from a stale one.
 func (n *Node) confirmMembers(ctx context.Context, index uint64) error {
-	if _, err := n.confirm(ctx); err != nil {
+	if _, err := n.confirmLeadership(ctx); err != nil {
 		return err
 	}
 	if _, now, _ := n.members.committed(); now != index {
@@ -265,16 +265,16 @@ func (n *Node) confirmMembers(ctx context.Context, index uint64) error {
 	return nil
 }
 
-// step is one Raft configuration change, conditional on the configuration at index.
-type step func(engine *raft.Raft, index uint64) raft.IndexFuture
+// configStep is one Raft configuration change, conditional on the configuration at index.
+type configStep func(engine *raft.Raft, index uint64) raft.IndexFuture
 
 // commitStep proposes a step, and waits until it is committed or ctx is done.
-func (n *Node) commitStep(ctx context.Context, index uint64, next step) error {
+func (n *Node) commitStep(ctx context.Context, index uint64, next configStep) error {
 	done := make(chan error, 1)
-	n.startOnEngine(func() {
-		waiting, over := context.WithCancel(n.life.ctx)
+	n.startRaftWaiter(func() {
+		waiting, over := context.WithCancel(n.lifecycle.ctx)
 		defer over()
-		n.start(func(context.Context) { n.recount(waiting) })
+		n.start(func(context.Context) { n.nudgeCommit(waiting) })
 		done <- next(n.raft, index).Error()
 	})
 	select {
@@ -285,11 +285,11 @@ func (n *Node) commitStep(ctx context.Context, index uint64, next step) error {
 	}
 }
 
-// recount periodically proposes an empty entry until ctx is done. Raft replicates a
+// nudgeCommit periodically proposes an empty entry until ctx is done. Raft replicates a
 // configuration before adopting it, and drops a new voter's acknowledgment that
 // arrives in between. If the quorum needs that voter, the step commits only when
 // the voter acknowledges another entry.
-func (n *Node) recount(ctx context.Context) {
+func (n *Node) nudgeCommit(ctx context.Context) {
 	for {
 		select {
 		case <-time.After(n.cfg.HeartbeatTimeout / 4):

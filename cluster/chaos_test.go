@@ -159,16 +159,16 @@ func (c *chaos) fault() {
 	case 8:
 		c.restart(victim, time.Duration(c.random.IntN(5000))*time.Millisecond)
 	case 9:
-		if c.othersAreWell(victim) {
+		if c.othersAreReady(victim) {
 			delete(c.disks, victim) // the running node keeps the disk until it stops
 			c.restart(victim, time.Duration(c.random.IntN(5000))*time.Millisecond)
 		}
 	}
 }
 
-// othersAreWell reports whether all other members are ready, so that id can safely lose its disk.
+// othersAreReady reports whether all other members are ready, so that id can safely lose its disk.
 // The cluster cannot recover if a quorum does.
-func (c *chaos) othersAreWell(id string) bool {
+func (c *chaos) othersAreReady(id string) bool {
 	for _, peer := range c.peers {
 		if peer.ID != id && !c.nodes[peer.ID].Status().Ready {
 			return false

@@ -9,29 +9,29 @@ import (
 )
 
 const (
-	// tickPause is the minimum interval between ticks of the replicated clock.
+	// minTickInterval is the minimum interval between ticks of the replicated clock.
 	// Leases granted within it start together, with one log entry.
-	tickPause = 50 * time.Millisecond
-	// tickPauseMax is the maximum interval while any lease exists. A leader change
+	minTickInterval = 50 * time.Millisecond
+	// maxTickInterval is the maximum interval while any lease exists. A leader change
 	// loses the time since the last tick.
-	tickPauseMax = time.Second
-	// tickMost is the most time that one tick counts while a lease runs. Any excess
+	maxTickInterval = time.Second
+	// maxTickElapsed is the most time that one tick counts while a lease runs. Any excess
 	// means that the leader was paused or could not write, so that nobody could
 	// renew a lease, or that its clock jumped.
-	tickMost = 2 * tickPauseMax
-	// tickPauseIdle is the interval while no lease exists; abandoned sessions expire
+	maxTickElapsed = 2 * maxTickInterval
+	// idleTickInterval is the interval while no lease exists; abandoned sessions expire
 	// after a day or two. More frequent ticks would each cost an idle cluster an
 	// age-triggered snapshot.
-	tickPauseIdle = 24 * time.Hour
+	idleTickInterval = 24 * time.Hour
 )
 
-// keepTime advances the replicated clock while this node is the leader: every second while a lease
+// clockLoop advances the replicated clock while this node is the leader: every second while a lease
 // exists, and otherwise daily. It measures monotonic time from the start of the leadership, so time
 // without a working leader is not charged to leases that could not be renewed.
 //
 // A deposed node can briefly still appear to be the leader, because Raft steps down only after it
 // has written the new leader's entries.
-func (n *Node) keepTime(ctx context.Context) {
+func (n *Node) clockLoop(ctx context.Context) {
 	for ctx.Err() == nil {
 		leader, own, changed := n.leadership.current()
 		if own.term > 0 && leader == n.cfg.ID {
@@ -50,7 +50,7 @@ func (n *Node) tickWhileLeading(ctx context.Context, changed <-chan struct{}) {
 	ctx, cancel := n.leadership.whileLeads(ctx, n.cfg.ID)
 	defer cancel()
 	for last := time.Now(); ; {
-		state, news, err := n.progress.next()
+		state, news, err := n.applied.next()
 		if err != nil {
 			return
 		}
@@ -82,7 +82,7 @@ func (n *Node) tick(ctx context.Context, state fsm.State, last time.Time) time.T
 	elapsed := time.Since(last).Truncate(time.Millisecond)
 	counted := elapsed
 	if state.LeaseRuns() {
-		counted = min(counted, tickMost)
+		counted = min(counted, maxTickElapsed)
 	}
 	_, _ = n.proposer.propose(ctx, [][]byte{fsm.EncodeTick(uint64(counted.Milliseconds()))})
 	return last.Add(elapsed)
@@ -91,10 +91,10 @@ func (n *Node) tick(ctx context.Context, state fsm.State, last time.Time) time.T
 // tickDue returns a channel that fires when the next tick is due. last is the time
 // of the previous tick.
 func tickDue(state fsm.State, last time.Time) (due <-chan time.Time, stop func()) {
-	pause := tickPauseIdle
+	pause := idleTickInterval
 	if wait, needed := state.NextTick(); needed {
-		milliseconds := min(wait, uint64(tickPauseMax.Milliseconds()))
-		pause = max(tickPause, time.Duration(milliseconds)*time.Millisecond)
+		milliseconds := min(wait, uint64(maxTickInterval.Milliseconds()))
+		pause = max(minTickInterval, time.Duration(milliseconds)*time.Millisecond)
 	}
 	timer := time.NewTimer(time.Until(last.Add(pause)))
 	return timer.C, func() { timer.Stop() }
@@ -104,6 +104,6 @@ func tickDue(state fsm.State, last time.Time) (due <-chan time.Time, stop func()
 // copy of the replicated clock. ok is false if the item has no lease. The item may
 // live slightly longer; see [Expire]. Lease does not block.
 func (n *Node) Lease(path tree.Path) (left time.Duration, ok bool) {
-	milliseconds, ok := n.progress.now().Lease(path)
+	milliseconds, ok := n.applied.now().Lease(path)
 	return time.Duration(milliseconds) * time.Millisecond, ok
 }

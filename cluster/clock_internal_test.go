@@ -27,26 +27,26 @@ func (r *rounds) Err() error {
 	return r.Context.Err()
 }
 
-// TestLeaderThatIsReplacedWhileItsDiskIsSlowStandsStill checks that keepTime does not spin when
+// TestDeposedLeaderWithSlowDiskDoesNotSpin checks that clockLoop does not spin when
 // Raft knows the new leader, but reports the loss of leadership only after a slow disk write.
-func TestLeaderThatIsReplacedWhileItsDiskIsSlowStandsStill(t *testing.T) {
+func TestDeposedLeaderWithSlowDiskDoesNotSpin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &Node{cfg: Config{ID: "a"}, leadership: newLeadership(nil, nil, hclog.NewNullLogger())}
-		fsm.New(n.progress.publish)
-		n.leadership.mu.leader, n.leadership.mu.reign = "b", reign{term: 1}
+		fsm.New(n.applied.publish)
+		n.leadership.mu.leader, n.leadership.mu.established = "b", establishedTerm{term: 1}
 		ctx, end := context.WithCancel(t.Context())
 		defer end()
 		turns := &rounds{Context: ctx, end: end}
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
-			n.keepTime(turns)
+			n.clockLoop(turns)
 		}()
 		synctest.Wait()
 		if got := turns.asked.Load(); got > tooManyRounds {
 			t.Fatal("the clock goes round in circles")
 		}
-		n.leadership.endReign()
+		n.leadership.clearEstablished()
 		end()
 		<-ended
 	})

@@ -207,9 +207,9 @@ func TestDeposedLeaderEndsNoLease(t *testing.T) {
 	})
 }
 
-// TestLeaseDoesNotEndWithAStandstill stalls the leader's writes, which blocks renewals. The stall
+// TestLeaseSurvivesALeaderStall stalls the leader's writes, which blocks renewals. The stall
 // must not be charged to leases when the leader resumes, before clients can write again.
-func TestLeaseDoesNotEndWithAStandstill(t *testing.T) {
+func TestLeaseSurvivesALeaderStall(t *testing.T) {
 	patient := func(cfg *cluster.Config) { cfg.HeartbeatTimeout, cfg.ElectionTimeout = 2*time.Minute, 2*time.Minute }
 	inVirtualTime(t, 3, patient, func(t *testing.T, v *virtual) {
 		const ttl = 20 * time.Second
@@ -244,7 +244,7 @@ func TestIdleClusterHardlyWrites(t *testing.T) {
 		node := v.nodes[v.leader()]
 		grant(t, node, time.Second)
 		awaitEnd(t, node)
-		comeToRest()
+		awaitIdle()
 		before := node.Status().AppliedIndex
 		time.Sleep(time.Hour)
 		if after := node.Status().AppliedIndex; after > before {

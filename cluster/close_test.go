@@ -156,7 +156,7 @@ func TestCloseMayBeCalledByManyAtOnce(t *testing.T) {
 func TestLeaderThatClosesIsNotHeldUpByItsTransfer(t *testing.T) {
 	tune, disks := onFailingDisks()
 	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
-		old, letGo := v.holdUpLeader(disks)
+		old, letGo := v.hangLeaderDisk(disks)
 		defer letGo()
 		closed := make(chan struct{})
 		go func() {
@@ -171,7 +171,7 @@ func TestLeaderThatClosesIsNotHeldUpByItsTransfer(t *testing.T) {
 	})
 }
 
-func TestMemberWhoseDiskHangsWithANewTermEnds(t *testing.T) {
+func TestMemberStopsWhenDiskHangsStoringATerm(t *testing.T) {
 	tune, disks := onFailingDisks()
 	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
 		v.leadBy("a")

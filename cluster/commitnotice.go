@@ -20,27 +20,27 @@ import (
 // Raft checks the term and the previous entry as usual. The request must never
 // reach the leader itself, which would step down on a message of its own term.
 
-// notice is a commit notification: leader proposed and committed the entry at index in term.
-type notice struct {
+// commitNotice is a commit notification: leader proposed and committed the entry at index in term.
+type commitNotice struct {
 	leader      string
 	index, term uint64
 }
 
-// newestNotice is a mailbox with one consumer that retains only the newest notification.
-type newestNotice struct {
-	// news wakes the consumer. It has capacity 1.
-	news chan struct{}
+// noticeMailbox is a mailbox with one consumer that retains only the newest notification.
+type noticeMailbox struct {
+	// wake wakes the consumer. It has capacity 1.
+	wake chan struct{}
 
 	mu struct {
 		sync.Mutex
-		newest notice
+		newest commitNotice
 	}
 }
 
-func newNewestNotice() *newestNotice { return &newestNotice{news: make(chan struct{}, 1)} }
+func newNoticeMailbox() *noticeMailbox { return &noticeMailbox{wake: make(chan struct{}, 1)} }
 
-// learn stores a notification if it is the newest. It does not block.
-func (c *newestNotice) learn(news notice) {
+// offer stores a notification if it is the newest. It does not block.
+func (c *noticeMailbox) offer(news commitNotice) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if news.index <= c.mu.newest.index {
@@ -48,34 +48,34 @@ func (c *newestNotice) learn(news notice) {
 	}
 	c.mu.newest = news
 	select {
-	case c.news <- struct{}{}:
+	case c.wake <- struct{}{}:
 	default:
 	}
 }
 
-func (c *newestNotice) newest() notice {
+func (c *noticeMailbox) newest() commitNotice {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.mu.newest
 }
 
-// notices is the follower's side: it passes the newest notification to Raft as soon
+// noticeReceiver is the follower's side: it passes the newest notification to Raft as soon
 // as the log has the entry.
-type notices struct {
-	*newestNotice
+type noticeReceiver struct {
+	*noticeMailbox
 	logs   *logStore
-	inject func(notice)
+	inject func(commitNotice)
 }
 
-func newNotices(logs *logStore, inject func(notice)) *notices {
-	return &notices{newestNotice: newNewestNotice(), logs: logs, inject: inject}
+func newNoticeReceiver(logs *logStore, inject func(commitNotice)) *noticeReceiver {
+	return &noticeReceiver{noticeMailbox: newNoticeMailbox(), logs: logs, inject: inject}
 }
 
 // run passes notifications to Raft until ctx is done.
-func (c *notices) run(ctx context.Context) {
+func (c *noticeReceiver) run(ctx context.Context) {
 	for {
 		select {
-		case <-c.news:
+		case <-c.wake:
 			c.deliver(ctx)
 		case <-ctx.Done():
 			return
@@ -85,7 +85,7 @@ func (c *notices) run(ctx context.Context) {
 
 // deliver waits until the log has the entry of the newest notification, and then injects the
 // notification. One that arrives meanwhile supersedes it.
-func (c *notices) deliver(ctx context.Context) {
+func (c *noticeReceiver) deliver(ctx context.Context) {
 	for {
 		newest := c.newest()
 		last, stored := c.logs.last()
@@ -95,7 +95,7 @@ func (c *notices) deliver(ctx context.Context) {
 		}
 		select {
 		case <-stored:
-		case <-c.news:
+		case <-c.wake:
 		case <-ctx.Done():
 			return
 		}
@@ -103,7 +103,7 @@ func (c *notices) deliver(ctx context.Context) {
 }
 
 // request returns the empty AppendEntries request that is equivalent to the notification.
-func (c notice) request() *raft.AppendEntriesRequest {
+func (c commitNotice) request() *raft.AppendEntriesRequest {
 	return &raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{
 			ProtocolVersion: raft.ProtocolVersionMax,
@@ -117,19 +117,19 @@ func (c notice) request() *raft.AppendEntriesRequest {
 	}
 }
 
-// announcer is the leader's side: it notifies one follower of the newest commit.
+// commitNotifier is the leader's side: it notifies one follower of the newest commit.
 // One message is in flight at a time, and later commits go with the next.
-type announcer struct {
-	*newestNotice
-	send func(context.Context, notice)
+type commitNotifier struct {
+	*noticeMailbox
+	send func(context.Context, commitNotice)
 	// stop makes run return.
 	stop context.CancelFunc
 }
 
-func (a *announcer) run(ctx context.Context) {
+func (a *commitNotifier) run(ctx context.Context) {
 	for {
 		select {
-		case <-a.news:
+		case <-a.wake:
 			a.send(ctx, a.newest())
 		case <-ctx.Done():
 			return
@@ -137,10 +137,10 @@ func (a *announcer) run(ctx context.Context) {
 	}
 }
 
-// announceTo returns an announcer for one member. A lost notification is harmless,
+// newCommitNotifier returns an announcer for one member. A lost notification is harmless,
 // because Raft's next AppendEntries carries the commit index.
-func (n *Node) announceTo(member string) *announcer {
-	return &announcer{newestNotice: newNewestNotice(), send: func(ctx context.Context, news notice) {
+func (n *Node) newCommitNotifier(member string) *commitNotifier {
+	return &commitNotifier{noticeMailbox: newNoticeMailbox(), send: func(ctx context.Context, news commitNotice) {
 		ctx, cancel := context.WithTimeout(ctx, n.cfg.HeartbeatTimeout)
 		defer cancel()
 		if _, err := n.transport.Call(ctx, member, kindCommitted, encodeNumbers(news.index, news.term)); err != nil {
@@ -149,32 +149,32 @@ func (n *Node) announceTo(member string) *announcer {
 	}}
 }
 
-// keepAnnouncers runs one announcer per other member. It also announces the entries
+// commitNotifierLoop runs one announcer per other member. It also announces the entries
 // that bypass the proposer: barriers and configurations.
-func (n *Node) keepAnnouncers(ctx context.Context) {
-	running := make(map[string]*announcer)
+func (n *Node) commitNotifierLoop(ctx context.Context) {
+	running := make(map[string]*commitNotifier)
 	for {
 		configuration, index, changed := n.members.committed()
 		_, own, leaderChanged := n.leadership.current()
-		for id, announcer := range running {
+		for id, notifier := range running {
 			if _, member := serverOf(configuration, id); !member {
-				announcer.stop()
+				notifier.stop()
 				delete(running, id)
 			}
 		}
 		for _, server := range configuration.Servers {
 			if id := string(server.ID); running[id] == nil && id != n.cfg.ID {
-				announcer := n.announceTo(id)
+				notifier := n.newCommitNotifier(id)
 				announcing, stop := context.WithCancel(ctx)
-				announcer.stop, running[id] = stop, announcer
-				n.start(func(context.Context) { announcer.run(announcing) })
+				notifier.stop, running[id] = stop, notifier
+				n.start(func(context.Context) { notifier.run(announcing) })
 			}
 		}
 		all := slices.Collect(maps.Values(running))
-		n.announcers.Store(&all)
+		n.commitNotifiers.Store(&all)
 		// While the term lasts, every entry committed from its barrier onward has that term.
 		if own.term > 0 && own.term == n.raft.CurrentTerm() {
-			n.announceCommitted(max(own.barrier, index), own.term)
+			n.notifyCommitted(max(own.barrier, index), own.term)
 		}
 		select {
 		case <-changed:
@@ -185,32 +185,32 @@ func (n *Node) keepAnnouncers(ctx context.Context) {
 	}
 }
 
-// announceLast announces a committed entry that this leader has stored, if no entry
+// notifyIfLast announces a committed entry that this leader has stored, if no entry
 // follows it. It runs before the entry is applied locally, so that all members
 // apply it in parallel.
-func (n *Node) announceLast(entry *raft.Log) {
-	if n.raftTransport.leads(entry.Term) && n.raftTransport.engine.Load().LastIndex() == entry.Index {
-		n.announceCommitted(entry.Index, entry.Term)
+func (n *Node) notifyIfLast(entry *raft.Log) {
+	if n.raftTransport.leads(entry.Term) && n.raftTransport.raft.Load().LastIndex() == entry.Index {
+		n.notifyCommitted(entry.Index, entry.Term)
 	}
 }
 
-// announceCommitted queues a commit notification for every other member.
-func (n *Node) announceCommitted(index, term uint64) {
-	announcers := n.announcers.Load()
-	if announcers == nil {
+// notifyCommitted queues a commit notification for every other member.
+func (n *Node) notifyCommitted(index, term uint64) {
+	notifiers := n.commitNotifiers.Load()
+	if notifiers == nil {
 		return // this node has just started
 	}
-	for _, announcer := range *announcers {
-		announcer.learn(notice{leader: n.cfg.ID, index: index, term: term})
+	for _, notifier := range *notifiers {
+		notifier.offer(commitNotice{leader: n.cfg.ID, index: index, term: term})
 	}
 }
 
 // serveCommitted handles a commit notification from the leader.
 func (n *Node) serveCommitted(_ context.Context, from string, body []byte) ([]byte, error) {
-	news := notice{leader: from}
+	news := commitNotice{leader: from}
 	if err := decodeNumbers(body, &news.index, &news.term); err != nil {
 		return nil, err
 	}
-	n.notices.learn(news)
+	n.notices.offer(news)
 	return nil, nil
 }

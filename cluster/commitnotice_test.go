@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// TestCommitOfTheEnginesOwnEntriesIsKnownAtOnce covers barriers and configurations that no write
+// TestCommitOfRaftInternalEntriesIsNotified covers barriers and configurations that no write
 // follows to carry the commit index.
-func TestCommitOfTheEnginesOwnEntriesIsKnownAtOnce(t *testing.T) {
+func TestCommitOfRaftInternalEntriesIsNotified(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		knownAfter := func(entry string, err error) {
 			t.Helper()
@@ -24,9 +24,9 @@ func TestCommitOfTheEnginesOwnEntriesIsKnownAtOnce(t *testing.T) {
 				}
 			}
 		}
-		comeToRest()
+		awaitIdle()
 		knownAfter("the barrier of a new leader", v.nodes[v.leader()].TransferLeadership(within(t, time.Minute), v.follower()))
-		comeToRest()
+		awaitIdle()
 		knownAfter("a change of the members", v.nodes[v.leader()].DemoteMember(within(t, time.Minute), v.follower()))
 	})
 }
@@ -34,7 +34,7 @@ func TestCommitOfTheEnginesOwnEntriesIsKnownAtOnce(t *testing.T) {
 // TestIdleLeaderSendsLittleButHeartbeats expects about seven heartbeats per second.
 func TestIdleLeaderSendsLittleButHeartbeats(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
-		comeToRest()
+		awaitIdle()
 		var messages atomic.Int64
 		v.net.Latency(v.leader(), v.follower(), func(int) time.Duration {
 			messages.Add(1)

@@ -197,8 +197,8 @@ type Engine struct {
 	Snapshots raft.SnapshotStore
 }
 
-// ownStores reports whether Tune supplied all three stores.
-func (e *Engine) ownStores() bool {
+// hasAllStores reports whether Tune supplied all three stores.
+func (e *Engine) hasAllStores() bool {
 	return e.Logs != nil && e.Stable != nil && e.Snapshots != nil
 }
 

@@ -133,14 +133,14 @@ func TestMemberThatCannotReadTheSnapshotItWasSentKeepsItsLog(t *testing.T) {
 	}
 }
 
-// rotten is a store that flips a bit of an entry when it is read.
-type rotten struct {
+// corruptingStore is a store that flips a bit of an entry when it is read.
+type corruptingStore struct {
 	*raft.InmemStore
 	index uint64
 	now   *atomic.Bool
 }
 
-func (r rotten) GetLog(index uint64, entry *raft.Log) error {
+func (r corruptingStore) GetLog(index uint64, entry *raft.Log) error {
 	err := r.InmemStore.GetLog(index, entry)
 	if err == nil && index == r.index && r.now.Load() {
 		entry.Data = bytes.Clone(entry.Data)
@@ -149,15 +149,15 @@ func (r rotten) GetLog(index uint64, entry *raft.Log) error {
 	return err
 }
 
-// TestEntryThatRotsStopsTheNodeAndNotTheProcess guards against Raft's panic when it cannot read an
+// TestCorruptEntryStopsTheNodeWithoutPanic guards against Raft's panic when it cannot read an
 // entry to apply it.
-func TestEntryThatRotsStopsTheNodeAndNotTheProcess(t *testing.T) {
+func TestCorruptEntryStopsTheNodeWithoutPanic(t *testing.T) {
 	now := new(atomic.Bool)
 	tune := func(cfg *cluster.Config) {
 		inner, id := cfg.Tune, cfg.ID
 		cfg.Tune = func(e *cluster.Engine) {
 			if inner(e); id == "a" {
-				e.Logs = rotten{e.Logs.(*raft.InmemStore), 5, now}
+				e.Logs = corruptingStore{e.Logs.(*raft.InmemStore), 5, now}
 			}
 		}
 	}
@@ -187,10 +187,10 @@ func TestEntryThatRotsStopsTheNodeAndNotTheProcess(t *testing.T) {
 	})
 }
 
-// TestFirstStartThatWasInterruptedIsBegunAnew also corrects the peer list in between, which is safe
+// TestInterruptedBootstrapIsRestarted also corrects the peer list in between, which is safe
 // because Raft has not run yet.
-func TestFirstStartThatWasInterruptedIsBegunAnew(t *testing.T) {
-	cfg := alone(t)
+func TestInterruptedBootstrapIsRestarted(t *testing.T) {
+	cfg := soleMemberPeers(t)
 	open(t, cfg).Close()
 	file := filepath.Join(cfg.Dir, "identity.json")
 	content, err := os.ReadFile(file)
@@ -210,7 +210,7 @@ func TestFirstStartThatWasInterruptedIsBegunAnew(t *testing.T) {
 // TestUnfinishedSnapshotsOfFormerProcessesAreRemoved matters because each crash during a snapshot
 // would otherwise leak a directory as large as the state.
 func TestUnfinishedSnapshotsOfFormerProcessesAreRemoved(t *testing.T) {
-	cfg := alone(t)
+	cfg := soleMemberPeers(t)
 	open(t, cfg).Close()
 	unfinished := filepath.Join(cfg.Dir, "snapshots", "2-5-1700000000000.tmp")
 	if err := os.MkdirAll(unfinished, 0o700); err != nil {
@@ -229,7 +229,7 @@ func TestUnfinishedSnapshotsOfFormerProcessesAreRemoved(t *testing.T) {
 // directory deletes nothing from it.
 func TestSnapshotThatAnotherProcessWritesIsLeftAlone(t *testing.T) {
 	t.Parallel()
-	cfg := alone(t)
+	cfg := soleMemberPeers(t)
 	open(t, cfg)
 	unfinished := filepath.Join(cfg.Dir, "snapshots", "2-5-1700000000000.tmp")
 	if err := os.MkdirAll(unfinished, 0o700); err != nil {
@@ -245,7 +245,7 @@ func TestSnapshotThatAnotherProcessWritesIsLeftAlone(t *testing.T) {
 
 // TestOpenWithAStoreOfItsOwnIsTheSameAtEveryStart keeps only the snapshots in the data directory.
 func TestOpenWithAStoreOfItsOwnIsTheSameAtEveryStart(t *testing.T) {
-	cfg, logs := alone(t), raft.NewInmemStore()
+	cfg, logs := soleMemberPeers(t), raft.NewInmemStore()
 	cfg.Tune = func(e *cluster.Engine) { e.Logs, e.Stable = logs, logs }
 	for range 3 {
 		open(t, cfg).Close()
@@ -264,7 +264,7 @@ func TestLogThatIsLostWhileItIsOpenStopsTheNodeAndNotTheProcess(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cfg := alone(t)
+			cfg := soleMemberPeers(t)
 			node := open(t, cfg)
 			// A new leader raises the feature level in the background. If that entry is
 			// being stored while the file is damaged, bbolt rewrites the damaged pages.
@@ -290,9 +290,9 @@ func TestLogThatIsLostWhileItIsOpenStopsTheNodeAndNotTheProcess(t *testing.T) {
 	}
 }
 
-// TestMemberCatchesUpThoughTheLeadersSnapshotHasRotted guards against Raft retrying the same
+// TestMemberCatchesUpDespiteCorruptLeaderSnapshot guards against Raft retrying the same
 // corrupt file forever, or sending a corrupt meta.json.
-func TestMemberCatchesUpThoughTheLeadersSnapshotHasRotted(t *testing.T) {
+func TestMemberCatchesUpDespiteCorruptLeaderSnapshot(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	describe := func(was, now string) func(string) error {

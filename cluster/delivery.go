@@ -11,16 +11,16 @@ import (
 	"example.com/gstate/fsm"
 )
 
-// numbering is the outbox's view of its replicated session.
-type numbering struct {
+// sessionState is the outbox's view of its replicated session.
+type sessionState struct {
 	// session is the number of the open session, 0 when there is none.
 	session uint64
 	// sequence is the last sequence number assigned in the session.
 	sequence uint64
-	// sealed holds the numbered batches that still await a result, oldest first. The
+	// pending holds the numbered batches that still await a result, oldest first. The
 	// oldest one's first sequence number is the session's floor.
-	sealed  []*batch
-	settled signal // fires when a batch is removed from sealed
+	pending []*batch
+	retired signal // fires when a batch is removed from sealed
 }
 
 // batch is a run of writes with consecutive sequence numbers, starting at first.
@@ -28,14 +28,14 @@ type batch struct {
 	writes         []*write
 	session, first uint64
 	floor          uint64
-	// unsure is set once an attempt may have put the batch into the log.
-	unsure  bool
-	passage *passage
+	// indeterminate is set once an attempt may have put the batch into the log.
+	indeterminate bool
+	times         *writeTimes
 }
 
-// passage records when a batch was first sent, when the leader reported its commit,
+// writeTimes records when a batch was first sent, when the leader reported its commit,
 // and when it was applied locally.
-type passage struct{ sent, committed, applied time.Time }
+type writeTimes struct{ sent, committed, applied time.Time }
 
 // run sends queued writes until ctx is done. It takes a slot before it reads the
 // queue, so writes accumulate while all slots are busy, but a single write is sent
@@ -45,7 +45,7 @@ type passage struct{ sent, committed, applied time.Time }
 func (o *outbox) run(ctx context.Context, spawn func(func()) bool) {
 	for o.next(ctx) {
 		runtime.Gosched()
-		batch := o.seal(ctx)
+		batch := o.nextBatch(ctx)
 		if batch == nil {
 			<-o.slots
 			continue
@@ -56,7 +56,7 @@ func (o *outbox) run(ctx context.Context, spawn func(func()) bool) {
 		})
 		if !started {
 			batch.abandon(ErrClosed)
-			o.settle(batch)
+			o.retire(batch)
 			return
 		}
 	}
@@ -95,7 +95,7 @@ func (o *outbox) takeSlot(ctx context.Context) bool {
 			return true
 		case <-ticker.C:
 			if !o.cluster.hasLeader() {
-				o.refuseOverdue()
+				o.rejectOverdue()
 			}
 		case <-ctx.Done():
 			return false
@@ -103,16 +103,16 @@ func (o *outbox) takeSlot(ctx context.Context) bool {
 	}
 }
 
-// refuseOverdue fails the writes that have waited longer than leaderWait.
-func (o *outbox) refuseOverdue() {
+// rejectOverdue fails the writes that have waited longer than leaderWait.
+func (o *outbox) rejectOverdue() {
 	overdue := func(w *write) bool { return time.Since(w.since) >= o.leaderWait }
-	o.refuse(overdue, fmt.Errorf("%w for %v", ErrNoLeader, o.leaderWait))
+	o.reject(overdue, fmt.Errorf("%w for %v", ErrNoLeader, o.leaderWait))
 }
 
-// seal takes a batch from the queue and numbers it. It returns nil if the queue is
+// nextBatch takes a batch from the queue and numbers it. It returns nil if the queue is
 // empty, or if no session could be opened in time, in which case it fails the
 // overdue writes.
-func (o *outbox) seal(ctx context.Context) *batch {
+func (o *outbox) nextBatch(ctx context.Context) *batch {
 	oldest, ok := o.oldest()
 	if !ok {
 		return nil
@@ -126,7 +126,7 @@ func (o *outbox) seal(ctx context.Context) *batch {
 	defer cancel()
 	if err := o.openSession(waiting); err != nil {
 		if ctx.Err() == nil {
-			o.refuseOverdue()
+			o.rejectOverdue()
 		}
 		return nil
 	}
@@ -141,21 +141,21 @@ func (o *outbox) number(writes []*write) *batch {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	n := &o.mu.numbering
-	b := &batch{writes: writes, session: n.session, first: n.sequence + 1, passage: new(passage)}
+	n := &o.mu.session
+	b := &batch{writes: writes, session: n.session, first: n.sequence + 1, times: new(writeTimes)}
 	for _, w := range writes {
 		n.sequence++
 		w.id = WriteID{Session: n.session, Sequence: n.sequence}
-		w.passage = b.passage
+		w.times = b.times
 	}
-	n.sealed = append(n.sealed, b)
+	n.pending = append(n.pending, b)
 	b.floor = n.floor(b.session)
 	return b
 }
 
 // floor returns the session's lowest sequence number that still awaits a result.
-func (n *numbering) floor(session uint64) uint64 {
-	for _, b := range n.sealed {
+func (n *sessionState) floor(session uint64) uint64 {
+	for _, b := range n.pending {
 		if b.session == session {
 			return b.first
 		}
@@ -168,9 +168,9 @@ func (n *numbering) floor(session uint64) uint64 {
 func (o *outbox) awaitWindow(ctx context.Context) {
 	for {
 		o.mu.Lock()
-		n := &o.mu.numbering
+		n := &o.mu.session
 		fits := n.sequence+batchCommands-n.floor(n.session) < fsm.MaxWindow
-		settled := n.settled.wait()
+		settled := n.retired.wait()
 		o.mu.Unlock()
 		if fits {
 			return
@@ -183,13 +183,13 @@ func (o *outbox) awaitWindow(ctx context.Context) {
 	}
 }
 
-// settle retires a batch, so that the state machine may drop its results.
-func (o *outbox) settle(b *batch) {
+// retire retires a batch, so that the state machine may drop its results.
+func (o *outbox) retire(b *batch) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	n := &o.mu.numbering
-	n.sealed = slices.DeleteFunc(n.sealed, func(other *batch) bool { return other == b })
-	n.settled.fire()
+	n := &o.mu.session
+	n.pending = slices.DeleteFunc(n.pending, func(other *batch) bool { return other == b })
+	n.retired.fire()
 }
 
 // openSession waits for a leader, and opens a session if there is none. A retry
@@ -197,7 +197,7 @@ func (o *outbox) settle(b *batch) {
 // evicted.
 func (o *outbox) openSession(ctx context.Context) error {
 	o.mu.Lock()
-	open := o.mu.numbering.session != 0
+	open := o.mu.session.session != 0
 	o.mu.Unlock()
 	command := fsm.AppendCommand(nil, fsm.KindOpenSession, fsm.Header{}, nil)
 	for attempt := 0; ; attempt++ {
@@ -211,7 +211,7 @@ func (o *outbox) openSession(ctx context.Context) error {
 			continue
 		}
 		o.mu.Lock()
-		o.mu.numbering.session, o.mu.numbering.sequence = result.answers[0].Detail, 0
+		o.mu.session.session, o.mu.session.sequence = result.answers[0].Detail, 0
 		o.mu.Unlock()
 		return nil
 	}
@@ -221,8 +221,8 @@ func (o *outbox) openSession(ctx context.Context) error {
 func (o *outbox) forgetSession(session uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.mu.numbering.session == session {
-		o.mu.numbering.session = 0
+	if o.mu.session.session == session {
+		o.mu.session.session = 0
 	}
 }
 
@@ -230,7 +230,7 @@ func (o *outbox) forgetSession(session uint64) {
 // writes that cannot have reached the log are dropped. Those that may have are
 // resolved, so that they are not applied long after the caller gave up.
 func (o *outbox) deliver(ctx context.Context, b *batch) {
-	defer o.settle(b)
+	defer o.retire(b)
 	for attempt := 0; ; attempt++ {
 		leader, err := o.cluster.awaitLeader(ctx)
 		if err != nil {
@@ -238,7 +238,7 @@ func (o *outbox) deliver(ctx context.Context, b *batch) {
 			return
 		}
 		if attempt == 0 {
-			b.passage.sent = time.Now()
+			b.times.sent = time.Now()
 		}
 		b.markSent()
 		if len(b.writes) == 0 {
@@ -246,7 +246,7 @@ func (o *outbox) deliver(ctx context.Context, b *batch) {
 		}
 		result, err := o.cluster.route(ctx, leader, b.commands())
 		if err == nil && len(result.answers) == len(b.writes) {
-			b.passage.committed = time.Now()
+			b.times.committed = time.Now()
 			o.finish(ctx, b, result)
 			return
 		}
@@ -260,7 +260,7 @@ func (o *outbox) deliver(ctx context.Context, b *batch) {
 func (b *batch) markSent() {
 	b.writes = slices.DeleteFunc(b.writes, func(w *write) bool {
 		w.state.CompareAndSwap(writeWaiting, writeSent)
-		if w.state.Load() != writeAbandoned || b.unsure {
+		if w.state.Load() != writeAbandoned || b.indeterminate {
 			return false
 		}
 		w.finish(fsm.Answer{Code: fsm.CodeGivenUp}, nil)
@@ -271,8 +271,8 @@ func (b *batch) markSent() {
 // markFailed records a failed attempt. A caller can withdraw its write only while
 // every attempt is known not to have reached the log.
 func (b *batch) markFailed(err error) {
-	b.unsure = b.unsure || !certain(err)
-	if b.unsure {
+	b.indeterminate = b.indeterminate || !notProposed(err)
+	if b.indeterminate {
 		return
 	}
 	for _, w := range b.writes {
@@ -283,7 +283,7 @@ func (b *batch) markFailed(err error) {
 // abandon fails all writes of the batch with cause.
 func (b *batch) abandon(cause error) {
 	for _, w := range b.writes {
-		if b.unsure {
+		if b.indeterminate {
 			w.finish(fsm.Answer{}, &UnknownOutcome{ID: w.id, Err: cause})
 		} else {
 			w.finish(fsm.Answer{}, cause)
@@ -313,17 +313,17 @@ func (b *batch) commands() [][]byte {
 // callers can read their own writes.
 func (o *outbox) finish(ctx context.Context, b *batch, result proposed) {
 	if err := o.cluster.awaitApplied(ctx, result); err != nil {
-		b.unsure = true
+		b.indeterminate = true
 		b.abandon(err)
 		return
 	}
-	b.passage.applied = time.Now()
+	b.times.applied = time.Now()
 	o.measure(b)
 	var evicted []*write
 	for i, w := range b.writes {
 		answer := result.answers[i]
 		switch err := answer.Code.Err(); {
-		case errors.Is(err, fsm.ErrUnknownSession) && !b.unsure:
+		case errors.Is(err, fsm.ErrUnknownSession) && !b.indeterminate:
 			evicted = append(evicted, w)
 		case errors.Is(err, fsm.ErrUnknownSession), errors.Is(err, fsm.ErrAnswered):
 			w.finish(fsm.Answer{}, &UnknownOutcome{ID: w.id, Err: err})
@@ -340,8 +340,8 @@ func (o *outbox) finish(ctx context.Context, b *batch, result proposed) {
 // measure records the latency of a batch.
 func (o *outbox) measure(b *batch) {
 	n, oldest := len(b.writes), b.writes[0].since
-	o.waits.took(b.passage.sent.Sub(oldest), n)
-	o.forwards.took(b.passage.committed.Sub(b.passage.sent), n)
-	o.applies.took(b.passage.applied.Sub(b.passage.committed), n)
-	o.all.took(b.passage.applied.Sub(oldest), n)
+	o.waits.observeDuration(b.times.sent.Sub(oldest), n)
+	o.forwards.observeDuration(b.times.committed.Sub(b.times.sent), n)
+	o.applies.observeDuration(b.times.applied.Sub(b.times.committed), n)
+	o.all.observeDuration(b.times.applied.Sub(oldest), n)
 }

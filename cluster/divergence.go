@@ -14,12 +14,12 @@ import (
 // stops, even the leader. If no quorum agrees, the correct state is unknown: the
 // leader logs an error and all members continue.
 
-// checkpointPause is the interval between checkpoints while entries are being applied.
-const checkpointPause = 10 * time.Second
+// checkpointInterval is the interval between checkpoints while entries are being applied.
+const checkpointInterval = 10 * time.Second
 
-// keepCheckpoints periodically proposes checkpoints while this node is the leader.
-func (n *Node) keepCheckpoints(ctx context.Context) {
-	pause := time.NewTicker(checkpointPause)
+// checkpointLoop periodically proposes checkpoints while this node is the leader.
+func (n *Node) checkpointLoop(ctx context.Context) {
+	pause := time.NewTicker(checkpointInterval)
 	defer pause.Stop()
 	for {
 		select {
@@ -35,7 +35,7 @@ func (n *Node) keepCheckpoints(ctx context.Context) {
 
 // makeCheckpoint proposes a checkpoint, unless the current state has already been compared.
 func (n *Node) makeCheckpoint(ctx context.Context) {
-	state := n.progress.now()
+	state := n.applied.now()
 	if state.Compared || state.Level < fsm.KindCheckpoint.Level() {
 		return
 	}
@@ -52,7 +52,7 @@ func (n *Node) agreedCheckpoint(ctx context.Context, index uint64) fsm.Checkpoin
 		return fsm.Checkpoint{}
 	}
 	voters := n.members.voters()
-	noted, err := askEach(ctx, n, voters, n.askCheckpoint)
+	noted, err := askEach(ctx, n, voters, n.fetchCheckpoint)
 	if err != nil {
 		return fsm.Checkpoint{}
 	}
@@ -78,8 +78,8 @@ func agreement(noted []fsm.Checkpoint, index uint64) (agreed fsm.Checkpoint, dif
 	return agreed, len(votes) > 1
 }
 
-// askCheckpoint returns a member's last checkpoint, or the zero Checkpoint if the RPC fails.
-func (n *Node) askCheckpoint(ctx context.Context, id string) fsm.Checkpoint {
+// fetchCheckpoint returns a member's last checkpoint, or the zero Checkpoint if the RPC fails.
+func (n *Node) fetchCheckpoint(ctx context.Context, id string) fsm.Checkpoint {
 	response, err := n.transport.Call(ctx, id, kindCheckpoint, nil)
 	if err != nil {
 		return fsm.Checkpoint{}
@@ -93,5 +93,5 @@ func (n *Node) askCheckpoint(ctx context.Context, id string) fsm.Checkpoint {
 
 // serveCheckpoint responds with this node's last checkpoint.
 func (n *Node) serveCheckpoint(context.Context, string, []byte) ([]byte, error) {
-	return fsm.AppendCheckpoint(nil, n.progress.now().Checkpoint), nil
+	return fsm.AppendCheckpoint(nil, n.applied.now().Checkpoint), nil
 }

@@ -31,8 +31,8 @@ func (v *virtual) alter(id string) {
 	}
 }
 
-// comeToRest waits until an idle cluster has made its last checkpoint.
-func comeToRest() {
+// awaitIdle waits until an idle cluster has made its last checkpoint.
+func awaitIdle() {
 	time.Sleep(time.Minute)
 	synctest.Wait()
 }
@@ -51,7 +51,7 @@ func (v *virtual) mustDiverge(id string) {
 	delete(v.nodes, id)
 }
 
-func TestMemberWhoseStateDiffersStopsAndTheOthersGoOn(t *testing.T) {
+func TestOnlyTheDivergedMemberStops(t *testing.T) {
 	for name, which := range map[string]func(*virtual) string{"a follower": (*virtual).follower, "the leader": (*virtual).leader} {
 		t.Run(name, func(t *testing.T) {
 			inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
@@ -68,9 +68,9 @@ func TestMemberWhoseStateDiffersStopsAndTheOthersGoOn(t *testing.T) {
 	}
 }
 
-// TestEqualMembersAreNeverTakenForDifferent looks for false divergence across restarts, partitions,
+// TestNoFalseDivergence looks for false divergence across restarts, partitions,
 // upgrades, leader changes and frequent snapshot installs.
-func TestEqualMembersAreNeverTakenForDifferent(t *testing.T) {
+func TestNoFalseDivergence(t *testing.T) {
 	tier.Slow(t)
 	for seed := range uint64(tier.Pick(1, 3)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -102,7 +102,7 @@ func TestEqualMembersAreNeverTakenForDifferent(t *testing.T) {
 					time.Sleep(time.Duration(random.IntN(8000)) * time.Millisecond)
 				}
 				time.Sleep(time.Minute) // the lease expires
-				comeToRest()
+				awaitIdle()
 				v.converged()
 				for id, node := range v.nodes {
 					if err := node.Err(); err != nil || !node.Compared() {
@@ -114,8 +114,8 @@ func TestEqualMembersAreNeverTakenForDifferent(t *testing.T) {
 	}
 }
 
-// TestMembersGoOnWhenNoMajorityAgrees also checks that the disagreement is logged.
-func TestMembersGoOnWhenNoMajorityAgrees(t *testing.T) {
+// TestMembersContinueWhenNoQuorumAgrees also checks that the disagreement is logged.
+func TestMembersContinueWhenNoQuorumAgrees(t *testing.T) {
 	var log bytes.Buffer
 	shared := hclog.New(&hclog.LoggerOptions{Output: &log, Level: hclog.Error})
 	inVirtualTime(t, 2, func(cfg *cluster.Config) { cfg.Logger = shared }, func(t *testing.T, v *virtual) {
@@ -140,7 +140,7 @@ func TestClusterAtRestWritesNothing(t *testing.T) {
 			if _, err := v.nodes["a"].Set(within(t, time.Minute), path("n"), 1); err != nil {
 				t.Fatal(err)
 			}
-			comeToRest()
+			awaitIdle()
 			before := v.nodes["a"].Status().CommitIndex
 			rest := tier.Pick(2*time.Minute, 10*time.Minute)
 			time.Sleep(rest)
@@ -151,10 +151,10 @@ func TestClusterAtRestWritesNothing(t *testing.T) {
 	}
 }
 
-// TestMemberThatDivergedRejoinsOnlyWhenTold checks that after Rejoin the member takes the others'
+// TestDivergedMemberRequiresRejoin checks that after Rejoin the member takes the others'
 // state, because its own snapshot is wrong too. It keeps the dump, and starts once a majority of
 // the others responds.
-func TestMemberThatDivergedRejoinsOnlyWhenTold(t *testing.T) {
+func TestDivergedMemberRequiresRejoin(t *testing.T) {
 	dir := t.TempDir()
 	withFolder := func(cfg *cluster.Config) {
 		if cfg.ID == "c" {

@@ -32,7 +32,7 @@ func (n *Node) skipCleanup(ctx context.Context, command fsm.Transaction) fsm.Tra
 		for end > 1 && operations[end-1].Kind == fsm.OpDeleteWhenEmpty {
 			end--
 		}
-		if end == len(operations) || n.settledLevel(ctx) >= (fsm.Transaction{Operations: operations[end:]}).Level() {
+		if end == len(operations) || n.initializedLevel(ctx) >= (fsm.Transaction{Operations: operations[end:]}).Level() {
 			return operations
 		}
 		return operations[:end]
@@ -44,20 +44,20 @@ func (n *Node) skipCleanup(ctx context.Context, command fsm.Transaction) fsm.Tra
 // firstRaiseTime is how long a new leader is given to raise the feature level.
 const firstRaiseTime = 500 * time.Millisecond
 
-// settledLevel returns the cluster's feature level. Level 0 usually means that the
+// initializedLevel returns the cluster's feature level. Level 0 usually means that the
 // cluster or the node has just started, so it first waits for a leader, for up to
 // Config.LeaderWait, and for that leader's firstRaiseTime.
-func (n *Node) settledLevel(ctx context.Context) fsm.Level {
-	if level := n.progress.now().Level; level > 0 {
+func (n *Node) initializedLevel(ctx context.Context) fsm.Level {
+	if level := n.applied.now().Level; level > 0 {
 		return level
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.LeaderWait)
 	defer cancel()
-	defer context.AfterFunc(n.life.ctx, cancel)()
+	defer context.AfterFunc(n.lifecycle.ctx, cancel)()
 	if _, err := n.leadership.await(ctx); err == nil {
-		ctx, cancel := context.WithTimeout(ctx, firstRaiseTime-n.leadership.lasts())
+		ctx, cancel := context.WithTimeout(ctx, firstRaiseTime-n.leadership.sinceChange())
 		defer cancel()
-		_, _ = n.progress.await(ctx, func(s fsm.State) bool { return s.Level > 0 })
+		_, _ = n.applied.await(ctx, func(s fsm.State) bool { return s.Level > 0 })
 	}
-	return n.progress.now().Level
+	return n.applied.now().Level
 }

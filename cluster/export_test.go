@@ -26,7 +26,7 @@ func (n *Node) AwaitLevel(ctx context.Context, level fsm.Level) error {
 }
 
 // Compared reports whether a checkpoint has confirmed that a quorum shares this node's state.
-func (n *Node) Compared() bool { return n.progress.now().Compared }
+func (n *Node) Compared() bool { return n.applied.now().Compared }
 
 // Alter applies commands to this node's state only. Raft must be idle.
 func (n *Node) Alter(commands ...[]byte) {
@@ -41,17 +41,17 @@ func (n *Node) ReadByVerifyLeader() (*tree.Tree, error) {
 	if err := n.raft.VerifyLeader().Error(); err != nil {
 		return nil, err
 	}
-	state, err := n.progress.awaitIndex(n.life.ctx, min(index, n.raft.AppliedIndex()))
+	state, err := n.applied.awaitIndex(n.lifecycle.ctx, min(index, n.raft.AppliedIndex()))
 	return state.Tree, err
 }
 
 // Watched returns the number of watched queries, how many of them are in the matcher, and whether
 // the hub retains a tree.
 func (n *Node) Watched() (queries, matched int, kept bool) {
-	n.hub.mu.Lock()
-	defer n.hub.mu.Unlock()
-	n.hub.mu.matcher.Concerned(tree.Write{}, func(*topic) { matched++ }) // a root write matches all
-	return len(n.hub.mu.topics), matched, n.hub.mu.tree != nil
+	n.watches.mu.Lock()
+	defer n.watches.mu.Unlock()
+	n.watches.mu.matcher.Concerned(tree.Write{}, func(*watchedQuery) { matched++ }) // a root write matches all
+	return len(n.watches.mu.topics), matched, n.watches.mu.tree != nil
 }
 
 // Result returns the query result from which Value was built.
@@ -64,7 +64,7 @@ func (n *Node) BeginTransfer(to string) {
 
 // BeginAddMember proposes a configuration change and does not wait for it.
 func (n *Node) BeginAddMember(id, address string) {
-	n.startOnEngine(func() { _ = n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(address), 0, 0).Error() })
+	n.startRaftWaiter(func() { _ = n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(address), 0, 0).Error() })
 }
 
 // Forward forwards a command to another node, whether or not that node is the leader.
@@ -76,7 +76,7 @@ func (n *Node) Forward(ctx context.Context, to string, command []byte) error {
 // ClaimTerm claims leadership in term to another node, with both an AppendEntries RPC and a commit
 // notification.
 func (n *Node) ClaimTerm(ctx context.Context, to string, term uint64) {
-	claim := notice{leader: n.cfg.ID, term: term}.request()
+	claim := commitNotice{leader: n.cfg.ID, term: term}.request()
 	_ = n.raftTransport.NetworkTransport.AppendEntries(raft.ServerID(to), raft.ServerAddress(to), claim, new(raft.AppendEntriesResponse))
 	_, _ = n.transport.Call(ctx, to, kindCommitted, encodeNumbers(1, term))
 }
@@ -88,7 +88,7 @@ func (n *Node) TakeSnapshot() error { return n.raft.Snapshot().Error() }
 func (n *Node) LoseTransfer(ctx context.Context, winner string) {
 	term := n.raft.CurrentTerm() + 1
 	n.raftTransport.inject(ctx, timeoutNow())
-	n.raftTransport.inject(ctx, notice{leader: winner, term: term}.request())
+	n.raftTransport.inject(ctx, commitNotice{leader: winner, term: term}.request())
 }
 
 // MeasureDiskBy replaces the measurement of free disk space.

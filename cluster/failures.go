@@ -28,8 +28,8 @@ var failureReasons = [...]struct {
 	{ErrClosed, "closed"},
 }
 
-// lastReason labels errors that match none of failureReasons, which come from the caller's context.
-const lastReason = "canceled"
+// defaultFailureReason labels errors that match none of failureReasons, which come from the caller's context.
+const defaultFailureReason = "canceled"
 
 func (f *failures) count(err error) {
 	for i, known := range failureReasons {
@@ -47,5 +47,5 @@ func (f *failures) samples() []Sample {
 	for i, known := range failureReasons {
 		all = append(all, Sample{Label: known.reason, Value: float64(f[i].Load())})
 	}
-	return append(all, Sample{Label: lastReason, Value: float64(f[len(failureReasons)].Load())})
+	return append(all, Sample{Label: defaultFailureReason, Value: float64(f[len(failureReasons)].Load())})
 }

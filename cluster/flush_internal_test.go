@@ -12,12 +12,12 @@ import (
 // The store does not expose the setting, so the test inspects its bbolt handle.
 func TestLogIsFlushedWithEachWrite(t *testing.T) {
 	var s stores
-	if err := s.openBolt(filepath.Join(t.TempDir(), logFile), snapshots{}, false, hclog.NewNullLogger()); err != nil {
+	if err := s.openBolt(filepath.Join(t.TempDir(), logFile), startupSnapshots{}, false, hclog.NewNullLogger()); err != nil {
 		t.Fatal(err)
 	}
 	defer s.close()
 	for name, store := range map[string]any{"log": s.logs, "stable state": s.stable} {
-		if reflect.ValueOf(store.(*mappedStore).below).Elem().FieldByName("conn").Elem().FieldByName("NoSync").Bool() {
+		if reflect.ValueOf(store.(*mappedStore).inner).Elem().FieldByName("conn").Elem().FieldByName("NoSync").Bool() {
 			t.Errorf("the %s is not flushed", name)
 		}
 	}

@@ -21,13 +21,13 @@ func (n *Node) route(ctx context.Context, leader string, commands [][]byte) (pro
 	response, err := n.transport.Call(ctx, leader, kindForward, fsm.AppendList(nil, commands))
 	if err != nil {
 		if call, ok := errors.AsType[*transport.CallError](err); ok && !call.OutcomeUnknown() {
-			return proposed{}, certainError{err}
+			return proposed{}, notProposedError{err}
 		}
 		return proposed{}, err
 	}
 	result, err := decodeForwarded(response)
 	if err == nil {
-		n.notices.learn(notice{leader: leader, index: result.index, term: result.term})
+		n.notices.offer(commitNotice{leader: leader, index: result.index, term: result.term})
 	}
 	return result, err
 }
@@ -38,10 +38,10 @@ func (n *Node) serveForward(ctx context.Context, _ string, body []byte) ([]byte,
 	if err != nil {
 		return nil, err // the caller can infer that nothing was proposed
 	}
-	level := n.progress.now().Level
+	level := n.applied.now().Level
 	for _, command := range commands {
 		if err := fsm.Forwardable(command, level); err != nil {
-			return encodeForwarded(proposed{}, certainError{err}), nil
+			return encodeForwarded(proposed{}, notProposedError{err}), nil
 		}
 	}
 	n.awaitFirstRaise(ctx)

@@ -48,7 +48,7 @@ type rejection struct {
 func (n *Node) proposeWithinMemory(ctx context.Context, commands [][]byte) (proposed, error) {
 	decision, err := n.admitGrowth(ctx, commands)
 	if err != nil {
-		return proposed{}, certainError{err}
+		return proposed{}, notProposedError{err}
 	}
 	defer n.growth.reserve(-decision.reserved)
 	if len(decision.rejected) == 0 {
@@ -92,7 +92,7 @@ func (n *Node) admitGrowth(ctx context.Context, commands [][]byte) (admitted, er
 		return admitted{}, nil
 	}
 	// A new leader has yet to apply the tail of its log, or after a restart possibly all of it.
-	if n.progress.behind.Load() || bound > n.Memory().headroom() {
+	if n.applied.behind.Load() || bound > n.Memory().headroom() {
 		if err := n.awaitEstablished(ctx); err != nil {
 			return admitted{}, err
 		}
@@ -109,7 +109,7 @@ func (n *Node) admitGrowth(ctx context.Context, commands [][]byte) (admitted, er
 		return admitted{reserved: bound}, nil
 	}
 	for ; ; inFlight, released = n.growth.load() {
-		m, state := n.Memory(), n.progress.now()
+		m, state := n.Memory(), n.applied.now()
 		demands := demandsOf(commands, state)
 		decision := decideGrowth(demands, m, int64(state.Staged()), inFlight)
 		if len(decision.rejected) == 0 || len(decision.rejected) <= len(decideGrowth(demands, m, int64(state.Staged()), 0).rejected) {

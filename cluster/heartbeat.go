@@ -16,20 +16,20 @@ import "github.com/hashicorp/raft"
 
 // SetHeartbeatHandler implements raft.Transport. Raft's own handler is never called.
 func (t *raftTransport) SetHeartbeatHandler(func(raft.RPC)) {
-	t.NetworkTransport.SetHeartbeatHandler(t.answerHeartbeat)
+	t.NetworkTransport.SetHeartbeatHandler(t.handleHeartbeat)
 }
 
-// answerHeartbeat responds to a heartbeat and queues it for Raft's main loop. It does not block.
-func (t *raftTransport) answerHeartbeat(request raft.RPC) {
-	engine := t.engine.Load()
-	if engine == nil || t.members.newcomer.Load() != nil {
-		request.Respond(nil, errUnsettled)
+// handleHeartbeat responds to a heartbeat and queues it for Raft's main loop. It does not block.
+func (t *raftTransport) handleHeartbeat(request raft.RPC) {
+	engine := t.raft.Load()
+	if engine == nil || t.members.bootstrapProbe.Load() != nil {
+		request.Respond(nil, errNotCaughtUpToVote)
 		return
 	}
 	term, heard := engine.CurrentTerm(), request.Command.(*raft.AppendEntriesRequest).Term
 	if heard > term {
 		select {
-		case t.later <- heard:
+		case t.newerTerms <- heard:
 		default:
 		}
 	}

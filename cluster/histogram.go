@@ -24,8 +24,8 @@ func (h *histogram) observe(value uint64, times int) {
 	h.sum.Add(value * uint64(times))
 }
 
-// took records d, in microseconds, with a weight of times.
-func (h *histogram) took(d time.Duration, times int) {
+// observeDuration records d, in microseconds, with a weight of times.
+func (h *histogram) observeDuration(d time.Duration, times int) {
 	h.observe(uint64(max(d, 0).Microseconds()), times)
 }
 

@@ -25,8 +25,8 @@ func TestHistogramCountsEachValueAtItsBound(t *testing.T) {
 
 func TestHistogramOfTimesIsInSeconds(t *testing.T) {
 	var h histogram
-	h.took(1500*time.Millisecond, 2)
-	h.took(-time.Second, 1) // the clock went backward
+	h.observeDuration(1500*time.Millisecond, 2)
+	h.observeDuration(-time.Second, 1) // the clock went backward
 	s := h.times()
 	if s.Value != 3 || s.Buckets[len(s.Buckets)-1].Count != 3 {
 		t.Errorf("%+v", s)
@@ -42,11 +42,11 @@ func TestHistogramOfTimesIsInSeconds(t *testing.T) {
 // the timestamps and updating the histograms.
 func BenchmarkMeasuring(b *testing.B) {
 	o := &outbox{}
-	batch := &batch{writes: []*write{{since: time.Now()}}, passage: new(passage)}
+	batch := &batch{writes: []*write{{since: time.Now()}}, times: new(writeTimes)}
 	for b.Loop() {
-		batch.passage.sent = time.Now()
-		batch.passage.committed = time.Now()
-		batch.passage.applied = time.Now()
+		batch.times.sent = time.Now()
+		batch.times.committed = time.Now()
+		batch.times.applied = time.Now()
 		o.measure(batch)
 	}
 }

@@ -69,7 +69,7 @@ func (h *history) add(state fsm.State, bytes int) {
 		h.segments = append(h.segments, segment{h.tree, state.Changes, bytes})
 		h.changes += len(state.Changes)
 		h.bytes += bytes
-		for h.crowded() {
+		for h.shouldMerge() {
 			h.merge()
 		}
 		h.shrink()
@@ -77,8 +77,8 @@ func (h *history) add(state fsm.State, bytes int) {
 	h.tree = state.Tree
 }
 
-// crowded reports whether enough recent segments would remain after merging the oldest one.
-func (h *history) crowded() bool {
+// shouldMerge reports whether enough recent segments would remain after merging the oldest one.
+func (h *history) shouldMerge() bool {
 	others, changes := h.segments[h.merged+1:], 0
 	for _, s := range others {
 		changes += len(s.changes)
@@ -130,8 +130,8 @@ func (h *history) since(revision uint64) ([]segment, bool) {
 	return slices.Clone(h.segments[first:]), true
 }
 
-// begin returns the oldest revision that since accepts.
-func (h *history) begin() uint64 {
+// oldestRevision returns the oldest revision that since accepts.
+func (h *history) oldestRevision() uint64 {
 	switch {
 	case len(h.segments) > 0:
 		return h.segments[0].before.Revision()

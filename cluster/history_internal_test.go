@@ -11,41 +11,41 @@ import (
 	"example.com/gstate/tree"
 )
 
-// written feeds a history with consecutive states.
-type written struct {
+// historyFixture feeds a history with consecutive states.
+type historyFixture struct {
 	*testing.T
 	history history
 	state   fsm.State
 }
 
-func newWritten(t *testing.T) *written {
-	w := &written{T: t, state: fsm.State{Tree: tree.New()}}
+func newHistoryFixture(t *testing.T) *historyFixture {
+	w := &historyFixture{T: t, state: fsm.State{Tree: tree.New()}}
 	w.history.add(w.state, 0)
 	return w
 }
 
 // batch adds a state with the given number of changes and total retained bytes.
-func (w *written) batch(changes, bytes int) {
+func (w *historyFixture) batch(changes, bytes int) {
 	w.write(changes)
 	w.history.add(w.state, bytes)
 }
 
 // batches calls batch states times.
-func (w *written) batches(states, changes, bytes int) {
+func (w *historyFixture) batches(states, changes, bytes int) {
 	for range states {
 		w.batch(changes, bytes)
 	}
 }
 
 // restore adds a state whose changes are unknown, as after a snapshot install.
-func (w *written) restore(changes int) {
+func (w *historyFixture) restore(changes int) {
 	w.write(changes)
 	w.state.Changes = nil
 	w.history.add(w.state, 0)
 }
 
 // write advances the state by the given number of changes.
-func (w *written) write(changes int) {
+func (w *historyFixture) write(changes int) {
 	edit := w.state.Tree.Edit()
 	w.state.Changes = nil
 	for range changes {
@@ -59,43 +59,43 @@ func (w *written) write(changes int) {
 }
 
 // oldest returns the oldest revision from which the history can resume.
-func (w *written) oldest() uint64 {
+func (w *historyFixture) oldest() uint64 {
 	for revision := uint64(0); ; revision++ {
 		if _, known := w.history.since(revision); known {
-			if told := w.history.begin(); told != revision {
-				w.Errorf("begins at revision %d, and tells %d", revision, told)
+			if trace := w.history.oldestRevision(); trace != revision {
+				w.Errorf("begins at revision %d, and tells %d", revision, trace)
 			}
 			return revision
 		}
 	}
 }
 
-// TestHistoryRemembersWhatItPromises checks that the history retains the last 8,192 changes or 32
+// TestHistoryRetentionLimits checks that the history retains the last 8,192 changes or 32
 // MiB, whichever is less, and little more.
-func TestHistoryRemembersWhatItPromises(t *testing.T) {
+func TestHistoryRetentionLimits(t *testing.T) {
 	for name, c := range map[string]struct {
-		write func(w *written)
+		write func(w *historyFixture)
 		// Bounds on the oldest retained revision.
 		least, most uint64
 	}{
-		"nothing":                  {func(w *written) {}, 0, 0},
-		"all that there was":       {func(w *written) { w.batches(historyChanges, 1, 1) }, 0, 0},
-		"one change too many":      {func(w *written) { w.batches(historyChanges+1, 1, 1) }, 0, 1},
-		"many changes too many":    {func(w *written) { w.batches(3*historyChanges, 1, 1) }, 2*historyChanges - 2*segmentChanges, 2 * historyChanges},
-		"batches too many":         {func(w *written) { w.batches(30, 1000, 1) }, 20_000, 30_000 - historyChanges},
-		"a batch beyond all":       {func(w *written) { w.batch(10, 1); w.batch(2*historyChanges, 1) }, 0, 10},
-		"and one after it":         {func(w *written) { w.batch(2*historyChanges, 1); w.batch(1, 1) }, 0, 2 * historyChanges},
-		"all the bytes":            {func(w *written) { w.batches(32, 1, 1<<20) }, 0, 0},
-		"a few bytes too many":     {func(w *written) { w.batches(33, 1, 1<<20) }, 1, 1},
-		"many bytes too many":      {func(w *written) { w.batches(100, 1, 1<<20) }, 68, 68},
-		"a batch of too many":      {func(w *written) { w.batch(3, 1); w.batch(3, 2*historyBytes) }, 0, 3},
-		"nothing before a restore": {func(w *written) { w.batches(5, 1, 1); w.restore(3) }, 8, 8},
-		"what comes after one":     {func(w *written) { w.batches(5, 1, 1); w.restore(3); w.batches(5, 1, 1) }, 8, 8},
-		"restored, the same state": {func(w *written) { w.batches(5, 1, 1); w.restore(0); w.batches(5, 1, 1) }, 0, 0},
-		"what changes nothing":     {func(w *written) { w.batches(5, 1, 1); w.batches(1000, 0, 1<<20) }, 0, 0},
+		"nothing":                  {func(w *historyFixture) {}, 0, 0},
+		"all that there was":       {func(w *historyFixture) { w.batches(historyChanges, 1, 1) }, 0, 0},
+		"one change too many":      {func(w *historyFixture) { w.batches(historyChanges+1, 1, 1) }, 0, 1},
+		"many changes too many":    {func(w *historyFixture) { w.batches(3*historyChanges, 1, 1) }, 2*historyChanges - 2*segmentChanges, 2 * historyChanges},
+		"batches too many":         {func(w *historyFixture) { w.batches(30, 1000, 1) }, 20_000, 30_000 - historyChanges},
+		"a batch beyond all":       {func(w *historyFixture) { w.batch(10, 1); w.batch(2*historyChanges, 1) }, 0, 10},
+		"and one after it":         {func(w *historyFixture) { w.batch(2*historyChanges, 1); w.batch(1, 1) }, 0, 2 * historyChanges},
+		"all the bytes":            {func(w *historyFixture) { w.batches(32, 1, 1<<20) }, 0, 0},
+		"a few bytes too many":     {func(w *historyFixture) { w.batches(33, 1, 1<<20) }, 1, 1},
+		"many bytes too many":      {func(w *historyFixture) { w.batches(100, 1, 1<<20) }, 68, 68},
+		"a batch of too many":      {func(w *historyFixture) { w.batch(3, 1); w.batch(3, 2*historyBytes) }, 0, 3},
+		"nothing before a restore": {func(w *historyFixture) { w.batches(5, 1, 1); w.restore(3) }, 8, 8},
+		"what comes after one":     {func(w *historyFixture) { w.batches(5, 1, 1); w.restore(3); w.batches(5, 1, 1) }, 8, 8},
+		"restored, the same state": {func(w *historyFixture) { w.batches(5, 1, 1); w.restore(0); w.batches(5, 1, 1) }, 0, 0},
+		"what changes nothing":     {func(w *historyFixture) { w.batches(5, 1, 1); w.batches(1000, 0, 1<<20) }, 0, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWritten(t)
+			w := newHistoryFixture(t)
 			c.write(w)
 			if oldest := w.oldest(); oldest < c.least || oldest > c.most {
 				t.Errorf("at revision %d it remembers what came after %d, want from %d to %d", w.state.Tree.Revision(), oldest, c.least, c.most)
@@ -107,7 +107,7 @@ func TestHistoryRemembersWhatItPromises(t *testing.T) {
 // TestHistoryGivesEachChangeOnce resumes from every retained revision, and checks that other
 // revisions are rejected.
 func TestHistoryGivesEachChangeOnce(t *testing.T) {
-	w := newWritten(t)
+	w := newHistoryFixture(t)
 	w.restore(3)
 	for i := range 100 {
 		w.batch(i%20, i<<10)
@@ -139,7 +139,7 @@ func from(first, last uint64) (all []uint64) {
 
 // TestHistoryThatIsReadStaysAsItWas checks that later additions do not modify returned segments.
 func TestHistoryThatIsReadStaysAsItWas(t *testing.T) {
-	w := newWritten(t)
+	w := newHistoryFixture(t)
 	w.batches(300, 1, 1)
 	segments, _ := w.history.since(0)
 	w.batches(3*historyChanges, 1, 1)
@@ -160,12 +160,12 @@ func TestHistoryThatIsReadStaysAsItWas(t *testing.T) {
 	}
 }
 
-// TestSmallCommandsThatWriteMuchFillNoMemory uses commands that each add one array element, and so
+// TestHistoryBoundsMemoryOfSmallCommands uses commands that each add one array element, and so
 // rewrite the whole array.
-func TestSmallCommandsThatWriteMuchFillNoMemory(t *testing.T) {
+func TestHistoryBoundsMemoryOfSmallCommands(t *testing.T) {
 	tier.Slow(t)
 	const elements, commands = 20_000, 150
-	h := newHubbed(t)
+	h := newWatchFixture(t)
 	many := make([]tree.Value, elements)
 	for i := range many {
 		many[i] = tree.IntValue(int64(i))
@@ -183,9 +183,9 @@ func TestSmallCommandsThatWriteMuchFillNoMemory(t *testing.T) {
 	runtime.KeepAlive(h)
 }
 
-// TestReaderMakesLittleAgain checks that an up-to-date watcher replays only the latest batch, and
+// TestWatcherReplayIsBounded checks that an up-to-date watcher replays only the latest batch, and
 // one that resumes from an old revision at most one extra segment.
-func TestReaderMakesLittleAgain(t *testing.T) {
+func TestWatcherReplayIsBounded(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 3))
 	var h history
 	revision, most := uint64(0), 0
@@ -232,7 +232,7 @@ func TestReaderMakesLittleAgain(t *testing.T) {
 // TestHistoryOfLargeBatchesKeepsFewTrees matters because the garbage collector scans every tree.
 func TestHistoryOfLargeBatchesKeepsFewTrees(t *testing.T) {
 	const batch = 256
-	w := newWritten(t)
+	w := newHistoryFixture(t)
 	w.batches(100, batch, batch*changeBytes)
 	if kept, most := len(w.history.segments), historyChanges/segmentChanges+segmentChanges/batch; kept > most {
 		t.Errorf("%d trees are kept, want %d at most", kept, most)

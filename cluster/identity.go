@@ -25,9 +25,9 @@ type identity struct {
 	ClusterID string `json:"cluster_id"`
 	// Members are the sorted IDs of the initial members.
 	Members []string `json:"members"`
-	// Formed reports that this member has a log and that Raft may have run. Once it is set, a
+	// Bootstrapped reports that this member has a log and that Raft may have run. Once it is set, a
 	// missing log means that acknowledged entries were lost.
-	Formed bool `json:"formed"`
+	Bootstrapped bool `json:"formed"`
 	// Removed reports that this member was removed from the cluster.
 	Removed bool `json:"removed,omitempty"`
 	// Rejoins reports that this member must fetch the state from the others before it may vote. See
@@ -44,10 +44,10 @@ const (
 // newIdentity returns the identity of a member that bootstraps a cluster with cfg.Peers. The
 // cluster ID depends on the peers' IDs, so that nodes with mismatched lists do not form one
 // cluster, but not on their addresses, which may change.
-func newIdentity(cfg Config) identity { return foundedBy(cfg, peerIDs(cfg.Peers)) }
+func newIdentity(cfg Config) identity { return identityFor(cfg, peerIDs(cfg.Peers)) }
 
-// foundedBy returns this member's identity in a cluster with the given initial members.
-func foundedBy(cfg Config, members []string) identity {
+// identityFor returns this member's identity in a cluster with the given initial members.
+func identityFor(cfg Config, members []string) identity {
 	encoded, _ := json.Marshal(append([]string{cfg.Cluster}, members...)) // strings always encode
 	hash := sha256.Sum256(encoded)
 	return identity{
@@ -59,9 +59,9 @@ func foundedBy(cfg Config, members []string) identity {
 	}
 }
 
-// claimFolder initializes the data directory for this member, or verifies that it belongs to this
+// claimDataDir initializes the data directory for this member, or verifies that it belongs to this
 // member and still has its log.
-func claimFolder(cfg Config) (identity, error) {
+func claimDataDir(cfg Config) (identity, error) {
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return identity{}, fmt.Errorf("data directory: %w", err)
 	}
@@ -86,8 +86,8 @@ func claimFolder(cfg Config) (identity, error) {
 	if found.Rejoins {
 		return found, nil
 	}
-	if !found.Formed {
-		return anew(path, found, newIdentity(cfg))
+	if !found.Bootstrapped {
+		return resetIdentity(path, found, newIdentity(cfg))
 	}
 	logPath := filepath.Join(cfg.Dir, cfg.Storage.name())
 	log, err := os.Stat(logPath)
@@ -110,9 +110,9 @@ func parseIdentity(content []byte) (identity, error) {
 	return found, strict.Decode(&found)
 }
 
-// anew restarts an unfinished first start, possibly with different initial members. It does not
+// resetIdentity restarts an unfinished first start, possibly with different initial members. It does not
 // rewrite a matching identity, because another process may be about to set Formed in it.
-func anew(path string, found, now identity) (identity, error) {
+func resetIdentity(path string, found, now identity) (identity, error) {
 	if found.ClusterID == now.ClusterID && slices.Equal(found.Members, now.Members) {
 		return found, nil
 	}
@@ -133,7 +133,7 @@ func (i identity) check(cfg Config) error {
 	if i.Removed {
 		return fmt.Errorf("%w: %s belongs to %q, which is no longer a member; to add it again, join with an empty data directory", ErrRemoved, cfg.Dir, i.ID)
 	}
-	if i.Formed && i.ClusterID != foundedBy(cfg, i.Members).ClusterID {
+	if i.Bootstrapped && i.ClusterID != identityFor(cfg, i.Members).ClusterID {
 		return fmt.Errorf("%w: %s: cluster_id %q does not match the initial members", ErrCorrupt, filepath.Join(cfg.Dir, identityFile), i.ClusterID)
 	}
 	return nil
@@ -150,21 +150,21 @@ func writeIdentity(path string, i identity, storage *Storage) (identity, error) 
 	return i, i.write(path)
 }
 
-// markFormed records in the data directory that this member has a log.
-func (i *identity) markFormed(dir string) error {
-	if i.Formed {
+// markBootstrapped records in the data directory that this member has a log.
+func (i *identity) markBootstrapped(dir string) error {
+	if i.Bootstrapped {
 		return nil
 	}
-	i.Formed = true
+	i.Bootstrapped = true
 	return i.write(filepath.Join(dir, identityFile))
 }
 
 // keyIdentity is the stable store key for the identity of a joined node without a data directory.
 var keyIdentity = []byte("Identity")
 
-// noteIdentity modifies and persists this node's identity. change must not modify the initial
+// updateIdentity modifies and persists this node's identity. change must not modify the initial
 // members, which other goroutines read without the lock.
-func (n *Node) noteIdentity(change func(*identity)) error {
+func (n *Node) updateIdentity(change func(*identity)) error {
 	n.identityChange.Lock()
 	defer n.identityChange.Unlock()
 	change(&n.identity)
@@ -178,9 +178,9 @@ func (n *Node) noteIdentity(change func(*identity)) error {
 	return n.stores.stable.Set(keyIdentity, content)
 }
 
-// recallIdentity returns the identity that noteIdentity saved in the stable store, or otherwise if
+// loadIdentity returns the identity that updateIdentity saved in the stable store, or otherwise if
 // there is none.
-func (n *Node) recallIdentity(otherwise identity) (identity, error) {
+func (n *Node) loadIdentity(otherwise identity) (identity, error) {
 	content, err := n.stores.stable.Get(keyIdentity)
 	if err != nil || content == nil {
 		return otherwise, nil
@@ -222,14 +222,14 @@ func replaceFile(from, path string) error {
 	if err := os.Rename(from, path); err != nil {
 		return err
 	}
-	return syncFolder(filepath.Dir(path))
+	return syncDir(filepath.Dir(path))
 }
 
-// syncFolder fsyncs a directory, which makes changes to its entries durable.
-func syncFolder(dir string) error {
-	folder, err := os.Open(dir)
+// syncDir fsyncs a directory, which makes changes to its entries durable.
+func syncDir(dir string) error {
+	subdir, err := os.Open(dir)
 	if err != nil {
 		return err
 	}
-	return errors.Join(folder.Sync(), folder.Close())
+	return errors.Join(subdir.Sync(), subdir.Close())
 }

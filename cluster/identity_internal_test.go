@@ -8,12 +8,12 @@ import (
 	"testing"
 )
 
-// TestBitThatFlipsInTheIdentityMakesNoMemberForgetItsLog guards against a bit flip in the key
+// TestBitFlipInIdentityDoesNotDiscardTheLog guards against a bit flip in the key
 // "formed", which would make the member look unbootstrapped and delete its log.
-func TestBitThatFlipsInTheIdentityMakesNoMemberForgetItsLog(t *testing.T) {
+func TestBitFlipInIdentityDoesNotDiscardTheLog(t *testing.T) {
 	cfg := Config{ID: "a", Cluster: "c", Dir: t.TempDir(), Peers: []Peer{{ID: "a", Address: "x:1"}, {ID: "b", Address: "x:2"}}}
-	formed := newIdentity(cfg)
-	if err := formed.markFormed(cfg.Dir); err != nil {
+	bootstrapped := newIdentity(cfg)
+	if err := bootstrapped.markBootstrapped(cfg.Dir); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(filepath.Join(cfg.Dir, logFile), []byte("a log"), 0o600); err != nil {
@@ -30,7 +30,7 @@ func TestBitThatFlipsInTheIdentityMakesNoMemberForgetItsLog(t *testing.T) {
 		if err := os.WriteFile(path, flipped, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if claimed, err := claimFolder(cfg); err == nil && !reflect.DeepEqual(claimed, formed) {
+		if claimed, err := claimDataDir(cfg); err == nil && !reflect.DeepEqual(claimed, bootstrapped) {
 			t.Errorf("with bit %d flipped the folder is that of %+v, in\n%s", bit, claimed, flipped)
 		}
 	}

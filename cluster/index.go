@@ -25,9 +25,9 @@ func (n *Node) AddIndex(path tree.Path, field string) (remove func(), err error)
 	if err != nil {
 		return nil, &Error{Operation: "add index", Path: path, Err: err}
 	}
-	r := n.hub.join(query, false)
-	n.hub.addIndex(r)
-	return sync.OnceFunc(func() { n.hub.removeIndex(r) }), nil
+	r := n.watches.subscribe(query, false)
+	n.watches.addIndex(r)
+	return sync.OnceFunc(func() { n.watches.removeIndex(r) }), nil
 }
 
 // Eval evaluates query on this node's current state, like query.Eval(n.Tree()), but
@@ -36,28 +36,28 @@ func (n *Node) AddIndex(path tree.Path, field string) (remove func(), err error)
 // does not contact other members. Like [Node.Tree], it sees an earlier revision
 // until a node that has just started has caught up.
 func (n *Node) Eval(query tree.Query) (v tree.Value, exists bool) {
-	t, indexes := n.hub.indexed()
+	t, indexes := n.watches.indexed()
 	if t == nil {
 		t = n.Tree()
 	}
 	return query.EvalIndexed(t, indexes...)
 }
 
-func (h *hub) addIndex(r *reader) {
+func (h *watchRegistry) addIndex(r *subscriber) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.mu.indexes = append(h.mu.indexes, r)
 }
 
-func (h *hub) removeIndex(r *reader) {
+func (h *watchRegistry) removeIndex(r *subscriber) {
 	h.mu.Lock()
-	h.mu.indexes = slices.DeleteFunc(h.mu.indexes, func(other *reader) bool { return other == r })
+	h.mu.indexes = slices.DeleteFunc(h.mu.indexes, func(other *subscriber) bool { return other == r })
 	h.mu.Unlock()
-	h.leave(r)
+	h.unsubscribe(r)
 }
 
 // indexed returns the current tree and its indexes, or nil if there are no indexes.
-func (h *hub) indexed() (*tree.Tree, []tree.Index) {
+func (h *watchRegistry) indexed() (*tree.Tree, []tree.Index) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if len(h.mu.indexes) == 0 {
@@ -66,7 +66,7 @@ func (h *hub) indexed() (*tree.Tree, []tree.Index) {
 	h.advanceLocked()
 	indexes := make([]tree.Index, len(h.mu.indexes))
 	for i, r := range h.mu.indexes {
-		indexes[i] = tree.IndexOf(r.topic.shown.Load(), h.mu.tree)
+		indexes[i] = tree.IndexOf(r.topic.last.Load(), h.mu.tree)
 	}
 	return h.mu.tree, indexes
 }

@@ -11,7 +11,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-func TestIndexGivesWhatIsThereAfterEachWrite(t *testing.T) {
+func TestIndexIsCurrentAfterEachWrite(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		random := rand.New(rand.NewPCG(1, 2))
 		node := v.nodes[v.follower()]
@@ -54,7 +54,7 @@ func TestIndexGivesWhatIsThereAfterEachWrite(t *testing.T) {
 	})
 }
 
-func TestIndexThatCannotBe(t *testing.T) {
+func TestInvalidIndexIsRejected(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		var typed *cluster.Error
 		_, err := v.nodes["a"].AddIndex(path("users"), "a..b")

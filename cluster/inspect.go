@@ -107,8 +107,8 @@ func Inspect(dir string, storage *Storage, entry func(FolderEntry)) (Folder, err
 	return f, err
 }
 
-// damaged appends err to f.Damage if it is not nil.
-func (f *Folder) damaged(err error) {
+// addDamage appends err to f.Damage if it is not nil.
+func (f *Folder) addDamage(err error) {
 	if err != nil {
 		f.Damage = append(f.Damage, err)
 	}
@@ -122,12 +122,12 @@ func (f *Folder) readIdentity(dir string, storage *Storage) error {
 		}
 	}
 	if err != nil {
-		f.damaged(err)
+		f.addDamage(err)
 		return nil
 	}
 	found, err := parseIdentity(content)
 	if err != nil {
-		f.damaged(fmt.Errorf("%w: %s: %w", ErrCorrupt, identityFile, err))
+		f.addDamage(fmt.Errorf("%w: %s: %w", ErrCorrupt, identityFile, err))
 		return nil
 	}
 	f.ID, f.Cluster, f.ClusterID, f.Founders = found.ID, found.Cluster, found.ClusterID, found.Members
@@ -137,29 +137,29 @@ func (f *Folder) readIdentity(dir string, storage *Storage) error {
 // readSnapshots lists the snapshots, and restores the newest readable one. It avoids
 // raft.FileSnapshotStore, which would write to the directory.
 func (f *Folder) readSnapshots(dir string, machine *fsm.Machine) {
-	folders, err := os.ReadDir(filepath.Join(dir, snapshotsFolder))
+	folders, err := os.ReadDir(filepath.Join(dir, snapshotsDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		f.damaged(err)
+		f.addDamage(err)
 	}
-	for _, folder := range folders {
-		index, term, ok := parseSnapshotID(folder.Name())
+	for _, subdir := range folders {
+		index, term, ok := parseSnapshotID(subdir.Name())
 		if ok {
-			f.Snapshots = append(f.Snapshots, FolderSnapshot{Name: folder.Name(), Index: index, Term: term})
+			f.Snapshots = append(f.Snapshots, FolderSnapshot{Name: subdir.Name(), Index: index, Term: term})
 		}
 	}
 	slices.SortFunc(f.Snapshots, func(a, b FolderSnapshot) int { return int(int64(b.Index) - int64(a.Index)) })
 	for i := range f.Snapshots {
 		s := &f.Snapshots[i]
-		state, err := s.read(filepath.Join(dir, snapshotsFolder, s.Name), formationOf(f.Founders))
+		state, err := s.read(filepath.Join(dir, snapshotsDir, s.Name), bootstrapConfiguration(f.Founders))
 		if err != nil {
 			s.Err = err
-			f.damaged(fmt.Errorf("snapshot %s: %w", s.Name, err))
+			f.addDamage(fmt.Errorf("snapshot %s: %w", s.Name, err))
 			continue
 		}
 		s.Revision, s.Items = state.Tree.Revision(), state.Tree.Len()
 		if s.Index == f.snapshotEnd() {
-			f.note(s.configuration)
-			f.damaged(s.restore(filepath.Join(dir, snapshotsFolder, s.Name), machine))
+			f.setConfiguration(s.configuration)
+			f.addDamage(s.restore(filepath.Join(dir, snapshotsDir, s.Name), machine))
 		}
 	}
 }
@@ -171,7 +171,7 @@ const (
 )
 
 // read verifies and decodes the snapshot in dir, and fills in its members and size.
-func (s *FolderSnapshot) read(dir string, founders raft.Configuration) (fsm.State, error) {
+func (s *FolderSnapshot) read(dir string, initialMembers raft.Configuration) (fsm.State, error) {
 	content, err := os.ReadFile(filepath.Join(dir, snapshotMetaFile))
 	if err != nil {
 		return fsm.State{}, err
@@ -184,7 +184,7 @@ func (s *FolderSnapshot) read(dir string, founders raft.Configuration) (fsm.Stat
 	for _, server := range meta.Configuration.Servers {
 		s.Members = append(s.Members, string(server.ID))
 	}
-	if err := checkMembers(&meta, founders, dir); err != nil {
+	if err := checkMembers(&meta, initialMembers, dir); err != nil {
 		return fsm.State{}, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	file, err := os.Open(filepath.Join(dir, snapshotStateFile))
@@ -210,7 +210,7 @@ func (s *FolderSnapshot) restore(dir string, machine *fsm.Machine) error {
 // readLog reads the term, the vote and the entries, and applies the entries to machine.
 func (f *Folder) readLog(path string, storage *Storage, machine *fsm.Machine, entry func(FolderEntry)) error {
 	if _, err := os.Stat(path); err != nil {
-		f.damaged(err)
+		f.addDamage(err)
 		return nil
 	}
 	err := catchFaults(func() error {
@@ -225,7 +225,7 @@ func (f *Folder) readLog(path string, storage *Storage, machine *fsm.Machine, en
 	if errors.Is(err, ErrInUse) {
 		return err
 	}
-	f.damaged(err)
+	f.addDamage(err)
 	return nil
 }
 
@@ -240,7 +240,7 @@ func (f *Folder) readVote(stable *stableStore) {
 		*number, problem = stable.GetUint64([]byte(key))
 		err = cmp.Or(err, problem)
 	}
-	f.damaged(err)
+	f.addDamage(err)
 }
 
 // readEntries calls entry for each log entry. It applies the entries that follow the snapshot, up
@@ -254,17 +254,17 @@ func (f *Folder) readEntries(store raft.LogStore, machine *fsm.Machine, entry fu
 	}
 	whole := f.First <= f.snapshotEnd()+1
 	if !whole {
-		f.damaged(fmt.Errorf("%w: the log starts at entry %d, but the newest readable snapshot ends at %d", ErrCorrupt, f.First, f.snapshotEnd()))
+		f.addDamage(fmt.Errorf("%w: the log starts at entry %d, but the newest readable snapshot ends at %d", ErrCorrupt, f.First, f.snapshotEnd()))
 	}
 	for index := f.First; index <= f.Last; index++ {
 		log, read := readEntry(store, index)
 		entry(read)
 		if read.Err != nil {
-			f.damaged(fmt.Errorf("entry %d: %w", index, read.Err))
+			f.addDamage(fmt.Errorf("entry %d: %w", index, read.Err))
 			whole = false
 		}
 		if read.Err == nil && log.Type == raft.LogConfiguration {
-			f.note(raft.DecodeConfiguration(log.Data))
+			f.setConfiguration(raft.DecodeConfiguration(log.Data))
 		}
 		seen := log.Type == raft.LogCommand || log.Type == raft.LogConfiguration // Raft passes only these to the FSM
 		if whole && seen && index > machine.State().Index {
@@ -274,8 +274,8 @@ func (f *Folder) readEntries(store raft.LogStore, machine *fsm.Machine, entry fu
 	return nil
 }
 
-// note records configuration as the latest membership.
-func (f *Folder) note(configuration raft.Configuration) {
+// setConfiguration records configuration as the latest membership.
+func (f *Folder) setConfiguration(configuration raft.Configuration) {
 	f.configuration, f.Members = configuration, nil
 	for _, server := range configuration.Servers {
 		member := Member{ID: string(server.ID), Voter: server.Suffrage == raft.Voter, Self: string(server.ID) == f.ID}
@@ -304,7 +304,7 @@ func readEntry(store raft.LogStore, index uint64) (*raft.Log, FolderEntry) {
 		return log, read
 	}
 	read.Term, read.Bytes = log.Term, len(log.Data)
-	if read.Err = unsealEntry(index, log); read.Err != nil {
+	if read.Err = verifyEntry(index, log); read.Err != nil {
 		return log, read
 	}
 	if read.Kind = entryKinds[log.Type]; log.Type != raft.LogCommand {

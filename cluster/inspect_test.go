@@ -16,8 +16,8 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// usedFolder returns a member whose data directory has a snapshot and a log.
-func usedFolder(t *testing.T) (cfg cluster.Config, node *cluster.Node) {
+// usedDataDir returns a member whose data directory has a snapshot and a log.
+func usedDataDir(t *testing.T) (cfg cluster.Config, node *cluster.Node) {
 	t.Helper()
 	nodes := openReal(t, 1, func(c *cluster.Config) {
 		c.SnapshotEntries, c.TrailingLogs = 5, 3
@@ -51,9 +51,9 @@ func contentsOf(t *testing.T, dir string) map[string]string {
 	return contents
 }
 
-func TestInspectTellsWhatAFolderHasAndChangesNothing(t *testing.T) {
+func TestInspectDescribesDataDirWithoutModifyingIt(t *testing.T) {
 	t.Parallel()
-	cfg, node := usedFolder(t)
+	cfg, node := usedDataDir(t)
 	if _, err := cluster.Inspect(cfg.Dir, nil, nil); !errors.Is(err, cluster.ErrInUse) {
 		t.Errorf("a folder in use is inspected with error %v", err)
 	}
@@ -85,9 +85,9 @@ func TestInspectTellsWhatAFolderHasAndChangesNothing(t *testing.T) {
 }
 
 // Inspect describes as much of a directory as it can read, whichever file is corrupt.
-func TestInspectDescribesADamagedFolder(t *testing.T) {
+func TestInspectDescribesCorruptDataDir(t *testing.T) {
 	t.Parallel()
-	cfg, node := usedFolder(t)
+	cfg, node := usedDataDir(t)
 	node.Close()
 	for name := range contentsOf(t, cfg.Dir) {
 		content, err := os.ReadFile(name)

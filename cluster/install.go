@@ -9,18 +9,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-var errTaking = errors.New("this member is busy taking its own snapshot")
+var errTakingSnapshot = errors.New("this member is busy taking its own snapshot")
 
 // install handles an InstallSnapshot RPC. A snapshot that is not installed is drained on a
 // goroutine tracked by skipping, so that it does not block other RPCs.
 func (t *raftTransport) install(ctx context.Context, request raft.RPC, skipping *sync.WaitGroup) {
-	if !t.log.alone.TryLock() {
-		skipping.Go(func() { skip(request, errTaking) }) // the leader retries
+	if !t.log.snapshotMu.TryLock() {
+		skipping.Go(func() { discardSnapshot(request, errTakingSnapshot) }) // the leader retries
 		return
 	}
-	defer t.log.alone.Unlock()
-	if t.reaches(ctx, request.Command.(*raft.InstallSnapshotRequest)) {
-		skipping.Go(func() { skip(request, nil) })
+	defer t.log.snapshotMu.Unlock()
+	if t.logCoversSnapshot(ctx, request.Command.(*raft.InstallSnapshotRequest)) {
+		skipping.Go(func() { discardSnapshot(request, nil) })
 		return
 	}
 	// Until Raft responds it may still be reading the connection, so nothing else may use it.
@@ -29,18 +29,18 @@ func (t *raftTransport) install(ctx context.Context, request raft.RPC, skipping 
 	}
 }
 
-// skip discards a snapshot and then responds. The sender reads the response only after it has sent
+// discardSnapshot discards a snapshot and then responds. The sender reads the response only after it has sent
 // everything.
-func skip(request raft.RPC, refusal error) {
+func discardSnapshot(request raft.RPC, refusal error) {
 	_, err := io.Copy(io.Discard, request.Reader)
 	err = errors.Join(refusal, err)
 	request.Respond(&raft.InstallSnapshotResponse{Success: err == nil}, err)
 }
 
-// reaches reports whether the local log has the snapshot's last entry, and if so commits the log up
+// logCoversSnapshot reports whether the local log has the snapshot's last entry, and if so commits the log up
 // to that entry (Raft paper, figure 13, step 6). hashicorp/raft would instead install the snapshot
 // and keep the later entries, but lose the configuration changes among them.
-func (t *raftTransport) reaches(ctx context.Context, snapshot *raft.InstallSnapshotRequest) bool {
+func (t *raftTransport) logCoversSnapshot(ctx context.Context, snapshot *raft.InstallSnapshotRequest) bool {
 	answer, ok := t.inject(ctx, &raft.AppendEntriesRequest{
 		RPCHeader:         snapshot.RPCHeader,
 		Term:              snapshot.Term,
@@ -53,7 +53,7 @@ func (t *raftTransport) reaches(ctx context.Context, snapshot *raft.InstallSnaps
 
 // InstallSnapshot implements raft.Transport.
 func (t *raftTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, state io.Reader) error {
-	if t.over(args.Term) {
+	if t.termEnded(args.Term) {
 		return raft.ErrLeadershipLost
 	}
 	return t.NetworkTransport.InstallSnapshot(id, target, args, resp, state)

@@ -14,8 +14,8 @@ import (
 	"example.com/gstate/transport"
 )
 
-// application is a join request.
-type application struct {
+// joinRequest is a join request.
+type joinRequest struct {
 	Cluster string `json:"cluster"`
 	ID      string `json:"id"`
 	Address string `json:"address"`
@@ -24,18 +24,18 @@ type application struct {
 	Member bool `json:"member,omitempty"`
 }
 
-// admission is the response to a join request.
-type admission struct {
-	changed
-	// Founders are the initial members' IDs, from which the cluster ID is derived.
-	Founders []string `json:"founders,omitempty"`
+// joinResponse is the response to a join request.
+type joinResponse struct {
+	changeResult
+	// InitialMembers are the initial members' IDs, from which the cluster ID is derived.
+	InitialMembers []string `json:"founders,omitempty"`
 	// Members maps member IDs to addresses, which the new member needs until it has
 	// the log.
 	Members map[string]string `json:"members,omitempty"`
 }
 
-// joinPause is the delay between two rounds of join requests.
-const joinPause = time.Second
+// joinRetryInterval is the delay between two rounds of join requests.
+const joinRetryInterval = time.Second
 
 // join adds this node, whose data directory is empty, to a running cluster. It tries all addresses
 // until a request is accepted or permanently rejected, or ctx is done.
@@ -43,11 +43,11 @@ func (n *Node) join(ctx context.Context) error {
 	for first := true; ; first = false {
 		addresses, err := n.joinAddresses(ctx)
 		for _, address := range addresses {
-			var admitted admission
-			if admitted, err = n.apply(ctx, address, false); err == nil {
-				return n.enter(admitted)
+			var admitted joinResponse
+			if admitted, err = n.requestJoin(ctx, address, false); err == nil {
+				return n.completeJoin(admitted)
 			}
-			if refusalOf(err) != "" {
+			if rejectReasonOf(err) != "" {
 				return fmt.Errorf("joining through %s: %w", address, err)
 			}
 		}
@@ -55,7 +55,7 @@ func (n *Node) join(ctx context.Context) error {
 			n.log.Warn("failed to join the cluster; retrying", "addresses", addresses, "error", err)
 		}
 		select {
-		case <-time.After(joinPause):
+		case <-time.After(joinRetryInterval):
 		case <-ctx.Done():
 			return fmt.Errorf("joining through %q: %w: %w", addresses, context.Cause(ctx), err)
 		}
@@ -73,45 +73,45 @@ func (n *Node) joinAddresses(ctx context.Context) ([]string, error) {
 	return found, err
 }
 
-// apply sends a join request to one address.
-func (n *Node) apply(ctx context.Context, address string, member bool) (admission, error) {
-	ctx, cancel := context.WithTimeout(ctx, joinPatience)
+// requestJoin sends a join request to one address.
+func (n *Node) requestJoin(ctx context.Context, address string, member bool) (joinResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
-	body, err := json.Marshal(application{Cluster: n.cfg.Cluster, ID: n.cfg.ID, Address: n.cfg.Advertise, Token: n.cfg.JoinToken, Member: member})
+	body, err := json.Marshal(joinRequest{Cluster: n.cfg.Cluster, ID: n.cfg.ID, Address: n.cfg.Advertise, Token: n.cfg.JoinToken, Member: member})
 	if err != nil {
-		return admission{}, err
+		return joinResponse{}, err
 	}
 	response, err := transport.Ask(ctx, n.cfg.Network, n.cfg.ID, address, kindJoin, body)
 	if err != nil {
-		return admission{}, err
+		return joinResponse{}, err
 	}
-	var answer admission
+	var answer joinResponse
 	if err := json.Unmarshal(response, &answer); err != nil {
-		return admission{}, fmt.Errorf("%w: decoding the response from %s: %w", ErrCorrupt, address, err)
+		return joinResponse{}, fmt.Errorf("%w: decoding the response from %s: %w", ErrCorrupt, address, err)
 	}
 	return answer, answer.err()
 }
 
-// joinPatience is the timeout of one join request, which may span an election.
-const joinPatience = 15 * time.Second
+// joinTimeout is the timeout of one join request, which may span an election.
+const joinTimeout = 15 * time.Second
 
-// enter adopts the identity and the addresses from a join response.
-func (n *Node) enter(by admission) error {
-	if len(by.Founders) == 0 || by.Term == 0 || by.Leader == "" {
+// completeJoin adopts the identity and the addresses from a join response.
+func (n *Node) completeJoin(by joinResponse) error {
+	if len(by.InitialMembers) == 0 || by.Term == 0 || by.Leader == "" {
 		return fmt.Errorf("%w: the join response lacks the initial members or the leader", ErrCorrupt)
 	}
-	n.admission = &by
-	n.identity = foundedBy(n.cfg, by.Founders)
-	n.members.hear(by.Members)
+	n.joinResponse = &by
+	n.identity = identityFor(n.cfg, by.InitialMembers)
+	n.members.learnAddresses(by.Members)
 	n.log.Info("joined the cluster", "cluster", n.identity.ClusterID, "leader", by.Leader)
 	return nil
 }
 
-// vote stores the term in which this member was admitted or readmitted, with a vote
+// storeAdmission stores the term in which this member was admitted or readmitted, with a vote
 // for that term's leader. The member may have voted before under the same ID, so
 // this prevents it from following an older leader or voting twice. The vote's term
 // is written last, because startup treats it as the commit marker.
-func (c changed) vote(stable raft.StableStore) error {
+func (c changeResult) storeAdmission(stable raft.StableStore) error {
 	return errors.Join(
 		stable.SetUint64(keyTerm, c.Term),
 		stable.Set(keyVotedFor, []byte(c.Leader)),
@@ -124,10 +124,10 @@ func (c changed) vote(stable raft.StableStore) error {
 // The stable store keys for the term and index of the entry that admitted this member.
 var keyAdmittedTerm, keyAdmittedIndex = []byte("AdmittedTerm"), []byte("AdmittedIndex")
 
-// precedes reports whether a log that ends at the given entry lacks the entry that
+// precedesAdmission reports whether a log that ends at the given entry lacks the entry that
 // admitted this member. The member neither votes for nor campaigns with such a log,
 // which might have an outdated set of voters and so an outdated quorum.
-func precedes(term, index uint64, stable raft.StableStore) bool {
+func precedesAdmission(term, index uint64, stable raft.StableStore) bool {
 	of, termErr := stable.GetUint64(keyAdmittedTerm) // 0 for an initial member
 	at, indexErr := stable.GetUint64(keyAdmittedIndex)
 	return term < of || term == of && index < at || termErr != nil || indexErr != nil
@@ -135,33 +135,33 @@ func precedes(term, index uint64, stable raft.StableStore) bool {
 
 // serveJoin handles a join request.
 func (n *Node) serveJoin(ctx context.Context, from string, body []byte) ([]byte, error) {
-	var a application
+	var a joinRequest
 	if err := json.Unmarshal(body, &a); err != nil {
 		return nil, err
 	}
-	if err := n.checkApplication(from, a); err != nil {
+	if err := n.checkJoinRequest(from, a); err != nil {
 		n.log.Warn("rejected join request", "id", from, "error", err)
-		return json.Marshal(admission{changed: changed{Refusal: refusalOf(err), Text: err.Error()}})
+		return json.Marshal(joinResponse{changeResult: changeResult{Rejection: rejectReasonOf(err), Text: err.Error()}})
 	}
 	if a.Member {
 		if n.members.has(a.ID) {
-			n.members.hear(map[string]string{a.ID: a.Address})
+			n.members.learnAddresses(map[string]string{a.ID: a.Address})
 		}
-		return json.Marshal(admission{Founders: n.identity.Members, Members: n.whereabouts()})
+		return json.Marshal(joinResponse{InitialMembers: n.identity.Members, Members: n.memberAddresses()})
 	}
-	result, err := n.change(ctx, change{Action: actAdd, Member: a.ID, Address: a.Address, Empty: true})
-	if refused, ok := errors.AsType[*refusedError](err); ok {
-		return json.Marshal(admission{changed: changed{Refusal: refusalOf(err), Text: refused.text}})
+	result, err := n.requestChange(ctx, memberChange{Action: actAdd, Member: a.ID, Address: a.Address, Empty: true})
+	if rejected, ok := errors.AsType[*rejectedError](err); ok {
+		return json.Marshal(joinResponse{changeResult: changeResult{Rejection: rejectReasonOf(err), Text: rejected.text}})
 	}
 	if err != nil {
 		return nil, err
 	}
-	answer := admission{changed: result, Founders: n.identity.Members, Members: n.whereabouts()}
+	answer := joinResponse{changeResult: result, InitialMembers: n.identity.Members, Members: n.memberAddresses()}
 	return json.Marshal(answer)
 }
 
-// whereabouts returns the known addresses of all members, by ID.
-func (n *Node) whereabouts() map[string]string {
+// memberAddresses returns the known addresses of all members, by ID.
+func (n *Node) memberAddresses() map[string]string {
 	found := make(map[string]string)
 	for _, server := range n.members.latest().Servers {
 		found[string(server.ID)], _ = n.members.address(string(server.ID))
@@ -170,9 +170,9 @@ func (n *Node) whereabouts() map[string]string {
 	return found
 }
 
-// checkApplication validates a join request. It compares the tokens in constant
+// checkJoinRequest validates a join request. It compares the tokens in constant
 // time.
-func (n *Node) checkApplication(from string, a application) error {
+func (n *Node) checkJoinRequest(from string, a joinRequest) error {
 	given, want := sha256.Sum256([]byte(a.Token)), sha256.Sum256([]byte(n.cfg.JoinToken))
 	switch {
 	case a.Cluster != n.cfg.Cluster:
@@ -187,14 +187,14 @@ func (n *Node) checkApplication(from string, a application) error {
 	return nil
 }
 
-// settle records, when this member first catches up, that it has a log and must not
+// recordFirstCatchUp records, when this member first catches up, that it has a log and must not
 // start without it. Before that, a restart recreates the data directory and joins
 // again, so the member may vote only afterwards.
-func (n *Node) settle() error {
-	if n.members.settled.Load() || n.members.newcomer.Load() != nil {
+func (n *Node) recordFirstCatchUp() error {
+	if n.members.mayVote.Load() || n.members.bootstrapProbe.Load() != nil {
 		return nil
 	}
-	err := n.noteIdentity(func(i *identity) { i.Formed, i.Rejoins = true, false })
-	n.members.settled.Store(err == nil)
+	err := n.updateIdentity(func(i *identity) { i.Bootstrapped, i.Rejoins = true, false })
+	n.members.mayVote.Store(err == nil)
 	return err
 }

@@ -20,24 +20,24 @@ type leadership struct {
 	elected <-chan bool
 	// observed wakes run when Raft observes a leader change.
 	observed chan raft.Observation
-	// later delivers newer terms seen in heartbeats. Raft may be blocked on its disk
+	// newerTerms delivers newer terms seen in heartbeats. Raft may be blocked on its disk
 	// and process them much later.
-	later <-chan uint64
-	// answering returns how many voters are reachable, including this one.
-	answering func() (answering, voters int)
-	log       hclog.Logger
+	newerTerms <-chan uint64
+	// reachableVoters returns how many voters are reachable, including this one.
+	reachableVoters func() (answering, voters int)
+	log             hclog.Logger
 
 	mu struct {
 		sync.Mutex
 		// leader is the ID of the leader that Raft last reported, or "" if none is known.
 		leader string
-		// tenure is the leader context. endTenure cancels it when the leader changes, and also when
+		// leaderCtx is the leader context. cancelLeaderCtx cancels it when the leader changes, and also when
 		// this node loses an established leadership, because the node may be re-elected before the
 		// change is noticed.
-		tenure    context.Context
-		endTenure context.CancelFunc
-		// reign is this node's established leadership, or zero.
-		reign reign
+		leaderCtx       context.Context
+		cancelLeaderCtx context.CancelFunc
+		// established is this node's established leadership, or zero.
+		established establishedTerm
 		// changed fires when leader or reign changes.
 		changed signal
 		// since is when leader last changed.
@@ -49,10 +49,10 @@ type leadership struct {
 	candidacies, leaders atomic.Uint64
 }
 
-// reign is an established leadership of this node: it has applied a barrier of its
+// establishedTerm is an established leadership of this node: it has applied a barrier of its
 // own term, and therefore every earlier commit. Winning the election alone does not
 // imply that.
-type reign struct {
+type establishedTerm struct {
 	term uint64
 	// barrier is the barrier's index. No later entry of this term is hidden from the
 	// state machine.
@@ -61,7 +61,7 @@ type reign struct {
 
 func newLeadership(engine *raft.Raft, elected <-chan bool, log hclog.Logger) *leadership {
 	l := &leadership{raft: engine, elected: elected, observed: make(chan raft.Observation, 1), log: log}
-	l.mu.tenure, l.mu.endTenure = context.WithCancel(context.Background())
+	l.mu.leaderCtx, l.mu.cancelLeaderCtx = context.WithCancel(context.Background())
 	l.mu.since = time.Now()
 	return l
 }
@@ -88,17 +88,17 @@ func (l *leadership) run(ctx context.Context, spawn func(func())) {
 		select {
 		case <-alone.C:
 			if leader, _, _ := l.current(); leader == "" {
-				answering, voters := l.answering()
+				answering, voters := l.reachableVoters()
 				l.log.Warn("no leader: an election needs a quorum of the voters", "answering", answering, "voters", voters)
 			}
 		case won := <-l.elected:
-			l.endReign()
+			l.clearEstablished()
 			if won {
-				spawn(l.prepare)
+				spawn(l.establish)
 			}
-		case term := <-l.later:
+		case term := <-l.newerTerms:
 			if _, own, _ := l.current(); own.term > 0 && own.term < term {
-				l.endReign()
+				l.clearEstablished()
 			}
 		case <-l.observed:
 		case <-ctx.Done():
@@ -120,7 +120,7 @@ func (l *leadership) refresh() bool {
 		return false
 	}
 	l.mu.leader, l.mu.since = string(id), time.Now()
-	l.changeTenure()
+	l.resetLeaderContext()
 	if id != "" {
 		l.leaders.Add(1)
 		l.log.Info("new leader", "leader", string(id))
@@ -128,9 +128,9 @@ func (l *leadership) refresh() bool {
 	return true
 }
 
-// prepare establishes leadership after an election win. If this node is still the leader in the
+// establish establishes leadership after an election win. If this node is still the leader in the
 // same term after the barrier, the barrier belongs to that term.
-func (l *leadership) prepare() {
+func (l *leadership) establish() {
 	term := l.raft.CurrentTerm()
 	barrier := l.raft.Barrier(0)
 	if barrier.Error() != nil || l.raft.State() != raft.Leader || l.raft.CurrentTerm() != term {
@@ -138,34 +138,34 @@ func (l *leadership) prepare() {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if term > l.mu.reign.term {
-		l.mu.reign = reign{term: term, barrier: barrier.(raft.IndexFuture).Index()}
+	if term > l.mu.established.term {
+		l.mu.established = establishedTerm{term: term, barrier: barrier.(raft.IndexFuture).Index()}
 		l.mu.changed.fire()
 	}
 }
 
-func (l *leadership) endReign() {
+func (l *leadership) clearEstablished() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.mu.reign != (reign{}) {
-		l.mu.reign = reign{}
-		l.changeTenure()
+	if l.mu.established != (establishedTerm{}) {
+		l.mu.established = establishedTerm{}
+		l.resetLeaderContext()
 	}
 }
 
-// changeTenure cancels and replaces the leader context, and wakes all waiters. l.mu must be held.
-func (l *leadership) changeTenure() {
-	l.mu.endTenure()
-	l.mu.tenure, l.mu.endTenure = context.WithCancel(context.Background())
+// resetLeaderContext cancels and replaces the leader context, and wakes all waiters. l.mu must be held.
+func (l *leadership) resetLeaderContext() {
+	l.mu.cancelLeaderCtx()
+	l.mu.leaderCtx, l.mu.cancelLeaderCtx = context.WithCancel(context.Background())
 	l.mu.changed.fire()
 }
 
 // current returns the leader's ID or "", this node's established leadership or zero, and a channel
 // that is closed when either changes.
-func (l *leadership) current() (leader string, own reign, changed <-chan struct{}) {
+func (l *leadership) current() (leader string, own establishedTerm, changed <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.mu.leader, l.mu.reign, l.mu.changed.wait()
+	return l.mu.leader, l.mu.established, l.mu.changed.wait()
 }
 
 // leaderless returns how long no leader has been known, or 0 if one is known.
@@ -178,8 +178,8 @@ func (l *leadership) leaderless() time.Duration {
 	return time.Since(l.mu.since)
 }
 
-// lasts returns the time since the leader last changed.
-func (l *leadership) lasts() time.Duration {
+// sinceChange returns the time since the leader last changed.
+func (l *leadership) sinceChange() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return time.Since(l.mu.since)
@@ -240,6 +240,6 @@ func (l *leadership) whileLeads(ctx context.Context, id string) (context.Context
 	if l.mu.leader != id {
 		cancel(errLeaderChanged)
 	}
-	stop := context.AfterFunc(l.mu.tenure, func() { cancel(errLeaderChanged) })
+	stop := context.AfterFunc(l.mu.leaderCtx, func() { cancel(errLeaderChanged) })
 	return ctx, func() { stop(); cancel(nil) }
 }

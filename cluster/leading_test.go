@@ -12,15 +12,15 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// reigns records which nodes are running the leader-only function.
-type reigns struct {
+// leaderRuns records which nodes are running the leader-only function.
+type leaderRuns struct {
 	mu      sync.Mutex
 	terms   []uint64 // of every run that started
 	running map[string]uint64
 }
 
 // lead returns the leader-only function for node id.
-func (r *reigns) lead(id string) func(context.Context, uint64) error {
+func (r *leaderRuns) lead(id string) func(context.Context, uint64) error {
 	return func(ctx context.Context, term uint64) error {
 		r.note(id, term)
 		<-ctx.Done()
@@ -29,7 +29,7 @@ func (r *reigns) lead(id string) func(context.Context, uint64) error {
 	}
 }
 
-func (r *reigns) note(id string, term uint64) {
+func (r *leaderRuns) note(id string, term uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if delete(r.running, id); term > 0 {
@@ -39,7 +39,7 @@ func (r *reigns) note(id string, term uint64) {
 }
 
 // present returns the nodes that are running the function, and the term of the latest run.
-func (r *reigns) present() (ids []string, term uint64) {
+func (r *leaderRuns) present() (ids []string, term uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for id := range r.running {
@@ -51,7 +51,7 @@ func (r *reigns) present() (ids []string, term uint64) {
 func TestWorkOfTheLeaderRunsOnEachLeaderInTurn(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		ctx, cancel := context.WithCancelCause(t.Context())
-		work := &reigns{running: make(map[string]uint64)}
+		work := &leaderRuns{running: make(map[string]uint64)}
 		ends := make(chan error, len(v.nodes))
 		for id, node := range v.nodes {
 			go func() { ends <- node.WhileLeading(ctx, work.lead(id)) }()

@@ -16,17 +16,17 @@ import (
 // (fsm/level.go). The leader polls the members and then raises the level,
 // irreversibly.
 
-// levelPause is the interval at which the leader polls the members' feature levels.
-const levelPause = time.Second
+// levelPollInterval is the interval at which the leader polls the members' feature levels.
+const levelPollInterval = time.Second
 
-// keepLevel raises the feature level, while this node is the leader, once all members support a
+// levelLoop raises the feature level, while this node is the leader, once all members support a
 // higher one. It returns when the cluster reaches the highest level that this node supports.
-func (n *Node) keepLevel(ctx context.Context) {
-	pause := time.NewTicker(levelPause)
+func (n *Node) levelLoop(ctx context.Context) {
+	pause := time.NewTicker(levelPollInterval)
 	defer pause.Stop()
 	tried := sync.OnceFunc(func() { close(n.levelTried) })
 	defer tried()
-	for n.progress.now().Level < n.known {
+	for n.applied.now().Level < n.knownLevel {
 		leader, own, changed := n.leadership.current()
 		if own.term > 0 && leader == n.cfg.ID {
 			n.raiseLevel(ctx)
@@ -45,7 +45,7 @@ func (n *Node) keepLevel(ctx context.Context) {
 // to raise the feature level, so that they are not applied by the rules of level 0.
 // The attempt fails while a member is unreachable, and the writes then go ahead.
 func (n *Node) awaitFirstRaise(ctx context.Context) {
-	if state := n.progress.now(); state.Level > 0 || state.Tree.Revision() > 0 {
+	if state := n.applied.now(); state.Level > 0 || state.Tree.Revision() > 0 {
 		return
 	}
 	ctx, cancel := n.leadership.whileLeads(ctx, n.cfg.ID)
@@ -60,12 +60,12 @@ func (n *Node) awaitFirstRaise(ctx context.Context) {
 func (n *Node) raiseLevel(ctx context.Context) {
 	ctx, cancel := n.leadership.whileLeads(ctx, n.cfg.ID)
 	defer cancel()
-	members, err := n.askLevels(ctx)
+	members, err := n.pollLevels(ctx)
 	if err != nil {
 		return
 	}
-	for level := n.known; level > n.progress.now().Level; level-- {
-		if lacking(members, level) != nil {
+	for level := n.knownLevel; level > n.applied.now().Level; level-- {
+		if checkLevelSupport(members, level) != nil {
 			continue
 		}
 		if _, err := n.proposer.propose(ctx, [][]byte{fsm.EncodeRaise(level)}); err == nil {
@@ -79,17 +79,17 @@ func (n *Node) raiseLevel(ctx context.Context) {
 // fails with ErrLevel immediately if a member does not support the level, or after
 // Config.LeaderWait if a member is unreachable.
 func (n *Node) awaitLevel(ctx context.Context, level fsm.Level) error {
-	if n.progress.now().Level >= level {
+	if n.applied.now().Level >= level {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.LeaderWait)
 	defer cancel()
-	members, err := n.askLevels(ctx)
+	members, err := n.pollLevels(ctx)
 	if err == nil {
-		err = lacking(members, level)
+		err = checkLevelSupport(members, level)
 	}
-	if err == nil || errors.Is(err, errSilent) {
-		_, ended := n.progress.await(ctx, func(s fsm.State) bool { return s.Level >= level })
+	if err == nil || errors.Is(err, errMemberUnreachable) {
+		_, ended := n.applied.await(ctx, func(s fsm.State) bool { return s.Level >= level })
 		if ended == nil {
 			return nil
 		}
@@ -97,18 +97,18 @@ func (n *Node) awaitLevel(ctx context.Context, level fsm.Level) error {
 			err = ended
 		}
 	}
-	return fmt.Errorf("%w: the cluster stays at feature level %d until all members support level %d: %w", ErrLevel, n.progress.now().Level, level, err)
+	return fmt.Errorf("%w: the cluster stays at feature level %d until all members support level %d: %w", ErrLevel, n.applied.now().Level, level, err)
 }
 
-// allKnowChanges rejects a membership change while a remaining member runs a
+// checkMembershipSupport rejects a membership change while a remaining member runs a
 // release before level 1, which would treat its next snapshot as corrupt and never
 // start again. Unreachable members are ignored; otherwise an initial member that
 // never started could not be replaced.
-func (n *Node) allKnowChanges(ctx context.Context, c change) error {
-	if n.progress.now().Level > 0 {
+func (n *Node) checkMembershipSupport(ctx context.Context, c memberChange) error {
+	if n.applied.now().Level > 0 {
 		return nil
 	}
-	members, err := n.askLevels(ctx)
+	members, err := n.pollLevels(ctx)
 	for _, member := range members {
 		if member.err == nil && member.level == 0 && (c.Action != actRemove || c.Member != member.id) {
 			return fmt.Errorf("%w: member %s runs a release without membership changes; upgrade it first", ErrLevel, member.id)
@@ -124,15 +124,15 @@ type memberLevel struct {
 	err   error
 }
 
-var errSilent = errors.New("is unreachable")
+var errMemberUnreachable = errors.New("is unreachable")
 
-// lacking returns an error if any member may not support level. A member with an older release
+// checkLevelSupport returns an error if any member may not support level. A member with an older release
 // takes precedence over an unreachable one.
-func lacking(members []memberLevel, level fsm.Level) error {
+func checkLevelSupport(members []memberLevel, level fsm.Level) error {
 	var silent error
 	for _, member := range members {
 		if member.err != nil {
-			silent = fmt.Errorf("member %s %w: %w", member.id, errSilent, member.err)
+			silent = fmt.Errorf("member %s %w: %w", member.id, errMemberUnreachable, member.err)
 		} else if member.level < level {
 			return fmt.Errorf("member %s runs an older release", member.id)
 		}
@@ -140,8 +140,8 @@ func lacking(members []memberLevel, level fsm.Level) error {
 	return silent
 }
 
-// askLevels polls the feature level of every member, including non-voters.
-func (n *Node) askLevels(ctx context.Context) ([]memberLevel, error) {
+// pollLevels polls the feature level of every member, including non-voters.
+func (n *Node) pollLevels(ctx context.Context) ([]memberLevel, error) {
 	configuration := n.raft.GetConfiguration()
 	if err := configuration.Error(); err != nil {
 		return nil, err
@@ -150,11 +150,11 @@ func (n *Node) askLevels(ctx context.Context) ([]memberLevel, error) {
 	for _, server := range configuration.Configuration().Servers {
 		members = append(members, string(server.ID))
 	}
-	return askEach(ctx, n, members, n.askLevel)
+	return askEach(ctx, n, members, n.pollLevel)
 }
 
-// askLevel polls one member. A release that predates levels has no handler, and counts as level 0.
-func (n *Node) askLevel(ctx context.Context, id string) memberLevel {
+// pollLevel polls one member. A release that predates levels has no handler, and counts as level 0.
+func (n *Node) pollLevel(ctx context.Context, id string) memberLevel {
 	member := memberLevel{id: id}
 	response, err := n.transport.Call(ctx, id, kindLevel, nil)
 	if errors.Is(err, transport.ErrNoHandler) {
@@ -169,5 +169,5 @@ func (n *Node) askLevel(ctx context.Context, id string) memberLevel {
 
 // serveLevel responds with the highest feature level that this node supports.
 func (n *Node) serveLevel(context.Context, string, []byte) ([]byte, error) {
-	return encodeNumbers(uint64(n.known)), nil
+	return encodeNumbers(uint64(n.knownLevel)), nil
 }

@@ -85,7 +85,7 @@ func TestWriteThatNeedsALevelNamesTheMemberThatDoesNotKnowIt(t *testing.T) {
 	})
 }
 
-func TestReleaseIsTakenBackBeforeTheLevelIsRaised(t *testing.T) {
+func TestDowngradeBeforeTheLevelIsRaised(t *testing.T) {
 	upgradeInVirtualTime(t, "ab", func(t *testing.T, v *virtual) {
 		v.leader()
 		v.stop("c")
@@ -97,9 +97,9 @@ func TestReleaseIsTakenBackBeforeTheLevelIsRaised(t *testing.T) {
 	})
 }
 
-// TestEarlierReleaseSaysWhyItStopsAtALaterLevel covers an unsupported level in the log, in a local
+// TestOldReleaseReportsUnsupportedLevel covers an unsupported level in the log, in a local
 // snapshot and in a snapshot from the leader.
-func TestEarlierReleaseSaysWhyItStopsAtALaterLevel(t *testing.T) {
+func TestOldReleaseReportsUnsupportedLevel(t *testing.T) {
 	short := func(cfg *cluster.Config) { cfg.SnapshotAge, cfg.TrailingLogs = time.Second, 1 }
 	for name, found := range map[string]struct {
 		tune  func(*cluster.Config)
@@ -120,17 +120,17 @@ func TestEarlierReleaseSaysWhyItStopsAtALaterLevel(t *testing.T) {
 					<-node.Done()
 					err = node.Err()
 				}
-				if refused, ok := errors.AsType[*fsm.LevelError](err); !ok || !errors.Is(err, cluster.ErrVersion) {
-					t.Errorf("stopped with %v, %v", refused, err)
+				if rejected, ok := errors.AsType[*fsm.LevelError](err); !ok || !errors.Is(err, cluster.ErrVersion) {
+					t.Errorf("stopped with %v, %v", rejected, err)
 				}
 			})
 		})
 	}
 }
 
-// TestMembersDoNotChangeBesideAReleaseThatWouldNotStartAgain also checks that the member with the
+// TestLevelZeroMemberBlocksMembershipChanges also checks that the member with the
 // old release can still be removed.
-func TestMembersDoNotChangeBesideAReleaseThatWouldNotStartAgain(t *testing.T) {
+func TestLevelZeroMemberBlocksMembershipChanges(t *testing.T) {
 	upgradeInVirtualTime(t, "b", func(t *testing.T, v *virtual) {
 		v.leadBy("a")
 		if err := v.nodes["c"].DemoteMember(within(t, time.Minute), "c"); !errors.Is(err, cluster.ErrLevel) {

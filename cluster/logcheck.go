@@ -59,8 +59,8 @@ func checkConf(tx *bbolt.Tx) error {
 	if conf == nil {
 		return nil
 	}
-	return conf.ForEach(func(key, sealed []byte) error {
-		_, err := unsealValue(key, sealed)
+	return conf.ForEach(func(key, stored []byte) error {
+		_, err := verifyValue(key, stored)
 		return err
 	})
 }
@@ -78,15 +78,15 @@ func checkBoltEntries(path string, snapshot uint64) error {
 // because another store might retain the data that it returns.
 type recyclingLog struct {
 	*raftboltdb.BoltStore
-	room []byte
+	buf []byte
 }
 
 // GetLog implements raft.LogStore. entry.Data is valid until the next call.
 func (l *recyclingLog) GetLog(index uint64, entry *raft.Log) error {
-	entry.Data = l.room[:0]
+	entry.Data = l.buf[:0]
 	err := l.BoltStore.GetLog(index, entry)
-	if cap(entry.Data) > cap(l.room) {
-		l.room = entry.Data
+	if cap(entry.Data) > cap(l.buf) {
+		l.buf = entry.Data
 	}
 	return err
 }
@@ -117,7 +117,7 @@ func checkEntry(store raft.LogStore, index uint64) error {
 	if err := store.GetLog(index, &entry); err != nil {
 		return fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
-	if err := unsealEntry(index, &entry); err != nil {
+	if err := verifyEntry(index, &entry); err != nil {
 		return err
 	}
 	if entry.Type != raft.LogCommand {

@@ -26,7 +26,7 @@ func TestCheckOfTheLogOverwritesNoEntryThatAStoreKeeps(t *testing.T) {
 	store := readThrough{raft.NewInmemStore(), map[uint64]raft.Log{}}
 	for index := uint64(1); index <= 3; index++ {
 		entry := &raft.Log{Index: index, Term: 1, Data: fsm.EncodeEntry([][]byte{fsm.EncodeTick(index)})}
-		if err := store.StoreLog(sealedEntry(entry)); err != nil {
+		if err := store.StoreLog(checksummedEntry(entry)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -34,7 +34,7 @@ func TestCheckOfTheLogOverwritesNoEntryThatAStoreKeeps(t *testing.T) {
 		t.Fatalf("%d entries were read, error %v", len(store.kept), err)
 	}
 	for index, entry := range store.kept {
-		if err := unsealEntry(index, &entry); err != nil {
+		if err := verifyEntry(index, &entry); err != nil {
 			t.Error(err)
 		}
 	}

@@ -10,9 +10,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// deletedAtOnce limits the entries deleted per transaction. Compacting a long log in one
+// deleteChunkEntries limits the entries deleted per transaction. Compacting a long log in one
 // transaction can stall writes for more than half a second.
-const deletedAtOnce = 512
+const deleteChunkEntries = 512
 
 // logStore adds checksums to an underlying log store, and works around three behaviors of
 // hashicorp/raft:
@@ -25,7 +25,7 @@ const deletedAtOnce = 512
 // logStore also tracks the size of the newest entries; see trailing.
 type logStore struct {
 	raft.LogStore
-	latch *latch
+	sticky *stickyError
 	// writes records the latency of StoreLogs, including the fsync.
 	writes histogram
 	// deleting and deleted count the DeleteRange calls that have started and finished.
@@ -35,16 +35,16 @@ type logStore struct {
 		sync.Mutex
 		lastIndex uint64
 		stored    signal // fires when lastIndex changes
-		trail     trail
+		trail     logSizeIndex
 	}
 }
 
-func newLogStore(below raft.LogStore, latch *latch) (*logStore, error) {
+func newLogStore(below raft.LogStore, sticky *stickyError) (*logStore, error) {
 	last, err := below.LastIndex()
 	if err != nil {
 		return nil, fmt.Errorf("reading the log: %w", err)
 	}
-	s := &logStore{LogStore: below, latch: latch}
+	s := &logStore{LogStore: below, sticky: sticky}
 	s.mu.lastIndex = last
 	return s, nil
 }
@@ -62,13 +62,13 @@ func (s *logStore) StoreLog(log *raft.Log) error { return s.StoreLogs([]*raft.Lo
 
 // StoreLogs implements raft.LogStore.
 func (s *logStore) StoreLogs(logs []*raft.Log) error {
-	sealed := make([]*raft.Log, len(logs))
+	stored := make([]*raft.Log, len(logs))
 	for i, entry := range logs {
-		sealed[i] = sealedEntry(entry)
+		stored[i] = checksummedEntry(entry)
 	}
 	began := time.Now()
-	err := s.latch.guard(func() error { return s.LogStore.StoreLogs(sealed) })
-	s.writes.took(time.Since(began), 1)
+	err := s.sticky.guard(func() error { return s.LogStore.StoreLogs(stored) })
+	s.writes.observeDuration(time.Since(began), 1)
 	if err == nil && len(logs) > 0 {
 		s.append(logs)
 	}
@@ -107,10 +107,10 @@ func (s *logStore) GetLog(index uint64, entry *raft.Log) error {
 		err = fmt.Errorf("%w: entry is missing from the middle of the log", ErrCorrupt)
 	}
 	if err == nil {
-		err = unsealEntry(index, entry)
+		err = verifyEntry(index, entry)
 	}
 	if err != nil {
-		return s.latch.close(fmt.Errorf("reading entry %d: %w", index, err))
+		return s.sticky.fail(fmt.Errorf("reading entry %d: %w", index, err))
 	}
 	return nil
 }
@@ -139,15 +139,15 @@ func (s *logStore) DeleteRange(first, last uint64) error {
 		return nil
 	}
 	if last == end {
-		err := s.latch.guard(func() error { return s.LogStore.DeleteRange(first, last) })
+		err := s.sticky.guard(func() error { return s.LogStore.DeleteRange(first, last) })
 		if err == nil {
 			s.truncate(first)
 		}
 		return err
 	}
-	for ; first <= last; first += deletedAtOnce {
-		piece := min(first+deletedAtOnce-1, last)
-		if err := s.latch.guard(func() error { return s.LogStore.DeleteRange(first, piece) }); err != nil {
+	for ; first <= last; first += deleteChunkEntries {
+		piece := min(first+deleteChunkEntries-1, last)
+		if err := s.sticky.guard(func() error { return s.LogStore.DeleteRange(first, piece) }); err != nil {
 			return err
 		}
 	}

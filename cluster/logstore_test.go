@@ -31,7 +31,7 @@ func storeOf(t *testing.T, entries uint64) (*recordingStore, *logStore, *[]error
 	t.Helper()
 	below := &recordingStore{InmemStore: raft.NewInmemStore()}
 	failures := new([]error)
-	store, err := newLogStore(below, &latch{failed: func(err error) { *failures = append(*failures, err) }})
+	store, err := newLogStore(below, &stickyError{failed: func(err error) { *failures = append(*failures, err) }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +85,7 @@ func TestNothingIsDeletedFromAnEmptyLog(t *testing.T) {
 	}
 }
 
-func TestFirstFailedWriteIsTheLast(t *testing.T) {
+func TestStorageErrorIsSticky(t *testing.T) {
 	below, store, failures := storeOf(t, 1)
 	below.fail = errors.New("input/output error")
 	for range 2 {

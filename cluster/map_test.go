@@ -199,9 +199,9 @@ func writeUserAtRandom(ctx context.Context, node *cluster.Node, random *rand.Ran
 	return err
 }
 
-// TestWatchOfAMapTellsOnlyWhatHasChanged checks that changing one of 1,000 entries yields one
+// TestMapWatchReportsOnlyChangedEntries checks that changing one of 1,000 entries yields one
 // change, with the old and new value.
-func TestWatchOfAMapTellsOnlyWhatHasChanged(t *testing.T) {
+func TestMapWatchReportsOnlyChangedEntries(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		users := cluster.NewMap[user](v.nodes[v.leader()], path("users"))
 		many := map[string]user{}
@@ -234,9 +234,9 @@ func TestWatchOfAMapTellsOnlyWhatHasChanged(t *testing.T) {
 	})
 }
 
-// TestWatchOfAMapGoesOnFromARevision checks that a resumed watch yields only the later changes, or
+// TestMapWatchResumesFromARevision checks that a resumed watch yields only the later changes, or
 // all entries if the history does not reach back that far.
-func TestWatchOfAMapGoesOnFromARevision(t *testing.T) {
+func TestMapWatchResumesFromARevision(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		users := cluster.NewMap[user](v.nodes[v.leader()], path("users"))
 		for i, key := range []string{"anna", "bert", "carl"} {
@@ -278,8 +278,8 @@ func TestWatchOfAMapGoesOnFromARevision(t *testing.T) {
 	})
 }
 
-// TestSlowWatchOfAMapBeginsAnew lets an EveryChange consumer fall behind the node's history.
-func TestSlowWatchOfAMapBeginsAnew(t *testing.T) {
+// TestSlowMapWatchIsReset lets an EveryChange consumer fall behind the node's history.
+func TestSlowMapWatchIsReset(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
 		users := cluster.NewMap[user](node, path("users"))
@@ -416,9 +416,9 @@ func TestMapOverWhatIsNoObjectIsAnError(t *testing.T) {
 	})
 }
 
-// TestWatchOfAMapTellsOnceThatItIsNone checks that the error is not repeated when the non-object's
+// TestMapWatchReportsANonObjectOnce checks that the error is not repeated when the non-object's
 // content changes.
-func TestWatchOfAMapTellsOnceThatItIsNone(t *testing.T) {
+func TestMapWatchReportsANonObjectOnce(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
 		ctx, cancel := context.WithCancel(t.Context())
@@ -443,8 +443,8 @@ func TestWatchOfAMapTellsOnceThatItIsNone(t *testing.T) {
 	})
 }
 
-// TestTypedWatchesWithoutValuesDecodeTheirs checks that OnlyChanges affects only the untyped event.
-func TestTypedWatchesWithoutValuesDecodeTheirs(t *testing.T) {
+// TestTypedWatchesDecodeWithOnlyChanges checks that OnlyChanges affects only the untyped event.
+func TestTypedWatchesDecodeWithOnlyChanges(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		users := cluster.NewMap[user](v.nodes[v.leader()], path("users"))
 		if _, err := users.Insert(within(t, time.Minute), "anna", user{"Anna", 41}); err != nil {

@@ -14,13 +14,13 @@ import (
 // The first fault is sticky, because it may have left a lock in the store held. Close may then
 // block, as it does on a hung disk.
 type mappedStore struct {
-	below LogStore
+	inner LogStore
 	path  string
 	fault atomic.Pointer[error]
 }
 
-// use runs one call to the underlying store, and converts a fault to an error.
-func (s *mappedStore) use(call func() error) (err error) {
+// call runs one call to the underlying store, and converts a fault to an error.
+func (s *mappedStore) call(call func() error) (err error) {
 	if fault := s.fault.Load(); fault != nil {
 		return *fault
 	}
@@ -34,7 +34,7 @@ func (s *mappedStore) use(call func() error) (err error) {
 
 // readMapped is like use for a call that returns a value.
 func readMapped[T any](s *mappedStore, call func() (T, error)) (result T, err error) {
-	err = s.use(func() (err error) {
+	err = s.call(func() (err error) {
 		result, err = call()
 		return err
 	})
@@ -43,38 +43,38 @@ func readMapped[T any](s *mappedStore, call func() (T, error)) (result T, err er
 
 // The methods below implement LogStore.
 
-func (s *mappedStore) FirstIndex() (uint64, error) { return readMapped(s, s.below.FirstIndex) }
+func (s *mappedStore) FirstIndex() (uint64, error) { return readMapped(s, s.inner.FirstIndex) }
 
-func (s *mappedStore) LastIndex() (uint64, error) { return readMapped(s, s.below.LastIndex) }
+func (s *mappedStore) LastIndex() (uint64, error) { return readMapped(s, s.inner.LastIndex) }
 
 func (s *mappedStore) GetLog(index uint64, entry *raft.Log) error {
-	return s.use(func() error { return s.below.GetLog(index, entry) })
+	return s.call(func() error { return s.inner.GetLog(index, entry) })
 }
 
 func (s *mappedStore) StoreLog(entry *raft.Log) error { return s.StoreLogs([]*raft.Log{entry}) }
 
 func (s *mappedStore) StoreLogs(entries []*raft.Log) error {
-	return s.use(func() error { return s.below.StoreLogs(entries) })
+	return s.call(func() error { return s.inner.StoreLogs(entries) })
 }
 
 func (s *mappedStore) DeleteRange(first, last uint64) error {
-	return s.use(func() error { return s.below.DeleteRange(first, last) })
+	return s.call(func() error { return s.inner.DeleteRange(first, last) })
 }
 
 func (s *mappedStore) Set(key, value []byte) error {
-	return s.use(func() error { return s.below.Set(key, value) })
+	return s.call(func() error { return s.inner.Set(key, value) })
 }
 
 func (s *mappedStore) Get(key []byte) ([]byte, error) {
-	return readMapped(s, func() ([]byte, error) { return s.below.Get(key) })
+	return readMapped(s, func() ([]byte, error) { return s.inner.Get(key) })
 }
 
 func (s *mappedStore) SetUint64(key []byte, value uint64) error {
-	return s.use(func() error { return s.below.SetUint64(key, value) })
+	return s.call(func() error { return s.inner.SetUint64(key, value) })
 }
 
 func (s *mappedStore) GetUint64(key []byte) (uint64, error) {
-	return readMapped(s, func() (uint64, error) { return s.below.GetUint64(key) })
+	return readMapped(s, func() (uint64, error) { return s.inner.GetUint64(key) })
 }
 
-func (s *mappedStore) Close() error { return s.below.Close() }
+func (s *mappedStore) Close() error { return s.inner.Close() }

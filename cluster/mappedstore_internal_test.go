@@ -24,7 +24,7 @@ func TestEmptiedLogFileNeitherEndsTheProcessNorHangsTheNextCall(t *testing.T) {
 	} {
 		var s stores
 		file := filepath.Join(t.TempDir(), logFile)
-		if err := errors.Join(s.openBolt(file, snapshots{}, false, hclog.NewNullLogger()), os.Truncate(file, 0)); err != nil {
+		if err := errors.Join(s.openBolt(file, startupSnapshots{}, false, hclog.NewNullLogger()), os.Truncate(file, 0)); err != nil {
 			t.Fatal(err)
 		}
 		if first, next := call(s), call(s); !errors.Is(first, ErrCorrupt) || next != first {

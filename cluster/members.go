@@ -47,7 +47,7 @@ func (n *Node) Members() []Member {
 			Self:    id == n.cfg.ID,
 		}
 		if leader == n.cfg.ID && !member.Self {
-			answered, last := n.raftTransport.contacts.of(id)
+			answered, last := n.raftTransport.peers.of(id)
 			member.LastContact, member.Behind = answered, commit-min(last, commit)
 		}
 		members = append(members, member)
@@ -71,7 +71,7 @@ func (n *Node) Members() []Member {
 // change was not made. After any other error it may still take effect, but never
 // after a later request has changed the membership.
 func (n *Node) AddMember(ctx context.Context, member Peer) error {
-	return n.changeMember(ctx, "add member", change{Action: actAdd, Member: member.ID, Address: member.Address})
+	return n.changeMember(ctx, "add member", memberChange{Action: actAdd, Member: member.ID, Address: member.Address})
 }
 
 // RemoveMember permanently removes a member, whether or not it is running. A
@@ -84,7 +84,7 @@ func (n *Node) AddMember(ctx context.Context, member Peer) error {
 // remaining voters responds and has stored all committed entries within the
 // election timeout. See [Node.AddMember] for blocking and other errors.
 func (n *Node) RemoveMember(ctx context.Context, id string) error {
-	return n.changeMember(ctx, "remove member", change{Action: actRemove, Member: id})
+	return n.changeMember(ctx, "remove member", memberChange{Action: actRemove, Member: id})
 }
 
 // PromoteMember makes a non-voter a voter, after waiting for it to catch up. It
@@ -95,7 +95,7 @@ func (n *Node) RemoveMember(ctx context.Context, id string) error {
 // The leader also promotes non-voters automatically, once they have been caught up
 // for 10 s, while there are fewer voters than Settings.Voters.
 func (n *Node) PromoteMember(ctx context.Context, id string) error {
-	return n.changeMember(ctx, "promote member", change{Action: actPromote, Member: id})
+	return n.changeMember(ctx, "promote member", memberChange{Action: actPromote, Member: id})
 }
 
 // DemoteMember makes a voter a non-voter. If that leaves fewer voters than
@@ -104,7 +104,7 @@ func (n *Node) PromoteMember(ctx context.Context, id string) error {
 // with [ErrMajority] as [Node.RemoveMember] does. See [Node.AddMember] for blocking
 // and other errors.
 func (n *Node) DemoteMember(ctx context.Context, id string) error {
-	return n.changeMember(ctx, "demote member", change{Action: actDemote, Member: id})
+	return n.changeMember(ctx, "demote member", memberChange{Action: actDemote, Member: id})
 }
 
 // ReplaceMember promotes successor and then removes old. It blocks and fails as
@@ -124,7 +124,7 @@ func (n *Node) ReplaceMember(ctx context.Context, old, successor string) error {
 // reachable voter. It fails with [ErrNotFound] if id is not a voter. It retries
 // until leadership has moved or ctx is done. See [Node.AddMember] for other errors.
 func (n *Node) TransferLeadership(ctx context.Context, id string) error {
-	return n.changeMember(ctx, "transfer leadership", change{Action: actTransfer, Member: id})
+	return n.changeMember(ctx, "transfer leadership", memberChange{Action: actTransfer, Member: id})
 }
 
 // Leave permanently removes this node from the cluster and closes it. Its data
@@ -138,14 +138,14 @@ func (n *Node) Leave(ctx context.Context) error {
 	if err := n.RemoveMember(ctx, n.cfg.ID); err != nil {
 		return err
 	}
-	if err := n.noteRemoval(); err != nil {
+	if err := n.recordRemoval(); err != nil {
 		return &Error{Operation: "leave", Err: err}
 	}
 	return n.Close()
 }
 
-func (n *Node) changeMember(ctx context.Context, operation string, c change) error {
-	result, err := n.change(ctx, c)
+func (n *Node) changeMember(ctx context.Context, operation string, c memberChange) error {
+	result, err := n.requestChange(ctx, c)
 	if err != nil {
 		return &Error{Operation: operation, Err: err}
 	}

@@ -67,8 +67,8 @@ func (v *virtual) awaitMembers(want string) {
 	for range 600 {
 		got = nil
 		for id, node := range v.nodes {
-			if told := suffrage(node); told != want {
-				got = append(got, id+" tells "+told)
+			if trace := suffrage(node); trace != want {
+				got = append(got, id+" tells "+trace)
 			}
 		}
 		if len(got) == 0 {
@@ -117,14 +117,14 @@ func TestChangeOfTheMembersIsSeenWhereItWasMade(t *testing.T) {
 			if err := node.DemoteMember(within(t, time.Minute), "c"); err != nil {
 				t.Fatal(err)
 			}
-			if told := suffrage(node); told != "a* b* c" {
-				t.Errorf("after c lost its vote through %s, that tells %s", id, told)
+			if trace := suffrage(node); trace != "a* b* c" {
+				t.Errorf("after c lost its vote through %s, that tells %s", id, trace)
 			}
 			if err := node.PromoteMember(within(t, time.Minute), "c"); err != nil {
 				t.Fatal(err)
 			}
-			if told := suffrage(node); told != "a* b* c*" {
-				t.Errorf("after c got its vote through %s, that tells %s", id, told)
+			if trace := suffrage(node); trace != "a* b* c*" {
+				t.Errorf("after c got its vote through %s, that tells %s", id, trace)
 			}
 		}
 	})

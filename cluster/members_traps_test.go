@@ -15,10 +15,10 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// TestVoterThatAnotherHasNotHeardOfIsElected: a and d have the entry that promoted d, b does not,
+// TestVoterMissingFromAStaleConfigurationIsElected: a and d have the entry that promoted d, b does not,
 // and a is permanently down. Only d may lead, because b lacks an acknowledged entry, and d needs
 // b's vote.
-func TestVoterThatAnotherHasNotHeardOfIsElected(t *testing.T) {
+func TestVoterMissingFromAStaleConfigurationIsElected(t *testing.T) {
 	inVirtualTime(t, 2, withToken, func(t *testing.T, v *virtual) {
 		v.leadBy("a")
 		v.joined("d")
@@ -104,17 +104,17 @@ func TestLeaderThatIsElectedAgainDuringItsOldTransferServes(t *testing.T) {
 	})
 }
 
-// TestMembersTellNoChangeThatMayBeTakenBack partitions the leader while it has an uncommitted
+// TestMembersOmitsUncommittedChanges partitions the leader while it has an uncommitted
 // membership change.
-func TestMembersTellNoChangeThatMayBeTakenBack(t *testing.T) {
+func TestMembersOmitsUncommittedChanges(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		leader := v.leader()
 		v.net.Isolate(leader)
 		v.nodes[leader].BeginAddMember("x", "x:7000")
 		time.Sleep(100 * time.Millisecond)
 		for range 2 {
-			if told := suffrage(v.nodes[leader]); told != "a* b* c*" {
-				t.Errorf("%s tells %s", leader, told)
+			if trace := suffrage(v.nodes[leader]); trace != "a* b* c*" {
+				t.Errorf("%s tells %s", leader, trace)
 			}
 			v.stop(leader)
 			v.start(leader)
@@ -178,10 +178,10 @@ func TestChangeThatWouldLoseTheMajorityIsRefused(t *testing.T) {
 	})
 }
 
-// TestMembersThatLostTheirFoldersElectNobodyWhoMissedIt: e and c lost their data directories, were
+// TestRejoinedMembersDoNotElectAStaleCandidate: e and c lost their data directories, were
 // removed and joined again, and their logs are still empty. d was down throughout, so it still
 // counts them as voters that complete its quorum of three.
-func TestMembersThatLostTheirFoldersElectNobodyWhoMissedIt(t *testing.T) {
+func TestRejoinedMembersDoNotElectAStaleCandidate(t *testing.T) {
 	inVirtualTime(t, 5, withToken, func(t *testing.T, v *virtual) {
 		v.leadBy("a")
 		v.net.Isolate("d")
@@ -251,13 +251,13 @@ func TestMemberGetsItsVoteWhileOthersWrite(t *testing.T) {
 func TestListOfPeersIsOnlyForTheFirstStart(t *testing.T) {
 	tune, _ := onDisk(t)
 	inVirtualTime(t, 3, func(cfg *cluster.Config) { tune(cfg); withToken(cfg) }, func(t *testing.T, v *virtual) {
-		founders := v.peers
+		initialMembers := v.peers
 		for i, start := range []func(id string){
 			func(id string) { v.join(id) },
 			func(id string) {
-				v.peers = append(founders[:3:3], cluster.Peer{ID: "x", Address: "x:7000"}, cluster.Peer{ID: "y", Address: "y:7000"})
+				v.peers = append(initialMembers[:3:3], cluster.Peer{ID: "x", Address: "x:7000"}, cluster.Peer{ID: "y", Address: "y:7000"})
 				v.start(id)
-				v.peers = founders
+				v.peers = initialMembers
 			},
 		} {
 			v.set(v.leader(), i)
@@ -304,9 +304,9 @@ func TestTwoInstancesWithOneNameAreNotTakenForOne(t *testing.T) {
 	})
 }
 
-// TestFolderOfAnotherClusterDoesNotJoin uses clusters with the same name and token, and checks that
+// TestDataDirOfAnotherClusterDoesNotJoin uses clusters with the same name and token, and checks that
 // the mismatch is logged.
-func TestFolderOfAnotherClusterDoesNotJoin(t *testing.T) {
+func TestDataDirOfAnotherClusterDoesNotJoin(t *testing.T) {
 	inVirtualTime(t, 3, withToken, func(t *testing.T, v *virtual) {
 		v.set(v.leader(), 1)
 		cfg := cluster.Config{
@@ -323,8 +323,8 @@ func TestFolderOfAnotherClusterDoesNotJoin(t *testing.T) {
 			if _, err := node.Set(within(t, time.Minute), path("own"), 1); err != nil {
 				t.Error(err)
 			}
-			if told := suffrage(node); told != "x*" {
-				t.Errorf("its members are %s", told)
+			if trace := suffrage(node); trace != "x*" {
+				t.Errorf("its members are %s", trace)
 			}
 			time.Sleep(time.Second)
 			node.Close()
@@ -336,10 +336,10 @@ func TestFolderOfAnotherClusterDoesNotJoin(t *testing.T) {
 	})
 }
 
-// TestReplacedLeaderDoesNotTakeAMemberForRemoved asks a deposed leader with a hung disk to remove a
+// TestDeposedLeaderDoesNotConfirmARemoval asks a deposed leader with a hung disk to remove a
 // member that joined later. If it reported success for the unknown ID, an operator might delete the
 // data directory of a live member.
-func TestReplacedLeaderDoesNotTakeAMemberForRemoved(t *testing.T) {
+func TestDeposedLeaderDoesNotConfirmARemoval(t *testing.T) {
 	withReplacedLeader(t, func(t *testing.T, old *cluster.Node) {
 		if err := old.RemoveMember(within(t, time.Second), "d"); err == nil {
 			t.Error("a leader that was replaced says that a member is removed which is one")
@@ -371,10 +371,10 @@ func TestRemovalThatComesLateSparesTheSuccessor(t *testing.T) {
 	})
 }
 
-// TestReplacedLeaderRefusesNothingByTheMembersThatItKnew checks that a deposed leader does not
+// TestDeposedLeaderDoesNotRejectAJoin checks that a deposed leader does not
 // reject a join based on its stale configuration. A permanent rejection would keep the node from
 // starting.
-func TestReplacedLeaderRefusesNothingByTheMembersThatItKnew(t *testing.T) {
+func TestDeposedLeaderDoesNotRejectAJoin(t *testing.T) {
 	withReplacedLeader(t, func(t *testing.T, old *cluster.Node) {
 		if err := old.DemoteMember(within(t, 3*time.Second), "d"); err == nil || errors.Is(err, cluster.ErrNotFound) {
 			t.Errorf("of a member that it has not heard of it says: %v", err)
@@ -382,13 +382,13 @@ func TestReplacedLeaderRefusesNothingByTheMembersThatItKnew(t *testing.T) {
 	})
 }
 
-func TestLeaderWhoseDiskHangsStopsLeadingWhenItHearsItsSuccessor(t *testing.T) {
+func TestLeaderWithHungDiskStepsDownOnANewerTerm(t *testing.T) {
 	tune, disks := onFailingDisks()
 	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
-		old, letGo := v.holdUpLeader(disks)
+		old, letGo := v.hangLeaderDisk(disks)
 		defer letGo()
 		v.net.Isolate(old)
-		v.set(v.besides(old), 1)
+		v.set(v.otherThan(old), 1)
 		v.net.HealAll()
 		for leader, err := range v.nodes[old].ObserveLeader(within(t, 12*time.Second)) {
 			if err != nil {
@@ -406,10 +406,10 @@ func TestLeaderWhoseDiskHangsStopsLeadingWhenItHearsItsSuccessor(t *testing.T) {
 func withReplacedLeader(t *testing.T, test func(t *testing.T, old *cluster.Node)) {
 	tune, disks := onFailingDisks()
 	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
-		old, letGo := v.holdUpLeader(disks)
+		old, letGo := v.hangLeaderDisk(disks)
 		defer letGo()
 		v.net.Isolate(old)
-		if err := v.nodes[v.besides(old)].AddMember(within(t, time.Minute), cluster.Peer{ID: "d", Address: "d:7000"}); err != nil {
+		if err := v.nodes[v.otherThan(old)].AddMember(within(t, time.Minute), cluster.Peer{ID: "d", Address: "d:7000"}); err != nil {
 			t.Fatal(err)
 		}
 		test(t, v.nodes[old])

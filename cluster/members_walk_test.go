@@ -11,11 +11,11 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// TestClusterLivesThroughItsYears runs a cluster's life cycle under load: two members join, one
+// TestClusterLifeCycleUnderLoad runs a cluster's life cycle under load: two members join, one
 // fails permanently and is replaced, all restart in turn, the cluster shrinks, and all members
 // change address, first in turn and then at once. No acknowledged write is lost. Until the last
 // step stops all nodes, writes never stall for longer than an election.
-func TestClusterLivesThroughItsYears(t *testing.T) {
+func TestClusterLifeCycleUnderLoad(t *testing.T) {
 	tier.Slow(t)
 	tune := func(cfg *cluster.Config) {
 		withToken(cfg)

@@ -21,13 +21,13 @@ type membership struct {
 	peers []Peer
 	// clusterID is the ID from the node's identity. It is set before the transport opens.
 	clusterID string
-	// engine is set once Raft has started.
-	engine atomic.Pointer[raft.Raft]
-	// settled is set once this node may vote, and will not restart without its log. See
-	// Node.settle.
-	settled atomic.Bool
-	// newcomer is non-nil while this node has no log and may not participate.
-	newcomer atomic.Pointer[newcomer]
+	// raft is set once Raft has started.
+	raft atomic.Pointer[raft.Raft]
+	// mayVote is set once this node may vote, and will not restart without its log. See
+	// Node.recordFirstCatchUp.
+	mayVote atomic.Bool
+	// bootstrapProbe is non-nil while this node has no log and may not participate.
+	bootstrapProbe atomic.Pointer[bootstrapProbe]
 
 	mu struct {
 		sync.Mutex
@@ -38,58 +38,58 @@ type membership struct {
 		last      raft.Configuration
 		lastIndex uint64
 		changed   signal // fires when committed changes
-		// heard holds addresses learned outside the log, such as those that members report while
+		// learned holds addresses learned outside the log, such as those that members report while
 		// there is no leader to commit them.
-		heard map[string]string
+		learned map[string]string
 	}
 }
 
-// hear records addresses learned outside the log, keyed by member ID.
-func (m *membership) hear(addresses map[string]string) {
+// learnAddresses records addresses learned outside the log, keyed by member ID.
+func (m *membership) learnAddresses(addresses map[string]string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.mu.heard == nil {
-		m.mu.heard = make(map[string]string)
+	if m.mu.learned == nil {
+		m.mu.learned = make(map[string]string)
 	}
-	maps.Copy(m.mu.heard, addresses)
+	maps.Copy(m.mu.learned, addresses)
 }
 
-// heardOf returns the IDs of the members whose addresses were learned outside the log.
-func (m *membership) heardOf() []string {
+// learnedIDs returns the IDs of the members whose addresses were learned outside the log.
+func (m *membership) learnedIDs() []string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.Collect(maps.Keys(m.mu.heard))
+	return slices.Collect(maps.Keys(m.mu.learned))
 }
 
-// commit records a committed configuration, unless a newer one is known.
-func (m *membership) commit(index uint64, configuration raft.Configuration) {
+// setCommitted records a committed configuration, unless a newer one is known.
+func (m *membership) setCommitted(index uint64, configuration raft.Configuration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.commitLocked(index, configuration)
+	m.setCommittedLocked(index, configuration)
 }
 
-func (m *membership) commitLocked(index uint64, configuration raft.Configuration) {
+func (m *membership) setCommittedLocked(index uint64, configuration raft.Configuration) {
 	if index > m.mu.index {
 		m.mu.committed, m.mu.index = configuration, index
 		m.mu.changed.fire()
 	}
 }
 
-// found records a configuration that Raft reads from the log at startup. Only the last
+// observeStartupEntry records a configuration that Raft reads from the log at startup. Only the last
 // configuration in a log can be uncommitted, and the bootstrap entry is committed by definition.
-func (m *membership) found(entry *raft.Log) {
-	if entry.Type != raft.LogConfiguration || m.engine.Load() != nil {
+func (m *membership) observeStartupEntry(entry *raft.Log) {
+	if entry.Type != raft.LogConfiguration || m.raft.Load() != nil {
 		return
 	}
 	configuration := raft.DecodeConfiguration(entry.Data)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if entry.Index > m.mu.lastIndex {
-		m.commitLocked(m.mu.lastIndex, m.mu.last)
+		m.setCommittedLocked(m.mu.lastIndex, m.mu.last)
 		m.mu.last, m.mu.lastIndex = configuration, entry.Index
 	}
 	if entry.Index == 1 {
-		m.commitLocked(1, configuration)
+		m.setCommittedLocked(1, configuration)
 	}
 }
 
@@ -103,7 +103,7 @@ func (m *membership) committed() (configuration raft.Configuration, index uint64
 
 // latest returns the last configuration of this node's log.
 func (m *membership) latest() raft.Configuration {
-	if engine := m.engine.Load(); engine != nil {
+	if engine := m.raft.Load(); engine != nil {
 		return engine.GetConfiguration().Configuration()
 	}
 	configuration, _, _ := m.committed()
@@ -159,7 +159,7 @@ func (m *membership) addresses(id string) []string {
 		}
 	}
 	m.mu.Lock()
-	add(m.mu.heard[id])
+	add(m.mu.learned[id])
 	m.mu.Unlock()
 	if len(found) == 0 && checkAddress(id) == nil {
 		return []string{id} // the member's ID is its address
@@ -175,17 +175,17 @@ func (m *membership) address(id string) (string, bool) {
 	return "", false
 }
 
-// startLog wraps the log to observe the configurations that Raft reads at startup.
-type startLog struct {
+// startupLog wraps the log to observe the configurations that Raft reads at startup.
+type startupLog struct {
 	raft.LogStore
 	members *membership
 }
 
 // GetLog implements raft.LogStore.
-func (l startLog) GetLog(index uint64, entry *raft.Log) error {
+func (l startupLog) GetLog(index uint64, entry *raft.Log) error {
 	err := l.LogStore.GetLog(index, entry)
 	if err == nil {
-		l.members.found(entry)
+		l.members.observeStartupEntry(entry)
 	}
 	return err
 }

@@ -11,7 +11,7 @@ func systemMemoryLimit() uint64 {
 	if err != nil {
 		return unlimitedMemory
 	}
-	var number [8]byte // Sysctl drops a trailing zero byte
-	copy(number[:], value)
-	return binary.LittleEndian.Uint64(number[:])
+	var boolToUint [8]byte // Sysctl drops a trailing zero byte
+	copy(boolToUint[:], value)
+	return binary.LittleEndian.Uint64(boolToUint[:])
 }

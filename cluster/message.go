@@ -24,41 +24,41 @@ import (
 //	                                           items, disk low, writes, write time in microseconds
 //	kindJoin *      application, as JSON       admission, as JSON
 //	kindChange      change, as JSON            changed, as JSON
-//	kindStanding    empty                      applied index, willing to vote
+//	kindProgress    empty                      applied index, willing to vote
 //	kindMember      the sender's address       whether the sender is a member
-//	kindAttend      empty                      none until the receiver stops
-//	kindSucceed     last log index and term    empty to agree, or an error with the objection
-//	kindLog         empty (sender has no log)  whether any member is known to have a log
+//	kindLivenessPoll      empty                      none until the receiver stops
+//	kindFailover     last log index and term    empty to agree, or an error with the objection
+//	kindHasLog         empty (sender has no log)  whether any member is known to have a log
 //	kindInstance *  member ID                  Node.instance; empty if the receiver has another ID
 //	kindMemory      voters' budgets, as JSON   the receiver's memory budget
 //	kindReadInTerm  the sender's term          read index
 //	kindOrigin *    member ID                  origin, as JSON; zero if the receiver has another ID
 const (
-	kindForward    transport.Kind = 1  // commands for the leader: forward.go
-	kindReadIndex  transport.Kind = 2  // read index for a linearizable read: readindex.go
-	kindTerm       transport.Kind = 3  // a member's current term: readindex.go
-	kindCommitted  transport.Kind = 4  // commit index notification: commitnotice.go
-	kindLevel      transport.Kind = 5  // the highest feature level that a member supports: level.go
-	kindCheckpoint transport.Kind = 6  // the last checkpoint of a member: divergence.go
-	kindJoin       transport.Kind = 8  // join request: join.go
-	kindChange     transport.Kind = 9  // membership change, for the leader: change.go
-	kindStanding   transport.Kind = 10 // a member's replication progress: step.go
-	kindMember     transport.Kind = 11 // whether the sender is still a member: removal.go
-	kindReport     transport.Kind = 12 // health poll: survey.go
-	kindAttend     transport.Kind = 13 // liveness long poll to the leader: succession.go
-	kindSucceed    transport.Kind = 14 // request to replace a dead leader: succession.go
-	kindLog        transport.Kind = 15 // whether the cluster is bootstrapped: newcomer.go
-	kindInstance   transport.Kind = 16 // which process runs a member ID: renewal.go
-	kindReadInTerm transport.Kind = 17 // kindReadIndex with the sender's term: readindex.go
-	kindMemory     transport.Kind = 20 // memory budgets: memory.go
-	kindOrigin     transport.Kind = 24 // which cluster a node belongs to: peers.go
+	kindForward      transport.Kind = 1  // commands for the leader: forward.go
+	kindReadIndex    transport.Kind = 2  // read index for a linearizable read: readindex.go
+	kindTerm         transport.Kind = 3  // a member's current term: readindex.go
+	kindCommitted    transport.Kind = 4  // commit index notification: commitnotice.go
+	kindLevel        transport.Kind = 5  // the highest feature level that a member supports: level.go
+	kindCheckpoint   transport.Kind = 6  // the last checkpoint of a member: divergence.go
+	kindJoin         transport.Kind = 8  // join request: join.go
+	kindChange       transport.Kind = 9  // membership change, for the leader: change.go
+	kindProgress     transport.Kind = 10 // a member's replication progress: configstep.go
+	kindMember       transport.Kind = 11 // whether the sender is still a member: removal.go
+	kindReport       transport.Kind = 12 // health poll: survey.go
+	kindLivenessPoll transport.Kind = 13 // liveness long poll to the leader: fastfailover.go
+	kindFailover     transport.Kind = 14 // request to replace a dead leader: fastfailover.go
+	kindHasLog       transport.Kind = 15 // whether the cluster is bootstrapped: bootstrapprobe.go
+	kindInstance     transport.Kind = 16 // which process runs a member ID: readmission.go
+	kindReadInTerm   transport.Kind = 17 // kindReadIndex with the sender's term: readindex.go
+	kindMemory       transport.Kind = 20 // memory budgets: memory.go
+	kindOrigin       transport.Kind = 24 // which cluster a node belongs to: peers.go
 )
 
 // The status byte of a response to kindForward.
 const (
 	forwardOK byte = 0
-	// forwardRefused means that the commands were not proposed, for example by a non-leader.
-	forwardRefused byte = 1
+	// forwardRejected means that the commands were not proposed, for example by a non-leader.
+	forwardRejected byte = 1
 	// forwardUnknown means that the commands may have been proposed, and the outcome is unknown.
 	forwardUnknown byte = 2
 )
@@ -66,8 +66,8 @@ const (
 func encodeForwarded(result proposed, err error) []byte {
 	if err != nil {
 		status := forwardUnknown
-		if certain(err) {
-			status = forwardRefused
+		if notProposed(err) {
+			status = forwardRejected
 		}
 		return append([]byte{status}, err.Error()...)
 	}
@@ -82,8 +82,8 @@ func decodeForwarded(body []byte) (proposed, error) {
 	status, rest := body[0], body[1:]
 	switch status {
 	case forwardOK:
-	case forwardRefused:
-		return proposed{}, certainError{fmt.Errorf("rejected by the leader: %s", rest)}
+	case forwardRejected:
+		return proposed{}, notProposedError{fmt.Errorf("rejected by the leader: %s", rest)}
 	case forwardUnknown:
 		return proposed{}, fmt.Errorf("the leader could not confirm the commit: %s", rest)
 	default:

@@ -25,7 +25,7 @@ func TestForwardedAnswersAreReadAsTheyWereWritten(t *testing.T) {
 		body    []byte
 		certain bool
 	}{
-		"a refusal":                 {encodeForwarded(proposed{}, certainError{errors.New("not leader")}), true},
+		"a refusal":                 {encodeForwarded(proposed{}, notProposedError{errors.New("not leader")}), true},
 		"a loss":                    {encodeForwarded(proposed{}, errors.New("leadership lost")), false},
 		"nothing":                   {nil, false},
 		"an unknown status":         {[]byte{9, 1, 1}, false},
@@ -34,8 +34,8 @@ func TestForwardedAnswersAreReadAsTheyWereWritten(t *testing.T) {
 		"a number that never ends":  {append([]byte{forwardOK}, bytes.Repeat([]byte{0xff}, 20)...), false},
 		"a number in a longer form": {[]byte{forwardOK, 0x81, 0x00, 0x01, 0x00}, false},
 	} {
-		if _, err := decodeForwarded(test.body); err == nil || certain(err) != test.certain {
-			t.Errorf("%s: %v, certain %v", name, err, certain(err))
+		if _, err := decodeForwarded(test.body); err == nil || notProposed(err) != test.certain {
+			t.Errorf("%s: %v, certain %v", name, err, notProposed(err))
 		}
 	}
 }
@@ -46,20 +46,20 @@ func TestBytesOfMessages(t *testing.T) {
 	result := proposed{index: 300, term: 7, answers: []fsm.Answer{{Revision: 9}}}
 	for name, test := range map[string]struct{ got, want []byte }{
 		"forwarded":  {encodeForwarded(result, nil), []byte{0, 0xac, 0x02, 7, 1, 0, 0, 9, 0, 0, 0}},
-		"refused":    {encodeForwarded(proposed{}, certainError{errors.New("no")}), []byte{1, 'n', 'o'}},
+		"refused":    {encodeForwarded(proposed{}, notProposedError{errors.New("no")}), []byte{1, 'n', 'o'}},
 		"unknown":    {encodeForwarded(proposed{}, errors.New("no")), []byte{2, 'n', 'o'}},
 		"committed":  {encodeNumbers(300, 7), []byte{0xac, 0x02, 7}},
 		"read index": {encodeNumbers(0), []byte{0}},
 		"report": {(&MemberReport{Role: RoleLeader, Term: 2, Ready: true, Revision: 300, Items: 5, Writes: 4, WriteTime: 9 * time.Microsecond}).encode(),
 			[]byte{3, 2, 1, 0xac, 0x02, 5, 0, 4, 9}},
 		"kinds":      {[]byte{byte(kindForward), byte(kindReadIndex), byte(kindTerm), byte(kindCommitted)}, []byte{1, 2, 3, 4}},
-		"membership": {[]byte{byte(kindJoin), byte(kindChange), byte(kindStanding), byte(kindMember)}, []byte{8, 9, 10, 11}},
-		"succession": {[]byte{byte(kindAttend), byte(kindSucceed)}, []byte{13, 14}},
-		"change":     {encoded(t, change{Action: actMove, Member: "a", Address: "b:1"}), []byte(`{"action":"move","member":"a","address":"b:1"}`)},
-		"changed":    {encoded(t, changed{Leader: "a", Term: 7}), []byte(`{"leader":"a","term":7}`)},
-		"refusal":    {encoded(t, changed{Refusal: "majority", Text: "no"}), []byte(`{"refusal":"majority","text":"no"}`)},
-		"join":       {encoded(t, application{Cluster: "c", ID: "a", Address: "a:1", Token: "t"}), []byte(`{"cluster":"c","id":"a","address":"a:1","token":"t"}`)},
-		"admission": {encoded(t, admission{changed: changed{Leader: "a", Term: 7}, Founders: []string{"a"}, Members: map[string]string{"a": "a:1"}}),
+		"membership": {[]byte{byte(kindJoin), byte(kindChange), byte(kindProgress), byte(kindMember)}, []byte{8, 9, 10, 11}},
+		"succession": {[]byte{byte(kindLivenessPoll), byte(kindFailover)}, []byte{13, 14}},
+		"change":     {encoded(t, memberChange{Action: actMove, Member: "a", Address: "b:1"}), []byte(`{"action":"move","member":"a","address":"b:1"}`)},
+		"changed":    {encoded(t, changeResult{Leader: "a", Term: 7}), []byte(`{"leader":"a","term":7}`)},
+		"refusal":    {encoded(t, changeResult{Rejection: "majority", Text: "no"}), []byte(`{"refusal":"majority","text":"no"}`)},
+		"join":       {encoded(t, joinRequest{Cluster: "c", ID: "a", Address: "a:1", Token: "t"}), []byte(`{"cluster":"c","id":"a","address":"a:1","token":"t"}`)},
+		"admission": {encoded(t, joinResponse{changeResult: changeResult{Leader: "a", Term: 7}, InitialMembers: []string{"a"}, Members: map[string]string{"a": "a:1"}}),
 			[]byte(`{"leader":"a","term":7,"founders":["a"],"members":{"a":"a:1"}}`)},
 	} {
 		if !bytes.Equal(test.got, test.want) {
@@ -112,9 +112,9 @@ func FuzzDecodeForwarded(f *testing.F) {
 func FuzzRequestOfAMember(f *testing.F) {
 	for kind, body := range map[transport.Kind][]byte{
 		kindForward: fsm.AppendList(nil, [][]byte{fsm.EncodeTick(1)}), kindReadIndex: nil, kindTerm: nil, kindCommitted: encodeNumbers(1, 1),
-		kindLevel: nil, kindCheckpoint: nil, kindStanding: nil, kindMember: []byte("a:1"), kindReport: nil, kindLog: nil,
+		kindLevel: nil, kindCheckpoint: nil, kindProgress: nil, kindMember: []byte("a:1"), kindReport: nil, kindHasLog: nil,
 		kindChange: []byte(`{"action":"add","member":"b","address":"b:1","empty":true}`), kindInstance: []byte("a"),
-		kindReadInTerm: encodeNumbers(2), kindSucceed: encodeNumbers(1, 1), kindJoin: []byte(`{"cluster":"gstate","id":"b","address":"b:1","token":"t"}`),
+		kindReadInTerm: encodeNumbers(2), kindFailover: encodeNumbers(1, 1), kindJoin: []byte(`{"cluster":"gstate","id":"b","address":"b:1","token":"t"}`),
 	} {
 		f.Add(byte(kind), body)
 	}
@@ -148,12 +148,12 @@ func FuzzAnswerOfAMember(f *testing.F) {
 		if report.decode(data) == nil && new(MemberReport).decode(report.encode()) != nil {
 			t.Errorf("%x is read as %+v, which is no report", data, report)
 		}
-		var answer admission
+		var answer joinResponse
 		if json.Unmarshal(data, &answer) != nil || answer.err() != nil {
 			return
 		}
 		n := &Node{members: new(membership), log: hclog.NewNullLogger()}
-		if n.enter(answer) == nil && (len(n.identity.Members) == 0 || n.admission.Term == 0) {
+		if n.completeJoin(answer) == nil && (len(n.identity.Members) == 0 || n.joinResponse.Term == 0) {
 			t.Errorf("%q admits to no cluster", data)
 		}
 	})

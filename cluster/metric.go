@@ -67,8 +67,8 @@ func timestamp(name, help string, at time.Time) Metric {
 	return gauge(name, help, float64(at.UnixMilli())/1000)
 }
 
-// state returns a gauge that is 1 for true and 0 for false.
-func state(name, help string, is bool) Metric {
+// boolGauge returns a gauge that is 1 for true and 0 for false.
+func boolGauge(name, help string, is bool) Metric {
 	if is {
 		return gauge(name, help, 1)
 	}

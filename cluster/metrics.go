@@ -43,13 +43,13 @@ func (n *Node) clusterMetrics() []Metric {
 		if member.Self || status.Leader != n.cfg.ID {
 			continue
 		}
-		silent := min(time.Since(member.LastContact), n.leadership.lasts())
+		silent := min(time.Since(member.LastContact), n.leadership.sinceChange())
 		lag.Samples = append(lag.Samples, Sample{Label: member.ID, Value: float64(member.Behind)})
 		silence.Samples = append(silence.Samples, Sample{Label: member.ID, Value: silent.Seconds()})
 	}
 	return []Metric{
-		state("gstate_ready", "1 if this node knows a leader, has caught up since it started and can store entries, otherwise 0.", status.Ready),
-		state("gstate_leading", "1 if this node is the leader, otherwise 0.", status.Role == RoleLeader),
+		boolGauge("gstate_ready", "1 if this node knows a leader, has caught up since it started and can store entries, otherwise 0.", status.Ready),
+		boolGauge("gstate_leading", "1 if this node is the leader, otherwise 0.", status.Role == RoleLeader),
 		gauge("gstate_leaderless_seconds", "Time for which this node has had no leader, or 0 if it has one.", n.leadership.leaderless().Seconds()),
 		gauge("gstate_term", "Current Raft term. It increases with each election.", status.Term),
 		counter("gstate_leader_changes_total", "Leader changes seen by this node.", n.leadership.leaders.Load()),
@@ -60,8 +60,8 @@ func (n *Node) clusterMetrics() []Metric {
 }
 
 func (n *Node) stateMetrics() []Metric {
-	now := n.progress.now()
-	watches, queries := n.hub.counts()
+	now := n.applied.now()
+	watches, queries := n.watches.counts()
 	taken := 0.0
 	for _, quota := range n.Quotas() {
 		taken = max(taken, quota.Share())
@@ -80,13 +80,13 @@ func (n *Node) stateMetrics() []Metric {
 }
 
 func (n *Node) diskMetrics() []Metric {
-	status, made := n.Status(), n.stores.covered.made.Load()
+	status, made := n.Status(), n.stores.snapshotLog.lastSnapshot.Load()
 	return []Metric{
-		distribution("gstate_log_write_seconds", "Time to append entries to the Raft log, including fsync.", n.stores.stored.writes.times()),
+		distribution("gstate_log_write_seconds", "Time to append entries to the Raft log, including fsync.", n.stores.logStore.writes.times()),
 		gauge("gstate_log_entries", "Entries in the Raft log.", n.stores.entries()),
 		gauge("gstate_log_file_bytes", "Size of the Raft log on disk.", n.logFileBytes()),
 		gauge("gstate_disk_free_bytes", "Free space on the file system of the data directory, or 0 if unknown.", status.DiskFree),
-		state("gstate_disk_low", "1 if free disk space is below the warning threshold, otherwise 0.", status.DiskLow),
+		boolGauge("gstate_disk_low", "1 if free disk space is below the warning threshold, otherwise 0.", status.DiskLow),
 		gauge("gstate_commit_index", "Index of the last log entry that this node knows to be committed.", status.CommitIndex),
 		gauge("gstate_applied_index", "Index of the last log entry applied to this node's state machine.", status.AppliedIndex),
 		gauge("gstate_snapshot_index", "Index of the last log entry covered by a snapshot on this node.", status.SnapshotIndex),

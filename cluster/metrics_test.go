@@ -131,7 +131,7 @@ func TestFailedWritesAreCountedByReason(t *testing.T) {
 	})
 }
 
-func TestLeaderKnowsHowFarTheOthersAre(t *testing.T) {
+func TestLeaderExportsMemberLag(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		leader, id := v.leader(), v.follower()
 		v.net.Isolate(id)
@@ -212,7 +212,7 @@ func TestSnapshotsAreMeasured(t *testing.T) {
 		if _, err := v.nodes["a"].Set(within(t, time.Minute), path("a"), strings.Repeat("v", 1000)); err != nil {
 			t.Fatal(err)
 		}
-		comeToRest()
+		awaitIdle()
 		time.Sleep(time.Minute)
 		at, _ := measured(t, v.nodes["a"], "gstate_snapshot_timestamp_seconds", "")
 		bytes, _ := measured(t, v.nodes["a"], "gstate_snapshot_bytes", "")
@@ -278,7 +278,7 @@ func TestTraceFollowsAWriteOnItsWay(t *testing.T) {
 			t.Fatal(err)
 		}
 		v.net.Delay(id, leader, 100*time.Millisecond)
-		_, refused := node.Insert(ctx, path("a"), 1)
+		_, rejected := node.Insert(ctx, path("a"), 1)
 		short, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
 		defer cancel()
 		_, unknown := node.Set(short, path("b"), 1)
@@ -292,7 +292,7 @@ func TestTraceFollowsAWriteOnItsWay(t *testing.T) {
 		for i, want := range []struct {
 			err   error
 			times int
-		}{{nil, 4}, {refused, 4}, {unknown, 2}, {unsent, 1}} {
+		}{{nil, 4}, {rejected, 4}, {unknown, 2}, {unsent, 1}} {
 			got, times := traces[i], 0
 			for last, at := range []time.Time{got.Queued, got.Sent, got.Committed, got.Applied} {
 				if !at.IsZero() && times == last {
@@ -309,8 +309,8 @@ func TestTraceFollowsAWriteOnItsWay(t *testing.T) {
 	})
 }
 
-// TestEndOfACertificateIsAMetric also checks that the metric has no sample without a certificate.
-func TestEndOfACertificateIsAMetric(t *testing.T) {
+// TestCertificateExpiryIsAMetric also checks that the metric has no sample without a certificate.
+func TestCertificateExpiryIsAMetric(t *testing.T) {
 	authority, err := certs.NewAuthority()
 	if err != nil {
 		t.Fatal(err)

@@ -24,39 +24,39 @@ type Node struct {
 	cfg      Config
 	identity identity
 	log      hclog.Logger
-	// known is the highest feature level that this node supports.
-	known fsm.Level
+	// knownLevel is the highest feature level that this node supports.
+	knownLevel fsm.Level
 	// opened is when Open was called.
 	opened time.Time
 	// levelTried is closed once this node has tried to raise the feature level.
 	levelTried chan struct{}
-	// engineLog is Raft's logger.
-	engineLog *engineLog
+	// raftLogger is Raft's logger.
+	raftLogger *raftLogger
 
-	machine       *fsm.Machine
-	applier       *restoredMachine
-	progress      progress
-	hub           *hub
-	stores        *stores
-	transport     *transport.Transport
-	raftTransport *raftTransport
-	raft          *raft.Raft
-	leadership    *leadership
-	proposer      *proposer
-	outbox        *outbox
-	readIndex     readIndexes
-	notices       *notices
-	contention    contention
-	room          room
-	budgets       budgets
-	growth        growthLimiter
-	announcers    atomic.Pointer[[]*announcer]
+	machine         *fsm.Machine
+	applier         *raftFSM
+	applied         appliedState
+	watches         *watchRegistry
+	stores          *stores
+	transport       *transport.Transport
+	raftTransport   *raftTransport
+	raft            *raft.Raft
+	leadership      *leadership
+	proposer        *proposer
+	outbox          *outbox
+	readIndex       readIndexes
+	notices         *noticeReceiver
+	contention      contention
+	disk            diskState
+	budgets         budgets
+	growth          growthLimiter
+	commitNotifiers atomic.Pointer[[]*commitNotifier]
 
 	members *membership
 	// changing is a semaphore that limits the leader to one membership change at a time.
 	changing chan struct{}
-	// admission is the cluster's response if this node joined or rejoined during Open, else nil.
-	admission *admission
+	// joinResponse is the cluster's response if this node joined or rejoined during Open, else nil.
+	joinResponse *joinResponse
 	// instance is a random token that distinguishes this node from others with the same ID.
 	instance string
 	// ownsLog reports that the log is in the data directory, not supplied by Tune.
@@ -64,8 +64,8 @@ type Node struct {
 	// identityChange guards changes of identity after Open.
 	identityChange sync.Mutex
 
-	life lifetime
-	done chan struct{}
+	lifecycle lifecycle
+	done      chan struct{}
 }
 
 // Open starts a node and returns once it is running. It does not wait for a quorum,
@@ -99,20 +99,20 @@ func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("opening member %q: %w", cfg.ID, context.Cause(ctx))
 	}
-	n := &Node{cfg: cfg.withDefaults(), known: known, instance: rand.Text(), done: make(chan struct{}), contention: make(contention, 1)}
+	n := &Node{cfg: cfg.withDefaults(), knownLevel: known, instance: rand.Text(), done: make(chan struct{}), contention: make(contention, 1)}
 	n.changing = make(chan struct{}, 1)
 	n.opened = time.Now()
 	n.growth.turn = make(chan struct{}, 1)
-	n.progress.mu.history.maxBytes = n.cfg.memoryShare(32, 4<<20, historyBytes)
+	n.applied.mu.history.maxBytes = n.cfg.memoryShare(32, 4<<20, historyBytes)
 	n.members = &membership{peers: n.cfg.Peers}
 	n.log = n.cfg.Logger.Named("gstate")
-	n.engineLog = newEngineLog(n.log.Named("raft"))
-	n.life.init()
+	n.raftLogger = newRaftLogger(n.log.Named("raft"))
+	n.lifecycle.init()
 	n.levelTried = make(chan struct{})
 	n.machine = fsm.NewAt(known, n.published)
-	n.progress.behind.Store(true)
-	n.progress.publish(n.machine.State())
-	n.hub = newHub(&n.progress)
+	n.applied.behind.Store(true)
+	n.applied.publish(n.machine.State())
+	n.watches = newWatchRegistry(&n.applied)
 	if err := n.open(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("opening member %q: %w", cfg.ID, err), n.teardown())
 	}
@@ -149,11 +149,11 @@ func (n *Node) open(ctx context.Context) error {
 		engine.Config.BatchApplyCh = false             // a buffered entry's future would hang at shutdown
 		engine.Config.NoSnapshotRestoreOnStart = false // the state is held only in memory
 	}
-	if err := n.openFolder(engine); err != nil {
+	if err := n.openDataDir(engine); err != nil {
 		return err
 	}
-	n.lookAtRoom()
-	if n.cfg.joins() && !n.identity.Formed && !n.identity.Rejoins {
+	n.updateFreeSpace()
+	if n.cfg.joins() && !n.identity.Bootstrapped && !n.identity.Rejoins {
 		if err := n.join(ctx); err != nil {
 			return err
 		}
@@ -164,9 +164,9 @@ func (n *Node) open(ctx context.Context) error {
 		Listen:  n.cfg.Listen,
 		Cluster: n.identity.ClusterID,
 		ID:      n.cfg.ID,
-		// Non-members may connect, and are authorized per RPC; see stranger.go.
+		// Non-members may connect, and are authorized per RPC; see authorize.go.
 		Known:        func(string) bool { return true },
-		Heeded:       n.members.heeds,
+		Heeded:       n.members.authorized,
 		Resolve:      n.members.address,
 		Alternatives: n.members.addresses,
 		Logger:       n.log.Named("transport"),
@@ -185,24 +185,24 @@ func (n *Node) open(ctx context.Context) error {
 	if err := n.checkPeers(ctx); err != nil {
 		return err
 	}
-	n.raftTransport = newRaftTransport(t, n.stores, n.members, &n.room, n.engineLog,
-		&contacts{log: n.log, patience: n.cfg.HeartbeatTimeout})
+	n.raftTransport = newRaftTransport(t, n.stores, n.members, &n.disk, n.raftLogger,
+		&peerTracker{log: n.log, warnAfter: n.cfg.HeartbeatTimeout})
 	if err := n.openRaft(engine); err != nil {
 		return err
 	}
-	n.raftTransport.engine.Store(n.raft)
+	n.raftTransport.raft.Store(n.raft)
 	n.assemble(notify)
 	return nil
 }
 
-// openFolder claims the data directory and opens the stores. A node needs no directory if Tune
+// openDataDir claims the data directory and opens the stores. A node needs no directory if Tune
 // supplies all its stores.
-func (n *Node) openFolder(engine *Engine) (err error) {
+func (n *Node) openDataDir(engine *Engine) (err error) {
 	n.identity = newIdentity(n.cfg)
 	if n.cfg.Dir != "" {
-		n.identity, err = claimFolder(n.cfg)
-		err = cmp.Or(err, checkEvidence(n.cfg.Dir))
-	} else if !engine.ownStores() {
+		n.identity, err = claimDataDir(n.cfg)
+		err = cmp.Or(err, checkNotDiverged(n.cfg.Dir))
+	} else if !engine.hasAllStores() {
 		err = fmt.Errorf("%w configuration: Dir is empty, and Tune did not supply all three stores", ErrInvalid)
 	}
 	if err != nil {
@@ -212,13 +212,13 @@ func (n *Node) openFolder(engine *Engine) (err error) {
 		return err
 	}
 	if n.cfg.Dir == "" && n.cfg.joins() {
-		n.identity, err = n.recallIdentity(n.identity)
-	} else if n.cfg.joins() && n.identity.Formed && engine.Logs == nil && n.stores.unused() {
+		n.identity, err = n.loadIdentity(n.identity)
+	} else if n.cfg.joins() && n.identity.Bootstrapped && engine.Logs == nil && n.stores.unused() {
 		// The node was started with a peer list, but never took part in that cluster. Its
 		// directory counts as empty, so that it can join instead.
-		err = errors.Join(n.stores.close(), n.noteIdentity(func(i *identity) { i.Formed = false }))
+		err = errors.Join(n.stores.close(), n.updateIdentity(func(i *identity) { i.Bootstrapped = false }))
 		if n.stores = nil; err == nil {
-			return n.openFolder(engine)
+			return n.openDataDir(engine)
 		}
 	}
 	return err
@@ -247,26 +247,26 @@ func (n *Node) openRaft(engine *Engine) error {
 
 func (n *Node) startRaft(engine *Engine) error {
 	cfg, stores := engine.Config, n.stores
-	stores.parallel.leads = func() bool {
-		started := n.members.engine.Load()
+	stores.parallel.isLeader = func() bool {
+		started := n.members.raft.Load()
 		return started != nil && started.State() == raft.Leader
 	}
-	if err := n.form(cfg); err != nil {
+	if err := n.bootstrap(cfg); err != nil {
 		return fmt.Errorf("bootstrapping the cluster: %w", err)
 	}
-	if err := n.classify(); err != nil {
+	if err := n.initParticipation(); err != nil {
 		return err
 	}
-	if n.ownsLog = n.cfg.Dir != "" && engine.Logs == nil; n.ownsLog && n.admission == nil {
-		if err := n.identity.markFormed(n.cfg.Dir); err != nil {
+	if n.ownsLog = n.cfg.Dir != "" && engine.Logs == nil; n.ownsLog && n.joinResponse == nil {
+		if err := n.identity.markBootstrapped(n.cfg.Dir); err != nil {
 			return err
 		}
 	}
-	n.applier = &restoredMachine{
-		Machine: n.machine, log: stores.covered, own: stores.parallel, members: n.members,
-		committed: n.announceLast,
+	n.applier = &raftFSM{
+		Machine: n.machine, log: stores.snapshotLog, parallel: stores.parallel, members: n.members,
+		committed: n.notifyIfLast,
 	}
-	logs := startLog{stores.logs, n.members}
+	logs := startupLog{stores.logs, n.members}
 	err := catchFaults(func() (err error) {
 		n.raft, err = raft.NewRaft(cfg, n.applier, logs, stores.stable, stores.snapshots, n.raftTransport)
 		return err
@@ -274,14 +274,14 @@ func (n *Node) startRaft(engine *Engine) error {
 	if err != nil {
 		return fmt.Errorf("starting from the data directory: %w", cmp.Or(n.Err(), err))
 	}
-	n.members.engine.Store(n.raft)
-	return n.electLone()
+	n.members.raft.Store(n.raft)
+	return n.electSoleVoter()
 }
 
-// electLone makes a sole voter start an election without waiting for the heartbeat timeout. Raft
-// checks for a leader immediately when its timeout is shortened, so electLone lengthens the timeout
+// electSoleVoter makes a sole voter start an election without waiting for the heartbeat timeout. Raft
+// checks for a leader immediately when its timeout is shortened, so electSoleVoter lengthens the timeout
 // and then restores it.
-func (n *Node) electLone() error {
+func (n *Node) electSoleVoter() error {
 	if !n.isSoleVoter() {
 		return nil
 	}
@@ -291,37 +291,37 @@ func (n *Node) electLone() error {
 	return errors.Join(n.raft.ReloadConfig(longer), n.raft.ReloadConfig(own))
 }
 
-// form writes the bootstrap entry or, for a member that has just joined, the initial vote. Raft
+// bootstrap writes the bootstrap entry or, for a member that has just joined, the initial vote. Raft
 // stores its term before the bootstrap entry. After a crash between the two writes, Raft would
 // refuse to bootstrap, as for a member that has lost its log; form completes the bootstrap instead.
-func (n *Node) form(cfg *raft.Config) error {
+func (n *Node) bootstrap(cfg *raft.Config) error {
 	stores := n.stores
 	last, err := stores.logs.LastIndex()
 	if err != nil || last > 0 {
 		return err
 	}
-	if n.admission != nil {
-		return n.admission.vote(stores.stable)
+	if n.joinResponse != nil {
+		return n.joinResponse.storeAdmission(stores.stable)
 	}
-	if stores.covered.newest() > 0 {
+	if stores.snapshotLog.newest() > 0 {
 		return nil
 	}
-	if n.identity.Formed {
+	if n.identity.Bootstrapped {
 		return fmt.Errorf("%w: %w", ErrCorrupt, errLogGone)
 	}
-	err = raft.BootstrapCluster(cfg, stores.logs, forming{stores.stable}, stores.snapshots, n.raftTransport, formationOf(n.identity.Members))
+	err = raft.BootstrapCluster(cfg, stores.logs, bootstrapStore{stores.stable}, stores.snapshots, n.raftTransport, bootstrapConfiguration(n.identity.Members))
 	if errors.Is(err, raft.ErrCantBootstrap) {
 		return fmt.Errorf("%w: %w", ErrCorrupt, errLogGone)
 	}
 	return err
 }
 
-// forming hides term 1, which an interrupted bootstrap leaves behind, from raft.BootstrapCluster.
+// bootstrapStore hides term 1, which an interrupted bootstrap leaves behind, from raft.BootstrapCluster.
 // Later terms are not hidden, because they must never be overwritten.
-type forming struct{ raft.StableStore }
+type bootstrapStore struct{ raft.StableStore }
 
 // GetUint64 implements raft.StableStore.
-func (f forming) GetUint64(key []byte) (uint64, error) {
+func (f bootstrapStore) GetUint64(key []byte) (uint64, error) {
 	value, err := f.StableStore.GetUint64(key)
 	if value <= 1 {
 		value = 0
@@ -329,11 +329,11 @@ func (f forming) GetUint64(key []byte) (uint64, error) {
 	return value, err
 }
 
-// formationOf returns the bootstrap configuration. It omits addresses, which may differ between the
+// bootstrapConfiguration returns the bootstrap configuration. It omits addresses, which may differ between the
 // initial members' peer lists; see membership.
-func formationOf(founders []string) raft.Configuration {
+func bootstrapConfiguration(initialMembers []string) raft.Configuration {
 	var formation raft.Configuration
-	for _, id := range founders {
+	for _, id := range initialMembers {
 		formation.Servers = append(formation.Servers, raft.Server{
 			ID:      raft.ServerID(id),
 			Address: raft.ServerAddress(id),
@@ -350,85 +350,85 @@ func (n *Node) raftConfig(notify chan<- bool) *raft.Config {
 	cfg.LeaderLeaseTimeout = cfg.HeartbeatTimeout / 2
 	// An idle leader resends its commit index this often, in case a commit notification was lost.
 	cfg.CommitTimeout = min(cfg.HeartbeatTimeout, DefaultHeartbeatTimeout) / 4
-	cfg.MaxAppendEntries = n.cfg.memoryShare(32*fsm.MaxCommandBytes, 2, appendedEntries)
+	cfg.MaxAppendEntries = n.cfg.memoryShare(32*fsm.MaxCommandBytes, 2, maxAppendEntries)
 	cfg.TrailingLogs = n.cfg.TrailingLogs
 	// The snapshotter triggers snapshots instead of Raft.
 	cfg.SnapshotThreshold = math.MaxUint64
 	cfg.SnapshotInterval = 24 * time.Hour
 	cfg.NotifyCh = notify
-	cfg.Logger = n.engineLog
+	cfg.Logger = n.raftLogger
 	cfg.NoLegacyTelemetry = true
 	return cfg
 }
 
-// appendedEntries is the most entries in one AppendEntries RPC. Each entry is a batch of commands,
+// maxAppendEntries is the most entries in one AppendEntries RPC. Each entry is a batch of commands,
 // so Raft's default of 64 is too high.
-const appendedEntries = 16
+const maxAppendEntries = 16
 
 // assemble wires up the components that depend on Raft.
 func (n *Node) assemble(notify <-chan bool) {
 	n.leadership = newLeadership(n.raft, notify, n.log)
-	n.leadership.answering, n.leadership.later = n.answering, n.raftTransport.later
+	n.leadership.reachableVoters, n.leadership.newerTerms = n.reachableVoters, n.raftTransport.newerTerms
 	n.proposer = newProposer(n.raft)
-	n.outbox = newOutbox(n, &n.room, n.cfg.LeaderWait)
+	n.outbox = newOutbox(n, &n.disk, n.cfg.LeaderWait)
 	n.outbox.maxBytes = n.cfg.memoryShare(32, 2*fsm.MaxCommandBytes, queuedBytes)
 	n.outbox.trace = n.cfg.Trace
 	n.readIndex.ask, n.readIndex.start = n.askReadIndex, n.start
-	n.notices = newNotices(n.stores.stored, func(news notice) {
-		n.raftTransport.inject(n.life.ctx, news.request())
+	n.notices = newNoticeReceiver(n.stores.logStore, func(news commitNotice) {
+		n.raftTransport.inject(n.lifecycle.ctx, news.request())
 	})
-	n.transport.Handle(kindForward, n.members.only(n.serveForward))
-	n.transport.Handle(kindReadIndex, n.members.only(n.serveReadIndex))
-	n.transport.Handle(kindReadInTerm, n.members.only(n.serveReadInTerm))
+	n.transport.Handle(kindForward, n.members.membersOnly(n.serveForward))
+	n.transport.Handle(kindReadIndex, n.members.membersOnly(n.serveReadIndex))
+	n.transport.Handle(kindReadInTerm, n.members.membersOnly(n.serveReadInTerm))
 	n.transport.Handle(kindTerm, n.serveTerm)
-	n.transport.Handle(kindCommitted, n.members.only(n.serveCommitted))
+	n.transport.Handle(kindCommitted, n.members.membersOnly(n.serveCommitted))
 	n.transport.Handle(kindLevel, n.serveLevel)
-	n.transport.Handle(kindCheckpoint, n.members.only(n.serveCheckpoint))
-	n.transport.Handle(kindReport, n.members.only(n.serveReport))
-	n.transport.Handle(kindMemory, n.members.only(n.serveMemory))
+	n.transport.Handle(kindCheckpoint, n.members.membersOnly(n.serveCheckpoint))
+	n.transport.Handle(kindReport, n.members.membersOnly(n.serveReport))
+	n.transport.Handle(kindMemory, n.members.membersOnly(n.serveMemory))
 	n.transport.Handle(kindChange, n.serveChange)
-	n.transport.Handle(kindStanding, n.serveStanding)
+	n.transport.Handle(kindProgress, n.serveProgress)
 	n.transport.Handle(kindMember, n.serveMember)
-	n.transport.Handle(kindAttend, n.serveAttend)
-	n.transport.Handle(kindSucceed, n.serveSucceed)
-	n.transport.Handle(kindLog, n.serveLog)
+	n.transport.Handle(kindLivenessPoll, n.serveLivenessPoll)
+	n.transport.Handle(kindFailover, n.serveFailover)
+	n.transport.Handle(kindHasLog, n.serveHasLog)
 	n.transport.HandleGuests(kindJoin, n.serveJoin)
 }
 
 // startAll starts the goroutines that run for the lifetime of the node.
 func (n *Node) startAll() {
 	n.start(n.raftTransport.run)
-	n.start(func(ctx context.Context) { n.leadership.run(ctx, n.startOnEngine) })
+	n.start(func(ctx context.Context) { n.leadership.run(ctx, n.startRaftWaiter) })
 	n.start(n.proposer.run)
-	n.startOnEngine(n.proposer.collect)
+	n.startRaftWaiter(n.proposer.collect)
 	n.start(func(ctx context.Context) {
 		n.outbox.run(ctx, func(deliver func()) bool { return n.start(func(context.Context) { deliver() }) })
 	})
 	n.start(n.notices.run)
-	n.start(n.hub.run)
-	n.start(n.keepTime)
-	n.start(n.keepLevel)
-	n.start(n.keepCheckpoints)
+	n.start(n.watches.run)
+	n.start(n.clockLoop)
+	n.start(n.levelLoop)
+	n.start(n.checkpointLoop)
 	n.start(n.watchQuotas)
-	n.start(n.keepSession)
-	n.start(n.keepAnnouncers)
+	n.start(n.sessionKeepaliveLoop)
+	n.start(n.commitNotifierLoop)
 	n.start(n.watchRemoval)
 	n.start(n.watchRival)
 	n.start(n.watchLeader)
-	n.start(n.introduceSelf)
-	n.start(n.keepAddress)
-	n.start(n.keepVoters)
-	n.startOnEngine(func() { (&snapshotter{node: n}).run(n.life.ctx) })
-	n.start(n.watchRoom)
+	n.start(n.probePeerLogs)
+	n.start(n.advertiseLoop)
+	n.start(n.autopilotLoop)
+	n.startRaftWaiter(func() { (&snapshotter{node: n}).run(n.lifecycle.ctx) })
+	n.start(n.watchDisk)
 	n.start(n.watchMemory)
 	n.start(n.catchUp)
-	n.life.begin(n)
+	n.lifecycle.begin(n)
 	n.log.Info("member started", "id", n.cfg.ID, "cluster", n.identity.ClusterID, "address", n.transport.Addr())
 }
 
 // published is the state machine's callback. It runs on the apply goroutine.
 func (n *Node) published(state fsm.State) {
-	n.progress.publish(state)
+	n.applied.publish(state)
 	if state.Err != nil {
 		n.fail(state.Err)
 	}
@@ -446,7 +446,7 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	if _, err := n.Read(ctx); err != nil {
 		return err
 	}
-	if err := n.settle(); err != nil {
+	if err := n.recordFirstCatchUp(); err != nil {
 		n.fail(err)
 		return &Error{Operation: "wait until ready", Err: err}
 	}

@@ -20,8 +20,8 @@ import (
 	"example.com/gstate/transport/memnet"
 )
 
-// alone returns the configuration of a single-member cluster on real files.
-func alone(t *testing.T) cluster.Config {
+// soleMemberPeers returns the configuration of a single-member cluster on real files.
+func soleMemberPeers(t *testing.T) cluster.Config {
 	return cluster.Config{
 		ID:               "a",
 		Peers:            []cluster.Peer{{ID: "a", Address: freeAddress(t)}},
@@ -41,8 +41,8 @@ func open(t *testing.T, cfg cluster.Config) *cluster.Node {
 	return node
 }
 
-// written opens a node, writes n items and closes it.
-func written(t *testing.T, cfg cluster.Config, n int) {
+// historyFixture opens a node, writes n items and closes it.
+func historyFixture(t *testing.T, cfg cluster.Config, n int) {
 	t.Helper()
 	node := open(t, cfg)
 	for i := range n {
@@ -78,7 +78,7 @@ func TestConfigurationErrorsAreAllReportedAtOnce(t *testing.T) {
 }
 
 func TestOpenIsTheSameCallAtEveryStart(t *testing.T) {
-	cfg := alone(t)
+	cfg := soleMemberPeers(t)
 	var last uint64
 	for i := range 3 {
 		node := open(t, cfg)
@@ -115,55 +115,55 @@ func TestOpenRefuses(t *testing.T) {
 			cfg.Dir = t.TempDir()
 		}, cluster.ErrAddressInUse, ""},
 		"the folder of another member": {func(t *testing.T, cfg *cluster.Config) {
-			written(t, *cfg, 1)
+			historyFixture(t, *cfg, 1)
 			cfg.ID, cfg.Peers[0].ID = "b", "b"
 		}, cluster.ErrWrongIdentity, `member "a"`},
 		"the folder of another cluster": {func(t *testing.T, cfg *cluster.Config) {
-			written(t, *cfg, 1)
+			historyFixture(t, *cfg, 1)
 			cfg.Cluster = "another"
 		}, cluster.ErrWrongIdentity, `"another"`},
 		"a log without its identity": {func(t *testing.T, cfg *cluster.Config) {
-			written(t, *cfg, 1)
+			historyFixture(t, *cfg, 1)
 			remove(t, cfg.Dir, "identity.json")
 		}, cluster.ErrCorrupt, "identity.json"},
 		"a damaged identity": {func(t *testing.T, cfg *cluster.Config) {
-			written(t, *cfg, 1)
+			historyFixture(t, *cfg, 1)
 			overwrite(t, filepath.Join(cfg.Dir, "identity.json"), 0, "garbage")
 		}, cluster.ErrCorrupt, "identity.json"},
 		"an identity with another cluster's id": {func(t *testing.T, cfg *cluster.Config) {
-			written(t, *cfg, 1)
+			historyFixture(t, *cfg, 1)
 			file := filepath.Join(cfg.Dir, "identity.json")
 			content, _ := os.ReadFile(file)
 			overwrite(t, file, 0, strings.Replace(string(content), `"cluster_id": "gstate/`, `"cluster_id": "gstatf/`, 1))
 		}, cluster.ErrCorrupt, "cluster_id"},
 		"a folder of a later release": {func(t *testing.T, cfg *cluster.Config) {
-			written(t, *cfg, 1)
+			historyFixture(t, *cfg, 1)
 			file := filepath.Join(cfg.Dir, "identity.json")
 			content, _ := os.ReadFile(file)
 			overwrite(t, file, 0, strings.Replace(string(content), `"format": 1`, `"format": 9`, 1))
 		}, cluster.ErrVersion, "format 9"},
 		"a truncated log": {func(t *testing.T, cfg *cluster.Config) {
-			written(t, *cfg, 200)
+			historyFixture(t, *cfg, 200)
 			truncate(t, filepath.Join(cfg.Dir, "raft.db"), 2)
 		}, cluster.ErrCorrupt, "raft.db"},
 		"a log that is none": {func(t *testing.T, cfg *cluster.Config) {
-			written(t, *cfg, 1)
+			historyFixture(t, *cfg, 1)
 			overwrite(t, filepath.Join(cfg.Dir, "raft.db"), 0, strings.Repeat("garbage ", 4096))
 		}, cluster.ErrCorrupt, "raft.db"},
 		"a log that has become empty": {func(t *testing.T, cfg *cluster.Config) {
-			written(t, *cfg, 1)
+			historyFixture(t, *cfg, 1)
 			truncate(t, filepath.Join(cfg.Dir, "raft.db"), 1<<40)
 		}, cluster.ErrCorrupt, "log is missing"},
 		"a log that is missing": {func(t *testing.T, cfg *cluster.Config) {
-			written(t, *cfg, 1)
+			historyFixture(t, *cfg, 1)
 			remove(t, cfg.Dir, "raft.db")
 		}, cluster.ErrCorrupt, "log is missing"},
 		"an entry with a flipped bit": {func(t *testing.T, cfg *cluster.Config) {
-			written(t, *cfg, 3)
+			historyFixture(t, *cfg, 3)
 			flip(t, filepath.Join(cfg.Dir, "raft.db"), "xxxxxxxxxxxxxxxx")
 		}, cluster.ErrCorrupt, "checksum"},
 		"a log whose first entries are missing": {func(t *testing.T, cfg *cluster.Config) {
-			written(t, *cfg, 3)
+			historyFixture(t, *cfg, 3)
 			forget(t, filepath.Join(cfg.Dir, "raft.db"), 1, 2)
 		}, cluster.ErrCorrupt, "starts at entry 3"},
 		"only damaged snapshots": {func(t *testing.T, cfg *cluster.Config) {
@@ -182,7 +182,7 @@ func TestOpenRefuses(t *testing.T) {
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			cfg := alone(t)
+			cfg := soleMemberPeers(t)
 			c.spoil(t, &cfg)
 			node, err := cluster.Open(t.Context(), cfg)
 			if err == nil {
@@ -395,14 +395,14 @@ func onFailingDisks() (tune func(*cluster.Config), disks map[string]*failingDisk
 	}, disks
 }
 
-// holdUpLeader hangs the leader's disk and blocks Raft on it until letGo is called. It uses a
+// hangLeaderDisk hangs the leader's disk and blocks Raft on it until letGo is called. It uses a
 // membership change, because ordinary writes are stored asynchronously.
-func (v *virtual) holdUpLeader(disks map[string]*failingDisk) (leader string, letGo func()) {
+func (v *virtual) hangLeaderDisk(disks map[string]*failingDisk) (leader string, letGo func()) {
 	v.t.Helper()
 	leader = v.leader()
 	hang := make(chan struct{})
 	disks[leader].hang.Store(&hang)
-	if err := v.nodes[leader].DemoteMember(within(v.t, time.Second), v.besides(leader)); err == nil {
+	if err := v.nodes[leader].DemoteMember(within(v.t, time.Second), v.otherThan(leader)); err == nil {
 		v.t.Error("a change of the members was acknowledged that is not stored")
 	}
 	return leader, func() { close(hang) }
@@ -433,9 +433,9 @@ func (d *failingDisk) Set(key, value []byte) error {
 	return d.write(func() error { return d.InmemStore.Set(key, value) })
 }
 
-// TestMemberThatEndedWhileFormingFormsAtTheNextStart interrupts the bootstrap at each of its
+// TestInterruptedBootstrapCompletesAtTheNextStart interrupts the bootstrap at each of its
 // writes.
-func TestMemberThatEndedWhileFormingFormsAtTheNextStart(t *testing.T) {
+func TestInterruptedBootstrapCompletesAtTheNextStart(t *testing.T) {
 	for writes := range 3 {
 		disk := &failingDisk{InmemStore: raft.NewInmemStore(), cause: errors.New("power cut"), left: writes}
 		cfg := cluster.Config{ID: "a", Peers: []cluster.Peer{{ID: "a", Address: "a:7000"}}, Tune: func(e *cluster.Engine) {
@@ -462,9 +462,9 @@ func TestMemberThatEndedWhileFormingFormsAtTheNextStart(t *testing.T) {
 	}
 }
 
-func TestMemberThatHasVotedAndLostItsLogIsNotFormedAnew(t *testing.T) {
-	cfg := alone(t)
-	written(t, cfg, 3)
+func TestMemberThatVotedAndLostItsLogDoesNotBootstrap(t *testing.T) {
+	cfg := soleMemberPeers(t)
+	historyFixture(t, cfg, 3)
 	forget(t, filepath.Join(cfg.Dir, "raft.db"), 1, 100)
 	node, err := cluster.Open(t.Context(), cfg)
 	if err == nil {
@@ -479,8 +479,8 @@ func TestMemberThatHasVotedAndLostItsLogIsNotFormedAnew(t *testing.T) {
 // ones means that no freelist is stored.
 func TestListOfFreePagesIsNotWritten(t *testing.T) {
 	const atFreelist = 16 + 16 + 16 // page header; magic, version, sizes; root bucket
-	cfg := alone(t)
-	written(t, cfg, 3)
+	cfg := soleMemberPeers(t)
+	historyFixture(t, cfg, 3)
 	content, err := os.ReadFile(filepath.Join(cfg.Dir, "raft.db"))
 	if err != nil {
 		t.Fatal(err)

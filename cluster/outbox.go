@@ -24,10 +24,10 @@ const (
 	// write fails with ErrBusy.
 	queuedWrites = 1 << 16
 	queuedBytes  = 64 << 20
-	// doubtedWrites is how many writes with an unknown outcome the node retains for
+	// maxIndeterminateWrites is how many writes with an unknown outcome the node retains for
 	// Outcome. An older one is resolved through the leader, as another node would
 	// do.
-	doubtedWrites = 1 << 12
+	maxIndeterminateWrites = 1 << 12
 )
 
 // outbox carries this node's writes to the leader. It numbers them in a replicated
@@ -44,9 +44,9 @@ type outbox struct {
 	slots chan struct{}
 	// queued wakes run. Its capacity is 1.
 	queued chan struct{}
-	// room is the node's disk state. With a full disk the node could not apply its
+	// disk is the node's disk state. With a full disk the node could not apply its
 	// own writes, so it rejects them.
-	room *room
+	disk *diskState
 	// trace is Config.Trace.
 	trace func(ctx context.Context, write WriteTrace)
 
@@ -66,12 +66,12 @@ type outbox struct {
 		idle signal
 		// err, once set, rejects all further writes.
 		err error
-		// numbering is the state of the current session.
-		numbering numbering
-		// doubted holds the writes whose callers stopped waiting before the response.
+		// session is the state of the current session.
+		session sessionState
+		// indeterminate holds the writes whose callers stopped waiting before the response.
 		// order lists their IDs, oldest first.
-		doubted map[WriteID]*write
-		order   []WriteID
+		indeterminate map[WriteID]*write
+		order         []WriteID
 	}
 }
 
@@ -99,9 +99,9 @@ type write struct {
 	// id is set when the write is numbered, and again if it is renumbered in a new
 	// session.
 	id WriteID
-	// passage holds the timestamps of the write's batch.
-	passage *passage
-	state   atomic.Int32
+	// times holds the timestamps of the write's batch.
+	times *writeTimes
+	state atomic.Int32
 	// done is closed when answer and err are set.
 	done   chan struct{}
 	answer fsm.Answer
@@ -117,10 +117,10 @@ const (
 	writeAbandoned
 )
 
-func newOutbox(cluster router, room *room, leaderWait time.Duration) *outbox {
+func newOutbox(cluster router, room *diskState, leaderWait time.Duration) *outbox {
 	return &outbox{
 		cluster:    cluster,
-		room:       room,
+		disk:       room,
 		leaderWait: leaderWait,
 		maxBytes:   queuedBytes,
 		slots:      make(chan struct{}, batchesInFlight),
@@ -143,29 +143,29 @@ func (o *outbox) command(ctx context.Context, kind fsm.Kind, body []byte) (fsm.A
 		return fsm.Answer{}, err
 	}
 	defer o.leave()
-	told := WriteTrace{Queued: w.since}
-	answer, err := o.await(ctx, w, &told)
-	told.Err = cmp.Or(err, answer.Code.Err())
-	o.report(ctx, told)
+	trace := WriteTrace{Queued: w.since}
+	answer, err := o.await(ctx, w, &trace)
+	trace.Err = cmp.Or(err, answer.Code.Err())
+	o.report(ctx, trace)
 	return answer, err
 }
 
 // report counts a failed write, and passes every write to Config.Trace.
-func (o *outbox) report(ctx context.Context, told WriteTrace) {
-	if told.Err != nil {
-		o.failures.count(told.Err)
+func (o *outbox) report(ctx context.Context, trace WriteTrace) {
+	if trace.Err != nil {
+		o.failures.count(trace.Err)
 	}
 	if o.trace != nil {
-		o.trace(ctx, told)
+		o.trace(ctx, trace)
 	}
 }
 
 // await waits for the result of a write, and fills in the trace.
-func (o *outbox) await(ctx context.Context, w *write, told *WriteTrace) (fsm.Answer, error) {
+func (o *outbox) await(ctx context.Context, w *write, trace *WriteTrace) (fsm.Answer, error) {
 	select {
 	case <-w.done:
-		if w.passage != nil {
-			told.ID, told.Sent, told.Committed, told.Applied = w.id, w.passage.sent, w.passage.committed, w.passage.applied
+		if w.times != nil {
+			trace.ID, trace.Sent, trace.Committed, trace.Applied = w.id, w.times.sent, w.times.committed, w.times.applied
 		}
 		return w.answer, w.err
 	case <-ctx.Done():
@@ -173,8 +173,8 @@ func (o *outbox) await(ctx context.Context, w *write, told *WriteTrace) (fsm.Ans
 	if w.state.Swap(writeAbandoned) == writeWaiting {
 		return fsm.Answer{}, o.cluster.explainWait(context.Cause(ctx))
 	}
-	o.remember(w)
-	told.ID, told.Sent = w.id, w.passage.sent // the other timestamps may be written concurrently
+	o.retainIndeterminate(w)
+	trace.ID, trace.Sent = w.id, w.times.sent // the other timestamps may be written concurrently
 	return fsm.Answer{}, &UnknownOutcome{ID: w.id, Err: context.Cause(ctx)}
 }
 
@@ -184,7 +184,7 @@ func (o *outbox) enqueue(w *write) error {
 	if o.mu.err != nil {
 		return o.mu.err
 	}
-	if err := o.room.refusal(); err != nil {
+	if err := o.disk.storeError(); err != nil {
 		return fmt.Errorf("%w: %w", ErrBusy, err)
 	}
 	if len(o.mu.queue) >= queuedWrites || o.mu.bytes+len(w.body) > o.maxBytes {
@@ -205,33 +205,33 @@ func (o *outbox) leave() {
 	}
 }
 
-// remember retains an abandoned write for Node.Outcome.
-func (o *outbox) remember(w *write) {
+// retainIndeterminate retains an abandoned write for Node.Outcome.
+func (o *outbox) retainIndeterminate(w *write) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.mu.doubted == nil {
-		o.mu.doubted = make(map[WriteID]*write)
+	if o.mu.indeterminate == nil {
+		o.mu.indeterminate = make(map[WriteID]*write)
 	}
-	if len(o.mu.order) == doubtedWrites {
-		delete(o.mu.doubted, o.mu.order[0])
+	if len(o.mu.order) == maxIndeterminateWrites {
+		delete(o.mu.indeterminate, o.mu.order[0])
 		o.mu.order = o.mu.order[1:]
 	}
-	o.mu.doubted[w.id] = w
+	o.mu.indeterminate[w.id] = w
 	o.mu.order = append(o.mu.order, w.id)
 }
 
-// recall returns a write retained by remember, or nil.
-func (o *outbox) recall(id WriteID) *write {
+// findIndeterminate returns a write retained by remember, or nil.
+func (o *outbox) findIndeterminate(id WriteID) *write {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.mu.doubted[id]
+	return o.mu.indeterminate[id]
 }
 
 // session returns the number of the open session, 0 when there is none.
 func (o *outbox) session() uint64 {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.mu.numbering.session
+	return o.mu.session.session
 }
 
 // waiting returns how many writes are in the queue, and their size.
@@ -311,20 +311,20 @@ func (o *outbox) oldest() (since time.Time, ok bool) {
 	return o.mu.queue[0].since, true
 }
 
-// refuse fails the queued writes that which selects. None of them has been sent.
-func (o *outbox) refuse(which func(*write) bool, err error) {
+// reject fails the queued writes that which selects. None of them has been sent.
+func (o *outbox) reject(which func(*write) bool, err error) {
 	o.mu.Lock()
-	var refused []*write
+	var rejected []*write
 	o.mu.queue = slices.DeleteFunc(o.mu.queue, func(w *write) bool {
 		if !which(w) {
 			return false
 		}
-		refused = append(refused, w)
+		rejected = append(rejected, w)
 		o.mu.bytes -= len(w.body)
 		return true
 	})
 	o.mu.Unlock()
-	for _, w := range refused {
+	for _, w := range rejected {
 		w.finish(fsm.Answer{}, err)
 	}
 }

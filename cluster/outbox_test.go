@@ -71,7 +71,7 @@ func accepted(commands []fsm.Command) (proposed, error) {
 // withOutbox runs a test on an outbox in virtual time.
 func withOutbox(t *testing.T, router *scripted, test func(t *testing.T, o *outbox)) {
 	synctest.Test(t, func(t *testing.T) {
-		o := newOutbox(router, new(room), time.Second)
+		o := newOutbox(router, new(diskState), time.Second)
 		ctx, cancel := context.WithCancelCause(context.Background())
 		go o.run(ctx, func(deliver func()) bool { go deliver(); return true })
 		test(t, o)
@@ -145,9 +145,9 @@ func TestContextThatEnds(t *testing.T) {
 		first, later error
 		unknown      bool
 	}{
-		"after attempts that certainly did not arrive":            {certainError{lost}, certainError{lost}, false},
+		"after attempts that certainly did not arrive":            {notProposedError{lost}, notProposedError{lost}, false},
 		"after attempts that may have arrived":                    {lost, lost, true},
-		"after one that may have arrived, and some that have not": {lost, certainError{lost}, true},
+		"after one that may have arrived, and some that have not": {lost, notProposedError{lost}, true},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -207,7 +207,7 @@ func TestWriteThatNobodyWaitsForIsResolved(t *testing.T) {
 			t.Errorf("after the caller has left it was sent %d times, and resolved %d times", after-before, resolves.Load())
 		}
 		free.Store(true)
-		w := o.recall(unknown.ID)
+		w := o.findIndeterminate(unknown.ID)
 		<-w.done
 		if w.answer.Code != fsm.CodeGivenUp || w.err != nil {
 			t.Errorf("its outcome is %+v, %v", w.answer, w.err)
@@ -215,13 +215,13 @@ func TestWriteThatNobodyWaitsForIsResolved(t *testing.T) {
 	})
 }
 
-func TestOldestDoubtIsForgottenFirst(t *testing.T) {
-	o := newOutbox(&scripted{}, new(room), time.Second)
-	for i := range doubtedWrites + 2 {
-		o.remember(&write{id: WriteID{1, uint64(i)}})
+func TestOldestIndeterminateWriteIsEvictedFirst(t *testing.T) {
+	o := newOutbox(&scripted{}, new(diskState), time.Second)
+	for i := range maxIndeterminateWrites + 2 {
+		o.retainIndeterminate(&write{id: WriteID{1, uint64(i)}})
 	}
-	if o.recall(WriteID{1, 1}) != nil || o.recall(WriteID{1, 2}) == nil || len(o.mu.doubted) != doubtedWrites || len(o.mu.order) != doubtedWrites {
-		t.Errorf("%d writes are remembered", len(o.mu.doubted))
+	if o.findIndeterminate(WriteID{1, 1}) != nil || o.findIndeterminate(WriteID{1, 2}) == nil || len(o.mu.indeterminate) != maxIndeterminateWrites || len(o.mu.order) != maxIndeterminateWrites {
+		t.Errorf("%d writes are remembered", len(o.mu.indeterminate))
 	}
 }
 
@@ -258,7 +258,7 @@ func TestEvictedSession(t *testing.T) {
 				t.Fatal(err)
 			}
 			close(arrived)
-			w := o.recall(unknown.ID)
+			w := o.findIndeterminate(unknown.ID)
 			<-w.done
 			if w.answer.Code != fsm.CodeGivenUp {
 				t.Errorf("its outcome is %+v, %v", w.answer, w.err)
@@ -327,7 +327,7 @@ func TestWindowOfTheStateMachineIsNotExceeded(t *testing.T) {
 func TestFullQueueRefusesAtOnce(t *testing.T) {
 	router := &scripted{attempt: func(_ int, commands []fsm.Command) (proposed, error) { return accepted(commands) }}
 	synctest.Test(t, func(t *testing.T) {
-		o := newOutbox(router, new(room), time.Second) // run is not started
+		o := newOutbox(router, new(diskState), time.Second) // run is not started
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		for range queuedBytes / (1 << 20) {
@@ -393,7 +393,7 @@ func TestWriteBehindFullSlotsIsRefusedWithoutALeader(t *testing.T) {
 
 func TestWritesEndWhenNoDeliveryCanBeStarted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := newOutbox(&scripted{}, new(room), time.Second)
+		o := newOutbox(&scripted{}, new(diskState), time.Second)
 		go o.run(t.Context(), func(func()) bool { return false })
 		if _, err := o.write(context.Background(), setBody(t)); !errors.Is(err, ErrClosed) || errors.Is(err, ErrOutcomeUnknown) {
 			t.Errorf("%v, want ErrClosed", err)
@@ -429,7 +429,7 @@ func TestWriteThatFindsNoLeaderIsRefusedAfterItsOwnWait(t *testing.T) {
 	router := &scripted{attempt: func(_ int, commands []fsm.Command) (proposed, error) { return accepted(commands) }}
 	router.noLeader.Store(true)
 	withOutbox(t, router, func(t *testing.T, o *outbox) {
-		refused := func() {
+		rejected := func() {
 			began := time.Now()
 			if _, err := o.write(context.Background(), setBody(t)); !errors.Is(err, ErrNoLeader) {
 				t.Errorf("%v, want ErrNoLeader", err)
@@ -438,9 +438,9 @@ func TestWriteThatFindsNoLeaderIsRefusedAfterItsOwnWait(t *testing.T) {
 				t.Errorf("refused after %v, want a second", took)
 			}
 		}
-		go refused()
+		go rejected()
 		time.Sleep(900 * time.Millisecond)
-		refused()
+		rejected()
 		router.noLeader.Store(false)
 		if _, err := o.write(t.Context(), setBody(t)); err != nil {
 			t.Errorf("with a leader: %v", err)

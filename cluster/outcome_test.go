@@ -11,8 +11,8 @@ import (
 	"example.com/gstate/transport/memnet"
 )
 
-// doubtful makes a write on a follower that times out during the fault, and returns the write's ID.
-func doubtful(t *testing.T, node *cluster.Node, fault func()) cluster.WriteID {
+// indeterminateWrite makes a write on a follower that times out during the fault, and returns the write's ID.
+func indeterminateWrite(t *testing.T, node *cluster.Node, fault func()) cluster.WriteID {
 	t.Helper()
 	if _, err := node.Set(within(t, time.Minute), path("n"), 1); err != nil {
 		t.Fatal(err)
@@ -41,7 +41,7 @@ func TestOutcomeOfAWriteWhoseAnswerWasLost(t *testing.T) {
 			inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 				leader, follower := v.leader(), v.follower()
 				node, other := v.nodes[follower], v.nodes[leader]
-				id := doubtful(t, node, func() { c.fault(v.net, leader, follower) })
+				id := indeterminateWrite(t, node, func() { c.fault(v.net, leader, follower) })
 				check := func(who string, asked *cluster.Node) {
 					t.Helper()
 					result, err := asked.Outcome(within(t, time.Minute), id)
@@ -72,7 +72,7 @@ func TestOutcomeOfAWriteWhoseAnswerWasLost(t *testing.T) {
 func TestOutcomeIsKnownWhenTheInstanceIsGone(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		leader, follower := v.leader(), v.follower()
-		id := doubtful(t, v.nodes[follower], func() { v.net.Hold(leader, follower) })
+		id := indeterminateWrite(t, v.nodes[follower], func() { v.net.Hold(leader, follower) })
 		v.net.HealAll()
 		v.net.Isolate(follower)
 		if result, err := v.nodes[leader].Outcome(within(t, time.Minute), id); err != nil || result.Value(0).Int() != 2 {
@@ -154,12 +154,12 @@ func TestOutcomeEndsWithTheNode(t *testing.T) {
 	}
 }
 
-// TestOutcomeThatTheClusterHasForgottenIsNotTold checks that a write below its session's floor has
+// TestOutcomeBelowTheSessionFloorIsUnknown checks that a write below its session's floor has
 // an unknown outcome.
-func TestOutcomeThatTheClusterHasForgottenIsNotTold(t *testing.T) {
+func TestOutcomeBelowTheSessionFloorIsUnknown(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		leader, follower := v.leader(), v.follower()
-		id := doubtful(t, v.nodes[follower], func() { v.net.Hold(leader, follower) })
+		id := indeterminateWrite(t, v.nodes[follower], func() { v.net.Hold(leader, follower) })
 		v.net.HealAll()
 		if _, err := v.nodes[follower].Outcome(within(t, time.Minute), id); err != nil {
 			t.Fatal(err)
@@ -180,7 +180,7 @@ func TestOutcomeThatTheClusterHasForgottenIsNotTold(t *testing.T) {
 func TestOutcomeCanBeReadAtOnce(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		leader, follower := v.leader(), v.follower()
-		id := doubtful(t, v.nodes[leader], func() {
+		id := indeterminateWrite(t, v.nodes[leader], func() {
 			for _, peer := range v.peers {
 				if peer.ID != leader {
 					v.net.Hold(peer.ID, leader)

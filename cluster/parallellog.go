@@ -14,7 +14,7 @@ import (
 // stored locally before they are. No commit may therefore become visible until the
 // local write has finished:
 //
-//   - the state machine waits for the write (restoredMachine),
+//   - the state machine waits for the write (raftFSM),
 //   - followers are sent no commit index beyond it (raftTransport.AppendEntries),
 //   - commit notifications cover only what the state machine may apply, and
 //   - a deposed leader finishes the write before it reports its log to the new
@@ -25,16 +25,16 @@ import (
 // entries on a follower.
 type parallelLog struct {
 	raft.LogStore
-	// latch is the underlying store's sticky error. Once it is set, queued entries
+	// sticky is the underlying store's sticky error. Once it is set, queued entries
 	// are never written.
-	latch *latch
-	// leads reports whether this node is the Raft leader.
-	leads func() bool
+	sticky *stickyError
+	// isLeader reports whether this node is the Raft leader.
+	isLeader func() bool
 
 	mu struct {
 		sync.Mutex
-		// taken holds the queued entries that are not on disk yet, in order.
-		taken []*raft.Log
+		// queued holds the queued entries that are not on disk yet, in order.
+		queued []*raft.Log
 		// written fires when some of them have been written.
 		written signal
 	}
@@ -43,21 +43,21 @@ type parallelLog struct {
 
 // StoreLogs implements raft.LogStore.
 func (l *parallelLog) StoreLogs(logs []*raft.Log) error {
-	if !l.leads() || slices.ContainsFunc(logs, func(log *raft.Log) bool { return log.Type != raft.LogCommand }) {
-		if err := l.settle(context.Background()); err != nil {
+	if !l.isLeader() || slices.ContainsFunc(logs, func(log *raft.Log) bool { return log.Type != raft.LogCommand }) {
+		if err := l.flush(context.Background()); err != nil {
 			return err
 		}
 		return l.LogStore.StoreLogs(logs)
 	}
-	if _, err := l.latch.state(); err != nil {
+	if _, err := l.sticky.state(); err != nil {
 		return err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.mu.taken) == 0 {
+	if len(l.mu.queued) == 0 {
 		l.writing.Go(l.write)
 	}
-	l.mu.taken = append(l.mu.taken, logs...)
+	l.mu.queued = append(l.mu.queued, logs...)
 	return nil
 }
 
@@ -69,15 +69,15 @@ func (l *parallelLog) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft
 func (l *parallelLog) write() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for len(l.mu.taken) > 0 {
-		batch := slices.Clone(l.mu.taken)
+	for len(l.mu.queued) > 0 {
+		batch := slices.Clone(l.mu.queued)
 		l.mu.Unlock()
 		err := l.LogStore.StoreLogs(batch)
 		l.mu.Lock()
 		if err != nil {
 			return // waiters get the error from the latch
 		}
-		l.mu.taken = slices.Delete(l.mu.taken, 0, len(batch))
+		l.mu.queued = slices.Delete(l.mu.queued, 0, len(batch))
 		l.mu.written.fire()
 	}
 }
@@ -87,13 +87,13 @@ func (l *parallelLog) write() {
 func (l *parallelLog) await(ctx context.Context, index uint64) error {
 	for {
 		l.mu.Lock()
-		if len(l.mu.taken) == 0 || l.mu.taken[0].Index > index {
+		if len(l.mu.queued) == 0 || l.mu.queued[0].Index > index {
 			l.mu.Unlock()
 			return nil
 		}
 		written := l.mu.written.wait()
 		l.mu.Unlock()
-		failed, err := l.latch.state()
+		failed, err := l.sticky.state()
 		if err != nil {
 			return err
 		}
@@ -106,25 +106,25 @@ func (l *parallelLog) await(ctx context.Context, index uint64) error {
 	}
 }
 
-// settle waits until all currently queued entries are on disk, or until ctx is
+// flush waits until all currently queued entries are on disk, or until ctx is
 // done.
-func (l *parallelLog) settle(ctx context.Context) error {
+func (l *parallelLog) flush(ctx context.Context) error {
 	l.mu.Lock()
 	last := uint64(0)
-	if n := len(l.mu.taken); n > 0 {
-		last = l.mu.taken[n-1].Index
+	if n := len(l.mu.queued); n > 0 {
+		last = l.mu.queued[n-1].Index
 	}
 	l.mu.Unlock()
 	return l.await(ctx, last)
 }
 
-// safe limits a commit index to what may be revealed: the entries on the local
+// durableCommitIndex limits a commit index to what may be revealed: the entries on the local
 // disk.
-func (l *parallelLog) safe(commit uint64) uint64 {
+func (l *parallelLog) durableCommitIndex(commit uint64) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.mu.taken) > 0 {
-		commit = min(commit, l.mu.taken[0].Index-1)
+	if len(l.mu.queued) > 0 {
+		commit = min(commit, l.mu.queued[0].Index-1)
 	}
 	return commit
 }
@@ -132,8 +132,8 @@ func (l *parallelLog) safe(commit uint64) uint64 {
 // GetLog implements raft.LogStore.
 func (l *parallelLog) GetLog(index uint64, log *raft.Log) error {
 	l.mu.Lock()
-	if n := len(l.mu.taken); n > 0 && index >= l.mu.taken[0].Index && index <= l.mu.taken[n-1].Index {
-		*log = *l.mu.taken[index-l.mu.taken[0].Index]
+	if n := len(l.mu.queued); n > 0 && index >= l.mu.queued[0].Index && index <= l.mu.queued[n-1].Index {
+		*log = *l.mu.queued[index-l.mu.queued[0].Index]
 		l.mu.Unlock()
 		return nil
 	}
@@ -145,15 +145,15 @@ func (l *parallelLog) GetLog(index uint64, log *raft.Log) error {
 func (l *parallelLog) LastIndex() (uint64, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if n := len(l.mu.taken); n > 0 {
-		return l.mu.taken[n-1].Index, nil
+	if n := len(l.mu.queued); n > 0 {
+		return l.mu.queued[n-1].Index, nil
 	}
 	return l.LogStore.LastIndex()
 }
 
 // FirstIndex implements raft.LogStore.
 func (l *parallelLog) FirstIndex() (uint64, error) {
-	if err := l.settle(context.Background()); err != nil {
+	if err := l.flush(context.Background()); err != nil {
 		return 0, err
 	}
 	return l.LogStore.FirstIndex()
@@ -161,7 +161,7 @@ func (l *parallelLog) FirstIndex() (uint64, error) {
 
 // DeleteRange implements raft.LogStore.
 func (l *parallelLog) DeleteRange(first, last uint64) error {
-	if err := l.settle(context.Background()); err != nil {
+	if err := l.flush(context.Background()); err != nil {
 		return err
 	}
 	return l.LogStore.DeleteRange(first, last)

@@ -14,14 +14,14 @@ import (
 	"example.com/gstate/fsm"
 )
 
-// heldStore blocks each write until the test releases it, and records the batch sizes.
-type heldStore struct {
+// blockingStore blocks each write until the test releases it, and records the batch sizes.
+type blockingStore struct {
 	*raft.InmemStore
 	let    chan error
 	writes []int
 }
 
-func (s *heldStore) StoreLogs(logs []*raft.Log) error {
+func (s *blockingStore) StoreLogs(logs []*raft.Log) error {
 	if err := <-s.let; err != nil {
 		return err
 	}
@@ -37,15 +37,15 @@ func commands(first, last uint64) (logs []*raft.Log) {
 }
 
 // withParallelLog runs test with the log of a leader that has stored entry 1.
-func withParallelLog(t *testing.T, test func(t *testing.T, log *parallelLog, disk *heldStore)) {
+func withParallelLog(t *testing.T, test func(t *testing.T, log *parallelLog, disk *blockingStore)) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := &heldStore{InmemStore: raft.NewInmemStore(), let: make(chan error, 1)}
-		latch := &latch{failed: func(error) {}}
-		below, err := newLogStore(disk, latch)
+		disk := &blockingStore{InmemStore: raft.NewInmemStore(), let: make(chan error, 1)}
+		sticky := &stickyError{failed: func(error) {}}
+		below, err := newLogStore(disk, sticky)
 		if err != nil {
 			t.Fatal(err)
 		}
-		log := &parallelLog{LogStore: below, latch: latch, leads: func() bool { return true }}
+		log := &parallelLog{LogStore: below, sticky: sticky, isLeader: func() bool { return true }}
 		disk.let <- nil
 		if err := log.StoreLog(&raft.Log{Index: 1, Type: raft.LogNoop}); err != nil {
 			t.Fatal(err)
@@ -76,7 +76,7 @@ func ended(f func()) func() bool {
 }
 
 func TestLeaderTakesCommandsBeforeTheyAreOnItsDisk(t *testing.T) {
-	withParallelLog(t, func(t *testing.T, log *parallelLog, disk *heldStore) {
+	withParallelLog(t, func(t *testing.T, log *parallelLog, disk *blockingStore) {
 		for _, logs := range [][]*raft.Log{commands(2, 3), commands(4, 4), commands(5, 6)} {
 			if err := log.StoreLogs(logs); err != nil {
 				t.Fatal(err)
@@ -92,16 +92,16 @@ func TestLeaderTakesCommandsBeforeTheyAreOnItsDisk(t *testing.T) {
 		}
 		third := ended(func() { _ = log.await(t.Context(), 3) })
 		fourth := ended(func() { _ = log.await(t.Context(), 4) })
-		if third() || log.safe(3) != 1 || log.safe(1) != 1 {
-			t.Errorf("entry 3 counts as stored, and %d entries may be told", log.safe(3))
+		if third() || log.durableCommitIndex(3) != 1 || log.durableCommitIndex(1) != 1 {
+			t.Errorf("entry 3 counts as stored, and %d entries may be told", log.durableCommitIndex(3))
 		}
 		disk.let <- nil
-		if !third() || fourth() || log.safe(9) != 3 {
-			t.Errorf("with 2 and 3 on disk their wait has ended: %v, and that for 4: %v; %d entries may be told", third(), fourth(), log.safe(9))
+		if !third() || fourth() || log.durableCommitIndex(9) != 3 {
+			t.Errorf("with 2 and 3 on disk their wait has ended: %v, and that for 4: %v; %d entries may be told", third(), fourth(), log.durableCommitIndex(9))
 		}
 		disk.let <- nil
-		if !fourth() || log.safe(9) != 9 {
-			t.Errorf("all is on disk, and %d entries may be told", log.safe(9))
+		if !fourth() || log.durableCommitIndex(9) != 9 {
+			t.Errorf("all is on disk, and %d entries may be told", log.durableCommitIndex(9))
 		}
 		if !slices.Equal(disk.writes, []int{1, 2, 3}) {
 			t.Errorf("writes of %v entries", disk.writes)
@@ -115,7 +115,7 @@ func TestLeaderTakesCommandsBeforeTheyAreOnItsDisk(t *testing.T) {
 func TestOnlyCommandsOfALeaderAreTakenBeforeTheyAreOnItsDisk(t *testing.T) {
 	for name, store := range map[string]func(log *parallelLog) error{
 		"follower": func(log *parallelLog) error {
-			log.leads = func() bool { return false }
+			log.isLeader = func() bool { return false }
 			return log.StoreLogs(commands(3, 3))
 		},
 		"configuration": func(log *parallelLog) error {
@@ -125,7 +125,7 @@ func TestOnlyCommandsOfALeaderAreTakenBeforeTheyAreOnItsDisk(t *testing.T) {
 		"first":    func(log *parallelLog) error { _, err := log.FirstIndex(); return err },
 	} {
 		t.Run(name, func(t *testing.T) {
-			withParallelLog(t, func(t *testing.T, log *parallelLog, disk *heldStore) {
+			withParallelLog(t, func(t *testing.T, log *parallelLog, disk *blockingStore) {
 				if err := log.StoreLogs(commands(2, 2)); err != nil {
 					t.Fatal(err)
 				}
@@ -155,16 +155,16 @@ func TestOnlyCommandsOfALeaderAreTakenBeforeTheyAreOnItsDisk(t *testing.T) {
 func TestWhatALeaderCouldNotWriteIsNeverStored(t *testing.T) {
 	broken := errors.New("broken disk")
 	t.Run("failed", func(t *testing.T) {
-		neverStored(t, broken, func(disk *heldStore) { disk.let <- broken })
+		neverStored(t, broken, func(disk *blockingStore) { disk.let <- broken })
 	})
 	t.Run("hangs", func(t *testing.T) {
-		neverStored(t, errDiskHangs, func(*heldStore) { time.Sleep(diskPatience) })
+		neverStored(t, errDiskHangs, func(*blockingStore) { time.Sleep(diskTimeout) })
 	})
 }
 
 // neverStored checks the fate of two entries after the disk has failed with cause.
-func neverStored(t *testing.T, cause error, fail func(disk *heldStore)) {
-	withParallelLog(t, func(t *testing.T, log *parallelLog, disk *heldStore) {
+func neverStored(t *testing.T, cause error, fail func(disk *blockingStore)) {
+	withParallelLog(t, func(t *testing.T, log *parallelLog, disk *blockingStore) {
 		if err := log.StoreLogs(commands(2, 3)); err != nil {
 			t.Fatal(err)
 		}
@@ -183,8 +183,8 @@ func neverStored(t *testing.T, cause error, fail func(disk *heldStore)) {
 		if err := log.StoreLogs(commands(4, 4)); !errors.Is(err, cause) {
 			t.Errorf("a further entry is taken with error %v", err)
 		}
-		if log.safe(3) != 1 {
-			t.Errorf("others are told of %d entries", log.safe(3))
+		if log.durableCommitIndex(3) != 1 {
+			t.Errorf("others are told of %d entries", log.durableCommitIndex(3))
 		}
 	})
 }
@@ -192,15 +192,15 @@ func neverStored(t *testing.T, cause error, fail func(disk *heldStore)) {
 // TestNobodyActsOnWhatALeaderHasNotWritten covers the state machine, the commit index sent to
 // followers, and the responses to a new leader.
 func TestNobodyActsOnWhatALeaderHasNotWritten(t *testing.T) {
-	withParallelLog(t, func(t *testing.T, log *parallelLog, disk *heldStore) {
+	withParallelLog(t, func(t *testing.T, log *parallelLog, disk *blockingStore) {
 		if err := log.StoreLogs(commands(2, 3)); err != nil {
 			t.Fatal(err)
 		}
-		transport := &raftTransport{own: log, members: new(membership)}
-		if told := transport.bounded(&raft.AppendEntriesRequest{LeaderCommitIndex: 3}); told.LeaderCommitIndex != 1 {
-			t.Errorf("others are told that %d entries are committed", told.LeaderCommitIndex)
+		transport := &raftTransport{parallel: log, members: new(membership)}
+		if trace := transport.bounded(&raft.AppendEntriesRequest{LeaderCommitIndex: 3}); trace.LeaderCommitIndex != 1 {
+			t.Errorf("others are told that %d entries are committed", trace.LeaderCommitIndex)
 		}
-		machine := &restoredMachine{Machine: fsm.New(nil), own: log}
+		machine := &raftFSM{Machine: fsm.New(nil), parallel: log}
 		applied := ended(func() { machine.ApplyBatch(commands(2, 2)) })
 		answer := make(chan raft.RPCResponse, 1)
 		answered := ended(func() {
@@ -217,16 +217,16 @@ func TestNobodyActsOnWhatALeaderHasNotWritten(t *testing.T) {
 	})
 }
 
-// TestFollowerIsNotToldToShowAnEntryThatTheLeaderFailedToStore: Raft treats the entry as committed
+// TestCommitIndexExcludesEntriesTheLeaderFailedToStore: Raft treats the entry as committed
 // once one of two followers has it, but the other follower may become the next leader.
-func TestFollowerIsNotToldToShowAnEntryThatTheLeaderFailedToStore(t *testing.T) {
+func TestCommitIndexExcludesEntriesTheLeaderFailedToStore(t *testing.T) {
 	for failure, want := range map[error]uint64{nil: 2, errDiskHangs: 0} {
-		withParallelLog(t, func(t *testing.T, log *parallelLog, disk *heldStore) {
+		withParallelLog(t, func(t *testing.T, log *parallelLog, disk *blockingStore) {
 			if err := log.StoreLogs(commands(2, 2)); err != nil {
 				t.Fatal(err)
 			}
 			var announced atomic.Uint64
-			machine := &restoredMachine{Machine: fsm.New(nil), own: log, committed: func(entry *raft.Log) { announced.Store(entry.Index) }}
+			machine := &raftFSM{Machine: fsm.New(nil), parallel: log, committed: func(entry *raft.Log) { announced.Store(entry.Index) }}
 			applied := ended(func() { machine.ApplyBatch(commands(2, 2)) })
 			if applied() || announced.Load() != 0 {
 				t.Error("it is announced before it is stored")

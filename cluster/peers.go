@@ -21,7 +21,7 @@ import (
 // of the two clusters from accepting writes:
 //
 //  1. A node without a log does not bootstrap while one of its peers is known to
-//     have the log of another cluster (newcomer.go).
+//     have the log of another cluster (bootstrapprobe.go).
 //  2. A member does not start if its list would let new nodes bootstrap without it,
 //     and the membership has never changed (checkPeers). This needs no network.
 //  3. After a membership change, such a list may merely be outdated. The member then
@@ -30,10 +30,10 @@ import (
 // origin is the response to kindOrigin: the cluster that a node belongs to.
 type origin struct {
 	ClusterID string `json:"cluster_id"`
-	// Formed reports that the node has a log, or may vote for a first leader.
-	Formed bool `json:"formed"`
-	// Led reports that the node knows a leader.
-	Led bool `json:"led"`
+	// Bootstrapped reports that the node has a log, or may vote for a first leader.
+	Bootstrapped bool `json:"formed"`
+	// HasLeader reports that the node knows a leader.
+	HasLeader bool `json:"led"`
 }
 
 // serveOrigin describes this node to a node of any cluster that asks for it by ID.
@@ -41,12 +41,12 @@ func (n *Node) serveOrigin(_ context.Context, _ string, id []byte) ([]byte, erro
 	if string(id) != n.cfg.ID {
 		return json.Marshal(origin{})
 	}
-	last, _ := n.stores.stored.last()
-	hasLog := max(last, n.stores.covered.newest()) > formationIndex
-	own := origin{ClusterID: n.members.clusterID, Formed: hasLog || n.members.settled.Load()}
-	if engine := n.members.engine.Load(); engine != nil {
+	last, _ := n.stores.logStore.last()
+	hasLog := max(last, n.stores.snapshotLog.newest()) > bootstrapIndex
+	own := origin{ClusterID: n.members.clusterID, Bootstrapped: hasLog || n.members.mayVote.Load()}
+	if engine := n.members.raft.Load(); engine != nil {
 		_, leader := engine.LeaderWithID()
-		own.Led = leader != ""
+		own.HasLeader = leader != ""
 	}
 	return json.Marshal(own)
 }
@@ -77,7 +77,7 @@ func (n *Node) hasOtherLog(ctx context.Context, id string) bool {
 	peer, _ := n.cfg.peer(id)
 	found, err := n.askOrigin(ctx, peer)
 	name := found.ClusterID[:max(strings.LastIndexByte(found.ClusterID, '/'), 0)]
-	return err != nil || found.Formed && name == n.cfg.Cluster
+	return err != nil || found.Bootstrapped && name == n.cfg.Cluster
 }
 
 // growthAdvice ends every error that matches ErrPeersMismatch.
@@ -91,66 +91,66 @@ const refusalDelay = 5
 
 // checkPeers runs checks 2 and 3 before Raft starts.
 func (n *Node) checkPeers(ctx context.Context) error {
-	if n.cfg.joins() || n.admission != nil {
+	if n.cfg.joins() || n.joinResponse != nil {
 		return nil // the nodes that share this configuration do not bootstrap
 	}
-	founders, err := n.supplantedFounders()
-	if err != nil || founders == nil && !n.mayHaveRival() {
+	initialMembers, err := n.supplantedInitialMembers()
+	if err != nil || initialMembers == nil && !n.mayHaveRival() {
 		return err
 	}
 	found := n.origins(ctx)
-	own := foundedBy(n.cfg, founders).ClusterID
+	own := identityFor(n.cfg, initialMembers).ClusterID
 	for i, peer := range found {
-		if peer.ClusterID == own && !slices.Contains(founders, n.cfg.Peers[i].ID) {
-			founders = nil // the membership has changed while this member was down
+		if peer.ClusterID == own && !slices.Contains(initialMembers, n.cfg.Peers[i].ID) {
+			initialMembers = nil // the membership has changed while this member was down
 			break
 		}
 	}
-	if err := n.findRival(found); err != nil || founders == nil {
+	if err := n.findRival(found); err != nil || initialMembers == nil {
 		return err
 	}
 	err = fmt.Errorf("%w: this node's data belongs to a cluster of %q, but the new nodes among the peers %q could bootstrap a second one; %s",
-		ErrPeersMismatch, founders, peerIDs(n.cfg.Peers), growthAdvice)
+		ErrPeersMismatch, initialMembers, peerIDs(n.cfg.Peers), growthAdvice)
 	n.log.Error("refusing to start", "error", err)
 	sleep(ctx, refusalDelay*n.cfg.ElectionTimeout)
 	return err
 }
 
-// supplantedFounders returns the initial members if check 2 applies, and otherwise
+// supplantedInitialMembers returns the initial members if check 2 applies, and otherwise
 // nil. It does not apply if the unlisted members are a quorum: they continue without
 // this one, which is then more useful running, where new nodes can find it.
-func (n *Node) supplantedFounders() ([]string, error) {
-	founders, err := n.stores.initialVoters()
-	if err != nil || founders == nil {
+func (n *Node) supplantedInitialMembers() ([]string, error) {
+	initialMembers, err := n.stores.initialVoters()
+	if err != nil || initialMembers == nil {
 		return nil, err
 	}
 	listed := 0
 	for _, peer := range n.cfg.Peers {
-		if slices.Contains(founders, peer.ID) {
+		if slices.Contains(initialMembers, peer.ID) {
 			listed++
 		}
 	}
-	if added, unlisted := len(n.cfg.Peers)-listed, len(founders)-listed; added <= len(n.cfg.Peers)/2 || unlisted > len(founders)/2 {
+	if added, unlisted := len(n.cfg.Peers)-listed, len(initialMembers)-listed; added <= len(n.cfg.Peers)/2 || unlisted > len(initialMembers)/2 {
 		return nil, nil
 	}
 	if changed, err := n.stores.reconfigured(); changed || err != nil {
 		return nil, err
 	}
-	return founders, nil
+	return initialMembers, nil
 }
 
 // initialVoters returns the sorted voters of the bootstrap entry. It returns nil if
 // there is no log yet, or if the newest snapshot has a later configuration.
 func (s *stores) initialVoters() ([]string, error) {
 	list, err := s.snapshots.List()
-	if err != nil || len(list) > 0 && list[0].ConfigurationIndex > formationIndex {
+	if err != nil || len(list) > 0 && list[0].ConfigurationIndex > bootstrapIndex {
 		return nil, err
 	}
 	if len(list) > 0 {
 		return slices.Sorted(slices.Values(votersOf(list[0].Configuration))), nil
 	}
 	var entry raft.Log
-	switch err := s.stored.GetLog(formationIndex, &entry); {
+	switch err := s.logStore.GetLog(bootstrapIndex, &entry); {
 	case errors.Is(err, raft.ErrLogNotFound), err == nil && entry.Type != raft.LogConfiguration:
 		return nil, nil
 	case err != nil:
@@ -164,17 +164,17 @@ func (s *stores) initialVoters() ([]string, error) {
 
 // unused reports whether the stores hold the bootstrap entry and nothing else, not even a vote.
 func (s *stores) unused() bool {
-	last, _, logErr := s.covered.lastEntry()
+	last, _, logErr := s.snapshotLog.lastEntry()
 	voted, voteErr := s.stable.GetUint64(keyVoteTerm)
-	return last == formationIndex && voted == 0 && logErr == nil && voteErr == nil
+	return last == bootstrapIndex && voted == 0 && logErr == nil && voteErr == nil
 }
 
 // reconfigured reports whether the log has a configuration after the bootstrap entry.
 func (s *stores) reconfigured() (bool, error) {
-	first, last, err := s.covered.bounds()
-	for index := max(first, formationIndex+1); err == nil && index <= last; index++ {
+	first, last, err := s.snapshotLog.bounds()
+	for index := max(first, bootstrapIndex+1); err == nil && index <= last; index++ {
 		var entry raft.Log
-		if err = s.stored.GetLog(index, &entry); err == nil && entry.Type == raft.LogConfiguration {
+		if err = s.logStore.GetLog(index, &entry); err == nil && entry.Type == raft.LogConfiguration {
 			return true, nil
 		}
 	}
@@ -195,8 +195,8 @@ func (n *Node) findRival(found []origin) error {
 	var members []string
 	led := false
 	for i, peer := range found {
-		if peer.ClusterID == rival && peer.Formed {
-			members, led = append(members, n.cfg.Peers[i].ID), led || peer.Led
+		if peer.ClusterID == rival && peer.Bootstrapped {
+			members, led = append(members, n.cfg.Peers[i].ID), led || peer.HasLeader
 		}
 	}
 	if rival == n.members.clusterID || !led && len(members) <= len(found)/2 {
@@ -205,8 +205,8 @@ func (n *Node) findRival(found []origin) error {
 	return fmt.Errorf("%w: peers %q run a separate cluster, which does not have this node's data; stop them first; %s", ErrPeersMismatch, members, growthAdvice)
 }
 
-// rivalPause is how often a running member repeats check 3.
-const rivalPause = 5 * time.Second
+// rivalCheckInterval is how often a running member repeats check 3.
+const rivalCheckInterval = 5 * time.Second
 
 // watchRival stops this node if it finds a rival that was unreachable at the start.
 func (n *Node) watchRival(ctx context.Context) {
@@ -216,7 +216,7 @@ func (n *Node) watchRival(ctx context.Context) {
 	if n.mayHaveRival() {
 		n.log.Warn("the peer list names nodes that are not members; they are not added, and can only join", "peers", peerIDs(n.cfg.Peers))
 	}
-	for sleep(ctx, rivalPause); ctx.Err() == nil; sleep(ctx, rivalPause) {
+	for sleep(ctx, rivalCheckInterval); ctx.Err() == nil; sleep(ctx, rivalCheckInterval) {
 		if !n.mayHaveRival() {
 			continue
 		}

@@ -20,7 +20,7 @@ func (v *virtual) listPeers(ids string) {
 }
 
 // startOrRefuse starts nodes in order, and returns those that refused their peer list.
-func (v *virtual) startOrRefuse(ids string) (refused string) {
+func (v *virtual) startOrRefuse(ids string) (rejected string) {
 	v.t.Helper()
 	for id := range strings.SplitSeq(ids, "") {
 		switch node, err := v.open(id); {
@@ -28,12 +28,12 @@ func (v *virtual) startOrRefuse(ids string) (refused string) {
 			v.nodes[id] = node
 			time.Sleep(3 * time.Second)
 		case errors.Is(err, cluster.ErrPeersMismatch) && strings.Contains(err.Error(), "--join"):
-			refused += id
+			rejected += id
 		default:
 			v.t.Fatal(err)
 		}
 	}
-	return refused
+	return rejected
 }
 
 // inserters tries the same insert on all nodes at once. It returns the nodes that
@@ -94,9 +94,9 @@ func TestChangedPeerListNeverMakesTwoWritableClusters(t *testing.T) {
 					}
 				}
 				v.listPeers(c.peers)
-				refused := v.startOrRefuse(c.order)
-				if writable, inserted := v.inserters(); refused != c.refused || writable != c.writable || inserted != 1 {
-					t.Errorf("refused %q, writable %q, %d inserts; want %q, %q, 1", refused, writable, inserted, c.refused, c.writable)
+				rejected := v.startOrRefuse(c.order)
+				if writable, inserted := v.inserters(); rejected != c.refused || writable != c.writable || inserted != 1 {
+					t.Errorf("refused %q, writable %q, %d inserts; want %q, %q, 1", rejected, writable, inserted, c.refused, c.writable)
 				}
 			})
 		})
@@ -137,8 +137,8 @@ func TestNodesThatRefusedToBootstrapCanJoin(t *testing.T) {
 
 		v.stopAll() // the longer list is now correct
 		v.listPeers("abc")
-		if refused := v.startOrRefuse("abc"); refused != "" {
-			t.Fatalf("%s refused the list of its members", refused)
+		if rejected := v.startOrRefuse("abc"); rejected != "" {
+			t.Fatalf("%s refused the list of its members", rejected)
 		}
 		v.set("b", 2)
 	})
@@ -193,7 +193,7 @@ func TestOutdatedPeerListWorksUntilItsNodesRunAnotherCluster(t *testing.T) {
 			t.Errorf("Err = %v, want ErrPeersMismatch", err)
 		}
 		v.stop("a")
-		if refused := v.startOrRefuse("a"); refused != "a" {
+		if rejected := v.startOrRefuse("a"); rejected != "a" {
 			t.Error("a has started beside the other cluster")
 		}
 	})

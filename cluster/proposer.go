@@ -44,8 +44,8 @@ type proposer struct {
 	slots  chan struct{}
 	groups chan group
 	// holds counts the active calls of hold. Nothing is proposed unless it is 0.
-	holds   atomic.Int32
-	company company
+	holds  atomic.Int32
+	window batchWindow
 
 	// commits records each command's latency from proposal to result, and sizes the
 	// number of commands per group.
@@ -90,14 +90,14 @@ func (p *proposer) propose(ctx context.Context, commands [][]byte) (proposed, er
 	batch := &proposal{commands: commands, result: make(chan proposed, 1)}
 	for _, command := range commands {
 		if err := fsm.CheckKind(command, fsm.KnownLevel); err != nil {
-			return proposed{}, certainError{err}
+			return proposed{}, notProposedError{err}
 		}
 		batch.bytes += len(command)
 	}
 	select {
 	case p.proposals <- batch:
 	case <-ctx.Done():
-		return proposed{}, certainError{context.Cause(ctx)}
+		return proposed{}, notProposedError{context.Cause(ctx)}
 	}
 	select {
 	case result := <-batch.result:
@@ -128,17 +128,17 @@ func (p *proposer) run(ctx context.Context) {
 				next.futures = append(next.futures, p.raft.Apply(fsm.EncodeEntry(commands), 0))
 			}
 		}
-		p.company.proposed()
+		p.window.proposed()
 		p.groups <- next
 	}
 }
 
-var errHeld = certainError{errors.New("the leader is transferring leadership or cannot store entries")}
+var errHeld = notProposedError{errors.New("the leader is transferring leadership or cannot store entries")}
 
 // hold rejects all proposals until release is called. It returns once earlier
 // proposals have their results, or after the timeout, or when ctx is done.
-func (p *proposer) hold(ctx context.Context, patience time.Duration) (release func()) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (p *proposer) hold(ctx context.Context, timeout time.Duration) (release func()) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	p.holds.Add(1)
 	_, _ = p.propose(ctx, nil) // rejected after all earlier proposals have their results
@@ -151,7 +151,7 @@ func (p *proposer) gather(ctx context.Context, first *proposal) (batch []*propos
 	if first == nil {
 		select {
 		case first = <-p.proposals:
-			p.company.came(len(first.commands))
+			p.window.arrived(len(first.commands))
 		case <-ctx.Done():
 			return nil, nil
 		}
@@ -159,7 +159,7 @@ func (p *proposer) gather(ctx context.Context, first *proposal) (batch []*propos
 	batch = append(batch, first)
 	commands, bytes := len(first.commands), first.bytes
 	for next := p.more(ctx, commands, bytes); next != nil; next = p.more(ctx, commands, bytes) {
-		p.company.came(len(next.commands))
+		p.window.arrived(len(next.commands))
 		commands += len(next.commands)
 		bytes += next.bytes
 		if commands > groupCommands || bytes > groupBytes {
@@ -174,7 +174,7 @@ func (p *proposer) gather(ctx context.Context, first *proposal) (batch []*propos
 // should be proposed now.
 func (p *proposer) more(ctx context.Context, commands, bytes int) *proposal {
 	for len(p.proposals) == 0 {
-		landed, over := p.company.wait(commands, bytes)
+		landed, over := p.window.wait(commands, bytes)
 		if over == nil {
 			return nil
 		}
@@ -210,13 +210,13 @@ func entriesOf(batch []*proposal) (entries [][][]byte) {
 func (p *proposer) collect() {
 	for group := range p.groups {
 		applied, err := group.await()
-		p.company.answered(group.commands(), time.Since(group.began))
+		p.window.completed(group.commands(), time.Since(group.began))
 		<-p.slots
 		if err != nil {
 			group.fail(err)
 			continue
 		}
-		p.commits.took(time.Since(group.began), len(applied.Answers))
+		p.commits.observeDuration(time.Since(group.began), len(applied.Answers))
 		p.sizes.observe(uint64(len(applied.Answers)), 1)
 		group.answer(applied)
 	}
@@ -229,7 +229,7 @@ func (g group) await() (all fsm.Applied, err error) {
 	if len(g.futures) == 0 {
 		return all, errHeld
 	}
-	refused := 0
+	rejected := 0
 	for _, future := range g.futures {
 		failure := future.Error()
 		if failure == nil {
@@ -239,13 +239,13 @@ func (g group) await() (all fsm.Applied, err error) {
 			}
 			all, failure = applied, applied.Err
 		}
-		if refusedByEngine(failure) {
-			refused++
+		if rejectedByRaft(failure) {
+			rejected++
 		}
 		err = cmp.Or(err, failure)
 	}
-	if refused == len(g.futures) {
-		return all, certainError{err}
+	if rejected == len(g.futures) {
+		return all, notProposedError{err}
 	}
 	return all, err
 }
@@ -273,19 +273,19 @@ func (g group) answer(applied fsm.Applied) {
 	}
 }
 
-// certainError marks a failure that occurred before anything was appended: this
+// notProposedError marks a failure that occurred before anything was appended: this
 // attempt did not put the commands into the log.
-type certainError struct{ error }
+type notProposedError struct{ error }
 
-func (e certainError) Unwrap() error { return e.error }
+func (e notProposedError) Unwrap() error { return e.error }
 
-// certain reports whether err guarantees that nothing was proposed.
-func certain(err error) bool {
-	_, ok := errors.AsType[certainError](err)
+// notProposed reports whether err guarantees that nothing was proposed.
+func notProposed(err error) bool {
+	_, ok := errors.AsType[notProposedError](err)
 	return ok
 }
 
-// refusedByEngine reports whether Raft rejected an entry before appending it. Its
+// rejectedByRaft reports whether Raft rejected an entry before appending it. Its
 // other errors leave the outcome unknown; in particular, an entry may be committed
 // despite ErrLeadershipLost.
-func refusedByEngine(err error) bool { return errors.Is(err, raft.ErrNotLeader) }
+func rejectedByRaft(err error) bool { return errors.Is(err, raft.ErrNotLeader) }

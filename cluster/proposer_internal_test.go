@@ -78,12 +78,12 @@ func TestCommandOfALaterReleaseIsNotProposed(t *testing.T) {
 	p := newProposer(nil)
 	command := fsm.AppendCommand(nil, 255, fsm.Header{}, nil)
 	_, err := p.propose(t.Context(), [][]byte{command})
-	if !errors.Is(err, ErrVersion) || !certain(err) || len(p.proposals) > 0 {
-		t.Errorf("error %v, certain %v, %d proposals", err, certain(err), len(p.proposals))
+	if !errors.Is(err, ErrVersion) || !notProposed(err) || len(p.proposals) > 0 {
+		t.Errorf("error %v, certain %v, %d proposals", err, notProposed(err), len(p.proposals))
 	}
 }
 
-func TestWhichErrorsOfTheEngineAreCertain(t *testing.T) {
+func TestWhichRaftErrorsMeanNotProposed(t *testing.T) {
 	for err, want := range map[error]bool{
 		raft.ErrNotLeader:        true,
 		raft.ErrLeadershipLost:   false,
@@ -91,8 +91,8 @@ func TestWhichErrorsOfTheEngineAreCertain(t *testing.T) {
 		raft.ErrRaftShutdown:     false,
 		raft.ErrEnqueueTimeout:   false,
 	} {
-		if _, got := (group{futures: []raft.ApplyFuture{appliedFuture{err: err}}}).await(); certain(got) != want || !errors.Is(got, err) {
-			t.Errorf("%v is certain: %v, want %v", err, certain(got), want)
+		if _, got := (group{futures: []raft.ApplyFuture{appliedFuture{err: err}}}).await(); notProposed(got) != want || !errors.Is(got, err) {
+			t.Errorf("%v is certain: %v, want %v", err, notProposed(got), want)
 		}
 	}
 }
@@ -100,14 +100,14 @@ func TestWhichErrorsOfTheEngineAreCertain(t *testing.T) {
 // TestTickOfAnotherMemberIsNotProposed checks that only the leader advances the replicated clock.
 func TestTickOfAnotherMemberIsNotProposed(t *testing.T) {
 	n := &Node{proposer: newProposer(nil)}
-	n.progress.publish(fsm.New(nil).State())
+	n.applied.publish(fsm.New(nil).State())
 	body := fsm.AppendList(nil, [][]byte{fsm.AppendCommand(nil, fsm.KindOpenSession, fsm.Header{}, nil), fsm.EncodeTick(1000)})
 	answer, err := n.serveForward(t.Context(), "b", body)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := decodeForwarded(answer); !certain(err) || len(n.proposer.proposals) > 0 {
-		t.Errorf("error %v, certain %v, %d proposals", err, certain(err), len(n.proposer.proposals))
+	if _, err := decodeForwarded(answer); !notProposed(err) || len(n.proposer.proposals) > 0 {
+		t.Errorf("error %v, certain %v, %d proposals", err, notProposed(err), len(n.proposer.proposals))
 	}
 }
 
@@ -121,7 +121,7 @@ func (f appliedFuture) Error() error  { return f.err }
 func (f appliedFuture) Response() any { return f.applied }
 func (f appliedFuture) Index() uint64 { return f.applied.Index }
 
-func TestWriterIsToldOfAnEntryThatTheLeaderFailedToStore(t *testing.T) {
+func TestWriteFailsIfTheLeaderFailedToStoreIt(t *testing.T) {
 	for failure, want := range map[error]uint64{nil: 7, errDiskHangs: 0} {
 		p := newProposer(nil)
 		writer := &proposal{result: make(chan proposed, 1)}
@@ -164,17 +164,17 @@ func TestGroupIsAnsweredAsAWhole(t *testing.T) {
 	if err != nil || all.Index != 8 || len(all.Answers) != 2 || all.Answers[0].Revision != 7 || all.Answers[1].Revision != 8 {
 		t.Errorf("two entries are applied as %+v, %v", all, err)
 	}
-	refused := appliedFuture{err: raft.ErrNotLeader}
+	rejected := appliedFuture{err: raft.ErrNotLeader}
 	for name, test := range map[string]struct {
 		futures []raft.ApplyFuture
 		certain bool
 	}{
-		"all are refused":      {[]raft.ApplyFuture{refused, refused}, true},
-		"the last is refused":  {[]raft.ApplyFuture{applied(7), refused}, false},
-		"the first is refused": {[]raft.ApplyFuture{refused, applied(7)}, false},
+		"all are refused":      {[]raft.ApplyFuture{rejected, rejected}, true},
+		"the last is refused":  {[]raft.ApplyFuture{applied(7), rejected}, false},
+		"the first is refused": {[]raft.ApplyFuture{rejected, applied(7)}, false},
 	} {
-		if _, err := (group{futures: test.futures}).await(); err == nil || certain(err) != test.certain {
-			t.Errorf("%s: error %v, certain %v", name, err, certain(err))
+		if _, err := (group{futures: test.futures}).await(); err == nil || notProposed(err) != test.certain {
+			t.Errorf("%s: error %v, certain %v", name, err, notProposed(err))
 		}
 	}
 }

@@ -38,9 +38,9 @@ func (l *logged) take() []string {
 	return l.lines
 }
 
-// TestLogTellsOfAnOutageOnce checks that an unreachable member, the loss of the leader and the
+// TestOutageIsLoggedOnce checks that an unreachable member, the loss of the leader and the
 // recovery are each logged once. Raft reports the same events several times per second.
-func TestLogTellsOfAnOutageOnce(t *testing.T) {
+func TestOutageIsLoggedOnce(t *testing.T) {
 	tier.Slow(t)
 	logs := map[string]*logged{"a": {}, "b": {}, "c": {}}
 	quiet := func(cfg *cluster.Config) {
@@ -87,7 +87,7 @@ func TestMemberThatIsClosedDoesNotWarnOfItsAddress(t *testing.T) {
 	var log logged
 	quiet := func(cfg *cluster.Config) { cfg.Logger = cluster.Slog(slog.New(slog.NewJSONHandler(&log, nil))) }
 	inVirtualTime(t, 3, quiet, func(t *testing.T, v *virtual) {
-		comeToRest()
+		awaitIdle()
 		leader, id := v.leader(), v.follower()
 		v.stop(id)
 		v.net.Delay(id, leader, 200*time.Millisecond)
@@ -100,9 +100,9 @@ func TestMemberThatIsClosedDoesNotWarnOfItsAddress(t *testing.T) {
 	})
 }
 
-// TestFounderThatComesFirstIsNotTakenForOneThatLostItsDisk lets the other members elect a leader
+// TestFirstInitialMemberNeedsNoReadmission lets the other members elect a leader
 // before the first one would repeat its log query.
-func TestFounderThatComesFirstIsNotTakenForOneThatLostItsDisk(t *testing.T) {
+func TestFirstInitialMemberNeedsNoReadmission(t *testing.T) {
 	var log logged
 	quick := func(cfg *cluster.Config) {
 		cfg.HeartbeatTimeout, cfg.ElectionTimeout = 200*time.Millisecond, 200*time.Millisecond

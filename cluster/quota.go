@@ -59,7 +59,7 @@ func (n *Node) SetQuota(ctx context.Context, path tree.Path, quota Quota) error 
 // Quotas returns all quotas in path order, with their usage in this node's local
 // state. It does not block.
 func (n *Node) Quotas() []QuotaUse {
-	state := n.progress.now()
+	state := n.applied.now()
 	var all []QuotaUse
 	for _, quota := range state.Quotas() {
 		item, _ := state.Tree.Get(quota.Path)
@@ -71,14 +71,14 @@ func (n *Node) Quotas() []QuotaUse {
 const (
 	// quotaWarning is the fraction of a quota from which the leader logs a warning.
 	quotaWarning = 0.8
-	// quotaPause is how often the leader checks quota usage.
-	quotaPause = 10 * time.Second
+	// quotaCheckInterval is how often the leader checks quota usage.
+	quotaCheckInterval = 10 * time.Second
 )
 
 // watchQuotas logs a warning for each nearly full quota while this node leads. It warns again only
 // after the usage has dropped below quotaWarning.
 func (n *Node) watchQuotas(ctx context.Context) {
-	pause := time.NewTicker(quotaPause)
+	pause := time.NewTicker(quotaCheckInterval)
 	defer pause.Stop()
 	for warned := map[string]bool{}; ; {
 		select {

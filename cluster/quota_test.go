@@ -23,8 +23,8 @@ func TestWriteBeyondAQuotaIsRefusedOnEveryMember(t *testing.T) {
 		for i := range 20 {
 			node := v.nodes[string(rune('a'+i%3))]
 			_, err := node.Insert(ctx, users.Child(fmt.Sprint(i)), i)
-			refused, ok := errors.AsType[*cluster.QuotaError](err)
-			if ok != (i >= 10) || ok && (!errors.Is(err, cluster.ErrQuota) || refused.Limit != 10 || refused.Would != 11) {
+			rejected, ok := errors.AsType[*cluster.QuotaError](err)
+			if ok != (i >= 10) || ok && (!errors.Is(err, cluster.ErrQuota) || rejected.Limit != 10 || rejected.Would != 11) {
 				t.Errorf("item %d: %v", i, err)
 			}
 		}
@@ -49,9 +49,9 @@ func TestWriteBeyondAQuotaIsRefusedOnEveryMember(t *testing.T) {
 	})
 }
 
-// TestLogWarnsOnceOfAQuotaThatIsNearlyTaken also checks that the warning is repeated after the
+// TestNearlyFullQuotaIsLoggedOnce also checks that the warning is repeated after the
 // usage has dropped and risen again.
-func TestLogWarnsOnceOfAQuotaThatIsNearlyTaken(t *testing.T) {
+func TestNearlyFullQuotaIsLoggedOnce(t *testing.T) {
 	var log bytes.Buffer
 	logged := func(cfg *cluster.Config) { cfg.Logger = hclog.New(&hclog.LoggerOptions{Output: &log}) }
 	inVirtualTime(t, 1, logged, func(t *testing.T, v *virtual) {

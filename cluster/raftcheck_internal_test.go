@@ -26,13 +26,13 @@ func (t *tap) Write(data []byte) (int, error)                           { return
 func (t *tap) Read([]byte) (int, error)                                 { return 0, io.EOF }
 func (t *tap) Close() error                                             { return nil }
 
-// engineMessages returns encoded Raft RPCs of each kind, including some that would make Raft panic.
-func engineMessages() (messages [][]byte) {
+// raftMessages returns encoded Raft RPCs of each kind, including some that would make Raft panic.
+func raftMessages() (messages [][]byte) {
 	wire := new(tap)
 	engine := raft.NewNetworkTransport(wire, 1, 0, io.Discard)
 	defer engine.Close()
 	keep := func(error) { messages = append(messages, bytes.Clone(wire.sent.Next(wire.sent.Len()))) }
-	members := raft.EncodeConfiguration(formationOf([]string{"a", "b"}))
+	members := raft.EncodeConfiguration(bootstrapConfiguration([]string{"a", "b"}))
 	for _, entry := range []*raft.Log{
 		{Index: 2, Term: 9, Data: fsm.EncodeEntry([][]byte{fsm.EncodeTick(1)})},
 		{Index: 2, Term: 9, Type: raft.LogConfiguration, Data: members},
@@ -57,11 +57,11 @@ func engineMessages() (messages [][]byte) {
 // FuzzEngineStream sends arbitrary bytes on a Raft connection to a follower. The process must not
 // crash, and the node must still close.
 func FuzzEngineStream(f *testing.F) {
-	for _, message := range engineMessages() {
+	for _, message := range raftMessages() {
 		f.Add(message)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		withPuppet(t, func(t *testing.T, _ *Node, b puppet) {
+		withFakePeer(t, func(t *testing.T, _ *Node, b fakePeer) {
 			conn, err := b.stream.Dial("a", time.Second)
 			if err != nil {
 				t.Fatal(err)

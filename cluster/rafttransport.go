@@ -23,17 +23,17 @@ type raftTransport struct {
 	*raft.NetworkTransport
 	requests chan raft.RPC
 	log      *snapshotLog
-	own      *parallelLog
+	parallel *parallelLog
 	stable   raft.StableStore
-	contacts *contacts
+	peers    *peerTracker
 	members  *membership
-	room     *room
-	// engine is set once Raft has started.
-	engine atomic.Pointer[raft.Raft]
+	disk     *diskState
+	// raft is set once Raft has started.
+	raft atomic.Pointer[raft.Raft]
 	// heartbeats buffers one heartbeat that has been acknowledged but not yet passed to Raft.
 	heartbeats chan raft.RPC
-	// later buffers the term of one heartbeat, if that term is newer than Raft's.
-	later chan uint64
+	// newerTerms buffers the term of one heartbeat, if that term is newer than Raft's.
+	newerTerms chan uint64
 }
 
 const (
@@ -53,13 +53,13 @@ const (
 	rpcsInFlight = 1
 )
 
-func newRaftTransport(t *transport.Transport, stores *stores, members *membership, room *room, logger hclog.Logger, contacts *contacts) *raftTransport {
+func newRaftTransport(t *transport.Transport, stores *stores, members *membership, room *diskState, logger hclog.Logger, contacts *peerTracker) *raftTransport {
 	return &raftTransport{
-		log:     stores.covered,
-		own:     stores.parallel,
-		stable:  stores.stable,
-		members: members,
-		room:    room,
+		log:      stores.snapshotLog,
+		parallel: stores.parallel,
+		stable:   stores.stable,
+		members:  members,
+		disk:     room,
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream:                t.StreamLayer(),
 			ServerAddressProvider: byID{},
@@ -70,8 +70,8 @@ func newRaftTransport(t *transport.Transport, stores *stores, members *membershi
 		}),
 		requests:   make(chan raft.RPC),
 		heartbeats: make(chan raft.RPC, 1),
-		later:      make(chan uint64, 1),
-		contacts:   contacts,
+		newerTerms: make(chan uint64, 1),
+		peers:      contacts,
 	}
 }
 
@@ -94,8 +94,8 @@ func (t *raftTransport) run(ctx context.Context) {
 		select {
 		case request := <-t.NetworkTransport.Consumer():
 			switch _, snapshot := request.Command.(*raft.InstallSnapshotRequest); {
-			case t.members.newcomer.Load() != nil:
-				request.Respond(nil, errUnsettled)
+			case t.members.bootstrapProbe.Load() != nil:
+				request.Respond(nil, errNotCaughtUpToVote)
 			case snapshot:
 				t.install(ctx, request, &skipping)
 			default:
@@ -110,7 +110,7 @@ func (t *raftTransport) run(ctx context.Context) {
 }
 
 func (t *raftTransport) pass(ctx context.Context, request raft.RPC) {
-	if err := t.admit(ctx, request.Command); err != nil {
+	if err := t.checkRPC(ctx, request.Command); err != nil {
 		request.Respond(nil, err)
 		return
 	}
@@ -121,40 +121,40 @@ func (t *raftTransport) pass(ctx context.Context, request raft.RPC) {
 	}
 }
 
-// admit validates and adjusts an RPC for Raft. It returns an error if Raft must not see the RPC.
-func (t *raftTransport) admit(ctx context.Context, message any) error {
+// checkRPC validates and adjusts an RPC for Raft. It returns an error if Raft must not see the RPC.
+func (t *raftTransport) checkRPC(ctx context.Context, message any) error {
 	switch message := message.(type) {
 	case *raft.AppendEntriesRequest:
 		if len(message.Entries) > 0 {
-			if err := t.room.refusal(); err != nil {
+			if err := t.disk.storeError(); err != nil {
 				return err
 			}
 		}
-		if err := cmp.Or(checkAppend(message), t.own.settle(ctx)); err != nil {
+		if err := cmp.Or(checkAppend(message), t.parallel.flush(ctx)); err != nil {
 			return err
 		}
-		t.log.accept(message, t.engine.Load().AppliedIndex())
+		t.log.adjustAppend(message, t.raft.Load().AppliedIndex())
 	case *raft.InstallSnapshotRequest:
-		if err := t.room.refusal(); err != nil {
+		if err := t.disk.storeError(); err != nil {
 			return err
 		}
 		return checkConfiguration(message.Configuration)
 	case *raft.RequestVoteRequest:
-		return cmp.Or(t.consider(&message.RPCHeader, message.LastLogTerm, message.LastLogIndex), t.checkRepeated(message))
+		return cmp.Or(t.checkCandidate(&message.RPCHeader, message.LastLogTerm, message.LastLogIndex), t.checkRepeated(message))
 	case *raft.RequestPreVoteRequest:
-		return t.consider(&message.RPCHeader, message.LastLogTerm, message.LastLogIndex)
+		return t.checkCandidate(&message.RPCHeader, message.LastLogTerm, message.LastLogIndex)
 	case *raft.TimeoutNowRequest:
-		if t.engine.Load().State() != raft.Follower {
+		if t.raft.Load().State() != raft.Follower {
 			// A candidate would store new configurations, but still count votes by the old one.
 			return errors.New("this member is already the leader or a candidate")
 		}
-		return t.mayStand() // otherwise its new term would depose the leader needlessly
+		return t.mayCampaign() // otherwise its new term would depose the leader needlessly
 	}
 	return nil
 }
 
-// redialPause is the interval at which a leader retries an unreachable member.
-const redialPause = 100 * time.Millisecond
+// redialInterval is the interval at which a leader retries an unreachable member.
+const redialInterval = 100 * time.Millisecond
 
 // AppendEntries implements raft.Transport. It retries an unreachable member until this node stops
 // leading or the member is removed. Given the error, Raft would back off for up to 10 s, and a
@@ -163,7 +163,7 @@ const redialPause = 100 * time.Millisecond
 // It sends only the entries that firstEntries selects, and truncates args.Entries to match. Raft
 // derives the member's next index from args.
 func (t *raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if t.over(args.Term) {
+	if t.termEnded(args.Term) {
 		return raft.ErrLeadershipLost
 	}
 	message := t.bounded(args)
@@ -172,11 +172,11 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 		if err == nil {
 			args.Entries = message.Entries
 		}
-		t.heard(id, lastEntry(&message, resp), err)
+		t.recordContact(id, matchIndexAfter(&message, resp), err)
 		if err == nil || !t.leads(args.Term) || !t.members.has(string(id)) || t.IsShutdown() {
 			return err
 		}
-		time.Sleep(redialPause)
+		time.Sleep(redialInterval)
 	}
 }
 
@@ -185,7 +185,7 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 func (t *raftTransport) bounded(message *raft.AppendEntriesRequest) raft.AppendEntriesRequest {
 	bounded := *message
 	bounded.Entries = firstEntries(message.Entries)
-	bounded.LeaderCommitIndex = t.own.safe(message.LeaderCommitIndex)
+	bounded.LeaderCommitIndex = t.parallel.durableCommitIndex(message.LeaderCommitIndex)
 	return bounded
 }
 
@@ -201,23 +201,23 @@ func firstEntries(entries []*raft.Log) []*raft.Log {
 	return entries
 }
 
-// over reports whether this node has moved past term. Raft builds RPCs without a lock, so an RPC of
+// termEnded reports whether this node has moved past term. Raft builds RPCs without a lock, so an RPC of
 // that term may contain data from a later leader.
-func (t *raftTransport) over(term uint64) bool {
-	engine := t.engine.Load()
+func (t *raftTransport) termEnded(term uint64) bool {
+	engine := t.raft.Load()
 	return engine != nil && engine.CurrentTerm() > term
 }
 
 // leads reports whether this node is still the leader of term.
 func (t *raftTransport) leads(term uint64) bool {
-	engine := t.engine.Load()
+	engine := t.raft.Load()
 	return engine != nil && engine.State() == raft.Leader && engine.CurrentTerm() == term
 }
 
-// heard records the outcome of an RPC, unless this node is stopping or the member was removed.
-func (t *raftTransport) heard(id raft.ServerID, index uint64, err error) {
+// recordContact records the outcome of an RPC, unless this node is stopping or the member was removed.
+func (t *raftTransport) recordContact(id raft.ServerID, index uint64, err error) {
 	if !t.IsShutdown() && t.members.has(string(id)) {
-		t.contacts.note(id, index, err)
+		t.peers.record(id, index, err)
 	}
 }
 

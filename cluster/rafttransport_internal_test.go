@@ -15,8 +15,8 @@ import (
 	"example.com/gstate/transport/memnet"
 )
 
-// puppet is a fake member b that sends scripted RPCs to the real member a.
-type puppet struct {
+// fakePeer is a fake member b that sends scripted RPCs to the real member a.
+type fakePeer struct {
 	t      *testing.T
 	stream raft.StreamLayer
 	wire   *raft.NetworkTransport
@@ -34,8 +34,8 @@ func (s slowVotes) Set(key, value []byte) error {
 	return s.StableStore.Set(key, value)
 }
 
-// withPuppet runs a test in virtual time with a follower that has entry 1, of term 1.
-func withPuppet(t *testing.T, test func(t *testing.T, a *Node, b puppet), tunes ...func(*Engine)) {
+// withFakePeer runs a test in virtual time with a follower that has entry 1, of term 1.
+func withFakePeer(t *testing.T, test func(t *testing.T, a *Node, b fakePeer), tunes ...func(*Engine)) {
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New()
 		cfg := inMemory(network, Peer{"a", "a:7000"}, Peer{"b", "b:7000"})
@@ -53,8 +53,8 @@ func withPuppet(t *testing.T, test func(t *testing.T, a *Node, b puppet), tunes 
 		}
 		defer a.Close()
 		synctest.Wait()
-		a.members.newcomer.Store(nil) // as if b had responded to the log query
-		a.members.settled.Store(true)
+		a.members.bootstrapProbe.Store(nil) // as if b had responded to the log query
+		a.members.mayVote.Store(true)
 		peer, err := transport.Open(t.Context(), transport.Config{
 			Network: network.Host("b"), Listen: "b:7000", Cluster: a.identity.ClusterID, ID: "b", Resolve: a.members.address,
 			Known: func(string) bool { return true },
@@ -63,7 +63,7 @@ func withPuppet(t *testing.T, test func(t *testing.T, a *Node, b puppet), tunes 
 			t.Fatal(err)
 		}
 		defer peer.Close()
-		b := puppet{t: t, stream: peer.StreamLayer()}
+		b := fakePeer{t: t, stream: peer.StreamLayer()}
 		b.wire = raft.NewNetworkTransport(b.stream, 0, time.Minute, io.Discard)
 		defer b.wire.Close()
 		test(t, a, b)
@@ -71,7 +71,7 @@ func withPuppet(t *testing.T, test func(t *testing.T, a *Node, b puppet), tunes 
 }
 
 // send sends entries or a heartbeat, and waits until they are fully processed.
-func (b puppet) send(message raft.AppendEntriesRequest) {
+func (b fakePeer) send(message raft.AppendEntriesRequest) {
 	b.t.Helper()
 	message.RPCHeader = fromPuppet
 	if err := b.wire.AppendEntries("a", "a", &message, new(raft.AppendEntriesResponse)); err != nil {
@@ -81,14 +81,14 @@ func (b puppet) send(message raft.AppendEntriesRequest) {
 }
 
 // elected reports whether the puppet gets the vote in term, with a log that ends in lastTerm.
-func (b puppet) elected(term, lastTerm uint64) bool {
+func (b fakePeer) elected(term, lastTerm uint64) bool {
 	var vote raft.RequestVoteResponse
 	err := b.wire.RequestVote("a", "a", &raft.RequestVoteRequest{RPCHeader: fromPuppet, Term: term, LastLogTerm: lastTerm, LastLogIndex: 1}, &vote)
 	return err == nil && vote.Granted
 }
 
 // agree responds positively to every RPC until the test ends.
-func (b puppet) agree() {
+func (b fakePeer) agree() {
 	for {
 		select {
 		case request := <-b.wire.Consumer():
@@ -107,7 +107,7 @@ func (b puppet) agree() {
 // TestTermDoesNotGoBackAfterAVote: otherwise the member would keep acknowledging entries from a
 // leader whose successor it has elected.
 func TestTermDoesNotGoBackAfterAVote(t *testing.T) {
-	withPuppet(t, func(t *testing.T, a *Node, b puppet) {
+	withFakePeer(t, func(t *testing.T, a *Node, b fakePeer) {
 		vote := make(chan bool)
 		go func() { vote <- b.elected(9, 1) }()
 		time.Sleep(flushTime / 2)
@@ -121,7 +121,7 @@ func TestTermDoesNotGoBackAfterAVote(t *testing.T) {
 // TestDeposedLeaderWritesNoEntryInTheTermOfItsSuccessor: the old leader would mistake such an entry
 // for its successor's entry at the same index, and apply it.
 func TestDeposedLeaderWritesNoEntryInTheTermOfItsSuccessor(t *testing.T) {
-	withPuppet(t, func(t *testing.T, a *Node, b puppet) {
+	withFakePeer(t, func(t *testing.T, a *Node, b fakePeer) {
 		go b.agree()
 		a.raftTransport.inject(t.Context(), timeoutNow())
 		time.Sleep(5 * flushTime)
@@ -130,7 +130,7 @@ func TestDeposedLeaderWritesNoEntryInTheTermOfItsSuccessor(t *testing.T) {
 		}
 		b.send(raft.AppendEntriesRequest{Term: 9})
 		refusal := a.raft.Apply(fsm.EncodeEntry([][]byte{fsm.EncodeTick(1)}), 0).Error()
-		if index, term, err := a.stores.covered.lastEntry(); term == 9 || err != nil || refusal != raft.ErrNotLeader {
+		if index, term, err := a.stores.snapshotLog.lastEntry(); term == 9 || err != nil || refusal != raft.ErrNotLeader {
 			t.Errorf("entry %d is of term %d (%v), and the write ended with %v", index, term, err, refusal)
 		}
 	})
@@ -139,7 +139,7 @@ func TestDeposedLeaderWritesNoEntryInTheTermOfItsSuccessor(t *testing.T) {
 // TestDeposedLeaderSendsNothingThatItMayHaveFromItsSuccessor covers both entries and the commit
 // index.
 func TestDeposedLeaderSendsNothingThatItMayHaveFromItsSuccessor(t *testing.T) {
-	withPuppet(t, func(t *testing.T, a *Node, b puppet) {
+	withFakePeer(t, func(t *testing.T, a *Node, b fakePeer) {
 		go b.agree()
 		b.send(raft.AppendEntriesRequest{Term: 9})
 		for term, want := range map[uint64]bool{8: false, 9: true} {
@@ -156,7 +156,7 @@ func TestDeposedLeaderSendsNothingThatItMayHaveFromItsSuccessor(t *testing.T) {
 }
 
 func TestVoteThatACrashHasTornElectsNobodyWithAnOlderLog(t *testing.T) {
-	withPuppet(t, func(t *testing.T, a *Node, b puppet) {
+	withFakePeer(t, func(t *testing.T, a *Node, b fakePeer) {
 		if !b.elected(2, 1) {
 			t.Fatal("no vote for an equal log")
 		}
@@ -171,7 +171,7 @@ func TestVoteThatACrashHasTornElectsNobodyWithAnOlderLog(t *testing.T) {
 }
 
 func TestLateSnapshotTakesNoChangeOfTheMembersBack(t *testing.T) {
-	withPuppet(t, func(t *testing.T, a *Node, b puppet) {
+	withFakePeer(t, func(t *testing.T, a *Node, b fakePeer) {
 		tick := &raft.Log{Index: 2, Term: 9, Data: fsm.EncodeEntry([][]byte{fsm.EncodeTick(1)})}
 		b.send(raft.AppendEntriesRequest{Term: 9, PrevLogEntry: 1, PrevLogTerm: 1, Entries: []*raft.Log{tick}, LeaderCommitIndex: 2})
 		taken := a.raft.Snapshot()
@@ -183,7 +183,7 @@ func TestLateSnapshotTakesNoChangeOfTheMembersBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer state.Close()
-		three := &raft.Log{Index: 3, Term: 9, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(formationOf([]string{"a", "b", "c"}))}
+		three := &raft.Log{Index: 3, Term: 9, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(bootstrapConfiguration([]string{"a", "b", "c"}))}
 		b.send(raft.AppendEntriesRequest{Term: 9, PrevLogEntry: 2, PrevLogTerm: 9, Entries: []*raft.Log{three}})
 		var answer raft.InstallSnapshotResponse
 		err = b.wire.InstallSnapshot("a", "a", &raft.InstallSnapshotRequest{
@@ -197,19 +197,19 @@ func TestLateSnapshotTakesNoChangeOfTheMembersBack(t *testing.T) {
 }
 
 // halfSnapshot starts sending a snapshot, and then stalls until the test ends.
-func (b puppet) halfSnapshot() {
+func (b fakePeer) halfSnapshot() {
 	state, sending := io.Pipe()
 	b.t.Cleanup(func() { sending.Close() })
 	go b.wire.InstallSnapshot("a", "a", &raft.InstallSnapshotRequest{
 		RPCHeader: fromPuppet, SnapshotVersion: 1, Term: 8, LastLogIndex: 7, LastLogTerm: 8, Size: 1 << 20,
-		Configuration: raft.EncodeConfiguration(formationOf([]string{"a", "b"})),
+		Configuration: raft.EncodeConfiguration(bootstrapConfiguration([]string{"a", "b"})),
 	}, new(raft.InstallSnapshotResponse), state)
 	go sending.Write(make([]byte, 1<<19))
 	time.Sleep(4 * flushTime)
 }
 
-func TestMemberVotesThoughItsLeaderStandsStillWithinASnapshot(t *testing.T) {
-	withPuppet(t, func(t *testing.T, a *Node, b puppet) {
+func TestMemberVotesDuringAStalledSnapshotTransfer(t *testing.T) {
+	withFakePeer(t, func(t *testing.T, a *Node, b fakePeer) {
 		b.halfSnapshot()
 		if a.raft.CurrentTerm() != 8 || !b.elected(9, 8) {
 			t.Errorf("no vote within a minute, in term %d", a.raft.CurrentTerm())
@@ -232,7 +232,7 @@ func (s *heldSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c raf
 
 func TestOwnSnapshotDoesNotEndAfterANewerOneOfTheLeader(t *testing.T) {
 	store := &heldSnapshots{SnapshotStore: raft.NewInmemSnapshotStore()}
-	withPuppet(t, func(t *testing.T, a *Node, b puppet) {
+	withFakePeer(t, func(t *testing.T, a *Node, b fakePeer) {
 		tick := &raft.Log{Index: 2, Term: 8, Data: fsm.EncodeEntry([][]byte{fsm.EncodeTick(1)})}
 		b.send(raft.AppendEntriesRequest{Term: 8, PrevLogEntry: 1, PrevLogTerm: 1, Entries: []*raft.Log{tick}, LeaderCommitIndex: 2})
 		time.Sleep(a.cfg.SnapshotAge + snapshotCheck)
@@ -250,8 +250,8 @@ func TestOwnSnapshotDoesNotEndAfterANewerOneOfTheLeader(t *testing.T) {
 	}, func(e *Engine) { e.Snapshots, store.let = store, make(chan struct{}) })
 }
 
-func TestCandidateThatWasToldToStandStillGivesWayToItsLeader(t *testing.T) {
-	withPuppet(t, func(t *testing.T, a *Node, b puppet) {
+func TestCandidateAfterTimeoutNowYieldsToItsLeader(t *testing.T) {
+	withFakePeer(t, func(t *testing.T, a *Node, b fakePeer) {
 		time.Sleep(3 * a.cfg.HeartbeatTimeout)
 		before := a.raft.State()
 		a.raftTransport.inject(t.Context(), timeoutNow())

@@ -16,7 +16,7 @@ import (
 // A linearizable read needs a read index: the log index that the reader must have
 // applied (Ongaro's dissertation, 6.4). The leader finds it in these steps:
 //
-//  1. It has applied a barrier of its own term T (leadership.prepare).
+//  1. It has applied a barrier of its own term T (leadership.establish).
 //  2. It records its commit index.
 //  3. It asks the voters for their current terms, and needs a quorum, itself
 //     included, whose terms are at most T. A voter stores a new term before voting
@@ -143,7 +143,7 @@ func (n *Node) askReadIndex(ctx context.Context) (uint64, error) {
 // readIndexFrom makes one attempt to get a read index from the presumed leader.
 func (n *Node) readIndexFrom(ctx context.Context, leader string) (uint64, error) {
 	if leader == n.cfg.ID {
-		return n.confirm(ctx)
+		return n.confirmLeadership(ctx)
 	}
 	ctx, cancel := n.leadership.whileLeads(ctx, leader)
 	defer cancel()
@@ -159,7 +159,7 @@ func (n *Node) readIndexFrom(ctx context.Context, leader string) (uint64, error)
 // callReadIndex asks the leader for a read index. It includes this node's term if
 // the term is trustworthy and the leader's release supports it.
 func (n *Node) callReadIndex(ctx context.Context, leader string) ([]byte, error) {
-	if n.members.settled.Load() {
+	if n.members.mayVote.Load() {
 		response, err := n.transport.Call(ctx, leader, kindReadInTerm, encodeNumbers(n.raft.CurrentTerm()))
 		if !errors.Is(err, transport.ErrNoHandler) {
 			return response, err
@@ -193,14 +193,14 @@ func (n *Node) serveReadIndex(ctx context.Context, _ string, _ []byte) ([]byte, 
 	return encodeNumbers(index), err
 }
 
-// confirm runs steps 1 to 4 on the leader.
-func (n *Node) confirm(ctx context.Context) (uint64, error) {
+// confirmLeadership runs steps 1 to 4 on the leader.
+func (n *Node) confirmLeadership(ctx context.Context) (uint64, error) {
 	_, own, _ := n.leadership.current()
 	if own.term == 0 {
 		return 0, errNotLeading
 	}
 	commit := n.raft.CommitIndex()
-	ctx, cancel := context.WithTimeoutCause(ctx, n.cfg.ElectionTimeout, errNoMajority)
+	ctx, cancel := context.WithTimeoutCause(ctx, n.cfg.ElectionTimeout, errNoQuorum)
 	defer cancel()
 	if err := n.askTerms(ctx, n.members.voters(), own.term); err != nil {
 		return 0, err
@@ -209,24 +209,24 @@ func (n *Node) confirm(ctx context.Context) (uint64, error) {
 }
 
 // awaitCommitted is step 4.
-func (n *Node) awaitCommitted(ctx context.Context, own reign, commit uint64) (uint64, error) {
+func (n *Node) awaitCommitted(ctx context.Context, own establishedTerm, commit uint64) (uint64, error) {
 	// The state machine sees every entry except Raft's internal ones, of which the
 	// barrier is the last in this term.
-	state, err := n.progress.await(ctx, func(s fsm.State) bool { return max(s.Index, own.barrier) >= commit })
+	state, err := n.applied.await(ctx, func(s fsm.State) bool { return max(s.Index, own.barrier) >= commit })
 	return state.Index, err
 }
 
-var errNoMajority = errors.New("timed out waiting for a quorum to confirm the leader")
+var errNoQuorum = errors.New("timed out waiting for a quorum to confirm the leader")
 
 // askTerms returns nil as soon as a quorum of the voters, possibly including this
 // node, reports a term of at most term.
 func (n *Node) askTerms(ctx context.Context, voters []string, term uint64) error {
-	return n.askMajority(ctx, voters, func(ctx context.Context, voter string) error { return n.askTerm(ctx, voter, term) })
+	return n.askQuorum(ctx, voters, func(ctx context.Context, voter string) error { return n.askTerm(ctx, voter, term) })
 }
 
-// askMajority calls ask for all voters concurrently, and returns nil as soon as it
+// askQuorum calls ask for all voters concurrently, and returns nil as soon as it
 // has succeeded for a quorum.
-func (n *Node) askMajority(ctx context.Context, voters []string, ask func(ctx context.Context, voter string) error) error {
+func (n *Node) askQuorum(ctx context.Context, voters []string, ask func(ctx context.Context, voter string) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	answers := make(chan error, len(voters))
@@ -242,17 +242,17 @@ func (n *Node) askMajority(ctx context.Context, voters []string, ask func(ctx co
 // majority returns nil once more than half of n results are nil, or the last error
 // once that is impossible.
 func majority(answers <-chan error, n int) error {
-	for agreed, refused := 0, 0; ; {
+	for agreed, rejected := 0, 0; ; {
 		err := <-answers
 		if err == nil {
 			agreed++
 		} else {
-			refused++
+			rejected++
 		}
 		switch {
 		case agreed > n/2:
 			return nil
-		case refused >= n-n/2:
+		case rejected >= n-n/2:
 			return err
 		}
 	}
@@ -278,8 +278,8 @@ func (n *Node) askTerm(ctx context.Context, voter string, term uint64) error {
 
 // serveTerm returns this node's current term, which Raft stores before exposing it.
 func (n *Node) serveTerm(context.Context, string, []byte) ([]byte, error) {
-	if n.members.newcomer.Load() != nil {
-		return nil, errUnsettled // it may have lost a later term with its log
+	if n.members.bootstrapProbe.Load() != nil {
+		return nil, errNotCaughtUpToVote // it may have lost a later term with its log
 	}
 	return encodeNumbers(n.raft.CurrentTerm()), nil
 }

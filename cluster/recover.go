@@ -69,7 +69,7 @@ func Recover(ctx context.Context, cfg Config, dry bool) (Recovery, error) {
 	if err := r.read(cfg); err != nil {
 		return r, err
 	}
-	if err := r.askOthers(ctx, cfg); err != nil {
+	if err := r.probeVoters(ctx, cfg); err != nil {
 		return r, err
 	}
 	if err := checkReplaceable(cfg.Dir); err != nil || dry {
@@ -87,7 +87,7 @@ func (r *Recovery) read(cfg Config) (err error) {
 		return fmt.Errorf("%w: %w", ErrCorrupt, errors.Join(r.Folder.Damage...))
 	}
 	// The new cluster needs its own ID, or members of the two clusters would accept each other.
-	mustRename := r.Folder.ClusterID == newIdentity(Config{ID: cfg.ID, Cluster: r.Folder.Cluster, Peers: alone(cfg)}).ClusterID
+	mustRename := r.Folder.ClusterID == newIdentity(Config{ID: cfg.ID, Cluster: r.Folder.Cluster, Peers: soleMemberPeers(cfg)}).ClusterID
 	switch renames := cfg.Cluster != r.Folder.Cluster; {
 	case r.Folder.ID != cfg.ID, renames && !mustRename:
 		return fmt.Errorf("%w: %s belongs to member %q of cluster %q", ErrWrongIdentity, cfg.Dir, r.Folder.ID, r.Folder.Cluster)
@@ -97,9 +97,9 @@ func (r *Recovery) read(cfg Config) (err error) {
 	return nil
 }
 
-// askOthers probes the other voters, and fails if a quorum is still running.
-func (r *Recovery) askOthers(ctx context.Context, cfg Config) error {
-	members, err := r.findable(cfg)
+// probeVoters probes the other voters, and fails if a quorum is still running.
+func (r *Recovery) probeVoters(ctx context.Context, cfg Config) error {
+	members, err := r.voterAddresses(cfg)
 	if err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func (r *Recovery) askOthers(ctx context.Context, cfg Config) error {
 		switch {
 		case member.Self:
 			present++
-		case answers(ctx, t, member.ID):
+		case isReachable(ctx, t, member.ID):
 			present++
 			r.Answered = append(r.Answered, member.ID)
 		default:
@@ -133,23 +133,23 @@ func (r *Recovery) askOthers(ctx context.Context, cfg Config) error {
 	return ctx.Err()
 }
 
-// recoverPatience is the timeout of one probe. It allows for packet loss, and for a machine that is
+// recoverProbeTimeout is the timeout of one probe. It allows for packet loss, and for a machine that is
 // under load because the others have failed.
-const recoverPatience = 5 * time.Second
+const recoverProbeTimeout = 5 * time.Second
 
-// answers reports whether a member is running, in any state.
-func answers(ctx context.Context, t *transport.Transport, id string) bool {
-	ctx, cancel := context.WithTimeout(ctx, recoverPatience)
+// isReachable reports whether a member is running, in any state.
+func isReachable(ctx context.Context, t *transport.Transport, id string) bool {
+	ctx, cancel := context.WithTimeout(ctx, recoverProbeTimeout)
 	defer cancel()
 	_, err := t.Call(ctx, id, kindTerm, nil)
 	failed, ok := errors.AsType[*transport.CallError](err)
 	return err == nil || ok && failed.Reached()
 }
 
-// findable returns a membership that resolves the voters' addresses. It fails if a voter has none.
-func (r *Recovery) findable(cfg Config) (*membership, error) {
+// voterAddresses returns a membership that resolves the voters' addresses. It fails if a voter has none.
+func (r *Recovery) voterAddresses(cfg Config) (*membership, error) {
 	members := &membership{peers: cfg.Peers}
-	members.commit(1, r.Folder.configuration)
+	members.setCommitted(1, r.Folder.configuration)
 	for _, id := range members.voters() {
 		if _, ok := members.address(id); !ok {
 			return nil, fmt.Errorf("%w: no address is known for voter %q; add it to Peers so that it can be checked", ErrInvalid, id)
@@ -158,19 +158,19 @@ func (r *Recovery) findable(cfg Config) (*membership, error) {
 	return members, nil
 }
 
-// alone returns a peer list with only this member.
-func alone(cfg Config) []Peer { return []Peer{{ID: cfg.ID, Address: cfg.Advertise}} }
+// soleMemberPeers returns a peer list with only this member.
+func soleMemberPeers(cfg Config) []Peer { return []Peer{{ID: cfg.ID, Address: cfg.Advertise}} }
 
-// fill bootstraps a single-member cluster in dir, and restores the old cluster's state into it.
-func (r *Recovery) fill(ctx context.Context, cfg Config, dir string) error {
-	cfg.Dir, cfg.Peers, cfg.Join, cfg.Discover = dir, alone(cfg), nil, nil
+// buildCluster bootstraps a single-member cluster in dir, and restores the old cluster's state into it.
+func (r *Recovery) buildCluster(ctx context.Context, cfg Config, dir string) error {
+	cfg.Dir, cfg.Peers, cfg.Join, cfg.Discover = dir, soleMemberPeers(cfg), nil, nil
 	node, err := Open(ctx, cfg)
 	if err != nil {
 		return err
 	}
 	defer node.Close()
 	state := r.Folder.state
-	_, err = node.Restore(ctx, Backup{Cluster: cfg.Cluster, Time: time.Now(), Tree: state.Tree, lives: state.Lasting()}, nil)
+	_, err = node.Restore(ctx, Backup{Cluster: cfg.Cluster, Time: time.Now(), Tree: state.Tree, lifetimes: state.Lasting()}, nil)
 	if chosen := state.Chosen(); err == nil && chosen != (Settings{}) {
 		err = node.SetSettings(ctx, chosen)
 	}

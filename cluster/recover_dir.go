@@ -20,16 +20,16 @@ import (
 //  4. Move the new contents up, and remove "recovered".
 //  5. Move "former" next to the data directory, if that is on the same volume.
 const (
-	recoveringFolder = "recovering"
-	recoveredFolder  = "recovered"
-	partialFolder    = "former.partial"
-	formerFolder     = "former"
-	formerSuffix     = ".former"
+	recoveringDir = "recovering"
+	recoveredDir  = "recovered"
+	partialDir    = "former.partial"
+	formerDir     = "former"
+	formerSuffix  = ".former"
 )
 
 // unmoved are the entries of a data directory that are not the member's data. A
 // volume's root has lost+found, which belongs to the superuser.
-var unmoved = []string{recoveringFolder, recoveredFolder, partialFolder, formerFolder, "lost+found"}
+var unmoved = []string{recoveringDir, recoveredDir, partialDir, formerDir, "lost+found"}
 
 func pathExists(path string) bool {
 	_, err := os.Lstat(path)
@@ -37,7 +37,7 @@ func pathExists(path string) bool {
 }
 
 // swapping reports whether a recovery was interrupted between steps 2 and 4.
-func swapping(dir string) bool { return pathExists(filepath.Join(dir, recoveredFolder)) }
+func swapping(dir string) bool { return pathExists(filepath.Join(dir, recoveredDir)) }
 
 func errInterrupted(dir string) error {
 	return fmt.Errorf("%w: the recovery of %s was interrupted; run it again", ErrInvalid, dir)
@@ -78,7 +78,7 @@ func checkMovable(dir string) error {
 	entries, err := os.ReadDir(dir)
 	for _, entry := range entries {
 		name := entry.Name()
-		isData := name == snapshotsFolder || name == logFile || filepath.Ext(name) == ".wal"
+		isData := name == snapshotsDir || name == logFile || filepath.Ext(name) == ".wal"
 		if isData && entry.Type()&fs.ModeSymlink != 0 {
 			return fmt.Errorf("%w: %s is a symbolic link; move its target into the data directory first", ErrInvalid, filepath.Join(dir, name))
 		}
@@ -88,7 +88,7 @@ func checkMovable(dir string) error {
 
 // checkReplaceable reports why the contents of dir cannot be replaced.
 func checkReplaceable(dir string) error {
-	for _, former := range []string{formerBeside(dir), filepath.Join(dir, formerFolder)} {
+	for _, former := range []string{formerBeside(dir), filepath.Join(dir, formerDir)} {
 		if pathExists(former) {
 			return fmt.Errorf("%w: %s remains from an earlier recovery; move it elsewhere first", ErrInvalid, former)
 		}
@@ -98,14 +98,14 @@ func checkReplaceable(dir string) error {
 
 // begin builds the new cluster and swaps it in.
 func (r *Recovery) begin(ctx context.Context, cfg Config) error {
-	made := filepath.Join(cfg.Dir, recoveringFolder)
+	made := filepath.Join(cfg.Dir, recoveringDir)
 	if err := os.RemoveAll(made); err != nil {
 		return err
 	}
-	if err := r.fill(ctx, cfg, made); err != nil {
+	if err := r.buildCluster(ctx, cfg, made); err != nil {
 		return errors.Join(fmt.Errorf("creating the new cluster: %w", err), os.RemoveAll(made))
 	}
-	if err := replaceFile(made, filepath.Join(cfg.Dir, recoveredFolder)); err != nil {
+	if err := replaceFile(made, filepath.Join(cfg.Dir, recoveredDir)); err != nil {
 		return err
 	}
 	return r.swap(cfg.Dir)
@@ -122,9 +122,9 @@ func (r *Recovery) resume(cfg Config) (err error) {
 
 // swap performs steps 3 to 5, or what remains of them.
 func (r *Recovery) swap(dir string) error {
-	made, former := filepath.Join(dir, recoveredFolder), filepath.Join(dir, formerFolder)
+	made, former := filepath.Join(dir, recoveredDir), filepath.Join(dir, formerDir)
 	var err error
-	if partial := filepath.Join(dir, partialFolder); !pathExists(former) {
+	if partial := filepath.Join(dir, partialDir); !pathExists(former) {
 		if err = os.MkdirAll(partial, 0o700); err == nil {
 			err = moveContents(dir, partial)
 		}
@@ -144,9 +144,9 @@ func (r *Recovery) swap(dir string) error {
 	r.Former = former
 	if beside := formerBeside(dir); os.Rename(former, beside) == nil {
 		r.Former = beside
-		return errors.Join(syncFolder(filepath.Dir(beside)), syncFolder(dir))
+		return errors.Join(syncDir(filepath.Dir(beside)), syncDir(dir))
 	}
-	return syncFolder(dir)
+	return syncDir(dir)
 }
 
 // moveContents durably moves the entries of one directory to another, except those
@@ -165,5 +165,5 @@ func moveContents(from, to string, keep ...string) error {
 			return err
 		}
 	}
-	return errors.Join(syncFolder(to), syncFolder(from))
+	return errors.Join(syncDir(to), syncDir(from))
 }

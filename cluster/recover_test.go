@@ -31,7 +31,7 @@ func (v *virtual) configOf(id string) cluster.Config {
 	return cfg
 }
 
-func TestClusterGoesOnFromOneMemberWhenTwoOfThreeAreLost(t *testing.T) {
+func TestRecoverFromOneOfThreeMembers(t *testing.T) {
 	tune, dir := onDisk(t)
 	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
 		ctx := within(t, time.Hour)
@@ -134,8 +134,8 @@ func TestMemberThatHasJoinedBecomesTheClusterThatIsLeft(t *testing.T) {
 		v.peers = []cluster.Peer{{ID: "d", Address: "d:7000"}}
 		v.start("d")
 		v.set("d", 2)
-		if told := suffrage(v.nodes["d"]); told != "d*" {
-			t.Errorf("the members are %s", told)
+		if trace := suffrage(v.nodes["d"]); trace != "d*" {
+			t.Errorf("the members are %s", trace)
 		}
 	})
 }
@@ -169,7 +169,7 @@ func TestInterruptedRecoveryIsRepeated(t *testing.T) {
 	})
 }
 
-func TestSoleFounderIsRecoveredUnderAnotherNameWithItsSettings(t *testing.T) {
+func TestSoleInitialMemberIsRecoveredUnderANewName(t *testing.T) {
 	tune, _ := onDisk(t)
 	name := "first"
 	inVirtualTime(t, 1, func(cfg *cluster.Config) { tune(cfg); withToken(cfg); cfg.Cluster = name }, func(t *testing.T, v *virtual) {

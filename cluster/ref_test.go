@@ -224,7 +224,7 @@ func readsBack[T any](t *testing.T, node *cluster.Node, value T) {
 	}
 }
 
-func TestRefTellsMissingFromNull(t *testing.T) {
+func TestRefDistinguishesMissingFromNull(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
 		pointer, plain := cluster.NewRef[*user](node, path("x")), cluster.NewRef[user](node, path("x"))
@@ -352,7 +352,7 @@ func TestWritesOfARefAreMadeUnderConditions(t *testing.T) {
 	})
 }
 
-func TestWritesOfARefThatCannotBe(t *testing.T) {
+func TestInvalidRefWrites(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
 		_, err := cluster.NewRef[any](node, path("x")).Set(within(t, time.Minute), func() {})
@@ -371,8 +371,8 @@ func TestWritesOfARefThatCannotBe(t *testing.T) {
 	})
 }
 
-// TestWatchOfARefGoesOnAfterAWrongShape also checks that the error names the path.
-func TestWatchOfARefGoesOnAfterAWrongShape(t *testing.T) {
+// TestRefWatchContinuesAfterADecodeError also checks that the error names the path.
+func TestRefWatchContinuesAfterADecodeError(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		node, reader := v.nodes[v.leader()], v.nodes[v.follower()]
 		ctx, cancel := context.WithCancel(t.Context())

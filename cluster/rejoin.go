@@ -15,7 +15,7 @@ import (
 // A diverged member does not know when it diverged, so its snapshots may be wrong
 // too. It restarts with an empty log and the leader's snapshot. It may have
 // acknowledged entries that only one other member has, so it must be readmitted
-// before it votes; see renewal.go.
+// before it votes; see readmission.go.
 
 // Rejoin prepares the data directory of a member that stopped with [ErrDiverged],
 // so that it can be opened again. It moves the log, the snapshots and the diverged
@@ -31,25 +31,25 @@ import (
 // not diverged, and [ErrInvalid] if the log or the snapshots are symbolic links; dir
 // itself may be one. After any other error, Rejoin can be retried.
 func Rejoin(dir string) error {
-	folder, former := filepath.Join(dir, evidenceFolder), filepath.Join(dir, evidenceFormer)
+	subdir, former := filepath.Join(dir, divergenceDir), filepath.Join(dir, previousDivergenceDir)
 	if _, err := os.Stat(filepath.Join(dir, identityFile)); errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w: %s is not a data directory: it has no %s", ErrNotFound, dir, identityFile)
 	}
-	if _, err := os.Stat(folder); errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%w: %s: this member has not diverged", ErrNotFound, folder)
+	if _, err := os.Stat(subdir); errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%w: %s: this member has not diverged", ErrNotFound, subdir)
 	}
 	err := checkMovable(dir)
 	if err == nil {
-		err = markRejoining(dir, folder)
+		err = markRejoining(dir, subdir)
 	}
 	if err == nil {
-		err = moveContents(dir, folder, identityFile, evidenceFolder, evidenceFormer)
+		err = moveContents(dir, subdir, identityFile, divergenceDir, previousDivergenceDir)
 	}
 	if err == nil {
 		err = os.RemoveAll(former)
 	}
 	if err == nil {
-		err = replaceFile(folder, former)
+		err = replaceFile(subdir, former)
 	}
 	if err != nil {
 		return fmt.Errorf("rejoin: %w", err)
@@ -59,7 +59,7 @@ func Rejoin(dir string) error {
 
 // markRejoining saves the member's identity in folder, and marks the identity in dir as having no
 // log. It must run before the log is moved.
-func markRejoining(dir, folder string) error {
+func markRejoining(dir, subdir string) error {
 	path := filepath.Join(dir, identityFile)
 	content, err := os.ReadFile(path)
 	if err != nil {
@@ -72,21 +72,21 @@ func markRejoining(dir, folder string) error {
 	if found.Rejoins {
 		return nil // an earlier call was interrupted
 	}
-	if err := found.write(filepath.Join(folder, identityFile)); err != nil {
+	if err := found.write(filepath.Join(subdir, identityFile)); err != nil {
 		return err
 	}
-	found.Formed, found.Rejoins = false, true
+	found.Bootstrapped, found.Rejoins = false, true
 	return found.write(path)
 }
 
 // rejoin has this member readmitted after Rejoin, so that it starts like a newly joined one.
 func (n *Node) rejoin(ctx context.Context) error {
-	renewed, err := n.renew(ctx, n.formerMembers())
+	readmitted, err := n.awaitReadmission(ctx, n.formerMembers())
 	if err != nil {
 		return err
 	}
-	n.admission = &admission{changed: renewed}
-	n.log.Info("rejoined the cluster; fetching the state from the leader", "leader", renewed.Leader)
+	n.joinResponse = &joinResponse{changeResult: readmitted}
+	n.log.Info("rejoined the cluster; fetching the state from the leader", "leader", readmitted.Leader)
 	return nil
 }
 
@@ -97,7 +97,7 @@ func (n *Node) formerMembers() []string {
 	for _, peer := range n.cfg.Peers {
 		known[peer.ID] = peer.Address
 	}
-	had, err := Inspect(filepath.Join(n.cfg.Dir, evidenceFormer), n.cfg.Storage, nil)
+	had, err := Inspect(filepath.Join(n.cfg.Dir, previousDivergenceDir), n.cfg.Storage, nil)
 	if err != nil {
 		n.log.Warn("cannot read the previous membership; using only the configured peers", "error", err)
 	}
@@ -105,6 +105,6 @@ func (n *Node) formerMembers() []string {
 		known[member.ID] = cmp.Or(member.Address, known[member.ID])
 	}
 	delete(known, n.cfg.ID)
-	n.members.hear(known)
+	n.members.learnAddresses(known)
 	return slices.Sorted(maps.Keys(known))
 }

@@ -14,13 +14,13 @@ import (
 
 // watchRemoval stops this node when the cluster has removed it.
 func (n *Node) watchRemoval(ctx context.Context) {
-	n.lookForMembers(ctx)
+	n.exchangeAddresses(ctx)
 	for n.awaitLeaderless(ctx) == nil {
-		n.lookForMembers(ctx)
+		n.exchangeAddresses(ctx)
 		if removed := n.askWhetherRemoved(ctx); !removed {
 			continue
 		}
-		if err := n.noteRemoval(); err != nil {
+		if err := n.recordRemoval(); err != nil {
 			n.log.Error("failed to record the removal in the data directory", "error", err)
 		}
 		n.fail(fmt.Errorf("%w: %q is no longer a member", ErrRemoved, n.cfg.ID))
@@ -28,16 +28,16 @@ func (n *Node) watchRemoval(ctx context.Context) {
 	}
 }
 
-func (n *Node) noteRemoval() error {
-	return n.noteIdentity(func(i *identity) { i.Removed = true })
+func (n *Node) recordRemoval() error {
+	return n.updateIdentity(func(i *identity) { i.Removed = true })
 }
 
 // awaitLeaderless waits until no leader has been known for about two election rounds.
 func (n *Node) awaitLeaderless(ctx context.Context) error {
-	patience := 2 * (n.cfg.HeartbeatTimeout + n.cfg.ElectionTimeout)
+	timeout := 2 * (n.cfg.HeartbeatTimeout + n.cfg.ElectionTimeout)
 	for {
 		leader, _, changed := n.leadership.current()
-		timer := time.NewTimer(patience)
+		timer := time.NewTimer(timeout)
 		select {
 		case <-timer.C:
 		case <-changed:
@@ -79,7 +79,7 @@ func (n *Node) askWhetherRemoved(ctx context.Context) bool {
 // others returns the IDs of all other known members. It includes those learned outside the log,
 // because the local log may predate their joining.
 func (n *Node) others() []string {
-	ids := n.members.heardOf()
+	ids := n.members.learnedIDs()
 	for _, server := range n.members.latest().Servers {
 		ids = append(ids, string(server.ID))
 	}
@@ -95,7 +95,7 @@ func (n *Node) serveMember(ctx context.Context, from string, address []byte) ([]
 		return nil, err
 	}
 	if n.members.has(from) {
-		n.members.hear(map[string]string{from: string(address)})
+		n.members.learnAddresses(map[string]string{from: string(address)})
 	}
 	if _, err := n.Read(ctx); err != nil {
 		return nil, err

@@ -28,7 +28,7 @@ func removeSuperseded(dir, id string) error {
 	if dir == "" {
 		return nil
 	}
-	entries, err := os.ReadDir(filepath.Join(dir, snapshotsFolder))
+	entries, err := os.ReadDir(filepath.Join(dir, snapshotsDir))
 	var ids []string
 	for _, entry := range entries {
 		if _, _, complete := parseSnapshotID(entry.Name()); complete {
@@ -37,7 +37,7 @@ func removeSuperseded(dir, id string) error {
 	}
 	slices.SortFunc(ids, compareSnapshots)
 	for _, old := range ids[:max(0, slices.Index(ids, id)+1-snapshotsKept)] {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, snapshotsFolder, old)))
+		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, snapshotsDir, old)))
 	}
 	return err
 }

@@ -16,15 +16,15 @@ const (
 	retriesPerTTL = 20
 )
 
-// keepSession sends keepalives for this node's session while the session owns
+// sessionKeepaliveLoop sends keepalives for this node's session while the session owns
 // ephemeral items.
-func (n *Node) keepSession(ctx context.Context) {
+func (n *Node) sessionKeepaliveLoop(ctx context.Context) {
 	for ctx.Err() == nil {
 		ttl, err := n.awaitSessionTTL(ctx, 0)
 		if err != nil {
 			return
 		}
-		pause := refreshPause(ttl)
+		pause := keepaliveInterval(ttl)
 		if err := n.refreshSession(ctx, pause); err != nil {
 			pause = ttl / retriesPerTTL
 		}
@@ -34,16 +34,16 @@ func (n *Node) keepSession(ctx context.Context) {
 	}
 }
 
-// refreshPause returns the interval between keepalives. They also keep the session
+// keepaliveInterval returns the interval between keepalives. They also keep the session
 // itself alive, which expires after fsm.SessionTTL without any command.
-func refreshPause(ttl time.Duration) time.Duration {
+func keepaliveInterval(ttl time.Duration) time.Duration {
 	return min(ttl, fsm.SessionTTL*time.Millisecond) / refreshesPerTTL
 }
 
 // awaitSessionTTL waits until the TTL of this node's session differs from known,
 // and returns it. 0 means that the session has no lease.
 func (n *Node) awaitSessionTTL(ctx context.Context, known time.Duration) (ttl time.Duration, err error) {
-	_, err = n.progress.await(ctx, func(state fsm.State) bool {
+	_, err = n.applied.await(ctx, func(state fsm.State) bool {
 		whole, _ := state.SessionTTL(n.outbox.session())
 		ttl = time.Duration(whole) * time.Millisecond
 		return ttl != known
@@ -52,8 +52,8 @@ func (n *Node) awaitSessionTTL(ctx context.Context, known time.Duration) (ttl ti
 }
 
 // refreshSession sends one keepalive, with a timeout.
-func (n *Node) refreshSession(ctx context.Context, patience time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (n *Node) refreshSession(ctx context.Context, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return n.commandSession(ctx, fsm.KindRefresh)
 }
@@ -61,10 +61,10 @@ func (n *Node) refreshSession(ctx context.Context, patience time.Duration) error
 // leaveSession revokes the lease of this node's session, so that other nodes need
 // not wait for it to expire. It takes at most the election timeout.
 func (n *Node) leaveSession() {
-	if _, leased := n.progress.now().SessionTTL(n.outbox.session()); !leased {
+	if _, leased := n.applied.now().SessionTTL(n.outbox.session()); !leased {
 		return
 	}
-	ctx, cancel := context.WithTimeout(n.life.ctx, n.cfg.ElectionTimeout)
+	ctx, cancel := context.WithTimeout(n.lifecycle.ctx, n.cfg.ElectionTimeout)
 	defer cancel()
 	if err := n.commandSession(ctx, fsm.KindLeave); err != nil {
 		n.log.Warn("failed to end the session; its ephemeral items remain until the TTL expires", "error", err)
@@ -74,8 +74,8 @@ func (n *Node) leaveSession() {
 // endSession retries leaveSession until it succeeds, ctx is done, or there has been
 // no leader for Config.LeaderWait.
 func (n *Node) endSession(ctx context.Context) error {
-	for attempt := 0; n.life.ctx.Err() == nil; attempt++ {
-		if _, leased := n.progress.now().SessionTTL(n.outbox.session()); !leased {
+	for attempt := 0; n.lifecycle.ctx.Err() == nil; attempt++ {
+		if _, leased := n.applied.now().SessionTTL(n.outbox.session()); !leased {
 			return nil
 		}
 		if _, err := n.awaitLeaderBriefly(ctx); err != nil {

@@ -12,7 +12,7 @@ import (
 // items.
 func TestSessionDoesNotEndBetweenItsRefreshes(t *testing.T) {
 	for _, ttl := range []time.Duration{MinSessionTTL, time.Hour, 24 * time.Hour, 30 * 24 * time.Hour} {
-		if pause := refreshPause(ttl); 2*pause >= min(ttl, fsm.SessionTTL*time.Millisecond) {
+		if pause := keepaliveInterval(ttl); 2*pause >= min(ttl, fsm.SessionTTL*time.Millisecond) {
 			t.Errorf("a session that may be silent for %v is refreshed each %v", ttl, pause)
 		}
 	}

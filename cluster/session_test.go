@@ -113,7 +113,7 @@ func TestEphemeralItemLivesAsLongAsItsInstance(t *testing.T) {
 			t.Error("what lived with it is left")
 		}
 		time.Sleep(sessionTTL)
-		comeToRest()
+		awaitIdle()
 		before := v.nodes["a"].Status().AppliedIndex
 		time.Sleep(10 * time.Minute)
 		if after := v.nodes["a"].Status().AppliedIndex; after > before {
@@ -160,9 +160,9 @@ func TestClosedInstanceLeavesAtOnce(t *testing.T) {
 	}
 }
 
-// TestShorterSilenceIsKeptAtOnce checks that a shorter TTL changes the keepalive interval
+// TestShorterSessionTTLTakesEffectAtOnce checks that a shorter TTL changes the keepalive interval
 // immediately. The previous interval may have been a third of an hour.
-func TestShorterSilenceIsKeptAtOnce(t *testing.T) {
+func TestShorterSessionTTLTakesEffectAtOnce(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.follower()]
 		mustApply(t, node, cluster.Set(path("first"), 1), cluster.Ephemeral(cluster.Written, time.Hour))
@@ -202,14 +202,14 @@ func TestCloseWithoutAMajorityIsBounded(t *testing.T) {
 	}
 }
 
-// TestDeadInstanceIsGoneAfterItsSilence checks that the items expire no earlier than the TTL, and
+// TestEphemeralItemsOfADeadNodeExpire checks that the items expire no earlier than the TTL, and
 // not much later.
-func TestDeadInstanceIsGoneAfterItsSilence(t *testing.T) {
+func TestEphemeralItemsOfADeadNodeExpire(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		follower := v.follower()
 		attend(t, v.nodes[follower])
 		time.Sleep(time.Minute)
-		other := v.nodes[v.besides(follower)]
+		other := v.nodes[v.otherThan(follower)]
 		seen := awaitDeparture(t, other, func() {
 			v.net.Isolate(follower) // so the revocation sent by Close is lost
 			v.stop(follower)
@@ -218,8 +218,8 @@ func TestDeadInstanceIsGoneAfterItsSilence(t *testing.T) {
 	})
 }
 
-// besides returns the ID of a node other than id.
-func (v *virtual) besides(id string) string {
+// otherThan returns the ID of a node other than id.
+func (v *virtual) otherThan(id string) string {
 	for _, peer := range v.peers {
 		if peer.ID != id {
 			return peer.ID
@@ -228,16 +228,16 @@ func (v *virtual) besides(id string) string {
 	return ""
 }
 
-// TestInstanceThatWasCutOffBeginsAnew checks that a node whose session expired in a partition loses
+// TestPartitionedNodeOpensANewSession checks that a node whose session expired in a partition loses
 // only its ephemeral items.
-func TestInstanceThatWasCutOffBeginsAnew(t *testing.T) {
+func TestPartitionedNodeOpensANewSession(t *testing.T) {
 	tier.Slow(t)
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		id := v.follower()
 		node := v.nodes[id]
 		attend(t, node)
 		inDoubt := make(chan error, 1)
-		other := v.nodes[v.besides(id)]
+		other := v.nodes[v.otherThan(id)]
 		seen := awaitDeparture(t, other, func() {
 			v.net.Isolate(id)
 			go func() {
@@ -291,7 +291,7 @@ func TestEphemeralItemOutlivesShortCuts(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		id := v.follower()
 		attend(t, v.nodes[id])
-		other := v.nodes[v.besides(id)]
+		other := v.nodes[v.otherThan(id)]
 		for range 20 {
 			v.net.Isolate(id)
 			time.Sleep(4 * time.Second)
@@ -393,9 +393,9 @@ func TestViewOfATransactionShowsNothingThatFollowsLater(t *testing.T) {
 	})
 }
 
-// TestWatchTellsWhyItemsWent checks that a watch reports only the automatic deletions at its path,
+// TestWatchReportsWhyItemsWereDeleted checks that a watch reports only the automatic deletions at its path,
 // does so even if it lags, and does not repeat them in the next event.
-func TestWatchTellsWhyItemsWent(t *testing.T) {
+func TestWatchReportsWhyItemsWereDeleted(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.follower()]
 		a, b, n := path("a"), path("b"), path("a", "n")
@@ -409,13 +409,13 @@ func TestWatchTellsWhyItemsWent(t *testing.T) {
 		mustApply(t, node, cluster.Set(path("a", "3"), 1), cluster.Expire(cluster.Written, time.Second))
 		mustApply(t, node, cluster.Remove(path("a", "3")))
 		synctest.Wait()
-		var told []cluster.Expelled
+		var trace []cluster.Expelled
 		for _, event := range on.events {
-			told = append(told, event.Expelled...)
+			trace = append(trace, event.Expelled...)
 		}
-		if len(told) != 2 || !told[0].Path.Equal(path("a", "1")) || told[0].Reason != cluster.ReasonLease ||
-			!told[1].Path.Equal(path("a", "2")) || told[1].Reason != cluster.ReasonKeeper || told[0].Revision != told[1].Revision {
-			t.Errorf("told %+v", told)
+		if len(trace) != 2 || !trace[0].Path.Equal(path("a", "1")) || trace[0].Reason != cluster.ReasonLease ||
+			!trace[1].Path.Equal(path("a", "2")) || trace[1].Reason != cluster.ReasonKeeper || trace[0].Revision != trace[1].Revision {
+			t.Errorf("told %+v", trace)
 		}
 		last := deep.events[len(deep.events)-1]
 		if last.Exists || len(last.Expelled) != 1 || last.Expelled[0].Reason != cluster.ReasonKeeper {
@@ -424,7 +424,7 @@ func TestWatchTellsWhyItemsWent(t *testing.T) {
 	})
 }
 
-func TestLivesThatCannotBe(t *testing.T) {
+func TestInvalidLifetimes(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		v.leader()
 		node := v.nodes["a"]

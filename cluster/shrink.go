@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	// shrunkFrom is the size from which a log file is compacted. A smaller file keeps its free
+	// shrinkThreshold is the size from which a log file is compacted. A smaller file keeps its free
 	// pages for reuse.
-	shrunkFrom = 128 << 20
-	// copiedAtOnce is how many bytes the compaction copies per bbolt transaction.
-	copiedAtOnce = 16 << 20
+	shrinkThreshold = 128 << 20
+	// compactTxBytes is how many bytes the compaction copies per bbolt transaction.
+	compactTxBytes = 16 << 20
 )
 
 // shrinkLog replaces a log file of at least from bytes with a compacted copy, if half or more of
@@ -48,7 +48,7 @@ func shrinkLog(path string, from int64) (unlock func() error, err error) {
 	if used(db) > info.Size()/2 {
 		return unlock, db.Close()
 	}
-	err = copyDense(db, dense)
+	err = copyCompacted(db, dense)
 	if err == nil {
 		err = replaceFile(dense, path)
 	}
@@ -68,15 +68,15 @@ func used(db *bbolt.DB) (bytes int64) {
 	return bytes
 }
 
-// copyDense writes a compacted copy of a bbolt database to path, and syncs it.
-func copyDense(from *bbolt.DB, path string) error {
+// copyCompacted writes a compacted copy of a bbolt database to path, and syncs it.
+func copyCompacted(from *bbolt.DB, path string) error {
 	options := boltOptions(false)
 	options.NoSync = true // synced once at the end
 	to, err := bbolt.Open(path, 0o600, options)
 	if err != nil {
 		return err
 	}
-	err = bbolt.Compact(to, from, copiedAtOnce)
+	err = bbolt.Compact(to, from, compactTxBytes)
 	if err == nil {
 		err = to.Sync()
 	}

@@ -36,7 +36,7 @@ func sizeOf(t *testing.T, path string) int64 {
 	return info.Size()
 }
 
-func TestLogThatWasLongGivesItsRoomBack(t *testing.T) {
+func TestShrinkLogFreesDiskSpace(t *testing.T) {
 	path, size := longLog(t, 2401)
 	unlock, err := shrinkLog(path, size)
 	if err != nil {
@@ -51,7 +51,7 @@ func TestLogThatWasLongGivesItsRoomBack(t *testing.T) {
 	}
 	store := openBoltStore(t, path)
 	var entry raft.Log
-	if first, _ := store.FirstIndex(); first != 2401 || store.GetLog(2500, &entry) != nil || unsealEntry(2500, &entry) != nil {
+	if first, _ := store.FirstIndex(); first != 2401 || store.GetLog(2500, &entry) != nil || verifyEntry(2500, &entry) != nil {
 		t.Errorf("the log begins with entry %d, and the last is %+v", first, entry)
 	}
 	if term, err := store.Get([]byte("CurrentTerm")); err != nil || len(term) == 0 {

@@ -17,8 +17,8 @@ import (
 	"example.com/gstate/fsm"
 )
 
-// snapshots describes the snapshots that a member finds at startup.
-type snapshots struct {
+// startupSnapshots describes the snapshots that a member finds at startup.
+type startupSnapshots struct {
 	// index and term identify the newest readable snapshot, from which Raft starts. They are 0 if
 	// there is none.
 	index, term uint64
@@ -30,8 +30,8 @@ type snapshots struct {
 	damaged map[string]bool
 	// verified is the newest readable snapshot.
 	verified *verifiedSnapshot
-	// founders is the configuration expected of a snapshot without a membersSeal file.
-	founders raft.Configuration
+	// initialMembers is the configuration expected of a snapshot without a membersChecksumFile file.
+	initialMembers raft.Configuration
 }
 
 // verifiedSnapshot is a snapshot whose content has been read and verified in full.
@@ -40,8 +40,8 @@ type verifiedSnapshot struct {
 	fsm.Verified
 }
 
-// found records one snapshot. problem is the reason that it is unreadable, or nil.
-func (s *snapshots) found(index, term uint64, problem error) {
+// record records one snapshot. problem is the reason that it is unreadable, or nil.
+func (s *startupSnapshots) record(index, term uint64, problem error) {
 	switch {
 	case problem == nil && index >= s.index:
 		s.index, s.term = index, term
@@ -54,11 +54,11 @@ func (s *snapshots) found(index, term uint64, problem error) {
 }
 
 // readSnapshots verifies snapshots in full, newest first, until one is intact. That takes as long
-// as restoring it. founders is the configuration expected of a snapshot without a membersSeal file.
+// as restoring it. founders is the configuration expected of a snapshot without a membersChecksumFile file.
 // dir is the data directory if store is Raft's file store, and otherwise empty. It is scanned
 // because that store silently skips the snapshots that it cannot list.
-func readSnapshots(store raft.SnapshotStore, founders raft.Configuration, dir string) (snapshots, error) {
-	all := snapshots{damaged: make(map[string]bool), founders: founders}
+func readSnapshots(store raft.SnapshotStore, initialMembers raft.Configuration, dir string) (startupSnapshots, error) {
+	all := startupSnapshots{damaged: make(map[string]bool), initialMembers: initialMembers}
 	list, err := store.List()
 	if err != nil {
 		return all, fmt.Errorf("snapshots: %w", err)
@@ -72,7 +72,7 @@ func readSnapshots(store raft.SnapshotStore, founders raft.Configuration, dir st
 		if named, of, ok := parseSnapshotID(meta.ID); ok {
 			index, term = named, of
 		}
-		all.found(index, term, problem)
+		all.record(index, term, problem)
 	}
 	if dir == "" {
 		return all, nil
@@ -81,14 +81,14 @@ func readSnapshots(store raft.SnapshotStore, founders raft.Configuration, dir st
 }
 
 // findUnlisted records as damaged the snapshots in dir that the store did not list.
-func (s *snapshots) findUnlisted(dir string, listed map[string]bool) error {
-	entries, err := os.ReadDir(filepath.Join(dir, snapshotsFolder))
+func (s *startupSnapshots) findUnlisted(dir string, listed map[string]bool) error {
+	entries, err := os.ReadDir(filepath.Join(dir, snapshotsDir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	for _, entry := range entries {
 		if index, term, ok := parseSnapshotID(entry.Name()); ok && !listed[entry.Name()] {
-			s.found(index, term, fmt.Errorf("%w: snapshot %s: cannot read meta.json", ErrCorrupt, entry.Name()))
+			s.record(index, term, fmt.Errorf("%w: snapshot %s: cannot read meta.json", ErrCorrupt, entry.Name()))
 		}
 	}
 	return err
@@ -102,13 +102,13 @@ func removeUnfinished(dir string) error {
 	if dir == "" {
 		return nil
 	}
-	entries, err := os.ReadDir(filepath.Join(dir, snapshotsFolder))
+	entries, err := os.ReadDir(filepath.Join(dir, snapshotsDir))
 	for _, entry := range entries {
 		if filepath.Ext(entry.Name()) == unfinishedSuffix {
-			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, snapshotsFolder, entry.Name())))
+			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, snapshotsDir, entry.Name())))
 		}
 	}
-	if err = errors.Join(err, syncFolder(filepath.Join(dir, snapshotsFolder))); err != nil {
+	if err = errors.Join(err, syncDir(filepath.Join(dir, snapshotsDir))); err != nil {
 		return fmt.Errorf("snapshots: %w", err)
 	}
 	return nil
@@ -120,8 +120,8 @@ const unfinishedSuffix = ".tmp"
 // stateFile is the file in a snapshot's directory that holds its content.
 const stateFile = "state.bin"
 
-// snapshotsFolder is the subdirectory in which Raft's file store keeps snapshots.
-const snapshotsFolder = "snapshots"
+// snapshotsDir is the subdirectory in which Raft's file store keeps snapshots.
+const snapshotsDir = "snapshots"
 
 // parseSnapshotID parses the "term-index-time" name that Raft's file store gives a snapshot. ok is
 // false for an unfinished snapshot.
@@ -132,10 +132,10 @@ func parseSnapshotID(id string) (index, term uint64, ok bool) {
 }
 
 // check returns the reason that a snapshot is corrupt, or nil.
-func (s *snapshots) check(store raft.SnapshotStore, meta *raft.SnapshotMeta, dir string) error {
+func (s *startupSnapshots) check(store raft.SnapshotStore, meta *raft.SnapshotMeta, dir string) error {
 	err := checkMeta(meta)
 	if err == nil && dir != "" {
-		err = checkMembers(meta, s.founders, filepath.Join(dir, snapshotsFolder, meta.ID))
+		err = checkMembers(meta, s.initialMembers, filepath.Join(dir, snapshotsDir, meta.ID))
 	}
 	if err == nil && s.verified == nil {
 		s.verified, err = readContent(store, meta)
@@ -157,37 +157,37 @@ func checkMeta(meta *raft.SnapshotMeta) error {
 	return nil
 }
 
-// membersSeal is the file next to meta.json that holds the checksum of the snapshot's
+// membersChecksumFile is the file next to meta.json that holds the checksum of the snapshot's
 // configuration. Snapshots written before membership changes were supported lack it, and list the
 // initial members.
-const membersSeal = "members.sum"
+const membersChecksumFile = "members.sum"
 
 // checkMembers verifies a snapshot's configuration. dir is the snapshot's own directory.
-func checkMembers(meta *raft.SnapshotMeta, founders raft.Configuration, dir string) error {
-	seal, err := os.ReadFile(filepath.Join(dir, membersSeal))
+func checkMembers(meta *raft.SnapshotMeta, initialMembers raft.Configuration, dir string) error {
+	seal, err := os.ReadFile(filepath.Join(dir, membersChecksumFile))
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && !reflect.DeepEqual(meta.Configuration, founders):
-		return fmt.Errorf("meta.json lists members %v, expected %v", meta.Configuration.Servers, founders.Servers)
+	case errors.Is(err, fs.ErrNotExist) && !reflect.DeepEqual(meta.Configuration, initialMembers):
+		return fmt.Errorf("meta.json lists members %v, expected %v", meta.Configuration.Servers, initialMembers.Servers)
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case err != nil:
 		return err
-	case string(seal) != sumMembers(meta.Configuration, meta.ConfigurationIndex):
-		return fmt.Errorf("meta.json lists members %v at entry %d, which does not match the checksum in %s", meta.Configuration.Servers, meta.ConfigurationIndex, membersSeal)
+	case string(seal) != membersChecksum(meta.Configuration, meta.ConfigurationIndex):
+		return fmt.Errorf("meta.json lists members %v at entry %d, which does not match the checksum in %s", meta.Configuration.Servers, meta.ConfigurationIndex, membersChecksumFile)
 	}
 	return nil
 }
 
-// sumMembers returns the content of membersSeal.
-func sumMembers(configuration raft.Configuration, index uint64) string {
+// membersChecksum returns the content of membersChecksumFile.
+func membersChecksum(configuration raft.Configuration, index uint64) string {
 	sum := crc32.Update(0, castagnoli, raft.EncodeConfiguration(configuration))
 	return fmt.Sprintf("%08x\n", crc32.Update(sum, castagnoli, binary.BigEndian.AppendUint64(nil, index)))
 }
 
-// sealMembers writes the membersSeal file of a snapshot that has just been created.
-func sealMembers(dir, id string, configuration raft.Configuration, index uint64) error {
-	path := filepath.Join(dir, snapshotsFolder, id+unfinishedSuffix, membersSeal)
-	return writeDurably(path, []byte(sumMembers(configuration, index)))
+// writeMembersChecksum writes the membersChecksumFile file of a snapshot that has just been created.
+func writeMembersChecksum(dir, id string, configuration raft.Configuration, index uint64) error {
+	path := filepath.Join(dir, snapshotsDir, id+unfinishedSuffix, membersChecksumFile)
+	return writeDurably(path, []byte(membersChecksum(configuration, index)))
 }
 
 // readBack verifies a newly written snapshot in the data directory before the log is compacted and
@@ -200,7 +200,7 @@ func (s *snapshotStore) readBack(id string) error {
 	_, content, err := s.SnapshotStore.Open(id)
 	if err != nil {
 		err = fmt.Errorf("snapshot %s failed verification after it was written: %w", id, err)
-		return errors.Join(err, os.RemoveAll(filepath.Join(s.dir, snapshotsFolder, id)))
+		return errors.Join(err, os.RemoveAll(filepath.Join(s.dir, snapshotsDir, id)))
 	}
 	return content.Close()
 }
@@ -211,12 +211,12 @@ func (s *snapshotStore) recheck(meta *raft.SnapshotMeta) error {
 	if s.dir == "" {
 		return nil
 	}
-	own := filepath.Join(s.dir, snapshotsFolder, meta.ID)
+	own := filepath.Join(s.dir, snapshotsDir, meta.ID)
 	state, err := os.Stat(filepath.Join(own, stateFile))
 	if err == nil && state.Size() != meta.Size {
 		err = fmt.Errorf("state.bin has %d bytes, expected %d", state.Size(), meta.Size)
 	}
-	if err = errors.Join(err, checkMeta(meta), checkMembers(meta, s.founders, own)); err != nil {
+	if err = errors.Join(err, checkMeta(meta), checkMembers(meta, s.initialMembers, own)); err != nil {
 		return fmt.Errorf("%w: snapshot %s: %w", ErrCorrupt, meta.ID, err)
 	}
 	return nil

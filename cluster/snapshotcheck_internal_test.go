@@ -19,8 +19,8 @@ import (
 // testMembers is the configuration of the snapshots below.
 var testMembers = raft.Configuration{Servers: []raft.Server{{ID: "a", Address: "a"}, {ID: "b", Address: "b"}}}
 
-// snapshotFolder creates a directory with snapshots at entries 28 and 52.
-func snapshotFolder(t *testing.T) (dir string, store raft.SnapshotStore) {
+// snapshotDir creates a directory with snapshots at entries 28 and 52.
+func snapshotDir(t *testing.T) (dir string, store raft.SnapshotStore) {
 	t.Helper()
 	dir = t.TempDir()
 	store, err := raft.NewFileSnapshotStoreWithLogger(dir, snapshotsKept, hclog.NewNullLogger())
@@ -47,15 +47,15 @@ func snapshotFolder(t *testing.T) (dir string, store raft.SnapshotStore) {
 	return dir, store
 }
 
-// TestSnapshotIsNotBelievedWhatItsDescriptionSays flips bits in each byte of the newest meta.json.
+// TestCorruptSnapshotMetadataIsDetected flips bits in each byte of the newest meta.json.
 // A wrong term would cause the log to be deleted, and a wrong index would skip entries.
-func TestSnapshotIsNotBelievedWhatItsDescriptionSays(t *testing.T) {
-	dir, store := snapshotFolder(t)
+func TestCorruptSnapshotMetadataIsDetected(t *testing.T) {
+	dir, store := snapshotDir(t)
 	list, err := store.List()
 	if err != nil || len(list) != 2 {
 		t.Fatalf("%d snapshots, %v", len(list), err)
 	}
-	file := filepath.Join(dir, snapshotsFolder, list[0].ID, "meta.json")
+	file := filepath.Join(dir, snapshotsDir, list[0].ID, "meta.json")
 	good, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -102,7 +102,7 @@ func noticed(t *testing.T, store raft.SnapshotStore, dir string, want *raft.Snap
 	now := *shown[0]
 	now.Peers, now.ConfigurationIndex = want.Peers, want.ConfigurationIndex
 	if got.index != 52 || !reflect.DeepEqual(&now, want) {
-		content, _ := os.ReadFile(filepath.Join(dir, snapshotsFolder, want.ID, "meta.json"))
+		content, _ := os.ReadFile(filepath.Join(dir, snapshotsDir, want.ID, "meta.json"))
 		t.Errorf("taken for good: %s", content)
 	}
 	return false
@@ -118,7 +118,7 @@ func (unopenable) Open(string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 // TestMemberReadsItsSnapshotOnce checks that the state machine reuses the content that was verified
 // at startup, and that later callers read from the store.
 func TestMemberReadsItsSnapshotOnce(t *testing.T) {
-	dir, store := snapshotFolder(t)
+	dir, store := snapshotDir(t)
 	from, err := readSnapshots(store, testMembers, dir)
 	if err != nil {
 		t.Fatal(err)
@@ -129,7 +129,7 @@ func TestMemberReadsItsSnapshotOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	machine := &restoredMachine{Machine: fsm.New(nil), log: &snapshotLog{LogStore: raft.NewInmemStore()}, members: &membership{}}
+	machine := &raftFSM{Machine: fsm.New(nil), log: &snapshotLog{LogStore: raft.NewInmemStore()}, members: &membership{}}
 	if err := machine.Restore(source); err != nil || machine.State().Index != 52 {
 		t.Errorf("the state is that of entry %d, with error %v", machine.State().Index, err)
 	}
@@ -144,16 +144,16 @@ func TestLogMustReplaceADamagedSnapshot(t *testing.T) {
 	damage := errors.New("damaged")
 	for name, test := range map[string]struct {
 		first, last uint64
-		from        snapshots
+		from        startupSnapshots
 		accepted    bool
 	}{
-		"the log leads from the older one to it":   {29, 52, snapshots{index: 28, newest: 52, damage: damage}, true},
-		"the log overlaps the older one":           {20, 60, snapshots{index: 28, newest: 52, damage: damage}, true},
-		"the log begins too late":                  {30, 60, snapshots{index: 28, newest: 52, damage: damage}, false},
-		"the log ends too early":                   {29, 51, snapshots{index: 28, newest: 52, damage: damage}, false},
-		"there is no log":                          {1, 0, snapshots{index: 28, newest: 52, damage: damage}, false},
-		"no snapshot is left, and the whole log":   {1, 52, snapshots{newest: 52, damage: damage}, true},
-		"no snapshot is left, and not all the log": {2, 52, snapshots{newest: 52, damage: damage}, false},
+		"the log leads from the older one to it":   {29, 52, startupSnapshots{index: 28, newest: 52, damage: damage}, true},
+		"the log overlaps the older one":           {20, 60, startupSnapshots{index: 28, newest: 52, damage: damage}, true},
+		"the log begins too late":                  {30, 60, startupSnapshots{index: 28, newest: 52, damage: damage}, false},
+		"the log ends too early":                   {29, 51, startupSnapshots{index: 28, newest: 52, damage: damage}, false},
+		"there is no log":                          {1, 0, startupSnapshots{index: 28, newest: 52, damage: damage}, false},
+		"no snapshot is left, and the whole log":   {1, 52, startupSnapshots{newest: 52, damage: damage}, true},
+		"no snapshot is left, and not all the log": {2, 52, startupSnapshots{newest: 52, damage: damage}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			logs := logOf(t, test.first, test.last, 1)
@@ -174,7 +174,7 @@ func TestLogMustReplaceADamagedSnapshot(t *testing.T) {
 func TestSnapshotThatIsDamagedWhileItIsWrittenIsNotKept(t *testing.T) {
 	dir := t.TempDir()
 	files, err := raft.NewFileSnapshotStoreWithLogger(dir, allSnapshots, hclog.NewNullLogger())
-	log, logErr := newSnapshotLog(raft.NewInmemStore(), snapshots{})
+	log, logErr := newSnapshotLog(raft.NewInmemStore(), startupSnapshots{})
 	if err := errors.Join(err, logErr); err != nil {
 		t.Fatal(err)
 	}
@@ -186,7 +186,7 @@ func TestSnapshotThatIsDamagedWhileItIsWrittenIsNotKept(t *testing.T) {
 	content := make([]byte, 1<<16) // more than the store buffers
 	_, err = sink.Write(content)
 	content[9] = 1
-	state := filepath.Join(dir, snapshotsFolder, sink.ID()+unfinishedSuffix, "state.bin")
+	state := filepath.Join(dir, snapshotsDir, sink.ID()+unfinishedSuffix, "state.bin")
 	if err := errors.Join(err, os.WriteFile(state, content, 0o600)); err != nil {
 		t.Fatal(err)
 	}

@@ -31,14 +31,14 @@ import (
 //     is detected after a restart.
 type snapshotLog struct {
 	raft.LogStore
-	// made describes the last completed snapshot, and is never nil. Until this process completes
+	// lastSnapshot describes the last completed snapshot, and is never nil. Until this process completes
 	// one, it has the start time and the size of the newest existing snapshot.
-	made atomic.Pointer[snapshotMade]
-	// alone is held while a snapshot is taken or installed, and is only ever
+	lastSnapshot atomic.Pointer[snapshotStats]
+	// snapshotMu is held while a snapshot is taken or installed, and is only ever
 	// try-locked. Raft treats the snapshot that finishes last as the newest. If that
 	// were the older local one, Raft would later send the other to a follower
 	// forever, not knowing what precedes its log.
-	alone sync.Mutex
+	snapshotMu sync.Mutex
 
 	mu struct {
 		sync.Mutex
@@ -54,9 +54,9 @@ type snapshotLog struct {
 //
 // If the newest snapshot is damaged, the member may start from an older one only if the log covers
 // the gap between the two. Otherwise it would lose entries that it has acknowledged.
-func newSnapshotLog(logs raft.LogStore, from snapshots) (*snapshotLog, error) {
+func newSnapshotLog(logs raft.LogStore, from startupSnapshots) (*snapshotLog, error) {
 	s := &snapshotLog{LogStore: logs}
-	s.made.Store(&snapshotMade{at: time.Now()})
+	s.lastSnapshot.Store(&snapshotStats{at: time.Now()})
 	s.mu.index, s.mu.term = from.index, from.term
 	if from.damage != nil {
 		first, last, err := s.bounds()
@@ -72,7 +72,7 @@ func newSnapshotLog(logs raft.LogStore, from snapshots) (*snapshotLog, error) {
 	if err != nil || matches {
 		return s, err
 	}
-	return s, s.forget(max(last, s.mu.index))
+	return s, s.deleteThrough(max(last, s.mu.index))
 }
 
 // bounds returns the first and the last index of the log, 0 when it is empty.
@@ -103,7 +103,7 @@ func (s *snapshotLog) compare(index, term uint64) (last uint64, matches bool, er
 	return last, entry.Term == term, err
 }
 
-// lastEntry returns the index and the term of the last entry that this node has,
+// matchIndexAfter returns the index and the term of the last entry that this node has,
 // in its log or in a snapshot.
 func (s *snapshotLog) lastEntry() (index, term uint64, err error) {
 	s.mu.Lock()
@@ -155,7 +155,7 @@ func (s *snapshotLog) stored(index, term uint64) error {
 func (s *snapshotLog) restored(index, term uint64) error {
 	last, matches, err := s.compare(index, term)
 	if err == nil && !matches && last < index {
-		err = s.forget(last)
+		err = s.deleteThrough(last)
 	}
 	if err != nil {
 		return err
@@ -188,7 +188,7 @@ func (s *snapshotLog) GetLog(index uint64, entry *raft.Log) error {
 // before the append, so that a crash cannot leave valid entries after stale ones.
 func (s *snapshotLog) StoreLogs(logs []*raft.Log) error {
 	if s.tainted() {
-		if err := s.forget(s.newest()); err != nil {
+		if err := s.deleteThrough(s.newest()); err != nil {
 			return err
 		}
 		s.mu.Lock()
@@ -201,8 +201,8 @@ func (s *snapshotLog) StoreLogs(logs []*raft.Log) error {
 // StoreLog implements raft.LogStore.
 func (s *snapshotLog) StoreLog(log *raft.Log) error { return s.StoreLogs([]*raft.Log{log}) }
 
-// forget deletes the log entries up to and including last.
-func (s *snapshotLog) forget(last uint64) error {
+// deleteThrough deletes the log entries up to and including last.
+func (s *snapshotLog) deleteThrough(last uint64) error {
 	first, err := s.LogStore.FirstIndex()
 	if err != nil || first == 0 || first > last {
 		return err
@@ -210,7 +210,7 @@ func (s *snapshotLog) forget(last uint64) error {
 	return s.LogStore.DeleteRange(first, last)
 }
 
-// accept adjusts an AppendEntries request for Raft, whose consistency check fails if the previous
+// adjustAppend adjusts an AppendEntries request for Raft, whose consistency check fails if the previous
 // entry has been compacted. The check can be skipped for entries that the newest snapshot covers:
 // they are committed, so every leader of this or a later term has them, and Raft rejects earlier
 // terms anyway. Only entries up to Raft's applied index count as covered, because Raft may have
@@ -218,7 +218,7 @@ func (s *snapshotLog) forget(last uint64) error {
 //
 // accept also limits the commit index to the request's last entry, as in figure 2 of the Raft
 // paper. hashicorp/raft uses the last entry of its own log, which may not match the leader's.
-func (s *snapshotLog) accept(message *raft.AppendEntriesRequest, applied uint64) {
+func (s *snapshotLog) adjustAppend(message *raft.AppendEntriesRequest, applied uint64) {
 	message.LeaderCommitIndex = min(message.LeaderCommitIndex, message.PrevLogEntry+uint64(len(message.Entries)))
 	covered := min(s.newest(), applied)
 	if message.PrevLogEntry == 0 || message.PrevLogEntry > covered {
@@ -231,13 +231,13 @@ func (s *snapshotLog) accept(message *raft.AppendEntriesRequest, applied uint64)
 	message.PrevLogEntry, message.PrevLogTerm = 0, 0
 }
 
-// restoredMachine wraps the state machine for Raft. It reports restored snapshots to the log, and
+// raftFSM wraps the state machine for Raft. It reports restored snapshots to the log, and
 // committed configurations to the membership.
-type restoredMachine struct {
+type raftFSM struct {
 	*fsm.Machine
-	log     *snapshotLog
-	own     *parallelLog
-	members *membership
+	log      *snapshotLog
+	parallel *parallelLog
+	members  *membership
 	// committed is called with the last entry of each batch, before the batch is applied.
 	committed func(*raft.Log)
 	// applies records the time to apply each batch.
@@ -246,8 +246,8 @@ type restoredMachine struct {
 
 // ApplyBatch implements raft.BatchingFSM. It also records the committed configurations in the
 // batch. A leader whose disk has failed applies nothing more.
-func (m *restoredMachine) ApplyBatch(logs []*raft.Log) []any {
-	if err := m.own.await(context.Background(), logs[len(logs)-1].Index); err != nil {
+func (m *raftFSM) ApplyBatch(logs []*raft.Log) []any {
+	if err := m.parallel.await(context.Background(), logs[len(logs)-1].Index); err != nil {
 		m.Machine.Stop(err)
 	}
 	if m.Machine.State().Err == nil {
@@ -255,17 +255,17 @@ func (m *restoredMachine) ApplyBatch(logs []*raft.Log) []any {
 	}
 	began := time.Now()
 	responses := m.Machine.ApplyBatch(logs)
-	m.applies.took(time.Since(began), 1)
+	m.applies.observeDuration(time.Since(began), 1)
 	for _, log := range logs {
 		if log.Type == raft.LogConfiguration {
-			m.members.commit(log.Index, raft.DecodeConfiguration(log.Data))
+			m.members.setCommitted(log.Index, raft.DecodeConfiguration(log.Data))
 		}
 	}
 	return responses
 }
 
 // Restore implements raft.FSM.
-func (m *restoredMachine) Restore(source io.ReadCloser) error {
+func (m *raftFSM) Restore(source io.ReadCloser) error {
 	snapshot, err := sourceOf(source)
 	if err != nil {
 		return err
@@ -277,7 +277,7 @@ func (m *restoredMachine) Restore(source io.ReadCloser) error {
 	if err := m.Machine.Take(state); err != nil {
 		return err
 	}
-	m.members.commit(snapshot.meta.ConfigurationIndex, snapshot.meta.Configuration)
+	m.members.setCommitted(snapshot.meta.ConfigurationIndex, snapshot.meta.Configuration)
 	return m.log.restored(snapshot.meta.Index, snapshot.meta.Term)
 }
 

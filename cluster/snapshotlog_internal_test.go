@@ -72,7 +72,7 @@ func take(t *testing.T, s *snapshotLog, below raft.SnapshotStore) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	machine := &restoredMachine{Machine: fsm.New(nil), log: s, members: &membership{}}
+	machine := &raftFSM{Machine: fsm.New(nil), log: s, members: &membership{}}
 	if err := machine.Restore(content); err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +108,7 @@ func contents(t *testing.T, logs raft.LogStore) string {
 	return fmt.Sprintf("%d-%d", first, last)
 }
 
-func TestLogThatDoesNotGoWithASnapshot(t *testing.T) {
+func TestLogThatConflictsWithASnapshot(t *testing.T) {
 	for name, test := range map[string]struct {
 		first, last uint64 // of term 1
 		index, term uint64 // of the snapshot
@@ -181,7 +181,7 @@ func TestMessagesAreReadByWhatTheSnapshotCovers(t *testing.T) {
 			for i := test.first; i != 0 && i <= test.last; i++ {
 				message.Entries = append(message.Entries, &raft.Log{Index: i, Term: 2})
 			}
-			s.accept(message, cmp.Or(test.applied, 10))
+			s.adjustAppend(message, cmp.Or(test.applied, 10))
 			indexes := []uint64{}
 			for _, entry := range message.Entries {
 				indexes = append(indexes, entry.Index)

@@ -20,8 +20,8 @@ type snapshotter struct {
 	at           time.Time
 	// trailing is the most entries to keep in the log after a snapshot, however small they are.
 	trailing uint64
-	// again is the earliest time to retry a failed snapshot.
-	again time.Time
+	// retryAt is the earliest time to retry a failed snapshot.
+	retryAt time.Time
 }
 
 // run checks the thresholds until ctx is done.
@@ -32,7 +32,7 @@ func (s *snapshotter) run(ctx context.Context) {
 	for {
 		select {
 		case <-ticker.C:
-			if alone := &s.node.stores.covered.alone; s.due() && alone.TryLock() {
+			if alone := &s.node.stores.snapshotLog.snapshotMu; s.due() && alone.TryLock() {
 				s.take()
 				alone.Unlock()
 			}
@@ -45,15 +45,15 @@ func (s *snapshotter) run(ctx context.Context) {
 // due reports whether a threshold is reached, or the newest snapshot is damaged or missing. A
 // snapshot installed from the leader counts like a local one.
 func (s *snapshotter) due() bool {
-	state := s.node.progress.now()
+	state := s.node.applied.now()
 	if state.Bytes < s.bytes {
 		s.bytes, s.at = 0, time.Now()
 	}
-	s.index = max(s.index, s.node.stores.covered.newest())
+	s.index = max(s.index, s.node.stores.snapshotLog.newest())
 	switch {
-	case state.Err != nil || s.node.room.refusal() != nil || time.Now().Before(s.again):
+	case state.Err != nil || s.node.disk.storeError() != nil || time.Now().Before(s.retryAt):
 		return false
-	case s.node.stores.checked.missed.Load():
+	case s.node.stores.snapshotStore.newestMissing.Load():
 		return true
 	case state.Index <= s.index:
 		return false
@@ -68,7 +68,7 @@ func (s *snapshotter) due() bool {
 // take takes a snapshot. After a failure it backs off, so that retries use at most a tenth of the
 // time. The only cost of the delay is a longer log.
 func (s *snapshotter) take() {
-	state, began := s.node.progress.now(), time.Now()
+	state, began := s.node.applied.now(), time.Now()
 	err := s.boundLog()
 	if err == nil {
 		err = s.node.raft.Snapshot().Error()
@@ -77,7 +77,7 @@ func (s *snapshotter) take() {
 	case errors.Is(err, raft.ErrNothingNewToSnapshot), errors.Is(err, raft.ErrRaftShutdown):
 		return
 	case err != nil:
-		s.again = began.Add(10 * time.Since(began))
+		s.retryAt = began.Add(10 * time.Since(began))
 		s.node.log.Error("failed to take snapshot", "entry", state.Index, "error", err)
 		return
 	}
@@ -89,6 +89,6 @@ func (s *snapshotter) take() {
 // Config.TrailingBytes is converted to a count.
 func (s *snapshotter) boundLog() error {
 	engine := s.node.raft.ReloadableConfig()
-	engine.TrailingLogs = s.node.stores.stored.trailing(s.trailing, s.node.cfg.TrailingBytes)
+	engine.TrailingLogs = s.node.stores.logStore.trailing(s.trailing, s.node.cfg.TrailingBytes)
 	return s.node.raft.ReloadConfig(engine)
 }

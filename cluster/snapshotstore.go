@@ -20,27 +20,27 @@ import (
 type snapshotStore struct {
 	raft.SnapshotStore
 	log *snapshotLog
-	// latch is set if a write hangs. A write that fails aborts only its snapshot.
-	latch *latch
-	// room returns an error if there is no disk space for a snapshot to grow.
-	room func() error
+	// sticky is set if a write hangs. A write that fails aborts only its snapshot.
+	sticky *stickyError
+	// checkSpace returns an error if there is no disk space for a snapshot to grow.
+	checkSpace func() error
 	// damaged holds the IDs of the snapshots found corrupt at startup, and rotted the IDs of those
 	// that have failed to open since.
-	damaged map[string]bool
-	rotted  sync.Map
-	// missed is set if the newest snapshot is damaged or missing. The snapshotter then takes
+	damaged    map[string]bool
+	unreadable sync.Map
+	// newestMissing is set if the newest snapshot is damaged or missing. The snapshotter then takes
 	// another.
-	missed atomic.Bool
-	// founders is the configuration expected of a snapshot without a membersSeal file.
-	founders raft.Configuration
+	newestMissing atomic.Bool
+	// initialMembers is the configuration expected of a snapshot without a membersChecksumFile file.
+	initialMembers raft.Configuration
 	// dir is the data directory, or empty if Tune supplied the store.
 	dir string
 	// verified holds the snapshot from which Raft starts, until Raft opens it.
 	verified atomic.Pointer[verifiedSnapshot]
 }
 
-// snapshotMade holds the metrics of a snapshot, whether taken locally or installed from the leader.
-type snapshotMade struct {
+// snapshotStats holds the metrics of a snapshot, whether taken locally or installed from the leader.
+type snapshotStats struct {
 	at    time.Time
 	took  time.Duration
 	bytes int
@@ -55,11 +55,11 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	}
 	list, err := s.SnapshotStore.List()
 	list = slices.DeleteFunc(list, func(meta *raft.SnapshotMeta) bool {
-		_, rotted := s.rotted.Load(meta.ID)
+		_, rotted := s.unreadable.Load(meta.ID)
 		return rotted || s.damaged[meta.ID]
 	})
 	if newest > 0 && (len(list) == 0 || list[0].Index < newest) {
-		s.missed.Store(true)
+		s.newestMissing.Store(true)
 		return nil, errors.Join(err, fmt.Errorf("the snapshot at entry %d is damaged or missing; taking a new one", newest))
 	}
 	return list, err
@@ -79,21 +79,21 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 		err = errors.Join(err, source.Close())
 	}
 	if s.dir != "" {
-		s.rotted.Store(id, true)
+		s.unreadable.Store(id, true)
 	}
 	return nil, nil, err
 }
 
 // Create implements raft.SnapshotStore.
 func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
-	defer s.latch.watchdog(diskPatience).Stop()
+	defer s.sticky.watchdog(diskTimeout).Stop()
 	below, err := s.SnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
 	if err != nil {
 		return nil, err
 	}
 	sink := &snapshotSink{SnapshotSink: below, store: s, index: index, term: term, began: time.Now()}
 	if s.dir != "" {
-		if err := sealMembers(s.dir, sink.ID(), configuration, configurationIndex); err != nil {
+		if err := writeMembersChecksum(s.dir, sink.ID(), configuration, configurationIndex); err != nil {
 			return nil, errors.Join(err, sink.Cancel())
 		}
 	}
@@ -116,9 +116,9 @@ type snapshotSink struct {
 
 // Write implements raft.SnapshotSink.
 func (s *snapshotSink) Write(data []byte) (int, error) {
-	defer s.store.latch.watchdog(diskPatience).Stop()
+	defer s.store.sticky.watchdog(diskTimeout).Stop()
 	if (s.bytes+len(data))/snapshotStride > s.bytes/snapshotStride {
-		if err := s.store.room(); err != nil {
+		if err := s.store.checkSpace(); err != nil {
 			return 0, err
 		}
 	}
@@ -149,18 +149,18 @@ func (s *snapshotSink) end(how func() error) error {
 		return nil
 	}
 	s.ended = true
-	defer s.store.latch.watchdog(diskPatience + time.Duration(s.bytes/snapshotStride)*time.Second).Stop()
+	defer s.store.sticky.watchdog(diskTimeout + time.Duration(s.bytes/snapshotStride)*time.Second).Stop()
 	return how()
 }
 
 // complete verifies a snapshot that is on disk, makes it the newest, and deletes superseded ones.
 func (s *snapshotSink) complete() error {
-	made := &snapshotMade{at: time.Now(), took: time.Since(s.began), bytes: s.bytes}
+	made := &snapshotStats{at: time.Now(), took: time.Since(s.began), bytes: s.bytes}
 	if err := s.store.readBack(s.ID()); err != nil {
 		return err
 	}
-	s.store.log.made.Store(made)
-	s.store.missed.Store(false)
+	s.store.log.lastSnapshot.Store(made)
+	s.store.newestMissing.Store(false)
 	if err := s.store.log.stored(s.index, s.term); err != nil {
 		return err
 	}
@@ -173,7 +173,7 @@ func (s *snapshotSink) discard() error {
 	if s.store.dir == "" {
 		return nil
 	}
-	own := filepath.Join(s.store.dir, snapshotsFolder, s.ID()+unfinishedSuffix)
+	own := filepath.Join(s.store.dir, snapshotsDir, s.ID()+unfinishedSuffix)
 	_ = os.Truncate(filepath.Join(own, stateFile), 0) // usually already deleted
 	return os.RemoveAll(own)
 }

@@ -16,13 +16,13 @@ import (
 // Numbers are stored as byte values, so that they get a checksum too.
 type stableStore struct {
 	raft.StableStore
-	// latch is set by a failed read as well as a failed write. It is nil for a read-only store.
-	latch *latch
+	// sticky is set by a failed read as well as a failed write. It is nil for a read-only store.
+	sticky *stickyError
 }
 
 // Set implements raft.StableStore.
 func (s *stableStore) Set(key, value []byte) error {
-	err := s.latch.guard(func() error { return s.StableStore.Set(key, sealedValue(key, value)) })
+	err := s.sticky.guard(func() error { return s.StableStore.Set(key, checksummedValue(key, value)) })
 	if err != nil {
 		runtime.Goexit()
 	}
@@ -36,10 +36,10 @@ func (s *stableStore) Get(key []byte) ([]byte, error) {
 		return nil, nil
 	}
 	if err == nil && value != nil {
-		value, err = unsealValue(key, value)
+		value, err = verifyValue(key, value)
 	}
-	if err != nil && s.latch != nil {
-		return nil, s.latch.close(err)
+	if err != nil && s.sticky != nil {
+		return nil, s.sticky.fail(err)
 	}
 	return value, err
 }

@@ -71,7 +71,7 @@ func (n *Node) Leader() (id string, ok bool) {
 
 // Status returns this node's current status. It does not contact other members.
 func (n *Node) Status() Status {
-	state := n.progress.now()
+	state := n.applied.now()
 	leader, _, _ := n.leadership.current()
 	role := n.role()
 	status := Status{
@@ -82,15 +82,15 @@ func (n *Node) Status() Status {
 		Term:          n.raft.CurrentTerm(),
 		Revision:      state.Tree.Revision(),
 		Digest:        state.Tree.Digest(),
-		Remembered:    n.progress.remembered(),
+		Remembered:    n.applied.oldestRevision(),
 		Level:         uint64(state.Level),
-		KnownLevel:    uint64(n.known),
+		KnownLevel:    uint64(n.knownLevel),
 		Items:         state.Tree.Len(),
-		CommitIndex:   n.stores.parallel.safe(n.raft.CommitIndex()),
+		CommitIndex:   n.stores.parallel.durableCommitIndex(n.raft.CommitIndex()),
 		AppliedIndex:  state.Index,
-		SnapshotIndex: n.stores.covered.newest(),
-		DiskFree:      n.room.free.Load(),
-		DiskLow:       n.room.low.Load(),
+		SnapshotIndex: n.stores.snapshotLog.newest(),
+		DiskFree:      n.disk.free.Load(),
+		DiskLow:       n.disk.low.Load(),
 		Err:           n.Err(),
 	}
 	status.NotReady = n.unready(status)

@@ -32,7 +32,7 @@ func TestNodeIsReadyAsSoonAsWaitReadySaysSo(t *testing.T) {
 	})
 }
 
-func TestAllNodesTellTheSameMembersAndLeader(t *testing.T) {
+func TestAllNodesReportTheSameMembersAndLeader(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		leader := v.leader()
 		for id, node := range v.nodes {
@@ -76,7 +76,7 @@ func TestEachThresholdTriggersASnapshot(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				comeToRest()
+				awaitIdle()
 				taken := node.Status().SnapshotIndex
 				if (taken > 0) != test.want {
 					t.Errorf("the last snapshot ends with entry %d", taken)

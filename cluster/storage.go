@@ -49,21 +49,21 @@ func (s *Storage) view(path string) (LogStore, error) {
 
 // open opens a member's log and reads all of it, so that corruption is detected at startup. As in
 // openBolt, the log of an interrupted first start is deleted and recreated.
-func (s *Storage) open(dir string, from snapshots, formed bool, log hclog.Logger) (store LogStore, err error) {
+func (s *Storage) open(dir string, from startupSnapshots, bootstrapped bool, log hclog.Logger) (store LogStore, err error) {
 	path := filepath.Join(dir, s.Name)
 	err = catchFaults(func() (err error) {
-		if store, err = s.Open(path, log); err == nil && formed {
+		if store, err = s.Open(path, log); err == nil && bootstrapped {
 			err = checkEntries(store, from.index)
 		}
 		return err
 	})
-	if err == nil && formed || errors.Is(err, ErrInUse) {
+	if err == nil && bootstrapped || errors.Is(err, ErrInUse) {
 		return store, err
 	}
 	if store != nil {
 		err = errors.Join(err, store.Close())
 	}
-	if formed {
+	if bootstrapped {
 		return nil, err
 	}
 	if err := os.RemoveAll(path); err != nil {

@@ -33,12 +33,12 @@ type stores struct {
 	snapshots raft.SnapshotStore
 	close     func() error
 
-	// stored, parallel and covered are layers of logs.
-	stored   *logStore
-	parallel *parallelLog
-	covered  *snapshotLog
-	// checked is snapshots with its concrete type. It is set by guard.
-	checked *snapshotStore
+	// logStore, parallel and covered are layers of logs.
+	logStore    *logStore
+	parallel    *parallelLog
+	snapshotLog *snapshotLog
+	// snapshotStore is snapshots with its concrete type. It is set by guard.
+	snapshotStore *snapshotStore
 }
 
 // openStores opens the stores that Tune did not supply in the data directory, and wraps all stores.
@@ -46,46 +46,46 @@ func (n *Node) openStores(engine *Engine) (*stores, error) {
 	dir := n.cfg.Dir
 	s := &stores{logs: engine.Logs, stable: engine.Stable, snapshots: engine.Snapshots, close: func() error { return nil }}
 	if s.snapshots == nil {
-		snapshots, err := raft.NewFileSnapshotStoreWithLogger(dir, allSnapshots, n.engineLog)
+		snapshots, err := raft.NewFileSnapshotStoreWithLogger(dir, allSnapshots, n.raftLogger)
 		if err != nil {
 			return nil, fmt.Errorf("snapshots: %w", err)
 		}
 		s.snapshots = snapshots
 	}
-	folder := ""
+	subdir := ""
 	if engine.Snapshots == nil {
-		folder = dir
+		subdir = dir
 	}
-	from, err := readSnapshots(s.snapshots, formationOf(n.identity.Members), folder)
+	from, err := readSnapshots(s.snapshots, bootstrapConfiguration(n.identity.Members), subdir)
 	if err != nil {
 		return nil, err
 	}
 	if s.logs == nil || s.stable == nil {
-		n.room.log = filepath.Join(dir, n.cfg.Storage.name())
-		if err := s.openLog(n.cfg.Storage, dir, from, n.identity.Formed, n.log); err != nil {
+		n.disk.log = filepath.Join(dir, n.cfg.Storage.name())
+		if err := s.openLog(n.cfg.Storage, dir, from, n.identity.Bootstrapped, n.log); err != nil {
 			return nil, err
 		}
 		// This process now holds the log's lock, so no other process is writing a snapshot.
-		if err := removeUnfinished(folder); err != nil {
+		if err := removeUnfinished(subdir); err != nil {
 			return nil, errors.Join(err, s.close())
 		}
 	}
-	if err := s.guard(from, folder, n.cfg.memoryShare(8*fsm.MaxCommandBytes, 8, cachedEntries), n.fail, n.roomForSnapshot); err != nil {
+	if err := s.wrap(from, subdir, n.cfg.memoryShare(8*fsm.MaxCommandBytes, 8, cachedEntries), n.fail, n.checkSnapshotSpace); err != nil {
 		return nil, errors.Join(err, s.close())
 	}
 	return s, nil
 }
 
 // openLog opens the log and the stable store in the data directory.
-func (s *stores) openLog(storage *Storage, dir string, from snapshots, formed bool, log hclog.Logger) error {
+func (s *stores) openLog(storage *Storage, dir string, from startupSnapshots, bootstrapped bool, log hclog.Logger) error {
 	if storage == nil {
-		return s.openBolt(filepath.Join(dir, logFile), from, formed, log)
+		return s.openBolt(filepath.Join(dir, logFile), from, bootstrapped, log)
 	}
-	store, err := storage.open(dir, from, formed, log)
+	store, err := storage.open(dir, from, bootstrapped, log)
 	if err != nil {
 		return errors.Join(from.damage, err)
 	}
-	s.take(&mappedStore{below: store, path: filepath.Join(dir, storage.Name)}, store.Close)
+	s.take(&mappedStore{inner: store, path: filepath.Join(dir, storage.Name)}, store.Close)
 	return nil
 }
 
@@ -103,15 +103,15 @@ func (s *stores) take(store LogStore, closeIt func() error) {
 // openBolt opens the file that holds both the log and the stable state. It verifies the file first,
 // so that corruption does not crash the process later. The file of an interrupted first start is
 // recreated: Raft has never run on it, and it may list other members.
-func (s *stores) openBolt(path string, from snapshots, formed bool, log hclog.Logger) error {
+func (s *stores) openBolt(path string, from startupSnapshots, bootstrapped bool, log hclog.Logger) error {
 	err := checkLog(path, from.index)
-	if !formed && !errors.Is(err, ErrInUse) {
+	if !bootstrapped && !errors.Is(err, ErrInUse) {
 		err = removeFile(path)
 	}
 	if err != nil {
 		return errors.Join(from.damage, err)
 	}
-	unlock, err := shrinkLog(path, shrunkFrom)
+	unlock, err := shrinkLog(path, shrinkThreshold)
 	if err != nil {
 		log.Warn("failed to compact the log file", "error", err)
 	}
@@ -123,7 +123,7 @@ func (s *stores) openBolt(path string, from snapshots, formed bool, log hclog.Lo
 	if err != nil {
 		return errors.Join(boltError(path, err), unlock())
 	}
-	mapped := &mappedStore{below: bolt, path: path}
+	mapped := &mappedStore{inner: bolt, path: path}
 	s.take(mapped, func() error { return errors.Join(mapped.Close(), unlock()) })
 	return nil
 }
@@ -161,15 +161,15 @@ func boltOptions(readOnly bool) *bbolt.Options {
 	}
 }
 
-// guard wraps the raw stores in the layers that Raft uses.
-func (s *stores) guard(from snapshots, folder string, cached int, failed func(error), room func() error) error {
-	latch := &latch{failed: failed}
-	s.stable = &stableStore{StableStore: s.stable, latch: latch}
-	stored, err := newLogStore(s.logs, latch)
+// wrap wraps the raw stores in the layers that Raft uses.
+func (s *stores) wrap(from startupSnapshots, subdir string, cached int, failed func(error), room func() error) error {
+	sticky := &stickyError{failed: failed}
+	s.stable = &stableStore{StableStore: s.stable, sticky: sticky}
+	stored, err := newLogStore(s.logs, sticky)
 	if err != nil {
 		return err
 	}
-	parallel := &parallelLog{LogStore: stored, latch: latch}
+	parallel := &parallelLog{LogStore: stored, sticky: sticky}
 	closeBelow := s.close
 	s.close = func() error {
 		parallel.writing.Wait()
@@ -183,23 +183,23 @@ func (s *stores) guard(from snapshots, folder string, cached int, failed func(er
 	if err != nil {
 		return err
 	}
-	s.stored, s.parallel, s.covered, s.logs = stored, parallel, covered, covered
-	s.checked = &snapshotStore{
-		SnapshotStore: s.snapshots, log: covered, latch: latch, room: room,
-		damaged: from.damaged, founders: from.founders, dir: folder,
+	s.logStore, s.parallel, s.snapshotLog, s.logs = stored, parallel, covered, covered
+	s.snapshotStore = &snapshotStore{
+		SnapshotStore: s.snapshots, log: covered, sticky: sticky, checkSpace: room,
+		damaged: from.damaged, initialMembers: from.initialMembers, dir: subdir,
 	}
-	s.checked.verified.Store(from.verified)
-	s.snapshots = s.checked
+	s.snapshotStore.verified.Store(from.verified)
+	s.snapshots = s.snapshotStore
 	list, err := s.snapshots.List()
 	if len(list) > 0 {
-		covered.made.Store(&snapshotMade{at: time.Now(), bytes: int(list[0].Size)})
+		covered.lastSnapshot.Store(&snapshotStats{at: time.Now(), bytes: int(list[0].Size)})
 	}
 	return err
 }
 
 // entries returns the number of entries in the log, or 0 on error.
 func (s *stores) entries() uint64 {
-	first, last, err := s.covered.bounds()
+	first, last, err := s.snapshotLog.bounds()
 	if err != nil || first == 0 {
 		return 0
 	}

@@ -58,7 +58,7 @@ func (n *Node) askReport(ctx context.Context, member Member) MemberReport {
 		err = report.decode(answer)
 	}
 	if err != nil {
-		return MemberReport{Member: member, Err: fmt.Errorf("member %s %w: %w", member.ID, errSilent, err)}
+		return MemberReport{Member: member, Err: fmt.Errorf("member %s %w: %w", member.ID, errMemberUnreachable, err)}
 	}
 	report.RoundTrip = time.Since(began)
 	return report
@@ -84,7 +84,7 @@ var reportRoles = []Role{RoleStopped, RoleFollower, RoleCandidate, RoleLeader}
 
 // encode returns the wire form of the fields that fill sets.
 func (r *MemberReport) encode() []byte {
-	return encodeNumbers(uint64(slices.Index(reportRoles, r.Role)), r.Term, number(r.Ready), r.Revision, uint64(r.Items), number(r.DiskLow),
+	return encodeNumbers(uint64(slices.Index(reportRoles, r.Role)), r.Term, boolToUint(r.Ready), r.Revision, uint64(r.Items), boolToUint(r.DiskLow),
 		r.Writes, uint64(r.WriteTime.Microseconds()))
 }
 
@@ -102,8 +102,8 @@ func (r *MemberReport) decode(body []byte) error {
 	return nil
 }
 
-// number returns 1 for true and 0 for false.
-func number(is bool) uint64 {
+// boolToUint returns 1 for true and 0 for false.
+func boolToUint(is bool) uint64 {
 	if is {
 		return 1
 	}

@@ -8,7 +8,7 @@ import (
 	"example.com/gstate/cluster"
 )
 
-func TestEveryNodeTellsHowAllMembersAre(t *testing.T) {
+func TestSurveyReportsAllMembersOnEveryNode(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		leader := v.nodes[v.leader()]
 		for _, peer := range v.peers {

@@ -9,16 +9,16 @@ import (
 func TestTrailReachesBackByBytes(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for run := range 100 {
-		var trail trail
+		var trail logSizeIndex
 		var sizes []uint64 // of entries 1, 2 and so on
-		limit := markedBytes * (2 + random.Uint64N(20))
+		limit := logSizeMarkInterval * (2 + random.Uint64N(20))
 		cuts := run%2 == 1
 		for range 300 {
 			if cuts && len(sizes) > 5 && random.IntN(10) == 0 {
 				sizes = sizes[:len(sizes)-1-random.IntN(5)]
 				trail.cut(uint64(len(sizes) + 1))
 			}
-			sizes = append(sizes, random.Uint64N(markedBytes/2))
+			sizes = append(sizes, random.Uint64N(logSizeMarkInterval/2))
 			trail.add(uint64(len(sizes)), sizes[len(sizes)-1])
 		}
 		first := trail.within(limit)
@@ -29,14 +29,14 @@ func TestTrailReachesBackByBytes(t *testing.T) {
 		for _, size := range sizes[first-1:] {
 			kept += size
 		}
-		if kept > limit || !cuts && kept+2*markedBytes < limit { // truncated entries may still count
+		if kept > limit || !cuts && kept+2*logSizeMarkInterval < limit { // truncated entries may still count
 			t.Errorf("run %d: %d bytes are kept, the limit is %d", run, kept, limit)
 		}
 	}
 }
 
 func TestTrailOfAShortLogIsAllOfIt(t *testing.T) {
-	var trail trail
+	var trail logSizeIndex
 	trail.add(1, 100)
 	trail.add(2, 100)
 	if first := trail.within(200); first != 0 {

@@ -48,7 +48,7 @@ func (n *Node) attempt(ctx context.Context, base *tree.Tree, run func(tx *Tx) er
 		failure = tx.problem()
 	}
 	if failure == nil && len(tx.ops) > 0 {
-		return n.commit(ctx, tx)
+		return n.submitTransaction(ctx, tx)
 	}
 	result, newer, err := n.confirmReads(ctx, tx)
 	if err == nil && newer == nil && failure != nil {
@@ -57,9 +57,9 @@ func (n *Node) attempt(ctx context.Context, base *tree.Tree, run func(tx *Tx) er
 	return result, newer, err
 }
 
-// commit submits the transaction's operations, conditional on its reads. After a
+// submitTransaction submits the transaction's operations, conditional on its reads. After a
 // conflict it returns a newer tree to retry on.
-func (n *Node) commit(ctx context.Context, tx *Tx) (Result, *tree.Tree, error) {
+func (n *Node) submitTransaction(ctx context.Context, tx *Tx) (Result, *tree.Tree, error) {
 	command := n.skipCleanup(ctx, fsm.Transaction{Conditions: tx.conditions(), Operations: tx.ops})
 	body, err := fsm.EncodeBody(command)
 	if err == nil {
@@ -110,9 +110,9 @@ const (
 type contention chan struct{}
 
 // enter waits for the caller's turn, and returns the function that ends it. It
-// waits at most contentionPatience, so that a nested transaction does not deadlock.
+// waits at most contentionTimeout, so that a nested transaction does not deadlock.
 func (c contention) enter(ctx context.Context) (leave func()) {
-	timer := time.NewTimer(contentionPatience)
+	timer := time.NewTimer(contentionTimeout)
 	defer timer.Stop()
 	select {
 	case c <- struct{}{}:
@@ -123,8 +123,8 @@ func (c contention) enter(ctx context.Context) (leave func()) {
 	return func() {}
 }
 
-// contentionPatience bounds the wait for a turn. It is the duration of a few hundred commits.
-const contentionPatience = time.Second
+// contentionTimeout bounds the wait for a turn. It is the duration of a few hundred commits.
+const contentionTimeout = time.Second
 
 // backOff waits before the next attempt, or returns the cause of ctx.
 func backOff(ctx context.Context, attempt int) error {

@@ -271,7 +271,7 @@ func TestTransactionSeesItsOwnOperations(t *testing.T) {
 	})
 }
 
-func TestTransactionThatCannotBeMade(t *testing.T) {
+func TestInvalidTransaction(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
 		own := errors.New("own")
@@ -368,7 +368,7 @@ func TestAdditionsFromAllInstancesAddUp(t *testing.T) {
 	})
 }
 
-func TestDecideMakesOneOfTwoWays(t *testing.T) {
+func TestDecideAppliesOneBranch(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.follower()]
 		take := cluster.Transaction{
@@ -402,9 +402,9 @@ func TestDecideMakesOneOfTwoWays(t *testing.T) {
 	})
 }
 
-// TestTryTellsWhatDecideWouldDo compares the two for each kind of operation and
+// TestTryMatchesDecide compares the two for each kind of operation and
 // condition.
-func TestTryTellsWhatDecideWouldDo(t *testing.T) {
+func TestTryMatchesDecide(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
 		query := parseQuery(t, `{"_": "$key"}`)

@@ -20,14 +20,14 @@ import (
 // transfer to a member that stores nothing blocks all writes until that member
 // recovers (hashicorp/raft#696).
 
-// handOver transfers leadership if this node is the leader. It waits at most one election timeout.
-func (n *Node) handOver() {
+// transferIfLeader transfers leadership if this node is the leader. It waits at most one election timeout.
+func (n *Node) transferIfLeader() {
 	if _, own, _ := n.leadership.current(); own.term == 0 || len(n.members.voters()) == 1 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(n.life.ctx, n.cfg.ElectionTimeout)
+	ctx, cancel := context.WithTimeout(n.lifecycle.ctx, n.cfg.ElectionTimeout)
 	defer cancel()
-	if _, err := n.lead(ctx, change{Action: actTransfer}); err != nil {
+	if _, err := n.changeAsLeader(ctx, memberChange{Action: actTransfer}); err != nil {
 		n.log.Warn("failed to transfer leadership", "error", err)
 	}
 }
@@ -90,7 +90,7 @@ func (n *Node) yield(ctx context.Context, successor string) error {
 	// The wait is bounded because the pending writes may be blocked on this node's own disk.
 	release := n.proposer.hold(leading, n.cfg.ElectionTimeout/4)
 	defer release()
-	if err := n.raftTransport.contacts.await(leading, successor, n.raft.LastIndex()); err != nil {
+	if err := n.raftTransport.peers.await(leading, successor, n.raft.LastIndex()); err != nil {
 		return fmt.Errorf("%q has not stored the last entries: %w", successor, err)
 	}
 	n.start(func(context.Context) {

@@ -11,9 +11,9 @@ import (
 // that is computed from a query and updated incrementally. It is local to the node
 // and is not persisted. A View is safe for concurrent use.
 type View[S any] struct {
-	node   *Node
-	reduce func(S, Event) S
-	reader *reader
+	node       *Node
+	reduce     func(S, Event) S
+	subscriber *subscriber
 	// onlyChanges omits Event.Value.
 	onlyChanges bool
 	// open is done when the view is closed, which ends a Get that waits for the node.
@@ -24,10 +24,10 @@ type View[S any] struct {
 		sync.Mutex
 		state S
 		// result is the result that state was computed from, or a later one with no deltas to it.
-		result   *shown
+		result   *lastResult
 		revision uint64
-		// untold accumulates the causes of changes that have not been passed to reduce yet.
-		untold causes
+		// unreported accumulates the causes of changes that have not been passed to reduce yet.
+		unreported causes
 	}
 }
 
@@ -49,7 +49,7 @@ type View[S any] struct {
 // every array and object that contains a change. For a large result, use
 // [NewChangeView].
 func NewView[S any](node *Node, query tree.Query, reduce func(state S, e Event) S) *View[S] {
-	v := &View[S]{node: node, reduce: reduce, reader: node.hub.join(query, false)}
+	v := &View[S]{node: node, reduce: reduce, subscriber: node.watches.subscribe(query, false)}
 	v.open, v.close = context.WithCancel(context.Background())
 	return v
 }
@@ -77,18 +77,18 @@ func (v *View[S]) Get() (state S, revision uint64) {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.reader == nil {
+	if v.subscriber == nil {
 		return v.mu.state, v.mu.revision
 	}
-	result, present, news := v.node.hub.take(v.reader)
-	v.mu.untold.add(news.causes)
+	result, present, news := v.node.watches.take(v.subscriber)
+	v.mu.unreported.add(news.causes)
 	if result.Load().Err() != nil {
 		return v.mu.state, v.mu.revision
 	}
 	switch {
 	case v.mu.result == nil || !result.Load().Equal(v.mu.result.Load()):
 		v.mu.state = v.reduce(v.mu.state, v.event(result.Load(), present.Revision()))
-		v.mu.result, v.mu.untold = result, causes{}
+		v.mu.result, v.mu.unreported = result, causes{}
 	case len(result.Load().Deltas(v.mu.result.Load())) == 0:
 		v.mu.result = result // releases the old tree
 	}
@@ -104,7 +104,7 @@ func (v *View[S]) event(result *tree.Result, revision uint64) Event {
 	}
 	if !e.begins {
 		e.before = v.mu.result.Load()
-		e.Reasons, e.Expelled = v.mu.untold.reasons, v.mu.untold.expelled
+		e.Reasons, e.Expelled = v.mu.unreported.reasons, v.mu.unreported.expelled
 	}
 	return e
 }
@@ -114,8 +114,8 @@ func (v *View[S]) Close() {
 	v.close()
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.reader != nil {
-		v.node.hub.leave(v.reader)
-		v.reader = nil
+	if v.subscriber != nil {
+		v.node.watches.unsubscribe(v.subscriber)
+		v.subscriber = nil
 	}
 }

@@ -10,47 +10,47 @@ import (
 
 // This file restricts campaigning and voting beyond the rules of hashicorp/raft.
 
-// errUnsettled keeps a member that has just joined from voting. It is a non-voter
+// errNotCaughtUpToVote keeps a member that has just joined from voting. It is a non-voter
 // now, but may have been a voter before it lost its data directory, and a candidate
 // with a stale configuration would count its vote. That candidate could win without
 // entries that the member once acknowledged.
-var errUnsettled = errors.New("this member has just joined and has not caught up with the log")
+var errNotCaughtUpToVote = errors.New("this member has just joined and has not caught up with the log")
 
 // errTainted keeps this node from being elected; see snapshotLog.
 var errTainted = errors.New("this node's log conflicts with its snapshot; waiting for the leader to repair it")
 
-// mayStand returns the reason that this node must not campaign, or nil.
-func (t *raftTransport) mayStand() error {
+// mayCampaign returns the reason that this node must not campaign, or nil.
+func (t *raftTransport) mayCampaign() error {
 	if t.log.tainted() {
 		return errTainted
 	}
-	if err := t.room.refusal(); err != nil {
+	if err := t.disk.storeError(); err != nil {
 		return err
 	}
 	last, of, err := t.log.lastEntry()
-	if t.members.newcomer.Load() != nil || precedes(of, last, t.stable) {
-		return errUnsettled
+	if t.members.bootstrapProbe.Load() != nil || precedesAdmission(of, last, t.stable) {
+		return errNotCaughtUpToVote
 	}
 	return err
 }
 
 // RequestVote implements raft.Transport.
 func (t *raftTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	if err := t.mayStand(); err != nil {
+	if err := t.mayCampaign(); err != nil {
 		return err
 	}
 	err := t.NetworkTransport.RequestVote(id, target, args, resp)
-	t.heard(id, 0, err)
+	t.recordContact(id, 0, err)
 	return err
 }
 
 // RequestPreVote implements raft.WithPreVote.
 func (t *raftTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	if err := t.mayStand(); err != nil {
+	if err := t.mayCampaign(); err != nil {
 		return err
 	}
 	err := t.NetworkTransport.RequestPreVote(id, target, args, resp)
-	t.heard(id, 0, err)
+	t.recordContact(id, 0, err)
 	return err
 }
 
@@ -69,16 +69,16 @@ func (t *raftTransport) checkRepeated(request *raft.RequestVoteRequest) error {
 	return err
 }
 
-// consider returns nil if this member may vote for a candidate with the given last log entry.
-func (t *raftTransport) consider(candidate *raft.RPCHeader, term, index uint64) error {
-	if !t.members.settled.Load() || precedes(term, index, t.stable) {
-		return errUnsettled
+// checkCandidate returns nil if this member may vote for a candidate with the given last log entry.
+func (t *raftTransport) checkCandidate(candidate *raft.RPCHeader, term, index uint64) error {
+	if !t.members.mayVote.Load() || precedesAdmission(term, index, t.stable) {
+		return errNotCaughtUpToVote
 	}
-	t.introduce(candidate, term, index)
+	t.allowUnknownCandidate(candidate, term, index)
 	return nil
 }
 
-// introduce lets Raft consider a candidate that is not a voter in the local
+// allowUnknownCandidate lets Raft consider a candidate that is not a voter in the local
 // configuration, if its log is newer: an entry that this node lacks may have
 // promoted it. If the other members with that entry are gone, only this vote can
 // elect a leader, and Raft would deny it forever. The usual voting rules still
@@ -86,7 +86,7 @@ func (t *raftTransport) consider(candidate *raft.RPCHeader, term, index uint64) 
 //
 // Raft uses the candidate's ID only for the voter check, and its address for
 // everything else, so the ID is replaced with that of a known voter.
-func (t *raftTransport) introduce(candidate *raft.RPCHeader, term, index uint64) {
+func (t *raftTransport) allowUnknownCandidate(candidate *raft.RPCHeader, term, index uint64) {
 	configuration := t.members.latest()
 	voters := votersOf(configuration)
 	if len(voters) == 0 || slices.Contains(voters, string(candidate.ID)) {

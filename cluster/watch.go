@@ -185,19 +185,19 @@ var errStopped = errors.New("the consumer stopped the watch")
 
 // watch is the state of one iteration over a query's results.
 type watch struct {
-	node    *Node
-	query   tree.Query
-	options watchOptions
-	yield   func(Event, error) bool
-	reader  *reader
+	node       *Node
+	query      tree.Query
+	options    watchOptions
+	yield      func(Event, error) bool
+	subscriber *subscriber
 	// result is the query's latest result, as of revision.
-	result   *shown
+	result   *lastResult
 	revision uint64
-	// told is the result of the last event, and toldAt is when it was yielded (set only with the
+	// lastSent is the result of the last event, and lastSentAt is when it was yielded (set only with the
 	// Progress option). untold accumulates the causes that no event has reported yet.
-	told   *shown
-	toldAt time.Time
-	untold causes
+	lastSent   *lastResult
+	lastSentAt time.Time
+	unreported causes
 }
 
 // run yields events until the watch ends. It returns errStopped if the consumer stops it.
@@ -207,13 +207,13 @@ func (w *watch) run(ctx context.Context) error {
 	}
 	if w.options.resume {
 		reached := func(s fsm.State) bool { return s.Tree.Revision() >= w.options.since }
-		if _, err := w.node.progress.await(ctx, reached); err != nil {
+		if _, err := w.node.applied.await(ctx, reached); err != nil {
 			return fmt.Errorf("waiting for revision %d: %w", w.options.since, err)
 		}
 	}
-	w.reader = w.node.hub.join(w.query, w.options.every)
-	defer w.node.hub.leave(w.reader)
-	defer context.AfterFunc(ctx, w.reader.rouse)()
+	w.subscriber = w.node.watches.subscribe(w.query, w.options.every)
+	defer w.node.watches.unsubscribe(w.subscriber)
+	defer context.AfterFunc(ctx, w.subscriber.wakeUp)()
 	if err := w.begin(ctx); err != nil {
 		return err
 	}
@@ -222,12 +222,12 @@ func (w *watch) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		before := w.toldAt
-		if err := w.look(ctx); err != nil {
+		before := w.lastSentAt
+		if err := w.poll(ctx); err != nil {
 			return err
 		}
-		if due && w.toldAt == before {
-			if err := w.tell(Event{Progress: true}, w.result, w.revision); err != nil {
+		if due && w.lastSentAt == before {
+			if err := w.emit(Event{Progress: true}, w.result, w.revision); err != nil {
 				return err
 			}
 		}
@@ -236,11 +236,11 @@ func (w *watch) run(ctx context.Context) error {
 
 // begin yields the initial events, up to and including the Synced one.
 func (w *watch) begin(ctx context.Context) error {
-	result, present, _ := w.node.hub.take(w.reader)
+	result, present, _ := w.node.watches.take(w.subscriber)
 	first := Event{Synced: true}
 	if w.options.resume {
 		old, segments, known := w.resultAt(w.options.since)
-		if err := w.admit(old); err != nil {
+		if err := w.authorize(old); err != nil {
 			return err
 		}
 		switch {
@@ -249,16 +249,16 @@ func (w *watch) begin(ctx context.Context) error {
 		case !known:
 			first.Reset = true
 		case w.options.every:
-			w.result, w.told = newShown(old), newShown(old)
+			w.result, w.lastSent = newLastResult(old), newLastResult(old)
 			if err := w.eachIn(ctx, segments, w.options.since, present); err != nil {
 				return err
 			}
-			return w.tell(first, w.result, w.revision)
+			return w.emit(first, w.result, w.revision)
 		default:
-			w.told = newShown(old)
+			w.lastSent = newLastResult(old)
 		}
 	}
-	return w.tell(first, result, present.Revision())
+	return w.emit(first, result, present.Revision())
 }
 
 // await waits for an update, or until a progress event is due, which it reports. Cancellation of
@@ -269,13 +269,13 @@ func (w *watch) await(ctx context.Context) (due bool, err error) {
 		return false, err
 	}
 	if w.options.progress == 0 {
-		<-w.reader.wake
+		<-w.subscriber.wake
 		return false, w.ended(ctx)
 	}
-	silent := time.NewTimer(time.Until(w.toldAt.Add(w.options.progress)))
+	silent := time.NewTimer(time.Until(w.lastSentAt.Add(w.options.progress)))
 	defer silent.Stop()
 	select {
-	case <-w.reader.wake:
+	case <-w.subscriber.wake:
 		return false, w.ended(ctx)
 	case <-silent.C:
 		return true, nil
@@ -284,7 +284,7 @@ func (w *watch) await(ctx context.Context) (due bool, err error) {
 
 // ended returns the reason that the watch must end, or nil.
 func (w *watch) ended(ctx context.Context) error {
-	switch life := w.node.life.ctx; {
+	switch life := w.node.lifecycle.ctx; {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case life.Err() != nil:
@@ -293,8 +293,8 @@ func (w *watch) ended(ctx context.Context) error {
 	return nil
 }
 
-// look yields the changes since the last call.
-func (w *watch) look(ctx context.Context) error {
+// poll yields the changes since the last call.
+func (w *watch) poll(ctx context.Context) error {
 	if w.options.every {
 		return w.each(ctx)
 	}
@@ -303,61 +303,61 @@ func (w *watch) look(ctx context.Context) error {
 
 // latest yields the current result if it has changed.
 func (w *watch) latest() error {
-	result, present, news := w.node.hub.take(w.reader)
-	if err := w.admit(result.Load()); err != nil {
+	result, present, news := w.node.watches.take(w.subscriber)
+	if err := w.authorize(result.Load()); err != nil {
 		return err
 	}
-	w.untold.add(news.causes)
+	w.unreported.add(news.causes)
 	if result.Load().Equal(w.result.Load()) {
-		w.pass(result, present.Revision())
+		w.advance(result, present.Revision())
 		return nil
 	}
-	return w.tell(Event{Reasons: w.untold.reasons}, result, present.Revision())
+	return w.emit(Event{Reasons: w.unreported.reasons}, result, present.Revision())
 }
 
-// admit authorizes a result that follows links; see GuardLinks.
-func (w *watch) admit(result *tree.Result) error {
+// authorize authorizes a result that follows links; see GuardLinks.
+func (w *watch) authorize(result *tree.Result) error {
 	if w.options.guard == nil || !result.Follows() {
 		return nil
 	}
 	return w.options.guard(result.Reads())
 }
 
-// pass advances to a result that equals the previous one, without an event. The result also
+// advance advances to a result that equals the previous one, without an event. The result also
 // replaces told, to release the old tree, unless it has the same value from different items.
-func (w *watch) pass(result *shown, revision uint64) {
+func (w *watch) advance(result *lastResult, revision uint64) {
 	w.revision = revision
 	if result.Load() == w.result.Load() {
 		return
 	}
-	if w.result = result; len(result.Load().Deltas(w.told.Load())) == 0 {
-		w.told = result
+	if w.result = result; len(result.Load().Deltas(w.lastSent.Load())) == 0 {
+		w.lastSent = result
 	}
 }
 
-// tell fills in the remaining fields of an event and yields it.
-func (w *watch) tell(e Event, result *shown, revision uint64) error {
+// emit fills in the remaining fields of an event and yields it.
+func (w *watch) emit(e Event, result *lastResult, revision uint64) error {
 	e.result, e.Revision = result.Load(), revision
-	if err := cmp.Or(w.admit(e.result), e.result.Err()); err != nil {
+	if err := cmp.Or(w.authorize(e.result), e.result.Err()); err != nil {
 		return err
 	}
-	if w.told != nil {
-		e.before = w.told.Load()
+	if w.lastSent != nil {
+		e.before = w.lastSent.Load()
 	}
 	e.Exists = e.result.Exists()
 	if !w.options.onlyChanges {
 		e.Value = e.value()
 	}
-	e.Expelled, w.untold.expelled = w.untold.expelled, nil
+	e.Expelled, w.unreported.expelled = w.unreported.expelled, nil
 	if !e.Progress {
-		w.untold.reasons = 0
+		w.unreported.reasons = 0
 	}
-	w.result, w.revision, w.told = result, revision, result
+	w.result, w.revision, w.lastSent = result, revision, result
 	if !w.yield(e, nil) {
 		return errStopped
 	}
 	if w.options.progress > 0 {
-		w.toldAt = time.Now()
+		w.lastSentAt = time.Now()
 	}
 	return nil
 }

@@ -15,11 +15,11 @@ import (
 
 // each yields every change since the last call.
 func (w *watch) each(ctx context.Context) error {
-	_, present, news := w.node.hub.take(w.reader)
-	after := max(w.revision, news.quiet)
-	_, segments, known := w.node.progress.since(after)
+	_, present, news := w.node.watches.take(w.subscriber)
+	after := max(w.revision, news.unchangedUntil)
+	_, segments, known := w.node.applied.since(after)
 	if !known {
-		w.untold.add(news.causes)
+		w.unreported.add(news.causes)
 		return w.reset()
 	}
 	return w.eachIn(ctx, segments, after, present)
@@ -31,16 +31,16 @@ func (w *watch) eachIn(ctx context.Context, segments []segment, after uint64, pr
 		w.revision = after
 		return nil
 	}
-	redo := newRedo(segments, present, w.result.Load())
+	replayer := newReplayer(segments, present, w.result.Load())
 	for change := range changesUpTo(segments, present.Revision()) {
 		if change.Revision <= after {
-			redo.make(change)
+			replayer.replay(change)
 			continue
 		}
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if err := w.change(redo, change); err != nil {
+		if err := w.change(replayer, change); err != nil {
 			return err
 		}
 	}
@@ -49,19 +49,19 @@ func (w *watch) eachIn(ctx context.Context, segments []segment, after uint64, pr
 }
 
 // change replays one change, and yields an event if it alters the result.
-func (w *watch) change(redo *redo, change fsm.Change) error {
-	next, concerned := redo.next(w.result.Load(), change)
-	if err := w.admit(next); err != nil {
+func (w *watch) change(replayer *replayer, change fsm.Change) error {
+	next, concerned := replayer.next(w.result.Load(), change)
+	if err := w.authorize(next); err != nil {
 		return err
 	}
 	if concerned {
-		w.untold.add(causes{expelled: expelledAt(w.query.Path(), change.Expelled)})
+		w.unreported.add(causes{expelled: expelledAt(w.query.Path(), change.Expelled)})
 	}
 	if next.Equal(w.result.Load()) {
-		w.pass(newShown(next), change.Revision)
+		w.advance(newLastResult(next), change.Revision)
 		return nil
 	}
-	return w.tell(Event{Reasons: change.Reasons}, newShown(next), change.Revision)
+	return w.emit(Event{Reasons: change.Reasons}, newLastResult(next), change.Revision)
 }
 
 // reset yields the current result with Reset set, because changes may have been missed.
@@ -69,27 +69,27 @@ func (w *watch) reset() error {
 	if w.options.endWhenSlow {
 		return ErrSlow
 	}
-	result, present, news := w.node.hub.take(w.reader)
-	w.untold.add(news.causes)
-	return w.tell(Event{Reset: true}, result, present.Revision())
+	result, present, news := w.node.watches.take(w.subscriber)
+	w.unreported.add(news.causes)
+	return w.emit(Event{Reset: true}, result, present.Revision())
 }
 
 // resultAt returns the result at an earlier revision, and segments with all changes since. It
 // returns false if the history does not reach back that far.
 func (w *watch) resultAt(revision uint64) (*tree.Result, []segment, bool) {
-	state, segments, known := w.node.progress.since(revision)
+	state, segments, known := w.node.applied.since(revision)
 	if !known || len(segments) == 0 {
 		return w.query.Result(state.Tree), nil, known
 	}
-	redo := newRedo(segments, state.Tree, nil)
-	redo.makeAll(revision)
-	return w.query.Result(redo.edit.Tree()), segments, true
+	replayer := newReplayer(segments, state.Tree, nil)
+	replayer.replayUpTo(revision)
+	return w.query.Result(replayer.edit.Tree()), segments, true
 }
 
-// redo replays the writes that can affect one result. For that query, edit is equivalent to the
+// replayer replays the writes that can affect one result. For that query, edit is equivalent to the
 // tree after the last replayed change. If the query follows links, all writes are replayed, because
 // the links' future targets are unknown.
-type redo struct {
+type replayer struct {
 	segments []segment
 	present  *tree.Tree // the tree after the last change to replay
 	all      bool
@@ -97,10 +97,10 @@ type redo struct {
 	edit     *tree.Edit
 }
 
-// newRedo returns a redo positioned at the start of segments. It replays the writes that can affect
+// newReplayer returns a redo positioned at the start of segments. It replays the writes that can affect
 // result, or all writes if result is nil.
-func newRedo(segments []segment, present *tree.Tree, result *tree.Result) *redo {
-	r := &redo{segments: segments, present: present, edit: segments[0].before.Edit(), all: result == nil || result.Follows()}
+func newReplayer(segments []segment, present *tree.Tree, result *tree.Result) *replayer {
+	r := &replayer{segments: segments, present: present, edit: segments[0].before.Edit(), all: result == nil || result.Follows()}
 	if !r.all {
 		r.matcher.Add(result, struct{}{})
 	}
@@ -108,14 +108,14 @@ func newRedo(segments []segment, present *tree.Tree, result *tree.Result) *redo 
 }
 
 // concerns reports whether a write must be replayed.
-func (r *redo) concerns(write tree.Write) bool {
+func (r *replayer) concerns(write tree.Write) bool {
 	concerned := r.all
 	r.matcher.Concerned(write, func(struct{}) { concerned = true })
 	return concerned
 }
 
-// make replays the relevant writes of the next change, and reports whether there were any.
-func (r *redo) make(change fsm.Change) (concerned bool) {
+// replay replays the relevant writes of the next change, and reports whether there were any.
+func (r *replayer) replay(change fsm.Change) (concerned bool) {
 	for _, write := range change.Writes {
 		if r.concerns(write) {
 			r.edit.Redo(write)
@@ -125,26 +125,26 @@ func (r *redo) make(change fsm.Change) (concerned bool) {
 	return concerned
 }
 
-// makeAll replays the changes up to and including revision.
-func (r *redo) makeAll(revision uint64) {
+// replayUpTo replays the changes up to and including revision.
+func (r *replayer) replayUpTo(revision uint64) {
 	for change := range changesUpTo(r.segments, revision) {
-		r.make(change)
+		r.replay(change)
 	}
 }
 
 // next replays a change. It returns the updated result, and whether the change can affect it. When
 // the result first follows a link, next restarts the replay with all writes. For the last change it
 // uses the present tree, so that the result retains no old tree.
-func (r *redo) next(result *tree.Result, change fsm.Change) (next *tree.Result, concerned bool) {
+func (r *replayer) next(result *tree.Result, change fsm.Change) (next *tree.Result, concerned bool) {
 	before := r.edit.Tree()
 	if change.Revision == r.present.Revision() {
 		return result.Next(before, r.present), slices.ContainsFunc(change.Writes, r.concerns)
 	}
-	concerned = r.make(change)
+	concerned = r.replay(change)
 	next = result.Next(before, r.edit.Tree())
 	if next.Follows() && !r.all {
-		*r = *newRedo(r.segments, r.present, nil)
-		r.makeAll(change.Revision)
+		*r = *newReplayer(r.segments, r.present, nil)
+		r.replayUpTo(change.Revision)
 		next = result.Next(before, r.edit.Tree())
 	}
 	return next, concerned

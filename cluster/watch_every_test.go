@@ -84,8 +84,8 @@ func TestEveryChangeIsYieldedToAReaderThatIsBehind(t *testing.T) {
 	})
 }
 
-// TestEventsOfEveryChangeTellTheirOwnDifference also covers a lagging consumer.
-func TestEventsOfEveryChangeTellTheirOwnDifference(t *testing.T) {
+// TestEveryChangeEventsHaveTheirOwnDeltas also covers a lagging consumer.
+func TestEveryChangeEventsHaveTheirOwnDeltas(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
 		slow := pull(t, node, tree.Subtree(nil), cluster.EveryChange())
@@ -114,7 +114,7 @@ func differences(event cluster.Event) (all []string) {
 	return all
 }
 
-func TestReaderThatFallsOutOfTheRingIsResetOnceAndGoesOn(t *testing.T) {
+func TestWatchBehindTheHistoryIsResetOnce(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
 		slow := pull(t, node, tree.Subtree(path("n")), cluster.EveryChange())
@@ -203,8 +203,8 @@ func TestInstalledSnapshotResetsWatchesOfEveryChangeAndIsOneStepForOthers(t *tes
 	})
 }
 
-// TestResetTellsWhatWasExpelled covers the automatic deletions that the node has applied itself.
-func TestResetTellsWhatWasExpelled(t *testing.T) {
+// TestResetReportsExpelledItems covers the automatic deletions that the node has applied itself.
+func TestResetReportsExpelledItems(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
 		mustApply(t, node, cluster.Set(path("n"), 1), cluster.Expire(cluster.Written, time.Second))

@@ -8,10 +8,10 @@ import (
 	"example.com/gstate/tree"
 )
 
-// TestWhatWentAndCameBackIsToldOnce recreates an item in the change that expires its lease, so the
+// TestRecreatedItemIsReportedAsExpelledOnce recreates an item in the change that expires its lease, so the
 // result stays equal when the watch evaluates it. The next event or progress event must report the
 // deletion once.
-func TestWhatWentAndCameBackIsToldOnce(t *testing.T) {
+func TestRecreatedItemIsReportedAsExpelledOnce(t *testing.T) {
 	for name, options := range map[string][]cluster.WatchOption{
 		"latest":       {cluster.Progress(100 * time.Millisecond)},
 		"every change": {cluster.Progress(100 * time.Millisecond), cluster.EveryChange()},

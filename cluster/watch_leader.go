@@ -54,8 +54,8 @@ func (n *Node) monitorLeader(ctx context.Context, limit time.Duration) error {
 		case <-expired:
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-n.life.ctx.Done():
-			return context.Cause(n.life.ctx)
+		case <-n.lifecycle.ctx.Done():
+			return context.Cause(n.lifecycle.ctx)
 		}
 	}
 }

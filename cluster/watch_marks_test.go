@@ -81,7 +81,7 @@ func TestProgressIsMarkedAmongWritesThatChangeNoResult(t *testing.T) {
 	})
 }
 
-func TestWatchTellsWhatHasChangedTheResult(t *testing.T) {
+func TestWatchReportsReasons(t *testing.T) {
 	inEachMode(t, func(t *testing.T, node *cluster.Node, options []cluster.WatchOption) {
 		w := watch(t.Context(), node, tree.Subtree(path("a")), options...)
 		for _, ops := range [][]cluster.Op{
@@ -126,9 +126,9 @@ func TestSessionThatEndsIsTheReason(t *testing.T) {
 	}
 }
 
-// TestExpelledItemThatHasComeBackIsTold deletes and recreates an item, so that the consumer finds
+// TestExpelledAndRecreatedItemIsReported deletes and recreates an item, so that the consumer finds
 // an equal result.
-func TestExpelledItemThatHasComeBackIsTold(t *testing.T) {
+func TestExpelledAndRecreatedItemIsReported(t *testing.T) {
 	inEachMode(t, func(t *testing.T, node *cluster.Node, options []cluster.WatchOption) {
 		item := path("items", "a")
 		counted := parseQuery(t, `{"items": {"_": "$count"}}`)
@@ -145,20 +145,20 @@ func TestExpelledItemThatHasComeBackIsTold(t *testing.T) {
 	})
 }
 
-// TestSlowReaderThatSeesTheOldResultAgainIsToldOfWhatWasExpelled checks that the consumer's next
+// TestSlowWatchWithAnEqualResultReportsExpelledItems checks that the consumer's next
 // event reports the deletion.
-func TestSlowReaderThatSeesTheOldResultAgainIsToldOfWhatWasExpelled(t *testing.T) {
+func TestSlowWatchWithAnEqualResultReportsExpelledItems(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
 		mustApply(t, node, cluster.Set(path("n"), 1), cluster.Expire(cluster.Written, time.Second))
-		var told []cluster.Expelled
+		var trace []cluster.Expelled
 		var writer sync.WaitGroup
 		events := 0
 		for event, err := range node.Watch(within(t, time.Minute), tree.Subtree(path("n"))) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			told = append(told, event.Expelled...)
+			trace = append(trace, event.Expelled...)
 			if events++; events == 2 {
 				wantText(t, "the second event", result(event), "4: 2")
 				break
@@ -171,15 +171,15 @@ func TestSlowReaderThatSeesTheOldResultAgainIsToldOfWhatWasExpelled(t *testing.T
 			})
 		}
 		writer.Wait() // the response may arrive after the event
-		if len(told) != 1 || told[0].Revision != 2 {
-			t.Errorf("told of %v", told)
+		if len(trace) != 1 || trace[0].Revision != 2 {
+			t.Errorf("told of %v", trace)
 		}
 	})
 }
 
-// TestSlowReaderOfTheLatestIsToldTheWholeDifference checks that the changes are relative to the
+// TestSlowWatchReportsTheWholeDifference checks that the changes are relative to the
 // consumer's last event.
-func TestSlowReaderOfTheLatestIsToldTheWholeDifference(t *testing.T) {
+func TestSlowWatchReportsTheWholeDifference(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
 		mustApply(t, node, cluster.Set(nil, map[string]any{"a": 1, "b": 1, "c": 1}))
@@ -194,9 +194,9 @@ func TestSlowReaderOfTheLatestIsToldTheWholeDifference(t *testing.T) {
 	})
 }
 
-// TestChangesTellOfAnItemThatHasTakenThePlaceOfAnEqualOne: replacing an item with an equal one
+// TestChangesIncludeAnItemReplacedByAnEqualOne: replacing an item with an equal one
 // causes no event, so the next event must include the replacement.
-func TestChangesTellOfAnItemThatHasTakenThePlaceOfAnEqualOne(t *testing.T) {
+func TestChangesIncludeAnItemReplacedByAnEqualOne(t *testing.T) {
 	inEachMode(t, func(t *testing.T, node *cluster.Node, options []cluster.WatchOption) {
 		mustApply(t, node, cluster.Set(path("items", "a", "n"), 1))
 		w := watch(t.Context(), node, parseQuery(t, `{"items": {"_": 1}}`), options...)
@@ -208,9 +208,9 @@ func TestChangesTellOfAnItemThatHasTakenThePlaceOfAnEqualOne(t *testing.T) {
 	})
 }
 
-// TestOfManyExpelledASlowReaderIsToldTheLastOnes also checks that an EveryChange watch reports all
+// TestSlowWatchReportsOnlyTheLastExpelledItems also checks that an EveryChange watch reports all
 // of them.
-func TestOfManyExpelledASlowReaderIsToldTheLastOnes(t *testing.T) {
+func TestSlowWatchReportsOnlyTheLastExpelledItems(t *testing.T) {
 	tier.Slow(t)
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		const many = 5000

@@ -13,7 +13,7 @@ import (
 
 // watchModel holds the tree of every revision.
 type watchModel struct {
-	*hubbed
+	*watchFixture
 	random *rand.Rand
 	trees  []*tree.Tree
 }
@@ -77,7 +77,7 @@ func (m *watchModel) watch(query tree.Query, options ...WatchOption) *modelWatch
 	if mw.watch.options.resume {
 		mw.told = mw.watch.options.since
 	}
-	mw.watch.reader = m.hub.join(query, mw.watch.options.every)
+	mw.watch.subscriber = m.hub.subscribe(query, mw.watch.options.every)
 	return mw
 }
 
@@ -161,7 +161,7 @@ func (mw *modelWatch) look() {
 // at random times while commands are applied in batches.
 func TestWatchesFollowTheModel(t *testing.T) {
 	for seed := range uint64(tier.Pick(8, 40)) {
-		m := &watchModel{hubbed: newHubbed(t), random: rand.New(rand.NewPCG(seed, 5)), trees: []*tree.Tree{tree.New()}}
+		m := &watchModel{watchFixture: newWatchFixture(t), random: rand.New(rand.NewPCG(seed, 5)), trees: []*tree.Tree{tree.New()}}
 		var watches []*modelWatch
 		for range 150 {
 			m.step()
@@ -179,7 +179,7 @@ func TestWatchesFollowTheModel(t *testing.T) {
 				case 0, 1, 2:
 					watches[i].look()
 				case 3:
-					m.hub.leave(watches[i].watch.reader)
+					m.hub.unsubscribe(watches[i].watch.subscriber)
 					watches = append(watches[:i], watches[i+1:]...)
 				}
 			}

@@ -9,9 +9,9 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// TestProgressIsToldBesideWritesThatChangeNothing writes where the query reads, more often than the
+// TestProgressIsReportedDuringIrrelevantWrites writes where the query reads, more often than the
 // progress interval, without changing the result.
-func TestProgressIsToldBesideWritesThatChangeNothing(t *testing.T) {
+func TestProgressIsReportedDuringIrrelevantWrites(t *testing.T) {
 	for name, options := range map[string][]cluster.WatchOption{
 		"latest":       {cluster.Progress(time.Second)},
 		"every change": {cluster.Progress(time.Second), cluster.EveryChange()},

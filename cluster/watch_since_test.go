@@ -13,9 +13,9 @@ import (
 	"example.com/gstate/tree"
 )
 
-// TestWatchGoesOnOnAnotherNodeWithoutGapOrDouble resumes on the next node after each change, under
+// TestWatchResumesOnAnotherNodeWithoutGapsOrDuplicates resumes on the next node after each change, under
 // concurrent writes.
-func TestWatchGoesOnOnAnotherNodeWithoutGapOrDouble(t *testing.T) {
+func TestWatchResumesOnAnotherNodeWithoutGapsOrDuplicates(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		const writes = 30
 		writer := v.nodes[v.leader()]
@@ -122,7 +122,7 @@ func withoutMarks(w *watcher) (results []string) {
 	return results
 }
 
-func TestWatchSinceARevisionBeforeTheRingIsReset(t *testing.T) {
+func TestWatchSinceARevisionBeforeTheHistoryIsReset(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node, n := v.nodes[v.leader()], tree.Subtree(path("n"))
 		setAll(t, node, 1, 2)
@@ -142,8 +142,8 @@ func TestWatchSinceARevisionBeforeTheRingIsReset(t *testing.T) {
 	})
 }
 
-// TestWatchGoesOnAfterARestart checks that replaying the log refills the history.
-func TestWatchGoesOnAfterARestart(t *testing.T) {
+// TestWatchResumesAfterARestart checks that replaying the log refills the history.
+func TestWatchResumesAfterARestart(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		id := v.follower()
 		setAll(t, v.nodes[id], 1, 2, 3)

@@ -246,7 +246,7 @@ func TestWatchEndsWithItsContextWhileChangesKeepComing(t *testing.T) {
 	})
 }
 
-func TestWatchGoesOnAcrossALeaderChange(t *testing.T) {
+func TestWatchContinuesAcrossALeaderChange(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		old, reader := v.leader(), v.nodes[v.follower()]
 		w := watch(t.Context(), reader, tree.Subtree(path("n")))
@@ -276,9 +276,9 @@ func TestWatchesOfPathsThatReadAlikeAreApart(t *testing.T) {
 	})
 }
 
-// TestChangesNameTheItemsThatWereTold changes the source of an array's only element to another item
+// TestChangesReferToTheItemsOfThePreviousEvent changes the source of an array's only element to another item
 // with an equal value, which does not change the result.
-func TestChangesNameTheItemsThatWereTold(t *testing.T) {
+func TestChangesReferToTheItemsOfThePreviousEvent(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
 		query := parseQuery(t, `{"items":{"_":{"n":1},"where":{"on":true}}}`)

@@ -87,7 +87,7 @@ func TestStaleUpdateIsRefused(t *testing.T) {
 		if !errors.Is(err, cluster.ErrNotFound) || errors.Is(err, cluster.ErrOutcomeUnknown) {
 			t.Errorf("the update of a removed user: %v, want ErrNotFound", err)
 		}
-		if refused, ok := errors.AsType[*cluster.Error](err); !ok || refused.Operation != "update" || !refused.Path.Equal(anna) {
+		if rejected, ok := errors.AsType[*cluster.Error](err); !ok || rejected.Operation != "update" || !rejected.Path.Equal(anna) {
 			t.Errorf("the error does not say what was refused: %#v", err)
 		}
 		// 6. No instance has the user, and none has changed.

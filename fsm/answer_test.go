@@ -9,7 +9,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-func TestAnswersAreDecodedAsTheyWereEncoded(t *testing.T) {
+func TestAnswersRoundTrip(t *testing.T) {
 	answers := []Answer{
 		{},
 		{Code: CodeConflict, Revision: 300, At: 2, Detail: 299},
@@ -22,7 +22,7 @@ func TestAnswersAreDecodedAsTheyWereEncoded(t *testing.T) {
 	}
 }
 
-func TestDecodeAnswersRefuses(t *testing.T) {
+func TestDecodeAnswersRejectsMalformedInput(t *testing.T) {
 	for name, data := range map[string][]byte{
 		"nothing":                    {},
 		"a count without answers":    {2, 0, 0, 1, 0, 0, 0},
@@ -47,7 +47,7 @@ func TestDecodeAnswersRefuses(t *testing.T) {
 	}
 }
 
-func TestCodesStandForTheirErrors(t *testing.T) {
+func TestCodesMapToErrors(t *testing.T) {
 	for code, want := range map[Code]error{
 		CodeOK:             nil,
 		CodeNotFound:       tree.ErrNotFound,
@@ -68,7 +68,7 @@ func TestCodesStandForTheirErrors(t *testing.T) {
 	}
 }
 
-func TestExplainTellsWhatWasRefused(t *testing.T) {
+func TestExplainNamesTheRejectedStep(t *testing.T) {
 	transaction := Transaction{
 		Conditions: []Condition{{Kind: CondExists, Path: tree.Path{"c1"}}, {Kind: CondUnmodified, Path: tree.Path{"c2"}}},
 		Operations: []Operation{{Kind: OpSet, Path: tree.Path{"o1"}}, {Kind: OpUpdate, Path: tree.Path{"o2", "x.y"}}},

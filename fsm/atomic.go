@@ -26,7 +26,7 @@ func errKind(o Operation, item tree.Item) error {
 func (d *Draft) compute(o Operation) (result tree.Value, err error) {
 	item, exists := d.edit.Get(o.Path)
 	if o.Kind == OpCreate || !exists && o.Kind != OpDifference {
-		if err := d.keepLeaves(o); err != nil {
+		if err := d.checkNoLeafOnPath(o); err != nil {
 			return tree.Value{}, err
 		}
 	}
@@ -112,9 +112,9 @@ func (d *Draft) push(o Operation, item tree.Item, exists bool) (tree.Value, erro
 	return tree.IntValue(int64(index)), d.edit.Set(o.Path.Child(strconv.Itoa(index)), o.Value)
 }
 
-// keepLeaves returns ErrWrongKind if o, by creating its item, would turn a leaf on
+// checkNoLeafOnPath returns ErrWrongKind if o, by creating its item, would turn a leaf on
 // its path into an object. From feature level 3 on, only OpSet may do that.
-func (d *Draft) keepLeaves(o Operation) error {
+func (d *Draft) checkNoLeafOnPath(o Operation) error {
 	if !d.cost.enforced {
 		return nil
 	}

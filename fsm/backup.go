@@ -42,13 +42,13 @@ func (b Backup) Encode(w io.Writer) error {
 	about = binary.AppendUvarint(about, uint64(len(b.Cluster)))
 	about = append(about, b.Cluster...)
 	head := binary.BigEndian.AppendUint16([]byte(backupMagic), backupVersion)
-	if _, err := w.Write(appendSealed(head, about)); err != nil {
+	if _, err := w.Write(appendChecksummed(head, about)); err != nil {
 		return err
 	}
 	if err := b.Tree.Encode(w); err != nil {
 		return err
 	}
-	_, err := w.Write(appendSealed(nil, appendOperations(nil, b.Lives)))
+	_, err := w.Write(appendChecksummed(nil, appendOperations(nil, b.Lives)))
 	return err
 }
 
@@ -74,7 +74,7 @@ func readBackup(source io.Reader, limit int64) (b Backup, err error) {
 	if err := readBackupHead(source); err != nil {
 		return b, err
 	}
-	about, err := readSealed(source, limit)
+	about, err := readChecksummed(source, limit)
 	if err != nil {
 		return b, fmt.Errorf("header: %w", err)
 	}
@@ -87,7 +87,7 @@ func readBackup(source io.Reader, limit int64) (b Backup, err error) {
 	if b.Tree, err = tree.DecodeWithin(source, limit); err != nil {
 		return b, err
 	}
-	if b.Lives, err = readLasting(source, limit-b.Memory()); err != nil {
+	if b.Lives, err = readLifetimes(source, limit-b.Memory()); err != nil {
 		return b, fmt.Errorf("item lifetimes: %w", err)
 	}
 	if err := expectEnd(source); err != nil {
@@ -110,10 +110,10 @@ func readBackupHead(source io.Reader) error {
 	return nil
 }
 
-// readLasting reads a backup's operations and rejects any that State.Lasting cannot
+// readLifetimes reads a backup's operations and rejects any that State.Lasting cannot
 // produce, or that need more than limit bytes of memory.
-func readLasting(source io.Reader, limit int64) ([]Operation, error) {
-	section, err := readSealed(source, limit+1) // an empty list has 1 byte
+func readLifetimes(source io.Reader, limit int64) ([]Operation, error) {
+	section, err := readChecksummed(source, limit+1) // an empty list has 1 byte
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +127,7 @@ func readLasting(source io.Reader, limit int64) ([]Operation, error) {
 	}
 	for i, o := range operations {
 		err := o.Validate()
-		if err == nil && (!o.Kind.lasting() || len(o.Path) == 0 && o.Kind != OpQuota) {
+		if err == nil && (!o.Kind.allowedInBackup() || len(o.Path) == 0 && o.Kind != OpQuota) {
 			err = fmt.Errorf("this %v operation is not allowed in a backup", o.Kind)
 		}
 		if err != nil {
@@ -137,15 +137,15 @@ func readLasting(source io.Reader, limit int64) ([]Operation, error) {
 	return operations, nil
 }
 
-// appendSealed appends section to dst, preceded by its length and CRC-32C.
-func appendSealed(dst, section []byte) []byte {
+// appendChecksummed appends section to dst, preceded by its length and CRC-32C.
+func appendChecksummed(dst, section []byte) []byte {
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(section)))
 	dst = binary.LittleEndian.AppendUint32(dst, crc32.Checksum(section, castagnoli))
 	return append(dst, section...)
 }
 
-// readSealed is the inverse of appendSealed, for a section of at most limit bytes.
-func readSealed(r io.Reader, limit int64) ([]byte, error) {
+// readChecksummed is the inverse of appendChecksummed, for a section of at most limit bytes.
+func readChecksummed(r io.Reader, limit int64) ([]byte, error) {
 	var head [8]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return nil, shortRead(err)

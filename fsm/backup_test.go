@@ -48,7 +48,7 @@ func mustBeBackup(t *testing.T, got, want Backup) {
 	}
 }
 
-func TestBackupFormatIsThatOfVersion1(t *testing.T) {
+func TestBackupFormatV1(t *testing.T) {
 	want := smallBackup(t)
 	mustBeGolden(t, "backup.v1", encodeBackup(t, want))
 	got, err := DecodeBackup(iotest.OneByteReader(bytes.NewReader(golden(t, "backup.v1"))))
@@ -58,7 +58,7 @@ func TestBackupFormatIsThatOfVersion1(t *testing.T) {
 	mustBeBackup(t, got, want)
 }
 
-func TestBackupThatIsCutIsRefused(t *testing.T) {
+func TestTruncatedBackupIsRejected(t *testing.T) {
 	data := encodeBackup(t, smallBackup(t))
 	for n := range data {
 		if _, err := DecodeBackup(bytes.NewReader(data[:n])); !errors.Is(err, tree.ErrCorrupt) {
@@ -70,7 +70,7 @@ func TestBackupThatIsCutIsRefused(t *testing.T) {
 	}
 }
 
-func TestBackupWithAFlippedBitIsRefused(t *testing.T) {
+func TestBackupWithAFlippedBitIsRejected(t *testing.T) {
 	data := encodeBackup(t, smallBackup(t))
 	for i := range data {
 		for bit := range 8 {
@@ -83,7 +83,7 @@ func TestBackupWithAFlippedBitIsRefused(t *testing.T) {
 	}
 }
 
-func TestBackupTellsErrorsOfItsReaderAndWriter(t *testing.T) {
+func TestBackupReturnsIOErrors(t *testing.T) {
 	data, broken := encodeBackup(t, smallBackup(t)), errors.New("disk is gone")
 	for n := range len(data) + 1 {
 		if _, err := DecodeBackup(failingAfter(data[:n], broken)); !errors.Is(err, broken) {
@@ -98,7 +98,7 @@ func TestBackupTellsErrorsOfItsReaderAndWriter(t *testing.T) {
 }
 
 // A crafted backup cannot contain operations that State.Lasting never returns.
-func TestBackupWithOtherOperationsIsRefused(t *testing.T) {
+func TestBackupWithDisallowedOperationsIsRejected(t *testing.T) {
 	for _, o := range []Operation{
 		set(t, "a", `1`), {Kind: OpEphemeral, Path: tree.Path{"a"}, Value: tree.IntValue(1)}, {Kind: OpExpire, Path: tree.Path{"a"}, Value: tree.IntValue(0)},
 		{Kind: OpDelete}, {Kind: 99, Path: tree.Path{"a"}}, {Kind: OpExpire, Value: tree.IntValue(1)},
@@ -121,8 +121,8 @@ func FuzzDecodeBackup(f *testing.F) {
 	f.Add([]byte{1, 1, 'g'}, encoded.Bytes(), appendOperations(nil, b.Lives))
 	f.Add([]byte{0, 0}, encoded.Bytes(), []byte{0})
 	f.Fuzz(func(t *testing.T, about, items, lives []byte) {
-		data := appendSealed([]byte(backupMagic+"\x00\x01"), about)
-		data = appendSealed(append(data, items...), lives)
+		data := appendChecksummed([]byte(backupMagic+"\x00\x01"), about)
+		data = appendChecksummed(append(data, items...), lives)
 		read, err := DecodeBackup(bytes.NewReader(data))
 		if err != nil {
 			return
@@ -138,13 +138,13 @@ func FuzzDecodeBackup(f *testing.F) {
 func restoreInto(t testing.TB, m *Machine, b Backup) Answer {
 	t.Helper()
 	index := m.State().Index + 1
-	commands := restoreCommands(t, openedAbove(t, m, index), encodeBackup(t, b), nil)
+	commands := restoreCommands(t, openedAtRestoreLevel(t, m, index), encodeBackup(t, b), nil)
 	answers := applied(t, m, commandLog(index+1, commands...))
 	return answers[len(answers)-1]
 }
 
-// openedAbove opens a session and raises the feature level to the one that restores require.
-func openedAbove(t testing.TB, m *Machine, index uint64) uint64 {
+// openedAtRestoreLevel opens a session and raises the feature level to the one that restores require.
+func openedAtRestoreLevel(t testing.TB, m *Machine, index uint64) uint64 {
 	t.Helper()
 	return applied(t, m, commandLog(index, openCommand(), EncodeRaise(KindRestore.Level())))[0].Detail
 }

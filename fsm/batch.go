@@ -34,7 +34,7 @@ func (b *batch) run(logs []*raft.Log, responses []any) (n int, err error) {
 	for ; n < len(logs) && b.draft.journal.bytes < publishedJournalBytes; n++ {
 		responses[n] = b.entry(logs[n])
 	}
-	b.state.Tree, b.state.Lives, b.state.Changes = b.draft.Tree(), b.draft.lives.edit.Tree(), b.draft.Changes()
+	b.state.Tree, b.state.Lives, b.state.Changes = b.draft.Tree(), b.draft.lifetimes.edit.Tree(), b.draft.Changes()
 	b.state.Settings, b.state.rules = b.draft.settings, b.draft.rules
 	return n, nil
 }
@@ -70,7 +70,7 @@ func (b *batch) commands(log *raft.Log) ([]Answer, error) {
 			return nil, fmt.Errorf("command %d: %w", i+1, err)
 		}
 	}
-	b.draft.expect(len(encoded))
+	b.draft.reserve(len(encoded))
 	answers := make([]Answer, len(encoded))
 	for i, data := range encoded {
 		answers[i] = b.command(data, log.Index)
@@ -105,7 +105,7 @@ func (b *batch) command(data []byte, index uint64) Answer {
 		return b.answer(Answer{Code: CodeInvalid}) // as a release without that level would
 	}
 	if command.Kind != KindCheckpoint {
-		b.state.still, b.state.Compared = false, false
+		b.state.unchanged, b.state.Compared = false, false
 	}
 	switch command.Kind {
 	case KindOpenSession:
@@ -143,7 +143,7 @@ func (b *batch) command(data []byte, index uint64) Answer {
 // decode decodes a command. If the encoding alone exceeds the budget, decode reads only the header,
 // so that a retry still gets the result of the first attempt.
 func (b *batch) decode(data []byte) (Command, error) {
-	if b.draft.cost.afford(0) == nil {
+	if b.draft.cost.spend(0) == nil {
 		return b.decoder.decode(data)
 	}
 	d := decoder{rest: data[1:]}
@@ -155,7 +155,7 @@ func (b *batch) decode(data []byte) (Command, error) {
 func (b *batch) openSession(index uint64) Answer {
 	if most := b.draft.limits().Sessions; most > 0 {
 		b.sessions.trim(most-1, func(session uint64) bool {
-			_, keeps := b.draft.lives.get(sessionKey(session))
+			_, keeps := b.draft.lifetimes.get(sessionKey(session))
 			return keeps
 		})
 	}
@@ -164,7 +164,7 @@ func (b *batch) openSession(index uint64) Answer {
 
 // execute applies a deduplicated command on its first attempt.
 func (b *batch) execute(command Command) Answer {
-	if err := b.draft.cost.afford(0); err != nil {
+	if err := b.draft.cost.spend(0); err != nil {
 		return b.answer(Answer{Code: CodeTooLarge, Results: limitValue(err)})
 	}
 	switch command.Kind {
@@ -194,7 +194,7 @@ func (b *batch) refresh(session, index uint64) Answer {
 	if !b.draft.refreshSession(session) {
 		return b.answer(Answer{Code: CodeNotFound})
 	}
-	b.sessions.use(session, index)
+	b.sessions.touch(session, index)
 	return b.answer(Answer{})
 }
 

@@ -106,8 +106,8 @@ type changeEnd struct {
 	writes, expelled int
 }
 
-// expect preallocates for the changes of the given number of commands.
-func (d *Draft) expect(commands int) {
+// reserve preallocates for the changes of the given number of commands.
+func (d *Draft) reserve(commands int) {
 	d.edit.GrowJournal(commands)
 	d.changes = slices.Grow(d.changes, commands)
 }

@@ -5,7 +5,7 @@ import (
 )
 
 // Replaying State.Changes on the previous tree must reproduce the new tree, including metadata.
-func TestChangesGiveTheTreeAgain(t *testing.T) {
+func TestChangesReproduceTheTree(t *testing.T) {
 	for seed := range uint64(40) {
 		machine := New(nil)
 		logs := planLogs(t, randomPlan(seed, 3000), everything)

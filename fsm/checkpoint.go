@@ -84,13 +84,13 @@ func (s State) compare(agreed Checkpoint) error {
 // compare digests, so changing this computation requires a new feature level.
 func (b *batch) checkpoint(index uint64, agreed Checkpoint) {
 	sum := sha256.New()
-	for _, part := range []*tree.Tree{b.draft.Tree(), b.draft.lives.edit.Tree(), b.draft.settings} {
+	for _, part := range []*tree.Tree{b.draft.Tree(), b.draft.lifetimes.edit.Tree(), b.draft.settings} {
 		digest := part.Digest()
 		sum.Write(digest[:])
 	}
 	sum.Write(binary.AppendUvarint(nil, b.state.Clock))
 	sum.Write(b.sessions.summary())
-	b.state.Compared = b.state.still && agreed == b.state.Checkpoint
-	b.state.still = true
+	b.state.Compared = b.state.unchanged && agreed == b.state.Checkpoint
+	b.state.unchanged = true
 	b.state.Checkpoint = Checkpoint{Index: index, Digest: tree.Digest(sum.Sum(nil)[:len(tree.Digest{})])}
 }

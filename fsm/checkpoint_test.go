@@ -17,9 +17,9 @@ func checkpointLog(index uint64, agreed Checkpoint) *raft.Log {
 	return commandLog(index, EncodeCheckpoint(agreed))
 }
 
-// compared adds a checkpoint command to every entry. Like the leader's, each carries the digest of
+// withCheckpoints adds a checkpoint command to every entry. Like the leader's, each carries the digest of
 // the previous checkpoint.
-func compared(t *testing.T, logs []*raft.Log) []*raft.Log {
+func withCheckpoints(t *testing.T, logs []*raft.Log) []*raft.Log {
 	t.Helper()
 	m, with := New(nil), []*raft.Log{commandLog(0, EncodeRaise(1))}
 	m.Apply(with[0])
@@ -39,9 +39,9 @@ func compared(t *testing.T, logs []*raft.Log) []*raft.Log {
 }
 
 // Replicas must agree regardless of batching and snapshots. The replay fails if one stops.
-func TestEqualReplicasNeverDiffer(t *testing.T) {
+func TestHealthyReplicasNeverDiverge(t *testing.T) {
 	for seed := range uint64(tier.Pick(6, 30)) {
-		logs := compared(t, planLogs(t, randomPlan(seed, 1500), everything))
+		logs := withCheckpoints(t, planLogs(t, randomPlan(seed, 1500), everything))
 		one := New(nil)
 		want := replay(t, one, logs, 1)
 		for _, size := range []int{0, 2, 7} {
@@ -58,7 +58,7 @@ func TestEqualReplicasNeverDiffer(t *testing.T) {
 }
 
 // The digest must not change, because members of different releases compare it.
-func TestCheckpointIsFixed(t *testing.T) {
+func TestCheckpointDigestIsStable(t *testing.T) {
 	m := smallMachine(t)
 	applied(t, m, commandLog(4, openCommand(), EncodeRaise(1), EncodeTick(250)))
 	applied(t, m, checkpointLog(5, Checkpoint{}))
@@ -67,7 +67,7 @@ func TestCheckpointIsFixed(t *testing.T) {
 	}
 }
 
-func TestReplicaThatDiffersStopsAtTheNextCheckpoint(t *testing.T) {
+func TestDivergedReplicaStopsAtTheNextCheckpoint(t *testing.T) {
 	write := func(value string) []byte {
 		return applyCommand(Header{2 * sessionsPerEntry, 1, 1}, nil, []Operation{set(t, "n", value)})
 	}
@@ -103,7 +103,7 @@ func TestReplicaThatDiffersStopsAtTheNextCheckpoint(t *testing.T) {
 }
 
 // A replica that skipped a checkpoint by installing a snapshot has nothing to compare.
-func TestCheckpointThatAReplicaHasNotNotedIsNotCompared(t *testing.T) {
+func TestSkippedCheckpointIsNotCompared(t *testing.T) {
 	m := raised(t, New(nil))
 	applied(t, m, checkpointLog(2, Checkpoint{}))
 	m = restored(t, persist(t, m))

@@ -222,20 +222,20 @@ func decodeCondition(d *decoder) Condition {
 }
 
 func decodeOperation(d *decoder) Operation {
-	o := decodePlain(d)
+	o := decodeFlatOperation(d)
 	switch o.Kind {
 	case OpKeepWhile:
 		o.Keeper = d.path()
 	case OpOnLeave:
-		o.Leave = decodeList(d, MaxLeave, decodePlain)
+		o.Leave = decodeList(d, MaxLeave, decodeFlatOperation)
 	}
 	return o
 }
 
-// decodePlain decodes an operation's kind, path and value, which is all that an
+// decodeFlatOperation decodes an operation's kind, path and value, which is all that an
 // on-leave operation has. It never recurses, so nested OpOnLeave operations cannot
 // exhaust the stack.
-func decodePlain(d *decoder) Operation {
+func decodeFlatOperation(d *decoder) Operation {
 	o := Operation{Kind: OperationKind(d.byte()), Path: d.path()}
 	if o.Kind.CarriesValue() {
 		o.Value = d.value()

@@ -55,8 +55,8 @@ func everyCommand(t testing.TB) Command {
 	return Command{Kind: KindApply, Header: Header{Session: 4096, Sequence: 300, Floor: 7}, Transaction: transaction}
 }
 
-// everyLife returns a command with every kind of lifetime operation.
-func everyLife() Command {
+// everyLifetimeOperation returns a command with every kind of lifetime operation.
+func everyLifetimeOperation() Command {
 	path := tree.Path{"users", "x.y"}
 	return Command{
 		Kind:   KindApply,
@@ -106,7 +106,7 @@ func links(t testing.TB) Command {
 	}
 }
 
-func TestCommandIsDecodedAsItWasEncoded(t *testing.T) {
+func TestCommandRoundTrip(t *testing.T) {
 	for name, command := range map[string]Command{
 		"every condition and operation": everyCommand(t),
 		"links":                         links(t),
@@ -165,7 +165,7 @@ func TestDecodedCommandSharesNoMemory(t *testing.T) {
 	}
 }
 
-func TestDecodeCommandRefusesEveryTruncation(t *testing.T) {
+func TestDecodeCommandRejectsEveryTruncation(t *testing.T) {
 	data := encodeCommand(t, everyCommand(t))
 	for n := range data {
 		if _, err := DecodeCommand(data[:n]); err == nil {
@@ -174,7 +174,7 @@ func TestDecodeCommandRefusesEveryTruncation(t *testing.T) {
 	}
 }
 
-func TestDecodeCommandTakesNoMemoryForAFalseCount(t *testing.T) {
+func TestDecodeCommandDoesNotAllocateForACorruptCount(t *testing.T) {
 	header := AppendCommand(nil, KindApply, Header{1, 1, 1}, nil)
 	data := append(header, 0, 0x80, 0x80, 0x40) // no conditions, 2^20 operations
 	data = append(data, bytes.Repeat([]byte{byte(OpSet), 0, 0}, 1<<20)...)
@@ -216,7 +216,7 @@ func TestCheckKind(t *testing.T) {
 	}
 }
 
-func TestEncodeBodyRefuses(t *testing.T) {
+func TestEncodeBodyRejectsInvalidTransactions(t *testing.T) {
 	a, long := tree.Path{"a"}, strings.Repeat("x", tree.MaxValueBytes)
 	five := make([]Operation, 5)
 	for i := range five {
@@ -273,7 +273,7 @@ func TestUnknownCommandKindIsInvalid(t *testing.T) {
 	}
 }
 
-func TestGreatestBodyIsAccepted(t *testing.T) {
+func TestLargestBodyIsAccepted(t *testing.T) {
 	operations := make([]Operation, MaxOperations)
 	for i := range operations {
 		operations[i] = Operation{Kind: OpDelete, Path: tree.Path{"a"}}
@@ -310,7 +310,7 @@ func TestEqualsConditionAgreesWithTheValue(t *testing.T) {
 		item, _ := edit.Get(tree.Path{"x"})
 		for _, asked := range values {
 			value := parseValue(t, asked)
-			if got, want := holds(item, value), item.Value().Equal(value); got != want {
+			if got, want := equalsValue(item, value), item.Value().Equal(value); got != want {
 				t.Errorf("%s holds %s: %t, want %t", stored, asked, got, want)
 			}
 		}

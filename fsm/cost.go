@@ -69,23 +69,23 @@ func (m *meter) charge(cost int) {
 	}
 }
 
-// afford charges for work that is about to be done. It returns a *limitError if the
+// spend charges for work that is about to be done. It returns a *limitError if the
 // command has exceeded MaxCost.
-func (m *meter) afford(cost int) error {
+func (m *meter) spend(cost int) error {
 	if m.spent += cost; m.enforced && m.spent > MaxCost {
 		return costError(m.spent)
 	}
 	return nil
 }
 
-// clean directs charges to the cleanup budget and returns the previous mode, which the caller must
+// enterCleanup directs charges to the cleanup budget and returns the previous mode, which the caller must
 // restore.
-func (m *meter) clean() (was bool) {
+func (m *meter) enterCleanup() (was bool) {
 	was, m.cleaning = m.cleaning, true
 	return was
 }
 
-func (m *meter) resume(was bool) { m.cleaning = was }
+func (m *meter) restoreMode(was bool) { m.cleaning = was }
 
 // phase starts a cleanup phase with a full budget.
 func (m *meter) phase() { m.cleanup, m.cleaning = 0, true }

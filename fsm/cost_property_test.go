@@ -147,7 +147,7 @@ func measure(t *testing.T, d *driver, name string, transaction Transaction) {
 	runtime.ReadMemStats(&before)
 	answer := b.command(command, d.index)
 	b.draft.Tree()
-	b.draft.lives.edit.Tree()
+	b.draft.lifetimes.edit.Tree()
 	runtime.ReadMemStats(&after)
 	cost, allocated := b.draft.cost, int(after.TotalAlloc-before.TotalAlloc)
 	report := fmt.Sprintf("%s: code %d, %d bytes, cost %d, cleanup %d, %d bytes allocated", name, answer.Code, len(command), cost.spent, cost.cleanup, allocated)

@@ -156,14 +156,14 @@ func TestSweepPausesAndFinishes(t *testing.T) {
 	tier.Slow(t)
 	// Long paths make a few records exhaust the budget.
 	base := slices.Repeat(tree.Path{strings.Repeat("b", tree.MaxKeyBytes)}, 8)
-	const n = sweepLeast - 1
+	const n = minSweepRecords - 1
 	d := newDriver(t, KnownLevel)
 	d.must(write(OpSet, nulls(n), base...))
 	for part := range slices.Chunk(series(n, func(i int) Operation { return write(OpExpire, tree.IntValue(1000), base.Child(strconv.Itoa(i))...) }), 256) {
 		d.must(part...)
 	}
 	records := func() int {
-		all, _ := d.State().Lives.Get(atLives)
+		all, _ := d.State().Lives.Get(atRecords)
 		return all.Len()
 	}
 	d.must(write(OpRemove, tree.Value{}, base...), write(OpSet, word(0), "a"), write(OpExpire, tree.IntValue(1000)))
@@ -276,7 +276,7 @@ func TestOnLeaveOperationsCannotBypassAQuota(t *testing.T) {
 
 func TestLargeCleanupsPauseAndFinish(t *testing.T) {
 	// In the fast tier, a long path makes a few owners exhaust the budget.
-	few, many := tier.Pick(150, 30_000), tier.Pick(cascadeAtOnce+1, 30_000)
+	few, many := tier.Pick(150, 30_000), tier.Pick(maxCascadeSteps+1, 30_000)
 	owners, kept := slices.Repeat(tree.Path{strings.Repeat("o", tier.Pick(tree.MaxKeyBytes, 1))}, tier.Pick(12, 1)), tree.Path{"kept"}
 	keep := func(item, owner tree.Path) Operation { return Operation{Kind: OpKeepWhile, Path: item, Keeper: owner} }
 	for name, test := range map[string]struct {
@@ -309,7 +309,7 @@ func TestLargeCleanupsPauseAndFinish(t *testing.T) {
 				m.send(EncodeTick(10))
 				allocated = max(allocated, m.drain())
 			}
-			records, _ := d.State().Lives.Get(atLives)
+			records, _ := d.State().Lives.Get(atRecords)
 			if d.item("kept").Len() != test.left || records.Len() > 2 || allocated > 3*maxCleanup {
 				t.Errorf("%d dependents and %d records are left; one command allocated %d bytes", d.item("kept").Len(), records.Len(), allocated)
 			}

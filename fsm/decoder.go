@@ -149,7 +149,7 @@ func decodeList[T any](d *decoder, limit uint64, element func(*decoder) T) []T {
 }
 
 // decodeListInto is like decodeList, but reuses the memory of the given slice.
-func decodeListInto[T any](former []T, d *decoder, limit uint64, element func(*decoder) T) []T {
+func decodeListInto[T any](previous []T, d *decoder, limit uint64, element func(*decoder) T) []T {
 	n := d.uvarint()
 	if n > limit {
 		d.fail(fmt.Errorf("%w: list has %d elements, the limit is %d: %w", tree.ErrCorrupt, n, limit, tree.ErrTooLarge))
@@ -157,7 +157,7 @@ func decodeListInto[T any](former []T, d *decoder, limit uint64, element func(*d
 	if n == 0 || d.err != nil {
 		return nil
 	}
-	list := slices.Grow(former[:0], int(min(n, listCapacityMax)))
+	list := slices.Grow(previous[:0], int(min(n, listCapacityMax)))
 	for range n {
 		list = append(list, element(d))
 		if d.err != nil {

@@ -24,7 +24,7 @@ func (d *Draft) combine(o Operation, item tree.Item, exists bool) error {
 	if err != nil || from == item.Len() {
 		return err
 	}
-	if err := d.cost.afford(d.lives.countBeneath(o.Path) * checkCost); err != nil {
+	if err := d.cost.spend(d.lifetimes.countBeneath(o.Path) * checkCost); err != nil {
 		return err
 	}
 	return d.edit.Splice(o.Path, from, tree.ArrayValue(tail...))
@@ -63,7 +63,7 @@ func (d *Draft) remainder(array tree.Item, given tree.Value) (from int, tail []t
 	}
 	from = found[0]
 	moving := array.Len() - from - len(found)
-	if err := d.cost.afford(moving * itemCost); err != nil {
+	if err := d.cost.spend(moving * itemCost); err != nil {
 		return 0, nil, err
 	}
 	tail, index := make([]tree.Value, 0, moving), from-1
@@ -72,12 +72,12 @@ func (d *Draft) remainder(array tree.Item, given tree.Value) (from int, tail []t
 			found = found[1:]
 			continue
 		}
-		if err := d.cost.afford(child.Count() * itemCost); err != nil {
+		if err := d.cost.spend(child.Count() * itemCost); err != nil {
 			return 0, nil, err
 		}
 		element := child.Value()
 		size := element.Size()
-		if err := d.cost.afford(size.Parents*parentCost + (size.Bytes+size.LinkBytes)/2); err != nil {
+		if err := d.cost.spend(size.Parents*parentCost + (size.Bytes+size.LinkBytes)/2); err != nil {
 			return 0, nil, err
 		}
 		tail = append(tail, element)
@@ -88,13 +88,13 @@ func (d *Draft) remainder(array tree.Item, given tree.Value) (from int, tail []t
 // elementSet is a set of values, keyed by their canonical encodings.
 type elementSet map[string]bool
 
-// shortForm is the longest encoding of a leaf that compareCost covers.
-const shortForm = 128
+// shortEncodingBytes is the longest encoding of a leaf that compareCost covers.
+const shortEncodingBytes = 128
 
 // search calls found for each element of array that occurs in given. The callback may delete from
 // the set of given elements, and search returns what remains of that set.
 func (d *Draft) search(array tree.Item, given tree.Value, found func(set elementSet, form []byte, index int)) (elementSet, error) {
-	if err := d.cost.afford(given.Len() * itemCost); err != nil {
+	if err := d.cost.spend(given.Len() * itemCost); err != nil {
 		return nil, err
 	}
 	set, longest := make(elementSet, given.Len()), 0
@@ -105,7 +105,7 @@ func (d *Draft) search(array tree.Item, given tree.Value, found func(set element
 		set[string(form)], longest = true, max(longest, len(form))
 	}
 	// Comparing with one short leaf is several times faster than encoding and hashing.
-	direct := len(set) == 1 && longest <= shortForm && only.Kind() < tree.Array
+	direct := len(set) == 1 && longest <= shortEncodingBytes && only.Kind() < tree.Array
 	index := -1
 	for _, child := range array.Children() {
 		if index++; len(set) == 0 {
@@ -118,7 +118,7 @@ func (d *Draft) search(array tree.Item, given tree.Value, found func(set element
 			form, equal = tree.AppendItem(form[:0], child, longest)
 			cost, equal = lookupCost/2+len(form), equal && set[string(form)]
 		}
-		if err := d.cost.afford(cost); err != nil {
+		if err := d.cost.spend(cost); err != nil {
 			return nil, err
 		}
 		if equal {
@@ -155,7 +155,7 @@ func (r *setRun) next(d *Draft, rest []Operation) Operation {
 		}
 		r.left, count = r.left+1, count+other.Value.Len()
 	}
-	if r.left == 0 || d.cost.afford(count*lookupCost) != nil {
+	if r.left == 0 || d.cost.spend(count*lookupCost) != nil {
 		r.merged = false
 		return o
 	}
@@ -166,18 +166,18 @@ func (r *setRun) next(d *Draft, rest []Operation) Operation {
 		}
 	}
 	given := tree.ArrayValue(all...)
-	if r.merged = o.Kind == OpUnion || d.subtractsAtOnce(o.Path, given); r.merged {
+	if r.merged = o.Kind == OpUnion || d.canMergeDifferences(o.Path, given); r.merged {
 		o.Value = given
 	}
 	return o
 }
 
-// subtractsAtOnce reports whether one difference with all of given is equivalent to the separate
+// canMergeDifferences reports whether one difference with all of given is equivalent to the separate
 // differences. It is not if an element would change and change back, which its metadata records, or
 // if lifetimes could end in a different order.
-func (d *Draft) subtractsAtOnce(path tree.Path, given tree.Value) bool {
+func (d *Draft) canMergeDifferences(path tree.Path, given tree.Value) bool {
 	array, _ := d.edit.Get(path)
-	if array.Kind() != tree.Array || len(d.young) > 0 || d.lives.countBeneath(path) > 0 {
+	if array.Kind() != tree.Array || len(d.newRecords) > 0 || d.lifetimes.countBeneath(path) > 0 {
 		return false
 	}
 	from, tail, err := d.remainder(array, given)

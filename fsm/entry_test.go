@@ -9,7 +9,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-func TestEntryIsDecodedAsItWasEncoded(t *testing.T) {
+func TestEntryRoundTrip(t *testing.T) {
 	for name, commands := range map[string][][]byte{
 		"no command":    nil,
 		"one":           {[]byte("first")},
@@ -25,7 +25,7 @@ func TestEntryIsDecodedAsItWasEncoded(t *testing.T) {
 	}
 }
 
-func TestDecodeEntryRefusesEveryTruncationAndFlippedBit(t *testing.T) {
+func TestDecodeEntryRejectsEveryTruncationAndFlippedBit(t *testing.T) {
 	entry := EncodeEntry([][]byte{[]byte("first"), {}, []byte("third")})
 	for n := range entry {
 		if _, err := DecodeEntry(entry[:n]); !errors.Is(err, tree.ErrCorrupt) {
@@ -41,7 +41,7 @@ func TestDecodeEntryRefusesEveryTruncationAndFlippedBit(t *testing.T) {
 	}
 }
 
-func TestDecodeListRefuses(t *testing.T) {
+func TestDecodeListRejectsMalformedInput(t *testing.T) {
 	for name, data := range map[string][]byte{
 		"nothing":                      {},
 		"more items than bytes":        {9, 1, 'a'},

@@ -33,7 +33,7 @@ type Error struct {
 func (e *Error) Error() string {
 	text := e.Operation
 	if len(e.Path) > 0 {
-		text += " " + shortened(e.Path.String())
+		text += " " + truncated(e.Path.String())
 	}
 	text += ": " + e.Err.Error()
 	if e.Revision > 0 {
@@ -46,9 +46,9 @@ func (e *Error) Error() string {
 // which is too much for a log line.
 const pathTextMax = 256
 
-// shortened truncates text for an error message and replaces invalid UTF-8, which
+// truncated truncates text for an error message and replaces invalid UTF-8, which
 // an invalid path or the truncation can produce.
-func shortened(path string) string {
+func truncated(path string) string {
 	if len(path) > pathTextMax {
 		path = path[:pathTextMax] + "..."
 	}
@@ -87,7 +87,7 @@ func (a Answer) Explain(t Transaction) error {
 		}
 	case at >= len(t.Conditions) && at-len(t.Conditions) < len(operations):
 		operation := operations[at-len(t.Conditions)]
-		explained.Operation, explained.Path, explained.Err = operation.verb(), operation.Path, operation.because(cause)
+		explained.Operation, explained.Path, explained.Err = operation.verb(), operation.Path, operation.explainCause(cause)
 	}
 	return explained
 }
@@ -100,15 +100,15 @@ func (o Operation) verb() string {
 	return o.Kind.String()
 }
 
-// because adds the operation's details to the cause of its rejection. The operation is valid, so
+// explainCause adds the operation's details to the cause of its rejection. The operation is valid, so
 // only the state that it was applied to can have made it too large.
-func (o Operation) because(cause error) error {
+func (o Operation) explainCause(cause error) error {
 	if _, ok := cause.(*limitError); ok {
 		return cause
 	}
 	switch {
 	case o.Kind == OpKeepWhile:
-		return fmt.Errorf("%w: the item or its owner %v", cause, shortened(o.Keeper.String()))
+		return fmt.Errorf("%w: the item or its owner %v", cause, truncated(o.Keeper.String()))
 	case (o.Kind == OpInsert || o.Kind == OpCreate) && errors.Is(cause, ErrWrongKind):
 		return fmt.Errorf("%w: an item on the path is a leaf, which would be overwritten; remove it first or use set", cause)
 	case o.Kind == OpAdd && errors.Is(cause, tree.ErrTooLarge):

@@ -65,8 +65,8 @@ func estimateBody(body []byte) estimate {
 	return e.estimate
 }
 
-// leaveCost returns the cost of decoding and building stored on-leave operations.
-func leaveCost(encoded []byte) int {
+// onLeaveCost returns the cost of decoding and building stored on-leave operations.
+func onLeaveCost(encoded []byte) int {
 	if len(encoded) == 0 {
 		return 0
 	}

@@ -21,7 +21,7 @@ func FuzzDecodeCommand(f *testing.F) {
 	f.Add(EncodeRaise(1))
 	f.Add(encodeCommand(f, quotaCommand()))
 	f.Add(EncodeCheckpoint(Checkpoint{Index: 1}))
-	f.Add(encodeCommand(f, everyLife()))
+	f.Add(encodeCommand(f, everyLifetimeOperation()))
 	f.Add(AppendCommand(nil, KindLeave, Header{Session: 1}, nil))
 	stage, restore := restoring()
 	f.Add(encodeCommand(f, stage))
@@ -43,7 +43,7 @@ func FuzzDecodeEntry(f *testing.F) {
 	f.Add(EncodeEntry(nil)[entryHeaderBytes:])
 	f.Add(EncodeEntry([][]byte{openCommand(), {}, []byte("third")})[entryHeaderBytes:])
 	f.Fuzz(func(t *testing.T, body []byte) {
-		entry := sealEntry(body)
+		entry := checksumEntry(body)
 		commands, err := DecodeEntry(entry)
 		if err != nil {
 			return
@@ -54,8 +54,8 @@ func FuzzDecodeEntry(f *testing.F) {
 	})
 }
 
-// sealEntry prefixes body with the entry version and checksum.
-func sealEntry(body []byte) []byte {
+// checksumEntry prefixes body with the entry version and checksum.
+func checksumEntry(body []byte) []byte {
 	entry := binary.LittleEndian.AppendUint32([]byte{entryVersion}, crc32.Checksum(body, castagnoli))
 	return append(entry, body...)
 }
@@ -99,12 +99,12 @@ func FuzzRestore(f *testing.F) {
 		f.Add(version, []byte{0, 0, 0, 0}, rest)
 	}
 	f.Fuzz(func(t *testing.T, version byte, section, rest []byte) {
-		data := append(sealSection(version, section), rest...)
+		data := append(frameSection(version, section), rest...)
 		m := New(nil)
 		if m.Restore(nopCloser(data)) != nil {
 			return
 		}
-		if !bytes.HasPrefix(persist(t, m), sealSection(version, section)) {
+		if !bytes.HasPrefix(persist(t, m), frameSection(version, section)) {
 			t.Errorf("the section %x is not that of the machine restored from it", section)
 		}
 		m.Apply(commandLog(m.State().Index+1, openCommand()))

@@ -40,7 +40,7 @@ func mustBeGolden(t *testing.T, name string, got []byte) {
 	}
 }
 
-func TestCommandFormatIsThatOfVersion1(t *testing.T) {
+func TestCommandFormatV1(t *testing.T) {
 	mustBeGolden(t, "command_apply.v1", encodeCommand(t, everyCommand(t)))
 	mustBeGolden(t, "command_open.v1", openCommand())
 	mustBeGolden(t, "command_tick.v1", EncodeTick(250))
@@ -49,7 +49,7 @@ func TestCommandFormatIsThatOfVersion1(t *testing.T) {
 	mustBeGolden(t, "command_resolve.v1", AppendCommand(nil, KindResolve, Header{Session: 4096, Sequence: 300}, nil))
 	mustBeGolden(t, "command_refresh.v1", AppendCommand(nil, KindRefresh, Header{Session: 4096}, nil))
 	mustBeGolden(t, "command_leave.v1", AppendCommand(nil, KindLeave, Header{Session: 4096}, nil))
-	mustBeGolden(t, "command_life.v1", encodeCommand(t, everyLife()))
+	mustBeGolden(t, "command_life.v1", encodeCommand(t, everyLifetimeOperation()))
 	mustBeGolden(t, "command_link.v1", encodeCommand(t, links(t)))
 	stage, restore := restoring()
 	mustBeGolden(t, "command_stage.v1", encodeCommand(t, stage))
@@ -69,7 +69,7 @@ func TestCommandFormatIsThatOfVersion1(t *testing.T) {
 		t.Errorf("read as %+v with error %v", command, err)
 	}
 	command, err = DecodeCommand(golden(t, "command_life.v1"))
-	if err != nil || !reflect.DeepEqual(command, everyLife()) {
+	if err != nil || !reflect.DeepEqual(command, everyLifetimeOperation()) {
 		t.Errorf("read as %+v with error %v", command, err)
 	}
 	command, err = DecodeCommand(golden(t, "command_apply.v1"))
@@ -78,7 +78,7 @@ func TestCommandFormatIsThatOfVersion1(t *testing.T) {
 	}
 }
 
-func TestEntryFormatIsThatOfVersion1(t *testing.T) {
+func TestEntryFormatV1(t *testing.T) {
 	commands := [][]byte{golden(t, "command_open.v1"), golden(t, "command_apply.v1"), {}}
 	mustBeGolden(t, "entry.v1", EncodeEntry(commands))
 	got, err := DecodeEntry(golden(t, "entry.v1"))
@@ -89,7 +89,7 @@ func TestEntryFormatIsThatOfVersion1(t *testing.T) {
 
 // Package tree has its own format version and golden files, so only the bytes before the trees are
 // compared here.
-func TestSnapshotFormatIsThatOfItsVersion(t *testing.T) {
+func TestSnapshotFormats(t *testing.T) {
 	for name, m := range map[string]*Machine{
 		"snapshot.v1": smallMachine(t),
 		"snapshot.v2": raised(t, smallMachine(t)),
@@ -106,7 +106,7 @@ func TestSnapshotFormatIsThatOfItsVersion(t *testing.T) {
 }
 
 // Snapshots contain the lifetime index verbatim, so its layout is part of the format.
-func TestLivesHaveTheFormOfVersion1(t *testing.T) {
+func TestLifetimeIndexFormatV1(t *testing.T) {
 	l := newLeaser(t)
 	expire := func(key string, ttl int64) Operation {
 		return Operation{Kind: OpExpire, Path: tree.Path{key}, Value: tree.IntValue(ttl)}
@@ -124,7 +124,7 @@ func TestLivesHaveTheFormOfVersion1(t *testing.T) {
 }
 
 // Snapshots contain the settings tree verbatim, so its layout is part of the format.
-func TestSettingsHaveTheFormOfVersion1(t *testing.T) {
+func TestSettingsFormatV1(t *testing.T) {
 	for name, command := range map[string]Command{"settings.v1": quotaCommand(), "settings_chosen.v1": settingsCommand()} {
 		m := raised(t, New(nil))
 		command.Header = Header{opened(t, m, 2), 1, 1}

@@ -17,7 +17,7 @@ func raised(t testing.TB, m *Machine) *Machine {
 }
 
 // The replica must stop both at the command that raises the level and at a snapshot of that level.
-func TestReplicaOfAnEarlierReleaseStopsAtALevelThatItDoesNotKnow(t *testing.T) {
+func TestReplicaStopsAtAnUnsupportedLevel(t *testing.T) {
 	byLog, bySnapshot := NewAt(0, nil), NewAt(0, nil)
 	byLog.Apply(commandLog(1, openCommand(), EncodeRaise(1)))
 	if err := bySnapshot.Restore(nopCloser(persist(t, raised(t, New(nil))))); err == nil {
@@ -36,7 +36,7 @@ func TestReplicaOfAnEarlierReleaseStopsAtALevelThatItDoesNotKnow(t *testing.T) {
 }
 
 // The command is rejected just as a release without that level would reject it.
-func TestWhatNeedsALevelIsRefusedBelowIt(t *testing.T) {
+func TestCommandAboveTheFeatureLevelIsRejected(t *testing.T) {
 	operationKinds[OpAdd].level, conditionKinds[CondHeld].level = 1, 1
 	defer func() { operationKinds[OpAdd].level, conditionKinds[CondHeld].level = 0, 0 }()
 	path := tree.Path{"n"}
@@ -63,7 +63,7 @@ func TestWhatNeedsALevelIsRefusedBelowIt(t *testing.T) {
 
 // Without a shared budget, thousands of queries in one command would stall every replica for
 // minutes. At level 0 the budget is per query, to match earlier releases.
-func TestQueriesOfConditionsShareTheirWork(t *testing.T) {
+func TestConditionQueriesShareOneBudget(t *testing.T) {
 	const children = 1000
 	elements := make([]tree.Value, children)
 	for _, level := range []Level{0, 1} {
@@ -82,7 +82,7 @@ func TestQueriesOfConditionsShareTheirWork(t *testing.T) {
 }
 
 // From level 2 on, large values count by their size. Lower levels count only items.
-func TestConditionsOnLargeValuesHoldUpNoReplica(t *testing.T) {
+func TestLargeValuesCountTowardsTheQueryBudget(t *testing.T) {
 	tier.Slow(t)
 	at, large := tree.Path{"large"}, tree.BytesValue(make([]byte, tree.MaxValueBytes))
 	many := slices.Repeat([]Condition{{Kind: CondResult, Query: tree.Subtree(at), Sum: SumResult(large, true)}}, 65)

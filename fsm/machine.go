@@ -32,7 +32,7 @@ type State struct {
 	// Compared reports that only checkpoints have been applied since a checkpoint that a quorum
 	// confirmed. The unexported field reports the same for the last checkpoint, confirmed or not.
 	// Snapshots include neither.
-	Compared, still bool
+	Compared, unchanged bool
 	// Changes lists the changes since the previously published state, with consecutive
 	// revisions. It is nil after a snapshot or backup is restored, and after an entry
 	// whose changes would take more than 64 MiB.

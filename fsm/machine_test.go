@@ -44,7 +44,7 @@ func TestMachineCountsTheBytesOfEntries(t *testing.T) {
 	}
 }
 
-func TestApplyAnswersWithTheEntry(t *testing.T) {
+func TestApplyResponseIdentifiesTheEntry(t *testing.T) {
 	m := New(nil)
 	id := opened(t, m, 1)
 	got := m.Apply(&raft.Log{Index: 7, Term: 3, Data: EncodeEntry([][]byte{
@@ -58,7 +58,7 @@ func TestApplyAnswersWithTheEntry(t *testing.T) {
 }
 
 // A path and a value can each be valid, but too deep in combination.
-func TestValueTooDeepForItsPlaceIsRefused(t *testing.T) {
+func TestValueTooDeepForItsPathIsRejected(t *testing.T) {
 	m := New(nil)
 	id := opened(t, m, 1)
 	deep := make(tree.Path, tree.MaxDepth-1)
@@ -78,7 +78,7 @@ func TestValueTooDeepForItsPlaceIsRefused(t *testing.T) {
 	}
 }
 
-func TestOldTreesStayAsTheyAre(t *testing.T) {
+func TestPublishedTreesAreImmutable(t *testing.T) {
 	m := New(nil)
 	var trees []*tree.Tree
 	var values []string
@@ -95,7 +95,7 @@ func TestOldTreesStayAsTheyAre(t *testing.T) {
 }
 
 // Revisions are consecutive, so a watch sees a gap only where changes were lost.
-func TestRevisionsAreDense(t *testing.T) {
+func TestRevisionsAreConsecutive(t *testing.T) {
 	m := New(nil)
 	revision := uint64(0)
 	for _, log := range planLogs(t, randomPlan(4, 4000), everything) {
@@ -151,13 +151,13 @@ func TestPanicStopsTheMachineBeforeItsBatch(t *testing.T) {
 }
 
 // Readers call State while entries are being applied.
-func TestStateMayBeReadFromAnywhere(t *testing.T) {
+func TestStateIsSafeForConcurrentUse(t *testing.T) {
 	logs := planLogs(t, randomPlan(5, 3000), everything)
 	m := New(nil)
 	done := make(chan struct{})
 	var readers sync.WaitGroup
 	for range 2 {
-		readers.Go(func() { mustRise(t, m, done) })
+		readers.Go(func() { mustBeMonotonic(t, m, done) })
 	}
 	for _, log := range logs {
 		m.Apply(log)
@@ -166,9 +166,9 @@ func TestStateMayBeReadFromAnywhere(t *testing.T) {
 	readers.Wait()
 }
 
-// mustRise reads the state until done is closed, and checks that it is consistent and never moves
+// mustBeMonotonic reads the state until done is closed, and checks that it is consistent and never moves
 // backwards.
-func mustRise(t *testing.T, m *Machine, done <-chan struct{}) {
+func mustBeMonotonic(t *testing.T, m *Machine, done <-chan struct{}) {
 	var last State
 	for {
 		select {

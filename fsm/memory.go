@@ -125,21 +125,21 @@ func mergeGrowth(item tree.Item, key string, v tree.Value) (net int64) {
 // lifetimeGrowth returns the gross and net growth of the lifetime index. Renewing or
 // repeating an existing lifetime adds nothing.
 func (s State) lifetimeGrowth(o Operation) (gross, net int64) {
-	record, _ := s.Lives.Get(tree.Path{livesOf, itemKey(o.Path)})
-	keepers, _ := record.Child(lifeKeepers)
+	record, _ := s.Lives.Get(tree.Path{indexRecords, itemKey(o.Path)})
+	owners, _ := record.Child(fieldOwners)
 	var repeated bool
 	switch o.Kind {
 	case OpExpire:
-		_, repeated = record.Child(lifeTTL)
+		_, repeated = record.Child(fieldTTL)
 		gross = lifetimeMemory(8, o.Path)
 	case OpEphemeral:
-		repeated = keepers.Len() > 0
+		repeated = owners.Len() > 0
 		gross = lifetimeMemory(14, o.Path)
 	case OpKeepWhile:
-		_, repeated = keepers.Child(itemKey(o.Keeper))
+		_, repeated = owners.Child(itemKey(o.Keeper))
 		gross = lifetimeMemory(6, o.Path) + lifetimeMemory(6+2*len(o.Keeper), o.Keeper)
 	case OpDeleteWhenEmpty:
-		_, repeated = record.Child(lifeEmpty)
+		_, repeated = record.Child(fieldEmpty)
 		gross = lifetimeMemory(4, o.Path)
 		// Parents are marked only if the same write creates them.
 		for n := len(o.Path) - 1; n > 0 && n >= len(o.Path)-maxMarkedParents; n-- {
@@ -153,7 +153,7 @@ func (s State) lifetimeGrowth(o Operation) (gross, net int64) {
 			return 0, 0
 		}
 		size := len(appendOperations(nil, o.Leave))
-		leave, _ := record.Child(lifeLeave)
+		leave, _ := record.Child(fieldOnLeave)
 		repeated = size <= leave.Value().Len()
 		gross = lifetimeMemory(6+2*len(o.Path), o.Path) + tree.EstimateMemory(0, size)
 	}

@@ -60,7 +60,7 @@ func TestMemoryDeltaBoundsWhatEachOperationAdds(t *testing.T) {
 		if draft.Apply(transaction).Code == CodeOK {
 			applied[o.Kind] = true
 		}
-		state.Tree, state.Lives = draft.Tree(), draft.lives.edit.Tree()
+		state.Tree, state.Lives = draft.Tree(), draft.lifetimes.edit.Tree()
 		// The lifetime index creates its top-level keys on demand, and sizes are rounded.
 		slack := int64(16)
 		if g.Leases {

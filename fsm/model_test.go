@@ -21,7 +21,7 @@ type model struct {
 	revision uint64
 	stamps   stamps
 	clock    uint64
-	lives    modelLives
+	lives    modelLifetimes
 	sessions map[uint64]*modelSession
 	last     uint64
 	// session, created and written describe the current transaction, and changed reports whether it
@@ -56,7 +56,7 @@ func newModel() *model {
 	return &model{
 		root:     map[string]any{},
 		stamps:   newStamps(),
-		lives:    modelLives{of: map[string]*modelLife{}},
+		lives:    modelLifetimes{of: map[string]*modelLifetime{}},
 		sessions: map[uint64]*modelSession{},
 	}
 }
@@ -170,7 +170,7 @@ func (m *model) put(root map[string]any) {
 func (m *model) operate(o Operation) (tree.Value, Code) {
 	var result tree.Value
 	if o.Kind >= OpExpire {
-		return result, m.operateLife(o)
+		return result, m.operateLifetime(o)
 	}
 	if o.Kind == OpCreate {
 		o = Operation{Kind: OpInsert, Path: o.Path.Child(fmt.Sprintf("%016d-%04d", m.revision+1, m.created)), Value: o.Value}
@@ -397,7 +397,7 @@ func (m *model) compareStamps(t *testing.T, path tree.Path, item tree.Item) {
 	}
 }
 
-func TestMachineAnswersAsTheModel(t *testing.T) {
+func TestMachineMatchesTheModel(t *testing.T) {
 	for name, words := range map[string]vocabulary{"plain": plain, "living": living} {
 		for seed := range uint64(60) {
 			t.Run(fmt.Sprintf("%s, seed %d", name, seed), func(t *testing.T) {

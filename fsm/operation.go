@@ -126,18 +126,18 @@ func (k OperationKind) String() string {
 // CarriesValue reports whether operations of this kind use [Operation].Value.
 func (k OperationKind) CarriesValue() bool { return k.known() && operationKinds[k].value }
 
-// plain reports whether this kind is allowed as an on-leave operation.
-func (k OperationKind) plain() bool {
-	return k.known() && k != OpKeepWhile && k != OpEphemeral && k != OpOnLeave && k != OpDeleteWhenEmpty && !k.agrees()
+// allowedOnLeave reports whether this kind is allowed as an on-leave operation.
+func (k OperationKind) allowedOnLeave() bool {
+	return k.known() && k != OpKeepWhile && k != OpEphemeral && k != OpOnLeave && k != OpDeleteWhenEmpty && !k.changesSettings()
 }
 
 // grows reports whether operations of this kind can make the tree larger.
 func (k OperationKind) grows() bool {
-	return k.known() && !operationKinds[k].life && k != OpRemove && k != OpDelete && !k.agrees()
+	return k.known() && !operationKinds[k].life && k != OpRemove && k != OpDelete && !k.changesSettings()
 }
 
-// agrees reports whether operations of this kind change the settings instead of the tree.
-func (k OperationKind) agrees() bool { return k == OpQuota || k == OpSettings }
+// changesSettings reports whether operations of this kind change the settings instead of the tree.
+func (k OperationKind) changesSettings() bool { return k == OpQuota || k == OpSettings }
 
 // OperationKindOf returns the kind with the given name and reports whether there is
 // one.

@@ -255,7 +255,7 @@ func (p *plan) operation() Operation {
 // plainOperation returns an operation that is usually valid as an on-leave operation.
 func (p *plan) plainOperation() Operation {
 	for range 8 {
-		if o := p.operation(); o.Kind.plain() {
+		if o := p.operation(); o.Kind.allowedOnLeave() {
 			return o
 		}
 	}

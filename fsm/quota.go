@@ -13,7 +13,7 @@ import (
 // belongs to the path, not to an item. A command that would leave the subtree over
 // a limit is rejected unless it does not increase that measure. Shrinking writes,
 // removals and lifetime operations therefore always pass. On-leave operations have
-// wider limits; see Quota.forLeave.
+// wider limits; see Quota.forOnLeave.
 
 // ErrQuota means that a write would exceed a quota. See [QuotaError].
 var ErrQuota = errors.New("over quota")

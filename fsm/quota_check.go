@@ -40,9 +40,9 @@ func (n *quotaNode) own(depth int) []PathQuota {
 	return nil
 }
 
-// concerned iterates over the quotas that a write to path can exceed: those at its
+// affected iterates over the quotas that a write to path can exceed: those at its
 // ancestors, at path and below it.
-func (n *quotaNode) concerned(path tree.Path) iter.Seq[PathQuota] {
+func (n *quotaNode) affected(path tree.Path) iter.Seq[PathQuota] {
 	return func(yield func(PathQuota) bool) {
 		node := n
 		for depth, key := range path {
@@ -68,12 +68,12 @@ func (n *quotaNode) concerned(path tree.Path) iter.Seq[PathQuota] {
 // command, and a small number counts as 8 bytes.
 const growthPerByte = 32
 
-// concerned iterates over the quotas that the operations can exceed, possibly with
+// affectedQuotas iterates over the quotas that the operations can exceed, possibly with
 // repeats. After more than MaxQuotas it yields every quota once and stops, which
 // bounds the work.
-func (d *Draft) concerned(operations []Operation) iter.Seq[PathQuota] {
+func (d *Draft) affectedQuotas(operations []Operation) iter.Seq[PathQuota] {
 	return func(yield func(PathQuota) bool) {
-		root, looked := d.agreed().quotas, 0
+		root, looked := d.currentRules().quotas, 0
 		for _, operation := range operations {
 			if looked > MaxQuotas {
 				slices.Values(root.all)(yield)
@@ -82,7 +82,7 @@ func (d *Draft) concerned(operations []Operation) iter.Seq[PathQuota] {
 			if !operation.Kind.grows() {
 				continue
 			}
-			for quota := range root.concerned(operation.Path) {
+			for quota := range root.affected(operation.Path) {
 				if looked++; !yield(quota) {
 					return
 				}
@@ -99,7 +99,7 @@ func (d *Draft) nearQuota(operations []Operation) bool {
 		return true
 	}
 	growth := uint64(d.size) * growthPerByte
-	for quota := range d.concerned(operations) {
+	for quota := range d.affectedQuotas(operations) {
 		item, _ := d.edit.Get(quota.Path)
 		if quota.exceeded(UsageOf(item), growth) {
 			return true
@@ -122,7 +122,7 @@ func (q Quota) exceeded(usage Usage, growth uint64) bool {
 // overQuota returns the first quota that is now exceeded in a measure that the operations
 // increased, or nil. If widen is not nil, it adjusts each quota before the check.
 func (d *Draft) overQuota(operations []Operation, before tree.Mark, widen func(Quota) Quota) *QuotaError {
-	for quota := range d.concerned(operations) {
+	for quota := range d.affectedQuotas(operations) {
 		if widen != nil {
 			quota.Quota = widen(quota.Quota)
 		}
@@ -131,8 +131,8 @@ func (d *Draft) overQuota(operations []Operation, before tree.Mark, widen func(Q
 		if !quota.exceeded(UsageOf(item), 0) {
 			continue
 		}
-		former, _ := before.Get(quota.Path)
-		if over := quota.violated(UsageOf(item), UsageOf(former)); over != nil {
+		previous, _ := before.Get(quota.Path)
+		if over := quota.violated(UsageOf(item), UsageOf(previous)); over != nil {
 			return over
 		}
 	}
@@ -141,8 +141,8 @@ func (d *Draft) overQuota(operations []Operation, before tree.Mark, widen func(Q
 
 // violated returns an error for the first measure in which usage exceeds both q and the previous
 // usage, or nil.
-func (q PathQuota) violated(usage, former Usage) *QuotaError {
-	now, then := usage.fields(), former.fields()
+func (q PathQuota) violated(usage, previous Usage) *QuotaError {
+	now, then := usage.fields(), previous.fields()
 	for i, limit := range Usage(q.Quota).fields() {
 		if limit > 0 && now[i] > limit && now[i] > then[i] {
 			return &QuotaError{Path: q.Path, What: quotaFields[i], Would: now[i], Limit: limit}

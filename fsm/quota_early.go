@@ -39,7 +39,7 @@ func (d *Draft) certainlyOverQuota(operations []Operation) *QuotaError {
 		return nil
 	}
 	whole := o.Value.Size()
-	for quota := range d.agreed().quotas.concerned(o.Path) {
+	for quota := range d.currentRules().quotas.affected(o.Path) {
 		if len(quota.Path) > depth {
 			continue
 		}
@@ -84,7 +84,7 @@ func (d *Draft) usageWithin(value tree.Value, path tree.Path) Usage {
 	for _, key := range path {
 		value, _ = value.Get(key)
 	}
-	if value.Kind() < tree.Array || d.cost.afford(0) != nil {
+	if value.Kind() < tree.Array || d.cost.spend(0) != nil {
 		return Usage{}
 	}
 	size := value.Size()

@@ -29,7 +29,7 @@ func (e *QuotaError) Error() string {
 	}
 	path := "the root"
 	if len(e.Path) > 0 {
-		path = shortened(e.Path.String())
+		path = truncated(e.Path.String())
 	}
 	return fmt.Sprintf("%v: %s would have %d %s, but its quota allows %d; remove data or raise the quota", ErrQuota, path, e.Would, e.What, e.Limit)
 }

@@ -22,7 +22,7 @@ func quotaCommand() Command {
 	}
 }
 
-func TestQuotaErrorIsWhatTheAnswerHas(t *testing.T) {
+func TestQuotaErrorRoundTrip(t *testing.T) {
 	want := &QuotaError{Path: tree.Path{"a", "b"}, What: "items", Would: 4, Limit: 3}
 	answer := Answer{Code: CodeQuota, Results: []tree.Value{want.value()}}
 	answers, err := DecodeAnswers(AppendAnswers(nil, []Answer{answer}))
@@ -36,7 +36,7 @@ func TestQuotaErrorIsWhatTheAnswerHas(t *testing.T) {
 }
 
 // A write under a quota with enough headroom needs no savepoint.
-func TestQuotasFarFromTheirLimitsCostNoWayBack(t *testing.T) {
+func TestQuotaWithHeadroomNeedsNoSavepoint(t *testing.T) {
 	draft := NewDraft(tree.New())
 	if err := draft.setQuota(Operation{Path: tree.Path{"users"}, Value: Quota{Items: 1000}.Value()}); err != nil {
 		t.Fatal(err)
@@ -53,7 +53,7 @@ func TestQuotasFarFromTheirLimitsCostNoWayBack(t *testing.T) {
 }
 
 // nearQuota relies on growthPerByte. The worst case is a long array of one-byte values.
-func TestCommandsGrowByNoMoreThanTheirSizeAllows(t *testing.T) {
+func TestGrowthPerByteIsAnUpperBound(t *testing.T) {
 	m := New(nil)
 	session := opened(t, m, 1)
 	list := Operation{Kind: OpSet, Path: tree.Path{"list"}, Value: tree.ArrayValue(make([]tree.Value, 100_000)...)}
@@ -64,7 +64,7 @@ func TestCommandsGrowByNoMoreThanTheirSizeAllows(t *testing.T) {
 	for seed := range uint64(50) {
 		m := New(nil)
 		for _, log := range planLogs(t, randomPlan(seed, 300), everything) {
-			if growth := grownBy(m, log); !leaves(m.State().Changes) {
+			if growth := grownBy(m, log); !hasAutoRemoval(m.State().Changes) {
 				most = max(most, growth)
 			}
 		}
@@ -105,7 +105,7 @@ func TestQuotasHoldForAnyWrites(t *testing.T) {
 				now, _ := after.Tree.Get(quota.Path)
 				had, has := UsageOf(then).fields(), UsageOf(now).fields()
 				for i, limit := range Usage(quota.Quota).fields() {
-					if limit > 0 && has[i] > limit && has[i] > had[i] && !leaves(after.Changes) {
+					if limit > 0 && has[i] > limit && has[i] > had[i] && !hasAutoRemoval(after.Changes) {
 						t.Errorf("seed %d, entry %d: %v has %d %s, and had %d", seed, log.Index, quota.Path, has[i], quotaFields[i], had[i])
 					}
 				}
@@ -118,7 +118,7 @@ func TestQuotasHoldForAnyWrites(t *testing.T) {
 	}
 }
 
-func TestQuotaBeyondTheirGreatestNumberIsRefused(t *testing.T) {
+func TestQuotaBeyondMaxQuotasIsRejected(t *testing.T) {
 	tier.Slow(t)
 	m := raised(t, New(nil))
 	session := opened(t, m, 2)
@@ -138,9 +138,9 @@ func TestQuotaBeyondTheirGreatestNumberIsRefused(t *testing.T) {
 	}
 }
 
-// leaves reports whether any item was removed automatically. The on-leave operations that follow
+// hasAutoRemoval reports whether any item was removed automatically. The on-leave operations that follow
 // may exceed a quota.
-func leaves(changes []Change) bool {
+func hasAutoRemoval(changes []Change) bool {
 	for _, change := range changes {
 		if len(change.Expelled) > 0 {
 			return true

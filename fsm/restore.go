@@ -10,7 +10,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// livesStaged and the other constants here are the keys of a staged backup in the
+// indexStaged and the other constants here are the keys of a staged backup in the
 // lifetime index:
 //
 //	staged.restore   the restore ID
@@ -21,14 +21,14 @@ import (
 // to delay those behind it. The parts are replicated state, and are included in
 // snapshots, until KindRestore joins them. There is one staging area: part 0 of
 // another restore takes it over, and further parts of the first are rejected.
-const livesStaged, stagedRestore, stagedUntil, stagedParts = "staged", "restore", "until", "parts"
+const indexStaged, stagedRestore, stagedUntil, stagedParts = "staged", "restore", "until", "parts"
 
-var atStaged = tree.Path{livesStaged}
+var atStaged = tree.Path{indexStaged}
 
-// stagedFor is how long staged parts are kept without progress, in milliseconds on
+// stagingTTL is how long staged parts are kept without progress, in milliseconds on
 // the replicated clock. In a cluster without leases, that clock advances only once
 // a day.
-const stagedFor = 60 * 60 * 1000
+const stagingTTL = 60 * 60 * 1000
 
 // MaxPartBytes is the maximum size of one backup [Part]. It is small enough not to
 // delay heartbeats.
@@ -115,21 +115,21 @@ func EncodeRestoreAt(p Parts, at RestorePoint, conditions []Condition) ([]byte, 
 // stage stores one part of a backup in the staging area.
 func (d *Draft) stage(part Part, now uint64) Answer {
 	id := tree.StringValue(strconv.FormatUint(part.Restore, 10))
-	if there, _ := d.lives.edit.Get(atStaged.Child(stagedRestore)); !there.Value().Equal(id) {
+	if there, _ := d.lifetimes.edit.Get(atStaged.Child(stagedRestore)); !there.Value().Equal(id) {
 		if part.Number > 0 {
-			return d.refuse(CodeNotFound)
+			return d.answerWith(CodeNotFound)
 		}
-		d.lives.remove(atStaged)
-		d.lives.set(atStaged.Child(stagedRestore), id)
+		d.lifetimes.remove(atStaged)
+		d.lifetimes.set(atStaged.Child(stagedRestore), id)
 	}
-	d.lives.set(atStaged.Child(stagedUntil), tree.IntValue(int64(now+stagedFor)))
-	d.lives.set(tree.Path{livesStaged, stagedParts, strconv.FormatUint(part.Number, 10)}, tree.BytesValue(part.Bytes))
-	d.lives.edit.Commit()
-	return d.refuse(CodeOK)
+	d.lifetimes.set(atStaged.Child(stagedUntil), tree.IntValue(int64(now+stagingTTL)))
+	d.lifetimes.set(tree.Path{indexStaged, stagedParts, strconv.FormatUint(part.Number, 10)}, tree.BytesValue(part.Bytes))
+	d.lifetimes.edit.Commit()
+	return d.answerWith(CodeOK)
 }
 
 // dropStaged discards the parts of an abandoned restore.
-func (l lives) dropStaged(now uint64) {
+func (l lifetimeIndex) dropStaged(now uint64) {
 	if until, ok := l.edit.Get(atStaged.Child(stagedUntil)); ok && uint64(until.Value().Int()) <= now {
 		l.remove(atStaged)
 	}
@@ -145,29 +145,29 @@ func (s State) Staged() uint64 {
 // restore joins the staged parts and replaces the state with the backup. A complete
 // set of parts is discarded whether or not the restore succeeds.
 func (d *Draft) restore(c Command, now uint64) Answer {
-	staged, _ := d.lives.edit.Get(atStaged)
+	staged, _ := d.lifetimes.edit.Get(atStaged)
 	source, complete := join(staged, c.Parts)
 	if complete {
-		d.lives.remove(atStaged)
-		d.lives.edit.Commit()
+		d.lifetimes.remove(atStaged)
+		d.lifetimes.edit.Commit()
 	}
-	if at, code, detail := d.decideAll(c.Conditions); code != CodeOK {
+	if at, code, detail := d.evalConditions(c.Conditions); code != CodeOK {
 		return Answer{Code: code, At: at, Detail: detail, Revision: d.edit.Revision()}
 	}
 	if !complete {
-		return d.refuse(CodeNotFound)
+		return d.answerWith(CodeNotFound)
 	}
 	backup, err := DecodeBackup(source)
 	if err != nil {
-		return d.refuse(CodeInvalid)
+		return d.answerWith(CodeInvalid)
 	}
-	d.become(backup, c, now)
-	return d.refuse(CodeOK)
+	d.replaceState(backup, c, now)
+	return d.answerWith(CodeOK)
 }
 
-// refuse returns an Answer with only a code, which may be CodeOK, and the current
+// answerWith returns an Answer with only a code, which may be CodeOK, and the current
 // revision.
-func (d *Draft) refuse(code Code) Answer { return Answer{Code: code, Revision: d.edit.Revision()} }
+func (d *Draft) answerWith(code Code) Answer { return Answer{Code: code, Revision: d.edit.Revision()} }
 
 // join returns a reader over the staged parts in order, or false if any is missing.
 func join(staged tree.Item, parts Parts) (io.Reader, bool) {
@@ -183,16 +183,16 @@ func join(staged tree.Item, parts Parts) (io.Reader, bool) {
 	return io.MultiReader(readers...), true
 }
 
-// become replaces the state with a backup. Restoring the tree is one change, and
+// replaceState replaces the state with a backup. Restoring the tree is one change, and
 // removing the ephemeral items, with their cascades, is a second. Quotas at paths
 // that the backup does not mention remain.
-func (d *Draft) become(b Backup, c Command, now uint64) {
-	var held []holding
+func (d *Draft) replaceState(b Backup, c Command, now uint64) {
+	var held []portableLifetime
 	if c.Kind == KindRestoreAt {
-		b, held = State{Tree: d.edit.Tree(), Lives: d.lives.edit.Tree(), Clock: now}.carryInto(b)
+		b, held = State{Tree: d.edit.Tree(), Lives: d.lifetimes.edit.Tree(), Clock: now}.preserveInto(b)
 	}
-	for _, branch := range []string{livesOf, livesNew, livesNext, livesDue, livesBeneath, livesEnded} {
-		d.lives.remove(tree.Path{branch})
+	for _, branch := range []string{indexRecords, indexNew, indexNext, indexDue, indexBeneath, indexEnded} {
+		d.lifetimes.remove(tree.Path{branch})
 	}
 	if c.Kind == KindRestoreAt {
 		d.edit.RestoreAt(b.Tree, c.Point.Floor, c.Point.Foreign)
@@ -200,7 +200,7 @@ func (d *Draft) become(b Backup, c Command, now uint64) {
 		d.edit.Restore(b.Tree)
 	}
 	d.restored, d.created, d.reasons = true, 0, 0
-	orphans := d.resume(held)
+	orphans := d.reapplyLifetimes(held)
 	for _, o := range slices.Concat(b.Lives, orphans) {
 		// Operations from State.Lasting do not fail, and any others may be ignored.
 		_, _ = d.operate(o)

@@ -24,7 +24,7 @@ func mustHave(t *testing.T, m *Machine, want string) {
 
 // A restore removes the backup's ephemeral items and runs their on-leave operations. Everything
 // else is restored unchanged.
-func TestRestoreGivesTheItemsAndTheirLives(t *testing.T) {
+func TestRestoreRecreatesItemsAndLifetimes(t *testing.T) {
 	m, b := New(nil), smallBackup(t)
 	if answer := restoreInto(t, m, b); answer.Code != CodeOK || answer.Revision != m.State().Tree.Revision() || answer.Revision <= b.Tree.Revision() {
 		t.Errorf("answered %+v, revision %d restored as %d", answer, b.Tree.Revision(), m.State().Tree.Revision())
@@ -41,7 +41,7 @@ func TestRestoreGivesTheItemsAndTheirLives(t *testing.T) {
 	mustHave(t, m, `{"bytes":{"_":"$bytes","base64":"AAE="},"left":true}`)
 }
 
-func TestRestoreBringsQuotasBackBesideThoseOfOtherPaths(t *testing.T) {
+func TestRestoreMergesQuotas(t *testing.T) {
 	withQuotas := func(items uint64, keys ...string) *Machine {
 		m := raised(t, New(nil))
 		var quotas []Operation
@@ -78,10 +78,10 @@ func TestBackupOfARestoredStateHasTheSameContent(t *testing.T) {
 	}
 }
 
-func TestRestoreUnderAConditionThatDoesNotHoldChangesNothing(t *testing.T) {
+func TestRestoreWithAFailedConditionChangesNothing(t *testing.T) {
 	m := smallMachine(t)
 	before := m.State()
-	session := openedAbove(t, m, 4)
+	session := openedAtRestoreLevel(t, m, 4)
 	commands := restoreCommands(t, session, encodeBackup(t, smallBackup(t)), []Condition{{Kind: CondUnmodified, Revision: before.Tree.Revision() - 1}})
 	answers := applied(t, m, commandLog(5, commands...))
 	if last := answers[len(answers)-1]; last.Code != CodeConflict || last.At != 1 || last.Detail != before.Tree.Revision() {
@@ -101,9 +101,9 @@ func mustHaveNothingStaged(t *testing.T, m *Machine) {
 }
 
 // A new restore replaces an unfinished one.
-func TestRestoreTakesThePlaceOfAnUnfinishedOne(t *testing.T) {
+func TestRestoreReplacesAnUnfinishedOne(t *testing.T) {
 	m := New(nil)
-	first := restoreCommands(t, openedAbove(t, m, 1), encodeBackup(t, Backup{Tree: tree.New()}), nil)
+	first := restoreCommands(t, openedAtRestoreLevel(t, m, 1), encodeBackup(t, Backup{Tree: tree.New()}), nil)
 	second := restoreCommands(t, opened(t, m, 2), encodeBackup(t, smallBackup(t)), nil)
 	applied(t, m, commandLog(3, first[:3]...))
 	applied(t, m, commandLog(4, second[:2]...))
@@ -119,10 +119,10 @@ func TestRestoreTakesThePlaceOfAnUnfinishedOne(t *testing.T) {
 	mustHaveNothingStaged(t, m)
 }
 
-func TestUnfinishedRestoreIsDroppedInTime(t *testing.T) {
+func TestUnfinishedRestoreExpires(t *testing.T) {
 	m := New(nil)
-	commands := restoreCommands(t, openedAbove(t, m, 1), encodeBackup(t, smallBackup(t)), nil)
-	applied(t, m, commandLog(2, commands[0], EncodeTick(stagedFor-1), commands[1], EncodeTick(stagedFor-1)))
+	commands := restoreCommands(t, openedAtRestoreLevel(t, m, 1), encodeBackup(t, smallBackup(t)), nil)
+	applied(t, m, commandLog(2, commands[0], EncodeTick(stagingTTL-1), commands[1], EncodeTick(stagingTTL-1)))
 	if _, there := m.State().Lives.Get(atStaged); !there {
 		t.Error("it is dropped too early")
 	}
@@ -131,19 +131,19 @@ func TestUnfinishedRestoreIsDroppedInTime(t *testing.T) {
 }
 
 // Every replica rejects a corrupt backup in the same way, and none stops.
-func TestRestoreOfADamagedBackupIsRefused(t *testing.T) {
+func TestRestoreOfACorruptBackupIsRejected(t *testing.T) {
 	m := smallMachine(t)
 	before := m.State().Tree
 	data := encodeBackup(t, smallBackup(t))
 	data[len(data)/2] ^= 1
-	answers := applied(t, m, commandLog(5, restoreCommands(t, openedAbove(t, m, 4), data, nil)...))
+	answers := applied(t, m, commandLog(5, restoreCommands(t, openedAtRestoreLevel(t, m, 4), data, nil)...))
 	if last := answers[len(answers)-1]; last.Code != CodeInvalid || m.State().Tree != before {
 		t.Errorf("answered %+v", last)
 	}
 }
 
 // A tree that was corrupted in memory is written with valid checksums.
-func TestRestoreOfABackupWithAnotherDigestIsRefused(t *testing.T) {
+func TestRestoreWithADigestMismatchIsRejected(t *testing.T) {
 	m, backup := smallMachine(t), smallBackup(t)
 	before, digest, data := m.State().Tree, backup.Tree.Digest(), encodeBackup(t, backup)
 	end := bytes.Index(data, digest[:]) + len(digest)
@@ -153,7 +153,7 @@ func TestRestoreOfABackupWithAnotherDigestIsRefused(t *testing.T) {
 	if _, err := DecodeBackup(bytes.NewReader(data)); err == nil || !strings.Contains(err.Error(), "digest") {
 		t.Fatalf("read with %v", err)
 	}
-	answers := applied(t, m, commandLog(5, restoreCommands(t, openedAbove(t, m, 4), data, nil)...))
+	answers := applied(t, m, commandLog(5, restoreCommands(t, openedAtRestoreLevel(t, m, 4), data, nil)...))
 	if last := answers[len(answers)-1]; last.Code != CodeInvalid || m.State().Tree != before {
 		t.Errorf("answered %+v", last)
 	}
@@ -161,7 +161,7 @@ func TestRestoreOfABackupWithAnotherDigestIsRefused(t *testing.T) {
 
 // Replicas apply a restore in different batches, and some from a snapshot that holds half of the
 // staged parts.
-func TestRestoreIsAlikeOnEveryReplica(t *testing.T) {
+func TestRestoreIsDeterministic(t *testing.T) {
 	for seed := range uint64(10) {
 		other := New(nil)
 		other.ApplyBatch(planLogs(t, randomPlan(seed+100, 1500), everything))
@@ -177,11 +177,11 @@ func TestRestoreIsAlikeOnEveryReplica(t *testing.T) {
 		}
 		after := uint64(len(logs))
 		logs = append(logs, commandLog(after+1, EncodeTick(300)), commandLog(after+2, EncodeTick(300)))
-		mustReplayAlike(t, logs, int(index), fmt.Sprint("seed ", seed))
+		mustReplayIdentically(t, logs, int(index), fmt.Sprint("seed ", seed))
 	}
 }
 
-func mustReplayAlike(t *testing.T, logs []*raft.Log, from int, what string) {
+func mustReplayIdentically(t *testing.T, logs []*raft.Log, from int, what string) {
 	t.Helper()
 	want := replay(t, New(nil), logs, 0)
 	for _, size := range []int{1, 2, 7} {

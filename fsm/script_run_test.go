@@ -191,7 +191,7 @@ func (r *scriptRun) describeState() string {
 func (r *scriptRun) describeSessions() string {
 	var text strings.Builder
 	for _, s := range r.machine.sessions.freeze().sessions {
-		fmt.Fprintf(&text, "%d: used by entry %d at %d, floor %d, answers", s.id, s.used, s.seen, s.floor)
+		fmt.Fprintf(&text, "%d: used by entry %d at %d, floor %d, answers", s.id, s.lastIndex, s.lastActive, s.floor)
 		for i, slot := range s.answers {
 			if slot.answered {
 				fmt.Fprintf(&text, " %d", s.floor+uint64(i))
@@ -210,15 +210,15 @@ func (r *scriptRun) describeLeases() string {
 	if wait, ok := state.NextTick(); ok {
 		text += fmt.Sprintf(", needed in %d", wait)
 	}
-	all, _ := state.Lives.Get(tree.Path{livesOf})
+	all, _ := state.Lives.Get(tree.Path{indexRecords})
 	var lines []string
 	for _, item := range all.Children() {
-		held := lifeOf(item)
+		held := decodeLifetime(item)
 		if held.isSession() || held.ttl == 0 {
 			continue
 		}
 		left, ok := state.Lease(held.path)
-		lines = append(lines, fmt.Sprintf("\n%v: %d of %d left, held: %v, begun: %v", held.path, left, held.ttl, ok, held.begun))
+		lines = append(lines, fmt.Sprintf("\n%v: %d of %d left, held: %v, begun: %v", held.path, left, held.ttl, ok, held.started))
 	}
 	for name, session := range r.sessions {
 		if left, ok := state.SessionLease(session); ok {

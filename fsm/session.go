@@ -34,16 +34,16 @@ const (
 // window of sequence numbers because a node has many commands in flight.
 type session struct {
 	id uint64
-	// used is the log index of the session's last command. The second field is the time of that
+	// lastIndex is the log index of the session's last command. The second field is the time of that
 	// command on the replicated clock.
-	used, seen uint64
+	lastIndex, lastActive uint64
 	// floor is the sequence number of the first slot. Results below it are discarded.
 	floor uint64
 	// answers holds one slot for each sequence number from floor on.
 	answers []slot
-	// owner is the table epoch in which this copy was created. A session from an older epoch may be
+	// epoch is the table epoch in which this copy was created. A session from an older epoch may be
 	// shared with a snapshot, and is copied before it is modified.
-	owner uint64
+	epoch uint64
 }
 
 // slot holds the result for one sequence number, once the command has been applied or cancelled.
@@ -80,14 +80,14 @@ func (t *sessionTable) open(index uint64) uint64 {
 		delete(t.sessions, t.oldest())
 	}
 	t.last = max(t.last+1, index*sessionsPerEntry)
-	t.sessions[t.last] = &session{id: t.last, used: index, seen: t.now, floor: 1, owner: t.epoch}
+	t.sessions[t.last] = &session{id: t.last, lastIndex: index, lastActive: t.now, floor: 1, epoch: t.epoch}
 	return t.last
 }
 
 // tick sets the clock and expires the sessions that were idle for SessionTTL.
 func (t *sessionTable) tick(now uint64) {
 	t.now = now
-	maps.DeleteFunc(t.sessions, func(_ uint64, s *session) bool { return now-s.seen >= SessionTTL })
+	maps.DeleteFunc(t.sessions, func(_ uint64, s *session) bool { return now-s.lastActive >= SessionTTL })
 }
 
 // oldest returns the ID of the least recently used session.
@@ -108,36 +108,36 @@ func (t *sessionTable) trim(most int, spared func(session uint64) bool) {
 // compareUse orders sessions by last use. Ties are broken by ID, because map
 // iteration order is not deterministic.
 func compareUse(a, b *session) int {
-	return cmp.Or(cmp.Compare(a.used, b.used), cmp.Compare(a.id, b.id))
+	return cmp.Or(cmp.Compare(a.lastIndex, b.lastIndex), cmp.Compare(a.id, b.id))
 }
 
 // claim returns the result slot for a command and advances the session's floor. The
 // slot is valid if the code is CodeOK. If it already holds a result, the command is
 // a retry.
 func (t *sessionTable) claim(h Header, index uint64) (*slot, Code) {
-	s := t.owned(h.Session)
+	s := t.mutable(h.Session)
 	if s == nil {
 		return nil, CodeUnknownSession
 	}
 	if h.Floor == 0 || h.Sequence < h.Floor || h.Sequence-h.Floor >= MaxWindow {
 		return nil, CodeInvalid
 	}
-	s.used, s.seen = index, t.now
-	s.forget(h.Floor)
+	s.lastIndex, s.lastActive = index, t.now
+	s.advanceFloor(h.Floor)
 	return s.slot(h.Sequence)
 }
 
-// use records activity in a session.
-func (t *sessionTable) use(session, index uint64) {
-	if s := t.owned(session); s != nil {
-		s.used, s.seen = index, t.now
+// touch records activity in a session.
+func (t *sessionTable) touch(session, index uint64) {
+	if s := t.mutable(session); s != nil {
+		s.lastIndex, s.lastActive = index, t.now
 	}
 }
 
 // find is like claim, for KindResolve. It changes neither the session's floor nor
 // its last use.
 func (t *sessionTable) find(h Header) (*slot, Code) {
-	s := t.owned(h.Session)
+	s := t.mutable(h.Session)
 	switch {
 	case s == nil:
 		return nil, CodeUnknownSession
@@ -164,22 +164,22 @@ func (s *session) slot(sequence uint64) (*slot, Code) {
 	return &s.answers[position], CodeOK
 }
 
-// owned returns a session that may be modified, copying it if a snapshot shares it.
+// mutable returns a session that may be modified, copying it if a snapshot shares it.
 // It returns nil for an unknown ID.
-func (t *sessionTable) owned(id uint64) *session {
+func (t *sessionTable) mutable(id uint64) *session {
 	s := t.sessions[id]
-	if s == nil || s.owner == t.epoch {
+	if s == nil || s.epoch == t.epoch {
 		return s
 	}
 	own := *s
-	own.owner = t.epoch
+	own.epoch = t.epoch
 	own.answers = slices.Clone(s.answers)
 	t.sessions[id] = &own
 	return &own
 }
 
-// forget advances the floor and discards the results below it.
-func (s *session) forget(floor uint64) {
+// advanceFloor advances the floor and discards the results below it.
+func (s *session) advanceFloor(floor uint64) {
 	if floor <= s.floor {
 		return
 	}
@@ -212,7 +212,7 @@ func (t *sessionTable) sorted() []*session {
 func (t *sessionTable) summary() []byte {
 	summary := binary.AppendUvarint(nil, t.last)
 	for _, s := range t.sorted() {
-		for _, number := range []uint64{s.id, s.used, s.seen, s.floor, uint64(len(s.answers))} {
+		for _, number := range []uint64{s.id, s.lastIndex, s.lastActive, s.floor, uint64(len(s.answers))} {
 			summary = binary.AppendUvarint(summary, number)
 		}
 	}
@@ -230,8 +230,8 @@ func (f frozenSessions) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(f.sessions)))
 	for _, s := range f.sessions {
 		dst = binary.AppendUvarint(dst, s.id)
-		dst = binary.AppendUvarint(dst, s.used)
-		dst = binary.AppendUvarint(dst, s.seen)
+		dst = binary.AppendUvarint(dst, s.lastIndex)
+		dst = binary.AppendUvarint(dst, s.lastActive)
 		dst = binary.AppendUvarint(dst, s.floor)
 		dst = binary.AppendUvarint(dst, uint64(len(s.answers)))
 		for _, slot := range s.answers {
@@ -258,11 +258,11 @@ func decodeSlot(d *decoder) slot {
 
 func decodeSession(d *decoder) *session {
 	return &session{
-		id:      d.uvarint(),
-		used:    d.uvarint(),
-		seen:    d.uvarint(),
-		floor:   d.uvarint(),
-		answers: decodeList(d, MaxWindow, decodeSlot),
+		id:         d.uvarint(),
+		lastIndex:  d.uvarint(),
+		lastActive: d.uvarint(),
+		floor:      d.uvarint(),
+		answers:    decodeList(d, MaxWindow, decodeSlot),
 	}
 }
 
@@ -275,8 +275,8 @@ func decodeSessions(d *decoder, now uint64) *sessionTable {
 	table.last = d.uvarint()
 	before := uint64(0)
 	for _, s := range decodeList(d, MaxSessions, decodeSession) {
-		if s.id <= before || s.id > table.last || s.floor == 0 || s.seen > now {
-			d.fail(fmt.Errorf("%w: inconsistent session %d (floor %d, last used at %d ms, previous ID %d, highest ID %d)", tree.ErrCorrupt, s.id, s.floor, s.seen, before, table.last))
+		if s.id <= before || s.id > table.last || s.floor == 0 || s.lastActive > now {
+			d.fail(fmt.Errorf("%w: inconsistent session %d (floor %d, last used at %d ms, previous ID %d, highest ID %d)", tree.ErrCorrupt, s.id, s.floor, s.lastActive, before, table.last))
 		}
 		table.sessions[s.id] = s
 		before = s.id

@@ -19,7 +19,7 @@ func claimed(t *testing.T, table *sessionTable, header Header, index uint64) Ans
 	return slot.answer
 }
 
-func TestFrozenSessionsStayAsTheyAre(t *testing.T) {
+func TestFrozenSessionsAreImmutable(t *testing.T) {
 	changes := []struct {
 		name   string
 		change func(table *sessionTable, id uint64)
@@ -59,21 +59,21 @@ func TestSessionIsCopiedOncePerSnapshot(t *testing.T) {
 	table := newSessionTable()
 	id := table.open(1)
 	frozen := table.freeze()
-	first := table.owned(id)
+	first := table.mutable(id)
 	if first == frozen.sessions[0] {
 		t.Error("a session that was only opened is not copied")
 	}
-	if again := table.owned(id); again != first {
+	if again := table.mutable(id); again != first {
 		t.Error("the second change copied the session again")
 	}
 	table.freeze()
-	if next := table.owned(id); next == first {
+	if next := table.mutable(id); next == first {
 		t.Error("a change after the second snapshot did not copy the session")
 	}
 }
 
 // Among sessions last used by the same entry, every replica must evict the same one.
-func TestEvictionDoesNotDependOnTheOrderOfAMap(t *testing.T) {
+func TestEvictionIsDeterministic(t *testing.T) {
 	for range 20 {
 		table := newSessionTable()
 		for range MaxSessions {
@@ -87,7 +87,7 @@ func TestEvictionDoesNotDependOnTheOrderOfAMap(t *testing.T) {
 }
 
 // Restoring an old state resets the table, while nodes keep using their session IDs.
-func TestSessionNumbersAreNeverGivenTwice(t *testing.T) {
+func TestSessionIDsAreNeverReused(t *testing.T) {
 	table := newSessionTable()
 	table.open(5)
 	backup := table.freeze().append(nil)
@@ -108,7 +108,7 @@ func TestSessionNumbersAreNeverGivenTwice(t *testing.T) {
 	}
 }
 
-func TestManySessionsOfOneEntryHaveDifferentNumbers(t *testing.T) {
+func TestSessionsOfOneEntryHaveDistinctIDs(t *testing.T) {
 	table := newSessionTable()
 	last := uint64(0)
 	for range 3 * sessionsPerEntry {
@@ -126,7 +126,7 @@ func TestManySessionsOfOneEntryHaveDifferentNumbers(t *testing.T) {
 	}
 }
 
-func TestForgottenAnswersGiveTheirMemoryBack(t *testing.T) {
+func TestDiscardedResultsReleaseMemory(t *testing.T) {
 	table := newSessionTable()
 	id := table.open(1)
 	for sequence := uint64(1); sequence < 4*MaxWindow; sequence++ {
@@ -137,7 +137,7 @@ func TestForgottenAnswersGiveTheirMemoryBack(t *testing.T) {
 	}
 }
 
-func TestDecodeSessionsRefusesWhatNoTableIs(t *testing.T) {
+func TestDecodeSessionsRejectsInconsistentTables(t *testing.T) {
 	tests := []struct {
 		name   string
 		frozen frozenSessions
@@ -152,8 +152,8 @@ func TestDecodeSessionsRefusesWhatNoTableIs(t *testing.T) {
 		{"no floor", frozenSessions{9, []*session{{id: 3, floor: 0}}}, false},
 		{"a full window", frozenSessions{9, []*session{{id: 3, floor: 1, answers: make([]slot, MaxWindow)}}}, true},
 		{"more than a window", frozenSessions{9, []*session{{id: 3, floor: 1, answers: make([]slot, MaxWindow+1)}}}, false},
-		{"seen now", frozenSessions{9, []*session{{id: 3, floor: 1, seen: 50}}}, true},
-		{"seen in the future", frozenSessions{9, []*session{{id: 3, floor: 1, seen: 51}}}, false},
+		{"seen now", frozenSessions{9, []*session{{id: 3, floor: 1, lastActive: 50}}}, true},
+		{"seen in the future", frozenSessions{9, []*session{{id: 3, floor: 1, lastActive: 51}}}, false},
 		{"a full table", frozenSessions{MaxSessions, numberedSessions(MaxSessions)}, true},
 		{"more than a table", frozenSessions{MaxSessions + 1, numberedSessions(MaxSessions + 1)}, false},
 	}
@@ -168,7 +168,7 @@ func TestDecodeSessionsRefusesWhatNoTableIs(t *testing.T) {
 	}
 }
 
-func TestDecodeSlotRefusesAFlagThatIsNone(t *testing.T) {
+func TestDecodeSlotRejectsAnInvalidFlag(t *testing.T) {
 	for flag, valid := range map[byte]bool{0: true, 1: true, 2: false, 255: false} {
 		d := decoder{rest: []byte{flag, 0, 0, 0, 0, 0, 0}[:1+6*min(flag, 1)]}
 		if decodeSlot(&d); (d.err == nil) != valid {

@@ -86,12 +86,12 @@ func (s *snapshot) head() []byte {
 	section = binary.AppendUvarint(section, s.state.Term)
 	section = binary.AppendUvarint(section, s.state.Clock)
 	section = s.sessions.append(section)
-	return sealSection(snapshotVersion(s.state.Level), section)
+	return frameSection(snapshotVersion(s.state.Level), section)
 }
 
-// sealSection prefixes section with the magic bytes, the version, its length and its checksum.
-func sealSection(version byte, section []byte) []byte {
-	return appendSealed(append([]byte(snapshotMagic), version), section)
+// frameSection prefixes section with the magic bytes, the version, its length and its checksum.
+func frameSection(version byte, section []byte) []byte {
+	return appendChecksummed(append([]byte(snapshotMagic), version), section)
 }
 
 // ErrOlder means that a snapshot was rejected because the machine has already

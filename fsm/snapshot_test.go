@@ -30,8 +30,8 @@ func smallMachine(t testing.TB) *Machine {
 	return m
 }
 
-// mustRefuse checks that restoring a snapshot fails with want and leaves the machine unchanged.
-func mustRefuse(t *testing.T, source io.Reader, want error) {
+// mustReject checks that restoring a snapshot fails with want and leaves the machine unchanged.
+func mustReject(t *testing.T, source io.Reader, want error) {
 	t.Helper()
 	m := smallMachine(t)
 	state, sessions := m.State(), persist(t, m)
@@ -44,7 +44,7 @@ func mustRefuse(t *testing.T, source io.Reader, want error) {
 	}
 }
 
-func TestRestoreGivesTheSameMachine(t *testing.T) {
+func TestSnapshotRoundTrip(t *testing.T) {
 	m := smallMachine(t)
 	snapshot := persist(t, m)
 	again := restored(t, snapshot)
@@ -77,14 +77,14 @@ func TestRestoreReadsAnySource(t *testing.T) {
 	}
 }
 
-func TestRestoreRefusesEveryTruncation(t *testing.T) {
+func TestRestoreRejectsEveryTruncation(t *testing.T) {
 	snapshot := persist(t, smallMachine(t))
 	for n := range snapshot {
-		mustRefuse(t, bytes.NewReader(snapshot[:n]), tree.ErrCorrupt)
+		mustReject(t, bytes.NewReader(snapshot[:n]), tree.ErrCorrupt)
 	}
 }
 
-func TestRestoreRefusesEveryFlippedBit(t *testing.T) {
+func TestRestoreRejectsEveryFlippedBit(t *testing.T) {
 	snapshot := persist(t, smallMachine(t))
 	m := New(nil)
 	for i := range snapshot {
@@ -102,7 +102,7 @@ func TestRestoreRefusesEveryFlippedBit(t *testing.T) {
 	}
 }
 
-func TestRestoreRefuses(t *testing.T) {
+func TestRestoreRejectsInvalidSnapshots(t *testing.T) {
 	good := persist(t, smallMachine(t))
 	edited := func(edit func([]byte)) []byte {
 		data := bytes.Clone(good)
@@ -128,7 +128,7 @@ func TestRestoreRefuses(t *testing.T) {
 		{"a source that fails at its end", failingAfter(good, broken), broken},
 	}
 	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) { mustRefuse(t, test.source, test.want) })
+		t.Run(test.name, func(t *testing.T) { mustReject(t, test.source, test.want) })
 	}
 }
 
@@ -137,7 +137,7 @@ func TestRestoreRefuses(t *testing.T) {
 func withSection(snapshot []byte, more int) []byte {
 	size := int(binary.LittleEndian.Uint32(snapshot[8:]))
 	section := append(bytes.Clone(snapshot[snapshotFixedBytes:snapshotFixedBytes+size]), 0)
-	return append(sealSection(1, section[:size+more]), snapshot[snapshotFixedBytes+size:]...)
+	return append(frameSection(1, section[:size+more]), snapshot[snapshotFixedBytes+size:]...)
 }
 
 // failingAfter returns a reader that yields data and then err.
@@ -161,7 +161,7 @@ func TestPersistCancelsWhenTheSinkFails(t *testing.T) {
 }
 
 // Raft persists a snapshot while further entries are applied.
-func TestSnapshotIsOfItsMoment(t *testing.T) {
+func TestSnapshotIsIsolatedFromLaterEntries(t *testing.T) {
 	logs := planLogs(t, randomPlan(7, 6000), everything)
 	m := New(nil)
 	var writers sync.WaitGroup

@@ -43,7 +43,7 @@ func (c Command) String() string {
 func (t Transaction) String() string {
 	var parts []string
 	for _, condition := range t.Conditions {
-		parts = append(parts, fmt.Sprintf("if %v %s", condition, placeText(condition.at())))
+		parts = append(parts, fmt.Sprintf("if %v %s", condition, pathText(condition.at())))
 	}
 	parts = append(parts, texts(t.Operations)...)
 	if t.HasElse {
@@ -65,27 +65,27 @@ func texts(operations []Operation) []string {
 func (o Operation) String() string {
 	text := o.Kind.String()
 	if !o.OfWritten() {
-		text += " " + placeText(o.Path)
+		text += " " + pathText(o.Path)
 	}
 	switch {
 	case o.Kind == OpExpire || o.Kind == OpEphemeral:
 		return text + " " + milliseconds(o.Value.Int())
 	case o.Kind == OpKeepWhile:
-		return text + " " + shortened(o.Keeper.String())
+		return text + " " + truncated(o.Keeper.String())
 	case o.Kind == OpOnLeave:
 		return text + " (" + strings.Join(texts(o.Leave), " & ") + ")"
 	case o.Kind.CarriesValue():
-		return text + " " + shortened(o.Value.String())
+		return text + " " + truncated(o.Value.String())
 	}
 	return text
 }
 
-// placeText formats a path, with "." for the root.
-func placeText(path tree.Path) string {
+// pathText formats a path, with "." for the root.
+func pathText(path tree.Path) string {
 	if len(path) == 0 {
 		return "."
 	}
-	return shortened(path.String())
+	return truncated(path.String())
 }
 
 func milliseconds(n int64) string { return fmt.Sprintf("%d ms", n) }

@@ -7,7 +7,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-func TestCommandsHaveATextForPeople(t *testing.T) {
+func TestCommandString(t *testing.T) {
 	stage, restore := restoring()
 	apply := Command{Kind: KindApply, Header: Header{7, 3, 1}, Transaction: Transaction{
 		Conditions: []Condition{{Kind: CondUnmodified, Path: tree.Path{"a"}, Revision: 5}},

@@ -10,17 +10,17 @@ import (
 // one to apply committed commands, and a node can use one to try a transaction
 // before proposing it. A Draft is not safe for concurrent use.
 type Draft struct {
-	edit  *tree.Edit
-	lives lives
+	edit      *tree.Edit
+	lifetimes lifetimeIndex
 	// session is the session ID of the current command.
 	session uint64
 	// created counts the children that the current transaction has made with OpCreate.
 	// The field written is the path that its last operation wrote.
 	created int
 	written tree.Path
-	// young lists the records of items created in the current change. If the same change replaces
+	// newRecords lists the records of items created in the current change. If the same change replaces
 	// such an item, the creation revision cannot distinguish the old item from the new.
-	young []life
+	newRecords []lifetime
 	// emptied lists the objects that the current change has left without children.
 	emptied []tree.Path
 	// view disables cascades. See NewView.
@@ -63,7 +63,7 @@ func NewView(t *tree.Tree) *Draft {
 
 func newDraft(t, held *tree.Tree) *Draft {
 	d := &Draft{edit: t.Edit(), settings: tree.New()}
-	d.lives = lives{held.Edit(), &d.cost}
+	d.lifetimes = lifetimeIndex{held.Edit(), &d.cost}
 	return d
 }
 
@@ -81,7 +81,7 @@ func (d *Draft) EvalWithin(q tree.Query, work int) (tree.Value, bool, error) {
 
 // Hold reports whether all conditions hold in the draft's current state.
 func (d *Draft) Hold(conditions []Condition) bool {
-	_, code, _ := d.decideAll(conditions)
+	_, code, _ := d.evalConditions(conditions)
 	return code == CodeOK
 }
 
@@ -98,14 +98,14 @@ func (d *Draft) Apply(t Transaction) Answer {
 
 // apply is like Apply for a command whose estimated cost has already been charged.
 func (d *Draft) apply(t Transaction) Answer {
-	answer := d.decideAndOperate(t)
+	answer := d.evalAndApply(t)
 	answer.Revision = d.edit.Revision()
 	return answer
 }
 
-func (d *Draft) decideAndOperate(t Transaction) Answer {
+func (d *Draft) evalAndApply(t Transaction) Answer {
 	operations, answer := t.Operations, Answer{}
-	at, code, detail := d.decideAll(t.Conditions)
+	at, code, detail := d.evalConditions(t.Conditions)
 	d.cost.charge((MaxQueryWork - d.work) * queryWorkCost)
 	if code != CodeOK {
 		answer = Answer{Code: code, At: at, Detail: detail}
@@ -117,12 +117,12 @@ func (d *Draft) decideAndOperate(t Transaction) Answer {
 	return d.operateAll(operations, len(t.Conditions), answer)
 }
 
-// decideAll returns CodeOK if all conditions hold, and otherwise the position, code
+// evalConditions returns CodeOK if all conditions hold, and otherwise the position, code
 // and detail of the first that fails.
-func (d *Draft) decideAll(conditions []Condition) (at uint32, code Code, detail uint64) {
+func (d *Draft) evalConditions(conditions []Condition) (at uint32, code Code, detail uint64) {
 	d.work = MaxQueryWork
 	for i, condition := range conditions {
-		if code, detail := d.decide(condition); code != CodeOK {
+		if code, detail := d.evalCondition(condition); code != CodeOK {
 			return uint32(i + 1), code, detail
 		}
 	}
@@ -135,7 +135,7 @@ func (d *Draft) decideAll(conditions []Condition) (at uint32, code Code, detail 
 func (d *Draft) operateAll(operations []Operation, first int, answer Answer) Answer {
 	d.created, d.written = 0, nil
 	d.reasons = Reasons(0).With(reasonOf(len(operations)))
-	backlog := d.backlog()
+	backlog := d.hasBacklog()
 	limited := d.nearQuota(operations)
 	if limited {
 		if over := d.certainlyOverQuota(operations); over != nil {
@@ -146,7 +146,7 @@ func (d *Draft) operateAll(operations []Operation, first int, answer Answer) Ans
 	if len(operations) > 1 || limited {
 		// A single operation is atomic by itself. Skipping the savepoint lets the draft
 		// keep updating its records in place.
-		undo, before = d.undo()
+		undo, before = d.savepoint()
 	}
 	var run setRun
 	for i := range operations {
@@ -170,16 +170,16 @@ func (d *Draft) operateAll(operations []Operation, first int, answer Answer) Ans
 	return answer
 }
 
-// undo sets a savepoint. It returns a function that rolls back to it, and the
+// savepoint sets a savepoint. It returns a function that rolls back to it, and the
 // tree's mark.
-func (d *Draft) undo() (undo func(), present tree.Mark) {
-	mark, held := d.edit.Mark(), d.lives.edit.Mark()
-	young, expelled := len(d.young), len(d.expelled)
+func (d *Draft) savepoint() (undo func(), present tree.Mark) {
+	mark, held := d.edit.Mark(), d.lifetimes.edit.Mark()
+	young, expelled := len(d.newRecords), len(d.expelled)
 	settings, emptied := d.settings, len(d.emptied)
 	return func() {
 		d.edit.Rollback(mark)
-		d.lives.edit.Rollback(held)
-		d.young, d.expelled = d.young[:young], d.expelled[:expelled]
+		d.lifetimes.edit.Rollback(held)
+		d.newRecords, d.expelled = d.newRecords[:young], d.expelled[:expelled]
 		d.settings, d.emptied = settings, d.emptied[:emptied]
 	}, mark
 }
@@ -187,19 +187,19 @@ func (d *Draft) undo() (undo func(), present tree.Mark) {
 // commit finishes the current change, which gets the next revision if it modified the tree.
 func (d *Draft) commit() {
 	d.deleteEmptied()
-	if d.lives.sweepDue() {
+	if d.lifetimes.sweepDue() {
 		d.sweep()
 	}
-	d.young = nil
+	d.newRecords = nil
 	if revision, changed := d.edit.Commit(); changed {
 		d.noteChange(revision)
 	}
-	d.lives.edit.Commit()
+	d.lifetimes.edit.Commit()
 }
 
-// decide returns CodeOK if the condition holds. Otherwise detail is the newest
+// evalCondition returns CodeOK if the condition holds. Otherwise detail is the newest
 // revision at the condition's path, or 0 if the item does not exist.
-func (d *Draft) decide(c Condition) (code Code, detail uint64) {
+func (d *Draft) evalCondition(c Condition) (code Code, detail uint64) {
 	item, ok := d.edit.Get(c.at())
 	switch {
 	case c.Kind == CondMissing && ok:
@@ -207,17 +207,17 @@ func (d *Draft) decide(c Condition) (code Code, detail uint64) {
 	case c.Kind == CondMissing:
 		return CodeOK, 0
 	case c.Kind == CondResult:
-		return d.decideResult(c, item)
+		return d.evalResultCondition(c, item)
 	case !ok:
 		return CodeNotFound, 0
-	case !d.demand(c, item):
+	case !d.satisfies(c, item):
 		return CodeConflict, item.Newest()
 	}
 	return CodeOK, 0
 }
 
-// decideResult evaluates a CondResult. The item at the query's path need not exist.
-func (d *Draft) decideResult(c Condition, item tree.Item) (code Code, detail uint64) {
+// evalResultCondition evaluates a CondResult. The item at the query's path need not exist.
+func (d *Draft) evalResultCondition(c Condition, item tree.Item) (code Code, detail uint64) {
 	level, eval := levelIn(d.settings), d.edit.EvalBounded
 	if level < 1 {
 		d.work = MaxQueryWork
@@ -238,8 +238,8 @@ func (d *Draft) decideResult(c Condition, item tree.Item) (code Code, detail uin
 	return CodeOK, 0
 }
 
-// demand reports whether an existing item satisfies c.
-func (d *Draft) demand(c Condition, item tree.Item) bool {
+// satisfies reports whether an existing item satisfies c.
+func (d *Draft) satisfies(c Condition, item tree.Item) bool {
 	switch c.Kind {
 	case CondUnmodified:
 		return item.Newest() <= c.Revision && c.Revision <= d.edit.Revision()
@@ -248,15 +248,15 @@ func (d *Draft) demand(c Condition, item tree.Item) bool {
 	case CondHeld:
 		return item.Created() == c.Revision
 	case CondEquals:
-		return holds(item, c.Value)
+		return equalsValue(item, c.Value)
 	}
 	return true
 }
 
-// holds reports whether the subtree at item equals value. It stops at the first
+// equalsValue reports whether the subtree at item equals value. It stops at the first
 // difference, so its cost is bounded by the size of the value and not of the
 // subtree.
-func holds(item tree.Item, value tree.Value) bool {
+func equalsValue(item tree.Item, value tree.Value) bool {
 	if item.IsLeaf() {
 		return item.Value().Equal(value)
 	}
@@ -264,7 +264,7 @@ func holds(item tree.Item, value tree.Value) bool {
 		return false
 	}
 	for key, child := range item.Children() {
-		if member, ok := value.Get(key); !ok || !holds(child, member) {
+		if member, ok := value.Get(key); !ok || !equalsValue(child, member) {
 			return false
 		}
 	}
@@ -280,14 +280,14 @@ func (d *Draft) operate(o Operation) (result tree.Value, err error) {
 		}
 	}
 	length := d.arrayLength(o)
-	if result, err = d.change(o); err != nil {
+	if result, err = d.dispatch(o); err != nil {
 		return tree.Value{}, err
 	}
 	if d.written = o.Path; o.Kind == OpCreate {
 		d.written = o.Path.Child(result.Str())
 	}
 	if length < 0 || d.arrayLength(o) < length {
-		d.noteEnds(o)
+		d.endRemoved(o)
 	}
 	d.noteEmptiedBy(o)
 	return result, nil
@@ -303,13 +303,13 @@ func (d *Draft) arrayLength(o Operation) int {
 	return array.Len()
 }
 
-// change is like operate, for an operation whose path is already resolved.
-func (d *Draft) change(o Operation) (result tree.Value, err error) {
+// dispatch is like operate, for an operation whose path is already resolved.
+func (d *Draft) dispatch(o Operation) (result tree.Value, err error) {
 	switch o.Kind {
 	case OpSet:
 		err = d.edit.Set(o.Path, o.Value)
 	case OpInsert:
-		if err = d.keepLeaves(o); err == nil {
+		if err = d.checkNoLeafOnPath(o); err == nil {
 			err = d.edit.Insert(o.Path, o.Value)
 		}
 	case OpUpdate:
@@ -321,21 +321,21 @@ func (d *Draft) change(o Operation) (result tree.Value, err error) {
 	case OpDelete:
 		err = d.edit.Delete(o.Path)
 	case OpExpire:
-		err = d.lend(o)
+		err = d.setLease(o)
 	case OpPersist:
 		err = d.persist(o)
 	case OpKeepWhile:
 		err = d.keepWhile(o)
 	case OpEphemeral:
-		err = d.keepBySession(o)
+		err = d.makeEphemeral(o)
 	case OpOnLeave:
-		err = d.setLeave(o)
+		err = d.setOnLeave(o)
 	case OpDeleteWhenEmpty:
 		err = d.deleteWhenEmpty(o)
 	case OpQuota:
 		err = d.setQuota(o)
 	case OpSettings:
-		d.choose(o.Value)
+		d.updateSettings(o.Value)
 	default:
 		return d.compute(o)
 	}

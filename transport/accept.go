@@ -10,32 +10,32 @@ import (
 // Bounds of the accept loop's exponential backoff after an error such as too many
 // open files.
 const (
-	acceptFirstWait = 5 * time.Millisecond
-	acceptLastWait  = time.Second
+	acceptMinBackoff = 5 * time.Millisecond
+	acceptMaxBackoff = time.Second
 )
 
 // accept accepts connections until the listener is closed, and retries after any
 // other error.
 func (t *Transport) accept() {
-	wait := acceptFirstWait
+	wait := acceptMinBackoff
 	for {
 		raw, err := t.listener.Accept()
 		switch {
 		case err == nil:
-			wait = acceptFirstWait
-			t.receive(raw)
+			wait = acceptMinBackoff
+			t.startConn(raw)
 		case t.ctx.Err() != nil || errors.Is(err, net.ErrClosed):
 			return
 		default:
 			t.log.Warn("cannot accept a connection; retrying", "error", err, "retry", wait)
-			t.pause(wait)
-			wait = min(2*wait, acceptLastWait)
+			t.sleep(wait)
+			wait = min(2*wait, acceptMaxBackoff)
 		}
 	}
 }
 
-// pause sleeps for d or until the transport closes.
-func (t *Transport) pause(d time.Duration) {
+// sleep sleeps for d or until the transport closes.
+func (t *Transport) sleep(d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
@@ -44,27 +44,27 @@ func (t *Transport) pause(d time.Duration) {
 	}
 }
 
-// receive registers an accepted connection and starts a goroutine to serve it.
-func (t *Transport) receive(raw net.Conn) {
+// startConn registers an accepted connection and starts a goroutine to serve it.
+func (t *Transport) startConn(raw net.Conn) {
 	c, err := t.track(raw, "", 0)
 	if err != nil {
 		return
 	}
-	if oldest := t.expect(c); oldest != nil {
+	if oldest := t.addPending(c); oldest != nil {
 		oldest.Close()
 	}
-	if !t.start(func() { t.attend(c) }) {
+	if !t.start(func() { t.serveConn(c) }) {
 		c.Close()
 	}
 }
 
-// expect registers a connection whose handshake is pending. If there are too many,
+// addPending registers a connection whose handshake is pending. If there are too many,
 // it returns the oldest for the caller to close. A member completes its handshake
 // quickly, so idle connections from other hosts cannot lock it out.
-func (t *Transport) expect(c *conn) (oldest *conn) {
+func (t *Transport) addPending(c *conn) (oldest *conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(t.mu.greeting) == maxGreetings {
+	if len(t.mu.greeting) == maxPendingHandshakes {
 		oldest = t.mu.greeting[0]
 		t.mu.greeting = slices.Delete(t.mu.greeting, 0, 1)
 	}
@@ -72,9 +72,9 @@ func (t *Transport) expect(c *conn) (oldest *conn) {
 	return oldest
 }
 
-// heard unregisters a pending connection. It returns false if the connection was
+// removePending unregisters a pending connection. It returns false if the connection was
 // already evicted.
-func (t *Transport) heard(c *conn) bool {
+func (t *Transport) removePending(c *conn) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	at := slices.Index(t.mu.greeting, c)
@@ -85,10 +85,10 @@ func (t *Transport) heard(c *conn) bool {
 	return true
 }
 
-// attend performs the handshake on an accepted connection and serves it until it
+// serveConn performs the handshake on an accepted connection and serves it until it
 // closes. A Raft connection is handed over to Raft instead.
-func (t *Transport) attend(c *conn) {
-	p, err := t.welcome(c)
+func (t *Transport) serveConn(c *conn) {
+	p, err := t.acceptHandshake(c)
 	switch {
 	case err != nil:
 		c.Close()

@@ -45,14 +45,14 @@ func (t *Transport) callSelf(ctx context.Context, kind Kind, body []byte) outcom
 	if size > t.cfg.MaxBodyBytes {
 		return outcome{err: tooLarge("request", size, t.cfg.MaxBodyBytes)}
 	}
-	if err := t.own.acquire(ctx, size); err != nil {
+	if err := t.localWindow.acquire(ctx, size); err != nil {
 		return outcome{err: causeOr(t.ctx, err)}
 	}
 	handling, cancel := context.WithCancel(t.ctx)
 	done := make(chan outcome, 1)
 	started := t.start(func() {
 		defer cancel()
-		defer t.own.release(size)
+		defer t.localWindow.release(size)
 		done <- t.handleSelf(handling, kind, body)
 	})
 	if !started {

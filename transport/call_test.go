@@ -87,7 +87,7 @@ func TestCallReturnsTheTextOfTheHandlersError(t *testing.T) {
 				w.open("b")
 				for _, length := range []int{0, 10, MaxErrorBytes, MaxErrorBytes + 1} {
 					text := bytes.Repeat([]byte("x"), length)
-					_, err := a.Call(w.Context(), to, kindRefuse, text)
+					_, err := a.Call(w.Context(), to, kindError, text)
 					remote, ok := errors.AsType[*RemoteError](err)
 					if !ok || remote.Text != string(text[:min(length, MaxErrorBytes)]) {
 						w.Fatalf("text of %d bytes: %v", length, err)
@@ -175,7 +175,7 @@ func TestResponsesComeInTheOrderInWhichHandlersReturn(t *testing.T) {
 	})
 }
 
-func TestContextOfTheHandlerEndsWithTheCallers(t *testing.T) {
+func TestCancellationReachesTheHandler(t *testing.T) {
 	for _, to := range []string{"a", "b"} {
 		t.Run("at node "+to, func(t *testing.T) {
 			inWorld(t, func(w *world) {
@@ -203,7 +203,7 @@ func TestContextOfTheHandlerEndsWithTheCallers(t *testing.T) {
 	}
 }
 
-func TestLateAnswerIsDropped(t *testing.T) {
+func TestLateResponseIsDropped(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a := w.open("a")
 		w.open("b")
@@ -263,7 +263,7 @@ func TestRequestsAreBoundedOnTheCallingSide(t *testing.T) {
 	}
 }
 
-func TestCallThatEndsWhileItWaitsForItsPlaceWasNotSent(t *testing.T) {
+func TestCallCancelledWhileWaitingForTheWindowIsNotSent(t *testing.T) {
 	for _, to := range []string{"a", "b"} {
 		t.Run("at node "+to, func(t *testing.T) {
 			inWorld(t, func(w *world) {
@@ -294,7 +294,7 @@ func blockWriter(w *world, a *Transport) (large <-chan error) {
 	return large
 }
 
-func TestCallThatEndsInTheQueueWasNotSent(t *testing.T) {
+func TestCallCancelledInTheQueueIsNotSent(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a := w.open("a")
 		w.open("b")
@@ -310,7 +310,7 @@ func TestCallThatEndsInTheQueueWasNotSent(t *testing.T) {
 	})
 }
 
-func TestConnectionLossTellsWhatWasSent(t *testing.T) {
+func TestConnectionLossReportsWhatWasSent(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a := w.open("a")
 		w.open("b")
@@ -327,7 +327,7 @@ func TestConnectionLossTellsWhatWasSent(t *testing.T) {
 	})
 }
 
-func TestConnectionLossEndsTheWaitForAPlace(t *testing.T) {
+func TestConnectionLossUnblocksWindowWaiters(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a := w.open("a")
 		w.open("b", func(cfg *Config) { cfg.MaxRequests = 1 })
@@ -341,7 +341,7 @@ func TestConnectionLossEndsTheWaitForAPlace(t *testing.T) {
 	})
 }
 
-func TestCallWithAnEndedContextIsNotSent(t *testing.T) {
+func TestCallWithACancelledContextIsNotSent(t *testing.T) {
 	for _, to := range []string{"a", "b"} {
 		t.Run("to node "+to, func(t *testing.T) {
 			inWorld(t, func(w *world) {
@@ -379,7 +379,7 @@ func TestConcurrentCallsShareOneDial(t *testing.T) {
 	})
 }
 
-func TestEveryDialAsksWhereTheNodeIs(t *testing.T) {
+func TestEveryDialResolvesTheAddress(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a := w.open("a")
 		w.open("b").Close()
@@ -413,7 +413,7 @@ func TestNodeThatMovedSilentlyIsFoundAgain(t *testing.T) {
 	})
 }
 
-func TestIdleConnectionStays(t *testing.T) {
+func TestIdleConnectionStaysOpen(t *testing.T) {
 	inWorld(t, func(w *world) {
 		counted := &countingNetwork{Network: w.net.Host("a")}
 		a := w.open("a", func(cfg *Config) { cfg.Network = counted })
@@ -427,7 +427,7 @@ func TestIdleConnectionStays(t *testing.T) {
 	})
 }
 
-func TestSilentCallerEndsItsRequests(t *testing.T) {
+func TestIdleTimeoutCancelsHandlers(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a, b := w.open("a"), w.open("b")
 		ended := make(chan time.Time, 1)

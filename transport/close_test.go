@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestCloseEndsCallsAndWaitsForHandlers(t *testing.T) {
+func TestCloseFailsCallsAndWaitsForHandlers(t *testing.T) {
 	for _, to := range []string{"a", "b"} {
 		t.Run("with calls to node "+to, func(t *testing.T) {
 			inWorld(t, func(w *world) {
@@ -40,7 +40,7 @@ func TestCloseEndsCallsAndWaitsForHandlers(t *testing.T) {
 	}
 }
 
-func TestCloseEndsTheWaitForAPlaceAtOnce(t *testing.T) {
+func TestCloseUnblocksWindowWaiters(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a := w.open("a", func(cfg *Config) { cfg.MaxRequests = 1 })
 		a.Handle(7, func(context.Context, string, []byte) ([]byte, error) {
@@ -62,7 +62,7 @@ func TestCloseEndsTheWaitForAPlaceAtOnce(t *testing.T) {
 	})
 }
 
-func TestCloseMayBeCalledAgain(t *testing.T) {
+func TestCloseIsIdempotent(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a := w.open("a")
 		w.open("b")
@@ -89,7 +89,7 @@ func TestCloseMayBeCalledAgain(t *testing.T) {
 	})
 }
 
-func TestCloseEndsADial(t *testing.T) {
+func TestCloseInterruptsADial(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a := w.open("a")
 		w.open("b")
@@ -113,7 +113,7 @@ func TestCloseEndsADial(t *testing.T) {
 	})
 }
 
-func TestCloseIsSilentInTheLog(t *testing.T) {
+func TestCloseLogsNothing(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a := w.open("a")
 		b := w.open("b")

@@ -129,7 +129,7 @@ func (c Config) Validate() error {
 		validName("ID", c.ID),
 		need("Listen", c.Listen != ""),
 		need("Resolve", c.Resolve != nil),
-		c.ownCertificate(),
+		c.checkCertificate(),
 		atLeast("HandshakeTimeout", int64(c.HandshakeTimeout), 1),
 		atLeast("SilenceTimeout", int64(c.SilenceTimeout), int64(time.Millisecond)),
 		atLeast("MaxBodyBytes", int64(c.MaxBodyBytes), 1),
@@ -142,9 +142,9 @@ func (c Config) Validate() error {
 	))
 }
 
-// ownCertificate returns an error if TLS is configured without a certificate for this node's ID.
+// checkCertificate returns an error if TLS is configured without a certificate for this node's ID.
 // Every peer would reject such a node.
-func (c Config) ownCertificate() error {
+func (c Config) checkCertificate() error {
 	network, ok := c.Network.(TLS)
 	switch {
 	case !ok:

@@ -51,7 +51,7 @@ func TestOpenNamesEveryWrongField(t *testing.T) {
 	}
 }
 
-func TestOpenAtATakenAddress(t *testing.T) {
+func TestOpenWithAddressInUse(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.open("a")
 		_, err := Open(w.Context(), Config{

@@ -27,7 +27,7 @@ type conn struct {
 // Close closes the connection. Later calls return the same result as the first.
 func (c *conn) Close() error {
 	c.closing.Do(func() {
-		c.t.forget(c)
+		c.t.untrack(c)
 		c.closeError = c.Conn.Close()
 	})
 	return c.closeError
@@ -57,7 +57,7 @@ func (t *Transport) admit(c *conn, peer string, stream streamType) error {
 	case !tracked:
 		return ErrClosed
 	case t.mu.accepted >= t.cfg.MaxConns:
-		return refuse(refusedBusy, "the limit of %d incoming connections is reached", t.mu.accepted)
+		return reject(rejectedBusy, "the limit of %d incoming connections is reached", t.mu.accepted)
 	}
 	c.peer, c.stream = peer, stream
 	c.accepted = true
@@ -65,9 +65,9 @@ func (t *Transport) admit(c *conn, peer string, stream streamType) error {
 	return nil
 }
 
-// forget unregisters a connection. It acquires t.mu, so no connection may be closed while that lock
+// untrack unregisters a connection. It acquires t.mu, so no connection may be closed while that lock
 // is held.
-func (t *Transport) forget(c *conn) {
+func (t *Transport) untrack(c *conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if _, tracked := t.mu.conns[c]; !tracked {

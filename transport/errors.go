@@ -122,7 +122,7 @@ func (e *CallError) OutcomeUnknown() bool {
 // and [ErrBusy], and when either node rejected the other's certificate.
 func (e *CallError) Reached() bool {
 	_, answered := errors.AsType[*RemoteError](e.Err)
-	return answered || refusedCertificate(e.To, e.Err) || errors.Is(e.Err, ErrNoHandler) ||
+	return answered || certificateRejected(e.To, e.Err) || errors.Is(e.Err, ErrNoHandler) ||
 		errors.Is(e.Err, ErrUnknownPeer) || errors.Is(e.Err, ErrVersion) || errors.Is(e.Err, ErrBusy)
 }
 

@@ -28,7 +28,7 @@ const (
 	frameTypeAt      = 4
 	frameKindAt      = 5
 	frameIDAt        = 6
-	frameSumAt       = 14
+	frameChecksumAt  = 14
 )
 
 // readChunkBytes is the initial allocation for a frame body. It bounds the memory used by a peer
@@ -47,13 +47,13 @@ type frame struct {
 	id   uint64
 	body []byte
 
-	// holds is set in a reply to the size of its request, which is released from the window just
+	// requestBytes is set in a reply to the size of its request, which is released from the window just
 	// before the reply is written. It is not transmitted.
-	holds int
+	requestBytes int
 }
 
-// isAnswer reports whether f completes a request, as a response or a failure.
-func (f frame) isAnswer() bool { return f.typ == frameResponse || f.typ == frameFailure }
+// isReply reports whether f completes a request, as a response or a failure.
+func (f frame) isReply() bool { return f.typ == frameResponse || f.typ == frameFailure }
 
 // writeFrame writes f to w without flushing. Errors of a bufio.Writer are sticky.
 func writeFrame(w *bufio.Writer, f frame) error {
@@ -63,7 +63,7 @@ func writeFrame(w *bufio.Writer, f frame) error {
 	header[frameTypeAt] = byte(f.typ)
 	header[frameKindAt] = byte(f.kind)
 	binary.BigEndian.PutUint64(header[frameIDAt:], f.id)
-	binary.BigEndian.PutUint32(header[frameSumAt:], frameSum(header, f.body))
+	binary.BigEndian.PutUint32(header[frameChecksumAt:], frameChecksum(header, f.body))
 	if _, err := w.Write(header); err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func writeFrame(w *bufio.Writer, f frame) error {
 func readFrame(r *bufio.Reader, limit int) (frame, error) {
 	peeked, err := r.Peek(frameHeaderBytes)
 	if err != nil {
-		return frame{}, cutOff(err, len(peeked))
+		return frame{}, unexpectedEOF(err, len(peeked))
 	}
 	header := [frameHeaderBytes]byte(peeked)
 	r.Discard(frameHeaderBytes)
@@ -91,9 +91,9 @@ func readFrame(r *bufio.Reader, limit int) (frame, error) {
 		return frame{}, fmt.Errorf("%w: frame body has %d bytes, the limit is %d", ErrMalformed, length, limit)
 	}
 	if f.body, err = readBody(r, int(length)); err != nil {
-		return frame{}, cutOff(err, frameHeaderBytes)
+		return frame{}, unexpectedEOF(err, frameHeaderBytes)
 	}
-	if sum := binary.BigEndian.Uint32(header[frameSumAt:]); sum != frameSum(header[:], f.body) {
+	if sum := binary.BigEndian.Uint32(header[frameChecksumAt:]); sum != frameChecksum(header[:], f.body) {
 		return frame{}, fmt.Errorf("%w: checksum mismatch in frame %d", ErrMalformed, f.id)
 	}
 	return f, nil
@@ -114,13 +114,13 @@ func readBody(r *bufio.Reader, n int) ([]byte, error) {
 	}
 }
 
-// frameSum returns the CRC-32C of the header, without its checksum field, and the body.
-func frameSum(header, body []byte) uint32 {
-	return crc32.Update(crc32.Checksum(header[:frameSumAt], castagnoli), castagnoli, body)
+// frameChecksum returns the CRC-32C of the header, without its checksum field, and the body.
+func frameChecksum(header, body []byte) uint32 {
+	return crc32.Update(crc32.Checksum(header[:frameChecksumAt], castagnoli), castagnoli, body)
 }
 
-// cutOff converts io.EOF to io.ErrUnexpectedEOF if part of a message was already read.
-func cutOff(err error, done int) error {
+// unexpectedEOF converts io.EOF to io.ErrUnexpectedEOF if part of a message was already read.
+func unexpectedEOF(err error, done int) error {
 	if err == io.EOF && done > 0 {
 		return io.ErrUnexpectedEOF
 	}

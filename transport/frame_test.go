@@ -9,7 +9,7 @@ import (
 	"testing/iotest"
 )
 
-func TestFramesComeBackAsTheyWere(t *testing.T) {
+func TestFrameRoundTrip(t *testing.T) {
 	tests := []struct {
 		name string
 		frame
@@ -39,7 +39,7 @@ func sameFrame(a, b frame) bool {
 }
 
 // Every flipped bit is detected, by the size limit, an unexpected EOF or the checksum.
-func TestDamagedFrameIsNotRead(t *testing.T) {
+func TestCorruptFrameIsRejected(t *testing.T) {
 	whole := encodeFrame(frame{typ: frameRequest, kind: 3, id: 17, body: []byte("some body")})
 	for bit := range 8 * len(whole) {
 		damaged := bytes.Clone(whole)
@@ -50,7 +50,7 @@ func TestDamagedFrameIsNotRead(t *testing.T) {
 	}
 }
 
-func TestFrameThatEndsEarly(t *testing.T) {
+func TestTruncatedFrame(t *testing.T) {
 	whole := encodeFrame(frame{typ: frameRequest, body: []byte("some body")})
 	for n := range whole {
 		want := io.ErrUnexpectedEOF
@@ -63,7 +63,7 @@ func TestFrameThatEndsEarly(t *testing.T) {
 	}
 }
 
-func TestAnnouncedBodyCostsNoMemoryBeforeItComes(t *testing.T) {
+func TestBodyIsAllocatedAsItArrives(t *testing.T) {
 	whole := encodeFrame(frame{typ: frameRequest, body: make([]byte, 1<<20)})
 	r := bufio.NewReader(bytes.NewReader(whole[:100]))
 	r.Discard(frameHeaderBytes)
@@ -94,7 +94,7 @@ func FuzzFrame(f *testing.F) {
 	})
 }
 
-func TestFailuresComeBackAsTheyWere(t *testing.T) {
+func TestFailureRoundTrip(t *testing.T) {
 	for _, want := range []failure{{code: failedHandler, text: "text"}, {code: failedKind}, {code: 200, text: "later"}} {
 		got, err := decodeFailure(want.encode())
 		if err != nil || *got != want {
@@ -111,7 +111,7 @@ func TestNumbersOnTheWire(t *testing.T) {
 	for name, test := range map[string]struct{ got, want []byte }{
 		"frames":   {[]byte{byte(frameRequest), byte(frameResponse), byte(frameFailure), byte(frameCancel), byte(framePing), byte(framePong)}, []byte{1, 2, 3, 4, 5, 6}},
 		"failures": {[]byte{byte(failedHandler), byte(failedKind), byte(failedTooLarge)}, []byte{1, 2, 3}},
-		"refusals": {[]byte{byte(accepted), byte(refusedVersion), byte(refusedCluster), byte(refusedNode), byte(refusedPeer), byte(refusedBusy)}, []byte{0, 1, 2, 3, 4, 5}},
+		"refusals": {[]byte{byte(accepted), byte(rejectedVersion), byte(rejectedCluster), byte(rejectedNode), byte(rejectedPeer), byte(rejectedBusy)}, []byte{0, 1, 2, 3, 4, 5}},
 		"streams":  {[]byte{byte(streamRaft), byte(streamRequests)}, []byte{1, 2}},
 		"failure":  {(&failure{code: failedTooLarge, text: "no"}).encode(), []byte{3, 'n', 'o'}},
 	} {

@@ -17,9 +17,9 @@ const (
 	// maxGuests limits concurrent guest requests. Further ones get an error. Guests do
 	// not count towards Config.MaxConns.
 	maxGuests = 16
-	// guestPatience is the timeout of a guest handler. It is long because a join
+	// guestTimeout is the timeout of a guest handler. It is long because a join
 	// request may have to wait for an election.
-	guestPatience = 30 * time.Second
+	guestTimeout = 30 * time.Second
 )
 
 // Ask sends one request to the node at address on behalf of a node that has not
@@ -44,7 +44,7 @@ func Ask(ctx context.Context, network Network, from, address string, kind Kind, 
 		return nil, causeOr(ctx, err)
 	}
 	defer c.Close()
-	if _, err := introduce(ctx, c, preface{stream: streamGuest, maxBody: maxGuestBytes, from: from}); err != nil {
+	if _, err := sendHandshake(ctx, c, handshakeRequest{stream: streamGuest, maxBody: maxGuestBytes, from: from}); err != nil {
 		return nil, fmt.Errorf("handshake at %s: %w", address, err)
 	}
 	defer context.AfterFunc(ctx, func() { c.SetDeadline(longAgo) })()
@@ -53,9 +53,9 @@ func Ask(ctx context.Context, network Network, from, address string, kind Kind, 
 }
 
 // exchange sends one request on c and reads the response.
-func exchange(c net.Conn, question frame) ([]byte, error) {
+func exchange(c net.Conn, request frame) ([]byte, error) {
 	w := bufio.NewWriter(c)
-	if err := writeFrame(w, question); err != nil {
+	if err := writeFrame(w, request); err != nil {
 		return nil, err
 	}
 	if err := w.Flush(); err != nil {
@@ -65,9 +65,9 @@ func exchange(c net.Conn, question frame) ([]byte, error) {
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrConnLost, err)
-	case f.typ == frameResponse && f.id == question.id:
+	case f.typ == frameResponse && f.id == request.id:
 		return f.body, nil
-	case f.typ == frameFailure && f.id == question.id:
+	case f.typ == frameFailure && f.id == request.id:
 		failed, err := decodeFailure(f.body)
 		if err != nil {
 			return nil, err
@@ -90,18 +90,18 @@ func (t *Transport) HandleGuests(kind Kind, h Handler) {
 }
 
 // serveGuest serves a guest's single request and closes the connection.
-func (t *Transport) serveGuest(c *conn, p preface) {
+func (t *Transport) serveGuest(c *conn, p handshakeRequest) {
 	defer c.Close()
 	c.SetDeadline(time.Now().Add(t.cfg.HandshakeTimeout))
-	if oldest := t.expect(c); oldest != nil {
+	if oldest := t.addPending(c); oldest != nil {
 		oldest.Close() // an idle guest counts as a pending handshake
 	}
-	question, err := readFrame(bufio.NewReader(c), maxGuestBytes)
-	if !t.heard(c) || err != nil || question.typ != frameRequest {
+	request, err := readFrame(bufio.NewReader(c), maxGuestBytes)
+	if !t.removePending(c) || err != nil || request.typ != frameRequest {
 		return
 	}
-	reply := frame{typ: frameResponse, kind: question.kind, id: question.id}
-	response, failed := t.answerGuest(p, question)
+	reply := frame{typ: frameResponse, kind: request.kind, id: request.id}
+	response, failed := t.handleGuest(p, request)
 	if reply.body = response; failed != nil {
 		reply.typ, reply.body = frameFailure, failed.encode()
 	}
@@ -112,14 +112,14 @@ func (t *Transport) serveGuest(c *conn, p preface) {
 	}
 }
 
-func (t *Transport) answerGuest(p preface, question frame) ([]byte, *failure) {
+func (t *Transport) handleGuest(p handshakeRequest, request frame) ([]byte, *failure) {
 	select {
 	case t.guests <- struct{}{}:
 		defer func() { <-t.guests }()
 	default:
 		return nil, &failure{code: failedHandler, text: fmt.Sprintf("%v: already serving %d non-member requests; retry later", ErrBusy, maxGuests)}
 	}
-	ctx, cancel := context.WithTimeout(t.ctx, guestPatience)
+	ctx, cancel := context.WithTimeout(t.ctx, guestTimeout)
 	defer cancel()
-	return respond(ctx, t.guestHandlers[question.kind].Load(), p.from, question.body, min(p.maxBody, maxGuestBytes))
+	return respond(ctx, t.guestHandlers[request.kind].Load(), p.from, request.body, min(p.maxBody, maxGuestBytes))
 }

@@ -9,13 +9,13 @@ import (
 	"time"
 )
 
-func TestGuestIsAnsweredOnlyWhatIsForGuests(t *testing.T) {
+func TestGuestsReachOnlyGuestHandlers(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a := w.open("a")
 		a.HandleGuests(kindEcho, func(_ context.Context, from string, body []byte) ([]byte, error) {
 			return append([]byte(from+": "), body...), nil
 		})
-		a.HandleGuests(kindRefuse, func(context.Context, string, []byte) ([]byte, error) { return nil, errors.New("not you") })
+		a.HandleGuests(kindError, func(context.Context, string, []byte) ([]byte, error) { return nil, errors.New("not you") })
 		stranger := w.net.Host("stranger")
 		ask := func(kind Kind) (string, error) {
 			answer, err := Ask(w.Context(), stranger, "s", "a:1", kind, []byte("hello"))
@@ -24,7 +24,7 @@ func TestGuestIsAnsweredOnlyWhatIsForGuests(t *testing.T) {
 		if answer, err := ask(kindEcho); err != nil || answer != "s: hello" {
 			t.Errorf("answer %q, %v", answer, err)
 		}
-		if _, err := ask(kindRefuse); err == nil || err.Error() != "not you" {
+		if _, err := ask(kindError); err == nil || err.Error() != "not you" {
 			t.Errorf("a refusal is told as %v", err)
 		}
 		if _, err := ask(kindLarge); !errors.Is(err, ErrNoHandler) {
@@ -33,20 +33,20 @@ func TestGuestIsAnsweredOnlyWhatIsForGuests(t *testing.T) {
 	})
 }
 
-// The test opens more than maxGreetings guest connections and sends no request on any of them.
-func TestGuestsThatSayNothingHoldNobodyUp(t *testing.T) {
+// The test opens more than maxPendingHandshakes guest connections and sends no request on any of them.
+func TestIdleGuestsBlockNobody(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a := w.open("a")
 		w.open("b")
 		a.HandleGuests(kindEcho, echo)
 		a.HandleGuests(kindWait, waitForEnd)
-		for range 2 * maxGreetings {
-			if _, err := w.connect("a").Write(preface{stream: streamGuest, maxBody: 1, from: "s"}.encode()); err != nil {
+		for range 2 * maxPendingHandshakes {
+			if _, err := w.connect("a").Write(handshakeRequest{stream: streamGuest, maxBody: 1, from: "s"}.encode()); err != nil {
 				t.Fatal(err)
 			}
 		}
 		synctest.Wait()
-		if n := a.Stats().Conns; n > maxGreetings {
+		if n := a.Stats().Conns; n > maxPendingHandshakes {
 			t.Errorf("%d guests that say nothing are waited for", n)
 		}
 		if _, err := Ask(w.Context(), w.net.Host("stranger"), "s", "a:1", kindEcho, nil); err != nil {
@@ -62,7 +62,7 @@ func TestGuestsThatSayNothingHoldNobodyUp(t *testing.T) {
 			t.Errorf("with all places taken: %v, want busy", err)
 		}
 		w.mustCall(a, "b")
-		time.Sleep(2 * guestPatience)
+		time.Sleep(2 * guestTimeout)
 	})
 }
 

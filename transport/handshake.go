@@ -14,23 +14,23 @@ var longAgo = time.Unix(1, 0)
 
 // dial connects to a node and performs the handshake. It blocks until ctx is done, for at most
 // Config.HandshakeTimeout. If it fails, nothing but the handshake request has been sent.
-func (t *Transport) dial(ctx context.Context, id string, stream streamType) (*conn, terms, error) {
+func (t *Transport) dial(ctx context.Context, id string, stream streamType) (*conn, serverLimits, error) {
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.HandshakeTimeout)
 	defer cancel()
 	address, ok := t.cfg.Resolve(id)
 	if !ok {
 		err := fmt.Errorf("%w: %q", ErrNoAddress, id)
-		t.journal.note(relation{eventDial, stream, id}, err)
-		return nil, terms{}, err
+		t.stateLog.record(stateKey{eventDial, stream, id}, err)
+		return nil, serverLimits{}, err
 	}
-	c, limits, err := t.dialFirst(ctx, t.addresses(id, address), preface{
+	c, limits, err := t.dialFirst(ctx, t.addresses(id, address), handshakeRequest{
 		stream:  stream,
 		maxBody: t.cfg.MaxBodyBytes,
 		cluster: t.cfg.Cluster,
 		from:    t.cfg.ID,
 		to:      id,
 	})
-	t.journal.note(relation{eventDial, stream, id}, err, "address", address)
+	t.stateLog.record(stateKey{eventDial, stream, id}, err, "address", address)
 	return c, limits, err
 }
 
@@ -50,7 +50,7 @@ func (t *Transport) addresses(id, first string) []string {
 // dialFirst dials all addresses concurrently, because a stale one may block until
 // ctx is done, and returns the first connection that completes its handshake. It
 // waits for every dial to return.
-func (t *Transport) dialFirst(ctx context.Context, addresses []string, p preface) (*conn, terms, error) {
+func (t *Transport) dialFirst(ctx context.Context, addresses []string, p handshakeRequest) (*conn, serverLimits, error) {
 	if len(addresses) == 1 {
 		return t.dialAt(ctx, addresses[0], p)
 	}
@@ -59,7 +59,7 @@ func (t *Transport) dialFirst(ctx context.Context, addresses []string, p preface
 	var first struct {
 		sync.Mutex
 		c      *conn
-		limits terms
+		limits serverLimits
 		err    error
 	}
 	var dials sync.WaitGroup
@@ -83,55 +83,55 @@ func (t *Transport) dialFirst(ctx context.Context, addresses []string, p preface
 	}
 	dials.Wait()
 	if first.c == nil {
-		return nil, terms{}, first.err
+		return nil, serverLimits{}, first.err
 	}
 	return first.c, first.limits, nil
 }
 
 // dialAt connects to address and performs the handshake. It registers the connection first, so that
 // Close interrupts the handshake.
-func (t *Transport) dialAt(ctx context.Context, address string, p preface) (*conn, terms, error) {
+func (t *Transport) dialAt(ctx context.Context, address string, p handshakeRequest) (*conn, serverLimits, error) {
 	raw, err := t.cfg.Network.Dial(ctx, address)
 	if err != nil {
-		return nil, terms{}, causeOr(ctx, err)
+		return nil, serverLimits{}, causeOr(ctx, err)
 	}
 	c, err := t.track(raw, p.to, p.stream)
 	if err != nil {
-		return nil, terms{}, err
+		return nil, serverLimits{}, err
 	}
-	if err := confirm(raw, p.to); err != nil {
+	if err := verifyPeerID(raw, p.to); err != nil {
 		c.Close()
-		return nil, terms{}, fmt.Errorf("%w: %s: %w", ErrWrongNode, address, err)
+		return nil, serverLimits{}, fmt.Errorf("%w: %s: %w", ErrWrongNode, address, err)
 	}
-	limits, err := introduce(ctx, c, p)
+	limits, err := sendHandshake(ctx, c, p)
 	if err != nil {
 		c.Close()
-		return nil, terms{}, fmt.Errorf("handshake at %s: %w", address, afterProof(raw, err))
+		return nil, serverLimits{}, fmt.Errorf("handshake at %s: %w", address, markAuthenticated(raw, err))
 	}
 	return c, limits, nil
 }
 
-// introduce sends the handshake request and waits for the response until ctx is
+// sendHandshake sends the handshake request and waits for the response until ctx is
 // done. It fails if ctx is done just as the response arrives, because the
 // connection would be left with an expired deadline.
-func introduce(ctx context.Context, c net.Conn, p preface) (terms, error) {
+func sendHandshake(ctx context.Context, c net.Conn, p handshakeRequest) (serverLimits, error) {
 	stop := context.AfterFunc(ctx, func() { c.SetDeadline(longAgo) })
 	defer stop()
 	if _, err := c.Write(p.encode()); err != nil {
-		return terms{}, causeOr(ctx, err)
+		return serverLimits{}, causeOr(ctx, err)
 	}
-	a, err := readAnswer(c)
+	a, err := readHandshakeResponse(c)
 	switch {
 	case err != nil:
-		return terms{}, causeOr(ctx, err)
+		return serverLimits{}, causeOr(ctx, err)
 	case !stop():
-		return terms{}, context.Cause(ctx)
+		return serverLimits{}, context.Cause(ctx)
 	case a.code != accepted:
-		return terms{}, &refusal{code: a.code, detail: a.detail}
+		return serverLimits{}, &rejection{code: a.code, detail: a.detail}
 	case a.maxBody < 1 || a.maxRequests < 1 || a.maxRequestBytes < a.maxBody:
-		return terms{}, fmt.Errorf("%w: handshake response has invalid limits", ErrMalformed)
+		return serverLimits{}, fmt.Errorf("%w: handshake response has invalid limits", ErrMalformed)
 	}
-	return a.terms, nil
+	return a.serverLimits, nil
 }
 
 // causeOr returns the context's cause if ctx is done, because err may be only a consequence of
@@ -143,26 +143,26 @@ func causeOr(ctx context.Context, err error) error {
 	return err
 }
 
-// welcome performs the accepting side of the handshake within
+// acceptHandshake performs the accepting side of the handshake within
 // Config.HandshakeTimeout. A peer that does not speak the protocol gets no
 // response.
-func (t *Transport) welcome(c *conn) (preface, error) {
+func (t *Transport) acceptHandshake(c *conn) (handshakeRequest, error) {
 	c.SetDeadline(time.Now().Add(t.cfg.HandshakeTimeout))
-	p, err := readPreface(c)
-	if !t.heard(c) {
-		err = fmt.Errorf("%w: more than %d handshakes in progress", ErrBusy, maxGreetings)
+	p, err := readHandshakeRequest(c)
+	if !t.removePending(c) {
+		err = fmt.Errorf("%w: more than %d handshakes in progress", ErrBusy, maxPendingHandshakes)
 	}
 	if err == nil {
-		err = t.examine(c, p)
+		err = t.checkHandshake(c, p)
 	}
-	t.journal.note(relation{eventAccept, p.stream, p.from}, err, "address", c.RemoteAddr().String())
-	reply := answer{code: accepted, terms: t.terms()}
+	t.stateLog.record(stateKey{eventAccept, p.stream, p.from}, err, "address", c.RemoteAddr().String())
+	reply := handshakeResponse{code: accepted, serverLimits: t.limits()}
 	if err != nil {
-		r := refusalOf(err)
+		r := rejectionOf(err)
 		if r == nil {
 			return p, err
 		}
-		reply = answer{code: r.code, detail: r.detail}
+		reply = handshakeResponse{code: r.code, detail: r.detail}
 	}
 	if _, writeErr := c.Write(reply.encode()); err == nil {
 		err = writeErr
@@ -171,35 +171,35 @@ func (t *Transport) welcome(c *conn) (preface, error) {
 	return p, err
 }
 
-// examine decides whether to accept a valid handshake request, and counts the
+// checkHandshake decides whether to accept a valid handshake request, and counts the
 // connection if so. It checks the certificate first, so that an impostor learns
 // nothing, and then the cluster ID, without which node IDs mean nothing. A
 // duplicate of this node's own ID needs a separate check, because that ID is in the
 // member list.
-func (t *Transport) examine(c *conn, p preface) error {
-	if err := confirm(c.Conn, p.from); err != nil {
-		return refuse(refusedPeer, "%v", err)
+func (t *Transport) checkHandshake(c *conn, p handshakeRequest) error {
+	if err := verifyPeerID(c.Conn, p.from); err != nil {
+		return reject(rejectedPeer, "%v", err)
 	}
 	switch {
 	case p.stream == streamGuest:
 		return nil // a guest knows neither the cluster ID nor this node's ID
 	case p.cluster != t.cfg.Cluster:
-		return refuse(refusedCluster, "the listening node is in cluster %q, the dialing node in %q", t.cfg.Cluster, p.cluster)
+		return reject(rejectedCluster, "the listening node is in cluster %q, the dialing node in %q", t.cfg.Cluster, p.cluster)
 	case p.to != t.cfg.ID:
-		return refuse(refusedNode, "reached node %q instead of %q", t.cfg.ID, p.to)
+		return reject(rejectedNode, "reached node %q instead of %q", t.cfg.ID, p.to)
 	case p.from == t.cfg.ID:
-		return refuse(refusedPeer, "two nodes have the ID %q; give each node a unique ID", p.from)
+		return reject(rejectedPeer, "two nodes have the ID %q; give each node a unique ID", p.from)
 	case !t.cfg.Known(p.from), p.stream == streamRaft && !t.cfg.Heeded(p.from):
-		return refuse(refusedPeer, "%q is not a member according to the listening node", p.from)
+		return reject(rejectedPeer, "%q is not a member according to the listening node", p.from)
 	case p.stream == streamRaft && t.streamLayer() == nil:
-		return refuse(refusedBusy, "Raft is not running on the listening node")
+		return reject(rejectedBusy, "Raft is not running on the listening node")
 	}
 	return t.admit(c, p.from, p.stream)
 }
 
-// terms returns the limits that this node announces.
-func (t *Transport) terms() terms {
-	return terms{
+// limits returns the limits that this node announces.
+func (t *Transport) limits() serverLimits {
+	return serverLimits{
 		maxBody:         t.cfg.MaxBodyBytes,
 		maxRequests:     t.cfg.MaxRequests,
 		maxRequestBytes: t.cfg.MaxRequestBytes,

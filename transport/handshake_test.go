@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-func TestPeersThatDoNotBelongTogetherRefuseEachOther(t *testing.T) {
+func TestMismatchedPeersAreRejected(t *testing.T) {
 	tests := []struct {
 		name   string
 		dialer func(*Config)
@@ -64,19 +64,19 @@ func optional(edit func(*Config)) func(*Config) {
 	return edit
 }
 
-func TestNodesWithTheSameIDRefuseEachOther(t *testing.T) {
+func TestDuplicateNodeIDIsRejected(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.open("a")
 		stranger := w.connect("a")
-		stranger.Write(preface{stream: streamRequests, maxBody: 1, cluster: "test", from: "a", to: "a"}.encode())
-		got, err := readAnswer(stranger)
-		if err != nil || got.code != refusedPeer || !strings.Contains(got.detail, "two nodes") {
+		stranger.Write(handshakeRequest{stream: streamRequests, maxBody: 1, cluster: "test", from: "a", to: "a"}.encode())
+		got, err := readHandshakeResponse(stranger)
+		if err != nil || got.code != rejectedPeer || !strings.Contains(got.detail, "two nodes") {
 			w.Errorf("answer %+v, %v", got, err)
 		}
 	})
 }
 
-func TestRefusalsAreLoggedAgainAfterAChange(t *testing.T) {
+func TestRejectionsAreLoggedAgainAfterAChange(t *testing.T) {
 	inWorld(t, func(w *world) {
 		var known atomic.Bool
 		a := w.open("a")
@@ -100,22 +100,22 @@ func TestRefusalsAreLoggedAgainAfterAChange(t *testing.T) {
 	})
 }
 
-func TestPeerOfAnotherVersionIsToldSo(t *testing.T) {
+func TestVersionMismatchIsReportedToThePeer(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.open("a")
 		stranger := w.connect("a")
-		later := encodeGreeting(byte(streamRequests), make([]byte, 2000))
+		later := encodeHandshake(byte(streamRequests), make([]byte, 2000))
 		later[4] = protocolVersion + 1
 		stranger.Write(later)
-		got, err := readAnswer(stranger)
-		if err != nil || !errors.Is(&refusal{code: got.code}, ErrVersion) {
+		got, err := readHandshakeResponse(stranger)
+		if err != nil || !errors.Is(&rejection{code: got.code}, ErrVersion) {
 			w.Errorf("answer %+v, %v", got, err)
 		}
-		expectEnd(w, stranger)
+		expectClose(w, stranger)
 	})
 }
 
-func TestConnectionsBeyondTheLimitAreRefused(t *testing.T) {
+func TestConnectionsBeyondTheLimitAreRejected(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.open("hub", func(cfg *Config) { cfg.MaxConns = 2 })
 		a, b, c := w.open("a"), w.open("b"), w.open("c")
@@ -129,30 +129,30 @@ func TestConnectionsBeyondTheLimitAreRefused(t *testing.T) {
 	})
 }
 
-// strangersAt returns the number of connections with a pending handshake.
-func strangersAt(t *Transport) int {
+// pendingHandshakes returns the number of connections with a pending handshake.
+func pendingHandshakes(t *Transport) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return len(t.mu.greeting)
 }
 
-func TestStrangersThatSayNothingKeepNobodyOut(t *testing.T) {
+func TestIdleHandshakesDoNotLockOutMembers(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a := w.open("a")
 		b := w.open("b")
 		var strangers []net.Conn
-		for range 3 * maxGreetings {
+		for range 3 * maxPendingHandshakes {
 			strangers = append(strangers, w.connect("b"))
 			synctest.Wait()
 		}
 		w.mustCall(a, "b") // without waiting for a timeout
-		expectEnd(w, strangers[0])
-		if n := strangersAt(b); n >= maxGreetings {
+		expectClose(w, strangers[0])
+		if n := pendingHandshakes(b); n >= maxPendingHandshakes {
 			w.Errorf("%d strangers are waited for", n)
 		}
 		time.Sleep(DefaultHandshakeTimeout)
 		synctest.Wait()
-		if n := strangersAt(b); n > 0 {
+		if n := pendingHandshakes(b); n > 0 {
 			w.Errorf("%d strangers are waited for after the time to say something", n)
 		}
 		if n := w.log.count("WARN", "event=accept"); n > 2 {
@@ -161,8 +161,8 @@ func TestStrangersThatSayNothingKeepNobodyOut(t *testing.T) {
 	})
 }
 
-func TestStrangersAreDroppedUnanswered(t *testing.T) {
-	valid := preface{stream: streamRequests, maxBody: 1, cluster: "test", from: "b", to: "a"}.encode()
+func TestInvalidHandshakesGetNoResponse(t *testing.T) {
+	valid := handshakeRequest{stream: streamRequests, maxBody: 1, cluster: "test", from: "b", to: "a"}.encode()
 	broken := append([]byte(nil), valid...)
 	broken[len(broken)-1]++
 	huge := append([]byte(magic), protocolVersion, byte(streamRequests), 0xff, 0xff)
@@ -185,7 +185,7 @@ func TestStrangersAreDroppedUnanswered(t *testing.T) {
 				stranger := w.connect("a")
 				start := time.Now()
 				stranger.Write(test.says)
-				expectEnd(w, stranger)
+				expectClose(w, stranger)
 				if waited := time.Since(start) == DefaultHandshakeTimeout; waited != test.waits {
 					w.Errorf("dropped after %v", time.Since(start))
 				}
@@ -194,8 +194,8 @@ func TestStrangersAreDroppedUnanswered(t *testing.T) {
 	}
 }
 
-// expectEnd checks that the peer closes the connection without sending more data.
-func expectEnd(w *world, r io.Reader) {
+// expectClose checks that the peer closes the connection without sending more data.
+func expectClose(w *world, r io.Reader) {
 	w.Helper()
 	got, err := io.ReadAll(r)
 	if err != nil || len(got) > 0 {
@@ -203,15 +203,15 @@ func expectEnd(w *world, r io.Reader) {
 	}
 }
 
-func TestDialTakesNoAnswerOfAStranger(t *testing.T) {
+func TestDialRejectsAnInvalidHandshakeResponse(t *testing.T) {
 	tests := []struct {
 		name string
 		says []byte
 		want error
 	}{
 		{"garbage", []byte("HTTP/1.1 400 Bad Request\r\n\r\n"), ErrMalformed},
-		{"limits that allow nothing", answer{code: accepted}.encode(), ErrMalformed},
-		{"a refusal of a later version", answer{code: 77}.encode(), ErrVersion},
+		{"limits that allow nothing", handshakeResponse{code: accepted}.encode(), ErrMalformed},
+		{"a refusal of a later version", handshakeResponse{code: 77}.encode(), ErrVersion},
 		{"the end", nil, io.EOF},
 	}
 	for _, test := range tests {
@@ -230,7 +230,7 @@ func TestDialTakesNoAnswerOfAStranger(t *testing.T) {
 					}
 					defer c.Close()
 					c.Write(test.says)
-					readPreface(c)
+					readHandshakeRequest(c)
 				}()
 				_, err = a.Call(w.Context(), "b", kindEcho, nil)
 				w.mustFail(err, test.want, false)
@@ -242,16 +242,16 @@ func TestDialTakesNoAnswerOfAStranger(t *testing.T) {
 func TestAcceptSurvivesErrorsOfTheListener(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a := w.open("a")
-		w.open("b", func(cfg *Config) { cfg.Network = tiredNetwork{cfg.Network, 5} })
+		w.open("b", func(cfg *Config) { cfg.Network = flakyNetwork{cfg.Network, 5} })
 		time.Sleep(waitTime)
 		w.mustCall(a, "b")
 		w.mustCall(w.open("c"), "b")
 	})
 }
 
-func TestCloseDuringAPauseOfTheAcceptLoop(t *testing.T) {
+func TestCloseDuringAcceptBackoff(t *testing.T) {
 	inWorld(t, func(w *world) {
-		b := w.open("b", func(cfg *Config) { cfg.Network = tiredNetwork{cfg.Network, 1 << 20} })
+		b := w.open("b", func(cfg *Config) { cfg.Network = flakyNetwork{cfg.Network, 1 << 20} })
 		time.Sleep(waitTime)
 		start := time.Now()
 		b.Close()

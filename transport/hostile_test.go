@@ -14,8 +14,8 @@ import (
 func member(w *world) net.Conn {
 	w.Helper()
 	c := w.connect("a")
-	c.Write(preface{stream: streamRequests, maxBody: 1 << 20, cluster: "test", from: "b", to: "a"}.encode())
-	if got, err := readAnswer(c); err != nil || got.code != accepted {
+	c.Write(handshakeRequest{stream: streamRequests, maxBody: 1 << 20, cluster: "test", from: "b", to: "a"}.encode())
+	if got, err := readHandshakeResponse(c); err != nil || got.code != accepted {
 		w.Fatalf("answer %+v, %v", got, err)
 	}
 	return c
@@ -37,7 +37,7 @@ func (b *sliceWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func TestServingSideDropsAPeerThatBreaksTheRules(t *testing.T) {
+func TestServerClosesOnProtocolViolation(t *testing.T) {
 	request := encodeFrame(frame{typ: frameRequest, kind: kindWait, id: 1, body: []byte("body")})
 	damaged := append([]byte(nil), request...)
 	damaged[len(damaged)-1]++
@@ -66,7 +66,7 @@ func TestServingSideDropsAPeerThatBreaksTheRules(t *testing.T) {
 				c := member(w)
 				start := time.Now()
 				c.Write(test.says)
-				expectEnd(w, c)
+				expectClose(w, c)
 				if took := time.Since(start); took != test.after {
 					w.Errorf("dropped after %v, want %v", took, test.after)
 				}
@@ -75,7 +75,7 @@ func TestServingSideDropsAPeerThatBreaksTheRules(t *testing.T) {
 	}
 }
 
-func TestServingSideDropsAPeerThatPingsWithoutReading(t *testing.T) {
+func TestServerDropsAPeerThatPingsWithoutReading(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.open("a", func(cfg *Config) { cfg.MaxRequests = 4 })
 		c := member(w)
@@ -89,7 +89,7 @@ func TestServingSideDropsAPeerThatPingsWithoutReading(t *testing.T) {
 	})
 }
 
-func TestServingSideStopsReadingAPeerThatIgnoresItsLimits(t *testing.T) {
+func TestServerStopsReadingWhenTheWindowIsExceeded(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a := w.open("a", func(cfg *Config) { cfg.MaxRequests = 3 })
 		started := make(chan struct{}, 100)
@@ -109,7 +109,7 @@ func TestServingSideStopsReadingAPeerThatIgnoresItsLimits(t *testing.T) {
 	})
 }
 
-func TestAnswersThatNobodyReadsStopFurtherRequests(t *testing.T) {
+func TestUnreadResponsesBlockFurtherRequests(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a := w.open("a", func(cfg *Config) { cfg.MaxRequests = 3 })
 		started := make(chan struct{}, 100)
@@ -143,14 +143,14 @@ func impostor(w *world, serve func(c net.Conn)) {
 			return
 		}
 		defer c.Close()
-		if _, err := readPreface(c); err == nil {
-			c.Write(answer{terms: terms{1 << 20, 100, 1 << 20}}.encode())
+		if _, err := readHandshakeRequest(c); err == nil {
+			c.Write(handshakeResponse{serverLimits: serverLimits{1 << 20, 100, 1 << 20}}.encode())
 			serve(c)
 		}
 	}()
 }
 
-func TestCallingSideDropsAPeerThatBreaksTheRules(t *testing.T) {
+func TestClientClosesOnProtocolViolation(t *testing.T) {
 	tests := []struct {
 		name string
 		says frame
@@ -167,7 +167,7 @@ func TestCallingSideDropsAPeerThatBreaksTheRules(t *testing.T) {
 				impostor(w, func(c net.Conn) {
 					readFrame(bufio.NewReader(c), 100)
 					c.Write(encodeFrame(test.says))
-					expectEnd(w, c)
+					expectClose(w, c)
 				})
 				_, err := a.Call(w.Context(), "b", kindEcho, nil)
 				w.mustFail(err, ErrConnLost, true)
@@ -177,7 +177,7 @@ func TestCallingSideDropsAPeerThatBreaksTheRules(t *testing.T) {
 	}
 }
 
-func TestMalformedAnswerEndsAConnectionWhoseWriterWaits(t *testing.T) {
+func TestMalformedResponseClosesAConnectionWithABlockedWriter(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a := w.open("a")
 		end := make(chan struct{})

@@ -18,23 +18,23 @@ func (n *countingNetwork) Dial(ctx context.Context, address string) (net.Conn, e
 	return n.Network.Dial(ctx, address)
 }
 
-// tiredNetwork creates listeners whose Accept fails a few times before each connection.
-type tiredNetwork struct {
+// flakyNetwork creates listeners whose Accept fails a few times before each connection.
+type flakyNetwork struct {
 	Network
 	failures int
 }
 
-func (n tiredNetwork) Listen(ctx context.Context, address string) (net.Listener, error) {
+func (n flakyNetwork) Listen(ctx context.Context, address string) (net.Listener, error) {
 	l, err := n.Network.Listen(ctx, address)
-	return &tiredListener{Listener: l, each: n.failures}, err
+	return &flakyListener{Listener: l, each: n.failures}, err
 }
 
-type tiredListener struct {
+type flakyListener struct {
 	net.Listener
 	each, failed int
 }
 
-func (l *tiredListener) Accept() (net.Conn, error) {
+func (l *flakyListener) Accept() (net.Conn, error) {
 	if l.failed < l.each {
 		l.failed++
 		return nil, errors.New("too many open files")

@@ -10,21 +10,21 @@ type peer struct {
 	id string
 
 	// ready is closed when the dial has finished. The fields below are immutable from then on.
-	ready chan struct{}
-	link  *link
-	err   error
+	ready  chan struct{}
+	client *client
+	err    error
 }
 
 // connect returns the RPC connection to a node, dialing if necessary. Concurrent callers share one
 // dial, which continues even if their contexts are cancelled.
-func (t *Transport) connect(ctx context.Context, id string) (*link, error) {
+func (t *Transport) connect(ctx context.Context, id string) (*client, error) {
 	p, err := t.peer(id)
 	if err != nil {
 		return nil, err
 	}
 	select {
 	case <-p.ready:
-		return p.link, p.err
+		return p.client, p.err
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -42,36 +42,36 @@ func (t *Transport) peer(id string) (*peer, error) {
 	}
 	p := &peer{id: id, ready: make(chan struct{})}
 	t.mu.peers[id] = p
-	t.running.Go(func() { t.attach(p) })
+	t.running.Go(func() { t.runPeer(p) })
 	return p, nil
 }
 
-// attach dials p and reads from the connection until it closes. The dial is shared, so it is
+// runPeer dials p and reads from the connection until it closes. The dial is shared, so it is
 // bounded by Config.HandshakeTimeout and not by any caller's context. The peer is unregistered
 // before its calls fail, so that a retry gets a new connection.
-func (t *Transport) attach(p *peer) {
+func (t *Transport) runPeer(p *peer) {
 	c, limits, err := t.dial(t.ctx, p.id, streamRequests)
 	if err != nil {
-		t.detach(p)
+		t.removePeer(p)
 		p.err = err
 		close(p.ready)
 		return
 	}
-	p.link = newLink(c, limits, t.cfg)
+	p.client = newClient(c, limits, t.cfg)
 	close(p.ready)
-	t.start(p.link.write)
-	err = p.link.receive()
+	t.start(p.client.write)
+	err = p.client.receive()
 	c.Close()
-	t.detach(p)
+	t.removePeer(p)
 	if t.ctx.Err() != nil {
 		err = ErrClosed
 	}
-	p.link.fail(err)
-	t.journal.note(relation{eventDial, streamRequests, p.id}, err)
+	p.client.fail(err)
+	t.stateLog.record(stateKey{eventDial, streamRequests, p.id}, err)
 }
 
-// detach unregisters p, so that the next call dials again.
-func (t *Transport) detach(p *peer) {
+// removePeer unregisters p, so that the next call dials again.
+func (t *Transport) removePeer(p *peer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.mu.peers, p.id)

@@ -24,13 +24,13 @@ import (
 // transport is closed, so is the returned layer.
 func (t *Transport) StreamLayer() raft.StreamLayer {
 	l := &streamLayer{t: t, arrived: make(chan *conn)}
-	l.ctx, l.end = context.WithCancelCause(t.ctx)
+	l.ctx, l.cancel = context.WithCancelCause(t.ctx)
 	t.mu.Lock()
-	former := t.mu.layer
+	previous := t.mu.layer
 	t.mu.layer = l
 	t.mu.Unlock()
-	if former != nil {
-		former.Close()
+	if previous != nil {
+		previous.Close()
 	}
 	return l
 }
@@ -43,8 +43,8 @@ type streamLayer struct {
 	arrived chan *conn
 
 	// ctx is cancelled when the layer or the transport closes.
-	ctx context.Context
-	end context.CancelCauseFunc
+	ctx    context.Context
+	cancel context.CancelCauseFunc
 }
 
 // Accept waits for a connection from a peer's Raft, or returns ErrClosed.
@@ -61,13 +61,13 @@ func (l *streamLayer) Accept() (net.Conn, error) {
 // reports a local close as io.EOF.
 type raftConn struct {
 	*conn
-	// begun is set from the first read of a request until its response is written.
-	begun atomic.Bool
+	// inRequest is set from the first read of a request until its response is written.
+	inRequest atomic.Bool
 }
 
 // Write writes a response. The peer may then be idle indefinitely.
 func (c *raftConn) Write(b []byte) (int, error) {
-	c.begun.Store(false)
+	c.inRequest.Store(false)
 	return c.conn.Write(b)
 }
 
@@ -75,11 +75,11 @@ func (c *raftConn) Write(b []byte) (int, error) {
 // stalls within a request for Config.SilenceTimeout, because Raft does nothing else while it reads
 // a snapshot.
 func (c *raftConn) Read(b []byte) (int, error) {
-	if c.begun.Load() {
+	if c.inRequest.Load() {
 		defer time.AfterFunc(c.t.cfg.SilenceTimeout, func() { c.Close() }).Stop()
 	}
 	n, err := c.conn.Read(b)
-	c.begun.Store(true)
+	c.inRequest.Store(true)
 	if !c.t.cfg.Heeded(c.peer) { // c.peer was set before Raft got the connection
 		return 0, io.EOF
 	}
@@ -112,7 +112,7 @@ func (l *streamLayer) Addr() net.Addr { return nodeAddr(l.t.cfg.ID) }
 // Close closes the layer and all Raft connections. It is idempotent. A layer that has been replaced
 // closes no connections, because the open ones belong to its successor.
 func (l *streamLayer) Close() error {
-	l.end(ErrClosed)
+	l.cancel(ErrClosed)
 	if l.t.dropLayer(l) {
 		l.t.closeWhere(func(c *conn) bool { return c.stream == streamRaft })
 	}

@@ -102,15 +102,15 @@ func TestClosedStreamLayerLeavesNoConnection(t *testing.T) {
 	})
 }
 
-func TestNewStreamLayerReplacesTheFormer(t *testing.T) {
+func TestNewStreamLayerReplacesThePreviousOne(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a, b := w.open("a"), w.open("b")
-		former := b.StreamLayer()
+		previous := b.StreamLayer()
 		latter := b.StreamLayer()
-		if _, err := former.Accept(); !errors.Is(err, ErrClosed) {
+		if _, err := previous.Accept(); !errors.Is(err, ErrClosed) {
 			w.Errorf("Accept of the former layer returned %v", err)
 		}
-		former.Close()
+		previous.Close()
 		if _, err := a.StreamLayer().Dial("b", time.Second); err != nil {
 			w.Fatal(err)
 		}
@@ -120,7 +120,7 @@ func TestNewStreamLayerReplacesTheFormer(t *testing.T) {
 	})
 }
 
-func TestRaftThatDoesNotAcceptHoldsNothing(t *testing.T) {
+func TestConnectionThatRaftDoesNotAcceptIsClosed(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a, b := w.open("a"), w.open("b")
 		layer := a.StreamLayer()
@@ -130,7 +130,7 @@ func TestRaftThatDoesNotAcceptHoldsNothing(t *testing.T) {
 			w.Fatal(err)
 		}
 		start := time.Now()
-		expectEnd(w, c)
+		expectClose(w, c)
 		if took := time.Since(start); took != DefaultHandshakeTimeout {
 			w.Errorf("the connection that nobody took ended after %v", took)
 		}

@@ -33,7 +33,7 @@ type server struct {
 }
 
 // serve serves RPCs on an incoming connection until it closes.
-func (t *Transport) serve(c *conn, p preface) {
+func (t *Transport) serve(c *conn, p handshakeRequest) {
 	s := &server{
 		stream:      newStream(c, t.cfg.MaxRequests, t.cfg),
 		t:           t,
@@ -41,7 +41,7 @@ func (t *Transport) serve(c *conn, p preface) {
 		window:      newWindow(t.cfg.MaxRequests, t.cfg.MaxRequestBytes),
 		maxResponse: p.maxBody,
 	}
-	s.taken = s.settle
+	s.beforeWrite = s.releaseWindow
 	s.ctx, s.cancel = context.WithCancel(t.ctx)
 	s.mu.running = make(map[uint64]context.CancelFunc)
 	t.start(s.write)
@@ -59,14 +59,14 @@ func (s *server) receive() error {
 		if err != nil {
 			return err
 		}
-		if err := s.take(f); err != nil {
+		if err := s.dispatch(f); err != nil {
 			return err
 		}
 	}
 }
 
-// take dispatches one frame.
-func (s *server) take(f frame) error {
+// dispatch dispatches one frame.
+func (s *server) dispatch(f frame) error {
 	switch f.typ {
 	case frameRequest:
 		return s.begin(f)
@@ -90,7 +90,7 @@ func (s *server) begin(f frame) error {
 	if err != nil {
 		return err
 	}
-	if !s.t.start(func() { s.answer(ctx, f) }) {
+	if !s.t.start(func() { s.runHandler(ctx, f) }) {
 		return ErrClosed
 	}
 	return nil
@@ -108,13 +108,13 @@ func (s *server) register(id uint64) (context.Context, error) {
 	return ctx, nil
 }
 
-// answer runs the handler and queues the reply. The request occupies the window until the reply is
+// runHandler runs the handler and queues the reply. The request occupies the window until the reply is
 // about to be written.
-func (s *server) answer(ctx context.Context, request frame) {
+func (s *server) runHandler(ctx context.Context, request frame) {
 	size := len(request.body)
 	response, failed := s.t.handle(ctx, s.from, request.kind, request.body, s.maxResponse)
 	s.finish(request.id)
-	reply := frame{typ: frameResponse, kind: request.kind, id: request.id, body: response, holds: size}
+	reply := frame{typ: frameResponse, kind: request.kind, id: request.id, body: response, requestBytes: size}
 	if failed != nil {
 		reply.typ, reply.body = frameFailure, failed.encode()
 	}
@@ -134,12 +134,12 @@ func (s *server) finish(id uint64) {
 	}
 }
 
-// settle releases a request's window slot just before its response is written. That
+// releaseWindow releases a request's window slot just before its response is written. That
 // is early enough that the peer, which counts too, never appears to exceed the
 // limit, and late enough that responses cannot pile up for a peer that does not
 // read.
-func (s *server) settle(f frame) {
-	if f.isAnswer() {
-		s.window.release(f.holds)
+func (s *server) releaseWindow(f frame) {
+	if f.isReply() {
+		s.window.release(f.requestBytes)
 	}
 }

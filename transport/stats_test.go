@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 )
 
-func TestWhatOneNodeSendsIsCountedByBoth(t *testing.T) {
+func TestStatsCountBytesOnBothEnds(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a, b := w.open("a"), w.open("b")
 		w.mustCall(a, "b")

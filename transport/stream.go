@@ -14,9 +14,9 @@ const (
 	writeBufferBytes = 64 << 10
 )
 
-// pingsPerSilence is the number of pings that the client sends per idle timeout, so that a few late
+// pingsPerIdleTimeout is the number of pings that the client sends per idle timeout, so that a few late
 // pings do not close a healthy connection.
-const pingsPerSilence = 4
+const pingsPerIdleTimeout = 4
 
 // stream carries frames over one connection. Its owner reads, one writer goroutine writes, and any
 // goroutine may queue frames.
@@ -27,10 +27,10 @@ type stream struct {
 	reader *bufio.Reader
 
 	// out holds the frames that the writer has yet to send.
-	out *outbox
+	out *sendQueue
 
-	// silence is the idle timeout of each read and write.
-	silence time.Duration
+	// idleTimeout is the idle timeout of each read and write.
+	idleTimeout time.Duration
 
 	// maxBody is the largest frame body that this end accepts, in bytes. It is at least
 	// maxFailureBytes, even if Config.MaxBodyBytes is smaller.
@@ -39,8 +39,8 @@ type stream struct {
 	// pings is set on the client side, which sends pings.
 	pings bool
 
-	// taken is called by the writer just before it writes each frame. It is nil on the client.
-	taken func(frame)
+	// beforeWrite is called by the writer just before it writes each frame. It is nil on the client.
+	beforeWrite func(frame)
 
 	// writeError has capacity 1, and passes the writer's error to the reader.
 	writeError chan error
@@ -50,12 +50,12 @@ type stream struct {
 // given number of concurrent requests.
 func newStream(c *conn, requests int, cfg Config) *stream {
 	return &stream{
-		conn:       c,
-		reader:     bufio.NewReaderSize(patient{c, cfg.SilenceTimeout}, readBufferBytes),
-		out:        newOutbox(requests),
-		silence:    cfg.SilenceTimeout,
-		maxBody:    max(cfg.MaxBodyBytes, maxFailureBytes),
-		writeError: make(chan error, 1),
+		conn:        c,
+		reader:      bufio.NewReaderSize(idleTimeoutConn{c, cfg.SilenceTimeout}, readBufferBytes),
+		out:         newSendQueue(requests),
+		idleTimeout: cfg.SilenceTimeout,
+		maxBody:     max(cfg.MaxBodyBytes, maxFailureBytes),
+		writeError:  make(chan error, 1),
 	}
 }
 
@@ -78,7 +78,7 @@ func (s *stream) write() {
 	defer s.conn.Close()
 	ticks, stop := s.pingTicks()
 	defer stop()
-	w := bufio.NewWriterSize(patient{s.conn, s.silence}, writeBufferBytes)
+	w := bufio.NewWriterSize(idleTimeoutConn{s.conn, s.idleTimeout}, writeBufferBytes)
 	var batch []frame
 	for open := true; open; {
 		select {
@@ -98,7 +98,7 @@ func (s *stream) write() {
 // share a system call. It yields once before flushing, so that callers just woken by a reply can
 // queue their next request. That triples throughput with 64 callers, and costs a few percent with
 // one.
-func (s *stream) drain(w *bufio.Writer, batch []frame) (former []frame, open bool, err error) {
+func (s *stream) drain(w *bufio.Writer, batch []frame) (previous []frame, open bool, err error) {
 	for yielded := false; ; {
 		batch, open = s.out.take(batch)
 		switch {
@@ -120,8 +120,8 @@ func (s *stream) drain(w *bufio.Writer, batch []frame) (former []frame, open boo
 
 func (s *stream) writeBatch(w *bufio.Writer, batch []frame) error {
 	for _, f := range batch {
-		if s.taken != nil {
-			s.taken(f)
+		if s.beforeWrite != nil {
+			s.beforeWrite(f)
 		}
 		if err := writeFrame(w, f); err != nil {
 			return err
@@ -135,23 +135,23 @@ func (s *stream) pingTicks() (ticks <-chan time.Time, stop func()) {
 	if !s.pings {
 		return nil, func() {}
 	}
-	ticker := time.NewTicker(s.silence / pingsPerSilence)
+	ticker := time.NewTicker(s.idleTimeout / pingsPerIdleTimeout)
 	return ticker.C, ticker.Stop
 }
 
-// patient sets a fresh deadline for every read and write, so that a peer that
+// idleTimeoutConn sets a fresh deadline for every read and write, so that a peer that
 // stalls in mid-frame or stops reading is disconnected.
-type patient struct {
+type idleTimeoutConn struct {
 	net.Conn
-	limit time.Duration
+	timeout time.Duration
 }
 
-func (p patient) Read(b []byte) (int, error) {
-	p.SetReadDeadline(time.Now().Add(p.limit))
+func (p idleTimeoutConn) Read(b []byte) (int, error) {
+	p.SetReadDeadline(time.Now().Add(p.timeout))
 	return p.Conn.Read(b)
 }
 
-func (p patient) Write(b []byte) (int, error) {
-	p.SetWriteDeadline(time.Now().Add(p.limit))
+func (p idleTimeoutConn) Write(b []byte) (int, error) {
+	p.SetWriteDeadline(time.Now().Add(p.timeout))
 	return p.Conn.Write(b)
 }

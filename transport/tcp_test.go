@@ -102,7 +102,7 @@ func TestCloseOverTCPLeavesNothing(t *testing.T) {
 }
 
 // inCall matches a goroutine that serves a connection.
-func inCall(stack string) bool { return strings.Contains(stack, "(*Transport).attend") }
+func inCall(stack string) bool { return strings.Contains(stack, "(*Transport).serveConn") }
 
 // ownGoroutines returns the stacks of the goroutines that are running transport code. Counting
 // goroutines would be unreliable, because one that Close has waited for may not have exited yet.
@@ -119,7 +119,7 @@ func ownGoroutines() []string {
 	return own
 }
 
-func TestOpenAtATakenAddressOverTCP(t *testing.T) {
+func TestOpenWithAddressInUseOverTCP(t *testing.T) {
 	var book addressBook
 	a := openTCP(t, &book, "a", nil)
 	_, err := Open(t.Context(), Config{

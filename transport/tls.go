@@ -39,7 +39,7 @@ func (n TLS) Listen(ctx context.Context, address string) (net.Listener, error) {
 	if n.Credentials == nil {
 		return nil, errNoCredentials
 	}
-	listener, err := n.below().Listen(ctx, address)
+	listener, err := n.underlying().Listen(ctx, address)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +54,7 @@ func (n TLS) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if n.Credentials == nil {
 		return nil, errNoCredentials
 	}
-	raw, err := n.below().Dial(ctx, address)
+	raw, err := n.underlying().Dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func (n TLS) Dial(ctx context.Context, address string) (net.Conn, error) {
 		raw.Close()
 		return nil, err
 	}
-	return provenConn{c}, nil
+	return tlsConn{c}, nil
 }
 
 // Expires returns the expiry time of this node's current certificate, or the zero
@@ -76,7 +76,7 @@ func (n TLS) Expires() time.Time {
 	return time.Time{}
 }
 
-func (n TLS) below() Network {
+func (n TLS) underlying() Network {
 	if n.Network == nil {
 		return Plaintext
 	}
@@ -105,12 +105,12 @@ func (n TLS) clientConfig() *tls.Config {
 		Certificates:       []tls.Certificate{own.Certificate},
 		InsecureSkipVerify: true,
 		VerifyConnection: func(state tls.ConnectionState) error {
-			between := x509.NewCertPool()
+			intermediates := x509.NewCertPool()
 			for _, certificate := range state.PeerCertificates[1:] {
-				between.AddCert(certificate)
+				intermediates.AddCert(certificate)
 			}
 			// With no KeyUsages, Verify requires a server certificate.
-			_, err := state.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: own.Authorities, Intermediates: between})
+			_, err := state.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: own.Authorities, Intermediates: intermediates})
 			return err
 		},
 	}
@@ -127,47 +127,47 @@ func (l tlsListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return provenConn{tls.Server(raw, l.network.serverConfig())}, nil
+	return tlsConn{tls.Server(raw, l.network.serverConfig())}, nil
 }
 
-// provenConn is a TLS connection whose handshake requires a certificate from the peer.
-type provenConn struct{ *tls.Conn }
+// tlsConn is a TLS connection whose handshake requires a certificate from the peer.
+type tlsConn struct{ *tls.Conn }
 
-// confirm returns an error unless the peer's certificate was issued for the member with the given
+// verifyPeerID returns an error unless the peer's certificate was issued for the member with the given
 // ID. The TLS handshake must be complete. A plaintext connection always passes.
-func confirm(c net.Conn, id string) error {
-	proven, ok := c.(provenConn)
+func verifyPeerID(c net.Conn, id string) error {
+	proven, ok := c.(tlsConn)
 	if !ok {
 		return nil
 	}
 	return certs.Member(id).Confirm(proven.ConnectionState().PeerCertificates[0])
 }
 
-// refusedCertificate reports whether a dial failed because of the certificate of
+// certificateRejected reports whether a dial failed because of the certificate of
 // the member with this ID or of this node. A certificate of some other host at that
 // address does not count.
-func refusedCertificate(id string, err error) bool {
+func certificateRejected(id string, err error) bool {
 	if foreign, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		return certs.Member(id).Confirm(foreign.Cert) == nil
 	}
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok {
 		return invalid.Cert.IsCA || certs.Member(id).Confirm(invalid.Cert) == nil
 	}
-	_, proven := errors.AsType[provenError](err)
+	_, proven := errors.AsType[authenticatedError](err)
 	return proven && !errors.Is(err, ErrWrongCluster)
 }
 
-// provenError marks a failure that occurred after the peer authenticated as the
+// authenticatedError marks a failure that occurred after the peer authenticated as the
 // expected member. In TLS 1.3 the server rejects the client's certificate only at
 // that point, and its alert may be lost.
-type provenError struct{ error }
+type authenticatedError struct{ error }
 
-func (e provenError) Unwrap() error { return e.error }
+func (e authenticatedError) Unwrap() error { return e.error }
 
-// afterProof wraps err in a provenError if c uses TLS. The peer's ID must already be verified.
-func afterProof(c net.Conn, err error) error {
-	if _, proven := c.(provenConn); proven {
-		return provenError{err}
+// markAuthenticated wraps err in a authenticatedError if c uses TLS. The peer's ID must already be verified.
+func markAuthenticated(c net.Conn, err error) error {
+	if _, proven := c.(tlsConn); proven {
+		return authenticatedError{err}
 	}
 	return err
 }

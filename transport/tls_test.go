@@ -58,19 +58,19 @@ func (a authority) withCertificate(cfg *Config) {
 	cfg.Network = TLS{Network: cfg.Network, Credentials: func() certs.Credentials { return own }}
 }
 
-// dishonest wraps TLS so that Config.Validate does not check the node's own certificate.
-type dishonest struct{ TLS }
+// uncheckedTLS wraps TLS so that Config.Validate does not check the node's own certificate.
+type uncheckedTLS struct{ TLS }
 
 // withTLS configures TLS with the given credentials, without validating them.
 func withTLS(credentials certs.Credentials) func(*Config) {
 	return func(cfg *Config) {
-		cfg.Network = dishonest{TLS{Network: cfg.Network, Credentials: func() certs.Credentials { return credentials }}}
+		cfg.Network = uncheckedTLS{TLS{Network: cfg.Network, Credentials: func() certs.Credentials { return credentials }}}
 	}
 }
 
-// mustRefuse makes a misconfigured node and a member call each other, and checks that no request is
+// mustReject makes a misconfigured node and a member call each other, and checks that no request is
 // delivered in either direction.
-func mustRefuse(w *world, cluster authority, edit func(*Config), reason string) {
+func mustReject(w *world, cluster authority, edit func(*Config), reason string) {
 	w.Helper()
 	b := w.open("b", cluster.withCertificate)
 	a := w.open("a", edit)
@@ -105,67 +105,67 @@ func TestMembersTalkOverTLS(t *testing.T) {
 	})
 }
 
-func TestPeerWithoutACertificateIsRefused(t *testing.T) {
+func TestPeerWithoutACertificateIsRejected(t *testing.T) {
 	inWorld(t, func(w *world) {
 		cluster := newAuthority(t)
 		stranger := cluster.credentials(certs.Member("a"), 0)
 		stranger.Certificate = tls.Certificate{}
-		mustRefuse(w, cluster, withTLS(stranger), "client didn't provide a certificate")
+		mustReject(w, cluster, withTLS(stranger), "client didn't provide a certificate")
 	})
 }
 
-func TestPeerInPlainTextIsRefused(t *testing.T) {
+func TestPlaintextPeerIsRejected(t *testing.T) {
 	inWorld(t, func(w *world) {
-		mustRefuse(w, newAuthority(t), func(*Config) {}, "does not look like a TLS handshake")
+		mustReject(w, newAuthority(t), func(*Config) {}, "does not look like a TLS handshake")
 	})
 }
 
-func TestPeerWithACertificateOfAnotherAuthorityIsRefused(t *testing.T) {
+func TestCertificateFromAnotherCAIsRejected(t *testing.T) {
 	inWorld(t, func(w *world) {
 		cluster := newAuthority(t)
 		stranger := newAuthority(t).credentials(certs.Member("a"), 0)
 		stranger.Authorities = cluster.credentials(certs.Member("a"), 0).Authorities
-		mustRefuse(w, cluster, withTLS(stranger), "signed by unknown authority")
+		mustReject(w, cluster, withTLS(stranger), "signed by unknown authority")
 	})
 }
 
-func TestPeerWithAnExpiredCertificateIsRefused(t *testing.T) {
+func TestExpiredCertificateIsRejected(t *testing.T) {
 	inWorld(t, func(w *world) {
 		cluster := newAuthority(t)
-		mustRefuse(w, cluster, withTLS(cluster.credentials(certs.Member("a"), -time.Second)), "certificate has expired")
+		mustReject(w, cluster, withTLS(cluster.credentials(certs.Member("a"), -time.Second)), "certificate has expired")
 	})
 }
 
-func TestPeerWithTheCertificateOfAnotherMemberIsRefused(t *testing.T) {
+func TestCertificateOfAnotherMemberIsRejected(t *testing.T) {
 	inWorld(t, func(w *world) {
 		cluster := newAuthority(t)
-		mustRefuse(w, cluster, withTLS(cluster.credentials(certs.Member("c"), 0)), `for [\"gstate://member/c\"], not for gstate://member/a`)
+		mustReject(w, cluster, withTLS(cluster.credentials(certs.Member("c"), 0)), `for [\"gstate://member/c\"], not for gstate://member/a`)
 	})
 }
 
-func TestClientDoesNotPassForTheMemberOfItsName(t *testing.T) {
+func TestClientCertificateCannotActAsAMember(t *testing.T) {
 	inWorld(t, func(w *world) {
 		cluster := newAuthority(t)
-		mustRefuse(w, cluster, withTLS(cluster.credentials(certs.Client("a"), 0)), `gstate://client/a`)
+		mustReject(w, cluster, withTLS(cluster.credentials(certs.Client("a"), 0)), `gstate://client/a`)
 	})
 }
 
-func TestPeerOfAnotherClusterIsRefusedDespiteItsCertificate(t *testing.T) {
+func TestWrongClusterIsRejectedDespiteAValidCertificate(t *testing.T) {
 	inWorld(t, func(w *world) {
 		cluster := newAuthority(t)
-		mustRefuse(w, cluster, func(cfg *Config) {
+		mustReject(w, cluster, func(cfg *Config) {
 			cluster.withCertificate(cfg)
 			cfg.Cluster = "blue"
 		}, ErrWrongCluster.Error())
 	})
 }
 
-func TestNewCredentialsHoldFromTheNextConnectionOn(t *testing.T) {
+func TestNewCredentialsApplyToNewConnections(t *testing.T) {
 	inWorld(t, func(w *world) {
-		former, later := newAuthority(t), newAuthority(t)
+		previous, later := newAuthority(t), newAuthority(t)
 		var changed atomic.Bool
 		changing := func(cfg *Config) {
-			before, after := former.credentials(certs.Member(cfg.ID), 0), later.credentials(certs.Member(cfg.ID), 0)
+			before, after := previous.credentials(certs.Member(cfg.ID), 0), later.credentials(certs.Member(cfg.ID), 0)
 			cfg.Network = TLS{Network: cfg.Network, Credentials: func() certs.Credentials {
 				if changed.Load() {
 					return after
@@ -174,7 +174,7 @@ func TestNewCredentialsHoldFromTheNextConnectionOn(t *testing.T) {
 			}}
 		}
 		a, b := w.open("a", changing), w.open("b", changing)
-		c := w.open("c", former.withCertificate)
+		c := w.open("c", previous.withCertificate)
 		w.mustCall(a, "b")
 		w.mustCall(c, "b")
 		changed.Store(true)
@@ -227,7 +227,7 @@ func TestCallsOverTLSAndTCP(t *testing.T) {
 	}
 }
 
-func TestPlainTextDoesNotLeaveTheMachineUnlessAskedFor(t *testing.T) {
+func TestPlaintextIsLoopbackOnlyByDefault(t *testing.T) {
 	for _, address := range []string{":0", "0.0.0.0:0", "[::]:0"} {
 		if _, err := Loopback.Listen(t.Context(), address); !errors.Is(err, ErrPlaintext) {
 			t.Errorf("Listen at %s: %v", address, err)

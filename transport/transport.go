@@ -37,7 +37,7 @@ type Handler func(ctx context.Context, from string, body []byte) ([]byte, error)
 type Transport struct {
 	cfg      Config
 	log      hclog.Logger
-	journal  *journal
+	stateLog *stateLog
 	listener net.Listener
 
 	// handlers holds the handler for each kind, or nil.
@@ -48,12 +48,12 @@ type Transport struct {
 	guestHandlers [kinds]atomic.Pointer[Handler]
 	guests        chan struct{}
 
-	// own is the flow-control window for calls that this node makes to itself.
-	own *window
+	// localWindow is the flow-control window for calls that this node makes to itself.
+	localWindow *window
 
 	// ctx is cancelled with the cause ErrClosed when the transport closes.
-	ctx context.Context
-	end context.CancelCauseFunc
+	ctx    context.Context
+	cancel context.CancelCauseFunc
 
 	traffic
 
@@ -69,7 +69,7 @@ type Transport struct {
 		conns map[*conn]struct{}
 
 		// greeting holds the incoming connections whose handshake or guest request has not been
-		// read yet, oldest first. It has at most maxGreetings entries.
+		// read yet, oldest first. It has at most maxPendingHandshakes entries.
 		greeting []*conn
 
 		// accepted is the number of connections that count towards Config.MaxConns.
@@ -83,9 +83,9 @@ type Transport struct {
 	}
 }
 
-// maxGreetings limits the connections with a pending handshake, each of which can
+// maxPendingHandshakes limits the connections with a pending handshake, each of which can
 // last up to Config.HandshakeTimeout. Beyond the limit, the oldest is closed.
-const maxGreetings = 128
+const maxPendingHandshakes = 128
 
 // Open starts listening at cfg.Listen and accepting connections. The context
 // applies only to the setup. Requests that arrive before their handler is
@@ -102,14 +102,14 @@ func Open(ctx context.Context, cfg Config) (*Transport, error) {
 		return nil, err
 	}
 	t := &Transport{
-		cfg:      cfg,
-		log:      cfg.Logger,
-		journal:  newJournal(cfg.Logger),
-		listener: listener,
-		own:      newWindow(cfg.MaxRequests, cfg.MaxRequestBytes),
-		guests:   make(chan struct{}, maxGuests),
+		cfg:         cfg,
+		log:         cfg.Logger,
+		stateLog:    newStateLog(cfg.Logger),
+		listener:    listener,
+		localWindow: newWindow(cfg.MaxRequests, cfg.MaxRequestBytes),
+		guests:      make(chan struct{}, maxGuests),
 	}
-	t.ctx, t.end = context.WithCancelCause(context.Background())
+	t.ctx, t.cancel = context.WithCancelCause(context.Background())
 	t.mu.conns = make(map[*conn]struct{})
 	t.mu.peers = make(map[string]*peer)
 	t.start(t.accept)
@@ -153,17 +153,17 @@ func (t *Transport) Disconnect(id string) {
 // any error from closing the listener; later calls return nil.
 func (t *Transport) Close() error {
 	defer t.running.Wait()
-	if !t.shut() {
+	if !t.markClosed() {
 		return nil
 	}
-	t.end(ErrClosed)
-	t.own.close()
+	t.cancel(ErrClosed)
+	t.localWindow.close()
 	t.closeWhere(func(*conn) bool { return true })
 	return t.listener.Close()
 }
 
-// shut marks the transport as closed and reports whether it was open.
-func (t *Transport) shut() bool {
+// markClosed marks the transport as closed and reports whether it was open.
+func (t *Transport) markClosed() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	first := !t.mu.closed

@@ -49,7 +49,7 @@ func (w *window) acquire(ctx context.Context, size int) error {
 	case <-wait.granted:
 		return w.state()
 	case <-ctx.Done():
-		w.giveUp(wait)
+		w.cancelWait(wait)
 		return ctx.Err()
 	}
 }
@@ -71,8 +71,8 @@ func (w *window) enter(size int) (*waiter, error) {
 	return wait, nil
 }
 
-// giveUp cancels a wait. If capacity was granted concurrently, giveUp releases it.
-func (w *window) giveUp(wait *waiter) {
+// cancelWait cancels a wait. If capacity was granted concurrently, cancelWait releases it.
+func (w *window) cancelWait(wait *waiter) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch i := slices.Index(w.mu.waiting, wait); {
@@ -81,7 +81,7 @@ func (w *window) giveUp(wait *waiter) {
 		w.mu.waiting = slices.Delete(w.mu.waiting, i, i+1)
 		w.grant()
 	default:
-		w.giveBack(wait.size)
+		w.releaseLocked(wait.size)
 	}
 }
 
@@ -89,10 +89,10 @@ func (w *window) giveUp(wait *waiter) {
 func (w *window) release(size int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.giveBack(size)
+	w.releaseLocked(size)
 }
 
-func (w *window) giveBack(size int) {
+func (w *window) releaseLocked(size int) {
 	w.mu.requests--
 	w.mu.bytes -= size
 	w.grant()

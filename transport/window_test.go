@@ -25,11 +25,11 @@ func TestWindowGrantsInOrder(t *testing.T) {
 			}()
 			synctest.Wait()
 		}
-		for want, former := range []int{60, 70, 35} {
+		for want, previous := range []int{60, 70, 35} {
 			if n := len(order); n > 0 {
 				t.Fatalf("request %d did not wait for its turn", <-order)
 			}
-			w.release(former)
+			w.release(previous)
 			synctest.Wait()
 			if got := <-order; got != want {
 				t.Fatalf("request %d got its place at position %d", got, want)
@@ -38,7 +38,7 @@ func TestWindowGrantsInOrder(t *testing.T) {
 	})
 }
 
-func TestWindowLetsTheNextOneInWhenTheFirstGivesUp(t *testing.T) {
+func TestWindowAdmitsTheNextWaiterAfterACancel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWindow(10, 100)
 		w.acquire(t.Context(), 60)
@@ -56,7 +56,7 @@ func TestWindowLetsTheNextOneInWhenTheFirstGivesUp(t *testing.T) {
 	})
 }
 
-func TestPlaceThatIsGrantedToWhoGivesUpIsFree(t *testing.T) {
+func TestCapacityGrantedToACancelledWaiterIsReleased(t *testing.T) {
 	w := newWindow(1, 100)
 	w.acquire(t.Context(), 10)
 	wait, err := w.enter(20)
@@ -64,13 +64,13 @@ func TestPlaceThatIsGrantedToWhoGivesUpIsFree(t *testing.T) {
 		t.Fatalf("the window took two requests, %v", err)
 	}
 	w.release(10)
-	w.giveUp(wait)
+	w.cancelWait(wait)
 	if w.mu.requests != 0 || w.mu.bytes != 0 {
 		t.Errorf("left are %d requests, %d bytes", w.mu.requests, w.mu.bytes)
 	}
 }
 
-func TestClosedWindowLetsNobodyIn(t *testing.T) {
+func TestClosedWindowRejectsRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWindow(1, 100)
 		w.acquire(t.Context(), 1)

@@ -19,7 +19,7 @@ import (
 // Request kinds used by the tests.
 const (
 	kindEcho    Kind = 1 // returns the body
-	kindRefuse  Kind = 2 // returns an error with the body as its text
+	kindError   Kind = 2 // returns an error with the body as its text
 	kindWait    Kind = 3 // blocks until its context is done
 	kindLarge   Kind = 4 // returns an oversized response
 	kindMissing Kind = 9 // has no handler
@@ -84,7 +84,7 @@ func (w *world) open(id string, edits ...func(*Config)) *Transport {
 		}
 	})
 	t.Handle(kindEcho, echo)
-	t.Handle(kindRefuse, func(_ context.Context, _ string, body []byte) ([]byte, error) {
+	t.Handle(kindError, func(_ context.Context, _ string, body []byte) ([]byte, error) {
 		return nil, errors.New(string(body))
 	})
 	t.Handle(kindWait, waitForEnd)

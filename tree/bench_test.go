@@ -135,31 +135,31 @@ func BenchmarkDiff(b *testing.B) {
 func BenchmarkDigest(b *testing.B) {
 	perSize(b, func(b *testing.B, t *Tree, n int) {
 		for b.Loop() {
-			forget(t.root)
+			clearDigests(t.root)
 			newTree(t.root, t.revision)
 		}
 	})
 }
 
-// forget clears the digests of r and its descendants.
-func forget(r *record) {
+// clearDigests clears the digests of r and its descendants.
+func clearDigests(r *record) {
 	r.digest = Digest{}
-	if r.kids == nil {
+	if r.children == nil {
 		return
 	}
-	if r.kids.root != nil {
-		forgetSums(r.kids.root)
+	if r.children.root != nil {
+		clearSums(r.children.root)
 	}
-	for kid := range r.kids.all() {
-		forget(kid)
+	for child := range r.children.all() {
+		clearDigests(child)
 	}
 }
 
-// forgetSums clears the cached sums in the subtree of p.
-func forgetSums(p *page) {
+// clearSums clears the cached sums in the subtree of p.
+func clearSums(p *page) {
 	p.sum, p.size, p.summed, p.pending = digestSum{}, 0, false, 1<<max(len(p.records), len(p.pages))-1
 	for _, beneath := range p.pages {
-		forgetSums(beneath)
+		clearSums(beneath)
 	}
 }
 

@@ -49,7 +49,7 @@ func (b *blockReader) item() (*scanner, error) {
 	case length > maxBlockBytes:
 		return nil, fmt.Errorf("byte %d: %w: block of %d bytes, limit %d", start, ErrCorrupt, length, maxBlockBytes)
 	}
-	payload, err := b.sealed(int(length))
+	payload, err := b.readChecksummed(int(length))
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +70,7 @@ func (b *blockReader) trailer() (trailer, error) {
 	if length != 0 {
 		return trailer{}, fmt.Errorf("byte %d: %w: a block after the last item", start, ErrCorrupt)
 	}
-	content, err := b.sealed(trailerBytes)
+	content, err := b.readChecksummed(trailerBytes)
 	if err != nil {
 		return trailer{}, err
 	}
@@ -86,9 +86,9 @@ func (b *blockReader) length() (uint32, error) {
 	return binary.BigEndian.Uint32(length), nil
 }
 
-// sealed reads n bytes and verifies the CRC after them. The CRC also covers the length field, which
+// readChecksummed reads n bytes and verifies the CRC after them. The CRC also covers the length field, which
 // must still be in buf.
-func (b *blockReader) sealed(n int) ([]byte, error) {
+func (b *blockReader) readChecksummed(n int) ([]byte, error) {
 	start := b.offset - lengthBytes
 	crc := crc32.Checksum(b.buf, castagnoli)
 	content, err := b.read(n + crcBytes)

@@ -26,18 +26,18 @@ type Workers interface {
 	Wait()
 }
 
-// alone implements Workers by running each function on the calling goroutine.
-type alone struct{}
+// inlineWorkers implements Workers by running each function on the calling goroutine.
+type inlineWorkers struct{}
 
-func (alone) Go(work func()) { work() }
-func (alone) Wait()          {}
+func (inlineWorkers) Go(work func()) { work() }
+func (inlineWorkers) Wait()          {}
 
 // DecodeWith is like [Decode], but computes digests, about half of the work, on
 // workers while it continues to read. It waits for the workers before it returns,
 // even on error. If workers is nil, all work runs on the calling goroutine.
 func DecodeWith(r io.Reader, workers Workers) (*Tree, error) {
 	if workers == nil {
-		workers = alone{}
+		workers = inlineWorkers{}
 	}
 	defer workers.Wait()
 	d := decoder{blocks: blockReader{r: r}, workers: workers}
@@ -68,7 +68,7 @@ func (d *decoder) tree() (*Tree, error) {
 	if err != nil {
 		return nil, &PathError{Op: "item", Path: d.path, Err: err}
 	}
-	if root.key != "" || root.kids == nil || root.kids.array {
+	if root.key != "" || root.children == nil || root.children.array {
 		return nil, fmt.Errorf("%w: the root must be an object with an empty key", ErrCorrupt)
 	}
 	end, err := d.blocks.trailer()
@@ -81,7 +81,7 @@ func (d *decoder) tree() (*Tree, error) {
 
 // verify checks root against the trailer and returns the tree.
 func verify(root *record, end trailer) (*Tree, error) {
-	if count := uint64(root.kids.count); count != end.items {
+	if count := uint64(root.children.count); count != end.items {
 		return nil, fmt.Errorf("%w: found %d items, but the trailer records %d", ErrCorrupt, count, end.items)
 	}
 	if end.revision > maxRevision {
@@ -133,26 +133,26 @@ func (d *decoder) record(before *record) (*record, error) {
 	if err := d.count(len(r.key)); err != nil {
 		return nil, err
 	}
-	kids, err := d.children(n)
+	children, err := d.children(n)
 	if err != nil {
 		return nil, err
 	}
-	r.kids = newChildren(nil, kids, r.modified, tag == tagArray)
+	r.children = newChildren(nil, children, r.modified, tag == tagArray)
 	return r, nil
 }
 
-// leavesAtOnce is the number of leaves in a worker's batch, a few milliseconds of work. The digests
+// digestBatchSize is the number of leaves in a worker's batch, a few milliseconds of work. The digests
 // of the remaining leaves and of all parents are computed at the end.
-const leavesAtOnce = 4096
+const digestBatchSize = 4096
 
 // digestLater queues a leaf for a worker to compute its digest. The caller must not modify the leaf
 // afterwards.
 func (d *decoder) digestLater(leaf *record) {
-	if d.leaves = append(d.leaves, leaf); len(d.leaves) < leavesAtOnce {
+	if d.leaves = append(d.leaves, leaf); len(d.leaves) < digestBatchSize {
 		return
 	}
 	leaves := d.leaves
-	d.leaves = make([]*record, 0, leavesAtOnce)
+	d.leaves = make([]*record, 0, digestBatchSize)
 	d.workers.Go(func() {
 		var digester digester
 		for _, leaf := range leaves {
@@ -179,17 +179,17 @@ func (d *decoder) metadata(s *scanner, r *record) {
 // children reads the n children of the item at d.path. It does not preallocate, because n is
 // untrusted. After an error, d.path is the path of the failing item.
 func (d *decoder) children(n uint64) ([]*record, error) {
-	var kids []*record
+	var children []*record
 	var before *record
 	d.path = append(d.path, "")
 	for ; n > 0; n-- {
-		kid, err := d.record(before)
+		child, err := d.record(before)
 		if err != nil {
 			return nil, err
 		}
-		kids = append(kids, kid)
-		before = kid
+		children = append(children, child)
+		before = child
 	}
 	d.path = d.path[:len(d.path)-1]
-	return kids, nil
+	return children, nil
 }

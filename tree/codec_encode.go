@@ -21,7 +21,7 @@ func (t *Tree) Encode(w io.Writer) error {
 	e.flush()
 	e.begin()
 	e.buf = trailer{items: uint64(t.Len()), revision: t.revision, digest: t.digest}.append(e.buf)
-	e.seal(0)
+	e.finishBlock(0)
 	if e.err != nil {
 		return fmt.Errorf("write tree: %w", e.err)
 	}
@@ -47,12 +47,12 @@ func (e *encoder) begin() { e.buf = append(e.buf[:0], make([]byte, lengthBytes).
 // flush writes the current block unless it is empty. Call begin before adding more data.
 func (e *encoder) flush() {
 	if n := len(e.buf) - lengthBytes; n > 0 {
-		e.seal(uint32(n))
+		e.finishBlock(uint32(n))
 	}
 }
 
-// seal sets the length of the block, adds its CRC and writes it.
-func (e *encoder) seal(length uint32) {
+// finishBlock sets the length of the block, adds its CRC and writes it.
+func (e *encoder) finishBlock(length uint32) {
 	binary.BigEndian.PutUint32(e.buf, length)
 	e.buf = binary.BigEndian.AppendUint32(e.buf, crc32.Checksum(e.buf, castagnoli))
 	e.write(e.buf)
@@ -76,9 +76,9 @@ func (e *encoder) record(r *record) {
 		e.buf = AppendValue(e.buf, r.value)
 		return
 	}
-	e.buf = append(e.buf, r.kids.tag())
-	e.buf = binary.AppendUvarint(e.buf, uint64(r.kids.length))
-	for kid := range r.kids.all() {
-		e.record(kid)
+	e.buf = append(e.buf, r.children.tag())
+	e.buf = binary.AppendUvarint(e.buf, uint64(r.children.length))
+	for child := range r.children.all() {
+		e.record(child)
 	}
 }

@@ -272,19 +272,19 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// counted implements Workers, and counts the functions submitted and those not yet waited for.
-type counted struct {
+// countingWorkers implements Workers, and counts the functions submitted and those not yet waited for.
+type countingWorkers struct {
 	group          sync.WaitGroup
 	given, working int
 }
 
-func (c *counted) Go(work func()) {
+func (c *countingWorkers) Go(work func()) {
 	c.given++
 	c.working++
 	c.group.Go(work)
 }
 
-func (c *counted) Wait() {
+func (c *countingWorkers) Wait() {
 	c.group.Wait()
 	c.working = 0
 }
@@ -293,13 +293,13 @@ func (c *counted) Wait() {
 // even if the input is truncated.
 func TestWorkersDecodeTheSameTree(t *testing.T) {
 	e := New().Edit()
-	for i := range 3*leavesAtOnce + 1 {
+	for i := range 3*digestBatchSize + 1 {
 		must(t, e.Set(Path{indexKey(i % 3), indexKey(i)}, IntValue(int64(i))))
 	}
 	var encoded bytes.Buffer
 	must(t, e.Tree().Encode(&encoded))
 	for _, missing := range []int{0, 1} {
-		workers := new(counted)
+		workers := new(countingWorkers)
 		got, err := DecodeWith(bytes.NewReader(encoded.Bytes()[:encoded.Len()-missing]), workers)
 		if workers.given != 3 || workers.working != 0 {
 			t.Errorf("%d bytes missing: %d of %d are at work", missing, workers.working, workers.given)

@@ -42,7 +42,7 @@ func DiffAt(old, new *Tree, p Path) iter.Seq[Change] {
 
 // differ holds the state of one Diff traversal.
 type differ struct {
-	pairing
+	pairWalker
 	path  Path // of the current item
 	yield func(Change) bool
 }
@@ -62,14 +62,14 @@ func (d *differ) child(a, b *record) bool {
 // item visits the item at d.path, given its old and new records. The records are distinct, and one
 // may be nil.
 func (d *differ) item(a, b *record) bool {
-	if !sameItself(a, b) && !d.yield(Change{Path: slices.Clone(d.path), Old: Item{a}, New: Item{b}}) {
+	if !equalIgnoringChildren(a, b) && !d.yield(Change{Path: slices.Clone(d.path), Old: Item{a}, New: Item{b}}) {
 		return false
 	}
 	return d.children(a, b)
 }
 
-// sameItself reports whether a and b have equal metadata, kind and leaf value, ignoring children.
-func sameItself(a, b *record) bool {
+// equalIgnoringChildren reports whether a and b have equal metadata, kind and leaf value, ignoring children.
+func equalIgnoringChildren(a, b *record) bool {
 	if a == nil || b == nil {
 		return false
 	}

@@ -48,7 +48,7 @@ func appendDiff(list []string, p Path, a, b *model) []string {
 	keys := slices.Concat(x.keys(), y.keys())
 	slices.SortFunc(keys, naiveCompare)
 	for _, key := range slices.Compact(keys) {
-		list = appendDiff(list, p.Child(key), x.kids[key], y.kids[key])
+		list = appendDiff(list, p.Child(key), x.children[key], y.children[key])
 	}
 	return list
 }
@@ -109,7 +109,7 @@ func TestDiffAtLooksBeneathOnePath(t *testing.T) {
 	}
 }
 
-func TestDiffPathsBelongToTheReceiver(t *testing.T) {
+func TestDiffPathsBelongToTheCaller(t *testing.T) {
 	var paths, appended []Path
 	for c := range Diff(New(), treeOf(t, `{"a":{"b":{"c":1,"d":2},"e":3},"f":4}`)) {
 		paths = append(paths, c.Path)
@@ -123,7 +123,7 @@ func TestDiffPathsBelongToTheReceiver(t *testing.T) {
 	}
 }
 
-func TestDiffCanBeLeftEarly(t *testing.T) {
+func TestDiffStopsEarly(t *testing.T) {
 	old, new := New(), treeOf(t, `{"a":{"b":1,"c":2},"d":[1,2]}`)
 	for stop := 1; stop <= 7; stop++ {
 		n := 0
@@ -186,7 +186,7 @@ func TestDiffOfOneChangeSkipsEveryPageThatIsShared(t *testing.T) {
 	must(t, e.Set(Path{"items", "25000"}, IntValue(1)))
 	tree := e.Tree()
 	positions := 0
-	for p := tree.root.child("items").kids.root; p != nil; {
+	for p := tree.root.child("items").children.root; p != nil; {
 		positions += 2*len(p.records) + 1
 		i, found := p.search("25000")
 		if found || p.pages == nil {

@@ -34,15 +34,15 @@ func (s *digestSum) subtract(other digestSum) {
 	s[1] -= other[1]
 }
 
-// carriesSum reports whether p still has the keys of the published page that it was
+// hasPartialSum reports whether p still has the keys of the published page that it was
 // copied from. Its sum and size are then valid except for the pending entries, so
 // the other records and pages need not be read again.
-func (p *page) carriesSum() bool { return p.heads != nil }
+func (p *page) hasPartialSum() bool { return p.prefixes != nil }
 
-// withdraw subtracts records[i] and pages[i], one of which is about to change, from
+// subtractEntry subtracts records[i] and pages[i], one of which is about to change, from
 // sum and size, and marks them pending.
-func (p *page) withdraw(i int) {
-	if !p.carriesSum() || p.pending&(1<<i) != 0 {
+func (p *page) subtractEntry(i int) {
+	if !p.hasPartialSum() || p.pending&(1<<i) != 0 {
 		return
 	}
 	p.pending |= 1 << i
@@ -82,14 +82,14 @@ func (d *digester) record(r *record) Digest {
 		return r.digest
 	}
 	var sum digestSum
-	if r.kids != nil {
-		sum = d.page(r.kids.root)
+	if r.children != nil {
+		sum = d.page(r.children.root)
 	}
 	d.buf = appendString(d.buf[:0], r.key)
-	if r.kids == nil {
+	if r.children == nil {
 		d.buf = AppendValue(d.buf, r.value)
 	} else {
-		d.buf = append(d.buf, r.kids.tag())
+		d.buf = append(d.buf, r.children.tag())
 		d.buf = binary.BigEndian.AppendUint64(d.buf, sum[0])
 		d.buf = binary.BigEndian.AppendUint64(d.buf, sum[1])
 	}
@@ -108,21 +108,21 @@ func (d *digester) page(p *page) digestSum {
 	if p.summed {
 		return p.sum
 	}
-	if !p.carriesSum() {
+	if !p.hasPartialSum() {
 		p.sum, p.size, p.pending = digestSum{}, 0, 1<<max(len(p.records), len(p.pages))-1
 	}
 	for ; p.pending != 0; p.pending &= p.pending - 1 {
-		d.deposit(p, bits.TrailingZeros64(p.pending))
+		d.addEntry(p, bits.TrailingZeros64(p.pending))
 	}
 	p.summed = true
-	if p.heads == nil && p.size >= minRecords { // not worth the memory for fewer records
-		p.heads = headsOf(p.records)
+	if p.prefixes == nil && p.size >= minRecords { // not worth the memory for fewer records
+		p.prefixes = newPrefixIndex(p.records)
 	}
 	return p.sum
 }
 
-// deposit is the inverse of page.withdraw.
-func (d *digester) deposit(p *page, i int) {
+// addEntry is the inverse of page.subtractEntry.
+func (d *digester) addEntry(p *page, i int) {
 	if p.pages != nil {
 		p.sum.add(d.page(p.pages[i]))
 		p.size += p.pages[i].size

@@ -98,9 +98,9 @@ func TestDigestsAreComputedWhenATreeIsPublished(t *testing.T) {
 	}
 }
 
-// TestDigestOfManyChildrenIsThatFromScratch checks that incrementally updated page sums stay
+// TestIncrementalDigestMatchesRecomputed checks that incrementally updated page sums stay
 // correct across writes, removals, marks and rollbacks.
-func TestDigestOfManyChildrenIsThatFromScratch(t *testing.T) {
+func TestIncrementalDigestMatchesRecomputed(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	e := New().Edit()
 	mark := e.Mark()
@@ -115,7 +115,7 @@ func TestDigestOfManyChildrenIsThatFromScratch(t *testing.T) {
 			e.Rollback(mark)
 		case 5, 6:
 			published := e.Tree()
-			forget(published.root)
+			clearDigests(published.root)
 			if want := newTree(published.root, published.revision).Digest(); published.Digest() != want {
 				t.Fatalf("after %d steps the digest is %v, want %v", i, published.Digest(), want)
 			}
@@ -156,19 +156,19 @@ func TestSumsAreCarriedThroughThreeLevels(t *testing.T) {
 			e.Rollback(mark)
 		}
 	}
-	if levels, _ := checkPage(e.root.kids.root, true); levels != 3 {
+	if levels, _ := checkPage(e.root.children.root, true); levels != 3 {
 		t.Errorf("%d levels", levels)
 	}
 }
 
-// TestDigestOfAWriteReadsOnlyItsWay checks that updating a digest does not read sibling pages, not
+// TestDigestUpdateSkipsSiblingPages checks that updating a digest does not read sibling pages, not
 // even their sums.
-func TestDigestOfAWriteReadsOnlyItsWay(t *testing.T) {
+func TestDigestUpdateSkipsSiblingPages(t *testing.T) {
 	e := New().Edit()
 	for i := range 1000 {
 		must(t, e.Set(Path{indexKey(i)}, IntValue(0)))
 	}
-	pages := e.Tree().root.kids.root.pages
+	pages := e.Tree().root.children.root.pages
 	beside := &pages[len(pages)-1].sum
 	must(t, e.Set(Path{"0"}, IntValue(1)))
 	beside[0]++

@@ -26,8 +26,8 @@ type Edit struct {
 	changed   bool   // the draft has uncommitted changes
 	published *Tree  // the last published tree, initially the base tree
 
-	made       int // items on the current operation's path that were created or had been leaves
-	gone       int // items that the current operation replaced or removed
+	created    int // items on the current operation's path that were created or had been leaves
+	removed    int // items that the current operation replaced or removed
 	journaling bool
 	journal    []Write // all operations since the draft began, if journaling
 }
@@ -46,7 +46,7 @@ type Edit struct {
 // Writing content that is already present is not a change. Setting the root to a
 // leaf returns [ErrInvalid]. Use [Edit.Replace] to overwrite without merging.
 func (e *Edit) Set(p Path, v Value) error {
-	if err := admit("set", p, v); err != nil {
+	if err := validateWrite("set", p, v); err != nil {
 		return err
 	}
 	if len(p) > 0 {
@@ -64,7 +64,7 @@ func (e *Edit) Set(p Path, v Value) error {
 // [Edit.Set] does. It returns [ErrExists] if the item exists and [ErrInvalid] if p
 // is the root.
 func (e *Edit) Insert(p Path, v Value) error {
-	if err := admitBelowRoot("insert", p, v); err != nil {
+	if err := validateNonRootWrite("insert", p, v); err != nil {
 		return err
 	}
 	if e.root.descend(p) != nil {
@@ -78,7 +78,7 @@ func (e *Edit) Insert(p Path, v Value) error {
 // returns [ErrNotFound] if the item does not exist and [ErrInvalid] if p is the
 // root.
 func (e *Edit) Update(p Path, v Value) error {
-	if err := admitBelowRoot("update", p, v); err != nil {
+	if err := validateNonRootWrite("update", p, v); err != nil {
 		return err
 	}
 	if e.root.descend(p) == nil {
@@ -92,7 +92,7 @@ func (e *Edit) Update(p Path, v Value) error {
 // Parts that are already equal keep their metadata. It returns [ErrNotFound] if the
 // item does not exist and [ErrInvalid] if p is the root.
 func (e *Edit) Replace(p Path, v Value) error {
-	if err := admitBelowRoot("replace", p, v); err != nil {
+	if err := validateNonRootWrite("replace", p, v); err != nil {
 		return err
 	}
 	if e.root.descend(p) == nil {
@@ -107,7 +107,7 @@ func (e *Edit) Replace(p Path, v Value) error {
 // renumbered: removing any element but the last leaves a gap, which turns the array
 // into an object.
 func (e *Edit) Remove(p Path) error {
-	if err := admitBelowRoot("remove", p, Value{}); err != nil {
+	if err := validateNonRootWrite("remove", p, Value{}); err != nil {
 		return err
 	}
 	if !e.remove(p) {
@@ -119,7 +119,7 @@ func (e *Edit) Remove(p Path) error {
 // Delete removes the item at p and all its descendants. Unlike [Edit.Remove], it
 // succeeds if the item does not exist. It returns [ErrInvalid] if p is the root.
 func (e *Edit) Delete(p Path) error {
-	if err := admitBelowRoot("delete", p, Value{}); err != nil {
+	if err := validateNonRootWrite("delete", p, Value{}); err != nil {
 		return err
 	}
 	e.remove(p)
@@ -207,7 +207,7 @@ func (e *Edit) write(p Path, v Value, exact bool) {
 		if exact {
 			form = formExact
 		}
-		e.note(p, v, form)
+		e.appendJournal(p, v, form)
 	}
 }
 
@@ -216,7 +216,7 @@ func (e *Edit) mergeRoot(v Value) {
 	root, changed := e.writer(false).merge(e.root, v)
 	e.root, e.changed = root, e.changed || changed
 	if changed {
-		e.note(nil, v, formMerge)
+		e.appendJournal(nil, v, formMerge)
 	}
 }
 
@@ -226,14 +226,14 @@ func (e *Edit) remove(p Path) bool {
 		return false
 	}
 	e.root, e.changed = e.writer(false).remove(e.root, p), true
-	e.note(p, Value{}, formRemoval)
+	e.appendJournal(p, Value{}, formRemoval)
 	return true
 }
 
 // writer returns a writer for one operation of the current change.
 func (e *Edit) writer(exact bool) writer {
-	e.made, e.gone = 0, 0
-	return writer{owner: e.owner, revision: e.revision + 1, exact: exact, made: &e.made, gone: &e.gone}
+	e.created, e.removed = 0, 0
+	return writer{owner: e.owner, revision: e.revision + 1, exact: exact, created: &e.created, removed: &e.removed}
 }
 
 // errAt returns a PathError with a copy of p.
@@ -241,8 +241,8 @@ func errAt(op string, p Path, err error) error {
 	return &PathError{Op: op, Path: slices.Clone(p), Err: err}
 }
 
-// admit validates p, and v as a value to be stored at p.
-func admit(op string, p Path, v Value) error {
+// validateWrite validates p, and v as a value to be stored at p.
+func validateWrite(op string, p Path, v Value) error {
 	if err := p.Validate(); err != nil {
 		return errAt(op, p, err)
 	}
@@ -252,10 +252,10 @@ func admit(op string, p Path, v Value) error {
 	return nil
 }
 
-// admitBelowRoot validates p and v for operations that do not apply to the root.
-func admitBelowRoot(op string, p Path, v Value) error {
+// validateNonRootWrite validates p and v for operations that do not apply to the root.
+func validateNonRootWrite(op string, p Path, v Value) error {
 	if len(p) == 0 {
 		return &PathError{Op: op, Err: fmt.Errorf("the path must not be empty: only Set can write to the root: %w", ErrInvalid)}
 	}
-	return admit(op, p, v)
+	return validateWrite(op, p, v)
 }

@@ -340,7 +340,7 @@ func TestRollbackToThePublishedTreeGivesThatTree(t *testing.T) {
 	}
 }
 
-func TestTheZeroItemIsNothing(t *testing.T) {
+func TestZeroItem(t *testing.T) {
 	i, ok := New().Get(Path{"a", "b"})
 	if ok || i.Exists() || i.IsLeaf() || i.Key() != "" || i.Kind() != Null || !i.Value().Equal(Value{}) {
 		t.Errorf("got %v, %v", i, ok)
@@ -356,7 +356,7 @@ func TestTheZeroItemIsNothing(t *testing.T) {
 	}
 }
 
-func TestChildrenCanBeLeftEarly(t *testing.T) {
+func TestChildrenStopsEarly(t *testing.T) {
 	e := New().Edit()
 	for i := range 300 {
 		must(t, e.Set(Path{"a", indexKey(i)}, Value{}))

@@ -17,7 +17,7 @@ import (
 type Index struct {
 	record *record // parent of the indexed children
 	by     operand
-	list   choiceList
+	list   entryList
 }
 
 // IndexQuery returns the query whose [Result] backs an index of the children of the
@@ -37,7 +37,7 @@ func IndexQuery(p Path, field string) (Query, error) {
 	}
 	which := &selection{limit: noLimit}
 	which.setOrder([]ordering{{by: by}})
-	return Query{at: slices.Clone(p), shape: &shape{form: formKeys, which: which}}, nil
+	return Query{at: slices.Clone(p), shape: &shape{form: formKeys, selection: which}}, nil
 }
 
 // IndexOf returns the index held by r, which must be the result of an [IndexQuery]
@@ -45,10 +45,10 @@ func IndexQuery(p Path, field string) (Query, error) {
 // is a leaf or has links among its descendants, IndexOf returns the zero Index,
 // which queries ignore.
 func IndexOf(r *Result, t *Tree) Index {
-	if r.root == nil || r.root.chosen == nil {
+	if r.root == nil || r.root.mapState == nil {
 		return Index{}
 	}
-	return Index{t.root.descend(r.query.at), r.query.shape.which.order[0].by, r.root.chosen.list}
+	return Index{t.root.descend(r.query.at), r.query.shape.selection.order[0].by, r.root.mapState.list}
 }
 
 // EvalIndexed is like [Query.Eval], but uses the given indexes where they help. It
@@ -89,7 +89,7 @@ func (o operand) is(other operand) bool { return o.key == other.key && o.path.Eq
 func (x Index) bounds(where condition) (from, to int) {
 	to = x.list.length()
 	for _, t := range where {
-		if t.of != nil || !t.about.is(x.by) {
+		if t.of != nil || !t.operand.is(x.by) {
 			continue
 		}
 		for _, test := range t.tests {
@@ -138,7 +138,7 @@ func (x Index) boundsOfAny(sorted []Value) (from, to int) {
 // first returns the position of the first child whose field satisfies is, which
 // must be monotonic. Children without the field sort first.
 func (x Index) first(is func(Value) bool) int {
-	return x.list.search(func(one *choice) bool { return one.has[0] && is(one.by[0]) })
+	return x.list.search(func(one *listEntry) bool { return one.has[0] && is(one.by[0]) })
 }
 
 func atLeast(v Value) func(Value) bool {
@@ -150,11 +150,11 @@ func beyond(v Value) func(Value) bool {
 }
 
 func ofKind(v Value) func(Value) bool {
-	return func(field Value) bool { return orderedKind(field) >= orderedKind(v) }
+	return func(field Value) bool { return kindRank(field) >= kindRank(v) }
 }
 
 func beyondKind(v Value) func(Value) bool {
-	return func(field Value) bool { return orderedKind(field) > orderedKind(v) }
+	return func(field Value) bool { return kindRank(field) > kindRank(v) }
 }
 
 func beyondPrefix(prefix Value) func(Value) bool {
@@ -170,14 +170,14 @@ func (x Index) between(e *evaluation, from, to int, descending bool) iter.Seq2[P
 		for from < to {
 			start, end := from, to
 			if descending {
-				start = max(from, x.firstLike(to-1))
+				start = max(from, x.firstEqual(to-1))
 				to = start
 			} else {
 				from = to
 			}
 			at := x.list.cursor(start)
 			for range end - start {
-				if !e.spend(1) || !yield(nil, at.choice().record) {
+				if !e.spend(1) || !yield(nil, at.entry().record) {
 					return
 				}
 				at.skip(1)
@@ -186,8 +186,8 @@ func (x Index) between(e *evaluation, from, to int, descending bool) iter.Seq2[P
 	}
 }
 
-// firstLike returns the position of the first child whose field equals that of the given child.
-func (x Index) firstLike(place int) int {
+// firstEqual returns the position of the first child whose field equals that of the given child.
+func (x Index) firstEqual(place int) int {
 	one := x.list.at(place)
 	switch {
 	case place == 0 || !sameField(x.list.at(place-1), one): // common case: skip the search
@@ -199,6 +199,6 @@ func (x Index) firstLike(place int) int {
 }
 
 // sameField reports whether a and b have equal values in the indexed field.
-func sameField(a, b *choice) bool {
+func sameField(a, b *listEntry) bool {
 	return a.has[0] == b.has[0] && compareValues(a.by[0], b.by[0]) == 0
 }

@@ -11,10 +11,10 @@ import (
 
 // Random queries on random trees have the same results with and without indexes, including
 // incrementally updated ones.
-func TestIndexedQueriesGiveTheSame(t *testing.T) {
+func TestIndexedQueriesMatchUnindexed(t *testing.T) {
 	used := 0
 	for seed := range uint64(tier.Pick(30, 300)) {
-		w := resultWorld{rand.New(rand.NewPCG(seed, 2)), seed%10 == 9}
+		w := resultGenerator{rand.New(rand.NewPCG(seed, 2)), seed%10 == 9}
 		edit := New().Edit()
 		members := map[string]Value{}
 		for range 40 {
@@ -64,7 +64,7 @@ func savings(q Query, t *Tree, indexes []Index) int {
 }
 
 // A cursor also applies when an index narrows the candidates and there is no order clause.
-func TestIndexedQueryGoesOnAfterAKey(t *testing.T) {
+func TestIndexedQueryWithCursor(t *testing.T) {
 	tr := treeOf(t, `{"a":{"k1":{"n":3},"k2":{"n":1},"k3":{"n":1},"k4":{"n":1},"k5":{"n":3},"k6":{"n":1},"k7":{"n":1},"k8":{"n":1}}}`)
 	by, err := IndexQuery(Path{"a"}, "n")
 	must(t, err)
@@ -78,7 +78,7 @@ func TestIndexedQueryGoesOnAfterAKey(t *testing.T) {
 	}
 }
 
-func TestIndexQueryRefuses(t *testing.T) {
+func TestIndexQueryErrors(t *testing.T) {
 	for _, test := range []struct {
 		path  Path
 		field string

@@ -27,14 +27,14 @@ func checkRecord(t testing.TB, r *record, p Path) {
 	switch {
 	case r.created > r.modified || r.version == 0 || r.version-1 > r.modified-r.created:
 		t.Fatalf("item %q: created %d, modified %d, version %d", p, r.created, r.modified, r.version)
-	case r.kids != nil && r.value.Kind() != Null:
+	case r.children != nil && r.value.Kind() != Null:
 		t.Fatalf("item %q has children and a value", p)
 	}
 	var sum digestSum
-	if r.kids != nil {
+	if r.children != nil {
 		sum = checkChildren(t, r, p)
 	}
-	if got, want := r.digest, naiveContribution(r, sum); got != want {
+	if got, want := r.digest, naiveDigest(r, sum); got != want {
 		t.Fatalf("item %q: digest %v, want %v", p, got, want)
 	}
 }
@@ -43,35 +43,35 @@ func checkRecord(t testing.TB, r *record, p Path) {
 func checkChildren(t testing.TB, r *record, p Path) (sum digestSum) {
 	t.Helper()
 	length, newest, all := 0, r.modified, totals{}
-	for kid := range r.kids.all() {
-		checkRecord(t, kid, p.Child(kid.key))
+	for child := range r.children.all() {
+		checkRecord(t, child, p.Child(child.key))
 		length++
-		all.count += int32(kid.size())
-		all.bytes += len(kid.key)
+		all.count += int32(child.size())
+		all.bytes += len(child.key)
 		switch {
-		case kid.kids != nil:
-			all.links += kid.kids.links
-			all.bytes += kid.kids.bytes
-		case kid.value.Kind() == Link:
+		case child.children != nil:
+			all.links += child.children.links
+			all.bytes += child.children.bytes
+		case child.value.Kind() == Link:
 			all.links++
 			all.bytes += 8
-		case kid.value.Kind() == String:
-			all.bytes += len(kid.value.Str())
-		case kid.value.Kind() == Bytes:
-			all.bytes += len(kid.value.Bytes())
+		case child.value.Kind() == String:
+			all.bytes += len(child.value.Str())
+		case child.value.Kind() == Bytes:
+			all.bytes += len(child.value.Bytes())
 		default:
 			all.bytes += 8
 		}
-		newest = max(newest, kid.newest())
+		newest = max(newest, child.newest())
 		for lane := range sum {
-			sum[lane] += binary.BigEndian.Uint64(kid.digest[8*lane:])
+			sum[lane] += binary.BigEndian.Uint64(child.digest[8*lane:])
 		}
 	}
-	if r.kids.length != length || r.kids.totals != all || r.kids.newest != newest {
+	if r.children.length != length || r.children.totals != all || r.children.newest != newest {
 		t.Fatalf("item %q: %d children, %+v, newest %d, want %d, %+v, %d", p,
-			r.kids.length, r.kids.totals, r.kids.newest, length, all, newest)
+			r.children.length, r.children.totals, r.children.newest, length, all, newest)
 	}
-	if root := r.kids.root; root != nil {
+	if root := r.children.root; root != nil {
 		if _, err := checkPage(root, true); err != nil {
 			t.Fatalf("children of %q: %v", p, err)
 		}
@@ -89,14 +89,14 @@ func checkPage(p *page, isRoot bool) (levels int, err error) {
 			return 0, fmt.Errorf("key %q before %q", p.records[i].key, p.records[i+1].key)
 		}
 	}
-	var want *heads
+	var want *prefixIndex
 	if p.pages != nil || len(p.records) >= minRecords {
-		want = headsOf(p.records)
+		want = newPrefixIndex(p.records)
 	}
 	switch {
-	case p.heads == nil && (!p.summed || want == nil):
-	case p.heads == nil || want == nil || *p.heads != *want:
-		return 0, fmt.Errorf("heads %+v, want %+v", p.heads, want)
+	case p.prefixes == nil && (!p.summed || want == nil):
+	case p.prefixes == nil || want == nil || *p.prefixes != *want:
+		return 0, fmt.Errorf("heads %+v, want %+v", p.prefixes, want)
 	}
 	if size := len(p.records) + p.countBefore(len(p.pages)); p.count() != size {
 		return 0, fmt.Errorf("size %d, want %d", p.count(), size)
@@ -132,12 +132,12 @@ func firstKey(p *page) string {
 	return p.records[0].key
 }
 
-// naiveContribution computes the digest of r as digester.record documents it.
-func naiveContribution(r *record, sum digestSum) Digest {
+// naiveDigest computes the digest of r as digester.record documents it.
+func naiveDigest(r *record, sum digestSum) Digest {
 	content := AppendValue(nil, r.value)
-	if r.kids != nil {
+	if r.children != nil {
 		tag := byte(tagObject)
-		if r.kids.array {
+		if r.children.array {
 			tag = tagArray
 		}
 		content = append(append([]byte{tag}, number(sum[0])...), number(sum[1])...)

@@ -95,10 +95,10 @@ func (i Item) Count() int { return max(i.rec.size()-1, 0) }
 
 // Len returns the number of direct children.
 func (i Item) Len() int {
-	if i.rec == nil || i.rec.kids == nil {
+	if i.rec == nil || i.rec.children == nil {
 		return 0
 	}
-	return i.rec.kids.length
+	return i.rec.children.length
 }
 
 // Children returns an iterator over the keys and items of the direct children, in
@@ -108,8 +108,8 @@ func (i Item) Children() iter.Seq2[string, Item] {
 		if i.Len() == 0 {
 			return
 		}
-		for kid := range i.rec.kids.all() {
-			if !yield(kid.key, Item{kid}) {
+		for child := range i.rec.children.all() {
+			if !yield(child.key, Item{child}) {
 				return
 			}
 		}
@@ -124,7 +124,7 @@ func (i Item) ChildrenFrom(position int) iter.Seq2[string, Item] {
 		if i.Len() == 0 {
 			return
 		}
-		i.rec.kids.root.walkFrom(max(position, 0), func(kid *record) bool { return yield(kid.key, Item{kid}) })
+		i.rec.children.root.walkFrom(max(position, 0), func(child *record) bool { return yield(child.key, Item{child}) })
 	}
 }
 
@@ -134,11 +134,11 @@ func (i Item) Position(key string) int {
 	if i.Len() == 0 {
 		return 0
 	}
-	return i.rec.kids.root.position(key)
+	return i.rec.children.root.position(key)
 }
 
 // Child returns the direct child with the given key and reports whether it exists.
 func (i Item) Child(key string) (Item, bool) {
-	kid := i.rec.child(key)
-	return Item{kid}, kid != nil
+	child := i.rec.child(key)
+	return Item{child}, child != nil
 }

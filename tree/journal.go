@@ -20,12 +20,12 @@ type Write struct {
 
 	form writeForm
 
-	// standing is the number of leading items on Path that already existed as arrays or
+	// existingDepth is the number of leading items on Path that already existed as arrays or
 	// objects. The rest were created or had been leaves.
-	standing int
+	existingDepth int
 
-	// gone is the number of items that the write replaced or removed.
-	gone int
+	// removed is the number of items that the write replaced or removed.
+	removed int
 
 	// from is the first index that a splice wrote.
 	from int
@@ -35,7 +35,7 @@ type Write struct {
 // it: the path, the value, and the fixed overhead (not the content) of the items
 // that w replaced or removed.
 func (w Write) Bytes() int {
-	bytes := int(unsafe.Sizeof(w)) + w.Value.memory() + w.gone*int(unsafe.Sizeof(record{}))
+	bytes := int(unsafe.Sizeof(w)) + w.Value.memory() + w.removed*int(unsafe.Sizeof(record{}))
 	for _, key := range w.Path {
 		bytes += int(unsafe.Sizeof(key)) + len(key)
 	}
@@ -115,10 +115,10 @@ func (e *Edit) Redo(w Write) {
 	}
 }
 
-// note appends the operation just applied to the journal.
-func (e *Edit) note(p Path, v Value, form writeForm) {
+// appendJournal appends the operation just applied to the journal.
+func (e *Edit) appendJournal(p Path, v Value, form writeForm) {
 	if e.journaling {
-		e.journal = append(e.journal, Write{e.revision + 1, p, v, form, len(p) - e.made, e.gone, 0})
+		e.journal = append(e.journal, Write{e.revision + 1, p, v, form, len(p) - e.created, e.removed, 0})
 	}
 }
 

@@ -57,7 +57,7 @@ func writtenPaths(journal []Write) (paths []string) {
 // Replaying a whole journal reproduces every tree of the draft, including metadata.
 func TestRedoGivesTheSameTrees(t *testing.T) {
 	for seed := range uint64(300) {
-		w := resultWorld{rand.New(rand.NewPCG(seed, 4)), seed%3 == 0}
+		w := resultGenerator{rand.New(rand.NewPCG(seed, 4)), seed%3 == 0}
 		first := New().Edit()
 		must(t, first.Set(nil, ObjectValue(map[string]Value{"a": w.value(3), "b": w.value(3)})))
 		before := first.Tree()
@@ -80,9 +80,9 @@ func TestRedoGivesTheSameTrees(t *testing.T) {
 	}
 }
 
-// TestWriteTellsTheMemoryThatItHolds checks that Write.Bytes estimates retained memory, which can
+// TestWriteBytesEstimatesRetainedMemory checks that Write.Bytes estimates retained memory, which can
 // far exceed the size of the command.
-func TestWriteTellsTheMemoryThatItHolds(t *testing.T) {
+func TestWriteBytesEstimatesRetainedMemory(t *testing.T) {
 	const items, record, value = 1000, 96, 24
 	numbers := make([]Value, items)
 	members := map[string]Value{}

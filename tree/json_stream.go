@@ -63,11 +63,11 @@ func (w *jsonWriter) record(r *record) {
 		return
 	}
 	list := w.open(r.kind())
-	for kid := range r.kids.all() {
-		if !list.next(kid.key) {
+	for child := range r.children.all() {
+		if !list.next(child.key) {
 			break
 		}
-		w.record(kid)
+		w.record(child)
 	}
 	list.close()
 }

@@ -120,7 +120,7 @@ func TestParseJSONRefuses(t *testing.T) {
 	}
 }
 
-func TestParseJSONTakesWhatTheTreeTakes(t *testing.T) {
+func TestParseJSONLimits(t *testing.T) {
 	for _, text := range []string{
 		strings.Repeat("[", MaxDepth) + "null" + strings.Repeat("]", MaxDepth),
 		strings.Repeat("[", MaxDepth+1) + strings.Repeat("]", MaxDepth+1),
@@ -141,7 +141,7 @@ func TestParseJSONNamesTheByte(t *testing.T) {
 	}
 }
 
-func TestMarshalJSONRefusesWhatJSONCannotExpress(t *testing.T) {
+func TestMarshalJSONRejectsNonFinite(t *testing.T) {
 	if _, err := ArrayValue(FloatValue(math.NaN())).MarshalJSON(); !errors.Is(err, ErrInvalid) {
 		t.Errorf("got %v", err)
 	}

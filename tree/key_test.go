@@ -53,7 +53,7 @@ func TestCompareKeysListsIndicesByNumberThenTheRestByBytes(t *testing.T) {
 	}
 }
 
-func TestKeysThatNoItemCanHave(t *testing.T) {
+func TestInvalidKeys(t *testing.T) {
 	for _, test := range []struct {
 		name, key string
 		want      error

@@ -12,25 +12,25 @@ type Matcher[T any] struct {
 
 // matchNode is a trie node. Its slots list the results that read its path.
 type matchNode[T any] struct {
-	kids  map[string]*matchNode[T]
-	slots []slot[T]
+	children map[string]*matchNode[T]
+	slots    []slot[T]
 }
 
 // slot registers one path of one result, by its index in entry.points.
 type slot[T any] struct {
-	entry *Match[T]
-	point int
+	entry     *Match[T]
+	pathIndex int
 }
 
 // Match is the handle of a result registered with [Matcher.Add].
 type Match[T any] struct {
-	value  T
-	points []point
-	places []int // for each path, the index of its slot in its trie node
+	value       T
+	paths       []readPath
+	slotIndexes []int // for each path, the index of its slot in its trie node
 }
 
-// point is a path that a query reads.
-type point struct {
+// readPath is a path that a query reads.
+type readPath struct {
 	path Path
 	// deep reports that the query reads the item's descendants. Otherwise only the
 	// item's existence and leaf value matter.
@@ -57,19 +57,19 @@ func (m *Matcher[T]) Follow(entry *Match[T], r, next *Result) {
 
 // put adds the paths that r reads to the trie.
 func (m *Matcher[T]) put(entry *Match[T], r *Result) {
-	entry.points = r.points()
-	entry.places = make([]int, len(entry.points))
-	for i, p := range entry.points {
-		node := m.root.reach(p.path)
-		entry.places[i] = len(node.slots)
+	entry.paths = r.readPaths()
+	entry.slotIndexes = make([]int, len(entry.paths))
+	for i, p := range entry.paths {
+		node := m.root.getOrCreate(p.path)
+		entry.slotIndexes[i] = len(node.slots)
 		node.slots = append(node.slots, slot[T]{entry, i})
 	}
 }
 
 // Remove unregisters entry, which must currently be registered in m.
 func (m *Matcher[T]) Remove(entry *Match[T]) {
-	for i, p := range entry.points {
-		m.root.remove(p.path, entry.places[i])
+	for i, p := range entry.paths {
+		m.root.remove(p.path, entry.slotIndexes[i])
 	}
 }
 
@@ -79,13 +79,13 @@ func (m *Matcher[T]) Remove(entry *Match[T]) {
 func (m *Matcher[T]) Concerned(w Write, yield func(T)) {
 	node := &m.root
 	for i, key := range w.Path {
-		node.yield(yield, i > w.standing)
-		if node = node.kids[key]; node == nil {
+		node.yield(yield, i > w.existingDepth)
+		if node = node.children[key]; node == nil {
 			return
 		}
 	}
 	if w.form == formMerge && w.Value.Kind() == Object {
-		node.yield(yield, len(w.Path) > w.standing)
+		node.yield(yield, len(w.Path) > w.existingDepth)
 		node.merged(w.Value, yield)
 	} else {
 		node.replaced(yield)
@@ -96,7 +96,7 @@ func (m *Matcher[T]) Concerned(w Write, yield func(T)) {
 // only those that read its descendants.
 func (n *matchNode[T]) yield(yield func(T), itself bool) {
 	for _, s := range n.slots {
-		if itself || s.entry.points[s.point].deep {
+		if itself || s.entry.paths[s.pathIndex].deep {
 			yield(s.entry.value)
 		}
 	}
@@ -105,31 +105,31 @@ func (n *matchNode[T]) yield(yield func(T), itself bool) {
 // replaced yields every result registered at or below n.
 func (n *matchNode[T]) replaced(yield func(T)) {
 	n.yield(yield, true)
-	for _, kid := range n.kids {
-		kid.replaced(yield)
+	for _, child := range n.children {
+		child.replaced(yield)
 	}
 }
 
 // merged yields the results below n that merging the object v at n may have changed. It iterates
 // over the members of v or the children of n, whichever are fewer.
 func (n *matchNode[T]) merged(v Value, yield func(T)) {
-	if v.Len() > len(n.kids) {
-		for key, kid := range n.kids {
+	if v.Len() > len(n.children) {
+		for key, child := range n.children {
 			if member, given := v.Get(key); given {
-				kid.given(member, yield)
+				child.mergedMember(member, yield)
 			}
 		}
 		return
 	}
 	for key, member := range v.Members() {
-		if kid := n.kids[key]; kid != nil {
-			kid.given(member, yield)
+		if child := n.children[key]; child != nil {
+			child.mergedMember(member, yield)
 		}
 	}
 }
 
-// given handles the member v of a merged object, which may have created the item at n.
-func (n *matchNode[T]) given(v Value, yield func(T)) {
+// mergedMember handles the member v of a merged object, which may have created the item at n.
+func (n *matchNode[T]) mergedMember(v Value, yield func(T)) {
 	if v.Kind() != Object {
 		n.replaced(yield)
 		return
@@ -138,18 +138,18 @@ func (n *matchNode[T]) given(v Value, yield func(T)) {
 	n.merged(v, yield)
 }
 
-// reach returns the node at p below n, creating missing nodes.
-func (n *matchNode[T]) reach(p Path) *matchNode[T] {
+// getOrCreate returns the node at p below n, creating missing nodes.
+func (n *matchNode[T]) getOrCreate(p Path) *matchNode[T] {
 	for _, key := range p {
-		kid := n.kids[key]
-		if kid == nil {
-			kid = new(matchNode[T])
-			if n.kids == nil {
-				n.kids = make(map[string]*matchNode[T])
+		child := n.children[key]
+		if child == nil {
+			child = new(matchNode[T])
+			if n.children == nil {
+				n.children = make(map[string]*matchNode[T])
 			}
-			n.kids[key] = kid
+			n.children[key] = child
 		}
-		n = kid
+		n = child
 	}
 	return n
 }
@@ -161,45 +161,45 @@ func (n *matchNode[T]) remove(p Path, place int) (empty bool) {
 		last := len(n.slots) - 1
 		moved := n.slots[last]
 		n.slots[place] = moved
-		moved.entry.places[moved.point] = place
+		moved.entry.slotIndexes[moved.pathIndex] = place
 		n.slots[last] = slot[T]{}
 		n.slots = n.slots[:last]
-	} else if n.kids[p[0]].remove(p[1:], place) {
-		delete(n.kids, p[0])
+	} else if n.children[p[0]].remove(p[1:], place) {
+		delete(n.children, p[0])
 	}
-	return len(n.slots) == 0 && len(n.kids) == 0
+	return len(n.slots) == 0 && len(n.children) == 0
 }
 
-// points returns the paths on which r depends.
-func (r *Result) points() []point {
-	var list pointList
+// readPaths returns the paths on which r depends.
+func (r *Result) readPaths() []readPath {
+	var list readPathList
 	list.add(r.query.shape, r.query.at)
-	if r.afresh != nil {
-		for _, p := range r.afresh.followed {
-			list.points = append(list.points, point{p, true})
+	if r.full != nil {
+		for _, p := range r.full.followed {
+			list.paths = append(list.paths, readPath{p, true})
 		}
 	}
-	return list.points
+	return list.paths
 }
 
-// pointList collects the paths that a query reads.
-type pointList struct {
-	points []point
-	keys   int // total keys in the collected paths
+// readPathList collects the paths that a query reads.
+type readPathList struct {
+	paths []readPath
+	keys  int // total keys in the collected paths
 }
 
-// maxPointKeys bounds the memory of a pointList. Beyond it, the fields of an item are
+// maxReadPathKeys bounds the memory of a readPathList. Beyond it, the fields of an item are
 // replaced by one point for the whole item.
-const maxPointKeys = 1 << 18
+const maxReadPathKeys = 1 << 18
 
 // add adds the paths that s reads of the item at p.
-func (l *pointList) add(s *shape, p Path) {
-	if s == nil || s.form != formFields || len(s.fields) > (maxPointKeys-l.keys)/(len(p)+1) {
-		l.points = append(l.points, point{p, true})
+func (l *readPathList) add(s *shape, p Path) {
+	if s == nil || s.form != formFields || len(s.fields) > (maxReadPathKeys-l.keys)/(len(p)+1) {
+		l.paths = append(l.paths, readPath{p, true})
 		l.addAnchors(s)
 		return
 	}
-	l.points = append(l.points, point{p, false})
+	l.paths = append(l.paths, readPath{p, false})
 	l.keys += len(s.fields) * (len(p) + 1)
 	for _, f := range s.fields {
 		if f.key == anchorKey {
@@ -211,7 +211,7 @@ func (l *pointList) add(s *shape, p Path) {
 }
 
 // addAnchors adds the paths that s reads from the root, at any depth.
-func (l *pointList) addAnchors(s *shape) {
+func (l *readPathList) addAnchors(s *shape) {
 	if s == nil {
 		return
 	}

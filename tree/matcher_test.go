@@ -7,7 +7,7 @@ import (
 )
 
 // Each write matches the expected queries among several that read different parts of one tree.
-func TestWritesConcernTheResultsThatTheyCanChange(t *testing.T) {
+func TestMatcherFindsAffectedResults(t *testing.T) {
 	const state = `{"users":{"anna":{"name":"Anna","tags":["x"]},"bert":7},"jobs":{}}`
 	queries := []string{
 		`{"users":{"anna":{"name":1}}}`,
@@ -67,7 +67,7 @@ func TestWritesConcernTheResultsThatTheyCanChange(t *testing.T) {
 }
 
 // Removing results, in any order, leaves nothing in the trie.
-func TestMatcherForgetsWhatIsRemoved(t *testing.T) {
+func TestMatcherRemove(t *testing.T) {
 	tr := treeOf(t, linked)
 	var m Matcher[string]
 	var entries []*Match[string]
@@ -76,7 +76,7 @@ func TestMatcherForgetsWhatIsRemoved(t *testing.T) {
 		entries = append(entries, m.Add(query(t, text).Result(tr), fmt.Sprint(i)))
 	}
 	concerned := func() (got []string) {
-		m.Concerned(Write{Path: Path{"users", "anna"}, standing: 2}, func(v string) { got = append(got, v) })
+		m.Concerned(Write{Path: Path{"users", "anna"}, existingDepth: 2}, func(v string) { got = append(got, v) })
 		slices.Sort(got)
 		return slices.Compact(got)
 	}
@@ -92,8 +92,8 @@ func TestMatcherForgetsWhatIsRemoved(t *testing.T) {
 			m.Remove(entry)
 		}
 	}
-	if got := concerned(); got != nil || len(m.root.kids) > 0 {
-		t.Errorf("concerned are still %q, of %d nodes", got, len(m.root.kids))
+	if got := concerned(); got != nil || len(m.root.children) > 0 {
+		t.Errorf("concerned are still %q, of %d nodes", got, len(m.root.children))
 	}
 }
 
@@ -136,7 +136,7 @@ func TestMatcherFollowsLinks(t *testing.T) {
 		m.Follow(entry, r, next)
 		r, tr = next, now
 	}
-	if m.Remove(entry); len(m.root.kids) > 0 {
+	if m.Remove(entry); len(m.root.children) > 0 {
 		t.Error("something is left of a result that was taken away")
 	}
 }

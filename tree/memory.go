@@ -60,7 +60,7 @@ var ErrMemory = errors.New("memory limit exceeded")
 // DecodeWithin is like [Decode], but stops with an error that wraps [ErrMemory] as
 // soon as the items read so far exceed limit bytes, by [EstimateMemory].
 func DecodeWithin(r io.Reader, limit int64) (*Tree, error) {
-	d := decoder{blocks: blockReader{r: r}, workers: alone{}, limit: max(limit, 1)}
+	d := decoder{blocks: blockReader{r: r}, workers: inlineWorkers{}, limit: max(limit, 1)}
 	t, err := d.tree()
 	if err != nil {
 		return nil, fmt.Errorf("read tree: %w", err)

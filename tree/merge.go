@@ -9,8 +9,8 @@ type writer struct {
 	owner    *owner
 	revision uint64 // of the change that contains the operation
 	exact    bool   // replace objects instead of merging them; arrays are always replaced
-	made     *int   // counts the items on the path that were created or had been leaves
-	gone     *int   // counts the items that were replaced or removed
+	created  *int   // counts the items on the path that were created or had been leaves
+	removed  *int   // counts the items that were replaced or removed
 	splicing bool   // the value replaces an array's elements starting at index from
 	from     int
 }
@@ -19,7 +19,7 @@ type writer struct {
 // returns old and false if nothing changes.
 func (w writer) write(old *record, key string, p Path, v Value) (*record, bool) {
 	if old == nil || old.isLeaf() {
-		*w.made++
+		*w.created++
 	}
 	if len(p) == 0 && w.splicing {
 		return w.splice(old, key, v)
@@ -27,14 +27,14 @@ func (w writer) write(old *record, key string, p Path, v Value) (*record, bool) 
 	if len(p) == 0 {
 		return w.apply(old, key, v)
 	}
-	kid := old.child(p[0])
-	before := kid.totals() // read first: write may modify the child in place
-	next, changed := w.write(kid, p[0], p[1:], v)
+	child := old.child(p[0])
+	before := child.totals() // read first: write may modify the child in place
+	next, changed := w.write(child, p[0], p[1:], v)
 	if !changed {
 		return old, false
 	}
 	parent := w.parent(old, key)
-	w.adopt(parent, kid, before, next)
+	w.setChild(parent, child, before, next)
 	return parent, true
 }
 
@@ -48,7 +48,7 @@ func (w writer) apply(old *record, key string, v Value) (*record, bool) {
 		return w.leaf(old, v)
 	case old.isLeaf():
 		r := w.parent(old, key)
-		r.kids = w.buildChildren(v)
+		r.children = w.buildChildren(v)
 		return r, true
 	case w.exact || v.Kind() == Array:
 		w.exact = true
@@ -63,9 +63,9 @@ func (w writer) leaf(old *record, v Value) (*record, bool) {
 	if old.isLeaf() && old.value.Equal(v) {
 		return old, false
 	}
-	*w.gone += old.size()
+	*w.removed += old.size()
 	r := old.own(w.owner)
-	r.value, r.kids = v, nil
+	r.value, r.children = v, nil
 	r.touch(w.revision)
 	return r, true
 }
@@ -74,12 +74,12 @@ func (w writer) leaf(old *record, v Value) (*record, bool) {
 func (w writer) merge(old *record, v Value) (r *record, changed bool) {
 	r = old
 	for key, value := range v.children() {
-		kid := r.kids.get(key)
-		before := kid.totals()
-		next, kidChanged := w.apply(kid, key, value)
-		if kidChanged {
+		child := r.children.get(key)
+		before := child.totals()
+		next, childChanged := w.apply(child, key, value)
+		if childChanged {
 			r, changed = r.own(w.owner), true
-			w.adopt(r, kid, before, next)
+			w.setChild(r, child, before, next)
 		}
 	}
 	return r, changed
@@ -88,25 +88,25 @@ func (w writer) merge(old *record, v Value) (r *record, changed bool) {
 // replace makes the children of old, an array or object, equal to those of v. It updates the array
 // flag only if the keys or the kind differ, so that writing an equal value is a no-op.
 func (w writer) replace(old *record, v Value) (*record, bool) {
-	if old.kids.length > 2*v.Len()+maxRecords {
+	if old.children.length > 2*v.Len()+maxRecords {
 		r, _ := w.merge(w.keepOnly(old, v), v)
 		return r, true
 	}
 	var surplus []string
-	for kid := range old.kids.all() {
-		if _, wanted := v.Get(kid.key); !wanted {
-			surplus = append(surplus, kid.key)
+	for child := range old.children.all() {
+		if _, wanted := v.Get(child.key); !wanted {
+			surplus = append(surplus, child.key)
 		}
 	}
 	// With no surplus, v has every key of old, so equal lengths imply equal keys.
-	sameKeys := len(surplus) == 0 && v.Len() == old.kids.length
+	sameKeys := len(surplus) == 0 && v.Len() == old.children.length
 	sameKind := v.Kind() == old.kind()
 	r := old
 	if !sameKeys || !sameKind {
 		r = old.own(w.owner)
-		r.kids.array = v.Kind() == Array
+		r.children.array = v.Kind() == Array
 		r.touch(w.revision)
-		r.kids.newest = w.revision
+		r.children.newest = w.revision
 	}
 	for _, key := range surplus {
 		w.drop(r, key)
@@ -121,14 +121,14 @@ func (w writer) replace(old *record, v Value) (*record, bool) {
 func (w writer) keepOnly(old *record, v Value) *record {
 	var kept []*record
 	for key := range v.children() {
-		if kid := old.kids.get(key); kid != nil {
-			kept = append(kept, kid)
+		if child := old.children.get(key); child != nil {
+			kept = append(kept, child)
 		}
 	}
 	r := old.own(w.owner)
-	*w.gone += r.size()
-	r.kids = newChildren(w.owner, kept, w.revision, v.Kind() == Array)
-	*w.gone -= r.size()
+	*w.removed += r.size()
+	r.children = newChildren(w.owner, kept, w.revision, v.Kind() == Array)
+	*w.removed -= r.size()
 	r.touch(w.revision)
 	return r
 }
@@ -139,35 +139,35 @@ func (w writer) remove(old *record, p Path) *record {
 	if len(p) == 1 {
 		w.drop(r, p[0])
 		r.touch(w.revision)
-		r.kids.newest = w.revision
+		r.children.newest = w.revision
 		return r
 	}
-	kid := r.kids.get(p[0])
-	before := kid.totals()
-	w.adopt(r, kid, before, w.remove(kid, p[1:]))
+	child := r.children.get(p[0])
+	before := child.totals()
+	w.setChild(r, child, before, w.remove(child, p[1:]))
 	return r
 }
 
 // drop removes the child with the given key, which must exist. The draft must own parent.
 func (w writer) drop(parent *record, key string) {
-	kid := parent.kids.get(key).totals()
-	*w.gone += int(kid.count)
-	parent.kids.add(kid, totals{})
-	parent.kids.remove(w.owner, key)
+	child := parent.children.get(key).totals()
+	*w.removed += int(child.count)
+	parent.children.add(child, totals{})
+	parent.children.remove(w.owner, key)
 }
 
-// adopt replaces a child of parent with next and updates the totals. The draft must own parent. The
+// setChild replaces a child of parent with next and updates the totals. The draft must own parent. The
 // old child may be nil, and before holds its totals from before the write. A child modified in
 // place needs no put, because a record that the draft owns is always in pages that the draft owns.
-func (w writer) adopt(parent, kid *record, before totals, next *record) {
-	if kid == nil {
+func (w writer) setChild(parent, child *record, before totals, next *record) {
+	if child == nil {
 		parent.touch(w.revision)
 	}
-	if next != kid {
-		parent.kids.put(w.owner, next)
+	if next != child {
+		parent.children.put(w.owner, next)
 	}
-	parent.kids.add(before, next.totals())
-	parent.kids.newest = w.revision
+	parent.children.add(before, next.totals())
+	parent.children.newest = w.revision
 }
 
 // parent returns old as an owned record that can have children. It creates the item if old is nil,
@@ -175,12 +175,12 @@ func (w writer) adopt(parent, kid *record, before totals, next *record) {
 func (w writer) parent(old *record, key string) *record {
 	if old == nil {
 		r := w.create(key)
-		r.kids = &children{newest: w.revision}
+		r.children = &children{newest: w.revision}
 		return r
 	}
 	r := old.own(w.owner)
 	if r.isLeaf() {
-		r.value, r.kids = Value{}, &children{newest: w.revision}
+		r.value, r.children = Value{}, &children{newest: w.revision}
 		r.touch(w.revision)
 	}
 	return r
@@ -197,7 +197,7 @@ func (w writer) build(key string, v Value) *record {
 	if v.isLeaf() {
 		r.value = v
 	} else {
-		r.kids = w.buildChildren(v)
+		r.children = w.buildChildren(v)
 	}
 	return r
 }

@@ -11,22 +11,22 @@ import (
 // before and after.
 type model struct {
 	leaf                       Value
-	kids                       map[string]*model // nil for a leaf
+	children                   map[string]*model // nil for a leaf
 	array                      bool              // written as an array
 	created, modified, version uint64
 }
 
 // newModel is the model of the empty tree.
-func newModel() *model { return &model{kids: map[string]*model{}, version: 1} }
+func newModel() *model { return &model{children: map[string]*model{}, version: 1} }
 
 // modelOf is the content v without metadata.
 func modelOf(v Value) *model {
 	if v.isLeaf() {
 		return &model{leaf: v}
 	}
-	m := &model{kids: map[string]*model{}, array: v.Kind() == Array}
+	m := &model{children: map[string]*model{}, array: v.Kind() == Array}
 	for key, value := range v.children() {
-		m.kids[key] = modelOf(value)
+		m.children[key] = modelOf(value)
 	}
 	return m
 }
@@ -34,10 +34,10 @@ func modelOf(v Value) *model {
 // clone is a deep copy of m.
 func (m *model) clone() *model {
 	c := *m
-	if m.kids != nil {
-		c.kids = make(map[string]*model, len(m.kids))
-		for key, kid := range m.kids {
-			c.kids[key] = kid.clone()
+	if m.children != nil {
+		c.children = make(map[string]*model, len(m.children))
+		for key, child := range m.children {
+			c.children[key] = child.clone()
 		}
 	}
 	return &c
@@ -45,15 +45,15 @@ func (m *model) clone() *model {
 
 // keys returns the keys of the children, sorted by naiveCompare.
 func (m *model) keys() []string {
-	return slices.SortedFunc(maps.Keys(m.kids), naiveCompare)
+	return slices.SortedFunc(maps.Keys(m.children), naiveCompare)
 }
 
 func (m *model) kind() Kind {
-	if m.kids == nil {
+	if m.children == nil {
 		return m.leaf.Kind()
 	}
-	for i := range len(m.kids) {
-		if m.kids[indexKey(i)] == nil {
+	for i := range len(m.children) {
+		if m.children[indexKey(i)] == nil {
 			return Object
 		}
 	}
@@ -69,13 +69,13 @@ func (m *model) value() Value {
 	case Array:
 		var elements []Value
 		for _, key := range m.keys() {
-			elements = append(elements, m.kids[key].value())
+			elements = append(elements, m.children[key].value())
 		}
 		return ArrayValue(elements...)
 	case Object:
 		members := map[string]Value{}
-		for key, kid := range m.kids {
-			members[key] = kid.value()
+		for key, child := range m.children {
+			members[key] = child.value()
 		}
 		return ObjectValue(members)
 	default:
@@ -89,7 +89,7 @@ func (m *model) at(p Path) *model {
 		if m == nil {
 			return nil
 		}
-		m = m.kids[key]
+		m = m.children[key]
 	}
 	return m
 }
@@ -100,17 +100,17 @@ func (m *model) with(p Path, change func(*model) *model) *model {
 		return change(m)
 	}
 	c := newModel()
-	if m != nil && m.kids != nil {
+	if m != nil && m.children != nil {
 		c = m.clone()
 	}
 	next := change(nil)
-	if kid := c.kids[p[0]]; kid != nil || len(p) > 1 {
-		next = kid.with(p[1:], change)
+	if child := c.children[p[0]]; child != nil || len(p) > 1 {
+		next = child.with(p[1:], change)
 	}
 	if next == nil {
-		delete(c.kids, p[0])
+		delete(c.children, p[0])
 	} else {
-		c.kids[p[0]] = next
+		c.children[p[0]] = next
 	}
 	return c
 }
@@ -118,14 +118,14 @@ func (m *model) with(p Path, change func(*model) *model) *model {
 // merged is m after a set of v.
 func (m *model) merged(v Value) *model {
 	switch {
-	case m == nil || m.kids == nil || v.isLeaf():
+	case m == nil || m.children == nil || v.isLeaf():
 		return modelOf(v)
 	case v.Kind() == Array:
 		return m.replaced(v)
 	}
 	c := m.clone()
 	for key, value := range v.Members() {
-		c.kids[key] = m.kids[key].merged(value)
+		c.children[key] = m.children[key].merged(value)
 	}
 	return c
 }
@@ -142,14 +142,14 @@ func (m *model) mergedRoot(v Value) *model {
 // replaced returns m after a Replace with v. The array flag is kept if the keys and kind are equal.
 func (m *model) replaced(v Value) *model {
 	c := modelOf(v)
-	if m == nil || m.kids == nil || c.kids == nil {
+	if m == nil || m.children == nil || c.children == nil {
 		return c
 	}
 	if m.kind() == c.kind() && slices.Equal(m.keys(), c.keys()) {
 		c.array = m.array
 	}
 	for key, value := range v.children() {
-		c.kids[key] = m.kids[key].replaced(value)
+		c.children[key] = m.children[key].replaced(value)
 	}
 	return c
 }
@@ -168,8 +168,8 @@ func (m *model) stamp(old *model, revision uint64) (changed bool) {
 			m.version++
 		}
 	}
-	for key, kid := range m.kids {
-		if kid.stamp(old.kids[key], revision) {
+	for key, child := range m.children {
+		if child.stamp(old.children[key], revision) {
 			changed = true
 		}
 	}
@@ -179,17 +179,17 @@ func (m *model) stamp(old *model, revision uint64) (changed bool) {
 // newest returns the latest revision of m or a descendant.
 func (m *model) newest() uint64 {
 	newest := m.modified
-	for _, kid := range m.kids {
-		newest = max(newest, kid.newest())
+	for _, child := range m.children {
+		newest = max(newest, child.newest())
 	}
 	return newest
 }
 
 // count returns the number of descendants of m.
 func (m *model) count() int {
-	n := len(m.kids)
-	for _, kid := range m.kids {
-		n += kid.count()
+	n := len(m.children)
+	for _, child := range m.children {
+		n += child.count()
 	}
 	return n
 }
@@ -204,7 +204,7 @@ func (m *model) compare(t testing.TB, p Path, i Item) {
 		created, modified, version, newest uint64
 		count, length                      int
 	}
-	want := facts{true, m.kids == nil, "", m.kind(), m.created, m.modified, m.version, m.newest(), m.count(), len(m.kids)}
+	want := facts{true, m.children == nil, "", m.kind(), m.created, m.modified, m.version, m.newest(), m.count(), len(m.children)}
 	if len(p) > 0 {
 		want.key = p[len(p)-1]
 	}
@@ -216,13 +216,13 @@ func (m *model) compare(t testing.TB, p Path, i Item) {
 		t.Fatalf("item %q: got value %v, want %v", p, got, want)
 	}
 	var keys []string
-	for key, kid := range i.Children() {
+	for key, child := range i.Children() {
 		keys = append(keys, key)
-		if same, ok := i.Child(key); !ok || same != kid {
+		if same, ok := i.Child(key); !ok || same != child {
 			t.Fatalf("item %q: child %q is listed but not found", p, key)
 		}
-		if m.kids[key] != nil {
-			m.kids[key].compare(t, p.Child(key), kid)
+		if m.children[key] != nil {
+			m.children[key].compare(t, p.Child(key), child)
 		}
 	}
 	if !slices.Equal(keys, m.keys()) {

@@ -17,14 +17,14 @@ const (
 // Mutating methods take the draft's owner token. Those that return a page copy the receiver if
 // necessary; the others require a receiver that the draft owns.
 type page struct {
-	owner   *owner
-	records []*record
-	pages   []*page
-	sum     digestSum // of all record digests in the subtree; valid if summed
-	size    int32     // records in the subtree; valid if summed
-	summed  bool
-	heads   *heads // search index; nil for a small subtree and after the keys have changed
-	pending uint64 // while carriesSum: bit i is set if sum and size omit records[i] and pages[i]
+	owner    *owner
+	records  []*record
+	pages    []*page
+	sum      digestSum // of all record digests in the subtree; valid if summed
+	size     int32     // records in the subtree; valid if summed
+	summed   bool
+	prefixes *prefixIndex // search index; nil for a small subtree and after the keys have changed
+	pending  uint64       // while hasPartialSum: bit i is set if sum and size omit records[i] and pages[i]
 }
 
 // own returns p if o owns it, and otherwise a copy that o owns, with capacity for one more record.
@@ -33,7 +33,7 @@ func (p *page) own(o *owner) *page {
 	if p.owner == o {
 		return p
 	}
-	c := &page{owner: o, records: make([]*record, len(p.records), len(p.records)+1), sum: p.sum, size: p.size, heads: p.heads, pending: p.pending}
+	c := &page{owner: o, records: make([]*record, len(p.records), len(p.records)+1), sum: p.sum, size: p.size, prefixes: p.prefixes, pending: p.pending}
 	copy(c.records, p.records)
 	if p.pages != nil {
 		c.pages = make([]*page, len(p.pages), len(p.pages)+1)
@@ -46,9 +46,9 @@ func (p *page) own(o *owner) *page {
 // insertion point and the index of the child page that may hold it.
 func (p *page) search(key string) (i int, found bool) {
 	low, high := 0, len(p.records)
-	if p.heads != nil {
+	if p.prefixes != nil {
 		var whole bool
-		if low, high, whole = p.heads.search(key, high); whole {
+		if low, high, whole = p.prefixes.search(key, high); whole {
 			return low, low < high
 		}
 	}
@@ -153,13 +153,13 @@ func (p *page) put(o *owner, r *record) (self *page, added bool) {
 	i, found := p.search(r.key)
 	switch {
 	case found:
-		p.withdraw(i)
+		p.subtractEntry(i)
 		p.records[i] = r
 	case p.pages == nil:
-		p.records, p.heads = slices.Insert(p.records, i, r), nil
+		p.records, p.prefixes = slices.Insert(p.records, i, r), nil
 		added = true
 	default:
-		p.withdraw(i)
+		p.subtractEntry(i)
 		p.pages[i], added = p.pages[i].put(o, r)
 		if len(p.pages[i].records) > maxRecords {
 			p.split(o, i)
@@ -172,7 +172,7 @@ func (p *page) put(o *owner, r *record) (self *page, added bool) {
 // record up into p. The upper half is copied so that the halves share no backing array.
 func (p *page) split(o *owner, i int) {
 	left := p.pages[i]
-	p.heads, left.heads = nil, nil
+	p.prefixes, left.prefixes = nil, nil
 	middle := len(left.records) / 2
 	right := &page{owner: o, records: slices.Clone(left.records[middle+1:])}
 	p.records = slices.Insert(p.records, i, left.records[middle])
@@ -191,14 +191,14 @@ func (p *page) remove(o *owner, key string) *page {
 	i, found := p.search(key)
 	switch {
 	case found && p.pages == nil:
-		p.records, p.heads = slices.Delete(p.records, i, i+1), nil
+		p.records, p.prefixes = slices.Delete(p.records, i, i+1), nil
 	case found:
 		// Records can be deleted only from leaf pages, so replace this one with its predecessor.
-		p.records[i], p.heads = p.pages[i].last(), nil
+		p.records[i], p.prefixes = p.pages[i].last(), nil
 		p.pages[i] = p.pages[i].remove(o, p.records[i].key)
 		p.fill(o, i)
 	default:
-		p.withdraw(i)
+		p.subtractEntry(i)
 		p.pages[i] = p.pages[i].remove(o, key)
 		p.fill(o, i)
 	}
@@ -225,7 +225,7 @@ func (p *page) fill(o *owner, i int) {
 // of pages[i+1].
 func (p *page) rotateRight(o *owner, i int) {
 	left, right := p.pages[i].own(o), p.pages[i+1]
-	p.heads, left.heads, right.heads = nil, nil, nil
+	p.prefixes, left.prefixes, right.prefixes = nil, nil, nil
 	p.pages[i] = left
 	end := len(left.records) - 1
 	right.records = slices.Insert(right.records, 0, p.records[i])
@@ -241,7 +241,7 @@ func (p *page) rotateRight(o *owner, i int) {
 // of pages[i].
 func (p *page) rotateLeft(o *owner, i int) {
 	left, right := p.pages[i], p.pages[i+1].own(o)
-	p.heads, left.heads, right.heads = nil, nil, nil
+	p.prefixes, left.prefixes, right.prefixes = nil, nil, nil
 	p.pages[i+1] = right
 	left.records = append(left.records, p.records[i])
 	p.records[i] = right.records[0]
@@ -255,7 +255,7 @@ func (p *page) rotateLeft(o *owner, i int) {
 // join merges records[i] and pages[i+1] into pages[i].
 func (p *page) join(o *owner, i int) {
 	left, right := p.pages[i].own(o), p.pages[i+1]
-	p.heads, left.heads = nil, nil
+	p.prefixes, left.prefixes = nil, nil
 	p.pages[i] = left
 	left.records = append(append(left.records, p.records[i]), right.records...)
 	left.pages = append(left.pages, right.pages...)

@@ -7,56 +7,56 @@ import (
 	"testing"
 )
 
-// holder pairs a B-tree with the sorted keys that it should contain.
-type holder struct {
-	t     *testing.T
-	owner *owner
-	kids  children
-	keys  []string
+// btreeFixture pairs a B-tree with the sorted keys that it should contain.
+type btreeFixture struct {
+	t        *testing.T
+	owner    *owner
+	children children
+	keys     []string
 }
 
 // put adds key to the B-tree and the list.
-func (h *holder) put(key string) {
+func (h *btreeFixture) put(key string) {
 	i, found := slices.BinarySearchFunc(h.keys, key, CompareKeys)
 	if !found {
 		h.keys = slices.Insert(slices.Clone(h.keys), i, key)
 	}
-	h.kids.put(h.owner, &record{key: key})
+	h.children.put(h.owner, &record{key: key})
 	h.check()
 }
 
 // remove deletes an existing key from the B-tree and the list.
-func (h *holder) remove(key string) {
+func (h *btreeFixture) remove(key string) {
 	i, _ := slices.BinarySearchFunc(h.keys, key, CompareKeys)
 	h.keys = slices.Delete(slices.Clone(h.keys), i, i+1)
-	h.kids.remove(h.owner, key)
+	h.children.remove(h.owner, key)
 	h.check()
 }
 
 // freeze returns a snapshot of h and gives h a new owner token.
-func (h *holder) freeze() holder {
+func (h *btreeFixture) freeze() btreeFixture {
 	frozen := *h
 	h.owner = new(owner)
 	return frozen
 }
 
 // check verifies the B-tree's invariants and compares it with the list.
-func (h *holder) check() {
+func (h *btreeFixture) check() {
 	h.t.Helper()
-	if h.kids.root != nil {
-		if _, err := checkPage(h.kids.root, true); err != nil {
+	if h.children.root != nil {
+		if _, err := checkPage(h.children.root, true); err != nil {
 			h.t.Fatal(err)
 		}
 	}
 	i := 0
-	for r := range h.kids.all() {
+	for r := range h.children.all() {
 		if i >= len(h.keys) || r.key != h.keys[i] {
 			h.t.Fatalf("record %d is %q, want the keys %q", i, r.key, h.keys)
 		}
 		i++
 	}
-	if i != len(h.keys) || h.kids.length != i {
-		h.t.Fatalf("%d records, length %d, want %d", i, h.kids.length, len(h.keys))
+	if i != len(h.keys) || h.children.length != i {
+		h.t.Fatalf("%d records, length %d, want %d", i, h.children.length, len(h.keys))
 	}
 }
 
@@ -78,13 +78,13 @@ var orders = []string{"ascending", "descending", "shuffled"}
 
 // The sizes straddle every limit of a leaf page and of a two-level tree. Each tree is filled and
 // emptied in every pair of orders.
-func TestPagesHoldWhatASortedListHolds(t *testing.T) {
+func TestPagesMatchSortedList(t *testing.T) {
 	sizes := []int{1, 2, 3, 30, 31, 32, 33, 62, 63, 64, 65, 94, 95, 96, 97, 127, 128, 129, 160, 200, 300}
 	for _, filling := range orders {
 		for _, emptying := range orders {
 			t.Run(fmt.Sprintf("filled %s, emptied %s", filling, emptying), func(t *testing.T) {
 				for _, n := range sizes {
-					h := holder{t: t, owner: new(owner)}
+					h := btreeFixture{t: t, owner: new(owner)}
 					for _, i := range order(filling, n) {
 						h.put(indexKey(i))
 					}
@@ -100,13 +100,13 @@ func TestPagesHoldWhatASortedListHolds(t *testing.T) {
 // Removals from a three-level tree move records from the leaves to the root and merge interior
 // pages.
 func TestPagesOfThreeLevels(t *testing.T) {
-	h := holder{t: t, owner: new(owner)}
+	h := btreeFixture{t: t, owner: new(owner)}
 	for i := range 5000 {
 		h.keys = append(h.keys, indexKey(i))
-		h.kids.put(h.owner, &record{key: indexKey(i)})
+		h.children.put(h.owner, &record{key: indexKey(i)})
 	}
 	h.check()
-	if levels, _ := checkPage(h.kids.root, true); levels != 3 {
+	if levels, _ := checkPage(h.children.root, true); levels != 3 {
 		t.Fatalf("%d levels, want 3", levels)
 	}
 	for step, i := range order("shuffled", 5000) {
@@ -115,15 +115,15 @@ func TestPagesOfThreeLevels(t *testing.T) {
 		}
 		at, _ := slices.BinarySearchFunc(h.keys, indexKey(i), CompareKeys)
 		h.keys = slices.Delete(h.keys, at, at+1)
-		h.kids.remove(h.owner, indexKey(i))
+		h.children.remove(h.owner, indexKey(i))
 	}
 	h.check()
 }
 
 func TestFrozenPagesNeverChange(t *testing.T) {
 	random := rand.New(rand.NewSource(1))
-	h := holder{t: t, owner: new(owner)}
-	var frozen []holder
+	h := btreeFixture{t: t, owner: new(owner)}
+	var frozen []btreeFixture
 	for step := range 2000 {
 		shrinking := step/500%2 == 1
 		if key := indexKey(random.Intn(500)); !shrinking {
@@ -142,12 +142,12 @@ func TestFrozenPagesNeverChange(t *testing.T) {
 
 func TestGetFindsEveryKeyAndNoOther(t *testing.T) {
 	for _, n := range []int{0, 1, 63, 64, 500} {
-		h := holder{t: t, owner: new(owner)}
+		h := btreeFixture{t: t, owner: new(owner)}
 		for i := range n {
 			h.put(indexKey(2 * i))
 		}
 		for i := range 2*n + 2 {
-			r := h.kids.get(indexKey(i))
+			r := h.children.get(indexKey(i))
 			if want := i%2 == 0 && i < 2*n; (r != nil) != want || want && r.key != indexKey(i) {
 				t.Errorf("of %d keys, %d is found: %v", n, i, r != nil)
 			}
@@ -165,8 +165,8 @@ func TestNewPagesAtAllSizes(t *testing.T) {
 		sizes = append(sizes, edge-1, edge)
 	}
 	for _, n := range sizes {
-		h := holder{t: t, owner: new(owner)}
-		h.kids = *newChildren(h.owner, records[:n], 1, false)
+		h := btreeFixture{t: t, owner: new(owner)}
+		h.children = *newChildren(h.owner, records[:n], 1, false)
 		for i := range n {
 			h.keys = append(h.keys, records[i].key)
 		}

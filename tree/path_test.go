@@ -145,7 +145,7 @@ func TestPathBinaryForm(t *testing.T) {
 	}
 }
 
-func TestConsumePathRefuses(t *testing.T) {
+func TestConsumePathErrors(t *testing.T) {
 	for _, test := range []struct {
 		name string
 		src  []byte

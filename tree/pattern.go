@@ -65,8 +65,8 @@ func (p pattern) with(s segment) pattern {
 // isAnyChild reports whether p is "*", the pattern of all children.
 func (p pattern) isAnyChild() bool { return len(p) == 1 && p[0].wild == anyKey }
 
-// isOpen reports whether p contains **, and so matches paths of unbounded length.
-func (p pattern) isOpen() bool {
+// hasAnyKeys reports whether p contains **, and so matches paths of unbounded length.
+func (p pattern) hasAnyKeys() bool {
 	return slices.ContainsFunc(p, func(s segment) bool { return s.wild == anyKeys })
 }
 
@@ -92,20 +92,20 @@ func (p pattern) text(bare func(key string) bool) string {
 	return string(b)
 }
 
-// awaited is the set of pattern segments that the next key may match, one bit per
+// patternState is the set of pattern segments that the next key may match, one bit per
 // segment. Tracking all of them at once keeps matching linear however many ** there
 // are.
-type awaited uint64
+type patternState uint64
 
 // start returns the state before the first key.
-func (p pattern) start() awaited {
-	at, _ := p.await(0, 0)
+func (p pattern) start() patternState {
+	at, _ := p.addState(0, 0)
 	return at
 }
 
-// await adds segment i to the state, and the segment after it if segment i is **, which may match
+// addState adds segment i to the state, and the segment after it if segment i is **, which may match
 // no keys. It also reports whether the pattern can end here.
-func (p pattern) await(at awaited, i int) (_ awaited, ends bool) {
+func (p pattern) addState(at patternState, i int) (_ patternState, ends bool) {
 	for ; i < len(p); i++ {
 		at |= 1 << i
 		if p[i].wild != anyKeys {
@@ -117,7 +117,7 @@ func (p pattern) await(at awaited, i int) (_ awaited, ends bool) {
 
 // step returns the state after key, and whether the path up to key matches. The state is empty if
 // no longer path can match.
-func (p pattern) step(at awaited, key string) (next awaited, matches bool) {
+func (p pattern) step(at patternState, key string) (next patternState, matches bool) {
 	for ; at != 0; at &= at - 1 {
 		i := bits.TrailingZeros64(uint64(at))
 		if p[i].wild == oneKey && p[i].key != key {
@@ -127,14 +127,14 @@ func (p pattern) step(at awaited, key string) (next awaited, matches bool) {
 			i++
 		}
 		var ends bool
-		next, ends = p.await(next, i)
+		next, ends = p.addState(next, i)
 		matches = matches || ends
 	}
 	return next, matches
 }
 
 // onlyKey returns the next key if the state accepts exactly one literal key.
-func (p pattern) onlyKey(at awaited) (key string, only bool) {
+func (p pattern) onlyKey(at patternState) (key string, only bool) {
 	s := p[bits.TrailingZeros64(uint64(at))]
 	return s.key, s.wild == oneKey && at&(at-1) == 0
 }

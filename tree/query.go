@@ -16,11 +16,11 @@ type Query struct {
 
 // shape is the immutable projection that a query applies to one item.
 type shape struct {
-	form   shapeForm
-	each   *shape     // formEach: the shape of each child
-	fields []field    // formFields: sorted by key
-	which  *selection // formKeys, formEach, formCount: the selected children
-	width  int        // an upper bound on the steps for one item
+	form      shapeForm
+	each      *shape     // formEach: the shape of each child
+	fields    []field    // formFields: sorted by key
+	selection *selection // formKeys, formEach, formCount: the selected children
+	width     int        // an upper bound on the steps for one item
 }
 
 // shapeForm is the type of a shape.
@@ -94,15 +94,15 @@ func (q Query) eval(root *record) (Value, bool) {
 // evaluation is one run of a query over one tree.
 type evaluation struct {
 	root    *record
-	anchors map[*shape]anchored // cached results of shapes under "#"; allocated lazily
+	anchors map[*shape]anchorResult // cached results of shapes under "#"; allocated lazily
 	meter
 
 	indexes  []Index
 	followed *[]Path // if not nil, collects the targets of followed links
 }
 
-// anchored is the cached result of a shape under "#", with the work that it cost.
-type anchored struct {
+// anchorResult is the cached result of a shape under "#", with the work that it cost.
+type anchorResult struct {
 	value Value
 	work  int
 }
@@ -130,7 +130,7 @@ func (e *evaluation) shape(r *record, s *shape) (Value, bool) {
 
 // whole returns the value of r, or null if the work or size limit is exceeded.
 func (e *evaluation) whole(r *record) Value {
-	if !e.spendOn(r) || !e.keeps(r.size()) {
+	if !e.spendOn(r) || !e.reserve(r.size()) {
 		return Value{}
 	}
 	return r.content()
@@ -145,9 +145,9 @@ func (e *evaluation) form(r *record, s *shape) Value {
 	case formLeaves:
 		return e.leaves(r)
 	case formKeys:
-		return e.keys(r, s.which)
+		return e.keys(r, s.selection)
 	case formCount:
-		return e.count(r, s.which)
+		return e.count(r, s.selection)
 	case formEach:
 		return e.each(r, s)
 	default:
@@ -158,12 +158,12 @@ func (e *evaluation) form(r *record, s *shape) Value {
 // leaves returns an object of the children of r that are leaves.
 func (e *evaluation) leaves(r *record) Value {
 	var members []member
-	for kid := range r.kids.all() {
+	for child := range r.children.all() {
 		if !e.spend(1) {
 			break
 		}
-		if at := e.target(kid); at != nil && at.isLeaf() && e.weigh(kid.key, at.value) && e.keeps(1) {
-			members = append(members, member{kid.key, at.value})
+		if at := e.target(child); at != nil && at.isLeaf() && e.weigh(child.key, at.value) && e.reserve(1) {
+			members = append(members, member{child.key, at.value})
 		}
 	}
 	return objectOf(members)
@@ -172,12 +172,12 @@ func (e *evaluation) leaves(r *record) Value {
 // keys returns an array of the keys of the selected children of r.
 func (e *evaluation) keys(r *record, which *selection) Value {
 	var keys []Value
-	for kid := range which.of(e, r) {
+	for child := range which.of(e, r) {
 		if !e.spend(1) {
 			break
 		}
-		if e.target(kid) != nil && e.weigh(kid.key, Value{}) && e.keeps(1) {
-			keys = append(keys, StringValue(kid.key))
+		if e.target(child) != nil && e.weigh(child.key, Value{}) && e.reserve(1) {
+			keys = append(keys, StringValue(child.key))
 		}
 	}
 	return arrayOf(keys)
@@ -186,7 +186,7 @@ func (e *evaluation) keys(r *record, which *selection) Value {
 // count returns the number of selected children of r.
 func (e *evaluation) count(r *record, which *selection) Value {
 	if which == nil {
-		return IntValue(int64(r.kids.length))
+		return IntValue(int64(r.children.length))
 	}
 	n := int64(0)
 	for range which.of(e, r) {
@@ -199,22 +199,22 @@ func (e *evaluation) count(r *record, which *selection) Value {
 // selection is keyed.
 func (e *evaluation) each(r *record, s *shape) Value {
 	var members []member
-	for kid := range s.which.of(e, r) {
+	for child := range s.selection.of(e, r) {
 		if !e.spend(1) {
 			break
 		}
-		if v, exists := e.shape(kid, s.each); exists && e.weigh(kid.key, Value{}) && e.keeps(1) {
-			members = append(members, member{kid.key, v})
+		if v, exists := e.shape(child, s.each); exists && e.weigh(child.key, Value{}) && e.reserve(1) {
+			members = append(members, member{child.key, v})
 		}
 	}
-	return s.which.valueOf(members)
+	return s.selection.valueOf(members)
 }
 
 // fields returns an object of the results for the named children of r.
 func (e *evaluation) fields(r *record, fields []field) Value {
 	var members []member
-	if e.keeps(0) {
-		members = make([]member, 0, min(len(fields), r.kids.length))
+	if e.reserve(0) {
+		members = make([]member, 0, min(len(fields), r.children.length))
 	}
 	for _, f := range fields {
 		if !e.spend(1) || !e.step(keySteps(f.key)) {
@@ -222,11 +222,11 @@ func (e *evaluation) fields(r *record, fields []field) Value {
 		}
 		// The key "#" is reserved, so it cannot shadow a child.
 		if f.key == anchorKey {
-			if v := e.anchor(f.shape); e.keeps(1) {
+			if v := e.anchor(f.shape); e.reserve(1) {
 				members = append(members, member{f.key, v})
 			}
-		} else if kid := r.kids.get(f.key); kid != nil {
-			if v, exists := e.shape(kid, f.shape); exists && e.weigh(f.key, Value{}) && e.keeps(1) {
+		} else if child := r.children.get(f.key); child != nil {
+			if v, exists := e.shape(child, f.shape); exists && e.weigh(f.key, Value{}) && e.reserve(1) {
 				members = append(members, member{f.key, v})
 			}
 		}
@@ -241,14 +241,14 @@ func (e *evaluation) fields(r *record, fields []field) Value {
 func (e *evaluation) anchor(s *shape) Value {
 	if a, done := e.anchors[s]; done {
 		e.spend(a.work)
-		e.keeps(a.work)
+		e.reserve(a.work)
 		return a.value
 	}
 	left := e.left
 	v, _ := e.shape(e.root, s) // the root is never a link
 	if e.anchors == nil {
-		e.anchors = make(map[*shape]anchored)
+		e.anchors = make(map[*shape]anchorResult)
 	}
-	e.anchors[s] = anchored{v, left - e.left}
+	e.anchors[s] = anchorResult{v, left - e.left}
 	return v
 }

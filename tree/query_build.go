@@ -141,7 +141,7 @@ func (m MapShape) OrderBy(paths ...string) MapShape {
 // are still broken by ascending key.
 func (m MapShape) OrderByDescending(paths ...string) MapShape {
 	for _, path := range paths {
-		m.order = append(slices.Clip(m.order), map[string]any{orderFalling: path})
+		m.order = append(slices.Clip(m.order), map[string]any{orderDescending: path})
 	}
 	return m
 }

@@ -44,7 +44,7 @@ func TestShapesInGo(t *testing.T) {
 	}
 }
 
-func TestShapesInGoThatCannotBe(t *testing.T) {
+func TestInvalidShapes(t *testing.T) {
 	deep := Each(nil)
 	for range MaxDepth + 1 {
 		deep = Each(deep)

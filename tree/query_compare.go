@@ -43,9 +43,9 @@ func compareExactly(a, b Value) int {
 
 func isNumeric(v Value) bool { return v.Kind() == Int || v.Kind() == Float }
 
-// orderedKind returns the sort rank of the kind of v. Int and Float share a rank, and so do Array
+// kindRank returns the sort rank of the kind of v. Int and Float share a rank, and so do Array
 // and Object.
-func orderedKind(v Value) int {
+func kindRank(v Value) int {
 	switch v.Kind() {
 	case Null:
 		return 1
@@ -66,7 +66,7 @@ func orderedKind(v Value) int {
 // compareValues orders values by the rank of their kind, then by content. All arrays and objects
 // compare equal.
 func compareValues(a, b Value) int {
-	if by := orderedKind(a) - orderedKind(b); by != 0 {
+	if by := kindRank(a) - kindRank(b); by != 0 {
 		return by
 	}
 	switch a.Kind() {

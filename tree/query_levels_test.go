@@ -8,15 +8,15 @@ import (
 	"testing"
 )
 
-// queryDice generates trees and queries with every kind of operand, over so few keys
+// queryGenerator generates trees and queries with every kind of operand, over so few keys
 // that the queries find something.
-type queryDice struct{ *rand.Rand }
+type queryGenerator struct{ *rand.Rand }
 
-func (d queryDice) key() string {
+func (d queryGenerator) key() string {
 	return []string{"a", "b", "c", "0", "1", strings.Repeat("k", 510)}[d.IntN(6)]
 }
 
-func (d queryDice) value(levels int) Value {
+func (d queryGenerator) value(levels int) Value {
 	switch n := d.IntN(5 + 3*levels); {
 	case n < 2:
 		return IntValue(int64(d.IntN(2)))
@@ -36,7 +36,7 @@ func (d queryDice) value(levels int) Value {
 	return ObjectValue(members)
 }
 
-func (d queryDice) tree(t *testing.T) *Edit {
+func (d queryGenerator) tree(t *testing.T) *Edit {
 	edit := New().Edit()
 	for range 8 {
 		must(t, edit.Set(Path{d.key()}, d.value(3)))
@@ -44,11 +44,11 @@ func (d queryDice) tree(t *testing.T) *Edit {
 	return edit
 }
 
-func (d queryDice) operand() string {
+func (d queryGenerator) operand() string {
 	return []string{"", "$key", "$key", "a", d.key(), d.key() + "." + d.key(), "a.a.a.a.a.a.a.a.a.a"}[d.IntN(7)]
 }
 
-func (d queryDice) list(most int, element func() string) string {
+func (d queryGenerator) list(most int, element func() string) string {
 	elements := make([]string, 1+d.IntN(most))
 	for i := range elements {
 		elements[i] = element()
@@ -56,7 +56,7 @@ func (d queryDice) list(most int, element func() string) string {
 	return "[" + strings.Join(elements, ",") + "]"
 }
 
-func (d queryDice) where(levels int) string {
+func (d queryGenerator) where(levels int) string {
 	inner := func() string { return d.where(levels - 1) }
 	literal := func() string { return d.value(1).String() }
 	switch n := d.IntN(4 + 2*levels); n {
@@ -75,7 +75,7 @@ func (d queryDice) where(levels int) string {
 	}
 }
 
-func (d queryDice) clauses() (text string) {
+func (d queryGenerator) clauses() (text string) {
 	add := func(oneIn int, format string, arg any) {
 		if d.IntN(oneIn) == 0 {
 			text += fmt.Sprintf(format, arg)
@@ -96,7 +96,7 @@ func (d queryDice) clauses() (text string) {
 	return text
 }
 
-func (d queryDice) shape(levels int) string {
+func (d queryGenerator) shape(levels int) string {
 	switch n := d.IntN(4 + 3*levels); {
 	case n < 2:
 		return []string{`1`, `{"a":"$value","b":"$value"}`}[n]
@@ -116,7 +116,7 @@ func TestReleasedLevelsCountAsBefore(t *testing.T) {
 	const released = "d41d243208d2a9b4"
 	sum := sha256.New()
 	for seed := range uint64(100) {
-		d := queryDice{rand.New(rand.NewPCG(seed, 1))}
+		d := queryGenerator{rand.New(rand.NewPCG(seed, 1))}
 		edit := d.tree(t)
 		for range 12 {
 			q := query(t, d.shape(2))

@@ -29,8 +29,8 @@ func (e *evaluation) follow(r *record) *record {
 	return r
 }
 
-// finding is the value of an operand for one child.
-type finding struct {
+// operandValue is the value of an operand for one child.
+type operandValue struct {
 	// value is the leaf at the operand's path, or the one that a link there leads to.
 	// An array or object is represented by an empty array until load builds it.
 	value   Value
@@ -41,9 +41,9 @@ type finding struct {
 }
 
 // find returns the item that the operand names. It allocates nothing.
-func (o operand) find(e *evaluation, child *record) (f finding) {
+func (o operand) find(e *evaluation, child *record) (f operandValue) {
 	if o.key {
-		f = finding{value: StringValue(child.key), exists: true, steps: keySteps(child.key)}
+		f = operandValue{value: StringValue(child.key), exists: true, steps: keySteps(child.key)}
 		e.step(f.steps)
 		return f
 	}
@@ -69,7 +69,7 @@ func (o operand) find(e *evaluation, child *record) (f finding) {
 }
 
 // load builds an array or object, unless it is too large to equal a value of t.
-func (f *finding) load(t test) {
+func (f *operandValue) load(t test) {
 	if f.unbuilt != nil && f.unbuilt.size() <= t.items {
 		f.value, f.unbuilt = f.unbuilt.content(), nil
 	}
@@ -77,7 +77,7 @@ func (f *finding) load(t test) {
 
 // against returns the value to compare with given: the unresolved link if given is a link, and the
 // resolved value otherwise.
-func (f finding) against(given Value) (found Value, exists bool) {
+func (f operandValue) against(given Value) (found Value, exists bool) {
 	switch {
 	case given.Kind() != Link:
 		return f.value, f.exists
@@ -88,7 +88,7 @@ func (f finding) against(given Value) (found Value, exists bool) {
 }
 
 // is reports whether the operand's value equals given.
-func (f finding) is(given Value) bool {
+func (f operandValue) is(given Value) bool {
 	found, exists := f.against(given)
 	return exists && (f.unbuilt == nil || given.isLeaf()) && sameContent(found, given)
 }

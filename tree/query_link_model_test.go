@@ -18,7 +18,7 @@ type naiveQuery struct {
 // chains long enough to reach the hop limit.
 func (n naiveQuery) target(m *model) *model {
 	seen := map[*model]bool{}
-	for m != nil && m.kids == nil && m.leaf.Kind() == Link {
+	for m != nil && m.children == nil && m.leaf.Kind() == Link {
 		if seen[m] {
 			return nil
 		}
@@ -34,7 +34,7 @@ func (n naiveQuery) eval(m *model, q Value) (Value, bool) {
 	if m = n.target(m); m == nil {
 		return Value{}, false
 	}
-	if m.kids == nil {
+	if m.children == nil {
 		return m.leaf, true
 	}
 	if each, ok := q.Get("_"); ok {
@@ -42,15 +42,15 @@ func (n naiveQuery) eval(m *model, q Value) (Value, bool) {
 	}
 	members := map[string]Value{}
 	if q.Kind() == Int {
-		for key, kid := range m.kids {
-			if at := n.target(kid); at != nil && at.kids == nil {
+		for key, child := range m.children {
+			if at := n.target(child); at != nil && at.children == nil {
 				members[key] = at.leaf
 			}
 		}
 		return ObjectValue(members), true
 	}
 	for key, of := range q.Members() {
-		at := m.kids[key]
+		at := m.children[key]
 		if key == "#" {
 			at = n.root
 		}
@@ -65,17 +65,17 @@ func (n naiveQuery) eval(m *model, q Value) (Value, bool) {
 func (n naiveQuery) each(m *model, q, each Value) Value {
 	where, conditional := q.Get("where")
 	if each.Str() == "$count" && !conditional {
-		return IntValue(int64(len(m.kids)))
+		return IntValue(int64(len(m.children)))
 	}
 	var keys, values []Value
 	for _, key := range m.keys() {
-		kid := m.kids[key]
-		if n.target(kid) == nil || conditional && !n.holds(kid, where) {
+		child := m.children[key]
+		if n.target(child) == nil || conditional && !n.holds(child, where) {
 			continue
 		}
 		keys = append(keys, StringValue(key))
 		if each.Str() == "" {
-			v, _ := n.eval(kid, each)
+			v, _ := n.eval(child, each)
 			values = append(values, v)
 		}
 	}
@@ -94,7 +94,7 @@ func (n naiveQuery) holds(m *model, where Value) bool {
 		path, _ := ParsePath(text)
 		for _, key := range path {
 			if m = n.target(m); m != nil {
-				m = m.kids[key]
+				m = m.children[key]
 			}
 		}
 		at := n.target(m)
@@ -104,19 +104,19 @@ func (n naiveQuery) holds(m *model, where Value) bool {
 		case !compared:
 			return (at != nil) == exists.Bool()
 		case equal.Kind() == Link:
-			return m != nil && m.kids == nil && m.leaf.Equal(equal)
+			return m != nil && m.children == nil && m.leaf.Equal(equal)
 		}
 		return at != nil && at.value().Equal(equal)
 	}
 	return true
 }
 
-// linkDice generates trees and queries deterministically from a seed.
-type linkDice struct{ *rand.Rand }
+// linkGenerator generates trees and queries deterministically from a seed.
+type linkGenerator struct{ *rand.Rand }
 
-func (d linkDice) key() string { return []string{"a", "b", "c", "0"}[d.IntN(4)] }
+func (d linkGenerator) key() string { return []string{"a", "b", "c", "0"}[d.IntN(4)] }
 
-func (d linkDice) path(most int) (p Path) {
+func (d linkGenerator) path(most int) (p Path) {
 	for range d.IntN(most + 1) {
 		p = append(p, d.key())
 	}
@@ -124,7 +124,7 @@ func (d linkDice) path(most int) (p Path) {
 }
 
 // value returns a random value of at most the given depth. Two thirds of its leaves are links.
-func (d linkDice) value(levels int) Value {
+func (d linkGenerator) value(levels int) Value {
 	switch n := d.IntN(6); {
 	case levels > 0 && n > 1:
 		members := map[string]Value{}
@@ -139,7 +139,7 @@ func (d linkDice) value(levels int) Value {
 }
 
 // query returns the JSON form of a random query of at most the given depth.
-func (d linkDice) query(levels int) any {
+func (d linkGenerator) query(levels int) any {
 	if levels == 0 {
 		return 1
 	}
@@ -159,7 +159,7 @@ func (d linkDice) query(levels int) any {
 }
 
 // selecting returns the JSON form of a map, with a condition half of the time.
-func (d linkDice) selecting(each any) any {
+func (d linkGenerator) selecting(each any) any {
 	q := map[string]any{"_": each}
 	var of any
 	switch d.IntN(6) {
@@ -176,9 +176,9 @@ func (d linkDice) selecting(each any) any {
 	return q
 }
 
-func TestQueriesThroughLinksAreThoseOfANaiveOne(t *testing.T) {
+func TestLinkQueriesMatchModel(t *testing.T) {
 	for seed := range uint64(5000) {
-		d := linkDice{rand.New(rand.NewPCG(seed, 2))}
+		d := linkGenerator{rand.New(rand.NewPCG(seed, 2))}
 		e := New().Edit()
 		for range 4 {
 			must(t, e.Set(Path{d.key()}, d.value(3)))

@@ -26,7 +26,7 @@ const linked = `{
 	"all":{"_":"$ref","path":""},
 	"n":1}`
 
-func TestQueriesGoThroughLinks(t *testing.T) {
+func TestQueriesFollowLinks(t *testing.T) {
 	for _, test := range []struct{ name, query, want string }{
 		{"S18 a shape is asked of what a link leads to", `{"view":{"best":1}}`, `{"view":{"best":{"title":"one"}}}`},
 		{"S18 some children of it", `{"jobs":{"1":{"owner":{"name":1}}}}`, `{"jobs":{"1":{"owner":{"name":"Anna"}}}}`},
@@ -83,7 +83,7 @@ func TestQueriesGoThroughLinks(t *testing.T) {
 	}
 }
 
-func TestNothingIsReadThroughPaths(t *testing.T) {
+func TestPathsDoNotFollowLinks(t *testing.T) {
 	tr := treeOf(t, linked)
 	for _, q := range []Query{
 		Subtree(Path{"view", "best", "title"}), query(t, `1`).At(Path{"jobs", "1", "owner", "boss"}),
@@ -164,7 +164,7 @@ func TestChainsOfLinksAreBounded(t *testing.T) {
 	}
 }
 
-func TestQueryRefusesWhatNoLinkIs(t *testing.T) {
+func TestQueryRejectsInvalidLinks(t *testing.T) {
 	for text, at := range map[string]Path{
 		`{"_":1,"where":{"a":{"_":"$ref","path":"b..c"}}}`:        {"where", "a"},
 		`{"_":1,"where":{"a":{"<":{"_":"$ref"}}}}`:                {"where", "a", "<"},
@@ -222,7 +222,7 @@ func workOf(t *testing.T, q Query, tr *Tree) int {
 	return -1
 }
 
-func TestQueryTellsWhichTargetsItLookedUp(t *testing.T) {
+func TestQueryReportsFollowedTargets(t *testing.T) {
 	tr := treeOf(t, linked)
 	for text, want := range map[string]string{
 		`{"users":{"_":{"name":1}},"jobs":{"_":{"title":1}}}`: `[]`,
@@ -253,7 +253,7 @@ func TestQueryTellsWhichTargetsItLookedUp(t *testing.T) {
 	}
 }
 
-func TestResultSeesWhereLinksLead(t *testing.T) {
+func TestResultTracksLinkTargets(t *testing.T) {
 	for _, test := range []struct {
 		query, op string
 		same      bool
@@ -298,7 +298,7 @@ func TestPathsAreComparedKeyByKey(t *testing.T) {
 
 // evalFollowing returns the result of q and the targets of the links that it followed.
 func evalFollowing(q Query, t *Tree) (v Value, exists bool, followed []Path) {
-	r := newAfresh(q, t.root)
+	r := newFullResult(q, t.root)
 	return r.value, r.exists, r.followed
 }
 

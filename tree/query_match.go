@@ -11,20 +11,20 @@ import (
 func (s *selection) items(e *evaluation, r *record) iter.Seq2[Path, *record] {
 	return func(yield func(Path, *record) bool) {
 		if s != nil && s.match != nil {
-			m := matching{e, s.match, yield}
+			m := patternWalker{e, s.match, yield}
 			m.beneath(r, s.match.start(), nil)
 			return
 		}
-		for kid := range r.kids.all() {
-			if !e.spend(1) || !yield(nil, kid) {
+		for child := range r.children.all() {
+			if !e.spend(1) || !yield(nil, child) {
 				return
 			}
 		}
 	}
 }
 
-// matching is a traversal of the items that match a pattern. Its methods return false to stop.
-type matching struct {
+// patternWalker is a traversal of the items that match a pattern. Its methods return false to stop.
+type patternWalker struct {
 	e       *evaluation
 	pattern pattern
 	yield   func(Path, *record) bool
@@ -32,14 +32,14 @@ type matching struct {
 
 // beneath visits the descendants of r, the item at path, that may match. If only one key can match,
 // it looks that key up instead of scanning.
-func (m *matching) beneath(r *record, at awaited, path Path) bool {
+func (m *patternWalker) beneath(r *record, at patternState, path Path) bool {
 	path = slices.Grow(path, 1)
 	if key, only := m.pattern.onlyKey(at); only {
-		kid := r.kids.get(key)
-		return m.e.spend(1) && m.e.step(keySteps(key)) && (kid == nil || m.item(kid, at, path))
+		child := r.children.get(key)
+		return m.e.spend(1) && m.e.step(keySteps(key)) && (child == nil || m.item(child, at, path))
 	}
-	for kid := range r.kids.all() {
-		if !m.e.spend(1) || !m.item(kid, at, path) {
+	for child := range r.children.all() {
+		if !m.e.spend(1) || !m.item(child, at, path) {
 			return false
 		}
 	}
@@ -48,20 +48,20 @@ func (m *matching) beneath(r *record, at awaited, path Path) bool {
 
 // item visits a child of the item at path, and its descendants that may match. Siblings reuse the
 // backing array of path.
-func (m *matching) item(kid *record, at awaited, path Path) bool {
-	next, matches := m.pattern.step(at, kid.key)
-	path = append(path, kid.key)
+func (m *patternWalker) item(child *record, at patternState, path Path) bool {
+	next, matches := m.pattern.step(at, child.key)
+	path = append(path, child.key)
 	if matches {
-		if named := kid.named(path); !m.e.weigh(named.key, Value{}) || !m.yield(path, named) {
+		if named := child.withPathKey(path); !m.e.weigh(named.key, Value{}) || !m.yield(path, named) {
 			return false
 		}
 	}
-	return next == 0 || kid.isLeaf() || m.beneath(kid, next, path)
+	return next == 0 || child.isLeaf() || m.beneath(child, next, path)
 }
 
-// named returns a copy of r whose key is the text of p, or nil if r is nil. Conditions and results
+// withPathKey returns a copy of r whose key is the text of p, or nil if r is nil. Conditions and results
 // use this text as the key of an item that matches a pattern.
-func (r *record) named(p Path) *record {
+func (r *record) withPathKey(p Path) *record {
 	if r == nil {
 		return nil
 	}
@@ -74,7 +74,7 @@ func (r *record) named(p Path) *record {
 // record is nil if only the other side has the item. The path is valid only during the call.
 func (s *selection) pairs(a, b *record, visit func(p Path, x, y *record)) {
 	if s != nil && s.match != nil {
-		m := pairMatching{s.match, visit}
+		m := pairPatternWalker{s.match, visit}
 		m.beneath(a, b, s.match.start(), nil)
 		return
 	}
@@ -84,15 +84,15 @@ func (s *selection) pairs(a, b *record, visit func(p Path, x, y *record)) {
 	})
 }
 
-// pairMatching is a traversal of the items that match a pattern and differ between two trees.
-type pairMatching struct {
+// pairPatternWalker is a traversal of the items that match a pattern and differ between two trees.
+type pairPatternWalker struct {
 	pattern pattern
 	visit   func(p Path, x, y *record)
 }
 
 // beneath visits the descendants of a and b, the records at path, that may match. One of a and b
 // may be nil.
-func (m *pairMatching) beneath(a, b *record, at awaited, path Path) {
+func (m *pairPatternWalker) beneath(a, b *record, at patternState, path Path) {
 	path = slices.Grow(path, 1)
 	if key, only := m.pattern.onlyKey(at); only {
 		if x, y := a.child(key), b.child(key); x != y {
@@ -107,12 +107,12 @@ func (m *pairMatching) beneath(a, b *record, at awaited, path Path) {
 }
 
 // item visits a child of the item at path, and its descendants that may match.
-func (m *pairMatching) item(x, y *record, at awaited, path Path) {
+func (m *pairPatternWalker) item(x, y *record, at patternState, path Path) {
 	key := keyOf(x, y)
 	next, matches := m.pattern.step(at, key)
 	path = append(path, key)
 	if matches {
-		m.visit(path, x.named(path), y.named(path))
+		m.visit(path, x.withPathKey(path), y.withPathKey(path))
 	}
 	if next != 0 {
 		m.beneath(x, y, next, path)

@@ -59,7 +59,7 @@ func TestPatterns(t *testing.T) {
 	}
 }
 
-func TestMapsOverWhatMatches(t *testing.T) {
+func TestMapsWithPatterns(t *testing.T) {
 	tr := treeOf(t, forest)
 	for form, want := range map[string]string{
 		`{"forest":{"_":1,"match":"*.n"}}`:                                    `{"forest":[3,1]}`,
@@ -98,7 +98,7 @@ func TestPatternTextIsCanonical(t *testing.T) {
 	}
 }
 
-func TestPatternsThatCannotBe(t *testing.T) {
+func TestInvalidPatterns(t *testing.T) {
 	for text, want := range map[string]error{
 		``: ErrInvalid, `.`: ErrInvalid, `a.`: ErrInvalid, `*.`: ErrInvalid, `a*`: ErrInvalid, `***`: ErrInvalid, `a b`: ErrInvalid,
 		`_`: ErrInvalid, `*."#"`: ErrInvalid, `"a"*`: ErrInvalid, `"a`: ErrInvalid, "\xff": ErrInvalid, `[a]`: ErrInvalid,
@@ -166,7 +166,7 @@ func TestPatternsTakeNoExponentialTime(t *testing.T) {
 	}
 }
 
-func TestResultSeesWhatAPatternSees(t *testing.T) {
+func TestResultTracksPatternMatches(t *testing.T) {
 	for _, test := range []struct {
 		query, op string
 		same      bool
@@ -232,9 +232,9 @@ func randomForest(random *rand.Rand, depth int) map[string]any {
 	return m
 }
 
-// TestPatternsMatchAsANaiveMatcherSays checks order, pagination and incremental results against
+// TestPatternsMatchModel checks order, pagination and incremental results against
 // naiveMatches.
-func TestPatternsMatchAsANaiveMatcherSays(t *testing.T) {
+func TestPatternsMatchModel(t *testing.T) {
 	for seed := range uint64(4000) {
 		random := rand.New(rand.NewPCG(seed, 2))
 		v, err := ValueOf(randomForest(random, 4))

@@ -29,9 +29,9 @@ const builtItems = 4096
 func (q Query) Evaluate(ctx context.Context, t *Tree, work int) *Output {
 	o := &Output{query: q, root: t.root}
 	e := evaluation{root: t.root, meter: limit(work), followed: &o.followed}
-	e.ctx, e.capped, e.room = ctx, true, builtItems
+	e.ctx, e.capped, e.buildBudget = ctx, true, builtItems
 	var value Value
-	if value, o.exists, o.err = e.limitedQuery(q); e.keeps(0) {
+	if value, o.exists, o.err = e.limitedQuery(q); e.reserve(0) {
 		o.value, o.built = value, true
 	}
 	return o
@@ -46,7 +46,7 @@ func (o *Output) Exists() bool { return o.exists }
 
 // Reads returns what [Query.Reads] returns. After an error it covers only the links
 // that were followed until then.
-func (o *Output) Reads() []Path { return slices.Concat(o.query.named(), o.followed) }
+func (o *Output) Reads() []Path { return slices.Concat(o.query.staticReads(), o.followed) }
 
 // WriteTo writes the result to w as [Value.WriteTo] does, or null if there is none. For
 // a large result, each call repeats the work of the evaluation.
@@ -69,14 +69,14 @@ func (w *jsonWriter) shape(e *evaluation, r *record, s *shape) {
 	case s == nil || r.isLeaf():
 		w.record(r)
 	case s.form == formCount:
-		w.value(e.count(r, s.which))
+		w.value(e.count(r, s.selection))
 	case s.form == formFields:
 		w.fields(e, r, s.fields)
 	case s.form == formLeaves:
 		list := w.open(Object)
-		for kid := range r.kids.all() {
-			if at := e.target(kid); at != nil && at.isLeaf() {
-				if !list.next(kid.key) {
+		for child := range r.children.all() {
+			if at := e.target(child); at != nil && at.isLeaf() {
+				if !list.next(child.key) {
 					break
 				}
 				w.value(at.value)
@@ -92,39 +92,39 @@ func (w *jsonWriter) shape(e *evaluation, r *record, s *shape) {
 func (w *jsonWriter) fields(e *evaluation, r *record, fields []field) {
 	list := w.open(Object)
 	for _, f := range fields {
-		kid := r.kids.get(f.key)
+		child := r.children.get(f.key)
 		if f.key == anchorKey {
-			kid = e.root
+			child = e.root
 		}
-		if kid == nil || f.shape != nil && e.target(kid) == nil {
+		if child == nil || f.shape != nil && e.target(child) == nil {
 			continue
 		}
 		if !list.next(f.key) {
 			break
 		}
-		w.shape(e, kid, f.shape)
+		w.shape(e, child, f.shape)
 	}
 	list.close()
 }
 
 // each writes what e.each or e.keys would return.
 func (w *jsonWriter) each(e *evaluation, r *record, s *shape) {
-	kids := s.which.of(e, r)
-	if s.which.resorted() {
-		kids = slices.Values(slices.SortedFunc(kids, func(a, b *record) int { return CompareKeys(a.key, b.key) }))
+	children := s.selection.of(e, r)
+	if s.selection.resorted() {
+		children = slices.Values(slices.SortedFunc(children, func(a, b *record) int { return CompareKeys(a.key, b.key) }))
 	}
-	list := w.open(s.which.kind())
-	for kid := range kids {
-		if (s.form == formKeys || s.each != nil) && e.target(kid) == nil {
+	list := w.open(s.selection.kind())
+	for child := range children {
+		if (s.form == formKeys || s.each != nil) && e.target(child) == nil {
 			continue
 		}
-		if !list.next(kid.key) {
+		if !list.next(child.key) {
 			break
 		}
 		if s.form == formKeys {
-			w.value(StringValue(kid.key))
+			w.value(StringValue(child.key))
 		} else {
-			w.shape(e, kid, s.each)
+			w.shape(e, child, s.each)
 		}
 	}
 	list.close()

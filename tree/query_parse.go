@@ -161,7 +161,7 @@ func shapeOf(v Value) (*shape, error) {
 		}
 		s.fields = append(s.fields, field{key, inner})
 	}
-	return measured(s), nil
+	return setWidth(s), nil
 }
 
 // mapShapeOf builds a map from its JSON form v, whose "_" member is inner.
@@ -170,7 +170,7 @@ func mapShapeOf(v, inner Value) (*shape, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &shape{form: formEach, which: which}
+	s := &shape{form: formEach, selection: which}
 	switch inner.Str() {
 	case keyForm:
 		s.form = formKeys
@@ -181,17 +181,17 @@ func mapShapeOf(v, inner Value) (*shape, error) {
 		return nil, errNested("query", selectKeyed, err)
 	}
 	if s.form != formEach {
-		return measured(s), nil
+		return setWidth(s), nil
 	}
 	if s.each, err = shapeOf(inner); err != nil {
 		return nil, errNested("query", mapKey, err)
 	}
-	return measured(s), nil
+	return setWidth(s), nil
 }
 
 // checkKeyed rejects "keyed" together with "$key" or "$count".
 func (s *shape) checkKeyed() error {
-	if s.form != formEach && s.which != nil && s.which.keyed {
+	if s.form != formEach && s.selection != nil && s.selection.keyed {
 		return fmt.Errorf("keyed cannot be combined with %q or %q: %w", keyForm, countForm, ErrInvalid)
 	}
 	return nil
@@ -256,8 +256,8 @@ func (s *shape) value() Value {
 // mapValue returns the JSON form of the map s, with inner as its "_" member.
 func (s *shape) mapValue(inner Value) Value {
 	members := []member{{mapKey, inner}}
-	if s.which != nil {
-		members = append(members, s.which.members()...)
+	if s.selection != nil {
+		members = append(members, s.selection.members()...)
 	}
 	return objectOf(members)
 }

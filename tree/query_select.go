@@ -37,9 +37,9 @@ const noLimit = -1
 
 // The clauses that may appear next to "_" in the JSON form of a map.
 const (
-	selectWhere, selectOrder, selectAfter                = "where", "order", "after"
-	selectOffset, selectLimit, selectKeyed, orderFalling = "offset", "limit", "keyed", "desc"
-	selectMatch                                          = "match"
+	selectWhere, selectOrder, selectAfter                   = "where", "order", "after"
+	selectOffset, selectLimit, selectKeyed, orderDescending = "offset", "limit", "keyed", "desc"
+	selectMatch                                             = "match"
 )
 
 // candidate is a child that may be in the result, with its sort values. For a pattern match, the
@@ -54,7 +54,7 @@ type candidate struct {
 // of iterates over the selected children of r, in result order.
 func (s *selection) of(e *evaluation, r *record) iter.Seq[*record] {
 	if s == nil {
-		return r.kids.all()
+		return r.children.all()
 	}
 	return func(yield func(*record) bool) {
 		items, sorted := s.source(e, r)
@@ -258,7 +258,7 @@ func selectionOf(v Value) (*selection, error) {
 			return nil, errNested("query", key, err)
 		}
 	}
-	if err := s.goOn(); err != nil {
+	if err := s.resolveCursor(); err != nil {
 		return nil, errNested("query", selectAfter, err)
 	}
 	return s.orNone(), nil
@@ -272,8 +272,8 @@ func (s *selection) orNone() *selection {
 	return s
 }
 
-// goOn validates the cursor and derives s.last from it. Call it after reading all clauses.
-func (s *selection) goOn() (err error) {
+// resolveCursor validates the cursor and derives s.last from it. Call it after reading all clauses.
+func (s *selection) resolveCursor() (err error) {
 	if s.after == nil {
 		return nil
 	}
@@ -356,11 +356,11 @@ func orderOf(v Value) ([]ordering, error) {
 
 // orderingOf parses one sort field: the text of an operand, or {"desc": text}.
 func orderingOf(v Value) (o ordering, err error) {
-	if falling, ok := v.Get(orderFalling); ok && v.Len() == 1 {
+	if falling, ok := v.Get(orderDescending); ok && v.Len() == 1 {
 		o.descending, v = true, falling
 	}
 	if v.Kind() != String {
-		return o, fmt.Errorf("expected a field path or {%q: path}, not %.40s: %w", orderFalling, v, ErrInvalid)
+		return o, fmt.Errorf("expected a field path or {%q: path}, not %.40s: %w", orderDescending, v, ErrInvalid)
 	}
 	o.by, err = operandOf(v.Str())
 	return o, err
@@ -412,7 +412,7 @@ func orderValue(order []ordering) Value {
 	for _, o := range order {
 		text := StringValue(o.by.String())
 		if o.descending {
-			text = objectOf([]member{{orderFalling, text}})
+			text = objectOf([]member{{orderDescending, text}})
 		}
 		list = append(list, text)
 	}

@@ -139,9 +139,9 @@ func randomSelection(random *rand.Rand) naiveSelection {
 	return s
 }
 
-// TestSelectionsAreThoseOfANaiveOne checks random selections, and each of their pages, against
+// TestSelectionsMatchModel checks random selections, and each of their pages, against
 // naiveSelection.
-func TestSelectionsAreThoseOfANaiveOne(t *testing.T) {
+func TestSelectionsMatchModel(t *testing.T) {
 	for seed := range uint64(3000) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		e := New().Edit()

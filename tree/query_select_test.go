@@ -99,7 +99,7 @@ func TestKeyedSelectionsAreObjects(t *testing.T) {
 	}
 }
 
-func TestSelectionsThatCannotBe(t *testing.T) {
+func TestInvalidSelections(t *testing.T) {
 	for selection, says := range map[string]string{
 		`"wher":{}`:                          "use where, order",
 		`"where":[1]`:                        "expected an object of conditions",
@@ -176,8 +176,8 @@ func TestConditionsHaveOneForm(t *testing.T) {
 	}
 }
 
-// TestOperandsThatLookLikeWords checks that a key spelled like a keyword is quoted.
-func TestOperandsThatLookLikeWords(t *testing.T) {
+// TestOperandsThatLookLikeKeywords checks that a key spelled like a keyword is quoted.
+func TestOperandsThatLookLikeKeywords(t *testing.T) {
 	tr := treeOf(t, `{"a":{"$or":1,"$key":{"x":2}},"b":{"$or":2}}`)
 	for form, want := range map[string]string{
 		`{"_":"$key","where":{"\"$or\"":1}}`:      `["a"]`,
@@ -241,9 +241,9 @@ func TestNumbersOfBothKindsAreComparedExactly(t *testing.T) {
 }
 
 // For random values, "in" holds exactly if "=" holds for one of the elements.
-func TestInHoldsWhereOneIsEqual(t *testing.T) {
+func TestInMatchesEqualityForRandomValues(t *testing.T) {
 	for seed := range uint64(500) {
-		w := resultWorld{rand.New(rand.NewPCG(seed, 5)), true}
+		w := resultGenerator{rand.New(rand.NewPCG(seed, 5)), true}
 		e := New().Edit()
 		for i := range 12 {
 			must(t, e.Set(Path{indexKey(i)}, w.value(1)))

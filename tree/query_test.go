@@ -89,7 +89,7 @@ func TestQueryAnchorsInsideEachOtherTakeLinearTime(t *testing.T) {
 	}
 }
 
-func TestQueryWhereNothingStands(t *testing.T) {
+func TestQueryOfMissingItem(t *testing.T) {
 	tr := treeOf(t, shop)
 	for _, q := range []Query{Subtree(Path{"x"}), query(t, `1`).At(Path{"items", "9", "name", "x"})} {
 		if v, ok := q.Eval(tr); ok {
@@ -101,7 +101,7 @@ func TestQueryWhereNothingStands(t *testing.T) {
 	}
 }
 
-func TestParseQueryRefusesWithThePosition(t *testing.T) {
+func TestParseQueryErrorPosition(t *testing.T) {
 	for _, test := range []struct {
 		name, query string
 		at          Path
@@ -135,7 +135,7 @@ func TestParseQueryRefusesWithThePosition(t *testing.T) {
 	}
 }
 
-func TestParseQueryRefusesMalformedText(t *testing.T) {
+func TestParseQueryRejectsMalformedText(t *testing.T) {
 	for text, want := range map[string]error{
 		``: ErrInvalid, `{`: ErrInvalid, `{"a":1,"a":1}`: ErrInvalid, `1 1`: ErrInvalid, "{\"\xff\":1}": ErrInvalid,
 		strings.Repeat(`{"a":`, MaxDepth+2) + `1` + strings.Repeat(`}`, MaxDepth+2): ErrTooLarge,
@@ -211,7 +211,7 @@ func TestQueryTextIsCanonical(t *testing.T) {
 }
 
 // Each case lists the writes that must and must not change the query's result.
-func TestResultSeesWhatTheQuerySees(t *testing.T) {
+func TestResultChangesOnlyWithItsValue(t *testing.T) {
 	const content = `{"n":{"k":1,"o":2,"deep":{"x":1,"y":{"z":1}},"list":[1]},"other":{"a":1}}`
 	for _, test := range []struct {
 		query, op string

@@ -137,11 +137,11 @@ func (r *textReader) shape() *shape {
 	defer r.leave()
 	switch {
 	case r.accept('['):
-		return measured(r.mapShape())
+		return setWidth(r.mapShape())
 	case r.acceptWord(valueForm):
 		return nil
 	case r.accept('{') && !r.accept('}'):
-		return measured(r.fields())
+		return setWidth(r.fields())
 	}
 	return &shape{form: formLeaves}
 }
@@ -167,7 +167,7 @@ func (r *textReader) fields() *shape {
 
 // mapShape reads a map after its opening bracket.
 func (r *textReader) mapShape() *shape {
-	s := &shape{form: formEach, which: r.selection()}
+	s := &shape{form: formEach, selection: r.selection()}
 	r.peek()
 	at := r.at
 	switch {
@@ -197,7 +197,7 @@ func (r *textReader) selection() *selection {
 		places[word] = at
 		r.clause(s, word, at)
 	}
-	r.fail(places[selectAfter], s.goOn())
+	r.fail(places[selectAfter], s.resolveCursor())
 	return s.orNone()
 }
 
@@ -255,29 +255,29 @@ func (r *textReader) operand() operand {
 
 // condition reads a disjunction.
 func (r *textReader) condition() condition {
-	either := []condition{r.all()}
+	either := []condition{r.conjunction()}
 	for r.acceptWord(textOr) {
-		either = append(either, r.all())
+		either = append(either, r.conjunction())
 	}
 	return anyOf(either...)
 }
 
-// all reads a conjunction.
-func (r *textReader) all() condition {
-	all := []condition{r.one()}
+// conjunction reads a conjunction.
+func (r *textReader) conjunction() condition {
+	all := []condition{r.unary()}
 	for r.acceptWord(textAnd) {
-		all = append(all, r.one())
+		all = append(all, r.unary())
 	}
 	return allOf(all...)
 }
 
-// one reads a comparison, a negation or a parenthesized condition.
-func (r *textReader) one() condition {
+// unary reads a comparison, a negation or a parenthesized condition.
+func (r *textReader) unary() condition {
 	r.enter()
 	defer r.leave()
 	switch {
 	case r.acceptWord(textNot):
-		return not(r.one())
+		return not(r.unary())
 	case !r.accept('('):
 		return r.comparison()
 	case r.accept(')'):
@@ -309,7 +309,7 @@ func (r *textReader) comparison() condition {
 		one, err = newTest(operator, given)
 		r.fail(at, err)
 	}
-	return condition{{word: about.String(), about: about, tests: []test{one}}}
+	return condition{{word: about.String(), operand: about, tests: []test{one}}}
 }
 
 // textOperators lists the operators. Each precedes any operator that is a prefix of it.

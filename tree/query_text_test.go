@@ -41,7 +41,7 @@ var textForms = []struct{ json, text string }{
 	{`{"_":1,"where":{"a":{">":1},"$and":[{"a":{">":2}},{"a":{"<":9}}]}}`, `[a < 9 and a > 1 and a > 2]`},
 }
 
-func TestTextsSayWhatTheirJSONSays(t *testing.T) {
+func TestQueryTextMatchesJSON(t *testing.T) {
 	for _, test := range textForms {
 		want := query(t, test.json)
 		if got := want.Text(); got != test.text {
@@ -53,7 +53,7 @@ func TestTextsSayWhatTheirJSONSays(t *testing.T) {
 	}
 }
 
-func TestTextsAreReadAsPeopleWriteThem(t *testing.T) {
+func TestNonCanonicalQueryText(t *testing.T) {
 	for text, want := range map[string]string{
 		` users . `:       ``,
 		` users `:         `users`,
@@ -87,7 +87,7 @@ func TestTextsAreReadAsPeopleWriteThem(t *testing.T) {
 	}
 }
 
-func TestTextsThatCannotBe(t *testing.T) {
+func TestInvalidQueryText(t *testing.T) {
 	for text, says := range map[string]string{
 		``:                               `column 1: expected a path, . for the root, { or [, not the end`,
 		`users {name`:                    `column 12: expected {, [, a comma or }, not the end`,

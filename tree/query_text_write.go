@@ -35,11 +35,11 @@ func (s *shape) text() string {
 	case formLeaves:
 		return ""
 	case formKeys:
-		return s.which.text() + " " + keyForm
+		return s.selection.text() + " " + keyForm
 	case formCount:
-		return s.which.text() + " " + countForm
+		return s.selection.text() + " " + countForm
 	case formEach:
-		return s.which.text() + s.each.text()
+		return s.selection.text() + s.each.text()
 	}
 	fields := make([]string, 0, len(s.fields))
 	for _, f := range s.fields {
@@ -104,13 +104,13 @@ func (c condition) text() string {
 	case len(c) == 0:
 		return "()"
 	case len(c) == 1 && c[0].word == wordOr:
-		return c[0].eitherText()
+		return c[0].orText()
 	}
 	var all []string
 	for _, t := range c {
 		switch t.word {
 		case wordOr:
-			all = append(all, "("+t.eitherText()+")")
+			all = append(all, "("+t.orText()+")")
 		case wordNot:
 			all = append(all, textNot+" "+t.of[0].inParentheses())
 		default:
@@ -120,9 +120,9 @@ func (c condition) text() string {
 	return strings.Join(all, " "+textAnd+" ")
 }
 
-// eitherText returns the text of an "$or" term. Only nested "$or" terms need parentheses, because
+// orText returns the text of an "$or" term. Only nested "$or" terms need parentheses, because
 // everything else binds more tightly.
-func (t term) eitherText() string {
+func (t term) orText() string {
 	either := make([]string, 0, len(t.of))
 	for _, c := range t.of {
 		if len(c) == 1 && c[0].word == wordOr {
@@ -145,7 +145,7 @@ func (c condition) inParentheses() string {
 func (t term) testTexts() []string {
 	texts := make([]string, 0, len(t.tests))
 	for _, test := range t.tests {
-		text := t.about.text() + " "
+		text := t.operand.text() + " "
 		switch {
 		case test.operator != textExists:
 			text += test.operator + " " + test.value.String()

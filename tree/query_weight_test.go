@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestFewItemsMakeNoHugeResult checks queries that return or compare one large value 100 times.
-func TestFewItemsMakeNoHugeResult(t *testing.T) {
+// TestLargeValuesCostWork checks queries that return or compare one large value 100 times.
+func TestLargeValuesCostWork(t *testing.T) {
 	const work = 2000
 	long := strings.Repeat("k", MaxKeyBytes)
 	deep := slices.Repeat(Path{long}, 40)

@@ -12,10 +12,10 @@ type condition []term
 
 // term is a set of tests on one operand, a disjunction or a negation.
 type term struct {
-	word  string      // "$or", "$not" or the text of the operand
-	about operand     // unused for "$or" and "$not"
-	tests []test      // of the operand, sorted by operator; all must hold
-	of    []condition // the arguments of "$or" or "$not"
+	word    string      // "$or", "$not" or the text of the operand
+	operand operand     // unused for "$or" and "$not"
+	tests   []test      // of the operand, sorted by operator; all must hold
+	of      []condition // the arguments of "$or" or "$not"
 }
 
 // Logical operators, which appear in the position of an operand.
@@ -42,30 +42,30 @@ type test struct {
 
 // operators maps each operator to its predicate. A missing field satisfies only "!=" and "exists":
 // false.
-var operators = map[string]func(f finding, t test) bool{
-	"=":      func(f finding, t test) bool { return f.is(t.value) },
-	"!=":     func(f finding, t test) bool { return !f.is(t.value) },
+var operators = map[string]func(f operandValue, t test) bool{
+	"=":      func(f operandValue, t test) bool { return f.is(t.value) },
+	"!=":     func(f operandValue, t test) bool { return !f.is(t.value) },
 	"<":      ordered(func(order int) bool { return order < 0 }),
 	"<=":     ordered(func(order int) bool { return order <= 0 }),
 	">":      ordered(func(order int) bool { return order > 0 }),
 	">=":     ordered(func(order int) bool { return order >= 0 }),
 	"in":     isIn,
 	"prefix": hasPrefix,
-	"exists": func(f finding, t test) bool { return f.exists == t.value.Bool() },
+	"exists": func(f operandValue, t test) bool { return f.exists == t.value.Bool() },
 }
 
 // ordered returns the predicate of an inequality. Values of different sort ranks never satisfy it.
-func ordered(holds func(order int) bool) func(finding, test) bool {
-	return func(f finding, t test) bool {
+func ordered(holds func(order int) bool) func(operandValue, test) bool {
+	return func(f operandValue, t test) bool {
 		found, exists := f.against(t.value)
-		return exists && orderedKind(found) == orderedKind(t.value) && holds(compareValues(found, t.value))
+		return exists && kindRank(found) == kindRank(t.value) && holds(compareValues(found, t.value))
 	}
 }
 
 // isIn reports whether the operand equals an element of t, as finding.is defines it. A resolved
 // value is never a link, so it cannot match a link element, and an unresolved link matches only
 // those.
-func isIn(f finding, t test) bool {
+func isIn(f operandValue, t test) bool {
 	return f.exists && f.unbuilt == nil && t.has(f.value) || f.link != nil && t.has(f.link.value)
 }
 
@@ -75,7 +75,7 @@ func (t test) has(v Value) bool {
 	return found
 }
 
-func hasPrefix(f finding, t test) bool {
+func hasPrefix(f operandValue, t test) bool {
 	return f.exists && f.value.Kind() == String && strings.HasPrefix(f.value.Str(), t.value.Str())
 }
 
@@ -97,7 +97,7 @@ func (t term) holds(e *evaluation, child *record) bool {
 	case wordNot:
 		return e.step(1) && !holds(t.of[0])
 	}
-	found := t.about.find(e, child)
+	found := t.operand.find(e, child)
 	for i, test := range t.tests {
 		// The charge for finding the value covers its first comparison.
 		if i > 0 && !(e.spend(1) && e.step(min(test.steps, found.steps))) {
@@ -147,7 +147,7 @@ func memberOf(word string, of Value) (condition, error) {
 		return nil, err
 	}
 	tests, err := testsOf(of)
-	return condition{{word: about.String(), about: about, tests: tests}}, err
+	return condition{{word: about.String(), operand: about, tests: tests}}, err
 }
 
 // allOf returns the conjunction of conditions. It merges terms with the same operand, and keeps the
@@ -268,7 +268,7 @@ func checkTest(operator string, value Value) error {
 	var want string
 	switch operator {
 	case "<", "<=", ">", ">=":
-		if orderedKind(value) == orderedKind(Value{}) || orderedKind(value) > orderedKind(LinkValue(nil)) {
+		if kindRank(value) == kindRank(Value{}) || kindRank(value) > kindRank(LinkValue(nil)) {
 			want = "a bool, a number, a string, bytes or a link"
 		}
 	case "in":

@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// TestConditionsOnWhatIsMissingAreNotFree checks that conditions on missing fields are charged like
+// TestConditionsOnMissingFieldsCostWork checks that conditions on missing fields are charged like
 // those on existing fields.
-func TestConditionsOnWhatIsMissingAreNotFree(t *testing.T) {
+func TestConditionsOnMissingFieldsCostWork(t *testing.T) {
 	tr := treeOf(t, `{"a":`+childrenJSON(100)+`}`)
 	repeated := func(n int, form string) string {
 		var list []string
@@ -40,8 +40,8 @@ func childrenJSON(n int) string {
 	return `{` + strings.Join(children, ",") + `}`
 }
 
-// TestOneOfManyChoicesIsWhatEqualsAnyOfThem checks "in" against "=" for values of every kind.
-func TestOneOfManyChoicesIsWhatEqualsAnyOfThem(t *testing.T) {
+// TestInMatchesEqualityForEveryKind checks "in" against "=" for values of every kind.
+func TestInMatchesEqualityForEveryKind(t *testing.T) {
 	var values []Value
 	for _, text := range []string{
 		`null`, `false`, `true`, `0`, `-0.0`, `1`, `1.0`, `1.5`, `9007199254740993`, `9007199254740992.0`, `""`, `"a"`, `"ab"`,
@@ -59,9 +59,9 @@ func TestOneOfManyChoicesIsWhatEqualsAnyOfThem(t *testing.T) {
 		in, err := newTest("in", arrayOf(choices))
 		must(t, err)
 		for _, v := range values {
-			found := finding{value: v, exists: true}
+			found := operandValue{value: v, exists: true}
 			if v.Kind() == Link {
-				found = finding{link: &record{value: v}}
+				found = operandValue{link: &record{value: v}}
 			}
 			want := false
 			for _, choice := range choices {
@@ -71,7 +71,7 @@ func TestOneOfManyChoicesIsWhatEqualsAnyOfThem(t *testing.T) {
 				t.Fatalf("%v in %v: %v", v, choices, got)
 			}
 		}
-		if operators["in"](finding{}, in) {
+		if operators["in"](operandValue{}, in) {
 			t.Fatalf("what is missing is in %v", choices)
 		}
 	}

@@ -95,8 +95,8 @@ type meter struct {
 
 	// If capped is set, the evaluation builds a limited number of further result items, and then
 	// continues to count work without building.
-	capped bool
-	room   int
+	capped      bool
+	buildBudget int
 }
 
 // limit returns a meter that allows work units.
@@ -165,12 +165,12 @@ func (e *evaluation) spendOn(r *record) bool {
 	return e.spend(max(r.weight()/itemBytes-r.size(), 0))
 }
 
-// keeps charges items against the cap on result size, and reports whether to build them.
-func (e *evaluation) keeps(items int) bool {
-	if e.capped && e.room >= 0 {
-		e.room -= items
+// reserve charges items against the cap on result size, and reports whether to build them.
+func (e *evaluation) reserve(items int) bool {
+	if e.capped && e.buildBudget >= 0 {
+		e.buildBudget -= items
 	}
-	return e.room >= 0
+	return e.buildBudget >= 0
 }
 
 // keySteps returns the steps for one lookup or comparison of a key.
@@ -207,8 +207,8 @@ func (r *record) weight() (bytes int) {
 	if r.isLeaf() {
 		return r.value.weight()
 	}
-	for kid := range r.kids.all() {
-		bytes += len(kid.key) + kid.weight()
+	for child := range r.children.all() {
+		bytes += len(child.key) + child.weight()
 	}
 	return bytes
 }

@@ -192,21 +192,21 @@ func TestWideResultsAreLimited(t *testing.T) {
 		t.Errorf("error %v, want ErrTooLarge", err)
 	}
 	small := costlyTree(t, 10)
-	if r := q.Result(small); r.afresh != nil {
+	if r := q.Result(small); r.full != nil {
 		t.Error("a wide query over few children is not incremental")
 	}
 }
 
 func TestManyFieldsAtADeepPathAreWatchedAsOne(t *testing.T) {
 	r := query(t, `{`+joined(5000, `"#":1`)+`}`).At(deepPath).Result(New())
-	if points := r.points(); len(points) != 1 || !points[0].deep || !points[0].path.Equal(deepPath) {
+	if points := r.readPaths(); len(points) != 1 || !points[0].deep || !points[0].path.Equal(deepPath) {
 		t.Errorf("%d points, want one for the whole item", len(points))
 	}
 }
 
 func TestOutputWritesTheResultOfEval(t *testing.T) {
 	for seed := range uint64(tier.Pick(30, 600)) {
-		d := queryDice{rand.New(rand.NewPCG(seed, 3))}
+		d := queryGenerator{rand.New(rand.NewPCG(seed, 3))}
 		tr := d.tree(t).Tree()
 		for range 10 {
 			q := query(t, d.shape(2)).At(Path{d.key()}[:d.IntN(2)])

@@ -17,18 +17,18 @@ func (q Query) Reads(t *Tree, work int) []Path {
 // Reads returns the roots of the subtrees that r depends on, as [Query.Reads] does
 // for the tree of r.
 func (r *Result) Reads() []Path {
-	if r.afresh == nil {
-		return r.query.named()
+	if r.full == nil {
+		return r.query.staticReads()
 	}
-	return slices.Concat(r.query.named(), r.afresh.followed)
+	return slices.Concat(r.query.staticReads(), r.full.followed)
 }
 
-// named returns the paths that q reads in any tree: its own path, then those read through "#".
-func (q Query) named() []Path {
+// staticReads returns the paths that q reads in any tree: its own path, then those read through "#".
+func (q Query) staticReads() []Path {
 	paths := []Path{q.Path()}
-	var anchors pointList
+	var anchors readPathList
 	anchors.addAnchors(q.shape)
-	for _, p := range anchors.points {
+	for _, p := range anchors.paths {
 		if !p.path.HasPrefix(q.at) {
 			paths = append(paths, p.path)
 		}

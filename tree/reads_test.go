@@ -12,7 +12,7 @@ import (
 func TestReadsAreAllThatAQueryDependsOn(t *testing.T) {
 	followed := 0
 	for seed := range uint64(3000) {
-		w := resultWorld{rand.New(rand.NewPCG(seed, 2)), true}
+		w := resultGenerator{rand.New(rand.NewPCG(seed, 2)), true}
 		edit := New().Edit()
 		must(t, edit.Set(nil, ObjectValue(map[string]Value{"a": w.value(3), "b": w.value(3), "c": w.value(3)})))
 		whole, q := edit.Tree(), w.query()
@@ -53,7 +53,7 @@ func keep(t *testing.T, whole *Tree, paths []Path) *Tree {
 	return edit.Tree()
 }
 
-func TestReadsOfAQueryThatIsTooLargeHaveWhatItSaw(t *testing.T) {
+func TestReadsAfterWorkLimit(t *testing.T) {
 	edit := New().Edit()
 	must(t, edit.Set(Path{"mine"}, LinkValue(Path{"secret"})))
 	for i := range 100 {

@@ -16,7 +16,7 @@ type record struct {
 	owner    *owner
 	key      string
 	value    Value     // the content of a leaf; otherwise null
-	kids     *children // nil for a leaf
+	children *children // nil for a leaf
 	created  uint64    // revision that created the item
 	modified uint64    // latest revision that changed the item itself; created <= modified
 	version  uint64    // changes to the item itself, starting at 1; version <= modified-created+1
@@ -24,7 +24,7 @@ type record struct {
 }
 
 // newRoot returns the root of the empty tree.
-func newRoot() *record { return &record{kids: new(children), version: 1} }
+func newRoot() *record { return &record{children: new(children), version: 1} }
 
 // own returns r if o owns it, and otherwise a copy that o owns, with its digest cleared.
 func (r *record) own(o *owner) *record {
@@ -33,9 +33,9 @@ func (r *record) own(o *owner) *record {
 	}
 	c := *r
 	c.owner, c.digest = o, Digest{}
-	if r.kids != nil {
-		kids := *r.kids
-		c.kids = &kids
+	if r.children != nil {
+		children := *r.children
+		c.children = &children
 	}
 	return &c
 }
@@ -48,11 +48,11 @@ func (r *record) touch(revision uint64) {
 	}
 }
 
-func (r *record) isLeaf() bool { return r.kids == nil }
+func (r *record) isLeaf() bool { return r.children == nil }
 
 // isLink reports whether r, which may be nil, is a link.
 func (r *record) isLink() bool {
-	if r == nil || r.kids != nil {
+	if r == nil || r.children != nil {
 		return false
 	}
 	_, link := r.value.ref.(linkData)
@@ -61,10 +61,10 @@ func (r *record) isLink() bool {
 
 // child returns the child with the given key, or nil. The receiver may be nil.
 func (r *record) child(key string) *record {
-	if r == nil || r.kids == nil {
+	if r == nil || r.children == nil {
 		return nil
 	}
-	return r.kids.get(key)
+	return r.children.get(key)
 }
 
 // descend returns the record at p below r, or nil.
@@ -79,10 +79,10 @@ func (r *record) descend(p Path) *record {
 
 // newest returns the latest revision that changed r or a descendant.
 func (r *record) newest() uint64 {
-	if r.kids == nil {
+	if r.children == nil {
 		return r.modified
 	}
-	return r.kids.newest
+	return r.children.newest
 }
 
 // size returns the number of items in the subtree, including r, or 0 if r is nil.
@@ -90,8 +90,8 @@ func (r *record) size() int {
 	switch {
 	case r == nil:
 		return 0
-	case r.kids != nil:
-		return 1 + int(r.kids.count)
+	case r.children != nil:
+		return 1 + int(r.children.count)
 	default:
 		return 1
 	}
@@ -102,8 +102,8 @@ func (r *record) totals() totals {
 	switch {
 	case r == nil:
 		return totals{}
-	case r.kids != nil:
-		return totals{len(r.key) + r.kids.bytes, 1 + r.kids.count, r.kids.links}
+	case r.children != nil:
+		return totals{len(r.key) + r.children.bytes, 1 + r.children.count, r.children.links}
 	case r.isLink():
 		return totals{len(r.key) + scalarBytes, 1, 1}
 	default:
@@ -125,9 +125,9 @@ func (v Value) leafBytes() int {
 
 func (r *record) kind() Kind {
 	switch {
-	case r.kids == nil:
+	case r.children == nil:
 		return r.value.Kind()
-	case r.kids.isArray():
+	case r.children.isArray():
 		return Array
 	default:
 		return Object
@@ -138,15 +138,15 @@ func (r *record) kind() Kind {
 func (r *record) content() Value {
 	switch r.kind() {
 	case Array:
-		elements := make([]Value, 0, r.kids.length)
-		for kid := range r.kids.all() {
-			elements = append(elements, kid.content())
+		elements := make([]Value, 0, r.children.length)
+		for child := range r.children.all() {
+			elements = append(elements, child.content())
 		}
 		return arrayOf(elements)
 	case Object:
-		members := make([]member, 0, r.kids.length)
-		for kid := range r.kids.all() {
-			members = append(members, member{kid.key, kid.content()})
+		members := make([]member, 0, r.children.length)
+		for child := range r.children.all() {
+			members = append(members, member{child.key, child.content()})
 		}
 		return objectOf(members)
 	default:

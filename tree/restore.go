@@ -50,36 +50,36 @@ func (r restorer) record(old, from *record) *record {
 	if !r.touch && old != nil && old.isLeaf() && old.value.Equal(from.value) {
 		return old
 	}
-	made := r.place(old, from.key, true)
-	made.value, made.kids = from.value, nil
+	made := r.newRecord(old, from.key, true)
+	made.value, made.children = from.value, nil
 	return made
 }
 
 // parent implements record for an array or object.
 func (r restorer) parent(old, from *record) *record {
-	itself := r.touch || old == nil || old.isLeaf() || old.kind() != from.kind() || old.kids.length != from.kids.length
+	itself := r.touch || old == nil || old.isLeaf() || old.kind() != from.kind() || old.children.length != from.children.length
 	beneath := false
-	kids := make([]*record, 0, from.kids.length)
+	children := make([]*record, 0, from.children.length)
 	var former []*record
 	if old != nil && !old.isLeaf() {
-		former = slices.AppendSeq(make([]*record, 0, old.kids.length), old.kids.all())
+		former = slices.AppendSeq(make([]*record, 0, old.children.length), old.children.all())
 	}
-	for kid := range from.kids.all() {
+	for child := range from.children.all() {
 		var before *record
-		before, former = seek(former, kid.key)
-		next := r.record(before, kid)
+		before, former = seek(former, child.key)
+		next := r.record(before, child)
 		itself, beneath = itself || before == nil, beneath || next != before
-		kids = append(kids, next)
+		children = append(children, next)
 	}
 	if !itself && !beneath {
 		return old
 	}
-	array := from.kids.array
+	array := from.children.array
 	if !itself {
-		array = old.kids.array // keep the array flag, as Replace does
+		array = old.children.array // keep the array flag, as Replace does
 	}
-	made := r.place(old, from.key, itself)
-	made.value, made.kids = Value{}, newChildren(r.owner, kids, made.modified, array)
+	made := r.newRecord(old, from.key, itself)
+	made.value, made.children = Value{}, newChildren(r.owner, children, made.modified, array)
 	return made
 }
 
@@ -96,9 +96,9 @@ func seek(records []*record, key string) (found *record, rest []*record) {
 	return nil, nil
 }
 
-// place returns a copy of old, or a new record if old is nil, for the caller to fill with content.
+// newRecord returns a copy of old, or a new record if old is nil, for the caller to fill with content.
 // The flag reports that the item itself changed, and not only its descendants.
-func (r restorer) place(old *record, key string, itself bool) *record {
+func (r restorer) newRecord(old *record, key string, itself bool) *record {
 	if old == nil {
 		return &record{owner: r.owner, key: key, created: r.revision, modified: r.revision, version: 1}
 	}

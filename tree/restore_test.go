@@ -54,7 +54,7 @@ func modelAt(i Item) *model {
 // take copies the metadata of i and its descendants into m.
 func (m *model) take(i Item) {
 	m.created, m.modified, m.version = i.Created(), i.Modified(), i.Version()
-	for key, kid := range i.Children() {
-		m.kids[key].take(kid)
+	for key, child := range i.Children() {
+		m.children[key].take(child)
 	}
 }

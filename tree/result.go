@@ -19,9 +19,9 @@ import "slices"
 type Result struct {
 	query Query
 	root  *part
-	// afresh is set instead of root if the query is not incremental (see Result). Such a result is
+	// full is set instead of root if the query is not incremental (see Result). Such a result is
 	// evaluated eagerly and in full for each tree.
-	afresh *afresh
+	full *fullResult
 }
 
 // MaxAfreshWork is the work limit, in the units of [Query.EvalWithin], for a
@@ -29,8 +29,8 @@ type Result struct {
 // can visit far more items than the tree contains. See [Result.Err].
 const MaxAfreshWork = 1 << 20
 
-// afresh is a result that is not incremental and is re-evaluated from scratch.
-type afresh struct {
+// fullResult is a result that is not incremental and is re-evaluated from scratch.
+type fullResult struct {
 	value  Value
 	exists bool
 	// followed lists the targets of the followed links, sorted and without duplicates.
@@ -38,9 +38,9 @@ type afresh struct {
 	err      error
 }
 
-// newAfresh evaluates q in full, within MaxAfreshWork.
-func newAfresh(q Query, root *record) *afresh {
-	var r afresh
+// newFullResult evaluates q in full, within MaxAfreshWork.
+func newFullResult(q Query, root *record) *fullResult {
+	var r fullResult
 	e := evaluation{root: root, meter: limit(MaxAfreshWork), followed: &r.followed}
 	r.value, r.exists, r.err = e.limitedQuery(q)
 	slices.SortFunc(r.followed, comparePaths)
@@ -55,7 +55,7 @@ func newAfresh(q Query, root *record) *afresh {
 func (q Query) Result(t *Tree) *Result {
 	at := t.root.descend(q.at)
 	if q.shape.anchored() || q.shape.overlaps(false) || q.shape.linked(at) || q.shape.tooWide(at) {
-		return &Result{query: q, afresh: newAfresh(q, t.root)}
+		return &Result{query: q, full: newFullResult(q, t.root)}
 	}
 	return &Result{query: q, root: newPart(q.shape, at)}
 }
@@ -68,9 +68,9 @@ func (q Query) Result(t *Tree) *Result {
 func (r *Result) Next(old, new *Tree) *Result {
 	a, b := old.root.descend(r.query.at), new.root.descend(r.query.at)
 	switch {
-	case old.root == new.root || r.afresh != nil && r.untouched(old, new):
+	case old.root == new.root || r.full != nil && r.untouched(old, new):
 		return r
-	case r.afresh != nil || r.query.shape.linked(b) || r.query.shape.tooWide(b):
+	case r.full != nil || r.query.shape.linked(b) || r.query.shape.tooWide(b):
 		return r.query.Result(new)
 	}
 	if root := r.root.next(r.query.shape, a, b); root != r.root {
@@ -81,7 +81,7 @@ func (r *Result) Next(old, new *Tree) *Result {
 
 // untouched reports whether every path that r reads has the same record in both trees.
 func (r *Result) untouched(old, new *Tree) bool {
-	for _, p := range r.points() {
+	for _, p := range r.readPaths() {
 		if old.root.descend(p.path) != new.root.descend(p.path) {
 			return false
 		}
@@ -91,21 +91,21 @@ func (r *Result) untouched(old, new *Tree) bool {
 
 // Exists reports whether the query has a value, as the second result of
 // [Result.Value] does, without building the value.
-func (r *Result) Exists() bool { return r.root != nil || r.afresh != nil && r.afresh.exists }
+func (r *Result) Exists() bool { return r.root != nil || r.full != nil && r.full.exists }
 
 // Err returns an error that wraps [ErrTooLarge] if the query is not incremental
 // (see [Result]) and exceeded [MaxAfreshWork], and nil otherwise. After an error
 // the result has no value, but the result for a later tree may have one again.
 func (r *Result) Err() error {
-	if r.afresh == nil {
+	if r.full == nil {
 		return nil
 	}
-	return r.afresh.err
+	return r.full.err
 }
 
 // Follows reports whether the query followed links, in which case the result
 // depends on items that the query does not name.
-func (r *Result) Follows() bool { return r.afresh != nil && len(r.afresh.followed) > 0 }
+func (r *Result) Follows() bool { return r.full != nil && len(r.full.followed) > 0 }
 
 // Value returns what [Query.Eval] returns for the result's tree, or false if
 // [Result.Err] is not nil. The first call builds the value, reusing the previous
@@ -113,8 +113,8 @@ func (r *Result) Follows() bool { return r.afresh != nil && len(r.afresh.followe
 // a shallow copy of the arrays and objects that contain them.
 func (r *Result) Value() (Value, bool) {
 	switch {
-	case r.afresh != nil:
-		return r.afresh.value, r.afresh.exists
+	case r.full != nil:
+		return r.full.value, r.full.exists
 	case r.root == nil:
 		return Value{}, false
 	}
@@ -139,7 +139,7 @@ func (r *Result) Equal(other *Result) bool {
 	if r == other {
 		return true
 	}
-	if r.afresh == nil && other.afresh == nil {
+	if r.full == nil && other.full == nil {
 		return sameParts(r.query.shape, r.root, other.root)
 	}
 	value, exists := r.Value()
@@ -167,7 +167,7 @@ func (s *shape) overlaps(within bool) bool {
 	if s == nil {
 		return false
 	}
-	if s.which != nil && s.which.match.isOpen() {
+	if s.selection != nil && s.selection.match.hasAnyKeys() {
 		if within {
 			return true
 		}
@@ -189,9 +189,9 @@ func (s *shape) linked(r *record) bool {
 	case r.isLeaf():
 		return r.isLink()
 	case s.form == formFields:
-		return slices.ContainsFunc(s.fields, func(f field) bool { return f.shape.linked(r.kids.get(f.key)) })
-	case s.which == nil && (s.form == formCount || s.form == formEach && s.each == nil):
+		return slices.ContainsFunc(s.fields, func(f field) bool { return f.shape.linked(r.children.get(f.key)) })
+	case s.selection == nil && (s.form == formCount || s.form == formEach && s.each == nil):
 		return false
 	}
-	return r.kids.links > 0
+	return r.children.links > 0
 }

@@ -92,7 +92,7 @@ func BenchmarkMatcher(b *testing.B) {
 			{"thousand", Path{"shared", "field"}, 1000},
 		} {
 			b.Run(fmt.Sprintf("%s/results=%d", c.name, n), func(b *testing.B) {
-				write := Write{Path: c.path, standing: 2}
+				write := Write{Path: c.path, existingDepth: 2}
 				for b.Loop() {
 					concerned := 0
 					if m.Concerned(write, func(int) { concerned++ }); concerned != c.want {

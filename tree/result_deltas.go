@@ -37,7 +37,7 @@ func (r *Result) Deltas(since *Result) []Delta {
 	if since == nil {
 		since = &Result{query: r.query}
 	}
-	if r.afresh != nil || since.afresh != nil {
+	if r.full != nil || since.full != nil {
 		was, had := since.Value()
 		is, has := r.Value()
 		if (had || has) && !r.Equal(since) {
@@ -82,8 +82,8 @@ func (d *deltaList) parts(s *shape, at Path, p, q *part) {
 		for i, f := range s.fields {
 			d.parts(f.shape, append(at, f.key), p.fields[i], q.fields[i])
 		}
-	case p.chosen != nil && q.chosen != nil:
-		d.chosen(s, at, p.chosen, q.chosen)
+	case p.mapState != nil && q.mapState != nil:
+		d.maps(s, at, p.mapState, q.mapState)
 	case p.record != nil && q.record != nil:
 		d.plain(s, at, p.record, q.record)
 	default:
@@ -97,11 +97,11 @@ func (d *deltaList) plain(s *shape, at Path, a, b *record) {
 	switch {
 	case a == b:
 	case a == nil:
-		d.add(at, Value{}, fresh(s, b), false, true)
+		d.add(at, Value{}, evalShape(s, b), false, true)
 	case b == nil:
-		d.add(at, fresh(s, a), Value{}, true, false)
+		d.add(at, evalShape(s, a), Value{}, true, false)
 	case a.isLeaf() || b.isLeaf() || s == nil && a.kind() != b.kind():
-		d.addChanged(at, fresh(s, a), fresh(s, b))
+		d.addChanged(at, evalShape(s, a), evalShape(s, b))
 	case s == nil:
 		d.pairs(at, a, b, func(at Path, x, y *record) { d.plain(nil, at, x, y) })
 	default:
@@ -113,7 +113,7 @@ func (d *deltaList) plain(s *shape, at Path, a, b *record) {
 func (d *deltaList) shape(s *shape, at Path, a, b *record) {
 	switch s.form {
 	case formCount:
-		d.counts(at, a.kids.length, b.kids.length)
+		d.counts(at, a.children.length, b.children.length)
 	case formKeys:
 		d.pairs(at, a, b, func(at Path, x, y *record) {
 			if x == nil || y == nil {
@@ -125,7 +125,7 @@ func (d *deltaList) shape(s *shape, at Path, a, b *record) {
 		d.pairs(at, a, b, d.leaf)
 	case formFields:
 		for _, f := range s.fields {
-			d.plain(f.shape, append(at, f.key), a.kids.get(f.key), b.kids.get(f.key))
+			d.plain(f.shape, append(at, f.key), a.children.get(f.key), b.children.get(f.key))
 		}
 	default:
 		d.pairs(at, a, b, func(at Path, x, y *record) { d.child(s.each, at, x, y) })
@@ -135,7 +135,7 @@ func (d *deltaList) shape(s *shape, at Path, a, b *record) {
 // child adds one delta for a child of a map if its result under s differs. One record may be nil.
 func (d *deltaList) child(s *shape, at Path, x, y *record) {
 	if x != nil && y != nil {
-		d.addChanged(at, fresh(s, x), fresh(s, y))
+		d.addChanged(at, evalShape(s, x), evalShape(s, y))
 	} else {
 		d.plain(s, at, x, y)
 	}
@@ -180,15 +180,15 @@ func (d *deltaList) pairs(at Path, a, b *record, visit func(at Path, x, y *recor
 	})
 }
 
-// chosen adds the differences between two states of the map s.
-func (d *deltaList) chosen(s *shape, at Path, p, q *chosen) {
+// maps adds the differences between two states of the map s.
+func (d *deltaList) maps(s *shape, at Path, p, q *mapState) {
 	if s.form == formCount {
-		from, to := s.which.window(p.count)
-		nowFrom, nowTo := s.which.window(q.count)
+		from, to := s.selection.window(p.count)
+		nowFrom, nowTo := s.selection.window(q.count)
 		d.counts(at, to-from, nowTo-nowFrom)
 		return
 	}
-	gone, come := p.compare(s, q, func(x, y *choice) { d.addChanged(y.at(at), x.valueOf(s), y.valueOf(s)) })
+	gone, come := p.compare(s, q, func(x, y *listEntry) { d.addChanged(y.at(at), x.valueOf(s), y.valueOf(s)) })
 	for _, y := range come {
 		at := y.at(at)
 		if x, moved := gone[y.record.key]; moved {
@@ -204,8 +204,8 @@ func (d *deltaList) chosen(s *shape, at Path, p, q *chosen) {
 }
 
 // moved adds a child whose sort position changed. In a keyed result, a move alone is not a change.
-func (d *deltaList) moved(s *shape, at Path, x, y *choice) {
-	if was, is := x.valueOf(s), y.valueOf(s); !s.which.isKeyed() || !was.Equal(is) {
+func (d *deltaList) moved(s *shape, at Path, x, y *listEntry) {
+	if was, is := x.valueOf(s), y.valueOf(s); !s.selection.isKeyed() || !was.Equal(is) {
 		d.add(at, was, is, true, true)
 	}
 }

@@ -14,7 +14,7 @@ func TestDeltasOfAMapAreTheMembersThatDiffer(t *testing.T) {
 	tier.Slow(t)
 	checked, moved := 0, 0
 	for seed := range uint64(20_000) {
-		w := resultWorld{rand.New(rand.NewPCG(seed, 8)), false}
+		w := resultGenerator{rand.New(rand.NewPCG(seed, 8)), false}
 		q := w.query().At(Path{"a"})
 		if q.shape == nil || q.shape.form != formEach || q.shape.anchored() || q.shape.overlaps(false) {
 			continue
@@ -53,7 +53,7 @@ func TestDeltasOfAMapAreTheMembersThatDiffer(t *testing.T) {
 				t.Fatalf("seed %d: %v from %v to %v: of %q there is %v", seed, q, was, is, key, d)
 			}
 			if told && same {
-				if moved++; q.shape.which.isKeyed() || !q.shape.which.ordered() {
+				if moved++; q.shape.selection.isKeyed() || !q.shape.selection.ordered() {
 					t.Fatalf("seed %d: %v from %v to %v: nothing is new in %v", seed, q, was, is, d)
 				}
 			}
@@ -70,17 +70,17 @@ func TestDeltasOfAMapAreTheMembersThatDiffer(t *testing.T) {
 // byKey evaluates the map q as if it were keyed.
 func byKey(q Query, t *Tree) Value {
 	which := selection{limit: noLimit}
-	if q.shape.which != nil {
-		which = *q.shape.which
+	if q.shape.selection != nil {
+		which = *q.shape.selection
 	}
 	which.keyed = true
-	v, _ := Query{q.at, &shape{form: formEach, each: q.shape.each, which: &which}}.Eval(t)
+	v, _ := Query{q.at, &shape{form: formEach, each: q.shape.each, selection: &which}}.Eval(t)
 	return v
 }
 
 // keyOfDelta returns the key of the delta's child in the map s, whose own path has one key.
 func keyOfDelta(s *shape, d Delta) string {
-	if s.which != nil && s.which.match != nil {
+	if s.selection != nil && s.selection.match != nil {
 		return d.Path[1:].String()
 	}
 	return d.Path[1]
@@ -98,7 +98,7 @@ func keysOf(a, b Value) (keys []string) {
 }
 
 // One of three children changes its field n, which some of the queries sort by.
-func TestDeltasOfAChildThatChangesPlaces(t *testing.T) {
+func TestDeltasOfMovedChild(t *testing.T) {
 	for form, want := range map[string]int{
 		`1`:                                      0,
 		`{"_":"$key"}`:                           0,

@@ -6,25 +6,25 @@ import (
 	"sync/atomic"
 )
 
-// choice is one selected child. It is immutable except for its lazily built result:
+// listEntry is one selected child. It is immutable except for its lazily built result:
 // a value if the inner shape is plain, and a part otherwise.
-type choice struct {
+type listEntry struct {
 	candidate
 	part  atomic.Pointer[part]
 	value atomic.Pointer[Value]
 }
 
-// choiceList is an immutable sorted list of choices with access by position. It is a
+// entryList is an immutable sorted list of choices with access by position. It is a
 // B+ tree, so an edit copies one chunk on each level and shares the others.
-type choiceList struct {
+type entryList struct {
 	root *chunk // nil if the list is empty
 }
 
-// chunk is a node of a choiceList. It is not empty, and has either choices or chunks.
+// chunk is a node of a entryList. It is not empty, and has either choices or chunks.
 // All choices are at the same depth.
 type chunk struct {
 	owner   *owner // the edit that may still change it in place
-	choices []*choice
+	entries []*listEntry
 	chunks  []*chunk
 	size    int // choices in and below it
 }
@@ -35,23 +35,23 @@ const (
 )
 
 // newChunk returns a chunk with copies of choices and chunks, of which one is empty.
-func newChunk(o *owner, choices []*choice, chunks []*chunk) *chunk {
-	c := &chunk{owner: o, choices: slices.Clone(choices), chunks: slices.Clone(chunks), size: len(choices)}
+func newChunk(o *owner, choices []*listEntry, chunks []*chunk) *chunk {
+	c := &chunk{owner: o, entries: slices.Clone(choices), chunks: slices.Clone(chunks), size: len(choices)}
 	for _, inner := range chunks {
 		c.size += inner.size
 	}
 	return c
 }
 
-func (c *chunk) width() int { return len(c.choices) + len(c.chunks) }
+func (c *chunk) width() int { return len(c.entries) + len(c.chunks) }
 
 func (c *chunk) isLeaf() bool { return len(c.chunks) == 0 }
 
-func (c *chunk) first() *choice {
+func (c *chunk) first() *listEntry {
 	for !c.isLeaf() {
 		c = c.chunks[0]
 	}
-	return c.choices[0]
+	return c.entries[0]
 }
 
 func (c *chunk) height() (height int) {
@@ -72,12 +72,12 @@ func (c *chunk) down(place int) (*chunk, int) {
 
 // branch returns the index of the last inner chunk whose first choice does not satisfy
 // is, or 0 if there is none. The predicate must be monotonic.
-func (c *chunk) branch(is func(*choice) bool) int {
+func (c *chunk) branch(is func(*listEntry) bool) int {
 	return sort.Search(len(c.chunks)-1, func(i int) bool { return is(c.chunks[i+1].first()) })
 }
 
-// newChoiceList returns the list of choices, which are sorted.
-func newChoiceList(choices []*choice) choiceList {
+// newEntryList returns the list of choices, which are sorted.
+func newEntryList(choices []*listEntry) entryList {
 	var level []*chunk
 	for part := range slices.Chunk(choices, joinChunk) {
 		level = append(level, newChunk(nil, part, nil))
@@ -90,13 +90,13 @@ func newChoiceList(choices []*choice) choiceList {
 		level = above
 	}
 	if len(level) == 0 {
-		return choiceList{}
+		return entryList{}
 	}
-	return choiceList{level[0]}
+	return entryList{level[0]}
 }
 
 // length returns the number of choices.
-func (l choiceList) length() int {
+func (l entryList) length() int {
 	if l.root == nil {
 		return 0
 	}
@@ -104,14 +104,14 @@ func (l choiceList) length() int {
 }
 
 // at returns the choice at a position.
-func (l choiceList) at(place int) *choice {
+func (l entryList) at(place int) *listEntry {
 	c := l.cursor(place)
-	return c.choice()
+	return c.entry()
 }
 
 // search returns the first position whose choice satisfies is, or the length if there is
 // none. The predicate must be monotonic.
-func (l choiceList) search(is func(*choice) bool) (place int) {
+func (l entryList) search(is func(*listEntry) bool) (place int) {
 	c := l.root
 	if c == nil {
 		return 0
@@ -123,30 +123,30 @@ func (l choiceList) search(is func(*choice) bool) (place int) {
 		}
 		c = c.chunks[i]
 	}
-	return place + sort.Search(len(c.choices), func(i int) bool { return is(c.choices[i]) })
+	return place + sort.Search(len(c.entries), func(i int) bool { return is(c.entries[i]) })
 }
 
 // listEdit changes a list. It copies each chunk at most once.
 type listEdit struct {
-	choiceList
-	compare func(a, b *choice) int
+	entryList
+	compare func(a, b *listEntry) int
 	owner   *owner
 }
 
-func (l choiceList) edit(compare func(a, b *choice) int) *listEdit {
+func (l entryList) edit(compare func(a, b *listEntry) int) *listEdit {
 	return &listEdit{l, compare, new(owner)}
 }
 
 // list returns the changed list and ends the edit.
-func (e *listEdit) list() choiceList { return e.choiceList }
+func (e *listEdit) list() entryList { return e.entryList }
 
 // find returns the choice that compares as equal to one, which must exist.
-func (e *listEdit) find(one *choice) *choice {
-	return e.at(e.search(func(other *choice) bool { return e.compare(other, one) >= 0 }))
+func (e *listEdit) find(one *listEntry) *listEntry {
+	return e.at(e.search(func(other *listEntry) bool { return e.compare(other, one) >= 0 }))
 }
 
 // put adds a choice, or replaces the one that compares as equal.
-func (e *listEdit) put(one *choice) {
+func (e *listEdit) put(one *listEntry) {
 	if e.root == nil {
 		e.root = &chunk{owner: e.owner}
 	}
@@ -156,7 +156,7 @@ func (e *listEdit) put(one *choice) {
 }
 
 // remove removes the choice that compares as equal, which must exist.
-func (e *listEdit) remove(one *choice) {
+func (e *listEdit) remove(one *listEntry) {
 	e.root = e.change(e.root, one, false)
 	for len(e.root.chunks) == 1 {
 		e.root = e.root.chunks[0]
@@ -167,23 +167,23 @@ func (e *listEdit) remove(one *choice) {
 }
 
 // change returns c with the entry put or removed. The result may be empty or too wide.
-func (e *listEdit) change(c *chunk, one *choice, put bool) *chunk {
+func (e *listEdit) change(c *chunk, one *listEntry, put bool) *chunk {
 	if c.owner != e.owner {
-		c = &chunk{e.owner, slices.Clone(c.choices), slices.Clone(c.chunks), c.size}
+		c = &chunk{e.owner, slices.Clone(c.entries), slices.Clone(c.chunks), c.size}
 	}
 	if c.isLeaf() {
-		switch place, found := slices.BinarySearchFunc(c.choices, one, e.compare); {
+		switch place, found := slices.BinarySearchFunc(c.entries, one, e.compare); {
 		case !put:
-			c.choices = slices.Delete(c.choices, place, place+1)
+			c.entries = slices.Delete(c.entries, place, place+1)
 		case found:
-			c.choices[place] = one
+			c.entries[place] = one
 		default:
-			c.choices = slices.Insert(c.choices, place, one)
+			c.entries = slices.Insert(c.entries, place, one)
 		}
-		c.size = len(c.choices)
+		c.size = len(c.entries)
 		return c
 	}
-	i := c.branch(func(other *choice) bool { return e.compare(other, one) > 0 })
+	i := c.branch(func(other *listEntry) bool { return e.compare(other, one) > 0 })
 	c.size -= c.chunks[i].size
 	c.chunks[i] = e.change(c.chunks[i], one, put)
 	c.size += c.chunks[i].size
@@ -201,7 +201,7 @@ func (e *listEdit) rebalance(c *chunk, i int) {
 	default:
 		for j := max(i-1, 0); j <= i && j+1 < len(c.chunks); j++ {
 			if a, b := c.chunks[j], c.chunks[j+1]; a.width()+b.width() <= joinChunk {
-				joined := newChunk(e.owner, slices.Concat(a.choices, b.choices), slices.Concat(a.chunks, b.chunks))
+				joined := newChunk(e.owner, slices.Concat(a.entries, b.entries), slices.Concat(a.chunks, b.chunks))
 				c.chunks = slices.Replace(c.chunks, j, j+2, joined)
 				return
 			}
@@ -210,32 +210,32 @@ func (e *listEdit) rebalance(c *chunk, i int) {
 }
 
 func (e *listEdit) halves(c *chunk) []*chunk {
-	i, j := len(c.choices)/2, len(c.chunks)/2
-	return []*chunk{newChunk(e.owner, c.choices[:i], c.chunks[:j]), newChunk(e.owner, c.choices[i:], c.chunks[j:])}
+	i, j := len(c.entries)/2, len(c.chunks)/2
+	return []*chunk{newChunk(e.owner, c.entries[:i], c.chunks[:j]), newChunk(e.owner, c.entries[i:], c.chunks[j:])}
 }
 
 // listCursor is a position in a list.
 type listCursor struct {
 	root  *chunk
 	place int
-	rest  []*choice // the remainder of the current leaf chunk
+	rest  []*listEntry // the remainder of the current leaf chunk
 }
 
 // cursor returns a cursor at the given position.
-func (l choiceList) cursor(place int) listCursor {
+func (l entryList) cursor(place int) listCursor {
 	at := listCursor{root: l.root, place: place}
 	if place < l.length() {
 		c := l.root
 		for !c.isLeaf() {
 			c, place = c.down(place)
 		}
-		at.rest = c.choices[place:]
+		at.rest = c.entries[place:]
 	}
 	return at
 }
 
-// choice returns the choice at the cursor, or nil at the end.
-func (c *listCursor) choice() *choice {
+// entry returns the choice at the cursor, or nil at the end.
+func (c *listCursor) entry() *listEntry {
 	if len(c.rest) == 0 {
 		return nil
 	}
@@ -247,7 +247,7 @@ func (c *listCursor) skip(n int) {
 	if n < len(c.rest) {
 		c.place, c.rest = c.place+n, c.rest[n:]
 	} else {
-		*c = choiceList{c.root}.cursor(c.place + n)
+		*c = entryList{c.root}.cursor(c.place + n)
 	}
 }
 
@@ -270,21 +270,21 @@ func (c *listCursor) shared(other *listCursor) int {
 
 // listWindow is a cursor with the number of entries remaining in its window.
 type listWindow struct {
-	cursor listCursor
-	left   int
+	cursor    listCursor
+	remaining int
 }
 
-// choice returns the entry at the cursor, or nil at the end of the window.
-func (w *listWindow) choice() *choice {
-	if w.left <= 0 {
+// entry returns the entry at the cursor, or nil at the end of the window.
+func (w *listWindow) entry() *listEntry {
+	if w.remaining <= 0 {
 		return nil
 	}
-	return w.cursor.choice()
+	return w.cursor.entry()
 }
 
 func (w *listWindow) skip(n int) {
 	w.cursor.skip(n)
-	w.left -= n
+	w.remaining -= n
 }
 
 // windowPair merges the windows of two lists that have the same sort order.
@@ -294,10 +294,10 @@ type windowPair struct {
 
 // next returns the next pair of entries, skipping those that the lists share. If one entry sorts
 // first, it is returned alone. Both are nil at the end of both windows.
-func (w *windowPair) next(s *selection) (x, y *choice) {
+func (w *windowPair) next(s *selection) (x, y *listEntry) {
 	for {
-		n := min(w.left.cursor.shared(&w.right.cursor), w.left.left, w.right.left)
-		if n <= 0 && w.left.choice() != nil && w.left.choice() == w.right.choice() {
+		n := min(w.left.cursor.shared(&w.right.cursor), w.left.remaining, w.right.remaining)
+		if n <= 0 && w.left.entry() != nil && w.left.entry() == w.right.entry() {
 			n = 1
 		}
 		if n <= 0 {
@@ -306,9 +306,9 @@ func (w *windowPair) next(s *selection) (x, y *choice) {
 		w.left.skip(n)
 		w.right.skip(n)
 	}
-	x, y = w.left.choice(), w.right.choice()
+	x, y = w.left.entry(), w.right.entry()
 	if x != nil && y != nil {
-		switch order := s.compareChoices(x, y); {
+		switch order := s.compareEntries(x, y); {
 		case order < 0:
 			y = nil
 		case order > 0:

@@ -8,20 +8,20 @@ import (
 )
 
 // listModel is a list as a plain slice.
-type listModel []*choice
+type listModel []*listEntry
 
-func compareByKey(a, b *choice) int { return CompareKeys(a.record.key, b.record.key) }
+func compareByKey(a, b *listEntry) int { return CompareKeys(a.record.key, b.record.key) }
 
 // edited makes random changes on a list and on the model: mostly additions or mostly
 // removals, so that chunks split and join.
-func (m listModel) edited(random *rand.Rand, l choiceList, growing bool) (listModel, choiceList) {
+func (m listModel) edited(random *rand.Rand, l entryList, growing bool) (listModel, entryList) {
 	m, edit := slices.Clone(m), l.edit(compareByKey)
 	for range 1 + random.IntN(300) {
 		key := fmt.Sprint("k", random.IntN(3000))
 		if !growing && len(m) > 0 {
 			key = m[random.IntN(len(m))].record.key
 		}
-		one := &choice{candidate: candidate{record: &record{key: key}}}
+		one := &listEntry{candidate: candidate{record: &record{key: key}}}
 		place, found := slices.BinarySearchFunc(m, one, compareByKey)
 		switch {
 		case found && (!growing || random.IntN(4) == 0):
@@ -39,11 +39,11 @@ func (m listModel) edited(random *rand.Rand, l choiceList, growing bool) (listMo
 }
 
 // checked returns the choices in and below c, after checking the invariants of each chunk.
-func (c *chunk) checked(t *testing.T) []*choice {
+func (c *chunk) checked(t *testing.T) []*listEntry {
 	if c == nil {
 		return nil
 	}
-	all := slices.Clone(c.choices)
+	all := slices.Clone(c.entries)
 	for i, inner := range c.chunks {
 		if inner.height() != c.height()-1 || i > 0 && c.chunks[i-1].width()+inner.width() <= joinChunk/4 {
 			t.Fatalf("chunk %d has height %d and width %d", i, inner.height(), inner.width())
@@ -57,7 +57,7 @@ func (c *chunk) checked(t *testing.T) []*choice {
 }
 
 // check compares a list with the model.
-func (m listModel) check(t *testing.T, random *rand.Rand, l choiceList) {
+func (m listModel) check(t *testing.T, random *rand.Rand, l entryList) {
 	t.Helper()
 	if got := l.root.checked(t); !slices.Equal(got, m) || l.length() != len(m) {
 		t.Fatalf("%d choices, of which the length is said to be %d, are not the %d of the model", len(got), l.length(), len(m))
@@ -71,23 +71,23 @@ func (m listModel) check(t *testing.T, random *rand.Rand, l choiceList) {
 			t.Fatalf("another choice at %d", place)
 		}
 		cursor := l.cursor(place)
-		if cursor.skip(step); place+step < len(m) && cursor.choice() != m[place+step] || place+step >= len(m) && cursor.choice() != nil {
+		if cursor.skip(step); place+step < len(m) && cursor.entry() != m[place+step] || place+step >= len(m) && cursor.entry() != nil {
 			t.Fatalf("another choice %d after %d", step, place)
 		}
-		if got := l.search(func(one *choice) bool { return compareByKey(one, m[place]) >= 0 }); got != place {
+		if got := l.search(func(one *listEntry) bool { return compareByKey(one, m[place]) >= 0 }); got != place {
 			t.Fatalf("found at %d, not %d", got, place)
 		}
 	}
 	l.checkWindows(t, random, m)
 	end := l.cursor(len(m))
-	if none := l.search(func(*choice) bool { return false }); none != len(m) || end.choice() != nil {
+	if none := l.search(func(*listEntry) bool { return false }); none != len(m) || end.entry() != nil {
 		t.Fatal("something is beyond the end")
 	}
 }
 
 // checkWindows checks that merging two windows of a list yields, in order, exactly the entries that
 // are in only one of them.
-func (l choiceList) checkWindows(t *testing.T, random *rand.Rand, m listModel) {
+func (l entryList) checkWindows(t *testing.T, random *rand.Rand, m listModel) {
 	t.Helper()
 	window := func() (from, to int) {
 		from = random.IntN(len(m))
@@ -116,16 +116,16 @@ func (l choiceList) checkWindows(t *testing.T, random *rand.Rand, m listModel) {
 }
 
 // Edited lists match the model, and earlier versions stay unchanged.
-func TestChoiceListFollowsTheModel(t *testing.T) {
+func TestEntryListMatchesModel(t *testing.T) {
 	for seed := range uint64(6) {
 		random := rand.New(rand.NewPCG(seed, 7))
 		var m listModel
-		l := newChoiceList(nil)
+		l := newEntryList(nil)
 		if seed%2 == 0 {
 			for i := range 1000 + 500*seed {
-				m = append(m, &choice{candidate: candidate{record: &record{key: fmt.Sprintf("k%04d", i)}}})
+				m = append(m, &listEntry{candidate: candidate{record: &record{key: fmt.Sprintf("k%04d", i)}}})
 			}
-			l = newChoiceList(m)
+			l = newEntryList(m)
 		}
 		for round := range 40 {
 			wasModel, was := m, l
@@ -136,13 +136,13 @@ func TestChoiceListFollowsTheModel(t *testing.T) {
 	}
 }
 
-func TestChoiceListGrowsAndShrinksThroughThreeLevels(t *testing.T) {
+func TestEntryListGrowsAndShrinksThroughThreeLevels(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 8))
 	var m listModel
 	for i := range 4000 {
-		m = append(m, &choice{candidate: candidate{record: &record{key: indexKey(i)}}})
+		m = append(m, &listEntry{candidate: candidate{record: &record{key: indexKey(i)}}})
 	}
-	edit := choiceList{}.edit(compareByKey)
+	edit := entryList{}.edit(compareByKey)
 	for _, i := range random.Perm(len(m)) {
 		edit.put(m[i])
 	}

@@ -9,11 +9,11 @@ import (
 // immutable except for its lazily built value. It refers only to records that the
 // shape can see, so a long-unchanged part does not retain an old tree.
 type part struct {
-	record *record // for a leaf or a plain shape
-	fields []*part // for formFields: parallel to shape.fields; nil for a missing child
-	chosen *chosen // for a map that is not plain
-	value  atomic.Pointer[Value]
-	basis  atomic.Pointer[basis]
+	record   *record   // for a leaf or a plain shape
+	fields   []*part   // for formFields: parallel to shape.fields; nil for a missing child
+	mapState *mapState // for a map that is not plain
+	value    atomic.Pointer[Value]
+	basis    atomic.Pointer[basis]
 }
 
 // basis is an earlier part with a built value, which is patched to build the next
@@ -34,7 +34,7 @@ func (s *shape) plain() bool {
 	if s == nil {
 		return true
 	}
-	if s.which != nil && (s.form != formEach || !s.which.onlyKeyed()) {
+	if s.selection != nil && (s.form != formEach || !s.selection.onlyKeyed()) {
 		return false
 	}
 	for _, f := range s.fields {
@@ -62,13 +62,13 @@ func newPart(s *shape, r *record) *part {
 	case s.plain():
 		return &part{record: r}
 	}
-	return &part{chosen: newChosen(s, r)}
+	return &part{mapState: newMapState(s, r)}
 }
 
 func newFields(s *shape, r *record) *part {
 	p := &part{fields: make([]*part, len(s.fields))}
 	for i, f := range s.fields {
-		p.fields[i] = newPart(f.shape, r.kids.get(f.key))
+		p.fields[i] = newPart(f.shape, r.children.get(f.key))
 	}
 	return p
 }
@@ -83,8 +83,8 @@ func (p *part) next(s *shape, a, b *record) *part {
 		return newPart(s, b)
 	case p.fields != nil:
 		return p.nextFields(s, a, b)
-	case p.chosen != nil:
-		return p.nextChosen(s, a, b)
+	case p.mapState != nil:
+		return p.nextMap(s, a, b)
 	}
 	next := &part{record: b}
 	next.basis.Store(p.nextBasis())
@@ -94,7 +94,7 @@ func (p *part) next(s *shape, a, b *record) *part {
 func (p *part) nextFields(s *shape, a, b *record) *part {
 	next := p
 	for i, f := range s.fields {
-		is := p.fields[i].next(f.shape, a.kids.get(f.key), b.kids.get(f.key))
+		is := p.fields[i].next(f.shape, a.children.get(f.key), b.children.get(f.key))
 		if is == p.fields[i] {
 			continue
 		}
@@ -106,9 +106,9 @@ func (p *part) nextFields(s *shape, a, b *record) *part {
 	return next
 }
 
-func (p *part) nextChosen(s *shape, a, b *record) *part {
-	if next := p.chosen.next(s, a, b); next != p.chosen {
-		return &part{chosen: next}
+func (p *part) nextMap(s *shape, a, b *record) *part {
+	if next := p.mapState.next(s, a, b); next != p.mapState {
+		return &part{mapState: next}
 	}
 	return p
 }
@@ -139,13 +139,13 @@ func (p *part) makeValue(s *shape) Value {
 	switch {
 	case p.fields != nil:
 		return p.valueOfFields(s)
-	case p.chosen != nil:
-		return p.chosen.valueOf(s)
+	case p.mapState != nil:
+		return p.mapState.valueOf(s)
 	}
 	if b := p.basis.Load(); b != nil {
 		return patch(s, b.value, b.record, p.record)
 	}
-	return fresh(s, p.record)
+	return evalShape(s, p.record)
 }
 
 func (p *part) valueOfFields(s *shape) Value {
@@ -158,8 +158,8 @@ func (p *part) valueOfFields(s *shape) Value {
 	return objectOf(members)
 }
 
-// fresh evaluates s on r from scratch. The evaluation must not reach a link to follow.
-func fresh(s *shape, r *record) Value {
+// evalShape evaluates s on r from scratch. The evaluation must not reach a link to follow.
+func evalShape(s *shape, r *record) Value {
 	var e evaluation
 	if s == nil {
 		return r.content()
@@ -177,8 +177,8 @@ func (p *part) emptied() *part {
 	switch {
 	case p.fields != nil:
 		return &part{fields: make([]*part, len(p.fields))}
-	case p.chosen != nil:
-		return &part{chosen: new(chosen)}
+	case p.mapState != nil:
+		return &part{mapState: new(mapState)}
 	}
-	return &part{record: &record{kids: &children{array: p.record.kind() == Array}}}
+	return &part{record: &record{children: &children{array: p.record.kind() == Array}}}
 }

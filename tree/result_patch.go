@@ -9,13 +9,13 @@ func patch(s *shape, was Value, a, b *record) Value {
 	case a == b:
 		return was
 	case a.isLeaf() || b.isLeaf():
-		return fresh(s, b)
+		return evalShape(s, b)
 	case s == nil && a.kind() != b.kind():
-		return fresh(s, b)
+		return evalShape(s, b)
 	case s == nil && b.kind() == Array:
-		return patchElements(was, a, b, func(was Value, x, y *record) Value { return patchKid(nil, was, x, y) })
+		return patchElements(was, a, b, func(was Value, x, y *record) Value { return patchChild(nil, was, x, y) })
 	case s == nil:
-		return patchMembers(was, a, b, func(was Value, x, y *record) (Value, bool) { return patchKid(nil, was, x, y), true })
+		return patchMembers(was, a, b, func(was Value, x, y *record) (Value, bool) { return patchChild(nil, was, x, y), true })
 	}
 	return patchShape(s, was, a, b)
 }
@@ -24,7 +24,7 @@ func patch(s *shape, was Value, a, b *record) Value {
 func patchShape(s *shape, was Value, a, b *record) Value {
 	switch s.form {
 	case formCount:
-		return IntValue(int64(b.kids.length))
+		return IntValue(int64(b.children.length))
 	case formKeys:
 		return patchElements(was, a, b, func(_ Value, _, y *record) Value { return StringValue(y.key) })
 	case formLeaves:
@@ -32,16 +32,16 @@ func patchShape(s *shape, was Value, a, b *record) Value {
 	case formFields:
 		return patchFields(s.fields, was, a, b)
 	}
-	if s.which.isKeyed() {
-		return patchMembers(was, a, b, func(was Value, x, y *record) (Value, bool) { return patchKid(s.each, was, x, y), true })
+	if s.selection.isKeyed() {
+		return patchMembers(was, a, b, func(was Value, x, y *record) (Value, bool) { return patchChild(s.each, was, x, y), true })
 	}
-	return patchElements(was, a, b, func(was Value, x, y *record) Value { return patchKid(s.each, was, x, y) })
+	return patchElements(was, a, b, func(was Value, x, y *record) Value { return patchChild(s.each, was, x, y) })
 }
 
-// patchKid is like patch, but evaluates y from scratch if x is nil.
-func patchKid(s *shape, was Value, x, y *record) Value {
+// patchChild is like patch, but evaluates y from scratch if x is nil.
+func patchChild(s *shape, was Value, x, y *record) Value {
 	if x == nil {
-		return fresh(s, y)
+		return evalShape(s, y)
 	}
 	return patch(s, was, x, y)
 }
@@ -51,8 +51,8 @@ func patchKid(s *shape, was Value, x, y *record) Value {
 // any, and returns the new member, or false to omit it.
 func patchMembers(was Value, a, b *record, of func(was Value, x, y *record) (Value, bool)) Value {
 	old := was.members()
-	members := make([]member, 0, max(len(old)+b.kids.length-a.kids.length, 0))
-	w := pairing{visit: func(x, y *record) bool {
+	members := make([]member, 0, max(len(old)+b.children.length-a.children.length, 0))
+	w := pairWalker{visit: func(x, y *record) bool {
 		key := keyOf(x, y)
 		at, had := slices.BinarySearchFunc(old, key, func(m member, key string) int { return CompareKeys(m.key, key) })
 		members = append(members, old[:at]...)
@@ -75,8 +75,8 @@ func patchMembers(was Value, a, b *record, of func(was Value, x, y *record) (Val
 // patchElements is like patchMembers, for an array with one element per child.
 func patchElements(was Value, a, b *record, of func(was Value, x, y *record) Value) Value {
 	old, taken := was.elements(), 0
-	elements := make([]Value, 0, b.kids.length)
-	w := pairing{}
+	elements := make([]Value, 0, b.children.length)
+	w := pairWalker{}
 	w.visit = func(x, y *record) bool {
 		elements = append(elements, old[taken:w.before]...)
 		taken = w.before
@@ -95,11 +95,11 @@ func patchElements(was Value, a, b *record, of func(was Value, x, y *record) Val
 
 // patchFields derives the object of named children for b from the object for a.
 func patchFields(fields []field, was Value, a, b *record) Value {
-	members := make([]member, 0, min(len(fields), b.kids.length))
+	members := make([]member, 0, min(len(fields), b.children.length))
 	for _, f := range fields {
-		if y := b.kids.get(f.key); y != nil {
+		if y := b.children.get(f.key); y != nil {
 			before, _ := was.Get(f.key)
-			members = append(members, member{f.key, patchKid(f.shape, before, a.kids.get(f.key), y)})
+			members = append(members, member{f.key, patchChild(f.shape, before, a.children.get(f.key), y)})
 		}
 	}
 	return objectOf(members)

@@ -27,7 +27,7 @@ type Splice struct {
 // unless the query is not incremental (see [Result]).
 func (r *Result) Splices(since *Result) []Splice {
 	var list spliceList
-	if r.afresh == nil && since.afresh == nil {
+	if r.full == nil && since.full == nil {
 		list.pieces(nil, pieceOf(r.query.shape, since.root), pieceOf(r.query.shape, r.root))
 		return list
 	}
@@ -57,20 +57,20 @@ func plainPiece(s *shape, r *record) piece { return piece{shape: s, record: r, i
 
 // childPiece returns the piece for a child, which may be nil, under the map or leaves shape s. The
 // inner shape must be plain.
-func childPiece(s *shape, kid *record) piece {
+func childPiece(s *shape, child *record) piece {
 	switch {
-	case kid == nil || s == nil:
-		return plainPiece(nil, kid)
+	case child == nil || s == nil:
+		return plainPiece(nil, child)
 	case s.form == formKeys:
-		return plainPiece(nil, &record{value: StringValue(kid.key)})
-	case s.form == formLeaves && !kid.isLeaf():
+		return plainPiece(nil, &record{value: StringValue(child.key)})
+	case s.form == formLeaves && !child.isLeaf():
 		return piece{}
 	}
-	return plainPiece(s.each, kid)
+	return plainPiece(s.each, child)
 }
 
 // piece returns the piece for the entry, which may be nil, in the map s.
-func (one *choice) piece(s *shape) piece {
+func (one *listEntry) piece(s *shape) piece {
 	switch {
 	case one == nil:
 		return piece{}
@@ -96,7 +96,7 @@ func (p piece) container() Kind {
 	case p.shape.form == formLeaves || p.shape.form == formFields:
 		return Object
 	}
-	return p.shape.which.kind()
+	return p.shape.selection.kind()
 }
 
 func (p piece) value() Value {
@@ -104,7 +104,7 @@ func (p piece) value() Value {
 	case p.part != nil:
 		return p.part.valueOf(p.shape)
 	case p.record != nil:
-		return fresh(p.shape, p.record)
+		return evalShape(p.shape, p.record)
 	}
 	return Value{}
 }
@@ -115,7 +115,7 @@ func (p piece) field(i int) piece {
 	if p.part != nil {
 		return pieceOf(f.shape, p.part.fields[i])
 	}
-	return plainPiece(f.shape, p.record.kids.get(f.key))
+	return plainPiece(f.shape, p.record.children.get(f.key))
 }
 
 // piecePair is a child that may differ between two arrays or objects.
@@ -136,17 +136,17 @@ func childPairs(a, b piece) (list []piecePair) {
 			}
 		}
 	case a.record != nil:
-		var w pairing
+		var w pairWalker
 		w.visit = func(x, y *record) bool {
 			list = append(list, piecePair{keyOf(x, y), childPiece(s, x), childPiece(s, y), w.before})
 			return true
 		}
 		w.children(a.record, b.record)
 	default:
-		w := windowPair{s.which.windowOf(a.part.chosen.list), s.which.windowOf(b.part.chosen.list)}
-		length := w.left.left
-		for x, y := w.next(s.which); x != nil || y != nil; x, y = w.next(s.which) {
-			pair := piecePair{old: x.piece(s), new: y.piece(s), index: length - w.left.left}
+		w := windowPair{s.selection.windowOf(a.part.mapState.list), s.selection.windowOf(b.part.mapState.list)}
+		length := w.left.remaining
+		for x, y := w.next(s.selection); x != nil || y != nil; x, y = w.next(s.selection) {
+			pair := piecePair{old: x.piece(s), new: y.piece(s), index: length - w.left.remaining}
 			if x != nil {
 				pair.key, pair.index = x.record.key, pair.index-1
 			} else {

@@ -16,16 +16,16 @@ import (
 
 var resultSteps = flag.Int("steps", 0, "steps of TestKeptResultsAreFreshOnes; 0 uses the default of the test tier")
 
-// resultWorld generates random trees, writes and queries over so few keys and values that they
+// resultGenerator generates random trees, writes and queries over so few keys and values that they
 // often overlap.
-type resultWorld struct {
+type resultGenerator struct {
 	*rand.Rand
 	links bool
 }
 
-func (w resultWorld) key() string { return [...]string{"a", "b", "c", "0", "1", "2"}[w.IntN(6)] }
+func (w resultGenerator) key() string { return [...]string{"a", "b", "c", "0", "1", "2"}[w.IntN(6)] }
 
-func (w resultWorld) path(least int) Path {
+func (w resultGenerator) path(least int) Path {
 	p := Path{}
 	for range least + w.IntN(4-least) {
 		p = append(p, w.key())
@@ -33,14 +33,14 @@ func (w resultWorld) path(least int) Path {
 	return p
 }
 
-func (w resultWorld) leaf() Value {
+func (w resultGenerator) leaf() Value {
 	if w.links && w.IntN(3) == 0 {
 		return LinkValue(w.path(0))
 	}
 	return [...]Value{NullValue(), BoolValue(true), IntValue(1), IntValue(2), FloatValue(1.5), StringValue("x"), StringValue("xy")}[w.IntN(7)]
 }
 
-func (w resultWorld) value(depth int) Value {
+func (w resultGenerator) value(depth int) Value {
 	if depth == 0 || w.IntN(3) == 0 {
 		return w.leaf()
 	}
@@ -59,7 +59,7 @@ func (w resultWorld) value(depth int) Value {
 }
 
 // write applies one random operation, which may fail.
-func (w resultWorld) write(e *Edit) {
+func (w resultGenerator) write(e *Edit) {
 	switch w.IntN(8) {
 	case 0, 1:
 		_ = e.Delete(w.path(1))
@@ -72,7 +72,7 @@ func (w resultWorld) write(e *Edit) {
 	}
 }
 
-func (w resultWorld) query() Query {
+func (w resultGenerator) query() Query {
 	q := Query{at: w.path(0)}
 	if w.IntN(6) > 0 {
 		q.shape = w.shape(3)
@@ -80,7 +80,7 @@ func (w resultWorld) query() Query {
 	return q
 }
 
-func (w resultWorld) shape(depth int) *shape {
+func (w resultGenerator) shape(depth int) *shape {
 	switch {
 	case w.IntN(8) == 0 && depth < 3:
 		return nil
@@ -91,16 +91,16 @@ func (w resultWorld) shape(depth int) *shape {
 	case 0:
 		return &shape{form: formLeaves}
 	case 1:
-		return &shape{form: formKeys, which: w.selection(false)}
+		return &shape{form: formKeys, selection: w.selection(false)}
 	case 2:
-		return &shape{form: formCount, which: w.selection(false)}
+		return &shape{form: formCount, selection: w.selection(false)}
 	case 3, 4:
 		return w.fields(depth)
 	}
-	return &shape{form: formEach, each: w.shape(depth - 1), which: w.selection(true)}
+	return &shape{form: formEach, each: w.shape(depth - 1), selection: w.selection(true)}
 }
 
-func (w resultWorld) fields(depth int) *shape {
+func (w resultGenerator) fields(depth int) *shape {
 	s := &shape{form: formFields}
 	for _, key := range []string{"0", "1", "a", "b"} {
 		if w.IntN(2) == 0 {
@@ -116,7 +116,7 @@ func (w resultWorld) fields(depth int) *shape {
 	return s
 }
 
-func (w resultWorld) selection(keyed bool) *selection {
+func (w resultGenerator) selection(keyed bool) *selection {
 	if w.IntN(2) == 0 {
 		return nil
 	}
@@ -154,11 +154,11 @@ func (w resultWorld) selection(keyed bool) *selection {
 	panic(err)
 }
 
-func (w resultWorld) operand() string {
+func (w resultGenerator) operand() string {
 	return [...]string{"", "a", "b", "$key", "a.b", "0"}[w.IntN(6)]
 }
 
-func (w resultWorld) order() any {
+func (w resultGenerator) order() any {
 	switch w.IntN(4) {
 	case 0:
 		return w.operand()
@@ -168,7 +168,7 @@ func (w resultWorld) order() any {
 	return nil
 }
 
-func (w resultWorld) test() any {
+func (w resultGenerator) test() any {
 	switch w.IntN(4) {
 	case 0:
 		return map[string]any{"exists": w.IntN(2) == 0}
@@ -180,13 +180,13 @@ func (w resultWorld) test() any {
 	return w.leaf()
 }
 
-// kept is a query with its incrementally maintained state.
-type kept struct {
+// trackedQuery is a query with its incrementally maintained state.
+type trackedQuery struct {
 	query  Query
 	result *Result
 	was    Value // of the result
 	exists bool
-	match  *Match[*kept]
+	match  *Match[*trackedQuery]
 	// shadow receives only the writes that the Matcher reports for the query.
 	shadow *Tree
 	// since is some earlier result with its value.
@@ -200,19 +200,19 @@ type kept struct {
 func TestKeptResultsAreFreshOnes(t *testing.T) {
 	const steps = 200
 	for seed := range max(cmp.Or(*resultSteps, tier.Pick(4000, 30_000))/steps, 1) {
-		world := resultWorld{rand.New(rand.NewPCG(uint64(seed), 1)), seed%4 == 3}
+		world := resultGenerator{rand.New(rand.NewPCG(uint64(seed), 1)), seed%4 == 3}
 		if !t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { keepResults(t, world, steps) }) {
 			return
 		}
 	}
 }
 
-func keepResults(t *testing.T, w resultWorld, steps int) {
+func keepResults(t *testing.T, w resultGenerator, steps int) {
 	edit := New().Edit()
 	must(t, edit.Set(nil, ObjectValue(map[string]Value{"a": w.value(3), "b": w.value(3), "c": w.value(3)})))
 	before := edit.Tree()
-	var matcher Matcher[*kept]
-	var queries []*kept
+	var matcher Matcher[*trackedQuery]
+	var queries []*trackedQuery
 	for step := range steps {
 		if step%50 == 0 {
 			for _, k := range queries {
@@ -220,7 +220,7 @@ func keepResults(t *testing.T, w resultWorld, steps int) {
 			}
 			queries = nil
 			for range 10 {
-				k := &kept{query: w.query(), shadow: before}
+				k := &trackedQuery{query: w.query(), shadow: before}
 				k.result = k.query.Result(before)
 				k.match = matcher.Add(k.result, k)
 				k.was, k.exists = k.query.Eval(before)
@@ -248,9 +248,9 @@ func keepResults(t *testing.T, w resultWorld, steps int) {
 }
 
 // shadow replays a write on the shadow trees of the queries that it matches.
-func shadow(write Write, m *Matcher[*kept]) {
-	concerned := map[*kept]bool{}
-	m.Concerned(write, func(k *kept) { concerned[k] = true })
+func shadow(write Write, m *Matcher[*trackedQuery]) {
+	concerned := map[*trackedQuery]bool{}
+	m.Concerned(write, func(k *trackedQuery) { concerned[k] = true })
 	for k := range concerned {
 		edit := k.shadow.Edit()
 		edit.Redo(write)
@@ -258,7 +258,7 @@ func shadow(write Write, m *Matcher[*kept]) {
 	}
 }
 
-func (k *kept) check(t *testing.T, w resultWorld, before, now *Tree) {
+func (k *trackedQuery) check(t *testing.T, w resultGenerator, before, now *Tree) {
 	t.Helper()
 	fail := func(text string, args ...any) {
 		t.Helper()
@@ -321,7 +321,7 @@ func matches(s *shape) bool {
 	if s == nil {
 		return false
 	}
-	return s.which != nil && s.which.match != nil || matches(s.each) ||
+	return s.selection != nil && s.selection.match != nil || matches(s.each) ||
 		slices.ContainsFunc(s.fields, func(f field) bool { return matches(f.shape) })
 }
 
@@ -392,7 +392,7 @@ func TestDeltasFromNothingAreTheChildren(t *testing.T) {
 }
 
 // A result with an error differs from a result with no value.
-func TestResultBecomesAnErrorWhereNothingWas(t *testing.T) {
+func TestResultErrorDiffersFromMissing(t *testing.T) {
 	edit := New().Edit()
 	links := make(map[string]Value)
 	for i := range 16 {
@@ -454,7 +454,7 @@ func TestWorkCountsAnchorsAsOftenAsTheyAreInTheResult(t *testing.T) {
 // Concurrent readers see the same lazily built values. Run with the race detector.
 func TestResultsAreUsedByManyAtOnce(t *testing.T) {
 	for seed := range uint64(100) {
-		w := resultWorld{rand.New(rand.NewPCG(seed, 6)), seed%5 == 0}
+		w := resultGenerator{rand.New(rand.NewPCG(seed, 6)), seed%5 == 0}
 		edit := New().Edit()
 		must(t, edit.Set(nil, ObjectValue(map[string]Value{"a": w.value(3), "b": w.value(3)})))
 		before := edit.Tree()
@@ -489,7 +489,7 @@ func TestResultsAreUsedByManyAtOnce(t *testing.T) {
 func TestOrderKeepsNoContents(t *testing.T) {
 	tr := treeOf(t, `{"a":{"1":{"c":{"x":1,"y":2}},"2":{"c":[1,2]}}}`)
 	r := query(t, `{"_":"$at","path":"a","query":{"_":"$key","order":"c"}}`).Result(tr)
-	list := r.root.chosen.list
+	list := r.root.mapState.list
 	for place := range list.length() {
 		if kept := list.at(place).by[0]; kept.Len() > 0 {
 			t.Errorf("%v is kept", kept)

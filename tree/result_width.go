@@ -12,9 +12,9 @@ const (
 	sortSteps = 8
 )
 
-// measured sets the width of s, whose inner shapes are measured already.
-func measured(s *shape) *shape {
-	s.width = s.which.width()
+// setWidth sets the width of s, whose inner shapes are measured already.
+func setWidth(s *shape) *shape {
+	s.width = s.selection.width()
 	if s.each != nil {
 		s.width += s.each.width
 	}
@@ -40,7 +40,7 @@ func (s *selection) width() int {
 
 func (c condition) width() (width int) {
 	for _, t := range c {
-		width += max(pathSteps(t.about.path), 1)
+		width += max(pathSteps(t.operand.path), 1)
 		for _, test := range t.tests[min(len(t.tests), 1):] {
 			width += test.steps
 		}
@@ -62,13 +62,13 @@ func (s *shape) wideSteps(r *record) (steps int64) {
 		return 0
 	case s.form == formFields:
 		for _, f := range s.fields {
-			steps += f.shape.wideSteps(r.kids.get(f.key))
+			steps += f.shape.wideSteps(r.children.get(f.key))
 		}
 		return steps
-	case s.which != nil && s.which.match != nil || s.each.hasMap():
+	case s.selection != nil && s.selection.match != nil || s.each.hasMap():
 		return int64(s.width) * int64(r.size())
 	}
-	return int64(s.width) * int64(r.kids.length)
+	return int64(s.width) * int64(r.children.length)
 }
 
 // hasMap reports whether s does work for each child of an item, at any level.
@@ -81,5 +81,5 @@ func (s *shape) hasMap() bool {
 			return true
 		}
 	}
-	return s.form == formEach || s.which != nil
+	return s.form == formEach || s.selection != nil
 }

@@ -9,8 +9,8 @@ import (
 // none. It does not build the value.
 func (r *Result) WriteTo(w io.Writer) (int64, error) {
 	return stream(w, func(out *jsonWriter) {
-		if r.afresh != nil {
-			out.value(r.afresh.value)
+		if r.full != nil {
+			out.value(r.full.value)
 		} else {
 			out.piece(new(evaluation), pieceOf(r.query.shape, r.root))
 		}
@@ -25,8 +25,8 @@ func (w *jsonWriter) piece(e *evaluation, p piece) {
 		w.shape(e, p.record, p.shape)
 	case p.container() == Null:
 		w.value(p.value())
-	case p.part.chosen != nil:
-		w.chosen(e, p.shape, p.part.chosen)
+	case p.part.mapState != nil:
+		w.mapState(e, p.shape, p.part.mapState)
 	default:
 		list := w.open(Object)
 		for i, f := range p.shape.fields {
@@ -38,13 +38,13 @@ func (w *jsonWriter) piece(e *evaluation, p piece) {
 	}
 }
 
-// chosen writes what c.valueOf would return.
-func (w *jsonWriter) chosen(e *evaluation, s *shape, c *chosen) {
+// mapState writes what c.valueOf would return.
+func (w *jsonWriter) mapState(e *evaluation, s *shape, c *mapState) {
 	choices := c.window(s)
-	if s.which.resorted() {
-		choices = slices.Values(slices.SortedFunc(choices, func(a, b *choice) int { return CompareKeys(a.record.key, b.record.key) }))
+	if s.selection.resorted() {
+		choices = slices.Values(slices.SortedFunc(choices, func(a, b *listEntry) int { return CompareKeys(a.record.key, b.record.key) }))
 	}
-	list := w.open(s.which.kind())
+	list := w.open(s.selection.kind())
 	for one := range choices {
 		if !list.next(one.record.key) {
 			break

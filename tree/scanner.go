@@ -9,11 +9,11 @@ import (
 // zero values. Callers can therefore check err once, but a loop over a decoded count must check it
 // in every iteration.
 type scanner struct {
-	src    []byte
-	at     int   // read offset in src
-	claims int   // how many elements and members have been preallocated
-	origin int64 // offset of src in the enclosing stream, for errors
-	err    error // the first error; it wraps ErrCorrupt
+	src          []byte
+	at           int   // read offset in src
+	preallocated int   // how many elements and members have been preallocated
+	origin       int64 // offset of src in the enclosing stream, for errors
+	err          error // the first error; it wraps ErrCorrupt
 }
 
 // rest returns the unread input.

@@ -9,7 +9,7 @@ import "fmt"
 // It returns [ErrInvalid] unless both the item and tail are arrays and from is
 // between 0 and the length of the item.
 func (e *Edit) Splice(p Path, from int, tail Value) error {
-	if err := admitBelowRoot("splice", p, tail); err != nil {
+	if err := validateNonRootWrite("splice", p, tail); err != nil {
 		return err
 	}
 	array := Item{e.root.descend(p)}
@@ -26,7 +26,7 @@ func (e *Edit) splice(p Path, from int, tail Value) {
 	root, changed := w.write(e.root, "", p, tail)
 	e.root, e.changed = root, e.changed || changed
 	if changed && e.journaling {
-		e.note(p, tail, formSplice)
+		e.appendJournal(p, tail, formSplice)
 		e.journal[len(e.journal)-1].from = from
 	}
 }
@@ -38,35 +38,35 @@ func (w writer) splice(old *record, key string, tail Value) (r *record, changed 
 	r = old
 	if old == nil || old.isLeaf() {
 		r, changed = w.parent(old, key), true
-		r.kids.array = true
+		r.children.array = true
 	}
 	last := indexKey(w.from + tail.Len())
-	for r.kids.length > 0 && CompareKeys(r.kids.root.last().key, last) >= 0 {
+	for r.children.length > 0 && CompareKeys(r.children.root.last().key, last) >= 0 {
 		r, changed = r.own(w.owner), true
-		w.drop(r, r.kids.root.last().key)
+		w.drop(r, r.children.root.last().key)
 		r.touch(w.revision)
-		r.kids.newest = w.revision
+		r.children.newest = w.revision
 	}
 	elements := tail.elements()
-	put := func(kid *record, key string) {
-		before := kid.totals()
-		if next, kidChanged := w.apply(kid, key, elements[0]); kidChanged {
+	put := func(child *record, key string) {
+		before := child.totals()
+		if next, childChanged := w.apply(child, key, elements[0]); childChanged {
 			r, changed = r.own(w.owner), true
-			w.adopt(r, kid, before, next)
+			w.setChild(r, child, before, next)
 		}
 		elements = elements[1:]
 	}
 	// Walking the existing elements is several times faster than looking each one up. The
 	// walk stays valid, because replacing an element does not change the shape of the pages.
-	if r.kids.isArray() && w.from < r.kids.length {
-		r.kids.root.walkFrom(w.from, func(kid *record) bool {
-			put(kid, kid.key)
+	if r.children.isArray() && w.from < r.children.length {
+		r.children.root.walkFrom(w.from, func(child *record) bool {
+			put(child, child.key)
 			return true
 		})
 	}
 	for len(elements) > 0 {
 		key := indexKey(w.from + tail.Len() - len(elements))
-		put(r.kids.get(key), key)
+		put(r.children.get(key), key)
 	}
 	return r, changed
 }
@@ -79,7 +79,7 @@ func (w writer) splice(old *record, key string, tail Value) (r *record, changed 
 // It returns [ErrNotFound] if the item or the new parent does not exist,
 // [ErrExists] if to exists, and [ErrInvalid] if to is longer than from.
 func (e *Edit) Move(from, to Path) error {
-	if err := admitBelowRoot("move", to, Value{}); err != nil {
+	if err := validateNonRootWrite("move", to, Value{}); err != nil {
 		return err
 	}
 	item, parent := e.root.descend(from), e.root.descend(to[:len(to)-1])
@@ -98,8 +98,8 @@ func (e *Edit) Move(from, to Path) error {
 	moved.key = to[len(to)-1]
 	e.root = e.writer(true).attach(e.root, to, moved)
 	if e.journaling {
-		e.made = 1
-		e.note(to, moved.content(), formExact)
+		e.created = 1
+		e.appendJournal(to, moved.content(), formExact)
 	}
 	return nil
 }
@@ -107,11 +107,11 @@ func (e *Edit) Move(from, to Path) error {
 // attach puts item at p below old. The parent exists and the item does not.
 func (w writer) attach(old *record, p Path, item *record) *record {
 	r := old.own(w.owner)
-	kid := r.kids.get(p[0])
-	before := kid.totals()
+	child := r.children.get(p[0])
+	before := child.totals()
 	if len(p) > 1 {
-		item = w.attach(kid, p[1:], item)
+		item = w.attach(child, p[1:], item)
 	}
-	w.adopt(r, kid, before, item)
+	w.setChild(r, child, before, item)
 	return r
 }

@@ -9,7 +9,7 @@ import (
 
 func TestSpliceEqualsSettingTheWholeArray(t *testing.T) {
 	for seed := range uint64(200) {
-		w := resultWorld{rand.New(rand.NewPCG(seed, 5)), false}
+		w := resultGenerator{rand.New(rand.NewPCG(seed, 5)), false}
 		draw := func(n int) (elements []Value) {
 			for range n {
 				elements = append(elements, w.value(w.IntN(3)))
@@ -99,7 +99,7 @@ func TestMoveKeepsContentAndMetadata(t *testing.T) {
 
 func TestMeasuresAndEncodersAgreeWithTheTree(t *testing.T) {
 	for seed := range uint64(200) {
-		w := resultWorld{rand.New(rand.NewPCG(seed, 6)), false}
+		w := resultGenerator{rand.New(rand.NewPCG(seed, 6)), false}
 		v := ArrayValue(w.value(3), ArrayValue(make([]Value, w.IntN(120))...), BytesValue(make([]byte, w.IntN(50_000))), w.value(2))
 		e := New().Edit()
 		must(t, e.Set(Path{""}, v))

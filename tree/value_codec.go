@@ -113,11 +113,11 @@ func AppendItem(dst []byte, item Item, limit int) (result []byte, complete bool)
 		tag = tagArray
 	}
 	dst = binary.AppendUvarint(append(dst, tag), uint64(item.Len()))
-	for kid := range item.rec.kids.all() {
+	for child := range item.rec.children.all() {
 		if kind == Object {
-			dst = appendString(dst, kid.key)
+			dst = appendString(dst, child.key)
 		}
-		if dst, complete = AppendItem(dst, Item{kid}, limit); !complete {
+		if dst, complete = AppendItem(dst, Item{child}, limit); !complete {
 			return dst, false
 		}
 	}
@@ -198,10 +198,10 @@ func (s *scanner) float() Value {
 // cannot hold that many in addition to those of earlier calls. A corrupt count
 // therefore allocates no more than valid input of the same length.
 func preallocate[T any](s *scanner, n uint64) []T {
-	if n == 0 || n > uint64(min(len(s.rest()), len(s.src)-s.claims)) {
+	if n == 0 || n > uint64(min(len(s.rest()), len(s.src)-s.preallocated)) {
 		return nil
 	}
-	s.claims += int(n)
+	s.preallocated += int(n)
 	return make([]T, 0, n)
 }
 

@@ -42,7 +42,7 @@ func TestLinkBinaryFormIsFixed(t *testing.T) {
 	}
 }
 
-func TestConsumeValueRefuses(t *testing.T) {
+func TestConsumeValueErrors(t *testing.T) {
 	tagged := func(tag byte, n uint64, rest string) []byte {
 		return append(binary.AppendUvarint([]byte{tag}, n), rest...)
 	}
@@ -84,7 +84,7 @@ func TestConsumeValueRefuses(t *testing.T) {
 }
 
 // Nested counts with no data after them must not cause large allocations.
-func TestConsumeValueTakesMemoryForWhatItReads(t *testing.T) {
+func TestConsumeValueAllocationIsBounded(t *testing.T) {
 	var src []byte
 	for range MaxDepth {
 		src = binary.AppendUvarint(append(src, tagArray), 1<<20)

@@ -196,7 +196,7 @@ func TestValueOf(t *testing.T) {
 	}
 }
 
-func TestValueOfRefuses(t *testing.T) {
+func TestValueOfErrors(t *testing.T) {
 	cycle := map[string]any{}
 	cycle["self"] = cycle
 	type ring struct{ Next *ring }

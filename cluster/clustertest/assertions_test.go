@@ -120,8 +120,8 @@ func TestConvergedNoticesANodeThatIsBehind(t *testing.T) {
 	}).wantFailure(t, "the nodes did not converge: b, at revision 0: ")
 }
 
-// TestFailureSaysWhatAPersonNeeds checks the contents of the failure report.
-func TestFailureSaysWhatAPersonNeeds(t *testing.T) {
+// TestFailureReport checks the contents of the failure report.
+func TestFailureReport(t *testing.T) {
 	t.Setenv(clustertest.SeedVariable, "7")
 	var leader string
 	failed := outcome(t, func(t testing.TB, c *clustertest.Cluster) {

@@ -18,8 +18,8 @@ const (
 	// [Cluster.Advance] and [Cluster.RandomFaults] reset the allowance to their
 	// duration plus MaxWait.
 	MaxWait = 30 * time.Minute
-	// patience is the timeout for operations that a healthy cluster completes in a few seconds.
-	patience = time.Minute
+	// waitTimeout is the timeout for operations that a healthy cluster completes in a few seconds.
+	waitTimeout = time.Minute
 	// latency is the delay of every link. Without it, all events would share one virtual instant.
 	latency = 500 * time.Microsecond
 )
@@ -39,16 +39,16 @@ type Cluster struct {
 	seed    uint64
 	random  *rand.Rand
 	members []*member
-	// overtime fails a test that exceeds MaxWait.
-	overtime *time.Timer
-	// ending tracks killed nodes that are still shutting down.
-	ending sync.WaitGroup
+	// watchdog fails a test that exceeds MaxWait.
+	watchdog *time.Timer
+	// closing tracks killed nodes that are still shutting down.
+	closing sync.WaitGroup
 
 	// mu guards the state of all members and the fields below. It is never held while blocking.
 	mu sync.Mutex
-	// done is the event log for the failure report.
-	done []string
-	told told
+	// events is the event log for the failure report.
+	events []string
+	writes writeLog
 }
 
 // Run starts a cluster of n nodes named "a", "b", "c" and so on, waits until all
@@ -76,26 +76,26 @@ func New(t testing.TB, n int, tune ...func(*cluster.Config)) *Cluster {
 	if !inBubble() {
 		t.Fatal("clustertest.New must be called inside testing/synctest.Test; or use clustertest.Run")
 	}
-	c := &Cluster{t: t, network: memnet.New(), tune: tune, began: time.Now(), seed: seed(), told: told{kept: map[string]promise{}}}
+	c := &Cluster{t: t, network: memnet.New(), tune: tune, began: time.Now(), seed: seed(), writes: writeLog{acknowledged: map[string]expectation{}}}
 	c.random = rand.New(rand.NewPCG(c.seed, 0))
 	for i := range n {
 		c.members = append(c.members, &member{id: string(rune('a' + i)), disk: newDisk()})
 	}
-	c.overtime = time.AfterFunc(MaxWait, c.expire)
+	c.watchdog = time.AfterFunc(MaxWait, c.expire)
 	t.Cleanup(func() {
-		c.overtime.Stop()
+		c.watchdog.Stop()
 		if t.Failed() {
 			t.Log(c.report())
 		}
 		c.close()
-		time.Sleep(patience) // let the test's goroutines exit
+		time.Sleep(waitTimeout) // let the test's goroutines exit
 	})
 	for _, id := range c.IDs() {
 		c.setDelay(id, latency)
 		c.Restart(id)
 	}
 	for _, id := range c.IDs() {
-		if err := c.Node(id).WaitReady(c.soon()); err != nil {
+		if err := c.Node(id).WaitReady(c.timeoutContext()); err != nil {
 			t.Fatalf("%s is not ready: %v", id, err)
 		}
 	}
@@ -109,9 +109,9 @@ func inBubble() (in bool) {
 	return true
 }
 
-// soon returns a context with the default timeout.
-func (c *Cluster) soon() context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+// timeoutContext returns a context with the default timeout.
+func (c *Cluster) timeoutContext() context.Context {
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	c.t.Cleanup(cancel)
 	return ctx
 }
@@ -129,5 +129,5 @@ func (c *Cluster) close() {
 			node.Close()
 		}
 	}
-	c.ending.Wait()
+	c.closing.Wait()
 }

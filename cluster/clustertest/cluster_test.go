@@ -51,7 +51,7 @@ func TestPartitionedLeaderIsReplaced(t *testing.T) {
 	})
 }
 
-func TestPausedNodeHearsLate(t *testing.T) {
+func TestPausedNodeReceivesMessagesLate(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		id := c.Followers()[0]
 		c.Pause(id)
@@ -94,7 +94,7 @@ func TestKillLosesWhatIsNotFlushed(t *testing.T) {
 	})
 }
 
-func TestKillSaysNothingToTheOthers(t *testing.T) {
+func TestKillDoesNotNotifyPeers(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		old := c.Leader()
 		if _, err := c.Node(old).Apply(t.Context(), cluster.Set(x, 1), cluster.Ephemeral(x, time.Minute)); err != nil {
@@ -183,8 +183,8 @@ func TestAdvanceEndsLeases(t *testing.T) {
 	})
 }
 
-// TestRandomFaultsAreMendedAndLoseNothing runs a writer on each node.
-func TestRandomFaultsAreMendedAndLoseNothing(t *testing.T) {
+// TestRandomFaultsAreUndoneAndLoseNothing runs a writer on each node.
+func TestRandomFaultsAreUndoneAndLoseNothing(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		ctx, stop := context.WithCancel(t.Context())
 		written := make(chan int)

@@ -17,7 +17,7 @@ import (
 // nodes first.
 func (c *Cluster) Converged() *tree.Tree {
 	c.t.Helper()
-	ctx := c.soon()
+	ctx := c.timeoutContext()
 	for {
 		trees, err := c.trees(ctx)
 		if err != nil {

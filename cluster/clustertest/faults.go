@@ -28,11 +28,11 @@ func (c *Cluster) split(ids []string, what string) {
 	defer c.mu.Unlock()
 	c.note("%s", what)
 	for _, m := range c.members {
-		m.away = slices.Contains(ids, m.id)
+		m.partitioned = slices.Contains(ids, m.id)
 	}
 	for _, from := range c.members {
 		for _, to := range c.members {
-			if from.away != to.away {
+			if from.partitioned != to.partitioned {
 				c.network.Cut(from.id, to.id)
 			} else {
 				c.network.Heal(from.id, to.id)
@@ -111,7 +111,7 @@ func (c *Cluster) setDelay(id string, d time.Duration) {
 // returns when everything that became due has run and all other goroutines are
 // blocked again.
 func (c *Cluster) Advance(d time.Duration) {
-	c.overtime.Reset(d + MaxWait)
+	c.watchdog.Reset(d + MaxWait)
 	time.Sleep(d)
 	synctest.Wait()
 }

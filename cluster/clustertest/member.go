@@ -23,8 +23,8 @@ type member struct {
 	log     *tail
 
 	killed, paused bool
-	// away reports whether the current Partition names this node.
-	away bool
+	// partitioned reports whether the current Partition names this node.
+	partitioned bool
 }
 
 func (m *member) runs() bool { return !m.ended() && !m.paused }
@@ -40,9 +40,9 @@ func (m *member) ended() bool {
 	}
 }
 
-// hears reports whether messages from other reach m.
-func (m *member) hears(other *member) bool {
-	return m.runs() && other.runs() && m.away == other.away
+// reachableFrom reports whether messages from other reach m.
+func (m *member) reachableFrom(other *member) bool {
+	return m.runs() && other.runs() && m.partitioned == other.partitioned
 }
 
 // member returns the member with the given ID, or calls t.Fatal.
@@ -88,7 +88,7 @@ func (c *Cluster) Network() *memnet.Network { return c.network }
 func (c *Cluster) Restart(id string) *cluster.Node {
 	c.t.Helper()
 	m := c.member(id)
-	c.end(m)
+	c.shutDown(m)
 	mounted, log := m.disk.mount(), &tail{began: c.began}
 	node, err := cluster.Open(context.Background(), c.config(id, mounted, log))
 	if err != nil {
@@ -101,8 +101,8 @@ func (c *Cluster) Restart(id string) *cluster.Node {
 	return node
 }
 
-// end resumes the member's node and shuts it down gracefully, unless it was killed.
-func (c *Cluster) end(m *member) {
+// shutDown resumes the member's node and shuts it down gracefully, unless it was killed.
+func (c *Cluster) shutDown(m *member) {
 	c.Resume(m.id)
 	c.mu.Lock()
 	node, killed := m.node, m.killed
@@ -146,7 +146,7 @@ func (c *Cluster) Kill(id string) {
 	m.mounted.cut()
 	c.network.Crash(id)
 	node := m.node
-	c.ending.Go(func() { node.Close() })
+	c.closing.Go(func() { node.Close() })
 }
 
 // Leader blocks until a quorum of nodes can reach and agree on a leader, and
@@ -154,12 +154,12 @@ func (c *Cluster) Kill(id string) {
 // Leader calls t.Fatal if there is no leader within one minute of virtual time.
 func (c *Cluster) Leader() string {
 	c.t.Helper()
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
 		if id := c.leading(); id != "" {
 			return id
 		}
 	}
-	c.t.Fatalf("no leader with a quorum after %v", patience)
+	c.t.Fatalf("no leader with a quorum after %v", waitTimeout)
 	return ""
 }
 
@@ -172,7 +172,7 @@ func (c *Cluster) leading() string {
 		own, _ := leader.node.Leader()
 		followers := 0
 		for _, m := range c.members {
-			if id, _ := m.node.Leader(); id == leader.id && m.hears(leader) {
+			if id, _ := m.node.Leader(); id == leader.id && m.reachableFrom(leader) {
 				followers++
 			}
 		}
@@ -192,7 +192,7 @@ func (c *Cluster) Followers() []string {
 	defer c.mu.Unlock()
 	var ids []string
 	for _, m := range c.members {
-		if m != leader && m.hears(leader) {
+		if m != leader && m.reachableFrom(leader) {
 			ids = append(ids, m.id)
 		}
 	}

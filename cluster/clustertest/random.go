@@ -39,7 +39,7 @@ var faults = []fault{
 // node from [Cluster.Node].
 func (c *Cluster) RandomFaults(d time.Duration) {
 	c.t.Helper()
-	c.overtime.Reset(d + MaxWait)
+	c.watchdog.Reset(d + MaxWait)
 	for end := time.Now().Add(d); time.Now().Before(end); {
 		id := c.members[c.random.IntN(len(c.members))].id
 		if c.random.IntN(2) == 0 {

@@ -51,7 +51,7 @@ func since(began time.Time) string {
 
 // note appends to the event log. The caller must hold c.mu.
 func (c *Cluster) note(format string, args ...any) {
-	c.done = append(c.done, since(c.began)+" "+fmt.Sprintf(format, args...))
+	c.events = append(c.events, since(c.began)+" "+fmt.Sprintf(format, args...))
 }
 
 // report describes the cluster's state for a failed test.
@@ -65,7 +65,7 @@ func (c *Cluster) report() string {
 			fmt.Fprintln(&b, m)
 		}
 	}
-	fmt.Fprintf(&b, "events:\n  %s\n", strings.Join(c.done, "\n  "))
+	fmt.Fprintf(&b, "events:\n  %s\n", strings.Join(c.events, "\n  "))
 	for _, m := range c.members {
 		if m.node != nil {
 			fmt.Fprintf(&b, "log tail of %s:\n  %s\n", m.id, strings.Join(m.log.last(), "\n  "))
@@ -86,7 +86,7 @@ func (m *member) String() string {
 	case m.paused:
 		text += ", paused"
 	}
-	if m.away {
+	if m.partitioned {
 		text += ", partitioned"
 	}
 	return text

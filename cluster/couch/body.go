@@ -28,7 +28,7 @@ const (
 // checkCount rejects a request with more than MaxDocuments documents.
 func checkCount(n int) error {
 	if n > MaxDocuments {
-		return &refusal{http.StatusRequestEntityTooLarge, "too_large", fmt.Sprintf("The request has %d documents, the limit is %d.", n, MaxDocuments)}
+		return &couchError{http.StatusRequestEntityTooLarge, "too_large", fmt.Sprintf("The request has %d documents, the limit is %d.", n, MaxDocuments)}
 	}
 	return nil
 }
@@ -36,7 +36,7 @@ func checkCount(n int) error {
 // readBody decodes the JSON request body into dst. It reads only until the request's deadline.
 func (c *call) readBody(dst any) error {
 	if c.r.ContentLength > MaxBodyBytes {
-		return &refusal{http.StatusRequestEntityTooLarge, "too_large", fmt.Sprintf("The body has %d bytes, the limit is %d.", c.r.ContentLength, MaxBodyBytes)}
+		return &couchError{http.StatusRequestEntityTooLarge, "too_large", fmt.Sprintf("The body has %d bytes, the limit is %d.", c.r.ContentLength, MaxBodyBytes)}
 	}
 	deadline, _ := c.ctx.Deadline()
 	// If w does not support deadlines, only the server's own timeouts apply. The server clears the
@@ -44,7 +44,7 @@ func (c *call) readBody(dst any) error {
 	_ = http.NewResponseController(c.w).SetReadDeadline(deadline)
 	text, err := c.memory.Read(c.ctx, http.MaxBytesReader(c.w, c.r.Body, MaxBodyBytes), c.r.ContentLength)
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		return &refusal{http.StatusRequestEntityTooLarge, "too_large", tooLarge.Error()}
+		return &couchError{http.StatusRequestEntityTooLarge, "too_large", tooLarge.Error()}
 	}
 	if errors.Is(err, cluster.ErrBusy) || errors.Is(err, cluster.ErrTooLarge) {
 		return err
@@ -68,8 +68,8 @@ func decode(text []byte, dst any) error {
 	return nil
 }
 
-// sent is a document received from a client.
-type sent struct {
+// clientDocument is a document received from a client.
+type clientDocument struct {
 	id string
 	// revision is the revision that the client's edit is based on. With new_edits=false, it is the
 	// document's own revision and its ancestors.
@@ -79,8 +79,8 @@ type sent struct {
 	size     int
 }
 
-// special holds the document fields that CouchDB reserves.
-type special struct {
+// reservedFields holds the document fields that CouchDB reserves.
+type reservedFields struct {
 	ID          string         `json:"_id"`
 	Rev         string         `json:"_rev"`
 	Deleted     bool           `json:"_deleted,omitempty"`
@@ -95,7 +95,7 @@ type revisionList struct {
 }
 
 // parseMembers splits a document from a client into its reserved fields and its content.
-func (d database) parseMembers(text json.RawMessage) (own special, content map[string]tree.Value, err error) {
+func (d database) parseMembers(text json.RawMessage) (own reservedFields, content map[string]tree.Value, err error) {
 	if err := decode(text, &own); err != nil {
 		return own, nil, err
 	}
@@ -108,7 +108,7 @@ func (d database) parseMembers(text json.RawMessage) (own special, content map[s
 		if strings.HasPrefix(name, "_") {
 			continue
 		}
-		if content[name], err = tree.ValueOf(d.inward(member)); err != nil {
+		if content[name], err = tree.ValueOf(d.importLinks(member)); err != nil {
 			return own, nil, fmt.Errorf("field %.60q: %w", name, err)
 		}
 	}
@@ -116,9 +116,9 @@ func (d database) parseMembers(text json.RawMessage) (own special, content map[s
 }
 
 // parseDocument parses a document from a client.
-func (d database) parseDocument(text json.RawMessage) (sent, error) {
+func (d database) parseDocument(text json.RawMessage) (clientDocument, error) {
 	own, content, err := d.parseMembers(text)
-	doc := sent{id: own.ID, deleted: own.Deleted, content: tree.ObjectValue(content), size: len(text)}
+	doc := clientDocument{id: own.ID, deleted: own.Deleted, content: tree.ObjectValue(content), size: len(text)}
 	switch {
 	case err != nil:
 	case len(own.Attachments) > 0:
@@ -138,19 +138,19 @@ const (
 	linkForm   = "$ref"
 )
 
-// inward converts a client's content to its form in the tree, turning GState links into tree links.
-func (d database) inward(content any) any {
+// importLinks converts a client's content to its form in the tree, turning GState links into tree links.
+func (d database) importLinks(content any) any {
 	switch v := content.(type) {
 	case []any:
 		for i := range v {
-			v[i] = d.inward(v[i])
+			v[i] = d.importLinks(v[i])
 		}
 	case map[string]any:
 		if path, ok := linkOf(v); ok {
 			return d.path.Child(path...)
 		}
 		for key := range v {
-			v[key] = d.inward(v[key])
+			v[key] = d.importLinks(v[key])
 		}
 	}
 	return content
@@ -184,8 +184,8 @@ func linkOf(v map[string]any) (keys []string, ok bool) {
 	return keys, true
 }
 
-// outward is the inverse of inward. A link that points outside the database becomes null.
-func (d database) outward(v tree.Value) tree.Value {
+// exportLinks is the inverse of inward. A link that points outside the database becomes null.
+func (d database) exportLinks(v tree.Value) tree.Value {
 	switch v.Kind() {
 	case tree.Link:
 		path := v.Link()
@@ -200,24 +200,24 @@ func (d database) outward(v tree.Value) tree.Value {
 	case tree.Array:
 		elements := make([]tree.Value, 0, v.Len())
 		for _, element := range v.Elements() {
-			elements = append(elements, d.outward(element))
+			elements = append(elements, d.exportLinks(element))
 		}
 		return tree.ArrayValue(elements...)
 	case tree.Object:
 		members := make(map[string]tree.Value, v.Len())
 		for key, member := range v.Members() {
-			members[key] = d.outward(member)
+			members[key] = d.exportLinks(member)
 		}
 		return tree.ObjectValue(members)
 	}
 	return v
 }
 
-// answerTimeout is how long a client may take to read one chunk of a response.
-const answerTimeout = 30 * time.Second
+// responseTimeout is how long a client may take to read one chunk of a response.
+const responseTimeout = 30 * time.Second
 
-// answer writes body as a JSON response.
-func (c *call) answer(status int, body any) error {
+// respond writes body as a JSON response.
+func (c *call) respond(status int, body any) error {
 	text, err := marshal(body)
 	if err != nil {
 		return err
@@ -230,21 +230,21 @@ func (c *call) answer(status int, body any) error {
 
 // Write writes one chunk of the response with a new write deadline.
 func (c *call) Write(piece []byte) (int, error) {
-	err := http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(answerTimeout))
+	err := http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(responseTimeout))
 	if err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return 0, err
 	}
 	return c.w.Write(piece)
 }
 
-// pieceBytes is the chunk size of long responses.
-const pieceBytes = 32 << 10
+// chunkBytes is the chunk size of long responses.
+const chunkBytes = 32 << 10
 
 // list streams an object whose last field is an array, one element at a time, so that the encoded list is
 // never held in memory. An error aborts the response, which the client detects.
 func (c *call) list(head string, elements iter.Seq2[any, error]) {
 	c.w.Header().Set("Content-Type", "application/json")
-	out := bufio.NewWriterSize(c, pieceBytes) // write errors are sticky
+	out := bufio.NewWriterSize(c, chunkBytes) // write errors are sticky
 	out.WriteString(head + "[")
 	separator := "\n"
 	for element, err := range elements {

@@ -21,12 +21,12 @@ type position struct {
 	id       string
 }
 
-// endOf sorts after every document ID, because IDs are valid UTF-8.
-const endOf = "\xff"
+// afterAllIDs sorts after every document ID, because IDs are valid UTF-8.
+const afterAllIDs = "\xff"
 
 // String returns the wire form: "17-items.5", or "17" for the end of revision 17.
 func (p position) String() string {
-	if p.id == endOf {
+	if p.id == afterAllIDs {
 		return strconv.FormatUint(p.revision, 10)
 	}
 	return strconv.FormatUint(p.revision, 10) + "-" + p.id
@@ -40,7 +40,7 @@ func parsePosition(text string) (position, error) {
 		return position{}, badRequest("Malformed sequence supplied in 'since' parameter: %.60q", text)
 	}
 	if !within {
-		id = endOf
+		id = afterAllIDs
 	}
 	return position{revision, id}, nil
 }
@@ -54,10 +54,10 @@ func (d document) position() position { return position{d.changed, d.id} }
 
 // changes serves _changes as a normal, longpoll or continuous feed.
 func (h *handler) changes(c *call) error {
-	if err := c.demand(web.Read, c.db.path); err != nil {
+	if err := c.require(web.Read, c.db.path); err != nil {
 		return err
 	}
-	asked, err := c.asked()
+	asked, err := c.parseFeedOptions()
 	if err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func (h *handler) changes(c *call) error {
 	if asked.now {
 		asked.since = c.db.last(t)
 	}
-	f := &feed{handler: h, call: c, asked: asked, told: t, at: asked.since, out: bufio.NewWriterSize(c, pieceBytes)}
+	f := &feed{handler: h, call: c, options: asked, current: t, at: asked.since, out: bufio.NewWriterSize(c, chunkBytes)}
 	first := f.changedSince(asked.since)
 	if asked.feed == "normal" || asked.feed == "longpoll" && len(first) > 0 {
 		return f.list(first)
@@ -76,8 +76,8 @@ func (h *handler) changes(c *call) error {
 	return f.follow(first)
 }
 
-// asked holds the parameters of a _changes request.
-type asked struct {
+// feedOptions holds the parameters of a _changes request.
+type feedOptions struct {
 	feed        string
 	since       position
 	now         bool // since=now: start at the database's current position
@@ -98,8 +98,8 @@ const (
 	defaultFeedTime = time.Minute
 )
 
-// asked parses the parameters of _changes. Like CouchDB, it ignores unknown ones.
-func (c *call) asked() (a asked, err error) {
+// parseFeedOptions parses the parameters of _changes. Like CouchDB, it ignores unknown ones.
+func (c *call) parseFeedOptions() (a feedOptions, err error) {
 	a.feed, a.descending, a.includeDocs = cmp.Or(c.query.Get("feed"), "normal"), c.flag("descending"), c.flag("include_docs")
 	if !slices.Contains([]string{"normal", "longpoll", "continuous"}, a.feed) {
 		return a, badRequest("feed %.40q is not normal, longpoll or continuous", a.feed)
@@ -114,14 +114,14 @@ func (c *call) asked() (a asked, err error) {
 		return a, err
 	}
 	a.limit = max(a.limit, 1) // CouchDB treats limit=0 as 1
-	if err := c.askedTimes(&a); err != nil {
+	if err := c.parseFeedTimes(&a); err != nil {
 		return a, err
 	}
-	return a, c.askedIDs(&a)
+	return a, c.parseFeedFilter(&a)
 }
 
-// askedTimes parses the timeout and heartbeat parameters.
-func (c *call) askedTimes(a *asked) error {
+// parseFeedTimes parses the timeout and heartbeat parameters.
+func (c *call) parseFeedTimes(a *feedOptions) error {
 	timeout, err := c.number("timeout", int(defaultFeedTime.Milliseconds()))
 	if err != nil {
 		return err
@@ -141,8 +141,8 @@ func (c *call) askedTimes(a *asked) error {
 	return nil
 }
 
-// askedIDs parses the _doc_ids filter.
-func (c *call) askedIDs(a *asked) error {
+// parseFeedFilter parses the _doc_ids filter.
+func (c *call) parseFeedFilter(a *feedOptions) error {
 	filter := c.query.Get("filter")
 	if filter == "" {
 		return nil
@@ -182,7 +182,7 @@ func (f *feed) line(found document) ([]byte, error) {
 		Seq: found.position().String(), ID: found.id, Deleted: found.deleted(),
 		Changes: []listed{{Rev: found.history.revision()}},
 	}
-	if f.asked.includeDocs {
+	if f.options.includeDocs {
 		var err error
 		if told.Doc, err = found.body(f.call.db, false); err != nil {
 			return nil, err

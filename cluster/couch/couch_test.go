@@ -331,9 +331,9 @@ func TestServicesAndClientsShareTheTree(t *testing.T) {
 	})
 }
 
-// TestHistoryOfWhatServicesWriteStays replicates a document between two writes through the Go API. The
+// TestHistoryOfDirectWritesIsStable replicates a document between two writes through the Go API. The
 // replicator must see the second write as a descendant of the first.
-func TestHistoryOfWhatServicesWriteStays(t *testing.T) {
+func TestHistoryOfDirectWritesIsStable(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		client, at := serve(t, c, couch.Config{}), tree.Path{"db", "a", "v"}
 		for n := range 3 {
@@ -371,9 +371,9 @@ func TestLinksOfTheOriginalAreLinks(t *testing.T) {
 	})
 }
 
-// TestDocumentBeyondAQuotaKeepsNoOtherOut checks that the documents of a bulk write fail independently,
+// TestDocumentOverQuotaDoesNotFailTheOthers checks that the documents of a bulk write fail independently,
 // and that exceeding a quota is not reported as an internal error.
-func TestDocumentBeyondAQuotaKeepsNoOtherOut(t *testing.T) {
+func TestDocumentOverQuotaDoesNotFailTheOthers(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		if err := c.Node("a").SetQuota(t.Context(), tree.Path{"db"}, cluster.Quota{Children: 2}); err != nil {
 			t.Fatal(err)
@@ -425,7 +425,7 @@ func TestCallerHasTheRightsThatItWasGiven(t *testing.T) {
 	})
 }
 
-func TestQuietFeedShowsThatItLives(t *testing.T) {
+func TestIdleFeedSendsHeartbeats(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		lines := bufio.NewReader(serve(t, c, couch.Config{}).send("GET a/db/_changes?feed=longpoll&heartbeat=5000").Body)
 		started := time.Now()
@@ -441,9 +441,9 @@ func TestQuietFeedShowsThatItLives(t *testing.T) {
 	})
 }
 
-// TestFeedAboutSomeDocumentsLasts checks that the deadline for reading the IDs in the body does not end
+// TestFilteredFeedOutlivesTheBodyDeadline checks that the deadline for reading the IDs in the body does not end
 // the feed.
-func TestFeedAboutSomeDocumentsLasts(t *testing.T) {
+func TestFilteredFeedOutlivesTheBodyDeadline(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		client := serve(t, c, couch.Config{})
 		next := client.follow(`POST a/db/_changes?feed=continuous&heartbeat=5000&filter=_doc_ids {"doc_ids":["x"]}`)
@@ -467,9 +467,9 @@ func TestFeedsAreBounded(t *testing.T) {
 	})
 }
 
-// TestFeedGoesOnAtAnotherNode resumes a feed at another node, which must neither repeat nor lose a
+// TestFeedResumesAtAnotherNode resumes a feed at another node, which must neither repeat nor lose a
 // change.
-func TestFeedGoesOnAtAnotherNode(t *testing.T) {
+func TestFeedResumesAtAnotherNode(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		client := serve(t, c, couch.Config{})
 		since := "0"

@@ -46,7 +46,7 @@ func (d database) local(id string) tree.Path { return d.locals().Child(id) }
 // last returns the position after the database's latest change.
 func (d database) last(t *tree.Tree) position {
 	root, _ := t.Get(d.path)
-	return position{root.Newest(), endOf}
+	return position{root.Newest(), afterAllIDs}
 }
 
 // checkID returns an error if id is not a valid document ID.
@@ -129,8 +129,8 @@ func isDocument(item tree.Item) bool {
 	return ok && !isDocument(value)
 }
 
-// own yields the document's fields, except those that CouchDB reserves.
-func (d document) own() iter.Seq2[string, tree.Item] {
+// fields yields the document's fields, except those that CouchDB reserves.
+func (d document) fields() iter.Seq2[string, tree.Item] {
 	return func(yield func(string, tree.Item) bool) {
 		for key, member := range d.item.Children() {
 			if !strings.HasPrefix(key, "_") && !yield(key, member) {
@@ -143,7 +143,7 @@ func (d document) own() iter.Seq2[string, tree.Item] {
 // content returns the document's unreserved fields as an object.
 func (d document) content() tree.Value {
 	members := make(map[string]tree.Value)
-	for key, member := range d.own() {
+	for key, member := range d.fields() {
 		members[key] = member.Value()
 	}
 	return tree.ObjectValue(members)
@@ -151,15 +151,15 @@ func (d document) content() tree.Value {
 
 // body returns the document's JSON. It includes _revisions if revisions is set.
 func (d document) body(db database, revisions bool) (json.RawMessage, error) {
-	head := special{ID: d.id, Rev: d.history.revision(), Deleted: d.deleted()}
+	head := reservedFields{ID: d.id, Rev: d.history.revision(), Deleted: d.deleted()}
 	if revisions {
 		head.Revisions = &revisionList{d.history.generation, d.history.ids}
 	}
 	text, err := marshal(head)
 	text = text[:max(len(text)-len("}\n"), 0)]
-	for key, member := range d.own() {
+	for key, member := range d.fields() {
 		name, unfit := marshal(key)
-		value, failed := db.outward(member.Value()).MarshalJSON()
+		value, failed := db.exportLinks(member.Value()).MarshalJSON()
 		if err = errors.Join(err, unfit, failed); err != nil {
 			return nil, err
 		}
@@ -198,13 +198,13 @@ func (d database) all(t *tree.Tree, since uint64) iter.Seq[document] {
 func (d database) items(t *tree.Tree, since uint64) iter.Seq2[string, tree.Item] {
 	return func(yield func(string, tree.Item) bool) {
 		if root, _ := t.Get(d.path); root.Newest() > since {
-			beneath(root, "", since, yield)
+			walkDocuments(root, "", since, yield)
 		}
 	}
 }
 
-// beneath yields the documents below item that changed after since. Their IDs begin with prefix.
-func beneath(item tree.Item, prefix string, since uint64, yield func(string, tree.Item) bool) bool {
+// walkDocuments yields the documents below item that changed after since. Their IDs begin with prefix.
+func walkDocuments(item tree.Item, prefix string, since uint64, yield func(string, tree.Item) bool) bool {
 	for key, child := range item.Children() {
 		if child.Newest() <= since || child.IsLeaf() || strings.Contains(key, ".") || prefix == "" && strings.HasPrefix(key, "_") {
 			continue
@@ -213,7 +213,7 @@ func beneath(item tree.Item, prefix string, since uint64, yield func(string, tre
 		if isDocument(child) {
 			going = yield(prefix+key, child)
 		} else {
-			going = beneath(child, prefix+key+".", since, yield)
+			going = walkDocuments(child, prefix+key+".", since, yield)
 		}
 		if !going {
 			return false

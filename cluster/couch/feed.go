@@ -17,11 +17,11 @@ import (
 type feed struct {
 	handler *handler
 	call    *call
-	asked   asked
-	// told is the tree whose changes are being sent. The client has those up to at.
-	told *tree.Tree
-	at   position
-	out  *bufio.Writer
+	options feedOptions
+	// current is the tree whose changes are being sent. The client has those up to at.
+	current *tree.Tree
+	at      position
+	out     *bufio.Writer
 	// sent counts the changes sent, and pending those omitted because of the limit.
 	sent, pending int
 }
@@ -30,10 +30,10 @@ type feed struct {
 func (f *feed) changedSince(since position) []document {
 	var changed []document
 	from := since.revision
-	if since.id != endOf && from > 0 {
+	if since.id != afterAllIDs && from > 0 {
 		from-- // some changes of this revision may not have been sent yet
 	}
-	for found := range f.call.db.all(f.told, from) {
+	for found := range f.call.db.all(f.current, from) {
 		changed = append(changed, found)
 	}
 	return f.sort(changed, since)
@@ -42,7 +42,7 @@ func (f *feed) changedSince(since position) []document {
 // sort keeps the documents that come after since and pass the filter, and orders them by position.
 func (f *feed) sort(changed []document, since position) []document {
 	changed = slices.DeleteFunc(changed, func(d document) bool {
-		return d.position().compare(since) <= 0 || f.asked.ids != nil && !f.asked.ids[d.id]
+		return d.position().compare(since) <= 0 || f.options.ids != nil && !f.options.ids[d.id]
 	})
 	slices.SortFunc(changed, func(a, b document) int { return a.position().compare(b.position()) })
 	return changed
@@ -50,13 +50,13 @@ func (f *feed) sort(changed []document, since position) []document {
 
 // list writes a complete response with the given changes.
 func (f *feed) list(changed []document) error {
-	if f.asked.descending {
+	if f.options.descending {
 		slices.Reverse(changed)
 	}
 	if err := f.open(); err != nil {
 		return err
 	}
-	_ = f.tell(changed)
+	_ = f.send(changed)
 	f.finish()
 	return nil
 }
@@ -65,35 +65,35 @@ func (f *feed) list(changed []document) error {
 func (f *feed) open() error {
 	f.call.w.Header().Set("Content-Type", "application/json")
 	f.call.w.Header().Set("X-Accel-Buffering", "no") // disable response buffering in nginx and similar proxies
-	if f.asked.feed == "continuous" {
+	if f.options.feed == "continuous" {
 		return nil
 	}
 	return f.write([]byte("{\"results\":[\n"))
 }
 
-// errTold signals that the feed is complete.
-var errTold = errors.New("feed is complete")
+// errFeedComplete signals that the feed is complete.
+var errFeedComplete = errors.New("feed is complete")
 
-// tell writes changes. It returns errTold when the limit is reached.
-func (f *feed) tell(changed []document) error {
+// send writes changes. It returns errFeedComplete when the limit is reached.
+func (f *feed) send(changed []document) error {
 	for n, found := range changed {
 		line, err := f.line(found)
 		if err != nil {
 			return err
 		}
-		if f.asked.feed != "continuous" && f.sent > 0 {
+		if f.options.feed != "continuous" && f.sent > 0 {
 			line = append([]byte(","), line...)
 		}
 		if err := f.write(line); err != nil {
 			return err
 		}
 		f.sent, f.at = f.sent+1, found.position()
-		if f.sent == f.asked.limit {
+		if f.sent == f.options.limit {
 			f.pending = len(changed) - n - 1
-			return errTold
+			return errFeedComplete
 		}
 	}
-	if last := f.call.db.last(f.told); last.compare(f.at) > 0 {
+	if last := f.call.db.last(f.current); last.compare(f.at) > 0 {
 		f.at = last
 	}
 	return nil
@@ -102,7 +102,7 @@ func (f *feed) tell(changed []document) error {
 // finish writes the end of the response, however the feed ended, so that the client can resume.
 func (f *feed) finish() {
 	end, _ := marshal(map[string]any{"last_seq": f.at.String(), "pending": f.pending}) // cannot fail
-	if f.asked.feed != "continuous" {
+	if f.options.feed != "continuous" {
 		end = append([]byte("],\n"), end[1:]...)
 	}
 	_ = errors.Join(f.write(end), f.out.Flush()) // an error cannot be reported to the client
@@ -131,34 +131,34 @@ func (f *feed) follow(first []document) error {
 		return errFeeds
 	}
 	ctx, options := f.call.r.Context(), []cluster.WatchOption{cluster.OnlyChanges()}
-	if f.asked.heartbeat > 0 {
-		options = append(options, cluster.Progress(f.asked.heartbeat))
+	if f.options.heartbeat > 0 {
+		options = append(options, cluster.Progress(f.options.heartbeat))
 	} else {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, f.asked.timeout, errTold)
+		ctx, cancel = context.WithTimeoutCause(ctx, f.options.timeout, errFeedComplete)
 		defer cancel()
 	}
 	if err := f.open(); err != nil {
 		return err
 	}
 	defer f.finish()
-	if f.tell(first) != nil || f.flush() != nil {
+	if f.send(first) != nil || f.flush() != nil {
 		return nil
 	}
 	for event, err := range f.handler.node.Watch(ctx, tree.Subtree(f.call.db.path), options...) {
-		if err != nil || f.news(ctx, event.Revision) != nil {
+		if err != nil || f.advance(ctx, event.Revision) != nil {
 			return nil
 		}
 	}
 	return nil
 }
 
-// news sends the changes up to at least revision, or a heartbeat if there are none.
-func (f *feed) news(ctx context.Context, revision uint64) error {
+// advance sends the changes up to at least revision, or a heartbeat if there are none.
+func (f *feed) advance(ctx context.Context, revision uint64) error {
 	if err := f.handler.authorize(f.call); err != nil {
 		return err
 	}
-	if err := f.call.demand(web.Read, f.call.db.path); err != nil {
+	if err := f.call.require(web.Read, f.call.db.path); err != nil {
 		return err
 	}
 	t, err := f.handler.node.ReadAt(ctx, revision)
@@ -171,13 +171,13 @@ func (f *feed) news(ctx context.Context, revision uint64) error {
 			return made.err
 		}
 	}
-	if err := f.tell(changed); err != nil {
+	if err := f.send(changed); err != nil {
 		return err
 	}
 	if len(changed) == 0 {
 		err = f.write([]byte("\n"))
-	} else if f.asked.feed == "longpoll" {
-		err = errTold
+	} else if f.options.feed == "longpoll" {
+		err = errFeedComplete
 	}
 	return errors.Join(err, f.flush())
 }
@@ -186,8 +186,8 @@ func (f *feed) news(ctx context.Context, revision uint64) error {
 // deleted without a tombstone, by a write that bypassed this package, it returns an update that writes
 // one. The deletion then appears as a later change.
 func (f *feed) changedIn(t *tree.Tree) (changed []document, gone []update) {
-	db, before := f.call.db, f.told
-	f.told = t
+	db, before := f.call.db, f.current
+	f.current = t
 	ids := make(map[string]bool)
 	for difference := range tree.DiffAt(before, t, db.path) {
 		for _, at := range []*tree.Tree{before, t} {
@@ -200,7 +200,7 @@ func (f *feed) changedIn(t *tree.Tree) (changed []document, gone []update) {
 		was, is := db.get(before, id), db.get(t, id)
 		_, stands := t.Get(db.at(id)) // the path may now be part of another document
 		if was.item.Exists() && !stands && is.changed <= before.Revision() {
-			gone = append(gone, bury(was, before.Revision()))
+			gone = append(gone, writeTombstone(was, before.Revision()))
 		} else if len(is.history.ids) > 0 {
 			changed = append(changed, is)
 		}

@@ -28,7 +28,7 @@ func FuzzDocument(f *testing.F) {
 		if err != nil || db.checkID(doc.id) != nil {
 			return
 		}
-		for _, change := range []func(sent) update{edit, replicated} {
+		for _, change := range []func(clientDocument) update{edit, replicated} {
 			write, outcomes := db.plan(tree.New(), []update{change(doc)})
 			if outcomes[0].err != nil {
 				continue

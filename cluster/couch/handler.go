@@ -102,20 +102,20 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.memory.Pool = h.bodies
 	defer c.memory.Release()
 	if err := h.serve(c); err != nil {
-		c.refuse(err)
+		c.writeError(err)
 	}
 }
 
-// refuse writes the error response for err.
-func (c *call) refuse(err error) {
-	told := refusalOf(err)
+// writeError writes the error response for err.
+func (c *call) writeError(err error) {
+	told := couchErrorOf(err)
 	switch told.status {
 	case http.StatusUnauthorized:
 		c.w.Header().Set("WWW-Authenticate", `Basic realm="gstate"`)
 	case http.StatusTooManyRequests:
 		c.w.Header().Set("Retry-After", "1")
 	}
-	_ = c.answer(told.status, told) // encoding two strings cannot fail
+	_ = c.respond(told.status, told) // encoding two strings cannot fail
 }
 
 // serve handles a request. If it returns an error, no response has been sent.
@@ -150,8 +150,8 @@ func (h *handler) authorize(c *call) (err error) {
 	return err
 }
 
-// demand returns an error unless the caller has right on path.
-func (c *call) demand(right web.Right, path tree.Path) error {
+// require returns an error unless the caller has right on path.
+func (c *call) require(right web.Right, path tree.Path) error {
 	if !c.rights(right, path) {
 		return forbidden("This request needs %v permission on %q.", right, path)
 	}
@@ -214,14 +214,14 @@ func (h *handler) locate(c *call) (resource, error) {
 
 // welcome serves the greeting that CouchDB clients expect. The version refers to the protocol.
 func (h *handler) welcome(c *call) error {
-	return c.answer(http.StatusOK, map[string]any{
+	return c.respond(http.StatusOK, map[string]any{
 		"couchdb": "Welcome", "version": "3.3.3", "features": []string{}, "vendor": map[string]string{"name": "gstate"},
 	})
 }
 
 // info serves a database's metadata. Every database exists implicitly, and may be empty.
 func (h *handler) info(c *call) error {
-	if err := c.demand(web.Read, c.db.path); err != nil {
+	if err := c.require(web.Read, c.db.path); err != nil {
 		return err
 	}
 	t, err := h.node.ReadAt(c.ctx, 0)
@@ -233,7 +233,7 @@ func (h *handler) info(c *call) error {
 		there++
 	}
 	gone, _ := t.Get(c.db.path.Child(tombstones))
-	return c.answer(http.StatusOK, map[string]any{
+	return c.respond(http.StatusOK, map[string]any{
 		"db_name": c.db.name, "doc_count": there, "doc_del_count": gone.Len(), "update_seq": c.db.last(t).String(),
 		"instance_start_time": "0", "compact_running": false, "purge_seq": 0,
 	})
@@ -241,7 +241,7 @@ func (h *handler) info(c *call) error {
 
 // create creates a database. A database can also be used without being created.
 func (h *handler) create(c *call) error {
-	if err := c.demand(web.Write, c.db.path); err != nil {
+	if err := c.require(web.Write, c.db.path); err != nil {
 		return err
 	}
 	_, err := h.node.Decide(c.ctx, cluster.Transaction{Then: []cluster.Op{cluster.Insert(c.db.path, map[string]any{})}})
@@ -251,12 +251,12 @@ func (h *handler) create(c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.answer(http.StatusCreated, map[string]bool{"ok": true})
+	return c.respond(http.StatusCreated, map[string]bool{"ok": true})
 }
 
 // ensureFullCommit is a no-op for older replicators. Every write is already durable.
 func (h *handler) ensureFullCommit(c *call) error {
-	return c.answer(http.StatusCreated, map[string]any{"ok": true, "instance_start_time": "0"})
+	return c.respond(http.StatusCreated, map[string]any{"ok": true, "instance_start_time": "0"})
 }
 
 // flag returns a boolean URL parameter.

@@ -29,7 +29,7 @@ func localHistory(number int64) history {
 
 // getLocal serves a local document.
 func (h *handler) getLocal(c *call) error {
-	if err := c.demand(web.Read, c.db.path); err != nil {
+	if err := c.require(web.Read, c.db.path); err != nil {
 		return err
 	}
 	t, err := h.node.ReadAt(c.ctx, 0)
@@ -45,7 +45,7 @@ func (h *handler) getLocal(c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.answer(http.StatusOK, body)
+	return c.respond(http.StatusOK, body)
 }
 
 // putLocal writes a local document.
@@ -72,7 +72,7 @@ func (h *handler) deleteLocal(c *call) error {
 // changeLocal writes the next revision of a local document, if revision matches the current one, and
 // responds with status.
 func (h *handler) changeLocal(c *call, status int, revision string, change func(number int64) cluster.Op) error {
-	if err := c.demand(web.Write, c.db.path); err != nil {
+	if err := c.require(web.Write, c.db.path); err != nil {
 		return err
 	}
 	for {
@@ -97,6 +97,6 @@ func (h *handler) changeLocal(c *call, status int, revision string, change func(
 		} else if err != nil {
 			return err
 		}
-		return c.answer(status, written{OK: true, ID: locals + "/" + c.id, Rev: localHistory(number + 1).revision()})
+		return c.respond(status, writeResult{OK: true, ID: locals + "/" + c.id, Rev: localHistory(number + 1).revision()})
 	}
 }

@@ -34,7 +34,7 @@ func (h *handler) post(c *call) error {
 
 // delete removes the document that the URL names.
 func (h *handler) delete(c *call) error {
-	doc := sent{id: c.id, deleted: true}
+	doc := clientDocument{id: c.id, deleted: true}
 	if err := c.setRevision(&doc); err != nil {
 		return err
 	}
@@ -49,10 +49,10 @@ func newID() string {
 }
 
 // readDocument reads the document in the body. Its revision may also be given in the URL or a header.
-func (c *call) readDocument() (sent, error) {
+func (c *call) readDocument() (clientDocument, error) {
 	var body json.RawMessage
 	if err := c.readBody(&body); err != nil {
-		return sent{}, err
+		return clientDocument{}, err
 	}
 	doc, err := c.db.parseDocument(body)
 	if err != nil {
@@ -62,7 +62,7 @@ func (c *call) readDocument() (sent, error) {
 }
 
 // setRevision sets doc's base revision from the rev parameter or the If-Match header, if present.
-func (c *call) setRevision(doc *sent) (err error) {
+func (c *call) setRevision(doc *clientDocument) (err error) {
 	text := c.query.Get("rev")
 	if text == "" {
 		text = strings.Trim(c.r.Header.Get("If-Match"), `"`)
@@ -73,8 +73,8 @@ func (c *call) setRevision(doc *sent) (err error) {
 	return err
 }
 
-// written is the result of writing one document.
-type written struct {
+// writeResult is the result of writing one document.
+type writeResult struct {
 	OK     bool   `json:"ok,omitempty"`
 	ID     string `json:"id"`
 	Rev    string `json:"rev,omitempty"`
@@ -83,7 +83,7 @@ type written struct {
 }
 
 // writeOne writes a document and responds with its revision.
-func (h *handler) writeOne(c *call, doc sent, status int) error {
+func (h *handler) writeOne(c *call, doc clientDocument, status int) error {
 	if err := c.mayWrite(doc.id); err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (h *handler) writeOne(c *call, doc sent, status int) error {
 		return made.err
 	}
 	c.w.Header().Set("ETag", `"`+made.revision+`"`)
-	return c.answer(status, written{OK: true, ID: doc.id, Rev: made.revision})
+	return c.respond(status, writeResult{OK: true, ID: doc.id, Rev: made.revision})
 }
 
 // mayWrite returns an error if id is invalid or the caller may not write the document.
@@ -104,7 +104,7 @@ func (c *call) mayWrite(id string) error {
 	if err := c.db.checkID(id); err != nil {
 		return err
 	}
-	return c.demand(web.Write, c.db.at(id))
+	return c.require(web.Write, c.db.at(id))
 }
 
 // bulkDocs writes many documents, each of which succeeds or fails independently. With new_edits=false,
@@ -124,7 +124,7 @@ func (h *handler) bulkDocs(c *call) error {
 	if replicates {
 		change = replicated
 	}
-	results := make([]written, len(body.Docs))
+	results := make([]writeResult, len(body.Docs))
 	var updates []update
 	var places []int
 	for i, text := range body.Docs {
@@ -136,31 +136,31 @@ func (h *handler) bulkDocs(c *call) error {
 			err = c.mayWrite(doc.id)
 		}
 		if err != nil {
-			results[i] = c.refused(doc.id, err)
+			results[i] = c.failedWrite(doc.id, err)
 			continue
 		}
 		updates, places = append(updates, change(doc)), append(places, i)
 	}
 	for i, made := range h.write(c.ctx, c.db, updates) {
-		results[places[i]] = written{OK: true, ID: made.id, Rev: made.revision}
+		results[places[i]] = writeResult{OK: true, ID: made.id, Rev: made.revision}
 		if made.err != nil {
-			results[places[i]] = c.refused(made.id, made.err)
+			results[places[i]] = c.failedWrite(made.id, made.err)
 		}
 	}
 	if replicates {
 		results = failures(results)
 	}
-	return c.answer(http.StatusCreated, results)
+	return c.respond(http.StatusCreated, results)
 }
 
-func (c *call) refused(id string, err error) written {
-	told := refusalOf(c.rights.Redact(err))
-	return written{ID: id, Error: told.Code, Reason: told.Reason}
+func (c *call) failedWrite(id string, err error) writeResult {
+	told := couchErrorOf(c.rights.Redact(err))
+	return writeResult{ID: id, Error: told.Code, Reason: told.Reason}
 }
 
 // failures returns the results of the failed writes. It never returns nil.
-func failures(all []written) []written {
-	failed := []written{}
+func failures(all []writeResult) []writeResult {
+	failed := []writeResult{}
 	for _, w := range all {
 		if !w.OK {
 			failed = append(failed, w)

@@ -13,7 +13,7 @@ import (
 
 // get serves a document.
 func (h *handler) get(c *call) error {
-	if err := c.demand(web.Read, c.db.at(c.id)); err != nil {
+	if err := c.require(web.Read, c.db.at(c.id)); err != nil {
 		return err
 	}
 	found, err := h.find(c, c.id, c.flag("revs"))
@@ -34,18 +34,18 @@ func (h *handler) get(c *call) error {
 		return err
 	}
 	c.w.Header().Set("ETag", `"`+found.history.revision()+`"`)
-	return c.answer(http.StatusOK, body)
+	return c.respond(http.StatusOK, body)
 }
 
-// find returns the document with the given ID. If forGood is set, it first stores a derived history, so
+// find returns the document with the given ID. If storeHistory is set, it first stores a derived history, so
 // that later revisions descend from the one the client sees.
-func (h *handler) find(c *call, id string, forGood bool) (document, error) {
+func (h *handler) find(c *call, id string, storeHistory bool) (document, error) {
 	t, err := h.node.ReadAt(c.ctx, 0)
 	if err != nil {
 		return document{}, err
 	}
 	found := c.db.get(t, id)
-	if !forGood || found.recorded || !found.item.Exists() {
+	if !storeHistory || found.recorded || !found.item.Exists() {
 		return found, nil
 	}
 	if err := h.write(c.ctx, c.db, []update{record(id)})[0].err; err != nil {
@@ -72,7 +72,7 @@ type listed struct {
 
 // allDocs serves _all_docs.
 func (h *handler) allDocs(c *call) error {
-	if err := c.demand(web.Read, c.db.path); err != nil {
+	if err := c.require(web.Read, c.db.path); err != nil {
 		return err
 	}
 	s, err := c.selection()
@@ -96,7 +96,7 @@ func (h *handler) allDocs(c *call) error {
 			all = append(all, c.db.get(t, id))
 		}
 	} else {
-		all = s.among(all)
+		all = s.filter(all)
 	}
 	all = all[min(s.skip, len(all)):]
 	all = all[:min(s.limit, len(all))]
@@ -169,8 +169,8 @@ func (c *call) selection() (s selection, err error) {
 	return s, checkCount(len(s.keys))
 }
 
-// among returns the selected documents in order.
-func (s selection) among(all []document) []document {
+// filter returns the selected documents in order.
+func (s selection) filter(all []document) []document {
 	first, last := s.start, s.end
 	if s.descending {
 		first, last = last, first
@@ -187,7 +187,7 @@ func (s selection) among(all []document) []document {
 
 // revsDiff serves _revs_diff, which reports the revisions that a replicator needs to send.
 func (h *handler) revsDiff(c *call) error {
-	if err := c.demand(web.Read, c.db.path); err != nil {
+	if err := c.require(web.Read, c.db.path); err != nil {
 		return err
 	}
 	var asked map[string][]string
@@ -212,12 +212,12 @@ func (h *handler) revsDiff(c *call) error {
 			diff[id] = lack{missing}
 		}
 	}
-	return c.answer(http.StatusOK, diff)
+	return c.respond(http.StatusOK, diff)
 }
 
 // bulkGet serves documents with their histories. Only the current revision of each is available.
 func (h *handler) bulkGet(c *call) error {
-	if err := c.demand(web.Read, c.db.path); err != nil {
+	if err := c.require(web.Read, c.db.path); err != nil {
 		return err
 	}
 	var body struct{ Docs []struct{ ID, Rev string } }
@@ -244,7 +244,7 @@ func (h *handler) bulkGet(c *call) error {
 	}
 	c.list(`{"results":`, func(yield func(any, error) bool) {
 		for _, asked := range body.Docs {
-			got, err := c.got(t, asked.ID, asked.Rev)
+			got, err := c.bulkGetResult(t, asked.ID, asked.Rev)
 			if !yield(map[string]any{"id": asked.ID, "docs": []any{got}}, err) {
 				return
 			}
@@ -253,8 +253,8 @@ func (h *handler) bulkGet(c *call) error {
 	return nil
 }
 
-// got returns the _bulk_get result for one document.
-func (c *call) got(t *tree.Tree, id, revision string) (any, error) {
+// bulkGetResult returns the _bulk_get result for one document.
+func (c *call) bulkGetResult(t *tree.Tree, id, revision string) (any, error) {
 	found := c.db.get(t, id)
 	if len(found.history.ids) == 0 || revision != "" && revision != found.history.revision() && !c.flag("latest") {
 		return map[string]any{"error": map[string]string{"id": id, "rev": revision, "error": "not_found", "reason": "missing"}}, nil

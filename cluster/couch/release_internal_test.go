@@ -19,7 +19,7 @@ func TestReleasedRoutesAndErrorCodesRemain(t *testing.T) {
 		}
 	}
 	for _, err := range []error{errConflict, errMissing, errMethod, errFeeds, errExists, badRequest("x"), forbidden("x")} {
-		refused := refusalOf(err)
+		refused := couchErrorOf(err)
 		names = append(names, fmt.Sprint("error ", refused.Code, " ", refused.status))
 	}
 	release.Check(t, "testdata/released.txt", names)

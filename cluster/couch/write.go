@@ -16,23 +16,23 @@ type update struct {
 	size int
 	// decide computes the document's next state from its current one. It is called again after a conflict
 	// with a concurrent write.
-	decide func(found document) (next, error)
+	decide func(found document) (nextState, error)
 }
 
-// next is the state that an update gives a document.
-type next struct {
+// nextState is the state that an update gives a document.
+type nextState struct {
 	// history is empty if nothing needs to be written.
 	history history
-	becomes kind
+	effect  contentEffect
 	content tree.Value // used only if becomes is another
 }
 
-// kind is the effect of an update on a document's content.
-type kind uint8
+// contentEffect is the effect of an update on a document's content.
+type contentEffect uint8
 
 const (
-	another kind = iota
-	same         // only the history changes
+	contentReplaced  contentEffect = iota
+	contentUnchanged               // only the history changes
 	deleted
 )
 
@@ -47,7 +47,7 @@ type outcome struct {
 func (h *handler) write(ctx context.Context, d database, updates []update) []outcome {
 	outcomes := make([]outcome, 0, len(updates))
 	for len(updates) > 0 {
-		n := together(updates)
+		n := batchSize(updates)
 		outcomes = append(outcomes, h.writeRound(ctx, d, updates[:n])...)
 		updates = updates[n:]
 	}
@@ -61,9 +61,9 @@ const (
 	maxRoundBytes = 2 << 20
 )
 
-// together returns how many of the leading updates fit in one transaction. No two of them may affect the
+// batchSize returns how many of the leading updates fit in one transaction. No two of them may affect the
 // same document, or documents of which one is below the other.
-func together(updates []update) int {
+func batchSize(updates []update) int {
 	ids, above := make(map[string]bool), make(map[string]bool)
 	keys, size := 0, 0
 	for n, u := range updates {
@@ -184,11 +184,11 @@ func unchanged(t *tree.Tree, path tree.Path) cluster.Condition {
 }
 
 // operations returns the operations that put a document into the state become.
-func (d database) operations(become next, at, tombstone tree.Path, stands bool) []cluster.Op {
-	switch become.becomes {
+func (d database) operations(become nextState, at, tombstone tree.Path, stands bool) []cluster.Op {
+	switch become.effect {
 	case deleted:
 		return []cluster.Op{cluster.Delete(at), cluster.Set(tombstone, become.history.String())}
-	case same:
+	case contentUnchanged:
 		return []cluster.Op{cluster.Set(at.Child(revMember), become.history.String()), cluster.Delete(tombstone)}
 	}
 	members := map[string]tree.Value{revMember: tree.StringValue(become.history.String())}
@@ -202,27 +202,27 @@ func (d database) operations(become next, at, tombstone tree.Path, stands bool) 
 	return []cluster.Op{put, cluster.Delete(tombstone)}
 }
 
-// becomes returns the next state for a document received from a client, with history h.
-func (s sent) becomes(h history) next {
+// toState returns the next state for a document received from a client, with history h.
+func (s clientDocument) toState(h history) nextState {
 	if s.deleted {
-		return next{history: h, becomes: deleted}
+		return nextState{history: h, effect: deleted}
 	}
-	return next{history: h, content: s.content}
+	return nextState{history: h, content: s.content}
 }
 
 // edit returns the update for an ordinary write, which must name the current revision.
-func edit(doc sent) update {
-	return update{doc.id, doc.size, func(found document) (next, error) {
+func edit(doc clientDocument) update {
+	return update{doc.id, doc.size, func(found document) (nextState, error) {
 		given, present := doc.revision.revision(), found.history.revision()
 		switch {
 		case !found.item.Exists() && doc.deleted && found.deleted():
-			return next{}, errDeleted
+			return nextState{}, errDeleted
 		case !found.item.Exists() && doc.deleted:
-			return next{}, errMissing
+			return nextState{}, errMissing
 		case given != present && (found.item.Exists() || given != ""):
-			return next{}, errConflict
+			return nextState{}, errConflict
 		}
-		return doc.becomes(found.history.next(doc.content, doc.deleted)), nil
+		return doc.toState(found.history.next(doc.content, doc.deleted)), nil
 	}}
 }
 
@@ -232,43 +232,43 @@ func edit(doc sent) update {
 // cluster keeps its content and, if necessary, gives it a new revision that wins on all devices. The
 // incoming revision remains as a conflict on its source. The exception is a stored deletion, which loses
 // to a live document.
-func replicated(doc sent) update {
-	return update{doc.id, doc.size, func(found document) (next, error) {
+func replicated(doc clientDocument) update {
+	return update{doc.id, doc.size, func(found document) (nextState, error) {
 		theirs, ours := doc.revision, found.history
 		switch {
 		case len(theirs.ids) == 0:
-			return next{}, badRequest("Document with new_edits=false has no _rev")
+			return nextState{}, badRequest("Document with new_edits=false has no _rev")
 		case theirs.generation > maxGeneration:
-			return next{}, badRequest("Revision %s exceeds the maximum generation, %d", theirs.revision(), maxGeneration)
+			return nextState{}, badRequest("Revision %s exceeds the maximum generation, %d", theirs.revision(), maxGeneration)
 		case ours.has(theirs):
-			return next{}, nil
+			return nextState{}, nil
 		case len(ours.ids) == 0 || theirs.has(ours) || found.deleted() && !doc.deleted:
-			return doc.becomes(theirs.onto(ours)), nil
+			return doc.toState(theirs.onto(ours)), nil
 		case found.deleted() || doc.deleted || !theirs.beats(ours):
-			return next{}, nil
+			return nextState{}, nil
 		}
-		return next{history: ours.extend(theirs.generation+1, theirs.revision()), becomes: same}, nil
+		return nextState{history: ours.extend(theirs.generation+1, theirs.revision()), effect: contentUnchanged}, nil
 	}}
 }
 
 // record returns the update that stores the derived history of a document changed outside this package.
 // It must precede replication, so that later revisions descend from the replicated one.
 func record(id string) update {
-	return update{id, historyBytes, func(found document) (next, error) {
+	return update{id, historyBytes, func(found document) (nextState, error) {
 		if found.recorded || !found.item.Exists() {
-			return next{}, nil
+			return nextState{}, nil
 		}
-		return next{history: found.history, becomes: same}, nil
+		return nextState{history: found.history, effect: contentUnchanged}, nil
 	}}
 }
 
-// bury returns the update that writes a tombstone for a document that was deleted outside this package
+// writeTombstone returns the update that writes a tombstone for a document that was deleted outside this package
 // after tree revision since.
-func bury(gone document, since uint64) update {
-	return update{gone.id, historyBytes, func(found document) (next, error) {
+func writeTombstone(gone document, since uint64) update {
+	return update{gone.id, historyBytes, func(found document) (nextState, error) {
 		if found.item.Exists() || found.changed > since {
-			return next{}, nil
+			return nextState{}, nil
 		}
-		return next{history: gone.history.next(tree.Value{}, true), becomes: deleted}, nil
+		return nextState{history: gone.history.next(tree.Value{}, true), effect: deleted}, nil
 	}}
 }

@@ -16,8 +16,8 @@ import (
 // limit of one command.
 const maxParties = 1000
 
-// metTTLs is how many TTLs a release marker is kept for a disconnected party.
-const metTTLs = 4
+// releaseMarkerTTLs is how many TTLs a release marker is kept for a disconnected party.
+const releaseMarkerTTLs = 4
 
 // Barrier blocks callers until n of them are waiting, then releases those n
 // together. It is reusable: later callers form the next group. A party that gives
@@ -65,7 +65,7 @@ func (b *Barrier) Wait(ctx context.Context) error {
 	key := rand.Text()
 	for {
 		met, err := b.arrive(ctx, key)
-		if again := errors.Is(err, ErrLost) || passing(ctx, b.ttl, &err); met || !again {
+		if again := errors.Is(err, ErrLost) || shouldRetry(ctx, b.ttl, &err); met || !again {
 			return wrap("barrier", b.path, err)
 		}
 	}
@@ -79,11 +79,11 @@ func (b *Barrier) arrive(ctx context.Context, key string) (met bool, err error) 
 		}
 		return b.enter(tx, key)
 	}
-	place, err := takeBy(ctx, b.node, b.waiting.Child(key), b.ttl, transact(b.node, run))
+	place, err := acquireLeaseWith(ctx, b.node, b.waiting.Child(key), b.ttl, transact(b.node, run))
 	if err != nil {
 		return false, err
 	}
-	place.keep()
+	place.startRefresh()
 	return b.await(ctx, place, key)
 }
 
@@ -95,10 +95,10 @@ func (b *Barrier) enter(tx *cluster.Tx, key string) error {
 		own := b.waiting.Child(key)
 		return tx.Do(slices.Concat([]cluster.Op{cluster.Delete(own)}, leased(own, true, b.ttl), deleteWhenEmpty(b.waiting, b.path))...)
 	}
-	ops := leased(b.met.Child(key), true, metTTLs*b.ttl)
+	ops := leased(b.met.Child(key), true, releaseMarkerTTLs*b.ttl)
 	for _, other := range keys[:b.n-1] {
 		ops = append(ops, cluster.Remove(b.waiting.Child(other)))
-		ops = append(ops, leased(b.met.Child(other), true, metTTLs*b.ttl)...)
+		ops = append(ops, leased(b.met.Child(other), true, releaseMarkerTTLs*b.ttl)...)
 	}
 	ops = append(ops, cluster.Delete(b.waiting.Child(key)))
 	return tx.Do(append(ops, deleteWhenEmpty(b.met, b.path)...)...)
@@ -106,7 +106,7 @@ func (b *Barrier) enter(tx *cluster.Tx, key string) error {
 
 // await waits until the barrier releases the party.
 func (b *Barrier) await(ctx context.Context, place *lease, key string) (met bool, err error) {
-	wait, stop := both(ctx, place.ctx)
+	wait, stop := mergeContexts(ctx, place.ctx)
 	defer stop()
 	for event, failed := range b.node.Watch(wait, tree.Subtree(b.met.Child(key))) {
 		if met, err = event.Exists, failed; met || err != nil {
@@ -114,7 +114,7 @@ func (b *Barrier) await(ctx context.Context, place *lease, key string) (met bool
 		}
 	}
 	_, late := b.node.Tree().Get(b.met.Child(key))
-	place.quit()
+	place.stopRefresh()
 	if met || late {
 		go withdrawMet(b.node, b.met.Child(key), b.ttl)
 		return true, nil

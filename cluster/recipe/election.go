@@ -12,7 +12,7 @@ import (
 // lead in the order in which they campaigned, each until it resigns or loses its
 // lease. The elected leader is unrelated to the Raft leader. An Election is safe
 // for concurrent use.
-type Election struct{ line line }
+type Election struct{ queue waitQueue }
 
 // Leader describes the leader of an [Election]. The zero value means no leader.
 type Leader struct {
@@ -27,8 +27,8 @@ type Leader struct {
 // token, context and write condition.
 type Leadership struct{ *Held }
 
-// resignTime bounds the wait for a resignation on exit. If the resignation fails, the lease expires.
-const resignTime = time.Second
+// resignTimeout bounds the wait for a resignation on exit. If the resignation fails, the lease expires.
+const resignTimeout = time.Second
 
 // NewElection returns the election stored at path, which must not be used for
 // anything else. If the leader crashes, the next candidate takes over after about
@@ -37,7 +37,7 @@ const resignTime = time.Second
 // NewElection does not contact the cluster. It returns an error if node is nil,
 // path is empty or invalid, or ttl is below [MinTTL].
 func NewElection(node Node, path tree.Path, ttl time.Duration) (*Election, error) {
-	l, err := newLine(node, path, ttl, "campaign")
+	l, err := newWaitQueue(node, path, ttl, "campaign")
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +48,7 @@ func NewElection(node Node, path tree.Path, ttl time.Duration) (*Election, error
 // identifies the candidate to observers, for example by name or address. ctx bounds
 // only the wait, not the leadership. Retries and errors are those of [Mutex.Lock].
 func (e *Election) Campaign(ctx context.Context, value any) (*Leadership, error) {
-	held, err := e.line.enter(ctx, value, (&Mutex{e.line}).first)
+	held, err := e.queue.enter(ctx, value, (&Mutex{e.queue}).first)
 	if err != nil {
 		return nil, err
 	}
@@ -60,16 +60,16 @@ func (e *Election) Campaign(ctx context.Context, value any) (*Leadership, error)
 // leadership had already ended. After any other error it is safe to call Resign
 // again.
 func (l *Leadership) Resign(ctx context.Context) error {
-	return wrap("resign", l.lease.path, l.lease.end(ctx, "resign"))
+	return wrap("resign", l.lease.path, l.lease.release(ctx, "resign"))
 }
 
 // Leader returns the current leader; ok is false if there is none. It performs a
 // linearizable read and returns that read's errors. The leader may have changed by
 // the time the call returns.
 func (e *Election) Leader(ctx context.Context) (leader Leader, ok bool, err error) {
-	now, err := e.line.node.Read(ctx)
+	now, err := e.queue.node.Read(ctx)
 	if err != nil {
-		return Leader{}, false, wrap("leader", e.line.path, err)
+		return Leader{}, false, wrap("leader", e.queue.path, err)
 	}
 	leader, ok = e.leaderIn(now)
 	return leader, ok, nil
@@ -77,7 +77,7 @@ func (e *Election) Leader(ctx context.Context) (leader Leader, ok bool, err erro
 
 // leaderIn returns the leader according to t.
 func (e *Election) leaderIn(t *tree.Tree) (Leader, bool) {
-	places := e.line.all(t)
+	places := e.queue.all(t)
 	if len(places) == 0 {
 		return Leader{}, false
 	}
@@ -92,12 +92,12 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
 		var last Leader
 		first := true
-		for _, err := range e.line.node.Watch(ctx, e.line.watchAll()) {
+		for _, err := range e.queue.node.Watch(ctx, e.queue.watchAll()) {
 			if err != nil {
-				yield(Leader{}, wrap("observe", e.line.path, err))
+				yield(Leader{}, wrap("observe", e.queue.path, err))
 				return
 			}
-			now, _ := e.leaderIn(e.line.node.Tree())
+			now, _ := e.leaderIn(e.queue.node.Tree())
 			if (first || now.Token != last.Token) && !yield(now, nil) {
 				return
 			}
@@ -135,7 +135,7 @@ func (l *Leadership) run(
 	ctx context.Context, run func(ctx context.Context, token uint64) error,
 ) (over bool, err error) {
 	defer l.leave(ctx) // even if run panics
-	work, stop := both(ctx, l.Context())
+	work, stop := mergeContexts(ctx, l.Context())
 	defer stop()
 	err = run(work, l.Token())
 	switch {
@@ -147,9 +147,9 @@ func (l *Leadership) run(
 	return true, err
 }
 
-// leave resigns, even if ctx is cancelled, and waits at most resignTime.
+// leave resigns, even if ctx is cancelled, and waits at most resignTimeout.
 func (l *Leadership) leave(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), resignTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), resignTimeout)
 	defer cancel()
 	_ = l.Resign(ctx)
 }

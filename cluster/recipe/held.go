@@ -45,7 +45,7 @@ func (h *Held) Context() context.Context { return heldContext{h.lease.ctx, h.lea
 // After any other error, including [cluster.ErrOutcomeUnknown], it is safe to call
 // Unlock again. Otherwise the lock is released when its lease expires.
 func (h *Held) Unlock(ctx context.Context) error {
-	return wrap("unlock", h.lease.path, h.lease.end(ctx, "unlock"))
+	return wrap("unlock", h.lease.path, h.lease.release(ctx, "unlock"))
 }
 
 // heldContext is a lease's context. Its Err method checks the deadline first.

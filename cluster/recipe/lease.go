@@ -18,28 +18,28 @@ type lease struct {
 	path tree.Path
 	// token is the revision that created the item.
 	token uint64
-	// kept is closed when no goroutine refreshes the lease any longer.
-	kept chan struct{}
+	// refreshDone is closed when no goroutine refreshes the lease any longer.
+	refreshDone chan struct{}
 
 	mu struct {
 		sync.Mutex
 		// doubt is the last release attempt, if its outcome is unknown.
-		doubt *doubt
+		doubt *pendingRelease
 	}
 }
 
-// doubt identifies a release whose outcome is unknown. how is the kind of release, such as "ack".
-type doubt struct {
+// pendingRelease identifies a release whose outcome is unknown. how is the kind of release, such as "ack".
+type pendingRelease struct {
 	id  cluster.WriteID
 	how string
 }
 
-// take atomically inserts a leased item and applies more. It does not start refreshing the lease; see
+// acquireLease atomically inserts a leased item and applies more. It does not start refreshing the lease; see
 // keep. If take fails, any item that it created is deleted or expires within ttl.
-func take(
+func acquireLease(
 	ctx context.Context, node Node, path tree.Path, value any, ttl time.Duration, more ...cluster.Op,
 ) (*lease, error) {
-	return takeBy(ctx, node, path, ttl, func(ctx context.Context) (cluster.Result, error) {
+	return acquireLeaseWith(ctx, node, path, ttl, func(ctx context.Context) (cluster.Result, error) {
 		return node.Apply(ctx, append(leased(path, value, ttl), more...)...)
 	})
 }
@@ -67,8 +67,8 @@ func transact(node Node, run func(tx *cluster.Tx) error) write {
 	return func(ctx context.Context) (cluster.Result, error) { return node.Transact(ctx, run) }
 }
 
-// takeBy is like take, but uses a custom write, which must include the operations from leased.
-func takeBy(
+// acquireLeaseWith is like take, but uses a custom write, which must include the operations from leased.
+func acquireLeaseWith(
 	ctx context.Context, node Node, path tree.Path, ttl time.Duration, write write,
 ) (*lease, error) {
 	sent := time.Now()
@@ -83,24 +83,24 @@ func takeBy(
 	term := NewTerm(context.WithoutCancel(ctx), ttl, sent, func() error {
 		return fmt.Errorf("%w: not refreshed before its deadline", ErrLost)
 	})
-	l := &lease{Term: term, node: node, path: path, token: result.Revision, kept: make(chan struct{})}
+	l := &lease{Term: term, node: node, path: path, token: result.Revision, refreshDone: make(chan struct{})}
 	return l, nil
 }
 
-// keep starts a goroutine that refreshes the lease until it is released or lost.
-func (l *lease) keep() { go l.refreshes() }
+// startRefresh starts a goroutine that refreshes the lease until it is released or lost.
+func (l *lease) startRefresh() { go l.refreshLoop() }
 
-// unkept marks the lease as not refreshed in the background. Call either keep or unkept, once.
-func (l *lease) unkept() { close(l.kept) }
+// skipRefresh marks the lease as not refreshed in the background. Call either keep or unkept, once.
+func (l *lease) skipRefresh() { close(l.refreshDone) }
 
-func (l *lease) refreshes() {
-	defer close(l.kept)
+func (l *lease) refreshLoop() {
+	defer close(l.refreshDone)
 	for pause := l.ttl / RefreshesPerTTL; l.pause(pause); {
 		err := l.extend(l.ctx)
 		switch {
 		case err == nil:
 			pause = l.ttl / RefreshesPerTTL
-		case refused(err), errors.Is(err, cluster.ErrClosed):
+		case rejected(err), errors.Is(err, cluster.ErrClosed):
 			l.lose(err)
 		default:
 			pause = l.ttl / RetriesPerTTL // retry until the lease's deadline
@@ -137,24 +137,24 @@ func (l *lease) held() cluster.Condition { return cluster.Held(l.path, l.token) 
 // lose marks the lease as lost, because the cluster has deleted it or the node has stopped.
 func (l *lease) lose(cause error) { l.End(fmt.Errorf("%w: %w", ErrLost, cause)) }
 
-// quit ends the lease locally and waits for the refresh goroutine to exit.
-func (l *lease) quit() {
+// stopRefresh ends the lease locally and waits for the refresh goroutine to exit.
+func (l *lease) stopRefresh() {
 	l.End(nil)
-	<-l.kept
+	<-l.refreshDone
 }
 
-// end calls quit, then atomically deletes the item and applies ops. It returns ErrLost if the item is no
+// release calls quit, then atomically deletes the item and applies ops. It returns ErrLost if the item is no
 // longer held. After an error it may be called again with the same how.
-func (l *lease) end(ctx context.Context, how string, ops ...cluster.Op) error {
-	l.quit()
+func (l *lease) release(ctx context.Context, how string, ops ...cluster.Op) error {
+	l.stopRefresh()
 	if done, err := l.resolve(ctx, how); done {
 		return err
 	}
 	_, err := l.node.Apply(ctx, append(ops, cluster.Remove(l.path).If(l.held()))...)
 	if unknown, ok := errors.AsType[*cluster.UnknownOutcome](err); ok {
-		l.setDoubt(&doubt{unknown.ID, how})
+		l.setPendingRelease(&pendingRelease{unknown.ID, how})
 	}
-	if at, ok := errors.AsType[*cluster.Error](err); ok && refused(err) && at.Path.Equal(l.path) {
+	if at, ok := errors.AsType[*cluster.Error](err); ok && rejected(err) && at.Path.Equal(l.path) {
 		return fmt.Errorf("%w: %w", ErrLost, err)
 	}
 	return err
@@ -176,11 +176,11 @@ func (l *lease) resolve(ctx context.Context, how string) (done bool, err error) 
 	case err == nil, errors.Is(err, cluster.ErrOutcomeUnknown):
 		return true, err
 	}
-	l.setDoubt(nil)
+	l.setPendingRelease(nil)
 	return false, nil
 }
 
-func (l *lease) setDoubt(d *doubt) {
+func (l *lease) setPendingRelease(d *pendingRelease) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.doubt = d
@@ -188,7 +188,7 @@ func (l *lease) setDoubt(d *doubt) {
 
 // abandon ends the lease locally and deletes its item in the background.
 func (l *lease) abandon() {
-	l.quit()
+	l.stopRefresh()
 	go withdraw(l.node, l.path, l.ttl, l.token)
 }
 

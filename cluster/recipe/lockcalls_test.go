@@ -77,9 +77,9 @@ func TestLockWithUnknownOutcome(t *testing.T) {
 	})
 }
 
-// TestCallThatEndsBetweenTwoAttemptsTellsWhy checks that the error includes the context's cause, and not
+// TestCancellationBetweenRetriesReportsItsCause checks that the error includes the context's cause, and not
 // only ErrNoLeader.
-func TestCallThatEndsBetweenTwoAttemptsTellsWhy(t *testing.T) {
+func TestCancellationBetweenRetriesReportsItsCause(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		id := c.Followers()[0]
 		c.Partition(id)

@@ -16,16 +16,16 @@ import (
 // [Membership.Leave] is called, another instance joins with the same name, or the
 // node stops. It is safe for concurrent use.
 type Membership struct {
-	directory *Members
-	path      tree.Path
+	registry *Members
+	path     tree.Path
 	// owner is a random ID that distinguishes this entry from others with the same name.
 	owner string
 	// data holds the current data. Receiving from it locks the entry for writing.
 	data   chan tree.Value
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-	// kept is closed when the refresh goroutine has exited.
-	kept chan struct{}
+	// refreshDone is closed when the refresh goroutine has exited.
+	refreshDone chan struct{}
 }
 
 // Join registers this instance under name, with data such as its address. It blocks
@@ -45,12 +45,12 @@ func (m *Members) Join(ctx context.Context, name string, data any) (*Membership,
 		return nil, wrap("join", path, err)
 	}
 	s := &Membership{
-		directory: m, path: path, owner: rand.Text(),
-		data: make(chan tree.Value, 1), kept: make(chan struct{}),
+		registry: m, path: path, owner: rand.Text(),
+		data: make(chan tree.Value, 1), refreshDone: make(chan struct{}),
 	}
 	ops := append([]cluster.Op{cluster.Delete(path)}, s.entry(value)...)
 	_, err = m.node.Apply(ctx, ops...)
-	for passing(ctx, m.ttl, &err) {
+	for shouldRetry(ctx, m.ttl, &err) {
 		_, err = m.node.Apply(ctx, ops...)
 	}
 	if unknown, ok := errors.AsType[*cluster.UnknownOutcome](err); ok {
@@ -61,14 +61,14 @@ func (m *Members) Join(ctx context.Context, name string, data any) (*Membership,
 	}
 	s.data <- value
 	s.ctx, s.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
-	go s.keep()
+	go s.refreshLoop()
 	return s, nil
 }
 
 // entry returns the operations that create the entry.
 func (s *Membership) entry(data tree.Value) []cluster.Op {
-	ops := leased(s.path, map[string]any{"owner": s.owner, "data": data}, s.directory.ttl)
-	return append(ops, cluster.DeleteWhenEmpty(s.directory.path))
+	ops := leased(s.path, map[string]any{"owner": s.owner, "data": data}, s.registry.ttl)
+	return append(ops, cluster.DeleteWhenEmpty(s.registry.path))
 }
 
 // own returns the condition that the entry exists and belongs to this registration.
@@ -109,10 +109,10 @@ func (s *Membership) write(ctx context.Context, data *tree.Value) error {
 	if data != nil {
 		last = *data
 	}
-	_, err := s.directory.node.Apply(ctx, cluster.Replace(s.path.Child("data"), last),
-		cluster.Expire(s.path, s.directory.ttl).If(s.own()))
+	_, err := s.registry.node.Apply(ctx, cluster.Replace(s.path.Child("data"), last),
+		cluster.Expire(s.path, s.registry.ttl).If(s.own()))
 	if errors.Is(err, cluster.ErrNotFound) {
-		_, err = s.directory.node.Apply(ctx, s.entry(last)...)
+		_, err = s.registry.node.Apply(ctx, s.entry(last)...)
 	}
 	if errors.Is(err, cluster.ErrConflict) || errors.Is(err, cluster.ErrExists) {
 		err = fmt.Errorf("%w: %w", ErrReplaced, err)
@@ -121,22 +121,22 @@ func (s *Membership) write(ctx context.Context, data *tree.Value) error {
 	return err
 }
 
-// keep refreshes the entry until Leave is called, the entry is replaced, or the node is closed.
-func (s *Membership) keep() {
-	defer close(s.kept)
-	timer := time.NewTimer(s.directory.ttl / RefreshesPerTTL)
+// refreshLoop refreshes the entry until Leave is called, the entry is replaced, or the node is closed.
+func (s *Membership) refreshLoop() {
+	defer close(s.refreshDone)
+	timer := time.NewTimer(s.registry.ttl / RefreshesPerTTL)
 	defer timer.Stop()
 	for {
 		select {
 		case <-timer.C:
-		case <-s.directory.node.Done():
+		case <-s.registry.node.Done():
 			s.cancel(cluster.ErrClosed)
 		case <-s.ctx.Done():
 			return
 		}
-		pause := s.directory.ttl / RefreshesPerTTL
+		pause := s.registry.ttl / RefreshesPerTTL
 		if err := s.write(s.ctx, nil); err != nil {
-			pause = s.directory.ttl / RetriesPerTTL
+			pause = s.registry.ttl / RetriesPerTTL
 		}
 		timer.Reset(pause)
 	}
@@ -147,9 +147,9 @@ func (s *Membership) keep() {
 // done. If it fails, the entry expires with its lease. Leave is idempotent.
 func (s *Membership) Leave(ctx context.Context) error {
 	s.cancel(nil)
-	<-s.kept
-	_, err := s.directory.node.Apply(ctx, cluster.Remove(s.path).If(s.own()))
-	if refused(err) {
+	<-s.refreshDone
+	_, err := s.registry.node.Apply(ctx, cluster.Remove(s.path).If(s.own()))
+	if rejected(err) {
 		return nil
 	}
 	return wrap("leave", s.path, err)

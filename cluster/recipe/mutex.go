@@ -12,7 +12,7 @@ import (
 // Mutex is a distributed lock. Waiters acquire it in FIFO order. All Mutex values
 // with the same path refer to the same lock. It is not reentrant: a second Lock by
 // the holder waits like any other. It is safe for concurrent use.
-type Mutex struct{ line line }
+type Mutex struct{ queue waitQueue }
 
 // NewMutex returns the lock stored at path, which must not be used for anything
 // else. If a holder crashes, the lock is released after about ttl; zero means
@@ -21,7 +21,7 @@ type Mutex struct{ line line }
 // NewMutex does not contact the cluster. It returns an error if node is nil, path
 // is empty or invalid, or ttl is below [MinTTL].
 func NewMutex(node Node, path tree.Path, ttl time.Duration) (*Mutex, error) {
-	l, err := newLine(node, path, ttl, "lock")
+	l, err := newWaitQueue(node, path, ttl, "lock")
 	if err != nil {
 		return nil, err
 	}
@@ -39,16 +39,16 @@ func NewMutex(node Node, path tree.Path, ttl time.Duration) (*Mutex, error) {
 // [cluster.ErrOutcomeUnknown], the caller does not hold the lock. Its queue entry
 // is removed in the background or expires.
 func (m *Mutex) Lock(ctx context.Context) (*Held, error) {
-	return m.line.enter(ctx, true, m.first)
+	return m.queue.enter(ctx, true, m.first)
 }
 
 // first admits the waiter at the head of the queue. Every other waiter watches only its predecessor, so a
 // release wakes one waiter.
-func (m *Mutex) first(before []place) (tree.Query, bool) {
+func (m *Mutex) first(before []queueEntry) (tree.Query, bool) {
 	if len(before) == 0 {
 		return tree.Query{}, false
 	}
-	return m.line.watch(before[len(before)-1]), true
+	return m.queue.watch(before[len(before)-1]), true
 }
 
 // TryLock acquires the lock if it is free and has no waiters, and otherwise returns
@@ -56,7 +56,7 @@ func (m *Mutex) first(before []place) (tree.Query, bool) {
 // wait for another holder. Unlike [Mutex.Lock], it does not retry after
 // [cluster.ErrNoLeader] or [cluster.ErrBusy].
 func (m *Mutex) TryLock(ctx context.Context) (*Held, error) {
-	l := m.line
+	l := m.queue
 	path := l.path.Child(rand.Text())
 	run := func(tx *cluster.Tx) error {
 		if len(tx.Keys(l.path)) > 0 {
@@ -64,10 +64,10 @@ func (m *Mutex) TryLock(ctx context.Context) (*Held, error) {
 		}
 		return tx.Do(append(leased(path, true, l.ttl), l.cleanup...)...)
 	}
-	taken, err := takeBy(ctx, l.node, path, l.ttl, transact(l.node, run))
+	taken, err := acquireLeaseWith(ctx, l.node, path, l.ttl, transact(l.node, run))
 	if err != nil {
 		return nil, wrap("try lock", l.path, err)
 	}
-	taken.keep()
+	taken.startRefresh()
 	return &Held{taken}, nil
 }

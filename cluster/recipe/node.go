@@ -75,17 +75,17 @@ func validateLeased(node Node, path tree.Path, ttl time.Duration) (time.Duration
 	return ttl, validate(node, path)
 }
 
-// refused reports whether the state machine rejected a write because of an item's presence, absence or a
+// rejected reports whether the state machine rejected a write because of an item's presence, absence or a
 // failed condition.
-func refused(err error) bool {
+func rejected(err error) bool {
 	return errors.Is(err, cluster.ErrExists) || errors.Is(err, cluster.ErrNotFound) ||
 		errors.Is(err, cluster.ErrConflict)
 }
 
-// passing reports whether *err is transient (ErrNoLeader or ErrBusy, so nothing was written) and the
+// shouldRetry reports whether *err is transient (ErrNoLeader or ErrBusy, so nothing was written) and the
 // caller should retry. It backs off before returning true. If ctx is done by then, it adds the cause to
 // *err and returns false.
-func passing(ctx context.Context, ttl time.Duration, err *error) bool {
+func shouldRetry(ctx context.Context, ttl time.Duration, err *error) bool {
 	if !errors.Is(*err, cluster.ErrNoLeader) && !errors.Is(*err, cluster.ErrBusy) {
 		return false
 	}
@@ -107,9 +107,9 @@ func wait(ctx context.Context, d time.Duration) {
 	}
 }
 
-// both returns a context that has ctx's values and is cancelled when ctx or other is, with the cause of
+// mergeContexts returns a context that has ctx's values and is cancelled when ctx or other is, with the cause of
 // whichever was first.
-func both(ctx, other context.Context) (context.Context, context.CancelFunc) {
+func mergeContexts(ctx, other context.Context) (context.Context, context.CancelFunc) {
 	merged, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(other, func() { cancel(context.Cause(other)) })
 	return merged, func() {

@@ -99,7 +99,7 @@ func (q *Queue) Put(ctx context.Context, value any, ops ...cluster.Op) (key stri
 func (q *Queue) Take(ctx context.Context) (*Task, error) {
 	for {
 		task, err := q.takeAny(ctx)
-		if passing(ctx, q.ttl, &err) {
+		if shouldRetry(ctx, q.ttl, &err) {
 			continue
 		}
 		if task != nil || err != nil {
@@ -128,7 +128,7 @@ func (q *Queue) takeAny(ctx context.Context) (*Task, error) {
 			return nil, nil
 		}
 		task, err := q.take(ctx, free[rand.IntN(len(free))])
-		if task != nil || err != nil && !refused(err) {
+		if task != nil || err != nil && !rejected(err) {
 			return task, err
 		}
 	}
@@ -163,12 +163,12 @@ func (q *Queue) take(ctx context.Context, item tree.Item) (*Task, error) {
 		return nil, err
 	}
 	var err error
-	task.lease, err = take(ctx, q.node, q.taken.Child(task.key), true, q.ttl,
+	task.lease, err = acquireLease(ctx, q.node, q.taken.Child(task.key), true, q.ttl,
 		cluster.Add(counter, 1).If(same), cluster.DeleteWhenEmpty(q.taken))
 	if err != nil {
 		return nil, err
 	}
-	task.lease.unkept() // a hung worker must lose the task
+	task.lease.skipRefresh() // a hung worker must lose the task
 	task.deliveries++
 	return task, nil
 }

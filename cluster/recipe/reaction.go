@@ -41,18 +41,18 @@ type Reaction struct {
 // reconcile against it.
 type Change struct {
 	cluster.Event
-	leads *Leadership
+	leadership *Leadership
 }
 
 // Token returns the active instance's fencing token. It stays the same until the
 // instance loses its lease or stops, and is greater than that of every previously
 // active instance.
-func (c Change) Token() uint64 { return c.leads.Token() }
+func (c Change) Token() uint64 { return c.leadership.Token() }
 
 // Condition returns a write condition that is true while this instance is the
 // active one. Afterwards, a write with the condition fails with
 // [cluster.ErrNotFound] or [cluster.ErrConflict].
-func (c Change) Condition() cluster.Condition { return c.leads.Condition() }
+func (c Change) Condition() cluster.Condition { return c.leadership.Condition() }
 
 // NewReaction returns the reaction to query stored at path, which must not be used
 // for anything else. All instances must pass the same query.
@@ -130,7 +130,7 @@ func (r *Reaction) OnLeader(ctx context.Context, react func(ctx context.Context,
 		if err != nil {
 			return err
 		}
-		s := &shift{Reaction: r, leads: leads, react: react}
+		s := &reactionRun{Reaction: r, leadership: leads, react: react}
 		err = s.run(ctx)
 		if ctx.Err() != nil {
 			err = context.Cause(ctx)

@@ -106,9 +106,9 @@ func order(t *testing.T, node *cluster.Node, n int) uint64 {
 	return must(node.Set(within(t, time.Minute), ordersPath, n))(t)
 }
 
-// TestReactionGoesOnWhereTheLastOneStopped checks that the first instance gets the current result, and
+// TestReactionResumesFromTheCursor checks that the first instance gets the current result, and
 // that each successor gets every later change, even after a period with no instance.
-func TestReactionGoesOnWhereTheLastOneStopped(t *testing.T) {
+func TestReactionResumesFromTheCursor(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		var r recorder
 		order(t, c.Node("c"), 1)
@@ -142,9 +142,9 @@ func TestReactionGoesOnWhereTheLastOneStopped(t *testing.T) {
 	})
 }
 
-// TestReactionGoesOnElsewhereAfterACrash expects failover after about one TTL. Changes after the stored
+// TestReactionFailsOverAfterACrash expects failover after about one TTL. Changes after the stored
 // cursor are redelivered, but none that was handled more than 1 s before the last change.
-func TestReactionGoesOnElsewhereAfterACrash(t *testing.T) {
+func TestReactionFailsOverAfterACrash(t *testing.T) {
 	for _, leader := range []bool{false, true} {
 		clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 			var r recorder
@@ -184,8 +184,8 @@ func TestReactionGoesOnElsewhereAfterACrash(t *testing.T) {
 	}
 }
 
-// TestReactionBoundsWhatIsHandedAgain checks that the cursor is stored every 64 changes in a burst.
-func TestReactionBoundsWhatIsHandedAgain(t *testing.T) {
+// TestReactionBoundsRedelivery checks that the cursor is stored every 64 changes in a burst.
+func TestReactionBoundsRedelivery(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		var r recorder
 		crash, other := c.Followers()[0], c.Leader()
@@ -370,9 +370,9 @@ func TestDeposedReactionMovesNoCursor(t *testing.T) {
 	})
 }
 
-// TestReactionBeginsAnewFromTheWhole expects a Reset event after all nodes restart from snapshots that
+// TestReactionResetsAfterCompaction expects a Reset event after all nodes restart from snapshots that
 // are newer than the cursor.
-func TestReactionBeginsAnewFromTheWhole(t *testing.T) {
+func TestReactionResetsAfterCompaction(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		var r recorder
 		first := react(t, c, "a", r.on("a"))
@@ -432,8 +432,8 @@ func TestReactionKeepsUpWithTheTree(t *testing.T) {
 	})
 }
 
-// TestReactionRefusesWhatCannotBe checks the errors for invalid use.
-func TestReactionRefusesWhatCannotBe(t *testing.T) {
+// TestReactionRejectsInvalidUse checks the errors for invalid use.
+func TestReactionRejectsInvalidUse(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		node := c.Node("a")
 		for _, test := range []struct {

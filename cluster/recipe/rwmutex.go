@@ -11,7 +11,7 @@ import (
 // Readers and writers share one FIFO queue, so neither can starve. It is not
 // reentrant or upgradable: a reader that calls Lock waits for its own read lock.
 // Leases and fencing work as for [Mutex]. It is safe for concurrent use.
-type RWMutex struct{ line line }
+type RWMutex struct{ queue waitQueue }
 
 // Values of the queue's entries.
 const (
@@ -26,7 +26,7 @@ const (
 // NewRWMutex does not contact the cluster. It returns an error if node is nil, path
 // is empty or invalid, or ttl is below [MinTTL].
 func NewRWMutex(node Node, path tree.Path, ttl time.Duration) (*RWMutex, error) {
-	l, err := newLine(node, path, ttl, "lock")
+	l, err := newWaitQueue(node, path, ttl, "lock")
 	if err != nil {
 		return nil, err
 	}
@@ -36,29 +36,29 @@ func NewRWMutex(node Node, path tree.Path, ttl time.Duration) (*RWMutex, error) 
 // Lock blocks until it acquires the write lock or ctx is done. Release the lock
 // with [Held.Unlock]. Retries and errors are those of [Mutex.Lock].
 func (m *RWMutex) Lock(ctx context.Context) (*Held, error) {
-	return m.line.enter(ctx, writing, m.alone)
+	return m.queue.enter(ctx, writing, m.alone)
 }
 
 // RLock blocks until it acquires a read lock or ctx is done. It waits for every
 // writer that queued earlier, and its token is greater than theirs. Release the
 // lock with [Held.Unlock]. Retries and errors are those of [Mutex.Lock].
 func (m *RWMutex) RLock(ctx context.Context) (*Held, error) {
-	return m.line.enter(ctx, reading, m.withReaders)
+	return m.queue.enter(ctx, reading, m.withReaders)
 }
 
-func (m *RWMutex) alone(before []place) (tree.Query, bool) {
+func (m *RWMutex) alone(before []queueEntry) (tree.Query, bool) {
 	if len(before) == 0 {
 		return tree.Query{}, false
 	}
-	return m.line.watch(before[len(before)-1]), true
+	return m.queue.watch(before[len(before)-1]), true
 }
 
 // withReaders admits a reader that has no writer ahead of it. It watches only the nearest writer, because
 // earlier writers acquire the lock before that one.
-func (m *RWMutex) withReaders(before []place) (tree.Query, bool) {
+func (m *RWMutex) withReaders(before []queueEntry) (tree.Query, bool) {
 	for i := len(before) - 1; i >= 0; i-- {
 		if before[i].value.Str() != reading {
-			return m.line.watch(before[i]), true
+			return m.queue.watch(before[i]), true
 		}
 	}
 	return tree.Query{}, false

@@ -15,7 +15,7 @@ import (
 // rescans its local copy of the queue whenever an entry is added or removed. It is
 // safe for concurrent use.
 type Semaphore struct {
-	line  line
+	queue waitQueue
 	limit tree.Path
 	n     int
 }
@@ -31,13 +31,13 @@ func NewSemaphore(node Node, path tree.Path, n int, ttl time.Duration) (*Semapho
 	if n < 1 {
 		return nil, fmt.Errorf("new semaphore %v: %w: %d permits, must be at least 1", path, cluster.ErrInvalid, n)
 	}
-	l, err := newLine(node, path, ttl, "acquire")
+	l, err := newWaitQueue(node, path, ttl, "acquire")
 	if err != nil {
 		return nil, err
 	}
 	l.path = path.Child("line")
 	l.cleanup = deleteWhenEmpty(l.path, path)
-	return &Semaphore{line: l, limit: path.Child("limit"), n: n}, nil
+	return &Semaphore{queue: l, limit: path.Child("limit"), n: n}, nil
 }
 
 // Acquire blocks until it gets a permit or ctx is done. Release the permit with
@@ -49,10 +49,10 @@ func (s *Semaphore) Acquire(ctx context.Context) (*Held, error) {
 		// The limit is stored with the first entry and deleted with the last, so the
 		// local tree may be wrong about it. It is current after the write has failed.
 		store := cluster.Insert(s.limit, s.n)
-		if _, ok := s.line.node.Tree().Get(s.limit); ok {
+		if _, ok := s.queue.node.Tree().Get(s.limit); ok {
 			store = cluster.Update(s.limit, s.n).If(cluster.Equals(s.limit, s.n))
 		}
-		held, err := s.line.enter(ctx, true, s.free, store, cluster.KeepWhile(s.limit, s.line.path))
+		held, err := s.queue.enter(ctx, true, s.free, store, cluster.KeepWhile(s.limit, s.queue.path))
 		failed, ok := errors.AsType[*cluster.Error](err)
 		stale := errors.Is(err, cluster.ErrExists) || errors.Is(err, cluster.ErrNotFound)
 		if !ok || !stale || !failed.Path.Equal(s.limit) {
@@ -61,6 +61,6 @@ func (s *Semaphore) Acquire(ctx context.Context) (*Held, error) {
 	}
 }
 
-func (s *Semaphore) free(before []place) (tree.Query, bool) {
-	return s.line.watchAll(), len(before) >= s.n
+func (s *Semaphore) free(before []queueEntry) (tree.Query, bool) {
+	return s.queue.watchAll(), len(before) >= s.n
 }

@@ -10,7 +10,7 @@ import (
 	"example.com/gstate/cluster/recipe"
 )
 
-func TestPlacesOfASemaphoreAreGivenInOrder(t *testing.T) {
+func TestPermitsAreGrantedInOrder(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		ctx := within(t, time.Hour)
 		acquire := func(id string) *recipe.Held {

@@ -60,7 +60,7 @@ func (t *Task) Extend(ctx context.Context) error {
 		return wrap("extend", t.queue.path, fmt.Errorf("%w: %w", ErrLost, context.Cause(t.lease.ctx)))
 	}
 	err := t.lease.extend(ctx)
-	if refused(err) {
+	if rejected(err) {
 		t.lease.lose(err)
 		err = fmt.Errorf("%w: %w", ErrLost, err)
 	}
@@ -77,7 +77,7 @@ func (t *Task) Extend(ctx context.Context) error {
 // Ack again with the same ops.
 func (t *Task) Ack(ctx context.Context, ops ...cluster.Op) error {
 	all := append([]cluster.Op{cluster.Remove(t.queue.tasks.Child(t.key))}, ops...)
-	return wrap("ack", t.queue.path, t.lease.end(ctx, "ack", all...))
+	return wrap("ack", t.queue.path, t.lease.release(ctx, "ack", all...))
 }
 
 // Nack cancels the task's context and makes the task available again immediately.
@@ -85,5 +85,5 @@ func (t *Task) Ack(ctx context.Context, ops ...cluster.Op) error {
 // write is committed or ctx is done. It returns [ErrLost] if the worker no longer
 // owns the task. After any other error it is safe to call Nack again.
 func (t *Task) Nack(ctx context.Context) error {
-	return wrap("nack", t.queue.path, t.lease.end(ctx, "nack"))
+	return wrap("nack", t.queue.path, t.lease.release(ctx, "nack"))
 }

@@ -13,9 +13,9 @@ const (
 	// RetriesPerTTL sets the retry interval: a failed refresh is retried after TTL
 	// / RetriesPerTTL.
 	RetriesPerTTL = 20
-	// marginOfTTL sets the safety margin, TTL / marginOfTTL, that a holder does not rely on. It covers
+	// marginDivisor sets the safety margin, TTL / marginDivisor, that a holder does not rely on. It covers
 	// clock drift and the time a program needs to notice that its context is cancelled.
-	marginOfTTL = 5
+	marginDivisor = 5
 )
 
 // Term tracks a lease's deadline on the holder's monotonic clock. It is unrelated
@@ -55,7 +55,7 @@ func NewTerm(ctx context.Context, ttl time.Duration, sent time.Time, late func()
 
 // Reliable returns the part of a lease's ttl that its holder may rely on: four
 // fifths. The rest is a margin for clock drift and for the holder to stop its work.
-func Reliable(ttl time.Duration) time.Duration { return ttl - ttl/marginOfTTL }
+func Reliable(ttl time.Duration) time.Duration { return ttl - ttl/marginDivisor }
 
 // Context returns a context that is canceled when the deadline passes, [Term.End]
 // is called, or the context passed to [NewTerm] is done.

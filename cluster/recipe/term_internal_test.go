@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestTermHasEndedAlsoBeforeItsTimerSaysSo simulates a process pause that delays the timer.
-func TestTermHasEndedAlsoBeforeItsTimerSaysSo(t *testing.T) {
+// TestTermExpiresBeforeItsTimerFires simulates a process pause that delays the timer.
+func TestTermExpiresBeforeItsTimerFires(t *testing.T) {
 	late := errors.New("late")
 	term := NewTerm(t.Context(), time.Minute, time.Now(), func() error { return late })
 	defer term.End(nil)

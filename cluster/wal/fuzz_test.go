@@ -19,7 +19,7 @@ func FuzzSegment(f *testing.F) {
 	f.Add(whole[:len(whole)-9])
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, segment []byte) {
-		sound, at := soundBytes(segment), damage(segment)
+		sound, at := validPrefixLen(segment), corruptionOffset(segment)
 		if sound > len(segment) || at > len(segment) {
 			t.Errorf("%d bytes are sound and %d are damaged of %d", sound, at, len(segment))
 		}

@@ -40,10 +40,10 @@ func recoverTail(dir string) error {
 	if err != nil {
 		return err
 	}
-	if at := damage(content); at > 0 {
+	if at := corruptionOffset(content); at > 0 {
 		return fmt.Errorf("%w: %s: corrupt record at byte %d, followed by valid records", cluster.ErrCorrupt, path, at)
 	}
-	return rewrite(path, content[:soundBytes(content)])
+	return rewrite(path, content[:validPrefixLen(content)])
 }
 
 // rewrite writes content back to the start of the file, and syncs the file and its directory. The
@@ -66,20 +66,20 @@ func rewrite(path string, content []byte) error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// damage returns the offset of the first corrupt write if a valid write follows it, and otherwise 0.
-func damage(segment []byte) int {
-	sound := soundBytes(segment)
+// corruptionOffset returns the offset of the first corrupt write if a valid write follows it, and otherwise 0.
+func corruptionOffset(segment []byte) int {
+	sound := validPrefixLen(segment)
 	for at := sound; at+frameBytes <= len(segment); at += frameBytes {
-		if segment[at] == frameCommit && followed(segment, at+frameBytes) {
+		if segment[at] == frameCommit && validWriteAt(segment, at+frameBytes) {
 			return max(sound, headerBytes)
 		}
 	}
 	return 0
 }
 
-// soundBytes returns the length of the longest prefix of complete writes with valid checksums. The first
+// validPrefixLen returns the length of the longest prefix of complete writes with valid checksums. The first
 // write's checksum also covers the header.
-func soundBytes(segment []byte) int {
+func validPrefixLen(segment []byte) int {
 	sound := 0
 	for at := headerBytes; ; {
 		next := frameEnd(segment, at)
@@ -87,7 +87,7 @@ func soundBytes(segment []byte) int {
 			return sound
 		}
 		if segment[at] == frameCommit {
-			if !hasSum(segment, sound, at) {
+			if !checksumMatches(segment, sound, at) {
 				return sound
 			}
 			sound = next
@@ -96,20 +96,20 @@ func soundBytes(segment []byte) int {
 	}
 }
 
-// hasSum reports whether the commit frame at offset commit holds the checksum of segment[from:commit].
-func hasSum(segment []byte, from, commit int) bool {
+// checksumMatches reports whether the commit frame at offset commit holds the checksum of segment[from:commit].
+func checksumMatches(segment []byte, from, commit int) bool {
 	return binary.LittleEndian.Uint32(segment[commit+4:]) == crc32.Checksum(segment[from:commit], castagnoli)
 }
 
-// followed reports whether a complete write with a valid checksum begins at offset from.
-func followed(segment []byte, from int) bool {
+// validWriteAt reports whether a complete write with a valid checksum begins at offset from.
+func validWriteAt(segment []byte, from int) bool {
 	for at := from; ; {
 		next := frameEnd(segment, at)
 		if next == 0 {
 			return false
 		}
 		if segment[at] == frameCommit {
-			return at > from && hasSum(segment, from, at)
+			return at > from && checksumMatches(segment, from, at)
 		}
 		at = next
 	}

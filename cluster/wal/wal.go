@@ -18,8 +18,8 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// folder is the log's subdirectory of the data directory.
-const folder = "raft.wal"
+// logDirName is the log's subdirectory of the data directory.
+const logDirName = "raft.wal"
 
 // segmentBytes is the size of a segment file, which is preallocated. raft-wal's default of 64 MiB exceeds
 // the size of a typical gstate log.
@@ -32,7 +32,7 @@ const lockWait = time.Second
 // The log is kept in the subdirectory raft.wal of the data directory. Opening it
 // fails with [cluster.ErrInUse] if another node still holds it after 1 s, and with
 // [cluster.ErrCorrupt] if it is damaged.
-var Storage = &cluster.Storage{Name: folder, Open: open, View: view}
+var Storage = &cluster.Storage{Name: logDirName, Open: open, View: view}
 
 // open opens the log in dir, creating it if necessary.
 func open(dir string, log hclog.Logger) (cluster.LogStore, error) {
@@ -45,7 +45,7 @@ func open(dir string, log hclog.Logger) (cluster.LogStore, error) {
 	if err := recoverTail(dir); err != nil {
 		return nil, err
 	}
-	meta := new(segmentList)
+	meta := new(metaStore)
 	wal, err := raftwal.Open(dir, raftwal.WithLogger(log), raftwal.WithMetaStore(meta), raftwal.WithSegmentSize(segmentBytes))
 	if errors.Is(err, raftwal.ErrCorrupt) {
 		err = fmt.Errorf("%w: %w", cluster.ErrCorrupt, err)
@@ -56,12 +56,12 @@ func open(dir string, log hclog.Logger) (cluster.LogStore, error) {
 	return wal, nil
 }
 
-// segmentList wraps raft-wal's memory-mapped metadata store to turn memory faults into errors. The node
+// metaStore wraps raft-wal's memory-mapped metadata store to turn memory faults into errors. The node
 // does that for its own calls, but raft-wal rotates segments on a separate goroutine.
-type segmentList struct{ metadb.BoltMetaDB }
+type metaStore struct{ metadb.BoltMetaDB }
 
 // CommitState implements types.MetaStore.
-func (l *segmentList) CommitState(state types.PersistentState) (err error) {
+func (l *metaStore) CommitState(state types.PersistentState) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if cause := recover(); cause != nil {
@@ -83,20 +83,20 @@ func view(dir string) (cluster.LogStore, error) {
 	if err = os.CopyFS(copied, os.DirFS(dir)); err == nil {
 		var log cluster.LogStore
 		if log, err = open(copied, hclog.NewNullLogger()); err == nil {
-			return &viewed{log, copied}, nil
+			return &tempLog{log, copied}, nil
 		}
 	}
 	return nil, errors.Join(err, os.RemoveAll(copied))
 }
 
-// viewed is a temporary copy of a log, which Close deletes.
-type viewed struct {
+// tempLog is a temporary copy of a log, which Close deletes.
+type tempLog struct {
 	cluster.LogStore
 	dir string
 }
 
 // Close implements io.Closer.
-func (v *viewed) Close() error { return errors.Join(v.LogStore.Close(), os.RemoveAll(v.dir)) }
+func (v *tempLog) Close() error { return errors.Join(v.LogStore.Close(), os.RemoveAll(v.dir)) }
 
 // checkLock fails if the log is already open elsewhere. raft-wal would wait for the lock forever.
 func checkLock(dir string) error {

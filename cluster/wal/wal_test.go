@@ -67,7 +67,7 @@ func TestSecondProcessDoesNotGetTheLog(t *testing.T) {
 	}
 }
 
-func TestFolderKeepsItsKindOfLog(t *testing.T) {
+func TestDataDirKeepsItsStorageType(t *testing.T) {
 	kinds := []*cluster.Storage{wal.Storage, nil}
 	for i, made := range kinds {
 		dir := t.TempDir()
@@ -193,8 +193,8 @@ func content(t *testing.T, dir string) map[string]string {
 	return files
 }
 
-// TestFirstStartThatWasInterruptedIsBegunAnew also covers a member list that was corrected in between.
-func TestFirstStartThatWasInterruptedIsBegunAnew(t *testing.T) {
+// TestInterruptedBootstrapIsRestarted also covers a member list that was corrected in between.
+func TestInterruptedBootstrapIsRestarted(t *testing.T) {
 	cfg := cluster.Config{
 		ID: "a", Peers: []cluster.Peer{{ID: "a", Address: "a:7000"}},
 		Dir: t.TempDir(), Network: memnet.New().Host("a"), Storage: wal.Storage,

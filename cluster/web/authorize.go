@@ -70,8 +70,8 @@ func (r Rights) Redact(err error) error {
 	return redacted
 }
 
-// everything grants all permissions. It applies when Config.Authorize is nil.
-func everything(Right, tree.Path) bool { return true }
+// allowAll grants all permissions. It applies when Config.Authorize is nil.
+func allowAll(Right, tree.Path) bool { return true }
 
 var (
 	// ErrUnauthenticated reports missing or invalid credentials. When
@@ -98,12 +98,12 @@ const (
 	anybody
 )
 
-// demands maps an audience to the permission that it requires on the root.
-var demands = map[audience]Right{administrators: Admin, readers: Read, writers: Write}
+// requiredRights maps an audience to the permission that it requires on the root.
+var requiredRights = map[audience]Right{administrators: Admin, readers: Read, writers: Write}
 
 // authorize sets c.rights, and rejects a caller that is not in the endpoint's audience.
 func (h *handler) authorize(c *call, who audience) error {
-	c.rights = everything
+	c.rights = allowAll
 	if h.cfg.Authorize == nil || who == anybody {
 		return nil
 	}
@@ -112,14 +112,14 @@ func (h *handler) authorize(c *call, who audience) error {
 		return err
 	}
 	c.rights = rights
-	if right, whole := demands[who]; whole {
-		return c.demand(right, nil)
+	if right, whole := requiredRights[who]; whole {
+		return c.require(right, nil)
 	}
 	return nil
 }
 
-// demand returns an error unless the caller has right on every path.
-func (c *call) demand(right Right, paths ...tree.Path) error {
+// require returns an error unless the caller has right on every path.
+func (c *call) require(right Right, paths ...tree.Path) error {
 	for _, path := range paths {
 		if !c.rights(right, path) {
 			return fmt.Errorf("%w: this request needs %v permission on %q", errForbidden, right, path)
@@ -128,18 +128,18 @@ func (c *call) demand(right Right, paths ...tree.Path) error {
 	return nil
 }
 
-// errFurther rejects a query that starts at a readable path and leads to an unreadable one. It omits the
+// errForbiddenLink rejects a query that starts at a readable path and leads to an unreadable one. It omits the
 // target path, which may itself come from a link that the caller may not read.
-var errFurther = fmt.Errorf(`%w: the query follows a link or "#" to a path that the caller may not read`, errForbidden)
+var errForbiddenLink = fmt.Errorf(`%w: the query follows a link or "#" to a path that the caller may not read`, errForbidden)
 
-// demandReads returns an error unless the caller may read every path that a query has read. paths[0] is
+// requireReads returns an error unless the caller may read every path that a query has read. paths[0] is
 // the query's own path.
-func (c *call) demandReads(paths []tree.Path) error {
-	if err := c.demand(Read, paths[0]); err != nil {
+func (c *call) requireReads(paths []tree.Path) error {
+	if err := c.require(Read, paths[0]); err != nil {
 		return err
 	}
-	if c.demand(Read, paths[1:]...) != nil {
-		return errFurther
+	if c.require(Read, paths[1:]...) != nil {
+		return errForbiddenLink
 	}
 	return nil
 }
@@ -148,34 +148,34 @@ func (c *call) demandReads(paths []tree.Path) error {
 // the paths that the query read before it reports anything about the result, even that
 // the result is too large.
 func (h *handler) evaluate(ctx context.Context, c *call, query tree.Query, t *tree.Tree) (*tree.Output, error) {
-	if err := c.demand(Read, query.Path()); err != nil {
+	if err := c.require(Read, query.Path()); err != nil {
 		return nil, err
 	}
 	result := query.Evaluate(ctx, t, h.cfg.MaxQueryWork)
 	if !c.rights(Read, nil) {
-		if err := c.demandReads(result.Reads()); err != nil {
+		if err := c.requireReads(result.Reads()); err != nil {
 			return nil, err
 		}
 	}
 	return result, result.Err()
 }
 
-// examineWatch checks the paths that a watch has read. It authorizes the caller again,
+// authorizeWatch checks the paths that a watch has read. It authorizes the caller again,
 // since a watch may last for months.
-func (h *handler) examineWatch(c *call, query tree.Query, reads []tree.Path) error {
+func (h *handler) authorizeWatch(c *call, query tree.Query, reads []tree.Path) error {
 	if err := h.authorize(c, callers); err != nil || c.rights(Read, nil) {
 		return err
 	}
-	return c.demandReads(append([]tree.Path{query.Path()}, reads...))
+	return c.requireReads(append([]tree.Path{query.Path()}, reads...))
 }
 
-// decide checks the caller's permissions and commits the transaction.
-func (h *handler) decide(ctx context.Context, c *call, transaction cluster.Transaction) (cluster.Result, error) {
+// commit checks the caller's permissions and commits the transaction.
+func (h *handler) commit(ctx context.Context, c *call, transaction cluster.Transaction) (cluster.Result, error) {
 	reads, writes := transaction.Access()
-	if err := c.demand(Write, writes...); err != nil {
+	if err := c.require(Write, writes...); err != nil {
 		return cluster.Result{}, err
 	}
-	if err := c.demand(Read, reads...); err != nil {
+	if err := c.require(Read, reads...); err != nil {
 		return cluster.Result{}, err
 	}
 	result, err := h.node.Decide(ctx, transaction)

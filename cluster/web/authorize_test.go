@@ -120,7 +120,7 @@ func TestConditionsAreNoOracle(t *testing.T) {
 	})
 }
 
-func TestNobodyMayAskOnlyForHealth(t *testing.T) {
+func TestUnauthenticatedCallerGetsOnlyProbes(t *testing.T) {
 	withSecret(t, func(t *testing.T, node web.Node) {
 		handler := web.Handler(node, web.Config{Authorize: guest})
 		for _, r := range refused {
@@ -150,9 +150,9 @@ func TestWatchEndsWhenALinkLeadsOutOfTheRights(t *testing.T) {
 	}
 }
 
-// TestSilenceOfAWatchDoesNotTellWhatALinkLeadsTo guards against a side channel: if a watch were rejected
+// TestIdleWatchDoesNotLeakALinkTarget guards against a side channel: if a watch were rejected
 // only when a condition on a secret holds, bisection would reveal the secret.
-func TestSilenceOfAWatchDoesNotTellWhatALinkLeadsTo(t *testing.T) {
+func TestIdleWatchDoesNotLeakALinkTarget(t *testing.T) {
 	const query = `/v1/watch?path=mine&query={%22_%22:%22$key%22,%22where%22:{%22x%22:%22guess%22}}`
 	for _, parameters := range []string{"", "&every=true"} {
 		withSecret(t, func(t *testing.T, node web.Node) {
@@ -172,8 +172,8 @@ func TestSilenceOfAWatchDoesNotTellWhatALinkLeadsTo(t *testing.T) {
 	}
 }
 
-// TestWatchDoesNotTellWhatALinkLedToBefore resumes from a revision that the caller never saw.
-func TestWatchDoesNotTellWhatALinkLedToBefore(t *testing.T) {
+// TestResumedWatchDoesNotLeakAnOldLinkTarget resumes from a revision that the caller never saw.
+func TestResumedWatchDoesNotLeakAnOldLinkTarget(t *testing.T) {
 	withSecret(t, func(t *testing.T, node web.Node) {
 		apply(t, node, cluster.Delete(tree.Path{"mine", "link"}))
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: guest})})

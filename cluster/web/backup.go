@@ -25,34 +25,34 @@ func (h *handler) backup(ctx context.Context, c *call) error {
 		return err
 	}
 	c.w.Header().Set("Content-Type", backupType)
-	out := &patientWriter{w: c.w, control: http.NewResponseController(c.w), patience: h.cfg.EventTimeout}
+	out := &deadlineWriter{w: c.w, control: http.NewResponseController(c.w), timeout: h.cfg.EventTimeout}
 	_, err := h.node.Backup(c.r.Context(), out)
-	if err != nil && out.begun {
+	if err != nil && out.started {
 		// The status has been sent, so only an aborted connection can signal a truncated backup.
 		panic(http.ErrAbortHandler)
 	}
 	return err
 }
 
-// patientWriter sets a new write deadline for each chunk.
-type patientWriter struct {
-	w        http.ResponseWriter
-	control  *http.ResponseController
-	patience time.Duration
-	begun    bool
+// deadlineWriter sets a new write deadline for each chunk.
+type deadlineWriter struct {
+	w       http.ResponseWriter
+	control *http.ResponseController
+	timeout time.Duration
+	started bool
 }
 
 // Write implements io.Writer. If w does not support deadlines, only the server's own timeouts apply.
-func (p *patientWriter) Write(piece []byte) (int, error) {
-	p.begun = true
-	_ = p.control.SetWriteDeadline(time.Now().Add(p.patience))
+func (p *deadlineWriter) Write(piece []byte) (int, error) {
+	p.started = true
+	_ = p.control.SetWriteDeadline(time.Now().Add(p.timeout))
 	return p.w.Write(piece)
 }
 
 // restore replaces the state with the backup in the body, subject to the conditional headers. The
 // request's timeout limits the time without progress, both in the upload and in replication.
 func (h *handler) restore(waiting context.Context, c *call) error {
-	if err := h.ended(); err != nil {
+	if err := h.stoppedErr(); err != nil {
 		return err
 	}
 	conditions, err := conditionsOf(c.r.Header, nil)
@@ -82,20 +82,20 @@ func (h *handler) restore(waiting context.Context, c *call) error {
 		alarm.Reset(c.timeout)
 		if c.progress > 0 && (time.Since(told) >= c.progress || arrived == total) {
 			told = time.Now()
-			c.tellProgress(arrived, total)
+			c.sendProgress(arrived, total)
 		}
 	}, conditions...)
 	if err != nil {
 		return err
 	}
-	return answer(c.w, http.StatusOK, written{revision})
+	return respond(c.w, http.StatusOK, writeResponse{revision})
 }
 
 // progressHeader is the header of a 102 response. Its value is "bytes arrived/total".
 const progressHeader = "Gstate-Progress"
 
-// tellProgress sends a 102 Processing response, except to HTTP/1.0 clients, which do not support it.
-func (c *call) tellProgress(arrived, total int64) {
+// sendProgress sends a 102 Processing response, except to HTTP/1.0 clients, which do not support it.
+func (c *call) sendProgress(arrived, total int64) {
 	if !c.r.ProtoAtLeast(1, 1) {
 		return
 	}
@@ -119,8 +119,8 @@ func (c *call) readBackup(node Node) (cluster.Backup, error) {
 	if c.r.ContentLength > MaxBackupBytes {
 		return cluster.Backup{}, fmt.Errorf("%w: backup has %d bytes, the limit is %d", cluster.ErrTooLarge, c.r.ContentLength, int64(MaxBackupBytes))
 	}
-	body := &patientReader{
-		r: http.MaxBytesReader(c.w, c.r.Body, MaxBackupBytes), control: http.NewResponseController(c.w), patience: c.timeout,
+	body := &deadlineReader{
+		r: http.MaxBytesReader(c.w, c.r.Body, MaxBackupBytes), control: http.NewResponseController(c.w), timeout: c.timeout,
 	}
 	read := cluster.ReadBackup
 	if limited, ok := node.(backupReader); ok {
@@ -142,14 +142,14 @@ func (c *call) readBackup(node Node) (cluster.Backup, error) {
 	return backup, nil
 }
 
-// patientReader sets a new read deadline for each chunk.
-type patientReader struct {
-	r        io.Reader
-	control  *http.ResponseController
-	patience time.Duration
+// deadlineReader sets a new read deadline for each chunk.
+type deadlineReader struct {
+	r       io.Reader
+	control *http.ResponseController
+	timeout time.Duration
 }
 
-func (p *patientReader) Read(piece []byte) (int, error) {
-	_ = p.control.SetReadDeadline(time.Now().Add(p.patience))
+func (p *deadlineReader) Read(piece []byte) (int, error) {
+	_ = p.control.SetReadDeadline(time.Now().Add(p.timeout))
 	return p.r.Read(piece)
 }

@@ -47,7 +47,7 @@ func TestABackupOverHTTPIsRestoredOverHTTP(t *testing.T) {
 	})
 }
 
-func TestARestoreTellsItsProgress(t *testing.T) {
+func TestRestoreReportsProgress(t *testing.T) {
 	server := httptest.NewServer(web.Handler(newFakeNode(), web.Config{}))
 	defer server.Close()
 	var told []string
@@ -111,7 +111,7 @@ func (slowRestore) Restore(ctx context.Context, _ cluster.Backup, progress func(
 	return 1, ctx.Err()
 }
 
-func TestARestoreThatGetsOnOutlastsItsTimeout(t *testing.T) {
+func TestRestoreThatMakesProgressOutlastsItsTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var backup bytes.Buffer
 		if _, err := (cluster.Backup{Tree: tree.New()}).WriteTo(&backup); err != nil {

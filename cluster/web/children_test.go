@@ -28,9 +28,9 @@ func TestChildrenOfAFakeNode(t *testing.T) {
 
 func TestChildrenOfARealNode(t *testing.T) { runOnReal(t, listings) }
 
-// TestChildThatIsMadeAnewHasANewToken checks that a child keeps its creation revision when it is
+// TestRecreatedChildHasANewToken checks that a child keeps its creation revision when it is
 // modified, but not when it is recreated.
-func TestChildThatIsMadeAnewHasANewToken(t *testing.T) {
+func TestRecreatedChildHasANewToken(t *testing.T) {
 	onFake(t, func(t *testing.T, node web.Node) {
 		handler := web.Handler(node, web.Config{})
 		exchange{request: "POST /v1/state/line/k 1", status: 201, want: `{"revision":4}`}.check(t, handler)

@@ -13,8 +13,8 @@ import (
 
 // form describes the fields of one kind of clause and how to parse it.
 type form[T any] struct {
-	// needs and may name the required and the optional argument field. Either can be empty.
-	needs, may string
+	// required and optional name the required and the optional argument field. Either can be empty.
+	required, optional string
 	// read converts a clause of this kind to a condition or an operation.
 	read func(clause fields, kind string) (T, error)
 }
@@ -24,46 +24,46 @@ type forms[T any] map[string]form[T]
 
 // conditionForms has a form for each constructor of a cluster.Condition.
 var conditionForms = forms[cluster.Condition]{
-	"exists":          bare(cluster.Exists),
-	"missing":         bare(cluster.Missing),
-	"unmodified":      numbered("since", cluster.Unmodified),
-	"item-unmodified": numbered("since", cluster.ItemUnmodified),
-	"equals":          valued(cluster.Equals),
-	"held":            numbered("token", cluster.Held),
-	"matches":         {needs: "result", may: "path", read: readMatches},
+	"exists":          pathForm(cluster.Exists),
+	"missing":         pathForm(cluster.Missing),
+	"unmodified":      revisionForm("since", cluster.Unmodified),
+	"item-unmodified": revisionForm("since", cluster.ItemUnmodified),
+	"equals":          valueForm(cluster.Equals),
+	"held":            revisionForm("token", cluster.Held),
+	"matches":         {required: "result", optional: "path", read: readMatches},
 }
 
 // operationForms has a form for each constructor of a cluster.Op.
 var operationForms = func() forms[cluster.Op] {
-	all := maps.Clone(leaveForms)
-	all["on-leave"] = taking("make", fields.leave, func(path tree.Path, ops []cluster.Op) cluster.Op { return cluster.OnLeave(path, ops...) })
-	all["delete-when-empty"] = bare(cluster.DeleteWhenEmpty)
+	all := maps.Clone(onLeaveForms)
+	all["on-leave"] = argumentForm("make", fields.onLeaveOps, func(path tree.Path, ops []cluster.Op) cluster.Op { return cluster.OnLeave(path, ops...) })
+	all["delete-when-empty"] = pathForm(cluster.DeleteWhenEmpty)
 	return all
 }()
 
-// leaveForms has the operations that may be nested in on-leave.
-var leaveForms = forms[cluster.Op]{
-	"set":        valued(cluster.Set),
-	"insert":     valued(cluster.Insert),
-	"update":     valued(cluster.Update),
-	"replace":    valued(cluster.Replace),
-	"remove":     bare(cluster.Remove),
-	"delete":     bare(cluster.Delete),
-	"add":        valued(cluster.Add),
-	"min":        valued(cluster.Min),
-	"max":        valued(cluster.Max),
-	"append":     valued(cluster.Append),
-	"union":      listed(cluster.Union),
-	"difference": listed(cluster.Difference),
-	"create":     valued(cluster.Create),
-	"expire":     taking("ttl", fields.ttl, cluster.Expire),
-	"persist":    bare(cluster.Persist),
-	"keep-while": taking("keeper", fields.path, cluster.KeepWhile),
-	"ephemeral":  taking("ttl", fields.ttl, cluster.Ephemeral),
+// onLeaveForms has the operations that may be nested in on-leave.
+var onLeaveForms = forms[cluster.Op]{
+	"set":        valueForm(cluster.Set),
+	"insert":     valueForm(cluster.Insert),
+	"update":     valueForm(cluster.Update),
+	"replace":    valueForm(cluster.Replace),
+	"remove":     pathForm(cluster.Remove),
+	"delete":     pathForm(cluster.Delete),
+	"add":        valueForm(cluster.Add),
+	"min":        valueForm(cluster.Min),
+	"max":        valueForm(cluster.Max),
+	"append":     valueForm(cluster.Append),
+	"union":      listForm(cluster.Union),
+	"difference": listForm(cluster.Difference),
+	"create":     valueForm(cluster.Create),
+	"expire":     argumentForm("ttl", fields.ttl, cluster.Expire),
+	"persist":    pathForm(cluster.Persist),
+	"keep-while": argumentForm("keeper", fields.path, cluster.KeepWhile),
+	"ephemeral":  argumentForm("ttl", fields.ttl, cluster.Ephemeral),
 }
 
-// bare returns the form of a kind that takes only a path.
-func bare[T any](make func(tree.Path) T) form[T] {
+// pathForm returns the form of a kind that takes only a path.
+func pathForm[T any](make func(tree.Path) T) form[T] {
 	return form[T]{read: func(clause fields, kind string) (made T, err error) {
 		path, err := clause.path(kind)
 		if err != nil {
@@ -73,24 +73,24 @@ func bare[T any](make func(tree.Path) T) form[T] {
 	}}
 }
 
-// valued returns the form of a kind that takes a value.
-func valued[T any](make func(tree.Path, any) T) form[T] {
-	return taking("value", fields.value, func(path tree.Path, value tree.Value) T { return make(path, value) })
+// valueForm returns the form of a kind that takes a value.
+func valueForm[T any](make func(tree.Path, any) T) form[T] {
+	return argumentForm("value", fields.value, func(path tree.Path, value tree.Value) T { return make(path, value) })
 }
 
-// numbered returns the form of a kind that takes a revision in the named field.
-func numbered[T any](name string, make func(tree.Path, uint64) T) form[T] {
-	return taking(name, fields.revision, make)
+// revisionForm returns the form of a kind that takes a revision in the named field.
+func revisionForm[T any](name string, make func(tree.Path, uint64) T) form[T] {
+	return argumentForm(name, fields.revision, make)
 }
 
-// listed returns the form of a kind that takes a list of values.
-func listed[T any](make func(tree.Path, ...any) T) form[T] {
-	return taking("values", fields.elements, func(path tree.Path, elements []any) T { return make(path, elements...) })
+// listForm returns the form of a kind that takes a list of values.
+func listForm[T any](make func(tree.Path, ...any) T) form[T] {
+	return argumentForm("values", fields.elements, func(path tree.Path, elements []any) T { return make(path, elements...) })
 }
 
-// taking returns the form of a kind that takes one argument besides its path.
-func taking[T, V any](name string, read func(fields, string) (V, error), make func(tree.Path, V) T) form[T] {
-	return form[T]{needs: name, read: func(clause fields, kind string) (made T, err error) {
+// argumentForm returns the form of a kind that takes one argument besides its path.
+func argumentForm[T, V any](name string, read func(fields, string) (V, error), make func(tree.Path, V) T) form[T] {
+	return form[T]{required: name, read: func(clause fields, kind string) (made T, err error) {
 		path, err := clause.path(kind)
 		if err != nil {
 			return made, err
@@ -107,7 +107,7 @@ func taking[T, V any](name string, read func(fields, string) (V, error), make fu
 func readMatches(clause fields, kind string) (cluster.Condition, error) {
 	query, err := clause.query(kind, "path")
 	if err != nil {
-		return cluster.Condition{}, within(kind, err)
+		return cluster.Condition{}, inField(kind, err)
 	}
 	result, err := clause.value("result")
 	if err != nil {
@@ -120,7 +120,7 @@ func readMatches(clause fields, kind string) (cluster.Condition, error) {
 func (f forms[T]) names() []string {
 	names := slices.Sorted(maps.Keys(f))
 	for _, kind := range names {
-		for _, name := range []string{f[kind].needs, f[kind].may} {
+		for _, name := range []string{f[kind].required, f[kind].optional} {
 			if name != "" && !slices.Contains(names, name) {
 				names = append(names, name)
 			}
@@ -137,12 +137,12 @@ func (f forms[T]) read(clause fields) (made T, err error) {
 	}
 	known := f[kind]
 	for _, name := range slices.Sorted(maps.Keys(clause)) {
-		if name != kind && name != known.needs && name != known.may {
+		if name != kind && name != known.required && name != known.optional {
 			return made, invalid("%s does not accept the field %q", kind, name)
 		}
 	}
-	if known.needs != "" && !clause.has(known.needs) {
-		return made, invalid("%s requires the field %q", kind, known.needs)
+	if known.required != "" && !clause.has(known.required) {
+		return made, invalid("%s requires the field %q", kind, known.required)
 	}
 	return known.read(clause, kind)
 }

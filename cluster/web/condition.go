@@ -11,8 +11,8 @@ import (
 // dateConditions are the unsupported conditional headers. Items have revisions, not dates.
 var dateConditions = []string{"If-Unmodified-Since", "If-Modified-Since", "If-Range"}
 
-// refuseConditions rejects all conditional headers, for endpoints that would otherwise ignore them.
-func refuseConditions(header http.Header) error {
+// rejectConditions rejects all conditional headers, for endpoints that would otherwise ignore them.
+func rejectConditions(header http.Header) error {
 	for _, name := range append([]string{"If-Match", "If-None-Match"}, dateConditions...) {
 		if len(header.Values(name)) > 0 {
 			return invalid("header %s is not supported by this endpoint: use the \"if\" list of a transaction", name)

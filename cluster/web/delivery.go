@@ -11,8 +11,8 @@ import (
 // "progress" parameter.
 const MinProgress = time.Second
 
-// delivery returns the watch options for the request. since is the revision to resume from, or nil.
-func (o *options) delivery(since *uint64) []cluster.WatchOption {
+// watchOptions returns the watch options for the request. since is the revision to resume from, or nil.
+func (o *options) watchOptions(since *uint64) []cluster.WatchOption {
 	// Results are streamed from the tree, so no watch needs their values.
 	asked := []cluster.WatchOption{cluster.OnlyChanges()}
 	if since != nil {
@@ -55,9 +55,9 @@ func (o *options) setPace(text string) (err error) {
 	return nil
 }
 
-// rest waits for the pace interval, or until ctx is done. Events are not queued meanwhile: the watch
+// waitPace waits for the pace interval, or until ctx is done. Events are not queued meanwhile: the watch
 // continues with the latest result.
-func (o *options) rest(ctx context.Context) {
+func (o *options) waitPace(ctx context.Context) {
 	if o.pace == 0 {
 		return
 	}

@@ -41,21 +41,21 @@ func eventField(name string) string { return "event: " + name + "\n" }
 // idField returns the SSE id field, which holds the revision that a client can resume from.
 func idField(revision uint64) string { return fmt.Sprintf("id: %d\n", revision) }
 
-// teller converts the events of one watch to SSE frames.
-type teller struct {
+// eventEncoder converts the events of one watch to SSE frames.
+type eventEncoder struct {
 	// resumed reports that the client already has the result at the revision it resumes from.
 	resumed bool
 	// These options come from the request's parameters.
 	deltas, changes, onlyChanges, onlyRevisions bool
-	// begun reports whether a result has been sent.
-	begun bool
+	// sentResult reports whether a result has been sent.
+	sentResult bool
 	// existed and value are Exists and Value of the previous event.
 	existed bool
 	value   tree.Value
 }
 
 // frame returns the frame of the next event.
-func (t *teller) frame(e cluster.Event) content {
+func (t *eventEncoder) frame(e cluster.Event) content {
 	existed, before := t.existed, t.value
 	t.existed, t.value = e.Exists, e.Value
 	switch {
@@ -66,11 +66,11 @@ func (t *teller) frame(e cluster.Event) content {
 	}
 	var result content
 	switch {
-	case t.onlyRevisions || !t.tellsResult(e):
+	case t.onlyRevisions || !t.includesResult(e):
 	case t.deltas && !e.Reset && existed && e.Exists:
-		t.begun, result = true, shorter(stepsTo(e, before), resultOf(e))
+		t.sentResult, result = true, shorter(stepsTo(e, before), resultOf(e))
 	default:
-		t.begun, result = true, resultField(resultOf(e))
+		t.sentResult, result = true, resultField(resultOf(e))
 	}
 	var changes []tree.Delta
 	if t.changes || t.onlyChanges {
@@ -120,10 +120,10 @@ func writeChange(j *jsonWriter, d tree.Delta) {
 	j.text("}")
 }
 
-// tellsResult reports whether e is sent with its result. With only-changes, that is needed only when the
+// includesResult reports whether e is sent with its result. With only-changes, that is needed only when the
 // client has no result to apply the changes to.
-func (t *teller) tellsResult(e cluster.Event) bool {
-	return !t.onlyChanges || e.Reset || !t.resumed && !t.begun
+func (t *eventEncoder) includesResult(e cluster.Event) bool {
+	return !t.onlyChanges || e.Reset || !t.resumed && !t.sentResult
 }
 
 // isOnlySynced reports whether e only signals that a resumed watch has caught up.

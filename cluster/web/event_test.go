@@ -9,9 +9,9 @@ import (
 	"example.com/gstate/tree"
 )
 
-// TestAWatchOfOnlyChangesHasTheResultWhereTheyDoNotLead checks that the first event includes the result,
+// TestOnlyChangesWatchSendsTheInitialResult checks that the first event includes the result,
 // unless the client is resuming.
-func TestAWatchOfOnlyChangesHasTheResultWhereTheyDoNotLead(t *testing.T) {
+func TestOnlyChangesWatchSendsTheInitialResult(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
 		const target = "/v1/watch?path=users.anna&only-changes=true"

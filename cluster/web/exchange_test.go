@@ -53,9 +53,9 @@ func runOnReal(t *testing.T, exchanges []exchange) {
 	}
 }
 
-// refusalsChangeNothing performs the exchanges that must not write, and checks that the state is
+// rejectionsChangeNothing performs the exchanges that must not write, and checks that the state is
 // unchanged.
-func refusalsChangeNothing(t *testing.T, exchanges []exchange) {
+func rejectionsChangeNothing(t *testing.T, exchanges []exchange) {
 	for _, e := range exchanges {
 		if e.mayWrite() {
 			continue

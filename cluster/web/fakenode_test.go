@@ -192,8 +192,8 @@ func (n *fakeNode) Decide(_ context.Context, transaction cluster.Transaction) (c
 	return result, nil
 }
 
-// doubtedWrite is the write whose outcome the fake node knows.
-var doubtedWrite = cluster.WriteID{Session: 2048, Sequence: 17}
+// unknownWrite is the write whose outcome the fake node knows.
+var unknownWrite = cluster.WriteID{Session: 2048, Sequence: 17}
 
 func (n *fakeNode) Outcome(_ context.Context, id cluster.WriteID) (cluster.Result, error) {
 	n.mu.Lock()
@@ -201,10 +201,10 @@ func (n *fakeNode) Outcome(_ context.Context, id cluster.WriteID) (cluster.Resul
 	switch {
 	case n.mu.fault != nil:
 		return cluster.Result{}, n.mu.fault
-	case id == doubtedWrite:
+	case id == unknownWrite:
 		_, result, err := cluster.Transaction{Then: []cluster.Op{cluster.Delete(tree.Path{"none"}), cluster.Add(tree.Path{"n"}, 5)}}.Try(tree.New())
 		return result, err
-	case id.Session == doubtedWrite.Session:
+	case id.Session == unknownWrite.Session:
 		return cluster.Result{}, &cluster.Error{Operation: "write", Revision: 3, Err: cluster.ErrGivenUp}
 	}
 	return cluster.Result{}, &cluster.Error{Operation: "write", Err: &cluster.UnknownOutcome{ID: id, Err: fsm.ErrUnknownSession}}

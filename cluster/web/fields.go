@@ -26,7 +26,7 @@ func (f fields) has(name string) bool {
 // value parses the named field as a value.
 func (f fields) value(name string) (tree.Value, error) {
 	value, err := tree.ParseJSON(f[name])
-	return value, within(name, err)
+	return value, inField(name, err)
 }
 
 // elements parses the named field as an array.
@@ -36,7 +36,7 @@ func (f fields) elements(name string) ([]any, error) {
 		return nil, err
 	}
 	if list.Kind() != tree.Array {
-		return nil, within(name, invalid("expected an array, got %v", list.Kind()))
+		return nil, inField(name, invalid("expected an array, got %v", list.Kind()))
 	}
 	elements := make([]any, 0, list.Len())
 	for _, element := range list.Elements() {
@@ -60,10 +60,10 @@ func (f fields) ttl(name string) (time.Duration, error) {
 	return parseTTL(name, text.Str())
 }
 
-// leave parses the named field as a list of operations that run when an item is deleted.
-func (f fields) leave(name string) (ops []cluster.Op, err error) {
+// onLeaveOps parses the named field as a list of operations that run when an item is deleted.
+func (f fields) onLeaveOps(name string) (ops []cluster.Op, err error) {
 	r := newBodyReader(f[name])
-	if err := readClauses(r, name, leaveForms, &ops); err != nil {
+	if err := readClauses(r, name, onLeaveForms, &ops); err != nil {
 		return nil, err
 	}
 	return ops, r.end()
@@ -76,7 +76,7 @@ func (f fields) path(name string) (tree.Path, error) {
 		return nil, err
 	}
 	path, err := pathOf(value)
-	return path, within(name, err)
+	return path, inField(name, err)
 }
 
 // query builds a query from the fields named by shape and path. Either field may be absent.
@@ -109,8 +109,8 @@ func pathOf(value tree.Value) (tree.Path, error) {
 	return nil, invalid("expected a path (a string or an array of keys), got %v", value.Kind())
 }
 
-// within prefixes err with a field name. It returns nil if err is nil.
-func within(name string, err error) error {
+// inField prefixes err with a field name. It returns nil if err is nil.
+func inField(name string, err error) error {
 	if err == nil {
 		return nil
 	}

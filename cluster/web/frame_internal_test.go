@@ -12,9 +12,9 @@ import (
 	"example.com/gstate/tree"
 )
 
-// TestAThousandWatchesOfALargeResultLeaveProcessorsToTheNode checks the limit on concurrent encoding of
+// TestEncodingOfLargeEventsIsLimited checks the limit on concurrent encoding of
 // large events. Small results do not wait, and a wait ends when the client disconnects.
-func TestAThousandWatchesOfALargeResultLeaveProcessorsToTheNode(t *testing.T) {
+func TestEncodingOfLargeEventsIsLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := Handler(nil, Config{}).(*handler)
 		large := cluster.Event{Value: tree.StringValue(strings.Repeat("x", bufferBytes)), Exists: true}
@@ -23,7 +23,7 @@ func TestAThousandWatchesOfALargeResultLeaveProcessorsToTheNode(t *testing.T) {
 			h.framing <- struct{}{}
 		}
 		send := func(ctx context.Context, e cluster.Event) error {
-			return newStream(httptest.NewRecorder(), h.cfg, h.framing).send(ctx, new(teller).frame(e))
+			return newStream(httptest.NewRecorder(), h.cfg, h.framing).send(ctx, new(eventEncoder).frame(e))
 		}
 		waiting := func(ctx context.Context) <-chan error {
 			made := make(chan error, 1)

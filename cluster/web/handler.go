@@ -149,7 +149,7 @@ func Handler(node Node, cfg Config) http.Handler {
 		node:      node,
 		cfg:       cfg,
 		watches:   make(chan struct{}, cfg.MaxWatches),
-		framing:   make(tokens, max(runtime.GOMAXPROCS(0)/2, 1)),
+		framing:   make(semaphore, max(runtime.GOMAXPROCS(0)/2, 1)),
 		bodies:    intake.NewPool(node),
 		restoring: make(chan struct{}, 1),
 	}
@@ -162,7 +162,7 @@ type handler struct {
 	// watches is a semaphore with one token for each open watch stream.
 	watches chan struct{}
 	// framing limits the concurrent encoding of large events to half of the CPUs.
-	framing tokens
+	framing semaphore
 	// bodies bounds the memory of request bodies.
 	bodies *intake.Pool
 	// restoring holds a token while a backup is in memory.

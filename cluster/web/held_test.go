@@ -34,7 +34,7 @@ func TestWritesUnderALockOfAFakeNode(t *testing.T) {
 func TestWritesUnderALockOfARealNode(t *testing.T) { runOnReal(t, heldWrites) }
 
 func TestRefusedWritesUnderALockChangeNothing(t *testing.T) {
-	refusalsChangeNothing(t, heldWrites)
+	rejectionsChangeNothing(t, heldWrites)
 }
 
 func TestKeyOfALockMayHaveAColon(t *testing.T) {

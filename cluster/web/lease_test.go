@@ -8,8 +8,8 @@ import (
 	"example.com/gstate/cluster/web"
 )
 
-// TestItemThatIsWrittenWithALeaseGoesWithIt covers every kind of write that accepts a TTL.
-func TestItemThatIsWrittenWithALeaseGoesWithIt(t *testing.T) {
+// TestItemExpiresWithItsLease covers every kind of write that accepts a TTL.
+func TestItemExpiresWithItsLease(t *testing.T) {
 	for _, e := range []exchange{
 		{name: "set", request: `PUT /v1/state/leased?ttl=2s 1`, status: 200, want: `{"revision":4}`},
 		{name: "insert", request: `POST /v1/state/leased?ttl=2s 1`, status: 201, want: `{"revision":4}`},
@@ -31,7 +31,7 @@ func TestItemThatIsWrittenWithALeaseGoesWithIt(t *testing.T) {
 	}
 }
 
-func TestLeaseThatCannotBe(t *testing.T) {
+func TestInvalidLease(t *testing.T) {
 	for _, e := range []exchange{
 		{name: "no duration", request: `PUT /v1/state/a?ttl=soon 1`, status: 400, code: "invalid", says: `ttl "soon"`},
 		{name: "no time", request: `PUT /v1/state/a?ttl=0s 1`, status: 400, code: "invalid", says: "above 0"},

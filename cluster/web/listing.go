@@ -14,8 +14,8 @@ const (
 	// defaultListed is the limit of a request without a "limit" parameter.
 	defaultListed = 100
 
-	// shownBytes is the maximum length of a string or bytes value that a listing includes.
-	shownBytes = 256
+	// maxListedValueBytes is the maximum length of a string or bytes value that a listing includes.
+	maxListedValueBytes = 256
 )
 
 // entry describes one item in a listing.
@@ -28,7 +28,7 @@ type entry struct {
 	Length int `json:"length"`
 	// Items is the number of descendants.
 	Items int `json:"items"`
-	// Value is set for leaves of at most shownBytes.
+	// Value is set for leaves of at most maxListedValueBytes.
 	Value *tree.Value `json:"value,omitempty"`
 	// Created, Modified and Version have the same meaning as in writeChildren.
 	Created  uint64 `json:"created"`
@@ -49,7 +49,7 @@ func entryOf(key string, item tree.Item) entry {
 	}
 	value := item.Value()
 	e.Length = value.Len()
-	if e.Length <= shownBytes {
+	if e.Length <= maxListedValueBytes {
 		e.Value = &value
 	}
 	return e
@@ -58,7 +58,7 @@ func entryOf(key string, item tree.Item) entry {
 // children serves one page of an item's children. The cost depends on the page size, so a client can
 // browse an item with a million children. As in a query, a missing item is not an error.
 func (h *handler) children(ctx context.Context, c *call) error {
-	t, path, err := h.listed(ctx, c)
+	t, path, err := h.listTarget(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func (h *handler) children(ctx context.Context, c *call) error {
 	}
 	entries := entriesOf(item, offset, c.limit)
 	deepen(item, entries, c.depth, c.limit)
-	return answerStreamed(ctx, c.w, func(j *jsonWriter) {
+	return respondStreamed(ctx, c.w, func(j *jsonWriter) {
 		j.text(`{"revision":`).number(t.Revision()).text(`,"exists":`).boolean(exists)
 		if exists {
 			j.text(`,"item":`).small(entryOf(item.Key(), item))
@@ -117,13 +117,13 @@ func deepen(parent tree.Item, entries []entry, depth, limit int) {
 	}
 }
 
-// listed checks read permission, and returns the tree and the path to list. The default is the root.
-func (h *handler) listed(ctx context.Context, c *call) (*tree.Tree, tree.Path, error) {
+// listTarget checks read permission, and returns the tree and the path to list. The default is the root.
+func (h *handler) listTarget(ctx context.Context, c *call) (*tree.Tree, tree.Path, error) {
 	var path tree.Path
 	if c.options.path != nil {
 		path = *c.options.path
 	}
-	if err := c.demand(Read, path); err != nil {
+	if err := c.require(Read, path); err != nil {
 		return nil, nil, err
 	}
 	t, err := h.read(ctx, c.options)

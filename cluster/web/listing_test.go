@@ -106,16 +106,16 @@ func TestASearchLooksAtNoMoreThanAQuery(t *testing.T) {
 	}
 }
 
-func TestTheSurveyTellsOfAllMembers(t *testing.T) {
+func TestSurveyReportsAllMembers(t *testing.T) {
 	exchange{request: "GET /v1/survey", status: 200, want: `{"members":[` +
 		`{"id":"a","address":"host:7001","voter":true,"leader":true,"self":true,"round_trip":0.0015,"role":"leader","term":2,"ready":true,"revision":3,"items":9,"disk_low":true,"writes":4,"write_time":0.25},` +
 		`{"id":"b","address":"","voter":false,"leader":false,"self":false,"error":"member b does not answer","round_trip":0,"role":"","term":0,"ready":false,"revision":0,"items":0,"disk_low":false,"writes":0,"write_time":0}]}`,
 	}.check(t, web.Handler(populated(t), web.Config{}))
 }
 
-// TestAWatchOfRevisionsIsNoDearerThanItsPace writes faster than the watch's pace, and checks that the
+// TestRevisionWatchIsLimitedByItsPace writes faster than the watch's pace, and checks that the
 // last write is still reported.
-func TestAWatchOfRevisionsIsNoDearerThanItsPace(t *testing.T) {
+func TestRevisionWatchIsLimitedByItsPace(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{MaxQueryWork: 1})})
 		w := watch(t, client, "/v1/watch?path=&only-revisions=true&pace=1s", nil)
@@ -133,7 +133,7 @@ func TestAWatchOfRevisionsIsNoDearerThanItsPace(t *testing.T) {
 	})
 }
 
-func TestAWatchTakesAQueryAsPeopleWriteIt(t *testing.T) {
+func TestWatchAcceptsATextQuery(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
 		watch(t, client, "/v1/watch?text=users%5Bage+%3E+10%5D+$key", nil).

@@ -33,7 +33,7 @@ func (h *handler) members(_ context.Context, c *call) error {
 	for _, m := range h.node.Members() {
 		body.Members = append(body.Members, describe(m))
 	}
-	return answer(c.w, http.StatusOK, body)
+	return respond(c.w, http.StatusOK, body)
 }
 
 // describe converts a member to its JSON form.
@@ -59,12 +59,12 @@ func (h *handler) addMember(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	return h.changed(ctx, c, h.node.AddMember(ctx, cluster.Peer{ID: id.Str(), Address: address.Str()}))
+	return h.respondMembers(ctx, c, h.node.AddMember(ctx, cluster.Peer{ID: id.Str(), Address: address.Str()}))
 }
 
 // removeMember removes the member in the URL.
 func (h *handler) removeMember(ctx context.Context, c *call) error {
-	return h.changed(ctx, c, h.node.RemoveMember(ctx, c.path[0]))
+	return h.respondMembers(ctx, c, h.node.RemoveMember(ctx, c.path[0]))
 }
 
 // changeMember promotes, demotes or transfers leadership to the member in the URL.
@@ -83,7 +83,7 @@ func (h *handler) changeMember(ctx context.Context, c *call) error {
 	default:
 		return invalid(`body: expected {"voter": true}, {"voter": false} or {"leader": true}`)
 	}
-	return h.changed(ctx, c, change(ctx, c.path[0]))
+	return h.respondMembers(ctx, c, change(ctx, c.path[0]))
 }
 
 // readFields reads a request body that is an object with only the known fields.
@@ -93,11 +93,11 @@ func (c *call) readFields(ctx context.Context, known ...string) (fields, error) 
 		return nil, err
 	}
 	asked, err := parseFields(body, known...)
-	return asked, within("body", err)
+	return asked, inField("body", err)
 }
 
-// changed responds to a membership change with the new membership, or returns err.
-func (h *handler) changed(ctx context.Context, c *call, err error) error {
+// respondMembers responds to a membership change with the new membership, or returns err.
+func (h *handler) respondMembers(ctx context.Context, c *call, err error) error {
 	if err != nil {
 		return err
 	}

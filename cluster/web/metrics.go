@@ -24,7 +24,7 @@ func (h *handler) metrics(_ context.Context, c *call) error {
 			writeMetric(&text, metric)
 		}
 	}
-	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(answerTimeout))
+	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(responseTimeout))
 	c.w.Header().Set("Content-Type", textFormat)
 	c.w.Header().Set("Content-Length", strconv.Itoa(text.Len()))
 	_, _ = io.WriteString(c.w, text.String())

@@ -24,8 +24,8 @@ type options struct {
 	// ttl is the TTL of the written item's lease. ephemeral ties the item to this node's session, and is
 	// how long the session may go unrenewed. 0 means unset.
 	ttl, ephemeral time.Duration
-	// keeper is the path of the written item's owner, or nil.
-	keeper *tree.Path
+	// owner is the path of the written item's owner, or nil.
+	owner *tree.Path
 	// deleteEmptyParent marks the item's parent with cluster.DeleteWhenEmpty.
 	deleteEmptyParent bool
 	// replace makes a set delete the fields that the value omits.
@@ -65,7 +65,7 @@ var parameters = map[string]func(o *options, text string) error{
 	"timeout":  (*options).setTimeout,
 	"revision": (*options).setRevision,
 	"read":     (*options).setRead,
-	"replace":  asked("replace", func(o *options) *bool { return &o.replace }),
+	"replace":  boolParameter("replace", func(o *options) *bool { return &o.replace }),
 	"ttl": func(o *options, text string) (err error) {
 		o.ttl, err = parseTTL("ttl", text)
 		return err
@@ -74,29 +74,29 @@ var parameters = map[string]func(o *options, text string) error{
 		o.ephemeral, err = parseTTL("ephemeral", text)
 		return err
 	},
-	"while":          (*options).setKeeper,
-	"children":       asked("children", func(o *options) *bool { return &o.children }),
+	"while":          (*options).setOwner,
+	"children":       boolParameter("children", func(o *options) *bool { return &o.children }),
 	"from":           func(o *options, text string) error { o.from = &text; return nil },
-	"offset":         counted("offset", math.MaxInt, func(o *options) *int { return &o.offset }),
-	"limit":          counted("limit", MaxListed, func(o *options) *int { return &o.limit }),
-	"depth":          counted("depth", tree.MaxDepth, func(o *options) *int { return &o.depth }),
+	"offset":         intParameter("offset", math.MaxInt, func(o *options) *int { return &o.offset }),
+	"limit":          intParameter("limit", MaxListed, func(o *options) *int { return &o.limit }),
+	"depth":          intParameter("depth", tree.MaxDepth, func(o *options) *int { return &o.depth }),
 	"text":           func(o *options, text string) error { o.text = text; return nil },
 	"if-held":        (*options).setHeld,
 	"query":          func(o *options, text string) error { o.query = []byte(text); return nil },
 	"path":           (*options).setPath,
 	"since":          (*options).setSince,
-	"every":          asked("every", func(o *options) *bool { return &o.every }),
-	"end-when-slow":  asked("end-when-slow", func(o *options) *bool { return &o.endWhenSlow }),
-	"require-leader": asked("require-leader", func(o *options) *bool { return &o.requireLeader }),
-	"delta":          asked("delta", func(o *options) *bool { return &o.delta }),
-	"changes":        asked("changes", func(o *options) *bool { return &o.changes }),
-	"only-changes":   asked("only-changes", func(o *options) *bool { return &o.onlyChanges }),
-	"only-revisions": asked("only-revisions", func(o *options) *bool { return &o.onlyRevisions }),
+	"every":          boolParameter("every", func(o *options) *bool { return &o.every }),
+	"end-when-slow":  boolParameter("end-when-slow", func(o *options) *bool { return &o.endWhenSlow }),
+	"require-leader": boolParameter("require-leader", func(o *options) *bool { return &o.requireLeader }),
+	"delta":          boolParameter("delta", func(o *options) *bool { return &o.delta }),
+	"changes":        boolParameter("changes", func(o *options) *bool { return &o.changes }),
+	"only-changes":   boolParameter("only-changes", func(o *options) *bool { return &o.onlyChanges }),
+	"only-revisions": boolParameter("only-revisions", func(o *options) *bool { return &o.onlyRevisions }),
 	"pace":           (*options).setPace,
 	"progress":       (*options).setProgress,
-	"empty":          asked("empty", func(o *options) *bool { return &o.empty }),
+	"empty":          boolParameter("empty", func(o *options) *bool { return &o.empty }),
 
-	"delete-empty-parent": asked("delete-empty-parent", func(o *options) *bool { return &o.deleteEmptyParent }),
+	"delete-empty-parent": boolParameter("delete-empty-parent", func(o *options) *bool { return &o.deleteEmptyParent }),
 }
 
 // parseOptions parses the URL parameters. It rejects any but timeout that are not in takes, because
@@ -136,8 +136,8 @@ func (o *options) setTimeout(text string) error {
 	return nil
 }
 
-// lives returns the operations that set the lifetime of the item at path.
-func (o *options) lives(path tree.Path) ([]cluster.Op, error) {
+// lifetimeOps returns the operations that set the lifetime of the item at path.
+func (o *options) lifetimeOps(path tree.Path) ([]cluster.Op, error) {
 	var lives []cluster.Op
 	if o.ttl > 0 {
 		lives = append(lives, cluster.Expire(path, o.ttl))
@@ -145,14 +145,14 @@ func (o *options) lives(path tree.Path) ([]cluster.Op, error) {
 	if o.ephemeral > 0 {
 		lives = append(lives, cluster.Ephemeral(path, o.ephemeral))
 	}
-	if o.keeper != nil {
-		lives = append(lives, cluster.KeepWhile(path, *o.keeper))
+	if o.owner != nil {
+		lives = append(lives, cluster.KeepWhile(path, *o.owner))
 	}
 	if o.deleteEmptyParent && len(path) > 1 { // the root is never deleted
 		lives = append(lives, cluster.DeleteWhenEmpty(path[:len(path)-1]))
 	}
 	if len(path) == 0 && len(lives) > 0 {
-		return nil, invalid("the root cannot expire: parameters %q need the path of an item", life)
+		return nil, invalid("the root cannot expire: parameters %q need the path of an item", lifetimeParameters)
 	}
 	return lives, nil
 }
@@ -179,8 +179,8 @@ func (o *options) setRead(text string) error {
 	return nil
 }
 
-// asked returns the parser of a boolean parameter.
-func asked(name string, field func(*options) *bool) func(*options, string) error {
+// boolParameter returns the parser of a boolean parameter.
+func boolParameter(name string, field func(*options) *bool) func(*options, string) error {
 	return func(o *options, text string) (err error) {
 		if *field(o), err = strconv.ParseBool(text); err != nil {
 			return invalid("%s %.40q is neither true nor false", name, text)
@@ -189,8 +189,8 @@ func asked(name string, field func(*options) *bool) func(*options, string) error
 	}
 }
 
-// counted returns the parser of an integer parameter in the range [0, most].
-func counted(name string, most int, field func(*options) *int) func(*options, string) error {
+// intParameter returns the parser of an integer parameter in the range [0, most].
+func intParameter(name string, most int, field func(*options) *int) func(*options, string) error {
 	return func(o *options, text string) (err error) {
 		if *field(o), err = strconv.Atoi(text); err != nil || *field(o) < 0 || *field(o) > most {
 			return invalid("%s %.40q is not an integer from 0 to %d", name, text, most)
@@ -207,7 +207,7 @@ func (o *options) setHeld(text string) error {
 	}
 	path, err := tree.ParsePath(text[:colon])
 	if err != nil {
-		return within("parameter if-held", err)
+		return inField("parameter if-held", err)
 	}
 	token, err := parseRevision("token of if-held", text[colon+1:])
 	held := cluster.Held(path, token)
@@ -218,13 +218,13 @@ func (o *options) setHeld(text string) error {
 func (o *options) setPath(text string) error {
 	path, err := tree.ParsePath(text)
 	o.path = &path
-	return within("parameter path", err)
+	return inField("parameter path", err)
 }
 
-func (o *options) setKeeper(text string) error {
+func (o *options) setOwner(text string) error {
 	path, err := tree.ParsePath(text)
-	o.keeper = &path
-	return within("parameter while", err)
+	o.owner = &path
+	return inField("parameter while", err)
 }
 
 // parseRevision parses a revision. name identifies the input in the error.

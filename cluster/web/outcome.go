@@ -25,7 +25,7 @@ func (h *handler) outcome(ctx context.Context, c *call) error {
 		return err
 	}
 	results := append([]tree.Value{}, result.Values()...)
-	return answer(c.w, http.StatusOK, decided{Revision: result.Revision, Else: result.Else, Results: results})
+	return respond(c.w, http.StatusOK, transactionResponse{Revision: result.Revision, Else: result.Else, Results: results})
 }
 
 // parseWrite parses the body of an outcome request.
@@ -42,5 +42,5 @@ func parseWrite(body []byte) (cluster.WriteID, error) {
 		return cluster.WriteID{}, err
 	}
 	id, err := cluster.ParseWriteID(text.Str())
-	return id, within("write", err)
+	return id, inField("write", err)
 }

@@ -31,7 +31,7 @@ func TestOutcome(t *testing.T) {
 func TestProblemOfAnUnknownOutcomeHasTheIDToAskWith(t *testing.T) {
 	withFake(t, func(t *testing.T, node *fakeNode) {
 		handler := web.Handler(node, web.Config{})
-		node.fail(&cluster.Error{Operation: "set", Err: &cluster.UnknownOutcome{ID: doubtedWrite, Err: context.DeadlineExceeded}})
+		node.fail(&cluster.Error{Operation: "set", Err: &cluster.UnknownOutcome{ID: unknownWrite, Err: context.DeadlineExceeded}})
 		response := exchange{request: "PUT /v1/state/n 1"}.perform(t, handler)
 		var problem struct{ Code, Write string }
 		if err := json.NewDecoder(response.Body).Decode(&problem); err != nil || response.StatusCode != http.StatusGatewayTimeout || problem.Code != "outcome_unknown" {

@@ -7,9 +7,9 @@ import (
 	"example.com/gstate/tree"
 )
 
-// reach is how far patch looks ahead for a shifted array element. Runs of up to this many insertions or
+// lookahead is how far patch looks ahead for a shifted array element. Runs of up to this many insertions or
 // deletions in the middle of an array are detected.
-const reach = 8
+const lookahead = 8
 
 // step is one operation of a JSON Patch (RFC 6902).
 type step struct {
@@ -33,7 +33,7 @@ func splicePatch(splices []tree.Splice) []step {
 	for _, s := range splices {
 		place = place[:0]
 		for _, key := range s.Path {
-			place = memberPlace(place, key)
+			place = memberPointer(place, key)
 		}
 		switch {
 		case s.Elements:
@@ -74,13 +74,13 @@ func (p *patcher) object(place []byte, before, now []keyed) {
 	for len(before) > 0 || len(now) > 0 {
 		switch order := compareFirst(before, now); {
 		case order < 0:
-			p.remove(memberPlace(place, before[0].key))
+			p.remove(memberPointer(place, before[0].key))
 			before = before[1:]
 		case order > 0:
-			p.put("add", memberPlace(place, now[0].key), now[0].value)
+			p.put("add", memberPointer(place, now[0].key), now[0].value)
 			now = now[1:]
 		default:
-			p.value(memberPlace(place, now[0].key), before[0].value, now[0].value)
+			p.value(memberPointer(place, now[0].key), before[0].value, now[0].value)
 			before, now = before[1:], now[1:]
 		}
 	}
@@ -90,19 +90,19 @@ func (p *patcher) object(place []byte, before, now []keyed) {
 // elements before at already match now, and the next step applies at at. The common suffix is trimmed
 // first, so that its elements are never mistaken for shifted ones.
 func (p *patcher) array(place []byte, first int, before, now []tree.Value) {
-	same := commonEnd(before, now)
+	same := commonSuffix(before, now)
 	before, now = before[:len(before)-same], now[:len(now)-same]
 	for at := 0; len(before) > 0 || at < len(now); {
 		gone, come := moved(before, now[at:])
 		for range gone {
-			p.remove(elementPlace(place, first+at))
+			p.remove(elementPointer(place, first+at))
 		}
 		for i := range come {
-			p.put("add", elementPlace(place, first+at+i), now[at+i])
+			p.put("add", elementPointer(place, first+at+i), now[at+i])
 		}
 		before, at = before[gone:], at+come
 		if len(before) > 0 && at < len(now) {
-			p.value(elementPlace(place, first+at), before[0], now[at])
+			p.value(elementPointer(place, first+at), before[0], now[at])
 			before, at = before[1:], at+1
 		}
 	}
@@ -123,7 +123,7 @@ func moved(before, now []tree.Value) (gone, come int) {
 	if before[0].Equal(now[0]) {
 		return 0, 0
 	}
-	for n := 1; n <= reach; n++ {
+	for n := 1; n <= lookahead; n++ {
 		switch {
 		case n < len(before) && before[n].Equal(now[0]):
 			return n, 0
@@ -134,8 +134,8 @@ func moved(before, now []tree.Value) (gone, come int) {
 	return 0, 0
 }
 
-// commonEnd returns the length of the common suffix of two arrays.
-func commonEnd(before, now []tree.Value) int {
+// commonSuffix returns the length of the common suffix of two arrays.
+func commonSuffix(before, now []tree.Value) int {
 	n := 0
 	for n < len(before) && n < len(now) && before[len(before)-1-n].Equal(now[len(now)-1-n]) {
 		n++
@@ -181,12 +181,12 @@ func compareFirst(before, now []keyed) int {
 // pointerEscapes escapes a key as RFC 6901 requires.
 var pointerEscapes = strings.NewReplacer("~", "~0", "/", "~1")
 
-// memberPlace appends an object key to the JSON Pointer place.
-func memberPlace(place []byte, key string) []byte {
+// memberPointer appends an object key to the JSON Pointer place.
+func memberPointer(place []byte, key string) []byte {
 	return append(append(place, '/'), pointerEscapes.Replace(key)...)
 }
 
-// elementPlace appends an array index to the JSON Pointer place.
-func elementPlace(place []byte, i int) []byte {
+// elementPointer appends an array index to the JSON Pointer place.
+func elementPointer(place []byte, i int) []byte {
 	return strconv.AppendInt(append(place, '/'), int64(i), 10)
 }

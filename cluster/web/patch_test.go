@@ -279,7 +279,7 @@ func BenchmarkEvent(b *testing.B) {
 			var text bytes.Buffer
 			for b.Loop() {
 				text.Reset()
-				told := teller{deltas: asDeltas, existed: true, value: other}
+				told := eventEncoder{deltas: asDeltas, existed: true, value: other}
 				if err := told.frame(cluster.Event{Revision: 7, Value: one, Exists: true}).writeTo(&text); err != nil {
 					b.Fatal(err)
 				}

@@ -31,16 +31,16 @@ type problem struct {
 	Write string `json:"write,omitempty"`
 }
 
-// outcome maps an error to its HTTP status and error code.
-type outcome struct {
+// errorMapping maps an error to its HTTP status and error code.
+type errorMapping struct {
 	err    error
 	status int
 	code   string
 }
 
-// outcomes is searched in order. ErrOutcomeUnknown must come first: it may wrap any of the other errors,
+// errorMappings is searched in order. ErrOutcomeUnknown must come first: it may wrap any of the other errors,
 // and the client must not conclude that the write was rejected.
-var outcomes = []outcome{
+var errorMappings = []errorMapping{
 	{cluster.ErrOutcomeUnknown, http.StatusGatewayTimeout, "outcome_unknown"},
 	{cluster.ErrGivenUp, http.StatusGone, "given_up"},
 	{cluster.ErrNotFound, http.StatusNotFound, "not_found"},
@@ -69,20 +69,20 @@ var outcomes = []outcome{
 	{context.Canceled, http.StatusServiceUnavailable, "closed"},
 }
 
-// outcomeOf returns the status and code for err. An error not in outcomes is an internal error.
-func outcomeOf(err error) outcome {
-	for _, known := range outcomes {
+// mappingOf returns the status and code for err. An error not in outcomes is an internal error.
+func mappingOf(err error) errorMapping {
+	for _, known := range errorMappings {
 		if errors.Is(err, known.err) {
 			return known
 		}
 	}
-	return outcome{err: err, status: http.StatusInternalServerError, code: "internal"}
+	return errorMapping{err: err, status: http.StatusInternalServerError, code: "internal"}
 }
 
 // StatusOf returns the HTTP status that [Handler] uses for err, an error from a
 // [cluster.Node] or from [Config.Authorize]. Use it to give your own handlers the
 // same mapping. It returns 500 for nil and for errors that it does not recognize.
-func StatusOf(err error) int { return outcomeOf(err).status }
+func StatusOf(err error) int { return mappingOf(err).status }
 
 // retryAfter is the Retry-After value, in seconds, of a 429 response. A healthy cluster drains its queue
 // in less time.
@@ -90,7 +90,7 @@ const retryAfter = "1"
 
 // problemOf returns the response body for err.
 func problemOf(err error) problem {
-	told := outcomeOf(err)
+	told := mappingOf(err)
 	body := problem{
 		Type:   "about:blank",
 		Title:  http.StatusText(told.status),

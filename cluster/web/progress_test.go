@@ -10,7 +10,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-func TestAQuietWatchTellsHowFarItIs(t *testing.T) {
+func TestIdleWatchReportsProgress(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{KeepAlive: time.Hour})})
 		w := watch(t, client, "/v1/watch?path=users.anna.age&progress=10s", nil)
@@ -27,9 +27,9 @@ func TestAQuietWatchTellsHowFarItIs(t *testing.T) {
 	})
 }
 
-// TestMarksOfProgressLeaveDeltasAsTheyAre checks that progress events, which have no result, do not
+// TestProgressEventsDoNotAffectDeltas checks that progress events, which have no result, do not
 // change the base of the next patch.
-func TestMarksOfProgressLeaveDeltasAsTheyAre(t *testing.T) {
+func TestProgressEventsDoNotAffectDeltas(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{KeepAlive: time.Hour})})
 		w := watch(t, client, "/v1/watch?path=users.bert&delta=true&progress=1s", nil)

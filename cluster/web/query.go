@@ -14,7 +14,7 @@ func (h *handler) query(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	query, err := parseQuestion(body)
+	query, err := parseQueryRequest(body)
 	if err != nil {
 		return err
 	}
@@ -26,18 +26,18 @@ func (h *handler) query(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	return answerStreamed(ctx, c.w, func(j *jsonWriter) {
+	return respondStreamed(ctx, c.w, func(j *jsonWriter) {
 		j.text(`{"revision":`).number(t.Revision()).text(`,"result":`).value(result)
 		j.text(`,"exists":`).boolean(result.Exists()).text("}")
 	})
 }
 
-// parseQuestion parses a query request, which has a shape in the syntax of tree.ParseQuery, a path, or
+// parseQueryRequest parses a query request, which has a shape in the syntax of tree.ParseQuery, a path, or
 // both. Unknown fields are rejected: with a misspelled "path", the query would run at the root.
-func parseQuestion(body []byte) (tree.Query, error) {
+func parseQueryRequest(body []byte) (tree.Query, error) {
 	asked, err := parseFields(body, "query", "path")
 	if err != nil {
-		return tree.Query{}, within("body", err)
+		return tree.Query{}, inField("body", err)
 	}
 	return asked.query("query", "path")
 }

@@ -38,16 +38,18 @@ func (h *handler) quotas(ctx context.Context, c *call) error {
 	for _, q := range h.node.Quotas() {
 		body.Quotas = append(body.Quotas, quota{Path: q.Path.String(), Quota: usage(q.Quota), Usage: usage(q.Usage), Share: q.Share()})
 	}
-	return answer(c.w, http.StatusOK, body)
+	return respond(c.w, http.StatusOK, body)
 }
 
 // setQuota sets the quota in the body.
-func (h *handler) setQuota(ctx context.Context, c *call) error { return h.agree(ctx, c, parseQuota) }
+func (h *handler) setQuota(ctx context.Context, c *call) error {
+	return h.commitSetting(ctx, c, parseQuota)
+}
 
-// agree commits the operation that parse extracts from the body. The operation changes cluster-wide
+// commitSetting commits the operation that parse extracts from the body. The operation changes cluster-wide
 // configuration and no item, so conditional headers are rejected.
-func (h *handler) agree(ctx context.Context, c *call, parse func(body []byte) (cluster.Op, error)) error {
-	if err := refuseConditions(c.r.Header); err != nil {
+func (h *handler) commitSetting(ctx context.Context, c *call, parse func(body []byte) (cluster.Op, error)) error {
+	if err := rejectConditions(c.r.Header); err != nil {
 		return err
 	}
 	body, err := c.readBody(ctx)
@@ -62,7 +64,7 @@ func (h *handler) agree(ctx context.Context, c *call, parse func(body []byte) (c
 	if err != nil {
 		return err
 	}
-	return answer(c.w, http.StatusOK, written{result.Revision})
+	return respond(c.w, http.StatusOK, writeResponse{result.Revision})
 }
 
 // parseQuota parses a quota and its path.

@@ -22,7 +22,7 @@ func TestReleasedRoutesAndErrorCodesRemain(t *testing.T) {
 			}
 		}
 	}
-	for _, known := range append([]outcome{outcomeOf(nil)}, outcomes...) {
+	for _, known := range append([]errorMapping{mappingOf(nil)}, errorMappings...) {
 		names = append(names, fmt.Sprint("error ", known.code, " ", known.status))
 	}
 	names = append(names, clauseNames("condition", conditionForms)...)
@@ -33,9 +33,9 @@ func TestReleasedRoutesAndErrorCodesRemain(t *testing.T) {
 // clauseNames lists the kinds of transaction clauses with their JSON fields.
 func clauseNames[T any](label string, all forms[T]) (names []string) {
 	for kind, form := range all {
-		names = append(names, strings.TrimSpace(label+" "+kind+" "+form.needs))
-		if form.may != "" {
-			names = append(names, label+" "+kind+" ["+form.may+"]")
+		names = append(names, strings.TrimSpace(label+" "+kind+" "+form.required))
+		if form.optional != "" {
+			names = append(names, label+" "+kind+" ["+form.optional+"]")
 		}
 	}
 	return names

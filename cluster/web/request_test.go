@@ -133,15 +133,15 @@ func TestEachResourceAllowsItsMethods(t *testing.T) {
 	}
 }
 
-func TestJSONMayCallItselfSo(t *testing.T) {
+func TestJSONContentTypesAreAccepted(t *testing.T) {
 	for _, value := range []string{"application/json", "application/json; charset=utf-8", "Application/JSON", "application/x-www-form-urlencoded"} {
 		exchange{request: "PUT /v1/state/x 1", header: contentType(value), status: 200, want: `{"revision":4}`}.
 			check(t, web.Handler(populated(t), web.Config{}))
 	}
 }
 
-// outcomes lists the node's errors and their expected responses.
-var outcomes = []struct {
+// errorMappings lists the node's errors and their expected responses.
+var errorMappings = []struct {
 	err    error
 	status int
 	code   string
@@ -172,7 +172,7 @@ func TestErrorsOfTheNodeKeepTheirMeaning(t *testing.T) {
 		"PUT /v1/state/users 1", "PUT /v1/state/users?replace=true 1", "POST /v1/state/users 1", "PATCH /v1/state/users 1",
 		"DELETE /v1/state/users", "GET /v1/watch?path=users", `POST /v1/transaction {"then":[]}`,
 	}
-	for _, outcome := range outcomes {
+	for _, outcome := range errorMappings {
 		for _, request := range requests {
 			t.Run(outcome.err.Error()+" of "+request, func(t *testing.T) {
 				node := populated(t)

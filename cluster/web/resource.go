@@ -40,12 +40,12 @@ var (
 
 // life lists the parameters that set an item's lifetime, and itemWrite those of storing an item.
 var (
-	life      = []string{"ttl", "ephemeral", "while"}
-	itemWrite = append([]string{"if-held", "delete-empty-parent"}, life...)
+	lifetimeParameters = []string{"ttl", "ephemeral", "while"}
+	itemWrite          = append([]string{"if-held", "delete-empty-parent"}, lifetimeParameters...)
 )
 
-// watching lists the parameters of a watch.
-var watching = []string{"query", "text", "path", "since", "every", "end-when-slow", "delta", "changes", "only-changes", "only-revisions", "pace", "progress", "require-leader"}
+// watchParameters lists the parameters of a watch.
+var watchParameters = []string{"query", "text", "path", "since", "every", "end-when-slow", "delta", "changes", "only-changes", "only-revisions", "pace", "progress", "require-leader"}
 
 // items is the resource for stateRoot and every path below it.
 var items = resource{
@@ -73,7 +73,7 @@ var resources = map[string]resource{
 	// the write.
 	"/v1/outcome":  {http.MethodPost: {serve: (*handler).outcome, who: writers}},
 	"/v1/query":    {http.MethodPost: {serve: (*handler).query, who: callers, takes: consistency}},
-	"/v1/watch":    {http.MethodGet: {serve: (*handler).watch, who: callers, takes: watching}},
+	"/v1/watch":    {http.MethodGet: {serve: (*handler).watch, who: callers, takes: watchParameters}},
 	"/v1/children": {http.MethodGet: {serve: (*handler).children, who: callers, takes: append([]string{"path", "from", "offset", "limit", "depth"}, consistency...)}},
 	"/v1/search":   {http.MethodGet: {serve: (*handler).search, who: callers, takes: append([]string{"path", "text", "limit"}, consistency...)}},
 	"/v1/survey":   readOnly(readers, (*handler).survey),

@@ -31,7 +31,7 @@ func sent(revision uint64, data string) string {
 	return fmt.Sprintf("id: %d\ndata: {\"revision\":%d,%s}\n", revision, revision, data)
 }
 
-func TestAResumedWatchSaysWhatIsNewAlone(t *testing.T) {
+func TestResumedWatchSendsOnlyNewChanges(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
 		const target = "/v1/watch?path=users.anna"
@@ -92,7 +92,7 @@ func TestAResumedWatchWithDeltas(t *testing.T) {
 	})
 }
 
-func TestAWatchOfEveryChangeGoesOnAtAnotherNode(t *testing.T) {
+func TestWatchOfEveryChangeResumesAtAnotherNode(t *testing.T) {
 	withCluster(t, 2, func(t *testing.T, nodes []*cluster.Node) {
 		populate(t, nodes[0])
 		first := watch(t, serve(t, &http.Server{Handler: web.Handler(nodes[0], web.Config{})}), "/v1/watch?path=users.anna.age&every=true", nil)
@@ -118,9 +118,9 @@ func TestAWatchOfEveryChangeGoesOnAtAnotherNode(t *testing.T) {
 	})
 }
 
-// TestANodeThatDoesNotRememberSaysSo resumes from a revision that the node no longer retains, in each
+// TestResumeFromACompactedRevisionIsReported resumes from a revision that the node no longer retains, in each
 // delivery mode.
-func TestANodeThatDoesNotRememberSaysSo(t *testing.T) {
+func TestResumeFromACompactedRevisionIsReported(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		const writes = 40 // 1 MB each
 		for i := range writes {

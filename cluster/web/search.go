@@ -10,7 +10,7 @@ import (
 
 // search serves the items in a subtree whose key or leaf value contains the text, ignoring case.
 func (h *handler) search(ctx context.Context, c *call) error {
-	t, path, err := h.listed(ctx, c)
+	t, path, err := h.listTarget(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -20,11 +20,11 @@ func (h *handler) search(ctx context.Context, c *call) error {
 	s := searcher{ctx: ctx, text: strings.ToLower(c.text), limit: c.limit, path: slices.Clone(path)}
 	s.work, s.checked = h.cfg.MaxQueryWork, h.cfg.MaxQueryWork
 	item, _ := t.Get(path)
-	complete := s.look(item)
+	complete := s.visit(item)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return answerStreamed(ctx, c.w, func(j *jsonWriter) {
+	return respondStreamed(ctx, c.w, func(j *jsonWriter) {
 		j.text(`{"revision":`).number(t.Revision()).text(`,"found":`)
 		writeList(j, s.found, func(found hit) {
 			e := entryOf(found.item.Key(), found.item)
@@ -69,8 +69,8 @@ func (s *searcher) spend(bytes int) bool {
 	return s.work >= 0 && s.ctx.Err() == nil
 }
 
-// look searches item and its descendants. It returns false if the search stopped early.
-func (s *searcher) look(item tree.Item) bool {
+// visit searches item and its descendants. It returns false if the search stopped early.
+func (s *searcher) visit(item tree.Item) bool {
 	if !item.Exists() {
 		return true
 	}
@@ -85,7 +85,7 @@ func (s *searcher) look(item tree.Item) bool {
 	}
 	for key, child := range item.Children() {
 		s.path = append(s.path, key)
-		if !s.look(child) {
+		if !s.visit(child) {
 			return false
 		}
 		s.path = s.path[:len(s.path)-1]

@@ -27,7 +27,7 @@ func (h *handler) settings(ctx context.Context, c *call) error {
 	}
 	body := settings(h.node.Settings())
 	body.Watches = h.maxWatches()
-	return answer(c.w, http.StatusOK, body)
+	return respond(c.w, http.StatusOK, body)
 }
 
 // maxWatches returns how many watch streams may be open.
@@ -40,7 +40,7 @@ func (h *handler) maxWatches() int {
 
 // setSettings changes the settings in the body.
 func (h *handler) setSettings(ctx context.Context, c *call) error {
-	return h.agree(ctx, c, parseSettings)
+	return h.commitSetting(ctx, c, parseSettings)
 }
 
 // parseSettings parses a settings request. Omitted settings are 0.

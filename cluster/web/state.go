@@ -9,14 +9,14 @@ import (
 	"example.com/gstate/tree"
 )
 
-// written is the response to a write. It holds the resulting revision.
-type written struct {
+// writeResponse is the response to a write. It holds the resulting revision.
+type writeResponse struct {
 	Revision uint64 `json:"revision"`
 }
 
 // get serves the item at the request's path.
 func (h *handler) get(ctx context.Context, c *call) error {
-	if err := c.demand(Read, c.path); err != nil {
+	if err := c.require(Read, c.path); err != nil {
 		return err
 	}
 	t, err := h.read(ctx, c.options)
@@ -28,7 +28,7 @@ func (h *handler) get(ctx context.Context, c *call) error {
 		return &cluster.Error{Operation: "get", Path: c.path, Revision: t.Revision(), Err: cluster.ErrNotFound}
 	}
 	c.w.Header().Set("ETag", fmt.Sprintf(`"%d"`, item.Newest()))
-	return answerStreamed(ctx, c.w, func(j *jsonWriter) {
+	return respondStreamed(ctx, c.w, func(j *jsonWriter) {
 		j.text(`{"revision":`).number(t.Revision()).text(`,"value":`).value(item)
 		j.text(`,"modified":`).number(item.Newest()).text(`,"version":`).number(item.Version())
 		if c.children {
@@ -41,7 +41,7 @@ func (h *handler) get(ctx context.Context, c *call) error {
 // read returns a tree with the requested consistency. It fails on a stopped node, whose tree would
 // silently become stale.
 func (h *handler) read(ctx context.Context, o options) (*tree.Tree, error) {
-	if err := h.ended(); err != nil {
+	if err := h.stoppedErr(); err != nil {
 		return nil, err
 	}
 	if o.linearizable {
@@ -99,14 +99,14 @@ func (h *handler) write(ctx context.Context, c *call, status int, operation clus
 	if c.held != nil {
 		conditions = append(conditions, *c.held)
 	}
-	lives, err := c.lives(c.path)
+	lives, err := c.lifetimeOps(c.path)
 	if err != nil {
 		return err
 	}
 	transaction := cluster.Transaction{If: conditions, Then: append([]cluster.Op{operation}, lives...)}
-	result, err := h.decide(ctx, c, transaction)
+	result, err := h.commit(ctx, c, transaction)
 	if err != nil {
 		return err
 	}
-	return answer(c.w, status, written{result.Revision})
+	return respond(c.w, status, writeResponse{result.Revision})
 }

@@ -122,7 +122,7 @@ func TestItemsOfARealNode(t *testing.T) {
 }
 
 func TestARefusedWriteChangesNothing(t *testing.T) {
-	refusalsChangeNothing(t, slices.Concat(writes, conditions))
+	rejectionsChangeNothing(t, slices.Concat(writes, conditions))
 }
 
 func TestEachMethodMakesItsOperation(t *testing.T) {
@@ -218,7 +218,7 @@ func TestHeadAnswersLikeGet(t *testing.T) {
 	}
 }
 
-func TestNoAnswerMayBeStored(t *testing.T) {
+func TestResponsesAreNotCacheable(t *testing.T) {
 	handler := web.Handler(populated(t), web.Config{})
 	for _, target := range []string{"/v1/state/users", "/v1/state/x", "/healthz"} {
 		header := exchange{request: "GET " + target}.perform(t, handler).Header
@@ -228,7 +228,7 @@ func TestNoAnswerMayBeStored(t *testing.T) {
 	}
 }
 
-func TestAnswersAreExactJSON(t *testing.T) {
+func TestResponsesAreExactJSON(t *testing.T) {
 	node := newFakeNode()
 	handler := web.Handler(node, web.Config{})
 	text := `"<a href=\"x\">&\u2028\n\\ü</a>"`

@@ -61,15 +61,15 @@ func (h *handler) status(_ context.Context, c *call) error {
 	if s.Err != nil {
 		body.Error = s.Err.Error()
 	}
-	return answer(c.w, http.StatusOK, body)
+	return respond(c.w, http.StatusOK, body)
 }
 
 // health serves the liveness probe.
 func (h *handler) health(_ context.Context, c *call) error {
-	if err := h.ended(); err != nil {
+	if err := h.stoppedErr(); err != nil {
 		return err
 	}
-	return answer(c.w, http.StatusOK, health{Status: "ok"})
+	return respond(c.w, http.StatusOK, health{Status: "ok"})
 }
 
 // ready serves the readiness probe.
@@ -77,11 +77,11 @@ func (h *handler) ready(_ context.Context, c *call) error {
 	if err := h.node.Status().NotReady; err != nil {
 		return err
 	}
-	return answer(c.w, http.StatusOK, health{Status: "ready"})
+	return respond(c.w, http.StatusOK, health{Status: "ready"})
 }
 
-// ended returns an error if the node has stopped. It is much cheaper than Node.Status.
-func (h *handler) ended() error {
+// stoppedErr returns an error if the node has stopped. It is much cheaper than Node.Status.
+func (h *handler) stoppedErr() error {
 	select {
 	case <-h.node.Done():
 		return closed(h.node.Err())

@@ -9,7 +9,7 @@ import (
 	"example.com/gstate/cluster/web"
 )
 
-func TestStatusSaysAllThatTheNodeKnowsOfItself(t *testing.T) {
+func TestStatusHasAllFields(t *testing.T) {
 	node := populated(t)
 	digest := node.Status().Digest.String()
 	handler := web.Handler(node, web.Config{})

@@ -22,18 +22,18 @@ type stream struct {
 	w       http.ResponseWriter
 	cfg     Config
 	control *http.ResponseController
-	// keeper tracks the keep-alive goroutine.
-	keeper sync.WaitGroup
+	// keepAliveDone tracks the keep-alive goroutine.
+	keepAliveDone sync.WaitGroup
 	// opened reports whether the header has been sent. Only the request's goroutine accesses it.
 	opened bool
 	// turn is a lock that guards w and control while a frame is written. A client can prolong a write by
 	// at most cfg.EventTimeout.
 	turn chan struct{}
 	// framing is shared with the other streams of the handler.
-	framing tokens
+	framing semaphore
 }
 
-func newStream(w http.ResponseWriter, cfg Config, framing tokens) *stream {
+func newStream(w http.ResponseWriter, cfg Config, framing semaphore) *stream {
 	return &stream{w: w, cfg: cfg, framing: framing, control: http.NewResponseController(w), turn: make(chan struct{}, 1)}
 }
 
@@ -52,15 +52,15 @@ func (s *stream) open(ctx context.Context, cancel context.CancelFunc) error {
 	if err != nil {
 		return fmt.Errorf("opening a stream: %w", err)
 	}
-	s.keeper.Go(func() {
+	s.keepAliveDone.Go(func() {
 		defer cancel()
 		s.keepAlive(ctx)
 	})
 	return nil
 }
 
-// lasting lists the errors after which a client must not simply reconnect.
-var lasting = []error{cluster.ErrSlow, cluster.ErrNoLeader, cluster.ErrTooLarge, ErrUnauthenticated, errForbidden}
+// permanentErrors lists the errors after which a client must not simply reconnect.
+var permanentErrors = []error{cluster.ErrSlow, cluster.ErrNoLeader, cluster.ErrTooLarge, ErrUnauthenticated, errForbidden}
 
 // end returns err if the header has not been sent, so that it becomes an error response. Otherwise it
 // returns nil, after sending an error event if the client must not simply reconnect.
@@ -68,14 +68,14 @@ func (s *stream) end(err error) error {
 	if !s.opened {
 		return err
 	}
-	if slices.ContainsFunc(lasting, func(known error) bool { return errors.Is(err, known) }) {
+	if slices.ContainsFunc(permanentErrors, func(known error) bool { return errors.Is(err, known) }) {
 		_ = s.send(context.Background(), frameOf(eventField(errorEvent), problemOf(err))) // the stream ends anyway
 	}
 	return nil
 }
 
 // wait waits for the keep-alive goroutine to exit. The context passed to open must be done.
-func (s *stream) wait() { s.keeper.Wait() }
+func (s *stream) wait() { s.keepAliveDone.Wait() }
 
 // keepAlive writes comments periodically until ctx is done or a write fails.
 func (s *stream) keepAlive(ctx context.Context) {
@@ -128,11 +128,11 @@ func (s *stream) send(ctx context.Context, frame content) error {
 	return out.Flush()
 }
 
-// tokens is a semaphore that limits how many large events are encoded at a time. A
+// semaphore is a semaphore that limits how many large events are encoded at a time. A
 // thousand watches of one large result must not starve the node's own goroutines.
-type tokens chan struct{}
+type semaphore chan struct{}
 
-func (t tokens) acquire(ctx context.Context) error {
+func (t semaphore) acquire(ctx context.Context) error {
 	select {
 	case t <- struct{}{}:
 		return nil
@@ -141,7 +141,7 @@ func (t tokens) acquire(ctx context.Context) error {
 	}
 }
 
-func (t tokens) release() { <-t }
+func (t semaphore) release() { <-t }
 
 // largeFrame writes one frame in pieces. It holds a token while a piece is encoded, but
 // not while the client reads it.

@@ -44,5 +44,5 @@ func (h *handler) survey(ctx context.Context, c *call) error {
 		}
 		body.Members = append(body.Members, told)
 	}
-	return answer(c.w, http.StatusOK, body)
+	return respond(c.w, http.StatusOK, body)
 }

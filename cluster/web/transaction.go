@@ -13,8 +13,8 @@ import (
 // it only after the whole list is in memory, and a body can hold hundreds of thousands of clauses.
 const maxClauses = 4096
 
-// decided is the response to a transaction.
-type decided struct {
+// transactionResponse is the response to a transaction.
+type transactionResponse struct {
 	// Revision is the revision after the transaction.
 	Revision uint64 `json:"revision"`
 	// Else reports that a condition failed and the "else" branch was applied.
@@ -25,7 +25,7 @@ type decided struct {
 
 // transact commits the transaction in the body.
 func (h *handler) transact(ctx context.Context, c *call) error {
-	if err := refuseConditions(c.r.Header); err != nil {
+	if err := rejectConditions(c.r.Header); err != nil {
 		return err
 	}
 	body, err := c.readBody(ctx)
@@ -36,15 +36,15 @@ func (h *handler) transact(ctx context.Context, c *call) error {
 	if err != nil {
 		return fmt.Errorf("body: %w", err)
 	}
-	result, err := h.decide(ctx, c, transaction)
+	result, err := h.commit(ctx, c, transaction)
 	if err != nil {
 		return err
 	}
-	return answer(c.w, http.StatusOK, decidedAs(transaction, result))
+	return respond(c.w, http.StatusOK, newTransactionResponse(transaction, result))
 }
 
-// decidedAs builds the response from a transaction and its result.
-func decidedAs(transaction cluster.Transaction, result cluster.Result) decided {
+// newTransactionResponse builds the response from a transaction and its result.
+func newTransactionResponse(transaction cluster.Transaction, result cluster.Result) transactionResponse {
 	operations := transaction.Then
 	if result.Else {
 		operations = transaction.Else
@@ -53,7 +53,7 @@ func decidedAs(transaction cluster.Transaction, result cluster.Result) decided {
 	for place := range results {
 		results[place] = result.Value(place)
 	}
-	return decided{Revision: result.Revision, Else: result.Else, Results: results}
+	return transactionResponse{Revision: result.Revision, Else: result.Else, Results: results}
 }
 
 // parseTransaction parses the body of a transaction. Any unrecognized input is an error, because ignoring

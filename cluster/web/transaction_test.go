@@ -212,7 +212,7 @@ func TestTransactionOnARealNode(t *testing.T) {
 }
 
 func TestARefusedTransactionChangesNothing(t *testing.T) {
-	refusalsChangeNothing(t, slices.Concat(decisions, malformedTransactions))
+	rejectionsChangeNothing(t, slices.Concat(decisions, malformedTransactions))
 }
 
 func TestATransactionTakesNoConditionOfAHeader(t *testing.T) {

@@ -18,7 +18,7 @@ func (h *handler) watch(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	if err := h.ended(); err != nil {
+	if err := h.stoppedErr(); err != nil {
 		return err
 	}
 	select {
@@ -34,7 +34,7 @@ func (h *handler) watch(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	if err := h.bound(ctx, c, query); err != nil {
+	if err := h.checkQuery(ctx, c, query); err != nil {
 		return err
 	}
 	return h.follow(c, query, since)
@@ -58,7 +58,7 @@ func (c *call) watched() (tree.Query, error) {
 // to reach that revision, so that the client never sees an older state. A node that lags too far behind
 // times out.
 func (h *handler) resume(ctx context.Context, c *call) (*uint64, error) {
-	since, err := c.seen()
+	since, err := c.lastEventID()
 	if err != nil || since == nil {
 		return nil, err
 	}
@@ -66,9 +66,9 @@ func (h *handler) resume(ctx context.Context, c *call) (*uint64, error) {
 	return since, err
 }
 
-// seen returns the revision of the client's last event, or nil. Last-Event-ID takes precedence over the
+// lastEventID returns the revision of the client's last event, or nil. Last-Event-ID takes precedence over the
 // since parameter, because an EventSource reconnects with its original URL.
-func (c *call) seen() (*uint64, error) {
+func (c *call) lastEventID() (*uint64, error) {
 	text, given, err := single(c.r.Header, "Last-Event-ID")
 	if err != nil || !given {
 		return c.options.since, err
@@ -77,15 +77,15 @@ func (c *call) seen() (*uint64, error) {
 	return &revision, err
 }
 
-// bound rejects a query that currently reads a path that the caller may not read, or that exceeds the
+// checkQuery rejects a query that currently reads a path that the caller may not read, or that exceeds the
 // work limit. Every change to the query's inputs would cost that much work again.
-func (h *handler) bound(ctx context.Context, c *call, query tree.Query) error {
+func (h *handler) checkQuery(ctx context.Context, c *call, query tree.Query) error {
 	t, err := h.read(ctx, options{})
 	if err != nil {
 		return err
 	}
 	if c.onlyRevisions { // the query has no shape, and events carry no data
-		return c.demand(Read, query.Path())
+		return c.require(Read, query.Path())
 	}
 	_, err = h.evaluate(ctx, c, query, t)
 	return err
@@ -101,15 +101,15 @@ func (h *handler) follow(c *call, query tree.Query, since *uint64) error {
 	out := newStream(c.w, h.cfg, h.framing)
 	defer out.wait()
 	defer cancel()
-	told := &teller{resumed: since != nil, deltas: c.options.delta, changes: c.options.changes, onlyChanges: c.options.onlyChanges, onlyRevisions: c.options.onlyRevisions}
+	told := &eventEncoder{resumed: since != nil, deltas: c.options.delta, changes: c.options.changes, onlyChanges: c.options.onlyChanges, onlyRevisions: c.options.onlyRevisions}
 	var refusal error // the authorization error, without the node's wrapping
 	guard := cluster.GuardLinks(func(reads []tree.Path) error {
-		refusal = h.examineWatch(c, query, reads)
+		refusal = h.authorizeWatch(c, query, reads)
 		return refusal
 	})
-	for event, err := range h.node.Watch(ctx, query, append(c.options.delivery(since), guard)...) {
+	for event, err := range h.node.Watch(ctx, query, append(c.options.watchOptions(since), guard)...) {
 		if err = cmp.Or(refusal, err); err == nil {
-			err = h.examineWatch(c, query, event.Reads())
+			err = h.authorizeWatch(c, query, event.Reads())
 		}
 		if err == nil {
 			err = out.open(ctx, cancel)
@@ -124,15 +124,15 @@ func (h *handler) follow(c *call, query tree.Query, since *uint64) error {
 		if err != nil {
 			return out.end(err)
 		}
-		c.rest(ctx)
+		c.waitPace(ctx)
 	}
 	return nil
 }
 
 // frame returns the frame of an event. Comparing two large results can take long, so it
 // waits for a token first, and fails if ctx ends meanwhile.
-func (h *handler) frame(ctx context.Context, told *teller, event cluster.Event) (content, error) {
-	if (told.deltas || told.changes) && told.tellsResult(event) && !fits(resultOf(event), bufferBytes) {
+func (h *handler) frame(ctx context.Context, told *eventEncoder, event cluster.Event) (content, error) {
+	if (told.deltas || told.changes) && told.includesResult(event) && !fits(resultOf(event), bufferBytes) {
 		if err := h.framing.acquire(ctx); err != nil {
 			return nil, err
 		}

@@ -149,7 +149,7 @@ func TestAWatchTakesAQueryAndAPath(t *testing.T) {
 	})
 }
 
-func TestASilentWatchIsKeptAlive(t *testing.T) {
+func TestIdleWatchIsKeptAlive(t *testing.T) {
 	for name, cfg := range map[string]web.Config{
 		"with defaults":        {},
 		"with negative values": {KeepAlive: -1, EventTimeout: -1, MaxWatches: -1},
@@ -391,7 +391,7 @@ func watchesAreLimited(t *testing.T, configured, chosen int) {
 	})
 }
 
-func TestAWriterThatCannotStreamIsToldSo(t *testing.T) {
+func TestWatchFailsIfTheWriterCannotFlush(t *testing.T) {
 	recorder := httptest.NewRecorder()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

@@ -6,8 +6,8 @@ import (
 	"example.com/gstate/cluster/web"
 )
 
-// TestQueriesThatLookAtTooMuchAreRefused exceeds the work limit by one item.
-func TestQueriesThatLookAtTooMuchAreRefused(t *testing.T) {
+// TestQueriesOverTheWorkLimitAreRejected exceeds the work limit by one item.
+func TestQueriesOverTheWorkLimitAreRejected(t *testing.T) {
 	node := populated(t)
 	for _, e := range []exchange{
 		{name: "query", request: `POST /v1/query {"path":"users"}`, status: 413, code: "too_large", says: "exceeds the work limit of 2 items"},

@@ -18,20 +18,20 @@ import (
 	"example.com/gstate/tree"
 )
 
-// saving holds the flags of the commands that download the whole state.
-type saving struct {
-	calling
+// backupFlags holds the flags of the commands that download the whole state.
+type backupFlags struct {
+	clientFlags
 	// local reads the node's local state, which may be stale.
 	local bool
 }
 
-func (s *saving) register(cmd *cobra.Command) {
+func (s *backupFlags) register(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&s.local, "local", false, "use the node's local state, which may be stale; needs no quorum if the node has caught up since it started")
 	s.registerNodes(cmd)
 }
 
 // fetch downloads a backup to target, verifies it and returns it.
-func (c *calling) fetch(cmd *cobra.Command, local bool, target io.Writer) (cluster.Backup, error) {
+func (c *clientFlags) fetch(cmd *cobra.Command, local bool, target io.Writer) (cluster.Backup, error) {
 	nodes, err := c.client(cmd)
 	if err != nil {
 		return cluster.Backup{}, err
@@ -49,7 +49,7 @@ func (c *calling) fetch(cmd *cobra.Command, local bool, target io.Writer) (clust
 }
 
 func newBackupCommand() *cobra.Command {
-	var flags saving
+	var flags backupFlags
 	cmd := &cobra.Command{
 		Use:   "backup FILE|-",
 		Short: "Save the state of a running cluster to a file",
@@ -72,15 +72,15 @@ longest time without progress.`,
 			return err
 		})
 		if err == nil && !isStdout(args[0]) {
-			_, err = fmt.Fprintln(cmd.OutOrStdout(), aboutBackup(saved))
+			_, err = fmt.Fprintln(cmd.OutOrStdout(), backupSummary(saved))
 		}
 		return err
 	}
 	return cmd
 }
 
-// aboutBackup returns a one-line summary of b.
-func aboutBackup(b cluster.Backup) string {
+// backupSummary returns a one-line summary of b.
+func backupSummary(b cluster.Backup) string {
 	return fmt.Sprintf("revision %d, %d items, digest %v", b.Tree.Revision(), b.Tree.Len(), b.Tree.Digest())
 }
 
@@ -102,7 +102,7 @@ truncated.`,
 			return err
 		}
 		if !*asJSON {
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s\ntaken %s from cluster %q\n", aboutBackup(b), b.Time.UTC().Format(time.RFC3339), b.Cluster)
+			_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s\ntaken %s from cluster %q\n", backupSummary(b), b.Time.UTC().Format(time.RFC3339), b.Cluster)
 			return err
 		}
 		return json.NewEncoder(cmd.OutOrStdout()).Encode(struct {
@@ -166,8 +166,8 @@ two backups. It exits with status 0 whether or not they differ.`,
 // differenceText formats a change for diff, or returns "" if only metadata changed. Objects and
 // arrays are shown without their children, which get separate lines.
 func differenceText(change tree.Change) string {
-	old, new := itselfText(change.Old), itselfText(change.New)
-	path := visible(change.Path.String())
+	old, new := shallowText(change.Old), shallowText(change.New)
+	path := escapeUnprintable(change.Path.String())
 	switch {
 	case !change.Old.Exists():
 		return fmt.Sprintf("+ %s: %s", path, new)
@@ -179,10 +179,10 @@ func differenceText(change tree.Change) string {
 	return ""
 }
 
-// itselfText formats the value of an item without its children.
-func itselfText(i tree.Item) string {
+// shallowText formats the value of an item without its children.
+func shallowText(i tree.Item) string {
 	if i.IsLeaf() {
-		return visible(i.Value().String())
+		return escapeUnprintable(i.Value().String())
 	}
 	if i.Kind() == tree.Array {
 		return "[]"
@@ -190,8 +190,8 @@ func itselfText(i tree.Item) string {
 	return "{}"
 }
 
-// importing converts the JSON of a whole state into a backup.
-func importing(data []byte) (cluster.Backup, error) {
+// backupFromJSON converts the JSON of a whole state into a backup.
+func backupFromJSON(data []byte) (cluster.Backup, error) {
 	value, err := tree.ParseJSON(data)
 	if err != nil {
 		return cluster.Backup{}, locateJSONError(data, err)
@@ -206,8 +206,8 @@ func importing(data []byte) (cluster.Backup, error) {
 	return cluster.Backup{Time: time.Now(), Tree: edit.Tree()}, nil
 }
 
-// encoded returns b in the backup file format.
-func encoded(b cluster.Backup) ([]byte, error) {
+// encodeBackup returns b in the backup file format.
+func encodeBackup(b cluster.Backup) ([]byte, error) {
 	var buffer bytes.Buffer
 	_, err := b.WriteTo(&buffer)
 	return buffer.Bytes(), err

@@ -72,7 +72,7 @@ func TestExportedStateIsImportedAsItWas(t *testing.T) {
 }
 
 // An existing file must survive until the new backup is complete.
-func TestBackupThatBreaksOffLeavesTheFormerOne(t *testing.T) {
+func TestTruncatedBackupKeepsExistingFile(t *testing.T) {
 	var data bytes.Buffer
 	if _, err := (cluster.Backup{Tree: tree.New()}).WriteTo(&data); err != nil {
 		t.Fatal(err)
@@ -101,13 +101,13 @@ func TestRestoreIsSentOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	broken := script(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
-	other := answerWith(t, http.StatusOK, `{"revision":7}`)
+	other := respondWith(t, http.StatusOK, `{"revision":7}`)
 	runProgram(t.Context(), "", "restore", name, "--addr", "127.0.0.1:1,"+other.url).check(t, exitOK, "revision 7, 0 items\n", "")
 	if got := other.only(t); got.path != "/v1/restore" || got.body != data.String() || got.query != "progress=1s" {
 		t.Errorf("the node was asked %+v", got)
 	}
 	runProgram(t.Context(), "", "restore", name, "--addr", broken.url+","+other.url).check(t, exitUnknown, "", "outcome unknown")
 	other.only(t)
-	refusing := refuseWith(t, http.StatusPreconditionFailed, "conflict", "the state has changed")
+	refusing := rejectWith(t, http.StatusPreconditionFailed, "conflict", "the state has changed")
 	runProgram(t.Context(), "", "restore", name, "--addr", refusing.url).check(t, exitConflict, "", "the state has changed")
 }

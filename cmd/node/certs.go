@@ -16,8 +16,8 @@ import (
 // localHosts are the loopback names included in every member's certificate.
 var localHosts = []string{"localhost", "127.0.0.1", "::1"}
 
-// signing holds the flags of the certs command.
-type signing struct {
+// certsFlags holds the flags of the certs command.
+type certsFlags struct {
 	out     string
 	peers   []cluster.Peer
 	clients []string
@@ -26,7 +26,7 @@ type signing struct {
 }
 
 func newCertsCommand() *cobra.Command {
-	var s signing
+	var s certsFlags
 	cmd := &cobra.Command{
 		Use:   "certs",
 		Short: "Create TLS certificates for nodes and clients",
@@ -61,13 +61,13 @@ reloads them.`,
 		case s.days < 1:
 			return usagef(cmd, "--days %d: want 1 or more", s.days)
 		}
-		return s.make(cmd)
+		return s.issue(cmd)
 	}
 	return cmd
 }
 
-// make issues the missing certificates and prints a line for each directory.
-func (s *signing) make(cmd *cobra.Command) error {
+// issue issues the missing certificates and prints a line for each directory.
+func (s *certsFlags) issue(cmd *cobra.Command) error {
 	store, err := certs.OpenStore(s.out)
 	if err != nil {
 		return err
@@ -90,7 +90,7 @@ func (s *signing) make(cmd *cobra.Command) error {
 
 // requests returns the certificates to issue. A member's certificate is valid for --host, the
 // loopback names and the host of its address in --peers.
-func (s *signing) requests() []certs.Request {
+func (s *certsFlags) requests() []certs.Request {
 	until := time.Now().AddDate(0, 0, s.days)
 	var requests []certs.Request
 	for _, peer := range s.peers {

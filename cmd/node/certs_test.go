@@ -10,7 +10,7 @@ import (
 )
 
 // A certificate cannot outlive its CA, so the printed expiry date must not either.
-func TestCertsPromisesNoDayAfterTheEndOfTheAuthority(t *testing.T) {
+func TestCertsExpiryIsCappedByCA(t *testing.T) {
 	dir := t.TempDir()
 	said := mustRun(t, "", "certs", "--out", dir, "--client", "ops", "--days", "7300")
 	folder, err := certs.OpenFolder(filepath.Join(dir, "client-ops"), func(error) {})

@@ -21,13 +21,13 @@ const (
 	// unresponsive address leaves time for the next one.
 	dialTimeout = 2 * time.Second
 
-	// answerGrace is how much longer the client waits than the node. The node's timeout response
+	// responseGrace is how much longer the client waits than the node. The node's timeout response
 	// says more about a write than an abandoned connection does.
-	answerGrace = time.Second
+	responseGrace = time.Second
 
-	// maxAnswerBytes limits one response or stream event. It fits a large tree but bounds memory
+	// maxResponseBytes limits one response or stream event. It fits a large tree but bounds memory
 	// use.
-	maxAnswerBytes = 1 << 30
+	maxResponseBytes = 1 << 30
 )
 
 // client is an HTTP client for the nodes of a cluster. It is safe for concurrent use.
@@ -38,8 +38,8 @@ type client struct {
 	timeout time.Duration
 	// http pools connections until close is called.
 	http *http.Client
-	// answered, if not nil, records the last node that responded successfully.
-	answered *atomic.Pointer[string]
+	// lastResponder, if not nil, records the last node that responded successfully.
+	lastResponder *atomic.Pointer[string]
 	// streaming, if not nil, records the node whose stream is open. It holds nil between streams.
 	streaming *atomic.Pointer[string]
 }
@@ -117,7 +117,7 @@ type request struct {
 
 // call sends r and returns the response body. It tries the next address if r certainly did not
 // arrive or, for a read, if the node is slow or cannot serve it. It waits until ctx is done, for at
-// most the client's timeout plus answerGrace. The error is a *problem from a node, a *lostError, or
+// most the client's timeout plus responseGrace. The error is a *problem from a node, a *lostError, or
 // an *unreachableError if every address failed.
 func (c *client) call(ctx context.Context, r request) ([]byte, error) {
 	deadline := time.Now().Add(c.timeout)
@@ -130,11 +130,11 @@ func (c *client) call(ctx context.Context, r request) ([]byte, error) {
 // callOnce tries the addresses in order until r may have arrived at one. Each attempt gets all the
 // remaining time.
 func (c *client) callOnce(ctx context.Context, r request, deadline time.Time) ([]byte, error) {
-	return c.once(ctx, func(base string) ([]byte, error) { return c.ask(ctx, base, r, time.Until(deadline)) })
+	return c.tryUntilSent(ctx, func(base string) ([]byte, error) { return c.callNode(ctx, base, r, time.Until(deadline)) })
 }
 
-// once calls try for each address in order, until the request may have arrived.
-func (c *client) once(ctx context.Context, try func(base string) ([]byte, error)) ([]byte, error) {
+// tryUntilSent calls try for each address in order, until the request may have arrived.
+func (c *client) tryUntilSent(ctx context.Context, try func(base string) ([]byte, error)) ([]byte, error) {
 	failed := &unreachableError{}
 	for _, base := range c.bases {
 		body, err := try(base)
@@ -146,13 +146,13 @@ func (c *client) once(ctx context.Context, try func(base string) ([]byte, error)
 			return nil, err
 		}
 	}
-	return nil, failed.orOnly()
+	return nil, failed.mostInformative()
 }
 
-// ask sends r to one node, which may take up to budget, and returns the body of a successful
+// callNode sends r to one node, which may take up to budget, and returns the body of a successful
 // response. It returns the same errors as call.
-func (c *client) ask(ctx context.Context, base string, r request, budget time.Duration) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, budget+answerGrace)
+func (c *client) callNode(ctx context.Context, base string, r request, budget time.Duration) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, budget+responseGrace)
 	defer cancel()
 	r.query = withTimeout(r.query, budget)
 	response, err := c.send(ctx, base, r)
@@ -160,22 +160,22 @@ func (c *client) ask(ctx context.Context, base string, r request, budget time.Du
 		return nil, err
 	}
 	defer response.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes+1))
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes+1))
 	switch {
 	case err != nil:
 		return nil, &lostError{base: base, write: r.write, err: err}
-	case len(body) > maxAnswerBytes:
-		return nil, fmt.Errorf("response from %s is larger than %d bytes", base, maxAnswerBytes)
+	case len(body) > maxResponseBytes:
+		return nil, fmt.Errorf("response from %s is larger than %d bytes", base, maxResponseBytes)
 	case response.StatusCode >= http.StatusMultipleChoices:
 		return nil, readProblem(base, r, response, body)
 	}
 	// A success response from something other than a node, such as a proxy's login page, leaves the
 	// outcome of a write unknown.
-	if _, err := parseAnswer(body); err != nil && r.write {
+	if _, err := parseResponse(body); err != nil && r.write {
 		return nil, &lostError{base: base, write: true, err: err}
 	}
-	if c.answered != nil {
-		c.answered.Store(&base)
+	if c.lastResponder != nil {
+		c.lastResponder.Store(&base)
 	}
 	return body, nil
 }
@@ -188,7 +188,7 @@ func (c *client) send(ctx context.Context, base string, r request) (*http.Respon
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
 	})
-	out, err := r.at(ctx, base)
+	out, err := r.httpRequest(ctx, base)
 	if err != nil {
 		return nil, err
 	}
@@ -202,8 +202,8 @@ func (c *client) send(ctx context.Context, base string, r request) (*http.Respon
 	return nil, &dialError{base: base, err: err}
 }
 
-// at returns the HTTP request for one node.
-func (r request) at(ctx context.Context, base string) (*http.Request, error) {
+// httpRequest returns the HTTP request for one node.
+func (r request) httpRequest(ctx context.Context, base string) (*http.Request, error) {
 	target := base + r.path
 	if len(r.query) > 0 {
 		target += "?" + r.query.Encode()

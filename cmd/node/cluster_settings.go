@@ -22,7 +22,7 @@ type clusterSettings struct {
 }
 
 func newSettingsCommand() *cobra.Command {
-	var flags calling
+	var flags clientFlags
 	var chosen clusterSettings
 	cmd := &cobra.Command{
 		Use:   "settings",
@@ -74,7 +74,7 @@ func wantPositive(cmd *cobra.Command) (err error) {
 }
 
 // showSettings prints one row per setting, labeled with its flag name.
-func (c *calling) showSettings(cmd *cobra.Command) error {
+func (c *clientFlags) showSettings(cmd *cobra.Command) error {
 	body, err := c.send(cmd, request{method: http.MethodGet, path: "/v1/settings"})
 	if err != nil {
 		return err

@@ -6,7 +6,7 @@ import (
 )
 
 func TestSettingsAreShownAndChanged(t *testing.T) {
-	node := answerWith(t, http.StatusOK, `{"key_bytes":1024,"depth":64,"value_bytes":65536,"command_bytes":900,"operations":8,"sessions":70,"watches":200,"voters":5}`)
+	node := respondWith(t, http.StatusOK, `{"key_bytes":1024,"depth":64,"value_bytes":65536,"command_bytes":900,"operations":8,"sessions":70,"watches":200,"voters":5}`)
 	runProgram(t.Context(), "", "settings", "--addr", node.url).check(t, exitOK, ""+
 		"SETTING        VALUE\n"+
 		"key-bytes      1024\n"+
@@ -17,7 +17,7 @@ func TestSettingsAreShownAndChanged(t *testing.T) {
 		"sessions       70\n"+
 		"watches        200\n"+
 		"voters         5\n", "")
-	node = answerWith(t, http.StatusOK, `{"revision":18}`)
+	node = respondWith(t, http.StatusOK, `{"revision":18}`)
 	runProgram(t.Context(), "", "settings", "--addr", node.url, "--value-bytes", "65536", "--command-bytes", "900", "--operations", "8", "--sessions", "70", "--voters", "5").check(t, exitOK, "revision 18\n", "")
 	if got := node.only(t); got.method != http.MethodPut || got.path != "/v1/settings" || got.body != `{"value_bytes":65536,"command_bytes":900,"operations":8,"sessions":70,"voters":5}` {
 		t.Errorf("the request is %+v", got)

@@ -25,8 +25,8 @@ const (
 
 // Completions shared by all commands.
 var (
-	completeFile   = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)
-	completeFolder = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs)
+	completeFile      = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)
+	completeDirectory = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs)
 )
 
 // completeFlags registers completions for flags whose usage placeholder is "file", "directory" or a
@@ -37,7 +37,7 @@ func completeFlags(cmd *cobra.Command) {
 		case kind == "file":
 			completeFlag(cmd, flag.Name, completeFile)
 		case kind == "directory":
-			completeFlag(cmd, flag.Name, completeFolder)
+			completeFlag(cmd, flag.Name, completeDirectory)
 		case strings.Contains(kind, "|"):
 			completeFlag(cmd, flag.Name, cobra.FixedCompletions(strings.Split(kind, "|"), cobra.ShellCompDirectiveNoFileComp))
 		}
@@ -52,7 +52,7 @@ func completeFlag(cmd *cobra.Command, name string, complete cobra.CompletionFunc
 }
 
 // completePath completes the first argument of a command as a path.
-func (c *calling) completePath(cmd *cobra.Command, args []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
+func (c *clientFlags) completePath(cmd *cobra.Command, args []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	if len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
@@ -61,7 +61,7 @@ func (c *calling) completePath(cmd *cobra.Command, args []string, typed string) 
 
 // completePathFlag completes a flag value as a path in the tree, one level at a time. It fails
 // silently if no node responds.
-func (c *calling) completePathFlag(cmd *cobra.Command, _ []string, typed string) (paths []cobra.Completion, directive cobra.ShellCompDirective) {
+func (c *clientFlags) completePathFlag(cmd *cobra.Command, _ []string, typed string) (paths []cobra.Completion, directive cobra.ShellCompDirective) {
 	c.forCompletion(cmd, func(ctx context.Context, nodes *client) {
 		var leaf bool
 		if paths, leaf = nodes.completions(ctx, typed); !leaf {
@@ -75,7 +75,7 @@ func (c *calling) completePathFlag(cmd *cobra.Command, _ []string, typed string)
 }
 
 // completeMember completes the first argument of a command as a member ID.
-func (c *calling) completeMember(cmd *cobra.Command, args []string, _ string) (ids []cobra.Completion, _ cobra.ShellCompDirective) {
+func (c *clientFlags) completeMember(cmd *cobra.Command, args []string, _ string) (ids []cobra.Completion, _ cobra.ShellCompDirective) {
 	if len(args) == 0 {
 		c.forCompletion(cmd, func(ctx context.Context, nodes *client) {
 			var known struct{ Members []memberInfo }
@@ -91,7 +91,7 @@ func (c *calling) completeMember(cmd *cobra.Command, args []string, _ string) (i
 
 // forCompletion calls ask with a client configured from the partial command line and the
 // environment. It does nothing if that configuration is invalid.
-func (c *calling) forCompletion(cmd *cobra.Command, ask func(context.Context, *client)) {
+func (c *clientFlags) forCompletion(cmd *cobra.Command, ask func(context.Context, *client)) {
 	nodes, err := c.client(cmd)
 	if err != nil {
 		return
@@ -126,7 +126,7 @@ func (c *client) completions(ctx context.Context, typed string) (paths []string,
 
 // pathsFrom returns up to maxOffered+1 paths that complete the last key of typed, or nil on error.
 func (c *client) pathsFrom(ctx context.Context, typed string) (paths []string) {
-	parent, key := partPath(typed)
+	parent, key := splitPartialPath(typed)
 	query, err := tree.Subtree(parent).Select(tree.Keys().Where(tree.Field("$key").HasPrefix(key)).Limit(maxOffered + 1))
 	if err != nil {
 		return nil
@@ -149,26 +149,26 @@ func (c *client) keys(ctx context.Context, query tree.Query) (keys []string) {
 	if err != nil {
 		return nil
 	}
-	if answer, err := parseAnswer(body); err != nil || json.Unmarshal(answer.Result, &keys) != nil {
+	if answer, err := parseResponse(body); err != nil || json.Unmarshal(answer.Result, &keys) != nil {
 		return nil
 	}
 	return keys
 }
 
-// partPath splits a partially typed path into its parent and the prefix of its last key.
-func partPath(typed string) (parent tree.Path, key string) {
+// splitPartialPath splits a partially typed path into its parent and the prefix of its last key.
+func splitPartialPath(typed string) (parent tree.Path, key string) {
 	for dot := len(typed); ; {
 		if dot = strings.LastIndexByte(typed[:dot], '.'); dot <= 0 {
-			return nil, keySoFar(typed)
+			return nil, unquotePartialKey(typed)
 		}
 		if parent, err := tree.ParsePath(typed[:dot]); err == nil {
-			return parent, keySoFar(typed[dot+1:])
+			return parent, unquotePartialKey(typed[dot+1:])
 		}
 	}
 }
 
-// keySoFar unquotes a partially typed key.
-func keySoFar(text string) string {
+// unquotePartialKey unquotes a partially typed key.
+func unquotePartialKey(text string) string {
 	if !strings.HasPrefix(text, `"`) {
 		return text
 	}

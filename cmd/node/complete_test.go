@@ -27,7 +27,7 @@ func completed(t *testing.T, args ...string) (offered []string, space bool) {
 
 func TestPathsAreCompletedLevelByLevel(t *testing.T) {
 	many := strings.Repeat("0,", maxOffered) + "0"
-	url := stillNodeWith(t, `{"users": {"anna": {"age": 41, "ab": 1}, "a.b": {"c": 1}, "bert": {}}, "user": 7, "key \"x": 1, "many": [`+many+`], "list": [`+strings.Repeat("0,", 20)+`0]}`)
+	url := serveStaticTree(t, `{"users": {"anna": {"age": 41, "ab": 1}, "a.b": {"c": 1}, "bert": {}}, "user": 7, "key \"x": 1, "many": [`+many+`], "list": [`+strings.Repeat("0,", 20)+`0]}`)
 	for _, test := range []struct {
 		typed, offered string
 		space          bool
@@ -58,9 +58,9 @@ func TestPathsAreCompletedLevelByLevel(t *testing.T) {
 }
 
 // Every command must complete its path and member ID arguments.
-func TestWhateverIsAPathIsCompleted(t *testing.T) {
-	url := stillNodeWith(t, `{"users": 1}`)
-	for _, cmd := range allOf(newRootCommand("node")) {
+func TestAllPathArgumentsAreCompleted(t *testing.T) {
+	url := serveStaticTree(t, `{"users": 1}`)
+	for _, cmd := range allCommands(newRootCommand("node")) {
 		argument, _, _ := strings.Cut(strings.TrimPrefix(strings.Replace(cmd.Use, "[flags] ", "", 1), cmd.Name()+" "), " ")
 		want := map[string]string{"PATH": "users", "[PATH]": "users", "ID": "a\tleader at h1:7001\nb\tnonvoter at h2:7001"}[argument]
 		if want != "" && cmd.Name() != "add" && cmd.Name() != "outcome" {
@@ -78,7 +78,7 @@ func TestWhateverIsAPathIsCompleted(t *testing.T) {
 }
 
 // Completion must offer nothing, and return quickly, if the nodes fail.
-func TestCompletionIsSilentWhereNodesAre(t *testing.T) {
+func TestCompletionIgnoresNodeFailures(t *testing.T) {
 	silent := script(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	lost := script(t, func(w http.ResponseWriter, r *http.Request) {
 		if patience, err := time.ParseDuration(r.URL.Query().Get("timeout")); err != nil || patience > completionTimeout {
@@ -87,8 +87,8 @@ func TestCompletionIsSilentWhereNodesAre(t *testing.T) {
 		hangUp(w, r)
 	})
 	for name, args := range map[string]string{
-		"nobody is there": "--addr " + nobody(t), "a node is silent": "--timeout 100ms --addr " + silent.url,
-		"the answer is lost": "--addr " + lost.url, "the address is none": "--addr ftp://x", "a node refuses": "--addr " + refuseWith(t, 401, "unauthenticated", "who?").url,
+		"nobody is there": "--addr " + closedPortURL(t), "a node is silent": "--timeout 100ms --addr " + silent.url,
+		"the answer is lost": "--addr " + lost.url, "the address is none": "--addr ftp://x", "a node refuses": "--addr " + rejectWith(t, 401, "unauthenticated", "who?").url,
 	} {
 		for _, command := range []string{"get", "members promote"} {
 			if offered, _ := completed(t, append(strings.Fields(command+" "+args), "u")...); len(offered) > 0 {

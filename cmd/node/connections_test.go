@@ -102,7 +102,7 @@ func sendRaw(t *testing.T, handler http.HandlerFunc, head string) (answer []byte
 		if failed != nil {
 			t.Fatal(failed)
 		}
-		server := newServer(handler, shield{}, hclog.NewNullLogger())
+		server := newServer(handler, securityConfig{}, hclog.NewNullLogger())
 		go server.Serve(listener)
 		defer time.Sleep(time.Second) // a server lingers on connections that it has closed
 		defer server.Close()
@@ -118,7 +118,7 @@ func sendRaw(t *testing.T, handler http.HandlerFunc, head string) (answer []byte
 	return answer, err
 }
 
-func TestStrangerWhoseBodyNeverComesKeepsNoConnection(t *testing.T) {
+func TestStalledBodyClosesConnection(t *testing.T) {
 	for _, head := range []string{
 		"PUT /x HTTP/1.1\r\nContent-Length: 1",
 		"PUT /x HTTP/1.1\r\nTransfer-Encoding: chunked",
@@ -131,7 +131,7 @@ func TestStrangerWhoseBodyNeverComesKeepsNoConnection(t *testing.T) {
 	}
 }
 
-func TestWatchOutlastsTheTimeOfABody(t *testing.T) {
+func TestWatchOutlastsBodyTimeout(t *testing.T) {
 	answer, err := sendRaw(t, func(w http.ResponseWriter, r *http.Request) {
 		if time.Sleep(3 * bodyTimeout); r.Context().Err() == nil {
 			io.WriteString(w, "event")

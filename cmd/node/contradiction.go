@@ -9,13 +9,13 @@ import (
 
 // claim is a fact from a node's status on which all nodes must agree.
 type claim struct {
-	// about is the subject, such as the leader of a term. Only claims with the same subject can
+	// subject is the subject, such as the leader of a term. Only claims with the same subject can
 	// conflict.
-	about string
-	// says is the reported value.
-	says string
-	// by is the ID of the reporting node.
-	by string
+	subject string
+	// value is the reported value.
+	value string
+	// nodeID is the ID of the reporting node.
+	nodeID string
 }
 
 // claims returns the claims of r in the order in which an operator should check them. It omits
@@ -49,13 +49,13 @@ func contradictions(reports []report) error {
 	var found []error
 	for _, r := range reports {
 		for _, c := range r.claims() {
-			known, ok := first[c.about]
+			known, ok := first[c.subject]
 			switch {
 			case !ok:
-				first[c.about] = c
-			case known.says != c.says && !told[c.about]:
-				told[c.about] = true
-				found = append(found, fmt.Errorf("%s reports %s %s, but %s reports %s", known.by, c.about, known.says, c.by, c.says))
+				first[c.subject] = c
+			case known.value != c.value && !told[c.subject]:
+				told[c.subject] = true
+				found = append(found, fmt.Errorf("%s reports %s %s, but %s reports %s", known.nodeID, c.subject, known.value, c.nodeID, c.value))
 			}
 		}
 	}
@@ -67,10 +67,10 @@ func contradictions(reports []report) error {
 func assess(reports []report) error {
 	found := contradictions(reports)
 	if found == nil {
-		return silent(reports)
+		return unreachableNodes(reports)
 	}
 	return &hintedError{
-		err:  errors.Join(fmt.Errorf("the nodes disagree: %w", found), silent(reports)),
+		err:  errors.Join(fmt.Errorf("the nodes disagree: %w", found), unreachableNodes(reports)),
 		hint: "check that --addr lists only nodes of one cluster; if it does, stop writing and preserve the data directories",
 	}
 }

@@ -6,9 +6,9 @@ import (
 	"example.com/gstate/cluster/web"
 )
 
-// couchRights adapts authorize for CouchDB clients, which get the same permissions as on the main
+// couchAuthorizer adapts authorize for CouchDB clients, which get the same permissions as on the main
 // HTTP port. They pass the token as the password of any user, as in http://x:TOKEN@host:5984.
-func couchRights(authorize func(*http.Request) (web.Rights, error)) func(*http.Request) (web.Rights, error) {
+func couchAuthorizer(authorize func(*http.Request) (web.Rights, error)) func(*http.Request) (web.Rights, error) {
 	if authorize == nil {
 		return nil
 	}

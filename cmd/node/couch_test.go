@@ -39,7 +39,7 @@ func TestTokenIsAPasswordForClientsOfCouchDB(t *testing.T) {
 		{"x:wrong@", "items.2", http.StatusUnauthorized},
 		{"", "items.3", http.StatusUnauthorized},
 	} {
-		request, err := http.NewRequestWithContext(soon(t), http.MethodPut, "http://"+test.user+addresses[1]+"/gstate/"+test.path, strings.NewReader(`{"v":1}`))
+		request, err := http.NewRequestWithContext(testContext(t), http.MethodPut, "http://"+test.user+addresses[1]+"/gstate/"+test.path, strings.NewReader(`{"v":1}`))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -59,7 +59,7 @@ func TestTokenIsAPasswordForClientsOfCouchDB(t *testing.T) {
 	}
 }
 
-func TestCouchPortIsGuardedAsTheOther(t *testing.T) {
+func TestCouchPortRequiresTLSOffLoopback(t *testing.T) {
 	got := runProgram(t.Context(), "", append(single(t, t.TempDir()), "--couch", "0.0.0.0:0")...)
 	got.check(t, exitError, "", "HTTP without TLS is allowed only on loopback addresses; create certificates")
 }
@@ -69,8 +69,8 @@ func TestCouchPortIsGuardedAsTheOther(t *testing.T) {
 // https://github.com/giapnguyen74/gstate.
 const clientsVariable = "COUCH_CLIENTS"
 
-// clientsFolder returns the directory of the JavaScript clients, or skips the test.
-func clientsFolder(t *testing.T) string {
+// clientsDir returns the directory of the JavaScript clients, or skips the test.
+func clientsDir(t *testing.T) string {
 	t.Helper()
 	folder := os.Getenv(clientsVariable)
 	if folder == "" {
@@ -137,7 +137,7 @@ func (f *fleet) killLeader(t *testing.T) (killed bool) {
 // TestSampleOfTheOriginalRunsUnchanged runs GState's couchdb/index.js for a minute and kills the
 // leader meanwhile. The script inserts an item every 2 s and watches the items.
 func TestSampleOfTheOriginalRunsUnchanged(t *testing.T) {
-	folder := clientsFolder(t)
+	folder := clientsDir(t)
 	f := startFleet(t, "127.0.0.1:5984") // the sample hard-codes this address
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -176,7 +176,7 @@ func TestSampleOfTheOriginalRunsUnchanged(t *testing.T) {
 
 // TestPouchDBReplicatesBothWays runs testdata/pouchdb.js, which reports its own failures.
 func TestPouchDBReplicatesBothWays(t *testing.T) {
-	folder := clientsFolder(t)
+	folder := clientsDir(t)
 	program, err := filepath.Abs("testdata/pouchdb.js")
 	if err != nil {
 		t.Fatal(err)

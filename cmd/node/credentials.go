@@ -36,7 +36,7 @@ const tokenVariable = environmentPrefix + "TOKEN"
 
 // credentials loads the credentials named by the flags and the environment. Its error is a usage
 // error and never contains the token.
-func (c *calling) credentials(cmd *cobra.Command) (own credentials, err error) {
+func (c *clientFlags) credentials(cmd *cobra.Command) (own credentials, err error) {
 	own.token = os.Getenv(tokenVariable)
 	if c.tokenFile != "" {
 		if own.token, err = readToken(c.tokenFile); err != nil {
@@ -44,16 +44,16 @@ func (c *calling) credentials(cmd *cobra.Command) (own credentials, err error) {
 		}
 	}
 	if c.certs != "" {
-		if own.tls, err = callerTLS(c.certs); err != nil {
+		if own.tls, err = clientTLS(c.certs); err != nil {
 			return own, usagef(cmd, "--certs: %w", err)
 		}
 	}
 	return own, nil
 }
 
-// callerTLS loads a client's certificate directory. For a client that uses a token, the directory
+// clientTLS loads a client's certificate directory. For a client that uses a token, the directory
 // may contain only the CA certificate.
-func callerTLS(path string) (*tls.Config, error) {
+func clientTLS(path string) (*tls.Config, error) {
 	// Reloading is unnecessary: certificates are valid for months, and commands exit sooner.
 	folder, err := certs.OpenFolder(path, func(error) {})
 	if err == nil {

@@ -25,8 +25,8 @@ const (
 )
 
 var (
-	// errNotHeld is returned if a check of the demo failed.
-	errNotHeld = errors.New("the demo found a violated guarantee")
+	// errCheckFailed is returned if a check of the demo failed.
+	errCheckFailed = errors.New("the demo found a violated guarantee")
 
 	// errInterrupted is returned if the demo was stopped early.
 	errInterrupted = errors.New("the demo was interrupted")
@@ -80,26 +80,26 @@ them, or open the web UI to kill, pause and disconnect nodes.`,
 func (d *demo) run(cmd *cobra.Command) error {
 	ctx, release := signal.NotifyContext(cmd.Context(), syscall.SIGPIPE)
 	defer release()
-	dir, remove, err := d.folder()
+	dir, remove, err := d.makeDir()
 	if err != nil {
 		return fmt.Errorf("creating the demo's directory: %w", err)
 	}
-	s := &stage{out: cmd.OutOrStdout(), dir: dir, program: typed(os.Args[0], cmd.Root().Name())}
-	err = d.play(ctx, s)
+	s := &demoCluster{out: cmd.OutOrStdout(), dir: dir, program: typed(os.Args[0], cmd.Root().Name())}
+	err = d.runScenarios(ctx, s)
 	s.stop()
 	switch {
 	case err == nil:
 		return remove()
-	case ctx.Err() != nil && !errors.Is(err, errNotHeld):
+	case ctx.Err() != nil && !errors.Is(err, errCheckFailed):
 		return errors.Join(errInterrupted, remove())
 	}
 	return &hintedError{err: err, hint: "see the logs in " + filepath.Join(dir, "*.log")}
 }
 
-// folder creates the demo's directory and returns a function that removes it if it is temporary. A
+// makeDir creates the demo's directory and returns a function that removes it if it is temporary. A
 // directory named by the user must be empty, because the data of an earlier demo refers to
 // different peer addresses.
-func (d *demo) folder() (dir string, remove func() error, err error) {
+func (d *demo) makeDir() (dir string, remove func() error, err error) {
 	if d.dir == "" {
 		dir, err = os.MkdirTemp("", "gstate-demo-")
 		return dir, func() error { return os.RemoveAll(dir) }, err
@@ -114,12 +114,12 @@ func (d *demo) folder() (dir string, remove func() error, err error) {
 	return d.dir, func() error { return nil }, err
 }
 
-// play runs all scenarios and, with --keep, then waits until ctx is done. A scenario error aborts
-// the demo. Failed checks are counted, and reported as errNotHeld at the end.
-func (d *demo) play(ctx context.Context, s *stage) error {
-	s.say("gstate: three nodes share one state tree. Everything below runs in " +
+// runScenarios runs all scenarios and, with --keep, then waits until ctx is done. A scenario error aborts
+// the demo. Failed checks are counted, and reported as errCheckFailed at the end.
+func (d *demo) runScenarios(ctx context.Context, s *demoCluster) error {
+	s.printf("gstate: three nodes share one state tree. Everything below runs in " +
 		"real processes that communicate over TCP and store their data on disk.")
-	if err := s.form(ctx); err != nil {
+	if err := s.bootstrap(ctx); err != nil {
 		return err
 	}
 	if err := s.sample(ctx); err != nil {
@@ -128,54 +128,54 @@ func (d *demo) play(ctx context.Context, s *stage) error {
 	if err := s.staleUpdate(ctx); err != nil {
 		return err
 	}
-	writes := newLedger()
+	writes := newWriteRecorder()
 	if err := s.crash(ctx, d.writing, writes); err != nil {
 		return err
 	}
 	if err := s.summarize(ctx, writes); err != nil {
 		return err
 	}
-	s.close(d.keep)
+	s.printConclusion(d.keep)
 	if d.keep {
-		if err := s.stayOpen(ctx); err != nil {
+		if err := s.serveUntilDone(ctx); err != nil {
 			return err
 		}
 	}
-	if s.broken > 0 {
-		return fmt.Errorf("%w: %d of the checks above failed", errNotHeld, s.broken)
+	if s.failedChecks > 0 {
+		return fmt.Errorf("%w: %d of the checks above failed", errCheckFailed, s.failedChecks)
 	}
 	return nil
 }
 
-// close prints the conclusion if all checks passed, and suggests --keep unless kept is set.
-func (s *stage) close(kept bool) {
-	if s.broken > 0 {
+// printConclusion prints the conclusion if all checks passed, and suggests --keep unless kept is set.
+func (s *demoCluster) printConclusion(kept bool) {
+	if s.failedChecks > 0 {
 		return
 	}
 	fmt.Fprintln(s.out)
-	s.say("All checks passed: no acknowledged write was lost, no rejected write was applied, and the nodes agree.")
+	s.printf("All checks passed: no acknowledged write was lost, no rejected write was applied, and the nodes agree.")
 	if !kept {
-		s.say("To keep the cluster running and try it yourself: %s demo --keep", s.program)
+		s.printf("To keep the cluster running and try it yourself: %s demo --keep", s.program)
 	}
 }
 
-// stayOpen keeps the nodes running until ctx is done, and serves a web UI that shows them and
+// serveUntilDone keeps the nodes running until ctx is done, and serves a web UI that shows them and
 // injects faults.
-func (s *stage) stayOpen(ctx context.Context) error {
+func (s *demoCluster) serveUntilDone(ctx context.Context) error {
 	// From here on a closed browser connection can also raise SIGPIPE, which must not stop the
 	// demo.
 	signal.Ignore(syscall.SIGPIPE)
-	theatre, err := s.openTheatre()
+	theatre, err := s.openUI()
 	if err != nil {
 		return fmt.Errorf("starting the demo's web UI: %w", err)
 	}
 	defer theatre.close()
 	var bases []string
-	for _, i := range s.instances {
+	for _, i := range s.nodes {
 		bases = append(bases, strings.TrimPrefix(i.base, "http://"))
 	}
 	s.title("The nodes keep running until you press Ctrl-C. Try:")
-	s.say("%s in a browser: the web UI, with buttons to kill, pause and disconnect nodes", theatre.url)
+	s.printf("%s in a browser: the web UI, with buttons to kill, pause and disconnect nodes", theatre.url)
 	// These lines are not wrapped, so that they can be pasted into a shell.
 	fmt.Fprintf(s.out, "   export GSTATE_ADDR=%s\n", strings.Join(bases, ","))
 	for _, command := range []string{"status", "top", "tree items", "watch --query 'items[] $key'"} {
@@ -183,6 +183,6 @@ func (s *stage) stayOpen(ctx context.Context) error {
 	}
 	<-ctx.Done()
 	fmt.Fprintln(s.out)
-	s.say("Shutting down the nodes.")
+	s.printf("Shutting down the nodes.")
 	return nil
 }

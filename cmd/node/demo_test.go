@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-func TestDemoHoldsWithRealProcesses(t *testing.T) {
+func TestDemoPassesWithRealProcesses(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "demo")
 	program, err := os.Executable()
@@ -66,7 +66,7 @@ func startDemo(t *testing.T, dir string) (demo *running, streams []io.Reader) {
 	t.Setenv("TMPDIR", dir)
 	demo = startProgram(t, "demo")
 	var members []string
-	for range stageSize {
+	for range demoSize {
 		members = append(members, demo.await(t, `node .: (http://.*)$`)[0])
 	}
 	demo.await(t, `the cluster was ready`)
@@ -79,7 +79,7 @@ func startDemo(t *testing.T, dir string) (demo *running, streams []io.Reader) {
 // openStream opens a watch on the root of a node's tree.
 func openStream(t *testing.T, url string) io.Reader {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	t.Cleanup(cancel)
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/v1/watch?path=", nil)
 	if err != nil {
@@ -156,7 +156,7 @@ func TestDemoThatFailsNamesItsLogs(t *testing.T) {
 	}
 }
 
-func TestProcessesAreStoppedInOrderAndKilled(t *testing.T) {
+func TestProcessStopAndKill(t *testing.T) {
 	t.Setenv(asProgram, "1")
 	tests := []struct {
 		name string

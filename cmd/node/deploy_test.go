@@ -68,9 +68,9 @@ func TestAlertsAndDashboardNameMetricsThatExist(t *testing.T) {
 	}
 }
 
-// TestGuideSaysOfEachAlarmWhatToDo checks that the alerts and the runbook
+// TestEveryAlertHasARunbook checks that the alerts and the runbook
 // sections of the operations page have the same names.
-func TestGuideSaysOfEachAlarmWhatToDo(t *testing.T) {
+func TestEveryAlertHasARunbook(t *testing.T) {
 	alarms := matched(`alert: (\w+)`, deployed(t)["alerts.yaml"])
 	explained := matched(`(?m)^### (Gstate\w+)$`, textOf(t, operationsPage))
 	if len(alarms) == 0 || !slices.Equal(alarms, explained) {

@@ -85,9 +85,9 @@ func openEditor(file string) error {
 	return nil
 }
 
-// kept handles an error that prevented the write. If the text was edited, it keeps the file and
+// keepOnError handles an error that prevented the write. If the text was edited, it keeps the file and
 // adds recovery steps to the error. Otherwise it removes the file.
-func (d *draft) kept(path tree.Path, err error) error {
+func (d *draft) keepOnError(path tree.Path, err error) error {
 	text, failed := os.ReadFile(d.file)
 	if failed != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 )
 
 func newEditCommand() *cobra.Command {
-	var flags calling
+	var flags clientFlags
 	cmd := &cobra.Command{
 		Use:   "edit PATH",
 		Short: "Edit a value in your editor",
@@ -45,7 +45,7 @@ file that the error names.`,
 }
 
 // edit opens the value at path in an editor, and writes it back if it changed.
-func (c *calling) edit(cmd *cobra.Command, path tree.Path) error {
+func (c *clientFlags) edit(cmd *cobra.Command, path tree.Path) error {
 	target, err := statePath(path)
 	if err != nil {
 		return usagef(cmd, "PATH: %w", err)
@@ -54,7 +54,7 @@ func (c *calling) edit(cmd *cobra.Command, path tree.Path) error {
 	if err != nil {
 		return err
 	}
-	found, err := parseAnswer(body)
+	found, err := parseResponse(body)
 	if err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func (c *calling) edit(cmd *cobra.Command, path tree.Path) error {
 		_, err = fmt.Fprintln(cmd.OutOrStdout(), "unchanged, nothing was written")
 	}
 	if err != nil {
-		return text.kept(path, err)
+		return text.keepOnError(path, err)
 	}
 	return os.Remove(text.file)
 }

@@ -59,7 +59,7 @@ func TestEditWritesWhatHasChanged(t *testing.T) {
 			if got.code != test.exit || got.stdout != test.stdout || !strings.Contains(got.stderr, test.stderr) {
 				t.Errorf("%+v", got)
 			}
-			want := asked{method: "PUT", path: "/v1/state/a/%27b", query: "replace=true", body: test.written, ifMatch: "7", contentType: "application/json"}
+			want := recordedRequest{method: "PUT", path: "/v1/state/a/%27b", query: "replace=true", body: test.written, ifMatch: "7", contentType: "application/json"}
 			if requests := node.requests()[1:]; len(requests) > 0 != (test.written != "") || len(requests) > 0 && requests[0] != want {
 				t.Errorf("sent %+v", requests)
 			}

@@ -28,10 +28,10 @@ func TestEscapingWriterHandlesEverySplit(t *testing.T) {
 func TestNoCommandPrintsAControlCharacter(t *testing.T) {
 	node := openLockNode(t)
 	const hostile = "x\u009b2J\x1b[2J"
-	if _, err := node.Set(soon(t), tree.Path{"users"}, map[string]any{hostile: hostile}); err != nil {
+	if _, err := node.Set(testContext(t), tree.Path{"users"}, map[string]any{hostile: hostile}); err != nil {
 		t.Fatal(err)
 	}
-	run := func(args ...string) result { return runProgram(soon(t), "", args...) }
+	run := func(args ...string) result { return runProgram(testContext(t), "", args...) }
 	at := tree.Path{"users", hostile}.String()
 	for _, args := range [][]string{
 		{"get", "users"}, {"get", "users", "--json"}, {"query", "users", "--json"}, {"tree"},
@@ -56,7 +56,7 @@ func TestNoCommandPrintsAControlCharacter(t *testing.T) {
 		t.Errorf("the export reads as %v, %v", exported, err)
 	}
 	// A backup is binary, so nothing in it may be escaped.
-	if verified := runProgram(soon(t), run("backup", "-", "--addr", node.url).stdout, "verify", "-"); verified.code != exitOK {
+	if verified := runProgram(testContext(t), run("backup", "-", "--addr", node.url).stdout, "verify", "-"); verified.code != exitOK {
 		t.Errorf("the backup on stdout is damaged: %s", verified.stderr)
 	}
 }

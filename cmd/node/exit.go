@@ -34,19 +34,19 @@ const (
 	exitUnknown = 7
 	// exitWrongKind: the operation does not apply to the type of the item.
 	exitWrongKind = 8
-	// exitGivenUp: the write passed to the outcome command was not applied and never will be.
-	exitGivenUp = 9
+	// exitNotApplied: the write passed to the outcome command was not applied and never will be.
+	exitNotApplied = 9
 	// exitForbidden: authentication failed or permission was denied.
 	exitForbidden = 10
 )
 
-// nothingError reports that a query found nothing.
-type nothingError struct {
+// notFoundError reports that a query found nothing.
+type notFoundError struct {
 	// path is the queried path.
 	path string
 }
 
-func (e *nothingError) Error() string { return "not found" }
+func (e *notFoundError) Error() string { return "not found" }
 
 // usageError reports an invalid command line, or a value that every node would reject.
 type usageError struct {
@@ -108,7 +108,7 @@ var outcomes = map[string]outcome{
 	"conflict":        {exitConflict, "read it again with 'node get --json' and retry with its \"modified\" revision"},
 	"majority":        {exitConflict, "check which members are reachable with 'node members', and restore another voter first"},
 	"wrong_kind":      {exitWrongKind, "check the item with 'node get': the operation needs a different type"},
-	"given_up":        {exitGivenUp, "it is safe to retry the write"},
+	"given_up":        {exitNotApplied, "it is safe to retry the write"},
 	"invalid":         {exitUsage, ""},
 	"too_large":       {exitUsage, "split the value across several paths, or narrow the query"},
 	"unauthenticated": {exitForbidden, "authenticate with --certs or --token-file"},
@@ -127,13 +127,13 @@ var outcomes = map[string]outcome{
 // notFound returns the outcome for a path that does not exist.
 func notFound(path string) outcome {
 	known := outcomes["not_found"]
-	known.hint = cmp.Or(slashHint(path), aboveHint(path), known.hint)
+	known.hint = cmp.Or(slashHint(path), parentHint(path), known.hint)
 	return known
 }
 
-// aboveHint suggests listing the parent of a missing path. It returns "" for a top-level path, or
+// parentHint suggests listing the parent of a missing path. It returns "" for a top-level path, or
 // one that would need shell quoting.
-func aboveHint(path string) string {
+func parentHint(path string) string {
 	dot := strings.LastIndexByte(path, '.')
 	special := func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("._-@", r)
@@ -168,10 +168,10 @@ func outcomeOf(err error) outcome {
 	if isLost && lost.write {
 		return outcomes["outcome_unknown"]
 	}
-	if refusal, ok := errors.AsType[*problem](err); ok {
-		return refusal.outcome()
+	if rejection, ok := errors.AsType[*problem](err); ok {
+		return rejection.outcome()
 	}
-	if nothing, ok := errors.AsType[*nothingError](err); ok {
+	if nothing, ok := errors.AsType[*notFoundError](err); ok {
 		return notFound(nothing.path)
 	}
 	_, notSent := errors.AsType[*dialError](err)

@@ -5,7 +5,7 @@ import "testing"
 // Scripts depend on these numbers.
 func TestExitStatusesKeepTheirNumbers(t *testing.T) {
 	for want, got := range []int{
-		exitOK, exitError, exitUsage, exitNotFound, exitExists, exitConflict, exitUnavailable, exitUnknown, exitWrongKind, exitGivenUp,
+		exitOK, exitError, exitUsage, exitNotFound, exitExists, exitConflict, exitUnavailable, exitUnknown, exitWrongKind, exitNotApplied,
 		exitForbidden,
 	} {
 		if got != want {

@@ -13,7 +13,7 @@ import (
 )
 
 func newExportCommand() *cobra.Command {
-	var flags saving
+	var flags backupFlags
 	cmd := &cobra.Command{
 		Use:   "export FILE|-",
 		Short: "Save the state as JSON",
@@ -92,7 +92,7 @@ func temporaryText(items []cluster.TemporaryItem) string {
 	slices.SortFunc(paths, func(a, b tree.Path) int { return slices.CompareFunc(a, b, tree.CompareKeys) })
 	var names []string
 	for _, path := range paths[:min(len(paths), 3)] {
-		names = append(names, visible(path.String()))
+		names = append(names, escapeUnprintable(path.String()))
 	}
 	if len(paths) > len(names) {
 		names = append(names, "...")

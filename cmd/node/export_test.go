@@ -11,7 +11,7 @@ import (
 func TestTemporaryItemsAreNotExportedAsPermanent(t *testing.T) {
 	node := openLockNode(t)
 	lease, own, kept := tree.Path{"locks", "a"}, tree.Path{"own"}, tree.Path{"kept"}
-	if _, err := node.Apply(soon(t), cluster.Set(tree.Path{"data"}, 1),
+	if _, err := node.Apply(testContext(t), cluster.Set(tree.Path{"data"}, 1),
 		cluster.Set(lease, 1), cluster.Expire(lease, time.Hour),
 		cluster.Set(own, 1), cluster.Ephemeral(own, time.Hour),
 		cluster.Set(kept, 1), cluster.KeepWhile(kept, lease),

@@ -34,7 +34,7 @@ func (c *client) probe(ctx context.Context, timeout time.Duration) (*client, err
 	}
 	r := request{method: http.MethodPost, path: "/v1/query", query: url.Values{"read": {readLinearizable}}, body: []byte(probeQuery)}
 	first := c.hedge(ctx, r, time.Now().Add(timeout), min(probeDelay, timeout/time.Duration(len(c.bases))))
-	if first.err != nil && !isDecision(first.err) {
+	if first.err != nil && !isDefinitive(first.err) {
 		return c, first.err
 	}
 	rotated := *c

@@ -50,26 +50,26 @@ func (p *problem) outcome() outcome {
 	return known
 }
 
-// refusalJSON formats a node's error response as one line of JSON. It returns false if the command
+// problemJSON formats a node's error response as one line of JSON. It returns false if the command
 // was run without --json, or if err is not itself a *problem.
-func refusalJSON(executed *cobra.Command, err error) (text string, ok bool) {
-	refusal, ok := err.(*problem)
+func problemJSON(executed *cobra.Command, err error) (text string, ok bool) {
+	rejection, ok := err.(*problem)
 	flag := executed.Flag(jsonFlag)
 	if !ok || flag == nil || flag.Value.String() != "true" {
 		return "", false
 	}
-	data, err := json.Marshal(refusal)
+	data, err := json.Marshal(rejection)
 	return string(data), err == nil
 }
 
-// isDecision reports whether err is a rejection that any node would return, as opposed to one
+// isDefinitive reports whether err is a rejection that any node would return, as opposed to one
 // caused by the state of the responding node.
-func isDecision(err error) bool {
-	refusal, ok := errors.AsType[*problem](err)
+func isDefinitive(err error) bool {
+	rejection, ok := errors.AsType[*problem](err)
 	if !ok {
 		return false
 	}
-	code := refusal.outcome().code
+	code := rejection.outcome().code
 	return code != exitUnavailable && code != exitError
 }
 
@@ -150,9 +150,9 @@ func (e *unreachableError) Error() string {
 
 func (e *unreachableError) Unwrap() []error { return e.attempts }
 
-// orOnly returns the most informative error: the only attempt, or else the first error response
+// mostInformative returns the most informative error: the only attempt, or else the first error response
 // from a node, since "no leader" says more than "unreachable". Otherwise it returns e.
-func (e *unreachableError) orOnly() error {
+func (e *unreachableError) mostInformative() error {
 	for _, err := range e.attempts {
 		if _, said := errors.AsType[*problem](err); said || len(e.attempts) == 1 {
 			return err

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// readPatience is how long to wait for a read before also sending it to the next node. A healthy
+// hedgeDelay is how long to wait for a read before also sending it to the next node. A healthy
 // node takes longer only if the request makes it wait, and then both nodes wait.
-const readPatience = 2 * time.Second
+const hedgeDelay = 2 * time.Second
 
 // attempt is the result of a read at one address.
 type attempt struct {
@@ -22,7 +22,7 @@ type attempt struct {
 // the latest one is slow. Slow attempts run until the deadline, because they may be waiting for a
 // revision. The first success or definitive rejection is returned.
 func (c *client) callAny(ctx context.Context, r request, deadline time.Time) ([]byte, error) {
-	first := c.hedge(ctx, r, deadline, min(readPatience, c.timeout/time.Duration(len(c.bases))))
+	first := c.hedge(ctx, r, deadline, min(hedgeDelay, c.timeout/time.Duration(len(c.bases))))
 	return first.body, first.err
 }
 
@@ -35,16 +35,16 @@ func (c *client) hedge(ctx context.Context, r request, deadline time.Time, delay
 	answers := make(chan attempt, len(c.bases))
 	ask := func(index int) {
 		asking.Go(func() {
-			body, err := c.ask(ctx, c.bases[index], r, time.Until(deadline))
+			body, err := c.callNode(ctx, c.bases[index], r, time.Until(deadline))
 			answers <- attempt{index, body, err}
 		})
 	}
-	return c.firstAnswer(ctx, ask, answers, delay)
+	return c.firstResponse(ctx, ask, answers, delay)
 }
 
-// firstAnswer calls ask for each address as described at callAny, and returns the first success or
+// firstResponse calls ask for each address as described at callAny, and returns the first success or
 // definitive rejection.
-func (c *client) firstAnswer(ctx context.Context, ask func(index int), answers <-chan attempt, delay time.Duration) attempt {
+func (c *client) firstResponse(ctx context.Context, ask func(index int), answers <-chan attempt, delay time.Duration) attempt {
 	failed := &unreachableError{attempts: make([]error, len(c.bases))}
 	silence := time.NewTimer(delay)
 	defer silence.Stop()
@@ -57,7 +57,7 @@ func (c *client) firstAnswer(ctx context.Context, ask func(index int), answers <
 		}
 		select {
 		case a := <-answers:
-			if a.err == nil || isDecision(a.err) || ctx.Err() != nil {
+			if a.err == nil || isDefinitive(a.err) || ctx.Err() != nil {
 				return a
 			}
 			failed.attempts[a.index] = a.err
@@ -67,5 +67,5 @@ func (c *client) firstAnswer(ctx context.Context, ask func(index int), answers <
 			late = asked < len(c.bases)
 		}
 	}
-	return attempt{err: failed.orOnly()}
+	return attempt{err: failed.mostInformative()}
 }

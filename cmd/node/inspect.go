@@ -24,7 +24,7 @@ exits with status 1.`,
 		Example: `  node inspect data/a
   node inspect data/a --entries -1 --json | jq .entries`,
 		Args:              arguments("DIR"),
-		ValidArgsFunction: completeFolder,
+		ValidArgsFunction: completeDirectory,
 	}
 	cmd.Flags().IntVar(&entries, "entries", 20, "number of log entries to show, from the end; -1 shows all")
 	cmd.Flags().BoolVar(&asJSON, jsonFlag, false, "print one JSON object")
@@ -42,9 +42,9 @@ exits with status 1.`,
 			last = last[max(len(last)-entries, 0):]
 		}
 		if asJSON {
-			err = json.NewEncoder(cmd.OutOrStdout()).Encode(folderJSON(found, last))
+			err = json.NewEncoder(cmd.OutOrStdout()).Encode(dataDirJSON(found, last))
 		} else {
-			_, err = io.WriteString(cmd.OutOrStdout(), folderText(found, last))
+			_, err = io.WriteString(cmd.OutOrStdout(), dataDirText(found, last))
 		}
 		if err == nil && len(found.Damage) > 0 {
 			err = fmt.Errorf("%s is corrupt", args[0])
@@ -54,10 +54,12 @@ exits with status 1.`,
 	return cmd
 }
 
-// folderText formats the contents of a data directory for display.
-func folderText(f cluster.Folder, entries []cluster.FolderEntry) string {
+// dataDirText formats the contents of a data directory for display.
+func dataDirText(f cluster.Folder, entries []cluster.FolderEntry) string {
 	var b strings.Builder
-	line := func(format string, args ...any) { b.WriteString(visible(fmt.Sprintf(format, args...)) + "\n") }
+	line := func(format string, args ...any) {
+		b.WriteString(escapeUnprintable(fmt.Sprintf(format, args...)) + "\n")
+	}
 	line("member %q of cluster %q (%s), initial members %s", f.ID, f.Cluster, f.ClusterID, strings.Join(f.Founders, ", "))
 	line("term %d, voted for %q in term %d", f.Term, f.VotedFor, f.VotedIn)
 	line("state as of entry %d: revision %d, %d items, digest %v", f.Applied, f.Tree.Revision(), f.Tree.Len(), f.Tree.Digest())
@@ -93,8 +95,8 @@ func entryText(e cluster.FolderEntry) string {
 	return head + strings.Join(e.Commands, "\n"+strings.Repeat(" ", len(head)))
 }
 
-// folderJSON returns the contents of a data directory in the form that --json prints.
-func folderJSON(f cluster.Folder, entries []cluster.FolderEntry) any {
+// dataDirJSON returns the contents of a data directory in the form that --json prints.
+func dataDirJSON(f cluster.Folder, entries []cluster.FolderEntry) any {
 	type object = map[string]any
 	snapshots, sessions, log, damage := []object{}, []object{}, []object{}, []string{}
 	for _, s := range f.Snapshots {

@@ -12,7 +12,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-func TestInspectShowsAFolderAndItsDamage(t *testing.T) {
+func TestInspectShowsDataDirAndCorruption(t *testing.T) {
 	folder := t.TempDir()
 	node, err := cluster.Open(t.Context(), cluster.Config{
 		ID: "a", Dir: folder, Network: memnet.New().Host("a"), Peers: []cluster.Peer{{ID: "a", Address: "a:7000"}},
@@ -20,7 +20,7 @@ func TestInspectShowsAFolderAndItsDamage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := node.Set(soon(t), tree.Path{"users", "anna"}, "\x1b[2J"); err != nil {
+	if _, err := node.Set(testContext(t), tree.Path{"users", "anna"}, "\x1b[2J"); err != nil {
 		t.Fatal(err)
 	}
 	node.Close()

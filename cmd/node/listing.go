@@ -77,11 +77,11 @@ func (l listedItem) summary() string {
 	case l.Kind == tree.Array.String():
 		return "[]"
 	case l.Kind == tree.Link.String() && json.Unmarshal(l.Value, &link) == nil:
-		return "-> " + fitted(link.Path, maxSummary)
+		return "-> " + fitToWidth(link.Path, maxSummary)
 	case l.Kind == tree.Bytes.String():
 		return "(" + byteSize(int64(l.Length)) + ")"
 	case l.Value == nil:
 		return "(" + byteSize(int64(l.Length)) + " of text)"
 	}
-	return fitted(string(l.Value), maxSummary)
+	return fitToWidth(string(l.Value), maxSummary)
 }

@@ -21,9 +21,9 @@ type live struct {
 	count uint64
 }
 
-// arrival is an event or error yielded by a watch.
-type arrival struct {
-	event answer
+// watchItem is an event or error yielded by a watch.
+type watchItem struct {
+	event apiResponse
 	err   error
 }
 
@@ -34,7 +34,7 @@ func (l *live) follow(ctx context.Context, query url.Values) error {
 	defer feeding.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	arrivals := make(chan arrival)
+	arrivals := make(chan watchItem)
 	feeding.Go(func() {
 		defer close(arrivals)
 		l.feed(ctx, query, arrivals)
@@ -50,10 +50,10 @@ func (l *live) follow(ctx context.Context, query url.Values) error {
 }
 
 // feed forwards watch events to arrivals until the watch ends or ctx is done.
-func (l *live) feed(ctx context.Context, query url.Values, arrivals chan<- arrival) {
+func (l *live) feed(ctx context.Context, query url.Values, arrivals chan<- watchItem) {
 	for event, err := range l.nodes.watch(ctx, query) {
 		select {
-		case arrivals <- arrival{event, err}:
+		case arrivals <- watchItem{event, err}:
 		case <-ctx.Done():
 			return
 		}
@@ -61,7 +61,7 @@ func (l *live) feed(ctx context.Context, query url.Values, arrivals chan<- arriv
 }
 
 // show redraws on each event and tick, until it has shown count results or the watch ends.
-func (l *live) show(arrivals <-chan arrival) error {
+func (l *live) show(arrivals <-chan watchItem) error {
 	ticks := time.NewTicker(liveTick)
 	defer ticks.Stop()
 	for shown := uint64(0); ; {

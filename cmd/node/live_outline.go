@@ -8,7 +8,7 @@ import (
 
 // outline formats an event's result as an indented tree with one line per leaf. It omits commas and
 // brackets, which would make the neighbors of a changed line differ too.
-func outline(event answer) []string {
+func outline(event apiResponse) []string {
 	if !event.found() {
 		return []string{"(nothing)"}
 	}
@@ -27,7 +27,7 @@ func outlineOf(value tree.Value) []string {
 		lines = append(lines, titled(tree.Path{key}.String()+":", child)...)
 	}
 	for _, child := range value.Elements() {
-		lines = append(lines, hanging("- ", outlineOf(child))...)
+		lines = append(lines, hangingIndent("- ", outlineOf(child))...)
 	}
 	if lines == nil {
 		return []string{value.String()}
@@ -41,11 +41,11 @@ func titled(title string, value tree.Value) []string {
 	if value.Kind() < tree.Array || value.Len() == 0 {
 		return []string{title + " " + lines[0]}
 	}
-	return append([]string{title}, hanging("  ", lines)...)
+	return append([]string{title}, hangingIndent("  ", lines)...)
 }
 
-// hanging prefixes the first line with sign, and indents the others by its width.
-func hanging(sign string, lines []string) []string {
+// hangingIndent prefixes the first line with sign, and indents the others by its width.
+func hangingIndent(sign string, lines []string) []string {
 	space := strings.Repeat(" ", len(sign))
 	for i, line := range lines {
 		if lines[i] = space + line; i == 0 {
@@ -55,10 +55,10 @@ func hanging(sign string, lines []string) []string {
 	return lines
 }
 
-// fitted escapes unprintable characters and truncates text to one row of the given width.
-func fitted(text string, width int) string {
+// fitToWidth escapes unprintable characters and truncates text to one row of the given width.
+func fitToWidth(text string, width int) string {
 	cells := make([]rune, 0, max(width, 0)+1)
-	for _, r := range strings.ReplaceAll(visible(text), "\n", `\u000a`) {
+	for _, r := range strings.ReplaceAll(escapeUnprintable(text), "\n", `\u000a`) {
 		if cells = append(cells, r); len(cells) > width {
 			return string(append(cells[:max(width-1, 0)], '…'))
 		}

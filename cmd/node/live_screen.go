@@ -31,8 +31,8 @@ var colours = map[rowKind]string{
 
 // The default size, for a terminal that does not report one.
 const (
-	usualWidth  = 80
-	usualHeight = 24
+	defaultWidth  = 80
+	defaultHeight = 24
 )
 
 // screen draws a view in place on a terminal, below the existing output.
@@ -56,7 +56,7 @@ func screenOn(out io.Writer) (*screen, bool) {
 	size := func() (int, int) {
 		width, height, err := term.GetSize(int(file.Fd()))
 		if err != nil || width <= 0 || height <= 0 {
-			return usualWidth, usualHeight
+			return defaultWidth, defaultHeight
 		}
 		return width, height
 	}
@@ -73,17 +73,17 @@ func (s *screen) begin() error {
 // ignores write errors, because a closed terminal needs no cleanup.
 func (s *screen) end() { _, _ = io.WriteString(s.out, "\r"+clearBelow+wrapOn+showCursor) }
 
-// picture is a view that a screen can draw.
-type picture interface {
+// drawable is a view that a screen can draw.
+type drawable interface {
 	// rows returns at least one row, fitted to the given size.
 	rows(width, height int, now time.Time) []row
 }
 
 // draw replaces the previous view with view.
-func (s *screen) draw(view picture, now time.Time) error {
+func (s *screen) draw(view drawable, now time.Time) error {
 	width, height := s.size()
 	var b strings.Builder
-	b.WriteString(s.back(width, height))
+	b.WriteString(s.rewind(width, height))
 	rows := view.rows(width, height-1, now) // leave a row for the cursor
 	for _, r := range rows {
 		// Clear first: clearing after the text would erase the last character of a full row.
@@ -95,9 +95,9 @@ func (s *screen) draw(view picture, now time.Time) error {
 	return err
 }
 
-// back returns the sequence that moves the cursor to the view's first row. After a resize it clears
+// rewind returns the sequence that moves the cursor to the view's first row. After a resize it clears
 // the screen instead, because the terminal may have moved or rewrapped the rows.
-func (s *screen) back(width, height int) string {
+func (s *screen) rewind(width, height int) string {
 	switch {
 	case s.drawn == 0:
 		return ""

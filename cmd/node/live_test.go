@@ -23,14 +23,14 @@ func drawnIn(width, height int) (*screen, *bytes.Buffer) {
 func TestScreenDrawsInPlace(t *testing.T) {
 	s, out := drawnIn(20, 10)
 	v := &liveView{subject: "a"}
-	v.update(came(1, `{"b":1,"c":2}`), at(0))
+	v.update(resultEvent(1, `{"b":1,"c":2}`), at(0))
 	steps := []struct {
 		name, want string
 		before     func()
 	}{
 		{"below what stands there", "\x1b[Ka: revision 1, unch…\n\x1b[K  b: 1\n\x1b[K  c: 2\n\x1b[J", func() {}},
 		{"over the view before", "\r\x1b[3A\x1b[Ka: revision 2, unch…\n\x1b[K  b: 1\n\x1b[K- c: 2\n\x1b[J",
-			func() { v.update(came(2, `{"b":1}`), at(0)) }},
+			func() { v.update(resultEvent(2, `{"b":1}`), at(0)) }},
 		{"from the top in a terminal of another size", "\x1b[H\x1b[2J\x1b[Ka: revis…\n\x1b[K  … 2 mo…\n\x1b[J",
 			func() { s.size = func() (int, int) { return 9, 3 } }},
 		{"in colours", "\r\x1b[2A\x1b[K\x1b[1ma: revis…\x1b[m\n\x1b[K\x1b[2m  … 2 mo…\x1b[m\n\x1b[J", func() { s.coloured = true }},
@@ -45,7 +45,7 @@ func TestScreenDrawsInPlace(t *testing.T) {
 }
 
 // The view must update the elapsed time while nothing changes, and show a lost connection.
-func TestLiveViewTellsTimeAndNode(t *testing.T) {
+func TestLiveViewShowsTimeAndNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes, writer := pipedClient()
 		first := nodes.http.Transport
@@ -84,7 +84,7 @@ func TestLiveViewTellsTimeAndNode(t *testing.T) {
 
 // liveOn returns a live view on a default-sized terminal, and the terminal's output.
 func liveOn(nodes *client) (*live, *bytes.Buffer) {
-	screen, out := drawnIn(usualWidth, usualHeight)
+	screen, out := drawnIn(defaultWidth, defaultHeight)
 	nodes.streaming = new(atomic.Pointer[string])
 	return &live{nodes: nodes, screen: screen, view: liveView{subject: "a"}}, out
 }
@@ -152,7 +152,7 @@ func TestWatchOnATerminalEndsWithItsCount(t *testing.T) {
 	}
 }
 
-func TestWatchOnATerminalPrintsLinesWhereItIsToldTo(t *testing.T) {
+func TestWatchLineModeOnATerminal(t *testing.T) {
 	const line = "revision 3: {\"b\":1}\r\n"
 	for name, test := range map[string]struct{ term, flag, want string }{
 		"with --plain":            {"xterm", "--plain", line},

@@ -46,25 +46,25 @@ type liveView struct {
 	// lines is the last result, and body is its diff against the previous result.
 	lines []string
 	body  []row
-	// step describes the cause of the last result, if known.
-	step string
+	// cause describes the cause of the last result, if known.
+	cause string
 	// gone lists the items deleted automatically since the previous result.
-	gone []expelled
+	gone []expiredItem
 }
 
 // update makes event the current result.
-func (v *liveView) update(event answer, at time.Time) {
+func (v *liveView) update(event apiResponse, at time.Time) {
 	before := v.lines
 	v.lines = outline(event)
 	if v.since.IsZero() {
 		before = v.lines
 	}
 	v.body = compareLines(before, v.lines)
-	v.revision, v.since, v.step, v.gone = event.Revision, at, stepOf(event), event.Expelled
+	v.revision, v.since, v.cause, v.gone = event.Revision, at, causeText(event), event.Expelled
 }
 
-// stepOf describes the cause of an event for the status line.
-func stepOf(event answer) string {
+// causeText describes the cause of an event for the status line.
+func causeText(event apiResponse) string {
 	switch {
 	case event.Reset:
 		return " (" + missedText + ")"
@@ -99,7 +99,7 @@ func (v *liveView) rows(width, height int, now time.Time) []row {
 	rows = append(rows, cutBody(v.body, height-len(rows))...)
 	rows = rows[:max(min(len(rows), height), 1)]
 	for i, r := range rows {
-		rows[i].text = fitted(marks[r.kind]+r.text, width)
+		rows[i].text = fitToWidth(marks[r.kind]+r.text, width)
 	}
 	return rows
 }
@@ -115,7 +115,7 @@ func (v *liveView) status(now time.Time) string {
 		return fmt.Sprintf("%s: waiting for the first result, from %s", subject, node)
 	}
 	unchanged := max(now.Sub(v.since), 0).Truncate(time.Second)
-	return fmt.Sprintf("%s: revision %d%s, unchanged for %v, from %s", subject, v.revision, v.step, unchanged, node)
+	return fmt.Sprintf("%s: revision %d%s, unchanged for %v, from %s", subject, v.revision, v.cause, unchanged, node)
 }
 
 // goneRows returns the rows that list automatic deletions.

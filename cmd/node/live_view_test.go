@@ -12,10 +12,10 @@ import (
 	"example.com/gstate/tree"
 )
 
-// came returns an event with the given result, or with none if result is empty.
-func came(revision uint64, result string, gone ...expelled) answer {
+// resultEvent returns an event with the given result, or with none if result is empty.
+func resultEvent(revision uint64, result string, gone ...expiredItem) apiResponse {
 	exists := result != ""
-	return answer{Revision: revision, Result: json.RawMessage(result), Exists: &exists, Expelled: gone}
+	return apiResponse{Revision: revision, Result: json.RawMessage(result), Exists: &exists, Expelled: gone}
 }
 
 // at returns the time that is the given number of seconds into a test.
@@ -34,10 +34,10 @@ func TestLiveViewMarksWhatHasChanged(t *testing.T) {
 	v := &liveView{subject: "users"}
 	for _, step := range []struct {
 		name  string
-		event answer
+		event apiResponse
 		want  string
 	}{
-		{"the first result", came(3, `{"anna":{"age":41,"tags":["a","b"]},"bert":{"age":7.0}}`), `
+		{"the first result", resultEvent(3, `{"anna":{"age":41,"tags":["a","b"]},"bert":{"age":7.0}}`), `
 users: revision 3, unchanged for 2s, from http://n
   anna:
     age: 41
@@ -47,7 +47,7 @@ users: revision 3, unchanged for 2s, from http://n
   bert:
     age: 7.0
 `},
-		{"changes at three places", came(5, `{"anna":{"age":42,"tags":["b"]},"carl":{},"bert":{"age":7.0}}`), `
+		{"changes at three places", resultEvent(5, `{"anna":{"age":42,"tags":["b"]},"carl":{},"bert":{"age":7.0}}`), `
 users: revision 5, unchanged for 2s, from http://n
   anna:
 -   age: 41
@@ -59,7 +59,7 @@ users: revision 5, unchanged for 2s, from http://n
     age: 7.0
 + carl: {}
 `},
-		{"one that went by itself", came(6, `{"anna":{"age":42,"tags":["b"]},"bert":{"age":7.0}}`, expelled{"users.carl", 6, "lease"}), `
+		{"one that went by itself", resultEvent(6, `{"anna":{"age":42,"tags":["b"]},"bert":{"age":7.0}}`, expiredItem{"users.carl", 6, "lease"}), `
 users: revision 6, unchanged for 2s, from http://n
 ! users.carl: lease expired
   anna:
@@ -70,7 +70,7 @@ users: revision 6, unchanged for 2s, from http://n
     age: 7.0
 - carl: {}
 `},
-		{"nothing any more", came(7, ``), `
+		{"nothing any more", resultEvent(7, ``), `
 users: revision 7, unchanged for 2s, from http://n
 - anna:
 -   age: 42
@@ -98,7 +98,7 @@ func TestLiveViewSaysWhyTheResultHasChanged(t *testing.T) {
 		{`{"revision":9,"result":4,"reset":true}`, "a: revision 9 (changes may have been missed), unchanged"},
 		{`{"revision":10,"result":5}`, "a: revision 10, unchanged"},
 	} {
-		event, err := parseAnswer([]byte(step.data))
+		event, err := parseResponse([]byte(step.data))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -111,9 +111,9 @@ func TestLiveViewSaysWhyTheResultHasChanged(t *testing.T) {
 
 func TestLiveViewFitsIntoTheTerminal(t *testing.T) {
 	v := &liveView{}
-	v.update(came(1, `{"a":1,"b":2,"c":3,"d":4,"e":5}`), at(0))
-	v.update(came(2, `{"a":1,"b":2,"c":3,"d":9,"long":"`+strings.Repeat("x", 50)+`"}`, expelled{"a", 2, "lease"}, expelled{"b", 2, "keeper"},
-		expelled{"c", 2, "session"}, expelled{"d", 2, "other"}), at(0))
+	v.update(resultEvent(1, `{"a":1,"b":2,"c":3,"d":4,"e":5}`), at(0))
+	v.update(resultEvent(2, `{"a":1,"b":2,"c":3,"d":9,"long":"`+strings.Repeat("x", 50)+`"}`, expiredItem{"a", 2, "lease"}, expiredItem{"b", 2, "keeper"},
+		expiredItem{"c", 2, "session"}, expiredItem{"d", 2, "other"}), at(0))
 	for _, test := range []struct {
 		width, height int
 		want          string
@@ -171,20 +171,20 @@ func TestOutlineOfValues(t *testing.T) {
 		`{"_":1,"a":2}`:                     "{\n  \"_\": 1,\n  \"a\": 2\n}",
 		`{"text":"two\nlines \u009b2J, é"}`: "text: \"two\\u000alines \u009b2J, é\"",
 	} {
-		if got := strings.Join(outline(came(1, result)), "\n"); got != want {
+		if got := strings.Join(outline(resultEvent(1, result)), "\n"); got != want {
 			t.Errorf("%s: got\n%s\nwant\n%s", result, got, want)
 		}
 	}
 }
 
 func TestTextFromElsewhereDoesNotSteerTheTerminal(t *testing.T) {
-	if got, want := fitted("a\x1b[2J\u009b\u202eé漢\xff", 80), `a\u001b[2J\u009b\u202eé漢`+"\ufffd"; got != want {
+	if got, want := fitToWidth("a\x1b[2J\u009b\u202eé漢\xff", 80), `a\u001b[2J\u009b\u202eé漢`+"\ufffd"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
 
-// TestComparedLinesAreThoseOfBothResults checks that both inputs can be rebuilt from a diff.
-func TestComparedLinesAreThoseOfBothResults(t *testing.T) {
+// TestLineDiffReproducesBothInputs checks that both inputs can be rebuilt from a diff.
+func TestLineDiffReproducesBothInputs(t *testing.T) {
 	for seed := range uint64(500) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		lines := func() (made []string) {
@@ -216,8 +216,8 @@ func FuzzLiveView(f *testing.F) {
 	f.Add(``, `{`, 0, -1)
 	f.Fuzz(func(t *testing.T, before, now string, width, height int) {
 		v := &liveView{}
-		v.update(came(1, before), at(0))
-		v.update(came(2, now, expelled{Path: before, Reason: now}), at(1))
+		v.update(resultEvent(1, before), at(0))
+		v.update(resultEvent(2, now, expiredItem{Path: before, Reason: now}), at(1))
 		rows := v.rows(width, height, at(2))
 		if len(rows) > max(height, 1) {
 			t.Errorf("%d rows in a terminal of %d", len(rows), height)
@@ -241,7 +241,7 @@ func BenchmarkLiveView(b *testing.B) {
 	other := tree.ObjectValue(items).String()
 	v := &liveView{}
 	for b.Loop() {
-		v.update(came(1, one), at(0))
+		v.update(resultEvent(1, one), at(0))
 		v.rows(80, 24, at(0))
 		one, other = other, one
 	}

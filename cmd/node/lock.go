@@ -20,9 +20,9 @@ const (
 	lockTokenVariable = environmentPrefix + "LOCK_TOKEN"
 )
 
-// locking holds the flags of the lock command.
-type locking struct {
-	calling
+// lockFlags holds the flags of the lock command.
+type lockFlags struct {
+	clientFlags
 	// ttl is the lease duration of the queue entry.
 	ttl time.Duration
 	// wait is the longest time to wait for the lock. It applies only if limited is set.
@@ -31,7 +31,7 @@ type locking struct {
 }
 
 func newLockCommand() *cobra.Command {
-	var flags locking
+	var flags lockFlags
 	cmd := &cobra.Command{
 		Use:   "lock [flags] PATH -- COMMAND [ARGS...]",
 		Short: "Run a command while holding a lock",
@@ -110,7 +110,7 @@ func lockArguments(cmd *cobra.Command, args []string) error {
 
 // run acquires the lock, runs the command and releases the lock. It validates what it can before
 // joining the queue.
-func (l *locking) run(cmd *cobra.Command, args []string) error {
+func (l *lockFlags) run(cmd *cobra.Command, args []string) error {
 	path, err := l.check(cmd, args[0])
 	if err != nil {
 		return err
@@ -130,9 +130,9 @@ func (l *locking) run(cmd *cobra.Command, args []string) error {
 	note := func(format string, args ...any) {
 		fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s\n", cmd.Root().Name(), oneLine(fmt.Errorf(format, args...)))
 	}
-	line := &lockLine{nodes: nodes.steady(), path: path, ttl: l.ttl, who: whoAmI(args[1]), note: note}
+	line := &lockQueue{nodes: nodes.sticky(), path: path, ttl: l.ttl, who: holderDescription(args[1]), note: note}
 	ctx := cmd.Context()
-	held, err := line.enter(ctx, l.deadline())
+	held, err := line.acquire(ctx, l.deadline())
 	if err != nil {
 		return err
 	}
@@ -143,7 +143,7 @@ func (l *locking) run(cmd *cobra.Command, args []string) error {
 }
 
 // check validates the flags and returns the lock's path. Its error is a usage error.
-func (l *locking) check(cmd *cobra.Command, text string) (tree.Path, error) {
+func (l *lockFlags) check(cmd *cobra.Command, text string) (tree.Path, error) {
 	path, err := tree.ParsePath(text)
 	switch {
 	case err == nil && len(path) == 0:
@@ -165,16 +165,16 @@ func (l *locking) check(cmd *cobra.Command, text string) (tree.Path, error) {
 }
 
 // deadline returns the time at which to stop waiting for the lock, or zero for no limit.
-func (l *locking) deadline() time.Time {
+func (l *lockFlags) deadline() time.Time {
 	if !l.limited {
 		return time.Time{}
 	}
 	return time.Now().Add(l.wait)
 }
 
-// whoAmI returns the human-readable value of a queue entry: host, process ID and command name. It
+// holderDescription returns the human-readable value of a queue entry: host, process ID and command name. It
 // omits the arguments, which may contain secrets.
-func whoAmI(command string) string {
+func holderDescription(command string) string {
 	host, err := os.Hostname()
 	if err != nil {
 		host = "unknown host"

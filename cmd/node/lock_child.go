@@ -10,13 +10,13 @@ import (
 )
 
 const (
-	// restTime is the grace period for processes that outlive the command. They may already be
+	// leftoverGrace is the grace period for processes that outlive the command. They may already be
 	// shutting down because of the same signal.
-	restTime = 5 * time.Second
+	leftoverGrace = 5 * time.Second
 
-	// restPause is the polling interval for those processes. No system reports when a process group
+	// leftoverPoll is the polling interval for those processes. No system reports when a process group
 	// becomes empty.
-	restPause = 20 * time.Millisecond
+	leftoverPoll = 20 * time.Millisecond
 )
 
 // child is a job whose command is a direct child of this process.
@@ -34,7 +34,7 @@ type child struct {
 
 // startChild starts the command, and a goroutine that exits with it.
 func startChild(command *exec.Cmd) (*child, error) {
-	c := &child{command: command, ended: make(chan struct{}), group: separate(command)}
+	c := &child{command: command, ended: make(chan struct{}), group: setProcessGroup(command)}
 	if err := command.Start(); err != nil {
 		return nil, err
 	}
@@ -57,9 +57,9 @@ func (c *child) wait() {
 	if !c.asked.Load() {
 		c.terminate()
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), restTime)
+	ctx, cancel := context.WithTimeout(context.Background(), leftoverGrace)
 	defer cancel()
-	for c.remains() && pause(ctx, restPause) == nil {
+	for c.remains() && pause(ctx, leftoverPoll) == nil {
 	}
 	c.kill()
 }

@@ -24,7 +24,7 @@ func TestCommandOfAKilledHolderEndsWithIt(t *testing.T) {
 	holding.command.Process.Kill()
 	awaitEnd(t, lives)
 	holding.wait()
-	lock(soon(t), node.url, "--", "echo", "mine").check(t, exitOK, "mine\n", "")
+	lock(testContext(t), node.url, "--", "echo", "mine").check(t, exitOK, "mine\n", "")
 	node.checkFree(t)
 }
 
@@ -82,7 +82,7 @@ func TestCommandUsesTheTerminalOfItsLock(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	command := exec.CommandContext(soon(t), program, "lock", lockText, "--addr", node.url, "--", "sh", "-c",
+	command := exec.CommandContext(testContext(t), program, "lock", lockText, "--addr", node.url, "--", "sh", "-c",
 		`trap 'n=$((n+1)); echo interrupted' INT; trap 'exit $((n+10))' TERM; echo running; read x; echo "read $x"; while :; do sleep 0.05; done`)
 	command.Stdin, command.Stdout, command.Stderr = screen.program, screen.program, screen.program
 	command.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}

@@ -8,10 +8,10 @@ import (
 )
 
 // separate does nothing, because this system cannot signal a process group.
-func separate(*exec.Cmd) bool { return false }
+func setProcessGroup(*exec.Cmd) bool { return false }
 
 // otherSignals is empty on this system.
-var otherSignals []os.Signal
+var forwardedSignals []os.Signal
 
 // pass does nothing, because the system delivers console signals to the command directly.
 func (c *child) pass(os.Signal) {}

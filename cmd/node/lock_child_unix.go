@@ -10,11 +10,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// separate gives the command its own process group, so that it can be stopped together with its
+// setProcessGroup gives the command its own process group, so that it can be stopped together with its
 // children, and reports whether it did. In the foreground of a terminal the command stays in the
 // current group. Otherwise reading the terminal would suspend it, and Ctrl-Z would not suspend both
 // processes.
-func separate(command *exec.Cmd) bool {
+func setProcessGroup(command *exec.Cmd) bool {
 	tieToParent(command)
 	if command.SysProcAttr == nil {
 		command.SysProcAttr = new(syscall.SysProcAttr)
@@ -33,9 +33,9 @@ func inForeground(input any) bool {
 	return err == nil && foreground == unix.Getpgrp()
 }
 
-// otherSignals are forwarded in addition to the shutdown signals. By default they would terminate
+// forwardedSignals are forwarded in addition to the shutdown signals. By default they would terminate
 // this process, and with it a command that handles them.
-var otherSignals = []os.Signal{syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2}
+var forwardedSignals = []os.Signal{syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2}
 
 // pass forwards a signal to the command, unless the terminal has already delivered it.
 func (c *child) pass(s os.Signal) {

@@ -32,7 +32,7 @@ func openPipe(t *testing.T, path string) *bufio.Reader {
 	t.Helper()
 	// Opening a FIFO blocks until it has a writer. If the command never starts, this
 	// timer plays the writer, so that the test fails instead of hanging.
-	unblock := time.AfterFunc(patience, func() {
+	unblock := time.AfterFunc(testTimeout, func() {
 		if writer, err := os.OpenFile(path, os.O_WRONLY|syscall.O_NONBLOCK, 0); err == nil {
 			writer.Close()
 		}
@@ -43,7 +43,7 @@ func openPipe(t *testing.T, path string) *bufio.Reader {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { file.Close() })
-	if err := file.SetReadDeadline(time.Now().Add(patience)); err != nil {
+	if err := file.SetReadDeadline(time.Now().Add(testTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	return bufio.NewReader(file)
@@ -59,7 +59,7 @@ func awaitLine(t *testing.T, lives *bufio.Reader) string {
 	return strings.TrimSpace(line)
 }
 
-// awaitEnd waits until every writer has closed the FIFO.
+// awaitDeletion waits until every writer has closed the FIFO.
 func awaitEnd(t *testing.T, lives *bufio.Reader) {
 	t.Helper()
 	if text, err := lives.ReadString('\n'); !errors.Is(err, io.EOF) {
@@ -86,14 +86,14 @@ func TestCommandIsGoneBeforeAnotherCanHaveTheLock(t *testing.T) {
 	awaitLine(t, lives)
 	cut.Store(true)
 	awaitEnd(t, lives)
-	if node.places() != 1 {
+	if node.queueLength() != 1 {
 		t.Error("the command has outlived the lock")
 	}
 	if code := holding.wait(); code != exitLockLost || !strings.Contains(holding.stderr.String(),
 		"lock locks.report was lost while COMMAND ran: its lease was not refreshed within 2.4s") {
 		t.Errorf("status %d, stderr %s", code, holding.stderr)
 	}
-	node.awaitPlaces(t, 0)
+	node.awaitQueueLength(t, 0)
 }
 
 // signalled runs script under lock, and waits until the script reports that it is running.
@@ -158,7 +158,7 @@ func TestSignalsReachTheCommandAgain(t *testing.T) {
 			t.Errorf("the command has written %q", line)
 		}
 	}
-	if node.places() != 1 {
+	if node.queueLength() != 1 {
 		t.Error("the lock was given back while the command runs")
 	}
 	holding.command.Process.Signal(syscall.SIGTERM)
@@ -167,8 +167,8 @@ func TestSignalsReachTheCommandAgain(t *testing.T) {
 	}
 }
 
-// TestSignalWhileTheLockIsGivenBack sends a second signal while the lock is being released.
-func TestSignalWhileTheLockIsGivenBack(t *testing.T) {
+// TestSignalDuringLockRelease sends a second signal while the lock is being released.
+func TestSignalDuringLockRelease(t *testing.T) {
 	node := openLockNode(t)
 	removing, again := make(chan struct{}, 1), make(chan struct{})
 	server := node.front(t, func(w http.ResponseWriter, r *http.Request) {
@@ -234,7 +234,7 @@ func TestPausedHolderEndsItsCommand(t *testing.T) {
 	lives := openPipe(t, pipe)
 	awaitLine(t, lives)
 	holding.command.Process.Signal(syscall.SIGSTOP)
-	lock(soon(t), node.url, "--", "echo", "mine").check(t, exitOK, "mine\n", "")
+	lock(testContext(t), node.url, "--", "echo", "mine").check(t, exitOK, "mine\n", "")
 	holding.command.Process.Signal(syscall.SIGCONT)
 	awaitEnd(t, lives)
 	if code := holding.wait(); code != exitLockLost || !strings.Contains(holding.stderr.String(), "was lost while COMMAND ran") {

@@ -7,7 +7,7 @@ import (
 
 func TestLockLeavesNothingBehind(t *testing.T) {
 	node := openLockNode(t)
-	lock(soon(t), node.url, "--", "true").check(t, exitOK, "", "")
+	lock(testContext(t), node.url, "--", "true").check(t, exitOK, "", "")
 	if state := node.Tree().Root(); state.Len() != 0 {
 		t.Errorf("the state is %v", state.Value())
 	}
@@ -21,8 +21,8 @@ func TestLockWorksAgainstTheFirstRelease(t *testing.T) {
 		}
 	})
 	held := node.mutex(t)
-	waiting := goLock(soon(t), old.URL, "--", "echo", "mine")
-	node.awaitPlaces(t, 2)
+	waiting := goLock(testContext(t), old.URL, "--", "echo", "mine")
+	node.awaitQueueLength(t, 2)
 	unlock(t, held)
 	(<-waiting).check(t, exitOK, "mine\n", "")
 	node.checkFree(t)

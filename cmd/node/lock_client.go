@@ -6,21 +6,21 @@ import (
 	"time"
 )
 
-// steady returns a sticky client, which starts each call at the last node that responded. A lock
+// sticky returns a sticky client, which starts each call at the last node that responded. A lock
 // makes many calls and should not wait for an unreachable node in each. The result shares its
 // connections with c and need not be closed.
-func (c *client) steady() *client {
-	return &client{bases: c.bases, timeout: c.timeout, http: c.http, answered: new(atomic.Pointer[string])}
+func (c *client) sticky() *client {
+	return &client{bases: c.bases, timeout: c.timeout, http: c.http, lastResponder: new(atomic.Pointer[string])}
 }
 
-// within returns a copy of the sticky client c with the given timeout.
-func (c *client) within(timeout time.Duration) *client {
-	return &client{bases: c.order(), timeout: timeout, http: c.http, answered: c.answered}
+// withCallTimeout returns a copy of the sticky client c with the given timeout.
+func (c *client) withCallTimeout(timeout time.Duration) *client {
+	return &client{bases: c.order(), timeout: timeout, http: c.http, lastResponder: c.lastResponder}
 }
 
 // order returns the addresses, rotated to start at the last node that responded.
 func (c *client) order() []string {
-	last := c.answered.Load()
+	last := c.lastResponder.Load()
 	if last == nil {
 		return c.bases
 	}

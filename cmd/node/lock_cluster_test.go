@@ -39,7 +39,7 @@ func TestLockOutlivesTheLeader(t *testing.T) {
 	first := startProgram(t, "lock", lockText, "--addr", addresses, "--", "sh", "-c", "echo running $GSTATE_LOCK_TOKEN; read x; echo ended")
 	former := first.await(t, `running (\d+)`)[0]
 	second := startProgram(t, "lock", lockText, "--addr", addresses, "--", "sh", "-c", "echo running $GSTATE_LOCK_TOKEN")
-	awaitStanding(t, addresses, 2)
+	awaitQueueLength(t, addresses, 2)
 	members[leader].command.Process.Kill()
 	members[leader].wait()
 	first.input.Close()
@@ -63,8 +63,8 @@ func revisionOf(t *testing.T, text string) uint64 {
 	return revision
 }
 
-// awaitStanding waits until the queue has want entries.
-func awaitStanding(t *testing.T, addresses string, want int) {
+// awaitQueueLength waits until the queue has want entries.
+func awaitQueueLength(t *testing.T, addresses string, want int) {
 	t.Helper()
 	watching := startProgram(t, "watch", "--query", `{"locks":{"report":{"_":"$key"}}}`, "--addr", addresses)
 	watching.await(t, `\[`+strings.Repeat(`"\w+",?`, want)+`\]`)

@@ -13,8 +13,8 @@ import (
 // Exit statuses of lock itself. They follow timeout(1) and shells, so they rarely collide with
 // those of COMMAND.
 const (
-	// exitNotGot: the lock was not acquired within --wait.
-	exitNotGot = 124
+	// exitNotAcquired: the lock was not acquired within --wait.
+	exitNotAcquired = 124
 	// exitLockLost: the lock was lost before the command exited.
 	exitLockLost = 125
 	// exitCannotRun: the command exists but cannot be run.

@@ -40,7 +40,7 @@ func arrives(t *testing.T, told <-chan struct{}) {
 	t.Helper()
 	select {
 	case <-told:
-	case <-soon(t).Done():
+	case <-testContext(t).Done():
 		t.Fatal("a call did not come")
 	}
 }
@@ -48,7 +48,7 @@ func arrives(t *testing.T, told <-chan struct{}) {
 func TestWritesOfUnknownOutcomeAreResolved(t *testing.T) {
 	t.Parallel()
 	type spoil func(n *lockNode, w http.ResponseWriter, r *http.Request)
-	lost := func(n *lockNode, w http.ResponseWriter, r *http.Request) { n.losing(w, r) }
+	lost := func(n *lockNode, w http.ResponseWriter, r *http.Request) { n.dropResponse(w, r) }
 	unmade := func(_ *lockNode, w http.ResponseWriter, r *http.Request) { hangUp(w, r) }
 	unknown := func(_ *lockNode, w http.ResponseWriter, r *http.Request) { refuse(w, 504, "outcome_unknown") }
 	made := func(n *lockNode, w http.ResponseWriter, r *http.Request) {
@@ -79,7 +79,7 @@ func TestWritesOfUnknownOutcomeAreResolved(t *testing.T) {
 				}
 				node.handler.ServeHTTP(w, r)
 			})
-			got := lock(soon(t), server.URL, "--", "sh", "-c", `echo "$GSTATE_LOCK_TOKEN"`)
+			got := lock(testContext(t), server.URL, "--", "sh", "-c", `echo "$GSTATE_LOCK_TOKEN"`)
 			if got.code != exitOK || got.stderr != "" || strings.Count(got.stdout, "\n") != 1 {
 				t.Errorf("status %d, stdout %q, stderr %q", got.code, got.stdout, got.stderr)
 			}
@@ -92,7 +92,7 @@ func TestWritesOfUnknownOutcomeAreResolved(t *testing.T) {
 }
 
 // The removal is retried on another node, which finds the entry already gone.
-func TestRemovalThatIsAnsweredLateIsNoLoss(t *testing.T) {
+func TestSlowReleaseIsNotALostLock(t *testing.T) {
 	t.Parallel()
 	node := openLockNode(t)
 	first := node.front(t, func(w http.ResponseWriter, r *http.Request) {
@@ -102,7 +102,7 @@ func TestRemovalThatIsAnsweredLateIsNoLoss(t *testing.T) {
 			hang(r)
 		}
 	})
-	lock(soon(t), first.URL+","+node.url, "--", "echo", "mine").check(t, exitOK, "mine\n", "")
+	lock(testContext(t), first.URL+","+node.url, "--", "echo", "mine").check(t, exitOK, "mine\n", "")
 	node.checkFree(t)
 }
 
@@ -110,7 +110,7 @@ func TestInsertThatNobodyAnswersLeavesNothing(t *testing.T) {
 	node := openLockNode(t)
 	server := node.front(t, func(w http.ResponseWriter, r *http.Request) {
 		if isInsert(r) {
-			node.losing(w, r)
+			node.dropResponse(w, r)
 			return
 		}
 		node.handler.ServeHTTP(w, r)
@@ -123,7 +123,7 @@ func TestInsertThatNobodyAnswersLeavesNothing(t *testing.T) {
 		}
 		server.Config.Handler.ServeHTTP(w, r)
 	})
-	lock(soon(t), lists.URL, "--timeout", "500ms", "--", "echo", "never").check(t, exitUnavailable, "", "lock locks.report: ")
+	lock(testContext(t), lists.URL, "--timeout", "500ms", "--", "echo", "never").check(t, exitUnavailable, "", "lock locks.report: ")
 	node.checkFree(t)
 }
 
@@ -148,26 +148,26 @@ func TestInterruptedWaitingLeavesNothing(t *testing.T) {
 	held := node.mutex(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	waiting := goLock(ctx, node.url, "--", "echo", "never")
-	node.awaitPlaces(t, 2)
+	node.awaitQueueLength(t, 2)
 	cancel()
 	(<-waiting).check(t, exitError, "", "lock locks.report: interrupted while waiting: context canceled")
-	if node.places() != 1 {
-		t.Errorf("%d stand in line, want the holder alone", node.places())
+	if node.queueLength() != 1 {
+		t.Errorf("%d stand in line, want the holder alone", node.queueLength())
 	}
 	unlock(t, held)
 }
 
-func TestPlaceThatIsLostInLineIsTakenAnew(t *testing.T) {
+func TestWaiterRejoinsAfterLosingItsEntry(t *testing.T) {
 	t.Parallel()
 	node := openLockNode(t)
 	held := node.mutex(t)
-	waiting := goLock(soon(t), node.url, "--ttl", "3s", "--", "echo", "mine")
-	node.awaitPlaces(t, 2)
+	waiting := goLock(testContext(t), node.url, "--ttl", "3s", "--", "echo", "mine")
+	node.awaitQueueLength(t, 2)
 	former := node.last()
-	if _, err := node.Remove(soon(t), former); err != nil {
+	if _, err := node.Remove(testContext(t), former); err != nil {
 		t.Fatal(err)
 	}
-	node.awaitPlaces(t, 2)
+	node.awaitQueueLength(t, 2)
 	if node.last().Equal(former) {
 		t.Error("the place is the same")
 	}
@@ -183,7 +183,7 @@ func TestRemovedLockEndsItsCommand(t *testing.T) {
 	holding := startProgram(t, "lock", lockText, "--ttl", "3s", "--addr", node.url, "--",
 		"sh", "-c", `trap 'echo terminated; exit 0' TERM; echo running; while :; do sleep 0.05; done`)
 	holding.await(t, "running")
-	if _, err := node.Remove(soon(t), node.last()); err != nil {
+	if _, err := node.Remove(testContext(t), node.last()); err != nil {
 		t.Fatal(err)
 	}
 	holding.await(t, "terminated")
@@ -193,11 +193,11 @@ func TestRemovedLockEndsItsCommand(t *testing.T) {
 	}
 }
 
-func TestLockThatWasRemovedIsNotTakenForHeldAtItsEnd(t *testing.T) {
+func TestReleaseDetectsRemovedEntry(t *testing.T) {
 	node := openLockNode(t)
 	holding := startProgram(t, "lock", lockText, "--addr", node.url, "--", "sh", "-c", "echo running; read x; exit 0")
 	holding.await(t, "running")
-	if _, err := node.Remove(soon(t), node.last()); err != nil {
+	if _, err := node.Remove(testContext(t), node.last()); err != nil {
 		t.Fatal(err)
 	}
 	io.WriteString(holding.input.(io.Writer), "\n")
@@ -206,7 +206,7 @@ func TestLockThatWasRemovedIsNotTakenForHeldAtItsEnd(t *testing.T) {
 	}
 }
 
-func TestHolderGoesOnWithAnotherAddress(t *testing.T) {
+func TestHolderFailsOver(t *testing.T) {
 	t.Parallel()
 	node := openLockNode(t)
 	first := node.front(t, node.handler.ServeHTTP)
@@ -221,7 +221,7 @@ func TestHolderGoesOnWithAnotherAddress(t *testing.T) {
 	holding := startProgram(t, "lock", lockText, "--ttl", "3s", "--addr", first.URL+","+second.URL, "--",
 		"sh", "-c", "echo running; read x; echo ended")
 	holding.await(t, "running")
-	first.vanish()
+	first.shutdown()
 	for range recipe.RefreshesPerTTL + 1 { // longer than the initial lease
 		arrives(t, refreshed)
 	}
@@ -234,13 +234,13 @@ func TestHolderGoesOnWithAnotherAddress(t *testing.T) {
 }
 
 // A lock makes many calls, and must not wait for an unresponsive node in each.
-func TestSilentNodeIsAskedOnce(t *testing.T) {
+func TestLockTriesUnresponsiveNodeOnce(t *testing.T) {
 	t.Parallel()
 	node := openLockNode(t)
 	held := node.mutex(t)
 	silent := script(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-	waiting := goLock(soon(t), silent.url+","+node.url, "--", "echo", "mine")
-	node.awaitPlaces(t, 2)
+	waiting := goLock(testContext(t), silent.url+","+node.url, "--", "echo", "mine")
+	node.awaitQueueLength(t, 2)
 	unlock(t, held)
 	(<-waiting).check(t, exitOK, "mine\n", "")
 	if asked := silent.only(t); asked.method != http.MethodPost {
@@ -248,7 +248,7 @@ func TestSilentNodeIsAskedOnce(t *testing.T) {
 	}
 }
 
-func TestWaiterGoesOnWithAnotherAddress(t *testing.T) {
+func TestWaiterFailsOver(t *testing.T) {
 	node := openLockNode(t)
 	held := node.mutex(t)
 	watched, again := make(chan struct{}, 8), make(chan struct{}, 8)
@@ -261,9 +261,9 @@ func TestWaiterGoesOnWithAnotherAddress(t *testing.T) {
 		}
 	}
 	first, second := node.front(t, watching(watched)), node.front(t, watching(again))
-	waiting := goLock(soon(t), first.URL+","+second.URL, "--", "echo", "mine")
+	waiting := goLock(testContext(t), first.URL+","+second.URL, "--", "echo", "mine")
 	arrives(t, watched)
-	first.vanish()
+	first.shutdown()
 	arrives(t, again)
 	unlock(t, held)
 	(<-waiting).check(t, exitOK, "mine\n", "")
@@ -271,7 +271,7 @@ func TestWaiterGoesOnWithAnotherAddress(t *testing.T) {
 }
 
 // The waiter's watch is on a node that becomes partitioned and sends no further events.
-func TestWaiterSeesBeyondAWatchThatIsCutOff(t *testing.T) {
+func TestWaiterSurvivesPartitionedWatch(t *testing.T) {
 	t.Parallel()
 	node := openLockNode(t)
 	held := node.mutex(t)
@@ -291,14 +291,14 @@ func TestWaiterSeesBeyondAWatchThatIsCutOff(t *testing.T) {
 			node.handler.ServeHTTP(w, r)
 		}
 	})
-	waiting := goLock(soon(t), first.URL+","+node.url, "--ttl", "3s", "--", "echo", "mine")
+	waiting := goLock(testContext(t), first.URL+","+node.url, "--ttl", "3s", "--", "echo", "mine")
 	arrives(t, watched)
 	unlock(t, held)
 	(<-waiting).check(t, exitOK, "mine\n", "")
 }
 
 // On a lagging node, a tree older than the waiter's own entry could show an empty queue.
-func TestWaiterReadsNoTreeFromBeforeItsPlace(t *testing.T) {
+func TestWaiterReadsAtLeastItsOwnRevision(t *testing.T) {
 	node := openLockNode(t)
 	held := node.mutex(t)
 	asked := make(chan string, 8)
@@ -308,7 +308,7 @@ func TestWaiterReadsNoTreeFromBeforeItsPlace(t *testing.T) {
 		}
 		node.handler.ServeHTTP(w, r)
 	})
-	lock(soon(t), server.URL, "--wait", "100ms", "--", "echo", "never").check(t, exitNotGot, "", "not acquired")
+	lock(testContext(t), server.URL, "--wait", "100ms", "--", "echo", "never").check(t, exitNotAcquired, "", "not acquired")
 	for _, what := range []string{"list", "watch"} {
 		if revision, err := strconv.ParseUint(<-asked, 10, 64); err != nil || revision <= held.Token() {
 			t.Errorf("a %s from revision %d on was asked for, the holder has token %d", what, revision, held.Token())
@@ -319,10 +319,10 @@ func TestWaiterReadsNoTreeFromBeforeItsPlace(t *testing.T) {
 
 func TestLockWithALeafInItsPlace(t *testing.T) {
 	node := openLockNode(t)
-	if _, err := node.Insert(soon(t), lockPath, 5); err != nil {
+	if _, err := node.Insert(testContext(t), lockPath, 5); err != nil {
 		t.Fatal(err)
 	}
-	lock(soon(t), node.url, "--", "echo", "mine").check(t, exitWrongKind, "", "lock locks.report: ")
+	lock(testContext(t), node.url, "--", "echo", "mine").check(t, exitWrongKind, "", "lock locks.report: ")
 	if leaf, _ := node.Tree().Get(lockPath); leaf.Value().Int() != 5 {
 		t.Errorf("the leaf has become %v", leaf.Value())
 	}

@@ -19,8 +19,8 @@ const ownProgram = "/proc/self/exe"
 
 // supervised is a job that runs below a supervisor; see lock_supervisor_linux.go.
 type supervised struct {
-	held   *place
-	orders *json.Encoder
+	held     *queueEntry
+	messages *json.Encoder
 	// group reports that the command has a process group of its own.
 	group bool
 	// ended is closed when all processes are gone. The fields below it may be read
@@ -32,7 +32,7 @@ type supervised struct {
 
 // startJob starts the command below a supervisor, or directly if /proc, which the
 // supervisor needs, is missing or belongs to another PID namespace.
-func startJob(command *exec.Cmd, held *place) (job, error) {
+func startJob(command *exec.Cmd, held *queueEntry) (job, error) {
 	if self, _ := os.Readlink("/proc/self"); self != strconv.Itoa(os.Getpid()) {
 		return startChild(command)
 	}
@@ -44,12 +44,12 @@ func startJob(command *exec.Cmd, held *place) (job, error) {
 	if err != nil {
 		return nil, fmt.Errorf("starting its supervisor: %v", err)
 	}
-	s := &supervised{held: held, orders: json.NewEncoder(socket), group: spec.Group, ended: make(chan struct{})}
+	s := &supervised{held: held, messages: json.NewEncoder(socket), group: spec.Group, ended: make(chan struct{})}
 	// The deadline is read once the supervisor is running, since a slow start could
 	// outlast it. If the supervisor has died, wait reports that.
 	_, _ = socket.Read(make([]byte, 1))
 	spec.Deadline = s.deadline()
-	_ = s.orders.Encode(spec)
+	_ = s.messages.Encode(spec)
 	go s.wait(process, socket, command.Path)
 	return s, nil
 }
@@ -89,7 +89,7 @@ func (s *supervised) wait(process *exec.Cmd, socket *os.File, path string) {
 	unreported := json.NewDecoder(socket).Decode(&s.report)
 	for killed := unreported != nil; killed; {
 		if killed, _ = killAll(processesWith(lockPathVariable + "=" + s.held.path.String())); killed {
-			time.Sleep(restPause)
+			time.Sleep(leftoverPoll)
 		}
 	}
 	err := process.Wait()
@@ -101,7 +101,7 @@ func (s *supervised) wait(process *exec.Cmd, socket *os.File, path string) {
 	case err != nil:
 		s.err = fmt.Errorf("copying the input or output of COMMAND: %w", err)
 	case s.report.Expired: // perhaps just before a renewal reached the supervisor
-		s.held.End(s.held.late())
+		s.held.End(s.held.expiredError())
 	}
 }
 
@@ -114,17 +114,17 @@ func (s *supervised) deadline() time.Duration {
 
 func (s *supervised) done() <-chan struct{} { return s.ended }
 
-func (s *supervised) renewed() { _ = s.orders.Encode(supervisorOrder{Deadline: s.deadline()}) }
+func (s *supervised) renewed() { _ = s.messages.Encode(supervisorMessage{Deadline: s.deadline()}) }
 
 func (s *supervised) pass(received os.Signal) {
 	if number, ok := received.(syscall.Signal); ok && (s.group || !sentByTerminal(number)) {
-		_ = s.orders.Encode(supervisorOrder{Signal: number})
+		_ = s.messages.Encode(supervisorMessage{Signal: number})
 	}
 }
 
 // end uses the grace period that the supervisor got at its start.
 func (s *supervised) end(time.Duration) {
-	_ = s.orders.Encode(supervisorOrder{Deadline: monotonic()})
+	_ = s.messages.Encode(supervisorMessage{Deadline: monotonic()})
 	<-s.ended
 }
 

@@ -5,4 +5,4 @@ package main
 import "os/exec"
 
 // startJob starts the command as a direct child. Only Linux has a supervisor.
-func startJob(command *exec.Cmd, _ *place) (job, error) { return startChild(command) }
+func startJob(command *exec.Cmd, _ *queueEntry) (job, error) { return startChild(command) }

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// signalRoom is the capacity of the signal channel: one signal of each kind, plus a few repeats.
-const signalRoom = 8
+// signalBuffer is the capacity of the signal channel: one signal of each kind, plus a few repeats.
+const signalBuffer = 8
 
 // graceOf returns the time between SIGTERM and SIGKILL when the lock is lost. The local lease
 // deadline is at 80% of the TTL and the grace period is 15%. The command is thus killed 5% of the
@@ -35,10 +35,10 @@ type job interface {
 // runLocked runs the command and then releases the lock. Its error carries the command's exit
 // status, or reports that the lock was lost.
 func runLocked(
-	ctx context.Context, command *exec.Cmd, held *place, note func(format string, args ...any),
+	ctx context.Context, command *exec.Cmd, held *queueEntry, note func(format string, args ...any),
 ) error {
-	signals := make(chan os.Signal, signalRoom)
-	signal.Notify(signals, append(endSignals(signal.Ignored), otherSignals...)...)
+	signals := make(chan os.Signal, signalBuffer)
+	signal.Notify(signals, append(shutdownSignals(signal.Ignored), forwardedSignals...)...)
 	defer signal.Stop(signals)
 	path := held.path[:len(held.path)-1]
 	var status int
@@ -55,7 +55,7 @@ func runLocked(
 	switch {
 	case err != nil:
 		return err
-	case lost == nil && errors.Is(released, errPlaceGone):
+	case lost == nil && errors.Is(released, errEntryGone):
 		lost = released
 	case released != nil && lost == nil:
 		note("lock %s could not be released and expires within %v: %w", path, held.ttl, released)
@@ -68,7 +68,7 @@ func runLocked(
 
 // execute runs the command and returns its exit status. It forwards signals, and stops the command
 // if the lock is lost.
-func execute(command *exec.Cmd, held *place, signals <-chan os.Signal) (int, error) {
+func execute(command *exec.Cmd, held *queueEntry, signals <-chan os.Signal) (int, error) {
 	child, err := startJob(command, held)
 	if err != nil {
 		return 0, cannotRun(err)

@@ -36,8 +36,8 @@ type supervisorSpec struct {
 	Deadline, Grace time.Duration
 }
 
-// supervisorOrder is a later message: a signal to forward, or else a new deadline.
-type supervisorOrder struct {
+// supervisorMessage is a later message: a signal to forward, or else a new deadline.
+type supervisorMessage struct {
 	Signal   syscall.Signal
 	Deadline time.Duration
 }
@@ -99,7 +99,7 @@ type supervisor struct {
 func superviseCommand(spec supervisorSpec, messages *json.Decoder) supervisorReport {
 	// Signals sent to every process of a service must not end the supervisor. Ignoring
 	// them instead would make COMMAND ignore them too.
-	signal.Notify(make(chan os.Signal, 1), append(endSignals(signal.Ignored), otherSignals...)...)
+	signal.Notify(make(chan os.Signal, 1), append(shutdownSignals(signal.Ignored), forwardedSignals...)...)
 	exits := make(chan os.Signal, 1)
 	signal.Notify(exits, syscall.SIGCHLD)
 	s := &supervisor{spec: spec}
@@ -110,10 +110,10 @@ func superviseCommand(spec supervisorSpec, messages *json.Decoder) supervisorRep
 		}
 		return supervisorReport{Errno: errno}
 	}
-	orders := make(chan supervisorOrder)
+	orders := make(chan supervisorMessage)
 	go func() { // ends with the process
 		defer close(orders)
-		for order := (supervisorOrder{}); messages.Decode(&order) == nil; {
+		for order := (supervisorMessage{}); messages.Decode(&order) == nil; {
 			orders <- order
 		}
 	}()
@@ -149,19 +149,19 @@ func (s *supervisor) start() error {
 }
 
 // run handles events until no process is left that the supervisor could stop.
-func (s *supervisor) run(orders <-chan supervisorOrder, exits <-chan os.Signal) {
+func (s *supervisor) run(orders <-chan supervisorMessage, exits <-chan os.Signal) {
 	deadline := time.NewTimer(s.spec.Deadline - monotonic())
 	defer deadline.Stop()
 	for s.reap() {
 		if s.exited && s.killAt.IsZero() {
-			s.terminate(restTime)
+			s.terminate(leftoverGrace)
 		}
 		var kill <-chan time.Time
 		if !s.killAt.IsZero() {
 			if !time.Now().Before(s.killAt) && !s.kill() && s.exited {
 				return
 			}
-			kill = time.After(max(time.Until(s.killAt), restPause))
+			kill = time.After(max(time.Until(s.killAt), leftoverPoll))
 		}
 		select {
 		case <-exits:

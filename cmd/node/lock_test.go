@@ -41,7 +41,7 @@ func TestLockEndsWithTheStatusOfItsCommand(t *testing.T) {
 		{"a file that is no program", []string{plain}, 126, "", "COMMAND cannot be run: "},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			got := lock(soon(t), node.url, append([]string{"--"}, test.command...)...)
+			got := lock(testContext(t), node.url, append([]string{"--"}, test.command...)...)
 			got.check(t, test.code, test.stdout, test.stderr)
 			if test.stderr == "" && got.stderr != "" {
 				t.Errorf("stderr %q", got.stderr)
@@ -53,13 +53,13 @@ func TestLockEndsWithTheStatusOfItsCommand(t *testing.T) {
 
 func TestLockLeavesFlagsBehindTheDashesToTheCommand(t *testing.T) {
 	node := openLockNode(t)
-	got := lock(soon(t), node.url, "--ttl", "5s", "--", "sh", "-c", `printf '%s,' "$@"`, "sh", "--ttl", "1h", "--", "-h")
+	got := lock(testContext(t), node.url, "--ttl", "5s", "--", "sh", "-c", `printf '%s,' "$@"`, "sh", "--ttl", "1h", "--", "-h")
 	got.check(t, exitOK, "--ttl,1h,--,-h,", "")
 }
 
 func TestLockGivesItsInputAndOutputsToTheCommand(t *testing.T) {
 	node := openLockNode(t)
-	got := runProgram(soon(t), "typed", "lock", lockText, "--addr", node.url, "--", "sh", "-c", "cat; echo complaint >&2")
+	got := runProgram(testContext(t), "typed", "lock", lockText, "--addr", node.url, "--", "sh", "-c", "cat; echo complaint >&2")
 	if got.code != exitOK || got.stdout != "typed" || got.stderr != "complaint\n" {
 		t.Errorf("status %d, stdout %q, stderr %q", got.code, got.stdout, got.stderr)
 	}
@@ -69,7 +69,7 @@ func TestLockGivesItsInputAndOutputsToTheCommand(t *testing.T) {
 func TestCommandWritesUnderItsLock(t *testing.T) {
 	node := openLockNode(t)
 	file := filepath.Join(t.TempDir(), "environment")
-	lock(soon(t), node.url, "--", "sh", "-c",
+	lock(testContext(t), node.url, "--", "sh", "-c",
 		`printf '%s:%s' "$GSTATE_LOCK_PATH" "$GSTATE_LOCK_TOKEN" >'`+file+`'`).check(t, exitOK, "", "")
 	former, err := os.ReadFile(file)
 	if err != nil {
@@ -87,7 +87,7 @@ func TestCommandWritesUnderItsLock(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := lock(soon(t), node.url, "--", "sh", "-c", program+` set report 1 --addr `+node.url+
+	got := lock(testContext(t), node.url, "--", "sh", "-c", program+` set report 1 --addr `+node.url+
 		` --if-held "$GSTATE_LOCK_PATH:$GSTATE_LOCK_TOKEN" && `+program+` set report 2 --addr `+node.url+` --if-held `+string(former))
 	if value, _ := node.Tree().Get(tree.Path{"report"}); got.code != exitNotFound || value.Value().Int() != 1 {
 		t.Errorf("status %d, report %v, stderr %q", got.code, value.Value(), got.stderr)
@@ -105,7 +105,7 @@ func TestLockExcludesMutexesAndOtherLocks(t *testing.T) {
 	for range 2 {
 		working.Go(func() {
 			for range rounds {
-				lock(soon(t), node.url, "--", "sh", "-c", `n=$(cat '`+file+`'); echo $((n+1)) >'`+file+`'`).check(t, exitOK, "", "")
+				lock(testContext(t), node.url, "--", "sh", "-c", `n=$(cat '`+file+`'); echo $((n+1)) >'`+file+`'`).check(t, exitOK, "", "")
 			}
 		})
 		working.Go(func() {
@@ -127,14 +127,14 @@ func TestLockExcludesMutexesAndOtherLocks(t *testing.T) {
 	node.checkFree(t)
 }
 
-func TestLockIsGivenInTheOrderOfComing(t *testing.T) {
+func TestLockIsFIFO(t *testing.T) {
 	node := openLockNode(t)
 	file := filepath.Join(t.TempDir(), "order")
 	first := node.mutex(t)
 	var waiting []<-chan result
 	for n := range 3 {
-		waiting = append(waiting, goLock(soon(t), node.url, "--", "sh", "-c", fmt.Sprintf("echo %d $GSTATE_LOCK_TOKEN >>'%s'", n, file)))
-		node.awaitPlaces(t, n+2)
+		waiting = append(waiting, goLock(testContext(t), node.url, "--", "sh", "-c", fmt.Sprintf("echo %d $GSTATE_LOCK_TOKEN >>'%s'", n, file)))
+		node.awaitQueueLength(t, n+2)
 	}
 	last := make(chan uint64)
 	go func() {
@@ -142,7 +142,7 @@ func TestLockIsGivenInTheOrderOfComing(t *testing.T) {
 		last <- held.Token()
 		_ = held.Unlock(context.WithoutCancel(t.Context()))
 	}()
-	node.awaitPlaces(t, 5)
+	node.awaitQueueLength(t, 5)
 	unlock(t, first)
 	token := <-last
 	text, err := os.ReadFile(file)
@@ -165,23 +165,23 @@ func TestLockIsGivenInTheOrderOfComing(t *testing.T) {
 	}
 }
 
-func TestLockThatIsNotGotInTime(t *testing.T) {
+func TestLockWaitTimeout(t *testing.T) {
 	for _, wait := range []string{"0", "50ms"} {
 		t.Run(wait, func(t *testing.T) {
 			node := openLockNode(t)
 			held := node.mutex(t)
-			lock(soon(t), node.url, "--wait", wait, "--", "echo", "never").
-				check(t, exitNotGot, "", "node: lock locks.report: not acquired within --wait: held by "+held.Path()[2]+"; try again")
-			if node.places() != 1 {
-				t.Errorf("%d stand in line, want the holder alone", node.places())
+			lock(testContext(t), node.url, "--wait", wait, "--", "echo", "never").
+				check(t, exitNotAcquired, "", "node: lock locks.report: not acquired within --wait: held by "+held.Path()[2]+"; try again")
+			if node.queueLength() != 1 {
+				t.Errorf("%d stand in line, want the holder alone", node.queueLength())
 			}
 			unlock(t, held)
-			lock(soon(t), node.url, "--wait", wait, "--", "echo", "now").check(t, exitOK, "now\n", "")
+			lock(testContext(t), node.url, "--wait", wait, "--", "echo", "now").check(t, exitOK, "now\n", "")
 		})
 	}
 }
 
-func TestLockThatIsNotGotNamesItsHolder(t *testing.T) {
+func TestLockWaitTimeoutNamesHolder(t *testing.T) {
 	node := openLockNode(t)
 	running := startProgram(t, "lock", lockText, "--addr", node.url, "--", "sh", "-c", "echo running; read x")
 	running.await(t, "running")
@@ -189,8 +189,8 @@ func TestLockThatIsNotGotNamesItsHolder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lock(soon(t), node.url, "--wait", "0", "--", "true").
-		check(t, exitNotGot, "", fmt.Sprintf("held by %s, process %d: sh;", host, running.command.Process.Pid))
+	lock(testContext(t), node.url, "--wait", "0", "--", "true").
+		check(t, exitNotAcquired, "", fmt.Sprintf("held by %s, process %d: sh;", host, running.command.Process.Pid))
 	running.input.Close()
 	if code := running.wait(); code != 1 { // read fails at EOF
 		t.Errorf("status %d, stderr %s", code, running.stderr)
@@ -221,5 +221,5 @@ func TestLockWithNonsenseIsAUsageError(t *testing.T) {
 }
 
 func TestLockWithoutACluster(t *testing.T) {
-	lock(soon(t), nobody(t), "--", "echo", "never").check(t, exitUnavailable, "", "lock locks.report: http://")
+	lock(testContext(t), closedPortURL(t), "--", "echo", "never").check(t, exitUnavailable, "", "lock locks.report: http://")
 }

@@ -45,7 +45,7 @@ func openLockNode(t *testing.T) *lockNode {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { node.Close() })
-	if err := node.WaitReady(soon(t)); err != nil {
+	if err := node.WaitReady(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 	n := &lockNode{Node: node, handler: web.Handler(node, web.Config{})}
@@ -72,20 +72,20 @@ func (n *lockNode) front(t *testing.T, serve http.HandlerFunc) *front {
 			serve(w, r)
 		}
 	}))
-	t.Cleanup(f.vanish)
+	t.Cleanup(f.shutdown)
 	return f
 }
 
-// vanish aborts all requests and closes the server. It also drops requests that arrive in between,
+// shutdown aborts all requests and closes the server. It also drops requests that arrive in between,
 // because Close would wait for them.
-func (f *front) vanish() {
+func (f *front) shutdown() {
 	f.gone.Store(true)
 	f.CloseClientConnections()
 	f.Close()
 }
 
-// losing executes a request, and then drops the connection without responding.
-func (n *lockNode) losing(w http.ResponseWriter, r *http.Request) {
+// dropResponse executes a request, and then drops the connection without responding.
+func (n *lockNode) dropResponse(w http.ResponseWriter, r *http.Request) {
 	n.handler.ServeHTTP(httptest.NewRecorder(), r)
 	hangUp(w, r)
 }
@@ -97,28 +97,28 @@ func bodyOf(r *http.Request) string {
 	return string(body)
 }
 
-// soon returns a context with the standard test timeout.
-func soon(t *testing.T) context.Context {
+// testContext returns a context with the standard test timeout.
+func testContext(t *testing.T) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// places returns the length of the queue.
-func (n *lockNode) places() int {
+// queueLength returns the length of the queue.
+func (n *lockNode) queueLength() int {
 	item, _ := n.Tree().Get(lockPath)
 	return item.Len()
 }
 
-// awaitPlaces waits until the queue has want entries.
-func (n *lockNode) awaitPlaces(t *testing.T, want int) {
+// awaitQueueLength waits until the queue has want entries.
+func (n *lockNode) awaitQueueLength(t *testing.T, want int) {
 	t.Helper()
-	for _, err := range n.Watch(soon(t), tree.Subtree(lockPath)) {
+	for _, err := range n.Watch(testContext(t), tree.Subtree(lockPath)) {
 		if err != nil {
-			t.Fatalf("%d stand in line, want %d: %v", n.places(), want, err)
+			t.Fatalf("%d stand in line, want %d: %v", n.queueLength(), want, err)
 		}
-		if n.places() == want {
+		if n.queueLength() == want {
 			return
 		}
 	}
@@ -143,7 +143,7 @@ func (n *lockNode) mutex(t *testing.T) *recipe.Held {
 	if err != nil {
 		t.Fatal(err)
 	}
-	held, err := mutex.Lock(soon(t))
+	held, err := mutex.Lock(testContext(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -152,7 +152,7 @@ func (n *lockNode) mutex(t *testing.T) *recipe.Held {
 
 func unlock(t *testing.T, held *recipe.Held) {
 	t.Helper()
-	if err := held.Unlock(soon(t)); err != nil {
+	if err := held.Unlock(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -172,7 +172,7 @@ func goLock(ctx context.Context, addresses string, args ...string) <-chan result
 // checkFree checks that the lock has no holder and no waiters.
 func (n *lockNode) checkFree(t *testing.T) {
 	t.Helper()
-	if left := n.places(); left != 0 {
+	if left := n.queueLength(); left != 0 {
 		t.Errorf("%d items are left at the lock", left)
 	}
 }

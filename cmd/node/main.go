@@ -14,15 +14,15 @@ import (
 // main exits with the status that run returns. A shutdown signal cancels run's context, so that a
 // node or the demo stops gracefully.
 func main() {
-	ctx, release := signal.NotifyContext(context.Background(), endSignals(signal.Ignored)...)
+	ctx, release := signal.NotifyContext(context.Background(), shutdownSignals(signal.Ignored)...)
 	// Restore the default action after the first signal, so that a second one exits immediately.
 	context.AfterFunc(ctx, release)
 	os.Exit(run(ctx, os.Args, os.Stdin, os.Stdout, os.Stderr))
 }
 
-// endSignals returns the signals that request a graceful shutdown. It omits SIGHUP if that is
+// shutdownSignals returns the signals that request a graceful shutdown. It omits SIGHUP if that is
 // ignored, because catching it would defeat nohup.
-func endSignals(ignored func(os.Signal) bool) []os.Signal {
+func shutdownSignals(ignored func(os.Signal) bool) []os.Signal {
 	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !ignored(syscall.SIGHUP) {
 		signals = append(signals, syscall.SIGHUP)
@@ -49,11 +49,11 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		return int(status)
 	}
 	code, hint := explain(err)
-	if text, ok := refusalJSON(executed, err); ok {
+	if text, ok := problemJSON(executed, err); ok {
 		fmt.Fprintln(stderr, text)
 		return code
 	}
-	fmt.Fprintln(stderr, visible(name+": "+oneLine(err)+commandsOf(root).as(typed(args[0], name), hint)))
+	fmt.Fprintln(stderr, escapeUnprintable(name+": "+oneLine(err)+commandsOf(root).as(typed(args[0], name), hint)))
 	return code
 }
 

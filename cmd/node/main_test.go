@@ -117,7 +117,7 @@ func TestEveryCommandHasHelpWithAnExample(t *testing.T) {
 				if strings.Contains(line, " node ") {
 					line += "  " // allow for the longer name gstate
 				}
-				if utf8.RuneCountInString(line) > usualWidth+1 {
+				if utf8.RuneCountInString(line) > defaultWidth+1 {
 					t.Errorf("line is too long for a terminal: %s", line)
 				}
 			}

@@ -22,12 +22,12 @@ and of /usr/local/share/man.`,
 		Example: `  node man /usr/local/share/man/man1
   node man pages && man ./pages/node-get.1`,
 		Args:              arguments("DIR"),
-		ValidArgsFunction: completeFolder,
+		ValidArgsFunction: completeDirectory,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := os.MkdirAll(args[0], 0o755); err != nil {
 				return err
 			}
-			for _, command := range allOf(cmd.Root()) {
+			for _, command := range allCommands(cmd.Root()) {
 				page := args[0] + string(filepath.Separator) + manualName(command) + ".1"
 				if err := writeFile(cmd.Context(), page, 0o644, cmd.OutOrStdout(), writing(manual(command))); err != nil {
 					return err

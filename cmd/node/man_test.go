@@ -18,7 +18,7 @@ func TestEachCommandHasAManualPage(t *testing.T) {
 		t.Fatalf("%+v", got)
 	}
 	requests := strings.Fields(".TH .SH .B .BR .TP .PP .nf .fi .br")
-	for _, cmd := range allOf(newRootCommand("gstate")) {
+	for _, cmd := range allCommands(newRootCommand("gstate")) {
 		name := strings.ReplaceAll(cmd.CommandPath(), " ", "-")
 		content, err := os.ReadFile(filepath.Join(dir, name+".1"))
 		page := strings.ReplaceAll(string(content), `\-`, "-")

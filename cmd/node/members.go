@@ -32,7 +32,7 @@ change is committed, and are idempotent.`,
 		},
 		SuggestionsMinimumDistance: 2,
 	}
-	var flags calling
+	var flags clientFlags
 	flags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return flags.printMembers(cmd, request{method: http.MethodGet, path: "/v1/members"})
@@ -49,7 +49,7 @@ change is committed, and are idempotent.`,
 
 // newMemberCommand returns a command that sends a request about one member.
 func newMemberCommand(name, short, method, body string) *cobra.Command {
-	var flags calling
+	var flags clientFlags
 	cmd := &cobra.Command{
 		Use:               name + " ID",
 		Short:             short,
@@ -64,7 +64,7 @@ func newMemberCommand(name, short, method, body string) *cobra.Command {
 }
 
 func newAddMemberCommand() *cobra.Command {
-	var flags calling
+	var flags clientFlags
 	cmd := &cobra.Command{
 		Use:   "add ID ADDRESS",
 		Short: "Add a member as a non-voter",
@@ -85,10 +85,10 @@ func newAddMemberCommand() *cobra.Command {
 
 // printMembers sends r and prints the members in the response. Membership changes are idempotent,
 // so r may be retried on the next address.
-func (c *calling) printMembers(cmd *cobra.Command, r request) error {
+func (c *clientFlags) printMembers(cmd *cobra.Command, r request) error {
 	body, err := c.send(cmd, r)
-	if refusal, ok := errors.AsType[*problem](err); ok && refusal.Code == "not_found" {
-		refusal.hint = "list the members with 'node members'"
+	if rejection, ok := errors.AsType[*problem](err); ok && rejection.Code == "not_found" {
+		rejection.hint = "list the members with 'node members'"
 	}
 	if err != nil {
 		return err

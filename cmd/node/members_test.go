@@ -10,7 +10,7 @@ const listed = `{"members":[{"id":"a","address":"h1:7001","voter":true,"leader":
 	`{"id":"d","address":"h4:7004","voter":false,"leader":false,"self":false}]}`
 
 func TestMembersAreListedAsATable(t *testing.T) {
-	node := answerWith(t, http.StatusOK, listed)
+	node := respondWith(t, http.StatusOK, listed)
 	got := runProgram(t.Context(), "", "members", "--addr", node.url)
 	lines := strings.Split(got.stdout, "\n")
 	if got.code != exitOK || len(lines) != 4 {
@@ -31,7 +31,7 @@ func TestMembersAreChanged(t *testing.T) {
 		{"transfer d", http.MethodPatch, "/v1/members/d", `{"leader":true}`},
 		{"remove d", http.MethodDelete, "/v1/members/d", ""},
 	} {
-		node := answerWith(t, http.StatusOK, listed)
+		node := respondWith(t, http.StatusOK, listed)
 		arguments := append([]string{"members"}, strings.Fields(test.arguments)...)
 		if got := runProgram(t.Context(), "", append(arguments, "--addr", node.url)...); got.code != exitOK || !strings.Contains(got.stdout, "h4:7004") {
 			t.Errorf("%s: %+v", test.arguments, got)
@@ -43,18 +43,18 @@ func TestMembersAreChanged(t *testing.T) {
 }
 
 func TestChangeThatWouldCostTheMajority(t *testing.T) {
-	node := refuseWith(t, http.StatusConflict, "majority", "remove member: it would cost the cluster its majority")
+	node := rejectWith(t, http.StatusConflict, "majority", "remove member: it would cost the cluster its majority")
 	runProgram(t.Context(), "", "members", "remove", "a", "--addr", node.url).check(t, exitConflict, "", "majority")
 }
 
 func TestUnknownMemberIsLookedForAmongTheMembers(t *testing.T) {
-	node := refuseWith(t, http.StatusNotFound, "not_found", "the cluster has no such member")
+	node := rejectWith(t, http.StatusNotFound, "not_found", "the cluster has no such member")
 	runProgram(t.Context(), "", "members", "promote", "x", "--addr", node.url).check(t, exitNotFound, "", "list the members with 'node members'")
 }
 
 func TestMemberThatJoinsNeedsNoPeers(t *testing.T) {
 	t.Setenv("GSTATE_JOIN_TOKEN", "secret")
-	got, err := settled(t, "--id", "d", "--data", "d", "--join", "h1:7001,h2:7001", "--advertise", "h4:7001", "--nonvoter", "--replace-after", "1m")
+	got, err := parseRunConfig(t, "--id", "d", "--data", "d", "--join", "h1:7001,h2:7001", "--advertise", "h4:7001", "--nonvoter", "--replace-after", "1m")
 	if err != nil {
 		t.Fatal(err)
 	}

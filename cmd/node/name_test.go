@@ -15,7 +15,7 @@ func runAs(t *testing.T, args ...string) result {
 }
 
 func TestProgramIsCalledWhatItsFileIsCalled(t *testing.T) {
-	missing := refuseWith(t, 404, "not_found", "get a: item not found")
+	missing := rejectWith(t, 404, "not_found", "get a: item not found")
 	tests := []struct {
 		name, stderr string
 		args         []string
@@ -37,7 +37,7 @@ func TestProgramIsCalledWhatItsFileIsCalled(t *testing.T) {
 func TestHelpCallsTheProgramByItsName(t *testing.T) {
 	root := newRootCommand("node")
 	calls := commandsOf(root)
-	for _, command := range allOf(root) {
+	for _, command := range allCommands(root) {
 		t.Run(command.Name(), func(t *testing.T) {
 			args := append([]string{"/opt/gstate"}, strings.Fields(command.CommandPath())[1:]...)
 			got := runAs(t, append(args, "--help")...)
@@ -57,7 +57,7 @@ func TestNodesOfAClusterKeepTheirName(t *testing.T) {
 	}
 }
 
-func TestProgramOfGoRunIsTypedSo(t *testing.T) {
+func TestHintsUseGoRun(t *testing.T) {
 	for arg0, want := range map[string]string{
 		"/var/folders/x/go-build1234/b001/exe/node":  "go run ./cmd/node",
 		"/home/anna/.cache/go-build/4b/4b07-d/node":  "go run ./cmd/node",

@@ -75,7 +75,7 @@ func TestImportAsksOnATerminal(t *testing.T) {
 		t.Fatal(err)
 	}
 	importing := func(screen *terminal, flags ...string) int {
-		return run(soon(t), append([]string{"node", "import", file, "--addr", node.url}, flags...), screen.program, io.Discard, screen.program)
+		return run(testContext(t), append([]string{"node", "import", file, "--addr", node.url}, flags...), screen.program, io.Discard, screen.program)
 	}
 	if code := importing(openTerminal(t)); code != exitOK {
 		t.Errorf("into an empty cluster: status %d", code)

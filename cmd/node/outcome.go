@@ -10,7 +10,7 @@ import (
 )
 
 func newOutcomeCommand() *cobra.Command {
-	var flags calling
+	var flags clientFlags
 	cmd := &cobra.Command{
 		Use:   "outcome ID",
 		Short: "Find out whether a write of unknown outcome was applied",

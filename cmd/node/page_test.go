@@ -10,10 +10,10 @@ import (
 	"example.com/gstate/tree"
 )
 
-// TestThePageIsForWhatItsModeSays sends the requests that the web UI would send from a browser.
-func TestThePageIsForWhatItsModeSays(t *testing.T) {
+// TestWebUIModes sends the requests that the web UI would send from a browser.
+func TestWebUIModes(t *testing.T) {
 	for mode, want := range map[pageMode][2]int{pageRead: {200, 403}, pageWrite: {200, 200}, pageOff: {404, 200}} {
-		handler := mode.handler(&lone{tree: tree.New()}, policy.Local)
+		handler := mode.handler(&transactionNode{tree: tree.New()}, policy.Local)
 		for i, request := range []*http.Request{
 			httptest.NewRequestWithContext(t.Context(), "GET", "http://127.0.0.1/", nil),
 			httptest.NewRequestWithContext(t.Context(), "PUT", "http://127.0.0.1/v1/state/a", strings.NewReader("1")),

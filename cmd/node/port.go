@@ -21,7 +21,7 @@ func (c *runConfig) listen() (ports []*port, err error) {
 		listener, err := net.Listen("tcp", address)
 		if err == nil {
 			ports = append(ports, &port{Listener: listener})
-			err = c.protection.guard(listener)
+			err = c.security.checkListener(listener)
 		}
 		if err != nil {
 			closePorts(ports)

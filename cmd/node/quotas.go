@@ -19,7 +19,7 @@ type usage struct {
 }
 
 func newQuotasCommand() *cobra.Command {
-	var flags calling
+	var flags clientFlags
 	var limits usage
 	var none bool
 	cmd := &cobra.Command{
@@ -72,7 +72,7 @@ and writes that do not increase usage, are always allowed.`,
 }
 
 // showQuotas prints a row for each quota.
-func (c *calling) showQuotas(cmd *cobra.Command) error {
+func (c *clientFlags) showQuotas(cmd *cobra.Command) error {
 	body, err := c.send(cmd, request{method: http.MethodGet, path: "/v1/quotas"})
 	if err != nil {
 		return err
@@ -90,14 +90,14 @@ func (c *calling) showQuotas(cmd *cobra.Command) error {
 	}
 	var rows []string
 	for _, q := range answer.Quotas {
-		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s\t%.0f%%", cmp.Or(visible(q.Path), "(root)"),
-			taken(q.Usage.Items, q.Quota.Items), taken(q.Usage.Bytes, q.Quota.Bytes), taken(q.Usage.Children, q.Quota.Children), 100*q.Share))
+		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s\t%.0f%%", cmp.Or(escapeUnprintable(q.Path), "(root)"),
+			usageText(q.Usage.Items, q.Quota.Items), usageText(q.Usage.Bytes, q.Quota.Bytes), usageText(q.Usage.Children, q.Quota.Children), 100*q.Share))
 	}
 	return c.printTable(cmd, body, "PATH\tITEMS\tBYTES\tCHILDREN\tUSED", rows)
 }
 
-// taken formats a usage with its limit, if there is one.
-func taken(usage, limit uint64) string {
+// usageText formats a usage with its limit, if there is one.
+func usageText(usage, limit uint64) string {
 	if limit == 0 {
 		return fmt.Sprint(usage)
 	}

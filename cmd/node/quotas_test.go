@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-func TestQuotasAreShownWithWhatIsTaken(t *testing.T) {
-	node := answerWith(t, http.StatusOK, `{"quotas":[`+
+func TestQuotasShowUsage(t *testing.T) {
+	node := respondWith(t, http.StatusOK, `{"quotas":[`+
 		`{"path":"","quota":{"items":0,"bytes":100,"children":0},"usage":{"items":3,"bytes":50,"children":1},"share":0.5},`+
 		`{"path":"users","quota":{"items":2,"bytes":0,"children":0},"usage":{"items":2,"bytes":45,"children":2},"share":1}]}`)
 	runProgram(t.Context(), "", "quotas", "--addr", node.url).check(t, exitOK, ""+
@@ -23,7 +23,7 @@ func TestQuotaIsSetAndTakenAway(t *testing.T) {
 		{[]string{"users", "--items", "7", "--children", "3"}, `{"path":"users","items":7,"children":3}`},
 		{[]string{"", "--none"}, `{"path":""}`},
 	} {
-		node := answerWith(t, http.StatusOK, `{"revision":18}`)
+		node := respondWith(t, http.StatusOK, `{"revision":18}`)
 		runProgram(t.Context(), "", append([]string{"quotas", "--addr", node.url}, test.arguments...)...).check(t, exitOK, "revision 18\n", "")
 		if got := node.only(t); got.method != http.MethodPut || got.path != "/v1/quotas" || got.body != test.body {
 			t.Errorf("the request is %+v", got)

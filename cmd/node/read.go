@@ -19,26 +19,26 @@ const (
 	readLinearizable = "linearizable"
 )
 
-// reading holds the flags of get and query.
-type reading struct {
-	calling
+// readFlags holds the flags of get and query.
+type readFlags struct {
+	clientFlags
 	// level is readLocal or readLinearizable.
 	level string
 	// revision is the minimum revision that the node must have applied, or 0.
 	revision uint64
 }
 
-func (r *reading) register(cmd *cobra.Command) {
+func (r *readFlags) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&r.level, "read", readLocal,
 		"read `level`: local (the node's copy, possibly stale) or linearizable (includes every acknowledged write)")
 	flags.Uint64Var(&r.revision, "at-revision", 0, "wait until the node has applied at least this `revision`")
-	r.calling.register(cmd)
+	r.clientFlags.register(cmd)
 	completeFlag(cmd, "read", cobra.FixedCompletions([]string{readLocal, readLinearizable}, cobra.ShellCompDirectiveNoFileComp))
 }
 
 // query returns the URL parameters for the flags. Its error is a usage error.
-func (r *reading) query(cmd *cobra.Command) (url.Values, error) {
+func (r *readFlags) query(cmd *cobra.Command) (url.Values, error) {
 	query := url.Values{}
 	switch r.level {
 	case readLocal:
@@ -55,22 +55,22 @@ func (r *reading) query(cmd *cobra.Command) (url.Values, error) {
 
 // ask sends a read with the consistency that the flags request, and returns the decoded and the raw
 // response.
-func (r *reading) ask(cmd *cobra.Command, ask request) (answer, []byte, error) {
+func (r *readFlags) ask(cmd *cobra.Command, ask request) (apiResponse, []byte, error) {
 	query, err := r.query(cmd)
 	if err != nil {
-		return answer{}, nil, err
+		return apiResponse{}, nil, err
 	}
 	ask.query = query
 	body, err := r.send(cmd, ask)
 	if err != nil {
-		return answer{}, nil, err
+		return apiResponse{}, nil, err
 	}
-	parsed, err := parseAnswer(body)
+	parsed, err := parseResponse(body)
 	return parsed, body, err
 }
 
 func newGetCommand() *cobra.Command {
-	var flags reading
+	var flags readFlags
 	var raw bool
 	cmd := &cobra.Command{
 		Use:   "get PATH",
@@ -99,7 +99,7 @@ write for a compare-and-swap.`,
 		if err != nil {
 			return err
 		}
-		return flags.printAnswer(cmd, body, valueText(answer.Value, raw))
+		return flags.printResponse(cmd, body, valueText(answer.Value, raw))
 	}
 	return cmd
 }
@@ -116,7 +116,7 @@ func valueText(value json.RawMessage, raw bool) string {
 // newQueryCommand returns the query command. If the query finds nothing, --json still prints the
 // response, and the exit status is exitNotFound.
 func newQueryCommand() *cobra.Command {
-	var flags reading
+	var flags readFlags
 	var at string
 	cmd := &cobra.Command{
 		Use:   "query SHAPE|-",
@@ -159,10 +159,10 @@ Options such as "where" and "order" go next to "_".`,
 		}
 		answer, body, err := flags.ask(cmd, r)
 		if err == nil && (flags.json || answer.found()) {
-			err = flags.printAnswer(cmd, body, indented(answer.Result))
+			err = flags.printResponse(cmd, body, indented(answer.Result))
 		}
 		if err == nil && !answer.found() {
-			err = &nothingError{path: query.Path().String()}
+			err = &notFoundError{path: query.Path().String()}
 		}
 		return err
 	}

@@ -41,10 +41,10 @@ func TestGetPrintsTheValue(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			node := answerWith(t, http.StatusOK, test.answer+"\n")
+			node := respondWith(t, http.StatusOK, test.answer+"\n")
 			args := append([]string{"get", "users.anna", "--addr", node.url}, test.args...)
 			runProgram(t.Context(), "", args...).check(t, exitOK, test.want, "")
-			want := asked{method: "GET", path: "/v1/state/users/anna", query: test.query}
+			want := recordedRequest{method: "GET", path: "/v1/state/users/anna", query: test.query}
 			if arrived := node.only(t); arrived != want {
 				t.Errorf("asked %+v\nwant  %+v", arrived, want)
 			}
@@ -83,10 +83,10 @@ func TestQueryPrintsTheResult(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			node := answerWith(t, http.StatusOK, test.answer)
+			node := respondWith(t, http.StatusOK, test.answer)
 			args := append([]string{"query", "--addr", node.url}, test.args...)
 			runProgram(t.Context(), test.stdin, args...).check(t, test.exit, test.want, test.stderr)
-			want := asked{method: "POST", path: "/v1/query", body: test.body, contentType: "application/json"}
+			want := recordedRequest{method: "POST", path: "/v1/query", body: test.body, contentType: "application/json"}
 			if arrived := node.only(t); arrived != want {
 				t.Errorf("asked %+v\nwant  %+v", arrived, want)
 			}
@@ -111,28 +111,28 @@ func TestQueriesAreJSONOrText(t *testing.T) {
 	}
 }
 
-func TestReadsGoOnWithTheNextAddress(t *testing.T) {
+func TestReadsFailOver(t *testing.T) {
 	const value = `{"revision":2,"value":1,"modified":1,"version":1}`
 	tests := []struct {
 		name  string
 		first func(t *testing.T) string
 		exit  int
 	}{
-		{"when nobody listens", nobody, exitOK},
+		{"when nobody listens", closedPortURL, exitOK},
 		{"when the answer is lost", func(t *testing.T) string { return script(t, hangUp).url }, exitOK},
 		{"when there is no leader",
-			func(t *testing.T) string { return refuseWith(t, 503, "no_leader", "no leader").url }, exitOK},
+			func(t *testing.T) string { return rejectWith(t, 503, "no_leader", "no leader").url }, exitOK},
 		{"when the node is closed",
-			func(t *testing.T) string { return refuseWith(t, 503, "closed", "node is closed").url }, exitOK},
-		{"when a proxy answers", func(t *testing.T) string { return answerWith(t, 502, "<html>").url }, exitOK},
+			func(t *testing.T) string { return rejectWith(t, 503, "closed", "node is closed").url }, exitOK},
+		{"when a proxy answers", func(t *testing.T) string { return respondWith(t, 502, "<html>").url }, exitOK},
 		{"but not when the answer is that not found",
-			func(t *testing.T) string { return refuseWith(t, 404, "not_found", "item not found").url }, exitNotFound},
+			func(t *testing.T) string { return rejectWith(t, 404, "not_found", "item not found").url }, exitNotFound},
 		{"but not when the request is wrong",
-			func(t *testing.T) string { return refuseWith(t, 400, "invalid", "invalid").url }, exitUsage},
+			func(t *testing.T) string { return rejectWith(t, 400, "invalid", "invalid").url }, exitUsage},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			second := answerWith(t, http.StatusOK, value)
+			second := respondWith(t, http.StatusOK, value)
 			got := runProgram(t.Context(), "", "get", "a", "--addr", test.first(t)+","+second.url)
 			if got.code != test.exit {
 				t.Errorf("exit status %d, want %d; stderr: %s", got.code, test.exit, got.stderr)
@@ -144,15 +144,15 @@ func TestReadsGoOnWithTheNextAddress(t *testing.T) {
 	}
 }
 
-func TestRefusalOfOneNodeSaysMoreThanSilenceOfAnother(t *testing.T) {
-	first := refuseWith(t, 503, "no_leader", "no leader is known to a")
-	got := runProgram(t.Context(), "", "get", "a", "--addr", first.url+","+nobody(t))
+func TestErrorResponseOutranksUnreachableNode(t *testing.T) {
+	first := rejectWith(t, 503, "no_leader", "no leader is known to a")
+	got := runProgram(t.Context(), "", "get", "a", "--addr", first.url+","+closedPortURL(t))
 	got.check(t, exitUnavailable, "", "node: no leader is known to a; a quorum")
 }
 
 func TestSilentNodeLeavesTimeForTheNext(t *testing.T) {
 	silent := script(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-	second := answerWith(t, http.StatusOK, `{"revision":2,"value":1,"modified":1,"version":1}`)
+	second := respondWith(t, http.StatusOK, `{"revision":2,"value":1,"modified":1,"version":1}`)
 	got := runProgram(t.Context(), "", "get", "a", "--timeout", "500ms", "--addr", silent.url+","+second.url)
 	if got.code == exitOK {
 		return
@@ -160,14 +160,14 @@ func TestSilentNodeLeavesTimeForTheNext(t *testing.T) {
 	t.Errorf("exit status %d: %s", got.code, got.stderr)
 }
 
-func TestAnswerThatIsNoneIsAnError(t *testing.T) {
+func TestUndecodableResponseIsAnError(t *testing.T) {
 	tests := []struct{ name, body, stderr string }{
 		{"no JSON", "hello", "cannot decode the response"},
 		{"another form", `{"revision":"soon"}`, "cannot decode the response"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			node := answerWith(t, http.StatusOK, test.body)
+			node := respondWith(t, http.StatusOK, test.body)
 			runProgram(t.Context(), "", "get", "a", "--addr", node.url).check(t, exitError, "", test.stderr)
 		})
 	}

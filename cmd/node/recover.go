@@ -41,7 +41,7 @@ cluster reject each other's connections.`,
 			return err
 		}
 		logger := config.logger(io.Discard)
-		shield, err := config.protection.shield(logger)
+		shield, err := config.security.load(logger)
 		if err != nil {
 			return err
 		}

@@ -24,7 +24,7 @@ The diverged state is kept in DIR/diverged.former. Examine it with
 'node inspect' and include it in a bug report.`,
 		Example:           "  node rejoin ./c",
 		Args:              arguments("DIR"),
-		ValidArgsFunction: completeFolder,
+		ValidArgsFunction: completeDirectory,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := cluster.Rejoin(args[0]); err != nil {
 				return err

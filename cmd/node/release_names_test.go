@@ -11,7 +11,7 @@ import (
 
 func TestReleasedCommandsFlagsAndExitStatusesRemain(t *testing.T) {
 	var names []string
-	for _, command := range allOf(newRootCommand("gstate")) {
+	for _, command := range allCommands(newRootCommand("gstate")) {
 		path := command.CommandPath()
 		names = append(names, path)
 		for _, alias := range command.Aliases {

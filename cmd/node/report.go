@@ -35,7 +35,7 @@ func printReports(out io.Writer, reports []report, asJSON bool) error {
 // printNotes lists the members without a report, and the errors of nodes that have stopped.
 func printNotes(out io.Writer, reports []report) error {
 	var notes strings.Builder
-	ids, failed := unheard(reports)
+	ids, failed := unreportedMembers(reports)
 	if len(ids) > 0 {
 		fmt.Fprintf(&notes, "no status from %s", strings.Join(ids, ", "))
 		if len(ids) > failed {
@@ -67,10 +67,10 @@ func (r report) row() string {
 		s.ID, s.Role, cmp.Or(s.Leader, "-"), s.Term, ready, s.Revision, digest, s.Items, address)
 }
 
-// unheard returns the IDs of known members without a report, in order of first mention, and the
+// unreportedMembers returns the IDs of known members without a report, in order of first mention, and the
 // number of addresses that failed. The two cannot be matched, because nodes know only each other's
 // peer addresses, not their HTTP URLs.
-func unheard(reports []report) (ids []string, failed int) {
+func unreportedMembers(reports []report) (ids []string, failed int) {
 	seen := make(map[string]bool)
 	for _, r := range reports {
 		seen[r.status.ID] = true
@@ -88,8 +88,8 @@ func unheard(reports []report) (ids []string, failed int) {
 	return ids, failed
 }
 
-// silent returns an error that lists the addresses that did not respond, or nil if all did.
-func silent(reports []report) error {
+// unreachableNodes returns an error that lists the addresses that did not respond, or nil if all did.
+func unreachableNodes(reports []report) error {
 	var failed []error
 	for _, r := range reports {
 		if r.err != nil {

@@ -27,9 +27,9 @@ or standard error is redirected.
 --timeout is the longest time without progress. If the response is lost, the
 exit status is 7.`
 
-// restoring holds the flags of restore and import.
-type restoring struct {
-	calling
+// restoreFlags holds the flags of restore and import.
+type restoreFlags struct {
+	clientFlags
 	// empty and unmodified are the preconditions --if-empty and --if-unmodified.
 	empty      bool
 	unmodified uint64
@@ -39,23 +39,23 @@ type restoring struct {
 
 var errNotEmpty = &hintedError{errors.New("the cluster is not empty"), "list its items with 'node tree', or omit --if-empty to replace them", exitConflict}
 
-func (r *restoring) register(cmd *cobra.Command) {
+func (r *restoreFlags) register(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&r.empty, "if-empty", false, "proceed only if the cluster has no items")
 	cmd.Flags().Uint64Var(&r.unmodified, "if-unmodified", 0, "proceed only if nothing changed after this `revision`")
 	cmd.Flags().BoolVar(&r.dry, "dry-run", false, "show what would be lost and change nothing")
 	cmd.Flags().BoolVarP(&r.yes, "yes", "y", false, "do not ask for confirmation on a terminal")
-	r.calling.register(cmd)
+	r.clientFlags.register(cmd)
 }
 
 // replace replaces the cluster's state with b and prints the result.
-func (r *restoring) replace(cmd *cobra.Command, b cluster.Backup) error {
+func (r *restoreFlags) replace(cmd *cobra.Command, b cluster.Backup) error {
 	if r.dry {
 		return r.dryRun(cmd, b)
 	}
 	if err := r.confirm(cmd, b); err != nil {
 		return err
 	}
-	data, err := encoded(b)
+	data, err := encodeBackup(b)
 	if err != nil {
 		return err
 	}
@@ -74,21 +74,21 @@ func (r *restoring) replace(cmd *cobra.Command, b cluster.Backup) error {
 	shown := progressOn(cmd.ErrOrStderr(), cmd.Name())
 	body, err := nodes.upload(cmd.Context(), call, data, shown.show)
 	shown.end()
-	if refusal, ok := err.(*problem); ok && r.empty && !r.json && refusal.Code == "conflict" {
+	if rejection, ok := err.(*problem); ok && r.empty && !r.json && rejection.Code == "conflict" {
 		return errNotEmpty
 	}
 	if err != nil {
 		return err
 	}
-	answer, err := parseAnswer(body)
+	answer, err := parseResponse(body)
 	if err != nil {
 		return err
 	}
-	return r.printAnswer(cmd, body, fmt.Sprintf("revision %d, %d items", answer.Revision, b.Tree.Len()))
+	return r.printResponse(cmd, body, fmt.Sprintf("revision %d, %d items", answer.Revision, b.Tree.Len()))
 }
 
 func newRestoreCommand() *cobra.Command {
-	var flags restoring
+	var flags restoreFlags
 	cmd := &cobra.Command{
 		Use:   "restore FILE|-",
 		Short: "Replace the cluster's state with a backup",
@@ -111,7 +111,7 @@ with it. Leases resume with the time they had left.` + restoreHelp,
 }
 
 func newImportCommand() *cobra.Command {
-	var flags restoring
+	var flags restoreFlags
 	cmd := &cobra.Command{
 		Use:   "import FILE|-",
 		Short: "Replace the cluster's state with a JSON file",
@@ -128,7 +128,7 @@ use set.` + restoreHelp,
 		if err != nil {
 			return err
 		}
-		b, err := importing(data)
+		b, err := backupFromJSON(data)
 		if err != nil {
 			return usagef(cmd, "%s: %w", args[0], err)
 		}

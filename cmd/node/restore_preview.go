@@ -92,7 +92,7 @@ func (p preview) String() string {
 
 // dryRun prints what replacing the state with b would do. It fails as the restore would
 // if a condition does not hold.
-func (r *restoring) dryRun(cmd *cobra.Command, b cluster.Backup) error {
+func (r *restoreFlags) dryRun(cmd *cobra.Command, b cluster.Backup) error {
 	current, err := r.fetch(cmd, false, io.Discard)
 	if err != nil {
 		return err
@@ -106,12 +106,12 @@ func (r *restoring) dryRun(cmd *cobra.Command, b cluster.Backup) error {
 	}
 	p := previewOf(current, b)
 	answer := fmt.Appendf(nil, `{"revision":%d,"removed":%d,"overwritten":%d,"added":%d,"held":%d}`, revision, p.removed, p.overwritten, p.added, p.held)
-	return r.printAnswer(cmd, answer, fmt.Sprintf("%vnothing was changed; the cluster is at revision %d", p, revision))
+	return r.printResponse(cmd, answer, fmt.Sprintf("%vnothing was changed; the cluster is at revision %d", p, revision))
 }
 
 // confirm asks a user at a terminal before b replaces data. It asks nothing in a script,
 // or if a flag already says when to proceed.
-func (r *restoring) confirm(cmd *cobra.Command, b cluster.Backup) error {
+func (r *restoreFlags) confirm(cmd *cobra.Command, b cluster.Backup) error {
 	if r.yes || r.empty || cmd.Flags().Changed("if-unmodified") || !isTerminal(cmd.InOrStdin()) || !isTerminal(unescaped(cmd.ErrOrStderr())) {
 		return nil
 	}

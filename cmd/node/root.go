@@ -22,10 +22,10 @@ const (
 
 // The groups of the root command's help.
 const (
-	groupServe = "serve"
-	groupWork  = "work"
-	groupCopy  = "copy"
-	groupMend  = "mend"
+	groupServe  = "serve"
+	groupWork   = "work"
+	groupCopy   = "copy"
+	groupRepair = "mend"
 )
 
 // newRootCommand returns the command tree for a program with the given name. It prints neither
@@ -71,12 +71,12 @@ Exit status (lock returns the status of its command):
 			return cmd.Help()
 		},
 	}
-	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), "Flags.FlagUsages", fmt.Sprintf("Flags.FlagUsagesWrapped %d", usualWidth)))
+	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), "Flags.FlagUsages", fmt.Sprintf("Flags.FlagUsagesWrapped %d", defaultWidth)))
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return usagef(cmd, "%w", err) })
 	root.AddGroup(&cobra.Group{ID: groupServe, Title: "Run nodes:"})
 	root.AddGroup(&cobra.Group{ID: groupWork, Title: "Read and write the tree:"})
 	root.AddGroup(&cobra.Group{ID: groupCopy, Title: "Back up and restore:"})
-	root.AddGroup(&cobra.Group{ID: groupMend, Title: "Inspect and repair data directories:"})
+	root.AddGroup(&cobra.Group{ID: groupRepair, Title: "Inspect and repair data directories:"})
 	addCommands(root, groupServe, newDemoCommand(), newRunCommand(), newStatusCommand(), newTopCommand(), newMembersCommand(), newCertsCommand(), newTokenCommand())
 	addCommands(root, groupWork, newGetCommand(), newTreeCommand(), newQueryCommand(), newWatchCommand())
 	addCommands(root, groupWork, newWriteCommands()...)
@@ -84,11 +84,11 @@ Exit status (lock returns the status of its command):
 	addCommands(root, groupWork, newQuotasCommand(), newSettingsCommand())
 	addCommands(root, groupCopy, newBackupCommand(), newVerifyCommand(), newDiffCommand(), newRestoreCommand())
 	addCommands(root, groupCopy, newExportCommand(), newImportCommand())
-	addCommands(root, groupMend, newInspectCommand(), newRecoverCommand(), newRejoinCommand())
+	addCommands(root, groupRepair, newInspectCommand(), newRecoverCommand(), newRejoinCommand())
 	root.AddCommand(newCompletionCommand(), newManCommand(), newVersionCommand())
 	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
 	calls := commandsOf(root)
-	for _, command := range allOf(root) {
+	for _, command := range allCommands(root) {
 		command.Flags().SortFlags = false // list a command's own flags before the shared ones
 		completeFlags(command)
 		calls.nameProgram(command, name)
@@ -96,11 +96,11 @@ Exit status (lock returns the status of its command):
 	return root
 }
 
-// allOf returns command and all its descendants.
-func allOf(command *cobra.Command) []*cobra.Command {
+// allCommands returns command and all its descendants.
+func allCommands(command *cobra.Command) []*cobra.Command {
 	all := []*cobra.Command{command}
 	for _, sub := range command.Commands() {
-		all = append(all, allOf(sub)...)
+		all = append(all, allCommands(sub)...)
 	}
 	return all
 }
@@ -136,8 +136,8 @@ func arguments(names ...string) cobra.PositionalArgs {
 	}
 }
 
-// calling holds the flags shared by all client commands.
-type calling struct {
+// clientFlags holds the flags shared by all client commands.
+type clientFlags struct {
 	// addresses are node URLs or host:port pairs.
 	addresses []string
 	// certs is the client's certificate directory, if any.
@@ -153,13 +153,13 @@ type calling struct {
 const jsonFlag = "json"
 
 // register adds the connection flags and --json to cmd.
-func (c *calling) register(cmd *cobra.Command) {
+func (c *clientFlags) register(cmd *cobra.Command) {
 	c.registerNodes(cmd)
 	cmd.Flags().BoolVar(&c.json, jsonFlag, false, "print the full response as JSON, and errors from a node as JSON on stderr")
 }
 
 // registerNodes adds only the connection flags to cmd.
-func (c *calling) registerNodes(cmd *cobra.Command) {
+func (c *clientFlags) registerNodes(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringSliceVar(&c.addresses, "addr", []string{defaultAddress}, "`URL`s of nodes, tried in order (GSTATE_ADDR)")
 	flags.Lookup("addr").DefValue = defaultAddress // without the brackets of a list
@@ -171,7 +171,7 @@ func (c *calling) registerNodes(cmd *cobra.Command) {
 
 // client returns a client configured by the flags and the environment. The caller must close it.
 // The error is a usage error.
-func (c *calling) client(cmd *cobra.Command) (*client, error) {
+func (c *clientFlags) client(cmd *cobra.Command) (*client, error) {
 	if err := fillFlags(cmd, []string{"addr", "certs", "token-file", "timeout"}, fromEnvironment()); err != nil {
 		return nil, err
 	}
@@ -190,7 +190,7 @@ func (c *calling) client(cmd *cobra.Command) (*client, error) {
 }
 
 // send makes one call, bounded by --timeout, and returns the response body.
-func (c *calling) send(cmd *cobra.Command, r request) ([]byte, error) {
+func (c *clientFlags) send(cmd *cobra.Command, r request) ([]byte, error) {
 	nodes, err := c.client(cmd)
 	if err != nil {
 		return nil, err
@@ -199,8 +199,8 @@ func (c *calling) send(cmd *cobra.Command, r request) ([]byte, error) {
 	return nodes.callConnected(cmd.Context(), r)
 }
 
-// printAnswer prints the raw response if --json is set, and text otherwise.
-func (c *calling) printAnswer(cmd *cobra.Command, answer []byte, text string) error {
+// printResponse prints the raw response if --json is set, and text otherwise.
+func (c *clientFlags) printResponse(cmd *cobra.Command, answer []byte, text string) error {
 	if c.json {
 		text = strings.TrimSpace(string(answer))
 	}
@@ -208,10 +208,10 @@ func (c *calling) printAnswer(cmd *cobra.Command, answer []byte, text string) er
 	return err
 }
 
-// printTable is like printAnswer, but prints a table of tab-separated rows instead of text.
-func (c *calling) printTable(cmd *cobra.Command, answer []byte, heading string, rows []string) error {
+// printTable is like printResponse, but prints a table of tab-separated rows instead of text.
+func (c *clientFlags) printTable(cmd *cobra.Command, answer []byte, heading string, rows []string) error {
 	if c.json {
-		return c.printAnswer(cmd, answer, "")
+		return c.printResponse(cmd, answer, "")
 	}
 	_, err := io.WriteString(cmd.OutOrStdout(), table(heading, rows))
 	return err

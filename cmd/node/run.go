@@ -99,11 +99,11 @@ cluster.json used in the examples:
 		ctx, cancel := context.WithCancel(cmd.Context())
 		defer cancel()
 		if config.untilInputEnds {
-			config.cable = newCable(nil)
+			config.partition = newPartitionNetwork(nil)
 			// The read cannot be canceled, so this goroutine runs until EOF or process exit.
 			go func() {
 				defer cancel()
-				config.cable.obey(cmd.InOrStdin())
+				config.partition.readCommands(cmd.InOrStdin())
 			}()
 		}
 		return serve(ctx, &config, cmd.OutOrStdout(), cmd.ErrOrStderr())
@@ -119,7 +119,7 @@ cluster.json used in the examples:
 // opens; see startupHandler.
 func serve(ctx context.Context, config *runConfig, out, logs io.Writer) error {
 	logger := config.logger(logs)
-	shield, err := config.protection.shield(logger)
+	shield, err := config.security.load(logger)
 	if err != nil {
 		return err
 	}
@@ -129,15 +129,15 @@ func serve(ctx context.Context, config *runConfig, out, logs io.Writer) error {
 	}
 	defer closePorts(ports)
 	config.node.Logger, config.node.Network = logger, shield.network
-	if config.cable != nil && shield.network == nil {
-		config.node.Network = config.cable
+	if config.partition != nil && shield.network == nil {
+		config.node.Network = config.partition
 	}
 	api, couchAPI := newStartupHandler(false), newStartupHandler(true)
 	ports[0].server = newServer(api, shield, logger.Named("http"))
 	if config.couch != "" {
 		ports[1].server = newServer(couchAPI, shield, logger.Named("couch"))
 	}
-	m := &member{url: "http://" + ports[0].Addr().String(), ports: ports, logger: logger}
+	m := &nodeServer{url: "http://" + ports[0].Addr().String(), ports: ports, logger: logger}
 	if shield.https != nil {
 		m.url = "https://" + ports[0].Addr().String()
 	}
@@ -147,14 +147,14 @@ func serve(ctx context.Context, config *runConfig, out, logs io.Writer) error {
 			return nil, explainStart(err, config)
 		}
 		api.open(config.page.handler(node, shield.authorize))
-		couchAPI.open(couch.Handler(node, couch.Config{Authorize: couchRights(shield.authorize)}))
+		couchAPI.open(couch.Handler(node, couch.Config{Authorize: couchAuthorizer(shield.authorize)}))
 		return node, nil
 	})
 }
 
 // newServer returns an HTTP server for a node. It has no write timeout, because watches are
 // unbounded. Handlers set their own deadlines.
-func newServer(handler http.Handler, shield shield, logger hclog.Logger) *http.Server {
+func newServer(handler http.Handler, shield securityConfig, logger hclog.Logger) *http.Server {
 	server := &http.Server{
 		Handler:           handler,
 		TLSConfig:         shield.https,
@@ -168,8 +168,8 @@ func newServer(handler http.Handler, shield shield, logger hclog.Logger) *http.S
 	return server
 }
 
-// member is a running node with its HTTP servers.
-type member struct {
+// nodeServer is a running node with its HTTP servers.
+type nodeServer struct {
 	// node is nil until it has opened.
 	node *cluster.Node
 	// ports are the node's HTTP listeners.
@@ -181,7 +181,7 @@ type member struct {
 
 // serve runs until ctx is done or the node or a server stops, and then shuts everything down. It
 // returns the cause of an unrequested stop.
-func (m *member) serve(ctx context.Context, out io.Writer, open opener) error {
+func (m *nodeServer) serve(ctx context.Context, out io.Writer, open opener) error {
 	working, stop := context.WithCancelCause(ctx)
 	var work sync.WaitGroup
 	for _, port := range m.ports {
@@ -241,7 +241,7 @@ func openUntil(ctx context.Context, open opener) (*cluster.Node, error) {
 }
 
 // announce waits until the node is ready, and prints the line that users and scripts wait for.
-func (m *member) announce(ctx context.Context, out io.Writer) {
+func (m *nodeServer) announce(ctx context.Context, out io.Writer) {
 	if m.node.WaitReady(ctx) != nil {
 		return
 	}
@@ -260,7 +260,7 @@ func counted(n int, noun string) string {
 
 // remind logs warnings until the node first learns of a leader, so that a user who has started only
 // one node of three knows to start another.
-func (m *member) remind(ctx context.Context) {
+func (m *nodeServer) remind(ctx context.Context) {
 	var ids []string
 	for _, known := range m.node.Members() {
 		ids = append(ids, known.ID)
@@ -282,7 +282,7 @@ func remindUntil(ctx context.Context, known func() bool, remind func()) {
 
 // shutdown stops accepting connections, transfers leadership, and drains streams and requests. It
 // aborts whatever remains after shutdownTimeout.
-func (m *member) shutdown() error {
+func (m *nodeServer) shutdown() error {
 	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
 	defer cancel()
 	var draining sync.WaitGroup

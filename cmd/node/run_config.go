@@ -28,8 +28,8 @@ type runConfig struct {
 	page pageMode
 	// couch is the address of the CouchDB API, or empty to disable it.
 	couch string
-	// protection applies to all ports.
-	protection protection
+	// security applies to all ports.
+	security securityFlags
 	// logLevel is the name of the minimum hclog level.
 	logLevel string
 	// logJSON selects JSON log lines.
@@ -39,8 +39,8 @@ type runConfig struct {
 	// untilInputEnds stops the node at EOF on standard input. A parent process holds the other end
 	// of the pipe, so its nodes stop however it dies.
 	untilInputEnds bool
-	// cable lets that parent partition the node. It is nil unless untilInputEnds is set.
-	cable *cable
+	// partition lets that parent partition the node. It is nil unless untilInputEnds is set.
+	partition *partitionNetwork
 }
 
 // register adds the flags to cmd, and returns the names of those that the environment and the
@@ -66,7 +66,7 @@ func (c *runConfig) register(cmd *cobra.Command) (settings []string) {
 	c.page = pageRead
 	flags.Var(&c.page, "page", "mode of the web UI at /: read, write or off")
 	flags.StringVar(&c.couch, "couch", "", "`address` to serve the CouchDB API on, such as 127.0.0.1:5984 (default: disabled)")
-	c.protection.register(flags)
+	c.security.register(flags)
 	flags.StringVar(&c.node.Cluster, "cluster", cluster.DefaultCluster, "`name` of the cluster, the same on every node")
 	flags.DurationVar(&c.node.HeartbeatTimeout, "heartbeat", cluster.DefaultHeartbeatTimeout,
 		"time without contact from the leader before a follower starts an election")
@@ -135,7 +135,7 @@ func (c *runConfig) check(cmd *cobra.Command) error {
 	case !slices.ContainsFunc(c.node.Peers, func(p cluster.Peer) bool { return p.ID == c.node.ID }):
 		return usagef(cmd, "--id %s is not listed in --peers %s: correct one of them", c.node.ID, (*peerList)(&c.node.Peers))
 	}
-	if err := errors.Join(c.protection.check(), c.node.Validate()); err != nil {
+	if err := errors.Join(c.security.check(), c.node.Validate()); err != nil {
 		return usagef(cmd, "%w", err)
 	}
 	return nil

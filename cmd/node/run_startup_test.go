@@ -28,14 +28,14 @@ func TestNodeThatWaitsToJoinIsHealthyAndExitsCleanly(t *testing.T) {
 	}
 	node := startProgram(t, "run", "--id", "d", "--data", t.TempDir(), "--join-token", "secret",
 		"--join", mute.Addr().String(), "--advertise", addresses[0], "--http", addresses[1])
-	_ = mute.(*net.TCPListener).SetDeadline(time.Now().Add(patience))
+	_ = mute.(*net.TCPListener).SetDeadline(time.Now().Add(testTimeout))
 	joining, err := mute.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer joining.Close()
 
-	client := http.Client{Timeout: patience}
+	client := http.Client{Timeout: testTimeout}
 	for target, want := range map[string]int{"/healthz": http.StatusOK, "/readyz": http.StatusServiceUnavailable} {
 		response, err := client.Get("http://" + addresses[1] + target)
 		if err != nil {

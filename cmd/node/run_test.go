@@ -18,8 +18,8 @@ import (
 	"time"
 )
 
-// patience is the timeout for waiting on a real process.
-const patience = 20 * time.Second
+// testTimeout is the timeout for waiting on a real process.
+const testTimeout = 20 * time.Second
 
 // running is a child process that runs this program.
 type running struct {
@@ -35,7 +35,7 @@ type running struct {
 // startProgram starts this program as a child process, which is killed when the test ends.
 func startProgram(t *testing.T, args ...string) *running {
 	t.Helper()
-	return startProgramFor(t, patience, args...)
+	return startProgramFor(t, testTimeout, args...)
 }
 
 // startProgramFor is like startProgram, but kills the process after the given duration.
@@ -96,7 +96,7 @@ func single(t *testing.T, dir string) []string {
 
 const readyLine = `^member a is ready: (http://127\.0\.0\.1:\d+) \(cluster gstate of 1 member, leader a, revision (\d+)\)$`
 
-func TestMemberStopsInOrderOnSIGTERM(t *testing.T) {
+func TestGracefulShutdownOnSIGTERM(t *testing.T) {
 	dir := t.TempDir()
 	node := startProgram(t, single(t, dir)...)
 	url := node.await(t, readyLine)[0]
@@ -129,7 +129,7 @@ func TestMemberStopsInOrderOnSIGTERM(t *testing.T) {
 	}
 }
 
-func TestClosedTerminalStopsAMemberInOrder(t *testing.T) {
+func TestGracefulShutdownOnSIGHUP(t *testing.T) {
 	// Under nohup the child would inherit an ignored SIGHUP. Catching it here restores the default
 	// action in the child.
 	heard := make(chan os.Signal, 1)
@@ -145,14 +145,14 @@ func TestClosedTerminalStopsAMemberInOrder(t *testing.T) {
 	}
 }
 
-func TestMemberThatWasToOutliveItsTerminalDoes(t *testing.T) {
+func TestNohupIsRespected(t *testing.T) {
 	nohup := func(s os.Signal) bool { return s == syscall.SIGHUP }
-	if slices.Contains(endSignals(nohup), os.Signal(syscall.SIGHUP)) {
+	if slices.Contains(shutdownSignals(nohup), os.Signal(syscall.SIGHUP)) {
 		t.Error("a terminal that is closed ends the program in spite of nohup")
 	}
 }
 
-func TestMemberWithoutLeaderSaysSoAgainAndAgain(t *testing.T) {
+func TestNoLeaderWarningBacksOff(t *testing.T) {
 	tests := []struct {
 		name string
 		// known is when a leader becomes known, and after is when the node stops.
@@ -188,7 +188,7 @@ func TestLoneMemberOfThreeNamesThoseItWaitsFor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	logs := &awaitedText{text: "no leader yet: waiting for a quorum of a, b, c\n", then: cancel}
 	code := run(ctx, []string{"node", "run", "--id", "b", "--data", t.TempDir(), "--http", "127.0.0.1:0",
@@ -260,7 +260,7 @@ func TestMemberThatCannotStartSaysWhatToDo(t *testing.T) {
 // runOnce runs a node in this process until it is ready, and stops it.
 func runOnce(t *testing.T, args []string) result {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	reader, writer := io.Pipe()
 	go func() {

@@ -14,18 +14,18 @@ type scripted struct {
 	url string
 	mu  struct {
 		sync.Mutex
-		asked []asked
+		asked []recordedRequest
 	}
 }
 
-// asked is a recorded request, without its timeout parameter.
-type asked struct {
+// recordedRequest is a recorded request, without its timeout parameter.
+type recordedRequest struct {
 	method, path, query, body string
 	ifMatch, contentType      string
 }
 
-// answerWith starts a fake node that responds to every request with status and body.
-func answerWith(t *testing.T, status int, body string) *scripted {
+// respondWith starts a fake node that responds to every request with status and body.
+func respondWith(t *testing.T, status int, body string) *scripted {
 	t.Helper()
 	return script(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
@@ -34,10 +34,10 @@ func answerWith(t *testing.T, status int, body string) *scripted {
 	})
 }
 
-// refuseWith starts a fake node that rejects every request with an API error code.
-func refuseWith(t *testing.T, status int, code, detail string) *scripted {
+// rejectWith starts a fake node that rejects every request with an API error code.
+func rejectWith(t *testing.T, status int, code, detail string) *scripted {
 	t.Helper()
-	return answerWith(t, status, `{"type":"about:blank","title":"Refused","code":"`+code+`","detail":"`+detail+`"}`)
+	return respondWith(t, status, `{"type":"about:blank","title":"Refused","code":"`+code+`","detail":"`+detail+`"}`)
 }
 
 // script starts a fake node that records each request and passes it to handle.
@@ -52,7 +52,7 @@ func script(t *testing.T, handle http.HandlerFunc) *scripted {
 		query := r.URL.Query()
 		query.Del("timeout")
 		s.mu.Lock()
-		s.mu.asked = append(s.mu.asked, asked{
+		s.mu.asked = append(s.mu.asked, recordedRequest{
 			method: r.Method, path: r.URL.EscapedPath(), query: query.Encode(), body: string(body),
 			ifMatch: r.Header.Get("If-Match"), contentType: r.Header.Get("Content-Type"),
 		})
@@ -74,14 +74,14 @@ func rejectsProbe(w http.ResponseWriter, body string) bool {
 }
 
 // requests returns the requests recorded so far.
-func (s *scripted) requests() []asked {
+func (s *scripted) requests() []recordedRequest {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.mu.asked)
 }
 
 // only returns the recorded request, and fails the test unless there is exactly one.
-func (s *scripted) only(t *testing.T) asked {
+func (s *scripted) only(t *testing.T) recordedRequest {
 	t.Helper()
 	requests := s.requests()
 	if len(requests) != 1 {
@@ -98,8 +98,8 @@ func hangUp(w http.ResponseWriter, _ *http.Request) {
 	}
 }
 
-// nobody returns the URL of a closed port.
-func nobody(t *testing.T) string {
+// closedPortURL returns the URL of a closed port.
+func closedPortURL(t *testing.T) string {
 	t.Helper()
 	server := httptest.NewServer(nil)
 	server.Close()

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// settled returns the configuration of 'node run' for the given arguments.
-func settled(t *testing.T, args ...string) (*runConfig, error) {
+// parseRunConfig returns the configuration of 'node run' for the given arguments.
+func parseRunConfig(t *testing.T, args ...string) (*runConfig, error) {
 	t.Helper()
 	var config runConfig
 	cmd := &cobra.Command{Use: "run", SilenceErrors: true, SilenceUsage: true}
@@ -51,7 +51,7 @@ func TestFlagGoesBeforeEnvironmentBeforeFileBeforeDefault(t *testing.T) {
 			if test.file != "" {
 				t.Setenv("GSTATE_CONFIG", settingsFile(t, test.file))
 			}
-			got, err := settled(t, strings.Fields(base+" "+test.flag)...)
+			got, err := parseRunConfig(t, strings.Fields(base+" "+test.flag)...)
 			if err != nil || got.node.SnapshotAge != test.want {
 				t.Errorf("snapshot age %v, error %v, want %v", got.node.SnapshotAge, err, test.want)
 			}
@@ -66,7 +66,7 @@ func TestSettingsFileHasEverySetting(t *testing.T) {
 		"heartbeat": "2s", "election": "3s", "snapshot-entries": 5, "snapshot-bytes": 6, "snapshot-age": "7s",
 		"trailing-logs": 8, "log-level": "warn", "log-json": true
 	}`)
-	got, err := settled(t, "--config", file)
+	got, err := parseRunConfig(t, "--config", file)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +95,7 @@ func TestSettingsFileHasEverySetting(t *testing.T) {
 
 func TestSettingsFileOfTheHelpWorksAsShown(t *testing.T) {
 	t.Setenv("GSTATE_ID", "c")
-	got, err := settled(t, "--config", settingsFile(t, settingsExample))
+	got, err := parseRunConfig(t, "--config", settingsFile(t, settingsExample))
 	if err != nil || got.node.ID != "c" || got.node.Dir != "./data" || len(got.node.Peers) != 3 || got.http != "127.0.0.1:8003" {
 		t.Errorf("settings %+v, error %v", got, err)
 	}
@@ -106,7 +106,7 @@ func TestSettingsFileOfTheHelpWorksAsShown(t *testing.T) {
 }
 
 func TestMemberWaitsForALeaderAsLongAsARequestMay(t *testing.T) {
-	got, err := settled(t, "--data=d", "--id=a", "--peers=a=127.0.0.1:7001")
+	got, err := parseRunConfig(t, "--data=d", "--id=a", "--peers=a=127.0.0.1:7001")
 	if err != nil || got.node.LeaderWait != maxTimeout {
 		t.Errorf("a write waits %v for a leader, error %v, want %v", got.node.LeaderWait, err, maxTimeout)
 	}
@@ -149,7 +149,7 @@ func TestWrongSettingsAreNamed(t *testing.T) {
 				args = append(args, "--config", settingsFile(t, test.file))
 			}
 			t.Setenv("GSTATE_SNAPSHOT_AGE", test.environment)
-			_, err := settled(t, args...)
+			_, err := parseRunConfig(t, args...)
 			if err == nil || !strings.Contains(err.Error(), test.want) {
 				t.Errorf("error %v, want %q", err, test.want)
 			}
@@ -159,7 +159,7 @@ func TestWrongSettingsAreNamed(t *testing.T) {
 		})
 	}
 	t.Run("a file that is missing", func(t *testing.T) {
-		_, err := settled(t, "--config", "no/such/file")
+		_, err := parseRunConfig(t, "--config", "no/such/file")
 		if err == nil || !strings.Contains(err.Error(), "config file no/such/file: no such file") {
 			t.Errorf("error %v", err)
 		}
@@ -167,10 +167,10 @@ func TestWrongSettingsAreNamed(t *testing.T) {
 }
 
 func TestAddressesComeFromTheEnvironment(t *testing.T) {
-	node := answerWith(t, 200, `{"revision":1,"value":5,"modified":1,"version":1}`)
-	t.Setenv("GSTATE_ADDR", nobody(t)+","+node.url)
+	node := respondWith(t, 200, `{"revision":1,"value":5,"modified":1,"version":1}`)
+	t.Setenv("GSTATE_ADDR", closedPortURL(t)+","+node.url)
 	runProgram(t.Context(), "", "get", "a").check(t, exitOK, "5\n", "")
-	runProgram(t.Context(), "", "get", "a", "--addr", nobody(t)).check(t, exitUnavailable, "", "connection refused")
+	runProgram(t.Context(), "", "get", "a", "--addr", closedPortURL(t)).check(t, exitUnavailable, "", "connection refused")
 }
 
 func FuzzSettingsFile(f *testing.F) {

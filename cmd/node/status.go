@@ -12,7 +12,7 @@ import (
 )
 
 func newStatusCommand() *cobra.Command {
-	var flags calling
+	var flags clientFlags
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the status of each node",

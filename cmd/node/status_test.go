@@ -54,7 +54,7 @@ func TestStatusShowsWhatEachMemberSays(t *testing.T) {
 }
 
 func TestStatusOfAMissingMemberIsAnErrorAfterTheTable(t *testing.T) {
-	a, missing := statusOf(t, statusA), nobody(t)
+	a, missing := statusOf(t, statusA), closedPortURL(t)
 	got := runProgram(t.Context(), "", "status", "--addr", a.url+","+missing)
 	want := "node: 1 of 2 nodes did not respond: " + missing + ": dial tcp"
 	if got.code != exitUnavailable || !strings.HasPrefix(got.stderr, want) {
@@ -66,7 +66,7 @@ func TestStatusOfAMissingMemberIsAnErrorAfterTheTable(t *testing.T) {
 }
 
 func TestStatusShowsEachMemberOnceWhenOthersAreUnreachable(t *testing.T) {
-	a, first, second := statusOf(t, statusA), nobody(t), nobody(t)
+	a, first, second := statusOf(t, statusA), closedPortURL(t), closedPortURL(t)
 	got := runProgram(t.Context(), "", "status", "--addr", a.url+","+first+","+second)
 	want := []string{
 		"MEMBER ROLE LEADER TERM READY REVISION DIGEST ITEMS ADDRESS",
@@ -79,7 +79,7 @@ func TestStatusShowsEachMemberOnceWhenOthersAreUnreachable(t *testing.T) {
 		t.Errorf("exit status %d, table:\n%s", got.code, got.stdout)
 	}
 	for line := range strings.Lines(got.stdout) {
-		if len(line) > usualWidth+1 {
+		if len(line) > defaultWidth+1 {
 			t.Errorf("line is too long for a terminal: %s", line)
 		}
 	}
@@ -142,9 +142,9 @@ func TestNodeAskedInTheMidstOfAnElectionIsAskedAgain(t *testing.T) {
 	}
 }
 
-func TestContradictionIsToldBeforeSilence(t *testing.T) {
+func TestDisagreementOutranksUnreachableNode(t *testing.T) {
 	a, b := statusOf(t, statusA), statusOf(t, strings.Replace(statusA, `"leader":"a"`, `"leader":"b"`, 1))
-	missing := nobody(t)
+	missing := closedPortURL(t)
 	got := runProgram(t.Context(), "", "status", "--addr", a.url+","+b.url+","+missing)
 	want := "a reports the leader of term 3 as a, but a reports b; 1 of 3 nodes did not respond: " + missing
 	if got.code != exitError || !strings.Contains(got.stderr, want) {
@@ -153,7 +153,7 @@ func TestContradictionIsToldBeforeSilence(t *testing.T) {
 }
 
 func TestStatusAsJSONHasEveryAnswer(t *testing.T) {
-	a, missing := statusOf(t, statusA), nobody(t)
+	a, missing := statusOf(t, statusA), closedPortURL(t)
 	got := runProgram(t.Context(), "", "status", "--json", "--addr", a.url+","+missing)
 	first := `{"nodes":[{"url":"` + a.url + `","status":` + statusA + `,"members":` +
 		`[{"id":"a","address":"h1:7001","voter":true,"leader":true,"self":true},`

@@ -14,16 +14,16 @@ import (
 	"time"
 )
 
-// silenceLimit is the idle timeout of a stream: three of the node's 15 s keep-alive intervals.
+// streamIdleTimeout is the idle timeout of a stream: three of the node's 15 s keep-alive intervals.
 // After that the connection is presumed dead, and the next address is tried.
-const silenceLimit = 45 * time.Second
+const streamIdleTimeout = 45 * time.Second
 
-// failoverProgress and failoverSilence replace the keep-alive interval and
-// silenceLimit when there are other addresses to try, so that a watch leaves a node
+// failoverProgress and failoverIdleTimeout replace the keep-alive interval and
+// streamIdleTimeout when there are other addresses to try, so that a watch leaves a node
 // that is frozen or partitioned from the client sooner.
 const (
-	failoverProgress = 3 * time.Second
-	failoverSilence  = 10 * time.Second
+	failoverProgress    = 3 * time.Second
+	failoverIdleTimeout = 10 * time.Second
 )
 
 // streamPause is the delay before reconnecting, short enough for interactive use.
@@ -32,15 +32,15 @@ const streamPause = 200 * time.Millisecond
 // requireLeader is the parameter that ends a watch on a node without a leader.
 const requireLeader = "require-leader"
 
-// errSilent reports that a stream or transfer was aborted because it was idle for too long.
-var errSilent = errors.New("timed out waiting for data from the node")
+// errIdleTimeout reports that a stream or transfer was aborted because it was idle for too long.
+var errIdleTimeout = errors.New("timed out waiting for data from the node")
 
 // watch yields the current result of query and then each new one. If a stream breaks, it resumes at
 // the next address, and never yields an older or duplicate result. The sequence ends with one
 // error: the cause of ctx, a node's rejection, or the failures of a full round of addresses. Nodes
 // that only lack a leader are retried for the client's timeout, to outlast a slow election.
-func (c *client) watch(ctx context.Context, query url.Values) iter.Seq2[answer, error] {
-	return func(yield func(answer, error) bool) {
+func (c *client) watch(ctx context.Context, query url.Values) iter.Seq2[apiResponse, error] {
+	return func(yield func(apiResponse, error) bool) {
 		at := &position{every: query.Get("every") == "true"}
 		failed := &unreachableError{}
 		giveUp := time.Now().Add(c.timeout)
@@ -49,8 +49,8 @@ func (c *client) watch(ctx context.Context, query url.Values) iter.Seq2[answer, 
 			switch {
 			case err == nil:
 				return
-			case ctx.Err() != nil || isDecision(err):
-				yield(answer{}, cmp.Or(context.Cause(ctx), err))
+			case ctx.Err() != nil || isDefinitive(err):
+				yield(apiResponse{}, cmp.Or(context.Cause(ctx), err))
 				return
 			case brought:
 				failed.attempts, giveUp = nil, time.Now().Add(c.timeout)
@@ -63,21 +63,21 @@ func (c *client) watch(ctx context.Context, query url.Values) iter.Seq2[answer, 
 			// Avoid a busy loop if streams keep breaking right after they open.
 			_ = pause(ctx, streamPause)
 		}
-		yield(answer{}, failed.orOnly())
+		yield(apiResponse{}, failed.mostInformative())
 	}
 }
 
 // follow yields the new results of one stream and advances at. It reports whether any event
 // arrived, and returns the stream's error, or nil if yield returned false.
 func (c *client) follow(
-	ctx context.Context, base string, query url.Values, at *position, yield func(answer, error) bool,
+	ctx context.Context, base string, query url.Values, at *position, yield func(apiResponse, error) bool,
 ) (brought bool, err error) {
 	for event, err := range c.stream(ctx, base, query, at.since) {
 		if err != nil {
 			return brought, err
 		}
 		brought = true
-		if at.moves(event) && !yield(event, nil) {
+		if at.advance(event) && !yield(event, nil) {
 			break
 		}
 	}
@@ -88,25 +88,25 @@ func (c *client) follow(
 // not nil, it resumes after that revision, whose result the caller already has. The node must start
 // the stream within the client's timeout, and returns an error if it cannot, for example because it
 // has not reached since.
-func (c *client) stream(ctx context.Context, base string, query url.Values, since *uint64) iter.Seq2[answer, error] {
-	return func(yield func(answer, error) bool) {
+func (c *client) stream(ctx context.Context, base string, query url.Values, since *uint64) iter.Seq2[apiResponse, error] {
+	return func(yield func(apiResponse, error) bool) {
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
-		alarm := time.AfterFunc(c.timeout+answerGrace, func() { cancel(errSilent) })
-		defer alarm.Stop()
+		idleTimer := time.AfterFunc(c.timeout+responseGrace, func() { cancel(errIdleTimeout) })
+		defer idleTimer.Stop()
 		body, err := c.open(ctx, base, query, since)
 		if err != nil {
-			yield(answer{}, err)
+			yield(apiResponse{}, err)
 			return
 		}
 		defer body.Close()
-		c.streams(&base)
-		defer c.streams(nil)
-		silence := silenceLimit
+		c.setStreaming(&base)
+		defer c.setStreaming(nil)
+		silence := streamIdleTimeout
 		if query.Get("progress") == failoverProgress.String() {
-			silence = failoverSilence
+			silence = failoverIdleTimeout
 		}
-		for event, err := range readEvents(&patientReader{reader: body, alarm: alarm, patience: silence}) {
+		for event, err := range readEvents(&idleTimeoutReader{reader: body, timer: idleTimer, timeout: silence}) {
 			if err != nil {
 				err = &lostError{base: base, err: cmp.Or(context.Cause(ctx), err)}
 			}
@@ -133,13 +133,13 @@ func (c *client) open(ctx context.Context, base string, query url.Values, since 
 }
 
 // isLeaderless reports whether a node rejected a request because it has no leader.
-func isLeaderless(err error) bool { return isRefusal(err, "no_leader") }
+func isLeaderless(err error) bool { return hasErrorCode(err, "no_leader") }
 
 // isUnknownParameter reports whether a node of an older release rejected a request
 // because of the named parameter. Newer nodes accept the parameter, and have no
 // reason to quote it.
 func isUnknownParameter(err error, name string) bool {
-	return isRefusal(err, "invalid") && strings.Contains(err.Error(), strconv.Quote(name))
+	return hasErrorCode(err, "invalid") && strings.Contains(err.Error(), strconv.Quote(name))
 }
 
 // begin sends r and returns the unread body of a successful response. The caller must close it.
@@ -159,8 +159,8 @@ func (c *client) begin(ctx context.Context, base string, r request) (io.ReadClos
 	return nil, readProblem(base, r, response, body)
 }
 
-// streams records the node whose stream is open, or nil.
-func (c *client) streams(base *string) {
+// setStreaming records the node whose stream is open, or nil.
+func (c *client) setStreaming(base *string) {
 	if c.streaming != nil {
 		c.streaming.Store(base)
 	}
@@ -174,18 +174,18 @@ func (c *client) streamsFrom() string {
 	return ""
 }
 
-// patientReader implements an idle timeout: every read that returns data resets the timer.
-type patientReader struct {
-	reader   io.Reader
-	alarm    *time.Timer
-	patience time.Duration
+// idleTimeoutReader implements an idle timeout: every read that returns data resets the timer.
+type idleTimeoutReader struct {
+	reader  io.Reader
+	timer   *time.Timer
+	timeout time.Duration
 }
 
 // Read implements io.Reader.
-func (r *patientReader) Read(p []byte) (int, error) {
+func (r *idleTimeoutReader) Read(p []byte) (int, error) {
 	n, err := r.reader.Read(p)
 	if n > 0 {
-		r.alarm.Reset(r.patience)
+		r.timer.Reset(r.timeout)
 	}
 	return n, err
 }

@@ -15,19 +15,19 @@ var isMark = map[string]bool{"": false, "message": false, "synced": true, "progr
 // readEvents yields the events of a server-sent event stream. It ignores the id field, because the
 // data includes the revision, and skips unknown event names, as the standard requires. It ends with
 // an error, which is io.EOF if the node closed the stream.
-func readEvents(r io.Reader) iter.Seq2[answer, error] {
-	return func(yield func(answer, error) bool) {
+func readEvents(r io.Reader) iter.Seq2[apiResponse, error] {
+	return func(yield func(apiResponse, error) bool) {
 		for sent, err := range readFrames(r) {
 			if err != nil {
-				yield(answer{}, err)
+				yield(apiResponse{}, err)
 				return
 			}
 			mark, known := isMark[sent.name]
 			if !known {
 				continue
 			}
-			event, err := parseAnswer(sent.data)
-			if event.mark = mark; !yield(event, err) || err != nil {
+			event, err := parseResponse(sent.data)
+			if event.progressOnly = mark; !yield(event, err) || err != nil {
 				return
 			}
 		}
@@ -47,7 +47,7 @@ func readFrames(r io.Reader) iter.Seq2[frame, error] {
 		lines := bufio.NewReader(r)
 		var next frame
 		for {
-			line, err := readLine(lines, maxAnswerBytes-len(next.data))
+			line, err := readLine(lines, maxResponseBytes-len(next.data))
 			switch {
 			case err != nil:
 				yield(frame{}, err)
@@ -83,7 +83,7 @@ func readLine(r *bufio.Reader, limit int) ([]byte, error) {
 		line = append(line, part...)
 		switch {
 		case len(line) > limit:
-			return nil, fmt.Errorf("event is larger than %d bytes", maxAnswerBytes)
+			return nil, fmt.Errorf("event is larger than %d bytes", maxResponseBytes)
 		case err == nil:
 			return bytes.TrimRight(line, "\r\n"), nil
 		case err != bufio.ErrBufferFull:

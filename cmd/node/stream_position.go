@@ -9,18 +9,18 @@ type position struct {
 	// since is the last revision received, or nil before the first event.
 	since *uint64
 	// last is the last result delivered, if any.
-	last answer
+	last apiResponse
 }
 
-// moves records an event, and reports whether to deliver it: it must be newer and have a different
+// advance records an event, and reports whether to deliver it: it must be newer and have a different
 // result, because a reopened stream may repeat the last one. A watch of every change also delivers
 // an equal result if changes may have been missed.
-func (p *position) moves(event answer) bool {
+func (p *position) advance(event apiResponse) bool {
 	if p.since != nil && event.Revision <= *p.since {
 		return false
 	}
 	p.since = &event.Revision
-	if event.mark || (event.sameResult(p.last) && !(p.every && event.Reset)) {
+	if event.progressOnly || (event.sameResult(p.last) && !(p.every && event.Reset)) {
 		return false
 	}
 	p.last = event
@@ -28,7 +28,7 @@ func (p *position) moves(event answer) bool {
 }
 
 // sameResult reports whether a and other have equal results. It is false if other is zero.
-func (a answer) sameResult(other answer) bool {
+func (a apiResponse) sameResult(other apiResponse) bool {
 	if other.Result == nil && other.Exists == nil {
 		return false
 	}

@@ -33,13 +33,13 @@ func pipedClient() (*client, *io.PipeWriter) {
 	return &client{bases: []string{"http://n"}, timeout: time.Second, http: &http.Client{Transport: transport}}, writer
 }
 
-func TestSilentStreamIsGivenUp(t *testing.T) {
+func TestIdleStreamTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes, writer := pipedClient()
 		go func() {
 			for range 4 {
 				io.WriteString(writer, ": keep-alive\n\n")
-				time.Sleep(silenceLimit - time.Second)
+				time.Sleep(streamIdleTimeout - time.Second)
 			}
 			io.WriteString(writer, event(1, "1"))
 		}()
@@ -51,21 +51,21 @@ func TestSilentStreamIsGivenUp(t *testing.T) {
 				events++
 			}
 		}
-		if events != 1 || !errors.Is(last, errSilent) {
+		if events != 1 || !errors.Is(last, errIdleTimeout) {
 			t.Errorf("%d events and then %v, want one event and errSilent", events, last)
 		}
-		if took, want := time.Since(begin), 4*(silenceLimit-time.Second)+silenceLimit; took != want {
+		if took, want := time.Since(begin), 4*(streamIdleTimeout-time.Second)+streamIdleTimeout; took != want {
 			t.Errorf("the stream was given up after %v, want %v", took, want)
 		}
 	})
 }
 
-func TestStreamThatDoesNotBeginIsGivenUp(t *testing.T) {
+func TestStreamStartTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes, _ := pipedClient()
 		begin := time.Now()
 		for _, err := range nodes.stream(t.Context(), "http://n", nil, nil) {
-			if want := nodes.timeout + answerGrace; !errors.Is(err, errSilent) || time.Since(begin) != want {
+			if want := nodes.timeout + responseGrace; !errors.Is(err, errIdleTimeout) || time.Since(begin) != want {
 				t.Errorf("after %v: %v, want errSilent after %v", time.Since(begin), err, want)
 			}
 		}

@@ -13,12 +13,12 @@ import (
 	"time"
 )
 
-// stopPatience is how long a child has to shut down before it is killed. It exceeds the child's own
+// stopTimeout is how long a child has to shut down before it is killed. It exceeds the child's own
 // shutdown timeout.
-const stopPatience = shutdownTimeout + 2*time.Second
+const stopTimeout = shutdownTimeout + 2*time.Second
 
-// errEnded reports that a child exited before it became ready.
-var errEnded = errors.New("the process exited")
+// errExited reports that a child exited before it became ready.
+var errExited = errors.New("the process exited")
 
 // process is a child process that runs this program. It exits however the parent dies: it watches
 // its standard input for EOF, and on Linux the kernel kills it. One goroutine reaps the child, and
@@ -84,14 +84,14 @@ func (p *process) wait() {
 	close(p.ended)
 }
 
-// waitReady waits until the child is ready. It returns errEnded if the child exits first, or the
+// waitReady waits until the child is ready. It returns errExited if the child exits first, or the
 // cause of ctx.
 func (p *process) waitReady(ctx context.Context) error {
 	select {
 	case <-p.ready:
 		return nil
 	case <-p.ended:
-		return errEnded
+		return errExited
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
@@ -103,13 +103,13 @@ func (p *process) kill() {
 	<-p.ended
 }
 
-// stop shuts the child down gracefully, kills it after stopPatience, and waits for it to exit. It
+// stop shuts the child down gracefully, kills it after stopTimeout, and waits for it to exit. It
 // does nothing if the child has already exited.
 func (p *process) stop() {
 	_ = p.input.Close()
 	select {
 	case <-p.ended:
-	case <-time.After(stopPatience):
+	case <-time.After(stopTimeout):
 		p.kill()
 	}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 func newTopCommand() *cobra.Command {
-	var flags calling
+	var flags clientFlags
 	var once bool
 	var every time.Duration
 	cmd := &cobra.Command{

@@ -21,8 +21,8 @@ type sample struct {
 	err     error
 	// writes holds totals by member ID, and stages by node and write stage, for the nodes that
 	// returned metrics. Both count from the node's start.
-	writes map[string]spent
-	stages map[nodeStage]spent
+	writes map[string]latencyTotal
+	stages map[nodeStage]latencyTotal
 	// largest holds the root's children, by descending number of descendants.
 	largest []listedItem
 }
@@ -30,17 +30,17 @@ type sample struct {
 // nodeStage identifies one write stage on one node.
 type nodeStage struct{ base, name string }
 
-// spent is a number of writes and their total latency.
-type spent struct{ writes, seconds float64 }
+// latencyTotal is a number of writes and their total latency.
+type latencyTotal struct{ writes, seconds float64 }
 
-// come returns the increase of one total between two samples. It returns zero if the total is new
+// totalIncrease returns the increase of one total between two samples. It returns zero if the total is new
 // or has decreased, as after a restart.
-func come[K comparable](before, now map[K]spent, of K) spent {
+func totalIncrease[K comparable](before, now map[K]latencyTotal, of K) latencyTotal {
 	was, known := before[of]
 	if !known || now[of].writes < was.writes {
-		return spent{}
+		return latencyTotal{}
 	}
-	return spent{now[of].writes - was.writes, now[of].seconds - was.seconds}
+	return latencyTotal{now[of].writes - was.writes, now[of].seconds - was.seconds}
 }
 
 // memberReport is a member's entry in the health poll.
@@ -62,7 +62,7 @@ type memberReport struct {
 
 // sample sends all its requests concurrently and waits for the slowest.
 func (c *client) sample(ctx context.Context) sample {
-	taken := sample{at: time.Now(), writes: make(map[string]spent), stages: make(map[nodeStage]spent)}
+	taken := sample{at: time.Now(), writes: make(map[string]latencyTotal), stages: make(map[nodeStage]latencyTotal)}
 	var asking sync.WaitGroup
 	asking.Go(func() {
 		var survey struct{ Members []memberReport }
@@ -74,7 +74,7 @@ func (c *client) sample(ctx context.Context) sample {
 	for i, base := range c.bases {
 		asking.Go(func() {
 			// A node that does not respond soon is left out, so that it cannot stall the display.
-			ctx, cancel := context.WithTimeout(ctx, readPatience)
+			ctx, cancel := context.WithTimeout(ctx, hedgeDelay)
 			defer cancel()
 			metrics[i], _ = c.only(base).call(ctx, request{method: http.MethodGet, path: "/metrics"})
 		})
@@ -82,7 +82,7 @@ func (c *client) sample(ctx context.Context) sample {
 	asking.Wait()
 	for _, m := range taken.members {
 		if m.Error == "" {
-			taken.writes[m.ID] = spent{m.Writes, m.WriteTime}
+			taken.writes[m.ID] = latencyTotal{m.Writes, m.WriteTime}
 		}
 	}
 	for i, base := range c.bases {

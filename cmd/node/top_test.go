@@ -28,7 +28,7 @@ func clientOf(nodes *clustertest.Cluster, ids ...string) *client {
 
 // In one 10 s interval, one node gets 20 writes and another gets 10. The second is then
 // partitioned.
-func TestTopShowsWhatHasHappenedSinceTheLastLook(t *testing.T) {
+func TestTopShowsRatesBetweenSamples(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		leader, followers := c.Leader(), c.Followers()
 		next, stop := iter.Pull(clientOf(c, append(followers, leader)...).samples(t.Context(), 10*time.Second))
@@ -105,5 +105,5 @@ func TestTopIsPrintedOnceWhereNoTerminalIs(t *testing.T) {
 	if got.code != exitOK || !strings.HasPrefix(got.stdout, "leader a, term 2, revision 3, 9 items\n\nMEMBER  ROLE") || strings.Count(got.stdout, "MEMBER") != 1 {
 		t.Errorf("%+v", got)
 	}
-	runProgram(t.Context(), "", "top", "--addr", nobody(t)).check(t, exitUnavailable, "", "is a node running at that address?")
+	runProgram(t.Context(), "", "top", "--addr", closedPortURL(t)).check(t, exitUnavailable, "", "is a node running at that address?")
 }

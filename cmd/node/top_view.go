@@ -20,7 +20,7 @@ func (v *topView) rows(width, height int, _ time.Time) []row {
 	rows := v.all()
 	rows = rows[:max(min(len(rows), height), 1)]
 	for i, r := range rows {
-		rows[i].text = fitted(r.text, width)
+		rows[i].text = fitToWidth(r.text, width)
 	}
 	return rows
 }
@@ -82,7 +82,7 @@ func (v *topView) members() string {
 		if m.Ready {
 			ready = "yes"
 		}
-		rate, latency := v.pace(come(v.before.writes, v.now.writes, m.ID))
+		rate, latency := v.rateAndLatency(totalIncrease(v.before.writes, v.now.writes, m.ID))
 		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%d\t%s\t%s\t%s",
 			m.ID, role, ready, v.latest().Revision-m.Revision, rate, latency, milliseconds(m.RoundTrip)))
 	}
@@ -93,14 +93,14 @@ func (v *topView) members() string {
 func (v *topView) stages() string {
 	var rows []string
 	for _, name := range []string{"queue", "forward", "commit", "apply"} {
-		var all spent
+		var all latencyTotal
 		for stage := range v.now.stages {
 			if stage.name == name {
-				one := come(v.before.stages, v.now.stages, stage)
-				all = spent{all.writes + one.writes, all.seconds + one.seconds}
+				one := totalIncrease(v.before.stages, v.now.stages, stage)
+				all = latencyTotal{all.writes + one.writes, all.seconds + one.seconds}
 			}
 		}
-		rate, latency := v.pace(all)
+		rate, latency := v.rateAndLatency(all)
 		rows = append(rows, name+"\t"+rate+"\t"+latency)
 	}
 	return table("STAGE\tWRITES/S\tLATENCY", rows)
@@ -110,13 +110,13 @@ func (v *topView) stages() string {
 func (v *topView) largest() string {
 	var rows []string
 	for _, item := range v.now.largest[:min(len(v.now.largest), maxLargest)] {
-		rows = append(rows, fmt.Sprintf("%s\t%d", visible(item.Key), item.Items))
+		rows = append(rows, fmt.Sprintf("%s\t%d", escapeUnprintable(item.Key), item.Items))
 	}
 	return table("LARGEST\tITEMS", rows)
 }
 
-// pace formats the write rate and mean latency. Both are "-" until the second sample.
-func (v *topView) pace(all spent) (rate, latency string) {
+// rateAndLatency formats the write rate and mean latency. Both are "-" until the second sample.
+func (v *topView) rateAndLatency(all latencyTotal) (rate, latency string) {
 	if v.before.at.IsZero() {
 		return "-", "-"
 	}

@@ -15,7 +15,7 @@ import (
 // newTransactionCommand returns the transaction command. It checks only that the input is JSON, so
 // it can send operations that later releases add.
 func newTransactionCommand() *cobra.Command {
-	var flags calling
+	var flags clientFlags
 	cmd := &cobra.Command{
 		Use:   "transaction [FILE|JSON|-]",
 		Short: "Apply several writes atomically, with conditions",
@@ -105,8 +105,8 @@ func transactionInput(cmd *cobra.Command, arg string) ([]byte, error) {
 	return body, err
 }
 
-// decision is a node's response to a transaction.
-type decision struct {
+// transactionResponse is a node's response to a transaction.
+type transactionResponse struct {
 	// Revision is the revision after the transaction.
 	Revision uint64 `json:"revision"`
 	// Else reports that a condition failed and the else branch ran.
@@ -116,7 +116,7 @@ type decision struct {
 }
 
 // text formats the response for display.
-func (d decision) text() string {
+func (d transactionResponse) text() string {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "revision %d", d.Revision)
 	if d.Else {
@@ -131,14 +131,14 @@ func (d decision) text() string {
 }
 
 // transact sends a transaction and prints its result.
-func (c *calling) transact(cmd *cobra.Command, r request) error {
+func (c *clientFlags) transact(cmd *cobra.Command, r request) error {
 	body, err := c.send(cmd, r)
 	if err != nil {
 		return err
 	}
-	var d decision
+	var d transactionResponse
 	if err := json.Unmarshal(body, &d); err != nil {
 		return fmt.Errorf("cannot decode the response: %w", err)
 	}
-	return c.printAnswer(cmd, body, d.text())
+	return c.printResponse(cmd, body, d.text())
 }

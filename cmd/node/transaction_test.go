@@ -15,7 +15,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-func TestTransactionSpeaksTheContract(t *testing.T) {
+func TestTransactionRequest(t *testing.T) {
 	const body = `{"then": [{"set": "a", "value": 9007199254740993}]}`
 	file := filepath.Join(t.TempDir(), "transfer.json")
 	if err := os.WriteFile(file, []byte(body), 0o600); err != nil {
@@ -32,10 +32,10 @@ func TestTransactionSpeaksTheContract(t *testing.T) {
 		{"from standard input without an argument", nil, body},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			node := answerWith(t, http.StatusOK, `{"revision":18,"else":false,"results":[null]}`)
+			node := respondWith(t, http.StatusOK, `{"revision":18,"else":false,"results":[null]}`)
 			got := runProgram(t.Context(), test.stdin, append([]string{"transaction", "--addr", node.url}, test.args...)...)
 			got.check(t, exitOK, "revision 18\n", "")
-			want := asked{method: "POST", path: "/v1/transaction", body: body, contentType: "application/json"}
+			want := recordedRequest{method: "POST", path: "/v1/transaction", body: body, contentType: "application/json"}
 			if arrived := node.only(t); arrived != want {
 				t.Errorf("asked %+v\nwant  %+v", arrived, want)
 			}
@@ -52,14 +52,14 @@ func TestTransactionPrintsWhatWasDecided(t *testing.T) {
 		{"else that does nothing", `{"revision":17,"else":true,"results":[]}`, "revision 17, by else: a condition did not hold\n"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			node := answerWith(t, http.StatusOK, test.answer+"\n")
+			node := respondWith(t, http.StatusOK, test.answer+"\n")
 			runProgram(t.Context(), "", "transaction", "{}", "--addr", node.url).check(t, exitOK, test.stdout, "")
 			runProgram(t.Context(), "", "transaction", "{}", "--json", "--addr", node.url).check(t, exitOK, test.answer+"\n", "")
 		})
 	}
 }
 
-func TestTransactionTellsRefusalsApart(t *testing.T) {
+func TestTransactionExitStatuses(t *testing.T) {
 	for _, test := range []struct {
 		code         string
 		status, exit int
@@ -73,12 +73,12 @@ func TestTransactionTellsRefusalsApart(t *testing.T) {
 		{"outcome_unknown", 504, exitUnknown},
 	} {
 		t.Run(test.code, func(t *testing.T) {
-			node := refuseWith(t, test.status, test.code, "add a: the reason")
+			node := rejectWith(t, test.status, test.code, "add a: the reason")
 			runProgram(t.Context(), "", "transaction", "{}", "--addr", node.url).check(t, test.exit, "", "node: add a: the reason")
 		})
 	}
 	t.Run("a lost answer", func(t *testing.T) {
-		first, second := script(t, hangUp), answerWith(t, http.StatusOK, `{"revision":18}`)
+		first, second := script(t, hangUp), respondWith(t, http.StatusOK, `{"revision":18}`)
 		got := runProgram(t.Context(), "", "transaction", "{}", "--addr", first.url+","+second.url)
 		got.check(t, exitUnknown, "", "outcome unknown")
 		if len(second.requests()) > 0 {
@@ -112,13 +112,13 @@ func TestTransactionThatCannotBeReadIsAUsageError(t *testing.T) {
 	}
 }
 
-// lone is a fake node with a private tree that supports only transactions.
-type lone struct {
+// transactionNode is a fake node with a private tree that supports only transactions.
+type transactionNode struct {
 	web.Node
 	tree *tree.Tree
 }
 
-func (l *lone) Decide(_ context.Context, transaction cluster.Transaction) (result cluster.Result, err error) {
+func (l *transactionNode) Decide(_ context.Context, transaction cluster.Transaction) (result cluster.Result, err error) {
 	l.tree, result, err = transaction.Try(l.tree)
 	return result, err
 }
@@ -141,7 +141,7 @@ func TestTransactionsOfTheHelpWork(t *testing.T) {
 		edit.Commit()
 		before = edit.Tree()
 	}
-	server := httptest.NewServer(web.Handler(&lone{tree: before}, web.Config{}))
+	server := httptest.NewServer(web.Handler(&transactionNode{tree: before}, web.Config{}))
 	t.Cleanup(server.Close)
 	run := func(stdin string, args ...string) result {
 		return runProgram(t.Context(), stdin, append([]string{"transaction", "--addr", server.URL}, args...)...)

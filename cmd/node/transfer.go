@@ -21,29 +21,29 @@ import (
 func (c *client) download(ctx context.Context, r request, target io.Writer) (cluster.Backup, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	alarm := time.AfterFunc(c.timeout+answerGrace, func() { cancel(errSilent) })
-	defer alarm.Stop()
+	idleTimer := time.AfterFunc(c.timeout+responseGrace, func() { cancel(errIdleTimeout) })
+	defer idleTimer.Stop()
 	failed := &unreachableError{}
 	for _, base := range c.bases {
 		r.query = withTimeout(r.query, c.timeout)
 		body, err := c.begin(ctx, base, r)
 		if err != nil {
-			if ctx.Err() != nil || isDecision(err) {
+			if ctx.Err() != nil || isDefinitive(err) {
 				return cluster.Backup{}, err
 			}
 			failed.attempts = append(failed.attempts, err)
-			alarm.Reset(c.timeout + answerGrace)
+			idleTimer.Reset(c.timeout + responseGrace)
 			continue
 		}
 		defer body.Close()
-		source := &patientReader{reader: body, alarm: alarm, patience: c.timeout + answerGrace}
+		source := &idleTimeoutReader{reader: body, timer: idleTimer, timeout: c.timeout + responseGrace}
 		backup, err := cluster.ReadBackup(io.TeeReader(source, target))
 		if err != nil {
 			err = fmt.Errorf("%s: %w", base, cmp.Or(context.Cause(ctx), err))
 		}
 		return backup, err
 	}
-	return cluster.Backup{}, failed.orOnly()
+	return cluster.Backup{}, failed.mostInformative()
 }
 
 // upload sends a backup to restore, to at most one node, and returns the response body. It calls
@@ -53,30 +53,30 @@ func (c *client) upload(ctx context.Context, r request, backup []byte, progress 
 	if err != nil {
 		return nil, err
 	}
-	return c.once(ctx, func(base string) ([]byte, error) {
+	return c.tryUntilSent(ctx, func(base string) ([]byte, error) {
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
-		patience := c.timeout + answerGrace
-		alarm := time.AfterFunc(patience, func() { cancel(errSilent) })
-		defer alarm.Stop()
-		r.file, r.size = &patientReader{reader: bytes.NewReader(backup), alarm: alarm, patience: patience}, int64(len(backup))
+		patience := c.timeout + responseGrace
+		idleTimer := time.AfterFunc(patience, func() { cancel(errIdleTimeout) })
+		defer idleTimer.Stop()
+		r.file, r.size = &idleTimeoutReader{reader: bytes.NewReader(backup), timer: idleTimer, timeout: patience}, int64(len(backup))
 		r.query = withTimeout(withParameter(r.query, "progress", time.Second.String()), c.timeout)
 		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 			Got1xxResponse: func(_ int, header textproto.MIMEHeader) error {
 				var arrived, total int64
 				if _, err := fmt.Sscanf(header.Get("Gstate-Progress"), "bytes %d/%d", &arrived, &total); err == nil {
-					alarm.Reset(patience)
+					idleTimer.Reset(patience)
 					progress(arrived, total)
 				}
 				return nil
 			},
 		})
-		return c.answerOf(ctx, base, r)
+		return c.sendAndRead(ctx, base, r)
 	})
 }
 
-// answerOf sends a write and returns the whole body of a successful response.
-func (c *client) answerOf(ctx context.Context, base string, r request) ([]byte, error) {
+// sendAndRead sends a write and returns the whole body of a successful response.
+func (c *client) sendAndRead(ctx context.Context, base string, r request) ([]byte, error) {
 	body, err := c.begin(ctx, base, r)
 	if err != nil {
 		return nil, err
@@ -84,7 +84,7 @@ func (c *client) answerOf(ctx context.Context, base string, r request) ([]byte, 
 	defer body.Close()
 	answer, err := io.ReadAll(io.LimitReader(body, maxInputBytes))
 	if err == nil {
-		_, err = parseAnswer(answer)
+		_, err = parseResponse(answer)
 	}
 	if err != nil {
 		return nil, &lostError{base: base, write: r.write, err: cmp.Or(context.Cause(ctx), err)}

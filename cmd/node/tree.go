@@ -17,7 +17,7 @@ import (
 )
 
 func newTreeCommand() *cobra.Command {
-	var flags calling
+	var flags clientFlags
 	var depth, limit int
 	cmd := &cobra.Command{
 		Use:   "tree [PATH]",
@@ -61,15 +61,15 @@ items.`,
 		defer nodes.close()
 		nodes = nodes.preferQuorum(cmd.Context())
 		out := bufio.NewWriter(cmd.OutOrStdout())
-		drawn := drawing{nodes: nodes, out: out, limit: limit}
+		drawn := treePrinter{nodes: nodes, out: out, limit: limit}
 		drawn.screen, _ = screenOn(cmd.OutOrStdout())
 		return errors.Join(drawn.draw(cmd.Context(), path, depth), out.Flush())
 	}
 	return cmd
 }
 
-// drawing prints items as a tree, and fetches them as needed.
-type drawing struct {
+// treePrinter prints items as a tree, and fetches them as needed.
+type treePrinter struct {
 	nodes *client
 	out   *bufio.Writer
 	// screen is nil without a terminal. Lines are then neither truncated nor colored.
@@ -84,20 +84,20 @@ type drawing struct {
 
 // Line prefixes for an item and for its descendants.
 const (
-	twig     = "├── "
-	bough    = "│   "
-	lastTwig = "└── "
-	noBough  = "    "
+	branchPrefix     = "├── "
+	branchIndent     = "│   "
+	lastBranchPrefix = "└── "
+	lastBranchIndent = "    "
 )
 
 // draw prints the item at path and depth levels below it, followed by a count of the items shown.
-func (d *drawing) draw(ctx context.Context, path tree.Path, depth int) error {
+func (d *treePrinter) draw(ctx context.Context, path tree.Path, depth int) error {
 	found, err := d.list(ctx, path, depth)
 	if err != nil {
 		return err
 	}
 	if !found.Exists {
-		return &nothingError{path: path.String()}
+		return &notFoundError{path: path.String()}
 	}
 	d.revision = found.Revision
 	d.item("", cmp.Or(path.String(), "."), found.Item, depth)
@@ -114,7 +114,7 @@ func (d *drawing) draw(ctx context.Context, path tree.Path, depth int) error {
 }
 
 // list fetches an item and as many of the descendants to show as fit in one response.
-func (d *drawing) list(ctx context.Context, path tree.Path, depth int) (listing, error) {
+func (d *treePrinter) list(ctx context.Context, path tree.Path, depth int) (listing, error) {
 	parameters := upTo(d.limit)
 	parameters.Set("depth", strconv.Itoa(min(depth, tree.MaxDepth)))
 	parameters.Set("revision", strconv.FormatUint(d.revision, 10))
@@ -122,7 +122,7 @@ func (d *drawing) list(ctx context.Context, path tree.Path, depth int) (listing,
 }
 
 // beneath prints the descendants of an item.
-func (d *drawing) beneath(ctx context.Context, path tree.Path, item listedItem, indent string, depth int) error {
+func (d *treePrinter) beneath(ctx context.Context, path tree.Path, item listedItem, indent string, depth int) error {
 	if depth == 0 || item.Items == 0 {
 		return nil
 	}
@@ -134,9 +134,9 @@ func (d *drawing) beneath(ctx context.Context, path tree.Path, item listedItem, 
 		item = found.Item
 	}
 	for i, child := range item.Children {
-		before, below := twig, bough
+		before, below := branchPrefix, branchIndent
 		if i == item.Length-1 {
-			before, below = lastTwig, noBough
+			before, below = lastBranchPrefix, lastBranchIndent
 		}
 		d.items++
 		d.item(indent+before, tree.Path{child.Key}.String(), child, depth-1)
@@ -145,13 +145,13 @@ func (d *drawing) beneath(ctx context.Context, path tree.Path, item listedItem, 
 		}
 	}
 	if more := item.Length - len(item.Children); more > 0 {
-		d.line(indent+lastTwig, row{rowMore, fmt.Sprintf("… %d more", more)})
+		d.line(indent+lastBranchPrefix, row{rowMore, fmt.Sprintf("… %d more", more)})
 	}
 	return nil
 }
 
 // item prints the line for an item that has depth levels left to show.
-func (d *drawing) item(before, name string, item listedItem, depth int) {
+func (d *treePrinter) item(before, name string, item listedItem, depth int) {
 	switch {
 	case item.Items > 0 && depth == 0:
 		d.line(before, row{rowBranch, name + " " + item.summary() + " …"})
@@ -165,11 +165,11 @@ func (d *drawing) item(before, name string, item listedItem, depth int) {
 }
 
 // line prints one line. Flush reports any write error.
-func (d *drawing) line(before string, r row) {
-	r.text = visible(r.text)
+func (d *treePrinter) line(before string, r row) {
+	r.text = escapeUnprintable(r.text)
 	if d.screen != nil {
 		width, _ := d.screen.size()
-		r.text = d.screen.painted(row{r.kind, fitted(r.text, width-utf8.RuneCountInString(before))})
+		r.text = d.screen.painted(row{r.kind, fitToWidth(r.text, width-utf8.RuneCountInString(before))})
 	}
 	d.out.WriteString(before + r.text + "\n")
 }

@@ -6,12 +6,12 @@ import (
 	"testing"
 )
 
-// grove is a tree with a value of every kind.
-const grove = `{"users": {"anna": {"age": 41, "tags": ["x", "y"]}, "a.b": null}, "none": {}, "empty": [], "boss": {"_": "$ref", "path": "users.anna"},
+// sampleTree is a tree with a value of every kind.
+const sampleTree = `{"users": {"anna": {"age": 41, "tags": ["x", "y"]}, "a.b": null}, "none": {}, "empty": [], "boss": {"_": "$ref", "path": "users.anna"},
 	"key": {"_": "$bytes", "base64": "AP8="}, "long": "0123456789012345678901234567890123456789012345678901234567890123456789", "evil\n\u001b": "\u001b[2J\n", "story": "STORY"}`
 
-func TestTreeShowsWhatStandsThere(t *testing.T) {
-	url := stillNodeWith(t, strings.Replace(grove, "STORY", strings.Repeat("x", 2048), 1))
+func TestTreeOutput(t *testing.T) {
+	url := serveStaticTree(t, strings.Replace(sampleTree, "STORY", strings.Repeat("x", 2048), 1))
 	tests := []struct{ name, args, want string }{
 		{"all of it", "", `. (14)
 ├── boss -> users.anna
@@ -46,9 +46,9 @@ func TestTreeShowsWhatStandsThere(t *testing.T) {
 }
 
 // All 60 x 40 items must be shown, although they do not fit in one response.
-func TestTreeAsksForWhatOneAnswerHasNoRoomFor(t *testing.T) {
+func TestTreeFetchesBeyondOneResponse(t *testing.T) {
 	forty := "[" + strings.Repeat("0,", 39) + "0]"
-	url := stillNodeWith(t, `{"many": [`+strings.Repeat(forty+",", 59)+forty+`]}`)
+	url := serveStaticTree(t, `{"many": [`+strings.Repeat(forty+",", 59)+forty+`]}`)
 	got := runProgram(t.Context(), "", "tree", "--limit", "60", "--addr", url)
 	if leaves := strings.Count(got.stdout, ": 0\n"); leaves != 2400 || !strings.HasSuffix(got.stdout, "\n2461 items, revision 1\n") {
 		t.Errorf("status %d, %d leaves, stderr %s", got.code, leaves, got.stderr)
@@ -58,13 +58,13 @@ func TestTreeAsksForWhatOneAnswerHasNoRoomFor(t *testing.T) {
 func TestTreeFitsATerminal(t *testing.T) {
 	t.Setenv("TERM", "xterm")
 	t.Setenv("NO_COLOR", "")
-	code, told := terminalRun(t, "never", "tree", "users", "--addr", stillNodeWith(t, grove))
+	code, told := terminalRun(t, "never", "tree", "users", "--addr", serveStaticTree(t, sampleTree))
 	if code != exitOK || !strings.HasPrefix(told, "\x1b[1musers (6)\x1b[m\r\n├── ") || !strings.HasSuffix(told, "\x1b[2m6 items, revision 1\x1b[m\r\n") {
 		t.Errorf("exit status %d, the terminal was told %q", code, told)
 	}
 	var out strings.Builder
 	narrow, _ := drawnIn(12, 9)
-	d := drawing{out: bufio.NewWriter(&out), screen: narrow}
+	d := treePrinter{out: bufio.NewWriter(&out), screen: narrow}
 	d.line("├── ", row{rowSame, "name: \"Anna\""})
 	if d.out.Flush(); out.String() != "├── name: \"…\n" {
 		t.Errorf("in 12 columns: %q", out.String())

@@ -17,9 +17,9 @@ import (
 	"example.com/gstate/tree"
 )
 
-// watching holds the flags of the watch command.
-type watching struct {
-	calling
+// watchFlags holds the flags of the watch command.
+type watchFlags struct {
+	clientFlags
 	// shape is the query to watch, if the flag was given.
 	shape string
 	// count is the number of results after which to exit. Zero means no limit.
@@ -39,7 +39,7 @@ type watching struct {
 const progressTime = 10 * time.Second
 
 func newWatchCommand() *cobra.Command {
-	var flags watching
+	var flags watchFlags
 	cmd := &cobra.Command{
 		Use:   "watch [PATH]",
 		Short: "Watch a path or a query and print each new result",
@@ -96,7 +96,7 @@ not fit are counted. Otherwise, or with --plain, --json, --every, --since or
 	return cmd
 }
 
-func (w *watching) register(cmd *cobra.Command) {
+func (w *watchFlags) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&w.shape, "query", "", "watch this `query` instead of a path; see the query command for the syntax")
 	flags.Uint64Var(&w.count, "count", 0, "exit after this many results (0: never)")
@@ -105,7 +105,7 @@ func (w *watching) register(cmd *cobra.Command) {
 	flags.Uint64Var(&w.since, sinceFlag, 0, "print only changes after this `revision`")
 	flags.BoolVar(&w.changes, "changes", false, "also print the changed items with their old and new values")
 	flags.BoolVar(&w.local, "local", false, "keep watching a node that has no leader, although its state may be stale")
-	w.calling.register(cmd)
+	w.clientFlags.register(cmd)
 }
 
 // sinceFlag names the flag with the revision to resume after. Zero is a valid value.
@@ -113,12 +113,12 @@ const sinceFlag = "since"
 
 // lines reports whether to print one line per result even on a terminal. The in-place view shows
 // only the latest result and its diff, and nothing until there is a result.
-func (w *watching) lines(cmd *cobra.Command) bool {
+func (w *watchFlags) lines(cmd *cobra.Command) bool {
 	return w.plain || w.json || w.every || w.changes || cmd.Flags().Changed(sinceFlag)
 }
 
 // query returns the URL parameters of the watch. Its error is a usage error.
-func (w *watching) query(cmd *cobra.Command, args []string) (url.Values, error) {
+func (w *watchFlags) query(cmd *cobra.Command, args []string) (url.Values, error) {
 	query, err := w.subject(cmd, args)
 	if err != nil {
 		return nil, err
@@ -141,7 +141,7 @@ func (w *watching) query(cmd *cobra.Command, args []string) (url.Values, error) 
 
 // subject returns the parameter for the watched path or query, exactly one of which must be given.
 // Its error is a usage error.
-func (w *watching) subject(cmd *cobra.Command, args []string) (url.Values, error) {
+func (w *watchFlags) subject(cmd *cobra.Command, args []string) (url.Values, error) {
 	byShape := cmd.Flags().Changed("query")
 	if byShape == (len(args) == 1) || len(args) > 1 {
 		return nil, usagef(cmd, "watch needs either one PATH or --query")
@@ -160,7 +160,7 @@ func (w *watching) subject(cmd *cobra.Command, args []string) (url.Values, error
 }
 
 // follow prints results until the watch ends. An interrupt is the normal way to stop, not an error.
-func (w *watching) follow(cmd *cobra.Command, nodes *client, query url.Values) error {
+func (w *watchFlags) follow(cmd *cobra.Command, nodes *client, query url.Values) error {
 	var printed uint64
 	for event, err := range nodes.watch(cmd.Context(), query) {
 		if err == nil {
@@ -180,9 +180,9 @@ func (w *watching) follow(cmd *cobra.Command, nodes *client, query url.Values) e
 }
 
 // print writes one result on one line, so that a program can read line by line.
-func (w *watching) print(cmd *cobra.Command, event answer) error {
+func (w *watchFlags) print(cmd *cobra.Command, event apiResponse) error {
 	if !w.json {
-		return w.printAnswer(cmd, nil, eventText(event))
+		return w.printResponse(cmd, nil, eventText(event))
 	}
 	line, err := json.Marshal(watchLine{
 		event.Revision, event.found(), event.Result, event.Synced, event.Reset, event.Reasons, event.Expelled, event.Changes,
@@ -190,14 +190,14 @@ func (w *watching) print(cmd *cobra.Command, event answer) error {
 	if err != nil {
 		return fmt.Errorf("cannot encode the result: %w", err)
 	}
-	return w.printAnswer(cmd, line, "")
+	return w.printResponse(cmd, line, "")
 }
 
 // missedText is printed for an event with Reset set.
 const missedText = "changes may have been missed"
 
 // eventText formats a result for display, with notes in parentheses.
-func eventText(event answer) string {
+func eventText(event apiResponse) string {
 	text := fmt.Sprintf("revision %d: %s", event.Revision, event.Result)
 	if !event.found() {
 		text = fmt.Sprintf("revision %d: (nothing)", event.Revision)
@@ -211,7 +211,7 @@ func eventText(event answer) string {
 	for _, part := range event.Changes {
 		text += fmt.Sprintf(" (%v)", part)
 	}
-	return visible(text)
+	return escapeUnprintable(text)
 }
 
 // watchLine is a result as --json prints it.
@@ -227,7 +227,7 @@ type watchLine struct {
 	// Reasons lists the causes of the change.
 	Reasons []string `json:"reasons,omitempty"`
 	// Expelled lists the items deleted automatically since the previous line.
-	Expelled []expelled `json:"expelled,omitempty"`
+	Expelled []expiredItem `json:"expelled,omitempty"`
 	// Changes lists the differences from the previous line's result.
 	Changes []change `json:"changes,omitempty"`
 }

@@ -37,7 +37,7 @@ func streaming(t *testing.T, texts ...string) *scripted {
 }
 
 // The reason for an automatic deletion appears on the line of the result that lacks the item.
-func TestWatchSaysWhyItemsWent(t *testing.T) {
+func TestWatchPrintsDeletionReasons(t *testing.T) {
 	gone := func(reason string) string {
 		return fmt.Sprintf(`id: 9`+"\n"+`data: {"revision":9,"result":null,"exists":false,"expelled":[{"path":"users.a","revision":8,"reason":%q}]}`+"\n\n", reason)
 	}
@@ -77,7 +77,7 @@ func TestWatchPrintsResults(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			node := streaming(t, stream)
 			runProgram(t.Context(), "", append([]string{"watch", "--addr", node.url}, test.args...)...).check(t, exitOK, test.want, "")
-			if arrived := node.only(t); arrived != (asked{method: "GET", path: "/v1/watch", query: test.query}) {
+			if arrived := node.only(t); arrived != (recordedRequest{method: "GET", path: "/v1/watch", query: test.query}) {
 				t.Errorf("asked %+v, want the query %s", arrived, test.query)
 			}
 		})
@@ -85,7 +85,7 @@ func TestWatchPrintsResults(t *testing.T) {
 }
 
 // Reasons and changes are printed with the result, as text and as JSON.
-func TestWatchPrintsTheStep(t *testing.T) {
+func TestWatchPrintsReasonsAndChanges(t *testing.T) {
 	const data = `"exists":true,"synced":true,"reset":true,"reasons":["write","keeper"],` +
 		`"changes":[{"path":"a.b","old":1,"new":null},{"path":"a.c","new":{}},{"path":"a.d","old":[2]}]}`
 	node := streaming(t, `data: {"revision":9,"result":7,`+data+"\n\n", `data: {"revision":9,"result":7,`+data+"\n\n")
@@ -95,16 +95,16 @@ func TestWatchPrintsTheStep(t *testing.T) {
 	runProgram(t.Context(), "", "watch", "--addr", node.url, "a", "--count", "1", "--json").check(t, exitOK, want, "")
 }
 
-// TestWatchGoesOnFromARevision tests --since against a real node.
-func TestWatchGoesOnFromARevision(t *testing.T) {
+// TestWatchResumesFromRevision tests --since against a real node.
+func TestWatchResumesFromRevision(t *testing.T) {
 	node := openLockNode(t)
 	for i := range 4 {
-		if _, err := node.Set(soon(t), tree.Path{"n"}, i); err != nil {
+		if _, err := node.Set(testContext(t), tree.Path{"n"}, i); err != nil {
 			t.Fatal(err)
 		}
 	}
 	watched := func(args ...string) result {
-		return runProgram(soon(t), "", append([]string{"watch", "n", "--addr", node.url}, args...)...)
+		return runProgram(testContext(t), "", append([]string{"watch", "n", "--addr", node.url}, args...)...)
 	}
 	watched("--since", "2", "--every", "--changes", "--count", "2").check(t, exitOK, "revision 3: 2 (n: 1 -> 2)\nrevision 4: 3 (n: 2 -> 3)\n", "")
 	watched("--since", "2", "--changes", "--count", "1").check(t, exitOK, "revision 4: 3 (n: 1 -> 3)\n", "")
@@ -112,8 +112,8 @@ func TestWatchGoesOnFromARevision(t *testing.T) {
 	watched("--since", "5", "--timeout", "100ms").check(t, exitUnavailable, "", "waiting for revision 5")
 }
 
-func TestWatchThatIsRefusedDoesNotGoOn(t *testing.T) {
-	first, second := refuseWith(t, 400, "invalid", "query: no"), streaming(t, event(1, "1"))
+func TestRejectedWatchDoesNotFailOver(t *testing.T) {
+	first, second := rejectWith(t, 400, "invalid", "query: no"), streaming(t, event(1, "1"))
 	got := runProgram(t.Context(), "", "watch", "a", "--addr", first.url+","+second.url)
 	got.check(t, exitUsage, "", "query: no")
 	if len(second.requests()) > 0 {
@@ -121,7 +121,7 @@ func TestWatchThatIsRefusedDoesNotGoOn(t *testing.T) {
 	}
 }
 
-func TestInterruptedWatchEndsWell(t *testing.T) {
+func TestInterruptedWatchExitsZero(t *testing.T) {
 	opened := make(chan struct{})
 	node := script(t, func(w http.ResponseWriter, r *http.Request) {
 		io.WriteString(w, event(1, "1"))

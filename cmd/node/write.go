@@ -87,9 +87,9 @@ func newWriteCommands() []*cobra.Command {
 // newWriteCommand returns the command for v. --if-unmodified applies whenever it is given, because
 // revision 0 is a valid condition, which no item meets.
 func newWriteCommand(v verb) *cobra.Command {
-	var flags calling
+	var flags clientFlags
 	var unmodified uint64
-	var lives life
+	var lives lifetimeFlags
 	names, usage, help := []string{"PATH"}, v.name+" PATH", v.long+"\n\n"
 	if v.value {
 		names, usage, help = append(names, "VALUE"), usage+" VALUE|-", help+valueHelp
@@ -198,14 +198,14 @@ func readInput(arg string, stdin io.Reader) ([]byte, error) {
 }
 
 // write sends a write and prints its revision.
-func (c *calling) write(cmd *cobra.Command, r request) error {
+func (c *clientFlags) write(cmd *cobra.Command, r request) error {
 	body, err := c.send(cmd, r)
 	if err != nil {
 		return err
 	}
-	answer, err := parseAnswer(body)
+	answer, err := parseResponse(body)
 	if err != nil {
 		return err
 	}
-	return c.printAnswer(cmd, body, fmt.Sprintf("revision %d", answer.Revision))
+	return c.printResponse(cmd, body, fmt.Sprintf("revision %d", answer.Revision))
 }

@@ -7,47 +7,47 @@ import (
 	"testing"
 )
 
-func TestWritesSpeakTheContract(t *testing.T) {
+func TestWriteRequests(t *testing.T) {
 	tests := []struct {
 		name  string
 		args  []string
 		stdin string
-		want  asked
+		want  recordedRequest
 	}{
 		{"set puts", []string{"set", "users.anna", `{"age": 41}`}, "",
-			asked{method: "PUT", path: "/v1/state/users/anna", body: `{"age": 41}`}},
+			recordedRequest{method: "PUT", path: "/v1/state/users/anna", body: `{"age": 41}`}},
 		{"set of the root", []string{"set", "", `{"a": 1}`}, "",
-			asked{method: "PUT", path: "/v1/state/", body: `{"a": 1}`}},
+			recordedRequest{method: "PUT", path: "/v1/state/", body: `{"a": 1}`}},
 		{"insert posts", []string{"insert", "a", "1"}, "",
-			asked{method: "POST", path: "/v1/state/a", body: "1"}},
+			recordedRequest{method: "POST", path: "/v1/state/a", body: "1"}},
 		{"update patches", []string{"update", "a", "null"}, "",
-			asked{method: "PATCH", path: "/v1/state/a", body: "null"}},
+			recordedRequest{method: "PATCH", path: "/v1/state/a", body: "null"}},
 		{"replace is a put that says so", []string{"replace", "a", "[]"}, "",
-			asked{method: "PUT", path: "/v1/state/a", query: "replace=true", body: "[]"}},
+			recordedRequest{method: "PUT", path: "/v1/state/a", query: "replace=true", body: "[]"}},
 		{"replace with a lease says both", []string{"replace", "a", "[]", "--ttl", "90s"}, "",
-			asked{method: "PUT", path: "/v1/state/a", query: "replace=true&ttl=1m30s", body: "[]"}},
+			recordedRequest{method: "PUT", path: "/v1/state/a", query: "replace=true&ttl=1m30s", body: "[]"}},
 		{"insert with a lease", []string{"insert", "a", "1", "--ttl", "500ms"}, "",
-			asked{method: "POST", path: "/v1/state/a", query: "ttl=500ms", body: "1"}},
+			recordedRequest{method: "POST", path: "/v1/state/a", query: "ttl=500ms", body: "1"}},
 		{"set with all that bounds its life", []string{"set", "a", "1", "--ttl", "1h", "--while", "b.c", "--ephemeral", "10s"}, "",
-			asked{method: "PUT", path: "/v1/state/a", query: "ephemeral=10s&ttl=1h0m0s&while=b.c", body: "1"}},
+			recordedRequest{method: "PUT", path: "/v1/state/a", query: "ephemeral=10s&ttl=1h0m0s&while=b.c", body: "1"}},
 		{"remove deletes", []string{"remove", "a"}, "",
-			asked{method: "DELETE", path: "/v1/state/a"}},
+			recordedRequest{method: "DELETE", path: "/v1/state/a"}},
 		{"a link", []string{"set", "a", `{"_": "$ref", "path": "b.c"}`}, "",
-			asked{method: "PUT", path: "/v1/state/a", body: `{"_": "$ref", "path": "b.c"}`}},
+			recordedRequest{method: "PUT", path: "/v1/state/a", body: `{"_": "$ref", "path": "b.c"}`}},
 		{"a value from standard input", []string{"set", "a", "-"}, "[1,\n2]",
-			asked{method: "PUT", path: "/v1/state/a", body: "[1,\n2]"}},
+			recordedRequest{method: "PUT", path: "/v1/state/a", body: "[1,\n2]"}},
 		{"a negative number after --", []string{"set", "--", "a", "-5"}, "",
-			asked{method: "PUT", path: "/v1/state/a", body: "-5"}},
+			recordedRequest{method: "PUT", path: "/v1/state/a", body: "-5"}},
 		{"a condition", []string{"update", "a", "1", "--if-unmodified", "17"}, "",
-			asked{method: "PATCH", path: "/v1/state/a", body: "1", ifMatch: "17"}},
+			recordedRequest{method: "PATCH", path: "/v1/state/a", body: "1", ifMatch: "17"}},
 		{"a condition on revision 0", []string{"remove", "a", "--if-unmodified", "0"}, "",
-			asked{method: "DELETE", path: "/v1/state/a", ifMatch: "0"}},
+			recordedRequest{method: "DELETE", path: "/v1/state/a", ifMatch: "0"}},
 		{"keys that need encoding", []string{"set", `"a/b"."50%"."x y".".."."c+d"`, "1"}, "",
-			asked{method: "PUT", path: "/v1/state/a%2Fb/50%25/x%20y/%2E%2E/c+d", body: "1"}},
+			recordedRequest{method: "PUT", path: "/v1/state/a%2Fb/50%25/x%20y/%2E%2E/c+d", body: "1"}},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			node := answerWith(t, http.StatusOK, `{"revision": 18}`)
+			node := respondWith(t, http.StatusOK, `{"revision": 18}`)
 			args := append([]string{"--addr", node.url}, test.args[1:]...)
 			got := runProgram(t.Context(), test.stdin, append(test.args[:1:1], args...)...)
 			got.check(t, exitOK, "revision 18\n", "")
@@ -62,12 +62,12 @@ func TestWritesSpeakTheContract(t *testing.T) {
 }
 
 func TestJSONPrintsTheWholeAnswer(t *testing.T) {
-	node := answerWith(t, http.StatusCreated, `{"revision":18}`+"\n")
+	node := respondWith(t, http.StatusCreated, `{"revision":18}`+"\n")
 	got := runProgram(t.Context(), "", "insert", "a", "1", "--json", "--addr", node.url)
 	got.check(t, exitOK, `{"revision":18}`+"\n", "")
 }
 
-func TestExitStatusTellsRefusalsApart(t *testing.T) {
+func TestWriteExitStatuses(t *testing.T) {
 	tests := []struct {
 		code   string
 		status int
@@ -78,7 +78,7 @@ func TestExitStatusTellsRefusalsApart(t *testing.T) {
 		{"exists", 409, exitExists, "use 'node update'"},
 		{"conflict", 412, exitConflict, "read it again"},
 		{"wrong_kind", 409, exitWrongKind, "needs a different type"},
-		{"given_up", 410, exitGivenUp, "safe to retry"},
+		{"given_up", 410, exitNotApplied, "safe to retry"},
 		{"invalid", 400, exitUsage, ""},
 		{"too_large", 413, exitUsage, "split the value"},
 		{"no_leader", 503, exitUnavailable, "a quorum of the voters must be up"},
@@ -91,7 +91,7 @@ func TestExitStatusTellsRefusalsApart(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.code, func(t *testing.T) {
-			node := refuseWith(t, test.status, test.code, "update a: the reason")
+			node := rejectWith(t, test.status, test.code, "update a: the reason")
 			got := runProgram(t.Context(), "", "update", "a", "1", "--addr", node.url)
 			got.check(t, test.exit, "", "node: update a: the reason")
 			if !strings.Contains(got.stderr, test.hint) {
@@ -103,7 +103,7 @@ func TestExitStatusTellsRefusalsApart(t *testing.T) {
 }
 
 func TestWriteIsSentOnce(t *testing.T) {
-	unavailable := func(t *testing.T) *scripted { return refuseWith(t, 503, "no_leader", "no leader") }
+	unavailable := func(t *testing.T) *scripted { return rejectWith(t, 503, "no_leader", "no leader") }
 	tests := []struct {
 		name  string
 		first func(t *testing.T) string // returns the first address
@@ -112,7 +112,7 @@ func TestWriteIsSentOnce(t *testing.T) {
 		second bool
 		stderr string
 	}{
-		{"and to the next address when nobody listens at the first", nobody, exitOK, true, ""},
+		{"and to the next address when nobody listens at the first", closedPortURL, exitOK, true, ""},
 		{"and to the next address when the first cannot be resolved",
 			func(*testing.T) string { return "http://nowhere.invalid:1" }, exitOK, true, ""},
 		{"and not repeated when the answer is lost",
@@ -121,10 +121,10 @@ func TestWriteIsSentOnce(t *testing.T) {
 		{"and not repeated when the node refuses it",
 			func(t *testing.T) string { return unavailable(t).url }, exitUnavailable, false, "no leader"},
 		{"and not repeated when a proxy answers for the node",
-			func(t *testing.T) string { return answerWith(t, http.StatusBadGateway, "<html>").url },
+			func(t *testing.T) string { return respondWith(t, http.StatusBadGateway, "<html>").url },
 			exitUnknown, false, "502 Bad Gateway"},
 		{"and not taken for made when the answer is no node's",
-			func(t *testing.T) string { return answerWith(t, http.StatusOK, "<html>").url }, exitUnknown, false, "cannot decode"},
+			func(t *testing.T) string { return respondWith(t, http.StatusOK, "<html>").url }, exitUnknown, false, "cannot decode"},
 		{"and not followed to another place",
 			func(t *testing.T) string {
 				return script(t, func(w http.ResponseWriter, r *http.Request) {
@@ -134,7 +134,7 @@ func TestWriteIsSentOnce(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			second := answerWith(t, http.StatusOK, `{"revision":2}`)
+			second := respondWith(t, http.StatusOK, `{"revision":2}`)
 			got := runProgram(t.Context(), "", "set", "a", "1", "--addr", test.first(t)+","+second.url)
 			stdout := ""
 			if test.exit == exitOK {
@@ -149,7 +149,7 @@ func TestWriteIsSentOnce(t *testing.T) {
 }
 
 func TestUnreachableNodesAreNamed(t *testing.T) {
-	first, second := nobody(t), nobody(t)
+	first, second := closedPortURL(t), closedPortURL(t)
 	got := runProgram(t.Context(), "", "set", "a", "1", "--addr", first+","+second)
 	got.check(t, exitUnavailable, "", "no node could be reached: "+first+": dial tcp")
 	if !strings.Contains(got.stderr, second) || !strings.Contains(got.stderr, "'node run'") {
@@ -157,7 +157,7 @@ func TestUnreachableNodesAreNamed(t *testing.T) {
 	}
 }
 
-func TestWriteThatIsCalledOffIsUnknown(t *testing.T) {
+func TestCanceledWriteHasUnknownOutcome(t *testing.T) {
 	arrived := make(chan struct{})
 	node := script(t, func(_ http.ResponseWriter, r *http.Request) {
 		close(arrived)
@@ -168,8 +168,8 @@ func TestWriteThatIsCalledOffIsUnknown(t *testing.T) {
 	runProgram(ctx, "", "set", "a", "1", "--addr", node.url).check(t, exitUnknown, "", "context canceled")
 }
 
-func TestRefusalOfANodeIsJSONWhenAskedFor(t *testing.T) {
-	node := answerWith(t, http.StatusPreconditionFailed, `{"type":"about:blank","title":"Precondition Failed","status":412,`+
+func TestErrorResponseAsJSON(t *testing.T) {
+	node := respondWith(t, http.StatusPreconditionFailed, `{"type":"about:blank","title":"Precondition Failed","status":412,`+
 		`"code":"conflict","detail":"update a: item was changed","path":"a","revision":18}`)
 	got := runProgram(t.Context(), "", "update", "a", "1", "--if-unmodified", "17", "--json", "--addr", node.url)
 	want := `{"code":"conflict","detail":"update a: item was changed","title":"Precondition Failed","path":"a","revision":18}` + "\n"
@@ -177,7 +177,7 @@ func TestRefusalOfANodeIsJSONWhenAskedFor(t *testing.T) {
 		t.Errorf("exit status %d, stdout %q, stderr %q", got.code, got.stdout, got.stderr)
 	}
 	// An error that does not come from a node stays plain text.
-	got = runProgram(t.Context(), "", "update", "a", "1", "--json", "--addr", nobody(t))
+	got = runProgram(t.Context(), "", "update", "a", "1", "--json", "--addr", closedPortURL(t))
 	got.check(t, exitUnavailable, "", "node: http://")
 }
 
@@ -192,10 +192,10 @@ func TestSlashInAPathThatIsNotFoundIsExplained(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			node := answerWith(t, 404, `{"code":"not_found","detail":"get: item not found","path":`+strconv.Quote(test.path)+`}`)
+			node := respondWith(t, 404, `{"code":"not_found","detail":"get: item not found","path":`+strconv.Quote(test.path)+`}`)
 			got := runProgram(t.Context(), "", "remove", test.path, "--addr", node.url)
 			got.check(t, exitNotFound, "", "get: item not found; "+test.hint)
-			queried := answerWith(t, 200, `{"revision":9,"result":null,"exists":false}`)
+			queried := respondWith(t, 200, `{"revision":9,"result":null,"exists":false}`)
 			got = runProgram(t.Context(), "", "query", "1", "--path", test.path, "--addr", queried.url)
 			got.check(t, exitNotFound, "", "not found; "+test.hint)
 		})

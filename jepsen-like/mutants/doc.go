@@ -68,7 +68,7 @@
 //
 //	failure                                guard                    bug  test
 //	stale VerifyLeader read                readindex.go, confirm    3b   cluster.TestLateAnswerConfirmsADeposedLeaderByVerifyLeaderButNotByRead
-//	retry after a failed fsync             latch.go, guard          20b  cluster.TestFirstFailedWriteIsTheLast
+//	retry after a failed fsync             latch.go, guard          20b  cluster.TestStorageErrorIsSticky
 //	leader with a hung disk (raft#503)     latch.go, the watchdog   21   cluster.TestLeaderWhoseDiskHangsIsReplaced
 //	InstallSnapshot livelock (raft#697)    snapshotlog.go, accept   22   cluster.TestMemberWhoseLogContradictsASnapshotCatchesUp
 //	transfer that does not end (raft#696)  transfer.go, yield       25   cluster.TestLeaderThatClosesIsNotHeldUpByItsTransfer

@@ -52,7 +52,7 @@ type Patch struct {
 	// there is none.
 	Other string
 	// Test is that of the library which fails with the bug, such as
-	// cluster.TestFirstFailedWriteIsTheLast: of a bug that takes a guard around
+	// cluster.TestStorageErrorIsSticky: of a bug that takes a guard around
 	// the engine away. Else it may be empty.
 	Test string
 	// Note says where the bug is not quite the one of the list, and why.

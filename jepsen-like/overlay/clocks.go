@@ -152,7 +152,7 @@ var between = []Edit{
 	},
 	{
 		memnet, "deadline.go",
-		"func (d *deadline) passed() bool {\n",
-		"func (d *deadline) passed() bool {\n	defer time.EnterSystem()()\n",
+		"func (d *deadline) expired() bool {\n",
+		"func (d *deadline) expired() bool {\n	defer time.EnterSystem()()\n",
 	},
 }

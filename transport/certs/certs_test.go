@@ -27,19 +27,19 @@ func open(t *testing.T) (path string, store *certs.Store) {
 }
 
 // issue issues a certificate and returns its directory.
-func issue(t *testing.T, store *certs.Store, r certs.Request) (folder string) {
+func issue(t *testing.T, store *certs.Store, r certs.Request) (dir string) {
 	t.Helper()
-	folder, err := store.Issue(r)
+	dir, err := store.Issue(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return folder
+	return dir
 }
 
 // leaf reads the certificate in a directory.
-func leaf(t *testing.T, folder string) *x509.Certificate {
+func leaf(t *testing.T, dir string) *x509.Certificate {
 	t.Helper()
-	block, _ := pem.Decode(read(t, filepath.Join(folder, certs.CertificateFile)))
+	block, _ := pem.Decode(read(t, filepath.Join(dir, certs.CertificateFile)))
 	certificate, err := x509.ParseCertificate(block.Bytes)
 	if err != nil {
 		t.Fatal(err)
@@ -63,7 +63,7 @@ func write(t *testing.T, path string, content []byte) {
 	}
 }
 
-func TestNamesAreReadAsTheyWereWritten(t *testing.T) {
+func TestNameRoundTrip(t *testing.T) {
 	_, store := open(t)
 	for _, id := range []string{"a", "A", "node-1.example", "a/b", "/", "..", "%2F", "a b", "ä", "?x=1#y", `"`, "a@b:1", strings.Repeat("x", 200)} {
 		for _, name := range []certs.Name{certs.Member(id), certs.Client(id)} {
@@ -81,7 +81,7 @@ func TestNamesAreReadAsTheyWereWritten(t *testing.T) {
 	}
 }
 
-func TestCertificateEndsWhenAskedAndNotAfterItsAuthority(t *testing.T) {
+func TestCertificateExpiryIsCappedByTheCA(t *testing.T) {
 	_, store := open(t)
 	in := time.Now().Add(time.Hour).Truncate(time.Second)
 	if end := leaf(t, issue(t, store, certs.Request{Name: certs.Member("a"), NotAfter: in})).NotAfter; !end.Equal(in) {
@@ -95,8 +95,8 @@ func TestCertificateEndsWhenAskedAndNotAfterItsAuthority(t *testing.T) {
 
 func TestStoreOverwritesNothing(t *testing.T) {
 	path, store := open(t)
-	folder := issue(t, store, certs.Request{Name: certs.Member("a")})
-	before := read(t, filepath.Join(folder, certs.KeyFile))
+	dir := issue(t, store, certs.Request{Name: certs.Member("a")})
+	before := read(t, filepath.Join(dir, certs.KeyFile))
 	again, err := certs.OpenStore(path)
 	if err != nil {
 		t.Fatal(err)
@@ -104,16 +104,16 @@ func TestStoreOverwritesNothing(t *testing.T) {
 	if _, err := again.Issue(certs.Request{Name: certs.Member("a")}); !errors.Is(err, fs.ErrExist) {
 		t.Errorf("a second certificate for the same member: %v", err)
 	}
-	if string(read(t, filepath.Join(folder, certs.KeyFile))) != string(before) {
+	if string(read(t, filepath.Join(dir, certs.KeyFile))) != string(before) {
 		t.Error("the key is another one")
 	}
 	other := issue(t, again, certs.Request{Name: certs.Member("b")})
-	if string(read(t, filepath.Join(other, certs.AuthorityFile))) != string(read(t, filepath.Join(folder, certs.AuthorityFile))) {
+	if string(read(t, filepath.Join(other, certs.AuthorityFile))) != string(read(t, filepath.Join(dir, certs.AuthorityFile))) {
 		t.Error("the store that was opened again has another authority")
 	}
 }
 
-func TestKeysAreForTheirOwnerAlone(t *testing.T) {
+func TestKeysAreReadableOnlyByTheirOwner(t *testing.T) {
 	path, store := open(t)
 	issue(t, store, certs.Request{Name: certs.Client("ops")})
 	seen := 0
@@ -133,7 +133,7 @@ func TestKeysAreForTheirOwnerAlone(t *testing.T) {
 	}
 }
 
-func TestStoreWithoutItsKeyIsRefused(t *testing.T) {
+func TestStoreWithoutItsKeyIsRejected(t *testing.T) {
 	path, _ := open(t)
 	if err := os.Remove(filepath.Join(path, "authority", "ca.key")); err != nil {
 		t.Fatal(err)
@@ -144,7 +144,7 @@ func TestStoreWithoutItsKeyIsRefused(t *testing.T) {
 }
 
 // Existing certificate holders would not trust a new CA.
-func TestStoreWhoseAuthorityIsElsewhereMakesNoOther(t *testing.T) {
+func TestStoreWithCertificatesDoesNotCreateANewCA(t *testing.T) {
 	for _, name := range []certs.Name{certs.Member("a"), certs.Client("ops")} {
 		path, store := open(t)
 		issue(t, store, certs.Request{Name: name})
@@ -186,7 +186,7 @@ func replace(t *testing.T, from, to, name string, at time.Time) {
 	}
 }
 
-func TestChangedFilesAreReadAgain(t *testing.T) {
+func TestChangedFilesAreReloaded(t *testing.T) {
 	_, store := open(t)
 	first, second := issue(t, store, certs.Request{Name: certs.Member("a")}), issue(t, store, certs.Request{Name: certs.Member("b")})
 	opened, reports := folder(t, first)
@@ -202,7 +202,7 @@ func TestChangedFilesAreReadAgain(t *testing.T) {
 	}
 }
 
-func TestFilesThatDoNotFitLeaveTheFormerOnes(t *testing.T) {
+func TestFailedReloadKeepsThePreviousCredentials(t *testing.T) {
 	_, store := open(t)
 	first, second := issue(t, store, certs.Request{Name: certs.Member("a")}), issue(t, store, certs.Request{Name: certs.Member("b")})
 	opened, reports := folder(t, first)
@@ -228,7 +228,7 @@ func TestFilesThatDoNotFitLeaveTheFormerOnes(t *testing.T) {
 	}
 }
 
-func TestFolderWithoutCertificatesIsRefused(t *testing.T) {
+func TestDirectoryWithoutCertificatesIsRejected(t *testing.T) {
 	path := t.TempDir()
 	if _, err := certs.OpenFolder(path, nil); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("an empty folder: %v", err)

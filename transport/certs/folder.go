@@ -59,14 +59,14 @@ type Folder struct {
 		sync.Mutex
 		credentials Credentials
 		// states describes the files from which the credentials were loaded.
-		states [len(files)]state
+		states [len(files)]fileState
 		// failed is set once a reload failure has been reported, until a reload succeeds.
 		failed bool
 	}
 }
 
-// state holds the file attributes that are compared to detect a change.
-type state struct {
+// fileState holds the file attributes that are compared to detect a change.
+type fileState struct {
 	size     int64
 	modified time.Time
 }
@@ -79,7 +79,7 @@ type state struct {
 // and must not call the Folder's methods.
 func OpenFolder(path string, report func(error)) (*Folder, error) {
 	f := &Folder{path: path, report: report}
-	if err := f.read(); err != nil {
+	if err := f.reload(); err != nil {
 		return nil, err
 	}
 	return f, nil
@@ -91,24 +91,24 @@ func OpenFolder(path string, report func(error)) (*Folder, error) {
 func (f *Folder) Credentials() Credentials {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if err := f.read(); err != nil && !f.mu.failed {
+	if err := f.reload(); err != nil && !f.mu.failed {
 		f.mu.failed = true
 		f.report(fmt.Errorf("cannot reload the certificate, still using the previous one: %w", err))
 	}
 	return f.mu.credentials
 }
 
-// read reloads the files if they have changed. It stats them before reading, so the next call
+// reload reloads the files if they have changed. It stats them before reading, so the next call
 // detects a concurrent write. If the files do not match, as in the middle of a rotation, the next
 // call retries.
-func (f *Folder) read() error {
-	var states [len(files)]state
+func (f *Folder) reload() error {
+	var states [len(files)]fileState
 	for i, name := range files {
 		info, err := os.Stat(filepath.Join(f.path, name))
 		if err != nil {
 			return err
 		}
-		states[i] = state{info.Size(), info.ModTime()}
+		states[i] = fileState{info.Size(), info.ModTime()}
 	}
 	if states == f.mu.states {
 		return nil

@@ -11,11 +11,11 @@ import (
 	"time"
 )
 
-// authorityFolder is the subdirectory of a Store that holds the CA.
-const authorityFolder = "authority"
+// caDir is the subdirectory of a Store that holds the CA.
+const caDir = "authority"
 
-// authorityKeyFile holds the CA's private key, which is not needed to run a node.
-const authorityKeyFile = "ca.key"
+// caKeyFile holds the CA's private key, which is not needed to run a node.
+const caKeyFile = "ca.key"
 
 // Store is a directory that holds a CA and one subdirectory for each issued
 // certificate, in the layout that [OpenFolder] reads. Subdirectories are created
@@ -31,13 +31,13 @@ type Store struct {
 // necessary. If the store has certificates but no CA, the error wraps
 // [fs.ErrNotExist], because their holders would not trust a new CA.
 func OpenStore(path string) (*Store, error) {
-	at := filepath.Join(path, authorityFolder)
+	at := filepath.Join(path, caDir)
 	_, err := os.Stat(at)
 	if errors.Is(err, fs.ErrNotExist) {
 		if hasCertificates(path) {
 			return nil, fmt.Errorf("%s: %w: restore the CA that signed the existing certificates, or use another directory to create a new CA", at, fs.ErrNotExist)
 		}
-		err = makeAuthority(at)
+		err = createCA(at)
 	}
 	if err != nil {
 		return nil, err
@@ -46,7 +46,7 @@ func OpenStore(path string) (*Store, error) {
 	if pair.Certificate, err = os.ReadFile(filepath.Join(at, AuthorityFile)); err != nil {
 		return nil, err
 	}
-	if pair.Key, err = os.ReadFile(filepath.Join(at, authorityKeyFile)); err != nil {
+	if pair.Key, err = os.ReadFile(filepath.Join(at, caKeyFile)); err != nil {
 		return nil, err
 	}
 	authority, err := ParseAuthority(pair)
@@ -62,7 +62,7 @@ func hasCertificates(path string) bool {
 	return len(found) > 0
 }
 
-func makeAuthority(at string) error {
+func createCA(at string) error {
 	authority, err := NewAuthority()
 	if err != nil {
 		return err
@@ -71,7 +71,7 @@ func makeAuthority(at string) error {
 	if err != nil {
 		return err
 	}
-	return makeFolder(at, map[string][]byte{AuthorityFile: pair.Certificate, authorityKeyFile: pair.Key})
+	return createDir(at, map[string][]byte{AuthorityFile: pair.Certificate, caKeyFile: pair.Key})
 }
 
 // Ends returns the expiry time of the CA. No certificate that it issues is valid
@@ -81,40 +81,40 @@ func (s *Store) Ends() time.Time { return s.authority.certificate.NotAfter }
 // Issue issues a certificate, writes it to a new subdirectory such as member-a or
 // client-backup, and returns that directory's path. If the directory exists, it is
 // left unchanged and the error wraps [fs.ErrExist].
-func (s *Store) Issue(r Request) (folder string, err error) {
-	folder = filepath.Join(s.path, string(r.Name.Role)+"-"+url.PathEscape(r.Name.ID))
-	if _, err := os.Lstat(folder); err == nil {
-		return folder, fmt.Errorf("%s: %w", folder, fs.ErrExist)
+func (s *Store) Issue(r Request) (dir string, err error) {
+	dir = filepath.Join(s.path, string(r.Name.Role)+"-"+url.PathEscape(r.Name.ID))
+	if _, err := os.Lstat(dir); err == nil {
+		return dir, fmt.Errorf("%s: %w", dir, fs.ErrExist)
 	}
 	own, err := s.authority.Issue(r)
 	if err != nil {
-		return folder, err
+		return dir, err
 	}
-	return folder, makeFolder(folder, map[string][]byte{
+	return dir, createDir(dir, map[string][]byte{
 		CertificateFile: own.Certificate, KeyFile: own.Key, AuthorityFile: s.trusted,
 	})
 }
 
-// makeFolder atomically creates a directory with the given files, accessible only to their owner.
+// createDir atomically creates a directory with the given files, accessible only to their owner.
 // It writes a temporary directory and renames it.
-func makeFolder(at string, contents map[string][]byte) error {
+func createDir(at string, contents map[string][]byte) error {
 	if err := os.MkdirAll(filepath.Dir(at), 0o700); err != nil {
 		return err
 	}
-	unfinished, err := os.MkdirTemp(filepath.Dir(at), ".unfinished-*") // with mode 0700
+	tmp, err := os.MkdirTemp(filepath.Dir(at), ".unfinished-*") // with mode 0700
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(unfinished) // no-op after the rename
+	defer os.RemoveAll(tmp) // no-op after the rename
 	for name, content := range contents {
-		if err := writeSynced(filepath.Join(unfinished, name), content); err != nil {
+		if err := writeSynced(filepath.Join(tmp, name), content); err != nil {
 			return err
 		}
 	}
-	if err := syncDirectory(unfinished); err != nil {
+	if err := syncDirectory(tmp); err != nil {
 		return err
 	}
-	if err := os.Rename(unfinished, at); err != nil {
+	if err := os.Rename(tmp, at); err != nil {
 		return err
 	}
 	return syncDirectory(filepath.Dir(at))

@@ -26,7 +26,7 @@ type conn struct {
 	// closed is set by Close or when the host crashes.
 	closed bool
 
-	readBy, writeBy deadline
+	readDeadline, writeDeadline deadline
 }
 
 // connect creates the two ends of a connection.
@@ -52,9 +52,9 @@ func (c *conn) Read(p []byte) (int, error) {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
 	for {
-		switch err := c.state(&c.readBy); {
+		switch err := c.state(&c.readDeadline); {
 		case err != nil:
-			return 0, c.failure("read", err)
+			return 0, c.opError("read", err)
 		case len(p) == 0:
 			return 0, nil
 		case c.in.inbox.Len() > 0:
@@ -62,7 +62,7 @@ func (c *conn) Read(p []byte) (int, error) {
 		case c.in.end == io.EOF:
 			return 0, io.EOF
 		case c.in.end != nil:
-			return 0, c.failure("read", c.in.end)
+			return 0, c.opError("read", c.in.end)
 		}
 		c.wake.Wait()
 	}
@@ -76,13 +76,13 @@ func (c *conn) Write(p []byte) (int, error) {
 	written := 0
 	for {
 		room := BufferBytes - c.out.held
-		switch err := c.state(&c.writeBy); {
+		switch err := c.state(&c.writeDeadline); {
 		case err != nil:
-			return written, c.failure("write", err)
+			return written, c.opError("write", err)
 		case c.in.end == io.EOF:
-			return written, c.failure("write", syscall.EPIPE)
+			return written, c.opError("write", syscall.EPIPE)
 		case c.in.end != nil:
-			return written, c.failure("write", c.in.end)
+			return written, c.opError("write", c.in.end)
 		case written == len(p):
 			return written, nil
 		case room == 0:
@@ -101,13 +101,13 @@ func (c *conn) state(d *deadline) error {
 	switch {
 	case c.closed:
 		return net.ErrClosed
-	case d.passed():
+	case d.expired():
 		return os.ErrDeadlineExceeded
 	}
 	return nil
 }
 
-func (c *conn) failure(op string, err error) error {
+func (c *conn) opError(op string, err error) error {
 	return &net.OpError{Op: op, Net: "mem", Source: c.local, Addr: c.remote, Err: err}
 }
 
@@ -116,7 +116,7 @@ func (c *conn) Close() error {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
 	if c.closed {
-		return c.failure("close", net.ErrClosed)
+		return c.opError("close", net.ErrClosed)
 	}
 	c.shut(io.EOF)
 	return nil
@@ -130,8 +130,8 @@ func (c *conn) shut(end error) {
 	}
 	c.closed = true
 	c.net.mu.conns = remove(c.net.mu.conns, c)
-	c.readBy.stop()
-	c.writeBy.stop()
+	c.readDeadline.stop()
+	c.writeDeadline.stop()
 	c.in.held -= c.in.inbox.Len()
 	c.in.inbox = bytes.Buffer{}
 	if c.out.end == nil {
@@ -149,20 +149,20 @@ func (c *conn) RemoteAddr() net.Addr { return c.remote }
 
 // SetDeadline sets both deadlines; the zero time means none.
 func (c *conn) SetDeadline(t time.Time) error {
-	return c.setDeadlines(t, &c.readBy, &c.writeBy)
+	return c.setDeadlines(t, &c.readDeadline, &c.writeDeadline)
 }
 
 // SetReadDeadline sets the deadline for future and pending reads.
-func (c *conn) SetReadDeadline(t time.Time) error { return c.setDeadlines(t, &c.readBy) }
+func (c *conn) SetReadDeadline(t time.Time) error { return c.setDeadlines(t, &c.readDeadline) }
 
 // SetWriteDeadline sets the deadline for future and pending writes.
-func (c *conn) SetWriteDeadline(t time.Time) error { return c.setDeadlines(t, &c.writeBy) }
+func (c *conn) SetWriteDeadline(t time.Time) error { return c.setDeadlines(t, &c.writeDeadline) }
 
 func (c *conn) setDeadlines(t time.Time, deadlines ...*deadline) error {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
 	if c.closed {
-		return c.failure("set", net.ErrClosed)
+		return c.opError("set", net.ErrClosed)
 	}
 	for _, d := range deadlines {
 		d.set(t, c.wakeUp)

@@ -143,7 +143,7 @@ func TestClosedEnd(t *testing.T) {
 	})
 }
 
-func TestWriterThatWaitsLearnsOfTheEnd(t *testing.T) {
+func TestBlockedWriterSeesThePeerClose(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *Network, a, b net.Conn) {
 		done := make(chan error, 1)
 		go func() { _, err := a.Write(make([]byte, 2*BufferBytes)); done <- err }()
@@ -265,7 +265,7 @@ func TestClosedListener(t *testing.T) {
 	})
 }
 
-func TestAcceptThatWaitsEndsWithTheListener(t *testing.T) {
+func TestCloseUnblocksAccept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := listen(t, New(), "b", "b:1")
 		done := make(chan error, 1)
@@ -282,7 +282,7 @@ func TestDialWaitsForAFullQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New()
 		l := listen(t, n, "b", "b:1")
-		for range maxQueue {
+		for range maxBacklog {
 			if _, err := n.Host("a").Dial(t.Context(), "b:1"); err != nil {
 				t.Fatal(err)
 			}

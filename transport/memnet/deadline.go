@@ -25,8 +25,8 @@ func (d *deadline) set(at time.Time, wake func()) {
 	}
 }
 
-// passed reports whether the deadline has expired.
-func (d *deadline) passed() bool {
+// expired reports whether the deadline has expired.
+func (d *deadline) expired() bool {
 	return !d.at.IsZero() && !time.Now().Before(d.at)
 }
 

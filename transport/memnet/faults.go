@@ -61,7 +61,7 @@ func (n *Network) setPaused(host string, paused bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.mu.paused[host] = paused
-	n.settle()
+	n.deliverAll()
 }
 
 // HealAll undoes every Cut, Hold and Pause. It does not change latencies.
@@ -73,7 +73,7 @@ func (n *Network) HealAll() {
 	for _, f := range n.mu.routes {
 		f.held = false
 	}
-	n.settle()
+	n.deliverAll()
 }
 
 // Partition heals all cuts and then cuts both directions between every two hosts in
@@ -90,7 +90,7 @@ func (n *Network) Partition(groups ...[]string) {
 			}
 		}
 	}
-	n.settle()
+	n.deliverAll()
 }
 
 // Isolate cuts both directions between host and every other existing host. Other
@@ -114,7 +114,7 @@ func (n *Network) Reset(a, b string) {
 	there, back := route{a, b}, route{b, a}
 	for _, c := range n.mu.conns {
 		if c.in.route == there || c.in.route == back {
-			c.in.lose()
+			c.in.dropInFlight()
 			c.in.arrive(segment{end: syscall.ECONNRESET})
 		}
 	}
@@ -138,12 +138,12 @@ func (n *Network) Crash(host string) {
 	}
 	for _, c := range slices.Clone(n.mu.conns) {
 		if c.out.route.from == host {
-			c.out.lose()
+			c.out.dropInFlight()
 			c.shut(syscall.ECONNRESET)
 		}
 	}
 	delete(n.mu.paused, host)
-	n.settle()
+	n.deliverAll()
 }
 
 // change modifies the faults of one route and delivers any data that is no longer blocked.
@@ -151,7 +151,7 @@ func (n *Network) change(from, to string, alter func(*faults)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	alter(n.faultsOf(route{from, to}))
-	n.settle()
+	n.deliverAll()
 }
 
 // healCuts undoes every Cut. The caller must hold n.mu, and then deliver the unblocked data.
@@ -161,8 +161,8 @@ func (n *Network) healCuts() {
 	}
 }
 
-// settle delivers the data that is no longer blocked, and wakes pending dials.
-func (n *Network) settle() {
+// deliverAll delivers the data that is no longer blocked, and wakes pending dials.
+func (n *Network) deliverAll() {
 	for _, c := range n.mu.conns {
 		c.in.deliver()
 		c.out.deliver()

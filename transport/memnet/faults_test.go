@@ -24,7 +24,7 @@ func arrived(c net.Conn) string {
 	return string(got[:n])
 }
 
-func TestKeptBytesArriveInOrderWhenTheFaultEnds(t *testing.T) {
+func TestHeldDataArrivesInOrderAfterTheFault(t *testing.T) {
 	tests := []struct {
 		name       string
 		start, end func(n *Network)
@@ -83,7 +83,7 @@ func TestHealDoesNotRelease(t *testing.T) {
 	})
 }
 
-func TestCutHidesTheEnd(t *testing.T) {
+func TestCutHidesTheClose(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *Network, a, b net.Conn) {
 		n.Cut("a", "b")
 		a.Close()
@@ -99,7 +99,7 @@ func TestCutHidesTheEnd(t *testing.T) {
 }
 
 // The closed end drops the data, and the cut keeps its close from reaching the writer.
-func TestWriterThatCannotLearnOfTheEndGoesOn(t *testing.T) {
+func TestWriterContinuesWhileACutHidesTheClose(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *Network, a, b net.Conn) {
 		const size = 4 * BufferBytes
 		done := make(chan error, 1)
@@ -196,7 +196,7 @@ func TestDelayIsPerDirectionAndKeepsOrder(t *testing.T) {
 	})
 }
 
-func TestLatencyIsAskedForEachWrite(t *testing.T) {
+func TestLatencyIsComputedPerWrite(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *Network, a, b net.Conn) {
 		start := time.Now()
 		n.Latency("a", "b", func(size int) time.Duration { return time.Duration(size) * time.Second })
@@ -215,7 +215,7 @@ func TestLatencyIsAskedForEachWrite(t *testing.T) {
 	})
 }
 
-func TestDelayGoesOnDuringACut(t *testing.T) {
+func TestDelayElapsesDuringACut(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *Network, a, b net.Conn) {
 		start := time.Now()
 		n.Delay("a", "b", 10*time.Second)
@@ -332,7 +332,7 @@ func TestCrashEndsAPause(t *testing.T) {
 	})
 }
 
-func TestCrashEndsADial(t *testing.T) {
+func TestCrashFailsADial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New()
 		n.Cut("a", "b")
@@ -346,7 +346,7 @@ func TestCrashEndsADial(t *testing.T) {
 	})
 }
 
-func TestPartitionReplacesTheFormerOne(t *testing.T) {
+func TestPartitionReplacesThePreviousOne(t *testing.T) {
 	hosts := []string{"a", "b", "c", "d", "e"}
 	tests := []struct {
 		name   string

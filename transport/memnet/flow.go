@@ -18,9 +18,9 @@ type flow struct {
 	route    route
 	from, to *conn
 
-	// sent holds the segments in flight, in order. The first arrives once it is due and the route
+	// inFlight holds the segments in flight, in order. The first arrives once it is due and the route
 	// is not blocked.
-	sent []segment
+	inFlight []segment
 
 	// inbox holds the data that has arrived but has not been read.
 	inbox bytes.Buffer
@@ -31,8 +31,8 @@ type flow struct {
 	// held is the number of bytes in flight or unread.
 	held int
 
-	// waiting is set while a timer is pending for the first segment.
-	waiting bool
+	// timerPending is set while a timer is pending for the first segment.
+	timerPending bool
 }
 
 // segment is a unit of delivery: the data of one write, or the writer's close or reset.
@@ -49,7 +49,7 @@ func (f *flow) send(s segment) {
 		s.due = time.Now().Add(d)
 	}
 	f.held += len(s.data)
-	f.sent = append(f.sent, s)
+	f.inFlight = append(f.inFlight, s)
 	f.deliver()
 }
 
@@ -58,13 +58,13 @@ func (f *flow) deliver() {
 	if f.net.blocked(f.route) {
 		return
 	}
-	for len(f.sent) > 0 {
-		first := f.sent[0]
+	for len(f.inFlight) > 0 {
+		first := f.inFlight[0]
 		if wait := f.wait(first); wait > 0 {
-			f.comeBack(wait)
+			f.scheduleDelivery(wait)
 			return
 		}
-		f.sent = f.sent[1:]
+		f.inFlight = f.inFlight[1:]
 		f.arrive(first)
 	}
 }
@@ -77,16 +77,16 @@ func (f *flow) wait(s segment) time.Duration {
 	return time.Until(s.due)
 }
 
-// comeBack schedules another delivery. One timer is enough, because segments arrive in order.
-func (f *flow) comeBack(wait time.Duration) {
-	if f.waiting {
+// scheduleDelivery schedules another delivery. One timer is enough, because segments arrive in order.
+func (f *flow) scheduleDelivery(wait time.Duration) {
+	if f.timerPending {
 		return
 	}
-	f.waiting = true
+	f.timerPending = true
 	time.AfterFunc(wait, func() {
 		f.net.mu.Lock()
 		defer f.net.mu.Unlock()
-		f.waiting = false
+		f.timerPending = false
 		f.deliver()
 	})
 }
@@ -113,10 +113,10 @@ func (f *flow) read(p []byte) int {
 	return n
 }
 
-// lose drops all segments in flight, including a close. Data that has arrived stays readable.
-func (f *flow) lose() {
-	for _, s := range f.sent {
+// dropInFlight drops all segments in flight, including a close. Data that has arrived stays readable.
+func (f *flow) dropInFlight() {
+	for _, s := range f.inFlight {
 		f.held -= len(s.data)
 	}
-	f.sent = nil
+	f.inFlight = nil
 }

@@ -91,11 +91,11 @@ func (h *Host) dial(ctx context.Context, to string) (*conn, error) {
 		case h.net.blocked(there) || h.net.blocked(back):
 			h.net.changed.Wait()
 		case !arrived:
-			h.net.travel(ctx, h.net.delay(there, 0)+h.net.delay(back, 0))
+			h.net.sleepRoundTrip(ctx, h.net.delay(there, 0)+h.net.delay(back, 0))
 			arrived = true
 		case l == nil:
 			return nil, syscall.ECONNREFUSED
-		case len(l.queue) == maxQueue:
+		case len(l.queue) == maxBacklog:
 			h.net.changed.Wait()
 		default:
 			return l.connect(h), nil
@@ -103,8 +103,8 @@ func (h *Host) dial(ctx context.Context, to string) (*conn, error) {
 	}
 }
 
-// travel releases n.mu and sleeps for the round-trip time d, or until ctx is done.
-func (n *Network) travel(ctx context.Context, d time.Duration) {
+// sleepRoundTrip releases n.mu and sleeps for the round-trip time d, or until ctx is done.
+func (n *Network) sleepRoundTrip(ctx context.Context, d time.Duration) {
 	if d <= 0 {
 		return
 	}

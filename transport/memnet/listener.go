@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// maxQueue is the listen backlog. Dials block while this many connections await Accept.
-const maxQueue = 128
+// maxBacklog is the listen backlog. Dials block while this many connections await Accept.
+const maxBacklog = 128
 
 // listener implements net.Listener. Its fields are guarded by Network.mu.
 type listener struct {
@@ -16,7 +16,7 @@ type listener struct {
 	host string
 	addr address
 
-	// queue holds the connections that await Accept, at most maxQueue.
+	// queue holds the connections that await Accept, at most maxBacklog.
 	queue []*conn
 
 	// wake is signalled when the queue grows or the listener closes.

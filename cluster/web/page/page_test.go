@@ -93,7 +93,7 @@ func TestOnlyThePageIsServedByIt(t *testing.T) {
 	}
 }
 
-func TestThePageAsksNoOtherHost(t *testing.T) {
+func TestPageContactsNoOtherHost(t *testing.T) {
 	host := regexp.MustCompile(`(https?:)?//[a-zA-Z0-9]\S*`)
 	for path, text := range sources(t) {
 		for _, found := range host.FindAllString(text, -1) {
@@ -137,7 +137,7 @@ func TestEveryModuleIsThere(t *testing.T) {
 	}
 }
 
-func TestThePageIsToldWhatItMayOffer(t *testing.T) {
+func TestPageReceivesItsConfig(t *testing.T) {
 	for want, cfg := range map[string]page.Config{
 		`{"edit":false,"nodes":[],"faults":false}`:                      {},
 		`{"edit":true,"nodes":[{"name":"a","url":"a/"}],"faults":true}`: {Edit: true, Faults: true, Nodes: []page.Node{{Name: "a", URL: "a/"}}},

@@ -43,9 +43,9 @@ func OpenFile(path string, report func(error)) (*File, error) {
 
 // Authorize reloads the file if it has changed, then calls [Policy.Authorize].
 // Every call checks the file with [os.Stat].
-func (f *File) Authorize(r *http.Request) (web.Rights, error) { return f.present().Authorize(r) }
+func (f *File) Authorize(r *http.Request) (web.Rights, error) { return f.current().Authorize(r) }
 
-func (f *File) present() *Policy {
+func (f *File) current() *Policy {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err := f.read(); err != nil && !f.mu.failed {

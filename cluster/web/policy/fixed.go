@@ -13,8 +13,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// everything grants all permissions.
-func everything(web.Right, tree.Path) bool { return true }
+// allowAll grants all permissions.
+func allowAll(web.Right, tree.Path) bool { return true }
 
 // Certificates grants full access to any request with a verified, unexpired gstate
 // client certificate. For other requests it returns an error that wraps
@@ -25,7 +25,7 @@ func Certificates(r *http.Request) (web.Rights, error) {
 	if len(Clients(r)) == 0 {
 		return nil, fmt.Errorf("%w: a client certificate is required", web.ErrUnauthenticated)
 	}
-	return everything, nil
+	return allowAll, nil
 }
 
 // Local grants full access to any request whose Host header is "localhost" or an IP
@@ -44,7 +44,7 @@ func Local(r *http.Request) (web.Rights, error) {
 		return nil, fmt.Errorf("%w: unauthenticated access is allowed only through localhost or an IP address, not host %.60q",
 			web.ErrUnauthenticated, host)
 	}
-	return everything, nil
+	return allowAll, nil
 }
 
 // NewToken returns a new bearer token: 256 random bits in base64url, after the

@@ -215,8 +215,8 @@ func TestClientsAreKnownByTheirCertificates(t *testing.T) {
 	}
 }
 
-// TestPageThatHasGivenItsNameThisAddressIsRefused simulates DNS rebinding.
-func TestPageThatHasGivenItsNameThisAddressIsRefused(t *testing.T) {
+// TestDNSRebindingIsRejected simulates DNS rebinding.
+func TestDNSRebindingIsRejected(t *testing.T) {
 	for host, allowed := range map[string]bool{
 		"127.0.0.1:8001": true, "[::1]:8001": true, "127.0.0.1": true, "[::1]": true, "localhost:8001": true, "LOCALHOST": true,
 		"evil.example:8001": false, "localhost.evil.example": false, "127.0.0.1.evil.example:80": false, "": false,

@@ -1,0 +1,156 @@
+package cluster_test
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"example.com/gstate/cluster"
+)
+
+// fillable simulates full disks on the members that fills selects, while the flag is set.
+func fillable(fills func(id string) bool) (tune func(*cluster.Config), full *atomic.Bool) {
+	full = new(atomic.Bool)
+	return func(cfg *cluster.Config) {
+		cfg.MeasureDiskBy(func() uint64 {
+			if full.Load() && fills(cfg.ID) {
+				return cluster.DefaultDiskFull - 1
+			}
+			return 1 << 40
+		})
+	}, full
+}
+
+func TestLeaderWithFullDiskStepsDownUntilSpaceIsFreed(t *testing.T) {
+	tune, full := fillable(func(id string) bool { return id == "a" })
+	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
+		v.leadBy("a")
+		v.set("a", 1)
+		a := v.nodes["a"]
+		before := a.Tree().Revision()
+		full.Store(true)
+		time.Sleep(2 * time.Second)
+		v.set("b", 2)
+		time.Sleep(time.Minute)
+		status := a.Status()
+		if status.Role != cluster.RoleFollower || status.Ready || status.Revision != before {
+			t.Errorf("with a full disk after revision %d: %+v", before, status)
+		}
+		mustSay(t, status.NotReady, diskFaults["a disk that fills up"])
+		if _, err := a.Set(within(t, time.Second), path("n"), 3); !errors.Is(err, cluster.ErrBusy) {
+			t.Errorf("a write there: %v, want ErrBusy", err)
+		}
+		full.Store(false)
+		time.Sleep(2 * time.Second)
+		v.set("a", 4)
+		v.converged()
+	})
+}
+
+// Whether there is a leader in the meantime depends on which member detects its full disk first.
+func TestClusterWithFullDisksResumesWhenSpaceIsFreed(t *testing.T) {
+	for _, size := range []int{1, 3} {
+		tune, full := fillable(func(string) bool { return true })
+		inVirtualTime(t, size, tune, func(t *testing.T, v *virtual) {
+			v.set(v.leader(), 1)
+			full.Store(true)
+			time.Sleep(time.Minute)
+			for id, node := range v.nodes {
+				if _, err := node.Set(within(t, time.Second), path("n"), 0); !errors.Is(err, cluster.ErrBusy) {
+					t.Errorf("a write on %s of %d: %v, want ErrBusy", id, size, err)
+				}
+			}
+			full.Store(false)
+			time.Sleep(5 * time.Second)
+			v.set("a", 2)
+			v.converged()
+		})
+	}
+}
+
+func TestFullLeaderHandsOverToNoMemberThatIsFull(t *testing.T) {
+	tune, full := fillable(func(id string) bool { return id == "a" || id == "b" })
+	inVirtualTime(t, 5, tune, func(t *testing.T, v *virtual) {
+		v.leadBy("a")
+		for _, slower := range []string{"c", "d", "e"} {
+			v.net.Delay(slower, "a", 5*time.Millisecond)
+		}
+		time.Sleep(time.Minute)
+		full.Store(true)
+		time.Sleep(2 * time.Second)
+		if _, err := v.nodes["c"].Set(within(t, 10*time.Second), path("n"), 1); err != nil {
+			t.Error(err)
+		}
+		if leader, _ := v.nodes["c"].Leader(); leader == "a" || leader == "b" {
+			t.Errorf("%s leads with a full disk", leader)
+		}
+	})
+}
+
+func TestFullVoterIsNoPartOfAMajorityAndIsReplaced(t *testing.T) {
+	tune, full := fillable(func(id string) bool { return id == "c" })
+	inVirtualTime(t, 3, func(cfg *cluster.Config) { tune(cfg); withToken(cfg); cfg.ReplaceAfter = 15 * time.Second }, func(t *testing.T, v *virtual) {
+		v.leadBy("a")
+		v.joined("d")
+		full.Store(true)
+		time.Sleep(2 * time.Second)
+		if err := v.nodes["a"].RemoveMember(within(t, 5*time.Second), "b"); !errors.Is(err, cluster.ErrMajority) {
+			t.Errorf("without b: %v, want ErrMajority", err)
+		}
+		time.Sleep(time.Minute)
+		full.Store(false)
+		v.awaitMembers("a* b* c d*")
+	})
+}
+
+func TestDeletedDataDirsStopWritesButAllowABackup(t *testing.T) {
+	folders, dir := onDisk(t)
+	inVirtualTime(t, 3, folders, func(t *testing.T, v *virtual) {
+		v.set("a", 1)
+		if err := os.RemoveAll(dir("")); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * time.Second)
+		for id, node := range v.nodes {
+			if _, err := node.Set(within(t, time.Second), path("n"), 2); !errors.Is(err, cluster.ErrBusy) {
+				t.Errorf("a write on %s: %v, want ErrBusy", id, err)
+			}
+			mustSay(t, node.Status().NotReady, diskFaults["a log that is removed while it is open"])
+			if backup, err := node.Backup(t.Context(), io.Discard); err != nil || backup.Tree.Revision() != 1 {
+				t.Errorf("a backup of %s has revision %d, error %v", id, backup.Tree.Revision(), err)
+			}
+		}
+	})
+}
+
+func TestSnapshotLeavesDiskSpaceForTheLog(t *testing.T) {
+	folders, dir := onDisk(t)
+	var free atomic.Uint64
+	free.Store(cluster.DefaultDiskFull + 1<<20)
+	tune := func(cfg *cluster.Config) {
+		folders(cfg)
+		cfg.SnapshotAge = 10 * time.Second
+		cfg.MeasureDiskBy(free.Load)
+	}
+	inVirtualTime(t, 1, tune, func(t *testing.T, v *virtual) {
+		for _, key := range []string{"x", "y", "z"} {
+			if _, err := v.nodes["a"].Set(within(t, time.Minute), path(key), strings.Repeat(key, 1<<20)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(12500 * time.Millisecond)
+		if left, _ := filepath.Glob(filepath.Join(dir("a"), "snapshots", "*")); len(left) > 0 {
+			t.Errorf("with room for a third of one there are %q", left)
+		}
+		v.set("a", 1)
+		free.Store(1 << 40)
+		if time.Sleep(2 * time.Second); v.nodes["a"].Status().SnapshotIndex == 0 {
+			t.Error("with room none is taken")
+		}
+	})
+}

@@ -1,0 +1,151 @@
+package cluster
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+)
+
+// While a member is down, Raft logs every failed RPC to it, several times a second. A repeated line
+// is suppressed with exponential backoff, starting at one minute, so that it appears four times in
+// the first hour. The backoff resets when the line has not occurred for a minute.
+const (
+	repeatedAfter    = time.Minute
+	repeatedAfterMax = time.Hour
+	repeatedGrowth   = 4
+)
+
+// routineRaftMessages lists the Raft warnings and errors that accompany any election or member outage. The
+// node logs the underlying events itself: unreachable members in contacts, and leader changes and
+// the lack of a leader in leadership.
+var routineRaftMessages = map[string]bool{
+	"heartbeat timeout reached, starting election":               true,
+	"Election timeout reached, restarting election":              true,
+	"new leader elected, stepping down":                          true,
+	"peer has newer term, stopping replication":                  true,
+	"failed to contact":                                          true,
+	"failed to contact quorum of nodes, stepping down":           true,
+	"failed to make requestVote RPC":                             true,
+	"failed to heartbeat to":                                     true,
+	"failed to appendEntries to":                                 true,
+	"appendEntries rejected, sending older logs":                 true,
+	"failed to get previous log":                                 true,
+	"previous log term mis-match":                                true,
+	"clearing log suffix":                                        true,
+	"rejecting vote request since we have a leader":              true,
+	"rejecting vote request since our last term is greater":      true,
+	"rejecting vote request since our last index is greater":     true,
+	"rejecting pre-vote request since we have a leader":          true,
+	"rejecting pre-vote request since our last term is greater":  true,
+	"rejecting pre-vote request since our last index is greater": true,
+}
+
+// raftLogger is the logger given to Raft. It passes warnings and errors through, and demotes info
+// lines and routine or repeated lines to debug level. After quiet it demotes everything, because
+// Raft logs errors about closed resources while it shuts down.
+type raftLogger struct {
+	hclog.Logger
+	seen *seenLines
+}
+
+// seenLines is the suppression state that a logger shares with the loggers derived from it.
+type seenLines struct {
+	mu struct {
+		sync.Mutex
+		quiet bool
+		lines map[string]*seenLine
+	}
+}
+
+// seenLine records when a line last occurred, when it was last logged, and for how long after that
+// it is suppressed.
+type seenLine struct {
+	lastSeen, lastLogged time.Time
+	backoff              time.Duration
+}
+
+// suppress records an occurrence of the line, and reports whether to suppress it.
+func (l *seenLine) suppress(now time.Time) bool {
+	fresh := now.Sub(l.lastSeen) >= repeatedAfter
+	l.lastSeen = now
+	switch {
+	case fresh:
+		l.backoff = repeatedAfter
+	case now.Sub(l.lastLogged) < l.backoff:
+		return true
+	default:
+		l.backoff = min(l.backoff*repeatedGrowth, repeatedAfterMax)
+	}
+	l.lastLogged = now
+	return false
+}
+
+// seenLinesMax limits the number of tracked lines, which is one per Raft message and member. At the
+// limit the state is reset, so lines may repeat early.
+const seenLinesMax = 1024
+
+func newRaftLogger(logger hclog.Logger) *raftLogger {
+	return &raftLogger{Logger: logger, seen: &seenLines{}}
+}
+
+// quiet demotes all further lines to debug level.
+func (l *raftLogger) quiet() {
+	l.seen.mu.Lock()
+	defer l.seen.mu.Unlock()
+	l.seen.mu.quiet = true
+}
+
+// Info implements hclog.Logger.
+func (l *raftLogger) Info(message string, args ...any) { l.Log(hclog.Info, message, args...) }
+
+// Warn implements hclog.Logger.
+func (l *raftLogger) Warn(message string, args ...any) { l.Log(hclog.Warn, message, args...) }
+
+// Error implements hclog.Logger.
+func (l *raftLogger) Error(message string, args ...any) { l.Log(hclog.Error, message, args...) }
+
+// Log implements hclog.Logger.
+func (l *raftLogger) Log(level hclog.Level, message string, args ...any) {
+	if level == hclog.Info || level > hclog.Info && (routineRaftMessages[message] || l.seen.repeated(logLineKey(level, message, args))) {
+		level = hclog.Debug
+	}
+	l.Logger.Log(level, message, args...)
+}
+
+// logLineKey returns a line's deduplication key: its level, message and first value, where Raft puts the
+// peer. Later values, such as the term, vary between repeats.
+func logLineKey(level hclog.Level, message string, args []any) string {
+	about := any("")
+	if len(args) > 1 {
+		about = args[1]
+	}
+	return fmt.Sprint(level, message, about)
+}
+
+// repeated reports whether to suppress a line, because it was logged recently or quiet is set.
+func (s *seenLines) repeated(line string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.mu.quiet {
+		return true
+	}
+	if s.mu.lines == nil || len(s.mu.lines) >= seenLinesMax {
+		s.mu.lines = make(map[string]*seenLine)
+	}
+	if s.mu.lines[line] == nil {
+		s.mu.lines[line] = new(seenLine)
+	}
+	return s.mu.lines[line].suppress(time.Now())
+}
+
+// Named implements hclog.Logger.
+func (l *raftLogger) Named(name string) hclog.Logger {
+	return &raftLogger{Logger: l.Logger.Named(name), seen: l.seen}
+}
+
+// With implements hclog.Logger.
+func (l *raftLogger) With(args ...any) hclog.Logger {
+	return &raftLogger{Logger: l.Logger.With(args...), seen: l.seen}
+}

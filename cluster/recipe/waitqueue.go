@@ -1,0 +1,146 @@
+package recipe
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/tree"
+)
+
+// waitQueue is a FIFO wait queue. Each waiter owns one leased entry, and entries are ordered by creation
+// revision. Advancing needs no write: a waiter watches for the deletion of earlier entries. Keys are
+// unique, so a deleted entry never reappears.
+type waitQueue struct {
+	node Node
+	path tree.Path
+	ttl  time.Duration
+	// operation names the operation in errors.
+	operation string
+	// cleanup is appended to each write that adds an entry, so that the cluster deletes the recipe's
+	// items along with the last entry.
+	cleanup []cluster.Op
+}
+
+// queueEntry is one entry of a wait queue.
+type queueEntry struct {
+	key     string
+	created uint64
+	value   tree.Value
+}
+
+// admitFunc decides whether a waiter must keep waiting, given the entries ahead of it, oldest first. If so, it
+// also returns the query to watch.
+type admitFunc func(before []queueEntry) (watch tree.Query, wait bool)
+
+func newWaitQueue(node Node, path tree.Path, ttl time.Duration, what string) (waitQueue, error) {
+	ttl, err := validateLeased(node, path, ttl)
+	l := waitQueue{node: node, path: slices.Clone(path), ttl: ttl, operation: what, cleanup: deleteWhenEmpty(path)}
+	return l, wrap("new "+what, path, err)
+}
+
+// wrap prefixes err with the operation and the path. It returns nil if err is nil.
+func wrap(what string, path tree.Path, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s %v: %w", what, path, err)
+}
+
+// enter joins the queue and blocks until turn admits the caller. The operations in more are applied
+// atomically with the join. If the lease is lost while waiting, enter rejoins at the back.
+func (l waitQueue) enter(ctx context.Context, value any, turn admitFunc, more ...cluster.Op) (*Held, error) {
+	more = slices.Concat(more, l.cleanup)
+	for {
+		joined, err := acquireLease(ctx, l.node, l.path.Child(rand.Text()), value, l.ttl, more...)
+		if shouldRetry(ctx, l.ttl, &err) {
+			continue
+		}
+		if err != nil {
+			return nil, wrap(l.operation, l.path, err)
+		}
+		joined.startRefresh()
+		held := &Held{joined}
+		if err = l.await(ctx, held, turn); err == nil {
+			return held, nil
+		}
+		joined.abandon()
+		if !errors.Is(err, ErrLost) {
+			return nil, wrap(l.operation, l.path, err)
+		}
+	}
+}
+
+// await blocks until turn admits the entry. It fails if ctx is done or the lease is lost.
+func (l waitQueue) await(ctx context.Context, held *Held, turn admitFunc) error {
+	ctx, stop := mergeContexts(ctx, held.lease.ctx)
+	defer stop()
+	for {
+		watch, wait := turn(l.before(held.Token()))
+		if !wait {
+			held.lease.Check()
+			return context.Cause(held.lease.ctx)
+		}
+		if err := l.awaitChange(ctx, watch, held.Token(), turn); err != nil {
+			return err
+		}
+	}
+}
+
+// awaitChange blocks until turn admits the entry or returns a different query to watch.
+func (l waitQueue) awaitChange(ctx context.Context, watch tree.Query, token uint64, turn admitFunc) error {
+	for _, err := range l.node.Watch(ctx, watch) {
+		if err != nil {
+			return err
+		}
+		if next, wait := turn(l.before(token)); !wait || next.String() != watch.String() {
+			break
+		}
+	}
+	return nil
+}
+
+// all returns the queue's entries in t, oldest first.
+func (l waitQueue) all(t *tree.Tree) []queueEntry {
+	item, _ := t.Get(l.path)
+	places := make([]queueEntry, 0, item.Len())
+	for key, child := range item.Children() {
+		places = append(places, queueEntry{key, child.Created(), child.Value()})
+	}
+	slices.SortFunc(places, func(a, b queueEntry) int { return cmp.Compare(a.created, b.created) })
+	return places
+}
+
+// before returns the entries ahead of the one with token. That entry is in the local tree, so every
+// earlier entry that still exists is too. The result may include entries whose deletion has not been
+// applied locally yet.
+func (l waitQueue) before(token uint64) []queueEntry {
+	places := l.all(l.node.Tree())
+	n, _ := slices.BinarySearchFunc(places, token, func(p queueEntry, token uint64) int {
+		return cmp.Compare(p.created, token)
+	})
+	return places[:n]
+}
+
+// watch returns the query for one entry.
+func (l waitQueue) watch(p queueEntry) tree.Query { return tree.Subtree(l.path.Child(p.key)) }
+
+// watchAll returns a query whose result changes whenever an entry is added or deleted.
+func (l waitQueue) watchAll() tree.Query { return shape(childKeys).At(l.path) }
+
+// childKeys is the query shape that selects the keys of an item's children.
+var childKeys = map[string]any{"_": "$key"}
+
+// shape compiles a constant query shape. It panics if the shape is invalid.
+func shape(form map[string]any) tree.Query {
+	query, err := tree.NewQuery(form)
+	if err != nil {
+		panic(fmt.Sprintf("the query %v: %v", form, err))
+	}
+	return query
+}

@@ -1,0 +1,225 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"example.com/gstate/jepsen-like/tier"
+)
+
+// TestMembershipChangesWithRealProcesses runs a series of membership changes under load. Three
+// members grow to five, one is replaced, two leave, and one dies and is replaced as a voter
+// automatically. Then a rolling restart changes all addresses and settings. No acknowledged write
+// may be lost. Package cluster tests the length of write stalls in virtual time.
+func TestMembershipChangesWithRealProcesses(t *testing.T) {
+	tier.Slow(t)
+	t.Setenv("GSTATE_JOIN_TOKEN", "secret")
+	y, left := startChangingCluster(t, "a", "b", "c"), []string{"d", "f", "g"}
+	writes, quit := newWriteRecorder(), make(chan struct{})
+	var writing sync.WaitGroup
+	for _, name := range []string{"x", "y"} {
+		writing.Go(func() { y.everyone().writeJobs(t.Context(), name, quit, writes) })
+	}
+
+	y.run("settings", "--voters", "5")
+	y.join("d")
+	y.join("e")
+	y.join("f")
+	y.members("remove", "a")
+	y.run("settings", "--voters", "3")
+	y.members("remove", "c")
+	y.members("remove", "e")
+	y.start("g")
+	y.kill("b")
+	y.await(writes, func(m memberInfo) bool { return m.Voter == (m.ID != "b") })
+	y.members("remove", "b")
+	for _, id := range []string{"a", "c", "e"} {
+		y.awaitRemoved(id)
+	}
+	for _, id := range left {
+		y.stop(id)
+		y.raft[id] = y.later[id]
+		y.start(id, "--snapshot-entries", "100", "--trailing-logs", "10")
+	}
+	y.await(writes, func(m memberInfo) bool { return m.Address == y.later[m.ID] })
+
+	close(quit)
+	writing.Wait()
+	account := writes.results()
+	t.Logf("%d writes were acknowledged, the longest pause was %v", len(account.acknowledged), account.pause)
+	if len(account.acknowledged) < 100 {
+		t.Error("that is too few to say anything")
+	}
+	stage := &demoCluster{}
+	for _, id := range left {
+		last := &demoNode{id: id, nodes: y.client(y.http[id])}
+		if _, err := last.awaitRevision(t.Context(), 0); err != nil {
+			t.Fatal(err)
+		}
+		stage.nodes = append(stage.nodes, last)
+	}
+	audits, err := stage.audit(t.Context(), account)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, audit := range audits {
+		if !audit.passed(account) {
+			t.Errorf("%s has %+v of %d acknowledged writes", stage.nodes[i].id, audit, len(account.acknowledged))
+		}
+	}
+	if table := y.members(); strings.Count(table, "\n") != 4 {
+		t.Errorf("the members are\n%s", table)
+	}
+}
+
+// changingCluster is a cluster of processes whose membership changes.
+type changingCluster struct {
+	t *testing.T
+	// peers lists the initial members. raft and http hold each node's addresses, and later holds
+	// its peer address after the rolling restart.
+	peers             string
+	raft, http, later map[string]string
+	dirs              map[string]string
+	running           map[string]*running
+}
+
+// startChangingCluster allocates addresses for all nodes and starts the initial members.
+func startChangingCluster(t *testing.T, initialMembers ...string) *changingCluster {
+	t.Helper()
+	y := &changingCluster{t: t, raft: map[string]string{}, http: map[string]string{}, later: map[string]string{}, dirs: map[string]string{}, running: map[string]*running{}}
+	ids := strings.Split("abcdefg", "")
+	addresses, err := freeAddresses(3 * len(ids))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, id := range ids {
+		y.raft[id], y.http[id], y.later[id], y.dirs[id] = addresses[3*i], addresses[3*i+1], addresses[3*i+2], t.TempDir()
+	}
+	for _, id := range initialMembers {
+		y.peers += "," + id + "=" + y.raft[id]
+	}
+	y.peers = y.peers[1:]
+	for _, id := range initialMembers {
+		y.launch(id)
+	}
+	for _, id := range initialMembers {
+		y.running[id].await(t, "is ready")
+	}
+	return y
+}
+
+// launch starts a node's process without waiting for it.
+func (y *changingCluster) launch(id string, more ...string) {
+	y.t.Helper()
+	settings := []string{"run", "--until-input-ends", "--id", id, "--data", y.dirs[id], "--http", y.http[id], "--heartbeat", "500ms", "--election", "500ms", "--replace-after", "1s"}
+	if strings.Contains(y.peers, id+"=") {
+		settings = append(settings, "--peers", y.peers)
+	} else {
+		settings = append(settings, "--join", strings.Join(slices.Sorted(maps.Values(y.raft)), ","), "--advertise", y.raft[id])
+	}
+	y.running[id] = startProgramFor(y.t, 2*time.Minute, append(settings, more...)...)
+}
+
+// start starts a node and waits until it is ready.
+func (y *changingCluster) start(id string, more ...string) {
+	y.t.Helper()
+	y.launch(id, more...)
+	y.running[id].await(y.t, "is ready")
+}
+
+func (y *changingCluster) stop(id string) {
+	y.t.Helper()
+	if err := y.running[id].command.Process.Signal(syscall.SIGTERM); err != nil {
+		y.t.Fatal(err)
+	}
+	if code := y.running[id].wait(); code != exitOK {
+		y.t.Errorf("%s has ended with status %d: %s", id, code, y.running[id].stderr)
+	}
+}
+
+// kill kills a node permanently.
+func (y *changingCluster) kill(id string) {
+	y.t.Helper()
+	if err := y.running[id].command.Process.Kill(); err != nil {
+		y.t.Fatal(err)
+	}
+	y.running[id].wait()
+}
+
+// await polls the members after each write, until all of them satisfy is.
+func (y *changingCluster) await(writes *writeRecorder, is func(memberInfo) bool) {
+	y.t.Helper()
+	nodes := y.client(y.all()...)
+	ctx, cancel := context.WithTimeout(y.t.Context(), time.Minute)
+	defer cancel()
+	for {
+		var known struct{ Members []memberInfo }
+		body, err := nodes.call(ctx, request{method: http.MethodGet, path: "/v1/members"})
+		if err == nil {
+			err = json.Unmarshal(body, &known)
+		}
+		if err == nil && !slices.ContainsFunc(known.Members, func(m memberInfo) bool { return !is(m) }) {
+			return
+		}
+		if writes.awaitNext(ctx, time.Second) != nil {
+			y.t.Fatalf("after a minute the members are %+v, with error %v", known.Members, err)
+		}
+	}
+}
+
+// join starts a node and promotes it to a voter.
+func (y *changingCluster) join(id string) {
+	y.t.Helper()
+	y.start(id)
+	y.members("promote", id)
+}
+
+// awaitRemoved waits for the process of a removed member to exit.
+func (y *changingCluster) awaitRemoved(id string) {
+	y.t.Helper()
+	if code := y.running[id].wait(); code == exitOK || !strings.Contains(y.running[id].stderr.String(), "is no longer a member") {
+		y.t.Errorf("%s was removed and has ended with status %d: %s", id, code, y.running[id].stderr)
+	}
+}
+
+// members runs 'node members' against any node that responds.
+func (y *changingCluster) members(arguments ...string) string {
+	y.t.Helper()
+	return y.run(append([]string{"members"}, arguments...)...)
+}
+
+// run runs a command against any node that responds.
+func (y *changingCluster) run(arguments ...string) string {
+	y.t.Helper()
+	return mustRun(y.t, "", append(arguments, "--addr", strings.Join(y.all(), ","), "--timeout", "20s")...)
+}
+
+// all returns the HTTP addresses of all nodes, including stopped ones.
+func (y *changingCluster) all() []string {
+	var all []string
+	for _, id := range strings.Split("dfgeabc", "") {
+		all = append(all, y.http[id])
+	}
+	return all
+}
+
+func (y *changingCluster) client(addresses ...string) *client {
+	y.t.Helper()
+	c, err := newClient(addresses, callTimeout, credentials{})
+	if err != nil {
+		y.t.Fatal(err)
+	}
+	y.t.Cleanup(c.close)
+	return c
+}
+
+// everyone returns a demo client that uses all addresses.
+func (y *changingCluster) everyone() *demoNode { return &demoNode{nodes: y.client(y.all()...)} }

@@ -1,0 +1,118 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"example.com/gstate/cluster/web/policy"
+)
+
+// file writes a temporary file and returns its path.
+func file(t *testing.T, name, text string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), name)
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// TestTLSAndPolicyAuthorizeClients runs a real node with TLS and a policy, and calls it as an
+// authorized, a forbidden and an unknown client.
+func TestTLSAndPolicyAuthorizeClients(t *testing.T) {
+	dir := t.TempDir()
+	made := runProgram(t.Context(), "", "certs", "--out", dir, "--peers", "a=127.0.0.1:7001", "--client", "ops", "--days", "10")
+	if made.code != exitOK || strings.Count(made.stdout, ": created") != 2 {
+		t.Fatalf("%+v", made)
+	}
+	secret := filepath.Join(dir, "billing.token")
+	sum := runProgram(t.Context(), "", "token", secret)
+	rules := file(t, "policy.json", `{"ops": {"certificate": "ops", "may": {"": "admin"}}, "billing": {"token": "`+strings.TrimSpace(sum.stdout)+`", "may": {"invoices": "write"}}}`)
+	t.Setenv("GSTATE_JOIN_TOKEN", "open-sesame")
+	node := startProgram(t, append(single(t, t.TempDir()), "--certs", filepath.Join(dir, "member-a"), "--policy", rules, "--log-level", "trace")...)
+	url := node.await(t, `ready: (https://\S+) `)[0]
+
+	ops := []string{"--addr", url, "--certs", filepath.Join(dir, "client-ops")}
+	authority, err := os.ReadFile(filepath.Join(dir, "client-ops", "ca.crt"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	billing := []string{"--addr", url, "--certs", filepath.Dir(file(t, "ca.crt", string(authority))), "--token-file", secret}
+	call := func(as []string, args ...string) result { return runProgram(t.Context(), "", append(args, as...)...) }
+	call(ops, "set", "users.anna", "1").check(t, exitOK, "revision 1\n", "")
+	call(billing, "set", "invoices.7", "1").check(t, exitOK, "revision 2\n", "")
+	call(billing, "get", "users.anna").check(t, exitForbidden, "", `read permission on "users.anna"`)
+	runProgram(t.Context(), "", "get", "users", "--addr", url).check(t, exitUnavailable, "", "unknown authority; set --certs to a client directory")
+	runProgram(t.Context(), "", "get", "users", "--addr", strings.TrimPrefix(url, "https://")).check(t, exitError, "", "used HTTP; set --certs")
+	t.Setenv("GSTATE_TOKEN", "wrong")
+	call(ops, "get", "invoices").check(t, exitForbidden, "", "; authenticate with --certs")
+
+	_ = node.command.Process.Signal(os.Interrupt)
+	if code := node.wait(); code != exitOK {
+		t.Errorf("exit status %d", code)
+	}
+	token, err := readToken(secret)
+	if err != nil {
+		t.Fatal(err)
+	}
+	log := node.stderr.String()
+	if strings.Contains(log, "[WARN]  node.http") {
+		t.Errorf("strangers can fill the log: %s", log)
+	}
+	for _, text := range []string{token, "open-sesame", "PRIVATE KEY", "wrong", strings.TrimPrefix(policy.SumOf(token).String(), "sha256:")} {
+		if strings.Contains(log, text) {
+			t.Errorf("the log has %q", text)
+		}
+	}
+	if !strings.Contains(log, "certificate must be renewed") {
+		t.Errorf("the log does not say that the certificate ends in 10 days: %s", log)
+	}
+}
+
+func TestInsecureNodeIsLoopbackOnly(t *testing.T) {
+	tests := []struct{ name, flags, stderr string }{
+		{"HTTP in plain text", "--http 0.0.0.0:0", "HTTP without TLS is allowed only on loopback addresses; create certificates"},
+		{"HTTP for everybody", "--http 0.0.0.0:0 --insecure-plaintext", "without --certs or --policy is allowed only on loopback addresses"},
+		{"members in plain text", "--listen 0.0.0.0:0", "; create certificates with 'node certs'"},
+		{"a contradiction of certificates", "--certs x --insecure-plaintext", "--insecure-plaintext conflicts with --certs"},
+		{"a contradiction of rights", "--policy x --insecure-anonymous", "--insecure-anonymous conflicts with --policy"},
+		{"certificates that are not there", "--certs nowhere", "no such file or directory; set --certs to a member directory created by 'node certs'"},
+		{"a policy that is not there", "--policy nowhere", "no such file or directory; see 'node token --help'"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			got := runProgram(t.Context(), "", append(single(t, t.TempDir()), strings.Fields(test.flags)...)...)
+			if got.code == exitOK || !strings.Contains(got.stderr, test.stderr) {
+				t.Errorf("status %d, stderr %s", got.code, got.stderr)
+			}
+		})
+	}
+}
+
+func TestSecretsAreNeverOverwritten(t *testing.T) {
+	path := file(t, "token", "old\n")
+	runProgram(t.Context(), "", "token", path).check(t, exitError, "", "file exists; choose another file name")
+	if token, err := readToken(path); token != "old" || err != nil {
+		t.Errorf("%q, %v", token, err)
+	}
+	dir := t.TempDir()
+	for want, run := range []string{"first", "second"} {
+		got := runProgram(t.Context(), "", "certs", "--out", dir, "--client", "ops")
+		if strings.Contains(got.stdout, "left unchanged") != (want == 1) {
+			t.Errorf("the %s run: %+v", run, got)
+		}
+	}
+}
+
+func TestTokenFileIsReadWithCare(t *testing.T) {
+	for _, text := range []string{"", " \n", "two tokens", "two\nlines"} {
+		path := file(t, "token", text)
+		got := runProgram(t.Context(), "", "get", "a", "--token-file", path)
+		got.check(t, exitUsage, "", "want a file with one token")
+		if text != "" && strings.Contains(got.stderr, "two") {
+			t.Errorf("the error has what is in the file: %s", got.stderr)
+		}
+	}
+}

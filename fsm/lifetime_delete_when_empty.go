@@ -1,0 +1,119 @@
+package fsm
+
+import (
+	"fmt"
+
+	"example.com/gstate/tree"
+)
+
+// OpDeleteWhenEmpty marks an object in its lifetime record. Removing the object's
+// last child puts it on Draft.emptied, and it is deleted after the command's last
+// operation if it is still empty. The parents that were created with the object
+// get a weaker mark, so that they are deleted with it but never by a client's own
+// removal of another child.
+
+// fieldEmpty is the field of a lifetime record that holds its emptyMark.
+const fieldEmpty = "empty"
+
+// emptyMark specifies when an object without children is deleted.
+type emptyMark int64
+
+const (
+	unmarked emptyMark = 0
+	// markedParent objects are deleted when their last child was a marked object.
+	markedParent emptyMark = 1
+	// markedObject objects are deleted regardless of what their last child was.
+	markedObject emptyMark = 2
+)
+
+// maxMarkedParents limits the lifetime records that one operation creates, each of which copies its
+// path, and the deletions that one removal triggers.
+const maxMarkedParents = 8
+
+// deleteWhenEmpty applies OpDeleteWhenEmpty.
+func (d *Draft) deleteWhenEmpty(o Operation) error {
+	item, err := d.itemAt(o.Kind, o.Path)
+	if err != nil {
+		return err
+	}
+	if item.Kind() != tree.Object {
+		return fmt.Errorf("%w: cannot apply %v to an item of kind %v", ErrWrongKind, o.Kind, item.Kind())
+	}
+	d.mark(o.Path, item, markedObject)
+	d.noteEmptied(o.Path)
+	for n := len(o.Path) - 1; n > 0 && n >= len(o.Path)-maxMarkedParents; n-- {
+		parent, _ := d.edit.Get(o.Path[:n])
+		if parent.Created() <= d.edit.Revision() || !d.mark(o.Path[:n], parent, markedParent) {
+			break
+		}
+	}
+	return nil
+}
+
+// mark raises the mark of the item at path, and reports whether it was lower.
+func (d *Draft) mark(path tree.Path, item tree.Item, mark emptyMark) bool {
+	d.cost.charge(recordCost + 4*pathCost(path))
+	record := d.lifetimes.ofItem(path, item.Created())
+	if record.empty >= mark {
+		return false
+	}
+	d.lifetimes.set(tree.Path{indexRecords, record.key, fieldEmpty}, tree.IntValue(int64(mark)))
+	return true
+}
+
+// noteEmptiedBy records the object whose last child o may have removed.
+func (d *Draft) noteEmptiedBy(o Operation) {
+	switch o.Kind {
+	case OpRemove, OpDelete:
+		d.noteEmptied(o.Path[:len(o.Path)-1])
+	case OpReplace:
+		d.noteEmptied(o.Path)
+	}
+}
+
+// noteEmptied records the item at path for deleteEmptied, if it is an empty object.
+func (d *Draft) noteEmptied(path tree.Path) {
+	if _, empty := d.emptyObject(path); empty && !d.view {
+		d.emptied = append(d.emptied, path)
+	}
+}
+
+// emptyObject returns the item at path, and reports whether it is an empty object other than the
+// root.
+func (d *Draft) emptyObject(path tree.Path) (tree.Item, bool) {
+	item, ok := d.edit.Get(path)
+	return item, ok && len(path) > 0 && item.Kind() == tree.Object && item.Len() == 0
+}
+
+// deleteEmptied deletes the marked objects that the current change has emptied, and
+// their marked parents.
+func (d *Draft) deleteEmptied() {
+	defer d.cost.restoreMode(d.cost.enterCleanup())
+	for _, path := range d.emptied {
+		top := len(path) - maxMarkedParents
+		for least := markedObject; len(path) >= top && d.deleteIfMarked(path, least); least = markedParent {
+			path = path[:len(path)-1]
+		}
+	}
+	d.emptied = nil
+}
+
+// deleteIfMarked deletes the item at path if it is an empty object with at least the given mark,
+// and reports whether it did. It never deletes an array element, because that would renumber the
+// others.
+func (d *Draft) deleteIfMarked(path tree.Path, least emptyMark) bool {
+	item, empty := d.emptyObject(path)
+	if !empty {
+		return false
+	}
+	d.cost.charge(checkCost + pathCost(path))
+	record, ok := d.lifetimes.get(itemKey(path))
+	parent, _ := d.edit.Get(path[:len(path)-1])
+	if !ok || record.created != item.Created() || record.empty < least || parent.Kind() != tree.Object {
+		return false
+	}
+	d.cost.charge(operationCost)
+	d.lifetimes.end(record, ReasonKeeper)
+	d.lifetimes.must(d.edit.Remove(path))
+	return true
+}

@@ -1,0 +1,97 @@
+package fsm
+
+import (
+	"strconv"
+	"strings"
+
+	"example.com/gstate/tree"
+)
+
+// allowedInBackup reports whether State.Lasting returns operations of this kind.
+func (k OperationKind) allowedInBackup() bool {
+	return k == OpExpire || k == OpKeepWhile || k == OpOnLeave || k == OpDelete || k == OpQuota
+}
+
+// Lasting returns the operations that recreate the state's item lifetimes and
+// quotas on another tree with the same items. Each lease gets its remaining time.
+//
+// Ephemeral items, and items whose owner is already gone, get a delete operation
+// after all lifetimes are set. When the operations are applied, the owning sessions
+// may no longer exist, so these items are removed with the usual consequences for
+// dependents and on-leave operations.
+func (s State) Lasting() []Operation {
+	var lives, gone []Operation
+	all, _ := s.Lives.Get(atRecords)
+	for _, item := range all.Children() {
+		held := decodeLifetime(item)
+		if held.isSession() || !s.alive(held) {
+			continue
+		}
+		h := s.exportLifetime(item, held)
+		lives = append(lives, h.operations()...)
+		if h.orphan || h.session != 0 {
+			gone = append(gone, Operation{Kind: OpDelete, Path: held.path})
+		}
+	}
+	lives = append(lives, gone...)
+	for _, quota := range s.Quotas() {
+		lives = append(lives, Operation{Kind: OpQuota, Path: quota.Path, Value: quota.Value()})
+	}
+	return lives
+}
+
+// portableLifetime is an item's lifetime in a form that can be applied to another tree.
+type portableLifetime struct {
+	lifetime
+	// remaining is the remaining time of the item's lease, or 0 if it has none.
+	remaining uint64
+	// session is the ID of the owning session, or 0. sessionTTL is the TTL of its lease.
+	session, sessionTTL uint64
+	// rules are the item's OpKeepWhile and OpOnLeave operations.
+	rules []Operation
+	// orphan reports that an owner is already gone, so the item's removal is pending.
+	orphan bool
+}
+
+// exportLifetime converts a lifetime record, given both as an index item and in decoded form.
+func (s State) exportLifetime(item tree.Item, of lifetime) portableLifetime {
+	h := portableLifetime{lifetime: of}
+	if left, ok := of.remaining(s.Clock); ok {
+		h.remaining = max(left, 1)
+	}
+	list, _ := item.Child(fieldOwners)
+	for key, created := range list.Children() {
+		owner, _ := s.Lives.Get(tree.Path{indexRecords, key})
+		by := decodeLifetime(owner)
+		id, isSession := strings.CutPrefix(key, sessionPrefix)
+		switch {
+		case !owner.Exists() || by.created != uint64(created.Value().Int()) || !isSession && !s.alive(by):
+			h.orphan = true
+		case isSession:
+			h.session, _ = strconv.ParseUint(id, 10, 64) // written by sessionKey
+			h.sessionTTL = by.ttl
+		default:
+			h.rules = append(h.rules, Operation{Kind: OpKeepWhile, Path: of.path, Keeper: by.path})
+		}
+	}
+	if leave, ok := item.Child(fieldOnLeave); ok {
+		d := decoder{rest: leave.Value().Bytes()} // written by setOnLeave
+		h.rules = append(h.rules, Operation{Kind: OpOnLeave, Path: of.path, Leave: decodeList(&d, MaxLeave, decodeFlatOperation)})
+	}
+	return h
+}
+
+// operations returns the operations that recreate the lifetime, except for the
+// owning session.
+func (h portableLifetime) operations() []Operation {
+	if h.remaining == 0 {
+		return h.rules
+	}
+	return append([]Operation{{Kind: OpExpire, Path: h.path, Value: tree.IntValue(int64(h.remaining))}}, h.rules...)
+}
+
+// alive reports whether the item that l describes is still in the tree.
+func (s State) alive(l lifetime) bool {
+	item, ok := s.Tree.Get(l.path)
+	return ok && item.Created() == l.created
+}

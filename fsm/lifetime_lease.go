@@ -1,0 +1,272 @@
+package fsm
+
+import (
+	"fmt"
+	"iter"
+	"math"
+	"strconv"
+
+	"example.com/gstate/tree"
+)
+
+// A lease keeps an item or session alive until a time on the replicated clock. Only
+// KindTick commands advance that clock; replicas never read their own.
+//
+// A lease starts at the second tick after it is granted. The first tick may have
+// been measured before the grant and only logged after it. The leader measures the
+// second after the first, and so the grant, has been applied. A lease therefore
+// never expires early, and expires late by the time between ticks.
+
+// MaxLease is the longest lease in milliseconds, about 317 years.
+const MaxLease = 10_000_000_000_000
+
+// maxStaleChecks is how many records each tick or session refresh checks for removed
+// items, so that stale records alone do not keep ticks and refreshes going.
+const maxStaleChecks = 8
+
+// maxExpiriesPerTick limits the leases that one tick expires. The next tick continues.
+const maxExpiriesPerTick = 1024
+
+// grantLease gives a record a new lease, replacing any existing one.
+func (l lifetimeIndex) grantLease(to lifetime, ttl uint64) {
+	l.endLease(to)
+	l.set(tree.Path{indexRecords, to.key, fieldTTL}, tree.IntValue(int64(ttl)))
+	l.set(tree.Path{indexNew, to.key}, tree.NullValue())
+}
+
+// endLease removes a record's lease, if it has one.
+func (l lifetimeIndex) endLease(of lifetime) {
+	held, _ := l.get(of.key)
+	if held.ttl == 0 {
+		return
+	}
+	at := tree.Path{indexRecords, held.key}
+	l.remove(at.Child(fieldTTL))
+	if held.started {
+		l.remove(at.Child(fieldDue))
+		l.removeFrom(dueAt(held.due), held.key)
+		return
+	}
+	l.remove(tree.Path{indexNew, held.key})
+	l.remove(tree.Path{indexNext, held.key})
+}
+
+// dueAt returns the location of the list of leases that expire at the given time.
+func dueAt(due uint64) tree.Path { return tree.Path{indexDue, strconv.FormatUint(due, 10)} }
+
+// startLeases starts the leases that have already seen one tick, and schedules newly granted leases to
+// start at the next. The expiry time gets 1 ms extra because the clock is truncated to whole
+// milliseconds. Leases beyond the cleanup budget wait for a later tick, which only lengthens them.
+func (l lifetimeIndex) startLeases(now uint64) {
+	most := math.MaxInt
+	if l.cost.enforced {
+		most = maxCleanup / recordCost
+	}
+	for _, key := range l.first(tree.Path{indexNext}, most) {
+		if l.cost.paused() {
+			break
+		}
+		granted, _ := l.get(key)
+		l.cost.charge(recordCost + pathCost(granted.path))
+		due := now + 1 + granted.ttl
+		l.remove(tree.Path{indexNext, key})
+		l.set(tree.Path{indexRecords, key, fieldDue}, tree.IntValue(int64(due)))
+		l.set(dueAt(due).Child(key), tree.NullValue())
+	}
+	for _, key := range l.first(tree.Path{indexNew}, most) {
+		l.remove(tree.Path{indexNew, key})
+		l.set(tree.Path{indexNext, key}, tree.NullValue())
+	}
+}
+
+// expired returns up to maxExpiriesPerTick records whose leases have expired, earliest
+// first.
+func (l lifetimeIndex) expired(now uint64) []lifetime {
+	var ended []lifetime
+	for held := range l.byExpiry() {
+		if held.due > now || len(ended) == maxExpiriesPerTick || l.cost.paused() {
+			break
+		}
+		l.cost.charge(pathCost(held.path))
+		ended = append(ended, held)
+	}
+	return ended
+}
+
+// earliest returns the n records whose leases expire first.
+func (l lifetimeIndex) earliest(n int) []lifetime {
+	var first []lifetime
+	for held := range l.byExpiry() {
+		if len(first) == n {
+			break
+		}
+		first = append(first, held)
+	}
+	return first
+}
+
+// byExpiry iterates over the records with running leases, earliest expiry first. The
+// caller must not modify the index during iteration.
+func (l lifetimeIndex) byExpiry() iter.Seq[lifetime] {
+	return func(yield func(lifetime) bool) {
+		all, _ := l.edit.Get(tree.Path{indexDue})
+		for _, list := range dueLists(all) {
+			for key := range list.Children() {
+				if held, _ := l.get(key); !yield(held) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// dueLists iterates over the lists of running leases, earliest expiry first.
+func dueLists(all tree.Item) iter.Seq2[uint64, tree.Item] {
+	return func(yield func(uint64, tree.Item) bool) {
+		for text, list := range all.Children() {
+			due, err := strconv.ParseUint(text, 10, 64)
+			if err != nil || !yield(due, list) {
+				return
+			}
+		}
+	}
+}
+
+// NextTick returns the time, in milliseconds on the replicated clock, until the
+// leader should propose a tick. The wait is 0 if a lease has yet to start or has
+// expired, or if follow-up work is queued. If nothing depends on the clock, ok is
+// false.
+func (s State) NextTick() (wait uint64, ok bool) {
+	for _, list := range []string{indexNew, indexNext, indexEnded} {
+		if waiting, _ := s.Lives.Get(tree.Path{list}); waiting.Len() > 0 {
+			return 0, true
+		}
+	}
+	all, _ := s.Lives.Get(tree.Path{indexDue})
+	for due := range dueLists(all) {
+		return due - min(due, s.Clock), true
+	}
+	return 0, false
+}
+
+// LeaseRuns reports whether any lease is counting down.
+func (s State) LeaseRuns() bool {
+	all, _ := s.Lives.Get(tree.Path{indexDue})
+	return all.Len() > 0
+}
+
+// Lease returns the remaining time of the lease on the item at path, in
+// milliseconds on the replicated clock. If the item does not exist or has no lease,
+// ok is false.
+func (s State) Lease(path tree.Path) (left uint64, ok bool) {
+	item, exists := s.Tree.Get(path)
+	held, found := s.Lives.Get(tree.Path{indexRecords, itemKey(path)})
+	if !exists || !found || item.Created() != decodeLifetime(held).created {
+		return 0, false
+	}
+	return decodeLifetime(held).remaining(s.Clock)
+}
+
+// SessionLease returns the remaining time of a session's lease, in milliseconds on
+// the replicated clock. A session has a lease only while it owns ephemeral items;
+// otherwise ok is false.
+func (s State) SessionLease(session uint64) (left uint64, ok bool) {
+	return s.session(session).remaining(s.Clock)
+}
+
+// SessionTTL returns the full duration of a session's lease in milliseconds: how
+// long its ephemeral items survive without a refresh. If the session has no lease,
+// ok is false.
+func (s State) SessionTTL(session uint64) (ttl uint64, ok bool) {
+	ttl = s.session(session).ttl
+	return ttl, ttl > 0
+}
+
+// session returns a session's lifetime record, or the zero record if it has none.
+func (s State) session(session uint64) lifetime {
+	held, ok := s.Lives.Get(tree.Path{indexRecords, sessionKey(session)})
+	if !ok {
+		return lifetime{}
+	}
+	return decodeLifetime(held)
+}
+
+// remaining returns the remaining time of the lease and reports whether there is a lease.
+func (l lifetime) remaining(now uint64) (left uint64, ok bool) {
+	if !l.started {
+		return l.ttl, l.ttl > 0
+	}
+	return min(l.ttl, l.due-min(l.due, now)), true
+}
+
+// tick starts and expires leases at the time now and runs the resulting cascades,
+// all in one change.
+func (d *Draft) tick(now uint64) {
+	d.created, d.reasons = 0, 0
+	d.lifetimes.dropStaged(now)
+	d.cost.phase()
+	d.lifetimes.startLeases(now)
+	d.cost.phase()
+	overdue := d.lifetimes.expired(now)
+	d.cost.phase()
+	for _, over := range overdue {
+		if d.cost.paused() {
+			break
+		}
+		d.expire(over)
+	}
+	for _, first := range d.lifetimes.earliest(maxStaleChecks) {
+		if !d.alive(first) {
+			d.lifetimes.end(first, ReasonKeeper)
+		}
+	}
+	d.cost.phase()
+	d.cascade()
+	d.commit()
+}
+
+// expire ends a lifetime whose lease has expired, and removes the item if it still
+// exists.
+func (d *Draft) expire(over lifetime) {
+	if over.isSession() {
+		d.lifetimes.end(over, ReasonSession)
+		return
+	}
+	d.lifetimes.end(over, ReasonKeeper)
+	if d.alive(over) {
+		d.autoRemove(over.path, ReasonLease)
+	}
+}
+
+// setLease applies OpExpire.
+func (d *Draft) setLease(o Operation) error {
+	holder, err := d.lifetimeAt(o.Kind, o.Path)
+	if err == nil {
+		d.lifetimes.grantLease(holder, uint64(o.Value.Int()))
+	}
+	return err
+}
+
+// persist applies OpPersist.
+func (d *Draft) persist(o Operation) error {
+	item, err := d.lifetimeAt(o.Kind, o.Path)
+	if err != nil {
+		return err
+	}
+	d.lifetimes.endLease(item)
+	d.lifetimes.detach(item)
+	d.lifetimes.remove(tree.Path{indexRecords, item.key, fieldEmpty})
+	d.lifetimes.cleanUp(item.key)
+	return nil
+}
+
+// validLease checks that ttl is an integer from 1 to MaxLease.
+func validLease(ttl tree.Value) error {
+	if ttl.Kind() != tree.Int || ttl.Int() < 1 || ttl.Int() > MaxLease {
+		return fmt.Errorf("%w: lease TTL is %v; it must be 1 to %d ms", tree.ErrInvalid, ttl, uint64(MaxLease))
+	}
+	return nil
+}
+
+// clockMax keeps the clock plus a lease within int64. Real time never reaches it.
+const clockMax = math.MaxInt64 - MaxLease

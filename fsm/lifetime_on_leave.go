@@ -1,0 +1,103 @@
+package fsm
+
+import (
+	"fmt"
+
+	"example.com/gstate/tree"
+)
+
+// An item's on-leave operations run when it is removed by a write, by lease expiry
+// or with its owner. They run atomically as part of the cascade, after the item's
+// dependents are removed. If one fails, all are dropped without an error. They
+// cannot register further on-leave operations, so every chain terminates.
+
+const (
+	// MaxLeave is the maximum number of on-leave operations of one item. See
+	// [OpOnLeave].
+	MaxLeave = 64
+	// MaxLeaveBytes is the maximum total encoded size of an item's on-leave operations,
+	// which are stored as one value.
+	MaxLeaveBytes = tree.MaxValueBytes
+)
+
+// setOnLeave replaces an item's on-leave operations.
+func (d *Draft) setOnLeave(o Operation) error {
+	leaving, err := d.lifetimeAt(o.Kind, o.Path)
+	if err != nil {
+		return err
+	}
+	at := tree.Path{indexRecords, leaving.key, fieldOnLeave}
+	d.lifetimes.remove(at)
+	if len(o.Leave) > 0 {
+		d.lifetimes.set(at, tree.BytesValue(appendOperations(nil, o.Leave)))
+		if !leaving.hasCascade {
+			d.lifetimes.addToBeneath(leaving)
+		}
+	}
+	d.lifetimes.cleanUp(leaving.key)
+	return nil
+}
+
+// runOnLeave applies encoded on-leave operations atomically and returns their number. They get the
+// budget of a full command, starting at cost, the cost of their encoding. What they spend is then
+// charged to the cleanup budget.
+func (d *Draft) runOnLeave(encoded []byte, cost int) int {
+	if len(encoded) == 0 {
+		return 0
+	}
+	outer := d.cost
+	d.cost.spent, d.cost.cleaning = cost, false
+	defer func() {
+		outer.cleanup = d.cost.cleanup + d.cost.spent
+		d.cost = outer
+	}()
+	if d.cost.spend(0) != nil {
+		return 0
+	}
+	decoder := decoder{rest: encoded}
+	operations := decodeList(&decoder, MaxLeave, decodeFlatOperation)
+	d.lifetimes.must(decoder.end())
+	undo, before := d.savepoint()
+	for _, operation := range operations {
+		if _, err := d.operateWithinBudget(operation); err != nil {
+			undo()
+			return len(operations)
+		}
+	}
+	if d.cost.enforced && d.overQuota(operations, before, Quota.forOnLeave) != nil {
+		undo()
+	}
+	return len(operations)
+}
+
+// forOnLeave returns the quota that applies to on-leave operations. It is higher than q because their
+// rejection is silent, and a full quota must not suppress a record of an item's removal. It is
+// finite because on-leave operations would otherwise bypass quotas.
+func (q Quota) forOnLeave() Quota {
+	widen := func(limit, slack uint64) uint64 {
+		if limit == 0 {
+			return 0
+		}
+		return 2*min(limit, 1<<62) + slack
+	}
+	return Quota{Items: widen(q.Items, 1024), Bytes: widen(q.Bytes, 64<<10), Children: widen(q.Children, 1024)}
+}
+
+// validateLeave checks the number, kinds and size of the on-leave operations in o.
+func (o Operation) validateLeave() error {
+	if n := len(o.Leave); n > MaxLeave {
+		return fmt.Errorf("%w: %d on-leave operations, the limit is %d", tree.ErrTooLarge, n, MaxLeave)
+	}
+	for _, operation := range o.Leave {
+		if !operation.Kind.allowedOnLeave() {
+			return fmt.Errorf("%w: %v is not allowed as an on-leave operation", tree.ErrInvalid, operation.Kind)
+		}
+	}
+	if err := validateOperations("on-leave operation", o.Leave); err != nil {
+		return err
+	}
+	if n := len(appendOperations(nil, o.Leave)); n > MaxLeaveBytes {
+		return fmt.Errorf("%w: on-leave operations have %d bytes, the limit is %d", tree.ErrTooLarge, n, MaxLeaveBytes)
+	}
+	return nil
+}

@@ -1,0 +1,191 @@
+package fsm
+
+import "example.com/gstate/tree"
+
+// An item can have owners and is removed when any of them ends. An owner is either an item, which
+// ends when it is removed in any way, or a session, which ends when its lease expires or is
+// revoked. Owners can have owners themselves.
+//
+// Draft.endRemoved finds the owners that an operation has removed, from the paths that it wrote.
+// Draft.cascade then removes their dependents.
+
+// keepWhile makes the item at o.Keeper an owner of the item at o.Path.
+func (d *Draft) keepWhile(o Operation) error {
+	kept, err := d.itemAt(o.Kind, o.Path)
+	if err != nil {
+		return err
+	}
+	owner, err := d.itemAt(o.Kind, o.Keeper)
+	if err != nil {
+		return err
+	}
+	if o.Path.Equal(o.Keeper) {
+		return &tree.PathError{Op: o.Kind.String(), Path: o.Path, Err: tree.ErrInvalid}
+	}
+	// A removed item may have left a stale record at either path, and ending it can
+	// delete the other path's record. End both before using either.
+	d.lifetimes.endStale(o.Path, kept.Created())
+	d.lifetimes.endStale(o.Keeper, owner.Created())
+	d.lifetimes.addOwner(d.lifetimeOf(o.Path, kept), d.lifetimeOf(o.Keeper, owner))
+	return nil
+}
+
+// addOwner records that the first item depends on the second, its owner.
+func (l lifetimeIndex) addOwner(kept, owner lifetime) {
+	l.set(tree.Path{indexRecords, kept.key, fieldOwners, owner.key}, tree.IntValue(int64(owner.created)))
+	l.set(tree.Path{indexRecords, owner.key, fieldDependents, kept.key}, tree.IntValue(int64(kept.created)))
+	if !owner.hasCascade {
+		l.addToBeneath(owner)
+	}
+}
+
+// detach detaches an item from all its owners.
+func (l lifetimeIndex) detach(kept lifetime) {
+	at := tree.Path{indexRecords, kept.key, fieldOwners}
+	if owners, _ := l.edit.Get(at); l.cost.enforced && owners.Len() > maxImmediateDetach {
+		l.queueDetach(kept)
+		return
+	}
+	for _, owner := range l.list(at) {
+		l.detachFrom(kept, owner)
+	}
+}
+
+// detachFrom detaches an item from one owner, which may already have ended.
+func (l lifetimeIndex) detachFrom(kept lifetime, owner string) {
+	l.removeFrom(tree.Path{indexRecords, kept.key, fieldOwners}, owner)
+	l.removeFrom(tree.Path{indexRecords, owner, fieldDependents}, kept.key)
+	l.cleanUp(owner)
+}
+
+// cleanUp cleans up a record if it no longer has dependents or on-leave operations: it removes the
+// record from the "beneath" index, ends a session's lease, and deletes the record if it is empty.
+func (l lifetimeIndex) cleanUp(key string) {
+	left, ok := l.get(key)
+	l.cost.charge(checkCost + pathCost(left.path))
+	if !ok || left.hasCascade {
+		return
+	}
+	if l.removeFromBeneath(left); left.isSession() {
+		l.endLease(left)
+	}
+	l.prune(key)
+}
+
+// addToBeneath adds an item that has dependents or on-leave operations to the "beneath"
+// index, under its own path and each ancestor. Sessions have no path and are not
+// indexed.
+func (l lifetimeIndex) addToBeneath(shown lifetime) {
+	l.cost.charge(shown.indexListsCost())
+	for _, list := range shown.indexLists() {
+		l.set(list.Child(shown.key), tree.NullValue())
+	}
+}
+
+// removeFromBeneath removes an item from the "beneath" index.
+func (l lifetimeIndex) removeFromBeneath(shown lifetime) {
+	l.cost.charge(shown.indexListsCost())
+	for _, list := range shown.indexLists() {
+		l.removeFrom(list, shown.key)
+	}
+}
+
+// indexLists returns the lists of the "beneath" index in which the item belongs.
+func (l lifetime) indexLists() []tree.Path {
+	if l.isSession() {
+		return nil
+	}
+	lists := make([]tree.Path, len(l.path)+1)
+	for n := range lists {
+		lists[n] = beneath(l.path[:n])
+	}
+	return lists
+}
+
+// indexListsCost returns the cost of updating the item's lists in the "beneath" index. Each list is
+// keyed by the hash of a prefix of the path.
+func (l lifetime) indexListsCost() int { return (len(l.path) + 1) * (indexCost + pathCost(l.path)/2) }
+
+// countBeneath returns the number of indexed items at or below path.
+func (l lifetimeIndex) countBeneath(path tree.Path) int {
+	if all, _ := l.edit.Get(atBeneath); all.Len() == 0 {
+		return 0
+	}
+	l.cost.charge(checkCost/2 + pathCost(path))
+	shown, _ := l.edit.Get(beneath(path))
+	return shown.Len()
+}
+
+// beneath returns the location of the index list for the subtree at path.
+func beneath(path tree.Path) tree.Path { return tree.Path{indexBeneath, itemKey(path)} }
+
+// endRemoved ends the lifetimes of items that o removed, if they have dependents or
+// on-leave operations or were created in the current change.
+func (d *Draft) endRemoved(o Operation) {
+	if shown, _ := d.lifetimes.edit.Get(atBeneath); shown.Len() == 0 && len(d.newRecords) == 0 {
+		return
+	}
+	switch o.Kind {
+	case OpSet, OpUpdate:
+		d.endRemovedByMerge(o.Path, o.Value)
+	case OpReplace, OpRemove, OpDelete, OpUnion, OpDifference:
+		d.endRemovedBeneath(o.Path)
+	default:
+		return
+	}
+	d.endRemovedNew(o.Path)
+}
+
+// endRemovedNew ends the lifetimes of items at or below path that the current change
+// both created and removed.
+func (d *Draft) endRemovedNew(path tree.Path) {
+	d.cost.charge(len(d.newRecords) * (compareCost + pathCost(path)/lookupCost))
+	for _, young := range d.newRecords {
+		if !young.path.HasPrefix(path) {
+			continue
+		}
+		if d.cost.charge(pathCost(young.path)); d.alive(young) {
+			continue
+		}
+		if left, ok := d.lifetimes.get(young.key); ok {
+			d.lifetimes.end(left, ReasonKeeper)
+		}
+	}
+}
+
+// endRemovedByMerge is endRemoved for a merged value. Merging an object can remove items only
+// under the keys that it contains.
+func (d *Draft) endRemovedByMerge(path tree.Path, value tree.Value) {
+	defer d.cost.restoreMode(d.cost.enterCleanup())
+	if d.lifetimes.countBeneath(path) == 0 {
+		return
+	}
+	if value.Kind() != tree.Object {
+		d.endRemovedBeneath(path)
+		return
+	}
+	for key, member := range value.Members() {
+		if d.cost.paused() {
+			// The scan will visit items that the merge left alone, so the command pays for it.
+			d.cost.spent += min(d.lifetimes.countBeneath(path), MaxCost/checkCost/8) * checkCost
+			d.endRemovedBeneath(path)
+			return
+		}
+		d.endRemovedByMerge(path.Child(key), member)
+	}
+}
+
+// endRemovedBeneath ends the lifetime of every indexed item at or below path that no
+// longer exists, as far as the cleanup budget allows.
+func (d *Draft) endRemovedBeneath(path tree.Path) {
+	if d.cost.enforced {
+		defer d.cost.restoreMode(d.cost.enterCleanup())
+		d.scanOrQueue(beneath(path))
+		return
+	}
+	for _, key := range d.lifetimes.list(beneath(path)) {
+		if shown, ok := d.lifetimes.get(key); ok && !d.alive(shown) {
+			d.lifetimes.end(shown, ReasonKeeper)
+		}
+	}
+}

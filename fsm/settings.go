@@ -1,0 +1,105 @@
+package fsm
+
+import (
+	"fmt"
+	"math"
+
+	"example.com/gstate/tree"
+)
+
+// Settings are the replicated, cluster-wide settings that an administrator can
+// change with [OpSettings]. A zero field is unset, and its default applies.
+type Settings struct {
+	// KeyBytes, Depth and ValueBytes limit the length of a key, the depth of a
+	// written item, and the length of a string or bytes value. They default to, and
+	// cannot exceed, [tree.MaxKeyBytes], [tree.MaxDepth] and [tree.MaxValueBytes].
+	KeyBytes, Depth, ValueBytes int
+	// CommandBytes and Operations limit the encoded size of a write and the number of
+	// operations in the branch that it takes. They default to, and cannot exceed,
+	// [MaxCommandBytes] and [MaxOperations]. They do not apply to a command that writes
+	// no values, either directly or in on-leave operations.
+	CommandBytes, Operations int
+	// Sessions limits the number of sessions, from 16 to [MaxSessions]. Opening one
+	// more evicts the least recently used sessions that own no ephemeral items. Set it
+	// well above the number of members: eviction discards the results of a session's
+	// unresolved writes.
+	Sessions int
+	// Watches limits the number of HTTP watch streams open on each member. Package web
+	// enforces it.
+	Watches int
+	// Voters is the number of voters that the leader maintains: 3, 5 or 7. The default
+	// is the number of initial members, but at least 3.
+	Voters int
+}
+
+// settingRules lists each setting's name and allowed range, in the order of
+// Settings.fields.
+var settingRules = [...]struct {
+	name        string
+	least, most int64
+}{
+	{"key_bytes", 1, tree.MaxKeyBytes},
+	{"depth", 1, tree.MaxDepth},
+	{"value_bytes", 1, tree.MaxValueBytes},
+	{"command_bytes", 1, MaxCommandBytes},
+	{"operations", 1, MaxOperations},
+	{"sessions", 16, MaxSessions},
+	{"watches", 1, math.MaxInt32},
+	{"voters", 3, 7},
+}
+
+func (s *Settings) fields() [len(settingRules)]*int {
+	return [...]*int{&s.KeyBytes, &s.Depth, &s.ValueBytes, &s.CommandBytes, &s.Operations, &s.Sessions, &s.Watches, &s.Voters}
+}
+
+// Value returns the non-zero fields of s as the value of an [OpSettings] operation.
+func (s Settings) Value() tree.Value {
+	members := make(map[string]tree.Value)
+	for i, field := range s.fields() {
+		if *field != 0 {
+			members[settingRules[i].name] = tree.IntValue(int64(*field))
+		}
+	}
+	return tree.ObjectValue(members)
+}
+
+// settingsOf is the inverse of Settings.Value.
+func settingsOf(value tree.Value) (Settings, error) {
+	var s Settings
+	known := 0
+	for i, field := range s.fields() {
+		rule := settingRules[i]
+		member, ok := value.Get(rule.name)
+		if !ok {
+			continue
+		}
+		known++
+		if member.Kind() != tree.Int || member.Int() < rule.least || member.Int() > rule.most {
+			return Settings{}, fmt.Errorf("%w: setting %s is %v; it must be an integer from %d to %d", tree.ErrInvalid, rule.name, member, rule.least, rule.most)
+		}
+		*field = int(member.Int())
+	}
+	switch {
+	case known == 0 || value.Kind() != tree.Object || value.Len() != known:
+		return Settings{}, fmt.Errorf("%w: settings must be an object with one or more of key_bytes, depth, value_bytes, command_bytes, operations, sessions, watches and voters; got %v", tree.ErrInvalid, value)
+	case s.Voters > 0 && s.Voters%2 == 0:
+		return Settings{}, fmt.Errorf("%w: %d voters tolerate no more failures than %d; choose an odd number", tree.ErrInvalid, s.Voters, s.Voters-1)
+	}
+	return s, nil
+}
+
+// Chosen returns the configured cluster settings. Unset fields are 0.
+func (s State) Chosen() Settings { return settingsIn(s.Settings) }
+
+func settingsIn(settings *tree.Tree) Settings {
+	chosen, _ := settings.Get(tree.Path{settingChosen})
+	s, _ := settingsOf(chosen.Value()) // validated when stored; zero if absent
+	return s
+}
+
+// updateSettings stores the settings that value contains and leaves the others unchanged.
+func (d *Draft) updateSettings(value tree.Value) {
+	for name, member := range value.Members() {
+		d.writeSetting(tree.Path{settingChosen, name}, member)
+	}
+}

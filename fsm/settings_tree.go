@@ -1,0 +1,97 @@
+package fsm
+
+import (
+	"fmt"
+
+	"example.com/gstate/tree"
+)
+
+// The keys of the settings tree. Cluster-wide settings are stored as a tree, so
+// that snapshots and transaction rollbacks take constant time:
+//
+//	level       the feature level; absent at level 0
+//	quotas.KEY  {"path", "limits"}: a quota, keyed by the hash of its path
+//	chosen      the configured settings, as Settings.Value encodes them
+//
+// The tree is empty at level 0, whose snapshots omit it.
+const (
+	settingLevel, settingQuotas, settingChosen = "level", "quotas", "chosen"
+	quotaPath, quotaLimits                     = "path", "limits"
+)
+
+// rules caches the parsed quotas and limits, which every command consults.
+type rules struct {
+	// settings is the tree from which they were parsed.
+	settings *tree.Tree
+	// list is the item of that tree from which the quota trie was built.
+	list   tree.Item
+	quotas *quotaNode
+	limits Settings
+}
+
+// currentRules returns the rules for the current settings, parsing them again if they
+// have changed.
+func (d *Draft) currentRules() rules {
+	if d.rules.settings != d.settings {
+		list, _ := d.settings.Get(tree.Path{settingQuotas})
+		if d.rules.quotas == nil || d.rules.list != list {
+			d.rules.quotas = newQuotaNode(quotasIn(d.settings), 0)
+		}
+		d.rules.settings, d.rules.list, d.rules.limits = d.settings, list, settingsIn(d.settings)
+	}
+	return d.rules
+}
+
+// limits returns the configured settings. It avoids parsing the quotas, which a transaction may
+// change with every operation.
+func (d *Draft) limits() Settings {
+	if d.rules.settings == d.settings {
+		return d.rules.limits
+	}
+	return settingsIn(d.settings)
+}
+
+// levelIn returns the feature level stored in a settings tree.
+func levelIn(settings *tree.Tree) Level {
+	level, _ := settings.Get(tree.Path{settingLevel})
+	return Level(level.Value().Int())
+}
+
+// raise sets the feature level, unless it is already at least that high.
+func (b *batch) raise(level Level) {
+	if level > b.state.Level {
+		b.draft.writeSetting(tree.Path{settingLevel}, tree.IntValue(int64(level)))
+		b.state.Level, b.draft.cost.enforced = level, level >= costLevel
+	}
+}
+
+// writeSetting writes a value to the settings tree. Null removes the path.
+func (d *Draft) writeSetting(path tree.Path, value tree.Value) {
+	edit := d.settings.Edit()
+	err := edit.Delete(path)
+	if err == nil && value.Kind() != tree.Null {
+		err = edit.Set(path, value)
+	}
+	if err != nil {
+		panic(fmt.Sprintf("settings: %v", err)) // unreachable for any input
+	}
+	d.settings = edit.Tree()
+}
+
+// setQuota sets the quota of a path, or removes it.
+func (d *Draft) setQuota(o Operation) error {
+	key := tree.Path{settingQuotas, itemKey(o.Path)}
+	if o.Value.Len() == 0 {
+		d.writeSetting(key, tree.NullValue())
+	} else {
+		list, _ := d.settings.Get(key[:1])
+		if _, there := d.settings.Get(key); !there && list.Len() >= MaxQuotas {
+			return fmt.Errorf("%w: the cluster already has the maximum of %d quotas", tree.ErrTooLarge, MaxQuotas)
+		}
+		d.writeSetting(key, tree.ObjectValue(map[string]tree.Value{
+			quotaPath:   tree.BytesValue(tree.AppendPath(nil, o.Path)),
+			quotaLimits: o.Value,
+		}))
+	}
+	return nil
+}
