@@ -2,7 +2,8 @@ package cluster
 
 import (
 	"context"
-	"time"
+
+	"example.com/gstate/cluster/internal/lifecycle"
 )
 
 // A member announces a new address in two ways. If there is a leader, it updates
@@ -24,7 +25,7 @@ func (n *Node) advertiseLoop(ctx context.Context) {
 			}
 			if err != nil {
 				n.log.Warn("failed to update this member's address in the cluster; retrying", "address", n.cfg.Advertise, "error", err)
-				sleep(ctx, joinRetryInterval)
+				lifecycle.Sleep(ctx, joinRetryInterval)
 				continue
 			}
 			agreed = leader
@@ -34,15 +35,6 @@ func (n *Node) advertiseLoop(ctx context.Context) {
 		case <-changed:
 		case <-ctx.Done():
 		}
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
 	}
 }
 

@@ -16,7 +16,7 @@ func askEach[M, T any](ctx context.Context, n *Node, members []M, ask func(ctx c
 	defer asking.Wait()
 	for i, member := range members {
 		asking.Add(1)
-		started := n.start(func(context.Context) {
+		started := n.tasks.Go(func(context.Context) {
 			defer asking.Done()
 			answers[i] = ask(ctx, member)
 		})

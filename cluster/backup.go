@@ -46,7 +46,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (Backup, error) {
 	if err := n.awaitServing(waiting); err != nil {
 		return Backup{}, err
 	}
-	state := n.applied.now()
+	state := n.applied.State()
 	b := Backup{Cluster: n.cfg.Cluster, Time: time.Now(), Tree: state.Tree, lifetimes: state.Lasting()}
 	_, err := b.WriteTo(contextWriter{ctx, w})
 	return b, err

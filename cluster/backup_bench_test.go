@@ -84,14 +84,14 @@ func BenchmarkBackupUnderWrites(b *testing.B) {
 		taken[file] = backUpTo(b, nodes[len(taken)%3], file)
 	}
 	b.ReportMetric(float64(nodes[0].Tree().Revision()-before.Revision())/b.Elapsed().Seconds(), "writes/s")
-	trace := stop()
+	acked := stop()
 	for file, digest := range taken {
 		content, fileErr := os.ReadFile(file)
 		read, err := cluster.ReadBackup(bytes.NewReader(content))
 		if err := cmp.Or(fileErr, err); err != nil || read.Tree.Digest() != digest {
 			b.Fatalf("a backup is not read with its digest %v: %v", digest, err)
 		}
-		mustBeAfter(b, read.Tree, trace)
+		mustBeAfter(b, read.Tree, acked)
 	}
 }
 
@@ -100,7 +100,7 @@ func BenchmarkBackupUnderWrites(b *testing.B) {
 func writeAtRate(b *testing.B, nodes []*cluster.Node, items, rate int) (stop func() []ackedWrite) {
 	const writers = 5000
 	ctx, cancel := context.WithCancel(b.Context())
-	trace := make([][]ackedWrite, writers)
+	acked := make([][]ackedWrite, writers)
 	var writing sync.WaitGroup
 	began := time.Now()
 	for w := range writers {
@@ -113,14 +113,14 @@ func writeAtRate(b *testing.B, nodes []*cluster.Node, items, rate int) (stop fun
 					b.Error(err)
 					return
 				}
-				trace[w] = append(trace[w], ackedWrite{revision, key, value})
+				acked[w] = append(acked[w], ackedWrite{revision, key, value})
 			}
 		})
 	}
 	return func() []ackedWrite {
 		cancel()
 		writing.Wait()
-		all := slices.Concat(trace...)
+		all := slices.Concat(acked...)
 		slices.SortFunc(all, func(a, b ackedWrite) int { return cmp.Compare(a.revision, b.revision) })
 		return all
 	}

@@ -3,6 +3,8 @@ package cluster
 import (
 	"sync"
 	"time"
+
+	"example.com/gstate/cluster/internal/lifecycle"
 )
 
 const (
@@ -28,7 +30,7 @@ type batchWindow struct {
 		sync.Mutex
 		// inFlight is the number of groups in flight.
 		inFlight  int
-		completed signal // fires when flying decreases
+		completed lifecycle.Signal // fires when flying decreases
 		// expected is how many more commands the next group waits for.
 		expected int
 		// until is the deadline of both waits.
@@ -61,7 +63,7 @@ func (c *batchWindow) completed(commands int, took time.Duration) {
 	if c.mu.inFlight == 0 {
 		c.mu.until = time.Now().Add(min(took, maxWriterWait))
 	}
-	c.mu.completed.fire()
+	c.mu.completed.Fire()
 }
 
 // wait returns two channels; a group of the given size should ask again when either
@@ -73,5 +75,5 @@ func (c *batchWindow) wait(commands, bytes int) (landed <-chan struct{}, over <-
 	if commands >= batchWindowCommands || bytes >= batchWindowBytes || left <= 0 || c.mu.inFlight+c.mu.expected == 0 {
 		return nil, nil
 	}
-	return c.mu.completed.wait(), time.After(left)
+	return c.mu.completed.Wait(), time.After(left)
 }

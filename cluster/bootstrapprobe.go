@@ -131,7 +131,7 @@ func (n *Node) probePeerLogs(ctx context.Context) {
 		if blocked != (mismatch != nil) {
 			blocked = !blocked
 			if err := n.recordPeersMismatch(mismatch); err != nil {
-				n.fail(err)
+				n.tasks.Fail(err)
 				return
 			}
 		}
@@ -201,7 +201,7 @@ func (n *Node) readmitAfterLogLoss(ctx context.Context) {
 	}
 	if err != nil {
 		if ctx.Err() == nil {
-			n.fail(err)
+			n.tasks.Fail(err)
 		}
 		return
 	}

@@ -113,9 +113,8 @@ func (e *rejectedError) Unwrap() error { return e.sentinel }
 // requestChange requests a membership change from the leader, and retries until it is committed, it is
 // rejected or ctx is done. The leader may change meanwhile, possibly because of the request.
 func (n *Node) requestChange(ctx context.Context, c memberChange) (changeResult, error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	defer context.AfterFunc(n.lifecycle.ctx, func() { cancel(ErrClosed) })()
+	ctx, cancel := n.tasks.Bind(ctx)
+	defer cancel()
 	var last error
 	first := "" // the leader of the first attempt
 	for attempt := 0; ; attempt++ {
@@ -271,10 +270,10 @@ type configStep func(engine *raft.Raft, index uint64) raft.IndexFuture
 // commitStep proposes a step, and waits until it is committed or ctx is done.
 func (n *Node) commitStep(ctx context.Context, index uint64, next configStep) error {
 	done := make(chan error, 1)
-	n.startRaftWaiter(func() {
-		waiting, over := context.WithCancel(n.lifecycle.ctx)
+	n.tasks.GoOnRaft(func(context.Context) {
+		waiting, over := context.WithCancel(n.tasks.Context())
 		defer over()
-		n.start(func(context.Context) { n.nudgeCommit(waiting) })
+		n.tasks.Go(func(context.Context) { n.nudgeCommit(waiting) })
 		done <- next(n.raft, index).Error()
 	})
 	select {

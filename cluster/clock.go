@@ -50,7 +50,7 @@ func (n *Node) tickWhileLeading(ctx context.Context, changed <-chan struct{}) {
 	ctx, cancel := n.leadership.whileLeads(ctx, n.cfg.ID)
 	defer cancel()
 	for last := time.Now(); ; {
-		state, news, err := n.applied.next()
+		state, news, err := n.applied.Observe()
 		if err != nil {
 			return
 		}
@@ -104,6 +104,6 @@ func tickDue(state fsm.State, last time.Time) (due <-chan time.Time, stop func()
 // copy of the replicated clock. ok is false if the item has no lease. The item may
 // live slightly longer; see [Expire]. Lease does not block.
 func (n *Node) Lease(path tree.Path) (left time.Duration, ok bool) {
-	milliseconds, ok := n.applied.now().Lease(path)
+	milliseconds, ok := n.applied.State().Lease(path)
 	return time.Duration(milliseconds) * time.Millisecond, ok
 }

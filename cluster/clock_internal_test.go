@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"example.com/gstate/cluster/internal/applied"
 	"example.com/gstate/fsm"
 )
 
@@ -32,7 +33,7 @@ func (r *rounds) Err() error {
 func TestDeposedLeaderWithSlowDiskDoesNotSpin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &Node{cfg: Config{ID: "a"}, leadership: newLeadership(nil, nil, hclog.NewNullLogger())}
-		fsm.New(n.applied.publish)
+		n.applied = applied.NewPublisher(fsm.New(nil).State(), 0)
 		n.leadership.mu.leader, n.leadership.mu.established = "b", establishedTerm{term: 1}
 		ctx, end := context.WithCancel(t.Context())
 		defer end()

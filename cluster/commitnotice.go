@@ -167,7 +167,7 @@ func (n *Node) commitNotifierLoop(ctx context.Context) {
 				notifier := n.newCommitNotifier(id)
 				announcing, stop := context.WithCancel(ctx)
 				notifier.stop, running[id] = stop, notifier
-				n.start(func(context.Context) { notifier.run(announcing) })
+				n.tasks.Go(func(context.Context) { notifier.run(announcing) })
 			}
 		}
 		all := slices.Collect(maps.Values(running))

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/fsm"
 )
 
@@ -20,7 +21,7 @@ type sessionState struct {
 	// pending holds the numbered batches that still await a result, oldest first. The
 	// oldest one's first sequence number is the session's floor.
 	pending []*batch
-	retired signal // fires when a batch is removed from sealed
+	retired lifecycle.Signal // fires when a batch is removed from sealed
 }
 
 // batch is a run of writes with consecutive sequence numbers, starting at first.
@@ -170,7 +171,7 @@ func (o *outbox) awaitWindow(ctx context.Context) {
 		o.mu.Lock()
 		n := &o.mu.session
 		fits := n.sequence+batchCommands-n.floor(n.session) < fsm.MaxWindow
-		settled := n.retired.wait()
+		settled := n.retired.Wait()
 		o.mu.Unlock()
 		if fits {
 			return
@@ -189,7 +190,7 @@ func (o *outbox) retire(b *batch) {
 	defer o.mu.Unlock()
 	n := &o.mu.session
 	n.pending = slices.DeleteFunc(n.pending, func(other *batch) bool { return other == b })
-	n.retired.fire()
+	n.retired.Fire()
 }
 
 // openSession waits for a leader, and opens a session if there is none. A retry
@@ -340,8 +341,8 @@ func (o *outbox) finish(ctx context.Context, b *batch, result proposed) {
 // measure records the latency of a batch.
 func (o *outbox) measure(b *batch) {
 	n, oldest := len(b.writes), b.writes[0].since
-	o.waits.observeDuration(b.times.sent.Sub(oldest), n)
-	o.forwards.observeDuration(b.times.committed.Sub(b.times.sent), n)
-	o.applies.observeDuration(b.times.applied.Sub(b.times.committed), n)
-	o.all.observeDuration(b.times.applied.Sub(oldest), n)
+	o.waits.ObserveDuration(b.times.sent.Sub(oldest), n)
+	o.forwards.ObserveDuration(b.times.committed.Sub(b.times.sent), n)
+	o.applies.ObserveDuration(b.times.applied.Sub(b.times.committed), n)
+	o.all.ObserveDuration(b.times.applied.Sub(oldest), n)
 }

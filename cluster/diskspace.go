@@ -8,6 +8,8 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
+
+	"example.com/gstate/cluster/internal/lifecycle"
 )
 
 // A failed disk write is fatal, because the state on disk is then unknown. Two
@@ -50,7 +52,7 @@ func (r *diskState) storeError() error {
 
 // watchDisk checks the disk periodically until ctx is done.
 func (n *Node) watchDisk(ctx context.Context) {
-	for ; ctx.Err() == nil; sleep(ctx, diskCheckInterval) {
+	for ; ctx.Err() == nil; lifecycle.Sleep(ctx, diskCheckInterval) {
 		if n.cannotStore() {
 			n.suspendWrites(ctx)
 		}
@@ -66,7 +68,7 @@ func (n *Node) suspendWrites(ctx context.Context) {
 	for n.cannotStore() {
 		// The transfer fails if this node is not the leader, or no other voter can take over.
 		_, _ = n.changeAsLeader(ctx, memberChange{Action: actTransfer})
-		if sleep(ctx, diskCheckInterval); ctx.Err() != nil {
+		if lifecycle.Sleep(ctx, diskCheckInterval); ctx.Err() != nil {
 			return
 		}
 	}

@@ -35,7 +35,7 @@ func (n *Node) checkpointLoop(ctx context.Context) {
 
 // makeCheckpoint proposes a checkpoint, unless the current state has already been compared.
 func (n *Node) makeCheckpoint(ctx context.Context) {
-	state := n.applied.now()
+	state := n.applied.State()
 	if state.Compared || state.Level < fsm.KindCheckpoint.Level() {
 		return
 	}
@@ -93,5 +93,5 @@ func (n *Node) fetchCheckpoint(ctx context.Context, id string) fsm.Checkpoint {
 
 // serveCheckpoint responds with this node's last checkpoint.
 func (n *Node) serveCheckpoint(context.Context, string, []byte) ([]byte, error) {
-	return fsm.AppendCheckpoint(nil, n.applied.now().Checkpoint), nil
+	return fsm.AppendCheckpoint(nil, n.applied.State().Checkpoint), nil
 }

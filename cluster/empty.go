@@ -48,16 +48,16 @@ const firstRaiseTime = 500 * time.Millisecond
 // cluster or the node has just started, so it first waits for a leader, for up to
 // Config.LeaderWait, and for that leader's firstRaiseTime.
 func (n *Node) initializedLevel(ctx context.Context) fsm.Level {
-	if level := n.applied.now().Level; level > 0 {
+	if level := n.applied.State().Level; level > 0 {
 		return level
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.LeaderWait)
 	defer cancel()
-	defer context.AfterFunc(n.lifecycle.ctx, cancel)()
+	defer context.AfterFunc(n.tasks.Context(), cancel)()
 	if _, err := n.leadership.await(ctx); err == nil {
 		ctx, cancel := context.WithTimeout(ctx, firstRaiseTime-n.leadership.sinceChange())
 		defer cancel()
-		_, _ = n.applied.await(ctx, func(s fsm.State) bool { return s.Level > 0 })
+		_, _ = n.applied.Await(ctx, func(s fsm.State) bool { return s.Level > 0 })
 	}
-	return n.applied.now().Level
+	return n.applied.State().Level
 }

@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 
+	"example.com/gstate/cluster/internal/errs"
 	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
 	"example.com/gstate/tree"
@@ -39,21 +40,21 @@ var (
 	// ErrLevel means that the call needs a higher feature level than the cluster
 	// has, because a member runs an older release or is unreachable. The message
 	// names the member.
-	ErrLevel = errors.New("not supported by all members yet")
+	ErrLevel = errs.ErrLevel
 	// ErrBusy means that this node cannot accept writes: 65,536 writes or 64 MiB (less
 	// with a small Config.MemoryBudget) are already queued, its disk is full, or its
 	// Raft log was deleted. Retry later or on another node.
-	ErrBusy = errors.New("busy")
+	ErrBusy = errs.ErrBusy
 	// ErrNoLeader means that no leader is known, because a quorum is unreachable or
 	// an election is in progress. Retry later.
-	ErrNoLeader = errors.New("no leader")
+	ErrNoLeader = errs.ErrNoLeader
 	// ErrNotReady means that the node has not caught up with the cluster since it
 	// started, so it cannot serve local reads yet. It also appears in
 	// Status.NotReady when the node cannot store entries.
-	ErrNotReady = errors.New("not ready")
+	ErrNotReady = errs.ErrNotReady
 	// ErrClosed means that the node was closed or has failed. Node.Err returns the
 	// cause of a failure.
-	ErrClosed = errors.New("node is closed")
+	ErrClosed = errs.ErrClosed
 )
 
 // ErrSlow ends a watch with [EndWhenSlow] that may have missed changes, like etcd's
@@ -69,7 +70,7 @@ var ErrSlow = errors.New("watch is too far behind: changes may have been missed"
 //
 // The error chain also contains the cause and an [*UnknownOutcome]. Pass its ID to
 // [Node.Outcome] to resolve the write.
-var ErrOutcomeUnknown = errors.New("outcome unknown: the write may or may not be applied")
+var ErrOutcomeUnknown = errs.ErrOutcomeUnknown
 
 // ErrGivenUp is returned by [Node.Outcome] for a write that was not applied and
 // never will be. It is safe to submit the write again.
@@ -79,33 +80,33 @@ var ErrGivenUp = fsm.ErrGivenUp
 var (
 	// ErrMajority means that the change would lose the quorum: a majority of the
 	// resulting voters is not reachable and caught up.
-	ErrMajority = errors.New("the change would lose the quorum")
+	ErrMajority = errs.ErrMajority
 	// ErrJoinDenied means that the cluster rejected a join request because the
 	// cluster name or the join token is wrong. Open returns it.
-	ErrJoinDenied = errors.New("join denied")
+	ErrJoinDenied = errs.ErrJoinDenied
 )
 
 // ErrRemoved means that this member was removed from the cluster. [Node.Err]
 // returns it after the node stops for that reason, and [Open] returns it for the
 // member's data directory.
-var ErrRemoved = errors.New("removed from the cluster")
+var ErrRemoved = errs.ErrRemoved
 
 // Errors returned by [Open].
 var (
 	// ErrInUse means that another node, in this or another process, has the data
 	// directory open.
-	ErrInUse = errors.New("data directory is in use")
+	ErrInUse = errs.ErrInUse
 	// ErrAddressInUse means that the listen address is already in use.
 	ErrAddressInUse = transport.ErrAddressInUse
 	// ErrWrongIdentity means that the data directory belongs to another member ID or
 	// another cluster.
-	ErrWrongIdentity = errors.New("data directory belongs to another member")
+	ErrWrongIdentity = errs.ErrWrongIdentity
 	// ErrPeersMismatch means that Config.Peers describes a different cluster than
 	// the existing one, so that using it could create two clusters. Add members with
 	// Config.Join instead. Node.Err returns it if a running member finds such a
 	// second cluster, and Status.NotReady matches it on a new node that refuses to
 	// bootstrap one.
-	ErrPeersMismatch = errors.New("peer list does not match the existing cluster")
+	ErrPeersMismatch = errs.ErrPeersMismatch
 	// ErrDiverged means that this member's state differs from the quorum's, which
 	// indicates a bug or a hardware fault. The node stops, Node.Err returns the
 	// error, and the state is saved in the subdirectory "diverged" for inspection.

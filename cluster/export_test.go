@@ -26,7 +26,7 @@ func (n *Node) AwaitLevel(ctx context.Context, level fsm.Level) error {
 }
 
 // Compared reports whether a checkpoint has confirmed that a quorum shares this node's state.
-func (n *Node) Compared() bool { return n.applied.now().Compared }
+func (n *Node) Compared() bool { return n.applied.State().Compared }
 
 // Alter applies commands to this node's state only. Raft must be idle.
 func (n *Node) Alter(commands ...[]byte) {
@@ -41,17 +41,16 @@ func (n *Node) ReadByVerifyLeader() (*tree.Tree, error) {
 	if err := n.raft.VerifyLeader().Error(); err != nil {
 		return nil, err
 	}
-	state, err := n.applied.awaitIndex(n.lifecycle.ctx, min(index, n.raft.AppliedIndex()))
+	state, err := n.applied.AwaitIndex(n.tasks.Context(), min(index, n.raft.AppliedIndex()))
 	return state.Tree, err
 }
 
 // Watched returns the number of watched queries, how many of them are in the matcher, and whether
 // the hub retains a tree.
 func (n *Node) Watched() (queries, matched int, kept bool) {
-	n.watches.mu.Lock()
-	defer n.watches.mu.Unlock()
-	n.watches.mu.matcher.Concerned(tree.Write{}, func(*watchedQuery) { matched++ }) // a root write matches all
-	return len(n.watches.mu.topics), matched, n.watches.mu.tree != nil
+	_, queries = n.watches.Counts()
+	matched, kept = n.watches.Retained()
+	return queries, matched, kept
 }
 
 // Result returns the query result from which Value was built.
@@ -59,12 +58,14 @@ func (e Event) Result() *tree.Result { return e.result }
 
 // BeginTransfer starts a leadership transfer without checking that the target is reachable.
 func (n *Node) BeginTransfer(to string) {
-	n.start(func(ctx context.Context) { _ = n.yield(ctx, to) })
+	n.tasks.Go(func(ctx context.Context) { _ = n.yield(ctx, to) })
 }
 
 // BeginAddMember proposes a configuration change and does not wait for it.
 func (n *Node) BeginAddMember(id, address string) {
-	n.startRaftWaiter(func() { _ = n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(address), 0, 0).Error() })
+	n.tasks.GoOnRaft(func(context.Context) {
+		_ = n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(address), 0, 0).Error()
+	})
 }
 
 // Forward forwards a command to another node, whether or not that node is the leader.

@@ -38,7 +38,7 @@ func (n *Node) serveForward(ctx context.Context, _ string, body []byte) ([]byte,
 	if err != nil {
 		return nil, err // the caller can infer that nothing was proposed
 	}
-	level := n.applied.now().Level
+	level := n.applied.State().Level
 	for _, command := range commands {
 		if err := fsm.Forwardable(command, level); err != nil {
 			return encodeForwarded(proposed{}, notProposedError{err}), nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/fsm"
 )
 
@@ -21,7 +22,7 @@ type growthLimiter struct {
 	// inFlight is the most that the admitted commands without a result can add.
 	inFlight int64
 	// released fires when inFlight decreases.
-	released signal
+	released lifecycle.Signal
 }
 
 // admitted is the decision about a batch of commands.
@@ -92,7 +93,7 @@ func (n *Node) admitGrowth(ctx context.Context, commands [][]byte) (admitted, er
 		return admitted{}, nil
 	}
 	// A new leader has yet to apply the tail of its log, or after a restart possibly all of it.
-	if n.applied.behind.Load() || bound > n.Memory().headroom() {
+	if n.applied.IsBehind() || bound > n.Memory().headroom() {
 		if err := n.awaitEstablished(ctx); err != nil {
 			return admitted{}, err
 		}
@@ -109,7 +110,7 @@ func (n *Node) admitGrowth(ctx context.Context, commands [][]byte) (admitted, er
 		return admitted{reserved: bound}, nil
 	}
 	for ; ; inFlight, released = n.growth.load() {
-		m, state := n.Memory(), n.applied.now()
+		m, state := n.Memory(), n.applied.State()
 		demands := demandsOf(commands, state)
 		decision := decideGrowth(demands, m, int64(state.Staged()), inFlight)
 		if len(decision.rejected) == 0 || len(decision.rejected) <= len(decideGrowth(demands, m, int64(state.Staged()), 0).rejected) {
@@ -209,7 +210,7 @@ func decideGrowth(demands []memoryDemand, m Memory, staged, inFlight int64) (dec
 func (g *growthLimiter) load() (inFlight int64, released <-chan struct{}) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.inFlight, g.released.wait()
+	return g.inFlight, g.released.Wait()
 }
 
 // reserve adds bytes, which may be negative, to those in flight.
@@ -217,6 +218,6 @@ func (g *growthLimiter) reserve(bytes int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.inFlight += bytes; bytes < 0 {
-		g.released.fire()
+		g.released.Fire()
 	}
 }

@@ -22,7 +22,7 @@ func (n *Node) unready(s Status) error {
 		answering, voters := n.reachableVoters()
 		return fmt.Errorf("%w for %v: %d of %d voters are reachable, including this node; a quorum is %d",
 			ErrNoLeader, n.leadership.leaderless().Round(100*time.Millisecond), answering, voters, voters/2+1)
-	case n.applied.behind.Load():
+	case n.applied.IsBehind():
 		return fmt.Errorf("%w: catching up with leader %s: commit index is %d, applied index is %d",
 			ErrNotReady, s.Leader, s.CommitIndex, s.AppliedIndex)
 	}

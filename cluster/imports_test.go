@@ -47,6 +47,22 @@ var allowed = map[string][]string{
 	"jepsen-like/overlay/skew": {"golang.org/x/sys/unix"},
 }
 
+// components lists the packages in cluster/internal that make up a node, from the bottom up. Each
+// may import only earlier ones, and none may import cluster.
+var components = []string{
+	"errs", "lifecycle", "histogram", "raftlog", "applied", "watch",
+}
+
+func init() {
+	below := []string{"tree", "fsm", "transport", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"}
+	for _, component := range components {
+		name := "cluster/internal/" + component
+		allowed[name] = append(allowed[name], below...)
+		below = append(below, name)
+	}
+	allowed["cluster"] = append(allowed["cluster"], below...)
+}
+
 func TestPackagesImportOnlyWhatTheDesignAllows(t *testing.T) {
 	const module = "example.com/gstate/"
 	output, err := exec.Command("go", "list", "-json=ImportPath,Imports", module+"...").Output()

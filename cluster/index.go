@@ -1,9 +1,6 @@
 package cluster
 
 import (
-	"slices"
-	"sync"
-
 	"example.com/gstate/tree"
 )
 
@@ -25,9 +22,7 @@ func (n *Node) AddIndex(path tree.Path, field string) (remove func(), err error)
 	if err != nil {
 		return nil, &Error{Operation: "add index", Path: path, Err: err}
 	}
-	r := n.watches.subscribe(query, false)
-	n.watches.addIndex(r)
-	return sync.OnceFunc(func() { n.watches.removeIndex(r) }), nil
+	return n.watches.AddIndex(query), nil
 }
 
 // Eval evaluates query on this node's current state, like query.Eval(n.Tree()), but
@@ -36,37 +31,9 @@ func (n *Node) AddIndex(path tree.Path, field string) (remove func(), err error)
 // does not contact other members. Like [Node.Tree], it sees an earlier revision
 // until a node that has just started has caught up.
 func (n *Node) Eval(query tree.Query) (v tree.Value, exists bool) {
-	t, indexes := n.watches.indexed()
+	t, indexes := n.watches.Indexed()
 	if t == nil {
 		t = n.Tree()
 	}
 	return query.EvalIndexed(t, indexes...)
-}
-
-func (h *watchRegistry) addIndex(r *subscriber) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.mu.indexes = append(h.mu.indexes, r)
-}
-
-func (h *watchRegistry) removeIndex(r *subscriber) {
-	h.mu.Lock()
-	h.mu.indexes = slices.DeleteFunc(h.mu.indexes, func(other *subscriber) bool { return other == r })
-	h.mu.Unlock()
-	h.unsubscribe(r)
-}
-
-// indexed returns the current tree and its indexes, or nil if there are no indexes.
-func (h *watchRegistry) indexed() (*tree.Tree, []tree.Index) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if len(h.mu.indexes) == 0 {
-		return nil, nil
-	}
-	h.advanceLocked()
-	indexes := make([]tree.Index, len(h.mu.indexes))
-	for i, r := range h.mu.indexes {
-		indexes[i] = tree.IndexOf(r.topic.last.Load(), h.mu.tree)
-	}
-	return h.mu.tree, indexes
 }

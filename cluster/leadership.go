@@ -9,6 +9,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/lifecycle"
 )
 
 // leadership tracks the current leader. It is level-triggered: waiters read the
@@ -39,7 +41,7 @@ type leadership struct {
 		// established is this node's established leadership, or zero.
 		established establishedTerm
 		// changed fires when leader or reign changes.
-		changed signal
+		changed lifecycle.Signal
 		// since is when leader last changed.
 		since time.Time
 	}
@@ -69,7 +71,7 @@ func newLeadership(engine *raft.Raft, elected <-chan bool, log hclog.Logger) *le
 // run follows Raft's leader changes until ctx is done. It waits for a new term's
 // barrier on a separate goroutine, because that can take as long as the quorum is
 // lost. The goroutine exits when leadership is lost or Raft shuts down.
-func (l *leadership) run(ctx context.Context, spawn func(func())) {
+func (l *leadership) run(ctx context.Context, tasks *lifecycle.Group) {
 	observer := raft.NewObserver(l.observed, false, func(o *raft.Observation) bool {
 		if o.Data == raft.Candidate {
 			l.candidacies.Add(1)
@@ -94,7 +96,7 @@ func (l *leadership) run(ctx context.Context, spawn func(func())) {
 		case won := <-l.elected:
 			l.clearEstablished()
 			if won {
-				spawn(l.establish)
+				tasks.GoOnRaft(func(context.Context) { l.establish() })
 			}
 		case term := <-l.newerTerms:
 			if _, own, _ := l.current(); own.term > 0 && own.term < term {
@@ -140,7 +142,7 @@ func (l *leadership) establish() {
 	defer l.mu.Unlock()
 	if term > l.mu.established.term {
 		l.mu.established = establishedTerm{term: term, barrier: barrier.(raft.IndexFuture).Index()}
-		l.mu.changed.fire()
+		l.mu.changed.Fire()
 	}
 }
 
@@ -157,7 +159,7 @@ func (l *leadership) clearEstablished() {
 func (l *leadership) resetLeaderContext() {
 	l.mu.cancelLeaderCtx()
 	l.mu.leaderCtx, l.mu.cancelLeaderCtx = context.WithCancel(context.Background())
-	l.mu.changed.fire()
+	l.mu.changed.Fire()
 }
 
 // current returns the leader's ID or "", this node's established leadership or zero, and a channel
@@ -165,7 +167,7 @@ func (l *leadership) resetLeaderContext() {
 func (l *leadership) current() (leader string, own establishedTerm, changed <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.mu.leader, l.mu.established, l.mu.changed.wait()
+	return l.mu.leader, l.mu.established, l.mu.changed.Wait()
 }
 
 // leaderless returns how long no leader has been known, or 0 if one is known.

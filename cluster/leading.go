@@ -34,8 +34,8 @@ func (n *Node) ObserveLeader(ctx context.Context) iter.Seq2[Leader, error] {
 			case <-changed:
 			case <-ctx.Done():
 				ended = context.Cause(ctx)
-			case <-n.lifecycle.ctx.Done():
-				ended = context.Cause(n.lifecycle.ctx)
+			case <-n.tasks.Context().Done():
+				ended = context.Cause(n.tasks.Context())
 			}
 			if ended != nil {
 				yield(Leader{}, &Error{Operation: "observe leader", Err: ended})
@@ -85,7 +85,7 @@ func (n *Node) runInTerm(
 ) (over bool, err error) {
 	ctx, stop := n.leadership.whileLeads(ctx, own.ID)
 	defer stop()
-	defer context.AfterFunc(n.lifecycle.ctx, stop)()
+	defer context.AfterFunc(n.tasks.Context(), stop)()
 	if now, _ := n.leadership.leader(own.ID); now != own {
 		return false, nil // ctx may belong to a later term
 	}

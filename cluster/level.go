@@ -26,7 +26,7 @@ func (n *Node) levelLoop(ctx context.Context) {
 	defer pause.Stop()
 	tried := sync.OnceFunc(func() { close(n.levelTried) })
 	defer tried()
-	for n.applied.now().Level < n.knownLevel {
+	for n.applied.State().Level < n.knownLevel {
 		leader, own, changed := n.leadership.current()
 		if own.term > 0 && leader == n.cfg.ID {
 			n.raiseLevel(ctx)
@@ -45,7 +45,7 @@ func (n *Node) levelLoop(ctx context.Context) {
 // to raise the feature level, so that they are not applied by the rules of level 0.
 // The attempt fails while a member is unreachable, and the writes then go ahead.
 func (n *Node) awaitFirstRaise(ctx context.Context) {
-	if state := n.applied.now(); state.Level > 0 || state.Tree.Revision() > 0 {
+	if state := n.applied.State(); state.Level > 0 || state.Tree.Revision() > 0 {
 		return
 	}
 	ctx, cancel := n.leadership.whileLeads(ctx, n.cfg.ID)
@@ -64,7 +64,7 @@ func (n *Node) raiseLevel(ctx context.Context) {
 	if err != nil {
 		return
 	}
-	for level := n.knownLevel; level > n.applied.now().Level; level-- {
+	for level := n.knownLevel; level > n.applied.State().Level; level-- {
 		if checkLevelSupport(members, level) != nil {
 			continue
 		}
@@ -79,7 +79,7 @@ func (n *Node) raiseLevel(ctx context.Context) {
 // fails with ErrLevel immediately if a member does not support the level, or after
 // Config.LeaderWait if a member is unreachable.
 func (n *Node) awaitLevel(ctx context.Context, level fsm.Level) error {
-	if n.applied.now().Level >= level {
+	if n.applied.State().Level >= level {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.LeaderWait)
@@ -89,7 +89,7 @@ func (n *Node) awaitLevel(ctx context.Context, level fsm.Level) error {
 		err = checkLevelSupport(members, level)
 	}
 	if err == nil || errors.Is(err, errMemberUnreachable) {
-		_, ended := n.applied.await(ctx, func(s fsm.State) bool { return s.Level >= level })
+		_, ended := n.applied.Await(ctx, func(s fsm.State) bool { return s.Level >= level })
 		if ended == nil {
 			return nil
 		}
@@ -97,7 +97,7 @@ func (n *Node) awaitLevel(ctx context.Context, level fsm.Level) error {
 			err = ended
 		}
 	}
-	return fmt.Errorf("%w: the cluster stays at feature level %d until all members support level %d: %w", ErrLevel, n.applied.now().Level, level, err)
+	return fmt.Errorf("%w: the cluster stays at feature level %d until all members support level %d: %w", ErrLevel, n.applied.State().Level, level, err)
 }
 
 // checkMembershipSupport rejects a membership change while a remaining member runs a
@@ -105,7 +105,7 @@ func (n *Node) awaitLevel(ctx context.Context, level fsm.Level) error {
 // start again. Unreachable members are ignored; otherwise an initial member that
 // never started could not be replaced.
 func (n *Node) checkMembershipSupport(ctx context.Context, c memberChange) error {
-	if n.applied.now().Level > 0 {
+	if n.applied.State().Level > 0 {
 		return nil
 	}
 	members, err := n.pollLevels(ctx)

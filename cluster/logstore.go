@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/histogram"
+	"example.com/gstate/cluster/internal/lifecycle"
 )
 
 // deleteChunkEntries limits the entries deleted per transaction. Compacting a long log in one
@@ -27,14 +30,14 @@ type logStore struct {
 	raft.LogStore
 	sticky *stickyError
 	// writes records the latency of StoreLogs, including the fsync.
-	writes histogram
+	writes histogram.Histogram
 	// deleting and deleted count the DeleteRange calls that have started and finished.
 	deleting, deleted atomic.Uint64
 
 	mu struct {
 		sync.Mutex
 		lastIndex uint64
-		stored    signal // fires when lastIndex changes
+		stored    lifecycle.Signal // fires when lastIndex changes
 		trail     logSizeIndex
 	}
 }
@@ -54,7 +57,7 @@ func newLogStore(below raft.LogStore, sticky *stickyError) (*logStore, error) {
 func (s *logStore) last() (uint64, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.mu.lastIndex, s.mu.stored.wait()
+	return s.mu.lastIndex, s.mu.stored.Wait()
 }
 
 // StoreLog implements raft.LogStore.
@@ -68,7 +71,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	}
 	began := time.Now()
 	err := s.sticky.guard(func() error { return s.LogStore.StoreLogs(stored) })
-	s.writes.observeDuration(time.Since(began), 1)
+	s.writes.ObserveDuration(time.Since(began), 1)
 	if err == nil && len(logs) > 0 {
 		s.append(logs)
 	}
@@ -83,7 +86,7 @@ func (s *logStore) append(logs []*raft.Log) {
 		s.mu.trail.add(entry.Index, uint64(len(entry.Data)))
 	}
 	s.mu.lastIndex = logs[len(logs)-1].Index
-	s.mu.stored.fire()
+	s.mu.stored.Fire()
 }
 
 // trailing returns how many of the newest entries add up to the given bytes, capped at entries.
@@ -160,5 +163,5 @@ func (s *logStore) truncate(first uint64) {
 	defer s.mu.Unlock()
 	s.mu.trail.cut(first)
 	s.mu.lastIndex = first - 1
-	s.mu.stored.fire()
+	s.mu.stored.Fire()
 }

@@ -67,8 +67,8 @@ func (v *virtual) awaitMembers(want string) {
 	for range 600 {
 		got = nil
 		for id, node := range v.nodes {
-			if trace := suffrage(node); trace != want {
-				got = append(got, id+" tells "+trace)
+			if reported := suffrage(node); reported != want {
+				got = append(got, id+" tells "+reported)
 			}
 		}
 		if len(got) == 0 {
@@ -117,14 +117,14 @@ func TestChangeOfTheMembersIsSeenWhereItWasMade(t *testing.T) {
 			if err := node.DemoteMember(within(t, time.Minute), "c"); err != nil {
 				t.Fatal(err)
 			}
-			if trace := suffrage(node); trace != "a* b* c" {
-				t.Errorf("after c lost its vote through %s, that tells %s", id, trace)
+			if reported := suffrage(node); reported != "a* b* c" {
+				t.Errorf("after c lost its vote through %s, that tells %s", id, reported)
 			}
 			if err := node.PromoteMember(within(t, time.Minute), "c"); err != nil {
 				t.Fatal(err)
 			}
-			if trace := suffrage(node); trace != "a* b* c*" {
-				t.Errorf("after c got its vote through %s, that tells %s", id, trace)
+			if reported := suffrage(node); reported != "a* b* c*" {
+				t.Errorf("after c got its vote through %s, that tells %s", id, reported)
 			}
 		}
 	})

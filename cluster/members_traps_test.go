@@ -113,8 +113,8 @@ func TestMembersOmitsUncommittedChanges(t *testing.T) {
 		v.nodes[leader].BeginAddMember("x", "x:7000")
 		time.Sleep(100 * time.Millisecond)
 		for range 2 {
-			if trace := suffrage(v.nodes[leader]); trace != "a* b* c*" {
-				t.Errorf("%s tells %s", leader, trace)
+			if reported := suffrage(v.nodes[leader]); reported != "a* b* c*" {
+				t.Errorf("%s tells %s", leader, reported)
 			}
 			v.stop(leader)
 			v.start(leader)
@@ -323,8 +323,8 @@ func TestDataDirOfAnotherClusterDoesNotJoin(t *testing.T) {
 			if _, err := node.Set(within(t, time.Minute), path("own"), 1); err != nil {
 				t.Error(err)
 			}
-			if trace := suffrage(node); trace != "x*" {
-				t.Errorf("its members are %s", trace)
+			if reported := suffrage(node); reported != "x*" {
+				t.Errorf("its members are %s", reported)
 			}
 			time.Sleep(time.Second)
 			node.Close()

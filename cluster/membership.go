@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/lifecycle"
 )
 
 // membership is this node's view of the members and their addresses. Both are in
@@ -37,7 +39,7 @@ type membership struct {
 		// uncommitted.
 		last      raft.Configuration
 		lastIndex uint64
-		changed   signal // fires when committed changes
+		changed   lifecycle.Signal // fires when committed changes
 		// learned holds addresses learned outside the log, such as those that members report while
 		// there is no leader to commit them.
 		learned map[string]string
@@ -71,7 +73,7 @@ func (m *membership) setCommitted(index uint64, configuration raft.Configuration
 func (m *membership) setCommittedLocked(index uint64, configuration raft.Configuration) {
 	if index > m.mu.index {
 		m.mu.committed, m.mu.index = configuration, index
-		m.mu.changed.fire()
+		m.mu.changed.Fire()
 	}
 }
 
@@ -98,7 +100,7 @@ func (m *membership) observeStartupEntry(entry *raft.Log) {
 func (m *membership) committed() (configuration raft.Configuration, index uint64, changed <-chan struct{}) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.mu.committed, m.mu.index, m.mu.changed.wait()
+	return m.mu.committed, m.mu.index, m.mu.changed.Wait()
 }
 
 // latest returns the last configuration of this node's log.

@@ -57,7 +57,7 @@ func (m Memory) headroom() int64 { return m.Limit / 16 }
 
 // Memory returns the size of this node's state and its limit. It does not block.
 func (n *Node) Memory() Memory {
-	m := Memory{Budget: int64(n.cfg.MemoryBudget), State: n.applied.now().Memory(), LimitedBy: n.cfg.ID}
+	m := Memory{Budget: int64(n.cfg.MemoryBudget), State: n.applied.State().Memory(), LimitedBy: n.cfg.ID}
 	smallest := m.Budget
 	if id, budget := n.budgets.smallest(); id != "" && budget < smallest {
 		m.LimitedBy, smallest = id, budget

@@ -1,8 +1,11 @@
 package cluster
 
 import (
+	"math"
 	"runtime/metrics"
 	"time"
+
+	"example.com/gstate/cluster/internal/histogram"
 )
 
 // Metric is one of a node's metrics with its current samples. Names, kinds and
@@ -94,4 +97,17 @@ func runtimeMetrics() []Metric {
 		gauge("gstate_go_memory_bytes", "Memory that the Go runtime has mapped from the operating system.", samples[2].Value.Uint64()),
 		counter("gstate_go_gc_cycles_total", "Completed garbage collection cycles.", samples[3].Value.Uint64()),
 	}
+}
+
+// durations returns the sample of a histogram of durations, in seconds, from 64 µs to 17 s.
+func durations(h *histogram.Histogram) Sample { return buckets(h, 6, 24, 1e-6) }
+
+// buckets returns cumulative buckets with upper bounds from 2^first to 2^last, scaled by unit.
+func buckets(h *histogram.Histogram, first, last int, unit float64) (s Sample) {
+	for exponent := first; exponent <= last; exponent++ {
+		s.Buckets = append(s.Buckets, Bucket{UpTo: math.Ldexp(unit, exponent), Count: h.Cumulative(exponent)})
+	}
+	count, sum := h.Totals()
+	s.Buckets, s.Value = append(s.Buckets, Bucket{UpTo: math.Inf(1), Count: count}), float64(sum)*unit
+	return s
 }

@@ -19,17 +19,17 @@ func (n *Node) Metrics() []Metric {
 func (n *Node) writeMetrics() []Metric {
 	o := n.outbox
 	writes, bytes := o.waiting()
-	stages := []Sample{o.waits.times(), o.forwards.times(), n.proposer.commits.times(), o.applies.times()}
+	stages := []Sample{durations(&o.waits), durations(&o.forwards), durations(&n.proposer.commits), durations(&o.applies)}
 	for i, stage := range []string{"queue", "forward", "commit", "apply"} {
 		stages[i].Label = stage
 	}
 	return []Metric{
-		distribution("gstate_write_seconds", "Latency of writes submitted on this node, until they are applied on this node.", o.all.times()),
+		distribution("gstate_write_seconds", "Latency of writes submitted on this node, until they are applied on this node.", durations(&o.all)),
 		{Name: "gstate_write_stage_seconds", Help: "Write latency by stage. The leader reports the commit stage for the writes of all members.", Kind: Histogram, Label: "stage", Samples: stages},
 		{Name: "gstate_write_failures_total", Help: "Writes submitted on this node that failed, by reason.", Kind: Counter, Label: "reason", Samples: o.failures.samples()},
 		gauge("gstate_queue_writes", "Writes queued on this node to be sent to the leader.", writes),
 		gauge("gstate_queue_bytes", "Size in bytes of the writes queued on this node.", bytes),
-		distribution("gstate_entry_writes", "Writes per batch proposed by this node as leader. A batch is one log entry unless it exceeds 128 KiB.", n.proposer.sizes.sizes()),
+		distribution("gstate_entry_writes", "Writes per batch proposed by this node as leader. A batch is one log entry unless it exceeds 128 KiB.", buckets(&n.proposer.sizes, 0, 13, 1)),
 	}
 }
 
@@ -60,8 +60,8 @@ func (n *Node) clusterMetrics() []Metric {
 }
 
 func (n *Node) stateMetrics() []Metric {
-	now := n.applied.now()
-	watches, queries := n.watches.counts()
+	now := n.applied.State()
+	watches, queries := n.watches.Counts()
 	taken := 0.0
 	for _, quota := range n.Quotas() {
 		taken = max(taken, quota.Share())
@@ -75,14 +75,14 @@ func (n *Node) stateMetrics() []Metric {
 		gauge("gstate_sessions", "Client sessions in the replicated state.", now.Sessions),
 		gauge("gstate_watches", "Active watches, views and indexes on this node.", watches),
 		gauge("gstate_watched_queries", "Distinct queries among the watches, views and indexes on this node.", queries),
-		distribution("gstate_apply_seconds", "Time to apply a batch of committed log entries.", n.applier.applies.times()),
+		distribution("gstate_apply_seconds", "Time to apply a batch of committed log entries.", durations(&n.applier.applies)),
 	}
 }
 
 func (n *Node) diskMetrics() []Metric {
 	status, made := n.Status(), n.stores.snapshotLog.lastSnapshot.Load()
 	return []Metric{
-		distribution("gstate_log_write_seconds", "Time to append entries to the Raft log, including fsync.", n.stores.logStore.writes.times()),
+		distribution("gstate_log_write_seconds", "Time to append entries to the Raft log, including fsync.", durations(&n.stores.logStore.writes)),
 		gauge("gstate_log_entries", "Entries in the Raft log.", n.stores.entries()),
 		gauge("gstate_log_file_bytes", "Size of the Raft log on disk.", n.logFileBytes()),
 		gauge("gstate_disk_free_bytes", "Free space on the file system of the data directory, or 0 if unknown.", status.DiskFree),

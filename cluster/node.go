@@ -14,6 +14,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/applied"
+	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/raftlog"
+	"example.com/gstate/cluster/internal/watch"
 	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
 )
@@ -30,13 +34,13 @@ type Node struct {
 	opened time.Time
 	// levelTried is closed once this node has tried to raise the feature level.
 	levelTried chan struct{}
-	// raftLogger is Raft's logger.
-	raftLogger *raftLogger
+	// Logger is Raft's logger.
+	raftLogger *raftlog.Logger
 
 	machine         *fsm.Machine
 	applier         *raftFSM
-	applied         appliedState
-	watches         *watchRegistry
+	applied         *applied.Publisher
+	watches         *watch.Registry
 	stores          *stores
 	transport       *transport.Transport
 	raftTransport   *raftTransport
@@ -64,8 +68,7 @@ type Node struct {
 	// identityChange guards changes of identity after Open.
 	identityChange sync.Mutex
 
-	lifecycle lifecycle
-	done      chan struct{}
+	tasks *lifecycle.Group
 }
 
 // Open starts a node and returns once it is running. It does not wait for a quorum,
@@ -99,22 +102,20 @@ func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("opening member %q: %w", cfg.ID, context.Cause(ctx))
 	}
-	n := &Node{cfg: cfg.withDefaults(), knownLevel: known, instance: rand.Text(), done: make(chan struct{}), contention: make(contention, 1)}
+	n := &Node{cfg: cfg.withDefaults(), knownLevel: known, instance: rand.Text(), contention: make(contention, 1)}
 	n.changing = make(chan struct{}, 1)
 	n.opened = time.Now()
 	n.growth.turn = make(chan struct{}, 1)
-	n.applied.mu.history.maxBytes = n.cfg.memoryShare(32, 4<<20, historyBytes)
 	n.members = &membership{peers: n.cfg.Peers}
 	n.log = n.cfg.Logger.Named("gstate")
-	n.raftLogger = newRaftLogger(n.log.Named("raft"))
-	n.lifecycle.init()
+	n.raftLogger = raftlog.New(n.log.Named("raft"))
+	n.tasks = lifecycle.NewGroup(n.log.With("id", n.cfg.ID), n.teardown)
 	n.levelTried = make(chan struct{})
 	n.machine = fsm.NewAt(known, n.published)
-	n.applied.behind.Store(true)
-	n.applied.publish(n.machine.State())
-	n.watches = newWatchRegistry(&n.applied)
+	n.applied = applied.NewPublisher(n.machine.State(), n.cfg.memoryShare(32, 4<<20, applied.HistoryBytes))
+	n.watches = watch.NewRegistry(n.applied)
 	if err := n.open(ctx); err != nil {
-		return nil, errors.Join(fmt.Errorf("opening member %q: %w", cfg.ID, err), n.teardown())
+		return nil, errors.Join(fmt.Errorf("opening member %q: %w", cfg.ID, err), n.tasks.Stop())
 	}
 	n.startAll()
 	n.awaitSoleVoter(ctx)
@@ -373,9 +374,9 @@ func (n *Node) assemble(notify <-chan bool) {
 	n.outbox = newOutbox(n, &n.disk, n.cfg.LeaderWait)
 	n.outbox.maxBytes = n.cfg.memoryShare(32, 2*fsm.MaxCommandBytes, queuedBytes)
 	n.outbox.trace = n.cfg.Trace
-	n.readIndex.ask, n.readIndex.start = n.askReadIndex, n.start
+	n.readIndex.ask, n.readIndex.start = n.askReadIndex, n.tasks.Go
 	n.notices = newNoticeReceiver(n.stores.logStore, func(news commitNotice) {
-		n.raftTransport.inject(n.lifecycle.ctx, news.request())
+		n.raftTransport.inject(n.tasks.Context(), news.request())
 	})
 	n.transport.Handle(kindForward, n.members.membersOnly(n.serveForward))
 	n.transport.Handle(kindReadIndex, n.members.membersOnly(n.serveReadIndex))
@@ -397,40 +398,40 @@ func (n *Node) assemble(notify <-chan bool) {
 
 // startAll starts the goroutines that run for the lifetime of the node.
 func (n *Node) startAll() {
-	n.start(n.raftTransport.run)
-	n.start(func(ctx context.Context) { n.leadership.run(ctx, n.startRaftWaiter) })
-	n.start(n.proposer.run)
-	n.startRaftWaiter(n.proposer.collect)
-	n.start(func(ctx context.Context) {
-		n.outbox.run(ctx, func(deliver func()) bool { return n.start(func(context.Context) { deliver() }) })
+	n.tasks.Go(n.raftTransport.run)
+	n.tasks.Go(func(ctx context.Context) { n.leadership.run(ctx, n.tasks) })
+	n.tasks.Go(n.proposer.run)
+	n.tasks.GoOnRaft(func(context.Context) { n.proposer.collect() })
+	n.tasks.Go(func(ctx context.Context) {
+		n.outbox.run(ctx, func(deliver func()) bool { return n.tasks.Go(func(context.Context) { deliver() }) })
 	})
-	n.start(n.notices.run)
-	n.start(n.watches.run)
-	n.start(n.clockLoop)
-	n.start(n.levelLoop)
-	n.start(n.checkpointLoop)
-	n.start(n.watchQuotas)
-	n.start(n.sessionKeepaliveLoop)
-	n.start(n.commitNotifierLoop)
-	n.start(n.watchRemoval)
-	n.start(n.watchRival)
-	n.start(n.watchLeader)
-	n.start(n.probePeerLogs)
-	n.start(n.advertiseLoop)
-	n.start(n.autopilotLoop)
-	n.startRaftWaiter(func() { (&snapshotter{node: n}).run(n.lifecycle.ctx) })
-	n.start(n.watchDisk)
-	n.start(n.watchMemory)
-	n.start(n.catchUp)
-	n.lifecycle.begin(n)
+	n.tasks.Go(n.notices.run)
+	n.tasks.Go(n.watches.Run)
+	n.tasks.Go(n.clockLoop)
+	n.tasks.Go(n.levelLoop)
+	n.tasks.Go(n.checkpointLoop)
+	n.tasks.Go(n.watchQuotas)
+	n.tasks.Go(n.sessionKeepaliveLoop)
+	n.tasks.Go(n.commitNotifierLoop)
+	n.tasks.Go(n.watchRemoval)
+	n.tasks.Go(n.watchRival)
+	n.tasks.Go(n.watchLeader)
+	n.tasks.Go(n.probePeerLogs)
+	n.tasks.Go(n.advertiseLoop)
+	n.tasks.Go(n.autopilotLoop)
+	n.tasks.GoOnRaft((&snapshotter{node: n}).run)
+	n.tasks.Go(n.watchDisk)
+	n.tasks.Go(n.watchMemory)
+	n.tasks.Go(n.catchUp)
+	n.tasks.MarkStarted()
 	n.log.Info("member started", "id", n.cfg.ID, "cluster", n.identity.ClusterID, "address", n.transport.Addr())
 }
 
 // published is the state machine's callback. It runs on the apply goroutine.
 func (n *Node) published(state fsm.State) {
-	n.applied.publish(state)
+	n.applied.Publish(state)
 	if state.Err != nil {
-		n.fail(state.Err)
+		n.tasks.Fail(state.Err)
 	}
 }
 
@@ -447,7 +448,7 @@ func (n *Node) WaitReady(ctx context.Context) error {
 		return err
 	}
 	if err := n.recordFirstCatchUp(); err != nil {
-		n.fail(err)
+		n.tasks.Fail(err)
 		return &Error{Operation: "wait until ready", Err: err}
 	}
 	return nil

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/gstate/cluster/internal/histogram"
+	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/fsm"
 )
 
@@ -53,7 +55,7 @@ type outbox struct {
 	// waits, forwards, applies and all record write latency: in the queue, until the
 	// leader's response, until applied locally, and in total. Every write in a batch
 	// is recorded with the latency of the oldest.
-	waits, forwards, applies, all histogram
+	waits, forwards, applies, all histogram.Histogram
 	failures                      failures
 
 	mu struct {
@@ -63,7 +65,7 @@ type outbox struct {
 		// callers is how many writes have not returned yet.
 		callers int
 		// idle fires when callers drops to 0.
-		idle signal
+		idle lifecycle.Signal
 		// err, once set, rejects all further writes.
 		err error
 		// session is the state of the current session.
@@ -201,7 +203,7 @@ func (o *outbox) leave() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.mu.callers--; o.mu.callers == 0 {
-		o.mu.idle.fire()
+		o.mu.idle.Fire()
 	}
 }
 
@@ -290,7 +292,7 @@ func (o *outbox) putBack(writes []*write) {
 // drain waits until all writes have returned, or until ctx ends.
 func (o *outbox) drain(ctx context.Context) {
 	o.mu.Lock()
-	callers, idle := o.mu.callers, o.mu.idle.wait()
+	callers, idle := o.mu.callers, o.mu.idle.Wait()
 	o.mu.Unlock()
 	if callers == 0 {
 		return

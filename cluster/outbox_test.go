@@ -447,3 +447,16 @@ func TestWriteThatFindsNoLeaderIsRefusedAfterItsOwnWait(t *testing.T) {
 		}
 	})
 }
+
+// BenchmarkMeasuring measures the cost of metrics per write batch on the submitting node: taking
+// the timestamps and updating the histograms.
+func BenchmarkMeasuring(b *testing.B) {
+	o := &outbox{}
+	batch := &batch{writes: []*write{{since: time.Now()}}, times: new(writeTimes)}
+	for b.Loop() {
+		batch.times.sent = time.Now()
+		batch.times.committed = time.Now()
+		batch.times.applied = time.Now()
+		o.measure(batch)
+	}
+}

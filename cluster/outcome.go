@@ -85,9 +85,8 @@ func (n *Node) Outcome(ctx context.Context, id WriteID) (Result, error) {
 }
 
 func (n *Node) outcome(ctx context.Context, id WriteID) (fsm.Answer, error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	defer context.AfterFunc(n.lifecycle.ctx, func() { cancel(ErrClosed) })()
+	ctx, cancel := n.tasks.Bind(ctx)
+	defer cancel()
 	w := n.outbox.findIndeterminate(id)
 	if w == nil {
 		return n.resolveWrite(ctx, id)

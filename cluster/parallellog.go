@@ -6,6 +6,8 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/lifecycle"
 )
 
 // parallelLog lets a leader write commands to its own disk while the followers
@@ -36,7 +38,7 @@ type parallelLog struct {
 		// queued holds the queued entries that are not on disk yet, in order.
 		queued []*raft.Log
 		// written fires when some of them have been written.
-		written signal
+		written lifecycle.Signal
 	}
 	writing sync.WaitGroup
 }
@@ -78,7 +80,7 @@ func (l *parallelLog) write() {
 			return // waiters get the error from the latch
 		}
 		l.mu.queued = slices.Delete(l.mu.queued, 0, len(batch))
-		l.mu.written.fire()
+		l.mu.written.Fire()
 	}
 }
 
@@ -91,7 +93,7 @@ func (l *parallelLog) await(ctx context.Context, index uint64) error {
 			l.mu.Unlock()
 			return nil
 		}
-		written := l.mu.written.wait()
+		written := l.mu.written.Wait()
 		l.mu.Unlock()
 		failed, err := l.sticky.state()
 		if err != nil {

@@ -197,8 +197,8 @@ func TestNobodyActsOnWhatALeaderHasNotWritten(t *testing.T) {
 			t.Fatal(err)
 		}
 		transport := &raftTransport{parallel: log, members: new(membership)}
-		if trace := transport.bounded(&raft.AppendEntriesRequest{LeaderCommitIndex: 3}); trace.LeaderCommitIndex != 1 {
-			t.Errorf("others are told that %d entries are committed", trace.LeaderCommitIndex)
+		if sent := transport.bounded(&raft.AppendEntriesRequest{LeaderCommitIndex: 3}); sent.LeaderCommitIndex != 1 {
+			t.Errorf("others are told that %d entries are committed", sent.LeaderCommitIndex)
 		}
 		machine := &raftFSM{Machine: fsm.New(nil), parallel: log}
 		applied := ended(func() { machine.ApplyBatch(commands(2, 2)) })

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/transport"
 )
 
@@ -112,7 +113,7 @@ func (n *Node) checkPeers(ctx context.Context) error {
 	err = fmt.Errorf("%w: this node's data belongs to a cluster of %q, but the new nodes among the peers %q could bootstrap a second one; %s",
 		ErrPeersMismatch, initialMembers, peerIDs(n.cfg.Peers), growthAdvice)
 	n.log.Error("refusing to start", "error", err)
-	sleep(ctx, refusalDelay*n.cfg.ElectionTimeout)
+	lifecycle.Sleep(ctx, refusalDelay*n.cfg.ElectionTimeout)
 	return err
 }
 
@@ -216,12 +217,12 @@ func (n *Node) watchRival(ctx context.Context) {
 	if n.mayHaveRival() {
 		n.log.Warn("the peer list names nodes that are not members; they are not added, and can only join", "peers", peerIDs(n.cfg.Peers))
 	}
-	for sleep(ctx, rivalCheckInterval); ctx.Err() == nil; sleep(ctx, rivalCheckInterval) {
+	for lifecycle.Sleep(ctx, rivalCheckInterval); ctx.Err() == nil; lifecycle.Sleep(ctx, rivalCheckInterval) {
 		if !n.mayHaveRival() {
 			continue
 		}
 		if err := n.findRival(n.origins(ctx)); err != nil {
-			n.fail(err)
+			n.tasks.Fail(err)
 			return
 		}
 	}

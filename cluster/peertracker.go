@@ -7,6 +7,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/lifecycle"
 )
 
 // peerTracker tracks each member's last contact and match index, from the responses to Raft's RPCs. A
@@ -21,7 +23,7 @@ type peerTracker struct {
 		sync.Mutex
 		of map[raft.ServerID]*peerState
 		// stored fires when a member reports its log index.
-		stored signal
+		stored lifecycle.Signal
 	}
 }
 
@@ -66,7 +68,7 @@ func (c *peerTracker) record(id raft.ServerID, index uint64, err error) {
 	member.lastResponse, member.failingSince, member.logged = time.Now(), time.Time{}, false
 	if index > 0 {
 		member.matchIndex = index
-		c.mu.stored.fire()
+		c.mu.stored.Fire()
 	}
 }
 
@@ -106,7 +108,7 @@ func (c *peerTracker) of(id string) (answered time.Time, index uint64) {
 func (c *peerTracker) await(ctx context.Context, id string, index uint64) error {
 	for ctx.Err() == nil {
 		c.mu.Lock()
-		stored := c.mu.stored.wait()
+		stored := c.mu.stored.Wait()
 		c.mu.Unlock()
 		if _, last := c.of(id); last >= index {
 			return nil

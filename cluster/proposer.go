@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/histogram"
 	"example.com/gstate/fsm"
 )
 
@@ -49,7 +50,7 @@ type proposer struct {
 
 	// commits records each command's latency from proposal to result, and sizes the
 	// number of commands per group.
-	commits, sizes histogram
+	commits, sizes histogram.Histogram
 }
 
 // proposal is a batch of encoded commands from one node.
@@ -216,8 +217,8 @@ func (p *proposer) collect() {
 			group.fail(err)
 			continue
 		}
-		p.commits.observeDuration(time.Since(group.began), len(applied.Answers))
-		p.sizes.observe(uint64(len(applied.Answers)), 1)
+		p.commits.ObserveDuration(time.Since(group.began), len(applied.Answers))
+		p.sizes.Observe(uint64(len(applied.Answers)), 1)
 		group.answer(applied)
 	}
 }

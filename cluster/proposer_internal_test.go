@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/applied"
 	"example.com/gstate/fsm"
 )
 
@@ -100,7 +101,7 @@ func TestWhichRaftErrorsMeanNotProposed(t *testing.T) {
 // TestTickOfAnotherMemberIsNotProposed checks that only the leader advances the replicated clock.
 func TestTickOfAnotherMemberIsNotProposed(t *testing.T) {
 	n := &Node{proposer: newProposer(nil)}
-	n.applied.publish(fsm.New(nil).State())
+	n.applied = applied.NewPublisher(fsm.New(nil).State(), 0)
 	body := fsm.AppendList(nil, [][]byte{fsm.AppendCommand(nil, fsm.KindOpenSession, fsm.Header{}, nil), fsm.EncodeTick(1000)})
 	answer, err := n.serveForward(t.Context(), "b", body)
 	if err != nil {

@@ -59,7 +59,7 @@ func (n *Node) SetQuota(ctx context.Context, path tree.Path, quota Quota) error 
 // Quotas returns all quotas in path order, with their usage in this node's local
 // state. It does not block.
 func (n *Node) Quotas() []QuotaUse {
-	state := n.applied.now()
+	state := n.applied.State()
 	var all []QuotaUse
 	for _, quota := range state.Quotas() {
 		item, _ := state.Tree.Get(quota.Path)

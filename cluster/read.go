@@ -19,7 +19,7 @@ import (
 // committed revision: empty, the node's last snapshot, or a step of the replay. It
 // can lack acknowledged writes, even ones that the node served before a restart.
 // Call [Node.WaitReady] first, or use [Node.ReadLocal], which reports that case.
-func (n *Node) Tree() *tree.Tree { return n.applied.state.Load().Tree }
+func (n *Node) Tree() *tree.Tree { return n.applied.Tree() }
 
 // ReadLocal is like [Node.Tree], but fails with [ErrNotReady] until the node has
 // caught up: it has applied every write that was acknowledged before [Open].
@@ -27,7 +27,7 @@ func (n *Node) Tree() *tree.Tree { return n.applied.state.Load().Tree }
 // [Node.Read] or a write has succeeded on this node. From then on ReadLocal never
 // fails, even without a quorum or after Close. It never blocks.
 func (n *Node) ReadLocal() (*tree.Tree, error) {
-	if n.applied.behind.Load() {
+	if n.applied.IsBehind() {
 		return nil, &Error{Operation: "read", Err: errNotCaughtUp}
 	}
 	return n.Tree(), nil
@@ -37,10 +37,10 @@ var errNotCaughtUp = fmt.Errorf("%w: this node has not caught up with the cluste
 
 // awaitServing waits until this node has caught up and may serve local reads.
 func (n *Node) awaitServing(ctx context.Context) error {
-	if !n.applied.behind.Load() {
+	if !n.applied.IsBehind() {
 		return nil
 	}
-	_, err := n.applied.await(ctx, func(fsm.State) bool { return !n.applied.behind.Load() })
+	_, err := n.applied.Await(ctx, func(fsm.State) bool { return !n.applied.IsBehind() })
 	if err == nil || errors.Is(err, ErrClosed) {
 		return err
 	}
@@ -57,7 +57,7 @@ func (n *Node) ReadAt(ctx context.Context, revision uint64) (*tree.Tree, error) 
 	if err := n.awaitServing(ctx); err != nil {
 		return nil, &Error{Operation: "read", Err: err}
 	}
-	state, err := n.applied.await(ctx, func(s fsm.State) bool { return s.Tree.Revision() >= revision })
+	state, err := n.applied.Await(ctx, func(s fsm.State) bool { return s.Tree.Revision() >= revision })
 	if err != nil {
 		err = fmt.Errorf("waiting for revision %d: %w", revision, err)
 		return nil, &Error{Operation: "read", Revision: state.Tree.Revision(), Err: err}
@@ -77,7 +77,7 @@ func (n *Node) Read(ctx context.Context) (*tree.Tree, error) {
 	if err != nil {
 		return nil, &Error{Operation: "read", Err: n.explainWait(err)}
 	}
-	state, err := n.applied.awaitIndex(ctx, index)
+	state, err := n.applied.AwaitIndex(ctx, index)
 	if err != nil {
 		return nil, &Error{Operation: "read", Err: err}
 	}
@@ -93,7 +93,7 @@ func (n *Node) Read(ctx context.Context) (*tree.Tree, error) {
 func (n *Node) ReadWithin(ctx context.Context, staleness time.Duration) (*tree.Tree, error) {
 	proof := n.readIndex.confirmed.Load()
 	if proof != nil && time.Since(proof.at) < staleness {
-		if state := n.applied.now(); state.Index >= proof.index && n.lifecycle.ctx.Err() == nil {
+		if state := n.applied.State(); state.Index >= proof.index && n.tasks.Context().Err() == nil {
 			return state.Tree, nil
 		}
 	}

@@ -212,7 +212,7 @@ func (n *Node) confirmLeadership(ctx context.Context) (uint64, error) {
 func (n *Node) awaitCommitted(ctx context.Context, own establishedTerm, commit uint64) (uint64, error) {
 	// The state machine sees every entry except Raft's internal ones, of which the
 	// barrier is the last in this term.
-	state, err := n.applied.await(ctx, func(s fsm.State) bool { return max(s.Index, own.barrier) >= commit })
+	state, err := n.applied.Await(ctx, func(s fsm.State) bool { return max(s.Index, own.barrier) >= commit })
 	return state.Index, err
 }
 
@@ -231,7 +231,7 @@ func (n *Node) askQuorum(ctx context.Context, voters []string, ask func(ctx cont
 	defer cancel()
 	answers := make(chan error, len(voters))
 	for _, voter := range voters {
-		asked := n.start(func(context.Context) { answers <- ask(ctx, voter) })
+		asked := n.tasks.Go(func(context.Context) { answers <- ask(ctx, voter) })
 		if !asked {
 			return ErrClosed
 		}

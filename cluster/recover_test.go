@@ -134,8 +134,8 @@ func TestMemberThatHasJoinedBecomesTheClusterThatIsLeft(t *testing.T) {
 		v.peers = []cluster.Peer{{ID: "d", Address: "d:7000"}}
 		v.start("d")
 		v.set("d", 2)
-		if trace := suffrage(v.nodes["d"]); trace != "d*" {
-			t.Errorf("the members are %s", trace)
+		if reported := suffrage(v.nodes["d"]); reported != "d*" {
+			t.Errorf("the members are %s", reported)
 		}
 	})
 }

@@ -23,7 +23,7 @@ func (n *Node) watchRemoval(ctx context.Context) {
 		if err := n.recordRemoval(); err != nil {
 			n.log.Error("failed to record the removal in the data directory", "error", err)
 		}
-		n.fail(fmt.Errorf("%w: %q is no longer a member", ErrRemoved, n.cfg.ID))
+		n.tasks.Fail(fmt.Errorf("%w: %q is no longer a member", ErrRemoved, n.cfg.ID))
 		return
 	}
 }
@@ -59,7 +59,7 @@ func (n *Node) askWhetherRemoved(ctx context.Context) bool {
 	others := n.others()
 	answers := make(chan bool, len(others))
 	for _, other := range others {
-		asked := n.start(func(context.Context) {
+		asked := n.tasks.Go(func(context.Context) {
 			response, err := n.transport.Call(ctx, other, kindMember, []byte(n.cfg.Advertise))
 			var member uint64
 			answers <- err == nil && decodeNumbers(response, &member) == nil && member == 0

@@ -99,7 +99,7 @@ func (n *Node) Restore(ctx context.Context, b Backup, progress func(arrived, tot
 // goes from level 0 to the highest level in one step, so only a cluster with members
 // of an earlier release gets KindRestore.
 func (n *Node) restoreCommand(b Backup, parts fsm.Parts, conditions []fsm.Condition) (fsm.Kind, []byte, error) {
-	state := n.applied.now()
+	state := n.applied.State()
 	if state.Level < fsm.KindRestoreAt.Level() {
 		body, err := fsm.EncodeRestore(parts, conditions)
 		return fsm.KindRestore, body, err

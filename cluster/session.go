@@ -43,7 +43,7 @@ func keepaliveInterval(ttl time.Duration) time.Duration {
 // awaitSessionTTL waits until the TTL of this node's session differs from known,
 // and returns it. 0 means that the session has no lease.
 func (n *Node) awaitSessionTTL(ctx context.Context, known time.Duration) (ttl time.Duration, err error) {
-	_, err = n.applied.await(ctx, func(state fsm.State) bool {
+	_, err = n.applied.Await(ctx, func(state fsm.State) bool {
 		whole, _ := state.SessionTTL(n.outbox.session())
 		ttl = time.Duration(whole) * time.Millisecond
 		return ttl != known
@@ -61,10 +61,10 @@ func (n *Node) refreshSession(ctx context.Context, timeout time.Duration) error 
 // leaveSession revokes the lease of this node's session, so that other nodes need
 // not wait for it to expire. It takes at most the election timeout.
 func (n *Node) leaveSession() {
-	if _, leased := n.applied.now().SessionTTL(n.outbox.session()); !leased {
+	if _, leased := n.applied.State().SessionTTL(n.outbox.session()); !leased {
 		return
 	}
-	ctx, cancel := context.WithTimeout(n.lifecycle.ctx, n.cfg.ElectionTimeout)
+	ctx, cancel := context.WithTimeout(n.tasks.Context(), n.cfg.ElectionTimeout)
 	defer cancel()
 	if err := n.commandSession(ctx, fsm.KindLeave); err != nil {
 		n.log.Warn("failed to end the session; its ephemeral items remain until the TTL expires", "error", err)
@@ -74,8 +74,8 @@ func (n *Node) leaveSession() {
 // endSession retries leaveSession until it succeeds, ctx is done, or there has been
 // no leader for Config.LeaderWait.
 func (n *Node) endSession(ctx context.Context) error {
-	for attempt := 0; n.lifecycle.ctx.Err() == nil; attempt++ {
-		if _, leased := n.applied.now().SessionTTL(n.outbox.session()); !leased {
+	for attempt := 0; n.tasks.Context().Err() == nil; attempt++ {
+		if _, leased := n.applied.State().SessionTTL(n.outbox.session()); !leased {
 			return nil
 		}
 		if _, err := n.awaitLeaderBriefly(ctx); err != nil {

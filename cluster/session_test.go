@@ -403,19 +403,19 @@ func TestWatchReportsWhyItemsWereDeleted(t *testing.T) {
 			cluster.Set(path("a", "1"), 1), cluster.Expire(cluster.Written, time.Second),
 			cluster.Set(path("a", "2", "x"), 1), cluster.KeepWhile(path("a", "2"), path("a", "1")),
 			cluster.Set(b, 1), cluster.Expire(cluster.Written, time.Second))
-		on, deep := watch(t.Context(), node, tree.Subtree(a)), watch(t.Context(), node, tree.Subtree(path("a", "2", "x")))
+		on, deep := watchLoop(t.Context(), node, tree.Subtree(a)), watchLoop(t.Context(), node, tree.Subtree(path("a", "2", "x")))
 		time.Sleep(2 * time.Second)
 		mustApply(t, node, cluster.Set(n, 1))
 		mustApply(t, node, cluster.Set(path("a", "3"), 1), cluster.Expire(cluster.Written, time.Second))
 		mustApply(t, node, cluster.Remove(path("a", "3")))
 		synctest.Wait()
-		var trace []cluster.Expelled
+		var reported []cluster.Expelled
 		for _, event := range on.events {
-			trace = append(trace, event.Expelled...)
+			reported = append(reported, event.Expelled...)
 		}
-		if len(trace) != 2 || !trace[0].Path.Equal(path("a", "1")) || trace[0].Reason != cluster.ReasonLease ||
-			!trace[1].Path.Equal(path("a", "2")) || trace[1].Reason != cluster.ReasonKeeper || trace[0].Revision != trace[1].Revision {
-			t.Errorf("told %+v", trace)
+		if len(reported) != 2 || !reported[0].Path.Equal(path("a", "1")) || reported[0].Reason != cluster.ReasonLease ||
+			!reported[1].Path.Equal(path("a", "2")) || reported[1].Reason != cluster.ReasonKeeper || reported[0].Revision != reported[1].Revision {
+			t.Errorf("told %+v", reported)
 		}
 		last := deep.events[len(deep.events)-1]
 		if last.Exists || len(last.Expelled) != 1 || last.Expelled[0].Reason != cluster.ReasonKeeper {

@@ -32,7 +32,7 @@ func (n *Node) SetSettings(ctx context.Context, settings Settings) error {
 // filled in. Watches is 0 if it has not been set; each member then uses its own
 // limit. Settings does not block.
 func (n *Node) Settings() Settings {
-	chosen := n.applied.now().Chosen()
+	chosen := n.applied.State().Chosen()
 	return Settings{
 		KeyBytes:     cmp.Or(chosen.KeyBytes, tree.MaxKeyBytes),
 		Depth:        cmp.Or(chosen.Depth, tree.MaxDepth),

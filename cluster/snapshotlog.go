@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/histogram"
 	"example.com/gstate/fsm"
 )
 
@@ -241,7 +242,7 @@ type raftFSM struct {
 	// committed is called with the last entry of each batch, before the batch is applied.
 	committed func(*raft.Log)
 	// applies records the time to apply each batch.
-	applies histogram
+	applies histogram.Histogram
 }
 
 // ApplyBatch implements raft.BatchingFSM. It also records the committed configurations in the
@@ -255,7 +256,7 @@ func (m *raftFSM) ApplyBatch(logs []*raft.Log) []any {
 	}
 	began := time.Now()
 	responses := m.Machine.ApplyBatch(logs)
-	m.applies.observeDuration(time.Since(began), 1)
+	m.applies.ObserveDuration(time.Since(began), 1)
 	for _, log := range logs {
 		if log.Type == raft.LogConfiguration {
 			m.members.setCommitted(log.Index, raft.DecodeConfiguration(log.Data))

@@ -93,7 +93,7 @@ func TestEntriesThatWereNeverCommittedAreNeverShown(t *testing.T) {
 				v.stop(lostAll)
 				v.disks[lostAll] = nil
 				v.net.Delay(old, lostAll, 20*time.Millisecond) // so that a watch sees each step
-				w := watch(within(t, 20*time.Second), v.start(lostAll), tree.Subtree(path("false")))
+				w := watchLoop(within(t, 20*time.Second), v.start(lostAll), tree.Subtree(path("false")))
 				<-w.done
 				if len(w.events) != 1 || w.events[0].Exists {
 					t.Errorf("entries that were never committed were shown: %v", w.results())

@@ -45,7 +45,7 @@ func (s *snapshotter) run(ctx context.Context) {
 // due reports whether a threshold is reached, or the newest snapshot is damaged or missing. A
 // snapshot installed from the leader counts like a local one.
 func (s *snapshotter) due() bool {
-	state := s.node.applied.now()
+	state := s.node.applied.State()
 	if state.Bytes < s.bytes {
 		s.bytes, s.at = 0, time.Now()
 	}
@@ -68,7 +68,7 @@ func (s *snapshotter) due() bool {
 // take takes a snapshot. After a failure it backs off, so that retries use at most a tenth of the
 // time. The only cost of the delay is a longer log.
 func (s *snapshotter) take() {
-	state, began := s.node.applied.now(), time.Now()
+	state, began := s.node.applied.State(), time.Now()
 	err := s.boundLog()
 	if err == nil {
 		err = s.node.raft.Snapshot().Error()

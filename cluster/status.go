@@ -71,7 +71,7 @@ func (n *Node) Leader() (id string, ok bool) {
 
 // Status returns this node's current status. It does not contact other members.
 func (n *Node) Status() Status {
-	state := n.applied.now()
+	state := n.applied.State()
 	leader, _, _ := n.leadership.current()
 	role := n.role()
 	status := Status{
@@ -82,7 +82,7 @@ func (n *Node) Status() Status {
 		Term:          n.raft.CurrentTerm(),
 		Revision:      state.Tree.Revision(),
 		Digest:        state.Tree.Digest(),
-		Remembered:    n.applied.oldestRevision(),
+		Remembered:    n.applied.OldestRevision(),
 		Level:         uint64(state.Level),
 		KnownLevel:    uint64(n.knownLevel),
 		Items:         state.Tree.Len(),
@@ -100,7 +100,7 @@ func (n *Node) Status() Status {
 
 func (n *Node) role() Role {
 	select {
-	case <-n.done:
+	case <-n.tasks.Done():
 		return RoleStopped
 	default:
 	}

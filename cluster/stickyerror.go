@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"example.com/gstate/cluster/internal/lifecycle"
 )
 
 // diskTimeout is the timeout of one storage write. Without it a leader with a hung
@@ -22,7 +24,7 @@ type stickyError struct {
 	mu struct {
 		sync.Mutex
 		err    error
-		closed signal
+		closed lifecycle.Signal
 	}
 }
 
@@ -30,7 +32,7 @@ type stickyError struct {
 func (l *stickyError) state() (failed <-chan struct{}, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.mu.closed.wait(), l.mu.err
+	return l.mu.closed.Wait(), l.mu.err
 }
 
 // guard runs one storage write under diskTimeout and records its failure. After a failure it
@@ -57,7 +59,7 @@ func (l *stickyError) fail(cause error) error {
 	defer l.mu.Unlock()
 	if l.mu.err == nil {
 		l.mu.err = fmt.Errorf("storage failed and is disabled until restart: %w", cause)
-		l.mu.closed.fire()
+		l.mu.closed.Fire()
 		l.failed(l.mu.err)
 	}
 	return l.mu.err

@@ -70,7 +70,7 @@ func (n *Node) openStores(engine *Engine) (*stores, error) {
 			return nil, errors.Join(err, s.close())
 		}
 	}
-	if err := s.wrap(from, subdir, n.cfg.memoryShare(8*fsm.MaxCommandBytes, 8, cachedEntries), n.fail, n.checkSnapshotSpace); err != nil {
+	if err := s.wrap(from, subdir, n.cfg.memoryShare(8*fsm.MaxCommandBytes, 8, cachedEntries), n.tasks.Fail, n.checkSnapshotSpace); err != nil {
 		return nil, errors.Join(err, s.close())
 	}
 	return s, nil

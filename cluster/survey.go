@@ -75,7 +75,7 @@ func (n *Node) serveReport(context.Context, string, []byte) ([]byte, error) {
 func (r *MemberReport) fill(n *Node) {
 	s := n.Status()
 	r.Role, r.Term, r.Ready, r.Revision, r.Items, r.DiskLow = s.Role, s.Term, s.Ready, s.Revision, s.Items, s.DiskLow
-	writes, microseconds := n.outbox.all.totals()
+	writes, microseconds := n.outbox.all.Totals()
 	r.Writes, r.WriteTime = writes, time.Duration(microseconds)*time.Microsecond
 }
 

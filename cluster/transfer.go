@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/lifecycle"
 )
 
 // A leader transfers leadership in these steps (Ongaro's dissertation, 3.10):
@@ -25,7 +27,7 @@ func (n *Node) transferIfLeader() {
 	if _, own, _ := n.leadership.current(); own.term == 0 || len(n.members.voters()) == 1 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(n.lifecycle.ctx, n.cfg.ElectionTimeout)
+	ctx, cancel := context.WithTimeout(n.tasks.Context(), n.cfg.ElectionTimeout)
 	defer cancel()
 	if _, err := n.changeAsLeader(ctx, memberChange{Action: actTransfer}); err != nil {
 		n.log.Warn("failed to transfer leadership", "error", err)
@@ -54,7 +56,7 @@ func (n *Node) transfer(ctx context.Context, to string) error {
 		// Let writes proceed for a while before the next attempt blocks them again.
 		leading, cancel := n.leadership.whileLeads(ctx, n.cfg.ID)
 		defer cancel()
-		sleep(leading, n.cfg.ElectionTimeout)
+		lifecycle.Sleep(leading, n.cfg.ElectionTimeout)
 	}
 	return err
 }
@@ -69,7 +71,7 @@ func (n *Node) successor(ctx context.Context, voters []string) (string, error) {
 		if voter == n.cfg.ID {
 			continue
 		}
-		n.start(func(context.Context) {
+		n.tasks.Go(func(context.Context) {
 			if n.canStore(ctx, voter, goal) == nil {
 				fit <- voter
 			}
@@ -93,7 +95,7 @@ func (n *Node) yield(ctx context.Context, successor string) error {
 	if err := n.raftTransport.peers.await(leading, successor, n.raft.LastIndex()); err != nil {
 		return fmt.Errorf("%q has not stored the last entries: %w", successor, err)
 	}
-	n.start(func(context.Context) {
+	n.tasks.Go(func(context.Context) {
 		err := n.raftTransport.TimeoutNow(raft.ServerID(successor), raft.ServerAddress(successor), timeoutNow(), new(raft.TimeoutNowResponse))
 		if err != nil {
 			n.log.Debug("leadership transfer target did not respond", "member", successor, "error", err)

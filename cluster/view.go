@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"example.com/gstate/cluster/internal/watch"
 	"example.com/gstate/tree"
 )
 
@@ -13,7 +14,7 @@ import (
 type View[S any] struct {
 	node       *Node
 	reduce     func(S, Event) S
-	subscriber *subscriber
+	subscriber *watch.Subscriber
 	// onlyChanges omits Event.Value.
 	onlyChanges bool
 	// open is done when the view is closed, which ends a Get that waits for the node.
@@ -24,10 +25,10 @@ type View[S any] struct {
 		sync.Mutex
 		state S
 		// result is the result that state was computed from, or a later one with no deltas to it.
-		result   *lastResult
+		result   *watch.LastResult
 		revision uint64
 		// unreported accumulates the causes of changes that have not been passed to reduce yet.
-		unreported causes
+		unreported watch.Causes
 	}
 }
 
@@ -49,7 +50,7 @@ type View[S any] struct {
 // every array and object that contains a change. For a large result, use
 // [NewChangeView].
 func NewView[S any](node *Node, query tree.Query, reduce func(state S, e Event) S) *View[S] {
-	v := &View[S]{node: node, reduce: reduce, subscriber: node.watches.subscribe(query, false)}
+	v := &View[S]{node: node, reduce: reduce, subscriber: node.watches.Subscribe(query, false)}
 	v.open, v.close = context.WithCancel(context.Background())
 	return v
 }
@@ -80,15 +81,15 @@ func (v *View[S]) Get() (state S, revision uint64) {
 	if v.subscriber == nil {
 		return v.mu.state, v.mu.revision
 	}
-	result, present, news := v.node.watches.take(v.subscriber)
-	v.mu.unreported.add(news.causes)
+	result, present, news := v.node.watches.Take(v.subscriber)
+	v.mu.unreported.Add(news.Causes)
 	if result.Load().Err() != nil {
 		return v.mu.state, v.mu.revision
 	}
 	switch {
 	case v.mu.result == nil || !result.Load().Equal(v.mu.result.Load()):
 		v.mu.state = v.reduce(v.mu.state, v.event(result.Load(), present.Revision()))
-		v.mu.result, v.mu.unreported = result, causes{}
+		v.mu.result, v.mu.unreported = result, watch.Causes{}
 	case len(result.Load().Deltas(v.mu.result.Load())) == 0:
 		v.mu.result = result // releases the old tree
 	}
@@ -104,7 +105,7 @@ func (v *View[S]) event(result *tree.Result, revision uint64) Event {
 	}
 	if !e.begins {
 		e.before = v.mu.result.Load()
-		e.Reasons, e.Expelled = v.mu.unreported.reasons, v.mu.unreported.expelled
+		e.Reasons, e.Expelled = v.mu.unreported.Reasons, v.mu.unreported.Expelled
 	}
 	return e
 }
@@ -115,7 +116,7 @@ func (v *View[S]) Close() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.subscriber != nil {
-		v.node.watches.unsubscribe(v.subscriber)
+		v.node.watches.Unsubscribe(v.subscriber)
 		v.subscriber = nil
 	}
 }

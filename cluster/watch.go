@@ -8,6 +8,7 @@ import (
 	"iter"
 	"time"
 
+	"example.com/gstate/cluster/internal/watch"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -166,7 +167,7 @@ func GuardLinks(allowed func(reads []tree.Path) error) WatchOption {
 // others.
 func (n *Node) Watch(ctx context.Context, query tree.Query, options ...WatchOption) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		w := &watch{node: n, query: query, yield: yield}
+		w := &watchLoop{node: n, query: query, yield: yield}
 		for _, option := range options {
 			option(&w.options)
 		}
@@ -183,37 +184,37 @@ func (n *Node) Watch(ctx context.Context, query tree.Query, options ...WatchOpti
 // errStopped means that the consumer has stopped iterating.
 var errStopped = errors.New("the consumer stopped the watch")
 
-// watch is the state of one iteration over a query's results.
-type watch struct {
+// watchLoop is the state of one iteration over a query's results.
+type watchLoop struct {
 	node       *Node
 	query      tree.Query
 	options    watchOptions
 	yield      func(Event, error) bool
-	subscriber *subscriber
+	subscriber *watch.Subscriber
 	// result is the query's latest result, as of revision.
-	result   *lastResult
+	result   *watch.LastResult
 	revision uint64
 	// lastSent is the result of the last event, and lastSentAt is when it was yielded (set only with the
 	// Progress option). untold accumulates the causes that no event has reported yet.
-	lastSent   *lastResult
+	lastSent   *watch.LastResult
 	lastSentAt time.Time
-	unreported causes
+	unreported watch.Causes
 }
 
 // run yields events until the watch ends. It returns errStopped if the consumer stops it.
-func (w *watch) run(ctx context.Context) error {
+func (w *watchLoop) run(ctx context.Context) error {
 	if err := w.node.awaitServing(ctx); err != nil {
 		return err
 	}
 	if w.options.resume {
 		reached := func(s fsm.State) bool { return s.Tree.Revision() >= w.options.since }
-		if _, err := w.node.applied.await(ctx, reached); err != nil {
+		if _, err := w.node.applied.Await(ctx, reached); err != nil {
 			return fmt.Errorf("waiting for revision %d: %w", w.options.since, err)
 		}
 	}
-	w.subscriber = w.node.watches.subscribe(w.query, w.options.every)
-	defer w.node.watches.unsubscribe(w.subscriber)
-	defer context.AfterFunc(ctx, w.subscriber.wakeUp)()
+	w.subscriber = w.node.watches.Subscribe(w.query, w.options.every)
+	defer w.node.watches.Unsubscribe(w.subscriber)
+	defer context.AfterFunc(ctx, w.subscriber.WakeUp)()
 	if err := w.begin(ctx); err != nil {
 		return err
 	}
@@ -235,8 +236,8 @@ func (w *watch) run(ctx context.Context) error {
 }
 
 // begin yields the initial events, up to and including the Synced one.
-func (w *watch) begin(ctx context.Context) error {
-	result, present, _ := w.node.watches.take(w.subscriber)
+func (w *watchLoop) begin(ctx context.Context) error {
+	result, present, _ := w.node.watches.Take(w.subscriber)
 	first := Event{Synced: true}
 	if w.options.resume {
 		old, segments, known := w.resultAt(w.options.since)
@@ -249,13 +250,13 @@ func (w *watch) begin(ctx context.Context) error {
 		case !known:
 			first.Reset = true
 		case w.options.every:
-			w.result, w.lastSent = newLastResult(old), newLastResult(old)
+			w.result, w.lastSent = watch.NewLastResult(old), watch.NewLastResult(old)
 			if err := w.eachIn(ctx, segments, w.options.since, present); err != nil {
 				return err
 			}
 			return w.emit(first, w.result, w.revision)
 		default:
-			w.lastSent = newLastResult(old)
+			w.lastSent = watch.NewLastResult(old)
 		}
 	}
 	return w.emit(first, result, present.Revision())
@@ -264,18 +265,18 @@ func (w *watch) begin(ctx context.Context) error {
 // await waits for an update, or until a progress event is due, which it reports. Cancellation of
 // ctx and node shutdown also arrive through the wake channel. Their own channels are shared by many
 // watches, and a select on them would cost more than all other work per event.
-func (w *watch) await(ctx context.Context) (due bool, err error) {
+func (w *watchLoop) await(ctx context.Context) (due bool, err error) {
 	if err := w.ended(ctx); err != nil {
 		return false, err
 	}
 	if w.options.progress == 0 {
-		<-w.subscriber.wake
+		<-w.subscriber.Wake
 		return false, w.ended(ctx)
 	}
 	silent := time.NewTimer(time.Until(w.lastSentAt.Add(w.options.progress)))
 	defer silent.Stop()
 	select {
-	case <-w.subscriber.wake:
+	case <-w.subscriber.Wake:
 		return false, w.ended(ctx)
 	case <-silent.C:
 		return true, nil
@@ -283,8 +284,8 @@ func (w *watch) await(ctx context.Context) (due bool, err error) {
 }
 
 // ended returns the reason that the watch must end, or nil.
-func (w *watch) ended(ctx context.Context) error {
-	switch life := w.node.lifecycle.ctx; {
+func (w *watchLoop) ended(ctx context.Context) error {
+	switch life := w.node.tasks.Context(); {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case life.Err() != nil:
@@ -294,7 +295,7 @@ func (w *watch) ended(ctx context.Context) error {
 }
 
 // poll yields the changes since the last call.
-func (w *watch) poll(ctx context.Context) error {
+func (w *watchLoop) poll(ctx context.Context) error {
 	if w.options.every {
 		return w.each(ctx)
 	}
@@ -302,21 +303,21 @@ func (w *watch) poll(ctx context.Context) error {
 }
 
 // latest yields the current result if it has changed.
-func (w *watch) latest() error {
-	result, present, news := w.node.watches.take(w.subscriber)
+func (w *watchLoop) latest() error {
+	result, present, news := w.node.watches.Take(w.subscriber)
 	if err := w.authorize(result.Load()); err != nil {
 		return err
 	}
-	w.unreported.add(news.causes)
+	w.unreported.Add(news.Causes)
 	if result.Load().Equal(w.result.Load()) {
 		w.advance(result, present.Revision())
 		return nil
 	}
-	return w.emit(Event{Reasons: w.unreported.reasons}, result, present.Revision())
+	return w.emit(Event{Reasons: w.unreported.Reasons}, result, present.Revision())
 }
 
 // authorize authorizes a result that follows links; see GuardLinks.
-func (w *watch) authorize(result *tree.Result) error {
+func (w *watchLoop) authorize(result *tree.Result) error {
 	if w.options.guard == nil || !result.Follows() {
 		return nil
 	}
@@ -325,7 +326,7 @@ func (w *watch) authorize(result *tree.Result) error {
 
 // advance advances to a result that equals the previous one, without an event. The result also
 // replaces told, to release the old tree, unless it has the same value from different items.
-func (w *watch) advance(result *lastResult, revision uint64) {
+func (w *watchLoop) advance(result *watch.LastResult, revision uint64) {
 	w.revision = revision
 	if result.Load() == w.result.Load() {
 		return
@@ -336,7 +337,7 @@ func (w *watch) advance(result *lastResult, revision uint64) {
 }
 
 // emit fills in the remaining fields of an event and yields it.
-func (w *watch) emit(e Event, result *lastResult, revision uint64) error {
+func (w *watchLoop) emit(e Event, result *watch.LastResult, revision uint64) error {
 	e.result, e.Revision = result.Load(), revision
 	if err := cmp.Or(w.authorize(e.result), e.result.Err()); err != nil {
 		return err
@@ -348,9 +349,9 @@ func (w *watch) emit(e Event, result *lastResult, revision uint64) error {
 	if !w.options.onlyChanges {
 		e.Value = e.value()
 	}
-	e.Expelled, w.unreported.expelled = w.unreported.expelled, nil
+	e.Expelled, w.unreported.Expelled = w.unreported.Expelled, nil
 	if !e.Progress {
-		w.unreported.reasons = 0
+		w.unreported.Reasons = 0
 	}
 	w.result, w.revision, w.lastSent = result, revision, result
 	if !w.yield(e, nil) {

@@ -20,7 +20,7 @@ func TestThousandWatchesOfAQueryShareItsEvaluation(t *testing.T) {
 		node := v.nodes[v.leader()]
 		var all []*watcher
 		for range 1000 {
-			all = append(all, watch(t.Context(), node, parseQuery(t, `{"items": {"_": 1, "where": {"on": true}}}`)))
+			all = append(all, watchLoop(t.Context(), node, parseQuery(t, `{"items": {"_": 1, "where": {"on": true}}}`)))
 		}
 		for i := range 3 {
 			mustApply(t, node, cluster.Set(path("items", fmt.Sprint(i)), map[string]any{"on": true}))
@@ -46,8 +46,8 @@ func TestWatchThatEndsLeavesNothingBehind(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		for i := range 100 {
 			query := parseQuery(t, fmt.Sprintf(`{"items": {"%d": 1, "#": {"n": 1}}}`, i%50))
-			watch(ctx, node, query)
-			watch(ctx, node, query, cluster.EveryChange())
+			watchLoop(ctx, node, query)
+			watchLoop(ctx, node, query, cluster.EveryChange())
 		}
 		if queries, matched, kept := node.Watched(); queries != 50 || matched < 50 || !kept {
 			t.Errorf("while they run: %d queries, %d of them are looked at, %v", queries, matched, kept)

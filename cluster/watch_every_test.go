@@ -45,8 +45,8 @@ func wantText(t *testing.T, what string, got, want any) {
 func TestEveryChangeOfABatchIsYieldedByItself(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		id := v.follower()
-		every := watch(t.Context(), v.nodes[id], tree.Subtree(path("n")), cluster.EveryChange())
-		latest := watch(t.Context(), v.nodes[id], tree.Subtree(path("n")))
+		every := watchLoop(t.Context(), v.nodes[id], tree.Subtree(path("n")), cluster.EveryChange())
+		latest := watchLoop(t.Context(), v.nodes[id], tree.Subtree(path("n")))
 		v.behind(id, func(leader *cluster.Node) {
 			setAll(t, leader, "a", "b")
 			mustApply(t, leader, cluster.Set(path("beside"), 1)) // 3
@@ -186,9 +186,9 @@ func TestInstalledSnapshotResetsWatchesOfEveryChangeAndIsOneStepForOthers(t *tes
 		id := v.follower()
 		setAll(t, v.nodes[id], 0)
 		node, n := v.nodes[id], tree.Subtree(path("n"))
-		every, latest := watch(t.Context(), node, n, cluster.EveryChange()), watch(t.Context(), node, n)
-		strict := watch(t.Context(), node, n, cluster.EndWhenSlow())
-		beside := watch(t.Context(), node, tree.Subtree(path("none")))
+		every, latest := watchLoop(t.Context(), node, n, cluster.EveryChange()), watchLoop(t.Context(), node, n)
+		strict := watchLoop(t.Context(), node, n, cluster.EndWhenSlow())
+		beside := watchLoop(t.Context(), node, tree.Subtree(path("none")))
 		v.installed(id, 1, 2, 3)
 		setAll(t, node, 4)
 		wantText(t, "every change", every.marked(), "[1: 0 synced 7: 3 reset 8: 4]")

@@ -18,7 +18,7 @@ func TestRecreatedItemIsReportedAsExpelledOnce(t *testing.T) {
 	} {
 		inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 			node, leased := v.nodes[v.leader()], path("items", "leased")
-			w := watch(t.Context(), node, tree.Subtree(path("items")), options...)
+			w := watchLoop(t.Context(), node, tree.Subtree(path("items")), options...)
 			again := cluster.OnLeave(leased, cluster.Insert(leased, 1))
 			if _, err := node.Apply(within(t, time.Minute), cluster.Insert(leased, 1), cluster.Expire(leased, time.Second), again); err != nil {
 				t.Fatal(err)
@@ -48,7 +48,7 @@ func TestReasonsAreThoseOfChangesThatTheQuerySees(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
 		mustApply(t, node, cluster.Set(path("items", "a"), 1))
-		w := watch(t.Context(), node, parseQuery(t, `{"items":{"_":"$key"}}`))
+		w := watchLoop(t.Context(), node, parseQuery(t, `{"items":{"_":"$key"}}`))
 		mustApply(t, node, cluster.Set(path("items", "a"), 2), cluster.Set(path("beside"), 1)) // no key changes
 		w.results()
 		mustApply(t, node, cluster.Set(path("items", "b"), 1))

@@ -146,8 +146,8 @@ func (c originalWatch) run(t *testing.T, node *cluster.Node) {
 		synctest.Wait()
 	}
 	apply(set("", c.state))
-	latest := watch(t.Context(), node, parseQuery(t, c.query))
-	every := watch(t.Context(), node, parseQuery(t, c.query), cluster.EveryChange())
+	latest := watchLoop(t.Context(), node, parseQuery(t, c.query))
+	every := watchLoop(t.Context(), node, parseQuery(t, c.query), cluster.EveryChange())
 	want := []string{c.first}
 	for _, write := range c.writes {
 		if apply(write.op); write.want != "-" {
@@ -180,7 +180,7 @@ func (w *watcher) values() []string {
 func TestTransactionFiresOnceUnlikeS34(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
-		w := watch(t.Context(), node, parseQuery(t, `{"a":1,"b":1}`), cluster.EveryChange())
+		w := watchLoop(t.Context(), node, parseQuery(t, `{"a":1,"b":1}`), cluster.EveryChange())
 		for _, ops := range [][]cluster.Op{
 			{set("a", `1`), set("b", `1`)},
 			{set("a", `2`), set("a", `1`)},
@@ -213,7 +213,7 @@ func TestChainOfWatches(t *testing.T) {
 				}
 			}()
 		}
-		last := watch(t.Context(), node, tree.Subtree(path("c")))
+		last := watchLoop(t.Context(), node, tree.Subtree(path("c")))
 		synctest.Wait() // lets the watch start before any write
 		link("a", "b")
 		link("b", "c")

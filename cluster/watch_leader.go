@@ -19,7 +19,7 @@ const leaderlessTimeouts = 3
 func RequireLeader() WatchOption { return func(o *watchOptions) { o.requireLeader = true } }
 
 // runWithLeader is like run, but ends as RequireLeader describes.
-func (w *watch) runWithLeader(ctx context.Context) error {
+func (w *watchLoop) runWithLeader(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	monitored := make(chan struct{})
 	go func() {
@@ -54,8 +54,8 @@ func (n *Node) monitorLeader(ctx context.Context, limit time.Duration) error {
 		case <-expired:
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-n.lifecycle.ctx.Done():
-			return context.Cause(n.lifecycle.ctx)
+		case <-n.tasks.Context().Done():
+			return context.Cause(n.tasks.Context())
 		}
 	}
 }

@@ -26,10 +26,10 @@ func inEachMode(t *testing.T, test func(t *testing.T, node *cluster.Node, option
 
 func TestWatchIsSyncedOnceAlsoWhenThereIsNothing(t *testing.T) {
 	inEachMode(t, func(t *testing.T, node *cluster.Node, options []cluster.WatchOption) {
-		w := watch(t.Context(), node, tree.Subtree(path("n")), options...)
-		since := watch(t.Context(), node, tree.Subtree(path("n")), append(options, cluster.Since(0))...)
+		w := watchLoop(t.Context(), node, tree.Subtree(path("n")), options...)
+		since := watchLoop(t.Context(), node, tree.Subtree(path("n")), append(options, cluster.Since(0))...)
 		setAll(t, node, 1, 2)
-		again := watch(t.Context(), node, tree.Subtree(path("n")), append(options, cluster.Since(2))...)
+		again := watchLoop(t.Context(), node, tree.Subtree(path("n")), append(options, cluster.Since(2))...)
 		mustApply(t, node, cluster.Remove(path("n")))
 		wantText(t, "events", w.marked()[0], "0: nothing synced")
 		wantText(t, "events since 0", since.marked()[0], "0: nothing synced")
@@ -50,7 +50,7 @@ func TestWatchIsSyncedOnceAlsoWhenThereIsNothing(t *testing.T) {
 // interval.
 func TestProgressIsMarkedWhenNothingHasChanged(t *testing.T) {
 	inEachMode(t, func(t *testing.T, node *cluster.Node, options []cluster.WatchOption) {
-		w := watch(t.Context(), node, tree.Subtree(path("n")), append(options, cluster.Progress(time.Second))...)
+		w := watchLoop(t.Context(), node, tree.Subtree(path("n")), append(options, cluster.Progress(time.Second))...)
 		time.Sleep(900 * time.Millisecond)
 		setAll(t, node, 1)
 		time.Sleep(900 * time.Millisecond)
@@ -69,7 +69,7 @@ func TestProgressIsMarkedAmongWritesThatChangeNoResult(t *testing.T) {
 	inEachMode(t, func(t *testing.T, node *cluster.Node, options []cluster.WatchOption) {
 		mustApply(t, node, cluster.Set(path("items", "a"), 0))
 		keys := parseQuery(t, `{"items": {"_": "$key"}}`)
-		w := watch(t.Context(), node, keys, append(options, cluster.Progress(time.Second))...)
+		w := watchLoop(t.Context(), node, keys, append(options, cluster.Progress(time.Second))...)
 		for i := range 9 {
 			time.Sleep(300 * time.Millisecond)
 			mustApply(t, node, cluster.Set(path("items", "a"), i+1))
@@ -83,7 +83,7 @@ func TestProgressIsMarkedAmongWritesThatChangeNoResult(t *testing.T) {
 
 func TestWatchReportsReasons(t *testing.T) {
 	inEachMode(t, func(t *testing.T, node *cluster.Node, options []cluster.WatchOption) {
-		w := watch(t.Context(), node, tree.Subtree(path("a")), options...)
+		w := watchLoop(t.Context(), node, tree.Subtree(path("a")), options...)
 		for _, ops := range [][]cluster.Op{
 			{cluster.Set(path("a", "kept"), 1)},
 			{cluster.Set(path("a", "leased"), 1), cluster.Expire(cluster.Written, time.Second), cluster.KeepWhile(path("a", "kept"), path("a", "leased"))},
@@ -112,7 +112,7 @@ func TestSessionThatEndsIsTheReason(t *testing.T) {
 			inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 				gone, leader := v.follower(), v.nodes[v.leader()]
 				mustApply(t, v.nodes[gone], cluster.Set(path("a"), 1), cluster.Ephemeral(cluster.Written, time.Second))
-				w := watch(t.Context(), leader, tree.Subtree(path("a")), options...)
+				w := watchLoop(t.Context(), leader, tree.Subtree(path("a")), options...)
 				v.net.Isolate(gone)
 				time.Sleep(5 * time.Second)
 				v.net.HealAll()
@@ -134,7 +134,7 @@ func TestExpelledAndRecreatedItemIsReported(t *testing.T) {
 		counted := parseQuery(t, `{"items": {"_": "$count"}}`)
 		leaves := cluster.OnLeave(item, cluster.Set(path("items", "b"), 1))
 		mustApply(t, node, cluster.Set(item, 1), cluster.Expire(cluster.Written, time.Second), leaves)
-		w := watch(t.Context(), node, counted, options...)
+		w := watchLoop(t.Context(), node, counted, options...)
 		time.Sleep(2 * time.Second)
 		mustApply(t, node, cluster.Set(path("items", "c"), 1))
 		wantText(t, "events", w.marked(), `[1: {"items":1} synced 3: {"items":2}]`)
@@ -151,14 +151,14 @@ func TestSlowWatchWithAnEqualResultReportsExpelledItems(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
 		mustApply(t, node, cluster.Set(path("n"), 1), cluster.Expire(cluster.Written, time.Second))
-		var trace []cluster.Expelled
+		var reported []cluster.Expelled
 		var writer sync.WaitGroup
 		events := 0
 		for event, err := range node.Watch(within(t, time.Minute), tree.Subtree(path("n"))) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			trace = append(trace, event.Expelled...)
+			reported = append(reported, event.Expelled...)
 			if events++; events == 2 {
 				wantText(t, "the second event", result(event), "4: 2")
 				break
@@ -171,8 +171,8 @@ func TestSlowWatchWithAnEqualResultReportsExpelledItems(t *testing.T) {
 			})
 		}
 		writer.Wait() // the response may arrive after the event
-		if len(trace) != 1 || trace[0].Revision != 2 {
-			t.Errorf("told of %v", trace)
+		if len(reported) != 1 || reported[0].Revision != 2 {
+			t.Errorf("told of %v", reported)
 		}
 	})
 }
@@ -199,7 +199,7 @@ func TestSlowWatchReportsTheWholeDifference(t *testing.T) {
 func TestChangesIncludeAnItemReplacedByAnEqualOne(t *testing.T) {
 	inEachMode(t, func(t *testing.T, node *cluster.Node, options []cluster.WatchOption) {
 		mustApply(t, node, cluster.Set(path("items", "a", "n"), 1))
-		w := watch(t.Context(), node, parseQuery(t, `{"items": {"_": 1}}`), options...)
+		w := watchLoop(t.Context(), node, parseQuery(t, `{"items": {"_": 1}}`), options...)
 		mustApply(t, node, cluster.Remove(path("items", "a")), cluster.Set(path("items", "b", "n"), 1))
 		synctest.Wait()
 		mustApply(t, node, cluster.Set(path("items", "b", "n"), 2))
@@ -224,7 +224,7 @@ func TestSlowWatchReportsOnlyTheLastExpelledItems(t *testing.T) {
 			}
 			mustApply(t, node, ops...)
 		}
-		slow, every := pull(t, node, tree.Subtree(items)), watch(t.Context(), node, tree.Subtree(items), cluster.EveryChange())
+		slow, every := pull(t, node, tree.Subtree(items)), watchLoop(t.Context(), node, tree.Subtree(items), cluster.EveryChange())
 		slow.event()
 		mustApply(t, node, cluster.Remove(path("keeper")))
 		time.Sleep(10 * time.Second) // the items expire in several batches

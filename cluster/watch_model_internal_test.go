@@ -61,7 +61,7 @@ func (m *watchModel) operation() fsm.Operation {
 // modelWatch is one watch whose events are compared with the model.
 type modelWatch struct {
 	m       *watchModel
-	watch   *watch
+	watch   *watchLoop
 	ctx     context.Context
 	told    uint64 // the last revision reported
 	pending bool   // not started yet
@@ -70,14 +70,14 @@ type modelWatch struct {
 func (m *watchModel) watch(query tree.Query, options ...WatchOption) *modelWatch {
 	present := uint64(len(m.trees) - 1)
 	mw := &modelWatch{m: m, ctx: m.tb.Context(), told: present, pending: true}
-	mw.watch = &watch{node: m.node, query: query, yield: mw.yield}
+	mw.watch = &watchLoop{node: m.node, query: query, yield: mw.yield}
 	for _, option := range options {
 		option(&mw.watch.options)
 	}
 	if mw.watch.options.resume {
 		mw.told = mw.watch.options.since
 	}
-	mw.watch.subscriber = m.hub.subscribe(query, mw.watch.options.every)
+	mw.watch.subscriber = m.registry.Subscribe(query, mw.watch.options.every)
 	return mw
 }
 
@@ -172,14 +172,14 @@ func TestWatchesFollowTheModel(t *testing.T) {
 				watches = append(watches, m.begin(t))
 			}
 			if m.random.IntN(3) == 0 {
-				m.hub.advance()
+				m.registry.Advance()
 			}
 			for i := 0; i < len(watches); i++ {
 				switch m.random.IntN(12) {
 				case 0, 1, 2:
 					watches[i].look()
 				case 3:
-					m.hub.unsubscribe(watches[i].watch.subscriber)
+					m.registry.Unsubscribe(watches[i].watch.subscriber)
 					watches = append(watches[:i], watches[i+1:]...)
 				}
 			}

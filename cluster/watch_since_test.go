@@ -78,7 +78,7 @@ func TestWatchSinceARevisionYieldsWhatFollowed(t *testing.T) {
 				options = append(options, cluster.EveryChange())
 			}
 			ctx, cancel := context.WithCancel(t.Context())
-			w := watch(ctx, node, n, options...)
+			w := watchLoop(ctx, node, n, options...)
 			wantText(t, fmt.Sprintf("since %d, every %v", test.since, test.every), w.marked(), test.want)
 			var changes [][]string
 			for _, event := range w.events {
@@ -95,8 +95,8 @@ func TestWatchSinceARevisionOfTheFutureWaits(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node, n := v.nodes[v.leader()], tree.Subtree(path("n"))
 		ctx, cancel := context.WithCancelCause(t.Context())
-		every, latest := watch(ctx, node, n, cluster.Since(3), cluster.EveryChange()), watch(ctx, node, n, cluster.Since(3))
-		never := watch(ctx, node, n, cluster.Since(1000))
+		every, latest := watchLoop(ctx, node, n, cluster.Since(3), cluster.EveryChange()), watchLoop(ctx, node, n, cluster.Since(3))
+		never := watchLoop(ctx, node, n, cluster.Since(1000))
 		setAll(t, node, 1, 2)
 		if len(every.results())+len(latest.results()) > 0 {
 			t.Errorf("at revision 2, since 3: %v, %v", every.results(), latest.results())
@@ -127,9 +127,9 @@ func TestWatchSinceARevisionBeforeTheHistoryIsReset(t *testing.T) {
 		node, n := v.nodes[v.leader()], tree.Subtree(path("n"))
 		setAll(t, node, 1, 2)
 		overflow(t, node)
-		every := watch(t.Context(), node, n, cluster.Since(1), cluster.EveryChange())
-		latest := watch(t.Context(), node, n, cluster.Since(1))
-		strict := watch(t.Context(), node, n, cluster.Since(1), cluster.EndWhenSlow())
+		every := watchLoop(t.Context(), node, n, cluster.Since(1), cluster.EveryChange())
+		latest := watchLoop(t.Context(), node, n, cluster.Since(1))
+		strict := watchLoop(t.Context(), node, n, cluster.Since(1), cluster.EndWhenSlow())
 		setAll(t, node, 3)
 		for _, w := range []*watcher{every, latest} {
 			wantText(t, "events", w.marked(), "[22: 2 synced reset 23: 3]")
@@ -149,7 +149,7 @@ func TestWatchResumesAfterARestart(t *testing.T) {
 		setAll(t, v.nodes[id], 1, 2, 3)
 		v.stop(id)
 		setAll(t, v.nodes[v.leader()], 4, 5)
-		w := watch(t.Context(), v.start(id), tree.Subtree(path("n")), cluster.EveryChange(), cluster.Since(2))
+		w := watchLoop(t.Context(), v.start(id), tree.Subtree(path("n")), cluster.EveryChange(), cluster.Since(2))
 		v.converged()
 		wantText(t, "since 2", withoutMarks(w), "[3: 3 4: 4 5: 5]")
 		for _, event := range w.events {
@@ -169,8 +169,8 @@ func TestWatchSinceARevisionBeforeTheSnapshotOfARestartIsReset(t *testing.T) {
 		time.Sleep(10 * time.Second) // waits for snapshots and log compaction
 		v.stop(id)
 		node, n := v.start(id), tree.Subtree(path("n"))
-		before := watch(t.Context(), node, n, cluster.EveryChange(), cluster.Since(1))
-		since := watch(t.Context(), node, n, cluster.EveryChange(), cluster.Since(3))
+		before := watchLoop(t.Context(), node, n, cluster.EveryChange(), cluster.Since(1))
+		since := watchLoop(t.Context(), node, n, cluster.EveryChange(), cluster.Since(3))
 		setAll(t, v.nodes[v.leader()], 4)
 		v.converged()
 		synctest.Wait()

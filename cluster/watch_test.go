@@ -20,7 +20,7 @@ type watcher struct {
 	done   chan struct{}
 }
 
-func watch(ctx context.Context, node *cluster.Node, query tree.Query, options ...cluster.WatchOption) *watcher {
+func watchLoop(ctx context.Context, node *cluster.Node, query tree.Query, options ...cluster.WatchOption) *watcher {
 	w := &watcher{done: make(chan struct{})}
 	go func() {
 		defer close(w.done)
@@ -119,8 +119,8 @@ func parseQuery(t *testing.T, text string) tree.Query {
 func TestWatchFiresExactlyWhenTheResultChanges(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		writer, reader := v.nodes[v.leader()], v.nodes[v.follower()]
-		keys := watch(t.Context(), reader, parseQuery(t, `{"items": {"_": "$key"}}`))
-		subtree := watch(t.Context(), reader, tree.Subtree(path("items", "b")))
+		keys := watchLoop(t.Context(), reader, parseQuery(t, `{"items": {"_": "$key"}}`))
+		subtree := watchLoop(t.Context(), reader, tree.Subtree(path("items", "b")))
 		steps := []cluster.Op{
 			cluster.Set(path("items", "b"), map[string]any{"n": 1}), // 1
 			cluster.Set(path("beside"), "unrelated"),                // 2
@@ -179,8 +179,8 @@ func TestChangeThatIsTakenBackBeforeTheReaderLooksIsNone(t *testing.T) {
 		if _, err := node.Set(within(t, time.Minute), path("n"), 1); err != nil {
 			t.Fatal(err)
 		}
-		w := watch(t.Context(), node, tree.Subtree(path("n")))
-		all := watch(t.Context(), node, tree.Subtree(nil))
+		w := watchLoop(t.Context(), node, tree.Subtree(path("n")))
+		all := watchLoop(t.Context(), node, tree.Subtree(nil))
 		_, err := node.Apply(within(t, time.Minute), cluster.Set(path("n"), 2), cluster.Set(path("n"), 1))
 		if err != nil {
 			t.Fatal(err)
@@ -204,7 +204,7 @@ func TestWatchEndsWithItsContextOrTheNode(t *testing.T) {
 	for _, options := range [][]cluster.WatchOption{nil, {cluster.Progress(time.Hour)}} {
 		inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 			node := v.nodes[v.leader()]
-			begin := func(ctx context.Context) *watcher { return watch(ctx, node, tree.Subtree(nil), options...) }
+			begin := func(ctx context.Context) *watcher { return watchLoop(ctx, node, tree.Subtree(nil), options...) }
 			wantEnd := func(want error, watchers ...*watcher) {
 				t.Helper()
 				for _, w := range watchers {
@@ -249,7 +249,7 @@ func TestWatchEndsWithItsContextWhileChangesKeepComing(t *testing.T) {
 func TestWatchContinuesAcrossALeaderChange(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		old, reader := v.leader(), v.nodes[v.follower()]
-		w := watch(t.Context(), reader, tree.Subtree(path("n")))
+		w := watchLoop(t.Context(), reader, tree.Subtree(path("n")))
 		if _, err := reader.Set(within(t, time.Minute), path("n"), 1); err != nil {
 			t.Fatal(err)
 		}
@@ -268,8 +268,8 @@ func TestWatchContinuesAcrossALeaderChange(t *testing.T) {
 func TestWatchesOfPathsThatReadAlikeAreApart(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
-		invalid := watch(t.Context(), node, tree.Subtree(path("\xff")))
-		valid := watch(t.Context(), node, tree.Subtree(path("\ufffd")))
+		invalid := watchLoop(t.Context(), node, tree.Subtree(path("\xff")))
+		valid := watchLoop(t.Context(), node, tree.Subtree(path("\ufffd")))
 		mustApply(t, node, cluster.Set(path("\ufffd"), 1))
 		wantText(t, "the sign", valid.results(), "[0: nothing 1: 1]")
 		wantText(t, "what is no UTF-8", invalid.results(), "[0: nothing]")
@@ -299,7 +299,7 @@ func TestChangesReferToTheItemsOfThePreviousEvent(t *testing.T) {
 		})
 		defer view.Close()
 		view.Get()
-		w := watch(t.Context(), node, query, cluster.EveryChange())
+		w := watchLoop(t.Context(), node, query, cluster.EveryChange())
 		apply(on("a", false), on("b", true))
 		view.Get()
 		apply(on("b", false))

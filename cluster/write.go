@@ -162,7 +162,7 @@ func (n *Node) awaitLeader(ctx context.Context) (string, error) { return n.leade
 
 // awaitApplied implements router.
 func (n *Node) awaitApplied(ctx context.Context, result proposed) error {
-	_, err := n.applied.awaitIndex(ctx, result.index)
+	_, err := n.applied.AwaitIndex(ctx, result.index)
 	return err
 }
 

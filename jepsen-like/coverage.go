@@ -17,7 +17,7 @@ import (
 )
 
 const coveredPackages = "example.com/gstate/tree,example.com/gstate/fsm,example.com/gstate/transport," +
-	"example.com/gstate/cluster,example.com/gstate/cluster/web"
+	"example.com/gstate/cluster,example.com/gstate/cluster/internal/...,example.com/gstate/cluster/web"
 
 // runCoverage measures which statements of the library CI's simulated seeds execute.
 func runCoverage(ctx context.Context, args []string, stdout, stderr io.Writer) int {

@@ -27,7 +27,7 @@ const (
 // mutatedFiles are the tree, the state machine, and the read and watch paths of a node.
 var mutatedFiles = []string{
 	"tree/*.go", "fsm/*.go",
-	"cluster/read*.go", "cluster/appliedstate.go", "cluster/history.go", "cluster/watchregistry.go", "cluster/watch*.go",
+	"cluster/read*.go", "cluster/watch*.go", "cluster/internal/applied/*.go", "cluster/internal/watch/*.go",
 }
 
 // mutationTest holds the flags of the mutate command.

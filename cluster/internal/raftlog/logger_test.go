@@ -1,4 +1,4 @@
-package cluster
+package raftlog
 
 import (
 	"bytes"
@@ -14,7 +14,7 @@ import (
 func TestMemberThatIsDownDoesNotFillTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
-		log := newRaftLogger(hclog.New(&hclog.LoggerOptions{Output: &out, Level: hclog.Info}))
+		log := New(hclog.New(&hclog.LoggerOptions{Output: &out, Level: hclog.Info}))
 		lines := func() int {
 			defer out.Reset()
 			return strings.Count(out.String(), "\n")
@@ -43,7 +43,7 @@ func TestMemberThatIsDownDoesNotFillTheLog(t *testing.T) {
 		if n := lines(); n != 4 {
 			t.Errorf("%d lines of a kind in an hour, want 4", n)
 		}
-		log.quiet()
+		log.Quiet()
 		log.Named("replication").Error("transport is closed")
 		if n := lines(); n != 0 {
 			t.Errorf("%d lines while the node closes", n)

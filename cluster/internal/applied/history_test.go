@@ -1,13 +1,11 @@
-package cluster
+package applied
 
 import (
 	"fmt"
 	"math/rand/v2"
-	"runtime"
 	"testing"
 
 	"example.com/gstate/fsm"
-	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -62,8 +60,8 @@ func (w *historyFixture) write(changes int) {
 func (w *historyFixture) oldest() uint64 {
 	for revision := uint64(0); ; revision++ {
 		if _, known := w.history.since(revision); known {
-			if trace := w.history.oldestRevision(); trace != revision {
-				w.Errorf("begins at revision %d, and tells %d", revision, trace)
+			if reported := w.history.oldestRevision(); reported != revision {
+				w.Errorf("begins at revision %d, and tells %d", revision, reported)
 			}
 			return revision
 		}
@@ -88,7 +86,7 @@ func TestHistoryRetentionLimits(t *testing.T) {
 		"all the bytes":            {func(w *historyFixture) { w.batches(32, 1, 1<<20) }, 0, 0},
 		"a few bytes too many":     {func(w *historyFixture) { w.batches(33, 1, 1<<20) }, 1, 1},
 		"many bytes too many":      {func(w *historyFixture) { w.batches(100, 1, 1<<20) }, 68, 68},
-		"a batch of too many":      {func(w *historyFixture) { w.batch(3, 1); w.batch(3, 2*historyBytes) }, 0, 3},
+		"a batch of too many":      {func(w *historyFixture) { w.batch(3, 1); w.batch(3, 2*HistoryBytes) }, 0, 3},
 		"nothing before a restore": {func(w *historyFixture) { w.batches(5, 1, 1); w.restore(3) }, 8, 8},
 		"what comes after one":     {func(w *historyFixture) { w.batches(5, 1, 1); w.restore(3); w.batches(5, 1, 1) }, 8, 8},
 		"restored, the same state": {func(w *historyFixture) { w.batches(5, 1, 1); w.restore(0); w.batches(5, 1, 1) }, 0, 0},
@@ -119,7 +117,7 @@ func TestHistoryGivesEachChangeOnce(t *testing.T) {
 			t.Errorf("since %d of %d: %v", revision, last, known)
 		}
 		var changes []uint64
-		for change := range changesUpTo(segments, last) {
+		for change := range ChangesUpTo(segments, last) {
 			if change.Revision > revision {
 				changes = append(changes, change.Revision)
 			}
@@ -145,10 +143,10 @@ func TestHistoryThatIsReadStaysAsItWas(t *testing.T) {
 	w.batches(3*historyChanges, 1, 1)
 	want := uint64(1)
 	for _, s := range segments {
-		if s.before.Revision() != want-1 {
-			t.Errorf("a tree of revision %d stands before change %d", s.before.Revision(), want)
+		if s.Before.Revision() != want-1 {
+			t.Errorf("a tree of revision %d stands before change %d", s.Before.Revision(), want)
 		}
-		for _, change := range s.changes {
+		for _, change := range s.Changes {
 			if change.Revision != want {
 				t.Fatalf("change %d is %d", want, change.Revision)
 			}
@@ -158,29 +156,6 @@ func TestHistoryThatIsReadStaysAsItWas(t *testing.T) {
 	if want != 301 {
 		t.Errorf("there are changes up to %d", want-1)
 	}
-}
-
-// TestHistoryBoundsMemoryOfSmallCommands uses commands that each add one array element, and so
-// rewrite the whole array.
-func TestHistoryBoundsMemoryOfSmallCommands(t *testing.T) {
-	tier.Slow(t)
-	const elements, commands = 20_000, 150
-	h := newWatchFixture(t)
-	many := make([]tree.Value, elements)
-	for i := range many {
-		many[i] = tree.IntValue(int64(i))
-	}
-	at := tree.Path{"set"}
-	h.operate(fsm.Operation{Kind: fsm.OpSet, Path: at, Value: tree.ArrayValue(many...)})
-	before := heap()
-	for i := range commands {
-		h.operate(fsm.Operation{Kind: fsm.OpUnion, Path: at, Value: tree.ArrayValue(tree.IntValue(int64(elements + i)))})
-	}
-	held := heap() - before
-	if remembered := h.progress.mu.history.changes; held > historyBytes*5/4 || remembered < commands/3 {
-		t.Errorf("%d changes are remembered in %d MiB, the limit is %d", remembered, held>>20, historyBytes>>20)
-	}
-	runtime.KeepAlive(h)
 }
 
 // TestWatcherReplayIsBounded checks that an up-to-date watcher replays only the latest batch, and
@@ -205,7 +180,7 @@ func TestWatcherReplayIsBounded(t *testing.T) {
 		}
 		before := h.tree.Revision()
 		h.add(fsm.State{Tree: edit.Tree(), Changes: changes}, batch*changeBytes)
-		if segments, _ := h.since(before); len(segments) != 1 || len(segments[0].changes) != batch {
+		if segments, _ := h.since(before); len(segments) != 1 || len(segments[0].Changes) != batch {
 			t.Fatalf("after revision %d: %d segments", before, len(segments))
 		}
 		since := before - min(before, random.Uint64N(historyChanges-segmentChanges-8))
@@ -213,11 +188,11 @@ func TestWatcherReplayIsBounded(t *testing.T) {
 		if !known {
 			t.Fatalf("revision %d is forgotten at %d", since, revision)
 		}
-		if again := since - segments[0].before.Revision(); again >= uint64(segmentChanges+most) {
+		if again := since - segments[0].Before.Revision(); again >= uint64(segmentChanges+most) {
 			t.Fatalf("at %d, %d changes up to %d are to be made again", revision, again, since)
 		}
-		next := segments[0].before.Revision() + 1
-		for change := range changesUpTo(segments, revision) {
+		next := segments[0].Before.Revision() + 1
+		for change := range ChangesUpTo(segments, revision) {
 			if change.Revision != next {
 				t.Fatalf("change %d comes in the place of %d", change.Revision, next)
 			}

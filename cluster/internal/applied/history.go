@@ -1,7 +1,8 @@
-package cluster
+package applied
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"sort"
 
@@ -10,11 +11,11 @@ import (
 )
 
 // Limits of the change history, which serves watches that need every change or resume from a
-// revision. historyBytes counts retained memory, not encoded size, because a small command can
+// revision. HistoryBytes counts retained memory, not encoded size, because a small command can
 // write or remove much more than its own size.
 const (
 	historyChanges = 8192
-	historyBytes   = 32 << 20
+	HistoryBytes   = 32 << 20
 	// changeBytes estimates how much of the previous tree any change retains: the path to the
 	// changed item.
 	changeBytes = 1 << 10
@@ -31,22 +32,22 @@ const (
 
 // history is a bounded buffer of the most recent changes.
 type history struct {
-	segments []segment // oldest first
+	segments []Segment // oldest first
 	tree     *tree.Tree
 	changes  int
 	bytes    int
 	// merged is the number of old, merged segments at the start of segments.
 	merged int
-	// maxBytes replaces historyBytes on a node with little memory.
+	// maxBytes replaces HistoryBytes on a node with little memory.
 	maxBytes int
 }
 
-func (h *history) limit() int { return cmp.Or(h.maxBytes, historyBytes) }
+func (h *history) limit() int { return cmp.Or(h.maxBytes, HistoryBytes) }
 
-// segment is a tree and a run of consecutive changes applied to it.
-type segment struct {
-	before  *tree.Tree
-	changes []fsm.Change
+// Segment is a tree and a run of consecutive changes applied to it.
+type Segment struct {
+	Before  *tree.Tree
+	Changes []fsm.Change
 	bytes   int
 }
 
@@ -66,7 +67,7 @@ func (h *history) add(state fsm.State, bytes int) {
 	case h.tree == nil || h.tree.Revision()+uint64(len(state.Changes)) != state.Tree.Revision():
 		*h = history{maxBytes: h.maxBytes}
 	case len(state.Changes) > 0:
-		h.segments = append(h.segments, segment{h.tree, state.Changes, bytes})
+		h.segments = append(h.segments, Segment{h.tree, state.Changes, bytes})
 		h.changes += len(state.Changes)
 		h.bytes += bytes
 		for h.shouldMerge() {
@@ -81,7 +82,7 @@ func (h *history) add(state fsm.State, bytes int) {
 func (h *history) shouldMerge() bool {
 	others, changes := h.segments[h.merged+1:], 0
 	for _, s := range others {
-		changes += len(s.changes)
+		changes += len(s.Changes)
 	}
 	return len(others) >= segmentsRecent || changes >= segmentChanges
 }
@@ -94,20 +95,20 @@ func (h *history) merge() {
 		return
 	}
 	before, old := &h.segments[place-1], h.segments[place]
-	before.changes = append(before.changes, old.changes...) // safe: readers hold shorter slices
+	before.Changes = append(before.Changes, old.Changes...) // safe: readers hold shorter slices
 	before.bytes += old.bytes
 	h.segments = slices.Delete(h.segments, place, place+1)
 }
 
-func (h *history) full(s segment) bool {
-	return len(s.changes) >= segmentChanges || s.bytes >= h.limit()/segmentShare
+func (h *history) full(s Segment) bool {
+	return len(s.Changes) >= segmentChanges || s.bytes >= h.limit()/segmentShare
 }
 
 // shrink drops the oldest segments, as long as the remainder still reaches one of the limits.
 func (h *history) shrink() {
 	surplus := 0
 	for _, s := range h.segments {
-		changes, bytes := h.changes-len(s.changes), h.bytes-s.bytes
+		changes, bytes := h.changes-len(s.Changes), h.bytes-s.bytes
 		if changes < historyChanges && bytes < h.limit() {
 			break
 		}
@@ -119,24 +120,37 @@ func (h *history) shrink() {
 
 // since returns segments that contain all changes after revision, and possibly earlier ones. It
 // returns no segments for the current revision, and false if the history lacks some changes.
-func (h *history) since(revision uint64) ([]segment, bool) {
+func (h *history) since(revision uint64) ([]Segment, bool) {
 	if revision == h.tree.Revision() {
 		return nil, true
 	}
-	first := sort.Search(len(h.segments), func(i int) bool { return h.segments[i].before.Revision() > revision }) - 1
+	first := sort.Search(len(h.segments), func(i int) bool { return h.segments[i].Before.Revision() > revision }) - 1
 	if first < 0 || revision > h.tree.Revision() {
 		return nil, false
 	}
 	return slices.Clone(h.segments[first:]), true
 }
 
-// oldestRevision returns the oldest revision that since accepts.
+// OldestRevision returns the oldest revision that since accepts.
 func (h *history) oldestRevision() uint64 {
 	switch {
 	case len(h.segments) > 0:
-		return h.segments[0].before.Revision()
+		return h.segments[0].Before.Revision()
 	case h.tree != nil:
 		return h.tree.Revision()
 	}
 	return 0
+}
+
+// ChangesUpTo returns an iterator over the changes up to and including revision.
+func ChangesUpTo(segments []Segment, revision uint64) iter.Seq[fsm.Change] {
+	return func(yield func(fsm.Change) bool) {
+		for _, s := range segments {
+			for _, change := range s.Changes {
+				if change.Revision > revision || !yield(change) {
+					return
+				}
+			}
+		}
+	}
 }

@@ -4,6 +4,8 @@ import (
 	"math"
 	"testing"
 	"time"
+
+	"example.com/gstate/cluster/internal/histogram"
 )
 
 func TestHistogramCountsEachValueAtItsBound(t *testing.T) {
@@ -11,10 +13,10 @@ func TestHistogramCountsEachValueAtItsBound(t *testing.T) {
 		value uint64
 		bound float64
 	}{{0, 1}, {1, 1}, {2, 2}, {3, 4}, {4, 4}, {5, 8}, {8192, 8192}, {8193, math.Inf(1)}, {math.MaxUint64, math.Inf(1)}} {
-		var h histogram
-		h.observe(test.value, 3)
+		var h histogram.Histogram
+		h.Observe(test.value, 3)
 		before := uint64(0)
-		for _, bucket := range h.sizes().Buckets {
+		for _, bucket := range buckets(&h, 0, 13, 1).Buckets {
 			if counted := bucket.Count - before; (counted == 3) != (bucket.UpTo == test.bound) {
 				t.Errorf("%d is counted %d times up to %v, want 3 times up to %v", test.value, counted, bucket.UpTo, test.bound)
 			}
@@ -24,10 +26,10 @@ func TestHistogramCountsEachValueAtItsBound(t *testing.T) {
 }
 
 func TestHistogramOfTimesIsInSeconds(t *testing.T) {
-	var h histogram
-	h.observeDuration(1500*time.Millisecond, 2)
-	h.observeDuration(-time.Second, 1) // the clock went backward
-	s := h.times()
+	var h histogram.Histogram
+	h.ObserveDuration(1500*time.Millisecond, 2)
+	h.ObserveDuration(-time.Second, 1) // the clock went backward
+	s := durations(&h)
 	if s.Value != 3 || s.Buckets[len(s.Buckets)-1].Count != 3 {
 		t.Errorf("%+v", s)
 	}
@@ -35,18 +37,5 @@ func TestHistogramOfTimesIsInSeconds(t *testing.T) {
 		if want := uint64(1); bucket.UpTo < 1.5 && bucket.Count != want {
 			t.Errorf("%d up to %v", bucket.Count, bucket.UpTo)
 		}
-	}
-}
-
-// BenchmarkMeasuring measures the cost of metrics per write batch on the submitting node: taking
-// the timestamps and updating the histograms.
-func BenchmarkMeasuring(b *testing.B) {
-	o := &outbox{}
-	batch := &batch{writes: []*write{{since: time.Now()}}, times: new(writeTimes)}
-	for b.Loop() {
-		batch.times.sent = time.Now()
-		batch.times.committed = time.Now()
-		batch.times.applied = time.Now()
-		o.measure(batch)
 	}
 }

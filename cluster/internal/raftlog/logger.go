@@ -1,4 +1,5 @@
-package cluster
+// Package raftlog keeps the routine and repeated messages of hashicorp/raft out of a node's log.
+package raftlog
 
 import (
 	"fmt"
@@ -42,10 +43,10 @@ var routineRaftMessages = map[string]bool{
 	"rejecting pre-vote request since our last index is greater": true,
 }
 
-// raftLogger is the logger given to Raft. It passes warnings and errors through, and demotes info
+// Logger is the logger given to Raft. It passes warnings and errors through, and demotes info
 // lines and routine or repeated lines to debug level. After quiet it demotes everything, because
 // Raft logs errors about closed resources while it shuts down.
-type raftLogger struct {
+type Logger struct {
 	hclog.Logger
 	seen *seenLines
 }
@@ -86,28 +87,28 @@ func (l *seenLine) suppress(now time.Time) bool {
 // limit the state is reset, so lines may repeat early.
 const seenLinesMax = 1024
 
-func newRaftLogger(logger hclog.Logger) *raftLogger {
-	return &raftLogger{Logger: logger, seen: &seenLines{}}
+func New(logger hclog.Logger) *Logger {
+	return &Logger{Logger: logger, seen: &seenLines{}}
 }
 
-// quiet demotes all further lines to debug level.
-func (l *raftLogger) quiet() {
+// Quiet demotes all further lines to debug level.
+func (l *Logger) Quiet() {
 	l.seen.mu.Lock()
 	defer l.seen.mu.Unlock()
 	l.seen.mu.quiet = true
 }
 
 // Info implements hclog.Logger.
-func (l *raftLogger) Info(message string, args ...any) { l.Log(hclog.Info, message, args...) }
+func (l *Logger) Info(message string, args ...any) { l.Log(hclog.Info, message, args...) }
 
 // Warn implements hclog.Logger.
-func (l *raftLogger) Warn(message string, args ...any) { l.Log(hclog.Warn, message, args...) }
+func (l *Logger) Warn(message string, args ...any) { l.Log(hclog.Warn, message, args...) }
 
 // Error implements hclog.Logger.
-func (l *raftLogger) Error(message string, args ...any) { l.Log(hclog.Error, message, args...) }
+func (l *Logger) Error(message string, args ...any) { l.Log(hclog.Error, message, args...) }
 
 // Log implements hclog.Logger.
-func (l *raftLogger) Log(level hclog.Level, message string, args ...any) {
+func (l *Logger) Log(level hclog.Level, message string, args ...any) {
 	if level == hclog.Info || level > hclog.Info && (routineRaftMessages[message] || l.seen.repeated(logLineKey(level, message, args))) {
 		level = hclog.Debug
 	}
@@ -141,11 +142,11 @@ func (s *seenLines) repeated(line string) bool {
 }
 
 // Named implements hclog.Logger.
-func (l *raftLogger) Named(name string) hclog.Logger {
-	return &raftLogger{Logger: l.Logger.Named(name), seen: l.seen}
+func (l *Logger) Named(name string) hclog.Logger {
+	return &Logger{Logger: l.Logger.Named(name), seen: l.seen}
 }
 
 // With implements hclog.Logger.
-func (l *raftLogger) With(args ...any) hclog.Logger {
-	return &raftLogger{Logger: l.Logger.With(args...), seen: l.seen}
+func (l *Logger) With(args ...any) hclog.Logger {
+	return &Logger{Logger: l.Logger.With(args...), seen: l.seen}
 }

@@ -1,0 +1,141 @@
+// Package applied publishes the state machine's state to readers and writers, and retains
+// its most recent changes.
+package applied
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+// Publisher publishes each new state from the apply goroutine to its readers,
+// without ever waiting for them. It is the only source of the node's state, so all
+// read paths agree.
+type Publisher struct {
+	// state is stored under mu, before changed fires, and read without it.
+	state atomic.Pointer[fsm.State]
+	// behind is set from Open until the state includes every write acknowledged
+	// before Open. Raft does not persist its commit index, so until then the state
+	// can be any prefix of the log, and must not be served as the cluster's.
+	behind atomic.Bool
+
+	mu struct {
+		sync.Mutex
+		changed lifecycle.Signal
+		// err, once set, is the reason that no more states will be published.
+		err error
+		// history holds the most recent changes.
+		history history
+	}
+}
+
+// NewPublisher returns a publisher whose state is initial, and whose history retains about
+// HistoryBytes of changes. The node is behind until AwaitIndex has succeeded.
+func NewPublisher(initial fsm.State, historyBytes int) *Publisher {
+	p := new(Publisher)
+	p.mu.history.maxBytes = historyBytes
+	p.behind.Store(true)
+	p.Publish(initial)
+	return p
+}
+
+// Tree returns the tree of the current state without blocking.
+func (p *Publisher) Tree() *tree.Tree { return p.state.Load().Tree }
+
+// IsBehind reports whether the state may still lack writes that were acknowledged before Open.
+func (p *Publisher) IsBehind() bool { return p.behind.Load() }
+
+// State returns the current state without blocking.
+func (p *Publisher) State() fsm.State { return *p.state.Load() }
+
+// Publish is called by the state machine after each batch of entries.
+func (p *Publisher) Publish(state fsm.State) {
+	bytes := memoryOf(state.Changes)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.state.Store(&state)
+	p.mu.history.add(state, bytes)
+	p.mu.changed.Fire()
+}
+
+// markCaughtUp clears behind and wakes the readers that wait for that.
+func (p *Publisher) markCaughtUp() {
+	if !p.behind.Load() {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.behind.Store(false)
+	p.mu.changed.Fire()
+}
+
+// Since returns the current state, and segments with all changes from revision up
+// to it. known is false if the history does not reach back that far.
+func (p *Publisher) Since(revision uint64) (state fsm.State, segments []Segment, known bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	segments, known = p.mu.history.since(revision)
+	return p.State(), segments, known
+}
+
+// OldestRevision returns the oldest revision that since accepts.
+func (p *Publisher) OldestRevision() uint64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.history.oldestRevision()
+}
+
+// Close makes all current and future waits fail with err.
+func (p *Publisher) Close(err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.mu.err == nil {
+		p.mu.err = err
+		p.mu.changed.Fire()
+	}
+}
+
+// Observe returns the current state, a channel that is closed when it changes, and the
+// error given to close, if any.
+func (p *Publisher) Observe() (fsm.State, <-chan struct{}, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.State(), p.mu.changed.Wait(), p.mu.err
+}
+
+// Await returns the first state for which done is true. It fails with the cause of ctx, or with the
+// error given to close.
+func (p *Publisher) Await(ctx context.Context, done func(fsm.State) bool) (fsm.State, error) {
+	for {
+		state, changed, err := p.Observe()
+		if done(state) {
+			return state, nil
+		}
+		if err != nil {
+			return state, err
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return state, context.Cause(ctx)
+		}
+	}
+}
+
+// AwaitIndex waits until the entry with this index is applied here. The index must
+// be a read index or that of a write, obtained since Open. Both cover all earlier
+// acknowledged writes, so reaching either means that this node has caught up.
+func (p *Publisher) AwaitIndex(ctx context.Context, index uint64) (state fsm.State, err error) {
+	// The first check avoids the lock, at which all readers of a round would queue.
+	if state = p.State(); state.Index < index {
+		state, err = p.Await(ctx, func(s fsm.State) bool { return s.Index >= index })
+	}
+	if err == nil {
+		p.markCaughtUp()
+	}
+	return state, err
+}

@@ -1,0 +1,224 @@
+package watch
+
+import (
+	"fmt"
+	"runtime"
+	"sync"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/applied"
+	"example.com/gstate/fsm"
+	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/tree"
+)
+
+// watchEach starts n watches, each on its own path.
+func (h *fixture) watchEach(n int) []*Subscriber {
+	readers := make([]*Subscriber, n)
+	for i := range readers {
+		readers[i] = h.registry.Subscribe(tree.Subtree(tree.Path{"items", fmt.Sprint("item-", i)}), false)
+	}
+	return readers
+}
+
+// A stopped watch leaks nothing.
+func TestStoppedWatchesLeakNothing(t *testing.T) {
+	h := newFixture(t)
+	h.set(tree.Path{"items", "item-1", "a"}, 1)
+	readers := h.watchEach(10)
+	readers = append(readers, h.registry.Subscribe(tree.Subtree(tree.Path{"items", "item-1"}), true))
+	h.set(tree.Path{"items", "item-1", "a"}, 2)
+	if !h.registry.Advance() {
+		t.Fatal("nothing is watched")
+	}
+	for _, r := range readers {
+		h.registry.Unsubscribe(r)
+	}
+	concerned := h.concerned()
+	if h.registry.Advance() || len(h.registry.mu.queries) > 0 || concerned > 0 || h.registry.mu.tree != nil {
+		t.Errorf("%d queries are left, and %d in the matcher", len(h.registry.mu.queries), concerned)
+	}
+}
+
+// concerned returns how many queries the last write may affect.
+func (h *fixture) concerned() (n int) {
+	h.registry.mu.matcher.Concerned(h.machine.State().Changes[0].Writes[0], func(*watchedQuery) { n++ })
+	return n
+}
+
+// BenchmarkWriteBesideWatches applies a write that affects none of n watches.
+func BenchmarkWriteBesideWatches(b *testing.B) {
+	for n := 1; n <= 100_000; n *= 10 {
+		b.Run(fmt.Sprintf("watches=%d", n), func(b *testing.B) {
+			h := newFixture(b)
+			h.watchEach(n)
+			for i := int64(0); b.Loop(); i++ {
+				h.set(tree.Path{"items", "beside"}, i)
+				h.registry.Advance()
+			}
+		})
+	}
+}
+
+// BenchmarkJoinAndLeave starts and stops one watch while n others are active.
+func BenchmarkJoinAndLeave(b *testing.B) {
+	for n := 1; n <= 100_000; n *= 10 {
+		b.Run(fmt.Sprintf("watches=%d", n), func(b *testing.B) {
+			h := newFixture(b)
+			h.watchEach(n)
+			query := tree.Subtree(tree.Path{"items", "another"})
+			for b.Loop() {
+				h.registry.Unsubscribe(h.registry.Subscribe(query, false))
+			}
+		})
+	}
+}
+
+// BenchmarkWake measures the time from applying a write until all watches have its result.
+func BenchmarkWake(b *testing.B) {
+	for _, form := range []struct {
+		name string
+		path func(i int) tree.Path
+	}{
+		{"one query", func(int) tree.Path { return tree.Path{"items"} }},
+		{"two queries", func(i int) tree.Path { return tree.Path{"items"}[:i%2] }},
+	} {
+		for n := 1; n <= 10_000; n *= 10 {
+			b.Run(fmt.Sprintf("%s/watches=%d", form.name, n), func(b *testing.B) {
+				h := newFixture(b)
+				var delivered sync.WaitGroup
+				for i := range n {
+					r := h.registry.Subscribe(tree.Subtree(form.path(i)), false)
+					go func() {
+						for range r.Wake {
+							result, _, _ := h.registry.Take(r)
+							result.Load().Value()
+							delivered.Done()
+						}
+					}()
+					defer close(r.Wake)
+				}
+				for i := int64(1); b.Loop(); i++ {
+					delivered.Add(n)
+					h.set(tree.Path{"items", "one"}, i)
+					h.registry.Advance()
+					delivered.Wait()
+				}
+			})
+		}
+	}
+}
+
+// BenchmarkIdleWatch reports the memory of an idle watch, excluding its consumer's goroutine.
+func BenchmarkIdleWatch(b *testing.B) {
+	const watches = 100_000
+	for _, form := range []struct {
+		name string
+		path func(i int) tree.Path
+	}{
+		{"one query", func(int) tree.Path { return tree.Path{"items"} }},
+		{"other queries", func(i int) tree.Path { return tree.Path{"items", fmt.Sprint("item-", i)} }},
+	} {
+		b.Run(form.name, func(b *testing.B) {
+			for b.Loop() {
+				h := newFixture(b)
+				before := heapBytes()
+				readers := make([]*Subscriber, watches)
+				for i := range readers {
+					readers[i] = h.registry.Subscribe(tree.Subtree(form.path(i)), false)
+				}
+				b.ReportMetric(float64(heapBytes()-before)/watches, "bytes/watch")
+				runtime.KeepAlive(readers)
+			}
+		})
+	}
+}
+
+func heapBytes() int64 {
+	runtime.GC()
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return int64(stats.HeapAlloc)
+}
+
+// TestHistoryBoundsMemoryOfSmallCommands uses commands that each add one array element, and so
+// rewrite the whole array.
+func TestHistoryBoundsMemoryOfSmallCommands(t *testing.T) {
+	tier.Slow(t)
+	const elements, commands = 20_000, 150
+	h := newFixture(t)
+	many := make([]tree.Value, elements)
+	for i := range many {
+		many[i] = tree.IntValue(int64(i))
+	}
+	at := tree.Path{"set"}
+	h.operate(fsm.Operation{Kind: fsm.OpSet, Path: at, Value: tree.ArrayValue(many...)})
+	before := heapBytes()
+	for i := range commands {
+		h.operate(fsm.Operation{Kind: fsm.OpUnion, Path: at, Value: tree.ArrayValue(tree.IntValue(int64(elements + i)))})
+	}
+	held := heapBytes() - before
+	if remembered := h.applied.Tree().Revision() - h.applied.OldestRevision(); held > applied.HistoryBytes*5/4 || remembered < commands/3 {
+		t.Errorf("%d changes are remembered in %d MiB, the limit is %d", remembered, held>>20, applied.HistoryBytes>>20)
+	}
+	runtime.KeepAlive(h)
+}
+
+// fixture connects a state machine directly to a node that has only a hub, without Raft.
+type fixture struct {
+	tb       testing.TB
+	machine  *fsm.Machine
+	applied  *applied.Publisher
+	registry *Registry
+	index    uint64
+	session  uint64
+	sequence uint64 // of the last command
+}
+
+func newFixture(tb testing.TB) *fixture {
+	h := &fixture{tb: tb, applied: applied.NewPublisher(fsm.New(nil).State(), applied.HistoryBytes)}
+	h.registry, h.machine = NewRegistry(h.applied), fsm.New(h.applied.Publish)
+	h.session = h.entry(fsm.AppendCommand(nil, fsm.KindOpenSession, fsm.Header{}, nil)).Detail
+	return h
+}
+
+// entry applies an entry with the given commands, and returns the result of the first.
+func (h *fixture) entry(commands ...[]byte) fsm.Answer {
+	h.tb.Helper()
+	h.index++
+	data := fsm.EncodeEntry(commands)
+	responses := h.machine.ApplyBatch([]*raft.Log{{Index: h.index, Term: 1, Type: raft.LogCommand, Data: data}})
+	answers := responses[0].(fsm.Applied).Answers
+	for _, answer := range answers {
+		if answer.Code != fsm.CodeOK {
+			h.tb.Fatal(answer)
+		}
+	}
+	return answers[0]
+}
+
+// set applies an entry with one write.
+func (h *fixture) set(at tree.Path, value int64) {
+	h.tb.Helper()
+	h.operate(fsm.Operation{Kind: fsm.OpSet, Path: at, Value: tree.IntValue(value)})
+}
+
+// operate applies an entry with one command of these operations.
+func (h *fixture) operate(operations ...fsm.Operation) {
+	h.tb.Helper()
+	h.entry(h.command(operations...))
+}
+
+// command encodes the operations as the session's next command.
+func (h *fixture) command(operations ...fsm.Operation) []byte {
+	h.tb.Helper()
+	body, err := fsm.EncodeBody(fsm.Transaction{Operations: operations})
+	if err != nil {
+		h.tb.Fatal(err)
+	}
+	h.sequence++
+	header := fsm.Header{Session: h.session, Sequence: h.sequence, Floor: h.sequence}
+	return fsm.AppendCommand(nil, fsm.KindApply, header, body)
+}

@@ -1,0 +1,149 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/applied"
+	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/watch"
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+// watchFixture connects a state machine directly to a node that has only a hub, without Raft.
+type watchFixture struct {
+	tb       testing.TB
+	machine  *fsm.Machine
+	node     *Node
+	applied  *applied.Publisher
+	registry *watch.Registry
+	index    uint64
+	session  uint64
+	sequence uint64 // of the last command
+}
+
+func newWatchFixture(tb testing.TB) *watchFixture {
+	h := &watchFixture{tb: tb, applied: applied.NewPublisher(fsm.New(nil).State(), applied.HistoryBytes)}
+	h.registry, h.machine = watch.NewRegistry(h.applied), fsm.New(h.applied.Publish)
+	h.node = &Node{applied: h.applied, watches: h.registry, tasks: lifecycle.NewGroup(hclog.NewNullLogger(), nil)}
+	if _, err := h.applied.AwaitIndex(tb.Context(), 0); err != nil { // marks the state as caught up
+		tb.Fatal(err)
+	}
+	h.session = h.entry(fsm.AppendCommand(nil, fsm.KindOpenSession, fsm.Header{}, nil)).Detail
+	return h
+}
+
+// entry applies an entry with the given commands, and returns the result of the first.
+func (h *watchFixture) entry(commands ...[]byte) fsm.Answer {
+	h.tb.Helper()
+	h.index++
+	data := fsm.EncodeEntry(commands)
+	responses := h.machine.ApplyBatch([]*raft.Log{{Index: h.index, Term: 1, Type: raft.LogCommand, Data: data}})
+	answers := responses[0].(fsm.Applied).Answers
+	for _, answer := range answers {
+		if answer.Code != fsm.CodeOK {
+			h.tb.Fatal(answer)
+		}
+	}
+	return answers[0]
+}
+
+// set applies an entry with one write.
+func (h *watchFixture) set(at tree.Path, value int64) {
+	h.tb.Helper()
+	h.operate(fsm.Operation{Kind: fsm.OpSet, Path: at, Value: tree.IntValue(value)})
+}
+
+// operate applies an entry with one command of these operations.
+func (h *watchFixture) operate(operations ...fsm.Operation) {
+	h.tb.Helper()
+	h.entry(h.command(operations...))
+}
+
+// command encodes the operations as the session's next command.
+func (h *watchFixture) command(operations ...fsm.Operation) []byte {
+	h.tb.Helper()
+	body, err := fsm.EncodeBody(fsm.Transaction{Operations: operations})
+	if err != nil {
+		h.tb.Fatal(err)
+	}
+	h.sequence++
+	header := fsm.Header{Session: h.session, Sequence: h.sequence, Floor: h.sequence}
+	return fsm.AppendCommand(nil, fsm.KindApply, header, body)
+}
+
+// TestWatchChurnDuringWrites checks that watches, indexes and views leak nothing, and
+// that their first result includes everything applied before they started.
+func TestWatchChurnDuringWrites(t *testing.T) {
+	const watches, watchers = 10_000, 8
+	h := newWatchFixture(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	var writer, all sync.WaitGroup
+	writer.Go(func() {
+		for i := int64(0); ctx.Err() == nil; i++ {
+			h.set(tree.Path{"items", fmt.Sprint("item-", i%64), "n"}, i)
+		}
+	})
+	all.Go(func() {
+		for range watches / watchers {
+			h.registry.Advance()
+		}
+	})
+	for w := range watchers {
+		all.Go(func() {
+			for i := range watches / watchers {
+				h.beginAndEnd(t, w+i)
+			}
+		})
+	}
+	all.Wait()
+	cancel()
+	writer.Wait()
+	matched, holdsTree := h.registry.Retained()
+	if _, indexes := h.registry.Indexed(); h.registry.Advance() || len(indexes)+matched > 0 || holdsTree {
+		t.Errorf("%d queries and %d indexes are left", matched, len(indexes))
+	}
+}
+
+// beginAndEnd starts a watch, a view or an index, reads it once and stops it.
+func (h *watchFixture) beginAndEnd(t *testing.T, i int) {
+	at := tree.Path{"items", fmt.Sprint("item-", i%64)}
+	before := h.applied.State().Tree.Revision()
+	switch i % 4 {
+	case 0:
+		remove, err := h.node.AddIndex(tree.Path{"items"}, "n")
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		defer remove()
+		if got, _ := h.node.Eval(tree.Subtree(tree.Path{"items"})); got.Len() > 64 {
+			t.Errorf("%d items", got.Len())
+		}
+	case 1:
+		view := NewView(h.node, tree.Subtree(at), func(_ uint64, e Event) uint64 { return e.Revision })
+		defer view.Close()
+		if _, revision := view.Get(); revision < before {
+			t.Errorf("a view begins with revision %d after %d", revision, before)
+		}
+	default:
+		defer func() { _ = recover() }() // the consumer's panic must stop its watch
+		w := &watchLoop{node: h.node, query: tree.Subtree(at), options: watchOptions{every: i%2 == 0}}
+		w.yield = func(e Event, _ error) bool {
+			if e.Revision < before {
+				t.Errorf("a watch begins with revision %d after %d", e.Revision, before)
+			}
+			if i%3 == 0 {
+				panic("the reader")
+			}
+			return false
+		}
+		_ = w.run(t.Context())
+	}
+}
