@@ -120,9 +120,9 @@ func FuzzDecodeBackup(f *testing.F) {
 	}
 	f.Add([]byte{1, 1, 'g'}, encoded.Bytes(), appendOperations(nil, b.Lives))
 	f.Add([]byte{0, 0}, encoded.Bytes(), []byte{0})
-	f.Fuzz(func(t *testing.T, about, items, lives []byte) {
+	f.Fuzz(func(t *testing.T, about, items, lifetimeOps []byte) {
 		data := appendChecksummed([]byte(backupMagic+"\x00\x01"), about)
-		data = appendChecksummed(append(data, items...), lives)
+		data = appendChecksummed(append(data, items...), lifetimeOps)
 		read, err := DecodeBackup(bytes.NewReader(data))
 		if err != nil {
 			return

@@ -153,10 +153,10 @@ func (b *batch) decode(data []byte) (Command, error) {
 // openSession opens a session, first evicting others if Settings.Sessions requires
 // it.
 func (b *batch) openSession(index uint64) Answer {
-	if most := b.draft.limits().Sessions; most > 0 {
-		b.sessions.trim(most-1, func(session uint64) bool {
-			_, keeps := b.draft.lifetimes.get(sessionKey(session))
-			return keeps
+	if limit := b.draft.limits().Sessions; limit > 0 {
+		b.sessions.trim(limit-1, func(session uint64) bool {
+			_, ownsItems := b.draft.lifetimes.get(sessionKey(session))
+			return ownsItems
 		})
 	}
 	return b.answer(Answer{Detail: b.sessions.open(index)})

@@ -46,10 +46,10 @@ func (e *DivergedError) Error() string {
 // Unwrap returns [ErrDiverged].
 func (e *DivergedError) Unwrap() error { return ErrDiverged }
 
-// EncodeCheckpoint returns an encoded [KindCheckpoint] command. The argument is the
+// EncodeCheckpoint returns an encoded [KindCheckpoint] command. expected is the
 // previous checkpoint as a quorum recorded it, or the zero Checkpoint.
-func EncodeCheckpoint(agreed Checkpoint) []byte {
-	return AppendCommand(nil, KindCheckpoint, Header{}, AppendCheckpoint(nil, agreed))
+func EncodeCheckpoint(expected Checkpoint) []byte {
+	return AppendCommand(nil, KindCheckpoint, Header{}, AppendCheckpoint(nil, expected))
 }
 
 // AppendCheckpoint appends the encoding of c to dst and returns the extended slice.
@@ -73,16 +73,16 @@ func decodeCheckpoint(d *decoder) Checkpoint {
 // compare returns a *DivergedError if this replica recorded a different digest at
 // the agreed checkpoint. A replica that skipped the checkpoint by installing a
 // snapshot has nothing to compare.
-func (s State) compare(agreed Checkpoint) error {
-	if agreed.Index != s.Checkpoint.Index || agreed == s.Checkpoint || agreed.Index == 0 {
+func (s State) compare(expected Checkpoint) error {
+	if expected.Index != s.Checkpoint.Index || expected == s.Checkpoint || expected.Index == 0 {
 		return nil
 	}
-	return &DivergedError{Own: s.Checkpoint, Agreed: agreed.Digest}
+	return &DivergedError{Own: s.Checkpoint, Agreed: expected.Digest}
 }
 
 // checkpoint records the digest of the current state. Members of different releases
 // compare digests, so changing this computation requires a new feature level.
-func (b *batch) checkpoint(index uint64, agreed Checkpoint) {
+func (b *batch) checkpoint(index uint64, expected Checkpoint) {
 	sum := sha256.New()
 	for _, part := range []*tree.Tree{b.draft.Tree(), b.draft.lifetimes.edit.Tree(), b.draft.settings} {
 		digest := part.Digest()
@@ -90,7 +90,7 @@ func (b *batch) checkpoint(index uint64, agreed Checkpoint) {
 	}
 	sum.Write(binary.AppendUvarint(nil, b.state.Clock))
 	sum.Write(b.sessions.summary())
-	b.state.Compared = b.state.unchanged && agreed == b.state.Checkpoint
+	b.state.Compared = b.state.unchanged && expected == b.state.Checkpoint
 	b.state.unchanged = true
 	b.state.Checkpoint = Checkpoint{Index: index, Digest: tree.Digest(sum.Sum(nil)[:len(tree.Digest{})])}
 }

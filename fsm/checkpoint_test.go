@@ -13,8 +13,8 @@ import (
 )
 
 // checkpointLog returns an entry with a checkpoint command.
-func checkpointLog(index uint64, agreed Checkpoint) *raft.Log {
-	return commandLog(index, EncodeCheckpoint(agreed))
+func checkpointLog(index uint64, expected Checkpoint) *raft.Log {
+	return commandLog(index, EncodeCheckpoint(expected))
 }
 
 // withCheckpoints adds a checkpoint command to every entry. Like the leader's, each carries the digest of
@@ -79,17 +79,17 @@ func TestDivergedReplicaStopsAtTheNextCheckpoint(t *testing.T) {
 	}
 	for name, own := range differ {
 		t.Run(name, func(t *testing.T) {
-			agreed, replica := raised(t, New(nil)), raised(t, New(nil))
-			for _, m := range []*Machine{agreed, replica} {
+			reference, replica := raised(t, New(nil)), raised(t, New(nil))
+			for _, m := range []*Machine{reference, replica} {
 				opened(t, m, 2)
 			}
-			applied(t, agreed, commandLog(2, write("1")))
+			applied(t, reference, commandLog(2, write("1")))
 			applied(t, replica, commandLog(2, own...))
-			for _, m := range []*Machine{agreed, replica} {
+			for _, m := range []*Machine{reference, replica} {
 				applied(t, m, checkpointLog(3, Checkpoint{}))
 			}
-			applied(t, agreed, checkpointLog(4, agreed.State().Checkpoint))
-			last := agreed.State()
+			applied(t, reference, checkpointLog(4, reference.State().Checkpoint))
+			last := reference.State()
 			if !last.Compared {
 				t.Error("nothing has changed, and the state does not count as compared")
 			}

@@ -67,7 +67,7 @@ func (k ConditionKind) String() string {
 }
 
 // ConditionKindOf returns the kind with the given name and reports whether there is
-// one.
+// one. It exists for tests and is not meant for users.
 func ConditionKindOf(name string) (ConditionKind, bool) {
 	for kind, known := range conditionKinds {
 		if kind > 0 && known.name == name {

@@ -30,8 +30,8 @@ func newAdversary(t *testing.T, seed uint64, scale int) *adversary {
 }
 
 // count returns how many times something of the given encoded size fits into a command.
-func (a *adversary) count(bytes, most int) int {
-	return max(1, min(most, MaxCommandBytes*9/10/(bytes+len(tree.AppendPath(nil, a.base))*2+16))/a.scale)
+func (a *adversary) count(bytes, limit int) int {
+	return max(1, min(limit, MaxCommandBytes*9/10/(bytes+len(tree.AppendPath(nil, a.base))*2+16))/a.scale)
 }
 
 // state fills a machine with data that makes operations expensive.
@@ -41,13 +41,13 @@ func (a *adversary) state(d *driver) {
 	d.must(write(OpSet, tree.ArrayValue(series(n, word)...), a.base.Child("words")...))
 	d.must(write(OpSet, tree.ArrayValue(slices.Repeat([]tree.Value{record}, n/5)...), a.base.Child("records")...))
 	d.must(write(OpSet, nulls(n), a.base.Child("owners")...), write(OpSet, tree.IntValue(0), a.base.Child("n")...))
-	leave := []Operation{write(OpCreate, nulls(100_000/a.scale), "left")}
+	onLeave := []Operation{write(OpCreate, nulls(100_000/a.scale), "left")}
 	var lifetimes []Operation
 	for i := range min(4*a.count(0, 7500), 30_000/len(a.base)) {
 		owner := a.base.Child("owners", strconv.Itoa(i))
 		lifetimes = append(lifetimes, Operation{Kind: OpKeepWhile, Path: a.base.Child("words"), Keeper: owner})
 		if i < 4 {
-			d.must(Operation{Kind: OpOnLeave, Path: owner, Leave: leave})
+			d.must(Operation{Kind: OpOnLeave, Path: owner, Leave: onLeave})
 		}
 	}
 	for part := range slices.Chunk(lifetimes, max(a.count(0, 512)/2, 8)) {
@@ -174,8 +174,8 @@ func TestExpensiveCommandsStayWithinTheBudget(t *testing.T) {
 				measure(t, d, kind.String(), Transaction{Conditions: a.conditions(kind, d.State().Tree)})
 			}
 			d.must(write(OpRemove, tree.Value{}, a.base...))
-			if most := d.drain(); most > 2*MaxCost || d.item("left").Len() == 0 {
-				t.Errorf("a tick allocated %d bytes; %d on-leave operations ran", most, d.item("left").Len())
+			if peak := d.drain(); peak > 2*MaxCost || d.item("left").Len() == 0 {
+				t.Errorf("a tick allocated %d bytes; %d on-leave operations ran", peak, d.item("left").Len())
 			}
 		})
 	}

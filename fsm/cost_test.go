@@ -63,12 +63,12 @@ func (d *driver) must(operations ...Operation) {
 }
 
 // drain ticks while work is queued, and returns the most that one tick allocated.
-func (d *driver) drain() (most int) {
+func (d *driver) drain() (peak int) {
 	for wait, ok := d.State().NextTick(); ok && wait == 0; wait, ok = d.State().NextTick() {
 		_, allocated := d.send(EncodeTick(1))
-		most = max(most, allocated)
+		peak = max(peak, allocated)
 	}
-	return most
+	return peak
 }
 
 func (d *driver) item(path ...string) tree.Item {
@@ -205,8 +205,8 @@ func TestUnionAndDifferenceEqualSettingTheWholeArray(t *testing.T) {
 	at := tree.Path{"set"}
 	for seed := range uint64(tier.Pick(150, 20_000)) {
 		r := rand.New(rand.NewPCG(seed, 1))
-		draw := func(most int) []tree.Value {
-			return series(r.IntN(most), func(int) tree.Value {
+		draw := func(limit int) []tree.Value {
+			return series(r.IntN(limit), func(int) tree.Value {
 				if n := r.IntN(9); n < 6 || seed%2 == 0 {
 					return word(n)
 				}
@@ -277,7 +277,7 @@ func TestOnLeaveOperationsCannotBypassAQuota(t *testing.T) {
 func TestLargeCleanupsPauseAndFinish(t *testing.T) {
 	// In the fast tier, a long path makes a few owners exhaust the budget.
 	few, many := tier.Pick(150, 30_000), tier.Pick(maxCascadeSteps+1, 30_000)
-	owners, kept := slices.Repeat(tree.Path{strings.Repeat("o", tier.Pick(tree.MaxKeyBytes, 1))}, tier.Pick(12, 1)), tree.Path{"kept"}
+	owners, dependent := slices.Repeat(tree.Path{strings.Repeat("o", tier.Pick(tree.MaxKeyBytes, 1))}, tier.Pick(12, 1)), tree.Path{"kept"}
 	keep := func(item, owner tree.Path) Operation { return Operation{Kind: OpKeepWhile, Path: item, Keeper: owner} }
 	for name, test := range map[string]struct {
 		n    int
@@ -286,18 +286,18 @@ func TestLargeCleanupsPauseAndFinish(t *testing.T) {
 		// left is the number of dependents that must survive.
 		left int
 	}{
-		"many owners": {few, func(key string) Operation { return keep(kept.Child(key), owners.Child(key)) },
+		"many owners": {few, func(key string) Operation { return keep(dependent.Child(key), owners.Child(key)) },
 			write(OpReplace, nulls(1), owners...), 1},
-		"many dependents": {many, func(key string) Operation { return keep(kept.Child(key), tree.Path{"owner"}) },
+		"many dependents": {many, func(key string) Operation { return keep(dependent.Child(key), tree.Path{"owner"}) },
 			write(OpRemove, tree.Value{}, "owner"), 0},
-		"owners of one item": {few, func(key string) Operation { return keep(kept, owners.Child(key)) },
-			write(OpPersist, tree.Value{}, kept...), few},
-		"leases": {few, func(key string) Operation { return write(OpExpire, tree.IntValue(1), kept.Child(key)...) },
+		"owners of one item": {few, func(key string) Operation { return keep(dependent, owners.Child(key)) },
+			write(OpPersist, tree.Value{}, dependent...), few},
+		"leases": {few, func(key string) Operation { return write(OpExpire, tree.IntValue(1), dependent.Child(key)...) },
 			write(OpSet, word(0), "other"), 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := newDriver(t, KnownLevel)
-			d.must(write(OpSet, word(0), "owner"), write(OpSet, nulls(test.n), owners...), write(OpSet, nulls(test.n), kept...))
+			d.must(write(OpSet, word(0), "owner"), write(OpSet, nulls(test.n), owners...), write(OpSet, nulls(test.n), dependent...))
 			d.must(series(test.n, func(i int) Operation { return test.link(strconv.Itoa(i)) })...)
 			answer, allocated := d.try(test.end)
 			if wait, ok := d.State().NextTick(); answer.Code != CodeOK || !ok || wait > 0 {

@@ -59,7 +59,7 @@ func truncated(path string) string {
 func (e *Error) Unwrap() error { return e.Err }
 
 // Explain returns nil for CodeOK, and otherwise an [*Error] that names the failed
-// condition or operation and wraps the code's sentinel error. The argument must be
+// condition or operation and wraps the code's sentinel error. t must be
 // the transaction that produced a.
 func (a Answer) Explain(t Transaction) error {
 	cause := a.Code.Err()

@@ -116,9 +116,9 @@ func (e *estimator) condition() {
 	}
 }
 
-// operations scans a list of operations. The argument is true for on-leave operations, which have
+// operations scans a list of operations. onLeave is true for on-leave operations, which have
 // no owner path or nested operations.
-func (e *estimator) operations(plain bool) {
+func (e *estimator) operations(onLeave bool) {
 	for n := e.count(); n > 0; n-- {
 		before := len(e.rest)
 		kind := OperationKind(e.byte())
@@ -129,7 +129,7 @@ func (e *estimator) operations(plain bool) {
 			items, built = items+valueItems, built+cost
 		}
 		e.cost += operationCost + built
-		if kind == OpKeepWhile && !plain {
+		if kind == OpKeepWhile && !onLeave {
 			keys = e.skipPath()
 			e.cost += keys * lookupCost
 		}
@@ -147,7 +147,7 @@ func (e *estimator) operations(plain bool) {
 		case kind.grows() && kind != OpDifference:
 			e.growth.Values += built + items*itemCost/4 + encoded
 		}
-		if kind == OpOnLeave && !plain {
+		if kind == OpOnLeave && !onLeave {
 			e.operations(true)
 		}
 	}

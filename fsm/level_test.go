@@ -25,8 +25,8 @@ func TestReplicaStopsAtAnUnsupportedLevel(t *testing.T) {
 	}
 	for name, m := range map[string]*Machine{"log": byLog, "snapshot": bySnapshot} {
 		state := m.State()
-		refused, ok := errors.AsType[*LevelError](state.Err)
-		if !ok || *refused != (LevelError{Level: 1, Known: 0}) || !errors.Is(state.Err, tree.ErrVersion) {
+		rejected, ok := errors.AsType[*LevelError](state.Err)
+		if !ok || *rejected != (LevelError{Level: 1, Known: 0}) || !errors.Is(state.Err, tree.ErrVersion) {
 			t.Errorf("%s: stopped with %v", name, state.Err)
 		}
 		if state.Index != 0 || state.Level != 0 {

@@ -15,7 +15,7 @@ import (
 // the item, and does not apply to a new item at the same path. A session that owns items has a
 // record too.
 
-// lifetimeIndex is the lifetime index. It is stored as a tree, so that snapshots and
+// lifetimeIndex holds the lifetimes of items. It is a tree, so that snapshots and
 // transaction rollbacks take constant time:
 //
 //	of.KEY            a record:
@@ -36,7 +36,7 @@ import (
 //	                  dependents or on-leave operations
 //	ended.N           {"key", "created", "keeps", "leave", "reason"}: the queue
 //	                  of pending cascades. From level 3 on it also holds
-//	                  {"scan", "from"} and {"key", "keepers"}: deferred scans and releases
+//	                  {"scan", "from"} and {"key", "keepers"}: deferred scans and detaches
 //	last              the last N used
 //	sweep             the record count that triggers the next garbage collection
 //	sweep-from        the KEY at which an unfinished collection continues
@@ -134,8 +134,8 @@ func decodeLifetime(item tree.Item) lifetime {
 func (l lifetimeIndex) ofItem(path tree.Path, created uint64) lifetime {
 	l.endStale(path, created)
 	key := itemKey(path)
-	if there, ok := l.get(key); ok {
-		return there
+	if existing, ok := l.get(key); ok {
+		return existing
 	}
 	l.set(tree.Path{indexRecords, key}, tree.ObjectValue(map[string]tree.Value{
 		fieldPath:    tree.BytesValue(tree.AppendPath(nil, path)),
@@ -154,12 +154,12 @@ func (l lifetimeIndex) endStale(path tree.Path, created uint64) {
 }
 
 // end deletes a record and queues its cascade, if any, for Draft.cascade.
-func (l lifetimeIndex) end(ended lifetime, why Reason) {
+func (l lifetimeIndex) end(ended lifetime, reason Reason) {
 	l.cost.charge(recordCost + pathCost(ended.path))
 	l.endLease(ended)
 	l.detach(ended)
 	if ended.hasCascade {
-		l.queueCascade(ended, why)
+		l.queueCascade(ended, reason)
 	}
 	l.remove(tree.Path{indexRecords, ended.key})
 }
@@ -186,14 +186,14 @@ func (l lifetimeIndex) sweepDue() bool {
 // costLevel.
 func (l lifetimeIndex) sweep(alive func(lifetime) bool) {
 	all, _ := l.edit.Get(atRecords)
-	var gone []string
+	var stale []string
 	for key, item := range all.Children() {
 		if !alive(decodeLifetime(item)) {
-			gone = append(gone, key)
+			stale = append(stale, key)
 		}
 	}
-	left := all.Len() - len(gone)
-	for _, key := range gone {
+	left := all.Len() - len(stale)
+	for _, key := range stale {
 		over, _ := l.get(key)
 		l.end(over, ReasonKeeper)
 	}

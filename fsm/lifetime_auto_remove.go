@@ -15,10 +15,10 @@ type Expelled struct {
 
 // autoRemove removes an existing item and its descendants, and records the removal as
 // automatic.
-func (d *Draft) autoRemove(path tree.Path, why Reason) {
-	d.reasons = d.reasons.With(why)
+func (d *Draft) autoRemove(path tree.Path, reason Reason) {
+	d.reasons = d.reasons.With(reason)
 	d.lifetimes.must(d.edit.Remove(path))
-	d.expelled = append(d.expelled, Expelled{Path: path, Revision: d.edit.Revision() + 1, Reason: why})
+	d.expelled = append(d.expelled, Expelled{Path: path, Revision: d.edit.Revision() + 1, Reason: reason})
 	d.endRemovedBeneath(path)
 	d.endRemovedNew(path)
 	d.noteEmptied(path[:len(path)-1])

@@ -20,17 +20,17 @@ const maxCascadeSteps = 1024
 
 // queueCascade adds the cascade of an ended lifetime to the queue. Its dependents will be removed with the
 // given reason.
-func (l lifetimeIndex) queueCascade(ended lifetime, why Reason) {
+func (l lifetimeIndex) queueCascade(ended lifetime, reason Reason) {
 	members := map[string]tree.Value{
-		endKey: tree.StringValue(ended.key), fieldCreated: tree.IntValue(int64(ended.created)), endReason: tree.IntValue(int64(why)),
+		endKey: tree.StringValue(ended.key), fieldCreated: tree.IntValue(int64(ended.created)), endReason: tree.IntValue(int64(reason)),
 	}
-	if leave, ok := l.edit.Get(tree.Path{indexRecords, ended.key, fieldOnLeave}); ok {
-		members[fieldOnLeave] = leave.Value()
+	if onLeave, ok := l.edit.Get(tree.Path{indexRecords, ended.key, fieldOnLeave}); ok {
+		members[fieldOnLeave] = onLeave.Value()
 	}
 	dependents := tree.Path{indexRecords, ended.key, fieldDependents}
-	keeps, ok := l.edit.Get(dependents)
+	owned, ok := l.edit.Get(dependents)
 	if ok && !l.cost.enforced {
-		members[fieldDependents] = keeps.Value() // checkpoints cover the metadata of this copy
+		members[fieldDependents] = owned.Value() // checkpoints cover the metadata of this copy
 	}
 	l.removeFromBeneath(ended)
 	if at := l.enqueue(members); ok && l.cost.enforced {
@@ -83,9 +83,9 @@ func (d *Draft) cascadeStep(ended tree.Item) int {
 		return 0
 	}
 	d.cost.charge(checkCost)
-	keeps, _ := ended.Child(fieldDependents)
-	if kept, ok := firstChild(keeps); ok {
-		key, created := kept.Key(), uint64(kept.Value().Int())
+	owned, _ := ended.Child(fieldDependents)
+	if dependent, ok := firstChild(owned); ok {
+		key, created := dependent.Key(), uint64(dependent.Value().Int())
 		d.lifetimes.removeFrom(at.Child(fieldDependents), key)
 		held, ok := d.lifetimes.get(key)
 		if d.cost.charge(pathCost(held.path)); ok && held.created == created {
@@ -93,8 +93,8 @@ func (d *Draft) cascadeStep(ended tree.Item) int {
 		}
 		return 1
 	}
-	leave, _ := ended.Child(fieldOnLeave)
-	encoded := leave.Value().Bytes()
+	onLeave, _ := ended.Child(fieldOnLeave)
+	encoded := onLeave.Value().Bytes()
 	cost := onLeaveCost(encoded)
 	if d.cost.enforced && cost <= MaxCost && d.cost.spent+cost > MaxCost {
 		return maxCascadeSteps // defer to a tick, which has the full budget
@@ -108,17 +108,17 @@ func (d *Draft) cascadeStep(ended tree.Item) int {
 
 // removeDependent removes a dependent whose owner has ended. It does nothing if the item
 // has since been detached, or now depends on a new item at the owner's path.
-func (d *Draft) removeDependent(kept lifetime, ended tree.Item) {
+func (d *Draft) removeDependent(dependent lifetime, ended tree.Item) {
 	key, _ := ended.Child(endKey)
 	created, _ := ended.Child(fieldCreated)
-	owner, ok := d.lifetimes.edit.Get(tree.Path{indexRecords, kept.key, fieldOwners, key.Value().Str()})
+	owner, ok := d.lifetimes.edit.Get(tree.Path{indexRecords, dependent.key, fieldOwners, key.Value().Str()})
 	if !ok || !owner.Value().Equal(created.Value()) {
 		return
 	}
-	d.lifetimes.end(kept, ReasonKeeper)
-	if d.alive(kept) {
+	d.lifetimes.end(dependent, ReasonKeeper)
+	if d.alive(dependent) {
 		reason, _ := ended.Child(endReason)
-		d.autoRemove(kept.path, Reason(reason.Value().Int()))
+		d.autoRemove(dependent.path, Reason(reason.Value().Int()))
 	}
 }
 

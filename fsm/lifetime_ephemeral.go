@@ -20,29 +20,29 @@ const sessionPrefix = "s"
 // makeEphemeral makes the command's session an owner of the item, replacing any
 // other session.
 func (d *Draft) makeEphemeral(o Operation) error {
-	kept, err := d.lifetimeAt(o.Kind, o.Path)
+	dependent, err := d.lifetimeAt(o.Kind, o.Path)
 	if err != nil {
 		return err
 	}
 	// Session keys sort after all item keys.
-	for _, owner := range d.lifetimes.keysFrom(tree.Path{indexRecords, kept.key, fieldOwners}, sessionPrefix, math.MaxInt) {
+	for _, owner := range d.lifetimes.keysFrom(tree.Path{indexRecords, dependent.key, fieldOwners}, sessionPrefix, math.MaxInt) {
 		if owner != sessionKey(d.session) {
-			d.lifetimes.detachFrom(kept, owner)
+			d.lifetimes.detachFrom(dependent, owner)
 		}
 	}
 	session := d.lifetimes.ofSession(d.session)
 	if ttl := uint64(o.Value.Int()); session.ttl != ttl {
 		d.lifetimes.grantLease(session, ttl)
 	}
-	d.lifetimes.addOwner(kept, session)
+	d.lifetimes.addOwner(dependent, session)
 	return nil
 }
 
 // ofSession returns the session's lifetime record, creating it if necessary.
 func (l lifetimeIndex) ofSession(session uint64) lifetime {
 	key := sessionKey(session)
-	if there, ok := l.get(key); ok {
-		return there
+	if existing, ok := l.get(key); ok {
+		return existing
 	}
 	// A session's lease always ends in a separate change, so successive records of one session get
 	// different creation numbers.
@@ -55,8 +55,8 @@ func (l lifetimeIndex) ofSession(session uint64) lifetime {
 // ends once the session owns no items.
 func (d *Draft) refreshSession(session uint64) bool {
 	key := sessionKey(session)
-	for _, kept := range d.lifetimes.first(tree.Path{indexRecords, key, fieldDependents}, maxStaleChecks) {
-		if item, ok := d.lifetimes.get(kept); ok && !d.alive(item) {
+	for _, dependent := range d.lifetimes.first(tree.Path{indexRecords, key, fieldDependents}, maxStaleChecks) {
+		if item, ok := d.lifetimes.get(dependent); ok && !d.alive(item) {
 			d.lifetimes.end(item, ReasonKeeper)
 		}
 	}
@@ -64,7 +64,7 @@ func (d *Draft) refreshSession(session uint64) bool {
 	if ok {
 		d.lifetimes.grantLease(held, held.ttl)
 	}
-	d.commit()
+	d.finishChange()
 	return ok
 }
 
@@ -78,5 +78,5 @@ func (d *Draft) endSession(session uint64) {
 	if !backlog {
 		d.cascade()
 	}
-	d.commit()
+	d.finishChange()
 }

@@ -20,7 +20,7 @@ func (k OperationKind) allowedInBackup() bool {
 // may no longer exist, so these items are removed with the usual consequences for
 // dependents and on-leave operations.
 func (s State) Lasting() []Operation {
-	var lives, gone []Operation
+	var lifetimeOps, deletes []Operation
 	all, _ := s.Lives.Get(atRecords)
 	for _, item := range all.Children() {
 		held := decodeLifetime(item)
@@ -28,22 +28,22 @@ func (s State) Lasting() []Operation {
 			continue
 		}
 		h := s.exportLifetime(item, held)
-		lives = append(lives, h.operations()...)
+		lifetimeOps = append(lifetimeOps, h.operations()...)
 		if h.orphan || h.session != 0 {
-			gone = append(gone, Operation{Kind: OpDelete, Path: held.path})
+			deletes = append(deletes, Operation{Kind: OpDelete, Path: held.path})
 		}
 	}
-	lives = append(lives, gone...)
+	lifetimeOps = append(lifetimeOps, deletes...)
 	for _, quota := range s.Quotas() {
-		lives = append(lives, Operation{Kind: OpQuota, Path: quota.Path, Value: quota.Value()})
+		lifetimeOps = append(lifetimeOps, Operation{Kind: OpQuota, Path: quota.Path, Value: quota.Value()})
 	}
-	return lives
+	return lifetimeOps
 }
 
 // portableLifetime is an item's lifetime in a form that can be applied to another tree.
 type portableLifetime struct {
 	lifetime
-	// remaining is the remaining time of the item's lease, or 0 if it has none.
+	// remaining is the time left on the item's lease, or 0 if it has none.
 	remaining uint64
 	// session is the ID of the owning session, or 0. sessionTTL is the TTL of its lease.
 	session, sessionTTL uint64
@@ -74,8 +74,8 @@ func (s State) exportLifetime(item tree.Item, of lifetime) portableLifetime {
 			h.rules = append(h.rules, Operation{Kind: OpKeepWhile, Path: of.path, Keeper: by.path})
 		}
 	}
-	if leave, ok := item.Child(fieldOnLeave); ok {
-		d := decoder{rest: leave.Value().Bytes()} // written by setOnLeave
+	if onLeave, ok := item.Child(fieldOnLeave); ok {
+		d := decoder{rest: onLeave.Value().Bytes()} // written by setOnLeave
 		h.rules = append(h.rules, Operation{Kind: OpOnLeave, Path: of.path, Leave: decodeList(&d, MaxLeave, decodeFlatOperation)})
 	}
 	return h

@@ -58,11 +58,11 @@ func dueAt(due uint64) tree.Path { return tree.Path{indexDue, strconv.FormatUint
 // start at the next. The expiry time gets 1 ms extra because the clock is truncated to whole
 // milliseconds. Leases beyond the cleanup budget wait for a later tick, which only lengthens them.
 func (l lifetimeIndex) startLeases(now uint64) {
-	most := math.MaxInt
+	limit := math.MaxInt
 	if l.cost.enforced {
-		most = maxCleanup / recordCost
+		limit = maxCleanup / recordCost
 	}
-	for _, key := range l.first(tree.Path{indexNext}, most) {
+	for _, key := range l.first(tree.Path{indexNext}, limit) {
 		if l.cost.paused() {
 			break
 		}
@@ -73,7 +73,7 @@ func (l lifetimeIndex) startLeases(now uint64) {
 		l.set(tree.Path{indexRecords, key, fieldDue}, tree.IntValue(int64(due)))
 		l.set(dueAt(due).Child(key), tree.NullValue())
 	}
-	for _, key := range l.first(tree.Path{indexNew}, most) {
+	for _, key := range l.first(tree.Path{indexNew}, limit) {
 		l.remove(tree.Path{indexNew, key})
 		l.set(tree.Path{indexNext, key}, tree.NullValue())
 	}
@@ -169,7 +169,7 @@ func (s State) Lease(path tree.Path) (left uint64, ok bool) {
 
 // SessionLease returns the remaining time of a session's lease, in milliseconds on
 // the replicated clock. A session has a lease only while it owns ephemeral items;
-// otherwise ok is false.
+// otherwise ok is false. SessionLease exists for tests and is not meant for users.
 func (s State) SessionLease(session uint64) (left uint64, ok bool) {
 	return s.session(session).remaining(s.Clock)
 }
@@ -222,7 +222,7 @@ func (d *Draft) tick(now uint64) {
 	}
 	d.cost.phase()
 	d.cascade()
-	d.commit()
+	d.finishChange()
 }
 
 // expire ends a lifetime whose lease has expired, and removes the item if it still

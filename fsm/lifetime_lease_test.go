@@ -50,7 +50,7 @@ func TestStaleLeasesAreCollected(t *testing.T) {
 	for i := range 500 {
 		l.apply(l.command(leased(fmt.Sprint("stays", i), MaxLease)...))
 	}
-	most := 0
+	peak := 0
 	for i := range 10 * minSweepRecords {
 		key := fmt.Sprint("goes", i)
 		l.apply(l.command(leased(key, MaxLease)...), l.command(Operation{Kind: OpRemove, Path: tree.Path{"leased", key}}))
@@ -58,10 +58,10 @@ func TestStaleLeasesAreCollected(t *testing.T) {
 			l.apply(EncodeTick(1))
 		}
 		held, _ := l.m.State().Lives.Get(tree.Path{indexRecords})
-		most = max(most, held.Len())
+		peak = max(peak, held.Len())
 	}
-	if most > minSweepRecords {
-		t.Errorf("there were %d leases of 500 items", most)
+	if peak > minSweepRecords {
+		t.Errorf("there were %d leases of 500 items", peak)
 	}
 	for i := range 500 {
 		if _, ok := l.m.State().Lease(tree.Path{"leased", fmt.Sprint("stays", i)}); !ok {

@@ -22,19 +22,19 @@ const (
 
 // setOnLeave replaces an item's on-leave operations.
 func (d *Draft) setOnLeave(o Operation) error {
-	leaving, err := d.lifetimeAt(o.Kind, o.Path)
+	target, err := d.lifetimeAt(o.Kind, o.Path)
 	if err != nil {
 		return err
 	}
-	at := tree.Path{indexRecords, leaving.key, fieldOnLeave}
+	at := tree.Path{indexRecords, target.key, fieldOnLeave}
 	d.lifetimes.remove(at)
 	if len(o.Leave) > 0 {
 		d.lifetimes.set(at, tree.BytesValue(appendOperations(nil, o.Leave)))
-		if !leaving.hasCascade {
-			d.lifetimes.addToBeneath(leaving)
+		if !target.hasCascade {
+			d.lifetimes.addToBeneath(target)
 		}
 	}
-	d.lifetimes.cleanUp(leaving.key)
+	d.lifetimes.cleanUp(target.key)
 	return nil
 }
 
@@ -83,8 +83,8 @@ func (q Quota) forOnLeave() Quota {
 	return Quota{Items: widen(q.Items, 1024), Bytes: widen(q.Bytes, 64<<10), Children: widen(q.Children, 1024)}
 }
 
-// validateLeave checks the number, kinds and size of the on-leave operations in o.
-func (o Operation) validateLeave() error {
+// validateOnLeave checks the number, kinds and size of the on-leave operations in o.
+func (o Operation) validateOnLeave() error {
 	if n := len(o.Leave); n > MaxLeave {
 		return fmt.Errorf("%w: %d on-leave operations, the limit is %d", tree.ErrTooLarge, n, MaxLeave)
 	}

@@ -11,7 +11,7 @@ import "example.com/gstate/tree"
 
 // keepWhile makes the item at o.Keeper an owner of the item at o.Path.
 func (d *Draft) keepWhile(o Operation) error {
-	kept, err := d.itemAt(o.Kind, o.Path)
+	dependent, err := d.itemAt(o.Kind, o.Path)
 	if err != nil {
 		return err
 	}
@@ -24,37 +24,37 @@ func (d *Draft) keepWhile(o Operation) error {
 	}
 	// A removed item may have left a stale record at either path, and ending it can
 	// delete the other path's record. End both before using either.
-	d.lifetimes.endStale(o.Path, kept.Created())
+	d.lifetimes.endStale(o.Path, dependent.Created())
 	d.lifetimes.endStale(o.Keeper, owner.Created())
-	d.lifetimes.addOwner(d.lifetimeOf(o.Path, kept), d.lifetimeOf(o.Keeper, owner))
+	d.lifetimes.addOwner(d.lifetimeOf(o.Path, dependent), d.lifetimeOf(o.Keeper, owner))
 	return nil
 }
 
 // addOwner records that the first item depends on the second, its owner.
-func (l lifetimeIndex) addOwner(kept, owner lifetime) {
-	l.set(tree.Path{indexRecords, kept.key, fieldOwners, owner.key}, tree.IntValue(int64(owner.created)))
-	l.set(tree.Path{indexRecords, owner.key, fieldDependents, kept.key}, tree.IntValue(int64(kept.created)))
+func (l lifetimeIndex) addOwner(dependent, owner lifetime) {
+	l.set(tree.Path{indexRecords, dependent.key, fieldOwners, owner.key}, tree.IntValue(int64(owner.created)))
+	l.set(tree.Path{indexRecords, owner.key, fieldDependents, dependent.key}, tree.IntValue(int64(dependent.created)))
 	if !owner.hasCascade {
 		l.addToBeneath(owner)
 	}
 }
 
 // detach detaches an item from all its owners.
-func (l lifetimeIndex) detach(kept lifetime) {
-	at := tree.Path{indexRecords, kept.key, fieldOwners}
+func (l lifetimeIndex) detach(dependent lifetime) {
+	at := tree.Path{indexRecords, dependent.key, fieldOwners}
 	if owners, _ := l.edit.Get(at); l.cost.enforced && owners.Len() > maxImmediateDetach {
-		l.queueDetach(kept)
+		l.queueDetach(dependent)
 		return
 	}
 	for _, owner := range l.list(at) {
-		l.detachFrom(kept, owner)
+		l.detachFrom(dependent, owner)
 	}
 }
 
 // detachFrom detaches an item from one owner, which may already have ended.
-func (l lifetimeIndex) detachFrom(kept lifetime, owner string) {
-	l.removeFrom(tree.Path{indexRecords, kept.key, fieldOwners}, owner)
-	l.removeFrom(tree.Path{indexRecords, owner, fieldDependents}, kept.key)
+func (l lifetimeIndex) detachFrom(dependent lifetime, owner string) {
+	l.removeFrom(tree.Path{indexRecords, dependent.key, fieldOwners}, owner)
+	l.removeFrom(tree.Path{indexRecords, owner, fieldDependents}, dependent.key)
 	l.cleanUp(owner)
 }
 
@@ -75,18 +75,18 @@ func (l lifetimeIndex) cleanUp(key string) {
 // addToBeneath adds an item that has dependents or on-leave operations to the "beneath"
 // index, under its own path and each ancestor. Sessions have no path and are not
 // indexed.
-func (l lifetimeIndex) addToBeneath(shown lifetime) {
-	l.cost.charge(shown.indexListsCost())
-	for _, list := range shown.indexLists() {
-		l.set(list.Child(shown.key), tree.NullValue())
+func (l lifetimeIndex) addToBeneath(indexed lifetime) {
+	l.cost.charge(indexed.indexListsCost())
+	for _, list := range indexed.indexLists() {
+		l.set(list.Child(indexed.key), tree.NullValue())
 	}
 }
 
 // removeFromBeneath removes an item from the "beneath" index.
-func (l lifetimeIndex) removeFromBeneath(shown lifetime) {
-	l.cost.charge(shown.indexListsCost())
-	for _, list := range shown.indexLists() {
-		l.removeFrom(list, shown.key)
+func (l lifetimeIndex) removeFromBeneath(indexed lifetime) {
+	l.cost.charge(indexed.indexListsCost())
+	for _, list := range indexed.indexLists() {
+		l.removeFrom(list, indexed.key)
 	}
 }
 
@@ -112,8 +112,8 @@ func (l lifetimeIndex) countBeneath(path tree.Path) int {
 		return 0
 	}
 	l.cost.charge(checkCost/2 + pathCost(path))
-	shown, _ := l.edit.Get(beneath(path))
-	return shown.Len()
+	indexed, _ := l.edit.Get(beneath(path))
+	return indexed.Len()
 }
 
 // beneath returns the location of the index list for the subtree at path.
@@ -122,7 +122,7 @@ func beneath(path tree.Path) tree.Path { return tree.Path{indexBeneath, itemKey(
 // endRemoved ends the lifetimes of items that o removed, if they have dependents or
 // on-leave operations or were created in the current change.
 func (d *Draft) endRemoved(o Operation) {
-	if shown, _ := d.lifetimes.edit.Get(atBeneath); shown.Len() == 0 && len(d.newRecords) == 0 {
+	if indexed, _ := d.lifetimes.edit.Get(atBeneath); indexed.Len() == 0 && len(d.newRecords) == 0 {
 		return
 	}
 	switch o.Kind {
@@ -140,14 +140,14 @@ func (d *Draft) endRemoved(o Operation) {
 // both created and removed.
 func (d *Draft) endRemovedNew(path tree.Path) {
 	d.cost.charge(len(d.newRecords) * (compareCost + pathCost(path)/lookupCost))
-	for _, young := range d.newRecords {
-		if !young.path.HasPrefix(path) {
+	for _, record := range d.newRecords {
+		if !record.path.HasPrefix(path) {
 			continue
 		}
-		if d.cost.charge(pathCost(young.path)); d.alive(young) {
+		if d.cost.charge(pathCost(record.path)); d.alive(record) {
 			continue
 		}
-		if left, ok := d.lifetimes.get(young.key); ok {
+		if left, ok := d.lifetimes.get(record.key); ok {
 			d.lifetimes.end(left, ReasonKeeper)
 		}
 	}
@@ -184,8 +184,8 @@ func (d *Draft) endRemovedBeneath(path tree.Path) {
 		return
 	}
 	for _, key := range d.lifetimes.list(beneath(path)) {
-		if shown, ok := d.lifetimes.get(key); ok && !d.alive(shown) {
-			d.lifetimes.end(shown, ReasonKeeper)
+		if indexed, ok := d.lifetimes.get(key); ok && !d.alive(indexed) {
+			d.lifetimes.end(indexed, ReasonKeeper)
 		}
 	}
 }

@@ -55,7 +55,7 @@ func (d *Draft) scanOrQueue(list tree.Path) {
 	}
 }
 
-// resumeScan continues a queued scan. The first argument is its location in the queue.
+// resumeScan continues a queued scan. at is its location in the queue.
 func (d *Draft) resumeScan(at tree.Path, queued tree.Item) {
 	list, _ := queued.Child(endScan)
 	from, _ := queued.Child(endFrom)
@@ -91,9 +91,9 @@ const maxImmediateDetach = 16
 // queueDetach detaches an item from all its owners in constant time. The owners still list the
 // item as a dependent until resumeDetach reaches them. That is safe because Draft.removeDependent
 // checks the item's own list of owners.
-func (l lifetimeIndex) queueDetach(kept lifetime) {
-	at := l.enqueue(map[string]tree.Value{endKey: tree.StringValue(kept.key)})
-	l.must(l.edit.Move(tree.Path{indexRecords, kept.key, fieldOwners}, at.Child(fieldOwners)))
+func (l lifetimeIndex) queueDetach(dependent lifetime) {
+	at := l.enqueue(map[string]tree.Value{endKey: tree.StringValue(dependent.key)})
+	l.must(l.edit.Move(tree.Path{indexRecords, dependent.key, fieldOwners}, at.Child(fieldOwners)))
 }
 
 // resumeDetach updates the next owner of an item that queueDetach detached.
@@ -106,10 +106,10 @@ func (l lifetimeIndex) resumeDetach(at tree.Path, queued tree.Item) {
 		return
 	}
 	key, _ := queued.Child(endKey)
-	kept, owner := key.Value().Str(), first.Key()
+	dependent, owner := key.Value().Str(), first.Key()
 	l.remove(at.Child(fieldOwners, owner))
-	if _, again := l.edit.Get(tree.Path{indexRecords, kept, fieldOwners, owner}); !again {
-		l.removeFrom(tree.Path{indexRecords, owner, fieldDependents}, kept)
+	if _, again := l.edit.Get(tree.Path{indexRecords, dependent, fieldOwners, owner}); !again {
+		l.removeFrom(tree.Path{indexRecords, owner, fieldDependents}, dependent)
 		l.cleanUp(owner)
 	}
 }

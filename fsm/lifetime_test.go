@@ -100,14 +100,14 @@ func TestCascadeSkipsRecreatedItems(t *testing.T) {
 // A dependent accepts writes until the cascade reaches it, so it can still be detached.
 func TestItemDetachedDuringACascadeSurvives(t *testing.T) {
 	tier.Slow(t)
-	for name, free := range map[string]func(l *leaser, kept tree.Path){
-		"persist": func(l *leaser, kept tree.Path) { l.apply(l.command(Operation{Kind: OpPersist, Path: kept})) },
-		"next session": func(l *leaser, kept tree.Path) {
+	for name, free := range map[string]func(l *leaser, dependent tree.Path){
+		"persist": func(l *leaser, dependent tree.Path) { l.apply(l.command(Operation{Kind: OpPersist, Path: dependent})) },
+		"next session": func(l *leaser, dependent tree.Path) {
 			l.session, l.sequence = opened(t, l.m, l.index), 0
-			l.apply(l.command(Operation{Kind: OpEphemeral, Path: kept, Value: tree.IntValue(1000)}))
+			l.apply(l.command(Operation{Kind: OpEphemeral, Path: dependent, Value: tree.IntValue(1000)}))
 		},
-		"same session": func(l *leaser, kept tree.Path) {
-			l.apply(l.command(Operation{Kind: OpEphemeral, Path: kept, Value: tree.IntValue(1000)}))
+		"same session": func(l *leaser, dependent tree.Path) {
+			l.apply(l.command(Operation{Kind: OpEphemeral, Path: dependent, Value: tree.IntValue(1000)}))
 		},
 	} {
 		l := newLeaser(t)
@@ -133,12 +133,12 @@ func TestItemDetachedDuringACascadeSurvives(t *testing.T) {
 // An item that is detached in the change that removes its owner must survive.
 func TestItemDetachedAsItsOwnerIsRemovedSurvives(t *testing.T) {
 	l := newLeaser(t)
-	owner, kept := tree.Path{"keeper"}, tree.Path{"kept"}
+	owner, dependent := tree.Path{"keeper"}, tree.Path{"kept"}
 	l.insert("keeper")
 	l.insert("kept", Operation{Kind: OpKeepWhile, Keeper: owner},
 		Operation{Kind: OpOnLeave, Leave: []Operation{{Kind: OpDelete, Path: owner}}})
-	l.apply(l.command(Operation{Kind: OpRemove, Path: owner}, Operation{Kind: OpPersist, Path: kept}))
-	if _, ok := l.m.State().Tree.Get(kept); !ok {
+	l.apply(l.command(Operation{Kind: OpRemove, Path: owner}, Operation{Kind: OpPersist, Path: dependent}))
+	if _, ok := l.m.State().Tree.Get(dependent); !ok {
 		t.Error("it is gone")
 	}
 }
@@ -146,28 +146,28 @@ func TestItemDetachedAsItsOwnerIsRemovedSurvives(t *testing.T) {
 // The stale record of a recreated item must not affect its new dependency, even if the dependency
 // is mutual.
 func TestRecreatedDependentIsRemovedWithItsOwner(t *testing.T) {
-	owner, kept := tree.Path{"keeper"}, tree.Path{"kept"}
-	keep := Operation{Kind: OpKeepWhile, Path: kept, Keeper: owner}
-	inTurn := Operation{Kind: OpKeepWhile, Path: owner, Keeper: kept}
+	owner, dependent := tree.Path{"keeper"}, tree.Path{"kept"}
+	keep := Operation{Kind: OpKeepWhile, Path: dependent, Keeper: owner}
+	inTurn := Operation{Kind: OpKeepWhile, Path: owner, Keeper: dependent}
 	for _, test := range []struct {
 		first Operation
 		again tree.Path
-	}{{keep, kept}, {keep, owner}, {inTurn, kept}, {inTurn, owner}} {
+	}{{keep, dependent}, {keep, owner}, {inTurn, dependent}, {inTurn, owner}} {
 		for times := range 3 {
 			l := newLeaser(t)
 			l.insert("keeper")
 			l.insert("kept")
 			l.apply(l.command(test.first))
 			l.apply(l.command(Operation{Kind: OpRemove, Path: test.again}))
-			l.apply(l.command(Operation{Kind: OpSet, Path: kept}, Operation{Kind: OpSet, Path: owner}))
+			l.apply(l.command(Operation{Kind: OpSet, Path: dependent}, Operation{Kind: OpSet, Path: owner}))
 			for range 1 + times {
 				l.apply(l.command(keep))
 			}
-			if _, ok := l.m.State().Tree.Get(kept); !ok {
+			if _, ok := l.m.State().Tree.Get(dependent); !ok {
 				t.Errorf("%v again: it is gone, and its keeper is there", test.again)
 			}
 			l.apply(l.command(Operation{Kind: OpRemove, Path: owner}))
-			if _, ok := l.m.State().Tree.Get(kept); ok || l.lives() > 0 {
+			if _, ok := l.m.State().Tree.Get(dependent); ok || l.lives() > 0 {
 				t.Errorf("%v again: it is there: %v; %d lives", test.again, ok, l.lives())
 			}
 		}
@@ -337,15 +337,15 @@ func TestStaleDependentsAreCollected(t *testing.T) {
 	tier.Slow(t)
 	l := newLeaser(t)
 	l.insert("keeper")
-	most := 0
+	peak := 0
 	for i := range 10 * minSweepRecords {
 		key := fmt.Sprint(i)
 		l.insert(key,
 			Operation{Kind: OpKeepWhile, Keeper: tree.Path{"keeper"}},
 			Operation{Kind: OpEphemeral, Value: tree.IntValue(1000)})
 		l.apply(l.command(Operation{Kind: OpRemove, Path: tree.Path{key}}))
-		if most = max(most, l.m.State().Lives.Len()); most > 12*minSweepRecords {
-			t.Fatalf("%d entries after %d items that are gone", most, i)
+		if peak = max(peak, l.m.State().Lives.Len()); peak > 12*minSweepRecords {
+			t.Fatalf("%d entries after %d items that are gone", peak, i)
 		}
 	}
 }
@@ -354,13 +354,13 @@ func TestStaleDependentsAreCollected(t *testing.T) {
 func TestEmptyLifetimeRecordIsDeleted(t *testing.T) {
 	l := newLeaser(t)
 	a, b := tree.Path{"a"}, tree.Path{"b"}
-	leaving := []Operation{{Kind: OpDelete, Path: b}}
+	onLeave := []Operation{{Kind: OpDelete, Path: b}}
 	for name, taken := range map[string][2]Operation{
 		"lease":     {{Kind: OpExpire, Path: b, Value: tree.IntValue(1)}, {Kind: OpPersist, Path: b}},
 		"keeper":    {{Kind: OpKeepWhile, Path: b, Keeper: a}, {Kind: OpPersist, Path: b}},
 		"session":   {{Kind: OpEphemeral, Path: b, Value: tree.IntValue(1)}, {Kind: OpPersist, Path: b}},
-		"on leave":  {{Kind: OpOnLeave, Path: b, Leave: leaving}, {Kind: OpOnLeave, Path: b}},
-		"left":      {{Kind: OpOnLeave, Path: a, Leave: leaving}, {Kind: OpRemove, Path: a}},
+		"on leave":  {{Kind: OpOnLeave, Path: b, Leave: onLeave}, {Kind: OpOnLeave, Path: b}},
+		"left":      {{Kind: OpOnLeave, Path: a, Leave: onLeave}, {Kind: OpRemove, Path: a}},
 		"no keeper": {{Kind: OpKeepWhile, Path: b, Keeper: a}, {Kind: OpRemove, Path: a}},
 	} {
 		l.insert("a")
@@ -380,9 +380,9 @@ func TestEmptyLifetimeRecordIsDeleted(t *testing.T) {
 func TestRejectedTransactionEndsNoLaterLease(t *testing.T) {
 	l := newLeaser(t)
 	a, lease := tree.Path{"a"}, tree.IntValue(MaxLease)
-	leaving := []Operation{{Kind: OpInsert, Path: tree.Path{"b"}}, {Kind: OpExpire, Value: lease}, {Kind: OpRemove, Path: tree.Path{"none"}}}
+	onLeave := []Operation{{Kind: OpInsert, Path: tree.Path{"b"}}, {Kind: OpExpire, Value: lease}, {Kind: OpRemove, Path: tree.Path{"none"}}}
 	l.insert("a", Operation{Kind: OpExpire, Value: lease})
-	l.insert("leaves", Operation{Kind: OpOnLeave, Leave: leaving})
+	l.insert("leaves", Operation{Kind: OpOnLeave, Leave: onLeave})
 	l.index++
 	answers := applied(t, l.m, commandLog(l.index,
 		l.command(Operation{Kind: OpRemove, Path: a}, Operation{Kind: OpInsert, Path: a}, Operation{Kind: OpExpire, Path: a, Value: lease}, Operation{Kind: OpRemove, Path: tree.Path{"none"}}),
@@ -440,12 +440,12 @@ func TestRefreshedSessionDoesNotExpire(t *testing.T) {
 
 // Keys that on-leave operations generate are numbered from the start of their own change.
 func TestOnLeaveKeysDoNotDependOnBatching(t *testing.T) {
-	leaving := []Operation{{Kind: OpCreate, Path: tree.Path{"left"}}}
+	onLeave := []Operation{{Kind: OpCreate, Path: tree.Path{"left"}}}
 	logs := func(l *leaser) (commands [][]byte) {
 		create := Operation{Kind: OpCreate, Path: tree.Path{"made"}}
 		for _, key := range []string{"a", "b", "c"} {
 			path := tree.Path{key}
-			commands = append(commands, l.command(Operation{Kind: OpInsert, Path: path}, Operation{Kind: OpOnLeave, Leave: leaving}))
+			commands = append(commands, l.command(Operation{Kind: OpInsert, Path: path}, Operation{Kind: OpOnLeave, Leave: onLeave}))
 		}
 		return append(commands,
 			l.command(Operation{Kind: OpExpire, Path: tree.Path{"a"}, Value: tree.IntValue(1)}),

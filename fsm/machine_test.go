@@ -119,9 +119,9 @@ func TestRevisionsAreConsecutive(t *testing.T) {
 func TestPanicStopsTheMachineBeforeItsBatch(t *testing.T) {
 	m := New(nil)
 	id := opened(t, m, 1)
-	told := m.State()
-	told.Changes = []Change{{Revision: 1, Reasons: Reasons(0).With(ReasonLease)}}
-	m.store(told)
+	reported := m.State()
+	reported.Changes = []Change{{Revision: 1, Reasons: Reasons(0).With(ReasonLease)}}
+	m.store(reported)
 	for other := range uint64(MaxSessions - 1) {
 		m.sessions.sessions[id+1+other] = nil
 	}

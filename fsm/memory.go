@@ -50,7 +50,7 @@ func (s State) branchGrowth(operations []Operation) (g MemoryDelta) {
 		switch {
 		case o.Kind == OpRemove || o.Kind == OpDelete:
 			freed = append(freed, o.Path)
-		case operationKinds[o.Kind].life:
+		case operationKinds[o.Kind].lifetime:
 			if o.OfWritten() {
 				o.Path = written
 			}
@@ -153,8 +153,8 @@ func (s State) lifetimeGrowth(o Operation) (gross, net int64) {
 			return 0, 0
 		}
 		size := len(appendOperations(nil, o.Leave))
-		leave, _ := record.Child(fieldOnLeave)
-		repeated = size <= leave.Value().Len()
+		onLeave, _ := record.Child(fieldOnLeave)
+		repeated = size <= onLeave.Value().Len()
 		gross = lifetimeMemory(6+2*len(o.Path), o.Path) + tree.EstimateMemory(0, size)
 	}
 	if repeated {

@@ -75,7 +75,7 @@ func TestMemoryDeltaBoundsWhatEachOperationAdds(t *testing.T) {
 	}
 }
 
-func TestBackupOverTheMemoryLimitIsNotReadToItsEnd(t *testing.T) {
+func TestReadingABackupStopsAtTheMemoryLimit(t *testing.T) {
 	edit := tree.New().Edit()
 	if err := edit.Set(tree.Path{"a"}, tree.ArrayValue(make([]tree.Value, 30_000)...)); err != nil {
 		t.Fatal(err)

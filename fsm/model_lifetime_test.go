@@ -26,30 +26,30 @@ type modelLifetime struct {
 	session uint64
 	// ttl is 0 without a lease, and due is 0 until the second tick. The flag is set by the first
 	// tick.
-	ttl, due uint64
-	ticked   bool
-	keepers  map[string]uint64
-	keeps    map[string]uint64
-	leave    []Operation
+	ttl, due   uint64
+	ticked     bool
+	owners     map[string]uint64
+	dependents map[string]uint64
+	leave      []Operation
 }
 
 type modelEnd struct {
-	of    *modelLifetime
-	keeps map[string]uint64
-	leave []Operation
+	of         *modelLifetime
+	dependents map[string]uint64
+	leave      []Operation
 }
 
 func (l modelLifetimes) clone() modelLifetimes {
 	of := map[string]*modelLifetime{}
-	for key, life := range l.of {
-		own := *life
-		own.keepers, own.keeps = maps.Clone(life.keepers), maps.Clone(life.keeps)
+	for key, record := range l.of {
+		own := *record
+		own.owners, own.dependents = maps.Clone(record.owners), maps.Clone(record.dependents)
 		of[key] = &own
 	}
 	return modelLifetimes{of, slices.Clone(l.ended), l.sessions}
 }
 
-func (l *modelLifetime) follows() bool { return len(l.keeps) > 0 || len(l.leave) > 0 }
+func (l *modelLifetime) follows() bool { return len(l.dependents) > 0 || len(l.leave) > 0 }
 
 func (m *model) has(path tree.Path) bool {
 	_, ok := lookup(m.root, path)
@@ -60,15 +60,15 @@ func (m *model) alive(l *modelLifetime) bool {
 	return l.path == nil || m.has(l.path) && m.stamps.created[pathKey(l.path)] == l.created
 }
 
-// life returns the lifetime record of the item at path.
-func (m *model) life(path tree.Path) *modelLifetime {
+// lifetimeAt returns the lifetime record of the item at path.
+func (m *model) lifetimeAt(path tree.Path) *modelLifetime {
 	key, created := itemKey(path), m.stamps.created[pathKey(path)]
 	if old := m.lives.of[key]; old != nil && old.created == created {
 		return old
 	} else if old != nil {
 		m.end(old)
 	}
-	m.lives.of[key] = &modelLifetime{key: key, path: path, created: created, keepers: map[string]uint64{}, keeps: map[string]uint64{}}
+	m.lives.of[key] = &modelLifetime{key: key, path: path, created: created, owners: map[string]uint64{}, dependents: map[string]uint64{}}
 	return m.lives.of[key]
 }
 
@@ -89,11 +89,11 @@ func (m *model) operateLifetime(o Operation) Code {
 	}
 	m.written = o.Path
 	if o.Kind == OpKeepWhile {
-		m.life(o.Path) // ending a stale record here may delete the owner's record
-		m.keep(o.Path, m.life(o.Keeper))
+		m.lifetimeAt(o.Path) // ending a stale record here may delete the owner's record
+		m.addOwner(o.Path, m.lifetimeAt(o.Keeper))
 		return CodeOK
 	}
-	item := m.life(o.Path)
+	item := m.lifetimeAt(o.Path)
 	switch o.Kind {
 	case OpExpire:
 		item.grant(uint64(o.Value.Int()))
@@ -111,14 +111,14 @@ func (m *model) operateLifetime(o Operation) Code {
 
 func (l *modelLifetime) grant(ttl uint64) { l.ttl, l.due, l.ticked = ttl, 0, false }
 
-func (m *model) keep(path tree.Path, owner *modelLifetime) {
-	item := m.life(path)
-	item.keepers[owner.key], owner.keeps[item.key] = owner.created, item.created
+func (m *model) addOwner(path tree.Path, owner *modelLifetime) {
+	item := m.lifetimeAt(path)
+	item.owners[owner.key], owner.dependents[item.key] = owner.created, item.created
 }
 
 func (m *model) keepBySession(item *modelLifetime, ttl uint64) {
 	key := sessionKey(m.session)
-	for owner := range item.keepers {
+	for owner := range item.owners {
 		if strings.HasPrefix(owner, "s") && owner != key {
 			m.release(item, owner)
 		}
@@ -126,24 +126,24 @@ func (m *model) keepBySession(item *modelLifetime, ttl uint64) {
 	session := m.lives.of[key]
 	if session == nil {
 		m.lives.sessions++
-		session = &modelLifetime{key: key, session: m.session, created: m.lives.sessions, keeps: map[string]uint64{}}
+		session = &modelLifetime{key: key, session: m.session, created: m.lives.sessions, dependents: map[string]uint64{}}
 		m.lives.of[key] = session
 	}
 	if session.ttl != ttl {
 		session.grant(ttl)
 	}
-	m.keep(item.path, session)
+	m.addOwner(item.path, session)
 }
 
 // release detaches an item from one owner, or from all if which is empty.
 func (m *model) release(item *modelLifetime, which string) {
-	for key := range item.keepers {
+	for key := range item.owners {
 		if which != "" && which != key {
 			continue
 		}
-		delete(item.keepers, key)
+		delete(item.owners, key)
 		if owner := m.lives.of[key]; owner != nil {
-			delete(owner.keeps, item.key)
+			delete(owner.dependents, item.key)
 			m.prune(owner)
 		}
 	}
@@ -151,7 +151,7 @@ func (m *model) release(item *modelLifetime, which string) {
 
 // prune deletes an empty record.
 func (m *model) prune(l *modelLifetime) {
-	if !l.follows() && (l.path == nil || l.ttl == 0 && len(l.keepers) == 0) {
+	if !l.follows() && (l.path == nil || l.ttl == 0 && len(l.owners) == 0) {
 		delete(m.lives.of, l.key)
 	}
 }
@@ -160,23 +160,23 @@ func (m *model) end(l *modelLifetime) {
 	delete(m.lives.of, l.key)
 	m.release(l, "")
 	if l.follows() {
-		m.lives.ended = append(m.lives.ended, modelEnd{l, l.keeps, l.leave})
+		m.lives.ended = append(m.lives.ended, modelEnd{l, l.dependents, l.leave})
 	}
 }
 
 // endRemoved ends the lifetimes of items that o removed, if they have dependents or on-leave
 // operations or were created in the current change. It visits a merged object field by field.
-func (m *model) noteEnds(o Operation) {
+func (m *model) endRemoved(o Operation) {
 	if o.Value.Kind() == tree.Object && (o.Kind == OpSet || o.Kind == OpUpdate) {
 		for key, member := range o.Value.Members() {
-			m.noteEnds(Operation{Kind: o.Kind, Path: o.Path.Child(key), Value: member})
+			m.endRemoved(Operation{Kind: o.Kind, Path: o.Path.Child(key), Value: member})
 		}
 		return
 	}
 	var ended []*modelLifetime
 	for _, l := range m.lives.of {
-		young := l.created == m.revision+1
-		if l.path.HasPrefix(o.Path) && (young || l.follows()) && !m.alive(l) {
+		isNew := l.created == m.revision+1
+		if l.path.HasPrefix(o.Path) && (isNew || l.follows()) && !m.alive(l) {
 			ended = append(ended, l)
 		}
 	}
@@ -192,14 +192,14 @@ func (m *model) noteEnds(o Operation) {
 func (m *model) cascade() {
 	for len(m.lives.ended) > 0 {
 		first := m.lives.ended[0]
-		for _, key := range slices.Sorted(maps.Keys(first.keeps)) {
-			kept := m.lives.of[key]
-			if kept == nil || kept.created != first.keeps[key] {
+		for _, key := range slices.Sorted(maps.Keys(first.dependents)) {
+			dependent := m.lives.of[key]
+			if dependent == nil || dependent.created != first.dependents[key] {
 				continue
 			}
-			if owner, held := kept.keepers[first.of.key]; held && owner == first.of.created {
-				m.end(kept)
-				m.expel(kept)
+			if owner, held := dependent.owners[first.of.key]; held && owner == first.of.created {
+				m.end(dependent)
+				m.expel(dependent)
 			}
 		}
 		m.lives.ended = m.lives.ended[1:]
@@ -210,7 +210,7 @@ func (m *model) cascade() {
 func (m *model) expel(l *modelLifetime) {
 	if l.path != nil && m.alive(l) {
 		m.put(with(m.root, l.path, nil, true))
-		m.noteEnds(Operation{Kind: OpRemove, Path: l.path})
+		m.endRemoved(Operation{Kind: OpRemove, Path: l.path})
 	}
 }
 
@@ -267,10 +267,10 @@ func (m *model) refresh(session uint64) Code {
 	if held == nil {
 		return CodeNotFound
 	}
-	keys := slices.Sorted(maps.Keys(held.keeps))
+	keys := slices.Sorted(maps.Keys(held.dependents))
 	for _, key := range keys[:min(len(keys), maxStaleChecks)] {
-		if kept := m.lives.of[key]; kept != nil && !m.alive(kept) {
-			m.end(kept)
+		if dependent := m.lives.of[key]; dependent != nil && !m.alive(dependent) {
+			m.end(dependent)
 		}
 	}
 	if m.lives.of[held.key] == nil {

@@ -191,7 +191,7 @@ func (m *model) operate(o Operation) (tree.Value, Code) {
 	}
 	m.put(after)
 	m.written = o.Path
-	m.noteEnds(o)
+	m.endRemoved(o)
 	return result, CodeOK
 }
 

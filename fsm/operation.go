@@ -83,9 +83,9 @@ var operationKinds = [...]struct {
 	value bool
 	// root reports whether the path may be empty.
 	root bool
-	// life reports whether the kind sets an item's lifetime. An empty path then means
+	// lifetime reports whether the kind sets an item's lifetime. An empty path then means
 	// the item that the previous operation wrote.
-	life bool
+	lifetime bool
 	// level is the feature level that the kind requires.
 	level Level
 }{
@@ -102,15 +102,15 @@ var operationKinds = [...]struct {
 	OpUnion:      {name: "union", value: true},
 	OpDifference: {name: "difference", value: true},
 	OpCreate:     {name: "create", value: true, root: true},
-	OpExpire:     {name: "expire", value: true, life: true},
-	OpPersist:    {name: "persist", life: true},
-	OpKeepWhile:  {name: "keep-while", life: true},
-	OpEphemeral:  {name: "ephemeral", value: true, life: true},
-	OpOnLeave:    {name: "on-leave", life: true},
+	OpExpire:     {name: "expire", value: true, lifetime: true},
+	OpPersist:    {name: "persist", lifetime: true},
+	OpKeepWhile:  {name: "keep-while", lifetime: true},
+	OpEphemeral:  {name: "ephemeral", value: true, lifetime: true},
+	OpOnLeave:    {name: "on-leave", lifetime: true},
 	OpQuota:      {name: "quota", value: true, root: true, level: 1},
 	OpSettings:   {name: "settings", value: true, root: true, level: 1},
 
-	OpDeleteWhenEmpty: {name: "delete-when-empty", life: true, level: 3},
+	OpDeleteWhenEmpty: {name: "delete-when-empty", lifetime: true, level: 3},
 }
 
 func (k OperationKind) known() bool { return k > 0 && int(k) < len(operationKinds) }
@@ -133,14 +133,14 @@ func (k OperationKind) allowedOnLeave() bool {
 
 // grows reports whether operations of this kind can make the tree larger.
 func (k OperationKind) grows() bool {
-	return k.known() && !operationKinds[k].life && k != OpRemove && k != OpDelete && !k.changesSettings()
+	return k.known() && !operationKinds[k].lifetime && k != OpRemove && k != OpDelete && !k.changesSettings()
 }
 
 // changesSettings reports whether operations of this kind change the settings instead of the tree.
 func (k OperationKind) changesSettings() bool { return k == OpQuota || k == OpSettings }
 
 // OperationKindOf returns the kind with the given name and reports whether there is
-// one.
+// one. It exists for tests and is not meant for users.
 func OperationKindOf(name string) (OperationKind, bool) {
 	for kind, known := range operationKinds {
 		if kind > 0 && known.name == name {
@@ -170,7 +170,7 @@ type Operation struct {
 // OfWritten reports whether o targets the item that the previous operation wrote,
 // that is, whether it is a lifetime operation with an empty path.
 func (o Operation) OfWritten() bool {
-	return o.Kind.known() && operationKinds[o.Kind].life && len(o.Path) == 0
+	return o.Kind.known() && operationKinds[o.Kind].lifetime && len(o.Path) == 0
 }
 
 // Validate checks that o is well formed. The error wraps [tree.ErrInvalid] or
@@ -189,9 +189,9 @@ func (o Operation) Validate() error {
 	}
 	switch o.Kind {
 	case OpKeepWhile:
-		return o.validateKeeper()
+		return o.validateOwner()
 	case OpOnLeave:
-		return o.validateLeave()
+		return o.validateOnLeave()
 	case OpExpire, OpEphemeral:
 		return validLease(o.Value)
 	case OpQuota:
@@ -213,8 +213,8 @@ func (o Operation) Validate() error {
 	return o.Value.ValidateAt(path)
 }
 
-// validateKeeper checks the owner path of an OpKeepWhile.
-func (o Operation) validateKeeper() error {
+// validateOwner checks the owner path of an OpKeepWhile.
+func (o Operation) validateOwner() error {
 	if len(o.Keeper) == 0 {
 		return fmt.Errorf("%w: %v needs the path of the owner item", tree.ErrInvalid, o.Kind)
 	}

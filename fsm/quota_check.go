@@ -73,9 +73,9 @@ const growthPerByte = 32
 // bounds the work.
 func (d *Draft) affectedQuotas(operations []Operation) iter.Seq[PathQuota] {
 	return func(yield func(PathQuota) bool) {
-		root, looked := d.currentRules().quotas, 0
+		root, visited := d.currentRules().quotas, 0
 		for _, operation := range operations {
-			if looked > MaxQuotas {
+			if visited > MaxQuotas {
 				slices.Values(root.all)(yield)
 				return
 			}
@@ -83,7 +83,7 @@ func (d *Draft) affectedQuotas(operations []Operation) iter.Seq[PathQuota] {
 				continue
 			}
 			for quota := range root.affected(operation.Path) {
-				if looked++; !yield(quota) {
+				if visited++; !yield(quota) {
 					return
 				}
 			}

@@ -20,11 +20,11 @@ func (d *Draft) certainlyOverQuota(operations []Operation) *QuotaError {
 	if d.cost.spent < earlyCost || slices.ContainsFunc(operations, func(o Operation) bool { return o.Kind == OpQuota }) {
 		return nil
 	}
-	writes := slices.DeleteFunc(slices.Clone(operations), func(o Operation) bool { return operationKinds[o.Kind].life })
+	writes := slices.DeleteFunc(slices.Clone(operations), func(o Operation) bool { return operationKinds[o.Kind].lifetime })
 	if len(writes) == 0 {
 		return nil
 	}
-	o, alone := writes[len(writes)-1], len(writes) == 1
+	o, onlyWrite := writes[len(writes)-1], len(writes) == 1
 	target, exists := d.edit.Get(o.Path)
 	if !d.cost.enforced && (len(operations) > 1 || !d.addsOneChild(o)) {
 		return nil
@@ -47,7 +47,7 @@ func (d *Draft) certainlyOverQuota(operations []Operation) *QuotaError {
 		var least Usage
 		if len(quota.Path) >= len(o.Path) {
 			least = d.usageWithin(o.Value, quota.Path[len(o.Path):])
-		} else if least = (Usage{Items: uint64(whole.Items), Bytes: uint64(whole.Bytes)}); alone && item.Len() > 0 {
+		} else if least = (Usage{Items: uint64(whole.Items), Bytes: uint64(whole.Bytes)}); onlyWrite && item.Len() > 0 {
 			// Items outside the target are unaffected.
 			least.Items += uint64(item.Count() - target.Count())
 			least.Bytes += uint64(item.Bytes() - target.Bytes())

@@ -40,11 +40,11 @@ func (e *QuotaError) Unwrap() error { return ErrQuota }
 // answer returns the result of the rejected command. It identifies the operation
 // only if there is exactly one.
 func (e *QuotaError) answer(operations []Operation, first int, otherwise bool) Answer {
-	refused := Answer{Code: CodeQuota, Else: otherwise, Results: []tree.Value{e.value()}}
+	rejected := Answer{Code: CodeQuota, Else: otherwise, Results: []tree.Value{e.value()}}
 	if len(operations) == 1 {
-		refused.At = uint32(first + 1)
+		rejected.At = uint32(first + 1)
 	}
-	return refused
+	return rejected
 }
 
 // value encodes e for Answer.Results.

@@ -30,7 +30,7 @@ func TestQuotaErrorRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := answers[0].Explain(Transaction{})
-	if refused, ok := got.(*Error); !ok || !reflect.DeepEqual(refused.Err, want) {
+	if rejected, ok := got.(*Error); !ok || !reflect.DeepEqual(rejected.Err, want) {
 		t.Errorf("%v", got)
 	}
 }
@@ -57,43 +57,43 @@ func TestGrowthPerByteIsAnUpperBound(t *testing.T) {
 	m := New(nil)
 	session := opened(t, m, 1)
 	list := Operation{Kind: OpSet, Path: tree.Path{"list"}, Value: tree.ArrayValue(make([]tree.Value, 100_000)...)}
-	most := grownBy(m, commandLog(2, applyCommand(Header{session, 1, 1}, nil, []Operation{list})))
-	if most < growthPerByte/4 {
-		t.Errorf("a list grows by %.1f for each byte of its command", most)
+	peak := grownBy(m, commandLog(2, applyCommand(Header{session, 1, 1}, nil, []Operation{list})))
+	if peak < growthPerByte/4 {
+		t.Errorf("a list grows by %.1f for each byte of its command", peak)
 	}
 	for seed := range uint64(50) {
 		m := New(nil)
 		for _, log := range planLogs(t, randomPlan(seed, 300), everything) {
 			if growth := grownBy(m, log); !hasAutoRemoval(m.State().Changes) {
-				most = max(most, growth)
+				peak = max(peak, growth)
 			}
 		}
 	}
-	if most > growthPerByte/2 {
-		t.Errorf("a command grows by up to %.1f for each of its bytes", most)
+	if peak > growthPerByte/2 {
+		t.Errorf("a command grows by up to %.1f for each of its bytes", peak)
 	}
 }
 
 // grownBy applies an entry and returns the tree's growth per byte of the entry.
 func grownBy(m *Machine, log *raft.Log) float64 {
-	before, most := UsageOf(m.State().Tree.Root()).fields(), 0.0
+	before, peak := UsageOf(m.State().Tree.Root()).fields(), 0.0
 	m.Apply(log)
 	for i, now := range UsageOf(m.State().Tree.Root()).fields() {
-		most = max(most, (float64(now)-float64(before[i]))/float64(len(log.Data)))
+		peak = max(peak, (float64(now)-float64(before[i]))/float64(len(log.Data)))
 	}
-	return most
+	return peak
 }
 
 // After each of many random commands, no subtree may have grown beyond its quota.
 func TestQuotasHoldForAnyWrites(t *testing.T) {
-	refused := map[string]int{}
+	rejected := map[string]int{}
 	for seed := range uint64(20) {
 		m := raised(t, New(nil))
 		before := m.State()
 		for _, log := range planLogs(t, randomPlan(seed, 5000), bounded) {
 			for _, answer := range m.Apply(log).(Applied).Answers {
 				if over, ok := errors.AsType[*QuotaError](answer.Explain(Transaction{})); ok {
-					refused[over.What]++
+					rejected[over.What]++
 				}
 			}
 			after := m.State()
@@ -113,8 +113,8 @@ func TestQuotasHoldForAnyWrites(t *testing.T) {
 			before = after
 		}
 	}
-	if len(refused) < len(quotaFields) {
-		t.Errorf("refused are only %v", refused)
+	if len(rejected) < len(quotaFields) {
+		t.Errorf("refused are only %v", rejected)
 	}
 }
 
@@ -132,7 +132,7 @@ func TestQuotaBeyondMaxQuotasIsRejected(t *testing.T) {
 		applyCommand(Header{session, 2, 1}, nil, []Operation{more}),
 		applyCommand(Header{session, 3, 1}, nil, quotas[:1]),
 	)) {
-		if refused := answer.Code == CodeTooLarge; refused != (i == 1) {
+		if rejected := answer.Code == CodeTooLarge; rejected != (i == 1) {
 			t.Errorf("command %d is answered with %+v", i+1, answer)
 		}
 	}

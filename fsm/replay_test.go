@@ -60,7 +60,7 @@ func throughSnapshot(t testing.TB, logs []*raft.Log, prefix int) outcome {
 }
 
 // The outcome must not depend on batching, or on whether a snapshot replaces part of the log.
-func TestReplayGivesTheSameOutcome(t *testing.T) {
+func TestReplayIsDeterministic(t *testing.T) {
 	for seed := range uint64(tier.Pick(6, 30)) {
 		logs := planLogs(t, randomPlan(seed, 3000), everything)
 		want := replay(t, New(nil), logs, 0)
@@ -87,8 +87,8 @@ func TestPlansReachEveryOutcome(t *testing.T) {
 		machine := New(nil)
 		responses := machine.ApplyBatch(planLogs(t, randomPlan(seed, 3000), everything))
 		for _, change := range machine.State().Changes {
-			for _, gone := range change.Expelled {
-				removed[gone.Reason]++
+			for _, expelled := range change.Expelled {
+				removed[expelled.Reason]++
 			}
 		}
 		for _, response := range responses {

@@ -115,7 +115,7 @@ func EncodeRestoreAt(p Parts, at RestorePoint, conditions []Condition) ([]byte, 
 // stage stores one part of a backup in the staging area.
 func (d *Draft) stage(part Part, now uint64) Answer {
 	id := tree.StringValue(strconv.FormatUint(part.Restore, 10))
-	if there, _ := d.lifetimes.edit.Get(atStaged.Child(stagedRestore)); !there.Value().Equal(id) {
+	if existing, _ := d.lifetimes.edit.Get(atStaged.Child(stagedRestore)); !existing.Value().Equal(id) {
 		if part.Number > 0 {
 			return d.answerWith(CodeNotFound)
 		}
@@ -206,5 +206,5 @@ func (d *Draft) replaceState(b Backup, c Command, now uint64) {
 		_, _ = d.operate(o)
 	}
 	d.cascade()
-	d.commit()
+	d.finishChange()
 }

@@ -66,14 +66,14 @@ func TestBackupOfARestoredStateHasTheSameContent(t *testing.T) {
 		m, again := New(nil), New(nil)
 		m.ApplyBatch(planLogs(t, randomPlan(seed, 2000), everything))
 		items := m.State().Tree
-		lives := slices.DeleteFunc(m.State().Lasting(), func(o Operation) bool { return o.Kind == OpDelete || o.Kind == OpOnLeave })
-		restoreInto(t, again, Backup{Tree: items, Lives: lives})
+		lifetimeOps := slices.DeleteFunc(m.State().Lasting(), func(o Operation) bool { return o.Kind == OpDelete || o.Kind == OpOnLeave })
+		restoreInto(t, again, Backup{Tree: items, Lives: lifetimeOps})
 		got := again.State()
 		if !got.Tree.Root().Value().Equal(items.Root().Value()) {
 			t.Fatalf("seed %d: restored %v, want %v", seed, got.Tree.Root().Value(), items.Root().Value())
 		}
-		if !bytes.Equal(appendOperations(nil, got.Lasting()), appendOperations(nil, lives)) {
-			t.Fatalf("seed %d: items live with %+v, want %+v", seed, got.Lasting(), lives)
+		if !bytes.Equal(appendOperations(nil, got.Lasting()), appendOperations(nil, lifetimeOps)) {
+			t.Fatalf("seed %d: the lifetimes are %+v, want %+v", seed, got.Lasting(), lifetimeOps)
 		}
 	}
 }
@@ -95,7 +95,7 @@ func TestRestoreWithAFailedConditionChangesNothing(t *testing.T) {
 
 func mustHaveNothingStaged(t *testing.T, m *Machine) {
 	t.Helper()
-	if _, there := m.State().Lives.Get(atStaged); there {
+	if _, exists := m.State().Lives.Get(atStaged); exists {
 		t.Error("parts of a backup are still there")
 	}
 }
@@ -123,7 +123,7 @@ func TestUnfinishedRestoreExpires(t *testing.T) {
 	m := New(nil)
 	commands := restoreCommands(t, openedAtRestoreLevel(t, m, 1), encodeBackup(t, smallBackup(t)), nil)
 	applied(t, m, commandLog(2, commands[0], EncodeTick(stagingTTL-1), commands[1], EncodeTick(stagingTTL-1)))
-	if _, there := m.State().Lives.Get(atStaged); !there {
+	if _, exists := m.State().Lives.Get(atStaged); !exists {
 		t.Error("it is dropped too early")
 	}
 	applied(t, m, commandLog(3, EncodeTick(1)))

@@ -232,8 +232,8 @@ func (r *scriptRun) describeLeases() string {
 func (r *scriptRun) describeExpelled() string {
 	var lines []string
 	for _, change := range r.machine.State().Changes {
-		for _, gone := range change.Expelled {
-			lines = append(lines, fmt.Sprintf("%v at revision %d: %v", gone.Path, gone.Revision, gone.Reason))
+		for _, removed := range change.Expelled {
+			lines = append(lines, fmt.Sprintf("%v at revision %d: %v", removed.Path, removed.Revision, removed.Reason))
 		}
 	}
 	return strings.Join(lines, "\n")

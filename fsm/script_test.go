@@ -27,7 +27,7 @@ type block struct {
 	output string
 }
 
-func TestScriptsGiveTheirOutputs(t *testing.T) {
+func TestScriptsMatchGoldenOutput(t *testing.T) {
 	files, err := filepath.Glob("testdata/script/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("%d scripts: %v", len(files), err)

@@ -34,7 +34,7 @@ const (
 // window of sequence numbers because a node has many commands in flight.
 type session struct {
 	id uint64
-	// lastIndex is the log index of the session's last command. The second field is the time of that
+	// lastIndex is the log index of the session's last command. lastActive is the time of that
 	// command on the replicated clock.
 	lastIndex, lastActive uint64
 	// floor is the sequence number of the first slot. Results below it are discarded.
@@ -97,9 +97,9 @@ func (t *sessionTable) oldest() uint64 {
 
 // trim evicts the least recently used sessions until no more than the given number remain. It skips
 // the sessions for which the callback returns true.
-func (t *sessionTable) trim(most int, spared func(session uint64) bool) {
+func (t *sessionTable) trim(limit int, exempt func(session uint64) bool) {
 	for _, s := range slices.SortedFunc(maps.Values(t.sessions), compareUse) {
-		if len(t.sessions) > most && !spared(s.id) {
+		if len(t.sessions) > limit && !exempt(s.id) {
 			delete(t.sessions, s.id)
 		}
 	}

@@ -92,14 +92,14 @@ func settingsOf(value tree.Value) (Settings, error) {
 func (s State) Chosen() Settings { return settingsIn(s.Settings) }
 
 func settingsIn(settings *tree.Tree) Settings {
-	chosen, _ := settings.Get(tree.Path{settingChosen})
-	s, _ := settingsOf(chosen.Value()) // validated when stored; zero if absent
+	configured, _ := settings.Get(tree.Path{settingConfigured})
+	s, _ := settingsOf(configured.Value()) // validated when stored; zero if absent
 	return s
 }
 
 // updateSettings stores the settings that value contains and leaves the others unchanged.
 func (d *Draft) updateSettings(value tree.Value) {
 	for name, member := range value.Members() {
-		d.writeSetting(tree.Path{settingChosen, name}, member)
+		d.writeSetting(tree.Path{settingConfigured, name}, member)
 	}
 }

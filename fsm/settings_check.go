@@ -29,23 +29,23 @@ func (d *Draft) operateWithinBudget(o Operation) (result tree.Value, err error) 
 
 // check returns a *limitError if o writes something that exceeds the settings. Existing items may
 // exceed a lowered limit, so removals and lifetime operations always pass. On-leave operations are
-// checked when they are registered. The second argument holds the size and operation count of the
+// checked when they are registered. used holds the size and operation count of the
 // whole command.
-func (s Settings) check(o Operation, has Settings) error {
+func (s Settings) check(o Operation, used Settings) error {
 	if s == (Settings{}) {
 		return nil
 	}
-	for _, leave := range o.Leave {
-		if err := s.check(leave, has); err != nil {
+	for _, onLeave := range o.Leave {
+		if err := s.check(onLeave, used); err != nil {
 			return err
 		}
 	}
 	if !o.Kind.grows() || o.Kind == OpDifference {
 		return nil
 	}
-	has.includeWritten(o)
+	used.includeWritten(o)
 	for i, limit := range s.fields() {
-		if got := *has.fields()[i]; *limit > 0 && got > *limit {
+		if got := *used.fields()[i]; *limit > 0 && got > *limit {
 			return &limitError{settingRules[i].name, int64(got), int64(*limit)}
 		}
 	}

@@ -4,11 +4,11 @@ import "testing"
 
 // settingsCommand returns a command with an OpSettings operation.
 func settingsCommand() Command {
-	chosen := Settings{KeyBytes: 100, Depth: 16, ValueBytes: 65536, Watches: 200, Voters: 5}
+	configured := Settings{KeyBytes: 100, Depth: 16, ValueBytes: 65536, Watches: 200, Voters: 5}
 	return Command{
 		Kind:        KindApply,
 		Header:      Header{Session: 4096, Sequence: 300, Floor: 7},
-		Transaction: Transaction{Operations: []Operation{{Kind: OpSettings, Value: chosen.Value()}}},
+		Transaction: Transaction{Operations: []Operation{{Kind: OpSettings, Value: configured.Value()}}},
 	}
 }
 
@@ -16,8 +16,8 @@ func TestSessionsSettingLimitsSessions(t *testing.T) {
 	m := New(nil)
 	busy := opened(t, m, 1)
 	owner := opened(t, m, 2)
-	kept := []Operation{set(t, "a", `1`), {Kind: OpEphemeral, Path: parsePath(t, "a"), Value: parseValue(t, `5000`)}}
-	applied(t, m, commandLog(3, applyCommand(Header{owner, 1, 1}, nil, kept)))
+	ephemeral := []Operation{set(t, "a", `1`), {Kind: OpEphemeral, Path: parsePath(t, "a"), Value: parseValue(t, `5000`)}}
+	applied(t, m, commandLog(3, applyCommand(Header{owner, 1, 1}, nil, ephemeral)))
 	for index := range uint64(30) {
 		opened(t, m, 4+index)
 	}

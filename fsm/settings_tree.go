@@ -15,8 +15,8 @@ import (
 //
 // The tree is empty at level 0, whose snapshots omit it.
 const (
-	settingLevel, settingQuotas, settingChosen = "level", "quotas", "chosen"
-	quotaPath, quotaLimits                     = "path", "limits"
+	settingLevel, settingQuotas, settingConfigured = "level", "quotas", "chosen"
+	quotaPath, quotaLimits                         = "path", "limits"
 )
 
 // rules caches the parsed quotas and limits, which every command consults.
@@ -85,7 +85,7 @@ func (d *Draft) setQuota(o Operation) error {
 		d.writeSetting(key, tree.NullValue())
 	} else {
 		list, _ := d.settings.Get(key[:1])
-		if _, there := d.settings.Get(key); !there && list.Len() >= MaxQuotas {
+		if _, exists := d.settings.Get(key); !exists && list.Len() >= MaxQuotas {
 			return fmt.Errorf("%w: the cluster already has the maximum of %d quotas", tree.ErrTooLarge, MaxQuotas)
 		}
 		d.writeSetting(key, tree.ObjectValue(map[string]tree.Value{

@@ -22,14 +22,14 @@ type Kept struct {
 }
 
 // CountKept reads a whole snapshot into memory and counts its bookkeeping records.
-// It returns the same errors as [VerifySnapshot].
+// It fails like [VerifySnapshot]. It exists for tests and is not meant for users.
 func CountKept(source io.Reader) (Kept, error) {
 	state, table, err := readSnapshot(source, nil)
 	if err != nil {
 		return Kept{}, err
 	}
-	lives, _ := state.Lives.Get(tree.Path{indexRecords})
-	kept := Kept{Sessions: len(table.sessions), Lives: lives.Len()}
+	records, _ := state.Lives.Get(tree.Path{indexRecords})
+	kept := Kept{Sessions: len(table.sessions), Lives: records.Len()}
 	for _, s := range table.sessions {
 		kept.Answers += s.answered()
 	}

@@ -166,7 +166,7 @@ func (d *Draft) operateAll(operations []Operation, first int, answer Answer) Ans
 	if !backlog && !d.view {
 		d.cascade()
 	}
-	d.commit()
+	d.finishChange()
 	return answer
 }
 
@@ -174,18 +174,18 @@ func (d *Draft) operateAll(operations []Operation, first int, answer Answer) Ans
 // tree's mark.
 func (d *Draft) savepoint() (undo func(), present tree.Mark) {
 	mark, held := d.edit.Mark(), d.lifetimes.edit.Mark()
-	young, expelled := len(d.newRecords), len(d.expelled)
+	newRecords, expelled := len(d.newRecords), len(d.expelled)
 	settings, emptied := d.settings, len(d.emptied)
 	return func() {
 		d.edit.Rollback(mark)
 		d.lifetimes.edit.Rollback(held)
-		d.newRecords, d.expelled = d.newRecords[:young], d.expelled[:expelled]
+		d.newRecords, d.expelled = d.newRecords[:newRecords], d.expelled[:expelled]
 		d.settings, d.emptied = settings, d.emptied[:emptied]
 	}, mark
 }
 
-// commit finishes the current change, which gets the next revision if it modified the tree.
-func (d *Draft) commit() {
+// finishChange finishes the current change, which gets the next revision if it modified the tree.
+func (d *Draft) finishChange() {
 	d.deleteEmptied()
 	if d.lifetimes.sweepDue() {
 		d.sweep()

@@ -64,11 +64,11 @@ func (t *Transport) startConn(raw net.Conn) {
 func (t *Transport) addPending(c *conn) (oldest *conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(t.mu.greeting) == maxPendingHandshakes {
-		oldest = t.mu.greeting[0]
-		t.mu.greeting = slices.Delete(t.mu.greeting, 0, 1)
+	if len(t.mu.pending) == maxPendingHandshakes {
+		oldest = t.mu.pending[0]
+		t.mu.pending = slices.Delete(t.mu.pending, 0, 1)
 	}
-	t.mu.greeting = append(t.mu.greeting, c)
+	t.mu.pending = append(t.mu.pending, c)
 	return oldest
 }
 
@@ -77,11 +77,11 @@ func (t *Transport) addPending(c *conn) (oldest *conn) {
 func (t *Transport) removePending(c *conn) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	at := slices.Index(t.mu.greeting, c)
+	at := slices.Index(t.mu.pending, c)
 	if at < 0 {
 		return false
 	}
-	t.mu.greeting = slices.Delete(t.mu.greeting, at, at+1)
+	t.mu.pending = slices.Delete(t.mu.pending, at, at+1)
 	return true
 }
 

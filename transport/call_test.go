@@ -13,7 +13,7 @@ import (
 )
 
 func TestCallReturnsTheResponseOfTheHandler(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a, b := w.open("a"), w.open("b")
 		b.Handle(7, func(_ context.Context, from string, body []byte) ([]byte, error) {
 			return fmt.Appendf(nil, "%s says %s", from, body), nil
@@ -26,7 +26,7 @@ func TestCallReturnsTheResponseOfTheHandler(t *testing.T) {
 }
 
 func TestCallCarriesBodiesOfEverySize(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a := w.open("a")
 		w.open("b")
 		for _, size := range []int{0, 1, writeBufferBytes - frameHeaderBytes, readChunkBytes, readChunkBytes + 1,
@@ -59,7 +59,7 @@ func TestCallErrors(t *testing.T) {
 	for _, to := range []string{"a", "b"} {
 		for _, test := range tests {
 			t.Run(test.name+" at node "+to, func(t *testing.T) {
-				inWorld(t, func(w *world) {
+				inTestNetwork(t, func(w *testNetwork) {
 					small := func(cfg *Config) { cfg.MaxBodyBytes = 10 }
 					a := w.open("a", small)
 					w.open("b", small)
@@ -79,10 +79,10 @@ func TestCallErrors(t *testing.T) {
 	}
 }
 
-func TestCallReturnsTheTextOfTheHandlersError(t *testing.T) {
+func TestCallReturnsTheHandlerErrorText(t *testing.T) {
 	for _, to := range []string{"a", "b"} {
 		t.Run("at node "+to, func(t *testing.T) {
-			inWorld(t, func(w *world) {
+			inTestNetwork(t, func(w *testNetwork) {
 				a := w.open("a")
 				w.open("b")
 				for _, length := range []int{0, 10, MaxErrorBytes, MaxErrorBytes + 1} {
@@ -104,26 +104,26 @@ func TestCallReturnsTheTextOfTheHandlersError(t *testing.T) {
 func TestCallThatCannotReachTheNodeWasNotSent(t *testing.T) {
 	tests := []struct {
 		name    string
-		prepare func(w *world, ctx context.Context) context.Context
+		prepare func(w *testNetwork, ctx context.Context) context.Context
 		want    error
 	}{
-		{"no address", func(w *world, ctx context.Context) context.Context {
+		{"no address", func(w *testNetwork, ctx context.Context) context.Context {
 			w.place("b", "")
 			return ctx
 		}, ErrNoAddress},
-		{"nobody listens", func(w *world, ctx context.Context) context.Context {
+		{"nobody listens", func(w *testNetwork, ctx context.Context) context.Context {
 			w.place("b", "b:2")
 			return ctx
 		}, syscall.ECONNREFUSED},
-		{"the network drops everything", func(w *world, ctx context.Context) context.Context {
+		{"the network drops everything", func(w *testNetwork, ctx context.Context) context.Context {
 			w.net.Cut("a", "b")
 			return ctx
 		}, context.DeadlineExceeded},
-		{"the answer to the preface does not come", func(w *world, ctx context.Context) context.Context {
+		{"the answer to the preface does not come", func(w *testNetwork, ctx context.Context) context.Context {
 			w.net.Delay("b", "a", DefaultHandshakeTimeout)
 			return ctx
 		}, context.DeadlineExceeded},
-		{"the context has ended", func(w *world, ctx context.Context) context.Context {
+		{"the context has ended", func(w *testNetwork, ctx context.Context) context.Context {
 			ended, cancel := context.WithCancel(ctx)
 			cancel()
 			return ended
@@ -131,7 +131,7 @@ func TestCallThatCannotReachTheNodeWasNotSent(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			inWorld(t, func(w *world) {
+			inTestNetwork(t, func(w *testNetwork) {
 				a := w.open("a")
 				w.open("b")
 				ctx := test.prepare(w, w.Context())
@@ -146,8 +146,8 @@ func TestCallThatCannotReachTheNodeWasNotSent(t *testing.T) {
 	}
 }
 
-func TestResponsesComeInTheOrderInWhichHandlersReturn(t *testing.T) {
-	inWorld(t, func(w *world) {
+func TestResponsesArriveInCompletionOrder(t *testing.T) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a, b := w.open("a"), w.open("b")
 		const calls = 50
 		b.Handle(7, func(_ context.Context, _ string, body []byte) ([]byte, error) {
@@ -178,7 +178,7 @@ func TestResponsesComeInTheOrderInWhichHandlersReturn(t *testing.T) {
 func TestCancellationReachesTheHandler(t *testing.T) {
 	for _, to := range []string{"a", "b"} {
 		t.Run("at node "+to, func(t *testing.T) {
-			inWorld(t, func(w *world) {
+			inTestNetwork(t, func(w *testNetwork) {
 				a, b := w.open("a"), w.open("b")
 				ended := make(chan error, 1)
 				handler := func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
@@ -204,7 +204,7 @@ func TestCancellationReachesTheHandler(t *testing.T) {
 }
 
 func TestLateResponseIsDropped(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a := w.open("a")
 		w.open("b")
 		w.mustCall(a, "b")
@@ -221,7 +221,7 @@ func TestLateResponseIsDropped(t *testing.T) {
 	})
 }
 
-func TestRequestsAreBoundedOnTheCallingSide(t *testing.T) {
+func TestClientBoundsRequestsInFlight(t *testing.T) {
 	tests := []struct {
 		name  string
 		to    string
@@ -234,7 +234,7 @@ func TestRequestsAreBoundedOnTheCallingSide(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			inWorld(t, func(w *world) {
+			inTestNetwork(t, func(w *testNetwork) {
 				a, b := w.open("a", test.limit), w.open("b", test.limit)
 				var running, most atomic.Int32
 				handler := func(ctx context.Context, from string, body []byte) ([]byte, error) {
@@ -266,7 +266,7 @@ func TestRequestsAreBoundedOnTheCallingSide(t *testing.T) {
 func TestCallCancelledWhileWaitingForTheWindowIsNotSent(t *testing.T) {
 	for _, to := range []string{"a", "b"} {
 		t.Run("at node "+to, func(t *testing.T) {
-			inWorld(t, func(w *world) {
+			inTestNetwork(t, func(w *testNetwork) {
 				one := func(cfg *Config) { cfg.MaxRequests = 1 }
 				a := w.open("a", one)
 				w.open("b", one)
@@ -286,7 +286,7 @@ func TestCallCancelledWhileWaitingForTheWindowIsNotSent(t *testing.T) {
 }
 
 // blockWriter blocks the writer of the connection from a to b in the middle of a large request.
-func blockWriter(w *world, a *Transport) (large <-chan error) {
+func blockWriter(w *testNetwork, a *Transport) (large <-chan error) {
 	w.mustCall(a, "b")
 	w.net.Cut("a", "b")
 	large = w.background(w.Context(), a, "b", kindEcho, make([]byte, 1<<20))
@@ -295,7 +295,7 @@ func blockWriter(w *world, a *Transport) (large <-chan error) {
 }
 
 func TestCallCancelledInTheQueueIsNotSent(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a := w.open("a")
 		w.open("b")
 		large := blockWriter(w, a)
@@ -311,7 +311,7 @@ func TestCallCancelledInTheQueueIsNotSent(t *testing.T) {
 }
 
 func TestConnectionLossReportsWhatWasSent(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a := w.open("a")
 		w.open("b")
 		large := blockWriter(w, a)
@@ -328,7 +328,7 @@ func TestConnectionLossReportsWhatWasSent(t *testing.T) {
 }
 
 func TestConnectionLossUnblocksWindowWaiters(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a := w.open("a")
 		w.open("b", func(cfg *Config) { cfg.MaxRequests = 1 })
 		running := w.background(w.Context(), a, "b", kindWait, nil)
@@ -344,7 +344,7 @@ func TestConnectionLossUnblocksWindowWaiters(t *testing.T) {
 func TestCallWithACancelledContextIsNotSent(t *testing.T) {
 	for _, to := range []string{"a", "b"} {
 		t.Run("to node "+to, func(t *testing.T) {
-			inWorld(t, func(w *world) {
+			inTestNetwork(t, func(w *testNetwork) {
 				a := w.open("a")
 				w.open("b")
 				w.mustCall(a, to)
@@ -360,7 +360,7 @@ func TestCallWithACancelledContextIsNotSent(t *testing.T) {
 }
 
 func TestConcurrentCallsShareOneDial(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		counted := &countingNetwork{Network: w.net.Host("a")}
 		a := w.open("a", func(cfg *Config) { cfg.Network = counted })
 		w.net.Delay("a", "b", time.Second)
@@ -380,7 +380,7 @@ func TestConcurrentCallsShareOneDial(t *testing.T) {
 }
 
 func TestEveryDialResolvesTheAddress(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a := w.open("a")
 		w.open("b").Close()
 		w.place("b", "b:1")
@@ -392,8 +392,8 @@ func TestEveryDialResolvesTheAddress(t *testing.T) {
 	})
 }
 
-func TestNodeThatMovedSilentlyIsFoundAgain(t *testing.T) {
-	inWorld(t, func(w *world) {
+func TestNodeThatMovedWithoutClosingIsRedialed(t *testing.T) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a := w.open("a")
 		old := w.open("b")
 		w.mustCall(a, "b")
@@ -414,7 +414,7 @@ func TestNodeThatMovedSilentlyIsFoundAgain(t *testing.T) {
 }
 
 func TestIdleConnectionStaysOpen(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		counted := &countingNetwork{Network: w.net.Host("a")}
 		a := w.open("a", func(cfg *Config) { cfg.Network = counted })
 		w.open("b")
@@ -428,7 +428,7 @@ func TestIdleConnectionStaysOpen(t *testing.T) {
 }
 
 func TestIdleTimeoutCancelsHandlers(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a, b := w.open("a"), w.open("b")
 		ended := make(chan time.Time, 1)
 		b.Handle(7, func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
@@ -448,7 +448,7 @@ func TestIdleTimeoutCancelsHandlers(t *testing.T) {
 }
 
 func TestDisconnectClosesBothDirections(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a, b, c := w.open("a"), w.open("b"), w.open("c")
 		w.mustCall(a, "b")
 		w.mustCall(b, "a")
@@ -467,7 +467,7 @@ func TestDisconnectClosesBothDirections(t *testing.T) {
 }
 
 func TestHandlersCanBeReplacedAndRemoved(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a, b := w.open("a"), w.open("b")
 		for _, text := range []string{"first", "second"} {
 			b.Handle(7, func(context.Context, string, []byte) ([]byte, error) { return []byte(text), nil })

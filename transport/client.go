@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// client is the client side of an RPC connection. A call acquires window capacity, gets an ID, and
+// client is the calling side of an RPC connection. A call acquires window capacity, gets an ID, and
 // then queues its request frame. It completes when the reply arrives, its context is done or the
 // connection fails.
 type client struct {

@@ -27,7 +27,7 @@ func TestWithdrawnRequestReleasesItsWindowCapacity(t *testing.T) {
 
 // An immediate retry must not reuse the connection that has just failed.
 func TestCallAfterALostConnectionRedials(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a := w.open("a")
 		w.open("b")
 		for range 200 {

@@ -11,7 +11,7 @@ import (
 func TestCloseFailsCallsAndWaitsForHandlers(t *testing.T) {
 	for _, to := range []string{"a", "b"} {
 		t.Run("with calls to node "+to, func(t *testing.T) {
-			inWorld(t, func(w *world) {
+			inTestNetwork(t, func(w *testNetwork) {
 				a := w.open("a")
 				w.open("b")
 				returned := make(chan time.Time, 1)
@@ -41,7 +41,7 @@ func TestCloseFailsCallsAndWaitsForHandlers(t *testing.T) {
 }
 
 func TestCloseUnblocksWindowWaiters(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a := w.open("a", func(cfg *Config) { cfg.MaxRequests = 1 })
 		a.Handle(7, func(context.Context, string, []byte) ([]byte, error) {
 			time.Sleep(time.Second)
@@ -63,7 +63,7 @@ func TestCloseUnblocksWindowWaiters(t *testing.T) {
 }
 
 func TestCloseIsIdempotent(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a := w.open("a")
 		w.open("b")
 		w.mustCall(a, "b")
@@ -90,7 +90,7 @@ func TestCloseIsIdempotent(t *testing.T) {
 }
 
 func TestCloseInterruptsADial(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a := w.open("a")
 		w.open("b")
 		for _, fault := range []func(){
@@ -114,7 +114,7 @@ func TestCloseInterruptsADial(t *testing.T) {
 }
 
 func TestCloseLogsNothing(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a := w.open("a")
 		b := w.open("b")
 		w.mustCall(a, "b")
@@ -132,7 +132,7 @@ func TestCloseLogsNothing(t *testing.T) {
 
 func TestCloseUnderLoad(t *testing.T) {
 	for round := range 20 {
-		inWorld(t, func(w *world) {
+		inTestNetwork(t, func(w *testNetwork) {
 			a, b := w.open("a"), w.open("b")
 			w.net.Delay("a", "b", 3*time.Millisecond)
 			var callers sync.WaitGroup
@@ -148,7 +148,7 @@ func TestCloseUnderLoad(t *testing.T) {
 	}
 }
 
-func callUntilError(w *world, caller *Transport, to string) {
+func callUntilError(w *testNetwork, caller *Transport, to string) {
 	for {
 		if _, err := caller.Call(w.Context(), to, kindEcho, nil); err != nil {
 			return

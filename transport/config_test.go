@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestOpenNamesEveryWrongField(t *testing.T) {
+func TestOpenReportsEveryInvalidField(t *testing.T) {
 	resolve := func(string) (string, bool) { return "", false }
 	tests := []struct {
 		name  string
@@ -52,7 +52,7 @@ func TestOpenNamesEveryWrongField(t *testing.T) {
 }
 
 func TestOpenWithAddressInUse(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		w.open("a")
 		_, err := Open(w.Context(), Config{
 			Network: w.net.Host("a"), Listen: "a:1", Cluster: "c", ID: "b", Resolve: w.resolve,

@@ -111,7 +111,7 @@ func (e *CallError) Unwrap() error { return e.Err }
 // It is false if the request was not sent, the node has no handler for it, or the
 // handler returned an error.
 func (e *CallError) OutcomeUnknown() bool {
-	if _, answered := errors.AsType[*RemoteError](e.Err); answered {
+	if _, responded := errors.AsType[*RemoteError](e.Err); responded {
 		return false
 	}
 	return e.Sent && !errors.Is(e.Err, ErrNoHandler)
@@ -121,8 +121,8 @@ func (e *CallError) OutcomeUnknown() bool {
 // is the case for a [*RemoteError], [ErrNoHandler], [ErrUnknownPeer], [ErrVersion]
 // and [ErrBusy], and when either node rejected the other's certificate.
 func (e *CallError) Reached() bool {
-	_, answered := errors.AsType[*RemoteError](e.Err)
-	return answered || certificateRejected(e.To, e.Err) || errors.Is(e.Err, ErrNoHandler) ||
+	_, responded := errors.AsType[*RemoteError](e.Err)
+	return responded || certificateRejected(e.To, e.Err) || errors.Is(e.Err, ErrNoHandler) ||
 		errors.Is(e.Err, ErrUnknownPeer) || errors.Is(e.Err, ErrVersion) || errors.Is(e.Err, ErrBusy)
 }
 

@@ -107,7 +107,7 @@ func TestFailureRoundTrip(t *testing.T) {
 }
 
 // Wire constants must not change, because a cluster mixes releases during an upgrade.
-func TestNumbersOnTheWire(t *testing.T) {
+func TestWireConstantsAreStable(t *testing.T) {
 	for name, test := range map[string]struct{ got, want []byte }{
 		"frames":   {[]byte{byte(frameRequest), byte(frameResponse), byte(frameFailure), byte(frameCancel), byte(framePing), byte(framePong)}, []byte{1, 2, 3, 4, 5, 6}},
 		"failures": {[]byte{byte(failedHandler), byte(failedKind), byte(failedTooLarge)}, []byte{1, 2, 3}},

@@ -48,8 +48,8 @@ func Ask(ctx context.Context, network Network, from, address string, kind Kind, 
 		return nil, fmt.Errorf("handshake at %s: %w", address, err)
 	}
 	defer context.AfterFunc(ctx, func() { c.SetDeadline(longAgo) })()
-	answer, err := exchange(c, frame{typ: frameRequest, kind: kind, id: 1, body: body})
-	return answer, causeOr(ctx, err)
+	response, err := exchange(c, frame{typ: frameRequest, kind: kind, id: 1, body: body})
+	return response, causeOr(ctx, err)
 }
 
 // exchange sends one request on c and reads the response.

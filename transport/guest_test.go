@@ -10,19 +10,19 @@ import (
 )
 
 func TestGuestsReachOnlyGuestHandlers(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a := w.open("a")
 		a.HandleGuests(kindEcho, func(_ context.Context, from string, body []byte) ([]byte, error) {
 			return append([]byte(from+": "), body...), nil
 		})
 		a.HandleGuests(kindError, func(context.Context, string, []byte) ([]byte, error) { return nil, errors.New("not you") })
-		stranger := w.net.Host("stranger")
+		nonMember := w.net.Host("stranger")
 		ask := func(kind Kind) (string, error) {
-			answer, err := Ask(w.Context(), stranger, "s", "a:1", kind, []byte("hello"))
-			return string(answer), err
+			response, err := Ask(w.Context(), nonMember, "s", "a:1", kind, []byte("hello"))
+			return string(response), err
 		}
-		if answer, err := ask(kindEcho); err != nil || answer != "s: hello" {
-			t.Errorf("answer %q, %v", answer, err)
+		if response, err := ask(kindEcho); err != nil || response != "s: hello" {
+			t.Errorf("answer %q, %v", response, err)
 		}
 		if _, err := ask(kindError); err == nil || err.Error() != "not you" {
 			t.Errorf("a refusal is told as %v", err)
@@ -35,7 +35,7 @@ func TestGuestsReachOnlyGuestHandlers(t *testing.T) {
 
 // The test opens more than maxPendingHandshakes guest connections and sends no request on any of them.
 func TestIdleGuestsBlockNobody(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a := w.open("a")
 		w.open("b")
 		a.HandleGuests(kindEcho, echo)
@@ -71,7 +71,7 @@ func TestNodeIsFoundAtEitherAddressWhileItMoves(t *testing.T) {
 	for name, other := range map[string]string{"nobody": "b:9", "another node": "c:1", "silence": "d:1"} {
 		for _, first := range []bool{true, false} {
 			t.Run(name, func(t *testing.T) {
-				inWorld(t, func(w *world) {
+				inTestNetwork(t, func(w *testNetwork) {
 					resolved, alternative := "b:1", other
 					if first {
 						resolved, alternative = other, "b:1"

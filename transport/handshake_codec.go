@@ -44,7 +44,7 @@ func (s streamType) String() string {
 	return "requests"
 }
 
-// handshakeRequest is the handshake request, sent by the dialing node.
+// handshakeRequest is the first message on a connection, sent by the dialing node.
 type handshakeRequest struct {
 	stream streamType
 
@@ -89,7 +89,7 @@ type serverLimits struct {
 	maxBody, maxRequests, maxRequestBytes int
 }
 
-// handshakeResponse is the handshake response, sent by the accepting node.
+// handshakeResponse is the accepting node's reply to a handshakeRequest.
 type handshakeResponse struct {
 	// code reports success or the reason for the rejection.
 	code rejectionCode

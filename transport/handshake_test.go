@@ -32,7 +32,7 @@ func TestMismatchedPeersAreRejected(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			inWorld(t, func(w *world) {
+			inTestNetwork(t, func(w *testNetwork) {
 				a, _ := w.open("a", optional(test.dialer)), w.open("b", optional(test.server))
 				for range 10 {
 					_, err := a.Call(w.Context(), "b", kindEcho, nil)
@@ -65,11 +65,11 @@ func optional(edit func(*Config)) func(*Config) {
 }
 
 func TestDuplicateNodeIDIsRejected(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		w.open("a")
-		stranger := w.connect("a")
-		stranger.Write(handshakeRequest{stream: streamRequests, maxBody: 1, cluster: "test", from: "a", to: "a"}.encode())
-		got, err := readHandshakeResponse(stranger)
+		nonMember := w.connect("a")
+		nonMember.Write(handshakeRequest{stream: streamRequests, maxBody: 1, cluster: "test", from: "a", to: "a"}.encode())
+		got, err := readHandshakeResponse(nonMember)
 		if err != nil || got.code != rejectedPeer || !strings.Contains(got.detail, "two nodes") {
 			w.Errorf("answer %+v, %v", got, err)
 		}
@@ -77,7 +77,7 @@ func TestDuplicateNodeIDIsRejected(t *testing.T) {
 }
 
 func TestRejectionsAreLoggedAgainAfterAChange(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		var known atomic.Bool
 		a := w.open("a")
 		b := w.open("b", func(cfg *Config) { cfg.Known = func(string) bool { return known.Load() } })
@@ -91,32 +91,32 @@ func TestRejectionsAreLoggedAgainAfterAChange(t *testing.T) {
 			w.mustCall(a, "b")
 			b.Disconnect("a")
 			synctest.Wait()
-			refused := w.log.count("WARN", "event=accept", "peer=a")
+			rejected := w.log.count("WARN", "event=accept", "peer=a")
 			accepted := w.log.count("DEBUG", "event=accept", "peer=a")
-			if refused != round || accepted != round {
-				w.Fatalf("round %d: %d lines of refusal, %d of acceptance", round, refused, accepted)
+			if rejected != round || accepted != round {
+				w.Fatalf("round %d: %d lines of refusal, %d of acceptance", round, rejected, accepted)
 			}
 		}
 	})
 }
 
 func TestVersionMismatchIsReportedToThePeer(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		w.open("a")
-		stranger := w.connect("a")
+		nonMember := w.connect("a")
 		later := encodeHandshake(byte(streamRequests), make([]byte, 2000))
 		later[4] = protocolVersion + 1
-		stranger.Write(later)
-		got, err := readHandshakeResponse(stranger)
+		nonMember.Write(later)
+		got, err := readHandshakeResponse(nonMember)
 		if err != nil || !errors.Is(&rejection{code: got.code}, ErrVersion) {
 			w.Errorf("answer %+v, %v", got, err)
 		}
-		expectClose(w, stranger)
+		expectClose(w, nonMember)
 	})
 }
 
 func TestConnectionsBeyondTheLimitAreRejected(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		w.open("hub", func(cfg *Config) { cfg.MaxConns = 2 })
 		a, b, c := w.open("a"), w.open("b"), w.open("c")
 		w.mustCall(a, "hub")
@@ -133,20 +133,20 @@ func TestConnectionsBeyondTheLimitAreRejected(t *testing.T) {
 func pendingHandshakes(t *Transport) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return len(t.mu.greeting)
+	return len(t.mu.pending)
 }
 
 func TestIdleHandshakesDoNotLockOutMembers(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a := w.open("a")
 		b := w.open("b")
-		var strangers []net.Conn
+		var nonMembers []net.Conn
 		for range 3 * maxPendingHandshakes {
-			strangers = append(strangers, w.connect("b"))
+			nonMembers = append(nonMembers, w.connect("b"))
 			synctest.Wait()
 		}
 		w.mustCall(a, "b") // without waiting for a timeout
-		expectClose(w, strangers[0])
+		expectClose(w, nonMembers[0])
 		if n := pendingHandshakes(b); n >= maxPendingHandshakes {
 			w.Errorf("%d strangers are waited for", n)
 		}
@@ -180,12 +180,12 @@ func TestInvalidHandshakesGetNoResponse(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			inWorld(t, func(w *world) {
+			inTestNetwork(t, func(w *testNetwork) {
 				w.open("a")
-				stranger := w.connect("a")
+				nonMember := w.connect("a")
 				start := time.Now()
-				stranger.Write(test.says)
-				expectClose(w, stranger)
+				nonMember.Write(test.says)
+				expectClose(w, nonMember)
 				if waited := time.Since(start) == DefaultHandshakeTimeout; waited != test.waits {
 					w.Errorf("dropped after %v", time.Since(start))
 				}
@@ -195,7 +195,7 @@ func TestInvalidHandshakesGetNoResponse(t *testing.T) {
 }
 
 // expectClose checks that the peer closes the connection without sending more data.
-func expectClose(w *world, r io.Reader) {
+func expectClose(w *testNetwork, r io.Reader) {
 	w.Helper()
 	got, err := io.ReadAll(r)
 	if err != nil || len(got) > 0 {
@@ -216,7 +216,7 @@ func TestDialRejectsAnInvalidHandshakeResponse(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			inWorld(t, func(w *world) {
+			inTestNetwork(t, func(w *testNetwork) {
 				a := w.open("a")
 				l, err := w.net.Host("b").Listen(w.Context(), "b:1")
 				if err != nil {
@@ -240,7 +240,7 @@ func TestDialRejectsAnInvalidHandshakeResponse(t *testing.T) {
 }
 
 func TestAcceptSurvivesErrorsOfTheListener(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a := w.open("a")
 		w.open("b", func(cfg *Config) { cfg.Network = flakyNetwork{cfg.Network, 5} })
 		time.Sleep(waitTime)
@@ -250,7 +250,7 @@ func TestAcceptSurvivesErrorsOfTheListener(t *testing.T) {
 }
 
 func TestCloseDuringAcceptBackoff(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		b := w.open("b", func(cfg *Config) { cfg.Network = flakyNetwork{cfg.Network, 1 << 20} })
 		time.Sleep(waitTime)
 		start := time.Now()
@@ -262,7 +262,7 @@ func TestCloseDuringAcceptBackoff(t *testing.T) {
 }
 
 func TestDialIsNotHeldUpByItsCallers(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a := w.open("a")
 		w.open("b")
 		w.net.Delay("a", "b", time.Second)

@@ -11,7 +11,7 @@ import (
 )
 
 // member connects to node "a" and completes a valid handshake.
-func member(w *world) net.Conn {
+func member(w *testNetwork) net.Conn {
 	w.Helper()
 	c := w.connect("a")
 	c.Write(handshakeRequest{stream: streamRequests, maxBody: 1 << 20, cluster: "test", from: "b", to: "a"}.encode())
@@ -61,7 +61,7 @@ func TestServerClosesOnProtocolViolation(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			inWorld(t, func(w *world) {
+			inTestNetwork(t, func(w *testNetwork) {
 				w.open("a")
 				c := member(w)
 				start := time.Now()
@@ -76,7 +76,7 @@ func TestServerClosesOnProtocolViolation(t *testing.T) {
 }
 
 func TestServerDropsAPeerThatPingsWithoutReading(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		w.open("a", func(cfg *Config) { cfg.MaxRequests = 4 })
 		c := member(w)
 		ping := encodeFrame(frame{typ: framePing})
@@ -90,7 +90,7 @@ func TestServerDropsAPeerThatPingsWithoutReading(t *testing.T) {
 }
 
 func TestServerStopsReadingWhenTheWindowIsExceeded(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a := w.open("a", func(cfg *Config) { cfg.MaxRequests = 3 })
 		started := make(chan struct{}, 100)
 		a.Handle(7, func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
@@ -110,7 +110,7 @@ func TestServerStopsReadingWhenTheWindowIsExceeded(t *testing.T) {
 }
 
 func TestUnreadResponsesBlockFurtherRequests(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a := w.open("a", func(cfg *Config) { cfg.MaxRequests = 3 })
 		started := make(chan struct{}, 100)
 		a.Handle(7, func(context.Context, string, []byte) ([]byte, error) {
@@ -130,7 +130,7 @@ func TestUnreadResponsesBlockFurtherRequests(t *testing.T) {
 
 // impostor accepts one connection at "b:1", completes the handshake as node b, and passes the
 // connection to serve.
-func impostor(w *world, serve func(c net.Conn)) {
+func impostor(w *testNetwork, serve func(c net.Conn)) {
 	w.Helper()
 	l, err := w.net.Host("b").Listen(w.Context(), "b:1")
 	if err != nil {
@@ -162,7 +162,7 @@ func TestClientClosesOnProtocolViolation(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			inWorld(t, func(w *world) {
+			inTestNetwork(t, func(w *testNetwork) {
 				a := w.open("a")
 				impostor(w, func(c net.Conn) {
 					readFrame(bufio.NewReader(c), 100)
@@ -178,7 +178,7 @@ func TestClientClosesOnProtocolViolation(t *testing.T) {
 }
 
 func TestMalformedResponseClosesAConnectionWithABlockedWriter(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a := w.open("a")
 		end := make(chan struct{})
 		impostor(w, func(c net.Conn) {
@@ -198,7 +198,7 @@ func TestMalformedResponseClosesAConnectionWithABlockedWriter(t *testing.T) {
 }
 
 func TestPeerThatDoesNotReadIsDropped(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a := w.open("a")
 		done := make(chan struct{})
 		impostor(w, func(c net.Conn) {

@@ -15,7 +15,7 @@ import (
 )
 
 func TestStreamLayerCarriesBytesBothWays(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a, b := w.open("a").StreamLayer(), w.open("b").StreamLayer()
 		if a.Addr().String() != "a" || a.Addr().Network() != "gstate" {
 			w.Errorf("address is %v of %v", a.Addr(), a.Addr().Network())
@@ -42,24 +42,24 @@ func TestStreamLayerCarriesBytesBothWays(t *testing.T) {
 func TestStreamLayerDialErrors(t *testing.T) {
 	tests := []struct {
 		name    string
-		prepare func(w *world, a, b *Transport)
+		prepare func(w *testNetwork, a, b *Transport)
 		want    error
 		after   time.Duration
 	}{
-		{name: "raft has not started there", prepare: func(w *world, a, b *Transport) {}, want: ErrBusy},
-		{name: "raft was closed there", prepare: func(w *world, a, b *Transport) { b.StreamLayer().Close() }, want: ErrBusy},
-		{name: "the node is not there", prepare: func(w *world, a, b *Transport) { w.place("b", "") }, want: ErrNoAddress},
-		{name: "this transport was closed", prepare: func(w *world, a, b *Transport) { a.Close() }, want: ErrClosed},
-		{name: "the network drops everything", prepare: func(w *world, a, b *Transport) { w.net.Isolate("b") },
+		{name: "raft has not started there", prepare: func(w *testNetwork, a, b *Transport) {}, want: ErrBusy},
+		{name: "raft was closed there", prepare: func(w *testNetwork, a, b *Transport) { b.StreamLayer().Close() }, want: ErrBusy},
+		{name: "the node is not there", prepare: func(w *testNetwork, a, b *Transport) { w.place("b", "") }, want: ErrNoAddress},
+		{name: "this transport was closed", prepare: func(w *testNetwork, a, b *Transport) { a.Close() }, want: ErrClosed},
+		{name: "the network drops everything", prepare: func(w *testNetwork, a, b *Transport) { w.net.Isolate("b") },
 			want: context.DeadlineExceeded, after: time.Second},
-		{name: "the answer does not come", prepare: func(w *world, a, b *Transport) {
+		{name: "the answer does not come", prepare: func(w *testNetwork, a, b *Transport) {
 			b.StreamLayer()
 			w.net.Delay("b", "a", time.Hour)
 		}, want: context.DeadlineExceeded, after: time.Second},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			inWorld(t, func(w *world) {
+			inTestNetwork(t, func(w *testNetwork) {
 				a, b := w.open("a"), w.open("b")
 				layer := a.StreamLayer()
 				test.prepare(w, a, b)
@@ -75,7 +75,7 @@ func TestStreamLayerDialErrors(t *testing.T) {
 }
 
 func TestClosedStreamLayerLeavesNoConnection(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a, b := w.open("a"), w.open("b")
 		first, second := a.StreamLayer(), b.StreamLayer()
 		for range 5 {
@@ -103,7 +103,7 @@ func TestClosedStreamLayerLeavesNoConnection(t *testing.T) {
 }
 
 func TestNewStreamLayerReplacesThePreviousOne(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a, b := w.open("a"), w.open("b")
 		previous := b.StreamLayer()
 		latter := b.StreamLayer()
@@ -121,7 +121,7 @@ func TestNewStreamLayerReplacesThePreviousOne(t *testing.T) {
 }
 
 func TestConnectionThatRaftDoesNotAcceptIsClosed(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a, b := w.open("a"), w.open("b")
 		layer := a.StreamLayer()
 		b.StreamLayer()
@@ -148,7 +148,7 @@ type raftNode struct {
 	fsm       *raft.MockFSM
 }
 
-func startRaft(w *world, id string, members []string) *raftNode {
+func startRaft(w *testNetwork, id string, members []string) *raftNode {
 	w.Helper()
 	n := &raftNode{transport: w.open(id), fsm: &raft.MockFSM{}}
 	quiet := hclog.NewNullLogger()
@@ -171,7 +171,7 @@ func startRaft(w *world, id string, members []string) *raftNode {
 	return n
 }
 
-func (n *raftNode) stop(w *world) {
+func (n *raftNode) stop(w *testNetwork) {
 	w.Helper()
 	if err := n.Shutdown().Error(); err != nil {
 		w.Error(err)
@@ -181,7 +181,7 @@ func (n *raftNode) stop(w *world) {
 }
 
 // leaderAmong waits until one of the nodes is the leader, and returns its ID.
-func leaderAmong(w *world, nodes map[string]*raftNode) string {
+func leaderAmong(w *testNetwork, nodes map[string]*raftNode) string {
 	w.Helper()
 	for range 60 {
 		time.Sleep(time.Second)
@@ -196,7 +196,7 @@ func leaderAmong(w *world, nodes map[string]*raftNode) string {
 }
 
 func TestRaftClusterElectsAppliesAndSurvivesAPartition(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		members := []string{"a", "b", "c"}
 		nodes := make(map[string]*raftNode)
 		for _, id := range members {
@@ -236,7 +236,7 @@ func TestRaftClusterElectsAppliesAndSurvivesAPartition(t *testing.T) {
 	})
 }
 
-func applyMany(w *world, n *raftNode, entries int) {
+func applyMany(w *testNetwork, n *raftNode, entries int) {
 	w.Helper()
 	for i := range entries {
 		if err := n.Apply(fmt.Append(nil, i), time.Second).Error(); err != nil {
@@ -246,7 +246,7 @@ func applyMany(w *world, n *raftNode, entries int) {
 }
 
 func TestRaftThatShutDownLeavesNoConnection(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		members := []string{"a", "b"}
 		a, b := startRaft(w, "a", members), startRaft(w, "b", members)
 		leaderAmong(w, map[string]*raftNode{"a": a, "b": b})

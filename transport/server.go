@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// server is the server side of an RPC connection.
+// server is the side of an RPC connection that runs the handlers.
 type server struct {
 	*stream
 	t *Transport

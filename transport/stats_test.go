@@ -6,7 +6,7 @@ import (
 )
 
 func TestStatsCountBytesOnBothEnds(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		a, b := w.open("a"), w.open("b")
 		w.mustCall(a, "b")
 		synctest.Wait()

@@ -29,7 +29,7 @@ type stream struct {
 	// out holds the frames that the writer has yet to send.
 	out *sendQueue
 
-	// idleTimeout is the idle timeout of each read and write.
+	// idleTimeout is how long a read or write may make no progress.
 	idleTimeout time.Duration
 
 	// maxBody is the largest frame body that this end accepts, in bytes. It is at least

@@ -61,7 +61,7 @@ func TestCallsOverTCP(t *testing.T) {
 	calls.Wait()
 }
 
-func TestCloseOverTCPLeavesNothing(t *testing.T) {
+func TestCloseOverTCPLeaksNothing(t *testing.T) {
 	var book addressBook
 	a, b := openTCP(t, &book, "a", nil), openTCP(t, &book, "b", nil)
 	waiting := make(chan error)
@@ -72,11 +72,11 @@ func TestCloseOverTCPLeavesNothing(t *testing.T) {
 	if _, err := b.Call(t.Context(), "a", kindEcho, nil); err != nil {
 		t.Fatal(err)
 	}
-	stranger, err := net.Dial("tcp", b.Addr().String())
+	nonMember, err := net.Dial("tcp", b.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer stranger.Close()
+	defer nonMember.Close()
 	layer := a.StreamLayer()
 	b.StreamLayer()
 	raftStream, err := layer.Dial("b", time.Minute)
@@ -87,7 +87,7 @@ func TestCloseOverTCPLeavesNothing(t *testing.T) {
 		t.Error("the calls of an open transport are not among the goroutines that the test looks at")
 	}
 	b.Close()
-	for _, c := range []net.Conn{stranger, raftStream} {
+	for _, c := range []net.Conn{nonMember, raftStream} {
 		if _, err := io.ReadAll(c); err != nil && !errors.Is(err, syscall.ECONNRESET) {
 			t.Errorf("connection to a closed transport: %v", err)
 		}

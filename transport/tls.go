@@ -136,25 +136,25 @@ type tlsConn struct{ *tls.Conn }
 // verifyPeerID returns an error unless the peer's certificate was issued for the member with the given
 // ID. The TLS handshake must be complete. A plaintext connection always passes.
 func verifyPeerID(c net.Conn, id string) error {
-	proven, ok := c.(tlsConn)
+	authenticated, ok := c.(tlsConn)
 	if !ok {
 		return nil
 	}
-	return certs.Member(id).Confirm(proven.ConnectionState().PeerCertificates[0])
+	return certs.Member(id).Confirm(authenticated.ConnectionState().PeerCertificates[0])
 }
 
 // certificateRejected reports whether a dial failed because of the certificate of
 // the member with this ID or of this node. A certificate of some other host at that
 // address does not count.
 func certificateRejected(id string, err error) bool {
-	if foreign, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		return certs.Member(id).Confirm(foreign.Cert) == nil
+	if unknownCA, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
+		return certs.Member(id).Confirm(unknownCA.Cert) == nil
 	}
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok {
 		return invalid.Cert.IsCA || certs.Member(id).Confirm(invalid.Cert) == nil
 	}
-	_, proven := errors.AsType[authenticatedError](err)
-	return proven && !errors.Is(err, ErrWrongCluster)
+	_, authenticated := errors.AsType[authenticatedError](err)
+	return authenticated && !errors.Is(err, ErrWrongCluster)
 }
 
 // authenticatedError marks a failure that occurred after the peer authenticated as the
@@ -164,9 +164,9 @@ type authenticatedError struct{ error }
 
 func (e authenticatedError) Unwrap() error { return e.error }
 
-// markAuthenticated wraps err in a authenticatedError if c uses TLS. The peer's ID must already be verified.
+// markAuthenticated wraps err in an authenticatedError if c uses TLS. The peer's ID must already be verified.
 func markAuthenticated(c net.Conn, err error) error {
-	if _, proven := c.(tlsConn); proven {
+	if _, authenticated := c.(tlsConn); authenticated {
 		return authenticatedError{err}
 	}
 	return err

@@ -70,7 +70,7 @@ func withTLS(credentials certs.Credentials) func(*Config) {
 
 // mustReject makes a misconfigured node and a member call each other, and checks that no request is
 // delivered in either direction.
-func mustReject(w *world, cluster authority, edit func(*Config), reason string) {
+func mustReject(w *testNetwork, cluster authority, edit func(*Config), reason string) {
 	w.Helper()
 	b := w.open("b", cluster.withCertificate)
 	a := w.open("a", edit)
@@ -96,8 +96,8 @@ func mustReject(w *world, cluster authority, edit func(*Config), reason string) 
 	}
 }
 
-func TestMembersTalkOverTLS(t *testing.T) {
-	inWorld(t, func(w *world) {
+func TestCallsOverTLS(t *testing.T) {
+	inTestNetwork(t, func(w *testNetwork) {
 		cluster := newAuthority(t)
 		a, b := w.open("a", cluster.withCertificate), w.open("b", cluster.withCertificate)
 		w.mustCall(a, "b")
@@ -106,52 +106,52 @@ func TestMembersTalkOverTLS(t *testing.T) {
 }
 
 func TestPeerWithoutACertificateIsRejected(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		cluster := newAuthority(t)
-		stranger := cluster.credentials(certs.Member("a"), 0)
-		stranger.Certificate = tls.Certificate{}
-		mustReject(w, cluster, withTLS(stranger), "client didn't provide a certificate")
+		nonMember := cluster.credentials(certs.Member("a"), 0)
+		nonMember.Certificate = tls.Certificate{}
+		mustReject(w, cluster, withTLS(nonMember), "client didn't provide a certificate")
 	})
 }
 
 func TestPlaintextPeerIsRejected(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		mustReject(w, newAuthority(t), func(*Config) {}, "does not look like a TLS handshake")
 	})
 }
 
 func TestCertificateFromAnotherCAIsRejected(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		cluster := newAuthority(t)
-		stranger := newAuthority(t).credentials(certs.Member("a"), 0)
-		stranger.Authorities = cluster.credentials(certs.Member("a"), 0).Authorities
-		mustReject(w, cluster, withTLS(stranger), "signed by unknown authority")
+		nonMember := newAuthority(t).credentials(certs.Member("a"), 0)
+		nonMember.Authorities = cluster.credentials(certs.Member("a"), 0).Authorities
+		mustReject(w, cluster, withTLS(nonMember), "signed by unknown authority")
 	})
 }
 
 func TestExpiredCertificateIsRejected(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		cluster := newAuthority(t)
 		mustReject(w, cluster, withTLS(cluster.credentials(certs.Member("a"), -time.Second)), "certificate has expired")
 	})
 }
 
 func TestCertificateOfAnotherMemberIsRejected(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		cluster := newAuthority(t)
 		mustReject(w, cluster, withTLS(cluster.credentials(certs.Member("c"), 0)), `for [\"gstate://member/c\"], not for gstate://member/a`)
 	})
 }
 
 func TestClientCertificateCannotActAsAMember(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		cluster := newAuthority(t)
 		mustReject(w, cluster, withTLS(cluster.credentials(certs.Client("a"), 0)), `gstate://client/a`)
 	})
 }
 
 func TestWrongClusterIsRejectedDespiteAValidCertificate(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		cluster := newAuthority(t)
 		mustReject(w, cluster, func(cfg *Config) {
 			cluster.withCertificate(cfg)
@@ -161,7 +161,7 @@ func TestWrongClusterIsRejectedDespiteAValidCertificate(t *testing.T) {
 }
 
 func TestNewCredentialsApplyToNewConnections(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inTestNetwork(t, func(w *testNetwork) {
 		previous, later := newAuthority(t), newAuthority(t)
 		var changed atomic.Bool
 		changing := func(cfg *Config) {

@@ -68,9 +68,9 @@ type Transport struct {
 		// conns holds every open connection, incoming and outgoing.
 		conns map[*conn]struct{}
 
-		// greeting holds the incoming connections whose handshake or guest request has not been
+		// pending holds the incoming connections whose handshake or guest request has not been
 		// read yet, oldest first. It has at most maxPendingHandshakes entries.
-		greeting []*conn
+		pending []*conn
 
 		// accepted is the number of connections that count towards Config.MaxConns.
 		accepted int

@@ -96,10 +96,10 @@ func TestWindowKeepsItsLimits(t *testing.T) {
 		random := rand.New(rand.NewPCG(1, 2))
 		var requests, bytes, passed atomic.Int64
 		for range 2000 {
-			size, patience, stay := random.Int64N(maxBytes+1), random.Int64N(300), random.Int64N(30)
+			size, timeout, stay := random.Int64N(maxBytes+1), random.Int64N(300), random.Int64N(30)
 			time.Sleep(time.Duration(random.Int64N(10)) * time.Millisecond)
 			go func() {
-				ctx, cancel := context.WithTimeout(t.Context(), time.Duration(patience)*time.Millisecond)
+				ctx, cancel := context.WithTimeout(t.Context(), time.Duration(timeout)*time.Millisecond)
 				defer cancel()
 				if w.acquire(ctx, int(size)) != nil {
 					return

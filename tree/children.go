@@ -103,7 +103,7 @@ func (c *children) all() iter.Seq[*record] {
 }
 
 // newChildren builds children from a copy of records, which must be sorted and have distinct keys.
-// The argument modified is the parent's own modification revision.
+// modified is the parent's own modification revision.
 func newChildren(o *owner, records []*record, modified uint64, array bool) *children {
 	c := &children{root: newPages(o, records), length: len(records), newest: modified, array: array}
 	for _, r := range records {

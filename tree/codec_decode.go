@@ -97,7 +97,7 @@ func verify(root *record, end trailer) (*Tree, error) {
 	return t, nil
 }
 
-// record reads an item and its descendants. The argument before is the previous sibling, or nil.
+// record reads an item and its descendants. before is the previous sibling, or nil.
 // After an error, d.path is the path of the failing item.
 func (d *decoder) record(before *record) (*record, error) {
 	s, err := d.blocks.item()

@@ -44,7 +44,7 @@ func sample(t testing.TB) *Tree {
 	return e.Tree()
 }
 
-func TestEncodingReadsBack(t *testing.T) {
+func TestEncodingRoundTrip(t *testing.T) {
 	large := New().Edit()
 	for i := range 3000 {
 		must(t, large.Set(Path{"items", fmt.Sprint("k", i)}, StringValue(strings.Repeat("v", i%300))))
@@ -78,7 +78,7 @@ func TestEncodingReadsBack(t *testing.T) {
 	}
 }
 
-func TestADecodedTreeCanBeEdited(t *testing.T) {
+func TestDecodedTreeCanBeEdited(t *testing.T) {
 	decoded, err := Decode(bytes.NewReader(encode(t, sample(t))))
 	must(t, err)
 	e := decoded.Edit()
@@ -143,14 +143,14 @@ func TestDecodeOfAnotherVersion(t *testing.T) {
 // forged returns an encoding with valid checksums around arbitrary payloads and trailer.
 func forged(end trailer, payloads ...string) []byte {
 	b := binary.BigEndian.AppendUint16([]byte(codecMagic), codecVersion)
-	seal := func(length int, content []byte) {
+	appendBlock := func(length int, content []byte) {
 		block := append(binary.BigEndian.AppendUint32(nil, uint32(length)), content...)
 		b = append(b, binary.BigEndian.AppendUint32(block, crc32.Checksum(block, castagnoli))...)
 	}
 	for _, payload := range payloads {
-		seal(len(payload), []byte(payload))
+		appendBlock(len(payload), []byte(payload))
 	}
-	seal(0, end.append(nil))
+	appendBlock(0, end.append(nil))
 	return b
 }
 
@@ -222,7 +222,7 @@ func TestDecodeNamesTheItemAndTheByte(t *testing.T) {
 // errBroken simulates an I/O error.
 var errBroken = errors.New("broken")
 
-func TestErrorsOfReaderAndWriterPassThrough(t *testing.T) {
+func TestCodecReturnsIOErrors(t *testing.T) {
 	form := encode(t, sample(t))
 	for _, n := range []int{0, 5, headerBytes, 100, len(form) - 1} {
 		r := io.MultiReader(bytes.NewReader(form[:n]), iotest.ErrReader(errBroken))

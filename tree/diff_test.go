@@ -89,7 +89,7 @@ func TestDiffListsWhatChanged(t *testing.T) {
 	}
 }
 
-func TestDiffAtLooksBeneathOnePath(t *testing.T) {
+func TestDiffAtIsLimitedToASubtree(t *testing.T) {
 	old := treeOf(t, `{"a":{"b":1,"c":2},"d":3}`)
 	e := old.Edit()
 	steps(t, e, `set a.b 2`, `set d 4`, `set x.y 1`)

@@ -69,7 +69,7 @@ func TestDigestsThatMustDiffer(t *testing.T) {
 
 // Digests must not change: they are part of the encoding, and replicas of different releases
 // compare them.
-func TestDigestIsFixed(t *testing.T) {
+func TestDigestIsStable(t *testing.T) {
 	if got, want := New().Digest().String(), "d9bd47ba25e708d066c2e47b4594d554"; got != want {
 		t.Errorf("of the empty tree: %s, want %s", got, want)
 	}
@@ -125,9 +125,9 @@ func TestIncrementalDigestMatchesRecomputed(t *testing.T) {
 	}
 }
 
-// TestSumsAreCarriedThroughThreeLevels checks incremental sums while pages are split, refilled and
+// TestPartialSumsPropagateThroughThreeLevels checks incremental sums while pages are split, refilled and
 // merged.
-func TestSumsAreCarriedThroughThreeLevels(t *testing.T) {
+func TestPartialSumsPropagateThroughThreeLevels(t *testing.T) {
 	tier.Slow(t)
 	const keys, rounds = 12_000, 60
 	random := rand.New(rand.NewPCG(1, 3))

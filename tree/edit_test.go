@@ -52,35 +52,35 @@ func TestContentAfterOperations(t *testing.T) {
 		ops  []string
 		want string
 	}{
-		{"S10 set of an object at the root", []string{`set / {"a":1}`}, `{"a":1}`},
-		{"S11 set of a leaf", []string{`set a 1`}, `{"a":1}`},
-		{"S11 missing parents are created", []string{`set a.b.c 1`}, `{"a":{"b":{"c":1}}}`},
-		{"S11 a leaf where a parent is needed is replaced", []string{`set a 1`, `set a.b.c 2`}, `{"a":{"b":{"c":2}}}`},
-		{"S12 objects merge", []string{`set a {"b":1,"c":{"x":1}}`, `set a {"c":{"y":2},"d":3}`}, `{"a":{"b":1,"c":{"x":1,"y":2},"d":3}}`},
-		{"S12 an object over a leaf", []string{`set a 1`, `set a {"b":2}`}, `{"a":{"b":2}}`},
-		{"S12 a leaf over an object inside a merge", []string{`set a {"b":{"c":1}}`, `set a {"b":2}`}, `{"a":{"b":2}}`},
-		{"S13 an empty object where nothing is", []string{`set a {}`}, `{"a":{}}`},
-		{"S13 an empty object over a leaf", []string{`set a 1`, `set a {}`}, `{"a":{}}`},
-		{"S13 an empty object over an object", []string{`set a {"b":1}`, `set a {}`}, `{"a":{"b":1}}`},
-		{"S13 an empty object over an array", []string{`set a [1]`, `set a {}`}, `{"a":[1]}`},
-		{"S14 an array replaces a longer one", []string{`set a [1,2,3]`, `set a [4]`}, `{"a":[4]}`},
-		{"S14 an array replaces an object", []string{`set a {"b":1}`, `set a [1]`}, `{"a":[1]}`},
-		{"S14 an array replaces an object with index keys", []string{`set a {"0":1,"1":2}`, `set a [1,2]`}, `{"a":[1,2]}`},
-		{"S14 an array inside a merge replaces", []string{`set a {"b":[1,2],"c":1}`, `set a {"b":[3]}`}, `{"a":{"b":[3],"c":1}}`},
-		{"S14 objects inside an array do not merge", []string{`set a [{"x":1}]`, `set a [{"y":2}]`}, `{"a":[{"y":2}]}`},
-		{"S14 an empty array replaces", []string{`set a [1]`, `set a []`}, `{"a":[]}`},
-		{"S15 an object merges into an array", []string{`set a [1,2]`, `set a {"x":3}`}, `{"a":{"0":1,"1":2,"x":3}}`},
-		{"S15 an object can change an element", []string{`set a [1,2]`, `set a {"1":3}`}, `{"a":[1,3]}`},
-		{"S15 an object can append an element", []string{`set a [1,2]`, `set a {"2":3}`}, `{"a":[1,2,3]}`},
-		{"S16 a leaf over an object", []string{`set a {"b":1}`, `set a 2`}, `{"a":2}`},
-		{"S21 an array at the root merges as keys", []string{`set / {"a":1,"1":9}`, `set / ["x","y"]`}, `{"0":"x","1":"y","a":1}`},
+		{"set of an object at the root", []string{`set / {"a":1}`}, `{"a":1}`},
+		{"set of a leaf", []string{`set a 1`}, `{"a":1}`},
+		{"missing parents are created", []string{`set a.b.c 1`}, `{"a":{"b":{"c":1}}}`},
+		{"a leaf where a parent is needed is replaced", []string{`set a 1`, `set a.b.c 2`}, `{"a":{"b":{"c":2}}}`},
+		{"objects merge", []string{`set a {"b":1,"c":{"x":1}}`, `set a {"c":{"y":2},"d":3}`}, `{"a":{"b":1,"c":{"x":1,"y":2},"d":3}}`},
+		{"an object over a leaf", []string{`set a 1`, `set a {"b":2}`}, `{"a":{"b":2}}`},
+		{"a leaf over an object inside a merge", []string{`set a {"b":{"c":1}}`, `set a {"b":2}`}, `{"a":{"b":2}}`},
+		{"an empty object where nothing is", []string{`set a {}`}, `{"a":{}}`},
+		{"an empty object over a leaf", []string{`set a 1`, `set a {}`}, `{"a":{}}`},
+		{"an empty object over an object", []string{`set a {"b":1}`, `set a {}`}, `{"a":{"b":1}}`},
+		{"an empty object over an array", []string{`set a [1]`, `set a {}`}, `{"a":[1]}`},
+		{"an array replaces a longer one", []string{`set a [1,2,3]`, `set a [4]`}, `{"a":[4]}`},
+		{"an array replaces an object", []string{`set a {"b":1}`, `set a [1]`}, `{"a":[1]}`},
+		{"an array replaces an object with index keys", []string{`set a {"0":1,"1":2}`, `set a [1,2]`}, `{"a":[1,2]}`},
+		{"an array inside a merge replaces", []string{`set a {"b":[1,2],"c":1}`, `set a {"b":[3]}`}, `{"a":{"b":[3],"c":1}}`},
+		{"objects inside an array do not merge", []string{`set a [{"x":1}]`, `set a [{"y":2}]`}, `{"a":[{"y":2}]}`},
+		{"an empty array replaces", []string{`set a [1]`, `set a []`}, `{"a":[]}`},
+		{"an object merges into an array", []string{`set a [1,2]`, `set a {"x":3}`}, `{"a":{"0":1,"1":2,"x":3}}`},
+		{"an object can change an element", []string{`set a [1,2]`, `set a {"1":3}`}, `{"a":[1,3]}`},
+		{"an object can append an element", []string{`set a [1,2]`, `set a {"2":3}`}, `{"a":[1,2,3]}`},
+		{"a leaf over an object", []string{`set a {"b":1}`, `set a 2`}, `{"a":2}`},
+		{"an array at the root merges as keys", []string{`set / {"a":1,"1":9}`, `set / ["x","y"]`}, `{"0":"x","1":"y","a":1}`},
 		{"an array at the root does not make it one", []string{`set / ["x"]`}, `{"0":"x"}`},
 		{"arrays at the root merge their objects", []string{`set / [{"a":1}]`, `set / [{"b":2}]`}, `{"0":{"a":1,"b":2}}`},
-		{"S23 delete where nothing is", []string{`set a 1`, `delete b`, `delete a.b.c`, `delete x.y`}, `{"a":1}`},
-		{"S24 delete of a leaf", []string{`set a {"b":1,"c":2}`, `delete a.b`}, `{"a":{"c":2}}`},
-		{"S24 delete of an object with all beneath", []string{`set a {"b":{"c":1}}`, `delete a.b`}, `{"a":{}}`},
-		{"S26 delete of an element leaves a gap", []string{`set a [1,2,3]`, `delete a.1`}, `{"a":{"0":1,"2":3}}`},
-		{"S26 delete of the last element leaves an array", []string{`set a [1,2,3]`, `delete a.2`}, `{"a":[1,2]}`},
+		{"delete where nothing is", []string{`set a 1`, `delete b`, `delete a.b.c`, `delete x.y`}, `{"a":1}`},
+		{"delete of a leaf", []string{`set a {"b":1,"c":2}`, `delete a.b`}, `{"a":{"c":2}}`},
+		{"delete of an object with all beneath", []string{`set a {"b":{"c":1}}`, `delete a.b`}, `{"a":{}}`},
+		{"delete of an element leaves a gap", []string{`set a [1,2,3]`, `delete a.1`}, `{"a":{"0":1,"2":3}}`},
+		{"delete of the last element leaves an array", []string{`set a [1,2,3]`, `delete a.2`}, `{"a":[1,2]}`},
 		{"a gap that is filled makes an array again", []string{`set a [1,2,3]`, `delete a.1`, `set a.1 9`}, `{"a":[1,9,3]}`},
 		{"index keys alone make no array", []string{`set a.0 1`, `set a.1 2`}, `{"a":{"0":1,"1":2}}`},
 		{"replace drops what the value lacks", []string{`set a {"b":1,"c":{"d":2}}`, `replace a {"c":{"e":3}}`}, `{"a":{"c":{"e":3}}}`},
@@ -142,7 +142,7 @@ func TestContentThatDiffersOnlyInKindIsAChange(t *testing.T) {
 	}
 }
 
-func TestErrorsOfOperations(t *testing.T) {
+func TestOperationErrors(t *testing.T) {
 	deep := long(MaxDepth).String()
 	for _, test := range []struct {
 		op   string
@@ -179,7 +179,7 @@ func TestErrorsOfOperations(t *testing.T) {
 	}
 }
 
-func TestOperationsRefuseWhatNoTreeTakes(t *testing.T) {
+func TestOperationsRejectInvalidInput(t *testing.T) {
 	e := New().Edit()
 	for name, err := range map[string]error{
 		"a reserved key in the path":  e.Insert(Path{"a", "_"}, Value{}),
@@ -203,7 +203,7 @@ func TestOperationsRefuseWhatNoTreeTakes(t *testing.T) {
 	}
 }
 
-func TestTheDeepestItem(t *testing.T) {
+func TestItemAtMaxDepth(t *testing.T) {
 	e := New().Edit()
 	must(t, e.Set(long(MaxDepth), ArrayValue()))
 	must(t, e.Set(Path{"a"}, nested(MaxDepth-1)))
@@ -229,7 +229,7 @@ func factsAt(t testing.TB, tr *Tree, text string) facts {
 	return facts{i.Created(), i.Modified(), i.Version(), i.Newest()}
 }
 
-func TestMetadataFollowsTheItemItself(t *testing.T) {
+func TestMetadataIgnoresChangesToDescendants(t *testing.T) {
 	for _, test := range []struct {
 		name string
 		ops  []string
@@ -329,7 +329,7 @@ func TestRollbackRestoresExactly(t *testing.T) {
 	check(t, e.Tree())
 }
 
-func TestRollbackToThePublishedTreeGivesThatTree(t *testing.T) {
+func TestRollbackToThePublishedTreeReusesIt(t *testing.T) {
 	tr := treeOf(t, `{"a":1}`)
 	e := tr.Edit()
 	m := e.Mark()

@@ -104,25 +104,25 @@ func (x Index) bounds(where condition) (from, to int) {
 func (x Index) testBounds(t test) (from, to int) {
 	switch t.operator {
 	case "=":
-		return x.first(atLeast(t.value)), x.first(beyond(t.value))
+		return x.first(atLeast(t.value)), x.first(greaterThan(t.value))
 	case "<":
 		return x.first(ofKind(t.value)), x.first(atLeast(t.value))
 	case "<=":
-		return x.first(ofKind(t.value)), x.first(beyond(t.value))
+		return x.first(ofKind(t.value)), x.first(greaterThan(t.value))
 	case ">":
-		return x.first(beyond(t.value)), x.first(beyondKind(t.value))
+		return x.first(greaterThan(t.value)), x.first(afterKind(t.value))
 	case ">=":
-		return x.first(atLeast(t.value)), x.first(beyondKind(t.value))
+		return x.first(atLeast(t.value)), x.first(afterKind(t.value))
 	case "prefix":
 		return x.first(atLeast(t.value)), x.first(beyondPrefix(t.value))
 	case "in":
 		return x.boundsOfAny(t.sorted)
 	case "exists":
-		there := x.first(func(Value) bool { return true })
+		firstPresent := x.first(func(Value) bool { return true })
 		if t.value.Bool() {
-			return there, x.list.length()
+			return firstPresent, x.list.length()
 		}
-		return 0, there
+		return 0, firstPresent
 	}
 	return 0, x.list.length()
 }
@@ -132,7 +132,7 @@ func (x Index) boundsOfAny(sorted []Value) (from, to int) {
 	if len(sorted) == 0 {
 		return 0, 0
 	}
-	return x.first(atLeast(sorted[0])), x.first(beyond(sorted[len(sorted)-1]))
+	return x.first(atLeast(sorted[0])), x.first(greaterThan(sorted[len(sorted)-1]))
 }
 
 // first returns the position of the first child whose field satisfies is, which
@@ -145,7 +145,7 @@ func atLeast(v Value) func(Value) bool {
 	return func(field Value) bool { return compareValues(field, v) >= 0 }
 }
 
-func beyond(v Value) func(Value) bool {
+func greaterThan(v Value) func(Value) bool {
 	return func(field Value) bool { return compareValues(field, v) > 0 }
 }
 
@@ -153,7 +153,7 @@ func ofKind(v Value) func(Value) bool {
 	return func(field Value) bool { return kindRank(field) >= kindRank(v) }
 }
 
-func beyondKind(v Value) func(Value) bool {
+func afterKind(v Value) func(Value) bool {
 	return func(field Value) bool { return kindRank(field) > kindRank(v) }
 }
 
@@ -187,11 +187,11 @@ func (x Index) between(e *evaluation, from, to int, descending bool) iter.Seq2[P
 }
 
 // firstEqual returns the position of the first child whose field equals that of the given child.
-func (x Index) firstEqual(place int) int {
-	one := x.list.at(place)
+func (x Index) firstEqual(position int) int {
+	one := x.list.at(position)
 	switch {
-	case place == 0 || !sameField(x.list.at(place-1), one): // common case: skip the search
-		return place
+	case position == 0 || !sameField(x.list.at(position-1), one): // common case: skip the search
+		return position
 	case !one.has[0]:
 		return 0
 	}

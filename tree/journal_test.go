@@ -55,7 +55,7 @@ func writtenPaths(journal []Write) (paths []string) {
 }
 
 // Replaying a whole journal reproduces every tree of the draft, including metadata.
-func TestRedoGivesTheSameTrees(t *testing.T) {
+func TestRedoReproducesTheTrees(t *testing.T) {
 	for seed := range uint64(300) {
 		w := resultGenerator{rand.New(rand.NewPCG(seed, 4)), seed%3 == 0}
 		first := New().Edit()

@@ -14,7 +14,7 @@ func (i Item) WriteJSON(w io.Writer) error {
 	return err
 }
 
-// indented writes an item with one child per line. The argument line is the line break
+// indented writes an item with one child per line. line is the line break
 // and indentation at the item's level.
 func (w *jsonWriter) indented(i Item, line string) {
 	if i.Len() == 0 {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestItemsAreWrittenAsJSONAndReadBack(t *testing.T) {
+func TestItemJSONRoundTrip(t *testing.T) {
 	trees := []*Tree{New(), sample(t), treeOf(t, `{"a":{"b":[{},[],null]}}`)}
 	for seed := range int64(20) {
 		trees = append(trees, treeOf(t, randomContent(seed).String()))
@@ -39,7 +39,7 @@ func (p *pieces) Write(piece []byte) (int, error) {
 	return len(piece), nil
 }
 
-func TestItemsAreWrittenInPieces(t *testing.T) {
+func TestItemJSONIsStreamed(t *testing.T) {
 	e := New().Edit()
 	for i := range 20_000 {
 		must(t, e.Set(Path{"items", indexKey(i)}, StringValue("some text")))

@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 )
 
-func TestJSONIsWrittenCanonicallyAndReadBack(t *testing.T) {
+func TestCanonicalJSONRoundTrip(t *testing.T) {
 	for _, test := range []struct{ name, in, want string }{
 		{"white space goes", " {\t\"a\" :\r[ 1 ,\n2 ] } ", `{"a":[1,2]}`},
 		{"members are sorted", `{"b":1,"10":2,"a":3,"9":4,"":5}`, `{"9":4,"10":2,"":5,"a":3,"b":1}`},
@@ -49,7 +49,7 @@ func TestJSONIsWrittenCanonicallyAndReadBack(t *testing.T) {
 	}
 }
 
-func TestParseJSONRefuses(t *testing.T) {
+func TestParseJSONErrors(t *testing.T) {
 	for _, test := range []struct {
 		name, in string
 		want     error
@@ -130,7 +130,7 @@ func TestParseJSONLimits(t *testing.T) {
 	}
 }
 
-func TestParseJSONNamesTheByte(t *testing.T) {
+func TestParseJSONErrorPosition(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"a": [1, 2, x]}`:                      "json byte 13: expected a value: invalid",
 		`{"a": {"_": "$ref", "path": "b c.d"}}`: `json byte 36: link: path byte 0: key "b c" must be quoted: invalid`,
@@ -187,13 +187,13 @@ func FuzzParseJSON(f *testing.F) {
 		if !json.Valid(text) {
 			t.Fatalf("%s prints as %s, which is no JSON", data, text)
 		}
-		var theirs any
+		var reference any
 		decoder := json.NewDecoder(bytes.NewReader(data))
 		decoder.UseNumber()
-		if err := decoder.Decode(&theirs); err != nil {
+		if err := decoder.Decode(&reference); err != nil {
 			t.Fatalf("%s: encoding/json says %v", data, err)
 		}
-		if converted, err := ValueOf(theirs); err != nil || !converted.Equal(v) {
+		if converted, err := ValueOf(reference); err != nil || !converted.Equal(v) {
 			t.Fatalf("%s: got %v, by encoding/json %v, %v", data, v, converted, err)
 		}
 	})

@@ -16,7 +16,7 @@ type matchNode[T any] struct {
 	slots    []slot[T]
 }
 
-// slot registers one path of one result, by its index in entry.points.
+// slot registers one path of one result, by its index in entry.paths.
 type slot[T any] struct {
 	entry     *Match[T]
 	pathIndex int
@@ -94,9 +94,9 @@ func (m *Matcher[T]) Concerned(w Write, yield func(T)) {
 
 // yield yields the results registered at n: all of them if the item itself changed, and otherwise
 // only those that read its descendants.
-func (n *matchNode[T]) yield(yield func(T), itself bool) {
+func (n *matchNode[T]) yield(yield func(T), includeSelf bool) {
 	for _, s := range n.slots {
-		if itself || s.entry.paths[s.pathIndex].deep {
+		if includeSelf || s.entry.paths[s.pathIndex].deep {
 			yield(s.entry.value)
 		}
 	}
@@ -156,15 +156,15 @@ func (n *matchNode[T]) getOrCreate(p Path) *matchNode[T] {
 
 // remove deletes the given slot from the node at p below n by moving the node's last slot into its
 // position. It reports whether n is now empty.
-func (n *matchNode[T]) remove(p Path, place int) (empty bool) {
+func (n *matchNode[T]) remove(p Path, position int) (empty bool) {
 	if len(p) == 0 {
 		last := len(n.slots) - 1
 		moved := n.slots[last]
-		n.slots[place] = moved
-		moved.entry.slotIndexes[moved.pathIndex] = place
+		n.slots[position] = moved
+		moved.entry.slotIndexes[moved.pathIndex] = position
 		n.slots[last] = slot[T]{}
 		n.slots = n.slots[:last]
-	} else if n.children[p[0]].remove(p[1:], place) {
+	} else if n.children[p[0]].remove(p[1:], position) {
 		delete(n.children, p[0])
 	}
 	return len(n.slots) == 0 && len(n.children) == 0
@@ -189,7 +189,7 @@ type readPathList struct {
 }
 
 // maxReadPathKeys bounds the memory of a readPathList. Beyond it, the fields of an item are
-// replaced by one point for the whole item.
+// replaced by one path for the whole item.
 const maxReadPathKeys = 1 << 18
 
 // add adds the paths that s reads of the item at p.

@@ -75,14 +75,14 @@ func TestMatcherRemove(t *testing.T) {
 		text := fmt.Sprintf(`{"jobs":{"%d":1,"_x":1},"users":{"anna":1}}`, i%3)
 		entries = append(entries, m.Add(query(t, text).Result(tr), fmt.Sprint(i)))
 	}
-	concerned := func() (got []string) {
+	affected := func() (got []string) {
 		m.Concerned(Write{Path: Path{"users", "anna"}, existingDepth: 2}, func(v string) { got = append(got, v) })
 		slices.Sort(got)
 		return slices.Compact(got)
 	}
 	for i, at := range []int{29, 0, 15, 14, 16, 1, 28} {
 		m.Remove(entries[at])
-		if got := concerned(); len(got) != 29-i || slices.Contains(got, fmt.Sprint(at)) {
+		if got := affected(); len(got) != 29-i || slices.Contains(got, fmt.Sprint(at)) {
 			t.Errorf("after %d are gone %q are concerned", i+1, got)
 		}
 		entries[at] = nil
@@ -92,7 +92,7 @@ func TestMatcherRemove(t *testing.T) {
 			m.Remove(entry)
 		}
 	}
-	if got := concerned(); got != nil || len(m.root.children) > 0 {
+	if got := affected(); got != nil || len(m.root.children) > 0 {
 		t.Errorf("concerned are still %q, of %d nodes", got, len(m.root.children))
 	}
 }

@@ -38,10 +38,10 @@ func TestPrefixIndexMatchesKeySearch(t *testing.T) {
 		}
 		plain, page := &page{records: records}, &page{records: records, prefixes: newPrefixIndex(records)}
 		for _, key := range append(keys, "common", "common/", "common0", "d", "") {
-			want, there := plain.search(key)
-			if got, found := page.search(key); got != want || found != there {
+			want, present := plain.search(key)
+			if got, found := page.search(key); got != want || found != present {
 				t.Fatalf("%q is at %d, %v, want %d, %v, in keys from %q to %q",
-					key, got, found, want, there, records[0].key, records[len(records)-1].key)
+					key, got, found, want, present, records[0].key, records[len(records)-1].key)
 			}
 		}
 	}

@@ -61,7 +61,7 @@ func TestParsePathReadsOtherQuotedForms(t *testing.T) {
 	}
 }
 
-func TestParsePathRefuses(t *testing.T) {
+func TestParsePathErrors(t *testing.T) {
 	for _, test := range []struct {
 		name, text string
 		want       error

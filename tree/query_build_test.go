@@ -242,8 +242,8 @@ func (m queryMaker) test() (Condition, any) {
 	return f.Equals(v), of("=", v)
 }
 
-// TestGoJSONAndTextSayTheSame checks that a query has one canonical form, however it is built.
-func TestGoJSONAndTextSayTheSame(t *testing.T) {
+// TestGoJSONAndTextQueriesAreEquivalent checks that a query has one canonical form, however it is built.
+func TestGoJSONAndTextQueriesAreEquivalent(t *testing.T) {
 	tr := treeOf(t, `{"a":{"b":{"x":1},"10":2},"order":{"a b":{"a":1.5},"b":null},"10":"p","é":[1,{"a":"x"}]}`)
 	for seed := range uint64(tier.Pick(1000, 5000)) {
 		m := queryMaker{rand.New(rand.NewPCG(seed, 3))}

@@ -28,22 +28,22 @@ const linked = `{
 
 func TestQueriesFollowLinks(t *testing.T) {
 	for _, test := range []struct{ name, query, want string }{
-		{"S18 a shape is asked of what a link leads to", `{"view":{"best":1}}`, `{"view":{"best":{"title":"one"}}}`},
-		{"S18 some children of it", `{"jobs":{"1":{"owner":{"name":1}}}}`, `{"jobs":{"1":{"owner":{"name":"Anna"}}}}`},
-		{"S18 a link to the root", `{"all":{"n":1}}`, `{"all":{"n":1}}`},
-		{"S18 a cycle ends with the query", `{"all":{"all":{"all":{"n":1}}}}`, `{"all":{"all":{"all":{"n":1}}}}`},
+		{"a shape is asked of what a link leads to", `{"view":{"best":1}}`, `{"view":{"best":{"title":"one"}}}`},
+		{"some children of a link target", `{"jobs":{"1":{"owner":{"name":1}}}}`, `{"jobs":{"1":{"owner":{"name":"Anna"}}}}`},
+		{"a link to the root", `{"all":{"n":1}}`, `{"all":{"n":1}}`},
+		{"a cycle ends with the query", `{"all":{"all":{"all":{"n":1}}}}`, `{"all":{"all":{"all":{"n":1}}}}`},
 		{"a link to a leaf", `{"jobs":{"2":{"by":{"any":1}}}}`, `{"jobs":{"2":{"by":"Anna"}}}`},
 		{"a chain of links", `{"view":{"last":{"title":1}}}`, `{"view":{"last":{"title":"one"}}}`},
 		{"links on the way and at the end", `{"view":{"last":{"owner":{"boss":{"name":1}}}}}`, `{"view":{"last":{"owner":{"boss":{"name":"Bert"}}}}}`},
-		{"S17 two links to one item read the same", `{"view":{"best":{"title":1}},"jobs":{"1":{"title":1}}}`,
+		{"two links to one item read the same", `{"view":{"best":{"title":1}},"jobs":{"1":{"title":1}}}`,
 			`{"jobs":{"1":{"title":"one"}},"view":{"best":{"title":"one"}}}`},
-		{"S25 an object omits the key of a dangling link", `{"view":{"gone":1,"best":{"x":1}}}`, `{"view":{"best":{}}}`},
-		{"S25 maps skip a dangling link", `{"jobs":{"_":{"owner":{"name":1}}}}`,
+		{"an object omits the key of a dangling link", `{"view":{"gone":1,"best":{"x":1}}}`, `{"view":{"best":{}}}`},
+		{"maps skip a dangling link", `{"jobs":{"_":{"owner":{"name":1}}}}`,
 			`{"jobs":[{"owner":{"name":"Anna"}},{"owner":{"name":"Bert"}},{},{"owner":"nobody"}]}`},
-		{"S25 and so do maps over links", `{"view":{"_":{"title":1}}}`, `{"view":[{"title":"one"},{"title":"one"},"nobody"]}`},
-		{"S25 a map by key", `{"view":{"_":{"title":1},"keyed":true}}`, `{"view":{"best":{"title":"one"},"last":{"title":"one"},"text":"nobody"}}`},
-		{"S25 keys", `{"view":{"_":"$key"}}`, `{"view":["best","last","text"]}`},
-		{"S25 one gives leaves, also those that links lead to", `{"view":1,"jobs":{"2":1}}`,
+		{"maps over links skip a dangling link", `{"view":{"_":{"title":1}}}`, `{"view":[{"title":"one"},{"title":"one"},"nobody"]}`},
+		{"a map by key", `{"view":{"_":{"title":1},"keyed":true}}`, `{"view":{"best":{"title":"one"},"last":{"title":"one"},"text":"nobody"}}`},
+		{"keys", `{"view":{"_":"$key"}}`, `{"view":["best","last","text"]}`},
+		{"one gives leaves, also those that links lead to", `{"view":1,"jobs":{"2":1}}`,
 			`{"jobs":{"2":{"by":"Anna","title":"two"}},"view":{"text":"nobody"}}`},
 		{"the link to itself, and those to each other, lead nowhere", `{"view":{"self":1,"ping":{"a":1},"pong":{"_":1}}}`, `{"view":{}}`},
 		{"the path of a link is not led on by another", `{"view":{"through":{"name":1}}}`, `{"view":{}}`},
@@ -101,7 +101,7 @@ func TestPathsDoNotFollowLinks(t *testing.T) {
 // In the original GState, a write through one alias is visible through the others, because an alias
 // is the node itself. Here a write changes only the item that it names, so permissions and
 // conditions on a path do not depend on the content there.
-func TestWritesDoNotGoThroughLinksUnlikeS20(t *testing.T) {
+func TestWritesDoNotFollowLinks(t *testing.T) {
 	for _, test := range []struct{ op, want string }{
 		{`set l 5`, `{"l":5,"t":{"a":1}}`},
 		{`set l {"b":2}`, `{"l":{"b":2},"t":{"a":1}}`},
@@ -210,8 +210,8 @@ func workOf(t *testing.T, q Query, tr *Tree) int {
 	for work := range 1000 {
 		v, exists, err := q.EvalWithin(tr, work)
 		if err == nil {
-			if all, there := q.Eval(tr); !v.Equal(all) || exists != there {
-				t.Errorf("%v within %d gives %v, %v, want %v, %v", q, work, v, exists, all, there)
+			if all, present := q.Eval(tr); !v.Equal(all) || exists != present {
+				t.Errorf("%v within %d gives %v, %v, want %v, %v", q, work, v, exists, all, present)
 			}
 			return work
 		}

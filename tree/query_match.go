@@ -52,7 +52,7 @@ func (m *patternWalker) item(child *record, at patternState, path Path) bool {
 	next, matches := m.pattern.step(at, child.key)
 	path = append(path, child.key)
 	if matches {
-		if named := child.withPathKey(path); !m.e.weigh(named.key, Value{}) || !m.yield(path, named) {
+		if renamed := child.withPathKey(path); !m.e.weigh(renamed.key, Value{}) || !m.yield(path, renamed) {
 			return false
 		}
 	}
@@ -65,9 +65,9 @@ func (r *record) withPathKey(p Path) *record {
 	if r == nil {
 		return nil
 	}
-	named := *r
-	named.key = p.String()
-	return &named
+	renamed := *r
+	renamed.key = p.String()
+	return &renamed
 }
 
 // pairs calls visit for each candidate of s whose records below a and b are not identical. One

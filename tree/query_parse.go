@@ -32,7 +32,7 @@ const (
 //
 // These clauses may appear next to "_":
 //
-//	"where": {"age": {">=": 18}, "role": "admin"}   filter; all terms must hold
+//	"where": {"age": {">=": 18}, "role": "admin"}   filter; all tests must hold
 //	"order": ["team", {"desc": "age"}]              sort by these fields, then by key
 //	"offset": 20, "limit": 10                       skip 20, return at most 10
 //	"after": ["red", 41, "anna"]                    cursor: the sort values, then the key

@@ -356,8 +356,8 @@ func orderOf(v Value) ([]ordering, error) {
 
 // orderingOf parses one sort field: the text of an operand, or {"desc": text}.
 func orderingOf(v Value) (o ordering, err error) {
-	if falling, ok := v.Get(orderDescending); ok && v.Len() == 1 {
-		o.descending, v = true, falling
+	if descendingField, ok := v.Get(orderDescending); ok && v.Len() == 1 {
+		o.descending, v = true, descendingField
 	}
 	if v.Kind() != String {
 		return o, fmt.Errorf("expected a field path or {%q: path}, not %.40s: %w", orderDescending, v, ErrInvalid)

@@ -27,8 +27,8 @@ type naiveSelection struct {
 
 // naiveRank returns the sort key of a field.
 func naiveRank(child naiveChild, field string) (kind int, number float64, text string) {
-	value, there := child.fields[field]
-	if !there {
+	value, present := child.fields[field]
+	if !present {
 		return 0, 0, ""
 	}
 	switch v := value.(type) {
@@ -108,8 +108,8 @@ func (s naiveSelection) form(t *testing.T, after *naiveChild) Value {
 	}
 	form := map[string]any{"_": "$key", "where": where, "order": order, "offset": s.offset, "limit": s.limit}
 	if after != nil {
-		by, there := after.fields[s.order]
-		if !there {
+		by, present := after.fields[s.order]
+		if !present {
 			by = []any{}
 		}
 		form["after"] = []any{by, after.key}

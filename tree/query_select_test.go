@@ -100,7 +100,7 @@ func TestKeyedSelectionsAreObjects(t *testing.T) {
 }
 
 func TestInvalidSelections(t *testing.T) {
-	for selection, says := range map[string]string{
+	for selection, message := range map[string]string{
 		`"wher":{}`:                          "use where, order",
 		`"where":[1]`:                        "expected an object of conditions",
 		`"where":{"a":{}}`:                   "at least one operator",
@@ -132,8 +132,8 @@ func TestInvalidSelections(t *testing.T) {
 		`"keyed":true`:                       "keyed cannot be combined",
 	} {
 		_, err := ParseQuery([]byte(`{"items":{"_":"$key",` + selection + `}}`))
-		if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), says) || !strings.Contains(err.Error(), "items") {
-			t.Errorf("%s: %v, want one that says %q", selection, err, says)
+		if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), message) || !strings.Contains(err.Error(), "items") {
+			t.Errorf("%s: %v, want one that says %q", selection, err, message)
 		}
 	}
 }

@@ -24,19 +24,19 @@ const shop = `{"items":{"10":{"name":"ten","price":1.5,"tags":["a","b"]},"9":{"n
 // names identify rules of those semantics.
 func TestQueryResults(t *testing.T) {
 	for _, test := range []struct{ name, query, want string }{
-		{"S29 one gives the leaves", `1`, `{"count":2}`},
-		{"S29 the empty object gives the leaves", `{}`, `{"count":2}`},
-		{"S29 one in the other kind", `1.0`, `{"count":2}`},
-		{"S29 null is a leaf", `{"items":{"9":1}}`, `{"items":{"9":{"name":"nine","n":null}}}`},
-		{"S29 some children", `{"view":{"title":1},"items":{"10":{"price":1}}}`, `{"items":{"10":{"price":1.5}},"view":{"title":"shop"}}`},
-		{"S29 a leaf whatever is asked of it", `{"count":{"a":{"_":"$key"}},"view":{"title":{"_":1}}}`, `{"count":2,"view":{"title":"shop"}}`},
-		{"S29 an object without leaves", `{"items":{"e":1}}`, `{"items":{"e":{}}}`},
-		{"S30 keys", `{"items":{"_":"$key"}}`, `{"items":["9","10","e","x"]}`},
-		{"S30 keys of an array", `{"view":{"list":{"_":"$key"}}}`, `{"view":{"list":["0","1"]}}`},
-		{"S30 map over objects", `{"items":{"_":{"name":1}}}`, `{"items":[{"name":"nine"},{"name":"ten"},{},7]}`},
-		{"S30 map over an array", `{"view":{"list":{"_":1}}}`, `{"view":{"list":["9","10"]}}`},
-		{"S30 map of maps", `{"items":{"_":{"_":"$key"}}}`, `{"items":[["n","name"],["name","price","tags"],[],7]}`},
-		{"S30 map over what is empty", `{"items":{"e":{"_":1}}}`, `{"items":{"e":[]}}`},
+		{"one gives the leaves", `1`, `{"count":2}`},
+		{"the empty object gives the leaves", `{}`, `{"count":2}`},
+		{"one in the other kind", `1.0`, `{"count":2}`},
+		{"null is a leaf", `{"items":{"9":1}}`, `{"items":{"9":{"name":"nine","n":null}}}`},
+		{"some children", `{"view":{"title":1},"items":{"10":{"price":1}}}`, `{"items":{"10":{"price":1.5}},"view":{"title":"shop"}}`},
+		{"a leaf whatever is asked of it", `{"count":{"a":{"_":"$key"}},"view":{"title":{"_":1}}}`, `{"count":2,"view":{"title":"shop"}}`},
+		{"an object without leaves", `{"items":{"e":1}}`, `{"items":{"e":{}}}`},
+		{"keys", `{"items":{"_":"$key"}}`, `{"items":["9","10","e","x"]}`},
+		{"keys of an array", `{"view":{"list":{"_":"$key"}}}`, `{"view":{"list":["0","1"]}}`},
+		{"map over objects", `{"items":{"_":{"name":1}}}`, `{"items":[{"name":"nine"},{"name":"ten"},{},7]}`},
+		{"map over an array", `{"view":{"list":{"_":1}}}`, `{"view":{"list":["9","10"]}}`},
+		{"map of maps", `{"items":{"_":{"_":"$key"}}}`, `{"items":[["n","name"],["name","price","tags"],[],7]}`},
+		{"map over what is empty", `{"items":{"e":{"_":1}}}`, `{"items":{"e":[]}}`},
 		{"4.9 missing keys are missing", `{"nothing":1,"view":{"nothing":{"_":1}}}`, `{"view":{}}`},
 		{"4.9 result keys are sorted", `{"view":{"title":1},"count":1}`, `{"count":2,"view":{"title":"shop"}}`},
 		{"an array asked for leaves gives an object", `{"view":{"list":1}}`, `{"view":{"list":{"0":"9","1":"10"}}}`},
@@ -149,7 +149,7 @@ func TestParseQueryRejectsMalformedText(t *testing.T) {
 	}
 }
 
-func TestNewQueryTakesGoData(t *testing.T) {
+func TestNewQueryAcceptsGoValues(t *testing.T) {
 	type selection struct {
 		Name int `json:"name"`
 	}

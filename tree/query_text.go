@@ -188,16 +188,16 @@ func (r *textReader) selection() *selection {
 	if r.peek() != ']' && !slices.Contains(textClauses, r.token()) {
 		s.where = r.condition()
 	}
-	places := make(map[string]int)
+	offsets := make(map[string]int)
 	for r.err == nil && !r.accept(']') {
 		word, at := r.take()
-		if _, twice := places[word]; twice {
+		if _, twice := offsets[word]; twice {
 			r.fail(at, fmt.Errorf("duplicate %s clause: %w", word, ErrInvalid))
 		}
-		places[word] = at
+		offsets[word] = at
 		r.clause(s, word, at)
 	}
-	r.fail(places[selectAfter], s.resolveCursor())
+	r.fail(offsets[selectAfter], s.resolveCursor())
 	return s.orNone()
 }
 

@@ -88,7 +88,7 @@ func TestNonCanonicalQueryText(t *testing.T) {
 }
 
 func TestInvalidQueryText(t *testing.T) {
-	for text, says := range map[string]string{
+	for text, message := range map[string]string{
 		``:                               `column 1: expected a path, . for the root, { or [, not the end`,
 		`users {name`:                    `column 12: expected {, [, a comma or }, not the end`,
 		`users {name age}`:               `column 13: expected {, [, a comma or }, not "age"`,
@@ -130,8 +130,8 @@ func TestInvalidQueryText(t *testing.T) {
 		`[]` + strings.Repeat(`[]`, 128): `nested deeper`,
 	} {
 		_, err := ParseQueryText(text)
-		if err == nil || !errors.Is(err, ErrInvalid) && !errors.Is(err, ErrTooLarge) || !strings.Contains(err.Error(), says) {
-			t.Errorf("%.40s gives %v, want one that says %q", text, err, says)
+		if err == nil || !errors.Is(err, ErrInvalid) && !errors.Is(err, ErrTooLarge) || !strings.Contains(err.Error(), message) {
+			t.Errorf("%.40s gives %v, want one that says %q", text, err, message)
 		}
 	}
 	for _, text := range []string{

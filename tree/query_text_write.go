@@ -120,9 +120,9 @@ func (c condition) text() string {
 	return strings.Join(all, " "+textAnd+" ")
 }
 
-// orText returns the text of an "$or" term. Only nested "$or" terms need parentheses, because
+// orText returns the text of an "$or" conjunct. Only nested "$or" conjuncts need parentheses, because
 // everything else binds more tightly.
-func (t term) orText() string {
+func (t conjunct) orText() string {
 	either := make([]string, 0, len(t.of))
 	for _, c := range t.of {
 		if len(c) == 1 && c[0].word == wordOr {
@@ -142,7 +142,7 @@ func (c condition) inParentheses() string {
 }
 
 // testTexts returns the texts of the tests of an operand.
-func (t term) testTexts() []string {
+func (t conjunct) testTexts() []string {
 	texts := make([]string, 0, len(t.tests))
 	for _, test := range t.tests {
 		text := t.operand.text() + " "

@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// condition is an immutable conjunction of terms that filters children. The terms are sorted by
-// word, and each operand has at most one term.
-type condition []term
+// condition is an immutable conjunction that filters children. Its conjuncts are sorted by
+// word, and each operand has at most one conjunct.
+type condition []conjunct
 
-// term is a set of tests on one operand, a disjunction or a negation.
-type term struct {
+// conjunct is a set of tests on one operand, a disjunction or a negation.
+type conjunct struct {
 	word    string      // "$or", "$not" or the text of the operand
 	operand operand     // unused for "$or" and "$not"
 	tests   []test      // of the operand, sorted by operator; all must hold
@@ -62,7 +62,7 @@ func ordered(holds func(order int) bool) func(operandValue, test) bool {
 	}
 }
 
-// isIn reports whether the operand equals an element of t, as finding.is defines it. A resolved
+// isIn reports whether the operand equals an element of t, as operandValue.is defines it. A resolved
 // value is never a link, so it cannot match a link element, and an unresolved link matches only
 // those.
 func isIn(f operandValue, t test) bool {
@@ -79,7 +79,7 @@ func hasPrefix(f operandValue, t test) bool {
 	return f.exists && f.value.Kind() == String && strings.HasPrefix(f.value.Str(), t.value.Str())
 }
 
-// holds reports whether child satisfies every term.
+// holds reports whether child satisfies every conjunct.
 func (c condition) holds(e *evaluation, child *record) bool {
 	for _, t := range c {
 		if !t.holds(e, child) {
@@ -89,7 +89,7 @@ func (c condition) holds(e *evaluation, child *record) bool {
 	return true
 }
 
-func (t term) holds(e *evaluation, child *record) bool {
+func (t conjunct) holds(e *evaluation, child *record) bool {
 	holds := func(c condition) bool { return c.holds(e, child) }
 	switch t.word {
 	case wordOr:
@@ -150,13 +150,13 @@ func memberOf(word string, of Value) (condition, error) {
 	return condition{{word: about.String(), operand: about, tests: tests}}, err
 }
 
-// allOf returns the conjunction of conditions. It merges terms with the same operand, and keeps the
+// allOf returns the conjunction of conditions. It merges conjuncts with the same operand, and keeps the
 // order of tests with the same operator.
 func allOf(conditions ...condition) condition {
-	terms := slices.Concat(conditions...)
-	slices.SortStableFunc(terms, func(a, b term) int { return CompareKeys(a.word, b.word) })
-	c := make(condition, 0, len(terms))
-	for _, t := range terms {
+	conjuncts := slices.Concat(conditions...)
+	slices.SortStableFunc(conjuncts, func(a, b conjunct) int { return CompareKeys(a.word, b.word) })
+	c := make(condition, 0, len(conjuncts))
+	for _, t := range conjuncts {
 		if last := len(c) - 1; last >= 0 && t.of == nil && c[last].word == t.word {
 			c[last].tests = append(c[last].tests, t.tests...)
 		} else {
@@ -293,7 +293,7 @@ func checkTest(operator string, value Value) error {
 	return fmt.Errorf("expected %s, not %.40s: %w", want, value, ErrInvalid)
 }
 
-// value returns the JSON form of c, an object of its terms. Terms that would duplicate a key go
+// value returns the JSON form of c, an object of its conjuncts. Conjuncts that would duplicate a key go
 // into further objects under "$and".
 func (c condition) value() Value {
 	var members []member
@@ -312,7 +312,7 @@ func (c condition) value() Value {
 }
 
 // values returns the JSON forms of t. There are several if an operator occurs more than once.
-func (t term) values() []Value {
+func (t conjunct) values() []Value {
 	switch t.word {
 	case wordNot:
 		return []Value{t.of[0].value()}

@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// TestReadsAreAllThatAQueryDependsOn checks that removing everything outside Reads leaves the
+// TestReadsCoverAllQueryDependencies checks that removing everything outside Reads leaves the
 // result unchanged.
-func TestReadsAreAllThatAQueryDependsOn(t *testing.T) {
+func TestReadsCoverAllQueryDependencies(t *testing.T) {
 	followed := 0
 	for seed := range uint64(3000) {
 		w := resultGenerator{rand.New(rand.NewPCG(seed, 2)), true}

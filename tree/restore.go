@@ -50,37 +50,37 @@ func (r restorer) record(old, from *record) *record {
 	if !r.touch && old != nil && old.isLeaf() && old.value.Equal(from.value) {
 		return old
 	}
-	made := r.newRecord(old, from.key, true)
-	made.value, made.children = from.value, nil
-	return made
+	rebuilt := r.newRecord(old, from.key, true)
+	rebuilt.value, rebuilt.children = from.value, nil
+	return rebuilt
 }
 
 // parent implements record for an array or object.
 func (r restorer) parent(old, from *record) *record {
-	itself := r.touch || old == nil || old.isLeaf() || old.kind() != from.kind() || old.children.length != from.children.length
+	selfChanged := r.touch || old == nil || old.isLeaf() || old.kind() != from.kind() || old.children.length != from.children.length
 	beneath := false
 	children := make([]*record, 0, from.children.length)
-	var former []*record
+	var previous []*record
 	if old != nil && !old.isLeaf() {
-		former = slices.AppendSeq(make([]*record, 0, old.children.length), old.children.all())
+		previous = slices.AppendSeq(make([]*record, 0, old.children.length), old.children.all())
 	}
 	for child := range from.children.all() {
 		var before *record
-		before, former = seek(former, child.key)
+		before, previous = seek(previous, child.key)
 		next := r.record(before, child)
-		itself, beneath = itself || before == nil, beneath || next != before
+		selfChanged, beneath = selfChanged || before == nil, beneath || next != before
 		children = append(children, next)
 	}
-	if !itself && !beneath {
+	if !selfChanged && !beneath {
 		return old
 	}
 	array := from.children.array
-	if !itself {
+	if !selfChanged {
 		array = old.children.array // keep the array flag, as Replace does
 	}
-	made := r.newRecord(old, from.key, itself)
-	made.value, made.children = Value{}, newChildren(r.owner, children, made.modified, array)
-	return made
+	rebuilt := r.newRecord(old, from.key, selfChanged)
+	rebuilt.value, rebuilt.children = Value{}, newChildren(r.owner, children, rebuilt.modified, array)
+	return rebuilt
 }
 
 // seek returns the record with the given key, or nil, and the sorted records after that key.
@@ -98,14 +98,14 @@ func seek(records []*record, key string) (found *record, rest []*record) {
 
 // newRecord returns a copy of old, or a new record if old is nil, for the caller to fill with content.
 // The flag reports that the item itself changed, and not only its descendants.
-func (r restorer) newRecord(old *record, key string, itself bool) *record {
+func (r restorer) newRecord(old *record, key string, selfChanged bool) *record {
 	if old == nil {
 		return &record{owner: r.owner, key: key, created: r.revision, modified: r.revision, version: 1}
 	}
-	made := *old
-	made.owner, made.digest = r.owner, Digest{}
-	if itself {
-		made.touch(r.revision)
+	rebuilt := *old
+	rebuilt.owner, rebuilt.digest = r.owner, Digest{}
+	if selfChanged {
+		rebuilt.touch(r.revision)
 	}
-	return &made
+	return &rebuilt
 }

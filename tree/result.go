@@ -161,7 +161,7 @@ func (s *shape) anchored() bool {
 }
 
 // overlaps reports whether s nests one ** pattern inside another, which visits
-// items repeatedly. The argument within reports whether s is already inside such a
+// items repeatedly. within reports whether s is already inside such a
 // pattern.
 func (s *shape) overlaps(within bool) bool {
 	if s == nil {

@@ -94,9 +94,9 @@ func BenchmarkMatcher(b *testing.B) {
 			b.Run(fmt.Sprintf("%s/results=%d", c.name, n), func(b *testing.B) {
 				write := Write{Path: c.path, existingDepth: 2}
 				for b.Loop() {
-					concerned := 0
-					if m.Concerned(write, func(int) { concerned++ }); concerned != c.want {
-						b.Fatal(concerned)
+					affected := 0
+					if m.Concerned(write, func(int) { affected++ }); affected != c.want {
+						b.Fatal(affected)
 					}
 				}
 			})

@@ -188,17 +188,17 @@ func (d *deltaList) maps(s *shape, at Path, p, q *mapState) {
 		d.counts(at, to-from, nowTo-nowFrom)
 		return
 	}
-	gone, come := p.compare(s, q, func(x, y *listEntry) { d.addChanged(y.at(at), x.valueOf(s), y.valueOf(s)) })
-	for _, y := range come {
+	deleted, inserted := p.compare(s, q, func(x, y *listEntry) { d.addChanged(y.at(at), x.valueOf(s), y.valueOf(s)) })
+	for _, y := range inserted {
 		at := y.at(at)
-		if x, moved := gone[y.record.key]; moved {
-			delete(gone, y.record.key)
+		if x, moved := deleted[y.record.key]; moved {
+			delete(deleted, y.record.key)
 			d.moved(s, at, x, y)
 		} else {
 			d.add(at, Value{}, y.valueOf(s), false, true)
 		}
 	}
-	for _, x := range gone {
+	for _, x := range deleted {
 		d.add(x.at(at), x.valueOf(s), Value{}, true, false)
 	}
 }

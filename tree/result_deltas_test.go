@@ -46,13 +46,13 @@ func TestDeltasOfAMapAreTheMembersThatDiffer(t *testing.T) {
 		for _, key := range keysOf(was, is) {
 			old, had := was.Get(key)
 			new, has := is.Get(key)
-			d, told := rest[key]
+			d, reported := rest[key]
 			delete(rest, key)
 			same := had == has && old.Equal(new)
-			if told && (d.Was != had || d.Is != has || !d.Old.Equal(old) || !d.New.Equal(new)) || !told && !same {
+			if reported && (d.Was != had || d.Is != has || !d.Old.Equal(old) || !d.New.Equal(new)) || !reported && !same {
 				t.Fatalf("seed %d: %v from %v to %v: of %q there is %v", seed, q, was, is, key, d)
 			}
-			if told && same {
+			if reported && same {
 				if moved++; q.shape.selection.isKeyed() || !q.shape.selection.ordered() {
 					t.Fatalf("seed %d: %v from %v to %v: nothing is new in %v", seed, q, was, is, d)
 				}

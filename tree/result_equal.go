@@ -44,10 +44,10 @@ func (c *mapState) same(s *shape, other *mapState) bool {
 // sameByKey implements same for a keyed map, where order is irrelevant.
 func (c *mapState) sameByKey(s *shape, other *mapState) bool {
 	same := true
-	gone, come := c.compare(s, other, func(x, y *listEntry) { same = same && x.same(s, y) })
-	same = same && len(gone) == len(come)
-	for _, y := range come {
-		x, moved := gone[y.record.key]
+	deleted, inserted := c.compare(s, other, func(x, y *listEntry) { same = same && x.same(s, y) })
+	same = same && len(deleted) == len(inserted)
+	for _, y := range inserted {
+		x, moved := deleted[y.record.key]
 		same = same && moved && x.same(s, y)
 	}
 	return same

@@ -14,19 +14,19 @@ type listEntry struct {
 	value atomic.Pointer[Value]
 }
 
-// entryList is an immutable sorted list of choices with access by position. It is a
+// entryList is an immutable sorted list of entries with access by position. It is a
 // B+ tree, so an edit copies one chunk on each level and shares the others.
 type entryList struct {
 	root *chunk // nil if the list is empty
 }
 
-// chunk is a node of a entryList. It is not empty, and has either choices or chunks.
-// All choices are at the same depth.
+// chunk is a node of an entryList. It is not empty, and has either entries or chunks.
+// All entries are at the same depth.
 type chunk struct {
 	owner   *owner // the edit that may still change it in place
 	entries []*listEntry
 	chunks  []*chunk
-	size    int // choices in and below it
+	size    int // entries in and below it
 }
 
 const (
@@ -34,9 +34,9 @@ const (
 	joinChunk = maxChunk / 2 // neighbors that are no wider together are joined
 )
 
-// newChunk returns a chunk with copies of choices and chunks, of which one is empty.
-func newChunk(o *owner, choices []*listEntry, chunks []*chunk) *chunk {
-	c := &chunk{owner: o, entries: slices.Clone(choices), chunks: slices.Clone(chunks), size: len(choices)}
+// newChunk returns a chunk with copies of entries and chunks, of which one is empty.
+func newChunk(o *owner, entries []*listEntry, chunks []*chunk) *chunk {
+	c := &chunk{owner: o, entries: slices.Clone(entries), chunks: slices.Clone(chunks), size: len(entries)}
 	for _, inner := range chunks {
 		c.size += inner.size
 	}
@@ -62,24 +62,24 @@ func (c *chunk) height() (height int) {
 }
 
 // down returns the inner chunk that holds a position of c, and the position within it.
-func (c *chunk) down(place int) (*chunk, int) {
+func (c *chunk) down(position int) (*chunk, int) {
 	i := 0
-	for ; place >= c.chunks[i].size; i++ {
-		place -= c.chunks[i].size
+	for ; position >= c.chunks[i].size; i++ {
+		position -= c.chunks[i].size
 	}
-	return c.chunks[i], place
+	return c.chunks[i], position
 }
 
-// branch returns the index of the last inner chunk whose first choice does not satisfy
+// branch returns the index of the last inner chunk whose first entry does not satisfy
 // is, or 0 if there is none. The predicate must be monotonic.
 func (c *chunk) branch(is func(*listEntry) bool) int {
 	return sort.Search(len(c.chunks)-1, func(i int) bool { return is(c.chunks[i+1].first()) })
 }
 
-// newEntryList returns the list of choices, which are sorted.
-func newEntryList(choices []*listEntry) entryList {
+// newEntryList returns the list of entries, which are sorted.
+func newEntryList(entries []*listEntry) entryList {
 	var level []*chunk
-	for part := range slices.Chunk(choices, joinChunk) {
+	for part := range slices.Chunk(entries, joinChunk) {
 		level = append(level, newChunk(nil, part, nil))
 	}
 	for len(level) > 1 {
@@ -95,7 +95,7 @@ func newEntryList(choices []*listEntry) entryList {
 	return entryList{level[0]}
 }
 
-// length returns the number of choices.
+// length returns the number of entries.
 func (l entryList) length() int {
 	if l.root == nil {
 		return 0
@@ -103,15 +103,15 @@ func (l entryList) length() int {
 	return l.root.size
 }
 
-// at returns the choice at a position.
-func (l entryList) at(place int) *listEntry {
-	c := l.cursor(place)
+// at returns the entry at a position.
+func (l entryList) at(position int) *listEntry {
+	c := l.cursor(position)
 	return c.entry()
 }
 
-// search returns the first position whose choice satisfies is, or the length if there is
+// search returns the first position whose entry satisfies is, or the length if there is
 // none. The predicate must be monotonic.
-func (l entryList) search(is func(*listEntry) bool) (place int) {
+func (l entryList) search(is func(*listEntry) bool) (position int) {
 	c := l.root
 	if c == nil {
 		return 0
@@ -119,11 +119,11 @@ func (l entryList) search(is func(*listEntry) bool) (place int) {
 	for !c.isLeaf() {
 		i := c.branch(is)
 		for _, before := range c.chunks[:i] {
-			place += before.size
+			position += before.size
 		}
 		c = c.chunks[i]
 	}
-	return place + sort.Search(len(c.entries), func(i int) bool { return is(c.entries[i]) })
+	return position + sort.Search(len(c.entries), func(i int) bool { return is(c.entries[i]) })
 }
 
 // listEdit changes a list. It copies each chunk at most once.
@@ -140,12 +140,12 @@ func (l entryList) edit(compare func(a, b *listEntry) int) *listEdit {
 // list returns the changed list and ends the edit.
 func (e *listEdit) list() entryList { return e.entryList }
 
-// find returns the choice that compares as equal to one, which must exist.
+// find returns the entry that compares as equal to one, which must exist.
 func (e *listEdit) find(one *listEntry) *listEntry {
 	return e.at(e.search(func(other *listEntry) bool { return e.compare(other, one) >= 0 }))
 }
 
-// put adds a choice, or replaces the one that compares as equal.
+// put adds an entry, or replaces the one that compares as equal.
 func (e *listEdit) put(one *listEntry) {
 	if e.root == nil {
 		e.root = &chunk{owner: e.owner}
@@ -155,7 +155,7 @@ func (e *listEdit) put(one *listEntry) {
 	}
 }
 
-// remove removes the choice that compares as equal, which must exist.
+// remove removes the entry that compares as equal, which must exist.
 func (e *listEdit) remove(one *listEntry) {
 	e.root = e.change(e.root, one, false)
 	for len(e.root.chunks) == 1 {
@@ -172,13 +172,13 @@ func (e *listEdit) change(c *chunk, one *listEntry, put bool) *chunk {
 		c = &chunk{e.owner, slices.Clone(c.entries), slices.Clone(c.chunks), c.size}
 	}
 	if c.isLeaf() {
-		switch place, found := slices.BinarySearchFunc(c.entries, one, e.compare); {
+		switch position, found := slices.BinarySearchFunc(c.entries, one, e.compare); {
 		case !put:
-			c.entries = slices.Delete(c.entries, place, place+1)
+			c.entries = slices.Delete(c.entries, position, position+1)
 		case found:
-			c.entries[place] = one
+			c.entries[position] = one
 		default:
-			c.entries = slices.Insert(c.entries, place, one)
+			c.entries = slices.Insert(c.entries, position, one)
 		}
 		c.size = len(c.entries)
 		return c
@@ -222,19 +222,19 @@ type listCursor struct {
 }
 
 // cursor returns a cursor at the given position.
-func (l entryList) cursor(place int) listCursor {
-	at := listCursor{root: l.root, place: place}
-	if place < l.length() {
+func (l entryList) cursor(position int) listCursor {
+	at := listCursor{root: l.root, place: position}
+	if position < l.length() {
 		c := l.root
 		for !c.isLeaf() {
-			c, place = c.down(place)
+			c, position = c.down(position)
 		}
-		at.rest = c.entries[place:]
+		at.rest = c.entries[position:]
 	}
 	return at
 }
 
-// entry returns the choice at the cursor, or nil at the end.
+// entry returns the entry at the cursor, or nil at the end.
 func (c *listCursor) entry() *listEntry {
 	if len(c.rest) == 0 {
 		return nil
@@ -242,7 +242,7 @@ func (c *listCursor) entry() *listEntry {
 	return c.rest[0]
 }
 
-// skip advances by n choices.
+// skip advances by n entries.
 func (c *listCursor) skip(n int) {
 	if n < len(c.rest) {
 		c.place, c.rest = c.place+n, c.rest[n:]
@@ -251,7 +251,7 @@ func (c *listCursor) skip(n int) {
 	}
 }
 
-// shared returns the number of choices that follow both cursors in the largest chunk
+// shared returns the number of entries that follow both cursors in the largest chunk
 // that their lists share there.
 func (c *listCursor) shared(other *listCursor) int {
 	if len(c.rest) == 0 || len(other.rest) == 0 || &c.rest[0] != &other.rest[0] {

@@ -22,23 +22,23 @@ func (m listModel) edited(random *rand.Rand, l entryList, growing bool) (listMod
 			key = m[random.IntN(len(m))].record.key
 		}
 		one := &listEntry{candidate: candidate{record: &record{key: key}}}
-		place, found := slices.BinarySearchFunc(m, one, compareByKey)
+		position, found := slices.BinarySearchFunc(m, one, compareByKey)
 		switch {
 		case found && (!growing || random.IntN(4) == 0):
 			edit.remove(one)
-			m = slices.Delete(m, place, place+1)
+			m = slices.Delete(m, position, position+1)
 		case found:
 			edit.put(one)
-			m[place] = one
+			m[position] = one
 		default:
 			edit.put(one)
-			m = slices.Insert(m, place, one)
+			m = slices.Insert(m, position, one)
 		}
 	}
 	return m, edit.list()
 }
 
-// checked returns the choices in and below c, after checking the invariants of each chunk.
+// checked returns the entries in and below c, after checking the invariants of each chunk.
 func (c *chunk) checked(t *testing.T) []*listEntry {
 	if c == nil {
 		return nil
@@ -66,16 +66,16 @@ func (m listModel) check(t *testing.T, random *rand.Rand, l entryList) {
 		if len(m) == 0 {
 			return
 		}
-		place, step := random.IntN(len(m)), random.IntN(200)
-		if l.at(place) != m[place] {
-			t.Fatalf("another choice at %d", place)
+		position, step := random.IntN(len(m)), random.IntN(200)
+		if l.at(position) != m[position] {
+			t.Fatalf("another choice at %d", position)
 		}
-		cursor := l.cursor(place)
-		if cursor.skip(step); place+step < len(m) && cursor.entry() != m[place+step] || place+step >= len(m) && cursor.entry() != nil {
-			t.Fatalf("another choice %d after %d", step, place)
+		cursor := l.cursor(position)
+		if cursor.skip(step); position+step < len(m) && cursor.entry() != m[position+step] || position+step >= len(m) && cursor.entry() != nil {
+			t.Fatalf("another choice %d after %d", step, position)
 		}
-		if got := l.search(func(one *listEntry) bool { return compareByKey(one, m[place]) >= 0 }); got != place {
-			t.Fatalf("found at %d, not %d", got, place)
+		if got := l.search(func(one *listEntry) bool { return compareByKey(one, m[position]) >= 0 }); got != position {
+			t.Fatalf("found at %d, not %d", got, position)
 		}
 	}
 	l.checkWindows(t, random, m)
@@ -159,7 +159,7 @@ func TestEntryListGrowsAndShrinksThroughThreeLevels(t *testing.T) {
 }
 
 // A result keeps an earlier value to patch, but only for a limited number of changes.
-func TestEarlierValueIsKeptForSomeChanges(t *testing.T) {
+func TestPatchBasisIsRetainedForLimitedChanges(t *testing.T) {
 	edit := New().Edit()
 	must(t, edit.Set(Path{"a", "b"}, IntValue(-1)))
 	tr := edit.Tree()

@@ -16,20 +16,20 @@ type mapState struct {
 // newMapState evaluates the selection of the map s on r.
 func newMapState(s *shape, r *record) *mapState {
 	c := new(mapState)
-	var choices []*listEntry
+	var entries []*listEntry
 	for path, child := range s.selection.items(nil, r) {
 		if one := s.entryFor(path, child); one != nil {
 			c.count++
-			choices = append(choices, one)
+			entries = append(entries, one)
 		}
 	}
 	if s.form == formCount {
 		return c
 	}
 	if s.selection.ordered() {
-		slices.SortFunc(choices, s.selection.compareEntries)
+		slices.SortFunc(entries, s.selection.compareEntries)
 	}
-	c.list = newEntryList(choices)
+	c.list = newEntryList(entries)
 	return c
 }
 
@@ -170,20 +170,20 @@ func (s *selection) windowOf(l entryList) listWindow {
 
 // compare merges the windows of c and other, skipping shared entries. It calls both for each pair
 // with the same sort position. It returns the entries only in c, by key, and those only in other.
-func (c *mapState) compare(s *shape, other *mapState, both func(x, y *listEntry)) (gone map[string]*listEntry, come []*listEntry) {
-	gone = make(map[string]*listEntry)
+func (c *mapState) compare(s *shape, other *mapState, both func(x, y *listEntry)) (deleted map[string]*listEntry, inserted []*listEntry) {
+	deleted = make(map[string]*listEntry)
 	w := windowPair{s.selection.windowOf(c.list), s.selection.windowOf(other.list)}
 	for {
 		x, y := w.next(s.selection)
 		switch {
 		case x == nil && y == nil:
-			return gone, come
+			return deleted, inserted
 		case x != nil && y != nil:
 			both(x, y)
 		case x != nil:
-			gone[x.record.key] = x
+			deleted[x.record.key] = x
 		default:
-			come = append(come, y)
+			inserted = append(inserted, y)
 		}
 	}
 }

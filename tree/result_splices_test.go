@@ -39,7 +39,7 @@ func splicedAt(v Value, p Path, s Splice) Value {
 	return ObjectValue(members)
 }
 
-// Small results are covered by TestKeptResultsAreFreshOnes.
+// Small results are covered by TestIncrementalResultsMatchReevaluation.
 func TestSplicesOfLargeResults(t *testing.T) {
 	const n = 1200
 	random := rand.New(rand.NewPCG(1, 4))

@@ -14,7 +14,7 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-var resultSteps = flag.Int("steps", 0, "steps of TestKeptResultsAreFreshOnes; 0 uses the default of the test tier")
+var resultSteps = flag.Int("steps", 0, "steps of TestIncrementalResultsMatchReevaluation; 0 uses the tier default")
 
 // resultGenerator generates random trees, writes and queries over so few keys and values that they
 // often overlap.
@@ -195,9 +195,9 @@ type trackedQuery struct {
 	sinceExists bool
 }
 
-// TestKeptResultsAreFreshOnes checks incremental results against full evaluation, for random trees,
+// TestIncrementalResultsMatchReevaluation checks incremental results against full evaluation, for random trees,
 // writes and queries.
-func TestKeptResultsAreFreshOnes(t *testing.T) {
+func TestIncrementalResultsMatchReevaluation(t *testing.T) {
 	const steps = 200
 	for seed := range max(cmp.Or(*resultSteps, tier.Pick(4000, 30_000))/steps, 1) {
 		world := resultGenerator{rand.New(rand.NewPCG(uint64(seed), 1)), seed%4 == 3}
@@ -249,9 +249,9 @@ func keepResults(t *testing.T, w resultGenerator, steps int) {
 
 // shadow replays a write on the shadow trees of the queries that it matches.
 func shadow(write Write, m *Matcher[*trackedQuery]) {
-	concerned := map[*trackedQuery]bool{}
-	m.Concerned(write, func(k *trackedQuery) { concerned[k] = true })
-	for k := range concerned {
+	affected := map[*trackedQuery]bool{}
+	m.Concerned(write, func(k *trackedQuery) { affected[k] = true })
+	for k := range affected {
 		edit := k.shadow.Edit()
 		edit.Redo(write)
 		k.shadow = edit.Tree()
@@ -335,8 +335,8 @@ func checkReplay(fail func(string, ...any), q Query, deltas []Delta, was, is Val
 			_ = edit.Set(d.Path, d.New)
 		}
 	}
-	there := slices.ContainsFunc(deltas, func(d Delta) bool { return d.Is })
-	if got, _ := q.Eval(edit.Tree()); there && !sameMembers(got, is) {
+	present := slices.ContainsFunc(deltas, func(d Delta) bool { return d.Is })
+	if got, _ := q.Eval(edit.Tree()); present && !sameMembers(got, is) {
 		fail("deltas %v of %v give %v, not %v", deltas, was, got, is)
 	}
 }
@@ -365,7 +365,7 @@ func sameResult(q Query, old, new *Tree) bool {
 	return r.Next(old, new).Equal(r)
 }
 
-func TestDeltasFromNothingAreTheChildren(t *testing.T) {
+func TestInitialDeltasListAllChildren(t *testing.T) {
 	tr := treeOf(t, `{"users":{"a":{"n":1,"x":1},"b":{"n":2},"c":5},"list":[1,2]}`)
 	for _, test := range []struct{ query, want string }{
 		{`{"_":"$at","path":"users"}`, `users.a={"n":1,"x":1} users.b={"n":2} users.c=5`},
@@ -452,7 +452,7 @@ func TestWorkCountsAnchorsAsOftenAsTheyAreInTheResult(t *testing.T) {
 }
 
 // Concurrent readers see the same lazily built values. Run with the race detector.
-func TestResultsAreUsedByManyAtOnce(t *testing.T) {
+func TestResultsAreSafeForConcurrentUse(t *testing.T) {
 	for seed := range uint64(100) {
 		w := resultGenerator{rand.New(rand.NewPCG(seed, 6)), seed%5 == 0}
 		edit := New().Edit()
@@ -486,12 +486,12 @@ func TestResultsAreUsedByManyAtOnce(t *testing.T) {
 }
 
 // A result stores sort values, but not the contents of arrays and objects, which all compare equal.
-func TestOrderKeepsNoContents(t *testing.T) {
+func TestSortingRetainsNoContents(t *testing.T) {
 	tr := treeOf(t, `{"a":{"1":{"c":{"x":1,"y":2}},"2":{"c":[1,2]}}}`)
 	r := query(t, `{"_":"$at","path":"a","query":{"_":"$key","order":"c"}}`).Result(tr)
 	list := r.root.mapState.list
-	for place := range list.length() {
-		if kept := list.at(place).by[0]; kept.Len() > 0 {
+	for position := range list.length() {
+		if kept := list.at(position).by[0]; kept.Len() > 0 {
 			t.Errorf("%v is kept", kept)
 		}
 	}

@@ -40,12 +40,12 @@ func (w *jsonWriter) piece(e *evaluation, p piece) {
 
 // mapState writes what c.valueOf would return.
 func (w *jsonWriter) mapState(e *evaluation, s *shape, c *mapState) {
-	choices := c.window(s)
+	entries := c.window(s)
 	if s.selection.resorted() {
-		choices = slices.Values(slices.SortedFunc(choices, func(a, b *listEntry) int { return CompareKeys(a.record.key, b.record.key) }))
+		entries = slices.Values(slices.SortedFunc(entries, func(a, b *listEntry) int { return CompareKeys(a.record.key, b.record.key) }))
 	}
 	list := w.open(s.selection.kind())
-	for one := range choices {
+	for one := range entries {
 		if !list.next(one.record.key) {
 			break
 		}

@@ -227,7 +227,7 @@ func randomScript(seed int64, n int) []byte {
 	return input
 }
 
-func TestTreeFollowsTheModel(t *testing.T) {
+func TestTreeMatchesModel(t *testing.T) {
 	for seed := range int64(tier.Pick(15, 100)) {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) { runScript(t, randomScript(seed, 300)) })
 	}

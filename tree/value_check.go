@@ -23,15 +23,15 @@ func (v Value) Validate() error { return strictRules.validate(v, MaxDepth) }
 func (v Value) ValidateAt(p Path) error { return strictRules.validate(v, MaxDepth-len(p)) }
 
 // validate is like Validate, with the given limit on the levels of descendants.
-func (r rules) validate(v Value, room int) error {
-	if err := r.check(v, room); err != nil {
+func (r rules) validate(v Value, maxDepth int) error {
+	if err := r.check(v, maxDepth); err != nil {
 		return err
 	}
 	return nil
 }
 
 // check implements validate. It returns a *PathError so that each level can prepend its key.
-func (r rules) check(v Value, room int) *PathError {
+func (r rules) check(v Value, maxDepth int) *PathError {
 	var err error
 	switch v.Kind() {
 	case Float:
@@ -43,7 +43,7 @@ func (r rules) check(v Value, room int) *PathError {
 	case Link:
 		err = checkLink(v.target())
 	case Array, Object:
-		return r.checkChildren(v, room)
+		return r.checkChildren(v, maxDepth)
 	}
 	if err != nil {
 		return &PathError{Op: "validate", Err: err}
@@ -53,12 +53,12 @@ func (r rules) check(v Value, room int) *PathError {
 
 // checkChildren validates the children of an array or object. An empty one adds no depth, so it is
 // allowed wherever a leaf is.
-func (r rules) checkChildren(v Value, room int) *PathError {
-	if room <= 0 && v.Len() > 0 {
+func (r rules) checkChildren(v Value, maxDepth int) *PathError {
+	if maxDepth <= 0 && v.Len() > 0 {
 		return &PathError{Op: "validate", Err: errTooDeep}
 	}
 	for i, element := range v.elements() {
-		if err := r.check(element, room-1); err != nil {
+		if err := r.check(element, maxDepth-1); err != nil {
 			return err.under(indexKey(i))
 		}
 	}
@@ -66,7 +66,7 @@ func (r rules) checkChildren(v Value, room int) *PathError {
 		if err := r.checkKey(m.key); err != nil {
 			return &PathError{Op: "validate", Path: Path{m.key}, Err: err}
 		}
-		if err := r.check(m.value, room-1); err != nil {
+		if err := r.check(m.value, maxDepth-1); err != nil {
 			return err.under(m.key)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-func TestValueBinaryFormReadsBack(t *testing.T) {
+func TestValueEncodingRoundTrip(t *testing.T) {
 	for _, text := range everyKind {
 		v := parse(t, text)
 		form := AppendValue(nil, v)
@@ -26,7 +26,7 @@ func TestValueBinaryFormReadsBack(t *testing.T) {
 	}
 }
 
-func TestValueBinaryFormIsFixed(t *testing.T) {
+func TestValueEncodingIsStable(t *testing.T) {
 	v := parse(t, `{"a":[null,false,true,-3,1.5,"s",{"_":"$bytes","base64":"AA=="}]}`)
 	want := "\x08\x01\x01a\x07\x07\x00\x01\x02\x03\x05\x04\x3f\xf8\x00\x00\x00\x00\x00\x00\x05\x01s\x06\x01\x00"
 	if got := AppendValue(nil, v); string(got) != want {
@@ -34,7 +34,7 @@ func TestValueBinaryFormIsFixed(t *testing.T) {
 	}
 }
 
-func TestLinkBinaryFormIsFixed(t *testing.T) {
+func TestLinkEncodingIsStable(t *testing.T) {
 	v := parse(t, `[{"_":"$ref","path":""},{"_":"$ref","path":"a.\"x.y\""}]`)
 	want := "\x07\x02\x09\x00\x09\x02\x01a\x03x.y"
 	if got := AppendValue(nil, v); string(got) != want {

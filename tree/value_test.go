@@ -59,7 +59,7 @@ func TestValueKindsAndAccessors(t *testing.T) {
 	}
 }
 
-func TestAccessorsOfAnotherKindGiveZero(t *testing.T) {
+func TestAccessorsReturnZeroForOtherKinds(t *testing.T) {
 	for _, text := range everyKind {
 		v := parse(t, text)
 		var got []Kind
@@ -87,7 +87,7 @@ func TestValueEqual(t *testing.T) {
 	}
 }
 
-func TestValueIsNotChangedThroughItsParts(t *testing.T) {
+func TestValueIsImmutable(t *testing.T) {
 	content, path := []byte("abc"), Path{"a"}
 	elements := []Value{IntValue(1)}
 	members := map[string]Value{"a": IntValue(1)}

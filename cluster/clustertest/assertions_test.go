@@ -102,8 +102,8 @@ func TestNothingLost(t *testing.T) {
 	}
 }
 
-// TestConvergedNoticesNodesThatDiffer treats three single-node clusters as one cluster.
-func TestConvergedNoticesNodesThatDiffer(t *testing.T) {
+// TestConvergedDetectsDivergence treats three single-node clusters as one cluster.
+func TestConvergedDetectsDivergence(t *testing.T) {
 	outcome(t, func(t testing.TB, c *clustertest.Cluster) {
 		for i, id := range c.IDs() {
 			set(t, c.Node(id), i)
@@ -112,7 +112,7 @@ func TestConvergedNoticesNodesThatDiffer(t *testing.T) {
 	}, alone).wantFailure(t, "the nodes differ at revision 1: at x")
 }
 
-func TestConvergedNoticesANodeThatIsBehind(t *testing.T) {
+func TestConvergedDetectsALaggingNode(t *testing.T) {
 	outcome(t, func(t testing.TB, c *clustertest.Cluster) {
 		c.Partition("b")
 		set(t, c.Node(c.Leader()), 1)
@@ -141,13 +141,13 @@ func TestFailureReport(t *testing.T) {
 	}
 }
 
-func TestPassingTestSaysNothing(t *testing.T) {
+func TestPassingTestLogsNothing(t *testing.T) {
 	if passed := outcome(t, func(testing.TB, *clustertest.Cluster) {}); passed.Failed() || len(passed.logged) > 0 {
 		t.Errorf("it failed: %q, and said: %q", passed.failures, passed.logged)
 	}
 }
 
-func TestCallThatWaitsForEverEndsWithTheTest(t *testing.T) {
+func TestBlockedCallIsCancelledWithTheTest(t *testing.T) {
 	outcome(t, func(t testing.TB, c *clustertest.Cluster) {
 		c.Advance(2 * clustertest.MaxWait)
 		if t.Failed() {
@@ -169,7 +169,7 @@ func alone(cfg *cluster.Config) {
 	}
 }
 
-func TestWrongUseIsExplained(t *testing.T) {
+func TestMisuseIsExplained(t *testing.T) {
 	outside := &fakeTB{TB: t}
 	outside.run(func() { clustertest.New(outside, 3) })
 	outside.wantFailure(t, "use clustertest.Run")

@@ -68,8 +68,8 @@ func TestPausedNodeReceivesMessagesLate(t *testing.T) {
 	})
 }
 
-// TestKillLosesWhatIsNotFlushed also checks that flushed writes survive.
-func TestKillLosesWhatIsNotFlushed(t *testing.T) {
+// TestKillLosesUnsyncedWrites also checks that flushed writes survive.
+func TestKillLosesUnsyncedWrites(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		set(t, c.Node("a"), 1)
 		c.SlowDisk("a", 3*time.Second)
@@ -113,7 +113,7 @@ func TestKillDoesNotNotifyPeers(t *testing.T) {
 	})
 }
 
-func TestRestartedNodesHaveWhatTheyHad(t *testing.T) {
+func TestRestartedNodesKeepTheirState(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		behind := c.Followers()[0]
 		c.Kill(behind)
@@ -166,7 +166,7 @@ func TestLaggingNodeHasAnOldStateAndCanWrite(t *testing.T) {
 	})
 }
 
-func TestAdvanceEndsLeases(t *testing.T) {
+func TestAdvanceExpiresLeases(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		node := c.Node("a")
 		if _, err := node.Apply(t.Context(), cluster.Insert(x, 1), cluster.Expire(x, time.Minute)); err != nil {
@@ -213,9 +213,9 @@ func TestRandomFaultsAreUndoneAndLoseNothing(t *testing.T) {
 	})
 }
 
-// TestServiceMayTakeItsTimeToEnd guards against a false deadlock: synctest reports one for goroutines
+// TestServiceMayShutDownSlowly guards against a false deadlock: synctest reports one for goroutines
 // that are still blocked when the test returns.
-func TestServiceMayTakeItsTimeToEnd(t *testing.T) {
+func TestServiceMayShutDownSlowly(t *testing.T) {
 	ended := false
 	clustertest.Run(t, 1, func(t *testing.T, _ *clustertest.Cluster) {
 		go func() {

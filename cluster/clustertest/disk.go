@@ -69,12 +69,12 @@ func (m *mount) write(change func() error) error {
 // crashes under the race detector when several goroutines wait on expired timers at once.
 func (m *mount) flush() {
 	m.mu.Lock()
-	takes := m.mu.flush
+	delay := m.mu.flush
 	m.mu.Unlock()
-	if takes <= 0 {
+	if delay <= 0 {
 		return
 	}
-	flushed := time.NewTimer(takes)
+	flushed := time.NewTimer(delay)
 	defer flushed.Stop()
 	select {
 	case <-flushed.C:

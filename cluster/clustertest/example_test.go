@@ -23,7 +23,7 @@ var anna = tree.Path{"users", "anna"}
 // renameStale has a deliberate bug: it checks the local tree and then writes, but the node may not have
 // applied the user's deletion yet.
 func renameStale(ctx context.Context, node *cluster.Node, at tree.Path, name string) error {
-	if _, there := node.Tree().Get(at); !there {
+	if _, exists := node.Tree().Get(at); !exists {
 		return errors.New("no such user")
 	}
 	_, err := node.Set(ctx, at, user{name})
@@ -54,8 +54,8 @@ func TestRename(t *testing.T) {
 		})
 	}
 	testRename(renameStale).wantFailure(t, `users.anna: is {"name":"Annabel"}, want nothing`)
-	if mended := testRename(rename); mended.Failed() {
-		t.Errorf("the mended service fails: %q", mended.failures)
+	if healed := testRename(rename); healed.Failed() {
+		t.Errorf("the mended service fails: %q", healed.failures)
 	}
 }
 

@@ -20,12 +20,12 @@ type writeLog struct {
 	indeterminate []expectation
 }
 
-// expectation is the expectation that a leaf has a value, or that a path does not exist.
+// expectation states that a leaf has a value, or that a path does not exist.
 type expectation struct {
-	path  tree.Path
-	value tree.Value
-	gone  bool
-	at    time.Duration // since the test began
+	path   tree.Path
+	value  tree.Value
+	absent bool
+	at     time.Duration // since the test began
 }
 
 // Wrote records the outcome of a write of value to path, for [Cluster.NothingLost]
@@ -47,8 +47,8 @@ func (c *Cluster) Wrote(path tree.Path, value any, err error) {
 		c.t.Errorf("value for %v: %v", path, problem)
 		return
 	}
-	c.recordWrite(leaves(path, v), err, func(former expectation) bool {
-		return former.gone && path.HasPrefix(former.path)
+	c.recordWrite(leaves(path, v), err, func(earlier expectation) bool {
+		return earlier.absent && path.HasPrefix(earlier.path)
 	})
 }
 
@@ -57,8 +57,8 @@ func (c *Cluster) Wrote(path tree.Path, value any, err error) {
 // [Cluster.Wrote] recreates it. With [cluster.ErrOutcomeUnknown], it may be absent.
 // Any other error records nothing.
 func (c *Cluster) Removed(path tree.Path, err error) {
-	c.recordWrite([]expectation{{path: slices.Clone(path), gone: true}}, err, func(former expectation) bool {
-		return former.path.HasPrefix(path)
+	c.recordWrite([]expectation{{path: slices.Clone(path), absent: true}}, err, func(earlier expectation) bool {
+		return earlier.path.HasPrefix(path)
 	})
 }
 
@@ -76,17 +76,17 @@ func leaves(path tree.Path, v tree.Value) []expectation {
 
 // recordWrite records a write's outcome. An acknowledged write removes the earlier expectations for which over
 // returns true.
-func (c *Cluster) recordWrite(promises []expectation, err error, over func(former expectation) bool) {
+func (c *Cluster) recordWrite(expectations []expectation, err error, supersedes func(earlier expectation) bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if errors.Is(err, cluster.ErrOutcomeUnknown) {
-		c.writes.indeterminate = append(c.writes.indeterminate, promises...)
+		c.writes.indeterminate = append(c.writes.indeterminate, expectations...)
 	}
 	if err != nil {
 		return
 	}
-	maps.DeleteFunc(c.writes.acknowledged, func(_ string, former expectation) bool { return over(former) })
-	for _, p := range promises {
+	maps.DeleteFunc(c.writes.acknowledged, func(_ string, earlier expectation) bool { return supersedes(earlier) })
+	for _, p := range expectations {
 		p.at = time.Since(c.began)
 		c.writes.acknowledged[p.path.String()] = p
 	}
@@ -123,13 +123,13 @@ func (t writeLog) explains(p expectation, state *tree.Tree) bool {
 
 // violation describes how state violates p. It returns "" if p holds.
 func (p expectation) violation(state *tree.Tree) string {
-	item, there := state.Get(p.path)
+	item, exists := state.Get(p.path)
 	switch {
-	case p.gone && there:
+	case p.absent && exists:
 		return fmt.Sprintf("is %v, want nothing", item.Value())
-	case !p.gone && !there:
+	case !p.absent && !exists:
 		return fmt.Sprintf("is missing, want %v", p.value)
-	case !p.gone && !item.Value().Equal(p.value):
+	case !p.absent && !item.Value().Equal(p.value):
 		return fmt.Sprintf("is %v, want %v", item.Value(), p.value)
 	}
 	return ""

@@ -27,10 +27,10 @@ type Barrier struct {
 	node Node
 	path tree.Path
 	// Each party that arrives adds an entry under waiting. The nth party's write moves all entries to
-	// met, and each party then deletes its own.
-	waiting, met tree.Path
-	n            int
-	ttl          time.Duration
+	// released, and each party then deletes its own.
+	waiting, released tree.Path
+	n                 int
+	ttl               time.Duration
 }
 
 // NewBarrier returns the barrier for n parties stored at path, which must not be
@@ -51,7 +51,7 @@ func NewBarrier(node Node, path tree.Path, n int, ttl time.Duration) (*Barrier, 
 	path = slices.Clone(path)
 	return &Barrier{
 		node: node, path: path, n: n, ttl: ttl,
-		waiting: path.Child("waiting"), met: path.Child("met"),
+		waiting: path.Child("waiting"), released: path.Child("met"),
 	}, nil
 }
 
@@ -74,17 +74,17 @@ func (b *Barrier) Wait(ctx context.Context) error {
 // arrive joins the barrier and waits until it opens or the party's lease is lost.
 func (b *Barrier) arrive(ctx context.Context, key string) (met bool, err error) {
 	run := func(tx *cluster.Tx) error {
-		if _, met := tx.Get(b.met.Child(key)); met {
+		if _, met := tx.Get(b.released.Child(key)); met {
 			return nil // the barrier opened while this party considered its lease lost
 		}
 		return b.enter(tx, key)
 	}
-	place, err := acquireLeaseWith(ctx, b.node, b.waiting.Child(key), b.ttl, transact(b.node, run))
+	entry, err := acquireLeaseWith(ctx, b.node, b.waiting.Child(key), b.ttl, transact(b.node, run))
 	if err != nil {
 		return false, err
 	}
-	place.startRefresh()
-	return b.await(ctx, place, key)
+	entry.startRefresh()
+	return b.await(ctx, entry, key)
 }
 
 // enter adds a waiting party, or opens the barrier if the party is the nth. It replaces any earlier entry
@@ -95,39 +95,39 @@ func (b *Barrier) enter(tx *cluster.Tx, key string) error {
 		own := b.waiting.Child(key)
 		return tx.Do(slices.Concat([]cluster.Op{cluster.Delete(own)}, leased(own, true, b.ttl), deleteWhenEmpty(b.waiting, b.path))...)
 	}
-	ops := leased(b.met.Child(key), true, releaseMarkerTTLs*b.ttl)
+	ops := leased(b.released.Child(key), true, releaseMarkerTTLs*b.ttl)
 	for _, other := range keys[:b.n-1] {
 		ops = append(ops, cluster.Remove(b.waiting.Child(other)))
-		ops = append(ops, leased(b.met.Child(other), true, releaseMarkerTTLs*b.ttl)...)
+		ops = append(ops, leased(b.released.Child(other), true, releaseMarkerTTLs*b.ttl)...)
 	}
 	ops = append(ops, cluster.Delete(b.waiting.Child(key)))
-	return tx.Do(append(ops, deleteWhenEmpty(b.met, b.path)...)...)
+	return tx.Do(append(ops, deleteWhenEmpty(b.released, b.path)...)...)
 }
 
 // await waits until the barrier releases the party.
-func (b *Barrier) await(ctx context.Context, place *lease, key string) (met bool, err error) {
-	wait, stop := mergeContexts(ctx, place.ctx)
+func (b *Barrier) await(ctx context.Context, entry *lease, key string) (met bool, err error) {
+	wait, stop := mergeContexts(ctx, entry.ctx)
 	defer stop()
-	for event, failed := range b.node.Watch(wait, tree.Subtree(b.met.Child(key))) {
+	for event, failed := range b.node.Watch(wait, tree.Subtree(b.released.Child(key))) {
 		if met, err = event.Exists, failed; met || err != nil {
 			break
 		}
 	}
-	_, late := b.node.Tree().Get(b.met.Child(key))
-	place.stopRefresh()
+	_, late := b.node.Tree().Get(b.released.Child(key))
+	entry.stopRefresh()
 	if met || late {
-		go withdrawMet(b.node, b.met.Child(key), b.ttl)
+		go withdrawReleaseMarker(b.node, b.released.Child(key), b.ttl)
 		return true, nil
 	}
 	if ctx.Err() != nil {
-		go withdraw(b.node, place.path, b.ttl, place.token)
+		go withdraw(b.node, entry.path, b.ttl, entry.token)
 		return false, context.Cause(ctx)
 	}
 	return false, err
 }
 
-// withdrawMet deletes a party's release marker. If that fails, the marker expires with its lease.
-func withdrawMet(node Node, path tree.Path, ttl time.Duration) {
+// withdrawReleaseMarker deletes a party's release marker. If that fails, the marker expires with its lease.
+func withdrawReleaseMarker(node Node, path tree.Path, ttl time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), ttl)
 	defer cancel()
 	_, _ = node.Apply(ctx, cluster.Delete(path))

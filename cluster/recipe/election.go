@@ -77,11 +77,11 @@ func (e *Election) Leader(ctx context.Context) (leader Leader, ok bool, err erro
 
 // leaderIn returns the leader according to t.
 func (e *Election) leaderIn(t *tree.Tree) (Leader, bool) {
-	places := e.queue.all(t)
-	if len(places) == 0 {
+	entries := e.queue.all(t)
+	if len(entries) == 0 {
 		return Leader{}, false
 	}
-	return Leader{Value: places[0].value, Token: places[0].created}, true
+	return Leader{Value: entries[0].value, Token: entries[0].created}, true
 }
 
 // Observe yields the current leader according to the local node, then blocks and
@@ -119,11 +119,11 @@ func (e *Election) RunWhileLeader(
 	ctx context.Context, value any, run func(ctx context.Context, token uint64) error,
 ) error {
 	for {
-		leads, err := e.Campaign(ctx, value)
+		leadership, err := e.Campaign(ctx, value)
 		if err != nil {
 			return err
 		}
-		if over, err := leads.run(ctx, run); over {
+		if finished, err := leadership.run(ctx, run); finished {
 			return err
 		}
 	}
@@ -133,7 +133,7 @@ func (e *Election) RunWhileLeader(
 // the caller campaigns again.
 func (l *Leadership) run(
 	ctx context.Context, run func(ctx context.Context, token uint64) error,
-) (over bool, err error) {
+) (finished bool, err error) {
 	defer l.leave(ctx) // even if run panics
 	work, stop := mergeContexts(ctx, l.Context())
 	defer stop()

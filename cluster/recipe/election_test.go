@@ -125,8 +125,8 @@ func TestRunWhileLeaderRunsAgain(t *testing.T) {
 	})
 }
 
-// TestRunWhileLeaderReturnsWhatRunDoes also checks that the instance has resigned by then.
-func TestRunWhileLeaderReturnsWhatRunDoes(t *testing.T) {
+// TestRunWhileLeaderReturnsTheCallbackResult also checks that the instance has resigned by then.
+func TestRunWhileLeaderReturnsTheCallbackResult(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		for _, want := range []error{nil, errors.New("enough")} {
 			e := electionOn(t, c.Node("a"))

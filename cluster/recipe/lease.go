@@ -23,19 +23,19 @@ type lease struct {
 
 	mu struct {
 		sync.Mutex
-		// doubt is the last release attempt, if its outcome is unknown.
-		doubt *pendingRelease
+		// pending is the last release attempt, if its outcome is unknown.
+		pending *pendingRelease
 	}
 }
 
-// pendingRelease identifies a release whose outcome is unknown. how is the kind of release, such as "ack".
+// pendingRelease identifies a release whose outcome is unknown. kind names the call, such as "ack".
 type pendingRelease struct {
-	id  cluster.WriteID
-	how string
+	id   cluster.WriteID
+	kind string
 }
 
 // acquireLease atomically inserts a leased item and applies more. It does not start refreshing the lease; see
-// keep. If take fails, any item that it created is deleted or expires within ttl.
+// startRefresh. On error, any item that it created is deleted or expires within ttl.
 func acquireLease(
 	ctx context.Context, node Node, path tree.Path, value any, ttl time.Duration, more ...cluster.Op,
 ) (*lease, error) {
@@ -67,7 +67,7 @@ func transact(node Node, run func(tx *cluster.Tx) error) write {
 	return func(ctx context.Context) (cluster.Result, error) { return node.Transact(ctx, run) }
 }
 
-// acquireLeaseWith is like take, but uses a custom write, which must include the operations from leased.
+// acquireLeaseWith is like acquireLease, but uses a custom write, which must include the operations from leased.
 func acquireLeaseWith(
 	ctx context.Context, node Node, path tree.Path, ttl time.Duration, write write,
 ) (*lease, error) {
@@ -90,7 +90,7 @@ func acquireLeaseWith(
 // startRefresh starts a goroutine that refreshes the lease until it is released or lost.
 func (l *lease) startRefresh() { go l.refreshLoop() }
 
-// skipRefresh marks the lease as not refreshed in the background. Call either keep or unkept, once.
+// skipRefresh marks the lease as not refreshed. Call either it or startRefresh, once.
 func (l *lease) skipRefresh() { close(l.refreshDone) }
 
 func (l *lease) refreshLoop() {
@@ -143,16 +143,16 @@ func (l *lease) stopRefresh() {
 	<-l.refreshDone
 }
 
-// release calls quit, then atomically deletes the item and applies ops. It returns ErrLost if the item is no
-// longer held. After an error it may be called again with the same how.
-func (l *lease) release(ctx context.Context, how string, ops ...cluster.Op) error {
+// release calls stopRefresh, then atomically deletes the item and applies ops. It returns ErrLost if the item is no
+// longer held. After an error it may be called again with the same kind.
+func (l *lease) release(ctx context.Context, kind string, ops ...cluster.Op) error {
 	l.stopRefresh()
-	if done, err := l.resolve(ctx, how); done {
+	if done, err := l.resolve(ctx, kind); done {
 		return err
 	}
 	_, err := l.node.Apply(ctx, append(ops, cluster.Remove(l.path).If(l.held()))...)
 	if unknown, ok := errors.AsType[*cluster.UnknownOutcome](err); ok {
-		l.setPendingRelease(&pendingRelease{unknown.ID, how})
+		l.setPendingRelease(&pendingRelease{unknown.ID, kind})
 	}
 	if at, ok := errors.AsType[*cluster.Error](err); ok && rejected(err) && at.Path.Equal(l.path) {
 		return fmt.Errorf("%w: %w", ErrLost, err)
@@ -162,17 +162,17 @@ func (l *lease) release(ctx context.Context, how string, ops ...cluster.Op) erro
 
 // resolve determines whether an earlier release with unknown outcome was applied. If done is true, the
 // caller must return err instead of releasing again.
-func (l *lease) resolve(ctx context.Context, how string) (done bool, err error) {
+func (l *lease) resolve(ctx context.Context, kind string) (done bool, err error) {
 	l.mu.Lock()
-	open := l.mu.doubt
+	pending := l.mu.pending
 	l.mu.Unlock()
-	if open == nil {
+	if pending == nil {
 		return false, nil
 	}
-	_, err = l.node.Outcome(ctx, open.id)
+	_, err = l.node.Outcome(ctx, pending.id)
 	switch {
-	case err == nil && open.how != how:
-		return true, fmt.Errorf("%w: already released by %s", ErrLost, open.how)
+	case err == nil && pending.kind != kind:
+		return true, fmt.Errorf("%w: already released by %s", ErrLost, pending.kind)
 	case err == nil, errors.Is(err, cluster.ErrOutcomeUnknown):
 		return true, err
 	}
@@ -183,7 +183,7 @@ func (l *lease) resolve(ctx context.Context, how string) (done bool, err error) 
 func (l *lease) setPendingRelease(d *pendingRelease) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.doubt = d
+	l.mu.pending = d
 }
 
 // abandon ends the lease locally and deletes its item in the background.

@@ -92,8 +92,8 @@ func TestCancellationBetweenRetriesReportsItsCause(t *testing.T) {
 	})
 }
 
-// TestLateLeaseIsNotReliedOn checks that a lock is not considered held if its write took a whole TTL.
-func TestLateLeaseIsNotReliedOn(t *testing.T) {
+// TestLeaseGrantedTooLateIsNotUsed checks that a lock is not considered held if its write took a whole TTL.
+func TestLeaseGrantedTooLateIsNotUsed(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		id := c.Followers()[0]
 		c.Partition(id)

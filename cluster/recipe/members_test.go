@@ -29,8 +29,8 @@ func listed(members []recipe.Member) string {
 	return fmt.Sprint(text)
 }
 
-// TestDirectoryFollowsItsMembers covers joins, updates, leaving and a crash.
-func TestDirectoryFollowsItsMembers(t *testing.T) {
+// TestRegistryTracksItsMembers covers joins, updates, leaving and a crash.
+func TestRegistryTracksItsMembers(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		watch, stop := context.WithCancel(t.Context())
 		var seen []string
@@ -72,8 +72,8 @@ func TestDirectoryFollowsItsMembers(t *testing.T) {
 	})
 }
 
-// TestMemberComesBackAfterAPartition also checks that the entry returns with its latest data.
-func TestMemberComesBackAfterAPartition(t *testing.T) {
+// TestMemberRegistersAgainAfterAPartition also checks that the entry returns with its latest data.
+func TestMemberRegistersAgainAfterAPartition(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		id, leader := c.Followers()[0], c.Leader()
 		member := must(membersOn(t, c.Node(id)).Join(within(t, time.Minute), "one", 1))(t)
@@ -95,9 +95,9 @@ func TestMemberComesBackAfterAPartition(t *testing.T) {
 	})
 }
 
-// TestSecondOfANameReplacesTheFirst joins twice with one name, as a restarted instance does. The first
+// TestDuplicateNameReplacesTheFirstMember joins twice with one name, as a restarted instance does. The first
 // registration must end and not reclaim the name.
-func TestSecondOfANameReplacesTheFirst(t *testing.T) {
+func TestDuplicateNameReplacesTheFirstMember(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		first := must(membersOn(t, c.Node("a")).Join(within(t, time.Minute), "one", 1))(t)
 		second := must(membersOn(t, c.Node("b")).Join(within(t, time.Minute), "one", 2))(t)

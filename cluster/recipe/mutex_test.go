@@ -154,8 +154,8 @@ func TestPausedHolder(t *testing.T) {
 	})
 }
 
-// TestHolderKeepsItAcrossLeaders checks that a lock survives Raft leader changes and a long hold.
-func TestHolderKeepsItAcrossLeaders(t *testing.T) {
+// TestLockSurvivesLeaderChanges checks that a lock survives Raft leader changes and a long hold.
+func TestLockSurvivesLeaderChanges(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		holder := c.Followers()[0]
 		held := must(mutexOn(t, c.Node(holder)).Lock(within(t, time.Minute)))(t)

@@ -134,8 +134,8 @@ func (q *Queue) takeAny(ctx context.Context) (*Task, error) {
 	}
 }
 
-// free returns the first unclaimed tasks in the local tree, up to most.
-func (q *Queue) free(most int) (free []tree.Item) {
+// free returns the first unclaimed tasks in the local tree, up to limit.
+func (q *Queue) free(limit int) (free []tree.Item) {
 	now := q.node.Tree()
 	tasks, _ := now.Get(q.tasks)
 	taken, _ := now.Get(q.taken)
@@ -143,7 +143,7 @@ func (q *Queue) free(most int) (free []tree.Item) {
 		if _, has := taken.Child(key); !has {
 			free = append(free, task)
 		}
-		if len(free) == most {
+		if len(free) == limit {
 			break
 		}
 	}

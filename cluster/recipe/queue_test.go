@@ -82,9 +82,9 @@ func TestTaskIsDeliveredAgain(t *testing.T) {
 			t.Error(err)
 		}
 		third := must(one.Take(within(t, time.Second)))(t)
-		refused := third.Ack(within(t, time.Minute), cluster.Update(tree.Path{"none"}, 1))
-		if !errors.Is(refused, cluster.ErrNotFound) || errors.Is(refused, recipe.ErrLost) {
-			t.Errorf("an ack with an operation that is refused: %v", refused)
+		rejected := third.Ack(within(t, time.Minute), cluster.Update(tree.Path{"none"}, 1))
+		if !errors.Is(rejected, cluster.ErrNotFound) || errors.Is(rejected, recipe.ErrLost) {
+			t.Errorf("an ack with an operation that is refused: %v", rejected)
 		}
 		if err := third.Ack(within(t, time.Minute), cluster.Set(tree.Path{"done"}, 1)); err != nil {
 			t.Error(err)
@@ -178,7 +178,7 @@ func work(ctx context.Context, t *testing.T, node *cluster.Node, seed uint64) {
 	}
 }
 
-func TestCounterLosesNothing(t *testing.T) {
+func TestCounterLosesNoIncrements(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		var wg sync.WaitGroup
 		for i := range 30 {

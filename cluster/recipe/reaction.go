@@ -82,7 +82,7 @@ func NewReaction(node Node, path tree.Path, query tree.Query, cfg ReactionConfig
 }
 
 // reads reports whether query reads path or anything below it.
-func reads(query tree.Query, path tree.Path) (does bool) {
+func reads(query tree.Query, path tree.Path) (affected bool) {
 	edit := tree.New().Edit()
 	_ = edit.Set(path, tree.StringValue("before"))
 	edit = edit.Tree().Edit() // a tree in which all ancestors of path exist
@@ -91,9 +91,9 @@ func reads(query tree.Query, path tree.Path) (does bool) {
 	var matcher tree.Matcher[bool]
 	matcher.Add(query.Result(tree.New()), true)
 	for _, write := range edit.Journal() {
-		matcher.Concerned(write, func(bool) { does = true })
+		matcher.Concerned(write, func(bool) { affected = true })
 	}
-	return does
+	return affected
 }
 
 // log is the default for ReactionConfig.Failed.
@@ -126,11 +126,11 @@ func (r *Reaction) log(change Change, err error) {
 // succeeds. To skip a change, return nil.
 func (r *Reaction) OnLeader(ctx context.Context, react func(ctx context.Context, change Change) error) error {
 	for {
-		leads, err := r.election.Campaign(ctx, true)
+		leadership, err := r.election.Campaign(ctx, true)
 		if err != nil {
 			return err
 		}
-		s := &reactionRun{Reaction: r, leadership: leads, react: react}
+		s := &reactionRun{Reaction: r, leadership: leadership, react: react}
 		err = s.run(ctx)
 		if ctx.Err() != nil {
 			err = context.Cause(ctx)

@@ -208,9 +208,9 @@ func TestReactionBoundsRedelivery(t *testing.T) {
 	})
 }
 
-// TestDeposedReactionEndsFirst checks that a partitioned instance's context is cancelled before its
+// TestDeposedReactionStopsFirst checks that a partitioned instance's context is cancelled before its
 // successor runs, and that only the successor moves the cursor.
-func TestDeposedReactionEndsFirst(t *testing.T) {
+func TestDeposedReactionStopsFirst(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		var r recorder
 		cut, other := c.Followers()[0], c.Leader()

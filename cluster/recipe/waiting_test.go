@@ -51,8 +51,8 @@ func TestReadersShareAndWritersAreNotStarved(t *testing.T) {
 	})
 }
 
-// TestSemaphoreIsNeverOverfull checks the limit across partitions, and that every waiter gets a permit.
-func TestSemaphoreIsNeverOverfull(t *testing.T) {
+// TestSemaphoreNeverExceedsItsSize checks the limit across partitions, and that every waiter gets a permit.
+func TestSemaphoreNeverExceedsItsSize(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		const places = 3
 		ctx := within(t, tier.Pick(time.Minute, 5*time.Minute))
@@ -81,7 +81,7 @@ func TestSemaphoreIsNeverOverfull(t *testing.T) {
 	})
 }
 
-func TestSemaphoreOfAnotherSizeIsRefused(t *testing.T) {
+func TestSemaphoreSizeMismatchIsRejected(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		must(must(recipe.NewSemaphore(c.Node("a"), lockPath, 2, ttl))(t).Acquire(t.Context()))(t)
 		_, err := must(recipe.NewSemaphore(c.Node("b"), lockPath, 3, ttl))(t).Acquire(t.Context())
@@ -144,9 +144,9 @@ func TestBarrierOpensForExactlyItsParties(t *testing.T) {
 	})
 }
 
-// TestBarrierWithAPartyThatIsCutOff checks that a party that was counted is released when it reconnects,
+// TestBarrierWithAPartitionedParty checks that a party that was counted is released when it reconnects,
 // even if it considered its lease lost in the meantime.
-func TestBarrierWithAPartyThatIsCutOff(t *testing.T) {
+func TestBarrierWithAPartitionedParty(t *testing.T) {
 	for _, cut := range []time.Duration{6 * time.Second, 20 * time.Second} {
 		clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 			away, leader := c.Followers()[0], c.Leader()
@@ -201,9 +201,9 @@ func TestBarrierDoesNotCountAPartyTwice(t *testing.T) {
 	})
 }
 
-// TestCloseEndsAllThatWait checks that closing the node fails every waiter, even one with no write in
+// TestCloseUnblocksAllWaiters checks that closing the node fails every waiter, even one with no write in
 // flight.
-func TestCloseEndsAllThatWait(t *testing.T) {
+func TestCloseUnblocksAllWaiters(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		node, ctx := c.Node("a"), t.Context()
 		must(mutexOn(t, c.Node("b")).Lock(ctx))(t)

@@ -38,23 +38,23 @@ type queueEntry struct {
 // also returns the query to watch.
 type admitFunc func(before []queueEntry) (watch tree.Query, wait bool)
 
-func newWaitQueue(node Node, path tree.Path, ttl time.Duration, what string) (waitQueue, error) {
+func newWaitQueue(node Node, path tree.Path, ttl time.Duration, op string) (waitQueue, error) {
 	ttl, err := validateLeased(node, path, ttl)
-	l := waitQueue{node: node, path: slices.Clone(path), ttl: ttl, operation: what, cleanup: deleteWhenEmpty(path)}
-	return l, wrap("new "+what, path, err)
+	l := waitQueue{node: node, path: slices.Clone(path), ttl: ttl, operation: op, cleanup: deleteWhenEmpty(path)}
+	return l, wrap("new "+op, path, err)
 }
 
 // wrap prefixes err with the operation and the path. It returns nil if err is nil.
-func wrap(what string, path tree.Path, err error) error {
+func wrap(op string, path tree.Path, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%s %v: %w", what, path, err)
+	return fmt.Errorf("%s %v: %w", op, path, err)
 }
 
-// enter joins the queue and blocks until turn admits the caller. The operations in more are applied
+// enter joins the queue and blocks until admit accepts the caller. The operations in more are applied
 // atomically with the join. If the lease is lost while waiting, enter rejoins at the back.
-func (l waitQueue) enter(ctx context.Context, value any, turn admitFunc, more ...cluster.Op) (*Held, error) {
+func (l waitQueue) enter(ctx context.Context, value any, admit admitFunc, more ...cluster.Op) (*Held, error) {
 	more = slices.Concat(more, l.cleanup)
 	for {
 		joined, err := acquireLease(ctx, l.node, l.path.Child(rand.Text()), value, l.ttl, more...)
@@ -66,7 +66,7 @@ func (l waitQueue) enter(ctx context.Context, value any, turn admitFunc, more ..
 		}
 		joined.startRefresh()
 		held := &Held{joined}
-		if err = l.await(ctx, held, turn); err == nil {
+		if err = l.await(ctx, held, admit); err == nil {
 			return held, nil
 		}
 		joined.abandon()
@@ -76,29 +76,29 @@ func (l waitQueue) enter(ctx context.Context, value any, turn admitFunc, more ..
 	}
 }
 
-// await blocks until turn admits the entry. It fails if ctx is done or the lease is lost.
-func (l waitQueue) await(ctx context.Context, held *Held, turn admitFunc) error {
+// await blocks until admit accepts the entry. It fails if ctx is done or the lease is lost.
+func (l waitQueue) await(ctx context.Context, held *Held, admit admitFunc) error {
 	ctx, stop := mergeContexts(ctx, held.lease.ctx)
 	defer stop()
 	for {
-		watch, wait := turn(l.before(held.Token()))
+		watch, wait := admit(l.before(held.Token()))
 		if !wait {
 			held.lease.Check()
 			return context.Cause(held.lease.ctx)
 		}
-		if err := l.awaitChange(ctx, watch, held.Token(), turn); err != nil {
+		if err := l.awaitChange(ctx, watch, held.Token(), admit); err != nil {
 			return err
 		}
 	}
 }
 
-// awaitChange blocks until turn admits the entry or returns a different query to watch.
-func (l waitQueue) awaitChange(ctx context.Context, watch tree.Query, token uint64, turn admitFunc) error {
+// awaitChange blocks until admit accepts the entry or returns a different query to watch.
+func (l waitQueue) awaitChange(ctx context.Context, watch tree.Query, token uint64, admit admitFunc) error {
 	for _, err := range l.node.Watch(ctx, watch) {
 		if err != nil {
 			return err
 		}
-		if next, wait := turn(l.before(token)); !wait || next.String() != watch.String() {
+		if next, wait := admit(l.before(token)); !wait || next.String() != watch.String() {
 			break
 		}
 	}
@@ -108,23 +108,23 @@ func (l waitQueue) awaitChange(ctx context.Context, watch tree.Query, token uint
 // all returns the queue's entries in t, oldest first.
 func (l waitQueue) all(t *tree.Tree) []queueEntry {
 	item, _ := t.Get(l.path)
-	places := make([]queueEntry, 0, item.Len())
+	entries := make([]queueEntry, 0, item.Len())
 	for key, child := range item.Children() {
-		places = append(places, queueEntry{key, child.Created(), child.Value()})
+		entries = append(entries, queueEntry{key, child.Created(), child.Value()})
 	}
-	slices.SortFunc(places, func(a, b queueEntry) int { return cmp.Compare(a.created, b.created) })
-	return places
+	slices.SortFunc(entries, func(a, b queueEntry) int { return cmp.Compare(a.created, b.created) })
+	return entries
 }
 
 // before returns the entries ahead of the one with token. That entry is in the local tree, so every
 // earlier entry that still exists is too. The result may include entries whose deletion has not been
 // applied locally yet.
 func (l waitQueue) before(token uint64) []queueEntry {
-	places := l.all(l.node.Tree())
-	n, _ := slices.BinarySearchFunc(places, token, func(p queueEntry, token uint64) int {
+	entries := l.all(l.node.Tree())
+	n, _ := slices.BinarySearchFunc(entries, token, func(p queueEntry, token uint64) int {
 		return cmp.Compare(p.created, token)
 	})
-	return places[:n]
+	return entries[:n]
 }
 
 // watch returns the query for one entry.

@@ -19,11 +19,11 @@ func FuzzSegment(f *testing.F) {
 	f.Add(whole[:len(whole)-9])
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, segment []byte) {
-		sound, at := validPrefixLen(segment), corruptionOffset(segment)
-		if sound > len(segment) || at > len(segment) {
-			t.Errorf("%d bytes are sound and %d are damaged of %d", sound, at, len(segment))
+		validLen, at := validPrefixLen(segment), corruptionOffset(segment)
+		if validLen > len(segment) || at > len(segment) {
+			t.Errorf("%d bytes are sound and %d are damaged of %d", validLen, at, len(segment))
 		}
-		if sound == len(segment) && at != 0 {
+		if validLen == len(segment) && at != 0 {
 			t.Errorf("all is sound, and byte %d is damaged", at)
 		}
 	})

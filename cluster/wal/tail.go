@@ -68,10 +68,10 @@ func rewrite(path string, content []byte) error {
 
 // corruptionOffset returns the offset of the first corrupt write if a valid write follows it, and otherwise 0.
 func corruptionOffset(segment []byte) int {
-	sound := validPrefixLen(segment)
-	for at := sound; at+frameBytes <= len(segment); at += frameBytes {
+	validLen := validPrefixLen(segment)
+	for at := validLen; at+frameBytes <= len(segment); at += frameBytes {
 		if segment[at] == frameCommit && validWriteAt(segment, at+frameBytes) {
-			return max(sound, headerBytes)
+			return max(validLen, headerBytes)
 		}
 	}
 	return 0
@@ -80,17 +80,17 @@ func corruptionOffset(segment []byte) int {
 // validPrefixLen returns the length of the longest prefix of complete writes with valid checksums. The first
 // write's checksum also covers the header.
 func validPrefixLen(segment []byte) int {
-	sound := 0
+	validLen := 0
 	for at := headerBytes; ; {
 		next := frameEnd(segment, at)
 		if next == 0 {
-			return sound
+			return validLen
 		}
 		if segment[at] == frameCommit {
-			if !checksumMatches(segment, sound, at) {
-				return sound
+			if !checksumMatches(segment, validLen, at) {
+				return validLen
 			}
-			sound = next
+			validLen = next
 		}
 		at = next
 	}

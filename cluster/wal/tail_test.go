@@ -60,9 +60,9 @@ func openStore(t *testing.T, dir string) cluster.LogStore {
 	return store
 }
 
-// TestDamageIsFoundAtTheStart flips a bit in each byte before the last write. A few bytes are unused, so
+// TestCorruptionIsDetectedAtStartup flips a bit in each byte before the last write. A few bytes are unused, so
 // the log may still open, but then it must have all its entries.
-func TestDamageIsFoundAtTheStart(t *testing.T) {
+func TestCorruptionIsDetectedAtStartup(t *testing.T) {
 	dir, path, content := segmentOf(t)
 	write := (len(content) - 32) / 20
 	for at := 32; at < len(content)-2*write; at++ {
@@ -112,8 +112,8 @@ func TestLogOpensAfterItsEndWasReplaced(t *testing.T) {
 	}
 }
 
-// TestTornWriteIsNoDamage truncates the last write, as a power failure may.
-func TestTornWriteIsNoDamage(t *testing.T) {
+// TestTornWriteIsNotCorruption truncates the last write, as a power failure may.
+func TestTornWriteIsNotCorruption(t *testing.T) {
 	dir, path, content := segmentOf(t)
 	write := (len(content) - 32) / 20
 	for left := range write {
@@ -133,8 +133,8 @@ func TestTornWriteIsNoDamage(t *testing.T) {
 	}
 }
 
-// TestDamageIsFoundInTheLastOfSeveralFiles replaces the log's tail, which starts a new segment.
-func TestDamageIsFoundInTheLastOfSeveralFiles(t *testing.T) {
+// TestCorruptionIsDetectedInTheLastSegment replaces the log's tail, which starts a new segment.
+func TestCorruptionIsDetectedInTheLastSegment(t *testing.T) {
 	dir, first, _ := segmentOf(t)
 	store := openStore(t, dir)
 	err := store.DeleteRange(15, 20)
@@ -161,8 +161,8 @@ func TestDamageIsFoundInTheLastOfSeveralFiles(t *testing.T) {
 	}
 }
 
-// TestTornWriteWhoseDataLooksLikeLaterWritesIsNoDamage uses small integers, which resemble frame headers.
-func TestTornWriteWhoseDataLooksLikeLaterWritesIsNoDamage(t *testing.T) {
+// TestTornWriteResemblingLaterWritesIsNotCorruption uses small integers, which resemble frame headers.
+func TestTornWriteResemblingLaterWritesIsNotCorruption(t *testing.T) {
 	dir, path, before := segmentOf(t)
 	var data []byte
 	for range 8 { // try every alignment of the data
@@ -190,9 +190,9 @@ func TestTornWriteWhoseDataLooksLikeLaterWritesIsNoDamage(t *testing.T) {
 	}
 }
 
-// TestEntriesThatMayNeverHaveBeenFlushedAreWrittenAgainAtTheStart also checks that rewriting does not
+// TestUnsyncedTailIsRewrittenAtStartup also checks that rewriting does not
 // change them.
-func TestEntriesThatMayNeverHaveBeenFlushedAreWrittenAgainAtTheStart(t *testing.T) {
+func TestUnsyncedTailIsRewrittenAtStartup(t *testing.T) {
 	dir, path, _ := segmentOf(t)
 	before := time.Unix(1, 0)
 	if err := os.Chtimes(path, before, before); err != nil {

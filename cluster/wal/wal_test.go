@@ -33,7 +33,7 @@ func openNode(t *testing.T, dir string, storage *cluster.Storage) (*cluster.Node
 	return node, err
 }
 
-func TestWritesOutliveRestarts(t *testing.T) {
+func TestWritesSurviveRestarts(t *testing.T) {
 	dir := t.TempDir()
 	for run := range 3 {
 		node, err := openNode(t, dir, wal.Storage)
@@ -57,7 +57,7 @@ func TestWritesOutliveRestarts(t *testing.T) {
 	}
 }
 
-func TestSecondProcessDoesNotGetTheLog(t *testing.T) {
+func TestLogIsLockedAgainstASecondProcess(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := openNode(t, dir, wal.Storage); err != nil {
 		t.Fatal(err)
@@ -224,9 +224,9 @@ func TestInterruptedBootstrapIsRestarted(t *testing.T) {
 	}
 }
 
-// TestAlteredEntryIsFoundAtTheStart includes an entry covered by a snapshot. Raft does not read that
+// TestAlteredEntryIsDetectedAtStartup includes an entry covered by a snapshot. Raft does not read that
 // entry at startup, but could send it to a lagging follower.
-func TestAlteredEntryIsFoundAtTheStart(t *testing.T) {
+func TestAlteredEntryIsDetectedAtStartup(t *testing.T) {
 	cfg := cluster.Config{
 		ID: "a", Peers: []cluster.Peer{{ID: "a", Address: "a:7000"}},
 		Dir: t.TempDir(), Network: memnet.New().Host("a"), Storage: wal.Storage, SnapshotEntries: 10,
@@ -276,7 +276,7 @@ func alter(t *testing.T, dir string, index uint64) {
 	}
 }
 
-func TestListOfSegmentsThatCannotBeReadStopsTheNodeAndNotTheProcess(t *testing.T) {
+func TestUnreadableMetaStoreStopsTheNodeNotTheProcess(t *testing.T) {
 	dir := t.TempDir()
 	node, err := openNode(t, dir, wal.Storage)
 	if err != nil {

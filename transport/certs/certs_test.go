@@ -148,14 +148,14 @@ func TestStoreWithCertificatesDoesNotCreateANewCA(t *testing.T) {
 	for _, name := range []certs.Name{certs.Member("a"), certs.Client("ops")} {
 		path, store := open(t)
 		issue(t, store, certs.Request{Name: name})
-		authority, safe := filepath.Join(path, "authority"), filepath.Join(t.TempDir(), "authority")
-		if err := os.Rename(authority, safe); err != nil {
+		ca, safe := filepath.Join(path, "authority"), filepath.Join(t.TempDir(), "authority")
+		if err := os.Rename(ca, safe); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := certs.OpenStore(path); !errors.Is(err, fs.ErrNotExist) {
 			t.Fatalf("with the certificate of %v it is opened with %v", name, err)
 		}
-		if err := os.Rename(safe, authority); err != nil {
+		if err := os.Rename(safe, ca); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := certs.OpenStore(path); err != nil {

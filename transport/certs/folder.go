@@ -34,15 +34,15 @@ type Credentials struct {
 }
 
 // ParseCredentials parses a certificate with its key and one or more PEM-encoded CA
-// certificates. It fails if the pair is invalid or authorities contains no
+// certificates. It fails if the pair is invalid or caCerts contains no
 // certificate.
-func ParseCredentials(own Pair, authorities []byte) (Credentials, error) {
+func ParseCredentials(own Pair, caCerts []byte) (Credentials, error) {
 	certificate, err := tls.X509KeyPair(own.Certificate, own.Key)
 	if err != nil {
 		return Credentials{}, err
 	}
 	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(authorities) {
+	if !pool.AppendCertsFromPEM(caCerts) {
 		return Credentials{}, errors.New("no PEM-encoded CA certificate found")
 	}
 	return Credentials{certificate, pool}, nil

@@ -21,8 +21,8 @@ const caKeyFile = "ca.key"
 // certificate, in the layout that [OpenFolder] reads. Subdirectories are created
 // atomically, are readable only by their owner, and are never overwritten.
 type Store struct {
-	path      string
-	authority *Authority
+	path string
+	ca   *Authority
 	// trusted is the CA certificate in PEM.
 	trusted []byte
 }
@@ -49,11 +49,11 @@ func OpenStore(path string) (*Store, error) {
 	if pair.Key, err = os.ReadFile(filepath.Join(at, caKeyFile)); err != nil {
 		return nil, err
 	}
-	authority, err := ParseAuthority(pair)
+	ca, err := ParseAuthority(pair)
 	if err != nil {
 		return nil, fmt.Errorf("certificate directory %s: %w", at, err)
 	}
-	return &Store{path, authority, pair.Certificate}, nil
+	return &Store{path, ca, pair.Certificate}, nil
 }
 
 // hasCertificates reports whether the directory contains certificates written by Store.Issue.
@@ -63,11 +63,11 @@ func hasCertificates(path string) bool {
 }
 
 func createCA(at string) error {
-	authority, err := NewAuthority()
+	ca, err := NewAuthority()
 	if err != nil {
 		return err
 	}
-	pair, err := authority.Pair()
+	pair, err := ca.Pair()
 	if err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func createCA(at string) error {
 
 // Ends returns the expiry time of the CA. No certificate that it issues is valid
 // beyond that time.
-func (s *Store) Ends() time.Time { return s.authority.certificate.NotAfter }
+func (s *Store) Ends() time.Time { return s.ca.certificate.NotAfter }
 
 // Issue issues a certificate, writes it to a new subdirectory such as member-a or
 // client-backup, and returns that directory's path. If the directory exists, it is
@@ -86,7 +86,7 @@ func (s *Store) Issue(r Request) (dir string, err error) {
 	if _, err := os.Lstat(dir); err == nil {
 		return dir, fmt.Errorf("%s: %w", dir, fs.ErrExist)
 	}
-	own, err := s.authority.Issue(r)
+	own, err := s.ca.Issue(r)
 	if err != nil {
 		return dir, err
 	}

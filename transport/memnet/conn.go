@@ -75,7 +75,7 @@ func (c *conn) Write(p []byte) (int, error) {
 	defer c.net.mu.Unlock()
 	written := 0
 	for {
-		room := BufferBytes - c.out.held
+		space := BufferBytes - c.out.held
 		switch err := c.state(&c.writeDeadline); {
 		case err != nil:
 			return written, c.opError("write", err)
@@ -85,10 +85,10 @@ func (c *conn) Write(p []byte) (int, error) {
 			return written, c.opError("write", c.in.end)
 		case written == len(p):
 			return written, nil
-		case room == 0:
+		case space == 0:
 			c.wake.Wait()
 		default:
-			data := p[written:min(len(p), written+room)]
+			data := p[written:min(len(p), written+space)]
 			c.out.send(segment{data: bytes.Clone(data)})
 			written += len(data)
 		}

@@ -111,9 +111,9 @@ func (n *Network) Isolate(host string) {
 func (n *Network) Reset(a, b string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	there, back := route{a, b}, route{b, a}
+	forward, back := route{a, b}, route{b, a}
 	for _, c := range n.mu.conns {
-		if c.in.route == there || c.in.route == back {
+		if c.in.route == forward || c.in.route == back {
 			c.in.dropInFlight()
 			c.in.arrive(segment{end: syscall.ECONNRESET})
 		}

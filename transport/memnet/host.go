@@ -80,7 +80,7 @@ func (h *Host) Dial(ctx context.Context, to string) (net.Conn, error) {
 // each wait, so the attempt sees the listener and the faults as they are when it arrives.
 func (h *Host) dial(ctx context.Context, to string) (*conn, error) {
 	host, _ := split(to)
-	there, back := route{h.name, host}, route{host, h.name}
+	forward, back := route{h.name, host}, route{host, h.name}
 	for arrived := false; ; {
 		l := h.net.listening(to)
 		switch {
@@ -88,10 +88,10 @@ func (h *Host) dial(ctx context.Context, to string) (*conn, error) {
 			return nil, ctx.Err()
 		case h.dead:
 			return nil, syscall.ENETDOWN
-		case h.net.blocked(there) || h.net.blocked(back):
+		case h.net.blocked(forward) || h.net.blocked(back):
 			h.net.changed.Wait()
 		case !arrived:
-			h.net.sleepRoundTrip(ctx, h.net.delay(there, 0)+h.net.delay(back, 0))
+			h.net.sleepRoundTrip(ctx, h.net.delay(forward, 0)+h.net.delay(back, 0))
 			arrived = true
 		case l == nil:
 			return nil, syscall.ECONNREFUSED

@@ -28,8 +28,8 @@ const (
 // waitTime exceeds the duration of any operation in the absence of faults.
 const waitTime = time.Minute
 
-// world is a set of nodes on one in-memory network, inside a synctest bubble.
-type world struct {
+// testNetwork is a set of nodes on one in-memory network, inside a synctest bubble.
+type testNetwork struct {
 	*testing.T
 	net *memnet.Network
 	log *lines
@@ -42,11 +42,11 @@ type world struct {
 	}
 }
 
-// inWorld runs a test in a synctest bubble, and fails it if a goroutine or connection leaks.
-func inWorld(t *testing.T, test func(w *world)) {
+// inTestNetwork runs a test in a synctest bubble, and fails it if a goroutine or connection leaks.
+func inTestNetwork(t *testing.T, test func(w *testNetwork)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{T: t, net: memnet.New(), log: &lines{}}
+		w := &testNetwork{T: t, net: memnet.New(), log: &lines{}}
 		w.mu.addresses = make(map[string]string)
 		t.Cleanup(func() {
 			synctest.Wait()
@@ -59,7 +59,7 @@ func inWorld(t *testing.T, test func(w *world)) {
 }
 
 // open opens a node that is closed at the end of the test.
-func (w *world) open(id string, edits ...func(*Config)) *Transport {
+func (w *testNetwork) open(id string, edits ...func(*Config)) *Transport {
 	w.Helper()
 	cfg := Config{
 		Network: w.net.Host(id),
@@ -101,7 +101,7 @@ func waitForEnd(ctx context.Context, _ string, _ []byte) ([]byte, error) {
 	return nil, ctx.Err()
 }
 
-func (w *world) resolve(id string) (string, bool) {
+func (w *testNetwork) resolve(id string) (string, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if address, ok := w.mu.addresses[id]; ok {
@@ -111,14 +111,14 @@ func (w *world) resolve(id string) (string, bool) {
 }
 
 // place changes the address that a node's ID resolves to. An empty address makes resolution fail.
-func (w *world) place(id, address string) {
+func (w *testNetwork) place(id, address string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.mu.addresses[id] = address
 }
 
 // mustCall makes an echo call and checks the response.
-func (w *world) mustCall(t *Transport, to string) {
+func (w *testNetwork) mustCall(t *Transport, to string) {
 	w.Helper()
 	got, err := t.Call(w.Context(), to, kindEcho, []byte("hello"))
 	if err != nil || string(got) != "hello" {
@@ -127,7 +127,7 @@ func (w *world) mustCall(t *Transport, to string) {
 }
 
 // mustFail checks that err is a *CallError with the given cause and Sent flag.
-func (w *world) mustFail(err error, reason error, sent bool) *CallError {
+func (w *testNetwork) mustFail(err error, reason error, sent bool) *CallError {
 	w.Helper()
 	called, ok := errors.AsType[*CallError](err)
 	switch {
@@ -142,7 +142,7 @@ func (w *world) mustFail(err error, reason error, sent bool) *CallError {
 }
 
 // background starts a call and returns a channel that receives its error.
-func (w *world) background(ctx context.Context, t *Transport, to string, kind Kind, body []byte) <-chan error {
+func (w *testNetwork) background(ctx context.Context, t *Transport, to string, kind Kind, body []byte) <-chan error {
 	done := make(chan error, 1)
 	go func() {
 		_, err := t.Call(ctx, to, kind, body)
@@ -152,7 +152,7 @@ func (w *world) background(ctx context.Context, t *Transport, to string, kind Ki
 }
 
 // connect opens a raw connection to a node from the host "stranger".
-func (w *world) connect(id string) net.Conn {
+func (w *testNetwork) connect(id string) net.Conn {
 	w.Helper()
 	c, err := w.net.Host("stranger").Dial(w.Context(), id+":1")
 	if err != nil {
