@@ -50,8 +50,8 @@ func (n *Node) exchangeAddresses(ctx context.Context) {
 		if len(answer.InitialMembers) == 0 {
 			continue
 		}
-		if found := identityFor(n.cfg, answer.InitialMembers).ClusterID; found != n.identity.ClusterID {
-			n.log.Error("join address belongs to a different cluster than the data directory", "address", addresses[i], "cluster", found, "folder", n.identity.ClusterID)
+		if found := n.cfg.identity().WithMembers(answer.InitialMembers).ClusterID; found != n.identity.Initial().ClusterID {
+			n.log.Error("join address belongs to a different cluster than the data directory", "address", addresses[i], "cluster", found, "folder", n.identity.Initial().ClusterID)
 			continue
 		}
 		n.members.learnAddresses(answer.Members)

@@ -20,12 +20,8 @@ import (
 // candidate counts as having no leader, although Raft may still report the previous
 // one.
 func (m *membership) authorized(id string) bool {
-	engine := m.raft.Load()
-	if engine == nil || engine.State() == raft.Candidate {
-		return true
-	}
-	_, leader := engine.LeaderWithID()
-	return leader == "" || string(leader) == id || m.has(id)
+	leader := m.raft.Leader()
+	return leader == "" || m.raft.State() == raft.Candidate || leader == id || m.has(id)
 }
 
 // membersOnly wraps a handler so that it rejects the peers that heeds does not accept.

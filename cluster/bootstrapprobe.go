@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"example.com/gstate/cluster/internal/datadir"
+	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/transport"
 )
 
@@ -42,27 +44,19 @@ func (n *Node) initParticipation() error {
 	if n.joinResponse != nil {
 		return nil
 	}
-	last, _, err := n.stores.snapshotLog.lastEntry()
+	tookPart, err := n.stores.TookPart()
 	if err != nil {
 		return err
 	}
-	voted, err := n.stores.stable.GetUint64(keyVoteTerm)
-	if err != nil {
-		return err
-	}
-	if last > bootstrapIndex || voted > 0 || len(n.identity.Members) == 1 {
+	if tookPart || len(n.identity.Initial().Members) == 1 {
 		n.members.mayVote.Store(true)
 		return nil
 	}
-	c := &bootstrapProbe{initialMembers: len(n.identity.Members), peerFound: make(chan struct{}, 1)}
+	c := &bootstrapProbe{initialMembers: len(n.identity.Initial().Members), peerFound: make(chan struct{}, 1)}
 	c.mu.empty, c.mu.foreign = make(map[string]bool), make(map[string]bool)
 	n.members.bootstrapProbe.Store(c)
 	return nil
 }
-
-// bootstrapIndex is the index of the bootstrap entry, which each initial member
-// writes itself.
-const bootstrapIndex = 1
 
 // recordPeer records whether another member has a log.
 func (c *bootstrapProbe) recordPeer(id string, log bool) {
@@ -161,7 +155,7 @@ func (n *Node) recordPeersMismatch(mismatch error) error {
 	if !n.ownsLog {
 		return nil
 	}
-	return n.updateIdentity(func(i *identity) { i.Bootstrapped = mismatch == nil })
+	return n.identity.Update(func(i *datadir.Identity) { i.Bootstrapped = mismatch == nil })
 }
 
 // askHasLog asks another member whether it has a log.
@@ -184,7 +178,7 @@ func (n *Node) askHasLog(ctx context.Context, c *bootstrapProbe, id string) erro
 // serveHasLog reports whether this member knows the cluster to be bootstrapped. The request implies
 // that the sender has no log.
 func (n *Node) serveHasLog(_ context.Context, from string, _ []byte) ([]byte, error) {
-	bootstrapped := n.raft.LastIndex() > bootstrapIndex
+	bootstrapped := n.raft.LastIndex() > storage.BootstrapIndex
 	if c := n.members.bootstrapProbe.Load(); c != nil {
 		c.recordPeer(from, false)
 		bootstrapped, _ = c.status()
@@ -197,7 +191,7 @@ func (n *Node) readmitAfterLogLoss(ctx context.Context) {
 	n.log.Warn("this member has no Raft log, but the cluster exists; waiting for a quorum of the other voters to readmit it")
 	readmitted, err := n.awaitReadmission(ctx, n.others())
 	if err == nil {
-		err = readmitted.storeAdmission(n.stores.stable)
+		err = readmitted.storeAdmission(n.stores.Stable())
 	}
 	if err != nil {
 		if ctx.Err() == nil {

@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"example.com/gstate/cluster/internal/datadir"
+	"example.com/gstate/fsm"
 )
 
 // Err returns the error that made the node stop on its own, such as a disk failure,
@@ -64,7 +67,16 @@ func (n *Node) teardown() error {
 	if n.outbox != nil {
 		n.outbox.reject(func(*write) bool { return true }, ErrClosed)
 	}
-	return errors.Join(append(problems, n.dumpDivergence())...)
+	return errors.Join(append(problems, n.saveDiverged())...)
+}
+
+// saveDiverged dumps the state if the node stopped because it diverged.
+func (n *Node) saveDiverged() error {
+	diverged, ok := errors.AsType[*fsm.DivergedError](n.Err())
+	if !ok || n.cfg.Dir == "" {
+		return nil
+	}
+	return datadir.SaveDiverged(n.cfg.Dir, n.cfg.ID, diverged, n.machine)
 }
 
 // stopRaft waits for pending futures, shuts Raft down and closes the stores. If Raft is blocked
@@ -78,7 +90,7 @@ func (n *Node) stopRaft() error {
 			problems = append(problems, n.raft.Shutdown().Error())
 		}
 		if n.stores != nil {
-			problems = append(problems, n.stores.close())
+			problems = append(problems, n.stores.Close())
 		}
 		ended <- errors.Join(problems...)
 	}()

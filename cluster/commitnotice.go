@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/storage"
 )
 
 // A hashicorp/raft follower learns of a commit only with the next entry, or after
@@ -63,11 +65,11 @@ func (c *noticeMailbox) newest() commitNotice {
 // as the log has the entry.
 type noticeReceiver struct {
 	*noticeMailbox
-	logs   *logStore
+	logs   *storage.Stores
 	inject func(commitNotice)
 }
 
-func newNoticeReceiver(logs *logStore, inject func(commitNotice)) *noticeReceiver {
+func newNoticeReceiver(logs *storage.Stores, inject func(commitNotice)) *noticeReceiver {
 	return &noticeReceiver{noticeMailbox: newNoticeMailbox(), logs: logs, inject: inject}
 }
 
@@ -88,7 +90,7 @@ func (c *noticeReceiver) run(ctx context.Context) {
 func (c *noticeReceiver) deliver(ctx context.Context) {
 	for {
 		newest := c.newest()
-		last, stored := c.logs.last()
+		last, stored := c.logs.LastStored()
 		if last >= newest.index {
 			c.inject(newest)
 			return
@@ -189,7 +191,7 @@ func (n *Node) commitNotifierLoop(ctx context.Context) {
 // follows it. It runs before the entry is applied locally, so that all members
 // apply it in parallel.
 func (n *Node) notifyIfLast(entry *raft.Log) {
-	if n.raftTransport.leads(entry.Term) && n.raftTransport.raft.Load().LastIndex() == entry.Index {
+	if n.raftState.LeadsIn(entry.Term) && n.raftState.LastIndex() == entry.Index {
 		n.notifyCommitted(entry.Index, entry.Term)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/datadir"
 	"example.com/gstate/transport"
 )
 
@@ -160,7 +161,7 @@ type Config struct {
 	// garbage collector's settings, so set GOMEMLIMIT as well. The minimum is
 	// MinMemoryBudget, and the default is ProcessMemoryLimit().
 	MemoryBudget uint64
-	// freeBytes returns the free space in a directory. Tests replace it.
+	// FreeBytes returns the free space in a directory. Tests replace it.
 	freeBytes func(dir string) (free uint64, ok bool)
 
 	// Network provides the connections between members. Nil means plaintext TCP,
@@ -224,7 +225,7 @@ func (c Config) withDefaults() Config {
 	c.DiskLow = cmp.Or(c.DiskLow, DefaultDiskLow)
 	c.DiskFull = cmp.Or(c.DiskFull, min(DefaultDiskFull, c.DiskLow))
 	if c.freeBytes == nil {
-		c.freeBytes = freeBytes
+		c.freeBytes = datadir.FreeBytes
 	}
 	own, _ := c.peer(c.ID)
 	c.Advertise = cmp.Or(c.Advertise, own.Address)
@@ -365,4 +366,9 @@ func peerIDs(peers []Peer) []string {
 	}
 	slices.Sort(ids)
 	return ids
+}
+
+// identity returns the identity of a member that bootstraps a cluster with c.Peers.
+func (c Config) identity() datadir.Identity {
+	return datadir.NewIdentity(c.ID, c.Cluster, peerIDs(c.Peers))
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/transport"
 )
 
@@ -100,7 +101,7 @@ func (n *Node) stepToMove(configuration raft.Configuration, server raft.Server, 
 // canLose returns an error if the cluster cannot spare a member's vote. If the
 // member is this leader, it transfers leadership, and the request is retried.
 func (n *Node) canLose(ctx context.Context, configuration raft.Configuration, id string) error {
-	voters := votersOf(configuration)
+	voters := storage.Voters(configuration)
 	rest := slices.DeleteFunc(slices.Clone(voters), func(voter string) bool { return voter == id })
 	switch {
 	case len(rest) == len(voters):
@@ -125,7 +126,7 @@ func (n *Node) canPromote(ctx context.Context, configuration raft.Configuration,
 	if err := n.awaitCaughtUp(ctx, id); err != nil {
 		return err
 	}
-	voters := append(votersOf(configuration), id)
+	voters := append(storage.Voters(configuration), id)
 	if err := n.checkQuorumCanStore(ctx, voters); err != nil {
 		return fmt.Errorf("%w: with %q the voters would be %q: %w", ErrMajority, id, voters, err)
 	}
@@ -203,7 +204,7 @@ func (n *Node) askProgress(ctx context.Context, id string) (memberProgress, erro
 // serveProgress returns this node's progress. With a full disk it fails, so that
 // the node counts as unreachable.
 func (n *Node) serveProgress(context.Context, string, []byte) ([]byte, error) {
-	if err := n.disk.storeError(); err != nil {
+	if err := n.disk.Err(); err != nil {
 		return nil, err
 	}
 	if !n.members.mayVote.Load() {

@@ -102,7 +102,7 @@ func (n *Node) serveFailover(ctx context.Context, from string, body []byte) ([]b
 		return nil, err
 	}
 	newer := cmp.Or(cmp.Compare(of, term), cmp.Compare(last, index), cmp.Compare(from, n.cfg.ID)) > 0
-	if newer && n.disk.storeError() == nil || !slices.Contains(n.members.voters(), from) {
+	if newer && n.disk.Err() == nil || !slices.Contains(n.members.voters(), from) {
 		return nil, fmt.Errorf("member %q is not a voter, or has an older log than this member", from)
 	}
 	return nil, nil
@@ -112,5 +112,5 @@ func (n *Node) serveFailover(ctx context.Context, from string, body []byte) ([]b
 // handles RPCs in order and ignores one with term 0, so injecting one acts as a barrier.
 func (n *Node) lastEntry(ctx context.Context) (index, term uint64, err error) {
 	n.raftTransport.inject(ctx, commitNotice{}.request())
-	return n.raftTransport.log.lastEntry()
+	return n.stores.LastEntry()
 }

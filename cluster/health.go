@@ -1,21 +1,24 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"time"
+
+	"example.com/gstate/cluster/internal/datadir"
 )
 
 // unready returns why a node with this status should get no traffic, or nil.
 func (n *Node) unready(s Status) error {
-	switch mismatch := n.members.bootstrapProbe.Load().mismatch(); {
+	switch disk, mismatch := n.disk.Err(), n.members.bootstrapProbe.Load().mismatch(); {
 	case s.Role == RoleStopped && s.Err != nil:
 		return fmt.Errorf("%w: it stopped after a failure: %v", ErrClosed, s.Err)
 	case s.Role == RoleStopped:
 		return ErrClosed
-	case n.disk.gone.Load():
-		return fmt.Errorf("%w: %w", ErrNotReady, errLogRemoved)
-	case n.disk.full.Load():
-		return fmt.Errorf("%w: %w (%d bytes free, %d required)", ErrNotReady, errDiskFull, s.DiskFree, n.cfg.DiskFull)
+	case errors.Is(disk, datadir.ErrDiskFull):
+		return fmt.Errorf("%w: %w (%d bytes free, %d required)", ErrNotReady, disk, s.DiskFree, n.cfg.DiskFull)
+	case disk != nil:
+		return fmt.Errorf("%w: %w", ErrNotReady, disk)
 	case mismatch != nil:
 		return fmt.Errorf("%w: %w", ErrNoLeader, mismatch)
 	case s.Leader == "":

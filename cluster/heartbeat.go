@@ -21,12 +21,11 @@ func (t *raftTransport) SetHeartbeatHandler(func(raft.RPC)) {
 
 // handleHeartbeat responds to a heartbeat and queues it for Raft's main loop. It does not block.
 func (t *raftTransport) handleHeartbeat(request raft.RPC) {
-	engine := t.raft.Load()
-	if engine == nil || t.members.bootstrapProbe.Load() != nil {
+	if !t.raft.Started() || t.members.bootstrapProbe.Load() != nil {
 		request.Respond(nil, errNotCaughtUpToVote)
 		return
 	}
-	term, heard := engine.CurrentTerm(), request.Command.(*raft.AppendEntriesRequest).Term
+	term, heard := t.raft.CurrentTerm(), request.Command.(*raft.AppendEntriesRequest).Term
 	if heard > term {
 		select {
 		case t.newerTerms <- heard:
@@ -40,5 +39,5 @@ func (t *raftTransport) handleHeartbeat(request raft.RPC) {
 		default: // a heartbeat is already queued, and more will follow
 		}
 	}
-	request.Respond(&raft.AppendEntriesResponse{Term: term, LastLog: engine.LastIndex(), Success: present}, nil)
+	request.Respond(&raft.AppendEntriesResponse{Term: term, LastLog: t.raft.LastIndex(), Success: present}, nil)
 }

@@ -16,12 +16,9 @@ var allowed = map[string][]string{
 	"transport":        {"transport/certs", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"},
 	"transport/certs":  {},
 	"transport/memnet": {},
-	"cluster": {
-		"tree", "fsm", "transport",
-		"github.com/hashicorp/go-hclog", "github.com/hashicorp/raft",
-		"github.com/hashicorp/raft-boltdb/v2", "go.etcd.io/bbolt", "go.etcd.io/bbolt/errors",
-	},
-	"cluster/recipe": {"cluster", "tree"},
+	// In addition to what init adds.
+	"cluster/internal/logfile": {"github.com/hashicorp/raft-boltdb/v2", "go.etcd.io/bbolt", "go.etcd.io/bbolt/errors"},
+	"cluster/recipe":           {"cluster", "tree"},
 	"cluster/wal": {
 		"cluster", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft-wal", "github.com/hashicorp/raft-wal/metadb",
 		"github.com/hashicorp/raft-wal/types",
@@ -51,6 +48,7 @@ var allowed = map[string][]string{
 // may import only earlier ones, and none may import cluster.
 var components = []string{
 	"errs", "lifecycle", "histogram", "raftlog", "applied", "watch",
+	"raftstate", "datadir", "logfile", "storage", "storagetest",
 }
 
 func init() {

@@ -1,17 +1,16 @@
 package cluster
 
 import (
-	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
-	"slices"
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/datadir"
+	"example.com/gstate/cluster/internal/logfile"
+	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -66,8 +65,6 @@ type FolderSnapshot struct {
 	Items int
 	// Err is the reason the snapshot cannot be read, or nil.
 	Err error
-
-	configuration raft.Configuration
 }
 
 // FolderEntry describes a Raft log entry in a data directory.
@@ -96,12 +93,12 @@ func Inspect(dir string, storage *Storage, entry func(FolderEntry)) (Folder, err
 		entry = func(FolderEntry) {}
 	}
 	f := Folder{Tree: tree.New()}
-	if err := f.readIdentity(dir, storage); err != nil {
+	if err := f.readIdentity(dir, storage.backend()); err != nil {
 		return f, err
 	}
 	machine := fsm.New(nil)
 	f.readSnapshots(dir, machine)
-	err := f.readLog(filepath.Join(dir, storage.name()), storage, machine, entry)
+	err := f.readLog(dir, storage.backend(), machine, entry)
 	f.state, f.Sessions = machine.State(), machine.Sessions()
 	f.Tree, f.Applied = f.state.Tree, f.state.Index
 	return f, err
@@ -114,112 +111,52 @@ func (f *Folder) addDamage(err error) {
 	}
 }
 
-func (f *Folder) readIdentity(dir string, storage *Storage) error {
-	content, err := os.ReadFile(filepath.Join(dir, identityFile))
+func (f *Folder) readIdentity(dir string, backend *logfile.Backend) error {
+	found, err := datadir.ReadIdentity(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		if _, noLog := os.Stat(filepath.Join(dir, storage.name())); noLog != nil {
+		if _, noLog := os.Stat(backend.Path(dir)); noLog != nil {
 			return fmt.Errorf("%s is not a data directory: %w", dir, noLog)
 		}
 	}
-	if err != nil {
-		f.addDamage(err)
-		return nil
-	}
-	found, err := parseIdentity(content)
-	if err != nil {
-		f.addDamage(fmt.Errorf("%w: %s: %w", ErrCorrupt, identityFile, err))
-		return nil
-	}
+	f.addDamage(err)
 	f.ID, f.Cluster, f.ClusterID, f.Founders = found.ID, found.Cluster, found.ClusterID, found.Members
 	return nil
 }
 
-// readSnapshots lists the snapshots, and restores the newest readable one. It avoids
-// raft.FileSnapshotStore, which would write to the directory.
+// readSnapshots lists the snapshots, and loads the newest readable one into machine.
 func (f *Folder) readSnapshots(dir string, machine *fsm.Machine) {
-	folders, err := os.ReadDir(filepath.Join(dir, snapshotsDir))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		f.addDamage(err)
-	}
-	for _, subdir := range folders {
-		index, term, ok := parseSnapshotID(subdir.Name())
-		if ok {
-			f.Snapshots = append(f.Snapshots, FolderSnapshot{Name: subdir.Name(), Index: index, Term: term})
+	all, err := storage.SavedSnapshots(dir)
+	f.addDamage(err)
+	for _, saved := range all {
+		configuration, state, bytes, err := saved.Read(dir, f.Founders)
+		s := FolderSnapshot{Name: saved.Name, Index: saved.Index, Term: saved.Term, Bytes: bytes, Err: err}
+		for _, server := range configuration.Servers {
+			s.Members = append(s.Members, string(server.ID))
 		}
-	}
-	slices.SortFunc(f.Snapshots, func(a, b FolderSnapshot) int { return int(int64(b.Index) - int64(a.Index)) })
-	for i := range f.Snapshots {
-		s := &f.Snapshots[i]
-		state, err := s.read(filepath.Join(dir, snapshotsDir, s.Name), bootstrapConfiguration(f.Founders))
 		if err != nil {
-			s.Err = err
 			f.addDamage(fmt.Errorf("snapshot %s: %w", s.Name, err))
-			continue
+		} else if s.Revision, s.Items = state.Tree.Revision(), state.Tree.Len(); f.snapshotEnd() == 0 {
+			f.setConfiguration(configuration)
+			f.addDamage(machine.Take(state))
 		}
-		s.Revision, s.Items = state.Tree.Revision(), state.Tree.Len()
-		if s.Index == f.snapshotEnd() {
-			f.setConfiguration(s.configuration)
-			f.addDamage(s.restore(filepath.Join(dir, snapshotsDir, s.Name), machine))
-		}
+		f.Snapshots = append(f.Snapshots, s)
 	}
-}
-
-// The files of a snapshot.
-const (
-	snapshotMetaFile  = "meta.json"
-	snapshotStateFile = "state.bin"
-)
-
-// read verifies and decodes the snapshot in dir, and fills in its members and size.
-func (s *FolderSnapshot) read(dir string, initialMembers raft.Configuration) (fsm.State, error) {
-	content, err := os.ReadFile(filepath.Join(dir, snapshotMetaFile))
-	if err != nil {
-		return fsm.State{}, err
-	}
-	var meta raft.SnapshotMeta
-	if err := json.Unmarshal(content, &meta); err != nil {
-		return fsm.State{}, fmt.Errorf("%w: %s: %w", ErrCorrupt, snapshotMetaFile, err)
-	}
-	s.configuration = meta.Configuration
-	for _, server := range meta.Configuration.Servers {
-		s.Members = append(s.Members, string(server.ID))
-	}
-	if err := checkMembers(&meta, initialMembers, dir); err != nil {
-		return fsm.State{}, fmt.Errorf("%w: %w", ErrCorrupt, err)
-	}
-	file, err := os.Open(filepath.Join(dir, snapshotStateFile))
-	if err != nil {
-		return fsm.State{}, err
-	}
-	defer file.Close()
-	counted := &countingReader{source: file}
-	verified, err := verifySnapshot(counted)
-	s.Bytes = counted.bytes
-	return verified.State, err
-}
-
-// restore loads the snapshot in dir into machine.
-func (s *FolderSnapshot) restore(dir string, machine *fsm.Machine) error {
-	file, err := os.Open(filepath.Join(dir, snapshotStateFile))
-	if err != nil {
-		return err
-	}
-	return machine.Restore(file)
 }
 
 // readLog reads the term, the vote and the entries, and applies the entries to machine.
-func (f *Folder) readLog(path string, storage *Storage, machine *fsm.Machine, entry func(FolderEntry)) error {
-	if _, err := os.Stat(path); err != nil {
+func (f *Folder) readLog(dir string, backend *logfile.Backend, machine *fsm.Machine, entry func(FolderEntry)) error {
+	if _, err := os.Stat(backend.Path(dir)); err != nil {
 		f.addDamage(err)
 		return nil
 	}
-	err := catchFaults(func() error {
-		store, err := storage.view(path)
+	err := logfile.CatchFaults(func() error {
+		store, err := backend.OpenReadOnly(dir)
 		if err != nil {
 			return err
 		}
 		defer store.Close()
-		f.readVote(&stableStore{StableStore: store})
+		f.Term, f.VotedFor, f.VotedIn, err = storage.ReadVote(store)
+		f.addDamage(err)
 		return f.readEntries(store, machine, entry)
 	})
 	if errors.Is(err, ErrInUse) {
@@ -227,20 +164,6 @@ func (f *Folder) readLog(path string, storage *Storage, machine *fsm.Machine, en
 	}
 	f.addDamage(err)
 	return nil
-}
-
-// The keys that hashicorp/raft uses in the stable store.
-var keyTerm, keyVoteTerm, keyVotedFor = []byte("CurrentTerm"), []byte("LastVoteTerm"), []byte("LastVoteCand")
-
-func (f *Folder) readVote(stable *stableStore) {
-	votedFor, err := stable.Get(keyVotedFor)
-	f.VotedFor = string(votedFor)
-	for key, number := range map[string]*uint64{string(keyTerm): &f.Term, string(keyVoteTerm): &f.VotedIn} {
-		var problem error
-		*number, problem = stable.GetUint64([]byte(key))
-		err = cmp.Or(err, problem)
-	}
-	f.addDamage(err)
 }
 
 // readEntries calls entry for each log entry. It applies the entries that follow the snapshot, up
@@ -304,7 +227,7 @@ func readEntry(store raft.LogStore, index uint64) (*raft.Log, FolderEntry) {
 		return log, read
 	}
 	read.Term, read.Bytes = log.Term, len(log.Data)
-	if read.Err = verifyEntry(index, log); read.Err != nil {
+	if read.Err = logfile.VerifyEntry(index, log); read.Err != nil {
 		return log, read
 	}
 	if read.Kind = entryKinds[log.Type]; log.Type != raft.LogCommand {

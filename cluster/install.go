@@ -14,18 +14,16 @@ var errTakingSnapshot = errors.New("this member is busy taking its own snapshot"
 // install handles an InstallSnapshot RPC. A snapshot that is not installed is drained on a
 // goroutine tracked by skipping, so that it does not block other RPCs.
 func (t *raftTransport) install(ctx context.Context, request raft.RPC, skipping *sync.WaitGroup) {
-	if !t.log.snapshotMu.TryLock() {
+	locked := t.stores.WithSnapshotLock(func() {
+		if t.logCoversSnapshot(ctx, request.Command.(*raft.InstallSnapshotRequest)) {
+			skipping.Go(func() { discardSnapshot(request, nil) })
+		} else if answer, ok := t.ask(ctx, request); ok {
+			// Until Raft responds it may still be reading the connection, so nothing else may use it.
+			request.Respond(answer.Response, answer.Error)
+		}
+	})
+	if !locked {
 		skipping.Go(func() { discardSnapshot(request, errTakingSnapshot) }) // the leader retries
-		return
-	}
-	defer t.log.snapshotMu.Unlock()
-	if t.logCoversSnapshot(ctx, request.Command.(*raft.InstallSnapshotRequest)) {
-		skipping.Go(func() { discardSnapshot(request, nil) })
-		return
-	}
-	// Until Raft responds it may still be reading the connection, so nothing else may use it.
-	if answer, ok := t.ask(ctx, request); ok {
-		request.Respond(answer.Response, answer.Error)
 	}
 }
 

@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/datadir"
+	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/transport"
 )
 
@@ -101,9 +103,8 @@ func (n *Node) completeJoin(by joinResponse) error {
 		return fmt.Errorf("%w: the join response lacks the initial members or the leader", ErrCorrupt)
 	}
 	n.joinResponse = &by
-	n.identity = identityFor(n.cfg, by.InitialMembers)
 	n.members.learnAddresses(by.Members)
-	n.log.Info("joined the cluster", "cluster", n.identity.ClusterID, "leader", by.Leader)
+	n.log.Info("joined the cluster", "cluster", n.cfg.identity().WithMembers(by.InitialMembers).ClusterID, "leader", by.Leader)
 	return nil
 }
 
@@ -113,11 +114,11 @@ func (n *Node) completeJoin(by joinResponse) error {
 // is written last, because startup treats it as the commit marker.
 func (c changeResult) storeAdmission(stable raft.StableStore) error {
 	return errors.Join(
-		stable.SetUint64(keyTerm, c.Term),
-		stable.Set(keyVotedFor, []byte(c.Leader)),
+		stable.SetUint64(storage.KeyTerm, c.Term),
+		stable.Set(storage.KeyVotedFor, []byte(c.Leader)),
 		stable.SetUint64(keyAdmittedTerm, c.Term),
 		stable.SetUint64(keyAdmittedIndex, c.Index),
-		stable.SetUint64(keyVoteTerm, c.Term),
+		stable.SetUint64(storage.KeyVoteTerm, c.Term),
 	)
 }
 
@@ -147,7 +148,7 @@ func (n *Node) serveJoin(ctx context.Context, from string, body []byte) ([]byte,
 		if n.members.has(a.ID) {
 			n.members.learnAddresses(map[string]string{a.ID: a.Address})
 		}
-		return json.Marshal(joinResponse{InitialMembers: n.identity.Members, Members: n.memberAddresses()})
+		return json.Marshal(joinResponse{InitialMembers: n.identity.Initial().Members, Members: n.memberAddresses()})
 	}
 	result, err := n.requestChange(ctx, memberChange{Action: actAdd, Member: a.ID, Address: a.Address, Empty: true})
 	if rejected, ok := errors.AsType[*rejectedError](err); ok {
@@ -156,7 +157,7 @@ func (n *Node) serveJoin(ctx context.Context, from string, body []byte) ([]byte,
 	if err != nil {
 		return nil, err
 	}
-	answer := joinResponse{changeResult: result, InitialMembers: n.identity.Members, Members: n.memberAddresses()}
+	answer := joinResponse{changeResult: result, InitialMembers: n.identity.Initial().Members, Members: n.memberAddresses()}
 	return json.Marshal(answer)
 }
 
@@ -194,7 +195,7 @@ func (n *Node) recordFirstCatchUp() error {
 	if n.members.mayVote.Load() || n.members.bootstrapProbe.Load() != nil {
 		return nil
 	}
-	err := n.updateIdentity(func(i *identity) { i.Bootstrapped, i.Rejoins = true, false })
+	err := n.identity.Update(func(i *datadir.Identity) { i.Bootstrapped, i.Rejoins = true, false })
 	n.members.mayVote.Store(err == nil)
 	return err
 }

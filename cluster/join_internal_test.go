@@ -5,6 +5,9 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/storage"
+	"example.com/gstate/cluster/internal/storagetest"
 )
 
 // crashingStable simulates a crash: it stores only the first left numbers.
@@ -28,7 +31,7 @@ func TestCrashDuringJoinAllowsNoVoteForStaleLog(t *testing.T) {
 		if err := (changeResult{Leader: "a", Term: 3, Index: 9}).storeAdmission(stable); err != nil {
 			t.Fatal(err)
 		}
-		if voted, _ := stable.GetUint64(keyVoteTerm); voted > 0 && !precedesAdmission(3, 8, stable) {
+		if voted, _ := stable.GetUint64(storage.KeyVoteTerm); voted > 0 && !precedesAdmission(3, 8, stable) {
 			t.Errorf("after %d writes it takes part, and would elect a log without its entry", stored)
 		}
 	}
@@ -36,11 +39,12 @@ func TestCrashDuringJoinAllowsNoVoteForStaleLog(t *testing.T) {
 
 func TestMemberWhoseAdmissionIsDamagedElectsNobodyAndStops(t *testing.T) {
 	var stopped error
-	stable := &stableStore{raft.NewInmemStore(), &stickyError{failed: func(err error) { stopped = err }}}
+	raw := raft.NewInmemStore()
+	stable := storagetest.Open(t, storage.Options{Stable: raw, OnFailure: func(err error) { stopped = err }}).Stable()
 	if err := (changeResult{Leader: "a", Term: 3, Index: 9}).storeAdmission(stable); err != nil {
 		t.Fatal(err)
 	}
-	stored, _ := stable.StableStore.Get(keyAdmittedTerm)
+	stored, _ := raw.Get(keyAdmittedTerm)
 	stored[len(stored)-1] ^= 1
 	if !precedesAdmission(3, 8, stable) {
 		t.Error("it would elect a log without its entry")

@@ -9,6 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/raftstate"
+	"example.com/gstate/cluster/internal/storage"
 )
 
 // membership is this node's view of the members and their addresses. Both are in
@@ -23,8 +25,7 @@ type membership struct {
 	peers []Peer
 	// clusterID is the ID from the node's identity. It is set before the transport opens.
 	clusterID string
-	// raft is set once Raft has started.
-	raft atomic.Pointer[raft.Raft]
+	raft      *raftstate.Ref
 	// mayVote is set once this node may vote, and will not restart without its log. See
 	// Node.recordFirstCatchUp.
 	mayVote atomic.Bool
@@ -80,7 +81,7 @@ func (m *membership) setCommittedLocked(index uint64, configuration raft.Configu
 // observeStartupEntry records a configuration that Raft reads from the log at startup. Only the last
 // configuration in a log can be uncommitted, and the bootstrap entry is committed by definition.
 func (m *membership) observeStartupEntry(entry *raft.Log) {
-	if entry.Type != raft.LogConfiguration || m.raft.Load() != nil {
+	if entry.Type != raft.LogConfiguration || m.raft.Started() {
 		return
 	}
 	configuration := raft.DecodeConfiguration(entry.Data)
@@ -105,25 +106,15 @@ func (m *membership) committed() (configuration raft.Configuration, index uint64
 
 // latest returns the last configuration of this node's log.
 func (m *membership) latest() raft.Configuration {
-	if engine := m.raft.Load(); engine != nil {
-		return engine.GetConfiguration().Configuration()
+	if m.raft.Started() {
+		return m.raft.Configuration()
 	}
 	configuration, _, _ := m.committed()
 	return configuration
 }
 
 // voters returns the IDs of the voters in the latest configuration.
-func (m *membership) voters() []string { return votersOf(m.latest()) }
-
-func votersOf(configuration raft.Configuration) []string {
-	var voters []string
-	for _, server := range configuration.Servers {
-		if server.Suffrage == raft.Voter {
-			voters = append(voters, string(server.ID))
-		}
-	}
-	return voters
-}
+func (m *membership) voters() []string { return storage.Voters(m.latest()) }
 
 // serverOf returns the member with the given ID.
 func serverOf(configuration raft.Configuration, id string) (raft.Server, bool) {

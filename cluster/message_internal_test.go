@@ -153,7 +153,7 @@ func FuzzAnswerOfAMember(f *testing.F) {
 			return
 		}
 		n := &Node{members: new(membership), log: hclog.NewNullLogger()}
-		if n.completeJoin(answer) == nil && (len(n.identity.Members) == 0 || n.joinResponse.Term == 0) {
+		if n.completeJoin(answer) == nil && (len(n.joinResponse.InitialMembers) == 0 || n.joinResponse.Term == 0) {
 			t.Errorf("%q admits to no cluster", data)
 		}
 	})

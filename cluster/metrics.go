@@ -80,26 +80,27 @@ func (n *Node) stateMetrics() []Metric {
 }
 
 func (n *Node) diskMetrics() []Metric {
-	status, made := n.Status(), n.stores.snapshotLog.lastSnapshot.Load()
+	status := n.Status()
+	entries, writes, made := n.stores.Stats()
 	return []Metric{
-		distribution("gstate_log_write_seconds", "Time to append entries to the Raft log, including fsync.", durations(&n.stores.logStore.writes)),
-		gauge("gstate_log_entries", "Entries in the Raft log.", n.stores.entries()),
+		distribution("gstate_log_write_seconds", "Time to append entries to the Raft log, including fsync.", durations(writes)),
+		gauge("gstate_log_entries", "Entries in the Raft log.", entries),
 		gauge("gstate_log_file_bytes", "Size of the Raft log on disk.", n.logFileBytes()),
 		gauge("gstate_disk_free_bytes", "Free space on the file system of the data directory, or 0 if unknown.", status.DiskFree),
 		boolGauge("gstate_disk_low", "1 if free disk space is below the warning threshold, otherwise 0.", status.DiskLow),
 		gauge("gstate_commit_index", "Index of the last log entry that this node knows to be committed.", status.CommitIndex),
 		gauge("gstate_applied_index", "Index of the last log entry applied to this node's state machine.", status.AppliedIndex),
 		gauge("gstate_snapshot_index", "Index of the last log entry covered by a snapshot on this node.", status.SnapshotIndex),
-		timestamp("gstate_snapshot_timestamp_seconds", "Unix time of the last completed snapshot, or of the node's start if there has been none since.", made.at),
-		gauge("gstate_snapshot_duration_seconds", "Duration of the last snapshot, or 0 if there has been none since the node started.", made.took.Seconds()),
-		gauge("gstate_snapshot_bytes", "Size of the newest snapshot, or 0 if there is none.", made.bytes),
+		timestamp("gstate_snapshot_timestamp_seconds", "Unix time of the last completed snapshot, or of the node's start if there has been none since.", made.At),
+		gauge("gstate_snapshot_duration_seconds", "Duration of the last snapshot, or 0 if there has been none since the node started.", made.Took.Seconds()),
+		gauge("gstate_snapshot_bytes", "Size of the newest snapshot, or 0 if there is none.", made.Bytes),
 	}
 }
 
 // logFileBytes returns the size of the log's files, or 0 if Tune supplied the store.
 func (n *Node) logFileBytes() (size int64) {
 	// Files may be deleted during the walk, so errors are ignored.
-	_ = filepath.WalkDir(filepath.Join(n.cfg.Dir, n.cfg.Storage.name()), func(_ string, entry fs.DirEntry, err error) error {
+	_ = filepath.WalkDir(n.cfg.Storage.backend().Path(n.cfg.Dir), func(_ string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return nil
 		}

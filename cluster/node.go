@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -15,8 +14,12 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster/internal/applied"
+	"example.com/gstate/cluster/internal/datadir"
 	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/logfile"
 	"example.com/gstate/cluster/internal/raftlog"
+	"example.com/gstate/cluster/internal/raftstate"
+	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/cluster/internal/watch"
 	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
@@ -26,7 +29,7 @@ import (
 // for concurrent use, including during and after [Node.Close].
 type Node struct {
 	cfg      Config
-	identity identity
+	identity *datadir.IdentityStore
 	log      hclog.Logger
 	// knownLevel is the highest feature level that this node supports.
 	knownLevel fsm.Level
@@ -41,7 +44,7 @@ type Node struct {
 	applier         *raftFSM
 	applied         *applied.Publisher
 	watches         *watch.Registry
-	stores          *stores
+	stores          *storage.Stores
 	transport       *transport.Transport
 	raftTransport   *raftTransport
 	raft            *raft.Raft
@@ -51,7 +54,8 @@ type Node struct {
 	readIndex       readIndexes
 	notices         *noticeReceiver
 	contention      contention
-	disk            diskState
+	disk            *datadir.Space
+	raftState       *raftstate.Ref
 	budgets         budgets
 	growth          growthLimiter
 	commitNotifiers atomic.Pointer[[]*commitNotifier]
@@ -65,8 +69,6 @@ type Node struct {
 	instance string
 	// ownsLog reports that the log is in the data directory, not supplied by Tune.
 	ownsLog bool
-	// identityChange guards changes of identity after Open.
-	identityChange sync.Mutex
 
 	tasks *lifecycle.Group
 }
@@ -104,9 +106,10 @@ func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 	}
 	n := &Node{cfg: cfg.withDefaults(), knownLevel: known, instance: rand.Text(), contention: make(contention, 1)}
 	n.changing = make(chan struct{}, 1)
+	n.raftState = new(raftstate.Ref)
 	n.opened = time.Now()
 	n.growth.turn = make(chan struct{}, 1)
-	n.members = &membership{peers: n.cfg.Peers}
+	n.members = &membership{peers: n.cfg.Peers, raft: n.raftState}
 	n.log = n.cfg.Logger.Named("gstate")
 	n.raftLogger = raftlog.New(n.log.Named("raft"))
 	n.tasks = lifecycle.NewGroup(n.log.With("id", n.cfg.ID), n.teardown)
@@ -150,20 +153,23 @@ func (n *Node) open(ctx context.Context) error {
 		engine.Config.BatchApplyCh = false             // a buffered entry's future would hang at shutdown
 		engine.Config.NoSnapshotRestoreOnStart = false // the state is held only in memory
 	}
-	if err := n.openDataDir(engine); err != nil {
+	identity, err := n.openStorage(engine)
+	if err != nil {
 		return err
 	}
-	n.updateFreeSpace()
-	if n.cfg.joins() && !n.identity.Bootstrapped && !n.identity.Rejoins {
+	_ = n.disk.Refresh() // a full disk does not prevent the start
+	if n.cfg.joins() && !identity.Bootstrapped && !identity.Rejoins {
 		if err := n.join(ctx); err != nil {
 			return err
 		}
+		identity = identity.WithMembers(n.joinResponse.InitialMembers)
 	}
-	n.members.clusterID = n.identity.ClusterID
+	n.identity = datadir.NewIdentityStore(identity, n.cfg.Dir, n.stores.Stable())
+	n.members.clusterID = n.identity.Initial().ClusterID
 	t, err := transport.Open(ctx, transport.Config{
 		Network: n.cfg.Network,
 		Listen:  n.cfg.Listen,
-		Cluster: n.identity.ClusterID,
+		Cluster: n.identity.Initial().ClusterID,
 		ID:      n.cfg.ID,
 		// Non-members may connect, and are authorized per RPC; see authorize.go.
 		Known:        func(string) bool { return true },
@@ -178,7 +184,7 @@ func (n *Node) open(ctx context.Context) error {
 	n.transport = t
 	t.HandleGuests(kindInstance, n.serveInstance)
 	t.HandleGuests(kindOrigin, n.serveOrigin)
-	if n.identity.Rejoins {
+	if n.identity.Initial().Rejoins {
 		if err := n.rejoin(ctx); err != nil {
 			return err
 		}
@@ -186,50 +192,66 @@ func (n *Node) open(ctx context.Context) error {
 	if err := n.checkPeers(ctx); err != nil {
 		return err
 	}
-	n.raftTransport = newRaftTransport(t, n.stores, n.members, &n.disk, n.raftLogger,
+	n.raftTransport = newRaftTransport(t, n.raftState, n.stores, n.members, n.disk, n.raftLogger,
 		&peerTracker{log: n.log, warnAfter: n.cfg.HeartbeatTimeout})
 	if err := n.openRaft(engine); err != nil {
 		return err
 	}
-	n.raftTransport.raft.Store(n.raft)
 	n.assemble(notify)
 	return nil
 }
 
-// openDataDir claims the data directory and opens the stores. A node needs no directory if Tune
-// supplies all its stores.
-func (n *Node) openDataDir(engine *Engine) (err error) {
-	n.identity = newIdentity(n.cfg)
-	if n.cfg.Dir != "" {
-		n.identity, err = claimDataDir(n.cfg)
-		err = cmp.Or(err, checkNotDiverged(n.cfg.Dir))
+// openStorage claims the data directory, opens the stores and returns the stored identity. A node
+// needs no directory if Tune supplies all its stores.
+func (n *Node) openStorage(engine *Engine) (identity datadir.Identity, err error) {
+	dir, backend := n.cfg.Dir, n.cfg.Storage.backend()
+	identity = n.cfg.identity()
+	if dir != "" {
+		identity, err = datadir.Claim(dir, backend.Path(""), identity)
+		err = cmp.Or(err, datadir.CheckNotDiverged(dir))
 	} else if !engine.hasAllStores() {
 		err = fmt.Errorf("%w configuration: Dir is empty, and Tune did not supply all three stores", ErrInvalid)
 	}
 	if err != nil {
-		return err
+		return identity, err
 	}
-	if n.stores, err = n.openStores(engine); err != nil {
-		return err
+	space := datadir.SpaceOptions{Dir: dir, Low: n.cfg.DiskLow, Full: n.cfg.DiskFull, Measure: n.cfg.freeBytes, Log: n.log}
+	if engine.Logs == nil || engine.Stable == nil {
+		space.LogPath = backend.Path(dir)
 	}
-	if n.cfg.Dir == "" && n.cfg.joins() {
-		n.identity, err = n.loadIdentity(n.identity)
-	} else if n.cfg.joins() && n.identity.Bootstrapped && engine.Logs == nil && n.stores.unused() {
+	n.disk = datadir.NewSpace(space)
+	n.stores, err = storage.Open(storage.Options{
+		Dir: dir, Backend: backend, Logs: engine.Logs, Stable: engine.Stable, Snapshots: engine.Snapshots,
+		Identity: identity, CachedEntries: n.cfg.memoryShare(8*fsm.MaxCommandBytes, 8, cachedEntries),
+		IsLeader: n.raftState.IsLeader, OnFailure: n.tasks.Fail, CheckSpace: n.disk.CheckSnapshot,
+		Log: n.log, RaftLogger: n.raftLogger,
+	})
+	switch {
+	case err != nil || !n.cfg.joins():
+		return identity, err
+	case dir == "":
+		return datadir.LoadIdentity(n.stores.Stable(), identity)
+	case identity.Bootstrapped && engine.Logs == nil && n.stores.OnlyBootstrapped():
 		// The node was started with a peer list, but never took part in that cluster. Its
 		// directory counts as empty, so that it can join instead.
-		err = errors.Join(n.stores.close(), n.updateIdentity(func(i *identity) { i.Bootstrapped = false }))
+		reset := datadir.NewIdentityStore(identity, dir, nil)
+		err = errors.Join(n.stores.Close(), reset.Update(func(i *datadir.Identity) { i.Bootstrapped = false }))
 		if n.stores = nil; err == nil {
-			return n.openDataDir(engine)
+			return n.openStorage(engine)
 		}
 	}
-	return err
+	return identity, err
 }
+
+// cachedEntries is how many recent entries are cached in memory for replication. An entry is at
+// most a few MiB, and usually a few KiB.
+const cachedEntries = 128
 
 // openRaft bootstraps the cluster if this member has no log yet, and starts Raft. All initial
 // members bootstrap from the same list, so their first log entries are identical.
 //
 // The work runs on its own goroutine, because a store failure calls runtime.Goexit; see
-// stableStore.
+// StableStore.
 func (n *Node) openRaft(engine *Engine) error {
 	var problem error
 	finished := false
@@ -248,34 +270,30 @@ func (n *Node) openRaft(engine *Engine) error {
 
 func (n *Node) startRaft(engine *Engine) error {
 	cfg, stores := engine.Config, n.stores
-	stores.parallel.isLeader = func() bool {
-		started := n.members.raft.Load()
-		return started != nil && started.State() == raft.Leader
-	}
 	if err := n.bootstrap(cfg); err != nil {
 		return fmt.Errorf("bootstrapping the cluster: %w", err)
 	}
 	if err := n.initParticipation(); err != nil {
 		return err
 	}
-	if n.ownsLog = n.cfg.Dir != "" && engine.Logs == nil; n.ownsLog && n.joinResponse == nil {
-		if err := n.identity.markBootstrapped(n.cfg.Dir); err != nil {
+	if n.ownsLog = n.cfg.Dir != "" && engine.Logs == nil; n.ownsLog && n.joinResponse == nil && !n.identity.Initial().Bootstrapped {
+		if err := n.identity.Update(func(i *datadir.Identity) { i.Bootstrapped = true }); err != nil {
 			return err
 		}
 	}
 	n.applier = &raftFSM{
-		Machine: n.machine, log: stores.snapshotLog, parallel: stores.parallel, members: n.members,
+		Machine: n.machine, stores: stores, members: n.members,
 		committed: n.notifyIfLast,
 	}
-	logs := startupLog{stores.logs, n.members}
-	err := catchFaults(func() (err error) {
-		n.raft, err = raft.NewRaft(cfg, n.applier, logs, stores.stable, stores.snapshots, n.raftTransport)
+	logs := startupLog{stores.Logs(), n.members}
+	err := logfile.CatchFaults(func() (err error) {
+		n.raft, err = raft.NewRaft(cfg, n.applier, logs, stores.Stable(), stores.Snapshots(), n.raftTransport)
 		return err
 	})
 	if err != nil {
 		return fmt.Errorf("starting from the data directory: %w", cmp.Or(n.Err(), err))
 	}
-	n.members.raft.Store(n.raft)
+	n.raftState.Set(n.raft)
 	return n.electSoleVoter()
 }
 
@@ -292,55 +310,12 @@ func (n *Node) electSoleVoter() error {
 	return errors.Join(n.raft.ReloadConfig(longer), n.raft.ReloadConfig(own))
 }
 
-// bootstrap writes the bootstrap entry or, for a member that has just joined, the initial vote. Raft
-// stores its term before the bootstrap entry. After a crash between the two writes, Raft would
-// refuse to bootstrap, as for a member that has lost its log; form completes the bootstrap instead.
+// bootstrap writes the bootstrap entry or, for a member that has just joined, the initial vote.
 func (n *Node) bootstrap(cfg *raft.Config) error {
-	stores := n.stores
-	last, err := stores.logs.LastIndex()
-	if err != nil || last > 0 {
-		return err
+	if last, _ := n.stores.LastStored(); last == 0 && n.joinResponse != nil {
+		return n.joinResponse.storeAdmission(n.stores.Stable())
 	}
-	if n.joinResponse != nil {
-		return n.joinResponse.storeAdmission(stores.stable)
-	}
-	if stores.snapshotLog.newest() > 0 {
-		return nil
-	}
-	if n.identity.Bootstrapped {
-		return fmt.Errorf("%w: %w", ErrCorrupt, errLogGone)
-	}
-	err = raft.BootstrapCluster(cfg, stores.logs, bootstrapStore{stores.stable}, stores.snapshots, n.raftTransport, bootstrapConfiguration(n.identity.Members))
-	if errors.Is(err, raft.ErrCantBootstrap) {
-		return fmt.Errorf("%w: %w", ErrCorrupt, errLogGone)
-	}
-	return err
-}
-
-// bootstrapStore hides term 1, which an interrupted bootstrap leaves behind, from raft.BootstrapCluster.
-// Later terms are not hidden, because they must never be overwritten.
-type bootstrapStore struct{ raft.StableStore }
-
-// GetUint64 implements raft.StableStore.
-func (f bootstrapStore) GetUint64(key []byte) (uint64, error) {
-	value, err := f.StableStore.GetUint64(key)
-	if value <= 1 {
-		value = 0
-	}
-	return value, err
-}
-
-// bootstrapConfiguration returns the bootstrap configuration. It omits addresses, which may differ between the
-// initial members' peer lists; see membership.
-func bootstrapConfiguration(initialMembers []string) raft.Configuration {
-	var formation raft.Configuration
-	for _, id := range initialMembers {
-		formation.Servers = append(formation.Servers, raft.Server{
-			ID:      raft.ServerID(id),
-			Address: raft.ServerAddress(id),
-		})
-	}
-	return formation
+	return n.stores.Bootstrap(cfg, n.raftTransport, n.identity.Initial())
 }
 
 func (n *Node) raftConfig(notify chan<- bool) *raft.Config {
@@ -371,11 +346,11 @@ func (n *Node) assemble(notify <-chan bool) {
 	n.leadership = newLeadership(n.raft, notify, n.log)
 	n.leadership.reachableVoters, n.leadership.newerTerms = n.reachableVoters, n.raftTransport.newerTerms
 	n.proposer = newProposer(n.raft)
-	n.outbox = newOutbox(n, &n.disk, n.cfg.LeaderWait)
+	n.outbox = newOutbox(n, n.disk, n.cfg.LeaderWait)
 	n.outbox.maxBytes = n.cfg.memoryShare(32, 2*fsm.MaxCommandBytes, queuedBytes)
 	n.outbox.trace = n.cfg.Trace
 	n.readIndex.ask, n.readIndex.start = n.askReadIndex, n.tasks.Go
-	n.notices = newNoticeReceiver(n.stores.logStore, func(news commitNotice) {
+	n.notices = newNoticeReceiver(n.stores, func(news commitNotice) {
 		n.raftTransport.inject(n.tasks.Context(), news.request())
 	})
 	n.transport.Handle(kindForward, n.members.membersOnly(n.serveForward))
@@ -424,7 +399,7 @@ func (n *Node) startAll() {
 	n.tasks.Go(n.watchMemory)
 	n.tasks.Go(n.catchUp)
 	n.tasks.MarkStarted()
-	n.log.Info("member started", "id", n.cfg.ID, "cluster", n.identity.ClusterID, "address", n.transport.Addr())
+	n.log.Info("member started", "id", n.cfg.ID, "cluster", n.identity.Initial().ClusterID, "address", n.transport.Addr())
 }
 
 // published is the state machine's callback. It runs on the apply goroutine.

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/gstate/cluster/internal/datadir"
 	"example.com/gstate/cluster/internal/histogram"
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/fsm"
@@ -48,7 +49,7 @@ type outbox struct {
 	queued chan struct{}
 	// disk is the node's disk state. With a full disk the node could not apply its
 	// own writes, so it rejects them.
-	disk *diskState
+	disk *datadir.Space
 	// trace is Config.Trace.
 	trace func(ctx context.Context, write WriteTrace)
 
@@ -119,10 +120,10 @@ const (
 	writeAbandoned
 )
 
-func newOutbox(cluster router, room *diskState, leaderWait time.Duration) *outbox {
+func newOutbox(cluster router, disk *datadir.Space, leaderWait time.Duration) *outbox {
 	return &outbox{
 		cluster:    cluster,
-		disk:       room,
+		disk:       disk,
 		leaderWait: leaderWait,
 		maxBytes:   queuedBytes,
 		slots:      make(chan struct{}, batchesInFlight),
@@ -186,7 +187,7 @@ func (o *outbox) enqueue(w *write) error {
 	if o.mu.err != nil {
 		return o.mu.err
 	}
-	if err := o.disk.storeError(); err != nil {
+	if err := o.disk.Err(); err != nil {
 		return fmt.Errorf("%w: %w", ErrBusy, err)
 	}
 	if len(o.mu.queue) >= queuedWrites || o.mu.bytes+len(w.body) > o.maxBytes {

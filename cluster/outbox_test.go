@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"example.com/gstate/cluster/internal/datadir"
 	"example.com/gstate/fsm"
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
@@ -71,7 +72,7 @@ func accepted(commands []fsm.Command) (proposed, error) {
 // withOutbox runs a test on an outbox in virtual time.
 func withOutbox(t *testing.T, router *scripted, test func(t *testing.T, o *outbox)) {
 	synctest.Test(t, func(t *testing.T) {
-		o := newOutbox(router, new(diskState), time.Second)
+		o := newOutbox(router, new(datadir.Space), time.Second)
 		ctx, cancel := context.WithCancelCause(context.Background())
 		go o.run(ctx, func(deliver func()) bool { go deliver(); return true })
 		test(t, o)
@@ -216,7 +217,7 @@ func TestWriteThatNobodyWaitsForIsResolved(t *testing.T) {
 }
 
 func TestOldestIndeterminateWriteIsEvictedFirst(t *testing.T) {
-	o := newOutbox(&scripted{}, new(diskState), time.Second)
+	o := newOutbox(&scripted{}, new(datadir.Space), time.Second)
 	for i := range maxIndeterminateWrites + 2 {
 		o.retainIndeterminate(&write{id: WriteID{1, uint64(i)}})
 	}
@@ -327,7 +328,7 @@ func TestWindowOfTheStateMachineIsNotExceeded(t *testing.T) {
 func TestFullQueueRefusesAtOnce(t *testing.T) {
 	router := &scripted{attempt: func(_ int, commands []fsm.Command) (proposed, error) { return accepted(commands) }}
 	synctest.Test(t, func(t *testing.T) {
-		o := newOutbox(router, new(diskState), time.Second) // run is not started
+		o := newOutbox(router, new(datadir.Space), time.Second) // run is not started
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		for range queuedBytes / (1 << 20) {
@@ -393,7 +394,7 @@ func TestWriteBehindFullSlotsIsRefusedWithoutALeader(t *testing.T) {
 
 func TestWritesEndWhenNoDeliveryCanBeStarted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := newOutbox(&scripted{}, new(diskState), time.Second)
+		o := newOutbox(&scripted{}, new(datadir.Space), time.Second)
 		go o.run(t.Context(), func(func()) bool { return false })
 		if _, err := o.write(context.Background(), setBody(t)); !errors.Is(err, ErrClosed) || errors.Is(err, ErrOutcomeUnknown) {
 			t.Errorf("%v, want ErrClosed", err)

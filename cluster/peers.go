@@ -3,15 +3,13 @@ package cluster
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/transport"
 )
 
@@ -42,13 +40,10 @@ func (n *Node) serveOrigin(_ context.Context, _ string, id []byte) ([]byte, erro
 	if string(id) != n.cfg.ID {
 		return json.Marshal(origin{})
 	}
-	last, _ := n.stores.logStore.last()
-	hasLog := max(last, n.stores.snapshotLog.newest()) > bootstrapIndex
+	last, _ := n.stores.LastStored()
+	hasLog := max(last, n.stores.SnapshotIndex()) > storage.BootstrapIndex
 	own := origin{ClusterID: n.members.clusterID, Bootstrapped: hasLog || n.members.mayVote.Load()}
-	if engine := n.members.raft.Load(); engine != nil {
-		_, leader := engine.LeaderWithID()
-		own.HasLeader = leader != ""
-	}
+	own.HasLeader = n.raftState.Leader() != ""
 	return json.Marshal(own)
 }
 
@@ -100,7 +95,7 @@ func (n *Node) checkPeers(ctx context.Context) error {
 		return err
 	}
 	found := n.origins(ctx)
-	own := identityFor(n.cfg, initialMembers).ClusterID
+	own := n.cfg.identity().WithMembers(initialMembers).ClusterID
 	for i, peer := range found {
 		if peer.ClusterID == own && !slices.Contains(initialMembers, n.cfg.Peers[i].ID) {
 			initialMembers = nil // the membership has changed while this member was down
@@ -121,7 +116,7 @@ func (n *Node) checkPeers(ctx context.Context) error {
 // nil. It does not apply if the unlisted members are a quorum: they continue without
 // this one, which is then more useful running, where new nodes can find it.
 func (n *Node) supplantedInitialMembers() ([]string, error) {
-	initialMembers, err := n.stores.initialVoters()
+	initialMembers, err := n.stores.InitialVoters()
 	if err != nil || initialMembers == nil {
 		return nil, err
 	}
@@ -134,65 +129,23 @@ func (n *Node) supplantedInitialMembers() ([]string, error) {
 	if added, unlisted := len(n.cfg.Peers)-listed, len(initialMembers)-listed; added <= len(n.cfg.Peers)/2 || unlisted > len(initialMembers)/2 {
 		return nil, nil
 	}
-	if changed, err := n.stores.reconfigured(); changed || err != nil {
+	if changed, err := n.stores.Reconfigured(); changed || err != nil {
 		return nil, err
 	}
 	return initialMembers, nil
-}
-
-// initialVoters returns the sorted voters of the bootstrap entry. It returns nil if
-// there is no log yet, or if the newest snapshot has a later configuration.
-func (s *stores) initialVoters() ([]string, error) {
-	list, err := s.snapshots.List()
-	if err != nil || len(list) > 0 && list[0].ConfigurationIndex > bootstrapIndex {
-		return nil, err
-	}
-	if len(list) > 0 {
-		return slices.Sorted(slices.Values(votersOf(list[0].Configuration))), nil
-	}
-	var entry raft.Log
-	switch err := s.logStore.GetLog(bootstrapIndex, &entry); {
-	case errors.Is(err, raft.ErrLogNotFound), err == nil && entry.Type != raft.LogConfiguration:
-		return nil, nil
-	case err != nil:
-		return nil, err
-	}
-	if err := checkConfiguration(entry.Data); err != nil {
-		return nil, err
-	}
-	return slices.Sorted(slices.Values(votersOf(raft.DecodeConfiguration(entry.Data)))), nil
-}
-
-// unused reports whether the stores hold the bootstrap entry and nothing else, not even a vote.
-func (s *stores) unused() bool {
-	last, _, logErr := s.snapshotLog.lastEntry()
-	voted, voteErr := s.stable.GetUint64(keyVoteTerm)
-	return last == bootstrapIndex && voted == 0 && logErr == nil && voteErr == nil
-}
-
-// reconfigured reports whether the log has a configuration after the bootstrap entry.
-func (s *stores) reconfigured() (bool, error) {
-	first, last, err := s.snapshotLog.bounds()
-	for index := max(first, bootstrapIndex+1); err == nil && index <= last; index++ {
-		var entry raft.Log
-		if err = s.logStore.GetLog(index, &entry); err == nil && entry.Type == raft.LogConfiguration {
-			return true, nil
-		}
-	}
-	return false, err
 }
 
 // mayHaveRival reports whether Config.Peers describes another cluster than this
 // node's, and lists a node that is not known to be a member of this one.
 func (n *Node) mayHaveRival() bool {
 	outsider := func(peer Peer) bool { return peer.ID != n.cfg.ID && !n.members.has(peer.ID) }
-	return !n.cfg.joins() && newIdentity(n.cfg).ClusterID != n.members.clusterID && slices.ContainsFunc(n.cfg.Peers, outsider)
+	return !n.cfg.joins() && n.cfg.identity().ClusterID != n.members.clusterID && slices.ContainsFunc(n.cfg.Peers, outsider)
 }
 
 // findRival fails if the peers have bootstrapped the cluster that Config.Peers
 // describes, and can accept writes in it.
 func (n *Node) findRival(found []origin) error {
-	rival := newIdentity(n.cfg).ClusterID
+	rival := n.cfg.identity().ClusterID
 	var members []string
 	led := false
 	for i, peer := range found {
@@ -211,7 +164,7 @@ const rivalCheckInterval = 5 * time.Second
 
 // watchRival stops this node if it finds a rival that was unreachable at the start.
 func (n *Node) watchRival(ctx context.Context) {
-	if n.cfg.joins() || newIdentity(n.cfg).ClusterID == n.members.clusterID {
+	if n.cfg.joins() || n.cfg.identity().ClusterID == n.members.clusterID {
 		return
 	}
 	if n.mayHaveRival() {

@@ -225,7 +225,7 @@ func (p *proposer) collect() {
 
 // await waits until the group's entries are applied. It returns the last entry with
 // the results of all of them, or the reason that an entry may not have been
-// applied. A future without an error does not prove the commit; see parallelLog.
+// applied. A future without an error does not prove the commit; see ParallelLog.
 func (g group) await() (all fsm.Applied, err error) {
 	if len(g.futures) == 0 {
 		return all, errHeld

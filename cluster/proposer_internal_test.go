@@ -123,7 +123,7 @@ func (f appliedFuture) Response() any { return f.applied }
 func (f appliedFuture) Index() uint64 { return f.applied.Index }
 
 func TestWriteFailsIfTheLeaderFailedToStoreIt(t *testing.T) {
-	for failure, want := range map[error]uint64{nil: 7, errDiskHangs: 0} {
+	for failure, want := range map[error]uint64{nil: 7, errors.New("the disk hangs"): 0} {
 		p := newProposer(nil)
 		writer := &proposal{result: make(chan proposed, 1)}
 		p.slots <- struct{}{}

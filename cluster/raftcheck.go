@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/storage"
 )
 
 // hashicorp/raft stores whatever a leader sends, and panics on an entry that it
@@ -21,23 +23,12 @@ func checkAppend(message *raft.AppendEntriesRequest) error {
 		switch entry.Type {
 		case raft.LogCommand, raft.LogNoop, raft.LogBarrier:
 		case raft.LogConfiguration:
-			if err := checkConfiguration(entry.Data); err != nil {
+			if err := storage.CheckConfiguration(entry.Data); err != nil {
 				return err
 			}
 		default:
 			return fmt.Errorf("%w: entry %d from the leader has unknown type %d", ErrCorrupt, index, entry.Type)
 		}
 	}
-	return nil
-}
-
-// checkConfiguration returns an error if Raft cannot decode the configuration.
-func checkConfiguration(data []byte) (err error) {
-	defer func() {
-		if cause := recover(); cause != nil {
-			err = fmt.Errorf("%w: decoding the leader's membership configuration: %v", ErrCorrupt, cause)
-		}
-	}()
-	raft.DecodeConfiguration(data)
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/fsm"
 	"example.com/gstate/transport/memnet"
 )
@@ -32,7 +33,7 @@ func raftMessages() (messages [][]byte) {
 	engine := raft.NewNetworkTransport(wire, 1, 0, io.Discard)
 	defer engine.Close()
 	keep := func(error) { messages = append(messages, bytes.Clone(wire.sent.Next(wire.sent.Len()))) }
-	members := raft.EncodeConfiguration(bootstrapConfiguration([]string{"a", "b"}))
+	members := raft.EncodeConfiguration(storage.BootstrapConfiguration([]string{"a", "b"}))
 	for _, entry := range []*raft.Log{
 		{Index: 2, Term: 9, Data: fsm.EncodeEntry([][]byte{fsm.EncodeTick(1)})},
 		{Index: 2, Term: 9, Type: raft.LogConfiguration, Data: members},

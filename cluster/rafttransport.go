@@ -5,31 +5,30 @@ import (
 	"context"
 	"errors"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/datadir"
+	"example.com/gstate/cluster/internal/raftstate"
+	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/transport"
 )
 
 // raftTransport runs raft.NetworkTransport over the node's port, with three additions. The node can
 // inject its own RPCs, such as commit notifications. RPCs and elections are checked against
-// snapshotLog. Heartbeats reach Raft in sequence with all other RPCs.
+// SnapshotLog. Heartbeats reach Raft in sequence with all other RPCs.
 //
 // Members are addressed by ID; package transport resolves the current address on each dial.
 type raftTransport struct {
 	*raft.NetworkTransport
 	requests chan raft.RPC
-	log      *snapshotLog
-	parallel *parallelLog
-	stable   raft.StableStore
+	stores   *storage.Stores
 	peers    *peerTracker
 	members  *membership
-	disk     *diskState
-	// raft is set once Raft has started.
-	raft atomic.Pointer[raft.Raft]
+	disk     *datadir.Space
+	raft     *raftstate.Ref
 	// heartbeats buffers one heartbeat that has been acknowledged but not yet passed to Raft.
 	heartbeats chan raft.RPC
 	// newerTerms buffers the term of one heartbeat, if that term is newer than Raft's.
@@ -53,13 +52,12 @@ const (
 	rpcsInFlight = 1
 )
 
-func newRaftTransport(t *transport.Transport, stores *stores, members *membership, room *diskState, logger hclog.Logger, contacts *peerTracker) *raftTransport {
+func newRaftTransport(t *transport.Transport, state *raftstate.Ref, stores *storage.Stores, members *membership, disk *datadir.Space, logger hclog.Logger, contacts *peerTracker) *raftTransport {
 	return &raftTransport{
-		log:      stores.snapshotLog,
-		parallel: stores.parallel,
-		stable:   stores.stable,
-		members:  members,
-		disk:     room,
+		stores:  stores,
+		raft:    state,
+		members: members,
+		disk:    disk,
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream:                t.StreamLayer(),
 			ServerAddressProvider: byID{},
@@ -126,25 +124,25 @@ func (t *raftTransport) checkRPC(ctx context.Context, message any) error {
 	switch message := message.(type) {
 	case *raft.AppendEntriesRequest:
 		if len(message.Entries) > 0 {
-			if err := t.disk.storeError(); err != nil {
+			if err := t.disk.Err(); err != nil {
 				return err
 			}
 		}
-		if err := cmp.Or(checkAppend(message), t.parallel.flush(ctx)); err != nil {
+		if err := cmp.Or(checkAppend(message), t.stores.Flush(ctx)); err != nil {
 			return err
 		}
-		t.log.adjustAppend(message, t.raft.Load().AppliedIndex())
+		t.stores.AdjustAppend(message, t.raft.AppliedIndex())
 	case *raft.InstallSnapshotRequest:
-		if err := t.disk.storeError(); err != nil {
+		if err := t.disk.Err(); err != nil {
 			return err
 		}
-		return checkConfiguration(message.Configuration)
+		return storage.CheckConfiguration(message.Configuration)
 	case *raft.RequestVoteRequest:
 		return cmp.Or(t.checkCandidate(&message.RPCHeader, message.LastLogTerm, message.LastLogIndex), t.checkRepeated(message))
 	case *raft.RequestPreVoteRequest:
 		return t.checkCandidate(&message.RPCHeader, message.LastLogTerm, message.LastLogIndex)
 	case *raft.TimeoutNowRequest:
-		if t.raft.Load().State() != raft.Follower {
+		if t.raft.State() != raft.Follower {
 			// A candidate would store new configurations, but still count votes by the old one.
 			return errors.New("this member is already the leader or a candidate")
 		}
@@ -173,7 +171,7 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 			args.Entries = message.Entries
 		}
 		t.recordContact(id, matchIndexAfter(&message, resp), err)
-		if err == nil || !t.leads(args.Term) || !t.members.has(string(id)) || t.IsShutdown() {
+		if err == nil || !t.raft.LeadsIn(args.Term) || !t.members.has(string(id)) || t.IsShutdown() {
 			return err
 		}
 		time.Sleep(redialInterval)
@@ -181,11 +179,11 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 }
 
 // bounded returns a copy of message with its entries limited by firstEntries, and its commit index
-// limited to the entries on the local disk; see parallelLog.
+// limited to the entries on the local disk; see ParallelLog.
 func (t *raftTransport) bounded(message *raft.AppendEntriesRequest) raft.AppendEntriesRequest {
 	bounded := *message
 	bounded.Entries = firstEntries(message.Entries)
-	bounded.LeaderCommitIndex = t.parallel.durableCommitIndex(message.LeaderCommitIndex)
+	bounded.LeaderCommitIndex = t.stores.DurableCommitIndex(message.LeaderCommitIndex)
 	return bounded
 }
 
@@ -203,16 +201,7 @@ func firstEntries(entries []*raft.Log) []*raft.Log {
 
 // termEnded reports whether this node has moved past term. Raft builds RPCs without a lock, so an RPC of
 // that term may contain data from a later leader.
-func (t *raftTransport) termEnded(term uint64) bool {
-	engine := t.raft.Load()
-	return engine != nil && engine.CurrentTerm() > term
-}
-
-// leads reports whether this node is still the leader of term.
-func (t *raftTransport) leads(term uint64) bool {
-	engine := t.raft.Load()
-	return engine != nil && engine.State() == raft.Leader && engine.CurrentTerm() == term
-}
+func (t *raftTransport) termEnded(term uint64) bool { return t.raft.CurrentTerm() > term }
 
 // recordContact records the outcome of an RPC, unless this node is stopping or the member was removed.
 func (t *raftTransport) recordContact(id raft.ServerID, index uint64, err error) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
 	"example.com/gstate/transport/memnet"
@@ -56,7 +57,7 @@ func withFakePeer(t *testing.T, test func(t *testing.T, a *Node, b fakePeer), tu
 		a.members.bootstrapProbe.Store(nil) // as if b had responded to the log query
 		a.members.mayVote.Store(true)
 		peer, err := transport.Open(t.Context(), transport.Config{
-			Network: network.Host("b"), Listen: "b:7000", Cluster: a.identity.ClusterID, ID: "b", Resolve: a.members.address,
+			Network: network.Host("b"), Listen: "b:7000", Cluster: a.identity.Initial().ClusterID, ID: "b", Resolve: a.members.address,
 			Known: func(string) bool { return true },
 		})
 		if err != nil {
@@ -130,7 +131,7 @@ func TestDeposedLeaderWritesNoEntryInTheTermOfItsSuccessor(t *testing.T) {
 		}
 		b.send(raft.AppendEntriesRequest{Term: 9})
 		refusal := a.raft.Apply(fsm.EncodeEntry([][]byte{fsm.EncodeTick(1)}), 0).Error()
-		if index, term, err := a.stores.snapshotLog.lastEntry(); term == 9 || err != nil || refusal != raft.ErrNotLeader {
+		if index, term, err := a.stores.LastEntry(); term == 9 || err != nil || refusal != raft.ErrNotLeader {
 			t.Errorf("entry %d is of term %d (%v), and the write ended with %v", index, term, err, refusal)
 		}
 	})
@@ -161,7 +162,7 @@ func TestVoteThatACrashHasTornElectsNobodyWithAnOlderLog(t *testing.T) {
 			t.Fatal("no vote for an equal log")
 		}
 		b.send(raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 1, PrevLogTerm: 1, Entries: []*raft.Log{{Index: 2, Term: 3, Type: raft.LogNoop}}})
-		if err := a.stores.stable.SetUint64(keyVoteTerm, 9); err != nil { // the first half of a vote for another candidate
+		if err := a.stores.Stable().SetUint64(storage.KeyVoteTerm, 9); err != nil { // the first half of a vote for another candidate
 			t.Fatal(err)
 		}
 		if older, newer := b.elected(9, 1), b.elected(9, 4); older || !newer {
@@ -183,7 +184,7 @@ func TestLateSnapshotTakesNoChangeOfTheMembersBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer state.Close()
-		three := &raft.Log{Index: 3, Term: 9, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(bootstrapConfiguration([]string{"a", "b", "c"}))}
+		three := &raft.Log{Index: 3, Term: 9, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(storage.BootstrapConfiguration([]string{"a", "b", "c"}))}
 		b.send(raft.AppendEntriesRequest{Term: 9, PrevLogEntry: 2, PrevLogTerm: 9, Entries: []*raft.Log{three}})
 		var answer raft.InstallSnapshotResponse
 		err = b.wire.InstallSnapshot("a", "a", &raft.InstallSnapshotRequest{
@@ -202,7 +203,7 @@ func (b fakePeer) halfSnapshot() {
 	b.t.Cleanup(func() { sending.Close() })
 	go b.wire.InstallSnapshot("a", "a", &raft.InstallSnapshotRequest{
 		RPCHeader: fromPuppet, SnapshotVersion: 1, Term: 8, LastLogIndex: 7, LastLogTerm: 8, Size: 1 << 20,
-		Configuration: raft.EncodeConfiguration(bootstrapConfiguration([]string{"a", "b"})),
+		Configuration: raft.EncodeConfiguration(storage.BootstrapConfiguration([]string{"a", "b"})),
 	}, new(raft.InstallSnapshotResponse), state)
 	go sending.Write(make([]byte, 1<<19))
 	time.Sleep(4 * flushTime)

@@ -58,7 +58,7 @@ func (n *Node) requestReadmission(ctx context.Context, id string, wanted memberC
 }
 
 // writeReadmission writes the readmission entry, as the leader. The entry repeats the
-// current configuration, so parallelLog writes it to the leader's disk
+// current configuration, so ParallelLog writes it to the leader's disk
 // synchronously.
 func (n *Node) writeReadmission(ctx context.Context, c memberChange) error {
 	configuration, index, _ := n.members.committed()

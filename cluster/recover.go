@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"example.com/gstate/cluster/internal/datadir"
+	"example.com/gstate/cluster/internal/raftstate"
 	"example.com/gstate/transport"
 )
 
@@ -60,10 +62,10 @@ func Recover(ctx context.Context, cfg Config, dry bool) (Recovery, error) {
 		return r, err
 	}
 	cfg = cfg.withDefaults()
-	if swapping(cfg.Dir) && !dry {
+	if datadir.Swapping(cfg.Dir) && !dry {
 		return r, r.resume(cfg)
 	}
-	if err := checkRecoverable(cfg, dry); err != nil {
+	if err := datadir.CheckRecoverable(cfg.Dir, dry); err != nil {
 		return r, err
 	}
 	if err := r.read(cfg); err != nil {
@@ -72,10 +74,20 @@ func Recover(ctx context.Context, cfg Config, dry bool) (Recovery, error) {
 	if err := r.probeVoters(ctx, cfg); err != nil {
 		return r, err
 	}
-	if err := checkReplaceable(cfg.Dir); err != nil || dry {
+	if err := datadir.CheckReplaceable(cfg.Dir); err != nil || dry {
 		return r, err
 	}
-	return r, r.begin(ctx, cfg)
+	var err error
+	r.Former, err = datadir.Replace(cfg.Dir, func(dir string) error { return r.buildCluster(ctx, cfg, dir) })
+	return r, err
+}
+
+// resume finishes a recovery that was interrupted while it swapped the directory's contents.
+func (r *Recovery) resume(cfg Config) (err error) {
+	if r.Former, err = datadir.Swap(cfg.Dir); err == nil {
+		r.Folder, err = Inspect(r.Former, cfg.Storage, nil)
+	}
+	return err
 }
 
 // read inspects the data directory, and rejects one that cannot be recovered with cfg.
@@ -87,7 +99,7 @@ func (r *Recovery) read(cfg Config) (err error) {
 		return fmt.Errorf("%w: %w", ErrCorrupt, errors.Join(r.Folder.Damage...))
 	}
 	// The new cluster needs its own ID, or members of the two clusters would accept each other.
-	mustRename := r.Folder.ClusterID == newIdentity(Config{ID: cfg.ID, Cluster: r.Folder.Cluster, Peers: soleMemberPeers(cfg)}).ClusterID
+	mustRename := r.Folder.ClusterID == datadir.NewIdentity(cfg.ID, r.Folder.Cluster, []string{cfg.ID}).ClusterID
 	switch renames := cfg.Cluster != r.Folder.Cluster; {
 	case r.Folder.ID != cfg.ID, renames && !mustRename:
 		return fmt.Errorf("%w: %s belongs to member %q of cluster %q", ErrWrongIdentity, cfg.Dir, r.Folder.ID, r.Folder.Cluster)
@@ -148,7 +160,7 @@ func isReachable(ctx context.Context, t *transport.Transport, id string) bool {
 
 // voterAddresses returns a membership that resolves the voters' addresses. It fails if a voter has none.
 func (r *Recovery) voterAddresses(cfg Config) (*membership, error) {
-	members := &membership{peers: cfg.Peers}
+	members := &membership{peers: cfg.Peers, raft: new(raftstate.Ref)}
 	members.setCommitted(1, r.Folder.configuration)
 	for _, id := range members.voters() {
 		if _, ok := members.address(id); !ok {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"example.com/gstate/cluster/internal/datadir"
 )
 
 // A member that missed its own removal would start elections forever. It cannot rely on its log,
@@ -29,7 +31,7 @@ func (n *Node) watchRemoval(ctx context.Context) {
 }
 
 func (n *Node) recordRemoval() error {
-	return n.updateIdentity(func(i *identity) { i.Removed = true })
+	return n.identity.Update(func(i *datadir.Identity) { i.Removed = true })
 }
 
 // awaitLeaderless waits until no leader has been known for about two election rounds.

@@ -41,6 +41,6 @@ func (n *Node) Settings() Settings {
 		Operations:   cmp.Or(chosen.Operations, fsm.MaxOperations),
 		Sessions:     cmp.Or(chosen.Sessions, fsm.MaxSessions),
 		Watches:      chosen.Watches,
-		Voters:       cmp.Or(chosen.Voters, max(3, len(n.identity.Members))),
+		Voters:       cmp.Or(chosen.Voters, max(3, len(n.identity.Initial().Members))),
 	}
 }

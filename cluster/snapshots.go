@@ -32,9 +32,8 @@ func (s *snapshotter) run(ctx context.Context) {
 	for {
 		select {
 		case <-ticker.C:
-			if alone := &s.node.stores.snapshotLog.snapshotMu; s.due() && alone.TryLock() {
-				s.take()
-				alone.Unlock()
+			if s.due() {
+				s.node.stores.WithSnapshotLock(s.take)
 			}
 		case <-ctx.Done():
 			return
@@ -49,11 +48,11 @@ func (s *snapshotter) due() bool {
 	if state.Bytes < s.bytes {
 		s.bytes, s.at = 0, time.Now()
 	}
-	s.index = max(s.index, s.node.stores.snapshotLog.newest())
+	s.index = max(s.index, s.node.stores.SnapshotIndex())
 	switch {
-	case state.Err != nil || s.node.disk.storeError() != nil || time.Now().Before(s.retryAt):
+	case state.Err != nil || s.node.disk.Err() != nil || time.Now().Before(s.retryAt):
 		return false
-	case s.node.stores.snapshotStore.newestMissing.Load():
+	case s.node.stores.SnapshotMissing():
 		return true
 	case state.Index <= s.index:
 		return false
@@ -89,6 +88,6 @@ func (s *snapshotter) take() {
 // Config.TrailingBytes is converted to a count.
 func (s *snapshotter) boundLog() error {
 	engine := s.node.raft.ReloadableConfig()
-	engine.TrailingLogs = s.node.stores.logStore.trailing(s.trailing, s.node.cfg.TrailingBytes)
+	engine.TrailingLogs = s.node.stores.Trailing(s.trailing, s.node.cfg.TrailingBytes)
 	return s.node.raft.ReloadConfig(engine)
 }

@@ -86,13 +86,12 @@ func (n *Node) Status() Status {
 		Level:         uint64(state.Level),
 		KnownLevel:    uint64(n.knownLevel),
 		Items:         state.Tree.Len(),
-		CommitIndex:   n.stores.parallel.durableCommitIndex(n.raft.CommitIndex()),
+		CommitIndex:   n.stores.DurableCommitIndex(n.raft.CommitIndex()),
 		AppliedIndex:  state.Index,
-		SnapshotIndex: n.stores.snapshotLog.newest(),
-		DiskFree:      n.disk.free.Load(),
-		DiskLow:       n.disk.low.Load(),
+		SnapshotIndex: n.stores.SnapshotIndex(),
 		Err:           n.Err(),
 	}
+	status.DiskFree, status.DiskLow = n.disk.Free()
 	status.NotReady = n.unready(status)
 	status.Ready = status.NotReady == nil
 	return status

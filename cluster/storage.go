@@ -1,13 +1,12 @@
 package cluster
 
 import (
-	"errors"
 	"io"
-	"os"
-	"path/filepath"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/logfile"
 )
 
 // Storage is a backend for the Raft log and stable state (term and vote) in the
@@ -32,42 +31,14 @@ type LogStore interface {
 	io.Closer
 }
 
-func (s *Storage) name() string {
+// backend converts s, which may be nil.
+func (s *Storage) backend() *logfile.Backend {
 	if s == nil {
-		return logFile
+		return nil
 	}
-	return s.Name
-}
-
-// view opens the log for Inspect.
-func (s *Storage) view(path string) (LogStore, error) {
-	if s == nil {
-		return viewBolt(path)
+	return &logfile.Backend{
+		Name: s.Name,
+		Open: func(path string, log hclog.Logger) (logfile.Store, error) { return s.Open(path, log) },
+		View: func(path string) (logfile.Store, error) { return s.View(path) },
 	}
-	return s.View(path)
-}
-
-// open opens a member's log and reads all of it, so that corruption is detected at startup. As in
-// openBolt, the log of an interrupted first start is deleted and recreated.
-func (s *Storage) open(dir string, from startupSnapshots, bootstrapped bool, log hclog.Logger) (store LogStore, err error) {
-	path := filepath.Join(dir, s.Name)
-	err = catchFaults(func() (err error) {
-		if store, err = s.Open(path, log); err == nil && bootstrapped {
-			err = checkEntries(store, from.index)
-		}
-		return err
-	})
-	if err == nil && bootstrapped || errors.Is(err, ErrInUse) {
-		return store, err
-	}
-	if store != nil {
-		err = errors.Join(err, store.Close())
-	}
-	if bootstrapped {
-		return nil, err
-	}
-	if err := os.RemoveAll(path); err != nil {
-		return nil, err
-	}
-	return s.Open(path, log)
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/storage"
 )
 
 // This file restricts campaigning and voting beyond the rules of hashicorp/raft.
@@ -16,19 +18,19 @@ import (
 // entries that the member once acknowledged.
 var errNotCaughtUpToVote = errors.New("this member has just joined and has not caught up with the log")
 
-// errTainted keeps this node from being elected; see snapshotLog.
+// errTainted keeps this node from being elected; see SnapshotLog.
 var errTainted = errors.New("this node's log conflicts with its snapshot; waiting for the leader to repair it")
 
 // mayCampaign returns the reason that this node must not campaign, or nil.
 func (t *raftTransport) mayCampaign() error {
-	if t.log.tainted() {
+	if t.stores.Tainted() {
 		return errTainted
 	}
-	if err := t.disk.storeError(); err != nil {
+	if err := t.disk.Err(); err != nil {
 		return err
 	}
-	last, of, err := t.log.lastEntry()
-	if t.members.bootstrapProbe.Load() != nil || precedesAdmission(of, last, t.stable) {
+	last, of, err := t.stores.LastEntry()
+	if t.members.bootstrapProbe.Load() != nil || precedesAdmission(of, last, t.stores.Stable()) {
 		return errNotCaughtUpToVote
 	}
 	return err
@@ -58,11 +60,11 @@ func (t *raftTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddre
 // comparison. Raft stores a vote's term before the candidate, so a crash in between leaves a vote
 // for an earlier term's candidate.
 func (t *raftTransport) checkRepeated(request *raft.RequestVoteRequest) error {
-	voted, err := t.stable.GetUint64(keyVoteTerm)
+	voted, err := t.stores.Stable().GetUint64(storage.KeyVoteTerm)
 	if err != nil || voted != request.Term {
 		return err
 	}
-	index, term, err := t.log.lastEntry()
+	index, term, err := t.stores.LastEntry()
 	if cmp.Or(cmp.Compare(request.LastLogTerm, term), cmp.Compare(request.LastLogIndex, index)) < 0 {
 		return errors.New("this member has already voted in that term, and has a newer log than the candidate")
 	}
@@ -71,7 +73,7 @@ func (t *raftTransport) checkRepeated(request *raft.RequestVoteRequest) error {
 
 // checkCandidate returns nil if this member may vote for a candidate with the given last log entry.
 func (t *raftTransport) checkCandidate(candidate *raft.RPCHeader, term, index uint64) error {
-	if !t.members.mayVote.Load() || precedesAdmission(term, index, t.stable) {
+	if !t.members.mayVote.Load() || precedesAdmission(term, index, t.stores.Stable()) {
 		return errNotCaughtUpToVote
 	}
 	t.allowUnknownCandidate(candidate, term, index)
@@ -88,11 +90,11 @@ func (t *raftTransport) checkCandidate(candidate *raft.RPCHeader, term, index ui
 // everything else, so the ID is replaced with that of a known voter.
 func (t *raftTransport) allowUnknownCandidate(candidate *raft.RPCHeader, term, index uint64) {
 	configuration := t.members.latest()
-	voters := votersOf(configuration)
+	voters := storage.Voters(configuration)
 	if len(voters) == 0 || slices.Contains(voters, string(candidate.ID)) {
 		return
 	}
-	if last, of, err := t.log.lastEntry(); err == nil && (term > of || term == of && index > last) {
+	if last, of, err := t.stores.LastEntry(); err == nil && (term > of || term == of && index > last) {
 		candidate.ID = []byte(voters[0])
 	}
 }

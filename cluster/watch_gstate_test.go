@@ -49,43 +49,43 @@ func textPath(text string) tree.Path {
 // which a query or a View replaces, and a callback when a watch reaches an item (S41), because
 // nothing is loaded lazily.
 var originalWatches = []originalWatch{
-	{"S32 the first result comes at once", `{"a":1}`, `{"a":1}`, `{"a":1}`, nil},
-	{"S36 a single value", `{"a":{"b":1,"c":1}}`, `{"a":{"b":1}}`, `{"a":{"b":1}}`, []originalWrite{
+	{"the first result comes at once", `{"a":1}`, `{"a":1}`, `{"a":1}`, nil},
+	{"a single value", `{"a":{"b":1,"c":1}}`, `{"a":{"b":1}}`, `{"a":{"b":1}}`, []originalWrite{
 		{set("a.c", `2`), "-"},
 		{set("a.b", `2`), `{"a":{"b":2}}`},
 		{set("a", `{"b":3,"d":4}`), `{"a":{"b":3}}`},
 		{set("x", `1`), "-"},
 		{del("a"), `{}`},
 	}},
-	{"S36 the leaves of an item", `{"a":{"b":1,"n":{"x":1}}}`, `{"a":1}`, `{"a":{"b":1}}`, []originalWrite{
+	{"the leaves of an item", `{"a":{"b":1,"n":{"x":1}}}`, `{"a":1}`, `{"a":{"b":1}}`, []originalWrite{
 		{set("a.b", `2`), `{"a":{"b":2}}`},
 		{set("a.n.x", `2`), "-"},
 		{set("a.c", `3`), `{"a":{"b":2,"c":3}}`},
 		{del("a.b"), `{"a":{"c":3}}`},
 	}},
-	{"S36 keys", `{"items":{"a":1,"b":{"x":1}}}`, `{"items":{"_":"$key"}}`, `{"items":["a","b"]}`, []originalWrite{
+	{"keys", `{"items":{"a":1,"b":{"x":1}}}`, `{"items":{"_":"$key"}}`, `{"items":["a","b"]}`, []originalWrite{
 		{set("items.a", `2`), "-"},
 		{set("items.b.x", `2`), "-"},
 		{set("items.b", `3`), "-"}, // an item becomes a leaf
 		{set("items.c", `{}`), `{"items":["a","b","c"]}`},
 		{del("items.a"), `{"items":["b","c"]}`},
 	}},
-	{"S36 a map of leaves", `{"items":{"a":{"x":1,"n":{"y":1}},"b":{"x":2}}}`, `{"items":{"_":1}}`, `{"items":[{"x":1},{"x":2}]}`, []originalWrite{
+	{"a map of leaves", `{"items":{"a":{"x":1,"n":{"y":1}},"b":{"x":2}}}`, `{"items":{"_":1}}`, `{"items":[{"x":1},{"x":2}]}`, []originalWrite{
 		{set("items.a.x", `3`), `{"items":[{"x":3},{"x":2}]}`},
 		{set("items.a.n.y", `3`), "-"},
 		{set("items.a.z", `4`), `{"items":[{"x":3,"z":4},{"x":2}]}`},
 		{del("items.b"), `{"items":[{"x":3,"z":4}]}`},
 	}},
-	{"S36 a map of one field", `{"items":{"a":{"x":1,"y":1}}}`, `{"items":{"_":{"x":1}}}`, `{"items":[{"x":1}]}`, []originalWrite{
+	{"a map of one field", `{"items":{"a":{"x":1,"y":1}}}`, `{"items":{"_":{"x":1}}}`, `{"items":[{"x":1}]}`, []originalWrite{
 		{set("items.a.y", `2`), "-"},
 		{set("items.a.x", `2`), `{"items":[{"x":2}]}`},
 		{set("items.b", `{"x":3}`), `{"items":[{"x":2},{"x":3}]}`},
 		{del("items.b.x"), `{"items":[{"x":2},{}]}`},
 	}},
-	{"S35 one event for each set, however much it changes", `{"items":{}}`, `{"items":{"_":1}}`, `{"items":[]}`, []originalWrite{
+	{"one event for each set, however much it changes", `{"items":{}}`, `{"items":{"_":1}}`, `{"items":[]}`, []originalWrite{
 		{set("items", `{"a":{"x":1},"b":{"x":2},"c":{"x":3}}`), `{"items":[{"x":1},{"x":2},{"x":3}]}`},
 	}},
-	{"S37 what is not there yet", `{}`, `{"a":{"b":{"c":1}}}`, `{}`, []originalWrite{
+	{"what is not there yet", `{}`, `{"a":{"b":{"c":1}}}`, `{}`, []originalWrite{
 		{set("a.x", `1`), `{"a":{}}`},
 		{set("a.b.c", `1`), `{"a":{"b":{"c":1}}}`},
 	}},
@@ -95,18 +95,18 @@ var originalWatches = []originalWatch{
 		{del("a"), "nothing"},
 		{set("a.b", `5`), `5`},
 	}},
-	{"S18 a circular state", `{"node":{"name":"one","self":{"_":"$ref","path":"node"}}}`,
+	{"a circular state", `{"node":{"name":"one","self":{"_":"$ref","path":"node"}}}`,
 		`{"node":{"self":{"self":{"name":1}}}}`, `{"node":{"self":{"self":{"name":"one"}}}}`, []originalWrite{
 			{set("node.name", `"two"`), `{"node":{"self":{"self":{"name":"two"}}}}`},
 			{set("node.other", `1`), "-"},
 		}},
-	{"S36 keys through an alias", `{"items":{"a":{"x":1}},"view":{"first":{"_":"$ref","path":"items.a"}}}`,
+	{"keys through an alias", `{"items":{"a":{"x":1}},"view":{"first":{"_":"$ref","path":"items.a"}}}`,
 		`{"view":{"_":"$key"}}`, `{"view":["first"]}`, []originalWrite{
 			{set("items.a.x", `2`), "-"},
 			{del("items.a"), `{"view":[]}`}, // a dangling link is skipped
 			{set("items.a", `{"x":3}`), `{"view":["first"]}`},
 		}},
-	{"S28 a root escape", `{"config":{"theme":"dark"},"a":{"b":1}}`, `{"a":{"b":1,"#":{"config":{"theme":1}}}}`,
+	{"a root escape", `{"config":{"theme":"dark"},"a":{"b":1}}`, `{"a":{"b":1,"#":{"config":{"theme":1}}}}`,
 		`{"a":{"#":{"config":{"theme":"dark"}},"b":1}}`, []originalWrite{
 			{set("config.other", `1`), "-"},
 			{set("config.theme", `"light"`), `{"a":{"#":{"config":{"theme":"light"}},"b":1}}`},

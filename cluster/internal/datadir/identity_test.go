@@ -1,0 +1,38 @@
+package datadir
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"reflect"
+	"testing"
+)
+
+// TestBitFlipInIdentityDoesNotDiscardTheLog guards against a bit flip in the key
+// "formed", which would make the member look unbootstrapped and delete its log.
+func TestBitFlipInIdentityDoesNotDiscardTheLog(t *testing.T) {
+	dir, want := t.TempDir(), NewIdentity("a", "c", []string{"a", "b"})
+	bootstrapped := want
+	bootstrapped.Bootstrapped = true
+	if err := bootstrapped.write(dir); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, BoltFile), []byte("a log"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(dir, identityFile)
+	content, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for bit := range 8 * len(content) {
+		flipped := bytes.Clone(content)
+		flipped[bit/8] ^= 1 << (bit % 8)
+		if err := os.WriteFile(path, flipped, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if claimed, err := Claim(dir, BoltFile, want); err == nil && !reflect.DeepEqual(claimed, bootstrapped) {
+			t.Errorf("with bit %d flipped the folder is that of %+v, in\n%s", bit, claimed, flipped)
+		}
+	}
+}

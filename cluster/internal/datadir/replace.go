@@ -1,0 +1,155 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"example.com/gstate/tree"
+)
+
+// Recover replaces the contents of the data directory, never the directory itself,
+// which may be a mount point or a symbolic link. The steps are:
+//
+//  1. Build the new cluster in the subdirectory "recovering".
+//  2. Rename that to "recovered". From here on Open refuses the directory, and a
+//     repeated Recover continues with step 3.
+//  3. Move the old contents to "former.partial", and rename that to "former".
+//  4. Move the new contents up, and remove "recovered".
+//  5. Move "former" next to the data directory, if that is on the same volume.
+const (
+	recoveringDir = "recovering"
+	recoveredDir  = "recovered"
+	partialDir    = "former.partial"
+	formerDir     = "former"
+	formerSuffix  = ".former"
+)
+
+// unmoved are the entries of a data directory that are not the member's data. A
+// volume's root has lost+found, which belongs to the superuser.
+var unmoved = []string{recoveringDir, recoveredDir, partialDir, formerDir, "lost+found"}
+
+// Swapping reports whether a recovery was interrupted between steps 2 and 4.
+func Swapping(dir string) bool { return pathExists(filepath.Join(dir, recoveredDir)) }
+
+func errInterrupted(dir string) error {
+	return fmt.Errorf("%w: the recovery of %s was interrupted; run it again", tree.ErrInvalid, dir)
+}
+
+// formerBeside returns where step 5 puts the old contents: next to the real directory.
+func formerBeside(dir string) string {
+	dir = filepath.Clean(dir)
+	info, err := os.Lstat(dir)
+	if base := filepath.Base(dir); err == nil && (!info.IsDir() || base == "." || base == "..") {
+		if real, err := filepath.EvalSymlinks(dir); err == nil {
+			dir = real
+		}
+		if absolute, err := filepath.Abs(dir); err == nil {
+			dir = absolute
+		}
+	}
+	return dir + formerSuffix
+}
+
+// CheckRecoverable reports why the directory cannot be read for a recovery. The first
+// release renamed the directory itself; if it was interrupted, that is undone.
+func CheckRecoverable(dir string, dry bool) error {
+	former := formerBeside(dir)
+	renamed := !pathExists(dir) && pathExists(former)
+	if dry && (renamed || Swapping(dir)) {
+		return fmt.Errorf("%w: %w", errInterrupted(dir), fs.ErrNotExist)
+	}
+	if renamed {
+		return os.Rename(former, dir)
+	}
+	return nil
+}
+
+// checkMovable rejects a data directory with symbolic links to parts of its data. Their
+// replacements would be created in the directory, and so on another volume.
+func checkMovable(dir string) error {
+	entries, err := os.ReadDir(dir)
+	for _, entry := range entries {
+		name := entry.Name()
+		isData := name == SnapshotsDir || name == BoltFile || filepath.Ext(name) == ".wal"
+		if isData && entry.Type()&fs.ModeSymlink != 0 {
+			return fmt.Errorf("%w: %s is a symbolic link; move its target into the data directory first", tree.ErrInvalid, filepath.Join(dir, name))
+		}
+	}
+	return err
+}
+
+// CheckReplaceable reports why the contents of dir cannot be replaced.
+func CheckReplaceable(dir string) error {
+	for _, former := range []string{formerBeside(dir), filepath.Join(dir, formerDir)} {
+		if pathExists(former) {
+			return fmt.Errorf("%w: %s remains from an earlier recovery; move it elsewhere first", tree.ErrInvalid, former)
+		}
+	}
+	return checkMovable(dir)
+}
+
+// Replace has build create the new contents in an empty directory, and swaps them in. It returns
+// the directory to which the old contents were moved.
+func Replace(dir string, build func(empty string) error) (former string, err error) {
+	made := filepath.Join(dir, recoveringDir)
+	if err := os.RemoveAll(made); err != nil {
+		return "", err
+	}
+	if err := build(made); err != nil {
+		return "", errors.Join(fmt.Errorf("creating the new cluster: %w", err), os.RemoveAll(made))
+	}
+	if err := ReplaceFile(made, filepath.Join(dir, recoveredDir)); err != nil {
+		return "", err
+	}
+	return Swap(dir)
+}
+
+// Swap performs steps 3 to 5, or what remains of them, and returns as Replace does.
+func Swap(dir string) (string, error) {
+	made, former := filepath.Join(dir, recoveredDir), filepath.Join(dir, formerDir)
+	var err error
+	if partial := filepath.Join(dir, partialDir); !pathExists(former) {
+		if err = os.MkdirAll(partial, 0o700); err == nil {
+			err = moveContents(dir, partial)
+		}
+		if err == nil {
+			err = ReplaceFile(partial, former)
+		}
+	}
+	if err == nil {
+		err = moveContents(made, dir)
+	}
+	if err == nil {
+		err = os.Remove(made)
+	}
+	if err != nil {
+		return "", fmt.Errorf("%w; remove the cause and run the recovery again", err)
+	}
+	if beside := formerBeside(dir); os.Rename(former, beside) == nil {
+		return beside, errors.Join(SyncDir(filepath.Dir(beside)), SyncDir(dir))
+	}
+	return former, SyncDir(dir)
+}
+
+// moveContents durably moves the entries of one directory to another, except those
+// named in keep or unmoved.
+func moveContents(from, to string, keep ...string) error {
+	entries, err := os.ReadDir(from)
+	if err != nil {
+		return err
+	}
+	for _, entry := range entries {
+		name := entry.Name()
+		if slices.Contains(keep, name) || slices.Contains(unmoved, name) {
+			continue
+		}
+		if err := os.Rename(filepath.Join(from, name), filepath.Join(to, name)); err != nil {
+			return err
+		}
+	}
+	return errors.Join(SyncDir(to), SyncDir(from))
+}

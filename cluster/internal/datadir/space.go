@@ -1,0 +1,94 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"sync/atomic"
+
+	"github.com/hashicorp/go-hclog"
+)
+
+// A failed disk write is fatal, because the state on disk is then unknown. Two
+// free-space thresholds prevent it. Below Config.DiskLow the node logs a warning.
+// Below Config.DiskFull it transfers leadership and rejects writes, entries and
+// snapshots until space is freed. It still votes and serves local reads.
+//
+// The node does the same if its log is deleted, because writes to the open file
+// would succeed but be lost at the next start. It does not stop, because its memory
+// may hold the last copy of the state.
+
+var (
+	ErrDiskFull   = errors.New("this member's disk is full; it stores nothing until space is freed")
+	errLogRemoved = errors.New("this member's Raft log was deleted from its data directory, so it cannot store entries; take a backup before stopping it")
+)
+
+// SpaceOptions configures a Space.
+type SpaceOptions struct {
+	Dir string
+	// LogPath is the path of the Raft log, or empty if the log is not in the data directory.
+	LogPath string
+	// Low and Full are Config.DiskLow and Config.DiskFull.
+	Low, Full uint64
+	// Measure returns the free space in a directory. It is FreeBytes except in tests.
+	Measure func(dir string) (free uint64, ok bool)
+	Log     hclog.Logger
+}
+
+// Space tracks whether the data directory can store entries.
+type Space struct {
+	opt SpaceOptions
+	// free is in bytes, or 0 if unknown.
+	free               atomic.Uint64
+	low, full, logGone atomic.Bool
+}
+
+// NewSpace returns a Space that reports no problem until Refresh is called.
+func NewSpace(opt SpaceOptions) *Space { return &Space{opt: opt} }
+
+// Free returns the free space in bytes, or 0 if it is unknown, and whether it is low.
+func (s *Space) Free() (bytes uint64, low bool) { return s.free.Load(), s.low.Load() }
+
+// Err returns the reason that this member cannot store entries, or nil.
+func (s *Space) Err() error {
+	switch {
+	case s.logGone.Load():
+		return errLogRemoved
+	case s.full.Load():
+		return ErrDiskFull
+	}
+	return nil
+}
+
+// Refresh examines the directory, logs when the free space crosses the low threshold, and
+// returns Err.
+func (s *Space) Refresh() error {
+	if s.opt.LogPath != "" {
+		_, err := os.Stat(s.opt.LogPath)
+		s.logGone.Store(errors.Is(err, fs.ErrNotExist))
+	}
+	free, ok := s.opt.Measure(s.opt.Dir)
+	if !ok {
+		return s.Err()
+	}
+	low := free < s.opt.Low
+	s.free.Store(free)
+	s.full.Store(free < s.opt.Full)
+	switch was := s.low.Swap(low); {
+	case low && !was:
+		s.opt.Log.Warn("disk space is low; this member will reject writes when the disk is full", "folder", s.opt.Dir, "free_bytes", free, "limit", s.opt.Low)
+	case was && !low:
+		s.opt.Log.Info("disk space has recovered", "folder", s.opt.Dir, "free_bytes", free)
+	}
+	return s.Err()
+}
+
+// CheckSnapshot returns an error if a snapshot that grows by the given bytes would use the space
+// reserved for the log.
+func (s *Space) CheckSnapshot(bytes uint64) error {
+	if free, ok := s.opt.Measure(s.opt.Dir); ok && free < s.opt.Full+bytes {
+		return fmt.Errorf("not enough disk space for the snapshot: %d bytes are free, and %d are reserved for the log", free, s.opt.Full)
+	}
+	return nil
+}

@@ -1,0 +1,14 @@
+//go:build linux || darwin || freebsd
+
+package datadir
+
+import "syscall"
+
+// FreeBytes returns the space available to an unprivileged user on dir's file system.
+func FreeBytes(dir string) (free uint64, ok bool) {
+	var stat syscall.Statfs_t
+	if dir == "" || syscall.Statfs(dir, &stat) != nil {
+		return 0, false
+	}
+	return uint64(stat.Bavail) * uint64(stat.Bsize), true
+}

@@ -1,0 +1,41 @@
+package logfile
+
+import (
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/fsm"
+)
+
+// readThrough is a store that decodes into the caller's buffer and then caches that buffer.
+type readThrough struct {
+	raft.LogStore
+	kept map[uint64]raft.Log
+}
+
+func (s readThrough) GetLog(index uint64, entry *raft.Log) error {
+	room := entry.Data[:0]
+	err := s.LogStore.GetLog(index, entry)
+	entry.Data = append(room, entry.Data...)
+	s.kept[index] = *entry
+	return err
+}
+
+func TestCheckOfTheLogOverwritesNoEntryThatAStoreKeeps(t *testing.T) {
+	store := readThrough{raft.NewInmemStore(), map[uint64]raft.Log{}}
+	for index := uint64(1); index <= 3; index++ {
+		entry := &raft.Log{Index: index, Term: 1, Data: fsm.EncodeEntry([][]byte{fsm.EncodeTick(index)})}
+		if err := store.StoreLog(ChecksummedEntry(entry)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := checkEntries(store, 0); err != nil || len(store.kept) != 3 {
+		t.Fatalf("%d entries were read, error %v", len(store.kept), err)
+	}
+	for index, entry := range store.kept {
+		if err := VerifyEntry(index, &entry); err != nil {
+			t.Error(err)
+		}
+	}
+}

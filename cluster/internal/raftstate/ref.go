@@ -1,0 +1,58 @@
+// Package raftstate lets the components below Raft read its state. Raft needs its stores,
+// transport and state machine before it can start, so they cannot be given the started Raft.
+// A Ref is the only part of a node that is completed after its construction.
+package raftstate
+
+import (
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+)
+
+// Ref refers to a node's Raft once that has started. The zero value is ready to use, and until
+// Set is called its methods return zero values.
+type Ref struct{ raft atomic.Pointer[raft.Raft] }
+
+// Set records that r has started.
+func (ref *Ref) Set(r *raft.Raft) { ref.raft.Store(r) }
+
+// Started reports whether Set was called.
+func (ref *Ref) Started() bool { return ref.raft.Load() != nil }
+
+// State returns Raft's role. Its zero value is raft.Follower.
+func (ref *Ref) State() raft.RaftState { return read(ref, (*raft.Raft).State) }
+
+// CurrentTerm returns the current term, which Raft stores before exposing it.
+func (ref *Ref) CurrentTerm() uint64 { return read(ref, (*raft.Raft).CurrentTerm) }
+
+// LastIndex returns the index of the last entry in the log or in a snapshot.
+func (ref *Ref) LastIndex() uint64 { return read(ref, (*raft.Raft).LastIndex) }
+
+// AppliedIndex returns the index of the last entry that was handed to the state machine.
+func (ref *Ref) AppliedIndex() uint64 { return read(ref, (*raft.Raft).AppliedIndex) }
+
+// IsLeader reports whether this node is the leader.
+func (ref *Ref) IsLeader() bool { return ref.State() == raft.Leader }
+
+// LeadsIn reports whether this node is still the leader of term.
+func (ref *Ref) LeadsIn(term uint64) bool { return ref.IsLeader() && ref.CurrentTerm() == term }
+
+// Leader returns the ID of the leader that Raft reports, or "".
+func (ref *Ref) Leader() string {
+	return read(ref, func(r *raft.Raft) string {
+		_, id := r.LeaderWithID()
+		return string(id)
+	})
+}
+
+// Configuration returns the last configuration in the log, which may be uncommitted.
+func (ref *Ref) Configuration() raft.Configuration {
+	return read(ref, func(r *raft.Raft) raft.Configuration { return r.GetConfiguration().Configuration() })
+}
+
+func read[T any](ref *Ref, get func(*raft.Raft) T) (value T) {
+	if r := ref.raft.Load(); r != nil {
+		value = get(r)
+	}
+	return value
+}

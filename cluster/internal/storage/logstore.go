@@ -1,0 +1,169 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/histogram"
+	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/logfile"
+	"example.com/gstate/tree"
+)
+
+// deleteChunkEntries limits the entries deleted per transaction. Compacting a long log in one
+// transaction can stall writes for more than half a second.
+const deleteChunkEntries = 512
+
+// logStore adds checksums to an underlying log store, and works around three behaviors of
+// hashicorp/raft:
+//
+//   - Raft keeps using a store after a failed write. What a failed fsync left on disk is unknown,
+//     so the first failure disables the store until a restart reads it back.
+//   - Raft compacts the log in one transaction. DeleteRange splits it up.
+//   - Raft does not signal when an entry is stored. The method last does.
+//
+// logStore also tracks the size of the newest entries; see trailing.
+type logStore struct {
+	raft.LogStore
+	sticky *stickyError
+	// writes records the latency of StoreLogs, including the fsync.
+	writes histogram.Histogram
+	// deleting and deleted count the DeleteRange calls that have started and finished.
+	deleting, deleted atomic.Uint64
+
+	mu struct {
+		sync.Mutex
+		lastIndex uint64
+		stored    lifecycle.Signal // fires when lastIndex changes
+		trail     logSizeIndex
+	}
+}
+
+func newLogStore(below raft.LogStore, sticky *stickyError) (*logStore, error) {
+	last, err := below.LastIndex()
+	if err != nil {
+		return nil, fmt.Errorf("reading the log: %w", err)
+	}
+	s := &logStore{LogStore: below, sticky: sticky}
+	s.mu.lastIndex = last
+	return s, nil
+}
+
+// last returns the index of the last stored entry and a channel that is closed
+// when it changes.
+func (s *logStore) last() (uint64, <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.lastIndex, s.mu.stored.Wait()
+}
+
+// StoreLog implements raft.LogStore.
+func (s *logStore) StoreLog(log *raft.Log) error { return s.StoreLogs([]*raft.Log{log}) }
+
+// StoreLogs implements raft.LogStore.
+func (s *logStore) StoreLogs(logs []*raft.Log) error {
+	stored := make([]*raft.Log, len(logs))
+	for i, entry := range logs {
+		stored[i] = logfile.ChecksummedEntry(entry)
+	}
+	began := time.Now()
+	err := s.sticky.guard(func() error { return s.LogStore.StoreLogs(stored) })
+	s.writes.ObserveDuration(time.Since(began), 1)
+	if err == nil && len(logs) > 0 {
+		s.append(logs)
+	}
+	return err
+}
+
+// append records that logs were stored.
+func (s *logStore) append(logs []*raft.Log) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, entry := range logs {
+		s.mu.trail.add(entry.Index, uint64(len(entry.Data)))
+	}
+	s.mu.lastIndex = logs[len(logs)-1].Index
+	s.mu.stored.Fire()
+}
+
+// trailing returns how many of the newest entries add up to the given bytes, capped at entries.
+func (s *logStore) trailing(entries, bytes uint64) uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if first := s.mu.trail.within(bytes); first > 0 {
+		entries = min(entries, s.mu.lastIndex-first+1)
+	}
+	return entries
+}
+
+// GetLog implements raft.LogStore. A failure to read a stored entry stops the node, which must not
+// lead or report entries that it cannot read.
+func (s *logStore) GetLog(index uint64, entry *raft.Log) error {
+	err := s.LogStore.GetLog(index, entry)
+	if errors.Is(err, raft.ErrLogNotFound) {
+		if !s.hasHole(index) {
+			return err
+		}
+		err = fmt.Errorf("%w: entry is missing from the middle of the log", tree.ErrCorrupt)
+	}
+	if err == nil {
+		err = logfile.VerifyEntry(index, entry)
+	}
+	if err != nil {
+		return s.sticky.fail(fmt.Errorf("reading entry %d: %w", index, err))
+	}
+	return nil
+}
+
+// hasHole reports whether index is within the log's range but its entry is missing, as after a bit
+// flip in the key. It returns false during a concurrent deletion, which looks the same.
+func (s *logStore) hasHole(index uint64) bool {
+	deleted := s.deleted.Load()
+	last, _ := s.last()
+	first, err := s.LogStore.FirstIndex()
+	if err != nil || first == 0 || index < first || index > last {
+		return false
+	}
+	return errors.Is(s.LogStore.GetLog(index, new(raft.Log)), raft.ErrLogNotFound) && s.deleting.Load() == deleted
+}
+
+// DeleteRange implements raft.LogStore. A prefix is deleted in chunks from the oldest entry, so
+// that a crash between chunks leaves no gap. A suffix, which conflicts with the leader's log, is
+// deleted at once. Raft also calls DeleteRange on an empty log, with first set to 0.
+func (s *logStore) DeleteRange(first, last uint64) error {
+	s.deleting.Add(1)
+	defer s.deleted.Add(1)
+	end, _ := s.last()
+	first, last = max(first, 1), min(last, end)
+	if first > last {
+		return nil
+	}
+	if last == end {
+		err := s.sticky.guard(func() error { return s.LogStore.DeleteRange(first, last) })
+		if err == nil {
+			s.truncate(first)
+		}
+		return err
+	}
+	for ; first <= last; first += deleteChunkEntries {
+		piece := min(first+deleteChunkEntries-1, last)
+		if err := s.sticky.guard(func() error { return s.LogStore.DeleteRange(first, piece) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// truncate records that the entries from first onward were deleted.
+func (s *logStore) truncate(first uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.trail.cut(first)
+	s.mu.lastIndex = first - 1
+	s.mu.stored.Fire()
+}

@@ -1,0 +1,66 @@
+package storage
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"example.com/gstate/cluster/internal/lifecycle"
+)
+
+// diskTimeout is the timeout of one storage write. Without it a leader with a hung
+// disk would stay the leader, because its heartbeats continue (hashicorp/raft#503).
+const diskTimeout = 20 * time.Second
+
+var errDiskHangs = fmt.Errorf("disk is hung: a write has not completed in %v", diskTimeout)
+
+// stickyError is a sticky storage error: the first failed or timed-out write disables the
+// store. What a failed fsync left on disk is unknown until the next start reads it
+// back.
+type stickyError struct {
+	// failed is called once, with the first failure. It must not block.
+	failed func(error)
+
+	mu struct {
+		sync.Mutex
+		err    error
+		closed lifecycle.Signal
+	}
+}
+
+// state returns a channel that is closed by the first failure, and that failure if it has occurred.
+func (l *stickyError) state() (failed <-chan struct{}, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.mu.closed.Wait(), l.mu.err
+}
+
+// guard runs one storage write under diskTimeout and records its failure. After a failure it
+// returns the sticky error without running the write.
+func (l *stickyError) guard(change func() error) error {
+	_, err := l.state()
+	if err != nil {
+		return err
+	}
+	defer l.watchdog(diskTimeout).Stop()
+	if err = change(); err != nil {
+		err = l.fail(err)
+	}
+	return err
+}
+
+// watchdog returns a timer that fails the store with errDiskHangs unless it is stopped in time.
+func (l *stickyError) watchdog(timeout time.Duration) *time.Timer {
+	return time.AfterFunc(timeout, func() { l.fail(errDiskHangs) })
+}
+
+func (l *stickyError) fail(cause error) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.mu.err == nil {
+		l.mu.err = fmt.Errorf("storage failed and is disabled until restart: %w", cause)
+		l.mu.closed.Fire()
+		l.failed(l.mu.err)
+	}
+	return l.mu.err
+}

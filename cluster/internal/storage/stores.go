@@ -1,0 +1,208 @@
+// Package storage provides Raft's log, stable and snapshot stores, with the guards that
+// hashicorp/raft lacks: checksums, a sticky error, a timeout, and consistency between the log
+// and the snapshots.
+package storage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/datadir"
+	"example.com/gstate/cluster/internal/histogram"
+	"example.com/gstate/cluster/internal/logfile"
+	"example.com/gstate/fsm"
+)
+
+// Options configures Open.
+type Options struct {
+	// Dir is the data directory. It may be empty if all three stores are given.
+	Dir     string
+	Backend *logfile.Backend
+	// Logs, Stable and Snapshots replace the stores in Dir if they are not nil.
+	Logs      raft.LogStore
+	Stable    raft.StableStore
+	Snapshots raft.SnapshotStore
+	Identity  datadir.Identity
+	// CachedEntries is how many recent entries are cached in memory for replication.
+	CachedEntries int
+	IsLeader      func() bool
+	// OnFailure is called once, when a store has failed for good. It must not block.
+	OnFailure func(error)
+	// CheckSpace returns an error if a snapshot may not grow by the given bytes.
+	CheckSpace      func(bytes uint64) error
+	Log, RaftLogger hclog.Logger
+}
+
+// Stores holds a node's three stores. The log's layers are, from Raft down: snapshotLog, a cache
+// of recent entries, parallelLog, logStore, and the file.
+type Stores struct {
+	log       *snapshotLog
+	parallel  *parallelLog
+	stored    *logStore
+	stable    *stableStore
+	snapshots *snapshotStore
+	// file is nil if the log and the stable store were both given.
+	file io.Closer
+}
+
+// Open opens and verifies the stores that were not given, and wraps all three.
+func Open(opt Options) (s *Stores, err error) {
+	snapshotDir := ""
+	if opt.Snapshots == nil {
+		snapshotDir = opt.Dir
+		if opt.Snapshots, err = raft.NewFileSnapshotStoreWithLogger(opt.Dir, allSnapshots, opt.RaftLogger); err != nil {
+			return nil, fmt.Errorf("snapshots: %w", err)
+		}
+	}
+	from, err := readSnapshots(opt.Snapshots, BootstrapConfiguration(opt.Identity.Members), snapshotDir)
+	if err != nil {
+		return nil, err
+	}
+	s = new(Stores)
+	if opt.Logs == nil || opt.Stable == nil {
+		file, err := opt.Backend.OpenVerified(opt.Dir, from.index, opt.Identity.Bootstrapped, opt.Log)
+		if err != nil {
+			return nil, errors.Join(from.damage, err)
+		}
+		s.file = file
+		if opt.Logs == nil {
+			opt.Logs = file
+		}
+		if opt.Stable == nil {
+			opt.Stable = file
+		}
+		// This process now holds the log's lock, so no other process is writing a snapshot.
+		if err := removeUnfinished(snapshotDir); err != nil {
+			return nil, errors.Join(err, s.Close())
+		}
+	}
+	if err := s.wrap(opt, from, snapshotDir); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+// wrap builds the layers that Raft uses on the stores in opt.
+func (s *Stores) wrap(opt Options, from startupSnapshots, snapshotDir string) (err error) {
+	sticky := &stickyError{failed: opt.OnFailure}
+	s.stable = &stableStore{StableStore: opt.Stable, sticky: sticky}
+	if s.stored, err = newLogStore(opt.Logs, sticky); err != nil {
+		return err
+	}
+	s.parallel = &parallelLog{LogStore: s.stored, sticky: sticky, isLeader: opt.IsLeader}
+	cache, err := raft.NewLogCache(opt.CachedEntries, s.parallel)
+	if err != nil {
+		return err
+	}
+	if s.log, err = newSnapshotLog(cache, from); err != nil {
+		return err
+	}
+	s.snapshots = &snapshotStore{
+		SnapshotStore: opt.Snapshots, log: s.log, sticky: sticky, checkSpace: opt.CheckSpace,
+		damaged: from.damaged, initialMembers: from.initialMembers, dir: snapshotDir,
+	}
+	s.snapshots.verified.Store(from.verified)
+	list, err := s.snapshots.List()
+	if len(list) > 0 {
+		s.log.lastSnapshot.Store(&SnapshotStats{At: time.Now(), Bytes: int(list[0].Size)})
+	}
+	return err
+}
+
+// Close waits for the queued writes, and closes the stores that Open has opened.
+func (s *Stores) Close() error {
+	if s.parallel != nil {
+		s.parallel.writing.Wait()
+	}
+	if s.file == nil {
+		return nil
+	}
+	return s.file.Close()
+}
+
+// Logs returns the log store for Raft.
+func (s *Stores) Logs() raft.LogStore { return s.log }
+
+// Stable returns the store for the term and the vote. A failed write exits the calling goroutine.
+func (s *Stores) Stable() raft.StableStore { return s.stable }
+
+// Snapshots returns the snapshot store for Raft.
+func (s *Stores) Snapshots() raft.SnapshotStore { return s.snapshots }
+
+// LastEntry returns the index and term of the last entry in the log or in a snapshot.
+func (s *Stores) LastEntry() (index, term uint64, err error) { return s.log.lastEntry() }
+
+// LastStored returns the index of the last entry on disk, and a channel that is closed when it changes.
+func (s *Stores) LastStored() (uint64, <-chan struct{}) { return s.stored.last() }
+
+// AwaitStored waits until the entry at index, if it is queued, is on disk; see parallelLog.
+func (s *Stores) AwaitStored(ctx context.Context, index uint64) error {
+	return s.parallel.await(ctx, index)
+}
+
+// Flush waits until all queued entries are on disk.
+func (s *Stores) Flush(ctx context.Context) error { return s.parallel.flush(ctx) }
+
+// DurableCommitIndex limits a commit index to the entries on the local disk.
+func (s *Stores) DurableCommitIndex(commit uint64) uint64 {
+	return s.parallel.durableCommitIndex(commit)
+}
+
+// AdjustAppend prepares an AppendEntries request for Raft; see snapshotLog.adjustAppend.
+func (s *Stores) AdjustAppend(request *raft.AppendEntriesRequest, applied uint64) {
+	s.log.adjustAppend(request, applied)
+}
+
+// Tainted reports whether the log conflicts with the snapshot, so that this node must not lead.
+func (s *Stores) Tainted() bool { return s.log.tainted() }
+
+// SnapshotIndex returns the last index that the newest snapshot covers, or 0.
+func (s *Stores) SnapshotIndex() uint64 { return s.log.newest() }
+
+// SnapshotMissing reports whether the newest snapshot is damaged or missing.
+func (s *Stores) SnapshotMissing() bool { return s.snapshots.newestMissing.Load() }
+
+// WithSnapshotLock calls f, which takes or installs a snapshot, unless another such call is running.
+// It reports whether f was called.
+func (s *Stores) WithSnapshotLock(f func()) bool {
+	if !s.log.snapshotMu.TryLock() {
+		return false
+	}
+	defer s.log.snapshotMu.Unlock()
+	f()
+	return true
+}
+
+// Restore passes the snapshot that Raft has opened to load, and then adapts the log to it.
+func (s *Stores) Restore(source io.ReadCloser, load func(*raft.SnapshotMeta, fsm.Verified) error) error {
+	snapshot, err := sourceOf(source)
+	if err != nil {
+		return err
+	}
+	state, err := snapshot.verify()
+	if err == nil {
+		err = load(snapshot.meta, state)
+	}
+	if err != nil {
+		return err
+	}
+	return s.log.restored(snapshot.meta.Index, snapshot.meta.Term)
+}
+
+// Trailing returns how many of the newest entries add up to the given bytes, capped at entries.
+func (s *Stores) Trailing(entries, bytes uint64) uint64 { return s.stored.trailing(entries, bytes) }
+
+// Stats returns the number of entries in the log (0 on error), the latency of its writes, and the
+// figures of the last snapshot.
+func (s *Stores) Stats() (entries uint64, writes *histogram.Histogram, snapshot SnapshotStats) {
+	if first, last, err := s.log.bounds(); err == nil && first > 0 {
+		entries = last - first + 1
+	}
+	return entries, &s.stored.writes, *s.log.lastSnapshot.Load()
+}

@@ -1,0 +1,48 @@
+package storage
+
+import (
+	"math/rand/v2"
+	"testing"
+)
+
+// TestTrailReachesBackByBytes compares the trail with a plain list of sizes.
+func TestTrailReachesBackByBytes(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for run := range 100 {
+		var trail logSizeIndex
+		var sizes []uint64 // of entries 1, 2 and so on
+		limit := logSizeMarkInterval * (2 + random.Uint64N(20))
+		cuts := run%2 == 1
+		for range 300 {
+			if cuts && len(sizes) > 5 && random.IntN(10) == 0 {
+				sizes = sizes[:len(sizes)-1-random.IntN(5)]
+				trail.cut(uint64(len(sizes) + 1))
+			}
+			sizes = append(sizes, random.Uint64N(logSizeMarkInterval/2))
+			trail.add(uint64(len(sizes)), sizes[len(sizes)-1])
+		}
+		first := trail.within(limit)
+		if first == 0 {
+			t.Fatal("300 entries of 256 KiB have no more than 20 MiB")
+		}
+		kept := uint64(0)
+		for _, size := range sizes[first-1:] {
+			kept += size
+		}
+		if kept > limit || !cuts && kept+2*logSizeMarkInterval < limit { // truncated entries may still count
+			t.Errorf("run %d: %d bytes are kept, the limit is %d", run, kept, limit)
+		}
+	}
+}
+
+func TestTrailOfAShortLogIsAllOfIt(t *testing.T) {
+	var trail logSizeIndex
+	trail.add(1, 100)
+	trail.add(2, 100)
+	if first := trail.within(200); first != 0 {
+		t.Errorf("the trail begins with entry %d", first)
+	}
+	if first := trail.within(50); first != 1 {
+		t.Errorf("the trail begins with entry %d, and the last megabyte stays", first)
+	}
+}
