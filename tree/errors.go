@@ -2,6 +2,7 @@ package tree
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 )
 
@@ -65,3 +66,17 @@ func (e *PathError) Error() string {
 
 // Unwrap returns e.Err.
 func (e *PathError) Unwrap() error { return e.Err }
+
+// JSONError is the error of [ParseJSON]. It locates the input that was rejected.
+type JSONError struct {
+	// Offset is the number of input bytes before the error.
+	Offset int
+	// Err is the reason. It wraps [ErrInvalid] or [ErrTooLarge].
+	Err error
+}
+
+// Error returns the offset and the reason.
+func (e *JSONError) Error() string { return fmt.Sprintf("json byte %d: %v", e.Offset, e.Err) }
+
+// Unwrap returns the reason.
+func (e *JSONError) Unwrap() error { return e.Err }

@@ -58,11 +58,11 @@ type jsonReader struct {
 
 // errorf returns an ErrInvalid error at the current offset.
 func (j *jsonReader) errorf(format string, args ...any) error {
-	return fmt.Errorf("json byte %d: %s: %w", j.at, fmt.Sprintf(format, args...), ErrInvalid)
+	return j.wrap(fmt.Errorf("%s: %w", fmt.Sprintf(format, args...), ErrInvalid))
 }
 
 // wrap adds the current offset to err.
-func (j *jsonReader) wrap(err error) error { return fmt.Errorf("json byte %d: %w", j.at, err) }
+func (j *jsonReader) wrap(err error) error { return &JSONError{Offset: j.at, Err: err} }
 
 // peek skips white space and returns the next byte without consuming it, or 0 at the end.
 func (j *jsonReader) peek() byte {

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"strings"
 	"unicode/utf8"
+
+	"example.com/gstate/tree"
 )
 
 // locateJSONError replaces the byte offset in an error from parsing text with a
@@ -30,10 +32,9 @@ func jsonErrorOffset(err error) (offset int, reason string, ok bool) {
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 		return max(int(syntax.Offset)-1, 0), syntax.Error(), true // Offset includes the rejected byte
 	}
-	if _, failed := fmt.Sscanf(err.Error(), "json byte %d:", &offset); failed != nil {
-		return 0, "", false
+	if syntax, ok := errors.AsType[*tree.JSONError](err); ok {
+		// The text of tree.ErrInvalid adds nothing after the reason.
+		return syntax.Offset, strings.TrimSuffix(syntax.Err.Error(), ": "+tree.ErrInvalid.Error()), true
 	}
-	_, reason, ok = strings.Cut(err.Error(), ": ")
-	// The text of tree.ErrInvalid adds nothing after the reason.
-	return offset, strings.TrimSuffix(reason, ": invalid"), ok
+	return 0, "", false
 }
