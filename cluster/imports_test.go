@@ -25,10 +25,6 @@ var allowed = map[string][]string{
 		"go.etcd.io/bbolt", "go.etcd.io/bbolt/errors",
 	},
 	"cluster/internal/intake": {"cluster", "tree"},
-	"cluster/web":             {"cluster", "cluster/internal/intake", "tree"},
-	"cluster/web/page":        {"cluster/web", "tree"},
-	"cluster/couch":           {"cluster", "cluster/internal/intake", "cluster/web", "tree"},
-	"cluster/web/policy":      {"cluster/web", "transport/certs", "tree"},
 	"cluster/clustertest": {
 		"cluster", "tree", "transport/memnet",
 		"github.com/hashicorp/go-hclog", "github.com/hashicorp/raft",
@@ -42,6 +38,14 @@ var allowed = map[string][]string{
 	"jepsen-like/disk":         {"golang.org/x/sys/unix"},
 	"jepsen-like/nodes":        {"golang.org/x/sys/unix"},
 	"jepsen-like/overlay/skew": {"golang.org/x/sys/unix"},
+
+	// The HTTP API. Its client must import neither cluster nor Raft.
+	"cluster/internal/strictjson": {},
+	"cluster/web/api":             {"tree"},
+	"cluster/web":                 {"cluster", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web/api", "tree"},
+	"cluster/web/page":            {"cluster/web", "tree"},
+	"cluster/web/policy":          {"cluster/internal/strictjson", "cluster/web", "transport/certs", "tree"},
+	"cluster/couch":               {"cluster", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web", "cluster/web/api", "tree"},
 }
 
 // components lists the packages in cluster/internal that make up a node, from the bottom up. Each

@@ -6,13 +6,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"net/http"
 	"strings"
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/strictjson"
 	"example.com/gstate/tree"
 )
 
@@ -57,15 +57,11 @@ func (c *call) readBody(dst any) error {
 
 // decode parses a single JSON value, preserving the precision of numbers.
 func decode(text []byte, dst any) error {
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.UseNumber()
-	if err := decoder.Decode(dst); err != nil {
-		return badRequest("invalid UTF-8 JSON: %v", err)
+	r := strictjson.NewReader(text, func(_ int64, err error) error { return badRequest("invalid UTF-8 JSON: %v", err) })
+	if err := r.Decode(dst); err != nil {
+		return err
 	}
-	if _, err := decoder.Token(); err != io.EOF {
-		return badRequest("invalid UTF-8 JSON: unexpected data after the value")
-	}
-	return nil
+	return r.End("value")
 }
 
 // clientDocument is a document received from a client.
@@ -184,7 +180,7 @@ func linkOf(v map[string]any) (keys []string, ok bool) {
 	return keys, true
 }
 
-// exportLinks is the inverse of inward. A link that points outside the database becomes null.
+// exportLinks is the inverse of importLinks. A link that points outside the database becomes null.
 func (d database) exportLinks(v tree.Value) tree.Value {
 	switch v.Kind() {
 	case tree.Link:

@@ -8,6 +8,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/api"
 )
 
 // couchError is an error in CouchDB's format: a machine-readable code and a human-readable reason.
@@ -40,12 +41,12 @@ func forbidden(format string, args ...any) error {
 // couchErrorOf converts err to CouchDB's format. It uses the status from package web and CouchDB's name for
 // that status.
 func couchErrorOf(err error) *couchError {
-	if told, ok := errors.AsType[*couchError](err); ok {
-		return told
+	if known, ok := errors.AsType[*couchError](err); ok {
+		return known
 	}
 	status := web.StatusOf(err)
 	if errors.Is(err, cluster.ErrOutcomeUnknown) {
-		return &couchError{status, "outcome_unknown", err.Error()}
+		return &couchError{status, string(api.CodeOutcomeUnknown), err.Error()}
 	}
 	switch status {
 	case http.StatusPreconditionFailed:

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web/api"
 )
 
 // backupType is the media type of a backup.
@@ -74,34 +75,31 @@ func (h *handler) restore(waiting context.Context, c *call) error {
 	}
 	ctx, cancel := context.WithCancelCause(c.r.Context())
 	defer cancel(nil)
-	late := fmt.Errorf("restore made no progress for %v: %w", c.timeout, context.DeadlineExceeded)
-	alarm := time.AfterFunc(c.timeout, func() { cancel(late) })
-	defer alarm.Stop()
-	told := time.Now()
+	stalled := fmt.Errorf("restore made no progress for %v: %w", c.timeout, context.DeadlineExceeded)
+	idle := time.AfterFunc(c.timeout, func() { cancel(stalled) })
+	defer idle.Stop()
+	reported := time.Now()
 	revision, err := h.node.Restore(ctx, backup, func(arrived, total int64) {
-		alarm.Reset(c.timeout)
-		if c.progress > 0 && (time.Since(told) >= c.progress || arrived == total) {
-			told = time.Now()
+		idle.Reset(c.timeout)
+		if c.progress > 0 && (time.Since(reported) >= c.progress || arrived == total) {
+			reported = time.Now()
 			c.sendProgress(arrived, total)
 		}
 	}, conditions...)
 	if err != nil {
 		return err
 	}
-	return respond(c.w, http.StatusOK, writeResponse{revision})
+	return respond(c.w, http.StatusOK, api.WriteResult{Revision: revision})
 }
-
-// progressHeader is the header of a 102 response. Its value is "bytes arrived/total".
-const progressHeader = "Gstate-Progress"
 
 // sendProgress sends a 102 Processing response, except to HTTP/1.0 clients, which do not support it.
 func (c *call) sendProgress(arrived, total int64) {
 	if !c.r.ProtoAtLeast(1, 1) {
 		return
 	}
-	c.w.Header().Set(progressHeader, fmt.Sprintf("bytes %d/%d", arrived, total))
+	c.w.Header().Set(api.ProgressHeader, fmt.Sprintf("bytes %d/%d", arrived, total))
 	c.w.WriteHeader(http.StatusProcessing)
-	c.w.Header().Del(progressHeader)
+	c.w.Header().Del(api.ProgressHeader)
 }
 
 // backupReader is the optional part of Node that bounds the memory of a backup.

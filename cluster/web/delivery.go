@@ -14,23 +14,23 @@ const MinProgress = time.Second
 // watchOptions returns the watch options for the request. since is the revision to resume from, or nil.
 func (o *options) watchOptions(since *uint64) []cluster.WatchOption {
 	// Results are streamed from the tree, so no watch needs their values.
-	asked := []cluster.WatchOption{cluster.OnlyChanges()}
+	list := []cluster.WatchOption{cluster.OnlyChanges()}
 	if since != nil {
-		asked = append(asked, cluster.Since(*since))
+		list = append(list, cluster.Since(*since))
 	}
 	if o.every {
-		asked = append(asked, cluster.EveryChange())
+		list = append(list, cluster.EveryChange())
 	}
 	if o.endWhenSlow {
-		asked = append(asked, cluster.EndWhenSlow())
+		list = append(list, cluster.EndWhenSlow())
 	}
 	if o.requireLeader {
-		asked = append(asked, cluster.RequireLeader())
+		list = append(list, cluster.RequireLeader())
 	}
 	if o.progress > 0 {
-		asked = append(asked, cluster.Progress(o.progress))
+		list = append(list, cluster.Progress(o.progress))
 	}
-	return asked
+	return list
 }
 
 func (o *options) setSince(text string) error {

@@ -4,30 +4,9 @@ import (
 	"fmt"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
-
-// Names of the SSE events that carry no result. Events with a result are unnamed, so a client that
-// listens only for results does not receive these.
-const (
-	syncedEvent   = "synced"
-	progressEvent = "progress"
-	errorEvent    = "error"
-)
-
-// expelled describes an item that was deleted automatically.
-type expelled struct {
-	Path     string `json:"path"`
-	Revision uint64 `json:"revision"`
-	Reason   string `json:"reason"`
-}
-
-// mark is the data of an event without a result.
-type mark struct {
-	Revision uint64     `json:"revision"`
-	Synced   bool       `json:"synced,omitempty"`
-	Expelled []expelled `json:"expelled,omitempty"`
-}
 
 // frameOf returns an event with the given SSE fields and small data, which takes one
 // line.
@@ -60,9 +39,9 @@ func (t *eventEncoder) frame(e cluster.Event) content {
 	t.existed, t.value = e.Exists, e.Value
 	switch {
 	case e.Progress:
-		return frameOf(eventField(progressEvent)+idField(e.Revision), mark{Revision: e.Revision, Expelled: expelledOf(e)})
+		return frameOf(eventField(api.EventProgress)+idField(e.Revision), api.Mark{Revision: e.Revision, Expired: expiriesOf(e)})
 	case t.resumed && isOnlySynced(e):
-		return frameOf(eventField(syncedEvent)+idField(e.Revision), mark{Revision: e.Revision, Synced: true, Expelled: expelledOf(e)})
+		return frameOf(eventField(api.EventSynced)+idField(e.Revision), api.Mark{Revision: e.Revision, Synced: true, Expired: expiriesOf(e)})
 	}
 	var result content
 	switch {
@@ -98,7 +77,7 @@ func eventFrame(e cluster.Event, result content, changes []tree.Delta) content {
 			j.text(`,"reasons":`).small(reasons)
 		}
 		if len(e.Expelled) > 0 {
-			writeList(j.text(`,"expelled":`), expelledOf(e), func(gone expelled) { j.small(gone) })
+			writeList(j.text(`,"expelled":`), expiriesOf(e), func(gone api.Expiry) { j.small(gone) })
 		}
 		if len(changes) > 0 {
 			writeList(j.text(`,"changes":`), changes, func(d tree.Delta) { writeChange(j, d) })
@@ -131,11 +110,11 @@ func isOnlySynced(e cluster.Event) bool {
 	return e.Synced && !e.Reset && len(e.Changes()) == 0
 }
 
-// expelledOf returns e.Expelled in its JSON form.
-func expelledOf(e cluster.Event) []expelled {
-	var list []expelled
+// expiriesOf returns e.Expelled in its JSON form.
+func expiriesOf(e cluster.Event) []api.Expiry {
+	var list []api.Expiry
 	for _, gone := range e.Expelled {
-		list = append(list, expelled{gone.Path.String(), gone.Revision, gone.Reason.String()})
+		list = append(list, api.Expiry{Path: gone.Path.String(), Revision: gone.Revision, Reason: gone.Reason.String()})
 	}
 	return list
 }

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/strictjson"
 	"example.com/gstate/tree"
 )
 
@@ -66,7 +66,7 @@ func (f fields) onLeaveOps(name string) (ops []cluster.Op, err error) {
 	if err := readClauses(r, name, onLeaveForms, &ops); err != nil {
 		return nil, err
 	}
-	return ops, r.end()
+	return ops, r.End("object")
 }
 
 // path parses the named field as a path.
@@ -117,12 +117,16 @@ func inField(name string, err error) error {
 	return fmt.Errorf("%s: %w", name, err)
 }
 
-// bodyReader is a strict, streaming parser for request bodies. Decoding into a struct would match names
-// case-insensitively and silently keep the last of two duplicate fields.
-type bodyReader struct{ decoder *json.Decoder }
+// bodyReader parses a request body strictly.
+type bodyReader struct{ strictjson.Reader }
 
 func newBodyReader(body []byte) bodyReader {
-	return bodyReader{json.NewDecoder(bytes.NewReader(body))}
+	return bodyReader{strictjson.NewReader(body, func(offset int64, err error) error {
+		if errors.Is(err, io.ErrUnexpectedEOF) {
+			return invalid("unexpected end of JSON")
+		}
+		return invalid("JSON near byte %d: %v", offset, err)
+	})}
 }
 
 // parseFields parses a body that is a single object with only the known fields.
@@ -130,7 +134,7 @@ func parseFields(body []byte, known ...string) (fields, error) {
 	r := newBodyReader(body)
 	read, err := r.fields(known)
 	if err == nil {
-		err = r.end()
+		err = r.End("object")
 	}
 	return read, err
 }
@@ -138,83 +142,20 @@ func parseFields(body []byte, known ...string) (fields, error) {
 // fields reads an object with only the known fields.
 func (r bodyReader) fields(known []string) (fields, error) {
 	read := fields{}
-	err := r.object(known, func(name string) error {
+	return read, r.object(known, func(name string) error {
 		var text json.RawMessage
-		if err := r.decoder.Decode(&text); err != nil {
-			return r.malformed(err)
-		}
+		err := r.Decode(&text)
 		read[name] = text
-		return nil
+		return err
 	})
-	return read, err
 }
 
-// object reads an object with only the known fields, each at most once. It calls field for each name, and
-// field must consume the value.
+// object is like Object, but accepts only the known fields.
 func (r bodyReader) object(known []string, field func(name string) error) error {
-	if err := r.delimiter('{', "an object"); err != nil {
-		return err
-	}
-	seen := map[string]bool{}
-	for r.decoder.More() {
-		token, err := r.decoder.Token()
-		if err != nil {
-			return r.malformed(err)
-		}
-		name, _ := token.(string)
-		switch {
-		case !slices.Contains(known, name):
+	return r.Object(func(name string) error {
+		if !slices.Contains(known, name) {
 			return invalid("unknown field %.40q, expected one of %q", name, known)
-		case seen[name]:
-			return invalid("field %q appears twice", name)
 		}
-		seen[name] = true
-		if err := field(name); err != nil {
-			return err
-		}
-	}
-	return r.delimiter('}', "a comma or }")
-}
-
-// array reads an array. Each call of element must consume one element.
-func (r bodyReader) array(element func() error) error {
-	if err := r.delimiter('[', "an array"); err != nil {
-		return err
-	}
-	for r.decoder.More() {
-		if err := element(); err != nil {
-			return err
-		}
-	}
-	return r.delimiter(']', "a comma or ]")
-}
-
-// delimiter consumes the given bracket. want describes the expected input in the error.
-func (r bodyReader) delimiter(bracket json.Delim, want string) error {
-	token, err := r.decoder.Token()
-	if err != nil {
-		return r.malformed(err)
-	}
-	if token != bracket {
-		return invalid("JSON near byte %d: expected %s", r.decoder.InputOffset(), want)
-	}
-	return nil
-}
-
-// end returns an error if any input remains.
-func (r bodyReader) end() error {
-	if _, err := r.decoder.Token(); err != io.EOF {
-		return invalid("JSON near byte %d: unexpected data after the object", r.decoder.InputOffset())
-	}
-	return nil
-}
-
-// malformed converts a JSON decoding error to an API error.
-func (r bodyReader) malformed(err error) error {
-	// Since Go 1.27, a truncation that Decoder.More finds is a SyntaxError, which
-	// only its text distinguishes from others.
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || err.Error() == "unexpected end of JSON input" {
-		return invalid("unexpected end of JSON")
-	}
-	return invalid("JSON near byte %d: %v", r.decoder.InputOffset(), err)
+		return field(name)
+	})
 }

@@ -13,6 +13,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/intake"
+	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
 
@@ -75,10 +76,10 @@ var _ Node = (*cluster.Node)(nil)
 const (
 	// DefaultTimeout is the timeout of a request without a "timeout" parameter. It
 	// is long enough to ride out a leader election on a loaded machine.
-	DefaultTimeout = 10 * time.Second
+	DefaultTimeout = api.DefaultTimeout
 	// MaxTimeout is the largest "timeout" parameter that a request may set. Proxies
 	// commonly close a connection that has been idle for a minute.
-	MaxTimeout = time.Minute
+	MaxTimeout = api.MaxTimeout
 )
 
 // Defaults of Config.

@@ -3,13 +3,14 @@ package web
 import (
 	"context"
 
+	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
 
 const (
 	// MaxListed is the maximum number of items in a response of /v1/children or
 	// /v1/search, and the largest "limit" parameter that they accept.
-	MaxListed = 1000
+	MaxListed = api.MaxListed
 
 	// defaultListed is the limit of a request without a "limit" parameter.
 	defaultListed = 100
@@ -18,29 +19,9 @@ const (
 	maxListedValueBytes = 256
 )
 
-// entry describes one item in a listing.
-type entry struct {
-	// Path is set only in search results, whose items have different parents.
-	Path string `json:"path,omitempty"`
-	Key  string `json:"key"`
-	Kind string `json:"kind"`
-	// Length is the number of children, or the length in bytes of a string or bytes value.
-	Length int `json:"length"`
-	// Items is the number of descendants.
-	Items int `json:"items"`
-	// Value is set for leaves of at most maxListedValueBytes.
-	Value *tree.Value `json:"value,omitempty"`
-	// Created, Modified and Version have the same meaning as in writeChildren.
-	Created  uint64 `json:"created"`
-	Modified uint64 `json:"modified"`
-	Version  uint64 `json:"version"`
-	// Children holds the first children if the requested depth includes them.
-	Children []entry `json:"children,omitempty"`
-}
-
 // entryOf returns the listing entry for an item.
-func entryOf(key string, item tree.Item) entry {
-	e := entry{
+func entryOf(key string, item tree.Item) api.Entry {
+	e := api.Entry{
 		Key: key, Kind: item.Kind().String(), Length: item.Len(), Items: item.Count(),
 		Created: item.Created(), Modified: item.Newest(), Version: item.Version(),
 	}
@@ -50,7 +31,7 @@ func entryOf(key string, item tree.Item) entry {
 	value := item.Value()
 	e.Length = value.Len()
 	if e.Length <= maxListedValueBytes {
-		e.Value = &value
+		e.Value = rawJSON(value)
 	}
 	return e
 }
@@ -75,14 +56,14 @@ func (h *handler) children(ctx context.Context, c *call) error {
 			j.text(`,"item":`).small(entryOf(item.Key(), item))
 		}
 		j.text(`,"offset":`).number(uint64(offset)).text(`,"children":`)
-		writeList(j, entries, func(e entry) { j.small(e) })
+		writeList(j, entries, func(e api.Entry) { j.small(e) })
 		j.text("}")
 	})
 }
 
 // entriesOf returns the entries of at most limit children, starting at offset. It never returns nil.
-func entriesOf(item tree.Item, offset, limit int) []entry {
-	entries := []entry{}
+func entriesOf(item tree.Item, offset, limit int) []api.Entry {
+	entries := []api.Entry{}
 	for key, child := range item.ChildrenFrom(offset) {
 		if len(entries) == limit {
 			break
@@ -94,19 +75,19 @@ func entriesOf(item tree.Item, offset, limit int) []entry {
 
 // deepen fills in the Children of entries breadth-first, down to depth; entries are at depth 1. It stops
 // before the listing would exceed MaxListed, and the client requests the rest separately.
-func deepen(parent tree.Item, entries []entry, depth, limit int) {
+func deepen(parent tree.Item, entries []api.Entry, depth, limit int) {
 	type siblings struct {
 		parent  tree.Item
-		entries []entry
+		entries []api.Entry
 		depth   int
 	}
-	room := MaxListed - len(entries)
+	remaining := MaxListed - len(entries)
 	for queue := []siblings{{parent, entries, depth}}; len(queue) > 0 && queue[0].depth > 1; queue = queue[1:] {
 		next := queue[0]
 		for i := range next.entries {
 			item, _ := next.parent.Child(next.entries[i].Key)
 			count := min(item.Len(), limit)
-			if room -= count; room < 0 {
+			if remaining -= count; remaining < 0 {
 				return
 			}
 			if count > 0 {

@@ -4,58 +4,37 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
 
-// members is the response to /v1/members and to every membership change.
-type members struct {
-	Members []member `json:"members"`
-}
-
-// member is cluster.Member as JSON.
-type member struct {
-	ID      string `json:"id"`
-	Address string `json:"address"`
-	Voter   bool   `json:"voter"`
-	Leader  bool   `json:"leader"`
-	Self    bool   `json:"self"`
-	// LastContact is an RFC 3339 time, and Behind is a number of log entries. Only the leader sets them.
-	LastContact string `json:"last_contact,omitempty"`
-	Behind      uint64 `json:"behind,omitempty"`
-}
-
 // members serves the membership known to the local node.
 func (h *handler) members(_ context.Context, c *call) error {
-	body := members{Members: []member{}}
+	body := api.Members{Members: []api.Member{}}
 	for _, m := range h.node.Members() {
-		body.Members = append(body.Members, describe(m))
+		body.Members = append(body.Members, memberJSON(m))
 	}
 	return respond(c.w, http.StatusOK, body)
 }
 
-// describe converts a member to its JSON form.
-func describe(m cluster.Member) member {
-	told := member{ID: m.ID, Address: m.Address, Voter: m.Voter, Leader: m.Leader, Self: m.Self, Behind: m.Behind}
-	if !m.LastContact.IsZero() {
-		told.LastContact = m.LastContact.UTC().Format(time.RFC3339Nano)
-	}
-	return told
+// memberJSON converts a member to its wire form.
+func memberJSON(m cluster.Member) api.Member {
+	return api.Member{ID: m.ID, Address: m.Address, Voter: m.Voter, Leader: m.Leader, Self: m.Self, LastContact: m.LastContact.UTC(), Behind: m.Behind}
 }
 
 // addMember adds the node named in the body as a non-voter.
 func (h *handler) addMember(ctx context.Context, c *call) error {
-	asked, err := c.readFields(ctx, "id", "address")
+	request, err := c.readFields(ctx, "id", "address")
 	if err != nil {
 		return err
 	}
-	id, err := asked.value("id")
+	id, err := request.value("id")
 	if err != nil {
 		return err
 	}
-	address, err := asked.value("address")
+	address, err := request.value("address")
 	if err != nil {
 		return err
 	}
@@ -69,12 +48,12 @@ func (h *handler) removeMember(ctx context.Context, c *call) error {
 
 // changeMember promotes, demotes or transfers leadership to the member in the URL.
 func (h *handler) changeMember(ctx context.Context, c *call) error {
-	asked, err := c.readFields(ctx, "voter", "leader")
+	request, err := c.readFields(ctx, "voter", "leader")
 	if err != nil {
 		return err
 	}
 	change := h.node.TransferLeadership
-	switch [2]string{string(asked["voter"]), string(asked["leader"])} {
+	switch [2]string{string(request["voter"]), string(request["leader"])} {
 	case [2]string{"", "true"}:
 	case [2]string{"true", ""}:
 		change = h.node.PromoteMember
@@ -92,8 +71,8 @@ func (c *call) readFields(ctx context.Context, known ...string) (fields, error) 
 	if err != nil {
 		return nil, err
 	}
-	asked, err := parseFields(body, known...)
-	return asked, inField("body", err)
+	request, err := parseFields(body, known...)
+	return request, inField("body", err)
 }
 
 // respondMembers responds to a membership change with the new membership, or returns err.

@@ -138,23 +138,23 @@ func (o *options) setTimeout(text string) error {
 
 // lifetimeOps returns the operations that set the lifetime of the item at path.
 func (o *options) lifetimeOps(path tree.Path) ([]cluster.Op, error) {
-	var lives []cluster.Op
+	var ops []cluster.Op
 	if o.ttl > 0 {
-		lives = append(lives, cluster.Expire(path, o.ttl))
+		ops = append(ops, cluster.Expire(path, o.ttl))
 	}
 	if o.ephemeral > 0 {
-		lives = append(lives, cluster.Ephemeral(path, o.ephemeral))
+		ops = append(ops, cluster.Ephemeral(path, o.ephemeral))
 	}
 	if o.owner != nil {
-		lives = append(lives, cluster.KeepWhile(path, *o.owner))
+		ops = append(ops, cluster.KeepWhile(path, *o.owner))
 	}
 	if o.deleteEmptyParent && len(path) > 1 { // the root is never deleted
-		lives = append(lives, cluster.DeleteWhenEmpty(path[:len(path)-1]))
+		ops = append(ops, cluster.DeleteWhenEmpty(path[:len(path)-1]))
 	}
-	if len(path) == 0 && len(lives) > 0 {
+	if len(path) == 0 && len(ops) > 0 {
 		return nil, invalid("the root cannot expire: parameters %q need the path of an item", lifetimeParameters)
 	}
-	return lives, nil
+	return ops, nil
 }
 
 // parseTTL parses a lease TTL. name identifies the input in the error.

@@ -9,10 +9,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// stateRoot is the URL path of the tree's root. A trailing slash is optional.
-const stateRoot = "/v1/state"
-
-// parsePath parses the part of an escaped URL path after stateRoot, which has a slash and a
+// parsePath parses the part of an escaped URL path after api.StateRoot, which has a slash and a
 // percent-encoded key for each level. "" and "/" denote the root.
 //
 // Keys are literal. The path is not cleaned, because that could redirect a write to another item.

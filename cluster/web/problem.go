@@ -7,76 +7,55 @@ import (
 	"net/http"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web/api"
 )
-
-// problemType is the media type of an error response (RFC 9457).
-const problemType = "application/problem+json"
-
-// problem is the body of every error response.
-type problem struct {
-	// Type is always "about:blank": Title and Status have only their HTTP meaning.
-	Type   string `json:"type"`
-	Title  string `json:"title"`
-	Status int    `json:"status"`
-	// Code is the machine-readable error code; see outcomes.
-	Code string `json:"code"`
-	// Detail is the human-readable error text.
-	Detail string `json:"detail"`
-	// Path is the path that the error refers to, if any.
-	Path string `json:"path,omitempty"`
-	// Revision is the revision at which the request was rejected, or that of the change that made a
-	// condition fail. It is 0 if the request did not reach the tree.
-	Revision uint64 `json:"revision,omitempty"`
-	// Write is the ID of a write whose outcome is unknown, for use with /v1/outcome.
-	Write string `json:"write,omitempty"`
-}
 
 // errorMapping maps an error to its HTTP status and error code.
 type errorMapping struct {
 	err    error
 	status int
-	code   string
+	code   api.Code
 }
 
 // errorMappings is searched in order. ErrOutcomeUnknown must come first: it may wrap any of the other errors,
 // and the client must not conclude that the write was rejected.
 var errorMappings = []errorMapping{
-	{cluster.ErrOutcomeUnknown, http.StatusGatewayTimeout, "outcome_unknown"},
-	{cluster.ErrGivenUp, http.StatusGone, "given_up"},
-	{cluster.ErrNotFound, http.StatusNotFound, "not_found"},
-	{cluster.ErrExists, http.StatusConflict, "exists"},
-	{cluster.ErrWrongKind, http.StatusConflict, "wrong_kind"},
-	{cluster.ErrConflict, http.StatusPreconditionFailed, "conflict"},
-	{cluster.ErrMajority, http.StatusConflict, "majority"},
-	{cluster.ErrTooLarge, http.StatusRequestEntityTooLarge, "too_large"},
-	{cluster.ErrInvalid, http.StatusBadRequest, "invalid"},
-	{errNoResource, http.StatusNotFound, "invalid"},
-	{errMethod, http.StatusMethodNotAllowed, "invalid"},
-	{errCrossOrigin, http.StatusForbidden, "invalid"},
-	{ErrUnauthenticated, http.StatusUnauthorized, "unauthenticated"},
-	{errForbidden, http.StatusForbidden, "forbidden"},
-	{cluster.ErrQuota, http.StatusInsufficientStorage, "quota"},
-	{cluster.ErrLevel, http.StatusConflict, "level"},
-	{cluster.ErrSlow, http.StatusGone, "slow"},
-	{cluster.ErrBusy, http.StatusTooManyRequests, "busy"},
-	{errWatches, http.StatusTooManyRequests, "busy"},
-	{cluster.ErrNoLeader, http.StatusServiceUnavailable, "no_leader"},
-	{cluster.ErrClosed, http.StatusServiceUnavailable, "closed"},
-	{cluster.ErrNotReady, http.StatusServiceUnavailable, "not_ready"},
-	{context.DeadlineExceeded, http.StatusGatewayTimeout, "timeout"},
+	{cluster.ErrOutcomeUnknown, http.StatusGatewayTimeout, api.CodeOutcomeUnknown},
+	{cluster.ErrGivenUp, http.StatusGone, api.CodeGivenUp},
+	{cluster.ErrNotFound, http.StatusNotFound, api.CodeNotFound},
+	{cluster.ErrExists, http.StatusConflict, api.CodeExists},
+	{cluster.ErrWrongKind, http.StatusConflict, api.CodeWrongKind},
+	{cluster.ErrConflict, http.StatusPreconditionFailed, api.CodeConflict},
+	{cluster.ErrMajority, http.StatusConflict, api.CodeMajority},
+	{cluster.ErrTooLarge, http.StatusRequestEntityTooLarge, api.CodeTooLarge},
+	{cluster.ErrInvalid, http.StatusBadRequest, api.CodeInvalid},
+	{errNoResource, http.StatusNotFound, api.CodeInvalid},
+	{errMethod, http.StatusMethodNotAllowed, api.CodeInvalid},
+	{errCrossOrigin, http.StatusForbidden, api.CodeInvalid},
+	{ErrUnauthenticated, http.StatusUnauthorized, api.CodeUnauthenticated},
+	{errForbidden, http.StatusForbidden, api.CodeForbidden},
+	{cluster.ErrQuota, http.StatusInsufficientStorage, api.CodeQuota},
+	{cluster.ErrLevel, http.StatusConflict, api.CodeLevel},
+	{cluster.ErrSlow, http.StatusGone, api.CodeSlow},
+	{cluster.ErrBusy, http.StatusTooManyRequests, api.CodeBusy},
+	{errWatches, http.StatusTooManyRequests, api.CodeBusy},
+	{cluster.ErrNoLeader, http.StatusServiceUnavailable, api.CodeNoLeader},
+	{cluster.ErrClosed, http.StatusServiceUnavailable, api.CodeClosed},
+	{cluster.ErrNotReady, http.StatusServiceUnavailable, api.CodeNotReady},
+	{context.DeadlineExceeded, http.StatusGatewayTimeout, api.CodeTimeout},
 	// The client disconnected or the server cancelled the request. Only in the second case can the
 	// response still be read.
-	{context.Canceled, http.StatusServiceUnavailable, "closed"},
+	{context.Canceled, http.StatusServiceUnavailable, api.CodeClosed},
 }
 
-// mappingOf returns the status and code for err. An error not in outcomes is an internal error.
+// mappingOf returns the status and code for err. An error not in errorMappings is an internal error.
 func mappingOf(err error) errorMapping {
 	for _, known := range errorMappings {
 		if errors.Is(err, known.err) {
 			return known
 		}
 	}
-	return errorMapping{err: err, status: http.StatusInternalServerError, code: "internal"}
+	return errorMapping{err: err, status: http.StatusInternalServerError, code: api.CodeInternal}
 }
 
 // StatusOf returns the HTTP status that [Handler] uses for err, an error from a
@@ -89,17 +68,17 @@ func StatusOf(err error) int { return mappingOf(err).status }
 const retryAfter = "1"
 
 // problemOf returns the response body for err.
-func problemOf(err error) problem {
-	told := mappingOf(err)
-	body := problem{
+func problemOf(err error) api.Problem {
+	mapping := mappingOf(err)
+	body := api.Problem{
 		Type:   "about:blank",
-		Title:  http.StatusText(told.status),
-		Status: told.status,
-		Code:   told.code,
+		Title:  http.StatusText(mapping.status),
+		Status: mapping.status,
+		Code:   mapping.code,
 		Detail: err.Error(),
 	}
-	if refused, ok := errors.AsType[*cluster.Error](err); ok {
-		body.Path, body.Revision = refused.Path.String(), refused.Revision
+	if rejected, ok := errors.AsType[*cluster.Error](err); ok {
+		body.Path, body.Revision = rejected.Path.String(), rejected.Revision
 	}
 	if unknown, ok := errors.AsType[*cluster.UnknownOutcome](err); ok {
 		body.Write = unknown.ID.String()
@@ -124,5 +103,5 @@ func writeProblem(w http.ResponseWriter, err error) {
 		challenge(w.Header())
 	}
 	// Encoding strings and integers cannot fail.
-	_ = send(w, body.Status, problemType, body)
+	_ = send(w, body.Status, api.ProblemType, body)
 }

@@ -35,11 +35,11 @@ func (h *handler) query(ctx context.Context, c *call) error {
 // parseQueryRequest parses a query request, which has a shape in the syntax of tree.ParseQuery, a path, or
 // both. Unknown fields are rejected: with a misspelled "path", the query would run at the root.
 func parseQueryRequest(body []byte) (tree.Query, error) {
-	asked, err := parseFields(body, "query", "path")
+	request, err := parseFields(body, "query", "path")
 	if err != nil {
 		return tree.Query{}, inField("body", err)
 	}
-	return asked.query("query", "path")
+	return request.query("query", "path")
 }
 
 // newQuery builds a query from a shape and a path, at most one of which may be nil. A nil path means the

@@ -6,37 +6,17 @@ import (
 	"net/http"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web/api"
 )
-
-// quotas is the response to /v1/quotas.
-type quotas struct {
-	Quotas []quota `json:"quotas"`
-}
-
-// quota is cluster.QuotaUse as JSON.
-type quota struct {
-	Path  string `json:"path"`
-	Quota usage  `json:"quota"`
-	Usage usage  `json:"usage"`
-	// Share is the used fraction of the limit that is closest to being reached; 1 means full.
-	Share float64 `json:"share"`
-}
-
-// usage is cluster.Usage as JSON. In a quota, 0 means unlimited.
-type usage struct {
-	Items    uint64 `json:"items"`
-	Bytes    uint64 `json:"bytes"`
-	Children uint64 `json:"children"`
-}
 
 // quotas serves all quotas with their usage.
 func (h *handler) quotas(ctx context.Context, c *call) error {
 	if _, err := h.node.ReadAt(ctx, 0); err != nil { // waits for a node that has just started
 		return err
 	}
-	body := quotas{Quotas: []quota{}}
+	body := api.Quotas{Quotas: []api.Quota{}}
 	for _, q := range h.node.Quotas() {
-		body.Quotas = append(body.Quotas, quota{Path: q.Path.String(), Quota: usage(q.Quota), Usage: usage(q.Usage), Share: q.Share()})
+		body.Quotas = append(body.Quotas, api.Quota{Path: q.Path.String(), Quota: api.Usage(q.Quota), Usage: api.Usage(q.Usage), Share: q.Share()})
 	}
 	return respond(c.w, http.StatusOK, body)
 }
@@ -64,7 +44,7 @@ func (h *handler) commitSetting(ctx context.Context, c *call, parse func(body []
 	if err != nil {
 		return err
 	}
-	return respond(c.w, http.StatusOK, writeResponse{result.Revision})
+	return respond(c.w, http.StatusOK, api.WriteResult{Revision: result.Revision})
 }
 
 // parseQuota parses a quota and its path.

@@ -6,13 +6,14 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/jepsen-like/release"
 )
 
 func TestReleasedRoutesAndErrorCodesRemain(t *testing.T) {
-	names := []string{"event " + syncedEvent, "event " + progressEvent, "event " + errorEvent}
+	names := []string{"event " + api.EventSynced, "event " + api.EventProgress, "event " + api.EventError}
 	routes := maps.Clone(resources)
-	routes[stateRoot+"/{path}"], routes[membersRoot+"{id}"] = items, oneMember
+	routes[api.StateRoot+"/{path}"], routes[api.MembersRoot+"/{id}"] = items, oneMember
 	for path, methods := range routes {
 		for method, endpoint := range methods {
 			route := "route " + method + " " + path
@@ -23,7 +24,7 @@ func TestReleasedRoutesAndErrorCodesRemain(t *testing.T) {
 		}
 	}
 	for _, known := range append([]errorMapping{mappingOf(nil)}, errorMappings...) {
-		names = append(names, fmt.Sprint("error ", known.code, " ", known.status))
+		names = append(names, fmt.Sprint("error ", string(known.code), " ", known.status))
 	}
 	names = append(names, clauseNames("condition", conditionForms)...)
 	names = append(names, clauseNames("operation", operationForms)...)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
 
@@ -38,7 +39,7 @@ var (
 	itemRead    = []string{"read", "revision", "children"}
 )
 
-// life lists the parameters that set an item's lifetime, and itemWrite those of storing an item.
+// lifetimeParameters lists the parameters that set an item's lifetime, and itemWrite those of storing an item.
 var (
 	lifetimeParameters = []string{"ttl", "ephemeral", "while"}
 	itemWrite          = append([]string{"if-held", "delete-empty-parent"}, lifetimeParameters...)
@@ -47,7 +48,7 @@ var (
 // watchParameters lists the parameters of a watch.
 var watchParameters = []string{"query", "text", "path", "since", "every", "end-when-slow", "delta", "changes", "only-changes", "only-revisions", "pace", "progress", "require-leader"}
 
-// items is the resource for stateRoot and every path below it.
+// items is the resource for api.StateRoot and every path below it.
 var items = resource{
 	http.MethodGet:    {serve: (*handler).get, who: callers, takes: itemRead},
 	http.MethodHead:   {serve: (*handler).get, who: callers, takes: itemRead},
@@ -56,9 +57,6 @@ var items = resource{
 	http.MethodPatch:  {serve: (*handler).update, who: callers, takes: itemWrite},
 	http.MethodDelete: {serve: (*handler).remove, who: callers, takes: []string{"if-held"}},
 }
-
-// membersRoot is the URL path prefix of a single member.
-const membersRoot = "/v1/members/"
 
 // oneMember is the resource for a single member.
 var oneMember = resource{
@@ -112,10 +110,10 @@ func locate(escaped string) (resource, tree.Path, error) {
 	if found, ok := resources[escaped]; ok {
 		return found, nil, nil
 	}
-	if id, ok := strings.CutPrefix(escaped, membersRoot); ok {
+	if id, ok := strings.CutPrefix(escaped, api.MembersRoot+"/"); ok {
 		return locateMember("/" + id)
 	}
-	keys, ok := strings.CutPrefix(escaped, stateRoot)
+	keys, ok := strings.CutPrefix(escaped, api.StateRoot)
 	if !ok || keys != "" && keys[0] != '/' {
 		return nil, nil, fmt.Errorf("%w: %.80q", errNoResource, escaped)
 	}

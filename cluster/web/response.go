@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"strconv"
 	"time"
+
+	"example.com/gstate/tree"
 )
 
 // jsonType is the media type of request and response bodies.
@@ -24,7 +26,7 @@ func respond(w http.ResponseWriter, status int, body any) error {
 	return send(w, status, jsonType, body)
 }
 
-// send is like answer, but uses the given media type.
+// send is like respond, but uses the given media type.
 func send(w http.ResponseWriter, status int, mediaType string, body any) error {
 	var text bytes.Buffer
 	if err := encode(&text, body); err != nil {
@@ -75,4 +77,10 @@ func encode(text *bytes.Buffer, body any) error {
 	encoder := json.NewEncoder(text)
 	encoder.SetEscapeHTML(false)
 	return encoder.Encode(body)
+}
+
+// rawJSON returns the JSON form of a value from the tree, which always has one.
+func rawJSON(v tree.Value) json.RawMessage {
+	text, _ := v.MarshalJSON()
+	return text
 }

@@ -6,34 +6,23 @@ import (
 	"net/http"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web/api"
 )
-
-// settings is cluster.Settings as JSON.
-type settings struct {
-	KeyBytes     int `json:"key_bytes"`
-	Depth        int `json:"depth"`
-	ValueBytes   int `json:"value_bytes"`
-	CommandBytes int `json:"command_bytes"`
-	Operations   int `json:"operations"`
-	Sessions     int `json:"sessions"`
-	Watches      int `json:"watches"`
-	Voters       int `json:"voters"`
-}
 
 // settings serves the settings in effect.
 func (h *handler) settings(ctx context.Context, c *call) error {
 	if _, err := h.node.ReadAt(ctx, 0); err != nil { // waits for a node that has just started
 		return err
 	}
-	body := settings(h.node.Settings())
+	body := api.Settings(h.node.Settings())
 	body.Watches = h.maxWatches()
 	return respond(c.w, http.StatusOK, body)
 }
 
 // maxWatches returns how many watch streams may be open.
 func (h *handler) maxWatches() int {
-	if chosen := h.node.Settings().Watches; chosen > 0 {
-		return min(chosen, cap(h.watches))
+	if limit := h.node.Settings().Watches; limit > 0 {
+		return min(limit, cap(h.watches))
 	}
 	return cap(h.watches)
 }
@@ -46,11 +35,11 @@ func (h *handler) setSettings(ctx context.Context, c *call) error {
 // parseSettings parses a settings request. Omitted settings are 0.
 func parseSettings(body []byte) (cluster.Op, error) {
 	read, err := parseFields(body, "key_bytes", "depth", "value_bytes", "command_bytes", "operations", "sessions", "watches", "voters")
-	var chosen cluster.Settings
+	var settings cluster.Settings
 	for name, setting := range map[string]*int{
-		"key_bytes": &chosen.KeyBytes, "depth": &chosen.Depth, "value_bytes": &chosen.ValueBytes,
-		"command_bytes": &chosen.CommandBytes, "operations": &chosen.Operations, "sessions": &chosen.Sessions,
-		"watches": &chosen.Watches, "voters": &chosen.Voters,
+		"key_bytes": &settings.KeyBytes, "depth": &settings.Depth, "value_bytes": &settings.ValueBytes,
+		"command_bytes": &settings.CommandBytes, "operations": &settings.Operations, "sessions": &settings.Sessions,
+		"watches": &settings.Watches, "voters": &settings.Voters,
 	} {
 		if err == nil && read.has(name) {
 			var limit uint64
@@ -58,5 +47,5 @@ func parseSettings(body []byte) (cluster.Op, error) {
 			*setting = int(min(limit, math.MaxInt32))
 		}
 	}
-	return cluster.SetSettings(chosen), err
+	return cluster.SetSettings(settings), err
 }

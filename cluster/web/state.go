@@ -6,13 +6,9 @@ import (
 	"net/http"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
-
-// writeResponse is the response to a write. It holds the resulting revision.
-type writeResponse struct {
-	Revision uint64 `json:"revision"`
-}
 
 // get serves the item at the request's path.
 func (h *handler) get(ctx context.Context, c *call) error {
@@ -99,14 +95,14 @@ func (h *handler) write(ctx context.Context, c *call, status int, operation clus
 	if c.held != nil {
 		conditions = append(conditions, *c.held)
 	}
-	lives, err := c.lifetimeOps(c.path)
+	lifetimes, err := c.lifetimeOps(c.path)
 	if err != nil {
 		return err
 	}
-	transaction := cluster.Transaction{If: conditions, Then: append([]cluster.Op{operation}, lives...)}
+	transaction := cluster.Transaction{If: conditions, Then: append([]cluster.Op{operation}, lifetimes...)}
 	result, err := h.commit(ctx, c, transaction)
 	if err != nil {
 		return err
 	}
-	return respond(c.w, status, writeResponse{result.Revision})
+	return respond(c.w, status, api.WriteResult{Revision: result.Revision})
 }

@@ -6,30 +6,8 @@ import (
 	"net/http"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web/api"
 )
-
-// status is cluster.Status as JSON.
-type status struct {
-	ID            string       `json:"id"`
-	Cluster       string       `json:"cluster"`
-	Role          cluster.Role `json:"role"`
-	Leader        string       `json:"leader"`
-	Term          uint64       `json:"term"`
-	Ready         bool         `json:"ready"`
-	Revision      uint64       `json:"revision"`
-	Digest        string       `json:"digest"`
-	Remembered    uint64       `json:"remembered"`
-	Items         int          `json:"items"`
-	Level         uint64       `json:"level"`
-	KnownLevel    uint64       `json:"known_level"`
-	CommitIndex   uint64       `json:"commit_index"`
-	AppliedIndex  uint64       `json:"applied_index"`
-	SnapshotIndex uint64       `json:"snapshot_index"`
-	DiskFree      uint64       `json:"disk_free"`
-	DiskLow       bool         `json:"disk_low"`
-	// Error is the failure that stopped the node, if any.
-	Error string `json:"error"`
-}
 
 // health is the success response of /healthz and /readyz.
 type health struct {
@@ -39,10 +17,10 @@ type health struct {
 // status serves the local node's status, even if the node has stopped.
 func (h *handler) status(_ context.Context, c *call) error {
 	s := h.node.Status()
-	body := status{
+	body := api.Status{
 		ID:            s.ID,
 		Cluster:       s.Cluster,
-		Role:          s.Role,
+		Role:          string(s.Role),
 		Leader:        s.Leader,
 		Term:          s.Term,
 		Ready:         s.Ready,

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web/api"
 )
 
 // keepAliveFrame is an SSE comment, which clients ignore.
@@ -69,7 +70,7 @@ func (s *stream) end(err error) error {
 		return err
 	}
 	if slices.ContainsFunc(permanentErrors, func(known error) bool { return errors.Is(err, known) }) {
-		_ = s.send(context.Background(), frameOf(eventField(errorEvent), problemOf(err))) // the stream ends anyway
+		_ = s.send(context.Background(), frameOf(eventField(api.EventError), problemOf(err))) // the stream ends anyway
 	}
 	return nil
 }

@@ -2,26 +2,17 @@ package web
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/tree"
+	"example.com/gstate/cluster/web/api"
 )
 
 // maxClauses is the maximum length of a list in a transaction. Package fsm has the same limit, but checks
 // it only after the whole list is in memory, and a body can hold hundreds of thousands of clauses.
 const maxClauses = 4096
-
-// transactionResponse is the response to a transaction.
-type transactionResponse struct {
-	// Revision is the revision after the transaction.
-	Revision uint64 `json:"revision"`
-	// Else reports that a condition failed and the "else" branch was applied.
-	Else bool `json:"else"`
-	// Results has one value per operation of the applied branch; null for an operation without a result.
-	Results []tree.Value `json:"results"`
-}
 
 // transact commits the transaction in the body.
 func (h *handler) transact(ctx context.Context, c *call) error {
@@ -40,20 +31,20 @@ func (h *handler) transact(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	return respond(c.w, http.StatusOK, newTransactionResponse(transaction, result))
-}
-
-// newTransactionResponse builds the response from a transaction and its result.
-func newTransactionResponse(transaction cluster.Transaction, result cluster.Result) transactionResponse {
 	operations := transaction.Then
 	if result.Else {
 		operations = transaction.Else
 	}
-	results := make([]tree.Value, len(operations))
-	for place := range results {
-		results[place] = result.Value(place)
+	return respondResult(c.w, result, len(operations))
+}
+
+// respondResult responds with the results of a transaction's first n operations.
+func respondResult(w http.ResponseWriter, result cluster.Result, n int) error {
+	body := api.TransactionResult{Revision: result.Revision, Else: result.Else, Results: make([]json.RawMessage, n)}
+	for i := range n {
+		body.Results[i] = rawJSON(result.Value(i))
 	}
-	return transactionResponse{Revision: result.Revision, Else: result.Else, Results: results}
+	return respond(w, http.StatusOK, body)
 }
 
 // parseTransaction parses the body of a transaction. Any unrecognized input is an error, because ignoring
@@ -70,7 +61,7 @@ func parseTransaction(body []byte) (transaction cluster.Transaction, err error) 
 		return readClauses(r, "else operation", operationForms, &transaction.Else)
 	})
 	if err == nil {
-		err = r.end()
+		err = r.End("object")
 	}
 	if err == nil && transaction.If == nil && transaction.Then == nil {
 		err = invalid(`neither "if" nor "then" is given`)
@@ -83,7 +74,7 @@ func parseTransaction(body []byte) (transaction cluster.Transaction, err error) 
 func readClauses[T any](r bodyReader, what string, known forms[T], into *[]T) error {
 	*into = []T{}
 	names, queryTokens := known.names(), 0
-	return r.array(func() error {
+	return r.Array(func() error {
 		if len(*into) == maxClauses {
 			return fmt.Errorf("%w: more than %d %ss", cluster.ErrTooLarge, maxClauses, what)
 		}

@@ -101,14 +101,14 @@ func (h *handler) follow(c *call, query tree.Query, since *uint64) error {
 	out := newStream(c.w, h.cfg, h.framing)
 	defer out.wait()
 	defer cancel()
-	told := &eventEncoder{resumed: since != nil, deltas: c.options.delta, changes: c.options.changes, onlyChanges: c.options.onlyChanges, onlyRevisions: c.options.onlyRevisions}
-	var refusal error // the authorization error, without the node's wrapping
+	encoder := &eventEncoder{resumed: since != nil, deltas: c.options.delta, changes: c.options.changes, onlyChanges: c.options.onlyChanges, onlyRevisions: c.options.onlyRevisions}
+	var denied error // the authorization error, without the node's wrapping
 	guard := cluster.GuardLinks(func(reads []tree.Path) error {
-		refusal = h.authorizeWatch(c, query, reads)
-		return refusal
+		denied = h.authorizeWatch(c, query, reads)
+		return denied
 	})
 	for event, err := range h.node.Watch(ctx, query, append(c.options.watchOptions(since), guard)...) {
-		if err = cmp.Or(refusal, err); err == nil {
+		if err = cmp.Or(denied, err); err == nil {
 			err = h.authorizeWatch(c, query, event.Reads())
 		}
 		if err == nil {
@@ -116,7 +116,7 @@ func (h *handler) follow(c *call, query tree.Query, since *uint64) error {
 		}
 		var frame content
 		if err == nil {
-			frame, err = h.frame(ctx, told, event)
+			frame, err = h.frame(ctx, encoder, event)
 		}
 		if err == nil {
 			err = out.send(ctx, frame)
@@ -131,12 +131,12 @@ func (h *handler) follow(c *call, query tree.Query, since *uint64) error {
 
 // frame returns the frame of an event. Comparing two large results can take long, so it
 // waits for a token first, and fails if ctx ends meanwhile.
-func (h *handler) frame(ctx context.Context, told *eventEncoder, event cluster.Event) (content, error) {
-	if (told.deltas || told.changes) && told.includesResult(event) && !fits(resultOf(event), bufferBytes) {
+func (h *handler) frame(ctx context.Context, encoder *eventEncoder, event cluster.Event) (content, error) {
+	if (encoder.deltas || encoder.changes) && encoder.includesResult(event) && !fits(resultOf(event), bufferBytes) {
 		if err := h.framing.acquire(ctx); err != nil {
 			return nil, err
 		}
 		defer h.framing.release()
 	}
-	return told.frame(event), nil
+	return encoder.frame(event), nil
 }

@@ -6,10 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
+	"example.com/gstate/cluster/internal/strictjson"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/tree"
 )
@@ -25,7 +25,7 @@ var rights = []web.Right{web.Read, web.Write, web.Admin, web.Metrics}
 // that share a token or certificate name. An error gives the line and the field,
 // and never includes the value of a "token" field.
 func Parse(content []byte) (*Policy, error) {
-	r := reader{json.NewDecoder(bytes.NewReader(content))}
+	r := reader{strictjson.NewReader(content, func(_ int64, err error) error { return err })}
 	p := new(Policy)
 	err := r.object(func(name string) error {
 		c := caller{name: name}
@@ -36,10 +36,10 @@ func Parse(content []byte) (*Policy, error) {
 		return p.checkLast()
 	})
 	if err == nil {
-		if _, err = r.Token(); err == io.EOF {
-			return p, nil
-		}
-		err = errors.New("unexpected data after the policy object")
+		err = r.End("policy object")
+	}
+	if err == nil {
+		return p, nil
 	}
 	return nil, fmt.Errorf("line %d: %w", 1+bytes.Count(content[:r.at(err)], []byte("\n")), err)
 }
@@ -59,41 +59,24 @@ func (p *Policy) checkLast() error {
 }
 
 // reader parses JSON token by token, so that errors can report their position.
-type reader struct{ *json.Decoder }
+type reader struct{ strictjson.Reader }
 
 // at returns the input offset at which err occurred.
 func (r reader) at(err error) int64 {
-	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok && syntax.Offset > r.InputOffset() {
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok && syntax.Offset > r.Offset() {
 		return syntax.Offset
 	}
-	return r.InputOffset()
+	return r.Offset()
 }
 
-// object reads an object and rejects duplicate names. It calls member to consume the value of each name,
-// and prefixes any error from member with that name.
+// object is like Object, but prefixes any error from member with the member's name.
 func (r reader) object(member func(name string) error) error {
-	if token, err := r.Token(); err != nil {
-		return unexpected(err)
-	} else if token != json.Delim('{') {
-		return fmt.Errorf("expected an object, got %v", token)
-	}
-	var seen []string
-	for r.More() {
-		token, err := r.Token()
-		if err != nil {
-			return unexpected(err)
-		}
-		name, _ := token.(string) // object keys are always strings
-		if slices.Contains(seen, name) {
-			return fmt.Errorf("%q appears twice", name)
-		}
-		seen = append(seen, name)
+	return r.Object(func(name string) error {
 		if err := member(name); err != nil {
 			return fmt.Errorf("%q: %w", name, err)
 		}
-	}
-	_, err := r.Token()
-	return unexpected(err)
+		return nil
+	})
 }
 
 // caller reads a caller's entry into c.
@@ -156,14 +139,5 @@ func (r reader) text() (string, error) {
 	if err == nil && (!ok || text == "") {
 		err = errors.New("expected a non-empty string")
 	}
-	return text, unexpected(err)
-}
-
-// unexpected reports every truncation as io.ErrUnexpectedEOF. Since Go 1.27, one that
-// Decoder.More finds is a SyntaxError, which only its text distinguishes from others.
-func unexpected(err error) error {
-	if err == io.EOF || err != nil && err.Error() == "unexpected end of JSON input" {
-		return io.ErrUnexpectedEOF
-	}
-	return err
+	return text, err
 }

@@ -1,0 +1,113 @@
+package api
+
+import "time"
+
+// Status is the response to GET /v1/status. It describes one node.
+type Status struct {
+	ID      string `json:"id"`
+	Cluster string `json:"cluster"`
+	// Role is "leader", "follower", "candidate" or "stopped".
+	Role string `json:"role"`
+	// Leader is the ID of the leader known to the node, or empty. Term is the Raft term.
+	Leader string `json:"leader"`
+	Term   uint64 `json:"term"`
+	// Ready reports that the node has caught up and can take traffic.
+	Ready bool `json:"ready"`
+	// Revision, Digest and Items describe the node's local tree. Remembered is the
+	// oldest revision from which a watch can resume.
+	Revision   uint64 `json:"revision"`
+	Digest     string `json:"digest"`
+	Remembered uint64 `json:"remembered"`
+	Items      int    `json:"items"`
+	// Level is the cluster's feature level, and KnownLevel the highest that the node supports.
+	Level      uint64 `json:"level"`
+	KnownLevel uint64 `json:"known_level"`
+	// These are indexes in the Raft log.
+	CommitIndex   uint64 `json:"commit_index"`
+	AppliedIndex  uint64 `json:"applied_index"`
+	SnapshotIndex uint64 `json:"snapshot_index"`
+	// DiskFree is in bytes. DiskLow reports that it is below the warning threshold.
+	DiskFree uint64 `json:"disk_free"`
+	DiskLow  bool   `json:"disk_low"`
+	// Error is the failure that stopped the node, if any.
+	Error string `json:"error"`
+}
+
+// Members is the response to GET /v1/members and to every membership change.
+type Members struct {
+	Members []Member `json:"members"`
+}
+
+// Member is one entry of the Raft configuration.
+type Member struct {
+	ID string `json:"id"`
+	// Address is the peer address, not an HTTP URL.
+	Address string `json:"address"`
+	Voter   bool   `json:"voter"`
+	// Leader marks the leader known to the responding node, and Self marks that node.
+	Leader bool `json:"leader"`
+	Self   bool `json:"self"`
+	// LastContact is when the member last responded to the leader, and Behind is how
+	// many log entries it lacked then. Only the leader sets them.
+	LastContact time.Time `json:"last_contact,omitzero"`
+	Behind      uint64    `json:"behind,omitempty"`
+}
+
+// Survey is the response to GET /v1/survey, a health poll of all members.
+type Survey struct {
+	Members []MemberReport `json:"members"`
+}
+
+// MemberReport is one member's entry in a [Survey].
+type MemberReport struct {
+	Member
+	// Error is why the member did not respond, or empty.
+	Error string `json:"error,omitempty"`
+	// RoundTrip is the round-trip time from the polling node, in seconds.
+	RoundTrip float64 `json:"round_trip"`
+	// These fields are as in [Status].
+	Role     string `json:"role"`
+	Term     uint64 `json:"term"`
+	Ready    bool   `json:"ready"`
+	Revision uint64 `json:"revision"`
+	Items    int    `json:"items"`
+	DiskLow  bool   `json:"disk_low"`
+	// Writes counts the node's writes since its start. WriteTime is their total
+	// latency in seconds.
+	Writes    uint64  `json:"writes"`
+	WriteTime float64 `json:"write_time"`
+}
+
+// Quotas is the response to GET /v1/quotas.
+type Quotas struct {
+	Quotas []Quota `json:"quotas"`
+}
+
+// Quota is the quota on one subtree, with its usage.
+type Quota struct {
+	Path  string `json:"path"`
+	Quota Usage  `json:"quota"`
+	Usage Usage  `json:"usage"`
+	// Share is the used fraction of the limit that is closest to being reached; 1 means full.
+	Share float64 `json:"share"`
+}
+
+// Usage is the size of a subtree, or a limit on it. In a limit, 0 means unlimited.
+type Usage struct {
+	Items    uint64 `json:"items"`    // descendants at all levels
+	Bytes    uint64 `json:"bytes"`    // bytes of keys and values
+	Children uint64 `json:"children"` // direct children
+}
+
+// Settings is the response to GET /v1/settings: the cluster-wide limits, and the
+// target number of voters.
+type Settings struct {
+	KeyBytes     int `json:"key_bytes"`
+	Depth        int `json:"depth"`
+	ValueBytes   int `json:"value_bytes"`
+	CommandBytes int `json:"command_bytes"`
+	Operations   int `json:"operations"`
+	Sessions     int `json:"sessions"`
+	Watches      int `json:"watches"`
+	Voters       int `json:"voters"`
+}

@@ -1,0 +1,99 @@
+package api
+
+import (
+	"encoding/json"
+
+	"example.com/gstate/tree"
+)
+
+// Item is the response to GET /v1/state/PATH.
+type Item struct {
+	// Revision is the revision of the tree that was read.
+	Revision uint64          `json:"revision"`
+	Value    json.RawMessage `json:"value"`
+	// Modified is the revision of the last change to the item or its descendants,
+	// as a conditional write expects it.
+	Modified uint64 `json:"modified"`
+	// Version counts the changes to the item itself.
+	Version uint64 `json:"version"`
+	// Children is set only on request. Its entries have only Key, Created, Modified
+	// and Version.
+	Children []Entry `json:"children,omitempty"`
+}
+
+// Decode unmarshals the item's value into v, as [json.Unmarshal] does.
+func (i Item) Decode(v any) error { return json.Unmarshal(i.Value, v) }
+
+// QueryRequest is the body of POST /v1/query.
+type QueryRequest struct {
+	Query tree.Query `json:"query"`
+	// Path, if not empty, is where to evaluate a query that has no path of its own.
+	Path string `json:"path,omitempty"`
+}
+
+// QueryResult is the response to POST /v1/query.
+type QueryResult struct {
+	// Revision is the revision of the tree that was read.
+	Revision uint64 `json:"revision"`
+	// Exists is false if the query's path does not exist. Result is then null.
+	Exists bool            `json:"exists"`
+	Result json.RawMessage `json:"result"`
+}
+
+// Decode unmarshals the result into v, as [json.Unmarshal] does. It leaves v
+// unchanged if there is no result.
+func (r QueryResult) Decode(v any) error {
+	if !r.Exists {
+		return nil
+	}
+	return json.Unmarshal(r.Result, v)
+}
+
+// WriteResult is the response to a write.
+type WriteResult struct {
+	// Revision is the revision after the write.
+	Revision uint64 `json:"revision"`
+}
+
+// TransactionResult is the response to POST /v1/transaction and POST /v1/outcome.
+type TransactionResult struct {
+	// Revision is the revision after the transaction.
+	Revision uint64 `json:"revision"`
+	// Else reports that a condition failed and the else branch was applied.
+	Else bool `json:"else"`
+	// Results has one value for each operation of the applied branch: a sum, an
+	// index, a new key, or null for an operation without a result.
+	Results []json.RawMessage `json:"results"`
+}
+
+// Listing is the response to GET /v1/children: an item and one page of its children.
+type Listing struct {
+	Revision uint64 `json:"revision"`
+	// Exists is false if the path does not exist. The fields below are then zero.
+	Exists bool  `json:"exists"`
+	Item   Entry `json:"item"`
+	// Offset is the number of children before the listed ones.
+	Offset   int     `json:"offset"`
+	Children []Entry `json:"children"`
+}
+
+// Entry describes one item of a listing or a search.
+type Entry struct {
+	// Path is set only in search results, whose items have different parents.
+	Path string `json:"path,omitempty"`
+	Key  string `json:"key"`
+	// Kind is the name of the item's [tree.Kind].
+	Kind string `json:"kind"`
+	// Length is the number of children, or the length in bytes of a string or bytes value.
+	Length int `json:"length"`
+	// Items is the number of descendants.
+	Items int `json:"items"`
+	// Value is set for leaves of at most 256 bytes.
+	Value json.RawMessage `json:"value,omitempty"`
+	// Created is the revision that created the item. Modified and Version are as in [Item].
+	Created  uint64 `json:"created"`
+	Modified uint64 `json:"modified"`
+	Version  uint64 `json:"version"`
+	// Children holds the first children if the requested depth includes them.
+	Children []Entry `json:"children,omitempty"`
+}

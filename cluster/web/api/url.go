@@ -1,0 +1,55 @@
+package api
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"example.com/gstate/tree"
+)
+
+// URL paths below which each item and each member has its own resource.
+const (
+	StateRoot   = "/v1/state"
+	MembersRoot = "/v1/members"
+)
+
+// Limits of a request's parameters.
+const (
+	// DefaultTimeout is the timeout of a request without a "timeout" parameter.
+	DefaultTimeout = 10 * time.Second
+	// MaxTimeout is the largest "timeout" parameter.
+	MaxTimeout = time.Minute
+	// MaxListed is the largest "limit" parameter of a listing or a search.
+	MaxListed = 1000
+)
+
+// ProgressHeader is the header of the 102 responses during a restore. Its value is
+// "bytes ARRIVED/TOTAL".
+const ProgressHeader = "Gstate-Progress"
+
+// StatePath returns the URL path of the item at p. Each key is percent-encoded, so a
+// slash in a key is not a separator. A URL cannot express an empty key, which is an error.
+func StatePath(p tree.Path) (string, error) {
+	segments := make([]string, len(p))
+	for i, key := range p {
+		if key == "" {
+			return "", fmt.Errorf("path %s has an empty key, which a URL cannot express: use the parent path", p)
+		}
+		segments[i] = escape(key)
+	}
+	return StateRoot + "/" + strings.Join(segments, "/"), nil
+}
+
+// MemberPath returns the URL path of the member with the given ID.
+func MemberPath(id string) string { return MembersRoot + "/" + escape(id) }
+
+// escape percent-encodes one key. The keys "." and ".." are encoded too, because
+// proxies would resolve them as relative path segments.
+func escape(key string) string {
+	if key == "." || key == ".." {
+		return strings.ReplaceAll(key, ".", "%2E")
+	}
+	return url.PathEscape(key)
+}

@@ -1,0 +1,48 @@
+package api
+
+import "encoding/json"
+
+// Names of the server-sent events that carry no result. Events with a result are
+// unnamed, so a client that listens only for results does not receive these.
+const (
+	EventSynced   = "synced"   // a resumed watch has caught up; the data is a [Mark]
+	EventProgress = "progress" // the result is unchanged up to a revision; the data is a [Mark]
+	EventError    = "error"    // the watch ends; the data is a [Problem]
+)
+
+// Event is one result of GET /v1/watch.
+type Event struct {
+	QueryResult
+	// Synced is set on the event that completes the replay of earlier changes.
+	Synced bool `json:"synced,omitempty"`
+	// Reset reports that changes may have been missed before this event.
+	Reset bool `json:"reset,omitempty"`
+	// Reasons lists the causes of the event.
+	Reasons []string `json:"reasons,omitempty"`
+	// Expired lists the items deleted automatically since the previous event.
+	Expired []Expiry `json:"expelled,omitempty"`
+	// Changes lists the differences from the previous event's result, on request.
+	Changes []Change `json:"changes,omitempty"`
+}
+
+// Mark is the data of an event that only advances the revision of a watch.
+type Mark struct {
+	Revision uint64   `json:"revision"`
+	Synced   bool     `json:"synced,omitempty"`
+	Expired  []Expiry `json:"expelled,omitempty"`
+}
+
+// Change is a difference at one path. Old is nil for a new item, and New for a deleted one.
+type Change struct {
+	Path string          `json:"path"`
+	Old  json.RawMessage `json:"old,omitempty"`
+	New  json.RawMessage `json:"new,omitempty"`
+}
+
+// Expiry describes an item that was deleted automatically.
+type Expiry struct {
+	Path     string `json:"path"`
+	Revision uint64 `json:"revision"`
+	// Reason is "lease", "session", "keeper" (its owner was deleted), or another cause.
+	Reason string `json:"reason"`
+}
