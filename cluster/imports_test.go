@@ -43,6 +43,7 @@ var allowed = map[string][]string{
 	"cluster/internal/strictjson": {},
 	"cluster/web/api":             {"tree"},
 	"cluster/web":                 {"cluster", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web/api", "tree"},
+	"cluster/web/client":          {"cluster/web/api", "tree"},
 	"cluster/web/page":            {"cluster/web", "tree"},
 	"cluster/web/policy":          {"cluster/internal/strictjson", "cluster/web", "transport/certs", "tree"},
 	"cluster/couch":               {"cluster", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web", "cluster/web/api", "tree"},

@@ -2,19 +2,17 @@ package main
 
 import (
 	"bufio"
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/tree"
 )
 
@@ -30,22 +28,29 @@ func (s *backupFlags) register(cmd *cobra.Command) {
 	s.registerNodes(cmd)
 }
 
-// fetch downloads a backup to target, verifies it and returns it.
-func (c *clientFlags) fetch(cmd *cobra.Command, local bool, target io.Writer) (cluster.Backup, error) {
-	nodes, err := c.client(cmd)
+// download copies a backup to target, verifies it and returns it.
+func download(cmd *cobra.Command, flags *clientFlags, local bool, target io.Writer) (cluster.Backup, error) {
+	nodes, err := flags.client(cmd)
 	if err != nil {
 		return cluster.Backup{}, err
 	}
-	defer nodes.close()
-	r := request{method: http.MethodGet, path: "/v1/backup", query: url.Values{"read": {readLinearizable}}}
-	if local {
-		r.query = url.Values{"read": {readLocal}}
-	} else if nodes, err = nodes.requireQuorum(cmd.Context()); err != nil {
+	defer nodes.Close()
+	source, err := nodes.Backup(cmd.Context(), optionIf(local, client.AllowStale())...)
+	if err != nil {
 		return cluster.Backup{}, err
 	}
+	defer source.Close()
 	shown := progressOn(cmd.ErrOrStderr(), cmd.Name())
 	defer shown.end()
-	return nodes.download(cmd.Context(), r, shown.counting(target))
+	return cluster.ReadBackup(io.TeeReader(source, shown.counting(target)))
+}
+
+// optionIf returns a list that holds option if set is true.
+func optionIf(set bool, option client.Option) []client.Option {
+	if set {
+		return []client.Option{option}
+	}
+	return nil
 }
 
 func newBackupCommand() *cobra.Command {
@@ -68,7 +73,7 @@ longest time without progress.`,
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var saved cluster.Backup
 		err := writeFile(cmd.Context(), args[0], 0o600, unescaped(cmd.OutOrStdout()), func(w io.Writer) (err error) {
-			saved, err = flags.fetch(cmd, flags.local, w)
+			saved, err = download(cmd, &flags.clientFlags, flags.local, w)
 			return err
 		})
 		if err == nil && !isStdout(args[0]) {
@@ -204,11 +209,4 @@ func backupFromJSON(data []byte) (cluster.Backup, error) {
 		return cluster.Backup{}, err
 	}
 	return cluster.Backup{Time: time.Now(), Tree: edit.Tree()}, nil
-}
-
-// encodeBackup returns b in the backup file format.
-func encodeBackup(b cluster.Backup) ([]byte, error) {
-	var buffer bytes.Buffer
-	_, err := b.WriteTo(&buffer)
-	return buffer.Bytes(), err
 }

@@ -19,7 +19,7 @@ func TestSettingsAreShownAndChanged(t *testing.T) {
 		"voters         5\n", "")
 	node = respondWith(t, http.StatusOK, `{"revision":18}`)
 	runProgram(t.Context(), "", "settings", "--addr", node.url, "--value-bytes", "65536", "--command-bytes", "900", "--operations", "8", "--sessions", "70", "--voters", "5").check(t, exitOK, "revision 18\n", "")
-	if got := node.only(t); got.method != http.MethodPut || got.path != "/v1/settings" || got.body != `{"value_bytes":65536,"command_bytes":900,"operations":8,"sessions":70,"voters":5}` {
+	if got := node.only(t); got.method != http.MethodPut || got.path != "/v1/settings" || got.body != `{"command_bytes":900,"operations":8,"sessions":70,"value_bytes":65536,"voters":5}` {
 		t.Errorf("the request is %+v", got)
 	}
 	runProgram(t.Context(), "", "settings", "--voters", "0").check(t, exitUsage, "", "--voters 0: want 1 or more")

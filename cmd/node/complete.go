@@ -2,15 +2,15 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"net/http"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/tree"
 )
 
@@ -62,9 +62,9 @@ func (c *clientFlags) completePath(cmd *cobra.Command, args []string, typed stri
 // completePathFlag completes a flag value as a path in the tree, one level at a time. It fails
 // silently if no node responds.
 func (c *clientFlags) completePathFlag(cmd *cobra.Command, _ []string, typed string) (paths []cobra.Completion, directive cobra.ShellCompDirective) {
-	c.forCompletion(cmd, func(ctx context.Context, nodes *client) {
+	c.forCompletion(cmd, func(ctx context.Context, nodes *client.Client) {
 		var leaf bool
-		if paths, leaf = nodes.completions(ctx, typed); !leaf {
+		if paths, leaf = completions(ctx, nodes, typed); !leaf {
 			directive = cobra.ShellCompDirectiveNoSpace
 		}
 	})
@@ -77,12 +77,10 @@ func (c *clientFlags) completePathFlag(cmd *cobra.Command, _ []string, typed str
 // completeMember completes the first argument of a command as a member ID.
 func (c *clientFlags) completeMember(cmd *cobra.Command, args []string, _ string) (ids []cobra.Completion, _ cobra.ShellCompDirective) {
 	if len(args) == 0 {
-		c.forCompletion(cmd, func(ctx context.Context, nodes *client) {
-			var known struct{ Members []memberInfo }
-			if _, err := nodes.fetch(ctx, "/v1/members", &known); err == nil {
-				for _, m := range known.Members {
-					ids = append(ids, cobra.CompletionWithDesc(m.ID, m.role()+" at "+m.Address))
-				}
+		c.forCompletion(cmd, func(ctx context.Context, nodes *client.Client) {
+			members, _ := nodes.Members(ctx, client.AllowStale())
+			for _, m := range members {
+				ids = append(ids, cobra.CompletionWithDesc(m.ID, memberRole(m)+" at "+m.Address))
 			}
 		})
 	}
@@ -91,22 +89,22 @@ func (c *clientFlags) completeMember(cmd *cobra.Command, args []string, _ string
 
 // forCompletion calls ask with a client configured from the partial command line and the
 // environment. It does nothing if that configuration is invalid.
-func (c *clientFlags) forCompletion(cmd *cobra.Command, ask func(context.Context, *client)) {
+func (c *clientFlags) forCompletion(cmd *cobra.Command, ask func(context.Context, *client.Client)) {
 	nodes, err := c.client(cmd)
 	if err != nil {
 		return
 	}
-	defer nodes.close()
-	nodes.timeout = min(nodes.timeout, completionTimeout)
-	ctx, cancel := context.WithTimeout(cmd.Context(), nodes.timeout)
+	defer nodes.Close()
+	nodes = nodes.WithTimeout(min(c.timeout, completionTimeout))
+	ctx, cancel := context.WithTimeout(cmd.Context(), nodes.Timeout())
 	defer cancel()
 	ask(ctx, nodes)
 }
 
 // completions returns the paths that complete the last key of typed, and reports whether the only
 // match has no children. If typed is itself the only match, it completes that item's children.
-func (c *client) completions(ctx context.Context, typed string) (paths []string, leaf bool) {
-	paths = c.pathsFrom(ctx, typed)
+func completions(ctx context.Context, c *client.Client, typed string) (paths []string, leaf bool) {
+	paths = pathsFrom(ctx, c, typed)
 	if len(paths) != 1 {
 		return paths, false
 	}
@@ -114,45 +112,33 @@ func (c *client) completions(ctx context.Context, typed string) (paths []string,
 	if err != nil {
 		return nil, false
 	}
-	found, err := c.children(ctx, path, upTo(0))
+	found, err := c.List(ctx, path, 0, client.AllowStale())
 	switch {
 	case err != nil || found.Item.Items == 0:
 		return paths, true
 	case paths[0] == typed:
-		return c.completions(ctx, typed+".")
+		return completions(ctx, c, typed+".")
 	}
 	return paths, false
 }
 
 // pathsFrom returns up to maxOffered+1 paths that complete the last key of typed, or nil on error.
-func (c *client) pathsFrom(ctx context.Context, typed string) (paths []string) {
+func pathsFrom(ctx context.Context, c *client.Client, typed string) (paths []string) {
 	parent, key := splitPartialPath(typed)
 	query, err := tree.Subtree(parent).Select(tree.Keys().Where(tree.Field("$key").HasPrefix(key)).Limit(maxOffered + 1))
 	if err != nil {
 		return nil
 	}
-	for _, key := range c.keys(ctx, query) {
+	var keys []string
+	if result, err := c.Query(ctx, query, client.AllowStale()); err != nil || result.Decode(&keys) != nil {
+		return nil
+	}
+	for _, key := range keys {
 		if path := parent.Child(key).String(); strings.HasPrefix(path, typed) {
 			paths = append(paths, path)
 		}
 	}
 	return paths
-}
-
-// keys runs a query that selects keys and returns them, or nil on error.
-func (c *client) keys(ctx context.Context, query tree.Query) (keys []string) {
-	body, err := json.Marshal(map[string]tree.Query{"query": query})
-	if err != nil {
-		return nil
-	}
-	body, err = c.call(ctx, request{method: http.MethodPost, path: "/v1/query", body: body})
-	if err != nil {
-		return nil
-	}
-	if answer, err := parseResponse(body); err != nil || json.Unmarshal(answer.Result, &keys) != nil {
-		return nil
-	}
-	return keys
 }
 
 // splitPartialPath splits a partially typed path into its parent and the prefix of its last key.
@@ -178,4 +164,15 @@ func unquotePartialKey(text string) string {
 		}
 	}
 	return ""
+}
+
+// memberRole returns the role of a member for display.
+func memberRole(m api.Member) string {
+	switch {
+	case m.Leader:
+		return "leader"
+	case m.Voter:
+		return "voter"
+	}
+	return "nonvoter"
 }

@@ -22,9 +22,9 @@ type claim struct {
 // values that the node does not know.
 func (r report) claims() []claim {
 	var claims []claim
-	add := func(about, says string) {
-		if says != "" {
-			claims = append(claims, claim{about, says, r.status.ID})
+	add := func(subject, value string) {
+		if value != "" {
+			claims = append(claims, claim{subject, value, r.status.ID})
 		}
 	}
 	ids := make([]string, len(r.Members))
@@ -45,7 +45,7 @@ func (r report) claims() []claim {
 // first two nodes that differ. It returns nil if they agree.
 func contradictions(reports []report) error {
 	first := make(map[string]claim)
-	told := make(map[string]bool)
+	reported := make(map[string]bool)
 	var found []error
 	for _, r := range reports {
 		for _, c := range r.claims() {
@@ -53,8 +53,8 @@ func contradictions(reports []report) error {
 			switch {
 			case !ok:
 				first[c.subject] = c
-			case known.value != c.value && !told[c.subject]:
-				told[c.subject] = true
+			case known.value != c.value && !reported[c.subject]:
+				reported[c.subject] = true
 				found = append(found, fmt.Errorf("%s reports %s %s, but %s reports %s", known.nodeID, c.subject, known.value, c.nodeID, c.value))
 			}
 		}

@@ -165,17 +165,17 @@ func (s *demoCluster) serveUntilDone(ctx context.Context) error {
 	// From here on a closed browser connection can also raise SIGPIPE, which must not stop the
 	// demo.
 	signal.Ignore(syscall.SIGPIPE)
-	theatre, err := s.openUI()
+	ui, err := s.openUI()
 	if err != nil {
 		return fmt.Errorf("starting the demo's web UI: %w", err)
 	}
-	defer theatre.close()
+	defer ui.close()
 	var bases []string
 	for _, i := range s.nodes {
 		bases = append(bases, strings.TrimPrefix(i.base, "http://"))
 	}
 	s.title("The nodes keep running until you press Ctrl-C. Try:")
-	s.printf("%s in a browser: the web UI, with buttons to kill, pause and disconnect nodes", theatre.url)
+	s.printf("%s in a browser: the web UI, with buttons to kill, pause and disconnect nodes", ui.url)
 	// These lines are not wrapped, so that they can be pasted into a shell.
 	fmt.Fprintf(s.out, "   export GSTATE_ADDR=%s\n", strings.Join(bases, ","))
 	for _, command := range []string{"status", "top", "tree items", "watch --query 'items[] $key'"} {

@@ -27,7 +27,7 @@ func (s *demoCluster) bootstrap(ctx context.Context) (err error) {
 		}
 	}
 	took := time.Since(begin)
-	status, err := s.nodes[0].status(ctx)
+	status, err := s.nodes[0].client.Status(ctx)
 	if err != nil {
 		return err
 	}

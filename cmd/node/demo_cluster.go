@@ -4,10 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"sync"
 	"time"
-	"unicode/utf8"
 )
 
 const (
@@ -35,43 +33,21 @@ type demoCluster struct {
 	dir string
 	// nodes are the nodes, ordered by ID. The first scenario creates them.
 	nodes []*demoNode
-	// scene is the number of the current scenario.
-	scene int
+	// scenario is the number of the current scenario.
+	scenario int
 	// failedChecks counts the failed checks.
 	failedChecks int
 }
 
 // title prints the heading of the next scenario.
 func (s *demoCluster) title(text string) {
-	s.scene++
-	fmt.Fprintf(s.out, "\n%d. %s\n", s.scene, text)
+	s.scenario++
+	fmt.Fprintf(s.out, "\n%d. %s\n", s.scenario, text)
 }
 
 // printf prints an indented, wrapped message.
 func (s *demoCluster) printf(format string, args ...any) {
 	fmt.Fprintf(s.out, "   %s\n", wrapped(fmt.Sprintf(format, args...), "   "))
-}
-
-// wrapped word-wraps text to the default terminal width, and prefixes continuation lines with
-// indent.
-func wrapped(text, indent string) string {
-	var b strings.Builder
-	column := len(indent)
-	for i, word := range strings.Split(text, " ") {
-		width := utf8.RuneCountInString(word)
-		switch {
-		case i == 0:
-		case column+1+width > defaultWidth:
-			b.WriteString("\n" + indent)
-			column = len(indent)
-		default:
-			b.WriteByte(' ')
-			column++
-		}
-		b.WriteString(word)
-		column += width
-	}
-	return b.String()
 }
 
 // check prints the result of a check. After a failure the demo continues, to show every failure,
@@ -91,7 +67,7 @@ func (s *demoCluster) stop() {
 		if i.process != nil {
 			stopping.Go(i.process.stop)
 		}
-		i.nodes.close()
+		i.client.Close()
 	}
 	stopping.Wait()
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"strconv"
 	"sync"
 	"time"
@@ -46,7 +45,7 @@ func (s *demoCluster) crash(ctx context.Context, writing time.Duration, writes *
 
 // leader returns the current leader.
 func (s *demoCluster) leader(ctx context.Context) (*demoNode, error) {
-	status, err := s.nodes[0].status(ctx)
+	status, err := s.nodes[0].client.Status(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -73,13 +72,13 @@ func (s *demoCluster) killAndRestart(ctx context.Context, leader *demoNode, writ
 // duration, or longer if a loaded machine delays the election or the next acknowledged write. A
 // linearizable read detects the election, because it completes only once a leader has confirmed its
 // leadership.
-func (s *demoCluster) awaitFailover(ctx context.Context, killed *demoNode, long time.Duration, writes *writeRecorder) error {
+func (s *demoCluster) awaitFailover(ctx context.Context, killed *demoNode, duration time.Duration, writes *writeRecorder) error {
 	begin := time.Now()
 	survivor := s.other(killed)
 	if _, err := survivor.awaitRevision(ctx, 0); err != nil {
 		return fmt.Errorf("new leader: %w", err)
 	}
-	status, err := survivor.status(ctx)
+	status, err := survivor.client.Status(ctx)
 	if err != nil {
 		return err
 	}
@@ -88,11 +87,11 @@ func (s *demoCluster) awaitFailover(ctx context.Context, killed *demoNode, long 
 	if err := writes.awaitNext(ctx, callTimeout); err != nil {
 		return err
 	}
-	return pause(ctx, long-time.Since(begin))
+	return pause(ctx, duration-time.Since(begin))
 }
 
 // restart restarts the killed node and lets the writers run, for the given duration in total.
-func (s *demoCluster) restart(ctx context.Context, killed *demoNode, long time.Duration) error {
+func (s *demoCluster) restart(ctx context.Context, killed *demoNode, duration time.Duration) error {
 	begin := time.Now()
 	if err := killed.start(); err != nil {
 		return err
@@ -103,7 +102,7 @@ func (s *demoCluster) restart(ctx context.Context, killed *demoNode, long time.D
 	took := time.Since(begin)
 	s.printf("%s is restarted. After %v it has caught up from its own log and the leader.",
 		killed.id, took.Round(time.Millisecond))
-	return pause(ctx, long-took)
+	return pause(ctx, duration-took)
 }
 
 // other returns a node other than the given one.
@@ -128,21 +127,10 @@ func (i *demoNode) writeJobs(ctx context.Context, name string, quit <-chan struc
 		case <-time.After(wait):
 		}
 		key := fmt.Sprintf("%s-%06d", name, n)
-		_, err := i.write(ctx, http.MethodPost, tree.Path{"jobs", key}, strconv.Quote(key))
+		_, err := i.client.Insert(ctx, tree.Path{"jobs", key}, key)
 		writes.record(key, err)
 		if wait = writePause; err != nil {
 			wait = errorBackoff
 		}
-	}
-}
-
-// pause sleeps for the given duration, which may be negative, or until ctx is done. It returns
-// ctx.Err().
-func pause(ctx context.Context, long time.Duration) error {
-	select {
-	case <-time.After(long):
-		return ctx.Err()
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }

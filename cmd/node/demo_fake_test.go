@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +12,8 @@ import (
 	"sync"
 	"testing"
 
+	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/jepsen-like/fakehttp"
 	"example.com/gstate/tree"
 )
 
@@ -54,9 +55,9 @@ func (m *fakeCluster) stage() (*demoCluster, *bytes.Buffer) {
 	var said bytes.Buffer
 	s := &demoCluster{out: &said}
 	for _, id := range []string{"a", "b", "c"} {
-		transport := handlerTransport(func(w http.ResponseWriter, r *http.Request) { m.serve(id, w, r) })
-		nodes := &client{bases: []string{"http://" + id}, timeout: callTimeout, http: &http.Client{Transport: transport}}
-		s.nodes = append(s.nodes, &demoNode{id: id, base: nodes.bases[0], nodes: nodes})
+		transport := fakehttp.Handler(func(w http.ResponseWriter, r *http.Request) { m.serve(id, w, r) })
+		nodes, _ := client.New(client.Config{Addresses: []string{id}, Timeout: callTimeout, Transport: transport})
+		s.nodes = append(s.nodes, &demoNode{id: id, base: "http://" + id, client: nodes})
 	}
 	return s, &said
 }
@@ -166,41 +167,6 @@ func (m *fakeCluster) watch(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-}
-
-// handlerTransport calls a handler directly, without sockets, so that it works in virtual time.
-type handlerTransport http.HandlerFunc
-
-// RoundTrip implements http.RoundTripper. The body of the response is a stream
-// that the handler writes.
-func (h handlerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	reader, writer := io.Pipe()
-	w := &pipeResponse{header: make(http.Header), body: writer, started: make(chan int, 1)}
-	go func() {
-		h(w, r)
-		w.WriteHeader(http.StatusOK)
-		writer.Close()
-	}()
-	context.AfterFunc(r.Context(), func() { reader.CloseWithError(context.Cause(r.Context())) })
-	return &http.Response{StatusCode: <-w.started, Header: w.header, Body: reader}, nil
-}
-
-// pipeResponse is the handler's side of a response. Only the handler's
-// goroutine uses it.
-type pipeResponse struct {
-	header http.Header
-	body   io.Writer
-	// started receives the status once.
-	started chan int
-	once    sync.Once
-}
-
-func (w *pipeResponse) Header() http.Header    { return w.header }
-func (w *pipeResponse) WriteHeader(status int) { w.once.Do(func() { w.started <- status }) }
-func (w *pipeResponse) Flush()                 { w.WriteHeader(http.StatusOK) }
-func (w *pipeResponse) Write(p []byte) (int, error) {
-	w.WriteHeader(http.StatusOK)
-	return w.body.Write(p)
 }
 
 // failedChecks returns the failed checks in the demo's output.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"strconv"
 	"sync"
 
 	"example.com/gstate/tree"
@@ -17,25 +16,25 @@ type faultInjector struct {
 	mu struct {
 		sync.Mutex
 		members map[string]*nodeFaults
-		// hush stops the background writes. It is nil while they are off.
-		hush context.CancelFunc
+		// stopTraffic stops the background writes. It is nil while they are off.
+		stopTraffic context.CancelFunc
 	}
 	traffic sync.WaitGroup
 }
 
 // nodeFaults is the fault state of one node. Its JSON keys name the faults that this system supports.
 type nodeFaults struct {
-	instance *demoNode
-	Killed   bool  `json:"kill"`
-	Cut      bool  `json:"cut"`
-	Paused   *bool `json:"pause,omitempty"`
+	node   *demoNode
+	Killed bool  `json:"kill"`
+	Cut    bool  `json:"cut"`
+	Paused *bool `json:"pause,omitempty"`
 }
 
-func newFaultInjector(instances []*demoNode) *faultInjector {
+func newFaultInjector(nodes []*demoNode) *faultInjector {
 	f := &faultInjector{}
 	f.mu.members = make(map[string]*nodeFaults)
-	for _, i := range instances {
-		f.mu.members[i.id] = &nodeFaults{instance: i}
+	for _, i := range nodes {
+		f.mu.members[i.id] = &nodeFaults{node: i}
 		if canPause {
 			f.mu.members[i.id].Paused = new(bool)
 		}
@@ -48,7 +47,7 @@ func (f *faultInjector) serveState(w http.ResponseWriter, _ *http.Request) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(map[string]any{"members": f.mu.members, "traffic": f.mu.hush != nil})
+	_ = json.NewEncoder(w).Encode(map[string]any{"members": f.mu.members, "traffic": f.mu.stopTraffic != nil})
 }
 
 // maxFaultRequestBytes limits the body of a fault request, in bytes.
@@ -56,13 +55,13 @@ const maxFaultRequestBytes = 1 << 10
 
 // serveChange handles a request to inject or clear a fault.
 func (f *faultInjector) serveChange(w http.ResponseWriter, r *http.Request) {
-	var order struct {
+	var command struct {
 		Member, Fault string
 		On            bool
 	}
-	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxFaultRequestBytes)).Decode(&order)
+	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxFaultRequestBytes)).Decode(&command)
 	if err == nil {
-		err = f.setFault(order.Member, order.Fault, order.On)
+		err = f.setFault(command.Member, command.Fault, command.On)
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
@@ -85,10 +84,10 @@ func (f *faultInjector) setFault(member, fault string, on bool) error {
 		return p.kill(on)
 	case fault == "pause" && p.Paused != nil && !p.Killed && on != *p.Paused:
 		*p.Paused = on
-		return p.instance.process.pause(on)
+		return p.node.process.pause(on)
 	case fault == "cut" && !p.Killed && on != p.Cut:
 		p.Cut = on
-		return p.instance.process.cut(on)
+		return p.node.process.cut(on)
 	}
 	return nil
 }
@@ -96,8 +95,8 @@ func (f *faultInjector) setFault(member, fault string, on bool) error {
 // kill kills or restarts the node, and clears its other faults.
 func (p *nodeFaults) kill(on bool) error {
 	if on {
-		p.instance.process.kill()
-	} else if err := p.instance.start(); err != nil {
+		p.node.process.kill()
+	} else if err := p.node.start(); err != nil {
 		return err
 	}
 	p.Killed, p.Cut = on, false
@@ -109,17 +108,17 @@ func (p *nodeFaults) kill(on bool) error {
 
 // setTraffic starts or stops one background writer per node. f.mu must be held.
 func (f *faultInjector) setTraffic(on bool) {
-	if f.mu.hush != nil {
-		f.mu.hush()
-		f.mu.hush = nil
+	if f.mu.stopTraffic != nil {
+		f.mu.stopTraffic()
+		f.mu.stopTraffic = nil
 	}
 	if !on {
 		return
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	f.mu.hush = cancel
+	f.mu.stopTraffic = cancel
 	for _, p := range f.mu.members {
-		f.traffic.Go(func() { p.instance.writeCounter(ctx) })
+		f.traffic.Go(func() { p.node.writeCounter(ctx) })
 	}
 }
 
@@ -128,7 +127,7 @@ func (i *demoNode) writeCounter(ctx context.Context) {
 	wait := writePause
 	for n := 1; pause(ctx, wait) == nil; n++ {
 		wait = writePause
-		if _, err := i.write(ctx, http.MethodPut, tree.Path{"traffic", i.id}, strconv.Itoa(n)); err != nil {
+		if _, err := i.client.Set(ctx, tree.Path{"traffic", i.id}, n); err != nil {
 			wait = errorBackoff
 		}
 	}
@@ -143,7 +142,7 @@ func (f *faultInjector) stop() {
 	f.setTraffic(false)
 	for _, p := range f.mu.members {
 		if p.Paused != nil && *p.Paused {
-			_ = p.instance.process.pause(false) // fails only if the process has exited
+			_ = p.node.process.pause(false) // fails only if the process has exited
 		}
 	}
 	f.mu.members = nil
@@ -151,10 +150,10 @@ func (f *faultInjector) stop() {
 
 // cut partitions the child from its peers, or reconnects it.
 func (p *process) cut(on bool) error {
-	order := reconnectCommand
+	command := reconnectCommand
 	if on {
-		order = partitionCommand
+		command = partitionCommand
 	}
-	_, err := io.WriteString(p.input, order+"\n")
+	_, err := io.WriteString(p.input, command+"\n")
 	return err
 }

@@ -2,14 +2,11 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"net/http"
-	"net/url"
 	"path/filepath"
-	"strconv"
 	"strings"
 
+	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/tree"
 )
 
@@ -18,8 +15,8 @@ type demoNode struct {
 	id string
 	// base is the node's URL.
 	base string
-	// nodes calls only this node, so responses reflect its local state.
-	nodes *client
+	// client calls only this node, so responses reflect its local state.
+	client *client.Client
 	// log is the path of the file that receives the process's output.
 	log string
 	// arguments is the process's command line.
@@ -36,28 +33,28 @@ func newDemoNodes(dir string) ([]*demoNode, error) {
 	if err != nil {
 		return nil, err
 	}
-	instances := make([]*demoNode, demoSize)
+	nodes := make([]*demoNode, demoSize)
 	peers := make([]string, demoSize)
-	for n := range instances {
+	for n := range nodes {
 		id := string(rune('a' + n))
 		peers[n] = id + "=" + addresses[n]
-		nodes, err := newClient([]string{addresses[demoSize+n]}, callTimeout, credentials{})
+		node, err := client.New(client.Config{Addresses: []string{addresses[demoSize+n]}, Timeout: callTimeout})
 		if err != nil {
 			return nil, err
 		}
-		instances[n] = &demoNode{id: id, base: nodes.bases[0], nodes: nodes, log: filepath.Join(dir, id+".log")}
+		nodes[n] = &demoNode{id: id, base: node.Addresses()[0], client: node, log: filepath.Join(dir, id+".log")}
 	}
-	for n, i := range instances {
+	for n, i := range nodes {
 		i.arguments = []string{
-			"run", "--until-input-ends", "--page", string(pageWrite), "--id", i.id, "--data", filepath.Join(dir, i.id),
+			"run", "--until-input-ends", "--page", "write", "--id", i.id, "--data", filepath.Join(dir, i.id),
 			"--http", addresses[demoSize+n], "--peers", strings.Join(peers, ","),
 			"--heartbeat", demoRaftTimeout.String(), "--election", demoRaftTimeout.String(),
 		}
 	}
-	return instances, nil
+	return nodes, nil
 }
 
-// start starts the process of the instance, which must not be running.
+// start starts the process of the node, which must not be running.
 func (i *demoNode) start() (err error) {
 	i.process, err = startProcess(i.log, i.arguments...)
 	if err != nil {
@@ -78,75 +75,14 @@ func (i *demoNode) waitReady(ctx context.Context) error {
 	return nil
 }
 
-// write sends one write to this node and returns its revision. method is the HTTP method, and value
-// is JSON or empty. The timeout is callTimeout, and the errors are those of client.call.
-func (i *demoNode) write(ctx context.Context, method string, path tree.Path, value string) (uint64, error) {
-	target, err := statePath(path)
-	if err != nil {
-		return 0, err
-	}
-	body, err := i.nodes.call(ctx, request{method: method, path: target, body: []byte(value), write: true})
-	if err != nil {
-		return 0, err
-	}
-	answer, err := parseResponse(body)
-	return answer.Revision, err
-}
-
-// read evaluates a query on the node's local tree and decodes the result. It leaves into unchanged
-// if there is no result.
-func (i *demoNode) read(ctx context.Context, shape string, into any) (uint64, error) {
-	return i.query(ctx, request{body: []byte(`{"query":` + shape + `}`)}, into)
-}
-
-// query sends a query and decodes its result into into. It returns the revision
-// of the tree that was read.
-func (i *demoNode) query(ctx context.Context, r request, into any) (uint64, error) {
-	r.method, r.path = http.MethodPost, "/v1/query"
-	body, err := i.nodes.call(ctx, r)
-	if err != nil {
-		return 0, err
-	}
-	answer, err := parseResponse(body)
-	if err != nil || !answer.found() {
-		return answer.Revision, err
-	}
-	if err := json.Unmarshal(answer.Result, into); err != nil {
-		return 0, fmt.Errorf("cannot decode the result of %s: %w", r.body, err)
-	}
-	return answer.Revision, nil
-}
-
-// status returns the node's status.
-func (i *demoNode) status(ctx context.Context) (nodeStatus, error) {
-	var s nodeStatus
-	_, err := i.nodes.fetch(ctx, "/v1/status", &s)
-	return s, err
-}
-
 // awaitRevision waits until the node has applied revision or, if that is 0, every write acknowledged
 // before the call. It returns the node's revision.
 func (i *demoNode) awaitRevision(ctx context.Context, revision uint64) (uint64, error) {
-	query := url.Values{"read": {readLinearizable}}
+	consistency := client.Linearizable()
 	if revision > 0 {
-		query = url.Values{"revision": {strconv.FormatUint(revision, 10)}}
+		consistency = client.AtRevision(revision)
 	}
-	// Any query would do. This one has a small result.
-	var leaves map[string]any
-	return i.query(ctx, request{query: query, body: []byte(`{"query":1}`)}, &leaves)
-}
-
-// getAt returns the value at path once the node has applied revision.
-func (i *demoNode) getAt(ctx context.Context, path tree.Path, revision uint64) (json.RawMessage, error) {
-	target, err := statePath(path)
-	if err != nil {
-		return nil, err
-	}
-	query := url.Values{"revision": {strconv.FormatUint(revision, 10)}}
-	body, err := i.nodes.call(ctx, request{method: http.MethodGet, path: target, query: query})
-	if err != nil {
-		return nil, fmt.Errorf("read of %s: %w", path, err)
-	}
-	answer, err := parseResponse(body)
-	return answer.Value, err
+	// Any query would do. This one has no result.
+	result, err := i.client.Query(ctx, tree.Subtree(tree.Path{"none"}), consistency)
+	return result.Revision, err
 }

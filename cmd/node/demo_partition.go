@@ -12,12 +12,6 @@ import (
 	"example.com/gstate/transport"
 )
 
-// Commands that the demo sends to a node's standard input to partition and reconnect it.
-const (
-	partitionCommand = "cut"
-	reconnectCommand = "connect"
-)
-
 // readCommands applies one command per line until input ends.
 func (c *partitionNetwork) readCommands(input io.Reader) {
 	for lines := bufio.NewScanner(input); lines.Scan(); {
@@ -116,3 +110,9 @@ func (c *partitionConn) Close() error {
 	c.network.mu.Unlock()
 	return c.Conn.Close()
 }
+
+// Commands that the demo sends to a node's standard input to partition and reconnect it.
+const (
+	partitionCommand = "cut"
+	reconnectCommand = "connect"
+)

@@ -2,9 +2,12 @@ package main
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
+
+	"example.com/gstate/cluster/web/client"
 )
 
 // writeRecorder records the result of each demo write, as its writer saw it. It is safe for concurrent
@@ -13,7 +16,7 @@ type writeRecorder struct {
 	mu struct {
 		sync.Mutex
 		// The key of each write is in exactly one of these lists.
-		acknowledged, refused, unknown []string
+		acknowledged, rejected, unknown []string
 		// next is closed at the next acknowledgment. It is nil if there are no waiters.
 		next chan struct{}
 		// last is the time of the latest acknowledgment, or zero.
@@ -42,10 +45,10 @@ func (l *writeRecorder) record(key string, err error) {
 			close(l.mu.next)
 			l.mu.next = nil
 		}
-	case outcomeOf(err).code == exitUnknown:
+	case errors.Is(err, client.ErrOutcomeUnknown):
 		l.mu.unknown = append(l.mu.unknown, key)
 	default:
-		l.mu.refused = append(l.mu.refused, key)
+		l.mu.rejected = append(l.mu.rejected, key)
 	}
 }
 
@@ -88,7 +91,7 @@ func (l *writeRecorder) results() writeResults {
 	defer l.mu.Unlock()
 	return writeResults{
 		acknowledged: slices.Clone(l.mu.acknowledged),
-		rejected:     slices.Clone(l.mu.refused),
+		rejected:     slices.Clone(l.mu.rejected),
 		unknown:      slices.Clone(l.mu.unknown),
 		pause:        l.mu.pause,
 	}

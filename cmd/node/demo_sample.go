@@ -3,14 +3,12 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
-	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"time"
 
+	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
 
@@ -42,13 +40,13 @@ func (s *demoCluster) sample(ctx context.Context) error {
 	s.printf("Node %s watches the query %s, which selects the keys of all "+
 		"items. It receives the current result, then each new result.", watcher.id, sampleQuery)
 	ctx, cancel := context.WithCancel(ctx)
-	sightings := watcher.watchSample(ctx)
+	results := watcher.watchSample(ctx)
 	defer func() {
 		cancel()
-		for range sightings { // wait for the watch goroutine to exit
+		for range results { // wait for the watch goroutine to exit
 		}
 	}()
-	inserted, last, err := s.insertAndWatch(ctx, writer, watcher, sightings)
+	inserted, last, err := s.insertAndWatch(ctx, writer, watcher, results)
 	if err != nil {
 		return err
 	}
@@ -60,7 +58,7 @@ func (s *demoCluster) sample(ctx context.Context) error {
 // insertAndWatch inserts items while printing the watcher's results. It returns the inserted keys and
 // the last result.
 func (s *demoCluster) insertAndWatch(
-	ctx context.Context, writer, watcher *demoNode, sightings <-chan sampleResult,
+	ctx context.Context, writer, watcher *demoNode, results <-chan sampleResult,
 ) (inserted []string, last sampleResult, err error) {
 	due := time.NewTicker(samplePause)
 	defer due.Stop()
@@ -76,7 +74,7 @@ func (s *demoCluster) insertAndWatch(
 				return nil, last, err
 			}
 			inserted = append(inserted, key)
-		case seen := <-sightings: // closed when ctx is done
+		case seen := <-results: // closed when ctx is done
 			if err := cmp.Or(seen.err, ctx.Err()); err != nil {
 				return nil, last, err
 			}
@@ -95,7 +93,7 @@ func (s *demoCluster) insertAndWatch(
 func (s *demoCluster) insertItem(ctx context.Context, writer *demoNode) (key string, err error) {
 	key = strconv.FormatInt(time.Now().UnixMilli(), 10)
 	path := tree.Path{"items", key}
-	revision, err := writer.write(ctx, http.MethodPost, path, `{"by":"`+writer.id+`"}`)
+	revision, err := writer.client.Insert(ctx, path, map[string]any{"by": writer.id})
 	if err != nil {
 		return "", fmt.Errorf("insert of %s: %w", path, err)
 	}
@@ -115,27 +113,28 @@ func (s *demoCluster) checkSampleResult(watcher *demoNode, last, seen sampleResu
 // watchSample watches sampleQuery in a goroutine, which closes the channel when ctx is done. The node
 // coalesces results while the receiver is slow.
 func (i *demoNode) watchSample(ctx context.Context) <-chan sampleResult {
-	sightings := make(chan sampleResult)
+	results := make(chan sampleResult)
 	go func() {
-		defer close(sightings)
-		for event, err := range i.nodes.watch(ctx, url.Values{"query": {sampleQuery}}) {
+		defer close(results)
+		query, _ := tree.ParseQuery([]byte(sampleQuery)) // a valid constant
+		for event, err := range i.client.WatchQuery(ctx, query) {
 			select {
-			case sightings <- decodeSampleResult(event, err):
+			case results <- decodeSampleResult(event, err):
 			case <-ctx.Done():
 				return
 			}
 		}
 	}()
-	return sightings
+	return results
 }
 
 // decodeSampleResult decodes a watch event.
-func decodeSampleResult(event apiResponse, err error) sampleResult {
+func decodeSampleResult(event api.Event, err error) sampleResult {
 	var result struct {
 		Items []string `json:"items"`
 	}
-	if err == nil && event.found() {
-		err = json.Unmarshal(event.Result, &result)
+	if err == nil {
+		err = event.Decode(&result)
 	}
 	return sampleResult{event.Revision, result.Items, err}
 }

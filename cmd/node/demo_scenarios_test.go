@@ -10,6 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 	"unicode/utf8"
+
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
 )
 
 // scenes runs the demo scenarios that need no processes.
@@ -124,7 +127,7 @@ func TestSampleFailsOnStalledWatch(t *testing.T) {
 }
 
 func TestAuditDetectsViolations(t *testing.T) {
-	account := writeResults{acknowledged: []string{"a", "b"}, rejected: []string{"r"}, unknown: []string{"u", "v"}}
+	results := writeResults{acknowledged: []string{"a", "b"}, rejected: []string{"r"}, unknown: []string{"u", "v"}}
 	tests := []struct {
 		name  string
 		found map[string]string
@@ -140,7 +143,7 @@ func TestAuditDetectsViolations(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			if audit := account.audit(test.found); audit.passed(account) != test.holds {
+			if audit := results.audit(test.found); audit.passed(results) != test.holds {
 				t.Errorf("audit %+v holds: %v, want %v", audit, !test.holds, test.holds)
 			}
 		})
@@ -156,21 +159,21 @@ func TestWriteRecorderClassifiesResults(t *testing.T) {
 			err  error
 		}{
 			{"a1", time.Second, nil},
-			{"r1", time.Second, &dialError{err: errors.New("connection refused")}},
+			{"r1", time.Second, client.ErrNotSent},
 			{"a2", time.Second, nil},
-			{"u1", time.Second, &lostError{write: true, err: errors.New("EOF")}},
-			{"u2", time.Second, &problem{Code: "outcome_unknown"}},
-			{"r2", time.Second, &problem{Code: "no_leader"}},
+			{"u1", time.Second, errors.Join(client.ErrResponseLost, client.ErrOutcomeUnknown)},
+			{"u2", time.Second, &api.Problem{Code: "outcome_unknown"}},
+			{"r2", time.Second, &api.Problem{Code: "no_leader"}},
 			{"a3", time.Second, nil},
 			{"a4", time.Second, nil},
 		} {
 			time.Sleep(write.wait)
 			writes.record(write.key, write.err)
 		}
-		account := writes.results()
-		got := fmt.Sprint(account.acknowledged, account.rejected, account.unknown, account.pause)
+		results := writes.results()
+		got := fmt.Sprint(results.acknowledged, results.rejected, results.unknown, results.pause)
 		if want := "[a1 a2 a3 a4] [r1 r2] [u1 u2] 4s"; got != want {
-			t.Errorf("account %s, want %s", got, want)
+			t.Errorf("results %s, want %s", got, want)
 		}
 	})
 }

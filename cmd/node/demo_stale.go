@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 
+	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/tree"
 )
 
@@ -18,19 +18,19 @@ func (s *demoCluster) staleUpdate(ctx context.Context) error {
 	user := tree.Path{"users", "anna"}
 	s.title("A stale update is rejected")
 
-	revision, err := first.write(ctx, http.MethodPost, user, `{"name":"Anna","age":41}`)
+	revision, err := first.client.Insert(ctx, user, map[string]any{"name": "Anna", "age": 41})
 	if err != nil {
 		return fmt.Errorf("insert of %s: %w", user, err)
 	}
 	s.printf("1) Node %s inserts %s: revision %d.", first.id, user, revision)
 
-	shown, err := second.getAt(ctx, user, revision)
+	shown, err := second.client.Get(ctx, user, client.AtRevision(revision))
 	if err != nil {
 		return err
 	}
-	s.printf("2) Node %s reads %s and shows it in a form.", second.id, shown)
+	s.printf("2) Node %s reads %s and shows it in a form.", second.id, shown.Value)
 
-	if revision, err = first.write(ctx, http.MethodDelete, user, ""); err != nil {
+	if revision, err = first.client.Remove(ctx, user); err != nil {
 		return fmt.Errorf("remove of %s: %w", user, err)
 	}
 	s.printf("3) Node %s removes %s: revision %d. The form still shows the user.", first.id, user, revision)
@@ -41,15 +41,14 @@ func (s *demoCluster) staleUpdate(ctx context.Context) error {
 		return err
 	}
 	s.printf("4) Node %s saves the form without reading again: an update with age 42.", second.id)
-	_, err = second.write(ctx, http.MethodPatch, user, `{"age":42}`)
+	_, err = second.client.Update(ctx, user, map[string]any{"age": 42})
 	return s.staleOutcome(ctx, err, before)
 }
 
 // staleOutcome runs the last two steps. err is the result of the update, and before is the state of
 // the nodes before it.
 func (s *demoCluster) staleOutcome(ctx context.Context, err error, before []treeState) error {
-	rejection, refused := errors.AsType[*problem](err)
-	s.check(refused && rejection.Code == "not_found", "5) The update is ordered after the removal, so it is rejected: %v.", err)
+	s.check(errors.Is(err, client.ErrNotFound), "5) The update is ordered after the removal, so it is rejected: %v.", err)
 	after, err := s.awaitConvergence(ctx)
 	if err != nil {
 		return err

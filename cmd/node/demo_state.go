@@ -14,7 +14,7 @@ type treeState struct {
 }
 
 func (v treeState) String() string {
-	return fmt.Sprintf("%s has revision %d, digest %s", v.id, v.revision, v.digest[:min(len(v.digest), digestColumns)])
+	return fmt.Sprintf("%s has revision %d, digest %s", v.id, v.revision, shortDigest(v.digest))
 }
 
 // sameTree reports whether the revisions and digests are equal.
@@ -51,7 +51,7 @@ func (s *demoCluster) views(ctx context.Context) ([]treeState, error) {
 		if _, err := i.awaitRevision(ctx, revision); err != nil {
 			return nil, err
 		}
-		status, err := i.status(ctx)
+		status, err := i.client.Status(ctx)
 		if err != nil {
 			return nil, err
 		}

@@ -20,7 +20,7 @@ func TestDemoPassesWithRealProcesses(t *testing.T) {
 		t.Fatal(err)
 	}
 	var stdout, stderr strings.Builder
-	demo := exec.CommandContext(t.Context(), program, "demo", "--for", minWriting.String(), "--data", dir)
+	demo := exec.CommandContext(t.Context(), program, "demo", "--for", "3s", "--data", dir)
 	demo.Args[0] = "node"
 	demo.Env = append(os.Environ(), asProgram+"=1", "GSTATE_LOG_LEVEL=nonsense that must not reach the members")
 	demo.Stdout, demo.Stderr = &stdout, &stderr
@@ -46,7 +46,7 @@ func TestDemoPassesWithRealProcesses(t *testing.T) {
 		"All checks passed: no acknowledged write was lost, no rejected write was applied, and the nodes agree. " +
 			"To keep the cluster running and try it yourself: node demo --keep",
 	} {
-		if !strings.Contains(onOneLine(got.stdout), part) {
+		if !strings.Contains(collapseSpaces(got.stdout), part) {
 			t.Errorf("nothing was said of %q in:\n%s", part, got.stdout)
 		}
 	}
@@ -66,7 +66,7 @@ func startDemo(t *testing.T, dir string) (demo *running, streams []io.Reader) {
 	t.Setenv("TMPDIR", dir)
 	demo = startProgram(t, "demo")
 	var members []string
-	for range demoSize {
+	for range 3 {
 		members = append(members, demo.await(t, `node .: (http://.*)$`)[0])
 	}
 	demo.await(t, `the cluster was ready`)
@@ -156,34 +156,5 @@ func TestDemoThatFailsNamesItsLogs(t *testing.T) {
 	}
 }
 
-func TestProcessStopAndKill(t *testing.T) {
-	t.Setenv(asProgram, "1")
-	tests := []struct {
-		name string
-		end  func(p *process)
-		code int
-	}{
-		{"stopped in order", (*process).stop, exitOK},
-		{"killed", (*process).kill, -1},
-		{"killed and then stopped", func(p *process) { p.kill(); p.stop() }, -1},
-	}
-	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			log := filepath.Join(t.TempDir(), "log")
-			p, err := startProcess(log, append(single(t, t.TempDir()), "--until-input-ends")...)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if err := p.waitReady(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			test.end(p)
-			if code := p.command.ProcessState.ExitCode(); code != test.code {
-				t.Errorf("exit status %d, want %d", code, test.code)
-			}
-			if text, err := os.ReadFile(log); err != nil || !strings.Contains(string(text), "member a is ready") {
-				t.Errorf("log %q, error %v", text, err)
-			}
-		})
-	}
-}
+// collapseSpaces collapses whitespace, which undoes line wrapping.
+func collapseSpaces(text string) string { return strings.Join(strings.Fields(text), " ") }

@@ -9,6 +9,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"sync"
+	"time"
 
 	"example.com/gstate/cluster/web/page"
 	"example.com/gstate/cluster/web/policy"
@@ -34,28 +35,28 @@ func (s *demoCluster) openUI() (*demoUI, error) {
 	if err != nil {
 		return nil, errors.Join(err, listener.Close())
 	}
-	t.server = &http.Server{Handler: handler, ReadHeaderTimeout: headerTimeout, ErrorLog: log.New(io.Discard, "", 0)}
+	t.server = &http.Server{Handler: handler, ReadHeaderTimeout: 5 * time.Second, ErrorLog: log.New(io.Discard, "", 0)}
 	t.serving.Go(func() { _ = t.server.Serve(listener) }) // returns when close is called
 	return t, nil
 }
 
 // handler serves the web UI, the fault API, and a proxy to each node under its ID.
-func (t *demoUI) handler(instances []*demoNode) (http.Handler, error) {
+func (t *demoUI) handler(nodes []*demoNode) (http.Handler, error) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /faults", t.injector.serveState)
 	mux.HandleFunc("POST /faults", t.injector.serveChange)
-	offers := page.Config{Edit: true, Faults: true}
-	for _, i := range instances {
+	config := page.Config{Edit: true, Faults: true}
+	for _, i := range nodes {
 		target, err := url.Parse(i.base)
 		if err != nil {
 			return nil, err
 		}
 		prefix := "/" + i.id
-		offers.Nodes = append(offers.Nodes, page.Node{Name: i.id, URL: i.id + "/"})
+		config.Nodes = append(config.Nodes, page.Node{Name: i.id, URL: i.id + "/"})
 		proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) }, ErrorLog: log.New(io.Discard, "", 0)}
 		mux.Handle(prefix+"/", http.StripPrefix(prefix, proxy))
 	}
-	return localOnly(page.Handler(mux, offers)), nil
+	return localOnly(page.Handler(mux, config)), nil
 }
 
 // localOnly rejects cross-origin and DNS rebinding requests, as the nodes behind the proxy would.

@@ -15,29 +15,29 @@ import (
 // other two must stay available, and the node must recover.
 func TestDemoUIInjectsFaults(t *testing.T) {
 	tier.Slow(t)
-	t.Setenv(asProgram, "1")
+	t.Setenv("NODE_TEST_AS_PROGRAM", "1")
 	s := &demoCluster{out: io.Discard, dir: t.TempDir(), program: "node"}
 	t.Cleanup(s.stop)
 	if err := s.bootstrap(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	theatre, err := s.openUI()
+	ui, err := s.openUI()
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(theatre.close)
+	t.Cleanup(ui.close)
 	a, c := s.nodes[0], s.nodes[2]
-	order(t, theatre.url, "", "traffic", true)
+	order(t, ui.url, "", "traffic", true)
 	for _, fault := range []string{"cut", "pause", "kill"} {
 		if fault == "pause" && !canPause {
 			continue
 		}
-		order(t, theatre.url, "c", fault, true)
+		order(t, ui.url, "c", fault, true)
 		awaitNoQuorum(t, c)
 		if _, err := a.awaitRevision(t.Context(), 0); err != nil {
 			t.Errorf("%s: the others do not go on: %v", fault, err)
 		}
-		order(t, theatre.url, "c", fault, false)
+		order(t, ui.url, "c", fault, false)
 		if err := c.waitReady(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -66,7 +66,7 @@ func order(t *testing.T, url, member, fault string, on bool) {
 // awaitNoQuorum waits until a linearizable read on the node fails.
 func awaitNoQuorum(t *testing.T, i *demoNode) {
 	t.Helper()
-	deadline := time.Now().Add(testTimeout)
+	deadline := time.Now().Add(startTimeout)
 	for {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		_, err := i.awaitRevision(ctx, 0)
@@ -83,11 +83,11 @@ func awaitNoQuorum(t *testing.T, i *demoNode) {
 // TestDemoUIRejectsCrossSiteRequests sends cross-site and DNS rebinding requests.
 func TestDemoUIRejectsCrossSiteRequests(t *testing.T) {
 	s := &demoCluster{}
-	theatre, err := s.openUI()
+	ui, err := s.openUI()
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(theatre.close)
+	t.Cleanup(ui.close)
 	for name, test := range map[string]struct {
 		method, host, site string
 		status             int
@@ -97,7 +97,7 @@ func TestDemoUIRejectsCrossSiteRequests(t *testing.T) {
 		"a form of another site":         {"POST", "", "cross-site", 403},
 		"an order for a member of no id": {"POST", "", "same-origin", 400},
 	} {
-		request, err := http.NewRequestWithContext(t.Context(), test.method, theatre.url+"faults", strings.NewReader(`{"member":"x"}`))
+		request, err := http.NewRequestWithContext(t.Context(), test.method, ui.url+"faults", strings.NewReader(`{"member":"x"}`))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -117,10 +117,10 @@ func TestDemoUIRejectsCrossSiteRequests(t *testing.T) {
 // A request from the web UI may still be in flight when the user stops the demo.
 func TestMemberDoesNotComeBackWhileTheDemoStops(t *testing.T) {
 	dead := &demoNode{id: "a", log: t.TempDir()} // not a file: a start would fail
-	plights := newFaultInjector([]*demoNode{dead})
-	plights.mu.members["a"].Killed = true
-	plights.stop()
-	if err := plights.setFault("a", "kill", false); err == nil || !strings.Contains(err.Error(), "no such node: a") {
+	injector := newFaultInjector([]*demoNode{dead})
+	injector.mu.members["a"].Killed = true
+	injector.stop()
+	if err := injector.setFault("a", "kill", false); err == nil || !strings.Contains(err.Error(), "no such node: a") {
 		t.Errorf("it was started: %v", err)
 	}
 }

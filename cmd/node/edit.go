@@ -1,15 +1,13 @@
 package main
 
 import (
-	"errors"
-	"fmt"
-	"net/http"
-	"net/url"
+	"context"
+	"encoding/json"
 	"os"
-	"strconv"
 
 	"github.com/spf13/cobra"
 
+	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/tree"
 )
 
@@ -32,47 +30,38 @@ file that the error names.`,
 	}
 	flags.registerNodes(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		path, err := tree.ParsePath(args[0])
-		if err == nil && len(path) == 0 {
-			err = errors.New("the root cannot be replaced: edit one of its children")
-		}
+		path, err := itemPath(cmd, args[0])
 		if err != nil {
-			return usagef(cmd, "PATH: %w", err)
+			return err
 		}
-		return flags.edit(cmd, path)
+		if len(path) == 0 {
+			return usagef(cmd, "PATH: the root cannot be replaced: edit one of its children")
+		}
+		return flags.call(cmd, func(ctx context.Context, nodes *client.Client, _ client.Option) (string, error) {
+			return editItem(ctx, cmd, nodes, path)
+		})
 	}
 	return cmd
 }
 
-// edit opens the value at path in an editor, and writes it back if it changed.
-func (c *clientFlags) edit(cmd *cobra.Command, path tree.Path) error {
-	target, err := statePath(path)
+// editItem opens the value at path in an editor, and writes it back if it changed.
+func editItem(ctx context.Context, cmd *cobra.Command, nodes *client.Client, path tree.Path) (string, error) {
+	found, err := nodes.Get(ctx, path)
 	if err != nil {
-		return usagef(cmd, "PATH: %w", err)
+		return "", err
 	}
-	body, err := c.send(cmd, request{method: http.MethodGet, path: target})
-	if err != nil {
-		return err
-	}
-	found, err := parseResponse(body)
-	if err != nil {
-		return err
-	}
+	nodes.Close() // the connection could go stale during the edit, and make the write's outcome unknown
 	text, err := newDraft(indented(found.Value) + "\n")
 	if err != nil {
-		return err
+		return "", err
 	}
+	report := "unchanged, nothing was written"
 	value, err := text.edit(cmd)
 	if err == nil && value != nil {
-		err = c.write(cmd, request{
-			method: http.MethodPut, path: target, query: url.Values{"replace": {"true"}}, body: value, write: true,
-			header: http.Header{"If-Match": {strconv.FormatUint(found.Modified, 10)}},
-		})
-	} else if err == nil {
-		_, err = fmt.Fprintln(cmd.OutOrStdout(), "unchanged, nothing was written")
+		report, err = revisionText(nodes.Replace(ctx, path, json.RawMessage(value), client.IfUnmodified(found.Modified)))
 	}
 	if err != nil {
-		return text.keepOnError(path, err)
+		return "", text.keepOnError(path, err)
 	}
-	return os.Remove(text.file)
+	return report, os.Remove(text.file)
 }

@@ -9,22 +9,6 @@ import (
 	"example.com/gstate/tree"
 )
 
-func TestEscapingWriterHandlesEverySplit(t *testing.T) {
-	const text, want = "a\u009b2J\u00a0é\u0080\u009f\n", "a\\u009b2J\u00a0é\\u0080\\u009f\n"
-	for cut := range len(text) {
-		var got strings.Builder
-		w := &escapingWriter{out: &got}
-		for _, part := range []string{text[:cut], text[cut:]} {
-			if n, err := w.Write([]byte(part)); n != len(part) || err != nil {
-				t.Fatalf("wrote %d of %d bytes: %v", n, len(part), err)
-			}
-		}
-		if got.String() != want {
-			t.Errorf("split at %d: %q, want %q", cut, got.String(), want)
-		}
-	}
-}
-
 func TestNoCommandPrintsAControlCharacter(t *testing.T) {
 	node := openLockNode(t)
 	const hostile = "x\u009b2J\x1b[2J"

@@ -4,14 +4,18 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"unicode"
 
 	"github.com/spf13/cobra"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/tree"
 )
 
@@ -102,31 +106,31 @@ type outcome struct {
 
 // outcomes maps the error codes of the HTTP API, which are stable, to exit statuses and hints. A
 // code added by a later release yields exitError.
-var outcomes = map[string]outcome{
-	"not_found":       {exitNotFound, "list existing items with 'node tree'"},
-	"exists":          {exitExists, "use 'node update' to change it, or 'node set' to create or change it"},
-	"conflict":        {exitConflict, "read it again with 'node get --json' and retry with its \"modified\" revision"},
-	"majority":        {exitConflict, "check which members are reachable with 'node members', and restore another voter first"},
-	"wrong_kind":      {exitWrongKind, "check the item with 'node get': the operation needs a different type"},
-	"given_up":        {exitNotApplied, "it is safe to retry the write"},
-	"invalid":         {exitUsage, ""},
-	"too_large":       {exitUsage, "split the value across several paths, or narrow the query"},
-	"unauthenticated": {exitForbidden, "authenticate with --certs or --token-file"},
-	"forbidden":       {exitForbidden, "grant the permission in the nodes' policy file: see 'node token --help'"},
-	"quota":           {exitUnavailable, "remove items, or raise the quota (see 'node quotas') or the memory budget"},
-	"level":           {exitUnavailable, "upgrade that member: 'node status --json' shows the feature level that each node supports"},
-	"no_leader":       {exitUnavailable, "a quorum of the voters must be up: check with 'node status'"},
-	"not_ready":       {exitUnavailable, "try again when the node has caught up, or set --addr to another node"},
-	"busy":            {exitUnavailable, "try again later"},
-	"closed":          {exitUnavailable, "set --addr to another node"},
-	"timeout":         {exitUnavailable, "try again, or increase --timeout"},
-	"outcome_unknown": {exitUnknown, "check with 'node outcome', or read the item before you retry"},
-	"internal":        {exitError, "check the node's log"},
+var outcomes = map[api.Code]outcome{
+	api.CodeNotFound:        {exitNotFound, "list existing items with 'node tree'"},
+	api.CodeExists:          {exitExists, "use 'node update' to change it, or 'node set' to create or change it"},
+	api.CodeConflict:        {exitConflict, "read it again with 'node get --json' and retry with its \"modified\" revision"},
+	api.CodeMajority:        {exitConflict, "check which members are reachable with 'node members', and restore another voter first"},
+	api.CodeWrongKind:       {exitWrongKind, "check the item with 'node get': the operation needs a different type"},
+	api.CodeGivenUp:         {exitNotApplied, "it is safe to retry the write"},
+	api.CodeInvalid:         {exitUsage, ""},
+	api.CodeTooLarge:        {exitUsage, "split the value across several paths, or narrow the query"},
+	api.CodeUnauthenticated: {exitForbidden, "authenticate with --certs or --token-file"},
+	api.CodeForbidden:       {exitForbidden, "grant the permission in the nodes' policy file: see 'node token --help'"},
+	api.CodeQuota:           {exitUnavailable, "remove items, or raise the quota (see 'node quotas') or the memory budget"},
+	api.CodeLevel:           {exitUnavailable, "upgrade that member: 'node status --json' shows the feature level that each node supports"},
+	api.CodeNoLeader:        {exitUnavailable, "a quorum of the voters must be up: check with 'node status'"},
+	api.CodeNotReady:        {exitUnavailable, "try again when the node has caught up, or set --addr to another node"},
+	api.CodeBusy:            {exitUnavailable, "try again later"},
+	api.CodeClosed:          {exitUnavailable, "set --addr to another node"},
+	api.CodeTimeout:         {exitUnavailable, "try again, or increase --timeout"},
+	api.CodeOutcomeUnknown:  {exitUnknown, "check with 'node outcome', or read the item before you retry"},
+	api.CodeInternal:        {exitError, "check the node's log"},
 }
 
 // notFound returns the outcome for a path that does not exist.
 func notFound(path string) outcome {
-	known := outcomes["not_found"]
+	known := outcomes[api.CodeNotFound]
 	known.hint = cmp.Or(slashHint(path), parentHint(path), known.hint)
 	return known
 }
@@ -164,27 +168,57 @@ func slashHint(path string) string {
 // outcomeOf classifies the error of a request. Order matters: a write's unknown outcome takes
 // precedence over its cause, and a node's response over failures to reach other nodes.
 func outcomeOf(err error) outcome {
-	lost, isLost := errors.AsType[*lostError](err)
-	if isLost && lost.write {
-		return outcomes["outcome_unknown"]
+	if errors.Is(err, client.ErrOutcomeUnknown) {
+		return outcomes[api.CodeOutcomeUnknown]
 	}
-	if rejection, ok := errors.AsType[*problem](err); ok {
-		return rejection.outcome()
+	if p, ok := errors.AsType[*api.Problem](err); ok {
+		if p.Code == api.CodeNotFound {
+			return notFound(p.Path)
+		}
+		return cmp.Or(outcomes[p.Code], outcome{code: exitError})
 	}
-	if nothing, ok := errors.AsType[*notFoundError](err); ok {
-		return notFound(nothing.path)
+	if missing, ok := errors.AsType[*notFoundError](err); ok {
+		return notFound(missing.path)
 	}
-	_, notSent := errors.AsType[*dialError](err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	switch {
 	case errors.Is(err, cluster.ErrInUse):
 		return outcome{exitError, "stop the node first, or use a copy of its data directory"}
+	case errors.Is(err, client.ErrHTTPSRequired):
+		return outcome{exitError, certsHint}
 	case untrusted:
 		return outcome{exitUnavailable, certsHint}
 	case errors.Is(err, context.Canceled): // the user interrupted, so no hint is needed
 		return outcome{code: exitError}
-	case notSent || isLost:
+	case errors.Is(err, client.ErrNotSent), errors.Is(err, client.ErrResponseLost):
 		return outcome{exitUnavailable, "is a node running at that address? start one with 'node run', or set --addr"}
 	}
 	return outcome{code: exitError}
 }
+
+// certsHint is the hint for TLS failures between the client and a node.
+const certsHint = "set --certs to a client directory created by 'node certs'"
+
+// problemJSON formats a node's error response as one line of JSON. It returns false if the command
+// was run without --json, or if err is not itself a node's response.
+func problemJSON(executed *cobra.Command, err error) (text string, ok bool) {
+	p, ok := err.(*api.Problem)
+	flag := executed.Flag(jsonFlag)
+	if !ok || flag == nil || flag.Value.String() != "true" {
+		return "", false
+	}
+	data, err := json.Marshal(struct {
+		Code     api.Code `json:"code"`
+		Detail   string   `json:"detail"`
+		Title    string   `json:"title,omitempty"`
+		Path     string   `json:"path,omitempty"`
+		Revision uint64   `json:"revision,omitempty"`
+	}{p.Code, p.Detail, p.Title, p.Path, p.Revision})
+	return string(data), err == nil
+}
+
+// commandStatus is the nonzero exit status of a child process. The program exits with it and prints
+// nothing, because the child reports its own errors.
+type commandStatus int
+
+func (s commandStatus) Error() string { return "exit status " + strconv.Itoa(int(s)) }

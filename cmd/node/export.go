@@ -38,7 +38,7 @@ to save them with their lifetimes.`,
 		if *from != "" {
 			exported, err = readBackup(*from, cmd.InOrStdin())
 		} else {
-			exported, err = flags.fetch(cmd, flags.local, io.Discard)
+			exported, err = download(cmd, &flags.clientFlags, flags.local, io.Discard)
 		}
 		if err != nil {
 			return err

@@ -4,11 +4,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/wal"
 )
 
 func newInspectCommand() *cobra.Command {
@@ -128,4 +131,12 @@ func errorText(err error) any {
 		return nil
 	}
 	return err.Error()
+}
+
+// storageOf detects the log storage of an existing data directory. It returns nil for bbolt.
+func storageOf(dir string) *cluster.Storage {
+	if _, err := os.Stat(filepath.Join(dir, wal.Storage.Name)); err == nil {
+		return wal.Storage
+	}
+	return nil
 }

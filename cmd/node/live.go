@@ -3,9 +3,12 @@ package main
 import (
 	"context"
 	"errors"
-	"net/url"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
 )
 
 // liveTick is the redraw interval while nothing changes. Redrawing updates the elapsed time and
@@ -14,7 +17,8 @@ const liveTick = time.Second
 
 // live displays watch results in place on a terminal. It is not safe for concurrent use.
 type live struct {
-	nodes  *client
+	// node is the URL of the node whose stream is open, or "". The watch's goroutine sets it.
+	node   atomic.Value
 	screen *screen
 	view   liveView
 	// count is the number of results after which to exit. Zero means no limit.
@@ -23,37 +27,37 @@ type live struct {
 
 // watchItem is an event or error yielded by a watch.
 type watchItem struct {
-	event apiResponse
+	event api.Event
 	err   error
 }
 
 // follow displays results until the watch ends, and leaves the last one on the terminal. An
 // interrupt is the normal way to stop, not an error.
-func (l *live) follow(ctx context.Context, query url.Values) error {
+func (l *live) follow(ctx context.Context, watch watcher) error {
 	var feeding sync.WaitGroup
 	defer feeding.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	arrivals := make(chan watchItem)
+	items := make(chan watchItem)
 	feeding.Go(func() {
-		defer close(arrivals)
-		l.feed(ctx, query, arrivals)
+		defer close(items)
+		l.feed(ctx, watch, items)
 	})
 	defer l.screen.end()
 	if err := l.screen.begin(); err != nil {
 		return err
 	}
-	if err := l.show(arrivals); !errors.Is(err, context.Canceled) {
+	if err := l.show(items); !errors.Is(err, context.Canceled) {
 		return err
 	}
 	return nil
 }
 
-// feed forwards watch events to arrivals until the watch ends or ctx is done.
-func (l *live) feed(ctx context.Context, query url.Values, arrivals chan<- watchItem) {
-	for event, err := range l.nodes.watch(ctx, query) {
+// feed forwards watch events to items until the watch ends or ctx is done.
+func (l *live) feed(ctx context.Context, watch watcher, items chan<- watchItem) {
+	for event, err := range watch(ctx, client.OnConnect(func(address string) { l.node.Store(address) })) {
 		select {
-		case arrivals <- watchItem{event, err}:
+		case items <- watchItem{event, err}:
 		case <-ctx.Done():
 			return
 		}
@@ -61,21 +65,21 @@ func (l *live) feed(ctx context.Context, query url.Values, arrivals chan<- watch
 }
 
 // show redraws on each event and tick, until it has shown count results or the watch ends.
-func (l *live) show(arrivals <-chan watchItem) error {
+func (l *live) show(items <-chan watchItem) error {
 	ticks := time.NewTicker(liveTick)
 	defer ticks.Stop()
 	for shown := uint64(0); ; {
-		l.view.node = l.nodes.streamsFrom()
+		l.view.node, _ = l.node.Load().(string)
 		if err := l.screen.draw(&l.view, time.Now()); err != nil || (shown > 0 && shown == l.count) {
 			return err
 		}
 		select {
 		case <-ticks.C:
-		case came, more := <-arrivals:
-			if !more || came.err != nil {
-				return came.err
+		case item, more := <-items:
+			if !more || item.err != nil {
+				return item.err
 			}
-			l.view.update(came.event, time.Now())
+			l.view.update(item.event, time.Now())
 			shown++
 		}
 	}

@@ -3,13 +3,14 @@ package main
 import (
 	"strings"
 
+	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
 
 // outline formats an event's result as an indented tree with one line per leaf. It omits commas and
 // brackets, which would make the neighbors of a changed line differ too.
-func outline(event apiResponse) []string {
-	if !event.found() {
+func outline(event api.Event) []string {
+	if !event.Exists {
 		return []string{"(nothing)"}
 	}
 	value, err := tree.ParseJSON(event.Result)
@@ -53,15 +54,4 @@ func hangingIndent(sign string, lines []string) []string {
 		}
 	}
 	return lines
-}
-
-// fitToWidth escapes unprintable characters and truncates text to one row of the given width.
-func fitToWidth(text string, width int) string {
-	cells := make([]rune, 0, max(width, 0)+1)
-	for _, r := range strings.ReplaceAll(escapeUnprintable(text), "\n", `\u000a`) {
-		if cells = append(cells, r); len(cells) > width {
-			return string(append(cells[:max(width-1, 0)], '…'))
-		}
-	}
-	return string(cells)
 }

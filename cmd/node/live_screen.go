@@ -23,8 +23,8 @@ const (
 	plainText    = "\x1b[m"
 )
 
-// colours maps row kinds to text attributes. Other kinds are plain.
-var colours = map[rowKind]string{
+// colors maps row kinds to text attributes. Other kinds are plain.
+var colors = map[rowKind]string{
 	rowStatus: "\x1b[1m", rowGone: "\x1b[33m", rowNew: "\x1b[32m", rowRemoved: "\x1b[31m", rowMore: "\x1b[2m",
 	rowBranch: "\x1b[1m",
 }
@@ -40,8 +40,8 @@ type screen struct {
 	out io.Writer
 	// size returns the terminal's current size.
 	size func() (width, height int)
-	// coloured is false if NO_COLOR is set.
-	coloured bool
+	// colored is false if NO_COLOR is set.
+	colored bool
 	// width and height are the terminal's size at the last draw, and drawn is the number of rows
 	// written.
 	width, height, drawn int
@@ -60,7 +60,7 @@ func screenOn(out io.Writer) (*screen, bool) {
 		}
 		return width, height
 	}
-	return &screen{out: file, size: size, coloured: os.Getenv("NO_COLOR") == ""}, true
+	return &screen{out: file, size: size, colored: os.Getenv("NO_COLOR") == ""}, true
 }
 
 // begin prepares the terminal. The caller must call end even if begin fails.
@@ -109,8 +109,33 @@ func (s *screen) rewind(width, height int) string {
 
 // painted returns the text of r with its color codes.
 func (s *screen) painted(r row) string {
-	if colour := colours[r.kind]; s.coloured && colour != "" {
-		return colour + r.text + plainText
+	if color := colors[r.kind]; s.colored && color != "" {
+		return color + r.text + plainText
 	}
 	return r.text
+}
+
+// rowKind determines the color and prefix of a row.
+type rowKind uint8
+
+const (
+	rowStatus  rowKind = iota // the status line
+	rowGone                   // an automatic deletion
+	rowSame                   // an unchanged line of the result
+	rowNew                    // a line added since the previous result
+	rowRemoved                // a line removed since the previous result
+	rowMore                   // a count of omitted lines
+	rowBranch                 // a tree item with children
+)
+
+// row is one line of the view.
+type row struct {
+	kind rowKind
+	text string
+}
+
+// isTerminal reports whether a standard stream is a terminal.
+func isTerminal(stream any) bool {
+	file, ok := stream.(*os.File)
+	return ok && term.IsTerminal(int(file.Fd()))
 }

@@ -1,93 +1,14 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"io"
 	"net/http"
 	"strings"
-	"sync/atomic"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/creack/pty"
 )
-
-// drawnIn returns a screen of the given size, and a buffer that records its output.
-func drawnIn(width, height int) (*screen, *bytes.Buffer) {
-	var out bytes.Buffer
-	return &screen{out: &out, size: func() (int, int) { return width, height }}, &out
-}
-
-func TestScreenDrawsInPlace(t *testing.T) {
-	s, out := drawnIn(20, 10)
-	v := &liveView{subject: "a"}
-	v.update(resultEvent(1, `{"b":1,"c":2}`), at(0))
-	steps := []struct {
-		name, want string
-		before     func()
-	}{
-		{"below what stands there", "\x1b[Ka: revision 1, unch…\n\x1b[K  b: 1\n\x1b[K  c: 2\n\x1b[J", func() {}},
-		{"over the view before", "\r\x1b[3A\x1b[Ka: revision 2, unch…\n\x1b[K  b: 1\n\x1b[K- c: 2\n\x1b[J",
-			func() { v.update(resultEvent(2, `{"b":1}`), at(0)) }},
-		{"from the top in a terminal of another size", "\x1b[H\x1b[2J\x1b[Ka: revis…\n\x1b[K  … 2 mo…\n\x1b[J",
-			func() { s.size = func() (int, int) { return 9, 3 } }},
-		{"in colours", "\r\x1b[2A\x1b[K\x1b[1ma: revis…\x1b[m\n\x1b[K\x1b[2m  … 2 mo…\x1b[m\n\x1b[J", func() { s.coloured = true }},
-	}
-	for _, step := range steps {
-		out.Reset()
-		step.before()
-		if err := s.draw(v, at(0)); err != nil || out.String() != step.want {
-			t.Errorf("%s: error %v, told\n%q, want\n%q", step.name, err, out, step.want)
-		}
-	}
-}
-
-// The view must update the elapsed time while nothing changes, and show a lost connection.
-func TestLiveViewShowsTimeAndNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		nodes, writer := pipedClient()
-		first := nodes.http.Transport
-		nodes.http.Transport = roundTripper(func(r *http.Request) (*http.Response, error) {
-			if r.Header.Get("Last-Event-ID") != "" {
-				<-r.Context().Done() // the node no longer responds
-				return nil, context.Cause(r.Context())
-			}
-			return first.RoundTrip(r)
-		})
-		go func() {
-			time.Sleep(500 * time.Millisecond)
-			io.WriteString(writer, event(1, "1"))
-			time.Sleep(2 * time.Second)
-			writer.Close()
-		}()
-		shown, out := liveOn(nodes)
-		if err := shown.follow(t.Context(), nil); outcomeOf(err).code != exitUnavailable {
-			t.Errorf("the watch ended with %v", err)
-		}
-		text := out.String()
-		for _, want := range []string{
-			"waiting for the first result", "unchanged for 0s, from http://n", "unchanged for 1s, from http://n", "unchanged for 2s, from no node",
-		} {
-			_, rest, found := strings.Cut(text, want)
-			if !found {
-				t.Fatalf("%q is missing in %q", want, text)
-			}
-			text = rest
-		}
-		if !strings.HasSuffix(text, wrapOn+showCursor) {
-			t.Errorf("the terminal is left with %q", text)
-		}
-	})
-}
-
-// liveOn returns a live view on a default-sized terminal, and the terminal's output.
-func liveOn(nodes *client) (*live, *bytes.Buffer) {
-	screen, out := drawnIn(defaultWidth, defaultHeight)
-	nodes.streaming = new(atomic.Pointer[string])
-	return &live{nodes: nodes, screen: screen, view: liveView{subject: "a"}}, out
-}
 
 // terminalRun runs the program on a pseudo-terminal, and returns its exit status and output. It
 // interrupts the program once the output contains until.

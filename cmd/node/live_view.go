@@ -7,32 +7,15 @@ import (
 	"time"
 
 	"github.com/aymanbagabas/go-udiff/lcs"
+
+	"example.com/gstate/cluster/web/api"
 )
 
 // maxGoneRows limits the rows that list automatic deletions, so that they cannot hide the result.
 const maxGoneRows = 3
 
-// rowKind determines the color and prefix of a row.
-type rowKind uint8
-
-const (
-	rowStatus  rowKind = iota // the status line
-	rowGone                   // an automatic deletion
-	rowSame                   // an unchanged line of the result
-	rowNew                    // a line added since the previous result
-	rowRemoved                // a line removed since the previous result
-	rowMore                   // a count of omitted lines
-	rowBranch                 // a tree item with children
-)
-
 // marks are the row prefixes, which distinguish the kinds without color.
 var marks = [...]string{rowGone: "! ", rowSame: "  ", rowNew: "+ ", rowRemoved: "- ", rowMore: "  "}
-
-// row is one line of the view.
-type row struct {
-	kind rowKind
-	text string
-}
 
 // liveView is the display state of a watch. The zero value has no result yet.
 type liveView struct {
@@ -49,22 +32,22 @@ type liveView struct {
 	// cause describes the cause of the last result, if known.
 	cause string
 	// gone lists the items deleted automatically since the previous result.
-	gone []expiredItem
+	gone []api.Expiry
 }
 
 // update makes event the current result.
-func (v *liveView) update(event apiResponse, at time.Time) {
+func (v *liveView) update(event api.Event, at time.Time) {
 	before := v.lines
 	v.lines = outline(event)
 	if v.since.IsZero() {
 		before = v.lines
 	}
 	v.body = compareLines(before, v.lines)
-	v.revision, v.since, v.cause, v.gone = event.Revision, at, causeText(event), event.Expelled
+	v.revision, v.since, v.cause, v.gone = event.Revision, at, causeText(event), event.Expired
 }
 
 // causeText describes the cause of an event for the status line.
-func causeText(event apiResponse) string {
+func causeText(event api.Event) string {
 	switch {
 	case event.Reset:
 		return " (" + missedText + ")"
@@ -125,7 +108,7 @@ func (v *liveView) goneRows() []row {
 		if i == maxGoneRows-1 && len(v.gone) > maxGoneRows {
 			return append(rows, row{rowGone, fmt.Sprintf("and %d more removed", len(v.gone)-i)})
 		}
-		rows = append(rows, row{rowGone, gone.String()})
+		rows = append(rows, row{rowGone, expiryText(gone)})
 	}
 	return rows
 }

@@ -1,21 +1,30 @@
 package main
 
 import (
+	"bufio"
+	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
+	"io"
+	"iter"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/jepsen-like/fakehttp"
 	"example.com/gstate/tree"
 )
 
 // resultEvent returns an event with the given result, or with none if result is empty.
-func resultEvent(revision uint64, result string, gone ...expiredItem) apiResponse {
-	exists := result != ""
-	return apiResponse{Revision: revision, Result: json.RawMessage(result), Exists: &exists, Expelled: gone}
+func resultEvent(revision uint64, result string, gone ...api.Expiry) api.Event {
+	return api.Event{Revision: revision, Result: json.RawMessage(result), Exists: result != "", Expired: gone}
 }
 
 // at returns the time that is the given number of seconds into a test.
@@ -34,7 +43,7 @@ func TestLiveViewMarksWhatHasChanged(t *testing.T) {
 	v := &liveView{subject: "users"}
 	for _, step := range []struct {
 		name  string
-		event apiResponse
+		event api.Event
 		want  string
 	}{
 		{"the first result", resultEvent(3, `{"anna":{"age":41,"tags":["a","b"]},"bert":{"age":7.0}}`), `
@@ -59,7 +68,7 @@ users: revision 5, unchanged for 2s, from http://n
     age: 7.0
 + carl: {}
 `},
-		{"one that went by itself", resultEvent(6, `{"anna":{"age":42,"tags":["b"]},"bert":{"age":7.0}}`, expiredItem{"users.carl", 6, "lease"}), `
+		{"one that went by itself", resultEvent(6, `{"anna":{"age":42,"tags":["b"]},"bert":{"age":7.0}}`, api.Expiry{Path: "users.carl", Revision: 6, Reason: "lease"}), `
 users: revision 6, unchanged for 2s, from http://n
 ! users.carl: lease expired
   anna:
@@ -98,7 +107,8 @@ func TestLiveViewSaysWhyTheResultHasChanged(t *testing.T) {
 		{`{"revision":9,"result":4,"reset":true}`, "a: revision 9 (changes may have been missed), unchanged"},
 		{`{"revision":10,"result":5}`, "a: revision 10, unchanged"},
 	} {
-		event, err := parseResponse([]byte(step.data))
+		event := api.Event{Exists: true}
+		err := json.Unmarshal([]byte(step.data), &event)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -112,8 +122,8 @@ func TestLiveViewSaysWhyTheResultHasChanged(t *testing.T) {
 func TestLiveViewFitsIntoTheTerminal(t *testing.T) {
 	v := &liveView{}
 	v.update(resultEvent(1, `{"a":1,"b":2,"c":3,"d":4,"e":5}`), at(0))
-	v.update(resultEvent(2, `{"a":1,"b":2,"c":3,"d":9,"long":"`+strings.Repeat("x", 50)+`"}`, expiredItem{"a", 2, "lease"}, expiredItem{"b", 2, "keeper"},
-		expiredItem{"c", 2, "session"}, expiredItem{"d", 2, "other"}), at(0))
+	v.update(resultEvent(2, `{"a":1,"b":2,"c":3,"d":9,"long":"`+strings.Repeat("x", 50)+`"}`, api.Expiry{Path: "a", Revision: 2, Reason: "lease"}, api.Expiry{Path: "b", Revision: 2, Reason: "keeper"},
+		api.Expiry{Path: "c", Revision: 2, Reason: "session"}, api.Expiry{Path: "d", Revision: 2, Reason: "other"}), at(0))
 	for _, test := range []struct {
 		width, height int
 		want          string
@@ -217,7 +227,7 @@ func FuzzLiveView(f *testing.F) {
 	f.Fuzz(func(t *testing.T, before, now string, width, height int) {
 		v := &liveView{}
 		v.update(resultEvent(1, before), at(0))
-		v.update(resultEvent(2, now, expiredItem{Path: before, Reason: now}), at(1))
+		v.update(resultEvent(2, now, api.Expiry{Path: before, Reason: now}), at(1))
 		rows := v.rows(width, height, at(2))
 		if len(rows) > max(height, 1) {
 			t.Errorf("%d rows in a terminal of %d", len(rows), height)
@@ -244,5 +254,86 @@ func BenchmarkLiveView(b *testing.B) {
 		v.update(resultEvent(1, one), at(0))
 		v.rows(80, 24, at(0))
 		one, other = other, one
+	}
+}
+
+// drawnIn returns a screen of the given size, and a buffer that records its output.
+func drawnIn(width, height int) (*screen, *bytes.Buffer) {
+	var out bytes.Buffer
+	return &screen{out: &out, size: func() (int, int) { return width, height }}, &out
+}
+
+func TestScreenDrawsInPlace(t *testing.T) {
+	s, out := drawnIn(20, 10)
+	v := &liveView{subject: "a"}
+	v.update(resultEvent(1, `{"b":1,"c":2}`), at(0))
+	steps := []struct {
+		name, want string
+		before     func()
+	}{
+		{"below what stands there", "\x1b[Ka: revision 1, unch…\n\x1b[K  b: 1\n\x1b[K  c: 2\n\x1b[J", func() {}},
+		{"over the view before", "\r\x1b[3A\x1b[Ka: revision 2, unch…\n\x1b[K  b: 1\n\x1b[K- c: 2\n\x1b[J",
+			func() { v.update(resultEvent(2, `{"b":1}`), at(0)) }},
+		{"from the top in a terminal of another size", "\x1b[H\x1b[2J\x1b[Ka: revis…\n\x1b[K  … 2 mo…\n\x1b[J",
+			func() { s.size = func() (int, int) { return 9, 3 } }},
+		{"in colours", "\r\x1b[2A\x1b[K\x1b[1ma: revis…\x1b[m\n\x1b[K\x1b[2m  … 2 mo…\x1b[m\n\x1b[J", func() { s.colored = true }},
+	}
+	for _, step := range steps {
+		out.Reset()
+		step.before()
+		if err := s.draw(v, at(0)); err != nil || out.String() != step.want {
+			t.Errorf("%s: error %v, told\n%q, want\n%q", step.name, err, out, step.want)
+		}
+	}
+}
+
+// The view must update the elapsed time while nothing changes, and show a lost connection.
+func TestLiveViewShowsTimeAndNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		reader, writer := io.Pipe()
+		nodes, _ := client.New(client.Config{Addresses: []string{"n"}, Timeout: time.Second, Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
+			if r.Header.Get("Last-Event-ID") != "" {
+				<-r.Context().Done() // the node no longer responds
+				return nil, context.Cause(r.Context())
+			}
+			return &http.Response{StatusCode: http.StatusOK, Body: reader}, nil
+		})})
+		go func() {
+			time.Sleep(500 * time.Millisecond)
+			io.WriteString(writer, "data: {\"revision\":1,\"result\":1}\n\n")
+			time.Sleep(2 * time.Second)
+			writer.Close()
+		}()
+		terminal, out := drawnIn(defaultWidth, defaultHeight)
+		shown := &live{screen: terminal, view: liveView{subject: "a"}}
+		watch := func(ctx context.Context, options ...client.Option) iter.Seq2[api.Event, error] {
+			return nodes.Watch(ctx, tree.Path{"a"}, options...)
+		}
+		if err := shown.follow(t.Context(), watch); outcomeOf(err).code != exitUnavailable {
+			t.Errorf("the watch ended with %v", err)
+		}
+		text := out.String()
+		for _, want := range []string{
+			"waiting for the first result", "unchanged for 0s, from http://n", "unchanged for 1s, from http://n", "unchanged for 2s, from no node",
+		} {
+			_, rest, found := strings.Cut(text, want)
+			if !found {
+				t.Fatalf("%q is missing in %q", want, text)
+			}
+			text = rest
+		}
+		if !strings.HasSuffix(text, wrapOn+showCursor) {
+			t.Errorf("the terminal is left with %q", text)
+		}
+	})
+}
+
+func TestTreeLinesFitANarrowTerminal(t *testing.T) {
+	var out strings.Builder
+	narrow, _ := drawnIn(12, 9)
+	d := treePrinter{out: bufio.NewWriter(&out), screen: narrow}
+	d.line("├── ", row{rowSame, "name: \"Anna\""})
+	if d.out.Flush(); out.String() != "├── name: \"…\n" {
+		t.Errorf("in 12 columns: %q", out.String())
 	}
 }

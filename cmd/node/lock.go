@@ -123,16 +123,16 @@ func (l *lockFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	defer nodes.close()
-	if nodes, err = nodes.requireQuorum(cmd.Context()); err != nil {
+	defer nodes.Close()
+	if err := nodes.Connect(cmd.Context()); err != nil {
 		return fmt.Errorf("lock %s: %w", path, err)
 	}
 	note := func(format string, args ...any) {
 		fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s\n", cmd.Root().Name(), oneLine(fmt.Errorf(format, args...)))
 	}
-	line := &lockQueue{nodes: nodes.sticky(), path: path, ttl: l.ttl, who: holderDescription(args[1]), note: note}
+	queue := &lockQueue{nodes: nodes, path: path, ttl: l.ttl, holder: holderDescription(args[1]), note: note}
 	ctx := cmd.Context()
-	held, err := line.acquire(ctx, l.deadline())
+	held, err := queue.acquire(ctx, l.deadline())
 	if err != nil {
 		return err
 	}
@@ -144,15 +144,12 @@ func (l *lockFlags) run(cmd *cobra.Command, args []string) error {
 
 // check validates the flags and returns the lock's path. Its error is a usage error.
 func (l *lockFlags) check(cmd *cobra.Command, text string) (tree.Path, error) {
-	path, err := tree.ParsePath(text)
-	switch {
-	case err == nil && len(path) == 0:
-		return nil, usagef(cmd, "PATH: the root of the tree cannot be a lock")
-	case err == nil:
-		_, err = statePath(path)
-	}
+	path, err := itemPath(cmd, text)
 	if err != nil {
-		return nil, usagef(cmd, "PATH: %w", err)
+		return nil, err
+	}
+	if len(path) == 0 {
+		return nil, usagef(cmd, "PATH: the root of the tree cannot be a lock")
 	}
 	if l.ttl < recipe.MinTTL {
 		return nil, usagef(cmd, "--ttl %v: want %v or more", l.ttl, recipe.MinTTL)

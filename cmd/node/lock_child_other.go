@@ -7,10 +7,10 @@ import (
 	"os/exec"
 )
 
-// separate does nothing, because this system cannot signal a process group.
+// setProcessGroup does nothing, because this system cannot signal a process group.
 func setProcessGroup(*exec.Cmd) bool { return false }
 
-// otherSignals is empty on this system.
+// forwardedSignals is empty on this system.
 var forwardedSignals []os.Signal
 
 // pass does nothing, because the system delivers console signals to the command directly.

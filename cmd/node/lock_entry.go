@@ -2,14 +2,14 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"sync"
 	"time"
 
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/tree"
 )
 
@@ -17,7 +17,7 @@ import (
 // cluster/recipe does. A goroutine refreshes the lease until it is lost or released.
 type queueEntry struct {
 	*recipe.Term
-	nodes *client
+	nodes *client.Client
 	path  tree.Path
 	// token is the fencing token: the revision that created the entry.
 	token uint64
@@ -45,7 +45,7 @@ type predecessor struct {
 
 // newQueueEntry starts refreshing an entry whose insert was sent at the given time. The caller must call
 // release.
-func newQueueEntry(nodes *client, path tree.Path, token uint64, ttl time.Duration, sent time.Time) *queueEntry {
+func newQueueEntry(nodes *client.Client, path tree.Path, token uint64, ttl time.Duration, sent time.Time) *queueEntry {
 	p := &queueEntry{nodes: nodes, path: path, token: token, ttl: ttl, refreshDone: make(chan struct{}), renewals: make(chan struct{}, 1)}
 	p.Term = recipe.NewTerm(context.Background(), ttl, sent, p.expiredError)
 	go p.refreshLoop(sent)
@@ -135,37 +135,23 @@ func (p *queueEntry) extend(sent time.Time) error {
 // refresh sends the write for extend and returns its revision. The write is idempotent, so it may
 // be sent to several nodes.
 func (p *queueEntry) refresh(before *predecessor) (uint64, error) {
-	var conditions []map[string]any
+	t := p.ifHeld(client.Expire(p.path, p.ttl))
 	if before != nil {
-		conditions = append(conditions, map[string]any{"exists": before.path})
+		t.If = append(t.If, client.Exists(before.path))
 	}
-	r, err := p.transaction(map[string]any{"expire": p.path, "ttl": p.ttl.String()}, conditions...)
-	if err != nil {
-		return 0, err
-	}
-	body, err := p.nodes.withCallTimeout(min(p.Left(), p.nodes.timeout)).call(p.Context(), r)
-	if err != nil {
-		return 0, err
-	}
-	answer, err := parseResponse(body)
-	return answer.Revision, err
+	result, err := p.nodes.WithTimeout(min(p.Left(), p.nodes.Timeout())).Transact(p.Context(), t, client.Idempotent())
+	return result.Revision, err
 }
 
-// transaction returns a request that applies operation if the entry still has its token and the
-// other conditions hold.
-func (p *queueEntry) transaction(operation map[string]any, conditions ...map[string]any) (request, error) {
-	held := map[string]any{"held": p.path, "token": p.token}
-	body, err := json.Marshal(map[string]any{
-		"if":   append([]map[string]any{held}, conditions...),
-		"then": []map[string]any{operation},
-	})
-	return request{method: http.MethodPost, path: "/v1/transaction", body: body}, err
+// ifHeld returns a transaction that applies op if the entry still has its token.
+func (p *queueEntry) ifHeld(op client.Op) client.Transaction {
+	return client.Transaction{If: []client.Condition{client.Held(p.path, p.token)}, Then: []client.Op{op}}
 }
 
 // isMissing reports whether a request was rejected because path does not exist.
 func isMissing(err error, path tree.Path) bool {
-	rejection, ok := errors.AsType[*problem](err)
-	return ok && rejection.Code == "not_found" && rejection.Path == path.String()
+	rejection, ok := errors.AsType[*api.Problem](err)
+	return ok && rejection.Code == api.CodeNotFound && rejection.Path == path.String()
 }
 
 // release ends the lease locally and removes the entry. It returns errEntryGone if the entry was
@@ -173,23 +159,18 @@ func isMissing(err error, path tree.Path) bool {
 func (p *queueEntry) release() error {
 	p.End(nil)
 	<-p.refreshDone
-	remove, err := p.transaction(map[string]any{"remove": p.path})
-	if err != nil {
-		return err
-	}
-	deadline := time.Now().Add(min(p.nodes.timeout, p.Left()+p.ttl-recipe.Reliable(p.ttl)))
+	remove := p.ifHeld(client.Remove(p.path))
+	deadline := time.Now().Add(min(p.nodes.Timeout(), p.Left()+p.ttl-recipe.Reliable(p.ttl)))
 	// Send the first attempt to only one node. A rejection then proves that the entry was already
 	// gone, rather than removed by a duplicate request.
-	once := remove
-	once.write = true
-	patience := min(hedgeDelay, p.nodes.timeout, max(time.Until(deadline), streamPause))
-	_, err = p.nodes.withCallTimeout(patience).call(context.Background(), once)
+	timeout := min(removeTimeout, p.nodes.Timeout(), max(time.Until(deadline), retryDelay))
+	_, err := p.nodes.WithTimeout(timeout).Transact(context.Background(), remove)
 	if isGone(err) {
 		return errEntryGone
 	}
 	for err != nil && !isNotApplied(err) && time.Until(deadline) > 0 {
-		_ = pause(context.Background(), streamPause)
-		_, err = p.nodes.withCallTimeout(time.Until(deadline)).call(context.Background(), remove)
+		_ = pause(context.Background(), retryDelay)
+		_, err = p.nodes.WithTimeout(time.Until(deadline)).Transact(context.Background(), remove, client.Idempotent())
 	}
 	if isGone(err) {
 		return nil // removed by an attempt whose response was lost
@@ -198,4 +179,6 @@ func (p *queueEntry) release() error {
 }
 
 // isGone reports whether a request was rejected because the entry is no longer held.
-func isGone(err error) bool { return hasErrorCode(err, "not_found") || hasErrorCode(err, "conflict") }
+func isGone(err error) bool {
+	return errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrConflict)
+}

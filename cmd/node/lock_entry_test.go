@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
@@ -11,7 +12,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/jepsen-like/fakehttp"
 	"example.com/gstate/tree"
 )
 
@@ -56,7 +62,7 @@ func TestLeaseExpiresLocallyFirst(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				begin := time.Now()
 				var asked []time.Duration
-				nodes := (&client{bases: []string{"http://n"}, timeout: time.Minute, http: &http.Client{Transport: roundTripper(func(r *http.Request) (*http.Response, error) {
+				nodes, _ := client.New(client.Config{Addresses: []string{"n"}, Timeout: time.Minute, Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
 					asked = append(asked, time.Since(begin))
 					if len(asked) > len(test.answers) {
 						<-r.Context().Done()
@@ -65,8 +71,8 @@ func TestLeaseExpiresLocallyFirst(t *testing.T) {
 					answer := test.answers[len(asked)-1]
 					time.Sleep(answer.after)
 					return &http.Response{StatusCode: answer.status, Body: io.NopCloser(strings.NewReader(answer.body))}, nil
-				})}}).sticky()
-				p := newQueueEntry(nodes, lockPath.Child("K"), 7, 15*time.Second, begin)
+				})})
+				p := newQueueEntry(nodes, testLock.Child("K"), 7, 15*time.Second, begin)
 				<-p.Context().Done()
 				took := time.Since(begin)
 				<-p.refreshDone
@@ -86,14 +92,13 @@ func TestLeaseExpiresLocallyFirst(t *testing.T) {
 
 // A refresh of a long lease must not exceed the node's maximum request timeout of 1 minute.
 func TestLongLeaseIsRefreshed(t *testing.T) {
-	node := openLockNode(t)
-	nodes, err := newClient([]string{node.url}, defaultTimeout, credentials{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer nodes.close()
-	line := &lockQueue{nodes: nodes.sticky(), path: lockPath, ttl: time.Hour, who: "a test"}
-	p, err := line.join(testContext(t))
+	clustertest.Run(t, 1, testLongLeaseIsRefreshed)
+}
+
+func testLongLeaseIsRefreshed(t *testing.T, c *clustertest.Cluster) {
+	nodes, _ := client.New(client.Config{Addresses: []string{"a"}, Timeout: api.DefaultTimeout, Transport: fakehttp.Handler(web.Handler(c.Node("a"), web.Config{}).ServeHTTP)})
+	line := &lockQueue{nodes: nodes, path: testLock, ttl: time.Hour, holder: "a test"}
+	p, err := line.join(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,13 +120,15 @@ func TestGraceEndsBeforeTheLeaseDoes(t *testing.T) {
 
 // TestRefreshDemandsItsOwnItem checks the exact body of a refresh.
 func TestRefreshDemandsItsOwnItem(t *testing.T) {
-	p := &queueEntry{path: lockPath.Child("a.b"), token: 7}
+	p := &queueEntry{path: testLock.Child("a.b"), token: 7}
 	before := tree.Path{"locks", "report", "K"}
-	r, err := p.transaction(map[string]any{"expire": p.path, "ttl": "1s"}, map[string]any{"exists": before})
+	refresh := p.ifHeld(client.Expire(p.path, time.Second))
+	refresh.If = append(refresh.If, client.Exists(before))
+	body, err := json.Marshal(refresh)
 	const want = `{"if":[{"held":["locks","report","a.b"],"token":7},{"exists":["locks","report","K"]}],` +
 		`"then":[{"expire":["locks","report","a.b"],"ttl":"1s"}]}`
-	if err != nil || string(r.body) != want || r.write {
-		t.Errorf("the call is %+v with %s, error %v", r, r.body, err)
+	if err != nil || string(body) != want {
+		t.Errorf("the body is %s, error %v", body, err)
 	}
 }
 
@@ -135,22 +142,18 @@ func TestReleaseOfUnknownOutcomeIsNoLoss(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			calls := 0
-			node := script(t, func(w http.ResponseWriter, r *http.Request) {
+			nodes, _ := client.New(client.Config{Addresses: []string{"n"}, Timeout: time.Second, Transport: fakehttp.Func(func(*http.Request) (*http.Response, error) {
 				if calls++; calls == 1 && test.second != "" {
-					hangUp(w, r)
-					return
+					return nil, io.EOF
 				}
-				refuse(w, 404, "not_found")
-			})
-			nodes, err := newClient([]string{node.url}, time.Second, credentials{})
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer nodes.close()
-			p := newQueueEntry(nodes.sticky(), lockPath.Child("K"), 7, time.Minute, time.Now())
+				return &http.Response{StatusCode: 404, Body: io.NopCloser(strings.NewReader(`{"code":"not_found"}`))}, nil
+			})})
+			p := newQueueEntry(nodes, testLock.Child("K"), 7, time.Minute, time.Now())
 			if err := p.release(); !errors.Is(err, test.want) {
 				t.Errorf("release gave %v, want %v", err, test.want)
 			}
 		})
 	}
 }
+
+var testLock = tree.Path{"locks", "report"}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os/exec"
-	"strconv"
 
 	"example.com/gstate/tree"
 )
@@ -24,12 +23,6 @@ const (
 	// exitSignal is added to the number of the signal that terminated the command.
 	exitSignal = 128
 )
-
-// commandStatus is the nonzero exit status of COMMAND. The program exits with it and prints
-// nothing, because COMMAND reports its own errors.
-type commandStatus int
-
-func (s commandStatus) Error() string { return "exit status " + strconv.Itoa(int(s)) }
 
 // statusError returns status as an error, or nil if it is zero.
 func statusError(status int) error {

@@ -304,7 +304,7 @@ func TestWaiterReadsAtLeastItsOwnRevision(t *testing.T) {
 	asked := make(chan string, 8)
 	server := node.front(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet {
-			asked <- cmp.Or(r.URL.Query().Get("revision"), r.Header.Get("Last-Event-ID"))
+			asked <- cmp.Or(r.URL.Query().Get("revision"), cmp.Or(r.Header.Get("Last-Event-ID"), r.URL.Query().Get("since")))
 		}
 		node.handler.ServeHTTP(w, r)
 	})

@@ -7,22 +7,21 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
 	"slices"
-	"strconv"
+	"strings"
 	"time"
 
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/tree"
 )
 
-// withdrawTime bounds the removal of a queue entry that may have been created. A healthy node
-// responds sooner, and otherwise the lease expires.
-const withdrawTime = 2 * time.Second
-
-// deleteEmptyParent is the parameter that makes the cluster delete the lock's item
-// with its last queue entry.
-const deleteEmptyParent = "delete-empty-parent"
+const (
+	// removeTimeout bounds the first attempt to remove a queue entry. A healthy node responds sooner.
+	removeTimeout = 2 * time.Second
+	// retryDelay is the delay before a failed request is retried.
+	retryDelay = 200 * time.Millisecond
+)
 
 var (
 	// errWaitTimeout reports that --wait has elapsed.
@@ -35,17 +34,17 @@ var (
 // own a leased child of path, and the oldest child holds the lock. Keys are unique, so an insert
 // can be retried on any node without creating a second entry.
 type lockQueue struct {
-	nodes *client
+	nodes *client.Client
 	path  tree.Path
 	ttl   time.Duration
-	// who is the human-readable value of this process's entry.
-	who string
+	// holder is the human-readable value of this process's entry.
+	holder string
 	// note prints a one-line message for the user.
 	note func(format string, args ...any)
 }
 
 // acquire joins the queue and waits until it holds the lock, ctx is done, or a nonzero deadline
-// passes. If the entry is lost meanwhile, enter rejoins at the end of the queue.
+// passes. If the entry is lost meanwhile, it rejoins at the end of the queue.
 func (l *lockQueue) acquire(ctx context.Context, deadline time.Time) (*queueEntry, error) {
 	for {
 		p, lost, err := l.acquireOnce(ctx, deadline)
@@ -76,7 +75,7 @@ func (l *lockQueue) acquireOnce(ctx context.Context, deadline time.Time) (p *que
 	return p, lost, err
 }
 
-// leave leaves the queue.
+// leave removes p from the queue, and reports a failure to the user.
 func (l *lockQueue) leave(p *queueEntry) {
 	if err := p.release(); err != nil && !errors.Is(err, errEntryGone) {
 		l.note("lock %s: could not remove the queue entry, which expires within %v: %w", l.path, l.ttl, err)
@@ -101,104 +100,67 @@ func (l *lockQueue) join(ctx context.Context) (*queueEntry, error) {
 // insert creates the entry and returns its fencing token. It retries after an unknown outcome. The
 // key is unique to this call, so an existing item must come from an earlier attempt.
 func (l *lockQueue) insert(ctx context.Context, path tree.Path) (token uint64, err error) {
-	deadline := time.Now().Add(l.nodes.timeout)
+	deadline := time.Now().Add(l.nodes.Timeout())
 	for {
 		token, err = l.insertOnce(ctx, path, time.Until(deadline))
-		if !isIndeterminate(err) || time.Until(deadline) < streamPause || pause(ctx, streamPause) != nil {
+		if !isIndeterminate(err) || time.Until(deadline) < retryDelay || pause(ctx, retryDelay) != nil {
 			return token, err
 		}
 	}
 }
 
 func (l *lockQueue) insertOnce(ctx context.Context, path tree.Path, budget time.Duration) (token uint64, err error) {
-	target, err := statePath(path)
-	if err != nil {
-		return 0, err
-	}
-	value, err := json.Marshal(l.who)
-	if err != nil {
-		return 0, err
-	}
-	// The write field is left unset, so that the request may be sent to several nodes.
-	insert := request{method: http.MethodPost, path: target, query: withParameter(nil, "ttl", l.ttl.String()), body: value}
-	insert.query.Set(deleteEmptyParent, "true")
-	body, err := l.nodes.withCallTimeout(budget).call(ctx, insert)
-	if isUnknownParameter(err, deleteEmptyParent) {
-		insert.query.Del(deleteEmptyParent)
-		body, err = l.nodes.withCallTimeout(budget).call(ctx, insert)
-	}
-	if hasErrorCode(err, "exists") {
+	token, err = l.nodes.WithTimeout(budget).Insert(ctx, path, strings.ToValidUTF8(l.holder, "\ufffd"), client.TTL(l.ttl), client.DeleteEmptyParent(), client.Idempotent())
+	if errors.Is(err, client.ErrExists) {
 		return l.tokenOf(ctx, path)
 	}
-	if err != nil {
-		return 0, err
-	}
-	answer, err := parseResponse(body)
-	return answer.Revision, err
+	return token, err
 }
 
 // tokenOf returns the fencing token of an entry that existed a moment ago.
 func (l *lockQueue) tokenOf(ctx context.Context, path tree.Path) (uint64, error) {
-	places, err := l.list(ctx, url.Values{"read": {readLinearizable}})
-	if err != nil && !hasErrorCode(err, "not_found") {
+	entries, err := l.list(ctx, client.Linearizable())
+	if err != nil && !errors.Is(err, client.ErrNotFound) {
 		return 0, err
 	}
-	if n := indexOf(places, path); n >= 0 {
-		return places[n].Created, nil
+	if n := indexOf(entries, path); n >= 0 {
+		return entries[n].Created, nil
 	}
 	return 0, errEntryGone
 }
 
 // withdraw makes a best-effort attempt to remove an entry that may have been created.
 func (l *lockQueue) withdraw(path tree.Path) {
-	target, err := statePath(path)
-	if err != nil {
-		return
-	}
-	_, _ = l.nodes.withCallTimeout(min(withdrawTime, l.nodes.timeout)).
-		call(context.Background(), request{method: http.MethodDelete, path: target})
+	_, _ = l.nodes.WithTimeout(min(removeTimeout, l.nodes.Timeout())).Remove(context.Background(), path, client.Idempotent())
 }
 
 // listedEntry is a queue entry as the HTTP API lists it.
 type listedEntry struct {
-	Key     string `json:"key"`
-	Created uint64 `json:"created"`
-	// who is the entry's value for display, or its key if the value is not a string.
-	who string
+	api.Entry
+	// holder is the entry's value for display, or its key if the value is not a string.
+	holder string
 }
 
-// list returns the queue entries, oldest first. parameters set the consistency of the read.
-func (l *lockQueue) list(ctx context.Context, parameters url.Values) ([]listedEntry, error) {
-	target, err := statePath(l.path)
+// list returns the queue entries, oldest first.
+func (l *lockQueue) list(ctx context.Context, consistency client.Option) ([]listedEntry, error) {
+	item, err := l.nodes.Get(ctx, l.path, consistency, client.WithChildren())
 	if err != nil {
 		return nil, err
-	}
-	get := request{method: http.MethodGet, path: target, query: withParameter(parameters, "children", "true")}
-	body, err := l.nodes.withCallTimeout(l.nodes.timeout).call(ctx, get)
-	if err != nil {
-		return nil, err
-	}
-	var listed struct {
-		Value    json.RawMessage `json:"value"`
-		Children []listedEntry   `json:"children"`
-	}
-	if err := json.Unmarshal(body, &listed); err != nil {
-		return nil, fmt.Errorf("cannot decode the response: %w", err)
 	}
 	var values map[string]json.RawMessage
-	_ = json.Unmarshal(listed.Value, &values) // only used for display
-	for n, s := range listed.Children {
-		if json.Unmarshal(values[s.Key], &listed.Children[n].who) != nil {
-			listed.Children[n].who = s.Key
-		}
+	_ = item.Decode(&values) // only used for display
+	entries := make([]listedEntry, len(item.Children))
+	for n, child := range item.Children {
+		entries[n] = listedEntry{child, child.Key}
+		_ = json.Unmarshal(values[child.Key], &entries[n].holder)
 	}
-	slices.SortFunc(listed.Children, func(a, b listedEntry) int { return cmp.Compare(a.Created, b.Created) })
-	return listed.Children, nil
+	slices.SortFunc(entries, func(a, b listedEntry) int { return cmp.Compare(a.Created, b.Created) })
+	return entries, nil
 }
 
 // indexOf returns the position of the entry at path, or -1.
-func indexOf(places []listedEntry, path tree.Path) int {
-	return slices.IndexFunc(places, func(s listedEntry) bool { return s.Key == path[len(path)-1] })
+func indexOf(entries []listedEntry, path tree.Path) int {
+	return slices.IndexFunc(entries, func(s listedEntry) bool { return s.Key == path[len(path)-1] })
 }
 
 // await waits until p is first in the queue. It watches only its immediate predecessor, so a
@@ -236,26 +198,25 @@ func notAcquired(before []listedEntry) error {
 	if others := len(before) - 1; others > 0 {
 		more = fmt.Sprintf(", with %d more waiting ahead", others)
 	}
-	return &hintedError{fmt.Errorf("%w: held by %s%s", errWaitTimeout, before[0].who, more), "try again, or increase --wait", exitNotAcquired}
+	return &hintedError{fmt.Errorf("%w: held by %s%s", errWaitTimeout, before[0].holder, more), "try again, or increase --wait", exitNotAcquired}
 }
 
 // entriesAhead returns the entries ahead of p, as of revision or later. It tries at least once, and
 // retries until waiting is done.
 func (l *lockQueue) entriesAhead(ctx, waiting context.Context, p *queueEntry, revision uint64) ([]listedEntry, error) {
-	since := url.Values{"revision": {strconv.FormatUint(revision, 10)}}
 	for {
-		places, err := l.list(ctx, since)
-		if hasErrorCode(err, "not_found") {
+		entries, err := l.list(ctx, client.AtRevision(revision))
+		if errors.Is(err, client.ErrNotFound) {
 			p.End(errEntryGone)
 		}
 		if err == nil {
-			n := indexOf(places, p.path)
-			if n >= 0 && places[n].Created == p.token {
-				return places[:n], nil
+			n := indexOf(entries, p.path)
+			if n >= 0 && entries[n].Created == p.token {
+				return entries[:n], nil
 			}
 			p.End(errEntryGone)
 		}
-		if isDefinitive(err) || pause(waiting, streamPause) != nil {
+		if client.IsDefinitive(err) || pause(waiting, retryDelay) != nil {
 			return nil, cmp.Or(context.Cause(ctx), err)
 		}
 	}
@@ -268,18 +229,16 @@ func (l *lockQueue) awaitDeletion(ctx context.Context, p *queueEntry, path tree.
 	defer cancel(nil)
 	p.setPredecessor(&predecessor{path: path, gone: func(revision uint64) { cancel(&deletedError{revision}) }})
 	defer p.setPredecessor(nil)
-	query := url.Values{"path": {path.String()}, requireLeader: {"true"}}
-	bases := l.nodes.order()
-	for n := 0; ctx.Err() == nil; n++ {
-		for event, err := range l.nodes.stream(ctx, bases[n%len(bases)], query, &revision) {
-			if err == nil && !event.found() {
+	for ctx.Err() == nil {
+		for event, err := range l.nodes.Watch(ctx, path, client.Since(revision)) {
+			if err == nil && !event.Exists {
 				return event.Revision, nil
 			}
-			if isDefinitive(err) {
+			if client.IsDefinitive(err) {
 				return 0, err
 			}
 		}
-		_ = pause(ctx, streamPause)
+		_ = pause(ctx, retryDelay)
 	}
 	if seen, ok := errors.AsType[*deletedError](context.Cause(ctx)); ok {
 		return seen.revision, nil
@@ -292,21 +251,16 @@ type deletedError struct{ revision uint64 }
 
 func (g *deletedError) Error() string { return fmt.Sprintf("gone by revision %d", g.revision) }
 
-// hasErrorCode reports whether err is an error response with the given code.
-func hasErrorCode(err error, code string) bool {
-	rejection, ok := errors.AsType[*problem](err)
-	return ok && rejection.Code == code
-}
-
 // isIndeterminate reports whether a failed request may have taken effect: the response was lost, or the
 // node does not know the outcome.
 func isIndeterminate(err error) bool {
-	_, lost := errors.AsType[*lostError](err)
-	return lost || hasErrorCode(err, "outcome_unknown")
+	return errors.Is(err, client.ErrResponseLost) || errors.Is(err, client.ErrOutcomeUnknown)
 }
 
 // isNotApplied reports whether a failed request certainly had no effect and never will.
-func isNotApplied(err error) bool { return isDefinitive(err) && !hasErrorCode(err, "outcome_unknown") }
+func isNotApplied(err error) bool {
+	return client.IsDefinitive(err) && !errors.Is(err, client.ErrOutcomeUnknown)
+}
 
 // merge returns a context that is canceled with the cause of whichever parent is done first.
 func merge(ctx, other context.Context) (context.Context, context.CancelFunc) {

@@ -54,7 +54,7 @@ func TestWholeProcessTreeStops(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			node, pipe := openLockNode(t), makePipe(t)
-			command := exec.CommandContext(testContext(t), ownProgram, "lock", lockText, "--ttl", test.ttl, "--addr", node.url, "--", "sh", "-c", workersScript, "sh", pipe)
+			command := exec.CommandContext(testContext(t), "/proc/self/exe", "lock", lockText, "--ttl", test.ttl, "--addr", node.url, "--", "sh", "-c", workersScript, "sh", pipe)
 			command.Env = append(os.Environ(), asProgram+"=1")
 			command.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: test.terminal}
 			if test.terminal {
@@ -90,7 +90,7 @@ func TestCommandInheritsDescriptorsAndArguments(t *testing.T) {
 	}
 	defer file.Close()
 	const argument = "not UTF-8: \xff"
-	command := exec.CommandContext(testContext(t), ownProgram, "lock", lockText, "--addr", node.url, "--", "sh", "-c", `printf %s "$0" >&3`, argument)
+	command := exec.CommandContext(testContext(t), "/proc/self/exe", "lock", lockText, "--addr", node.url, "--", "sh", "-c", `printf %s "$0" >&3`, argument)
 	command.Env, command.ExtraFiles = append(os.Environ(), asProgram+"=1"), []*os.File{file}
 	if output, err := command.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, output)

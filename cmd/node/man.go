@@ -1,14 +1,14 @@
 package main
 
 import (
-	"cmp"
-	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
-	"unicode"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/cobra/doc"
 	"github.com/spf13/pflag"
 )
 
@@ -28,8 +28,8 @@ and of /usr/local/share/man.`,
 				return err
 			}
 			for _, command := range allCommands(cmd.Root()) {
-				page := args[0] + string(filepath.Separator) + manualName(command) + ".1"
-				if err := writeFile(cmd.Context(), page, 0o644, cmd.OutOrStdout(), writing(manual(command))); err != nil {
+				page := args[0] + string(filepath.Separator) + strings.ReplaceAll(command.CommandPath(), " ", "-") + ".1"
+				if err := writeFile(cmd.Context(), page, 0o644, cmd.OutOrStdout(), func(w io.Writer) error { return writeManual(w, command) }); err != nil {
 					return err
 				}
 			}
@@ -38,90 +38,33 @@ and of /usr/local/share/man.`,
 	}
 }
 
-// manualName returns the name of a command's man page.
-func manualName(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.CommandPath(), " ", "-") }
-
-// manual formats a command's help as a man(7) page. Cobra's generator would treat the help as
-// Markdown and add two module dependencies.
-func manual(cmd *cobra.Command) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, ".TH %s 1 \"\" \"%s\"\n", roff(strings.ToUpper(manualName(cmd))), roff(cmd.Root().Name()+" "+cmd.Root().Version))
-	fmt.Fprintf(&b, ".SH NAME\n%s \\- %s\n", roff(manualName(cmd)), roff(cmd.Short))
-	fmt.Fprintf(&b, ".SH SYNOPSIS\n.B %s\n", roff(cmd.UseLine()))
-	if cmd.HasAvailableSubCommands() {
-		fmt.Fprintf(&b, ".br\n.B %s COMMAND\n", roff(cmd.CommandPath()))
-	}
-	fmt.Fprintf(&b, ".SH DESCRIPTION\n%s", roffText(cmp.Or(cmd.Long, cmd.Short+".")))
-	cmd.InitDefaultHelpFlag()
-	b.WriteString(".SH OPTIONS\n")
-	cmd.NonInheritedFlags().VisitAll(func(flag *pflag.Flag) { b.WriteString(roffFlag(flag)) })
-	if cmd.Example != "" {
-		fmt.Fprintf(&b, ".SH EXAMPLES\n%s", roffText(cmd.Example))
-	}
-	fmt.Fprintf(&b, ".SH SEE ALSO\n")
-	if cmd.HasParent() {
-		fmt.Fprintf(&b, ".BR %s (1)\n", roff(manualName(cmd.Parent())))
-	}
-	for _, sub := range cmd.Commands() {
-		fmt.Fprintf(&b, ".BR %s (1)\n", roff(manualName(sub)))
-	}
-	return b.String()
+// writeManual writes a command's help as a man(7) page. Cobra's generator reads the help as
+// Markdown, so writeManual quotes it first, and leaves it quoted.
+func writeManual(w io.Writer, cmd *cobra.Command) error {
+	cmd.Long, cmd.DisableAutoGenTag = markdown(cmd.Long), true
+	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
+		_, usage := pflag.UnquoteUsage(flag)
+		flag.Usage = markdown(usage)
+	})
+	return doc.GenMan(cmd, &doc.GenManHeader{Source: cmd.Root().Name() + " " + cmd.Root().Version}, w)
 }
 
-// roffFlag formats the paragraph for a flag.
-func roffFlag(flag *pflag.Flag) string {
-	kind, usage := pflag.UnquoteUsage(flag)
-	name := "--" + flag.Name
-	if flag.Shorthand != "" {
-		name = "-" + flag.Shorthand + ", " + name
-	}
-	switch flag.DefValue {
-	case "", "0", "0s", "false", "[]":
-	default:
-		usage += " (default " + flag.DefValue + ")"
-	}
-	return fmt.Sprintf(".TP\n\\fB%s\\fR %s\n%s\n", roff(name), roff(kind), roff(usage))
-}
+// markup matches the characters that Markdown would interpret.
+var markup = regexp.MustCompile("[][\\\\`*_<>#|~+-]")
 
-// roffText formats help text. Indented lines are kept as they are, and others are filled.
-func roffText(text string) string {
+// markdown converts help text to Markdown. Indented lines become code blocks.
+func markdown(text string) string {
 	var b strings.Builder
-	kept := false
-	for line := range strings.SplitSeq(text, "\n") {
-		switch indented := strings.HasPrefix(line, " "); {
-		case line == "":
-			b.WriteString(".PP\n")
-			continue
-		case indented && !kept:
-			b.WriteString(".nf\n")
-			kept = true
-		case !indented && kept:
-			b.WriteString(".fi\n")
-			kept = false
+	code := false
+	for line := range strings.Lines(text) {
+		if line != "\n" && strings.HasPrefix(line, " ") != code {
+			code = !code
+			b.WriteString("\n")
 		}
-		b.WriteString(roff(line) + "\n")
-	}
-	if kept {
-		b.WriteString(".fi\n")
-	}
-	return b.String()
-}
-
-// roff escapes text for roff.
-func roff(text string) string {
-	var b strings.Builder
-	for i, r := range text {
-		switch {
-		case r == '\\':
-			b.WriteString(`\e`)
-		case r == '-':
-			b.WriteString(`\-`)
-		case i == 0 && (r == '.' || r == '\''):
-			b.WriteString(`\&` + string(r))
-		case r > unicode.MaxASCII:
-			fmt.Fprintf(&b, `\[u%04X]`, r)
-		default:
-			b.WriteRune(r)
+		if code {
+			b.WriteString("    " + line)
+		} else {
+			b.WriteString(markup.ReplaceAllString(line, `\$0`))
 		}
 	}
 	return b.String()

@@ -17,7 +17,7 @@ func TestEachCommandHasAManualPage(t *testing.T) {
 	if got := runAs(t, "gstate", "man", dir); got.code != exitOK || got.stdout+got.stderr != "" {
 		t.Fatalf("%+v", got)
 	}
-	requests := strings.Fields(".TH .SH .B .BR .TP .PP .nf .fi .br")
+	requests := strings.Fields(".TH .SH .PP .EX .EE .nh")
 	for _, cmd := range allCommands(newRootCommand("gstate")) {
 		name := strings.ReplaceAll(cmd.CommandPath(), " ", "-")
 		content, err := os.ReadFile(filepath.Join(dir, name+".1"))
@@ -26,7 +26,7 @@ func TestEachCommandHasAManualPage(t *testing.T) {
 			t.Errorf("%s: error %v, page\n%s", name, err, page)
 		}
 		cmd.Flags().VisitAll(func(flag *pflag.Flag) {
-			if !strings.Contains(page, "--"+flag.Name+`\fR`) {
+			if !flag.Hidden && !strings.Contains(page, "--"+flag.Name+`\fP`) {
 				t.Errorf("%s does not have --%s", name, flag.Name)
 			}
 		})
@@ -36,9 +36,10 @@ func TestEachCommandHasAManualPage(t *testing.T) {
 			}
 		}
 	}
-	for text, want := range map[string]string{`.a\b-…`: `\&.a\eb\-\[u2026]`, "'a.": `\&'a.`} {
-		if got := roff(text); got != want {
-			t.Errorf("%s is written as %s, want %s", text, got, want)
+	query, _ := os.ReadFile(filepath.Join(dir, "gstate-query.1"))
+	for _, want := range []string{"users[match *.tags.**]", `{"_": SHAPE} each child, and {"_": "$key"}`} {
+		if !strings.Contains(string(query), want) {
+			t.Errorf("%s was read as Markdown in\n%s", want, query)
 		}
 	}
 }

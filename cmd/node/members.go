@@ -1,14 +1,16 @@
 package main
 
 import (
-	"encoding/json"
+	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
 )
 
 func newMembersCommand() *cobra.Command {
@@ -35,20 +37,22 @@ change is committed, and are idempotent.`,
 	var flags clientFlags
 	flags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return flags.printMembers(cmd, request{method: http.MethodGet, path: "/v1/members"})
+		return flags.call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
+			return memberTable(nodes.Members(ctx, raw))
+		})
 	}
 	cmd.AddCommand(
-		newMemberCommand("promote", "Make a member a voter, once it has caught up", http.MethodPatch, `{"voter":true}`),
-		newMemberCommand("demote", "Make a member a non-voter", http.MethodPatch, `{"voter":false}`),
-		newMemberCommand("transfer", "Transfer leadership to a member", http.MethodPatch, `{"leader":true}`),
-		newMemberCommand("remove", "Remove a member permanently; its node exits if it is running", http.MethodDelete, ""),
+		newMemberCommand("promote", "Make a member a voter, once it has caught up", (*client.Client).PromoteMember),
+		newMemberCommand("demote", "Make a member a non-voter", (*client.Client).DemoteMember),
+		newMemberCommand("transfer", "Transfer leadership to a member", (*client.Client).TransferLeadership),
+		newMemberCommand("remove", "Remove a member permanently; its node exits if it is running", (*client.Client).RemoveMember),
 		newAddMemberCommand(),
 	)
 	return cmd
 }
 
 // newMemberCommand returns a command that sends a request about one member.
-func newMemberCommand(name, short, method, body string) *cobra.Command {
+func newMemberCommand(name, short string, change func(*client.Client, context.Context, string, ...client.Option) ([]api.Member, error)) *cobra.Command {
 	var flags clientFlags
 	cmd := &cobra.Command{
 		Use:               name + " ID",
@@ -58,7 +62,13 @@ func newMemberCommand(name, short, method, body string) *cobra.Command {
 	}
 	flags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return flags.printMembers(cmd, request{method: method, path: "/v1/members/" + segment(args[0]), body: []byte(body)})
+		return flags.call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
+			members, err := change(nodes, ctx, args[0], raw)
+			if errors.Is(err, client.ErrNotFound) && !flags.json {
+				err = &hintedError{err: err, hint: "list the members with 'node members'", code: exitNotFound}
+			}
+			return memberTable(members, err)
+		})
 	}
 	return cmd
 }
@@ -74,53 +84,22 @@ func newAddMemberCommand() *cobra.Command {
 	}
 	flags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		body, err := json.Marshal(map[string]string{"id": args[0], "address": args[1]})
-		if err != nil {
-			return err
-		}
-		return flags.printMembers(cmd, request{method: http.MethodPost, path: "/v1/members", body: body})
+		return flags.call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
+			return memberTable(nodes.AddMember(ctx, args[0], args[1], raw))
+		})
 	}
 	return cmd
 }
 
-// printMembers sends r and prints the members in the response. Membership changes are idempotent,
-// so r may be retried on the next address.
-func (c *clientFlags) printMembers(cmd *cobra.Command, r request) error {
-	body, err := c.send(cmd, r)
-	if rejection, ok := errors.AsType[*problem](err); ok && rejection.Code == "not_found" {
-		rejection.hint = "list the members with 'node members'"
-	}
-	if err != nil {
-		return err
-	}
-	var known struct {
-		Members []memberInfo `json:"members"`
-	}
-	if err := json.Unmarshal(body, &known); err != nil {
-		return fmt.Errorf("cannot decode the response: %w", err)
-	}
+// memberTable formats the result of a membership call.
+func memberTable(members []api.Member, err error) (string, error) {
 	var rows []string
-	for _, m := range known.Members {
-		rows = append(rows, m.row())
+	for _, m := range members {
+		contact, behind := "-", "-"
+		if !m.LastContact.IsZero() {
+			contact, behind = time.Since(m.LastContact).Round(time.Second).String()+" ago", fmt.Sprint(m.Behind)
+		}
+		rows = append(rows, strings.Join([]string{m.ID, m.Address, memberRole(m), contact, behind}, "\t"))
 	}
-	return c.printTable(cmd, body, "MEMBER\tADDRESS\tROLE\tLAST CONTACT\tBEHIND", rows)
-}
-
-func (m memberInfo) role() string {
-	switch {
-	case m.Leader:
-		return "leader"
-	case m.Voter:
-		return "voter"
-	}
-	return "nonvoter"
-}
-
-// row formats the member as a table row.
-func (m memberInfo) row() string {
-	contact, behind := "-", "-"
-	if !m.LastContact.IsZero() {
-		contact, behind = time.Since(m.LastContact).Round(time.Second).String()+" ago", fmt.Sprint(m.Behind)
-	}
-	return strings.Join([]string{m.ID, m.Address, m.role(), contact, behind}, "\t")
+	return table("MEMBER\tADDRESS\tROLE\tLAST CONTACT\tBEHIND", rows), err
 }

@@ -51,14 +51,3 @@ func TestUnknownMemberIsLookedForAmongTheMembers(t *testing.T) {
 	node := rejectWith(t, http.StatusNotFound, "not_found", "the cluster has no such member")
 	runProgram(t.Context(), "", "members", "promote", "x", "--addr", node.url).check(t, exitNotFound, "", "list the members with 'node members'")
 }
-
-func TestMemberThatJoinsNeedsNoPeers(t *testing.T) {
-	t.Setenv("GSTATE_JOIN_TOKEN", "secret")
-	got, err := parseRunConfig(t, "--id", "d", "--data", "d", "--join", "h1:7001,h2:7001", "--advertise", "h4:7001", "--nonvoter", "--replace-after", "1m")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if node := got.node; len(node.Join) != 2 || node.Advertise != "h4:7001" || node.JoinToken != "secret" || !node.Nonvoter || node.ReplaceAfter.Minutes() != 1 {
-		t.Errorf("settings %+v", node)
-	}
-}

@@ -1,18 +1,23 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
+	"errors"
+	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/tree"
 )
 
 // TestMembershipChangesWithRealProcesses runs a series of membership changes under load. Three
@@ -23,12 +28,11 @@ func TestMembershipChangesWithRealProcesses(t *testing.T) {
 	tier.Slow(t)
 	t.Setenv("GSTATE_JOIN_TOKEN", "secret")
 	y, left := startChangingCluster(t, "a", "b", "c"), []string{"d", "f", "g"}
-	writes, quit := newWriteRecorder(), make(chan struct{})
+	writes, quit := &jobWriter{nodes: y.client(y.all()...), next: make(chan struct{})}, make(chan struct{})
 	var writing sync.WaitGroup
 	for _, name := range []string{"x", "y"} {
-		writing.Go(func() { y.everyone().writeJobs(t.Context(), name, quit, writes) })
+		writing.Go(func() { writes.run(t.Context(), name, quit) })
 	}
-
 	y.run("settings", "--voters", "5")
 	y.join("d")
 	y.join("e")
@@ -39,7 +43,7 @@ func TestMembershipChangesWithRealProcesses(t *testing.T) {
 	y.members("remove", "e")
 	y.start("g")
 	y.kill("b")
-	y.await(writes, func(m memberInfo) bool { return m.Voter == (m.ID != "b") })
+	y.await(writes, func(m api.Member) bool { return m.Voter == (m.ID != "b") })
 	y.members("remove", "b")
 	for _, id := range []string{"a", "c", "e"} {
 		y.awaitRemoved(id)
@@ -49,31 +53,15 @@ func TestMembershipChangesWithRealProcesses(t *testing.T) {
 		y.raft[id] = y.later[id]
 		y.start(id, "--snapshot-entries", "100", "--trailing-logs", "10")
 	}
-	y.await(writes, func(m memberInfo) bool { return m.Address == y.later[m.ID] })
+	y.await(writes, func(m api.Member) bool { return m.Address == y.later[m.ID] })
 
 	close(quit)
 	writing.Wait()
-	account := writes.results()
-	t.Logf("%d writes were acknowledged, the longest pause was %v", len(account.acknowledged), account.pause)
-	if len(account.acknowledged) < 100 {
-		t.Error("that is too few to say anything")
+	if n := writes.acknowledged.Load(); n < 100 {
+		t.Errorf("only %d writes were acknowledged", n)
 	}
-	stage := &demoCluster{}
 	for _, id := range left {
-		last := &demoNode{id: id, nodes: y.client(y.http[id])}
-		if _, err := last.awaitRevision(t.Context(), 0); err != nil {
-			t.Fatal(err)
-		}
-		stage.nodes = append(stage.nodes, last)
-	}
-	audits, err := stage.audit(t.Context(), account)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i, audit := range audits {
-		if !audit.passed(account) {
-			t.Errorf("%s has %+v of %d acknowledged writes", stage.nodes[i].id, audit, len(account.acknowledged))
-		}
+		writes.audit(t, id, y.client(y.http[id]))
 	}
 	if table := y.members(); strings.Count(table, "\n") != 4 {
 		t.Errorf("the members are\n%s", table)
@@ -155,22 +143,21 @@ func (y *changingCluster) kill(id string) {
 }
 
 // await polls the members after each write, until all of them satisfy is.
-func (y *changingCluster) await(writes *writeRecorder, is func(memberInfo) bool) {
+func (y *changingCluster) await(writes *jobWriter, is func(api.Member) bool) {
 	y.t.Helper()
 	nodes := y.client(y.all()...)
 	ctx, cancel := context.WithTimeout(y.t.Context(), time.Minute)
 	defer cancel()
 	for {
-		var known struct{ Members []memberInfo }
-		body, err := nodes.call(ctx, request{method: http.MethodGet, path: "/v1/members"})
-		if err == nil {
-			err = json.Unmarshal(body, &known)
-		}
-		if err == nil && !slices.ContainsFunc(known.Members, func(m memberInfo) bool { return !is(m) }) {
+		members, err := nodes.Members(ctx)
+		if err == nil && !slices.ContainsFunc(members, func(m api.Member) bool { return !is(m) }) {
 			return
 		}
-		if writes.awaitNext(ctx, time.Second) != nil {
-			y.t.Fatalf("after a minute the members are %+v, with error %v", known.Members, err)
+		select {
+		case <-writes.next:
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+			y.t.Fatalf("after a minute the members are %+v, with error %v", members, err)
 		}
 	}
 }
@@ -211,15 +198,60 @@ func (y *changingCluster) all() []string {
 	return all
 }
 
-func (y *changingCluster) client(addresses ...string) *client {
+func (y *changingCluster) client(addresses ...string) *client.Client {
 	y.t.Helper()
-	c, err := newClient(addresses, callTimeout, credentials{})
+	c, err := client.New(client.Config{Addresses: addresses})
 	if err != nil {
 		y.t.Fatal(err)
 	}
-	y.t.Cleanup(c.close)
+	y.t.Cleanup(c.Close)
 	return c
 }
 
-// everyone returns a demo client that uses all addresses.
-func (y *changingCluster) everyone() *demoNode { return &demoNode{nodes: y.client(y.all()...)} }
+// jobWriter inserts jobs whose value is their key, and records the results.
+type jobWriter struct {
+	nodes *client.Client
+	// results maps each key to the error of its write.
+	results      sync.Map
+	acknowledged atomic.Int64
+	// next wakes a receiver after a write.
+	next chan struct{}
+}
+
+func (w *jobWriter) run(ctx context.Context, name string, quit <-chan struct{}) {
+	for n := 0; ctx.Err() == nil; n++ {
+		key := fmt.Sprint(name, n)
+		_, err := w.nodes.Insert(ctx, tree.Path{"jobs", key}, key)
+		if w.results.Store(key, err); err == nil {
+			w.acknowledged.Add(1)
+		}
+		select {
+		case <-quit:
+			return
+		case w.next <- struct{}{}:
+		case <-time.After(5 * time.Millisecond):
+		}
+	}
+}
+
+// audit checks that a node has every acknowledged write, no rejected write, and nothing else.
+func (w *jobWriter) audit(t *testing.T, id string, node *client.Client) {
+	var jobs map[string]string
+	item, err := node.Get(t.Context(), tree.Path{"jobs"}, client.Linearizable())
+	if err = cmp.Or(err, item.Decode(&jobs)); err != nil {
+		t.Fatal(err)
+	}
+	for key, result := range w.results.Range {
+		err, _ := result.(error)
+		found := jobs[key.(string)] == key
+		if found != (err == nil) && !errors.Is(err, client.ErrOutcomeUnknown) {
+			t.Errorf("%s has job %s: %v, but its write returned %v", id, key, found, err)
+		}
+		if found {
+			delete(jobs, key.(string))
+		}
+	}
+	if len(jobs) > 0 {
+		t.Errorf("%s has unexpected jobs %v", id, jobs)
+	}
+}

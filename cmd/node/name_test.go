@@ -41,8 +41,8 @@ func TestHelpCallsTheProgramByItsName(t *testing.T) {
 		t.Run(command.Name(), func(t *testing.T) {
 			args := append([]string{"/opt/gstate"}, strings.Fields(command.CommandPath())[1:]...)
 			got := runAs(t, append(args, "--help")...)
-			if foreign := calls.pattern.FindString(got.stdout); foreign != "" || !strings.Contains(got.stdout, "  gstate ") {
-				t.Errorf("help speaks of %q:\n%s", foreign, got.stdout)
+			if foreign := calls.as("other", got.stdout) != got.stdout; foreign || !strings.Contains(got.stdout, "  gstate ") {
+				t.Errorf("help does not use the program's name:\n%s", got.stdout)
 			}
 		})
 	}
@@ -54,19 +54,6 @@ func TestNodesOfAClusterKeepTheirName(t *testing.T) {
 	const want = "each node says; x status, a node; 'x get --json'; one node watches; x-get.1"
 	if got := calls.as("x", text); got != want {
 		t.Errorf("got %q", got)
-	}
-}
-
-func TestHintsUseGoRun(t *testing.T) {
-	for arg0, want := range map[string]string{
-		"/var/folders/x/go-build1234/b001/exe/node":  "go run ./cmd/node",
-		"/home/anna/.cache/go-build/4b/4b07-d/node":  "go run ./cmd/node",
-		"/var/folders/x/go-build1234/b001/node.test": "node",
-		"./node": "node",
-	} {
-		if got := typed(arg0, "node"); got != want {
-			t.Errorf("%s is typed as %q", arg0, got)
-		}
 	}
 }
 

@@ -1,12 +1,12 @@
 package main
 
 import (
-	"encoding/json"
-	"net/http"
+	"context"
 
 	"github.com/spf13/cobra"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web/client"
 )
 
 func newOutcomeCommand() *cobra.Command {
@@ -31,12 +31,9 @@ record of the write.`,
 		if err != nil {
 			return usagef(cmd, "ID: %w", err)
 		}
-		body, err := json.Marshal(map[string]string{"write": id.String()})
-		if err != nil {
-			return err
-		}
-		// The request is idempotent, so it may be retried on the next address.
-		return flags.transact(cmd, request{method: http.MethodPost, path: "/v1/outcome", body: body})
+		return flags.call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
+			return transactionText(nodes.Outcome(ctx, id.String(), raw))
+		})
 	}
 	return cmd
 }

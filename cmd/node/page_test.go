@@ -6,14 +6,16 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web/policy"
-	"example.com/gstate/tree"
 )
 
 // TestWebUIModes sends the requests that the web UI would send from a browser.
-func TestWebUIModes(t *testing.T) {
+func TestWebUIModes(t *testing.T) { clustertest.Run(t, 1, testWebUIModes) }
+
+func testWebUIModes(t *testing.T, c *clustertest.Cluster) {
 	for mode, want := range map[pageMode][2]int{pageRead: {200, 403}, pageWrite: {200, 200}, pageOff: {404, 200}} {
-		handler := mode.handler(&transactionNode{tree: tree.New()}, policy.Local)
+		handler := mode.handler(c.Node("a"), policy.Local)
 		for i, request := range []*http.Request{
 			httptest.NewRequestWithContext(t.Context(), "GET", "http://127.0.0.1/", nil),
 			httptest.NewRequestWithContext(t.Context(), "PUT", "http://127.0.0.1/v1/state/a", strings.NewReader("1")),

@@ -64,16 +64,3 @@ func (w *countedWriter) Write(piece []byte) (int, error) {
 	w.shown.show(w.bytes, 0)
 	return n, err
 }
-
-// byteSize formats a size for display, as in "1.4 MiB".
-func byteSize(bytes int64) string {
-	size, unit := float64(bytes), 0
-	units := []string{"bytes", "KiB", "MiB", "GiB", "TiB"}
-	for size >= 1024 && unit < len(units)-1 {
-		size, unit = size/1024, unit+1
-	}
-	if unit == 0 {
-		return fmt.Sprintf("%d bytes", bytes)
-	}
-	return fmt.Sprintf("%.1f %s", size, units[unit])
-}

@@ -2,25 +2,20 @@ package main
 
 import (
 	"cmp"
-	"encoding/json"
+	"context"
 	"fmt"
-	"net/http"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/tree"
 )
 
-// usage is the size of a subtree, or a quota on it.
-type usage struct {
-	Items    uint64 `json:"items,omitempty"`
-	Bytes    uint64 `json:"bytes,omitempty"`
-	Children uint64 `json:"children,omitempty"`
-}
-
 func newQuotasCommand() *cobra.Command {
 	var flags clientFlags
-	var limits usage
+	var limits api.Usage
 	var none bool
 	cmd := &cobra.Command{
 		Use:   "quotas [PATH]",
@@ -38,7 +33,7 @@ and writes that do not increase usage, are always allowed.`,
 			if len(args) > 1 {
 				return usagef(cmd, "quotas takes only PATH: unexpected argument %q", args[1])
 			}
-			if set := limits != (usage{}); len(args) == 1 && set == none || len(args) == 0 && (set || none) {
+			if set := limits != (api.Usage{}); len(args) == 1 && set == none || len(args) == 0 && (set || none) {
 				return usagef(cmd, "setting a quota needs PATH and either limits or --none")
 			}
 			return nil
@@ -51,49 +46,29 @@ and writes that do not increase usage, are always allowed.`,
 	cmd.Flags().BoolVar(&none, "none", false, "remove the quota")
 	flags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if len(args) == 0 {
-			return flags.showQuotas(cmd)
-		}
-		path, err := tree.ParsePath(args[0])
+		path, err := tree.ParsePath(strings.Join(args, ""))
 		if err != nil {
 			return usagef(cmd, "PATH: %w", err)
 		}
-		body, err := json.Marshal(struct {
-			Path string `json:"path"`
-			usage
-		}{path.String(), limits})
-		if err != nil {
-			return err
-		}
-		// The request is idempotent, so it may be retried on the next address.
-		return flags.write(cmd, request{method: http.MethodPut, path: "/v1/quotas", body: body})
+		return flags.call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
+			if len(args) > 0 {
+				return revisionText(nodes.SetQuota(ctx, path, limits, raw))
+			}
+			quotas, err := nodes.Quotas(ctx, raw)
+			return quotaTable(quotas), err
+		})
 	}
 	return cmd
 }
 
-// showQuotas prints a row for each quota.
-func (c *clientFlags) showQuotas(cmd *cobra.Command) error {
-	body, err := c.send(cmd, request{method: http.MethodGet, path: "/v1/quotas"})
-	if err != nil {
-		return err
-	}
-	var answer struct {
-		Quotas []struct {
-			Path  string  `json:"path"`
-			Quota usage   `json:"quota"`
-			Usage usage   `json:"usage"`
-			Share float64 `json:"share"`
-		} `json:"quotas"`
-	}
-	if err := json.Unmarshal(body, &answer); err != nil {
-		return fmt.Errorf("cannot decode the quotas: %w", err)
-	}
+// quotaTable formats a row for each quota.
+func quotaTable(quotas []api.Quota) string {
 	var rows []string
-	for _, q := range answer.Quotas {
+	for _, q := range quotas {
 		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s\t%.0f%%", cmp.Or(escapeUnprintable(q.Path), "(root)"),
 			usageText(q.Usage.Items, q.Quota.Items), usageText(q.Usage.Bytes, q.Quota.Bytes), usageText(q.Usage.Children, q.Quota.Children), 100*q.Share))
 	}
-	return c.printTable(cmd, body, "PATH\tITEMS\tBYTES\tCHILDREN\tUSED", rows)
+	return table("PATH\tITEMS\tBYTES\tCHILDREN\tUSED", rows)
 }
 
 // usageText formats a usage with its limit, if there is one.

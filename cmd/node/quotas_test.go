@@ -20,7 +20,7 @@ func TestQuotaIsSetAndTakenAway(t *testing.T) {
 		arguments []string
 		body      string
 	}{
-		{[]string{"users", "--items", "7", "--children", "3"}, `{"path":"users","items":7,"children":3}`},
+		{[]string{"users", "--items", "7", "--children", "3"}, `{"children":3,"items":7,"path":"users"}`},
 		{[]string{"", "--none"}, `{"path":""}`},
 	} {
 		node := respondWith(t, http.StatusOK, `{"revision":18}`)

@@ -1,15 +1,14 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
-	"fmt"
-	"net/http"
-	"net/url"
 	"regexp"
-	"strconv"
 
 	"github.com/spf13/cobra"
 
+	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/tree"
 )
 
@@ -37,41 +36,17 @@ func (r *readFlags) register(cmd *cobra.Command) {
 	completeFlag(cmd, "read", cobra.FixedCompletions([]string{readLocal, readLinearizable}, cobra.ShellCompDirectiveNoFileComp))
 }
 
-// query returns the URL parameters for the flags. Its error is a usage error.
-func (r *readFlags) query(cmd *cobra.Command) (url.Values, error) {
-	query := url.Values{}
-	switch r.level {
-	case readLocal:
-	case readLinearizable:
-		query.Set("read", readLinearizable)
-	default:
+// options returns the consistency that the flags request. Its error is a usage error.
+func (r *readFlags) options(cmd *cobra.Command) ([]client.Option, error) {
+	if r.level != readLocal && r.level != readLinearizable {
 		return nil, usagef(cmd, "--read %s: want %s or %s", r.level, readLocal, readLinearizable)
 	}
-	if r.revision > 0 {
-		query.Set("revision", strconv.FormatUint(r.revision, 10))
-	}
-	return query, nil
-}
-
-// ask sends a read with the consistency that the flags request, and returns the decoded and the raw
-// response.
-func (r *readFlags) ask(cmd *cobra.Command, ask request) (apiResponse, []byte, error) {
-	query, err := r.query(cmd)
-	if err != nil {
-		return apiResponse{}, nil, err
-	}
-	ask.query = query
-	body, err := r.send(cmd, ask)
-	if err != nil {
-		return apiResponse{}, nil, err
-	}
-	parsed, err := parseResponse(body)
-	return parsed, body, err
+	return append(optionIf(r.level == readLinearizable, client.Linearizable()), optionIf(r.revision > 0, client.AtRevision(r.revision))...), nil
 }
 
 func newGetCommand() *cobra.Command {
 	var flags readFlags
-	var raw bool
+	var unquoted bool
 	cmd := &cobra.Command{
 		Use:   "get PATH",
 		Short: "Print the value at a path",
@@ -88,18 +63,21 @@ write for a compare-and-swap.`,
 		Args:              arguments("PATH"),
 		ValidArgsFunction: flags.completePath,
 	}
-	cmd.Flags().BoolVar(&raw, "raw", false, "print a string without its quotes")
+	cmd.Flags().BoolVar(&unquoted, "raw", false, "print a string without its quotes")
 	flags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		path, err := parseTarget(args[0])
-		if err != nil {
-			return usagef(cmd, "PATH: %w", err)
-		}
-		answer, body, err := flags.ask(cmd, request{method: http.MethodGet, path: path})
+		path, err := itemPath(cmd, args[0])
 		if err != nil {
 			return err
 		}
-		return flags.printResponse(cmd, body, valueText(answer.Value, raw))
+		options, err := flags.options(cmd)
+		if err != nil {
+			return err
+		}
+		return flags.call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
+			item, err := nodes.Get(ctx, path, append(options, raw)...)
+			return valueText(item.Value, unquoted), err
+		})
 	}
 	return cmd
 }
@@ -153,51 +131,51 @@ Options such as "where" and "order" go next to "_".`,
 	flags.register(cmd)
 	completeFlag(cmd, "path", flags.completePathFlag)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		query, r, err := queryRequest(cmd, args[0], at)
+		query, err := readQuery(cmd, args[0], at)
 		if err != nil {
 			return err
 		}
-		answer, body, err := flags.ask(cmd, r)
-		if err == nil && (flags.json || answer.found()) {
-			err = flags.printResponse(cmd, body, indented(answer.Result))
+		options, err := flags.options(cmd)
+		if err != nil {
+			return err
 		}
-		if err == nil && !answer.found() {
-			err = &notFoundError{path: query.Path().String()}
-		}
-		return err
+		var missing error
+		err = flags.call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
+			result, err := nodes.Query(ctx, query, append(options, raw)...)
+			if err == nil && !result.Exists {
+				if missing = (&notFoundError{path: query.Path().String()}); !flags.json {
+					err = missing
+				}
+			}
+			return indented(result.Result), err
+		})
+		return cmp.Or(err, missing)
 	}
 	return cmd
 }
 
-// queryRequest builds a request from a query (text, JSON or "-" for standard input) and the path at
+// readQuery builds a query from a shape (text, JSON or "-" for standard input) and the path at
 // which to evaluate it. It validates both as a node would, and its error is a usage error.
-func queryRequest(cmd *cobra.Command, shape, at string) (tree.Query, request, error) {
+func readQuery(cmd *cobra.Command, shape, at string) (tree.Query, error) {
 	data, err := readInput(shape, cmd.InOrStdin())
 	if err != nil {
-		return tree.Query{}, request{}, usagef(cmd, "SHAPE: %w", err)
+		return tree.Query{}, usagef(cmd, "SHAPE: %w", err)
 	}
 	query, err := parseQuery(string(data))
 	if err != nil {
-		return tree.Query{}, request{}, usagef(cmd, "SHAPE: %w", err)
+		return tree.Query{}, usagef(cmd, "SHAPE: %w", err)
 	}
 	if at != "" && len(query.Path()) > 0 {
-		return tree.Query{}, request{}, usagef(cmd, "--path cannot be combined with a query that starts with a path")
+		return tree.Query{}, usagef(cmd, "--path cannot be combined with a query that starts with a path")
 	}
 	path, err := tree.ParsePath(at)
 	if err != nil {
-		return tree.Query{}, request{}, usagef(cmd, "--path: %w", err)
-	}
-	body, err := json.Marshal(struct {
-		Query tree.Query `json:"query"`
-		Path  string     `json:"path,omitempty"`
-	}{query, at})
-	if err != nil {
-		return tree.Query{}, request{}, fmt.Errorf("query: %w", err)
+		return tree.Query{}, usagef(cmd, "--path: %w", err)
 	}
 	if len(path) > 0 {
 		query = query.At(path)
 	}
-	return query, request{method: http.MethodPost, path: "/v1/query", body: body}, nil
+	return query, nil
 }
 
 // jsonQuery matches the start of a query in JSON form. In the text form, a colon never follows a

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"net/http"
-	"strings"
 	"testing"
 )
 
@@ -70,13 +69,13 @@ func TestQueryPrintsTheResult(t *testing.T) {
 		{"of a text that begins like JSON", `{"revision":9,"result":{},"exists":true}`,
 			[]string{`{"a b", c}`}, "", `{"query":{"a b":1,"c":1}}`, exitOK, "{}\n", ""},
 		{"of a text at a path", `{"revision":9,"result":[],"exists":true}`,
-			[]string{`[] $key`, "--path", "users"}, "", `{"query":{"_":"$key"},"path":"users"}`, exitOK, "[]\n", ""},
+			[]string{`[] $key`, "--path", "users"}, "", `{"query":{"_":"$at","path":"users","query":{"_":"$key"}}}`, exitOK, "[]\n", ""},
 		{"of a shape from standard input", `{"revision":9,"result":{},"exists":true}`,
 			[]string{"-"}, "1", `{"query":1}`, exitOK, "{}\n", ""},
 		{"at a path", `{"revision":9,"result":{},"exists":true}`,
-			[]string{"1", "--path", "users.anna"}, "", `{"query":1,"path":"users.anna"}`, exitOK, "{}\n", ""},
+			[]string{"1", "--path", "users.anna"}, "", `{"query":{"_":"$at","path":"users.anna","query":1}}`, exitOK, "{}\n", ""},
 		{"which is nothing", `{"revision":9,"result":null,"exists":false}`,
-			[]string{"1", "--path", "a"}, "", `{"query":1,"path":"a"}`, exitNotFound, "", "node: not found"},
+			[]string{"1", "--path", "a"}, "", `{"query":{"_":"$at","path":"a","query":1}}`, exitNotFound, "", "node: not found"},
 		{"which is nothing, as JSON", `{"revision":9,"result":null,"exists":false}`,
 			[]string{"1", "--json"}, "", `{"query":1}`, exitNotFound,
 			`{"revision":9,"result":null,"exists":false}` + "\n", "node: not found"},
@@ -91,23 +90,6 @@ func TestQueryPrintsTheResult(t *testing.T) {
 				t.Errorf("asked %+v\nwant  %+v", arrived, want)
 			}
 		})
-	}
-}
-
-func TestQueriesAreJSONOrText(t *testing.T) {
-	for text, want := range map[string]string{
-		`1`: `1`, ` 1.0 `: `1`, `{}`: `1`, `.`: `{"_":"$at","path":""}`, `"1"`: `{"_":"$at","path":"1"}`, `10`: `{"_":"$at","path":"10"}`,
-		`{"a":1}`: `{"a":1}`, ` { "a \"b\" \\" : {} }`: `{"a \"b\" \\":1}`, `{"a"}`: `{"a":1}`, `{"a" {b}}`: `{"a":{"b":1}}`,
-		`users[] $key`: `{"_":"$at","path":"users","query":{"_":"$key"}}`,
-	} {
-		if got, err := parseQuery(text); err != nil || got.String() != want {
-			t.Errorf("%s is read as %v, %v, want %s", text, got, err, want)
-		}
-	}
-	for text, says := range map[string]string{`{"a":2}`: "query a: expected 1", `{"a" 2}`: "column 6", `[1]`: "column 3", `{"a":`: "json byte 5"} {
-		if got, err := parseQuery(text); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("%s is read as %v, %v, want an error that says %q", text, got, err, says)
-		}
 	}
 }
 

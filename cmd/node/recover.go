@@ -41,11 +41,11 @@ cluster reject each other's connections.`,
 			return err
 		}
 		logger := config.logger(io.Discard)
-		shield, err := config.security.load(logger)
+		security, err := config.security.load(logger)
 		if err != nil {
 			return err
 		}
-		config.node.Logger, config.node.Network = logger, shield.network
+		config.node.Logger, config.node.Network = logger, security.network
 		recovery, err := cluster.Recover(cmd.Context(), config.node, *dry)
 		if err != nil {
 			return err

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/wal"
 )
 
 func TestRecoverSaysWhatItWouldDoAndDoesIt(t *testing.T) {
@@ -17,8 +18,8 @@ func TestRecoverSaysWhatItWouldDoAndDoesIt(t *testing.T) {
 
 func recoverFrom(t *testing.T, storage string) {
 	var config cluster.Config
-	if err := (storageFlag{&config.Storage}).Set(storage); err != nil {
-		t.Fatal(err)
+	if storage == "wal" {
+		config.Storage = wal.Storage
 	}
 	addresses, err := freeAddresses(3)
 	if err != nil {

@@ -30,7 +30,7 @@ func TestReleasedCommandsFlagsAndExitStatusesRemain(t *testing.T) {
 		})
 	}
 	for code, outcome := range outcomes {
-		names = append(names, fmt.Sprint("exit ", outcome.code, " for ", code))
+		names = append(names, fmt.Sprint("exit ", outcome.code, " for ", string(code)))
 	}
 	release.Check(t, "testdata/release/names.txt", names)
 }

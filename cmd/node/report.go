@@ -9,9 +9,6 @@ import (
 	"strings"
 )
 
-// digestColumns is the length of an abbreviated digest, enough to tell two apart.
-const digestColumns = 7
-
 // printReports writes the reports as JSON, or as a table with one row per address and notes below.
 func printReports(out io.Writer, reports []report, asJSON bool) error {
 	if asJSON {
@@ -26,7 +23,7 @@ func printReports(out io.Writer, reports []report, asJSON bool) error {
 	for _, r := range reports {
 		rows = append(rows, r.row())
 	}
-	if _, err := io.WriteString(out, table("MEMBER\tROLE\tLEADER\tTERM\tREADY\tREVISION\tDIGEST\tITEMS\tADDRESS", rows)); err != nil {
+	if _, err := fmt.Fprintln(out, table("MEMBER\tROLE\tLEADER\tTERM\tREADY\tREVISION\tDIGEST\tITEMS\tADDRESS", rows)); err != nil {
 		return err
 	}
 	return printNotes(out, reports)
@@ -62,7 +59,7 @@ func (r report) row() string {
 	if s.Ready {
 		ready = "yes"
 	}
-	digest := s.Digest[:min(len(s.Digest), digestColumns)]
+	digest := shortDigest(s.Digest)
 	return fmt.Sprintf("%s\t%s\t%s\t%d\t%s\t%d\t%s\t%d\t%s",
 		s.ID, s.Role, cmp.Or(s.Leader, "-"), s.Term, ready, s.Revision, digest, s.Items, address)
 }

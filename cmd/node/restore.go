@@ -1,15 +1,15 @@
 package main
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
-	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web/client"
 )
 
 // restoreHelp is the help text shared by restore and import.
@@ -55,36 +55,20 @@ func (r *restoreFlags) replace(cmd *cobra.Command, b cluster.Backup) error {
 	if err := r.confirm(cmd, b); err != nil {
 		return err
 	}
-	data, err := encodeBackup(b)
-	if err != nil {
+	var data bytes.Buffer
+	if _, err := b.WriteTo(&data); err != nil {
 		return err
 	}
-	nodes, err := r.client(cmd)
-	if err != nil {
-		return err
-	}
-	defer nodes.close()
-	call := request{method: http.MethodPost, path: "/v1/restore", write: true}
-	if r.empty {
-		call.query = url.Values{"empty": {"true"}}
-	}
-	if cmd.Flags().Changed("if-unmodified") {
-		call.header = http.Header{"If-Match": {strconv.FormatUint(r.unmodified, 10)}}
-	}
-	shown := progressOn(cmd.ErrOrStderr(), cmd.Name())
-	body, err := nodes.upload(cmd.Context(), call, data, shown.show)
-	shown.end()
-	if rejection, ok := err.(*problem); ok && r.empty && !r.json && rejection.Code == "conflict" {
-		return errNotEmpty
-	}
-	if err != nil {
-		return err
-	}
-	answer, err := parseResponse(body)
-	if err != nil {
-		return err
-	}
-	return r.printResponse(cmd, body, fmt.Sprintf("revision %d, %d items", answer.Revision, b.Tree.Len()))
+	return r.call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
+		shown := progressOn(cmd.ErrOrStderr(), cmd.Name())
+		defer shown.end()
+		options := append(optionIf(r.empty, client.IfEmpty()), optionIf(cmd.Flags().Changed("if-unmodified"), client.IfUnmodified(r.unmodified))...)
+		revision, err := nodes.Restore(ctx, bytes.NewReader(data.Bytes()), int64(data.Len()), append(options, raw, client.OnProgress(shown.show))...)
+		if r.empty && !r.json && errors.Is(err, client.ErrConflict) {
+			err = errNotEmpty
+		}
+		return fmt.Sprintf("revision %d, %d items", revision, b.Tree.Len()), err
+	})
 }
 
 func newRestoreCommand() *cobra.Command {

@@ -5,11 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/tree"
@@ -93,7 +91,7 @@ func (p preview) String() string {
 // dryRun prints what replacing the state with b would do. It fails as the restore would
 // if a condition does not hold.
 func (r *restoreFlags) dryRun(cmd *cobra.Command, b cluster.Backup) error {
-	current, err := r.fetch(cmd, false, io.Discard)
+	current, err := download(cmd, &r.clientFlags, false, io.Discard)
 	if err != nil {
 		return err
 	}
@@ -115,7 +113,7 @@ func (r *restoreFlags) confirm(cmd *cobra.Command, b cluster.Backup) error {
 	if r.yes || r.empty || cmd.Flags().Changed("if-unmodified") || !isTerminal(cmd.InOrStdin()) || !isTerminal(unescaped(cmd.ErrOrStderr())) {
 		return nil
 	}
-	current, err := r.fetch(cmd, false, io.Discard)
+	current, err := download(cmd, &r.clientFlags, false, io.Discard)
 	if err != nil {
 		return err
 	}
@@ -129,10 +127,4 @@ func (r *restoreFlags) confirm(cmd *cobra.Command, b cluster.Backup) error {
 		return errors.New("not confirmed; nothing was changed")
 	}
 	return nil
-}
-
-// isTerminal reports whether a standard stream is a terminal.
-func isTerminal(stream any) bool {
-	file, ok := stream.(*os.File)
-	return ok && term.IsTerminal(int(file.Fd()))
 }

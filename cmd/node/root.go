@@ -1,31 +1,17 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
+	"os"
+	"os/signal"
+	"runtime"
+	"runtime/debug"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
-)
-
-const (
-	// defaultAddress is the default HTTP address of 'node run'.
-	defaultAddress = "127.0.0.1:8001"
-
-	// defaultTimeout comfortably covers an election, and matches the node's own default.
-	defaultTimeout = 10 * time.Second
-
-	// maxTimeout is the longest wait that a node accepts.
-	maxTimeout = time.Minute
-)
-
-// The groups of the root command's help.
-const (
-	groupServe  = "serve"
-	groupWork   = "work"
-	groupCopy   = "copy"
-	groupRepair = "mend"
 )
 
 // newRootCommand returns the command tree for a program with the given name. It prints neither
@@ -73,19 +59,11 @@ Exit status (lock returns the status of its command):
 	}
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), "Flags.FlagUsages", fmt.Sprintf("Flags.FlagUsagesWrapped %d", defaultWidth)))
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return usagef(cmd, "%w", err) })
-	root.AddGroup(&cobra.Group{ID: groupServe, Title: "Run nodes:"})
-	root.AddGroup(&cobra.Group{ID: groupWork, Title: "Read and write the tree:"})
-	root.AddGroup(&cobra.Group{ID: groupCopy, Title: "Back up and restore:"})
-	root.AddGroup(&cobra.Group{ID: groupRepair, Title: "Inspect and repair data directories:"})
-	addCommands(root, groupServe, newDemoCommand(), newRunCommand(), newStatusCommand(), newTopCommand(), newMembersCommand(), newCertsCommand(), newTokenCommand())
-	addCommands(root, groupWork, newGetCommand(), newTreeCommand(), newQueryCommand(), newWatchCommand())
-	addCommands(root, groupWork, newWriteCommands()...)
-	addCommands(root, groupWork, newEditCommand(), newTransactionCommand(), newOutcomeCommand(), newLockCommand())
-	addCommands(root, groupWork, newQuotasCommand(), newSettingsCommand())
-	addCommands(root, groupCopy, newBackupCommand(), newVerifyCommand(), newDiffCommand(), newRestoreCommand())
-	addCommands(root, groupCopy, newExportCommand(), newImportCommand())
-	addCommands(root, groupRepair, newInspectCommand(), newRecoverCommand(), newRejoinCommand())
-	root.AddCommand(newCompletionCommand(), newManCommand(), newVersionCommand())
+	addGroup(root, "Run nodes:", append([]*cobra.Command{newDemoCommand(), newRunCommand()}, adminCommands()...))
+	addGroup(root, "Read and write the tree:", append(dataCommands(), newLockCommand()))
+	addGroup(root, "Back up and restore:", backupCommands())
+	addGroup(root, "Inspect and repair data directories:", append(repairCommands(), newRecoverCommand()))
+	root.AddCommand(helpCommands()...)
 	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
 	calls := commandsOf(root)
 	for _, command := range allCommands(root) {
@@ -96,123 +74,57 @@ Exit status (lock returns the status of its command):
 	return root
 }
 
-// allCommands returns command and all its descendants.
-func allCommands(command *cobra.Command) []*cobra.Command {
-	all := []*cobra.Command{command}
-	for _, sub := range command.Commands() {
-		all = append(all, allCommands(sub)...)
-	}
-	return all
-}
-
-// addCommands adds commands to root, in one help group.
-func addCommands(root *cobra.Command, group string, commands ...*cobra.Command) {
+// addGroup adds commands to root, under one heading of its help.
+func addGroup(root *cobra.Command, title string, commands []*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: title, Title: title})
 	for _, command := range commands {
-		command.GroupID = group
+		command.GroupID = title
 		root.AddCommand(command)
 	}
 }
 
-// unknownCommand returns the usage error for an unknown command, with suggestions if there are any.
-func unknownCommand(root *cobra.Command, name string) error {
-	if near := root.SuggestionsFor(name); len(near) > 0 {
-		return usagef(root, "unknown command %q: did you mean %s?", name, strings.Join(near, " or "))
+// run executes the command line args, including the program name, and returns the exit status. If
+// ctx is canceled, it returns as soon as the command has cleaned up. Results go to stdout, and
+// everything else to stderr.
+func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	name := programName(args[0])
+	root := newRootCommand(name)
+	root.SetArgs(args[1:])
+	root.SetIn(stdin)
+	stdout, stderr = &escapingWriter{out: stdout}, &escapingWriter{out: stderr}
+	root.SetOut(stdout)
+	root.SetErr(stderr)
+	executed, err := root.ExecuteContextC(ctx)
+	if err == nil {
+		return exitOK
 	}
-	return usagef(root, "unknown command %q", name)
+	if status, ok := errors.AsType[commandStatus](err); ok {
+		return int(status)
+	}
+	code, hint := explain(err)
+	if text, ok := problemJSON(executed, err); ok {
+		fmt.Fprintln(stderr, text)
+		return code
+	}
+	fmt.Fprintln(stderr, escapeUnprintable(name+": "+oneLine(err)+commandsOf(root).as(typed(args[0], name), hint)))
+	return code
 }
 
-// arguments returns a validator that requires exactly the named positional arguments.
-func arguments(names ...string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		switch {
-		case len(args) == len(names):
-			return nil
-		case len(names) == 0:
-			return usagef(cmd, "%s takes no arguments, got %q", cmd.Name(), args)
-		case len(args) < len(names):
-			return usagef(cmd, "%s needs %s: %s is missing", cmd.Name(), strings.Join(names, " and "), names[len(args)])
-		}
-		return usagef(cmd, "%s takes only %s: unexpected argument %q", cmd.Name(), strings.Join(names, " and "), args[len(names)])
-	}
+// runMain runs the program and exits. A shutdown signal cancels the command's context, so that a node
+// or the demo stops gracefully.
+func runMain() {
+	ctx, release := signal.NotifyContext(context.Background(), shutdownSignals(signal.Ignored)...)
+	// Restore the default action after the first signal, so that a second one exits immediately.
+	context.AfterFunc(ctx, release)
+	os.Exit(run(ctx, os.Args, os.Stdin, os.Stdout, os.Stderr))
 }
 
-// clientFlags holds the flags shared by all client commands.
-type clientFlags struct {
-	// addresses are node URLs or host:port pairs.
-	addresses []string
-	// certs is the client's certificate directory, if any.
-	certs string
-	// tokenFile is the file with the client's token, if any.
-	tokenFile string
-	// timeout bounds a call across all addresses, and the time to open a stream.
-	timeout time.Duration
-	// json prints the node's response, including an error response, as JSON.
-	json bool
-}
-
-const jsonFlag = "json"
-
-// register adds the connection flags and --json to cmd.
-func (c *clientFlags) register(cmd *cobra.Command) {
-	c.registerNodes(cmd)
-	cmd.Flags().BoolVar(&c.json, jsonFlag, false, "print the full response as JSON, and errors from a node as JSON on stderr")
-}
-
-// registerNodes adds only the connection flags to cmd.
-func (c *clientFlags) registerNodes(cmd *cobra.Command) {
-	flags := cmd.Flags()
-	flags.StringSliceVar(&c.addresses, "addr", []string{defaultAddress}, "`URL`s of nodes, tried in order (GSTATE_ADDR)")
-	flags.Lookup("addr").DefValue = defaultAddress // without the brackets of a list
-	flags.StringVar(&c.certs, "certs", "", "`directory` with the client certificate, or with only ca.crt; enables HTTPS (GSTATE_CERTS)")
-	flags.StringVar(&c.tokenFile, "token-file", "", "`file` with the client's token (GSTATE_TOKEN_FILE, or the token itself in GSTATE_TOKEN)")
-	flags.DurationVar(&c.timeout, "timeout", defaultTimeout,
-		"timeout for the request across all addresses; at most 1m (GSTATE_TIMEOUT)")
-}
-
-// client returns a client configured by the flags and the environment. The caller must close it.
-// The error is a usage error.
-func (c *clientFlags) client(cmd *cobra.Command) (*client, error) {
-	if err := fillFlags(cmd, []string{"addr", "certs", "token-file", "timeout"}, fromEnvironment()); err != nil {
-		return nil, err
+// buildVersion returns the module version, Go release and platform. The module version includes the
+// commit unless that is a release, and is "(devel)" for a build outside version control.
+func buildVersion() string {
+	version := "(devel)"
+	if build, ok := debug.ReadBuildInfo(); ok && build.Main.Version != "" {
+		version = build.Main.Version
 	}
-	if c.timeout < time.Millisecond || c.timeout > maxTimeout {
-		return nil, usagef(cmd, "--timeout %v: want 1ms to %v", c.timeout, maxTimeout)
-	}
-	credentials, err := c.credentials(cmd)
-	if err != nil {
-		return nil, err
-	}
-	made, err := newClient(c.addresses, c.timeout, credentials)
-	if err != nil {
-		return nil, usagef(cmd, "--addr: %w", err)
-	}
-	return made, nil
-}
-
-// send makes one call, bounded by --timeout, and returns the response body.
-func (c *clientFlags) send(cmd *cobra.Command, r request) ([]byte, error) {
-	nodes, err := c.client(cmd)
-	if err != nil {
-		return nil, err
-	}
-	defer nodes.close()
-	return nodes.callConnected(cmd.Context(), r)
-}
-
-// printResponse prints the raw response if --json is set, and text otherwise.
-func (c *clientFlags) printResponse(cmd *cobra.Command, answer []byte, text string) error {
-	if c.json {
-		text = strings.TrimSpace(string(answer))
-	}
-	_, err := fmt.Fprintln(cmd.OutOrStdout(), text)
-	return err
-}
-
-// printTable is like printResponse, but prints a table of tab-separated rows instead of text.
-func (c *clientFlags) printTable(cmd *cobra.Command, answer []byte, heading string, rows []string) error {
-	if c.json {
-		return c.printResponse(cmd, answer, "")
-	}
-	_, err := io.WriteString(cmd.OutOrStdout(), table(heading, rows))
-	return err
+	return version + " (" + runtime.Version() + " " + runtime.GOOS + "/" + runtime.GOARCH + ")"
 }

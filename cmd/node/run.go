@@ -119,7 +119,7 @@ cluster.json used in the examples:
 // opens; see startupHandler.
 func serve(ctx context.Context, config *runConfig, out, logs io.Writer) error {
 	logger := config.logger(logs)
-	shield, err := config.security.load(logger)
+	security, err := config.security.load(logger)
 	if err != nil {
 		return err
 	}
@@ -128,17 +128,17 @@ func serve(ctx context.Context, config *runConfig, out, logs io.Writer) error {
 		return explainStart(err, config)
 	}
 	defer closePorts(ports)
-	config.node.Logger, config.node.Network = logger, shield.network
-	if config.partition != nil && shield.network == nil {
+	config.node.Logger, config.node.Network = logger, security.network
+	if config.partition != nil && security.network == nil {
 		config.node.Network = config.partition
 	}
 	api, couchAPI := newStartupHandler(false), newStartupHandler(true)
-	ports[0].server = newServer(api, shield, logger.Named("http"))
+	ports[0].server = newServer(api, security, logger.Named("http"))
 	if config.couch != "" {
-		ports[1].server = newServer(couchAPI, shield, logger.Named("couch"))
+		ports[1].server = newServer(couchAPI, security, logger.Named("couch"))
 	}
 	m := &nodeServer{url: "http://" + ports[0].Addr().String(), ports: ports, logger: logger}
-	if shield.https != nil {
+	if security.https != nil {
 		m.url = "https://" + ports[0].Addr().String()
 	}
 	return m.serve(ctx, out, func(ctx context.Context) (*cluster.Node, error) {
@@ -146,18 +146,18 @@ func serve(ctx context.Context, config *runConfig, out, logs io.Writer) error {
 		if err != nil {
 			return nil, explainStart(err, config)
 		}
-		api.open(config.page.handler(node, shield.authorize))
-		couchAPI.open(couch.Handler(node, couch.Config{Authorize: couchAuthorizer(shield.authorize)}))
+		api.open(config.page.handler(node, security.authorize))
+		couchAPI.open(couch.Handler(node, couch.Config{Authorize: couchAuthorizer(security.authorize)}))
 		return node, nil
 	})
 }
 
 // newServer returns an HTTP server for a node. It has no write timeout, because watches are
 // unbounded. Handlers set their own deadlines.
-func newServer(handler http.Handler, shield securityConfig, logger hclog.Logger) *http.Server {
+func newServer(handler http.Handler, security securityConfig, logger hclog.Logger) *http.Server {
 	server := &http.Server{
 		Handler:           handler,
-		TLSConfig:         shield.https,
+		TLSConfig:         security.https,
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       bodyTimeout,
 		IdleTimeout:       idleTimeout,

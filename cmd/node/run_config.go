@@ -2,21 +2,17 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/wal"
 	"example.com/gstate/cluster/web"
 )
-
-// defaultHTTP is a loopback address, because by default every client has full access.
-const defaultHTTP = "127.0.0.1:8001"
 
 // runConfig holds the settings of 'node run'.
 type runConfig struct {
@@ -62,7 +58,7 @@ func (c *runConfig) register(cmd *cobra.Command) (settings []string) {
 	flags.DurationVar(&c.node.ReplaceAfter, "replace-after", cluster.DefaultReplaceAfter,
 		"how long a voter may be unreachable before a non-voter replaces it")
 	flags.StringVar(&c.node.Listen, "listen", "", "`address` to listen on for peers (default: --advertise)")
-	flags.StringVar(&c.http, "http", defaultHTTP, "`address` to serve HTTP on")
+	flags.StringVar(&c.http, "http", defaultAddress, "`address` to serve HTTP on")
 	c.page = pageRead
 	flags.Var(&c.page, "page", "mode of the web UI at /: read, write or off")
 	flags.StringVar(&c.couch, "couch", "", "`address` to serve the CouchDB API on, such as 127.0.0.1:5984 (default: disabled)")
@@ -156,31 +152,36 @@ func (c *runConfig) logger(out io.Writer) hclog.Logger {
 	})
 }
 
-// peerList is a pflag.Value for a list of members: a=host:port,b=host:port.
-type peerList []cluster.Peer
+// settingsExample is a config file for one of three nodes on one machine. It omits the ID, so that
+// nodes on separate machines can share such a file.
+const settingsExample = `  {
+    "peers": {"a": "127.0.0.1:7001", "b": "127.0.0.1:7002",
+              "c": "127.0.0.1:7003"},
+    "data": "./data",
+    "http": "127.0.0.1:8003",
+    "snapshot-age": "30m"
+  }`
 
-func (l *peerList) String() string {
-	pairs := make([]string, len(*l))
-	for i, peer := range *l {
-		pairs[i] = peer.ID + "=" + peer.Address
+// storageFlag is a pflag.Value that selects the log storage.
+type storageFlag struct{ chosen **cluster.Storage }
+
+func (f storageFlag) String() string {
+	if f.chosen == nil || *f.chosen == nil {
+		return "bolt"
 	}
-	return strings.Join(pairs, ",")
+	return "wal"
 }
 
-// Set replaces the list. It rejects malformed entries and duplicate IDs.
-func (l *peerList) Set(text string) error {
-	*l = nil
-	for pair := range strings.SplitSeq(text, ",") {
-		id, address, ok := strings.Cut(strings.TrimSpace(pair), "=")
-		if !ok || id == "" || address == "" {
-			return fmt.Errorf("%q: want id=host:port", pair)
-		}
-		if slices.ContainsFunc(*l, func(known cluster.Peer) bool { return known.ID == id }) {
-			return errors.New("member " + id + " is listed twice")
-		}
-		*l = append(*l, cluster.Peer{ID: id, Address: address})
+func (f storageFlag) Set(name string) error {
+	switch name {
+	case "bolt":
+		*f.chosen = nil
+	case "wal":
+		*f.chosen = wal.Storage
+	default:
+		return errors.New("want bolt or wal")
 	}
 	return nil
 }
 
-func (l *peerList) Type() string { return "id=address,..." }
+func (storageFlag) Type() string { return "bolt|wal" }

@@ -5,6 +5,8 @@ import (
 	"io"
 	"net/http"
 	"time"
+
+	"example.com/gstate/cluster/web/api"
 )
 
 // startupWait is how long a request waits for the node to open. It covers an
@@ -72,8 +74,8 @@ func (h *startupHandler) await(r *http.Request) bool {
 func (h *startupHandler) reject(w http.ResponseWriter) {
 	const status = http.StatusServiceUnavailable
 	const detail = "not ready: the node is starting; it is reading its data directory or waiting to join the cluster"
-	contentType := "application/problem+json"
-	body := map[string]any{"type": "about:blank", "title": http.StatusText(status), "status": status, "code": "not_ready", "detail": detail}
+	contentType := api.ProblemType
+	var body any = api.Problem{Type: "about:blank", Title: http.StatusText(status), Status: status, Code: api.CodeNotReady, Detail: detail}
 	if h.couch {
 		contentType, body = "application/json", map[string]any{"error": "service_unavailable", "reason": detail}
 	}

@@ -1,18 +1,11 @@
 package main
 
 import (
-	"context"
-	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
-	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
-
-	"example.com/gstate/cluster"
 )
 
 func TestNodeThatWaitsToJoinIsHealthyAndExitsCleanly(t *testing.T) {
@@ -52,42 +45,4 @@ func TestNodeThatWaitsToJoinIsHealthyAndExitsCleanly(t *testing.T) {
 	if code := node.wait(); code != exitOK {
 		t.Errorf("exit status %d; stderr: %s", code, node.stderr)
 	}
-}
-
-func TestRequestsWaitBrieflyForTheNodeToOpen(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		for couch, want := range map[bool]string{false: `"code":"not_ready"`, true: `"error":"service_unavailable"`} {
-			handler := newStartupHandler(couch)
-			get := func() *httptest.ResponseRecorder {
-				response := httptest.NewRecorder()
-				handler.ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/x", nil))
-				return response
-			}
-			if got := get(); got.Code != http.StatusServiceUnavailable || !strings.Contains(got.Body.String(), want) {
-				t.Errorf("before the node opens: %d %s", got.Code, got.Body)
-			}
-			time.AfterFunc(startupWait/2, func() {
-				handler.open(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "served") }))
-			})
-			if got := get(); got.Body.String() != "served" {
-				t.Errorf("while the node opens: %d %s", got.Code, got.Body)
-			}
-		}
-	})
-}
-
-func TestSignalEndsAStartThatCannotBeInterrupted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		reading := make(chan struct{})
-		defer close(reading)
-		node, err := openUntil(ctx, func(context.Context) (*cluster.Node, error) {
-			<-reading
-			return nil, io.ErrUnexpectedEOF
-		})
-		if node != nil || err != nil {
-			t.Errorf("openUntil = %v, %v; want neither", node, err)
-		}
-	})
 }

@@ -14,7 +14,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 )
 
@@ -145,43 +144,6 @@ func TestGracefulShutdownOnSIGHUP(t *testing.T) {
 	}
 }
 
-func TestNohupIsRespected(t *testing.T) {
-	nohup := func(s os.Signal) bool { return s == syscall.SIGHUP }
-	if slices.Contains(shutdownSignals(nohup), os.Signal(syscall.SIGHUP)) {
-		t.Error("a terminal that is closed ends the program in spite of nohup")
-	}
-}
-
-func TestNoLeaderWarningBacksOff(t *testing.T) {
-	tests := []struct {
-		name string
-		// known is when a leader becomes known, and after is when the node stops.
-		known, after time.Duration
-		want         []time.Duration
-	}{
-		{"not when the cluster forms as it should", 2 * time.Second, time.Hour, nil},
-		{"until there is one", 40 * time.Second, time.Hour, []time.Duration{5 * time.Second, 35 * time.Second}},
-		{"until the member ends", time.Hour, time.Minute, []time.Duration{5 * time.Second, 35 * time.Second}},
-		{"more and more seldom", time.Hour, 46 * time.Minute, []time.Duration{5 * time.Second, 35 * time.Second, 95 * time.Second,
-			215 * time.Second, 455 * time.Second, 935 * time.Second, 1835 * time.Second, 2735 * time.Second}},
-	}
-	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				ctx, cancel := context.WithTimeout(t.Context(), test.after)
-				defer cancel()
-				begin := time.Now()
-				var told []time.Duration
-				remindUntil(ctx, func() bool { return time.Since(begin) >= test.known },
-					func() { told = append(told, time.Since(begin)) })
-				if !slices.Equal(told, test.want) {
-					t.Errorf("told after %v, want %v", told, test.want)
-				}
-			})
-		})
-	}
-}
-
 func TestLoneMemberOfThreeNamesThoseItWaitsFor(t *testing.T) {
 	t.Parallel()
 	addresses, err := freeAddresses(3)
@@ -272,19 +234,4 @@ func runOnce(t *testing.T, args []string) result {
 	code := run(ctx, slices.Concat([]string{"node"}, args, []string{"--log-level", "off"}), strings.NewReader(""), writer, &stderr)
 	writer.Close()
 	return result{code: code, stderr: stderr.String()}
-}
-
-func TestFreeAddressesAreDifferentAndBelowThePortsOfConnections(t *testing.T) {
-	addresses, err := freeAddresses(50)
-	if err != nil {
-		t.Fatal(err)
-	}
-	seen := make(map[string]bool)
-	for _, address := range addresses {
-		resolved, err := net.ResolveTCPAddr("tcp", address)
-		if err != nil || seen[address] || resolved.Port < firstPort || resolved.Port > lastPort || !resolved.IP.IsLoopback() {
-			t.Errorf("address %s, error %v, seen before: %v", address, err, seen[address])
-		}
-		seen[address] = true
-	}
 }

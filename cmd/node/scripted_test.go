@@ -105,3 +105,6 @@ func closedPortURL(t *testing.T) string {
 	server.Close()
 	return server.URL
 }
+
+// probeQuery is the body of the request by which a client looks for a quorum.
+const probeQuery = `{"path":"gstate-probe"}`

@@ -19,16 +19,6 @@ import (
 // program reads.
 const environmentPrefix = "GSTATE_"
 
-// settingsExample is a config file for one of three nodes on one machine. It omits the ID, so that
-// nodes on separate machines can share such a file.
-const settingsExample = `  {
-    "peers": {"a": "127.0.0.1:7001", "b": "127.0.0.1:7002",
-              "c": "127.0.0.1:7003"},
-    "data": "./data",
-    "http": "127.0.0.1:8003",
-    "snapshot-age": "30m"
-  }`
-
 // source supplies values for flags that are not on the command line.
 type source struct {
 	// label describes a flag's origin for errors, as in "environment variable GSTATE_ID".

@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -73,14 +72,4 @@ func writeSecret(path, text string) error {
 	}
 	dir, _ := filepath.Split(path)
 	return syncDirectory(dir + ".")
-}
-
-// readToken reads the token in a file.
-func readToken(path string) (string, error) {
-	content, err := os.ReadFile(path)
-	token := strings.TrimSpace(string(content))
-	if err == nil && (token == "" || strings.ContainsAny(token, " \r\n\t")) {
-		err = fmt.Errorf("%s: want a file with one token", path)
-	}
-	return token, err
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"example.com/gstate/cluster/web/client"
 )
 
 func newTopCommand() *cobra.Command {
@@ -40,13 +42,13 @@ exits.`,
 		if err != nil {
 			return err
 		}
-		defer nodes.close()
+		defer nodes.Close()
 		screen, ok := screenOn(cmd.OutOrStdout())
 		if ok && !once {
-			return liveTop(nodes.samples(cmd.Context(), every), screen)
+			return liveTop(samples(cmd.Context(), nodes, every), screen)
 		}
 		var view topView
-		for taken := range nodes.samples(cmd.Context(), every) {
+		for taken := range samples(cmd.Context(), nodes, every) {
 			if view.next(taken); view.now.err != nil || !view.before.at.IsZero() {
 				break
 			}
@@ -65,13 +67,10 @@ exits.`,
 }
 
 // samples yields a sample immediately and then after each interval, until ctx is done.
-func (c *client) samples(ctx context.Context, every time.Duration) iter.Seq[sample] {
+func samples(ctx context.Context, nodes *client.Client, every time.Duration) iter.Seq[sample] {
 	return func(yield func(sample) bool) {
-		for ctx.Err() == nil && yield(c.preferQuorum(ctx).sample(ctx)) {
-			select {
-			case <-ctx.Done():
-			case <-time.After(every):
-			}
+		for ctx.Err() == nil && yield(takeSample(ctx, nodes)) {
+			_ = pause(ctx, every)
 		}
 	}
 }

@@ -10,21 +10,22 @@ import (
 	"sync"
 	"time"
 
-	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
 )
 
 // sample is one poll of the cluster.
 type sample struct {
 	at time.Time
 	// members is the result of one node's health poll of all members, and err is its error.
-	members []memberReport
+	members []api.MemberReport
 	err     error
 	// writes holds totals by member ID, and stages by node and write stage, for the nodes that
 	// returned metrics. Both count from the node's start.
 	writes map[string]latencyTotal
 	stages map[nodeStage]latencyTotal
 	// largest holds the root's children, by descending number of descendants.
-	largest []listedItem
+	largest []api.Entry
 }
 
 // nodeStage identifies one write stage on one node.
@@ -43,62 +44,46 @@ func totalIncrease[K comparable](before, now map[K]latencyTotal, of K) latencyTo
 	return latencyTotal{now[of].writes - was.writes, now[of].seconds - was.seconds}
 }
 
-// memberReport is a member's entry in the health poll.
-type memberReport struct {
-	memberInfo
-	// Error is why the member did not respond, or empty.
-	Error string `json:"error"`
-	// RoundTrip is the round-trip time from the polling node, in seconds.
-	RoundTrip float64 `json:"round_trip"`
-	Role      string  `json:"role"`
-	Term      uint64  `json:"term"`
-	Ready     bool    `json:"ready"`
-	Revision  uint64  `json:"revision"`
-	Items     int     `json:"items"`
-	// Writes counts the node's writes since its start, and WriteTime is their total in seconds.
-	Writes    float64 `json:"writes"`
-	WriteTime float64 `json:"write_time"`
-}
+// pollTimeout bounds the optional requests of a sample, so that one node cannot stall the display.
+const pollTimeout = 2 * time.Second
 
-// sample sends all its requests concurrently and waits for the slowest.
-func (c *client) sample(ctx context.Context) sample {
+// takeSample sends all its requests concurrently and waits for the slowest.
+func takeSample(ctx context.Context, c *client.Client) sample {
+	probe, cancel := context.WithTimeout(ctx, min(pollTimeout, c.Timeout())/2)
+	defer cancel()
+	_ = c.Connect(probe) // the survey also works without a quorum
 	taken := sample{at: time.Now(), writes: make(map[string]latencyTotal), stages: make(map[nodeStage]latencyTotal)}
-	var asking sync.WaitGroup
-	asking.Go(func() {
-		var survey struct{ Members []memberReport }
-		_, taken.err = c.fetch(ctx, "/v1/survey", &survey)
-		taken.members = survey.Members
-	})
-	asking.Go(func() { taken.largest = c.largest(ctx) })
-	metrics := make([][]byte, len(c.bases))
-	for i, base := range c.bases {
-		asking.Go(func() {
-			// A node that does not respond soon is left out, so that it cannot stall the display.
-			ctx, cancel := context.WithTimeout(ctx, hedgeDelay)
+	var requests sync.WaitGroup
+	requests.Go(func() { taken.members, taken.err = c.Survey(ctx) })
+	requests.Go(func() { taken.largest = largestItems(ctx, c) })
+	metrics := make([][]byte, len(c.Addresses()))
+	for i, node := range c.Nodes() {
+		requests.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 			defer cancel()
-			metrics[i], _ = c.only(base).call(ctx, request{method: http.MethodGet, path: "/metrics"})
+			metrics[i], _ = node.Do(ctx, http.MethodGet, "/metrics", nil)
 		})
 	}
-	asking.Wait()
+	requests.Wait()
 	for _, m := range taken.members {
 		if m.Error == "" {
-			taken.writes[m.ID] = latencyTotal{m.Writes, m.WriteTime}
+			taken.writes[m.ID] = latencyTotal{float64(m.Writes), m.WriteTime}
 		}
 	}
-	for i, base := range c.bases {
+	for i, base := range c.Addresses() {
 		taken.addStages(base, metrics[i])
 	}
 	return taken
 }
 
-// largest returns the root's children by descending number of descendants. It returns nil if the
+// largestItems returns the root's children by descending number of descendants. It returns nil if the
 // request fails or the list is incomplete.
-func (c *client) largest(ctx context.Context) []listedItem {
-	root, err := c.children(ctx, nil, upTo(web.MaxListed))
+func largestItems(ctx context.Context, c *client.Client) []api.Entry {
+	root, err := c.List(ctx, nil, api.MaxListed)
 	if err != nil || len(root.Children) < root.Item.Length {
 		return nil
 	}
-	slices.SortStableFunc(root.Children, func(a, b listedItem) int { return cmp.Compare(b.Items, a.Items) })
+	slices.SortStableFunc(root.Children, func(a, b api.Entry) int { return cmp.Compare(b.Items, a.Items) })
 	return root.Children
 }
 

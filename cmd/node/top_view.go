@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"example.com/gstate/cluster/web/api"
 )
 
 // maxLargest is how many of the largest children of the root are shown.
@@ -47,7 +49,7 @@ func (v *topView) all() []row {
 }
 
 // latest returns the report with the highest revision.
-func (v *topView) latest() (latest memberReport) {
+func (v *topView) latest() (latest api.MemberReport) {
 	for _, m := range v.now.members {
 		if m.Revision >= latest.Revision {
 			latest = m

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -10,6 +11,9 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
 )
 
 // newTransactionCommand returns the transaction command. It checks only that the input is JSON, so
@@ -56,12 +60,7 @@ A PATH is a string, or an array of keys: ["users", "anna@example.com"].
    "then": [{"set": "jobs.nightly", "value": "worker-7"}],
    "else": [{"append": "waiting", "value": "worker-7"}]}
   END`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 1 {
-				return usagef(cmd, "transaction takes only FILE: unexpected argument %q", args[1])
-			}
-			return nil
-		},
+		Args: optionalArgument("FILE"),
 	}
 	flags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -69,7 +68,14 @@ A PATH is a string, or an array of keys: ["users", "anna@example.com"].
 		if err != nil {
 			return err
 		}
-		return flags.transact(cmd, request{method: http.MethodPost, path: "/v1/transaction", body: body, write: true})
+		return flags.call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
+			var result api.TransactionResult
+			response, err := nodes.Do(ctx, http.MethodPost, "/v1/transaction", body, raw)
+			if err == nil {
+				err = json.Unmarshal(response, &result)
+			}
+			return transactionText(result, err)
+		})
 	}
 	return cmd
 }
@@ -105,18 +111,8 @@ func transactionInput(cmd *cobra.Command, arg string) ([]byte, error) {
 	return body, err
 }
 
-// transactionResponse is a node's response to a transaction.
-type transactionResponse struct {
-	// Revision is the revision after the transaction.
-	Revision uint64 `json:"revision"`
-	// Else reports that a condition failed and the else branch ran.
-	Else bool `json:"else"`
-	// Results holds the result of each operation in the branch, or null if it has none.
-	Results []json.RawMessage `json:"results"`
-}
-
-// text formats the response for display.
-func (d transactionResponse) text() string {
+// transactionText formats the result of a transaction.
+func transactionText(d api.TransactionResult, err error) (string, error) {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "revision %d", d.Revision)
 	if d.Else {
@@ -127,18 +123,5 @@ func (d transactionResponse) text() string {
 			fmt.Fprintf(&b, "\noperation %d: %s", i+1, result)
 		}
 	}
-	return b.String()
-}
-
-// transact sends a transaction and prints its result.
-func (c *clientFlags) transact(cmd *cobra.Command, r request) error {
-	body, err := c.send(cmd, r)
-	if err != nil {
-		return err
-	}
-	var d transactionResponse
-	if err := json.Unmarshal(body, &d); err != nil {
-		return fmt.Errorf("cannot decode the response: %w", err)
-	}
-	return c.printResponse(cmd, body, d.text())
+	return b.String(), err
 }

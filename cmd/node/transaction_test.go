@@ -125,7 +125,7 @@ func (l *transactionNode) Decide(_ context.Context, transaction cluster.Transact
 
 // TestTransactionsOfTheHelpWork sends each example in the help twice to the real HTTP handler.
 func TestTransactionsOfTheHelpWork(t *testing.T) {
-	examples := regexp.MustCompile(`(?s)'(\{.*?\})'|END'\n(.*?)  END`).FindAllStringSubmatch(newTransactionCommand().Example, -1)
+	examples := regexp.MustCompile(`(?s)'(\{.*?\})'|END'\n(.*?)  END`).FindAllStringSubmatch(runProgram(t.Context(), "", "transaction", "--help").stdout, -1)
 	if len(examples) != 2 {
 		t.Fatalf("%d examples are found in the help", len(examples))
 	}

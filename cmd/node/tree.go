@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strconv"
@@ -12,7 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/tree"
 )
 
@@ -32,12 +34,7 @@ items.`,
 		Example: `  node tree
   node tree users -L 1
   node tree users.anna --limit 1000`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 1 {
-				return usagef(cmd, "tree takes only PATH: unexpected argument %q", args[1])
-			}
-			return nil
-		},
+		Args:              optionalArgument("PATH"),
 		ValidArgsFunction: flags.completePath,
 	}
 	cmd.Flags().IntVarP(&depth, "depth", "L", tree.MaxDepth, "number of `levels` to show below PATH")
@@ -51,15 +48,14 @@ items.`,
 		if depth < 0 {
 			return usagef(cmd, "--depth %d: want 0 or more", depth)
 		}
-		if limit < 1 || limit > web.MaxListed {
-			return usagef(cmd, "--limit %d: want 1 to %d", limit, web.MaxListed)
+		if limit < 1 || limit > api.MaxListed {
+			return usagef(cmd, "--limit %d: want 1 to %d", limit, api.MaxListed)
 		}
 		nodes, err := flags.client(cmd)
 		if err != nil {
 			return err
 		}
-		defer nodes.close()
-		nodes = nodes.preferQuorum(cmd.Context())
+		defer nodes.Close()
 		out := bufio.NewWriter(cmd.OutOrStdout())
 		drawn := treePrinter{nodes: nodes, out: out, limit: limit}
 		drawn.screen, _ = screenOn(cmd.OutOrStdout())
@@ -70,7 +66,7 @@ items.`,
 
 // treePrinter prints items as a tree, and fetches them as needed.
 type treePrinter struct {
-	nodes *client
+	nodes *client.Client
 	out   *bufio.Writer
 	// screen is nil without a terminal. Lines are then neither truncated nor colored.
 	screen *screen
@@ -101,7 +97,7 @@ func (d *treePrinter) draw(ctx context.Context, path tree.Path, depth int) error
 	}
 	d.revision = found.Revision
 	d.item("", cmp.Or(path.String(), "."), found.Item, depth)
-	if err := d.beneath(ctx, path, found.Item, "", depth); err != nil || !found.Item.branch() {
+	if err := d.descendants(ctx, path, found.Item, "", depth); err != nil || !isBranch(found.Item) {
 		return err
 	}
 	shown := fmt.Sprintf("%d items, revision %d", found.Item.Items, d.revision)
@@ -114,15 +110,14 @@ func (d *treePrinter) draw(ctx context.Context, path tree.Path, depth int) error
 }
 
 // list fetches an item and as many of the descendants to show as fit in one response.
-func (d *treePrinter) list(ctx context.Context, path tree.Path, depth int) (listing, error) {
-	parameters := upTo(d.limit)
-	parameters.Set("depth", strconv.Itoa(min(depth, tree.MaxDepth)))
-	parameters.Set("revision", strconv.FormatUint(d.revision, 10))
-	return d.nodes.children(ctx, path, parameters)
+func (d *treePrinter) list(ctx context.Context, path tree.Path, depth int) (api.Listing, error) {
+	found, err := d.nodes.List(ctx, path, d.limit, client.Param("depth", strconv.Itoa(min(depth, tree.MaxDepth))), client.AtRevision(d.revision))
+	found.Item.Children = found.Children
+	return found, err
 }
 
-// beneath prints the descendants of an item.
-func (d *treePrinter) beneath(ctx context.Context, path tree.Path, item listedItem, indent string, depth int) error {
+// descendants prints the descendants of an item.
+func (d *treePrinter) descendants(ctx context.Context, path tree.Path, item api.Entry, indent string, depth int) error {
 	if depth == 0 || item.Items == 0 {
 		return nil
 	}
@@ -140,7 +135,7 @@ func (d *treePrinter) beneath(ctx context.Context, path tree.Path, item listedIt
 		}
 		d.items++
 		d.item(indent+before, tree.Path{child.Key}.String(), child, depth-1)
-		if err := d.beneath(ctx, path.Child(child.Key), child, indent+below, depth-1); err != nil {
+		if err := d.descendants(ctx, path.Child(child.Key), child, indent+below, depth-1); err != nil {
 			return err
 		}
 	}
@@ -151,16 +146,16 @@ func (d *treePrinter) beneath(ctx context.Context, path tree.Path, item listedIt
 }
 
 // item prints the line for an item that has depth levels left to show.
-func (d *treePrinter) item(before, name string, item listedItem, depth int) {
+func (d *treePrinter) item(before, name string, item api.Entry, depth int) {
 	switch {
 	case item.Items > 0 && depth == 0:
-		d.line(before, row{rowBranch, name + " " + item.summary() + " …"})
+		d.line(before, row{rowBranch, name + " " + summary(item) + " …"})
 	case item.Items > 0:
-		d.line(before, row{rowBranch, name + " " + item.summary()})
+		d.line(before, row{rowBranch, name + " " + summary(item)})
 	case item.Kind == tree.Link.String():
-		d.line(before, row{rowSame, name + " " + item.summary()})
+		d.line(before, row{rowSame, name + " " + summary(item)})
 	default:
-		d.line(before, row{rowSame, name + ": " + item.summary()})
+		d.line(before, row{rowSame, name + ": " + summary(item)})
 	}
 }
 
@@ -172,4 +167,32 @@ func (d *treePrinter) line(before string, r row) {
 		r.text = d.screen.painted(row{r.kind, fitToWidth(r.text, width-utf8.RuneCountInString(before))})
 	}
 	d.out.WriteString(before + r.text + "\n")
+}
+
+// isBranch reports whether the item is an object or an array.
+func isBranch(l api.Entry) bool {
+	return l.Kind == tree.Object.String() || l.Kind == tree.Array.String()
+}
+
+// maxSummary is the maximum length of a value in a summary, in characters.
+const maxSummary = 60
+
+// summary returns the item's abbreviated value, or its number of descendants.
+func summary(l api.Entry) string {
+	var link struct{ Path string }
+	switch {
+	case l.Items > 0:
+		return fmt.Sprintf("(%d)", l.Items)
+	case l.Kind == tree.Object.String():
+		return "{}"
+	case l.Kind == tree.Array.String():
+		return "[]"
+	case l.Kind == tree.Link.String() && json.Unmarshal(l.Value, &link) == nil:
+		return "-> " + fitToWidth(link.Path, maxSummary)
+	case l.Kind == tree.Bytes.String():
+		return "(" + byteSize(int64(l.Length)) + ")"
+	case l.Value == nil:
+		return "(" + byteSize(int64(l.Length)) + " of text)"
+	}
+	return fitToWidth(string(l.Value), maxSummary)
 }

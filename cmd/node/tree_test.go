@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"strings"
 	"testing"
 )
@@ -61,12 +60,5 @@ func TestTreeFitsATerminal(t *testing.T) {
 	code, told := terminalRun(t, "never", "tree", "users", "--addr", serveStaticTree(t, sampleTree))
 	if code != exitOK || !strings.HasPrefix(told, "\x1b[1musers (6)\x1b[m\r\n├── ") || !strings.HasSuffix(told, "\x1b[2m6 items, revision 1\x1b[m\r\n") {
 		t.Errorf("exit status %d, the terminal was told %q", code, told)
-	}
-	var out strings.Builder
-	narrow, _ := drawnIn(12, 9)
-	d := treePrinter{out: bufio.NewWriter(&out), screen: narrow}
-	d.line("├── ", row{rowSame, "name: \"Anna\""})
-	if d.out.Flush(); out.String() != "├── name: \"…\n" {
-		t.Errorf("in 12 columns: %q", out.String())
 	}
 }

@@ -6,14 +6,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/url"
-	"strconv"
+	"iter"
+	"slices"
 	"strings"
-	"sync/atomic"
-	"time"
 
 	"github.com/spf13/cobra"
 
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/tree"
 )
 
@@ -33,10 +33,6 @@ type watchFlags struct {
 	// local keeps watching a node that has no leader.
 	local bool
 }
-
-// progressTime is the interval of progress events for --every. They keep the resume revision
-// recent, so that another node still retains it after a failover.
-const progressTime = 10 * time.Second
 
 func newWatchCommand() *cobra.Command {
 	var flags watchFlags
@@ -71,27 +67,20 @@ not fit are counted. Otherwise, or with --plain, --json, --every, --since or
 	}
 	flags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		query, err := flags.query(cmd, args)
-		if err != nil {
-			return err
-		}
 		nodes, err := flags.client(cmd)
 		if err != nil {
 			return err
 		}
-		defer nodes.close()
-		if len(nodes.bases) > 1 {
-			query.Set("progress", failoverProgress.String())
-		}
-		if !flags.local {
-			nodes = nodes.preferQuorum(cmd.Context())
+		defer nodes.Close()
+		watch, err := flags.watcher(cmd, nodes, args)
+		if err != nil {
+			return err
 		}
 		if screen, ok := screenOn(cmd.OutOrStdout()); ok && !flags.lines(cmd) {
-			nodes.streaming = new(atomic.Pointer[string])
-			shown := &live{nodes: nodes, screen: screen, view: liveView{subject: cmp.Or(flags.shape, strings.Join(args, ""))}, count: flags.count}
-			return shown.follow(cmd.Context(), query)
+			shown := &live{screen: screen, view: liveView{subject: cmp.Or(flags.shape, strings.Join(args, ""))}, count: flags.count}
+			return shown.follow(cmd.Context(), watch)
 		}
-		return flags.follow(cmd, nodes, query)
+		return flags.follow(cmd, watch)
 	}
 	return cmd
 }
@@ -117,52 +106,38 @@ func (w *watchFlags) lines(cmd *cobra.Command) bool {
 	return w.plain || w.json || w.every || w.changes || cmd.Flags().Changed(sinceFlag)
 }
 
-// query returns the URL parameters of the watch. Its error is a usage error.
-func (w *watchFlags) query(cmd *cobra.Command, args []string) (url.Values, error) {
-	query, err := w.subject(cmd, args)
-	if err != nil {
-		return nil, err
-	}
-	if w.every {
-		query.Set("every", "true")
-		query.Set("progress", progressTime.String())
-	}
-	if !w.local {
-		query.Set(requireLeader, "true")
-	}
-	if w.changes {
-		query.Set("changes", "true")
-	}
-	if cmd.Flags().Changed(sinceFlag) {
-		query.Set("since", strconv.FormatUint(w.since, 10))
-	}
-	return query, nil
-}
+// watcher starts a watch with additional options.
+type watcher func(context.Context, ...client.Option) iter.Seq2[api.Event, error]
 
-// subject returns the parameter for the watched path or query, exactly one of which must be given.
-// Its error is a usage error.
-func (w *watchFlags) subject(cmd *cobra.Command, args []string) (url.Values, error) {
+// watcher returns the watch of the path or the query, exactly one of which must be given. Its error
+// is a usage error.
+func (w *watchFlags) watcher(cmd *cobra.Command, nodes *client.Client, args []string) (watcher, error) {
 	byShape := cmd.Flags().Changed("query")
 	if byShape == (len(args) == 1) || len(args) > 1 {
 		return nil, usagef(cmd, "watch needs either one PATH or --query")
 	}
-	if byShape {
-		query, err := parseQuery(w.shape)
-		if err != nil {
-			return nil, usagef(cmd, "--query: %w", err)
-		}
-		return url.Values{"query": {query.String()}}, nil
+	query, err := parseQuery(w.shape)
+	if byShape && err != nil {
+		return nil, usagef(cmd, "--query: %w", err)
 	}
-	if _, err := tree.ParsePath(args[0]); err != nil {
+	path, err := tree.ParsePath(strings.Join(args, ""))
+	if err != nil {
 		return nil, usagef(cmd, "PATH: %w", err)
 	}
-	return url.Values{"path": {args[0]}}, nil
+	return func(ctx context.Context, options ...client.Option) iter.Seq2[api.Event, error] {
+		options = slices.Concat(options, optionIf(w.every, client.EveryChange()), optionIf(w.local, client.AllowStale()),
+			optionIf(w.changes, client.WithChanges()), optionIf(cmd.Flags().Changed(sinceFlag), client.Since(w.since)))
+		if byShape {
+			return nodes.WatchQuery(ctx, query, options...)
+		}
+		return nodes.Watch(ctx, path, options...)
+	}, nil
 }
 
 // follow prints results until the watch ends. An interrupt is the normal way to stop, not an error.
-func (w *watchFlags) follow(cmd *cobra.Command, nodes *client, query url.Values) error {
+func (w *watchFlags) follow(cmd *cobra.Command, watch watcher) error {
 	var printed uint64
-	for event, err := range nodes.watch(cmd.Context(), query) {
+	for event, err := range watch(cmd.Context()) {
 		if err == nil {
 			err = w.print(cmd, event)
 		}
@@ -180,13 +155,11 @@ func (w *watchFlags) follow(cmd *cobra.Command, nodes *client, query url.Values)
 }
 
 // print writes one result on one line, so that a program can read line by line.
-func (w *watchFlags) print(cmd *cobra.Command, event apiResponse) error {
+func (w *watchFlags) print(cmd *cobra.Command, event api.Event) error {
 	if !w.json {
 		return w.printResponse(cmd, nil, eventText(event))
 	}
-	line, err := json.Marshal(watchLine{
-		event.Revision, event.found(), event.Result, event.Synced, event.Reset, event.Reasons, event.Expelled, event.Changes,
-	})
+	line, err := json.Marshal(event)
 	if err != nil {
 		return fmt.Errorf("cannot encode the result: %w", err)
 	}
@@ -197,37 +170,39 @@ func (w *watchFlags) print(cmd *cobra.Command, event apiResponse) error {
 const missedText = "changes may have been missed"
 
 // eventText formats a result for display, with notes in parentheses.
-func eventText(event apiResponse) string {
+func eventText(event api.Event) string {
 	text := fmt.Sprintf("revision %d: %s", event.Revision, event.Result)
-	if !event.found() {
+	if !event.Exists {
 		text = fmt.Sprintf("revision %d: (nothing)", event.Revision)
 	}
 	if event.Reset {
 		text += " (" + missedText + ")"
 	}
-	for _, gone := range event.Expelled {
-		text += fmt.Sprintf(" (%v)", gone)
+	for _, gone := range event.Expired {
+		text += " (" + expiryText(gone) + ")"
 	}
 	for _, part := range event.Changes {
-		text += fmt.Sprintf(" (%v)", part)
+		text += fmt.Sprintf(" (%s: %s -> %s)", part.Path, orNothing(part.Old), orNothing(part.New))
 	}
 	return escapeUnprintable(text)
 }
 
-// watchLine is a result as --json prints it.
-type watchLine struct {
-	Revision uint64 `json:"revision"`
-	// Exists distinguishes a missing result from a stored null. Result is null for both.
-	Exists bool            `json:"exists"`
-	Result json.RawMessage `json:"result"`
-	// Synced marks the end of the replay of earlier changes. Reset reports that changes may have
-	// been missed.
-	Synced bool `json:"synced,omitempty"`
-	Reset  bool `json:"reset,omitempty"`
-	// Reasons lists the causes of the change.
-	Reasons []string `json:"reasons,omitempty"`
-	// Expelled lists the items deleted automatically since the previous line.
-	Expelled []expiredItem `json:"expelled,omitempty"`
-	// Changes lists the differences from the previous line's result.
-	Changes []change `json:"changes,omitempty"`
+// orNothing returns value as text, or a placeholder if it is nil.
+func orNothing(value json.RawMessage) string {
+	if value == nil {
+		return "(nothing)"
+	}
+	return string(value)
+}
+
+// expiryReasons maps reason codes to display text.
+var expiryReasons = map[string]string{
+	"lease":   "lease expired",
+	"session": "session ended",
+	"keeper":  "owner was removed",
+}
+
+// expiryText returns the path and the reason. An unknown reason is printed as received.
+func expiryText(e api.Expiry) string {
+	return e.Path + ": " + cmp.Or(expiryReasons[e.Reason], e.Reason)
 }

@@ -11,15 +11,6 @@ import (
 	"example.com/gstate/tree"
 )
 
-// event encodes a watch event as a node sends it.
-func event(revision int, result string) string {
-	exists := "true"
-	if result == "null" {
-		exists = "false"
-	}
-	return fmt.Sprintf("id: %d\ndata: {\"revision\":%d,\"result\":%s,\"exists\":%s}\n\n", revision, revision, result, exists)
-}
-
 // streaming starts a fake node that serves one text per stream, and then rejects further requests.
 func streaming(t *testing.T, texts ...string) *scripted {
 	t.Helper()
@@ -159,4 +150,13 @@ func TestValuesOfOthersDoNotSteerTheTerminal(t *testing.T) {
 	runProgram(t.Context(), "", "get", "--addr", node.url, "a").check(t, exitOK, inLines, "")
 	runProgram(t.Context(), "", "query", "--addr", node.url, "a").check(t, exitOK, inLines, "")
 	runProgram(t.Context(), "", "watch", "--addr", node.url, "a", "--count", "1").check(t, exitOK, "revision 3: "+shown+"\n", "")
+}
+
+// event encodes a watch event as a node sends it.
+func event(revision int, result string) string {
+	exists := "true"
+	if result == "null" {
+		exists = "false"
+	}
+	return fmt.Sprintf("id: %d\ndata: {\"revision\":%d,\"result\":%s,\"exists\":%s}\n\n", revision, revision, result, exists)
 }

@@ -2,30 +2,29 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"net/http"
-	"net/url"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/tree"
 )
 
 // maxInputBytes exceeds a node's limit (4 MiB plus overhead), so that the node's limit applies.
 const maxInputBytes = 8 << 20
 
-// verb describes one write command and its HTTP request.
+// verb describes one write command.
 type verb struct {
 	// name is the command's name.
 	name string
-	// method and query define the HTTP request.
-	method string
-	query  url.Values
+	// send makes the request.
+	send func(*client.Client, context.Context, tree.Path, any, ...client.Option) (uint64, error)
 	// value reports that the command takes a VALUE argument.
 	value bool
 	// short, long and example are the command-specific help.
@@ -35,7 +34,7 @@ type verb struct {
 // verbs lists the write commands.
 var verbs = []verb{
 	{
-		name: "set", method: http.MethodPut, value: true,
+		name: "set", send: (*client.Client).Set, value: true,
 		short: "Merge a value into an item, creating it if needed",
 		long: `set merges VALUE into the item at PATH, creating missing items. Objects are
 merged key by key, so keys that VALUE omits keep their values. Any other
@@ -45,14 +44,14 @@ value replaces the old one. To overwrite an object, use replace.`,
   generate | node set config -`,
 	},
 	{
-		name: "insert", method: http.MethodPost, value: true,
+		name: "insert", send: (*client.Client).Insert, value: true,
 		short: "Create an item that must not exist yet",
 		long: `insert creates the item at PATH with VALUE. It exits with status 4 if PATH
 already exists.`,
 		example: `  node insert locks.nightly '{"by": "worker-7"}'`,
 	},
 	{
-		name: "update", method: http.MethodPatch, value: true,
+		name: "update", send: (*client.Client).Update, value: true,
 		short: "Merge a value into an item that must exist",
 		long: `update merges VALUE into the item at PATH, like set. It exits with status 3
 if PATH does not exist, for example because another client removed it.`,
@@ -60,14 +59,16 @@ if PATH does not exist, for example because another client removed it.`,
   node update users.anna '{"age": 42}' --if-unmodified 17`,
 	},
 	{
-		name: "replace", method: http.MethodPut, query: url.Values{"replace": {"true"}}, value: true,
+		name: "replace", send: (*client.Client).Replace, value: true,
 		short: "Overwrite an item that must exist",
 		long: `replace overwrites the item at PATH with VALUE, removing keys that VALUE
 omits. It exits with status 3 if PATH does not exist.`,
 		example: `  node replace config - <config.json`,
 	},
 	{
-		name: "remove", method: http.MethodDelete,
+		name: "remove", send: func(c *client.Client, ctx context.Context, path tree.Path, _ any, options ...client.Option) (uint64, error) {
+			return c.Remove(ctx, path, options...)
+		},
 		short: "Remove an item and its descendants",
 		long: `remove deletes the item at PATH and its descendants. It exits with status 3
 if PATH does not exist.`,
@@ -89,7 +90,6 @@ func newWriteCommands() []*cobra.Command {
 func newWriteCommand(v verb) *cobra.Command {
 	var flags clientFlags
 	var unmodified uint64
-	var lives lifetimeFlags
 	names, usage, help := []string{"PATH"}, v.name+" PATH", v.long+"\n\n"
 	if v.value {
 		names, usage, help = append(names, "VALUE"), usage+" VALUE|-", help+valueHelp
@@ -101,40 +101,39 @@ func newWriteCommand(v verb) *cobra.Command {
 	}
 	cmd.Flags().Uint64Var(&unmodified, "if-unmodified", 0,
 		"compare-and-swap: write only if nothing at or below PATH changed after this `revision`")
-	held := registerIfHeld(cmd)
-	completeFlag(cmd, ifHeldFlag, flags.completePathFlag)
+	held := cmd.Flags().String("if-held", "", "write only if the lock is still held: `PATH:TOKEN`, as exported by the lock command")
+	completeFlag(cmd, "if-held", flags.completePathFlag)
 	if v.value {
-		lives.register(cmd)
+		cmd.Flags().Duration("ttl", 0, "remove the item after this `duration`, unless the TTL is renewed")
+		cmd.Flags().String("while", "", "remove the item when its owner, the item at this `path`, is removed")
+		cmd.Flags().Duration("ephemeral", 0,
+			"remove the item when the node that handles the write shuts down or is unreachable for this `duration`")
 		completeFlag(cmd, "while", flags.completePathFlag)
 	}
 	flags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		r, err := writeRequest(cmd, v, args)
+		path, err := itemPath(cmd, args[0])
+		var value json.RawMessage
+		if err == nil && v.value {
+			value, err = readValue(cmd, args[1])
+		}
+		if err == nil && cmd.Flags().Changed("if-held") {
+			err = checkHeld(cmd, *held)
+		}
 		if err != nil {
 			return err
 		}
-		if cmd.Flags().Changed("if-unmodified") {
-			r.header = http.Header{"If-Match": {strconv.FormatUint(unmodified, 10)}}
+		options := optionIf(cmd.Flags().Changed("if-unmodified"), client.IfUnmodified(unmodified))
+		for _, name := range []string{"if-held", "ttl", "while", "ephemeral"} { // each is also a URL parameter
+			if cmd.Flags().Changed(name) {
+				options = append(options, client.Param(name, cmd.Flag(name).Value.String()))
+			}
 		}
-		if v.value {
-			r.query = lives.addTo(cmd, r.query)
-		}
-		if r.query, err = held.add(cmd, r.query); err != nil {
-			return err
-		}
-		return flags.write(cmd, r)
+		return flags.call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
+			return revisionText(v.send(nodes, ctx, path, value, append(options, raw)...))
+		})
 	}
 	return cmd
-}
-
-// withParameter returns a copy of query with one parameter set.
-func withParameter(query url.Values, name, value string) url.Values {
-	query = maps.Clone(query)
-	if query == nil {
-		query = url.Values{}
-	}
-	query.Set(name, value)
-	return query
 }
 
 // Help text appended to the write commands. valueHelp is only for those that take a VALUE.
@@ -147,20 +146,6 @@ number.
 not arrive. If the response is lost, the write is not retried and the exit
 status is 7.`
 )
-
-// writeRequest builds the request for v from its arguments, reading standard input for "-". Its
-// error is a usage error.
-func writeRequest(cmd *cobra.Command, v verb, args []string) (request, error) {
-	path, err := parseTarget(args[0])
-	if err != nil {
-		return request{}, usagef(cmd, "PATH: %w", err)
-	}
-	r := request{method: v.method, path: path, query: v.query, write: true}
-	if v.value {
-		r.body, err = readValue(cmd, args[1])
-	}
-	return r, err
-}
 
 // readValue returns the VALUE argument unchanged, after validating it as a node would. A local
 // error can describe the mistake better.
@@ -197,15 +182,25 @@ func readInput(arg string, stdin io.Reader) ([]byte, error) {
 	return data, nil
 }
 
-// write sends a write and prints its revision.
-func (c *clientFlags) write(cmd *cobra.Command, r request) error {
-	body, err := c.send(cmd, r)
-	if err != nil {
-		return err
+// checkHeld validates --if-held. An empty value is a usage error, so that a script with unset
+// variables cannot write without its lock.
+func checkHeld(cmd *cobra.Command, text string) error {
+	colon := strings.LastIndexByte(text, ':')
+	if colon < 0 {
+		return usagef(cmd, "--if-held %q: want PATH:TOKEN", text)
 	}
-	answer, err := parseResponse(body)
-	if err != nil {
-		return err
+	if path, err := tree.ParsePath(text[:colon]); err != nil {
+		return usagef(cmd, "--if-held: %w", err)
+	} else if len(path) == 0 {
+		return usagef(cmd, "--if-held %q: the path is empty", text)
 	}
-	return c.printResponse(cmd, body, fmt.Sprintf("revision %d", answer.Revision))
+	if _, err := strconv.ParseUint(text[colon+1:], 10, 64); err != nil {
+		return usagef(cmd, "--if-held %q: the token must be a non-negative integer", text)
+	}
+	return nil
+}
+
+// revisionText formats the result of a write.
+func revisionText(revision uint64, err error) (string, error) {
+	return fmt.Sprintf("revision %d", revision), err
 }

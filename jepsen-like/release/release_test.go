@@ -44,9 +44,14 @@ func TestCheckAllowsAdditionsAndReportsRemovals(t *testing.T) {
 // so that they can be renamed and moved within their directory tree.
 func TestReleasedJSONFieldsRemain(t *testing.T) {
 	var current []string
-	for _, dir := range []string{"cluster/web", "cluster/couch", "cmd/node"} {
-		for _, fields := range jsonObjects(t, filepath.Join("../..", dir)) {
-			current = append(current, dir+" "+strings.Join(fields, " "))
+	for owner, dirs := range map[string][]string{
+		"cluster/web": {"cluster/web"}, "cluster/couch": {"cluster/couch"},
+		"cmd/node": {"cmd/node", "cluster/web/api"}, // the CLI prints the API's objects
+	} {
+		for _, dir := range dirs {
+			for _, fields := range jsonObjects(t, filepath.Join("../..", dir)) {
+				current = append(current, owner+" "+strings.Join(fields, " "))
+			}
 		}
 	}
 	release.CheckObjects(t, "testdata/json.txt", current)

@@ -12,7 +12,10 @@ const (
 
 // Event is one result of GET /v1/watch.
 type Event struct {
-	QueryResult
+	// Revision, Exists and Result are as in [QueryResult].
+	Revision uint64          `json:"revision"`
+	Exists   bool            `json:"exists"`
+	Result   json.RawMessage `json:"result"`
 	// Synced is set on the event that completes the replay of earlier changes.
 	Synced bool `json:"synced,omitempty"`
 	// Reset reports that changes may have been missed before this event.
@@ -24,6 +27,9 @@ type Event struct {
 	// Changes lists the differences from the previous event's result, on request.
 	Changes []Change `json:"changes,omitempty"`
 }
+
+// Decode is like [QueryResult.Decode].
+func (e Event) Decode(v any) error { return QueryResult{Exists: e.Exists, Result: e.Result}.Decode(v) }
 
 // Mark is the data of an event that only advances the revision of a watch.
 type Mark struct {

@@ -1,4 +1,4 @@
-package main
+package client
 
 import (
 	"bufio"
@@ -12,25 +12,22 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"example.com/gstate/jepsen-like/fakehttp"
 )
-
-// roundTripper adapts a function to http.RoundTripper.
-type roundTripper func(*http.Request) (*http.Response, error)
-
-func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
 // pipedClient returns a client whose one node streams what is written to the
 // pipe.
-func pipedClient() (*client, *io.PipeWriter) {
+func pipedClient() (*Client, *io.PipeWriter) {
 	reader, writer := io.Pipe()
-	transport := roundTripper(func(r *http.Request) (*http.Response, error) {
+	transport := fakehttp.Func(func(r *http.Request) (*http.Response, error) {
 		go func() {
 			<-r.Context().Done()
 			reader.CloseWithError(r.Context().Err())
 		}()
 		return &http.Response{StatusCode: http.StatusOK, Body: reader}, nil
 	})
-	return &client{bases: []string{"http://n"}, timeout: time.Second, http: &http.Client{Transport: transport}}, writer
+	return &Client{route: &route{probed: true}, bases: []string{"http://n"}, timeout: time.Second, http: &http.Client{Transport: transport}}, writer
 }
 
 func TestIdleStreamTimesOut(t *testing.T) {
@@ -41,18 +38,18 @@ func TestIdleStreamTimesOut(t *testing.T) {
 				io.WriteString(writer, ": keep-alive\n\n")
 				time.Sleep(streamIdleTimeout - time.Second)
 			}
-			io.WriteString(writer, event(1, "1"))
+			io.WriteString(writer, resultEvent(1, "1"))
 		}()
 		begin := time.Now()
 		var events int
-		var last error
-		for event, err := range nodes.stream(t.Context(), "http://n", nil, nil) {
-			if last = err; err == nil && event.Revision == 1 {
+		last := nodes.stream(t.Context(), "http://n", request{}, func(e event) bool {
+			if e.Revision == 1 {
 				events++
 			}
-		}
+			return true
+		})
 		if events != 1 || !errors.Is(last, errIdleTimeout) {
-			t.Errorf("%d events and then %v, want one event and errSilent", events, last)
+			t.Errorf("%d events and then %v, want one event and errIdleTimeout", events, last)
 		}
 		if took, want := time.Since(begin), 4*(streamIdleTimeout-time.Second)+streamIdleTimeout; took != want {
 			t.Errorf("the stream was given up after %v, want %v", took, want)
@@ -64,10 +61,9 @@ func TestStreamStartTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes, _ := pipedClient()
 		begin := time.Now()
-		for _, err := range nodes.stream(t.Context(), "http://n", nil, nil) {
-			if want := nodes.timeout + responseGrace; !errors.Is(err, errIdleTimeout) || time.Since(begin) != want {
-				t.Errorf("after %v: %v, want errSilent after %v", time.Since(begin), err, want)
-			}
+		err := nodes.stream(t.Context(), "http://n", request{}, nil)
+		if want := nodes.timeout + responseGrace; !errors.Is(err, errIdleTimeout) || time.Since(begin) != want {
+			t.Errorf("after %v: %v, want errIdleTimeout after %v", time.Since(begin), err, want)
 		}
 	})
 }
@@ -78,7 +74,7 @@ type streams map[string][]string
 
 // watched runs a watch over s, and returns its results, its requests and its final error.
 func (s streams) watched(t *testing.T, query url.Values, hosts ...string) (results []string, asked []string, ended error) {
-	nodes := &client{timeout: time.Second, http: &http.Client{Transport: roundTripper(func(r *http.Request) (*http.Response, error) {
+	nodes := &Client{route: &route{probed: true}, timeout: time.Second, http: &http.Client{Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
 		asked = append(asked, r.Host+" from "+r.Header.Get("Last-Event-ID"))
 		texts := s[r.Host]
 		if len(texts) == 0 {
@@ -90,7 +86,7 @@ func (s streams) watched(t *testing.T, query url.Values, hosts ...string) (resul
 	for _, host := range hosts {
 		nodes.bases = append(nodes.bases, "http://"+host)
 	}
-	for event, err := range nodes.watch(t.Context(), query) {
+	for event, err := range nodes.watch(t.Context(), query, nil) {
 		if ended = err; err == nil {
 			result := fmt.Sprintf("%d: %s", event.Revision, event.Result)
 			if event.Reset {
@@ -109,7 +105,7 @@ func mark(name string, revision int) string {
 
 // reset encodes an event before which changes may have been missed.
 func reset(revision int, result string) string {
-	return strings.Replace(event(revision, result), "}\n", `,"reset":true}`+"\n", 1)
+	return strings.Replace(resultEvent(revision, result), "}\n", `,"reset":true}`+"\n", 1)
 }
 
 func TestWatchSurvivesStreamsThatBreak(t *testing.T) {
@@ -121,32 +117,32 @@ func TestWatchSurvivesStreamsThatBreak(t *testing.T) {
 		results, asked []string
 	}{
 		{"by going on with the next address, without what was seen already", nil,
-			streams{"a": {event(3, "1") + event(5, "2")}, "b": {event(4, "1") + event(5, "2") + event(6, "2") + event(7, "3")}},
+			streams{"a": {resultEvent(3, "1") + resultEvent(5, "2")}, "b": {resultEvent(4, "1") + resultEvent(5, "2") + resultEvent(6, "2") + resultEvent(7, "3")}},
 			[]string{"a", "b"}, []string{"3: 1", "5: 2", "7: 3"},
 			[]string{"a from ", "b from 5", "a from 7", "b from 7"}},
 		{"by asking the only address again", nil,
-			streams{"a": {event(3, "1"), event(3, "1"), event(4, "null"), event(5, "1")}},
+			streams{"a": {resultEvent(3, "1"), resultEvent(3, "1"), resultEvent(4, "null"), resultEvent(5, "1")}},
 			[]string{"a"}, []string{"3: 1", "4: null", "5: 1"},
 			[]string{"a from ", "a from 3", "a from 3", "a from 4", "a from 5"}},
 		{"by passing over an address where nobody is", nil,
-			streams{"b": {event(1, "1")}},
+			streams{"b": {resultEvent(1, "1")}},
 			[]string{"a", "b"}, []string{"1: 1"}, []string{"a from ", "b from ", "a from 1", "b from 1"}},
 		{"until no address brings anything", nil,
 			streams{"a": {"", ": keep-alive\n\n"}},
 			[]string{"a"}, nil, []string{"a from "}},
 		{"by going on from a mark, which is no result", nil,
-			streams{"a": {event(3, "1") + mark("synced", 4) + mark("progress", 9)}, "b": {mark("synced", 11) + event(12, "2")}},
+			streams{"a": {resultEvent(3, "1") + mark("synced", 4) + mark("progress", 9)}, "b": {mark("synced", 11) + resultEvent(12, "2")}},
 			[]string{"a", "b"}, []string{"3: 1", "12: 2"},
 			[]string{"a from ", "b from 9", "a from 12", "b from 12"}},
 		{"by going on from the very beginning", nil,
-			streams{"a": {event(0, "null")}, "b": {event(1, "1")}},
+			streams{"a": {resultEvent(0, "null")}, "b": {resultEvent(1, "1")}},
 			[]string{"a", "b"}, []string{"0: null", "1: 1"},
 			[]string{"a from ", "b from 0", "a from 1", "b from 1"}},
 		{"without telling one result twice, even if there were others between", nil,
-			streams{"a": {event(3, "1")}, "b": {reset(9, "1")}},
+			streams{"a": {resultEvent(3, "1")}, "b": {reset(9, "1")}},
 			[]string{"a", "b"}, []string{"3: 1"}, []string{"a from ", "b from 3", "a from 9", "b from 9"}},
 		{"by saying that changes may have been missed, if each is to be told", url.Values{"every": {"true"}},
-			streams{"a": {event(3, "1")}, "b": {reset(9, "1")}},
+			streams{"a": {resultEvent(3, "1")}, "b": {reset(9, "1")}},
 			[]string{"a", "b"}, []string{"3: 1", "9: 1, reset"}, []string{"a from ", "b from 3", "a from 9", "b from 9"}},
 	}
 	for _, test := range tests {
@@ -156,7 +152,7 @@ func TestWatchSurvivesStreamsThatBreak(t *testing.T) {
 				if !slices.Equal(results, test.results) || !slices.Equal(asked, test.asked) {
 					t.Errorf("results %q after asking %q,\nwant    %q after        %q", results, asked, test.results, test.asked)
 				}
-				if outcomeOf(ended).code != exitUnavailable {
+				if !errors.Is(ended, ErrNotSent) && !errors.Is(ended, ErrResponseLost) {
 					t.Errorf("the watch ended with %v", ended)
 				}
 			})
@@ -216,7 +212,7 @@ func TestLineBeyondTheLimitIsRefused(t *testing.T) {
 
 // FuzzReadEvents checks that the reader never panics, and yields nothing after an error.
 func FuzzReadEvents(f *testing.F) {
-	for _, seed := range []string{event(1, "1"), mark("synced", 2), "event: x\n\n", "data: 1\n\ndata: {}\n\n", "data\n\n", ":\n", "data: {\"exists\":false}\r\n\r\n"} {
+	for _, seed := range []string{resultEvent(1, "1"), mark("synced", 2), "event: x\n\n", "data: 1\n\ndata: {}\n\n", "data\n\n", ":\n", "data: {\"exists\":false}\r\n\r\n"} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
@@ -231,4 +227,13 @@ func FuzzReadEvents(f *testing.F) {
 			t.Error("the stream did not end with an error")
 		}
 	})
+}
+
+// resultEvent encodes a watch event as a node sends it.
+func resultEvent(revision int, result string) string {
+	exists := "true"
+	if result == "null" {
+		exists = "false"
+	}
+	return fmt.Sprintf("id: %d\ndata: {\"revision\":%d,\"result\":%s,\"exists\":%s}\n\n", revision, revision, result, exists)
 }

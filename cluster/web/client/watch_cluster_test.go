@@ -1,24 +1,24 @@
-package main
+package client
 
 import (
 	"io"
 	"net/http"
-	"net/url"
 	"sync"
 	"testing"
 	"time"
 
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/jepsen-like/fakehttp"
 	"example.com/gstate/tree"
 )
 
 // breaking returns a client whose streams break, even in the middle of an event. Each stream lasts
 // a few bytes longer than the previous one.
-func breaking(nodes *clustertest.Cluster) (c *client, streams *int) {
+func breaking(nodes *clustertest.Cluster) (c *Client, streams *int) {
 	streams = new(int)
-	return &client{bases: []string{"http://a", "http://b"}, timeout: time.Minute, http: &http.Client{Transport: roundTripper(func(r *http.Request) (*http.Response, error) {
-		response, err := handlerTransport(web.Handler(nodes.Node(r.URL.Host), web.Config{}).ServeHTTP).RoundTrip(r)
+	return &Client{route: &route{probed: true}, bases: []string{"http://a", "http://b"}, timeout: time.Minute, http: &http.Client{Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
+		response, err := fakehttp.Handler(web.Handler(nodes.Node(r.URL.Host), web.Config{}).ServeHTTP).RoundTrip(r)
 		if err != nil {
 			return nil, err
 		}
@@ -49,7 +49,7 @@ func TestWatchOfEveryChangeNeitherLosesNorRepeatsOne(t *testing.T) {
 		})
 		watching, streams := breaking(c)
 		next := int64(-1) // the item does not exist at first
-		for event, err := range watching.watch(t.Context(), url.Values{"path": {"n"}, "every": {"true"}, "since": {"0"}}) {
+		for event, err := range watching.Watch(t.Context(), tree.Path{"n"}, EveryChange(), Since(0)) {
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -1,4 +1,4 @@
-package main
+package client
 
 import (
 	"bufio"
@@ -6,28 +6,38 @@ import (
 	"fmt"
 	"io"
 	"iter"
+
+	"example.com/gstate/cluster/web/api"
 )
 
 // isMark holds the known event names, and is true for those without a result. Ordinary events are
 // unnamed.
-var isMark = map[string]bool{"": false, "message": false, "synced": true, "progress": true}
+var isMark = map[string]bool{"": false, "message": false, api.EventSynced: true, api.EventProgress: true}
+
+// event is a decoded server-sent event.
+type event struct {
+	api.Event
+	// mark reports that the event has no result and only advances the revision.
+	mark bool
+}
 
 // readEvents yields the events of a server-sent event stream. It ignores the id field, because the
 // data includes the revision, and skips unknown event names, as the standard requires. It ends with
 // an error, which is io.EOF if the node closed the stream.
-func readEvents(r io.Reader) iter.Seq2[apiResponse, error] {
-	return func(yield func(apiResponse, error) bool) {
+func readEvents(r io.Reader) iter.Seq2[event, error] {
+	return func(yield func(event, error) bool) {
 		for sent, err := range readFrames(r) {
 			if err != nil {
-				yield(apiResponse{}, err)
+				yield(event{}, err)
 				return
 			}
 			mark, known := isMark[sent.name]
 			if !known {
 				continue
 			}
-			event, err := parseResponse(sent.data)
-			if event.progressOnly = mark; !yield(event, err) || err != nil {
+			e := event{mark: mark}
+			e.Exists = true // a node may omit it
+			if err := unmarshal(sent.data, &e.Event); !yield(e, err) || err != nil {
 				return
 			}
 		}

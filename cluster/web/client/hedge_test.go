@@ -1,4 +1,4 @@
-package main
+package client
 
 import (
 	"errors"
@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"example.com/gstate/jepsen-like/fakehttp"
 )
 
 // slowNode is a fake node that responds after a delay. With an empty response it refuses the
@@ -21,18 +23,20 @@ type slowNode struct {
 
 // slowClient returns a client of the nodes a, b and so on, and a log of their requests: node, time
 // and timeout. The log may be read while no call is in progress.
-func slowClient(timeout time.Duration, nodes ...slowNode) (c *client, asked *[]string) {
+func slowClient(timeout time.Duration, nodes ...slowNode) (c *Client, asked *[]string) {
 	asked = new([]string)
 	begin := time.Now()
 	requests := make(chan string, 1) // a mutex for the log
 	requests <- ""
-	c = &client{timeout: timeout, http: &http.Client{Transport: roundTripper(func(r *http.Request) (*http.Response, error) {
+	c = &Client{route: &route{probed: true, confirmed: begin}, timeout: timeout, http: &http.Client{Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
 		<-requests
 		*asked = append(*asked, fmt.Sprintf("%s at %v for %s", r.Host, time.Since(begin), r.URL.Query().Get("timeout")))
 		requests <- ""
 		node := nodes[r.Host[0]-'a']
-		if err := pause(r.Context(), node.after); err != nil {
-			return nil, err
+		select {
+		case <-time.After(node.after):
+		case <-r.Context().Done():
+			return nil, r.Context().Err()
 		}
 		if node.answer == "" {
 			return nil, errors.New("connection refused")

@@ -1,0 +1,166 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"example.com/gstate/cluster/web/api"
+)
+
+// Config configures a [Client]. Only Addresses is required.
+type Config struct {
+	// Addresses lists the nodes in the order to try them. Each is host:port or a URL,
+	// which may have a path prefix.
+	Addresses []string
+	// Timeout bounds each call across all addresses; the client allows one more second
+	// for the node's own timeout response. For a watch it bounds the time to connect,
+	// and for a backup or a restore the time without progress. The default is
+	// [api.DefaultTimeout], and the maximum is [api.MaxTimeout].
+	Timeout time.Duration
+	// TLS holds the cluster's CA and the client's certificate, if any. If it is set,
+	// addresses without a scheme use HTTPS.
+	TLS *tls.Config
+	// Token, if not empty, is sent as a bearer token with every request.
+	Token string
+	// Transport, if not nil, replaces the client's connection pool and its use of TLS.
+	// It must not resend requests. A write then fails over only if the transport
+	// returns a [*net.OpError] for "dial".
+	Transport http.RoundTripper
+}
+
+// dialTimeout allows for one lost packet, and leaves time for the next address.
+const dialTimeout = 2 * time.Second
+
+// Client calls the nodes of one cluster. It is safe for concurrent use, and has no
+// goroutines between calls other than those of idle connections.
+type Client struct {
+	// bases are the node URLs, without trailing slashes. It is never empty.
+	bases   []string
+	timeout time.Duration
+	token   string
+	http    *http.Client
+	// untraced reports that the transport may not report its connections to httptrace.
+	untraced bool
+	route    *route
+}
+
+// New returns a client, or an error if cfg is invalid. It does not connect. The client
+// follows no redirects and ignores the proxy settings of the environment.
+func New(cfg Config) (*Client, error) {
+	if cfg.Timeout < 0 || cfg.Timeout > api.MaxTimeout {
+		return nil, fmt.Errorf("timeout %v: want 0 to %v", cfg.Timeout, api.MaxTimeout)
+	}
+	if len(cfg.Addresses) == 0 {
+		return nil, errors.New("at least one node address is required")
+	}
+	c := &Client{
+		timeout: cmp.Or(cfg.Timeout, api.DefaultTimeout), token: cfg.Token, untraced: cfg.Transport != nil, route: new(route),
+		http: &http.Client{
+			Transport:     cfg.Transport,
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		},
+	}
+	if cfg.Transport == nil {
+		// net/http resends only GET requests, and requests of which it has written nothing.
+		c.http.Transport = &http.Transport{
+			DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, TLSHandshakeTimeout: dialTimeout, TLSClientConfig: cfg.TLS,
+			MaxIdleConnsPerHost: 64, IdleConnTimeout: time.Minute, // a node closes idle connections after 2 minutes
+		}
+	}
+	scheme := "http"
+	if cfg.TLS != nil {
+		scheme = "https"
+	}
+	for _, address := range cfg.Addresses {
+		base, err := baseURL(address, scheme)
+		if err != nil {
+			return nil, err
+		}
+		c.bases = append(c.bases, base)
+	}
+	return c, nil
+}
+
+// baseURL converts a node address to a URL without a trailing slash, using scheme if the address
+// has none. It keeps the path, because nodes may be served under a prefix.
+func baseURL(address, scheme string) (string, error) {
+	if !strings.Contains(address, "://") {
+		address = scheme + "://" + address
+	}
+	u, err := url.Parse(address)
+	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
+		return "", fmt.Errorf("%q is not a valid node address: want http://host:port", address)
+	}
+	return strings.TrimRight(u.Scheme+"://"+u.Host+u.EscapedPath(), "/"), nil
+}
+
+// Close closes idle connections. It does not interrupt calls; cancel their contexts.
+func (c *Client) Close() { c.http.CloseIdleConnections() }
+
+// Addresses returns the URLs of the nodes, in the configured order.
+func (c *Client) Addresses() []string { return slices.Clone(c.bases) }
+
+// Timeout returns the timeout of each call.
+func (c *Client) Timeout() time.Duration { return c.timeout }
+
+// WithTimeout returns a client with another timeout, which is limited to the range
+// from 1 ms to [api.MaxTimeout]. It shares c's connections and preferred node.
+func (c *Client) WithTimeout(timeout time.Duration) *Client {
+	derived := *c
+	derived.timeout = min(max(timeout, time.Millisecond), api.MaxTimeout)
+	return &derived
+}
+
+// Nodes returns one client for each address, in the configured order. Each calls only
+// its own node, and shares c's connections.
+func (c *Client) Nodes() []*Client {
+	nodes := make([]*Client, len(c.bases))
+	for i := range nodes {
+		node := *c
+		node.bases, node.route = c.bases[i:i+1], new(route)
+		nodes[i] = &node
+	}
+	return nodes
+}
+
+// Do sends a request for which the client has no method, and returns the body of the
+// response. path is percent-encoded and begins with a slash, and body is JSON or nil.
+// A request other than GET or HEAD counts as a write, unless it is [Idempotent].
+func (c *Client) Do(ctx context.Context, method, path string, body []byte, options ...Option) ([]byte, error) {
+	r := request{method: method, path: path, body: body, write: method != http.MethodGet && method != http.MethodHead}
+	return c.call(ctx, r.with(options))
+}
+
+// decode makes a call and decodes its response. body is marshaled unless it is nil.
+func decode[T any](ctx context.Context, c *Client, r request, body any) (result T, err error) {
+	if body != nil {
+		if r.body, err = json.Marshal(body); err != nil {
+			return result, fmt.Errorf("%w: %w", ErrInvalid, err)
+		}
+	}
+	response, err := c.call(ctx, r)
+	if err == nil {
+		err = unmarshal(response, &result)
+	}
+	return result, err
+}
+
+func unmarshal(response []byte, into any) error {
+	if result, ok := into.(*api.QueryResult); ok {
+		result.Exists = true // a node may omit it
+	}
+	if err := json.Unmarshal(response, into); err != nil {
+		return fmt.Errorf("cannot decode the response: %w", err)
+	}
+	return nil
+}

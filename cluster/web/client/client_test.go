@@ -1,0 +1,97 @@
+package client
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"testing"
+	"time"
+
+	"example.com/gstate/cluster/clustertest"
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/tree"
+)
+
+func TestWritesAndTheirErrors(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		nodes, ctx, path := clientOfMembers(c, "a"), t.Context(), tree.Path{"a/b", ".."}
+		expect := func(want error) func(uint64, error) {
+			return func(_ uint64, err error) {
+				if t.Helper(); !errors.Is(err, want) {
+					t.Errorf("got %v, want %v", err, want)
+				}
+			}
+		}
+		expect(ErrNotFound)(nodes.Update(ctx, path, 1))
+		expect(nil)(nodes.Insert(ctx, path, map[string]any{"gone": 1}))
+		expect(ErrExists)(nodes.Insert(ctx, path, 1))
+		expect(nil)(nodes.Replace(ctx, path, map[string]any{"float": 2.0}, IfUnmodified(1), IfHeld(path, 1)))
+		expect(nil)(nodes.Set(ctx, path, map[string]any{"int": int64(1<<53 + 1)}, TTL(time.Minute)))
+		expect(ErrInvalid)(nodes.Set(ctx, path, math.NaN()))
+		expect(ErrInvalid)(nodes.Set(ctx, tree.Path{""}, 1))
+		expect(ErrInvalid)(nodes.Set(ctx, path, 1, Linearizable()))
+		_, err := nodes.Remove(ctx, path, IfUnmodified(1))
+		if p, ok := errors.AsType[*api.Problem](err); !ok || !errors.Is(err, ErrConflict) || p.Path != path.String() || p.Revision != 3 {
+			t.Errorf("stale remove: %#v", err)
+		}
+		if item, err := nodes.Get(ctx, path, Linearizable()); err != nil || string(item.Value) != `{"float":2.0,"int":9007199254740993}` || item.Modified != 3 {
+			t.Errorf("item %s, modified at %d, error %v", item.Value, item.Modified, err)
+		}
+		c.Advance(2 * time.Minute)
+		if result, err := nodes.Query(ctx, tree.Subtree(path)); err != nil || result.Exists {
+			t.Errorf("after the TTL: %s, error %v", result.Result, err)
+		}
+	})
+}
+
+func TestEveryConditionAndOperationReachesTheTree(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		nodes, p := clientOfMembers(c, "a"), func(keys ...string) tree.Path { return keys }
+		_, err := nodes.Transact(t.Context(), Transaction{If: []Condition{Exists(nil), Missing(p("n"))}, Then: []Op{
+			Insert(p("n"), 1), Update(p("n"), 2), Replace(p("n"), 3), Min(p("n"), 2), Max(p("n"), 5), Set(p("list"), []int{1, 2}),
+			Union(p("list"), 2, 3), Difference(p("list"), 1), Set(p("x"), 1), Remove(p("x")), Delete(p("x")),
+			Set(p("kept"), 1), Expire(p("kept"), time.Second), Persist(p("kept")), Set(p("session"), 1), Ephemeral(p("session"), time.Hour),
+			Set(p("owner"), 1), Expire(p("owner"), time.Second), OnLeave(p("owner"), Set(p("left"), true)),
+			Create(p("queue"), 1), DeleteWhenEmpty(p("queue")), KeepWhile(p("queue"), p("owner")),
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, want := range []string{"false [6 2]", "true [null]"} {
+			result, err := nodes.Transact(t.Context(), Transaction{
+				If:   []Condition{Equals(p("n"), 5), Unmodified(p("n"), 1), ItemUnmodified(p("n"), 1), Held(p("n"), 1), Matches(tree.Subtree(p("n")), 5)},
+				Then: []Op{Add(p("n"), 1), Append(p("list"), 4)},
+				Else: []Op{Set(p("else"), nil)},
+			})
+			if got := fmt.Sprintf("%v %s", result.Else, result.Results); err != nil || got != want {
+				t.Errorf("got %s, error %v, want %s", got, err, want)
+			}
+		}
+		c.Advance(time.Minute)
+		const want = `{"else":null,"kept":1,"left":true,"list":[2,3,4],"n":6,"session":1}`
+		if item, err := nodes.Get(t.Context(), nil); err != nil || string(item.Value) != want {
+			t.Errorf("the tree is %s, error %v, want %s", item.Value, err, want)
+		}
+		if _, err := nodes.Transact(t.Context(), Transaction{Then: []Op{Set(p("\xff"), 1)}}); !errors.Is(err, ErrInvalid) {
+			t.Errorf("a key with invalid UTF-8: %v", err)
+		}
+	})
+}
+
+func TestSlowConsumerKeepsItsStream(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		nodes, writer := pipedClient()
+		go func() {
+			io.WriteString(writer, resultEvent(1, "1"))
+			io.WriteString(writer, resultEvent(2, "2"))
+		}()
+		err := nodes.stream(t.Context(), "http://n", request{}, func(e event) bool {
+			time.Sleep(2 * streamIdleTimeout)
+			return e.Revision < 2
+		})
+		if err != nil {
+			t.Error(err)
+		}
+	})
+}

@@ -1,0 +1,96 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"reflect"
+
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/tree"
+)
+
+// Status returns the status of the first node that responds. Use [Client.Nodes] to ask each.
+func (c *Client) Status(ctx context.Context, options ...Option) (api.Status, error) {
+	return decode[api.Status](ctx, c, get("/v1/status", options), nil)
+}
+
+// Members returns the members known to the first node that responds.
+func (c *Client) Members(ctx context.Context, options ...Option) ([]api.Member, error) {
+	response, err := decode[api.Members](ctx, c, get("/v1/members", options), nil)
+	return response.Members, err
+}
+
+// Survey has one node poll the health of all members. It works without a quorum.
+func (c *Client) Survey(ctx context.Context, options ...Option) ([]api.MemberReport, error) {
+	response, err := decode[api.Survey](ctx, c, get("/v1/survey", options), nil)
+	return response.Members, err
+}
+
+// Quotas returns all quotas with their usage.
+func (c *Client) Quotas(ctx context.Context, options ...Option) ([]api.Quota, error) {
+	response, err := decode[api.Quotas](ctx, c, get("/v1/quotas", options), nil)
+	return response.Quotas, err
+}
+
+// Settings returns the cluster-wide settings.
+func (c *Client) Settings(ctx context.Context, options ...Option) (api.Settings, error) {
+	return decode[api.Settings](ctx, c, get("/v1/settings", options), nil)
+}
+
+// AddMember adds a non-voter with the given peer address. Like all membership changes, it
+// is idempotent, needs admin permission, and returns the members once it is committed.
+func (c *Client) AddMember(ctx context.Context, id, address string, options ...Option) ([]api.Member, error) {
+	return c.members(ctx, request{method: http.MethodPost, path: api.MembersRoot}.with(options), map[string]string{"id": id, "address": address})
+}
+
+// RemoveMember removes a member permanently. See [Client.AddMember].
+func (c *Client) RemoveMember(ctx context.Context, id string, options ...Option) ([]api.Member, error) {
+	return c.members(ctx, request{method: http.MethodDelete, path: api.MemberPath(id)}.with(options), nil)
+}
+
+// PromoteMember makes a member a voter once it has caught up. See [Client.AddMember].
+func (c *Client) PromoteMember(ctx context.Context, id string, options ...Option) ([]api.Member, error) {
+	return c.members(ctx, request{method: http.MethodPatch, path: api.MemberPath(id)}.with(options), map[string]bool{"voter": true})
+}
+
+// DemoteMember makes a member a non-voter. See [Client.AddMember].
+func (c *Client) DemoteMember(ctx context.Context, id string, options ...Option) ([]api.Member, error) {
+	return c.members(ctx, request{method: http.MethodPatch, path: api.MemberPath(id)}.with(options), map[string]bool{"voter": false})
+}
+
+// TransferLeadership makes a member the leader. See [Client.AddMember].
+func (c *Client) TransferLeadership(ctx context.Context, id string, options ...Option) ([]api.Member, error) {
+	return c.members(ctx, request{method: http.MethodPatch, path: api.MemberPath(id)}.with(options), map[string]bool{"leader": true})
+}
+
+func (c *Client) members(ctx context.Context, r request, body any) ([]api.Member, error) {
+	response, err := decode[api.Members](ctx, c, r, body)
+	return response.Members, err
+}
+
+// SetQuota replaces the quota at path, or removes it if limits is zero, and returns the
+// revision. It is idempotent and needs admin permission.
+func (c *Client) SetQuota(ctx context.Context, path tree.Path, limits api.Usage, options ...Option) (revision uint64, err error) {
+	body := nonZero(limits)
+	body["path"] = path.String()
+	result, err := decode[api.WriteResult](ctx, c, request{method: http.MethodPut, path: "/v1/quotas"}.with(options), body)
+	return result.Revision, err
+}
+
+// SetSettings changes the settings that are not zero, and returns the revision. It is
+// idempotent and needs admin permission.
+func (c *Client) SetSettings(ctx context.Context, settings api.Settings, options ...Option) (revision uint64, err error) {
+	result, err := decode[api.WriteResult](ctx, c, request{method: http.MethodPut, path: "/v1/settings"}.with(options), nonZero(settings))
+	return result.Revision, err
+}
+
+// nonZero returns a struct's fields by JSON name, without the zeros that a node rejects.
+func nonZero(limits any) map[string]any {
+	fields := make(map[string]any)
+	for field, value := range reflect.ValueOf(limits).Fields() {
+		if !value.IsZero() {
+			fields[field.Tag.Get("json")] = value.Interface()
+		}
+	}
+	return fields
+}

@@ -1,0 +1,40 @@
+// Package client calls a gstate cluster over its HTTP API. It is for programs that
+// are not members of the cluster, and depends on neither Raft nor package cluster.
+//
+//	c, err := client.New(client.Config{Addresses: []string{"10.0.0.1:8001", "10.0.0.2:8001"}})
+//	...
+//	defer c.Close()
+//	revision, err := c.Set(ctx, tree.Path{"users", "anna"}, User{Age: 41})
+//	item, err := c.Get(ctx, tree.Path{"users", "anna"}, client.AtRevision(revision))
+//
+// Every call blocks until it has a response, its context is done, or
+// [Config.Timeout] has passed. A value to write is converted by [tree.ValueOf],
+// except that a [encoding/json.RawMessage] is sent as it is. Results have the types
+// of package [api].
+//
+// # Failover
+//
+// A call starts at the node that responded last. A read goes to the next address as
+// well if that node fails or takes more than 2 seconds. A write goes to the next
+// address only if no connection could be established, so the client never applies
+// a write twice. A watch resumes at the next address without repeating a result.
+//
+// A node that is partitioned from its peers still accepts requests. A client with
+// several addresses therefore looks for a node that reaches the quorum before its
+// first call, and again before a write that follows a failure or an idle period.
+//
+// # Consistency
+//
+// A read returns the responding node's copy, which may be stale, even older than the
+// previous read. Pass [Linearizable] to see every acknowledged write, or
+// [AtRevision] to see a revision that an earlier call returned.
+//
+// # Errors
+//
+// Test errors with [errors.Is] and this package's Err values. A node's error response
+// is an [*api.Problem], which [errors.As] extracts for its path and revision.
+//
+// A failed write was not applied, unless its error matches [ErrOutcomeUnknown] or the
+// caller passed [Idempotent]. Resolve an unknown outcome with [Client.Outcome] if the
+// problem has a write ID, and otherwise by reading the item.
+package client

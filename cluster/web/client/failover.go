@@ -1,0 +1,183 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"sync"
+	"time"
+
+	"example.com/gstate/cluster/web/api"
+)
+
+const (
+	// hedgeDelay is how long to wait for a read before also sending it to the next node. A
+	// healthy node takes longer only if the request makes it wait, and then both nodes wait.
+	hedgeDelay = 2 * time.Second
+	// probeDelay is the same for a probe.
+	probeDelay = 200 * time.Millisecond
+	// optionalProbeTimeout bounds the probe of a call that also works without a quorum.
+	optionalProbeTimeout = time.Second
+	// probeValidity is how long a probe or a write shows that its node reaches the quorum.
+	probeValidity = 2 * time.Second
+	// probeQuery is a cheap query. Its result does not matter.
+	probeQuery = `{"path":"gstate-probe"}`
+)
+
+// route records which node to try first.
+type route struct {
+	mu sync.Mutex
+	// first is the index of the last node that responded, and confirmed is when that node
+	// last showed that it reaches the quorum, or zero.
+	first     int
+	confirmed time.Time
+	// probed is set by the first probe.
+	probed bool
+}
+
+func (r *route) get() (first int, confirmed, probed bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.first, time.Since(r.confirmed) < probeValidity, r.probed
+}
+
+// record notes the result of a call. quorum reports that a response needs the quorum.
+func (r *route) record(a attempt, quorum bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case a.err != nil && (!IsDefinitive(a.err) || errors.Is(a.err, ErrOutcomeUnknown)):
+		r.confirmed = time.Time{}
+	case quorum:
+		r.first, r.confirmed = a.index, time.Now()
+	case a.index != r.first:
+		r.first, r.confirmed = a.index, time.Time{}
+	}
+}
+
+// order returns the indexes of the addresses, starting at the preferred node.
+func (c *Client) order() []int {
+	first, _, _ := c.route.get()
+	order := make([]int, len(c.bases))
+	for n := range order {
+		order[n] = (first + n) % len(order)
+	}
+	return order
+}
+
+// Connect finds a node that reaches the quorum, and makes later calls start there. It
+// waits through an election, and returns an error if the nodes still report no quorum
+// at the timeout. It leaves other failures to the next call, and does nothing for a
+// client with one address. Calls do this themselves when needed.
+func (c *Client) Connect(ctx context.Context) error {
+	if len(c.bases) == 1 {
+		return nil
+	}
+	deadline := time.Now().Add(c.timeout)
+	r := request{method: http.MethodPost, path: "/v1/query", query: url.Values{"read": {"linearizable"}}, body: []byte(probeQuery)}
+	found := c.hedge(ctx, r, deadline, probeDelay)
+	c.route.record(found, true)
+	c.route.mu.Lock()
+	c.route.probed = true
+	c.route.mu.Unlock()
+	// A rejection counts as success, since a node checks permissions after the read. A
+	// failure without a node's response may concern only the probe, as behind a proxy
+	// that filters requests.
+	if _, responded := errors.AsType[*api.Problem](found.err); !IsDefinitive(found.err) && (responded || !time.Now().Before(deadline)) {
+		return found.err
+	}
+	return nil
+}
+
+// prepare probes the nodes if r needs it. Only a request that requires the quorum can fail.
+func (c *Client) prepare(ctx context.Context, r request, requireQuorum bool) error {
+	_, confirmed, probed := c.route.get()
+	switch {
+	case requireQuorum && !confirmed:
+		return c.Connect(ctx)
+	case !probed && !r.allowStale:
+		brief := c.WithTimeout(min(optionalProbeTimeout, c.timeout/2))
+		ctx, cancel := context.WithTimeout(ctx, brief.timeout)
+		defer cancel()
+		_ = brief.Connect(ctx)
+	}
+	return nil
+}
+
+// call sends r within the client's timeout, and returns the response body.
+func (c *Client) call(ctx context.Context, r request) ([]byte, error) {
+	deadline := time.Now().Add(c.timeout)
+	if err := c.prepare(ctx, r, r.write); err != nil {
+		return nil, err
+	}
+	if r.write {
+		return c.finish(r, c.sendOnce(ctx, func(base string) ([]byte, error) { return c.callNode(ctx, base, r, time.Until(deadline)) }))
+	}
+	return c.finish(r, c.hedge(ctx, r, deadline, hedgeDelay))
+}
+
+// finish records the final attempt of r and returns its result.
+func (c *Client) finish(r request, a attempt) ([]byte, error) {
+	c.route.record(a, r.write && a.err == nil)
+	if r.rawResponse != nil {
+		*r.rawResponse = a.body
+	}
+	return a.body, a.err
+}
+
+// attempt is the result of a request at one address.
+type attempt struct {
+	index int // of the address in Client.bases
+	body  []byte
+	err   error
+}
+
+// sendOnce calls try for each address in order, until the request may have arrived.
+func (c *Client) sendOnce(ctx context.Context, try func(base string) ([]byte, error)) attempt {
+	var failed unreachableError
+	for _, index := range c.order() {
+		body, err := try(c.bases[index])
+		if !errors.Is(err, ErrNotSent) || ctx.Err() != nil {
+			return attempt{index, body, err}
+		}
+		failed = append(failed, err)
+	}
+	return attempt{err: failed.mostInformative()}
+}
+
+// hedge returns the first success or definitive rejection of an idempotent request. It
+// adds the next address when all earlier attempts have failed or the latest has taken
+// longer than delay. Slow attempts run on, because they may be waiting for a revision.
+func (c *Client) hedge(ctx context.Context, r request, deadline time.Time, delay time.Duration) attempt {
+	ctx, cancel := context.WithCancel(ctx)
+	var attempts sync.WaitGroup
+	defer attempts.Wait()
+	defer cancel()
+	order, failed := c.order(), make(unreachableError, len(c.bases))
+	results := make(chan attempt, len(order))
+	delay = min(delay, c.timeout/time.Duration(len(order)))
+	timer := time.NewTimer(delay)
+	defer timer.Stop()
+	for started, ended, slow := 0, 0, false; ended < len(order); {
+		if started == ended || slow {
+			index := order[started]
+			attempts.Go(func() {
+				body, err := c.callNode(ctx, c.bases[index], r, time.Until(deadline))
+				results <- attempt{index, body, err}
+			})
+			started++
+			timer.Reset(delay)
+		}
+		select {
+		case a := <-results:
+			if a.err == nil || IsDefinitive(a.err) || ctx.Err() != nil {
+				return a
+			}
+			failed[a.index], ended, slow = a.err, ended+1, false
+		case <-timer.C:
+			slow = started < len(order)
+		}
+	}
+	return attempt{err: failed.mostInformative()}
+}

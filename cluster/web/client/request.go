@@ -1,0 +1,188 @@
+package client
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"net/url"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"example.com/gstate/cluster/web/api"
+)
+
+const (
+	// responseGrace is how much longer the client waits than the node. The node's timeout
+	// response says more about a write than an abandoned connection does.
+	responseGrace = time.Second
+	// maxResponseBytes limits one response or event. It fits a large tree.
+	maxResponseBytes = 1 << 30
+	// maxProblemBytes limits an error response.
+	maxProblemBytes = 8 << 20
+)
+
+// request is an HTTP request that is not tied to a node. Sending does not modify it.
+type request struct {
+	method, path string
+	// query holds the URL parameters other than the timeout. It and header may be nil.
+	query  url.Values
+	header http.Header
+	// body is JSON, or empty. If file is not nil, it supplies size bytes instead.
+	body []byte
+	file io.Reader
+	size int64
+	// write marks a request that is not idempotent. It is never resent once it may have arrived.
+	write bool
+	// optional names a parameter to omit for a node whose release does not know it.
+	optional string
+
+	// The remaining fields are set by the options of the same names.
+	allowStale  bool
+	rawResponse *[]byte
+	onProgress  func(arrived, total int64)
+	onConnect   func(address string)
+}
+
+// with returns r with the options applied.
+func (r request) with(options []Option) request {
+	for _, option := range options {
+		option(&r)
+	}
+	return r
+}
+
+// set sets a URL parameter, without changing copies of r.
+func (r *request) set(name, value string) {
+	query := url.Values{}
+	maps.Copy(query, r.query)
+	query.Set(name, value)
+	r.query = query
+}
+
+// callNode sends r to one node, which may take up to budget, and returns the body of a
+// successful response.
+func (c *Client) callNode(ctx context.Context, base string, r request, budget time.Duration) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, budget+responseGrace)
+	defer cancel()
+	return c.exchange(ctx, base, r, budget)
+}
+
+// exchange is like callNode, but only the node enforces the budget.
+func (c *Client) exchange(ctx context.Context, base string, r request, budget time.Duration) ([]byte, error) {
+	response, err := c.open(ctx, base, r, budget)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Close()
+	body, err := io.ReadAll(io.LimitReader(response, maxResponseBytes+1))
+	switch {
+	case err != nil:
+		err = cmp.Or(context.Cause(ctx), err)
+	case len(body) > maxResponseBytes:
+		err = fmt.Errorf("response is larger than %d bytes", maxResponseBytes)
+	case r.write:
+		// A success response from something other than a node, such as a proxy's login
+		// page, leaves the outcome of a write unknown.
+		err = unmarshal(body, new(api.WriteResult))
+	}
+	if err != nil {
+		return nil, &lostError{base: base, write: r.write, err: err}
+	}
+	return body, nil
+}
+
+// open sends r and returns the unread body of a successful response, which the caller
+// must close.
+func (c *Client) open(ctx context.Context, base string, r request, budget time.Duration) (io.ReadCloser, error) {
+	r.set("timeout", max(budget, time.Millisecond).Round(time.Millisecond).String()) // nodes reject zero
+	response, err := c.send(ctx, base, r)
+	if err != nil {
+		return nil, err
+	}
+	if response.StatusCode < http.StatusMultipleChoices {
+		return response.Body, nil
+	}
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxProblemBytes))
+	response.Body.Close()
+	if err != nil {
+		return nil, &lostError{base: base, write: r.write, err: err}
+	}
+	err = readProblem(base, r, response, body)
+	// A node that knows the parameter has no reason to quote it.
+	if r.query.Has(r.optional) && errors.Is(err, ErrInvalid) && strings.Contains(err.Error(), strconv.Quote(r.optional)) {
+		r.query.Del(r.optional)
+		return c.open(ctx, base, r, budget)
+	}
+	return nil, err
+}
+
+// send sends r and waits for the response headers. The error is a *dialError if no part
+// of the request left this process, and otherwise a *lostError.
+func (c *Client) send(ctx context.Context, base string, r request) (*http.Response, error) {
+	var connected atomic.Bool // set, possibly by a net/http goroutine, before anything is sent
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
+	out, err := http.NewRequestWithContext(ctx, r.method, base+r.path+"?"+r.query.Encode(), cmp.Or[io.Reader](r.file, bytes.NewReader(r.body)))
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(out.Header, r.header)
+	if r.file != nil {
+		out.ContentLength = r.size
+	} else if len(r.body) > 0 {
+		out.Header.Set("Content-Type", "application/json")
+	}
+	if c.token != "" {
+		out.Header.Set("Authorization", "Bearer "+c.token)
+	}
+	response, err := c.http.Do(out)
+	if err == nil {
+		return response, nil
+	}
+	if wrapped, ok := errors.AsType[*url.Error](err); ok {
+		err = wrapped.Err // the message would repeat the URL
+	}
+	op, _ := errors.AsType[*net.OpError](err)
+	if connected.Load() || c.untraced && (op == nil || op.Op != "dial") {
+		return nil, &lostError{base: base, write: r.write, err: err}
+	}
+	return nil, &dialError{base: base, err: err}
+}
+
+// errIdleTimeout reports that a stream or transfer was idle for too long.
+var errIdleTimeout = errors.New("timed out waiting for data from the node")
+
+// withIdleTimer returns a context that is canceled when the timer fires, and a function
+// that releases both.
+func withIdleTimer(ctx context.Context, timeout time.Duration) (context.Context, *time.Timer, func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	timer := time.AfterFunc(timeout, func() { cancel(errIdleTimeout) })
+	return ctx, timer, func() {
+		timer.Stop()
+		cancel(nil)
+	}
+}
+
+// idleTimeoutReader implements an idle timeout: every read that returns data resets the timer.
+type idleTimeoutReader struct {
+	reader  io.Reader
+	timer   *time.Timer
+	timeout time.Duration
+}
+
+// Read implements io.Reader.
+func (r *idleTimeoutReader) Read(p []byte) (int, error) {
+	n, err := r.reader.Read(p)
+	if n > 0 {
+		r.timer.Reset(r.timeout)
+	}
+	return n, err
+}

@@ -1,0 +1,155 @@
+package client
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"iter"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/tree"
+)
+
+const (
+	// streamIdleTimeout is three of the node's keep-alive intervals. After that the
+	// connection is presumed dead.
+	streamIdleTimeout = 45 * time.Second
+	// failoverProgress and failoverIdleTimeout replace the keep-alive interval and
+	// streamIdleTimeout when there are other addresses, to leave a frozen node sooner.
+	failoverProgress, failoverIdleTimeout = "3s", 10 * time.Second
+	// everyProgress keeps the revision of an EveryChange watch recent, so that it can resume.
+	everyProgress = "10s"
+	// reconnectDelay avoids a busy loop if streams break right after they open.
+	reconnectDelay = 200 * time.Millisecond
+)
+
+// Watch yields the current value at path, and then each new one. It skips intermediate
+// values if the consumer is slow, unless [EveryChange] is set. A missing path is an event
+// with Exists false. Iterating opens the stream, and leaving the loop closes it.
+//
+// If the stream breaks or the node loses its leader, the watch resumes at the next
+// address, and never yields an older or duplicate result. Otherwise the sequence ends with
+// one error: the cause of ctx, a rejection, or the failures of a full round of addresses.
+// Nodes that only lack a leader are retried for the timeout. To continue after an error,
+// pass the last revision to [Since].
+func (c *Client) Watch(ctx context.Context, path tree.Path, options ...Option) iter.Seq2[api.Event, error] {
+	return c.watch(ctx, url.Values{"path": {path.String()}}, options)
+}
+
+// WatchQuery is like [Client.Watch], for the result of a query.
+func (c *Client) WatchQuery(ctx context.Context, query tree.Query, options ...Option) iter.Seq2[api.Event, error] {
+	return c.watch(ctx, url.Values{"query": {query.String()}}, options)
+}
+
+func (c *Client) watch(ctx context.Context, subject url.Values, options []Option) iter.Seq2[api.Event, error] {
+	r := request{method: http.MethodGet, path: "/v1/watch", query: subject, optional: "require-leader"}.with(options)
+	every := r.query.Get("every") == "true"
+	if len(c.bases) > 1 {
+		r.set("progress", failoverProgress)
+	} else if every {
+		r.set("progress", everyProgress)
+	}
+	if !r.allowStale {
+		r.set("require-leader", "true")
+	}
+	return func(yield func(api.Event, error) bool) {
+		_ = c.prepare(ctx, r, false) // cannot fail
+		at, order, giveUp := position{every: every}, c.order(), time.Now().Add(c.timeout)
+		var failed unreachableError
+		for n := 0; len(failed) < len(order); n++ {
+			received := false
+			err := c.stream(ctx, c.bases[order[n%len(order)]], at.resume(r), func(e event) bool {
+				received = true
+				return !at.advance(e) || yield(e.Event, nil)
+			})
+			switch {
+			case err == nil:
+				return
+			case ctx.Err() != nil || IsDefinitive(err):
+				yield(api.Event{}, cmp.Or(context.Cause(ctx), err))
+				return
+			case received:
+				failed, giveUp = nil, time.Now().Add(c.timeout)
+			default:
+				failed = append(failed, err)
+			}
+			if len(failed) == len(order) && errors.Is(failed, ErrNoLeader) && time.Now().Before(giveUp) {
+				failed = nil
+			}
+			select {
+			case <-time.After(reconnectDelay):
+			case <-ctx.Done():
+			}
+		}
+		yield(api.Event{}, failed.mostInformative())
+	}
+}
+
+// stream passes the events of one node to receive. It returns the error that broke the
+// stream, or nil if receive returned false.
+func (c *Client) stream(ctx context.Context, base string, r request, receive func(event) bool) error {
+	ctx, timer, release := withIdleTimer(ctx, c.timeout+responseGrace)
+	defer release()
+	body, err := c.open(ctx, base, r, c.timeout)
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	if r.onConnect != nil {
+		r.onConnect(base)
+		defer r.onConnect("")
+	}
+	source := &idleTimeoutReader{body, timer, streamIdleTimeout}
+	if r.query.Get("progress") == failoverProgress {
+		source.timeout = failoverIdleTimeout
+	}
+	for e, err := range readEvents(source) {
+		if err != nil {
+			return &lostError{base: base, err: cmp.Or(context.Cause(ctx), err)}
+		}
+		timer.Stop() // a slow consumer does not make the node idle
+		if !receive(e) {
+			break
+		}
+		timer.Reset(source.timeout)
+	}
+	return nil
+}
+
+// position tracks the progress of a watch across reconnections.
+type position struct {
+	// every reports that the watch delivers every change.
+	every bool
+	// since is the last revision received, and last is the last result delivered, or nil.
+	since *uint64
+	last  *api.QueryResult
+}
+
+// resume returns r for a stream that continues at p.
+func (p *position) resume(r request) request {
+	if p.since != nil {
+		r.header = http.Header{"Last-Event-Id": {strconv.FormatUint(*p.since, 10)}}
+	}
+	return r
+}
+
+// advance records an event, and reports whether to deliver it: it must be newer and have a
+// different result, because a reopened stream may repeat the last one. A watch of every
+// change also delivers an equal result if changes may have been missed.
+func (p *position) advance(e event) bool {
+	if p.since != nil && e.Revision <= *p.since {
+		return false
+	}
+	p.since = &e.Revision
+	same := p.last != nil && e.Exists == p.last.Exists && bytes.Equal(e.Result, p.last.Result)
+	if e.mark || same && !(p.every && e.Reset) {
+		return false
+	}
+	p.last = &api.QueryResult{Exists: e.Exists, Result: bytes.Clone(e.Result)} // the consumer owns e
+	return true
+}
