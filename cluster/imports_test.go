@@ -47,6 +47,43 @@ var allowed = map[string][]string{
 	"cluster/web/page":            {"cluster/web", "tree"},
 	"cluster/web/policy":          {"cluster/internal/strictjson", "cluster/web", "transport/certs", "tree"},
 	"cluster/couch":               {"cluster", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web", "cluster/web/api", "tree"},
+
+	// The program. Its subcommands (commands, demo, lock, server) share cli, proc and term.
+	"cmd/node":                   {"cmd/node/internal/app"},
+	"cmd/node/examples/flags":    {"cluster", "cmd/node/examples/local", "tree"},
+	"cmd/node/examples/jobs":     {"cluster", "cluster/recipe", "cmd/node/examples/local", "tree"},
+	"cmd/node/examples/local":    {"cluster"},
+	"cmd/node/examples/sessions": {"cluster", "cmd/node/examples/local", "tree"},
+	"cmd/node/gstate":            {"cmd/node/internal/app"},
+	"cmd/node/internal/app": {
+		"cmd/node/internal/cli", "cmd/node/internal/commands", "cmd/node/internal/demo", "cmd/node/internal/lock",
+		"cmd/node/internal/proc", "cmd/node/internal/server", "cmd/node/internal/term", "github.com/spf13/cobra",
+	},
+	"cmd/node/internal/cli": {
+		"cluster", "cluster/web/api", "cluster/web/client", "transport/certs", "tree", "github.com/spf13/cobra",
+		"github.com/spf13/pflag",
+	},
+	"cmd/node/internal/commands": {
+		"cluster", "cluster/wal", "cluster/web/api", "cluster/web/client", "cluster/web/policy", "cmd/node/internal/cli",
+		"cmd/node/internal/proc", "cmd/node/internal/term", "transport/certs", "tree",
+		"github.com/aymanbagabas/go-udiff/lcs", "github.com/spf13/cobra", "github.com/spf13/cobra/doc",
+		"github.com/spf13/pflag",
+	},
+	"cmd/node/internal/demo": {
+		"cluster/web/api", "cluster/web/client", "cluster/web/page", "cluster/web/policy", "cmd/node/internal/cli",
+		"cmd/node/internal/proc", "cmd/node/internal/server", "cmd/node/internal/term", "tree", "github.com/spf13/cobra",
+	},
+	"cmd/node/internal/lock": {
+		"cluster/recipe", "cluster/web/api", "cluster/web/client", "cmd/node/internal/cli", "cmd/node/internal/proc",
+		"cmd/node/internal/term", "tree", "github.com/spf13/cobra", "golang.org/x/sys/unix",
+	},
+	"cmd/node/internal/proc": {},
+	"cmd/node/internal/server": {
+		"cluster", "cluster/couch", "cluster/wal", "cluster/web", "cluster/web/api", "cluster/web/page",
+		"cluster/web/policy", "cmd/node/internal/cli", "cmd/node/internal/proc", "transport", "transport/certs",
+		"github.com/hashicorp/go-hclog", "github.com/spf13/cobra", "github.com/spf13/pflag",
+	},
+	"cmd/node/internal/term": {"github.com/mattn/go-runewidth", "golang.org/x/term"},
 }
 
 // components lists the packages in cluster/internal that make up a node, from the bottom up. Each

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/tree"
 )
 
@@ -19,7 +20,7 @@ const everyValue = `{"i":9223372036854775807,"f":1.0,"b":{"_":"$bytes","base64":
 func mustRun(t *testing.T, stdin string, args ...string) string {
 	t.Helper()
 	r := runProgram(t.Context(), stdin, args...)
-	if r.code != exitOK || r.stderr != "" {
+	if r.code != cli.ExitOK || r.stderr != "" {
 		t.Fatalf("%q: status %d, stderr %s", args, r.code, r.stderr)
 	}
 	return r.stdout
@@ -42,8 +43,8 @@ func TestBackupIsVerifiedComparedAndRestored(t *testing.T) {
 	if got, want := mustRun(t, "", "diff", monday, tuesday), "~ a.i: 9223372036854775807 -> 8\n- a.n: null\n+ c: []\n+ c.0: 7\n"; got != want {
 		t.Errorf("diff prints\n%swant\n%s", got, want)
 	}
-	runProgram(t.Context(), "", "restore", monday, "--if-empty", "--addr", node.url).check(t, exitConflict, "", "the cluster is not empty")
-	runProgram(t.Context(), "", "restore", monday, "--if-unmodified", "1", "--addr", node.url).check(t, exitConflict, "", "conflict")
+	runProgram(t.Context(), "", "restore", monday, "--if-empty", "--addr", node.url).check(t, cli.ExitConflict, "", "the cluster is not empty")
+	runProgram(t.Context(), "", "restore", monday, "--if-unmodified", "1", "--addr", node.url).check(t, cli.ExitConflict, "", "conflict")
 	if got := run("restore", monday, "--if-unmodified", "4"); got != fmt.Sprintf("revision %d, 10 items\n", node.Tree().Revision()) || !node.Tree().Root().Value().Equal(content) {
 		t.Errorf("restore prints %s, and the state is %v", got, node.Tree().Root().Value())
 	}
@@ -67,7 +68,7 @@ func TestExportedStateIsImportedAsItWas(t *testing.T) {
 		t.Errorf("imported %v, want %v", got, content)
 	}
 	for text, want := range map[string]string{`[1]`: "the top-level JSON value must be an object", `{"a":}`: "line 1, column 6"} {
-		runProgram(t.Context(), text, "import", "-", "--addr", node.url).check(t, exitUsage, "", want)
+		runProgram(t.Context(), text, "import", "-", "--addr", node.url).check(t, cli.ExitUsage, "", want)
 	}
 }
 
@@ -82,12 +83,12 @@ func TestTruncatedBackupKeepsExistingFile(t *testing.T) {
 	if err := os.WriteFile(name, []byte("the former backup"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	runProgram(t.Context(), "", "backup", name, "--addr", node.url).check(t, exitError, "", "unexpected end of data")
+	runProgram(t.Context(), "", "backup", name, "--addr", node.url).check(t, cli.ExitError, "", "unexpected end of data")
 	files, err := os.ReadDir(filepath.Dir(name))
 	if content, _ := os.ReadFile(name); err != nil || len(files) != 1 || string(content) != "the former backup" {
 		t.Errorf("%d files are left, and the content is %q", len(files), content)
 	}
-	runProgram(t.Context(), "", "verify", name).check(t, exitError, "", "not a gstate backup")
+	runProgram(t.Context(), "", "verify", name).check(t, cli.ExitError, "", "not a gstate backup")
 }
 
 // A restore is sent to the next address only if it certainly did not reach the previous one.
@@ -102,12 +103,12 @@ func TestRestoreIsSentOnce(t *testing.T) {
 	}
 	broken := script(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
 	other := respondWith(t, http.StatusOK, `{"revision":7}`)
-	runProgram(t.Context(), "", "restore", name, "--addr", "127.0.0.1:1,"+other.url).check(t, exitOK, "revision 7, 0 items\n", "")
+	runProgram(t.Context(), "", "restore", name, "--addr", "127.0.0.1:1,"+other.url).check(t, cli.ExitOK, "revision 7, 0 items\n", "")
 	if got := other.only(t); got.path != "/v1/restore" || got.body != data.String() || got.query != "progress=1s" {
 		t.Errorf("the node was asked %+v", got)
 	}
-	runProgram(t.Context(), "", "restore", name, "--addr", broken.url+","+other.url).check(t, exitUnknown, "", "outcome unknown")
+	runProgram(t.Context(), "", "restore", name, "--addr", broken.url+","+other.url).check(t, cli.ExitUnknown, "", "outcome unknown")
 	other.only(t)
 	refusing := rejectWith(t, http.StatusPreconditionFailed, "conflict", "the state has changed")
-	runProgram(t.Context(), "", "restore", name, "--addr", refusing.url).check(t, exitConflict, "", "the state has changed")
+	runProgram(t.Context(), "", "restore", name, "--addr", refusing.url).check(t, cli.ExitConflict, "", "the state has changed")
 }

@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"example.com/gstate/cmd/node/internal/app"
+	"example.com/gstate/cmd/node/internal/cli"
 )
 
 // completed returns the completions offered to a shell, and whether the shell may append a space.
@@ -16,7 +19,7 @@ func completed(t *testing.T, args ...string) (offered []string, space bool) {
 	got := runProgram(t.Context(), "", append([]string{"__complete"}, args...)...)
 	lines := strings.Split(strings.TrimSpace(got.stdout), "\n")
 	var directive cobra.ShellCompDirective
-	if _, err := fmt.Sscanf(lines[len(lines)-1], ":%d", &directive); err != nil || got.code != exitOK {
+	if _, err := fmt.Sscanf(lines[len(lines)-1], ":%d", &directive); err != nil || got.code != cli.ExitOK {
 		t.Fatalf("%+v", got)
 	}
 	if directive&cobra.ShellCompDirectiveNoFileComp == 0 {
@@ -26,7 +29,7 @@ func completed(t *testing.T, args ...string) (offered []string, space bool) {
 }
 
 func TestPathsAreCompletedLevelByLevel(t *testing.T) {
-	many := strings.Repeat("0,", maxOffered) + "0"
+	many := strings.Repeat("0,", cli.MaxOffered) + "0"
 	url := serveStaticTree(t, `{"users": {"anna": {"age": 41, "ab": 1}, "a.b": {"c": 1}, "bert": {}}, "user": 7, "key \"x": 1, "many": [`+many+`], "list": [`+strings.Repeat("0,", 20)+`0]}`)
 	for _, test := range []struct {
 		typed, offered string
@@ -60,7 +63,7 @@ func TestPathsAreCompletedLevelByLevel(t *testing.T) {
 // Every command must complete its path and member ID arguments.
 func TestAllPathArgumentsAreCompleted(t *testing.T) {
 	url := serveStaticTree(t, `{"users": 1}`)
-	for _, cmd := range allCommands(newRootCommand("node")) {
+	for _, cmd := range cli.AllCommands(app.NewRootCommand("node")) {
 		argument, _, _ := strings.Cut(strings.TrimPrefix(strings.Replace(cmd.Use, "[flags] ", "", 1), cmd.Name()+" "), " ")
 		want := map[string]string{"PATH": "users", "[PATH]": "users", "ID": "a\tleader at h1:7001\nb\tnonvoter at h2:7001"}[argument]
 		if want != "" && cmd.Name() != "add" && cmd.Name() != "outcome" {
@@ -81,7 +84,7 @@ func TestAllPathArgumentsAreCompleted(t *testing.T) {
 func TestCompletionIgnoresNodeFailures(t *testing.T) {
 	silent := script(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	lost := script(t, func(w http.ResponseWriter, r *http.Request) {
-		if patience, err := time.ParseDuration(r.URL.Query().Get("timeout")); err != nil || patience > completionTimeout {
+		if patience, err := time.ParseDuration(r.URL.Query().Get("timeout")); err != nil || patience > cli.CompletionTimeout {
 			t.Errorf("a node may take %v", patience)
 		}
 		hangUp(w, r)

@@ -12,18 +12,21 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/proc"
 )
 
 // TestTokenIsAPasswordForClientsOfCouchDB calls a real node as an authorized, a forbidden and an
 // unknown client.
 func TestTokenIsAPasswordForClientsOfCouchDB(t *testing.T) {
-	addresses, err := freeAddresses(2)
+	addresses, err := proc.FreeAddresses(2)
 	if err != nil {
 		t.Fatal(err)
 	}
 	secret := filepath.Join(t.TempDir(), "token")
 	sum := runProgram(t.Context(), "", "token", secret)
-	token, err := readToken(secret)
+	token, err := cli.ReadToken(secret)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,14 +57,14 @@ func TestTokenIsAPasswordForClientsOfCouchDB(t *testing.T) {
 		}
 	}
 	_ = node.command.Process.Signal(os.Interrupt)
-	if code := node.wait(); code != exitOK {
+	if code := node.wait(); code != cli.ExitOK {
 		t.Errorf("exit status %d: %s", code, node.stderr)
 	}
 }
 
 func TestCouchPortRequiresTLSOffLoopback(t *testing.T) {
 	got := runProgram(t.Context(), "", append(single(t, t.TempDir()), "--couch", "0.0.0.0:0")...)
-	got.check(t, exitError, "", "HTTP without TLS is allowed only on loopback addresses; create certificates")
+	got.check(t, cli.ExitError, "", "HTTP without TLS is allowed only on loopback addresses; create certificates")
 }
 
 // clientsVariable names a directory whose node_modules holds nano 6, pouchdb-core with
@@ -99,7 +102,7 @@ const fleetLife = 3 * time.Minute
 
 func startFleet(t *testing.T, couch string) *fleet {
 	t.Helper()
-	addresses, err := freeAddresses(6)
+	addresses, err := proc.FreeAddresses(6)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -181,12 +184,12 @@ func TestPouchDBReplicatesBothWays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	addresses, err := freeAddresses(1)
+	addresses, err := proc.FreeAddresses(1)
 	if err != nil {
 		t.Fatal(err)
 	}
 	f := startFleet(t, addresses[0])
-	runProgram(t.Context(), "", "set", "notes.by-go", `{"v": "from a service"}`, "--addr", f.urls[0]).check(t, exitOK, "revision 1\n", "")
+	runProgram(t.Context(), "", "set", "notes.by-go", `{"v": "from a service"}`, "--addr", f.urls[0]).check(t, cli.ExitOK, "revision 1\n", "")
 	out, err := javascript(t.Context(), folder, program, "http://"+addresses[0]+"/notes").Output()
 	t.Logf("%s", out)
 	if err != nil {

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"example.com/gstate/cmd/node/internal/cli"
 )
 
 func TestDemoPassesWithRealProcesses(t *testing.T) {
@@ -28,7 +30,7 @@ func TestDemoPassesWithRealProcesses(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := result{demo.ProcessState.ExitCode(), stdout.String(), stderr.String()}
-	if got.code != exitOK || got.stderr != "" {
+	if got.code != cli.ExitOK || got.stderr != "" {
 		t.Fatalf("exit status %d, stderr %q, stdout:\n%s", got.code, got.stderr, got.stdout)
 	}
 	for _, part := range []string{
@@ -56,7 +58,7 @@ func TestDemoPassesWithRealProcesses(t *testing.T) {
 		}
 	}
 	again := runProgram(t.Context(), "", "demo", "--data", dir)
-	again.check(t, exitError, "", dir+" is not empty; set --data to a new or empty directory")
+	again.check(t, cli.ExitError, "", dir+" is not empty; set --data to a new or empty directory")
 }
 
 // startDemo starts the demo as a process with TMPDIR set to dir, and waits for its cluster to
@@ -119,7 +121,7 @@ func TestInterruptedDemoLeavesNothingBehind(t *testing.T) {
 	demo, streams := startDemo(t, dir)
 	demo.command.Process.Signal(os.Interrupt)
 	checkGone(t, streams, true)
-	if code := demo.wait(); code != exitError || !strings.Contains(demo.stderr.String(), "the demo was interrupted") {
+	if code := demo.wait(); code != cli.ExitError || !strings.Contains(demo.stderr.String(), "the demo was interrupted") {
 		t.Errorf("exit status %d, stderr %q", code, demo.stderr)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
@@ -135,7 +137,7 @@ func TestDemoThatNobodyReadsLeavesNothingBehind(t *testing.T) {
 	if err := demo.stdout.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if code := demo.wait(); code != exitError || !strings.Contains(demo.stderr.String(), "the demo was interrupted") {
+	if code := demo.wait(); code != cli.ExitError || !strings.Contains(demo.stderr.String(), "the demo was interrupted") {
 		t.Errorf("exit status %d, stderr %q", code, demo.stderr)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
@@ -147,7 +149,7 @@ func TestDemoThatFailsNamesItsLogs(t *testing.T) {
 	t.Setenv(asProgram, "broken") // inherited by the nodes
 	dir := filepath.Join(t.TempDir(), "demo")
 	got := runProgram(t.Context(), "", "demo", "--data", dir)
-	if got.code != exitError || !strings.Contains(got.stderr, "node a: the process exited; see the logs in "+dir) {
+	if got.code != cli.ExitError || !strings.Contains(got.stderr, "node a: the process exited; see the logs in "+dir) {
 		t.Errorf("exit status %d, stderr %q", got.code, got.stderr)
 	}
 	log, err := os.ReadFile(filepath.Join(dir, "a.log"))

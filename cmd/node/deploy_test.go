@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"example.com/gstate/cmd/node/internal/server"
 )
 
 // deployed returns the contents of the files in the deploy directory, by name.
@@ -80,7 +82,7 @@ func TestEveryAlertHasARunbook(t *testing.T) {
 
 // A misspelled variable in a deploy file would be silently ignored.
 func TestDeployedSettingsAreThoseOfTheProgram(t *testing.T) {
-	flags := newRunCommand().Flags()
+	flags := server.NewRunCommand().Flags()
 	for name, text := range deployed(t) {
 		for _, variable := range matched(`\bGSTATE_([A-Z_]+)\b`, text) {
 			flag := strings.ToLower(strings.ReplaceAll(variable, "_", "-"))

@@ -8,14 +8,14 @@
 //
 // The program takes its name from its executable. The manual calls it gstate:
 //
-//	go build -o gstate ./cmd/node
-//	./gstate run --id solo --data ./solo --peers solo=127.0.0.1:7000
+//	go install ./cmd/node/gstate
+//	gstate run --id solo --data ./solo --peers solo=127.0.0.1:7000
 //
 // Then, in another terminal:
 //
-//	./gstate set users.anna '{"name": "Anna", "age": 41}'
-//	./gstate get users.anna
-//	./gstate watch users
+//	gstate set users.anna '{"name": "Anna", "age": 41}'
+//	gstate get users.anna
+//	gstate watch users
 //
 // Results go to standard output. An error is one line on standard error, and
 // the exit status tells its kind. Status 7 means that the outcome of a write is

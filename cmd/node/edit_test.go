@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"example.com/gstate/cmd/node/internal/cli"
 )
 
 // refusing starts a fake node that serves one value and responds to writes with status.
@@ -33,20 +35,20 @@ func TestEditWritesWhatHasChanged(t *testing.T) {
 		stdout, stderr      string
 		kept                string // empty if no file should remain
 	}{
-		{"a change", `sed -i s/41/42/`, "", 200, done, "{\n  \"age\": 42,\n  \"name\": \"Anna\"\n}\n", exitOK, "revision 10\n", "", ""},
-		{"nothing", `true`, "", 200, done, "", exitOK, "unchanged, nothing was written\n", "", ""},
-		{"the same in another form", `printf '{"name": "Anna",\n"age": 41}' >`, "", 200, done, "", exitOK, "unchanged, nothing was written\n", "", ""},
-		{"no text", `: >`, "", 200, done, "", exitOK, "unchanged, nothing was written\n", "", ""},
-		{"a mistake that is mended", `sed -i -e 's/x/2/' -e 's/41/x/'`, "\n", 200, done, "{\n  \"age\": 2,\n  \"name\": \"Anna\"\n}\n", exitOK, "revision 10\n",
+		{"a change", `sed -i s/41/42/`, "", 200, done, "{\n  \"age\": 42,\n  \"name\": \"Anna\"\n}\n", cli.ExitOK, "revision 10\n", "", ""},
+		{"nothing", `true`, "", 200, done, "", cli.ExitOK, "unchanged, nothing was written\n", "", ""},
+		{"the same in another form", `printf '{"name": "Anna",\n"age": 41}' >`, "", 200, done, "", cli.ExitOK, "unchanged, nothing was written\n", "", ""},
+		{"no text", `: >`, "", 200, done, "", cli.ExitOK, "unchanged, nothing was written\n", "", ""},
+		{"a mistake that is mended", `sed -i -e 's/x/2/' -e 's/41/x/'`, "\n", 200, done, "{\n  \"age\": 2,\n  \"name\": \"Anna\"\n}\n", cli.ExitOK, "revision 10\n",
 			"json: line 2, column 10: expected a value\nEdit it again? [Y/n] ", ""},
-		{"a mistake that is not mended", `sed -i s/41/x/`, "n\n", 200, done, "", exitUsage, "", "; your changes are saved in ", `"age": x`},
-		{"a mistake without a terminal", `sed -i s/41/x/`, "", 200, done, "", exitUsage, "", "; your changes are saved in ", `"age": x`},
-		{"an item that others have changed", `sed -i s/41/42/`, "", 412, conflict, "{\n  \"age\": 42,\n  \"name\": \"Anna\"\n}\n", exitConflict, "",
+		{"a mistake that is not mended", `sed -i s/41/x/`, "n\n", 200, done, "", cli.ExitUsage, "", "; your changes are saved in ", `"age": x`},
+		{"a mistake without a terminal", `sed -i s/41/x/`, "", 200, done, "", cli.ExitUsage, "", "; your changes are saved in ", `"age": x`},
+		{"an item that others have changed", `sed -i s/41/42/`, "", 412, conflict, "{\n  \"age\": 42,\n  \"name\": \"Anna\"\n}\n", cli.ExitConflict, "",
 			"node: a.'b was modified while you were editing; your changes are saved in ", `"age": 42`},
-		{"an item that others have removed", `sed -i s/41/42/`, "", 404, missing, "{\n  \"age\": 42,\n  \"name\": \"Anna\"\n}\n", exitNotFound, "",
+		{"an item that others have removed", `sed -i s/41/42/`, "", 404, missing, "{\n  \"age\": 42,\n  \"name\": \"Anna\"\n}\n", cli.ExitNotFound, "",
 			"node: a.'b was removed while you were editing; your changes are saved in ", `"age": 42`},
-		{"an editor that removes the file", `rm`, "", 200, done, "", exitError, "", "no such file or directory\n", ""},
-		{"an editor that fails", `false`, "", 200, done, "", exitError, "", `editor "false": exit status 1`, ""},
+		{"an editor that removes the file", `rm`, "", 200, done, "", cli.ExitError, "", "no such file or directory\n", ""},
+		{"an editor that fails", `false`, "", 200, done, "", cli.ExitError, "", `editor "false": exit status 1`, ""},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -68,10 +70,10 @@ func TestEditWritesWhatHasChanged(t *testing.T) {
 				return
 			}
 			if text, err := os.ReadFile(left[0]); err != nil || test.kept == "" || !strings.Contains(string(text), test.kept) ||
-				!strings.Contains(got.stderr, ` 'a.'\''b' - <`+left[0]) || strings.Contains(got.stderr, "node insert") != (test.exit == exitNotFound) {
+				!strings.Contains(got.stderr, ` 'a.'\''b' - <`+left[0]) || strings.Contains(got.stderr, "node insert") != (test.exit == cli.ExitNotFound) {
 				t.Errorf("left is %q, error %v, told %s", text, err, got.stderr)
 			}
 		})
 	}
-	runProgram(t.Context(), "", "edit", "").check(t, exitUsage, "", "PATH: the root cannot be replaced")
+	runProgram(t.Context(), "", "edit", "").check(t, cli.ExitUsage, "", "PATH: the root cannot be replaced")
 }

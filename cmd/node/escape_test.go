@@ -6,6 +6,7 @@ import (
 	"testing"
 	"unicode"
 
+	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/tree"
 )
 
@@ -31,7 +32,7 @@ func TestNoCommandPrintsAControlCharacter(t *testing.T) {
 	got := run(completion...)
 	checkEscaped(t, completion, got)
 	offered, _, _ := strings.Cut(got.stdout, "\n")
-	if value := run("get", offered, "--addr", node.url); value.code != exitOK {
+	if value := run("get", offered, "--addr", node.url); value.code != cli.ExitOK {
 		t.Errorf("the completion %q names no item: %s", offered, value.stderr)
 	}
 
@@ -40,7 +41,7 @@ func TestNoCommandPrintsAControlCharacter(t *testing.T) {
 		t.Errorf("the export reads as %v, %v", exported, err)
 	}
 	// A backup is binary, so nothing in it may be escaped.
-	if verified := runProgram(testContext(t), run("backup", "-", "--addr", node.url).stdout, "verify", "-"); verified.code != exitOK {
+	if verified := runProgram(testContext(t), run("backup", "-", "--addr", node.url).stdout, "verify", "-"); verified.code != cli.ExitOK {
 		t.Errorf("the backup on stdout is damaged: %s", verified.stderr)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/tree"
 )
 
@@ -24,7 +25,7 @@ func TestTemporaryItemsAreNotExportedAsPermanent(t *testing.T) {
 		"--include-temporary":       {`{"data":1,"kept":1,"locks":{"a":1},"own":1}`, "included " + which},
 	} {
 		r := runProgram(t.Context(), "", "export", "-", flag, "--addr", node.url)
-		r.check(t, exitOK, r.stdout, want.note)
+		r.check(t, cli.ExitOK, r.stdout, want.note)
 		if got, err := tree.ParseJSON([]byte(r.stdout)); err != nil || got.String() != want.json {
 			t.Errorf("%s exports %s, want %s", flag, r.stdout, want.json)
 		}
@@ -40,14 +41,14 @@ func TestDryRunOfAnImportShowsWhatWouldBeLost(t *testing.T) {
 	dry := func(flags ...string) result {
 		return runProgram(t.Context(), `{"a":{"same":1,"changed":2},"new":1}`, append([]string{"import", "-", "--dry-run"}, flags...)...)
 	}
-	dry().check(t, exitOK, `~ a.changed: 1 -> 2
+	dry().check(t, cli.ExitOK, `~ a.changed: 1 -> 2
 - a.gone: 1
 this would remove 1 items, overwrite 1 and add 1; 1 leased or ephemeral items stay
 nothing was changed; the cluster is at revision 2
 `, "")
-	dry("--json", "--if-unmodified", "2").check(t, exitOK, `{"revision":2,"removed":1,"overwritten":1,"added":1,"held":1}`+"\n", "")
-	dry("--if-empty").check(t, exitConflict, "", "not empty")
-	dry("--if-unmodified", "1").check(t, exitConflict, "", "conflict")
+	dry("--json", "--if-unmodified", "2").check(t, cli.ExitOK, `{"revision":2,"removed":1,"overwritten":1,"added":1,"held":1}`+"\n", "")
+	dry("--if-empty").check(t, cli.ExitConflict, "", "not empty")
+	dry("--if-unmodified", "1").check(t, cli.ExitConflict, "", "conflict")
 	if node.Tree().Revision() != before.Revision() {
 		t.Error("a dry run changed the state")
 	}

@@ -4,6 +4,8 @@ import (
 	"io"
 	"net/http"
 	"testing"
+
+	"example.com/gstate/cmd/node/internal/cli"
 )
 
 // rejectsParameter responds as the first release does if r has the parameter.
@@ -22,7 +24,7 @@ func TestWatchWorksAgainstTheFirstRelease(t *testing.T) {
 			io.WriteString(w, "data: {\"revision\":3,\"result\":1,\"exists\":true}\n\n")
 		}
 	})
-	runProgram(t.Context(), "", "watch", "n", "--count", "1", "--addr", old.url).check(t, exitOK, "revision 3: 1\n", "")
+	runProgram(t.Context(), "", "watch", "n", "--count", "1", "--addr", old.url).check(t, cli.ExitOK, "revision 3: 1\n", "")
 	if asked := old.requests(); len(asked) != 2 || asked[0].query != "path=n&require-leader=true" {
 		t.Errorf("requests %v", asked)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
 )
@@ -43,8 +44,8 @@ func TestInspectShowsDataDirAndCorruption(t *testing.T) {
 	if err := os.Truncate(filepath.Join(folder, "raft.db"), 5000); err != nil {
 		t.Fatal(err)
 	}
-	if r := runProgram(t.Context(), "", "inspect", folder); r.code != exitError || !strings.Contains(r.stdout, "\ncorrupt: ") {
+	if r := runProgram(t.Context(), "", "inspect", folder); r.code != cli.ExitError || !strings.Contains(r.stdout, "\ncorrupt: ") {
 		t.Errorf("of a damaged folder: status %d, %s%s", r.code, r.stdout, r.stderr)
 	}
-	runProgram(t.Context(), "", "inspect", t.TempDir()).check(t, exitError, "", "is not a data directory")
+	runProgram(t.Context(), "", "inspect", t.TempDir()).check(t, cli.ExitError, "", "is not a data directory")
 }

@@ -1,6 +1,10 @@
 package main
 
-import "testing"
+import (
+	"testing"
+
+	"example.com/gstate/cmd/node/internal/cli"
+)
 
 func TestJSONErrorsNameLineAndColumn(t *testing.T) {
 	const broken = "{\n  \"größe\": oops\n}"
@@ -12,7 +16,7 @@ func TestJSONErrorsNameLineAndColumn(t *testing.T) {
 		{"run", "--config", file},
 	} {
 		t.Run(args[0], func(t *testing.T) {
-			runProgram(t.Context(), broken, args...).check(t, exitUsage, "", ": line 2, column 12: ")
+			runProgram(t.Context(), broken, args...).check(t, cli.ExitUsage, "", ": line 2, column 12: ")
 		})
 	}
 }

@@ -8,6 +8,10 @@ import (
 	"testing"
 
 	"github.com/creack/pty"
+
+	"example.com/gstate/cmd/node/internal/app"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/term"
 )
 
 // terminalRun runs the program on a pseudo-terminal, and returns its exit status and output. It
@@ -23,7 +27,7 @@ func terminalRun(t *testing.T, until string, args ...string) (code int, told str
 	defer interrupt()
 	ended := make(chan int)
 	go func() {
-		code := run(ctx, append([]string{"node"}, args...), strings.NewReader(""), theirs, io.Discard)
+		code := app.Run(ctx, append([]string{"node"}, args...), strings.NewReader(""), theirs, io.Discard)
 		theirs.Close()
 		ended <- code
 	}()
@@ -54,11 +58,11 @@ func TestWatchOnATerminalIsDrawnInPlace(t *testing.T) {
 	t.Setenv("NO_COLOR", "")
 	node := waiting(t, event(3, `{"b":1}`))
 	code, told := terminalRun(t, "b: 1", "watch", "a", "--addr", node.url)
-	if code != exitOK {
+	if code != cli.ExitOK {
 		t.Errorf("exit status %d", code)
 	}
 	last := "\x1b[1ma: revision 3, unchanged for 0s, from " + node.url + "\x1b[m\r\n\x1b[K  b: 1\r\n\x1b[J"
-	if !strings.HasPrefix(told, hideCursor+wrapOff) || !strings.Contains(told, last) || !strings.HasSuffix(told, "\r"+clearBelow+wrapOn+showCursor) {
+	if !strings.HasPrefix(told, term.HideCursor+term.WrapOff) || !strings.Contains(told, last) || !strings.HasSuffix(told, "\r"+term.ClearBelow+term.WrapOn+term.ShowCursor) {
 		t.Errorf("the terminal was told %q", told)
 	}
 }
@@ -68,7 +72,7 @@ func TestWatchOnATerminalEndsWithItsCount(t *testing.T) {
 	t.Setenv("NO_COLOR", "1")
 	node := waiting(t, event(3, `{"b":1}`)+event(4, `{"b":2}`))
 	code, told := terminalRun(t, "never", "watch", "a", "--addr", node.url, "--count", "2")
-	if code != exitOK || !strings.Contains(told, "\x1b[K- b: 1\r\n\x1b[K+ b: 2\r\n") || strings.Contains(told, "\x1b[1m") {
+	if code != cli.ExitOK || !strings.Contains(told, "\x1b[K- b: 1\r\n\x1b[K+ b: 2\r\n") || strings.Contains(told, "\x1b[1m") {
 		t.Errorf("exit status %d, the terminal was told %q", code, told)
 	}
 }
@@ -87,7 +91,7 @@ func TestWatchLineModeOnATerminal(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv("TERM", test.term)
 			node := waiting(t, event(3, `{"b":1}`))
-			if code, told := terminalRun(t, "never", "watch", "a", "--addr", node.url, "--count", "1", test.flag); code != exitOK || told != test.want {
+			if code, told := terminalRun(t, "never", "watch", "a", "--addr", node.url, "--count", "1", test.flag); code != cli.ExitOK || told != test.want {
 				t.Errorf("exit status %d, the terminal was told %q, want %q", code, told, test.want)
 			}
 		})

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"example.com/gstate/cmd/node/internal/cli"
 )
 
 // TestCommandOfAKilledHolderEndsWithIt sends SIGKILL to lock. The next waiter acquires the lock
@@ -24,7 +26,7 @@ func TestCommandOfAKilledHolderEndsWithIt(t *testing.T) {
 	holding.command.Process.Kill()
 	awaitEnd(t, lives)
 	holding.wait()
-	lock(testContext(t), node.url, "--", "echo", "mine").check(t, exitOK, "mine\n", "")
+	runLock(testContext(t), node.url, "--", "echo", "mine").check(t, cli.ExitOK, "mine\n", "")
 	node.checkFree(t)
 }
 

@@ -14,6 +14,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/lock"
 )
 
 // makePipe creates a FIFO. Its reader gets EOF only when the command and all its descendants have
@@ -89,7 +92,7 @@ func TestCommandIsGoneBeforeAnotherCanHaveTheLock(t *testing.T) {
 	if node.queueLength() != 1 {
 		t.Error("the command has outlived the lock")
 	}
-	if code := holding.wait(); code != exitLockLost || !strings.Contains(holding.stderr.String(),
+	if code := holding.wait(); code != lock.ExitLockLost || !strings.Contains(holding.stderr.String(),
 		"lock locks.report was lost while COMMAND ran: its lease was not refreshed within 2.4s") {
 		t.Errorf("status %d, stderr %s", code, holding.stderr)
 	}
@@ -206,7 +209,7 @@ func TestWhatTheCommandLeavesBehindEndsWithIt(t *testing.T) {
 		t.Errorf("what was left behind has written %q", line)
 	}
 	awaitEnd(t, lives)
-	if code := holding.wait(); code != exitOK {
+	if code := holding.wait(); code != cli.ExitOK {
 		t.Errorf("status %d, stderr %s", code, holding.stderr)
 	}
 	node.checkFree(t)
@@ -234,10 +237,10 @@ func TestPausedHolderEndsItsCommand(t *testing.T) {
 	lives := openPipe(t, pipe)
 	awaitLine(t, lives)
 	holding.command.Process.Signal(syscall.SIGSTOP)
-	lock(testContext(t), node.url, "--", "echo", "mine").check(t, exitOK, "mine\n", "")
+	runLock(testContext(t), node.url, "--", "echo", "mine").check(t, cli.ExitOK, "mine\n", "")
 	holding.command.Process.Signal(syscall.SIGCONT)
 	awaitEnd(t, lives)
-	if code := holding.wait(); code != exitLockLost || !strings.Contains(holding.stderr.String(), "was lost while COMMAND ran") {
+	if code := holding.wait(); code != lock.ExitLockLost || !strings.Contains(holding.stderr.String(), "was lost while COMMAND ran") {
 		t.Errorf("status %d, stderr %s", code, holding.stderr)
 	}
 	node.checkFree(t)

@@ -3,11 +3,13 @@ package main
 import (
 	"net/http"
 	"testing"
+
+	"example.com/gstate/cmd/node/internal/cli"
 )
 
 func TestLockLeavesNothingBehind(t *testing.T) {
 	node := openLockNode(t)
-	lock(testContext(t), node.url, "--", "true").check(t, exitOK, "", "")
+	runLock(testContext(t), node.url, "--", "true").check(t, cli.ExitOK, "", "")
 	if state := node.Tree().Root(); state.Len() != 0 {
 		t.Errorf("the state is %v", state.Value())
 	}
@@ -24,6 +26,6 @@ func TestLockWorksAgainstTheFirstRelease(t *testing.T) {
 	waiting := goLock(testContext(t), old.URL, "--", "echo", "mine")
 	node.awaitQueueLength(t, 2)
 	unlock(t, held)
-	(<-waiting).check(t, exitOK, "mine\n", "")
+	(<-waiting).check(t, cli.ExitOK, "mine\n", "")
 	node.checkFree(t)
 }

@@ -4,13 +4,16 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/proc"
 )
 
 // threeMembers starts three nodes as processes. It returns them and their URLs by ID, and the
 // leader's ID.
 func threeMembers(t *testing.T) (members map[string]*running, urls map[string]string, leader string) {
 	t.Helper()
-	addresses, err := freeAddresses(3)
+	addresses, err := proc.FreeAddresses(3)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +51,7 @@ func TestLockOutlivesTheLeader(t *testing.T) {
 		t.Errorf("the tokens are %s and %s", former, token)
 	}
 	for _, lock := range []*running{first, second} {
-		if code := lock.wait(); code != exitOK || lock.stderr.String() != "" {
+		if code := lock.wait(); code != cli.ExitOK || lock.stderr.String() != "" {
 			t.Errorf("status %d, stderr %s", code, lock.stderr)
 		}
 	}

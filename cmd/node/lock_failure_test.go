@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/lock"
 )
 
 // isInsert and the two functions below classify the writes of lock.
@@ -79,8 +81,8 @@ func TestWritesOfUnknownOutcomeAreResolved(t *testing.T) {
 				}
 				node.handler.ServeHTTP(w, r)
 			})
-			got := lock(testContext(t), server.URL, "--", "sh", "-c", `echo "$GSTATE_LOCK_TOKEN"`)
-			if got.code != exitOK || got.stderr != "" || strings.Count(got.stdout, "\n") != 1 {
+			got := runLock(testContext(t), server.URL, "--", "sh", "-c", `echo "$GSTATE_LOCK_TOKEN"`)
+			if got.code != cli.ExitOK || got.stderr != "" || strings.Count(got.stdout, "\n") != 1 {
 				t.Errorf("status %d, stdout %q, stderr %q", got.code, got.stdout, got.stderr)
 			}
 			if spoilt.Load() == 0 {
@@ -102,7 +104,7 @@ func TestSlowReleaseIsNotALostLock(t *testing.T) {
 			hang(r)
 		}
 	})
-	lock(testContext(t), first.URL+","+node.url, "--", "echo", "mine").check(t, exitOK, "mine\n", "")
+	runLock(testContext(t), first.URL+","+node.url, "--", "echo", "mine").check(t, cli.ExitOK, "mine\n", "")
 	node.checkFree(t)
 }
 
@@ -123,7 +125,7 @@ func TestInsertThatNobodyAnswersLeavesNothing(t *testing.T) {
 		}
 		server.Config.Handler.ServeHTTP(w, r)
 	})
-	lock(testContext(t), lists.URL, "--timeout", "500ms", "--", "echo", "never").check(t, exitUnavailable, "", "lock locks.report: ")
+	runLock(testContext(t), lists.URL, "--timeout", "500ms", "--", "echo", "never").check(t, cli.ExitUnavailable, "", "lock locks.report: ")
 	node.checkFree(t)
 }
 
@@ -139,7 +141,7 @@ func TestInterruptedInsertLeavesNothing(t *testing.T) {
 	})
 	ctx, cancel := contextEndingAfter(t, made)
 	defer cancel()
-	lock(ctx, server.URL, "--", "echo", "never").check(t, exitError, "", "interrupted while waiting")
+	runLock(ctx, server.URL, "--", "echo", "never").check(t, cli.ExitError, "", "interrupted while waiting")
 	node.checkFree(t)
 }
 
@@ -150,7 +152,7 @@ func TestInterruptedWaitingLeavesNothing(t *testing.T) {
 	waiting := goLock(ctx, node.url, "--", "echo", "never")
 	node.awaitQueueLength(t, 2)
 	cancel()
-	(<-waiting).check(t, exitError, "", "lock locks.report: interrupted while waiting: context canceled")
+	(<-waiting).check(t, cli.ExitError, "", "lock locks.report: interrupted while waiting: context canceled")
 	if node.queueLength() != 1 {
 		t.Errorf("%d stand in line, want the holder alone", node.queueLength())
 	}
@@ -172,7 +174,7 @@ func TestWaiterRejoinsAfterLosingItsEntry(t *testing.T) {
 		t.Error("the place is the same")
 	}
 	unlock(t, held)
-	(<-waiting).check(t, exitOK, "mine\n", "lost the queue entry, rejoining at the end of the queue: its queue entry is gone")
+	(<-waiting).check(t, cli.ExitOK, "mine\n", "lost the queue entry, rejoining at the end of the queue: its queue entry is gone")
 	node.checkFree(t)
 }
 
@@ -187,7 +189,7 @@ func TestRemovedLockEndsItsCommand(t *testing.T) {
 		t.Fatal(err)
 	}
 	holding.await(t, "terminated")
-	if code := holding.wait(); code != exitLockLost || !strings.Contains(holding.stderr.String(),
+	if code := holding.wait(); code != lock.ExitLockLost || !strings.Contains(holding.stderr.String(),
 		"lock locks.report was lost while COMMAND ran: its queue entry is gone") {
 		t.Errorf("status %d, stderr %s", code, holding.stderr)
 	}
@@ -201,7 +203,7 @@ func TestReleaseDetectsRemovedEntry(t *testing.T) {
 		t.Fatal(err)
 	}
 	io.WriteString(holding.input.(io.Writer), "\n")
-	if code := holding.wait(); code != exitLockLost || !strings.Contains(holding.stderr.String(), "its queue entry is gone") {
+	if code := holding.wait(); code != lock.ExitLockLost || !strings.Contains(holding.stderr.String(), "its queue entry is gone") {
 		t.Errorf("status %d, stderr %s", code, holding.stderr)
 	}
 }
@@ -227,7 +229,7 @@ func TestHolderFailsOver(t *testing.T) {
 	}
 	io.WriteString(holding.input.(io.Writer), "\n")
 	holding.await(t, "ended")
-	if code := holding.wait(); code != exitOK || holding.stderr.String() != "" {
+	if code := holding.wait(); code != cli.ExitOK || holding.stderr.String() != "" {
 		t.Errorf("status %d, stderr %s", code, holding.stderr)
 	}
 	node.checkFree(t)
@@ -242,7 +244,7 @@ func TestLockTriesUnresponsiveNodeOnce(t *testing.T) {
 	waiting := goLock(testContext(t), silent.url+","+node.url, "--", "echo", "mine")
 	node.awaitQueueLength(t, 2)
 	unlock(t, held)
-	(<-waiting).check(t, exitOK, "mine\n", "")
+	(<-waiting).check(t, cli.ExitOK, "mine\n", "")
 	if asked := silent.only(t); asked.method != http.MethodPost {
 		t.Errorf("the silent node was asked %+v", asked)
 	}
@@ -266,7 +268,7 @@ func TestWaiterFailsOver(t *testing.T) {
 	first.shutdown()
 	arrives(t, again)
 	unlock(t, held)
-	(<-waiting).check(t, exitOK, "mine\n", "")
+	(<-waiting).check(t, cli.ExitOK, "mine\n", "")
 	node.checkFree(t)
 }
 
@@ -294,7 +296,7 @@ func TestWaiterSurvivesPartitionedWatch(t *testing.T) {
 	waiting := goLock(testContext(t), first.URL+","+node.url, "--ttl", "3s", "--", "echo", "mine")
 	arrives(t, watched)
 	unlock(t, held)
-	(<-waiting).check(t, exitOK, "mine\n", "")
+	(<-waiting).check(t, cli.ExitOK, "mine\n", "")
 }
 
 // On a lagging node, a tree older than the waiter's own entry could show an empty queue.
@@ -308,7 +310,7 @@ func TestWaiterReadsAtLeastItsOwnRevision(t *testing.T) {
 		}
 		node.handler.ServeHTTP(w, r)
 	})
-	lock(testContext(t), server.URL, "--wait", "100ms", "--", "echo", "never").check(t, exitNotAcquired, "", "not acquired")
+	runLock(testContext(t), server.URL, "--wait", "100ms", "--", "echo", "never").check(t, lock.ExitNotAcquired, "", "not acquired")
 	for _, what := range []string{"list", "watch"} {
 		if revision, err := strconv.ParseUint(<-asked, 10, 64); err != nil || revision <= held.Token() {
 			t.Errorf("a %s from revision %d on was asked for, the holder has token %d", what, revision, held.Token())
@@ -322,7 +324,7 @@ func TestLockWithALeafInItsPlace(t *testing.T) {
 	if _, err := node.Insert(testContext(t), lockPath, 5); err != nil {
 		t.Fatal(err)
 	}
-	lock(testContext(t), node.url, "--", "echo", "mine").check(t, exitWrongKind, "", "lock locks.report: ")
+	runLock(testContext(t), node.url, "--", "echo", "mine").check(t, cli.ExitWrongKind, "", "lock locks.report: ")
 	if leaf, _ := node.Tree().Get(lockPath); leaf.Value().Int() != 5 {
 		t.Errorf("the leaf has become %v", leaf.Value())
 	}

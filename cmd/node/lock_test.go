@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/lock"
 	"example.com/gstate/tree"
 )
 
@@ -41,7 +43,7 @@ func TestLockEndsWithTheStatusOfItsCommand(t *testing.T) {
 		{"a file that is no program", []string{plain}, 126, "", "COMMAND cannot be run: "},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			got := lock(testContext(t), node.url, append([]string{"--"}, test.command...)...)
+			got := runLock(testContext(t), node.url, append([]string{"--"}, test.command...)...)
 			got.check(t, test.code, test.stdout, test.stderr)
 			if test.stderr == "" && got.stderr != "" {
 				t.Errorf("stderr %q", got.stderr)
@@ -53,14 +55,14 @@ func TestLockEndsWithTheStatusOfItsCommand(t *testing.T) {
 
 func TestLockLeavesFlagsBehindTheDashesToTheCommand(t *testing.T) {
 	node := openLockNode(t)
-	got := lock(testContext(t), node.url, "--ttl", "5s", "--", "sh", "-c", `printf '%s,' "$@"`, "sh", "--ttl", "1h", "--", "-h")
-	got.check(t, exitOK, "--ttl,1h,--,-h,", "")
+	got := runLock(testContext(t), node.url, "--ttl", "5s", "--", "sh", "-c", `printf '%s,' "$@"`, "sh", "--ttl", "1h", "--", "-h")
+	got.check(t, cli.ExitOK, "--ttl,1h,--,-h,", "")
 }
 
 func TestLockGivesItsInputAndOutputsToTheCommand(t *testing.T) {
 	node := openLockNode(t)
 	got := runProgram(testContext(t), "typed", "lock", lockText, "--addr", node.url, "--", "sh", "-c", "cat; echo complaint >&2")
-	if got.code != exitOK || got.stdout != "typed" || got.stderr != "complaint\n" {
+	if got.code != cli.ExitOK || got.stdout != "typed" || got.stderr != "complaint\n" {
 		t.Errorf("status %d, stdout %q, stderr %q", got.code, got.stdout, got.stderr)
 	}
 }
@@ -69,8 +71,8 @@ func TestLockGivesItsInputAndOutputsToTheCommand(t *testing.T) {
 func TestCommandWritesUnderItsLock(t *testing.T) {
 	node := openLockNode(t)
 	file := filepath.Join(t.TempDir(), "environment")
-	lock(testContext(t), node.url, "--", "sh", "-c",
-		`printf '%s:%s' "$GSTATE_LOCK_PATH" "$GSTATE_LOCK_TOKEN" >'`+file+`'`).check(t, exitOK, "", "")
+	runLock(testContext(t), node.url, "--", "sh", "-c",
+		`printf '%s:%s' "$GSTATE_LOCK_PATH" "$GSTATE_LOCK_TOKEN" >'`+file+`'`).check(t, cli.ExitOK, "", "")
 	former, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -87,9 +89,9 @@ func TestCommandWritesUnderItsLock(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := lock(testContext(t), node.url, "--", "sh", "-c", program+` set report 1 --addr `+node.url+
+	got := runLock(testContext(t), node.url, "--", "sh", "-c", program+` set report 1 --addr `+node.url+
 		` --if-held "$GSTATE_LOCK_PATH:$GSTATE_LOCK_TOKEN" && `+program+` set report 2 --addr `+node.url+` --if-held `+string(former))
-	if value, _ := node.Tree().Get(tree.Path{"report"}); got.code != exitNotFound || value.Value().Int() != 1 {
+	if value, _ := node.Tree().Get(tree.Path{"report"}); got.code != cli.ExitNotFound || value.Value().Int() != 1 {
 		t.Errorf("status %d, report %v, stderr %q", got.code, value.Value(), got.stderr)
 	}
 }
@@ -105,7 +107,7 @@ func TestLockExcludesMutexesAndOtherLocks(t *testing.T) {
 	for range 2 {
 		working.Go(func() {
 			for range rounds {
-				lock(testContext(t), node.url, "--", "sh", "-c", `n=$(cat '`+file+`'); echo $((n+1)) >'`+file+`'`).check(t, exitOK, "", "")
+				runLock(testContext(t), node.url, "--", "sh", "-c", `n=$(cat '`+file+`'); echo $((n+1)) >'`+file+`'`).check(t, cli.ExitOK, "", "")
 			}
 		})
 		working.Go(func() {
@@ -161,7 +163,7 @@ func TestLockIsFIFO(t *testing.T) {
 		}
 	}
 	for _, ended := range waiting {
-		(<-ended).check(t, exitOK, "", "")
+		(<-ended).check(t, cli.ExitOK, "", "")
 	}
 }
 
@@ -170,13 +172,13 @@ func TestLockWaitTimeout(t *testing.T) {
 		t.Run(wait, func(t *testing.T) {
 			node := openLockNode(t)
 			held := node.mutex(t)
-			lock(testContext(t), node.url, "--wait", wait, "--", "echo", "never").
-				check(t, exitNotAcquired, "", "node: lock locks.report: not acquired within --wait: held by "+held.Path()[2]+"; try again")
+			runLock(testContext(t), node.url, "--wait", wait, "--", "echo", "never").
+				check(t, lock.ExitNotAcquired, "", "node: lock locks.report: not acquired within --wait: held by "+held.Path()[2]+"; try again")
 			if node.queueLength() != 1 {
 				t.Errorf("%d stand in line, want the holder alone", node.queueLength())
 			}
 			unlock(t, held)
-			lock(testContext(t), node.url, "--wait", wait, "--", "echo", "now").check(t, exitOK, "now\n", "")
+			runLock(testContext(t), node.url, "--wait", wait, "--", "echo", "now").check(t, cli.ExitOK, "now\n", "")
 		})
 	}
 }
@@ -189,8 +191,8 @@ func TestLockWaitTimeoutNamesHolder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lock(testContext(t), node.url, "--wait", "0", "--", "true").
-		check(t, exitNotAcquired, "", fmt.Sprintf("held by %s, process %d: sh;", host, running.command.Process.Pid))
+	runLock(testContext(t), node.url, "--wait", "0", "--", "true").
+		check(t, lock.ExitNotAcquired, "", fmt.Sprintf("held by %s, process %d: sh;", host, running.command.Process.Pid))
 	running.input.Close()
 	if code := running.wait(); code != 1 { // read fails at EOF
 		t.Errorf("status %d, stderr %s", code, running.stderr)
@@ -212,14 +214,14 @@ func TestLockWithNonsenseIsAUsageError(t *testing.T) {
 		{"a timeout that is too long", "a --timeout 1h -- true", "--timeout 1h0m0s: want 1ms to 1m0s"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			runProgram(t.Context(), "", append([]string{"lock"}, strings.Fields(test.args)...)...).check(t, exitUsage, "", test.stderr)
+			runProgram(t.Context(), "", append([]string{"lock"}, strings.Fields(test.args)...)...).check(t, cli.ExitUsage, "", test.stderr)
 		})
 	}
 	t.Run("the root itself", func(t *testing.T) {
-		runProgram(t.Context(), "", "lock", "", "--", "true").check(t, exitUsage, "", "PATH: the root of the tree cannot be a lock")
+		runProgram(t.Context(), "", "lock", "", "--", "true").check(t, cli.ExitUsage, "", "PATH: the root of the tree cannot be a lock")
 	})
 }
 
 func TestLockWithoutACluster(t *testing.T) {
-	lock(testContext(t), closedPortURL(t), "--", "echo", "never").check(t, exitUnavailable, "", "lock locks.report: http://")
+	runLock(testContext(t), closedPortURL(t), "--", "echo", "never").check(t, cli.ExitUnavailable, "", "lock locks.report: http://")
 }

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/lock"
 )
 
 // workersScript starts a worker in the command's group and an orphaned one in its
@@ -44,12 +46,12 @@ func TestWholeProcessTreeStops(t *testing.T) {
 		fault     func(lockedTree) error
 		code      int // -1 for a killed process
 	}{
-		{"lock is lost on a terminal", "4s", true, lose, exitLockLost},
+		{"lock is lost on a terminal", "4s", true, lose, lock.ExitLockLost},
 		{"lock is killed", "1m", false, kill, -1},
 		{"its group is killed on a terminal", "1m", true, killGroup, -1},
-		{"lock is paused", "4s", false, func(l lockedTree) error { return l.lock.Signal(syscall.SIGSTOP) }, exitLockLost},
-		{"the supervisor is killed", "1m", false, func(l lockedTree) error { return syscall.Kill(l.supervisor, syscall.SIGKILL) }, exitError},
-		{"the command exits", "1m", false, func(l lockedTree) error { return l.lock.Signal(syscall.SIGTERM) }, exitSignal + 15},
+		{"lock is paused", "4s", false, func(l lockedTree) error { return l.lock.Signal(syscall.SIGSTOP) }, lock.ExitLockLost},
+		{"the supervisor is killed", "1m", false, func(l lockedTree) error { return syscall.Kill(l.supervisor, syscall.SIGKILL) }, cli.ExitError},
+		{"the command exits", "1m", false, func(l lockedTree) error { return l.lock.Signal(syscall.SIGTERM) }, lock.ExitSignal + 15},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()

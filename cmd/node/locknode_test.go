@@ -157,15 +157,15 @@ func unlock(t *testing.T, held *recipe.Held) {
 	}
 }
 
-// lock runs the lock command in this process.
-func lock(ctx context.Context, addresses string, args ...string) result {
+// runLock runs the lock command in this process.
+func runLock(ctx context.Context, addresses string, args ...string) result {
 	return runProgram(ctx, "", append([]string{"lock", lockText, "--addr", addresses}, args...)...)
 }
 
 // goLock runs the lock command in a goroutine.
 func goLock(ctx context.Context, addresses string, args ...string) <-chan result {
 	ended := make(chan result, 1)
-	go func() { ended <- lock(ctx, addresses, args...) }()
+	go func() { ended <- runLock(ctx, addresses, args...) }()
 	return ended
 }
 

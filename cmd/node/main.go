@@ -1,3 +1,7 @@
 package main
 
-func main() { runMain() }
+import (
+	"example.com/gstate/cmd/node/internal/app"
+)
+
+func main() { app.Main() }

@@ -9,6 +9,10 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"example.com/gstate/cmd/node/internal/app"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/term"
 )
 
 // asProgram is the environment variable that makes the test binary act as the program, so that
@@ -22,10 +26,10 @@ func TestMain(m *testing.M) {
 		main()
 	case "broken":
 		fmt.Fprintln(os.Stderr, "this program is broken on purpose")
-		os.Exit(exitError)
+		os.Exit(cli.ExitError)
 	}
 	for _, variable := range os.Environ() {
-		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, environmentPrefix) {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, cli.EnvironmentPrefix) {
 			os.Unsetenv(name)
 		}
 	}
@@ -46,7 +50,7 @@ type result struct {
 // runProgram runs the program within the test process.
 func runProgram(ctx context.Context, stdin string, args ...string) result {
 	var stdout, stderr bytes.Buffer
-	code := run(ctx, append([]string{"node"}, args...), strings.NewReader(stdin), &stdout, &stderr)
+	code := app.Run(ctx, append([]string{"node"}, args...), strings.NewReader(stdin), &stdout, &stderr)
 	return result{code, stdout.String(), stderr.String()}
 }
 
@@ -101,30 +105,30 @@ func TestUsageErrorsNameTheMistakeAndTheHelp(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			runProgram(t.Context(), "", strings.Fields(test.args)...).check(t, exitUsage, "", test.stderr)
+			runProgram(t.Context(), "", strings.Fields(test.args)...).check(t, cli.ExitUsage, "", test.stderr)
 		})
 	}
 }
 
 func TestEveryCommandHasHelpWithAnExample(t *testing.T) {
-	for _, command := range newRootCommand("node").Commands() {
+	for _, command := range app.NewRootCommand("node").Commands() {
 		t.Run(command.Name(), func(t *testing.T) {
 			got := runProgram(t.Context(), "", command.Name(), "--help")
-			if got.code != exitOK || !strings.Contains(got.stdout, "Examples:\n  ") {
+			if got.code != cli.ExitOK || !strings.Contains(got.stdout, "Examples:\n  ") {
 				t.Errorf("status %d, help:\n%s", got.code, got.stdout)
 			}
 			for line := range strings.Lines(got.stdout) {
 				if strings.Contains(line, " node ") {
 					line += "  " // allow for the longer name gstate
 				}
-				if utf8.RuneCountInString(line) > defaultWidth+1 {
+				if utf8.RuneCountInString(line) > term.DefaultWidth+1 {
 					t.Errorf("line is too long for a terminal: %s", line)
 				}
 			}
 		})
 	}
 	t.Run("no command at all", func(t *testing.T) {
-		if got := runProgram(t.Context(), ""); got.code != exitOK || !strings.Contains(got.stdout, "node [command]") {
+		if got := runProgram(t.Context(), ""); got.code != cli.ExitOK || !strings.Contains(got.stdout, "node [command]") {
 			t.Errorf("status %d, stdout:\n%s", got.code, got.stdout)
 		}
 	})
@@ -138,7 +142,7 @@ func TestShellCompletionKnowsCommandsAndReadLevels(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			got := runProgram(t.Context(), "", strings.Split(test.args, " ")...)
-			if got.code != exitOK || !strings.HasPrefix(got.stdout, test.want) {
+			if got.code != cli.ExitOK || !strings.HasPrefix(got.stdout, test.want) {
 				t.Errorf("status %d, completions %q, want %q first", got.code, got.stdout, test.want)
 			}
 		})

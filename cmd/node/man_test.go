@@ -9,16 +9,19 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"example.com/gstate/cmd/node/internal/app"
+	"example.com/gstate/cmd/node/internal/cli"
 )
 
 // Each page must list the command's flags, and contain no text that roff would take for a request.
 func TestEachCommandHasAManualPage(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "man1")
-	if got := runAs(t, "gstate", "man", dir); got.code != exitOK || got.stdout+got.stderr != "" {
+	if got := runAs(t, "gstate", "man", dir); got.code != cli.ExitOK || got.stdout+got.stderr != "" {
 		t.Fatalf("%+v", got)
 	}
 	requests := strings.Fields(".TH .SH .PP .EX .EE .nh")
-	for _, cmd := range allCommands(newRootCommand("gstate")) {
+	for _, cmd := range cli.AllCommands(app.NewRootCommand("gstate")) {
 		name := strings.ReplaceAll(cmd.CommandPath(), " ", "-")
 		content, err := os.ReadFile(filepath.Join(dir, name+".1"))
 		page := strings.ReplaceAll(string(content), `\-`, "-")

@@ -7,6 +7,10 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"example.com/gstate/cmd/node/internal/app"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/server"
 )
 
 // The pages of the manual that describe this program.
@@ -45,7 +49,7 @@ func TestGuideHasCommandsThatTheProgramTakes(t *testing.T) {
 			t.Errorf("%s: found only %d commands", page, len(calls))
 		}
 		for _, call := range calls {
-			command, args, err := newRootCommand("gstate").Find(call)
+			command, args, err := app.NewRootCommand("gstate").Find(call)
 			if err == nil {
 				command.InitDefaultHelpFlag()
 				err = command.ParseFlags(args)
@@ -55,7 +59,7 @@ func TestGuideHasCommandsThatTheProgramTakes(t *testing.T) {
 				err = command.ValidateArgs(command.Flags().Args())
 			}
 			if err == nil && !command.HasParent() && command.Flags().NArg() > 0 {
-				err = unknownCommand(command, command.Flags().Arg(0))
+				err = cli.UnknownCommand(command, command.Flags().Arg(0))
 			}
 			if err != nil {
 				t.Errorf("%s: gstate %s: %v", page, strings.Join(call, " "), err)
@@ -66,7 +70,7 @@ func TestGuideHasCommandsThatTheProgramTakes(t *testing.T) {
 
 func TestCLIPageListsEveryCommand(t *testing.T) {
 	listed := matched("(?m)^\\| `([a-z]+)[ `]", textOf(t, cliPage))
-	for _, command := range newRootCommand("gstate").Commands() {
+	for _, command := range app.NewRootCommand("gstate").Commands() {
 		if !slices.Contains(listed, command.Name()) {
 			t.Errorf("%s has no row for the command %s", cliPage, command.Name())
 		}
@@ -76,7 +80,7 @@ func TestCLIPageListsEveryCommand(t *testing.T) {
 func TestCLIPageListsExactlyTheFlagsOfRun(t *testing.T) {
 	_, reference, _ := strings.Cut(textOf(t, cliPage), "\n## Flags of run\n")
 	var flags []string
-	newRunCommand().Flags().VisitAll(func(flag *pflag.Flag) {
+	server.NewRunCommand().Flags().VisitAll(func(flag *pflag.Flag) {
 		if !flag.Hidden {
 			flags = append(flags, flag.Name)
 		}

@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"example.com/gstate/cmd/node/internal/cli"
 )
 
 const listed = `{"members":[{"id":"a","address":"h1:7001","voter":true,"leader":true,"self":true,"last_contact":"2001-09-09T01:46:40Z"},` +
@@ -13,7 +15,7 @@ func TestMembersAreListedAsATable(t *testing.T) {
 	node := respondWith(t, http.StatusOK, listed)
 	got := runProgram(t.Context(), "", "members", "--addr", node.url)
 	lines := strings.Split(got.stdout, "\n")
-	if got.code != exitOK || len(lines) != 4 {
+	if got.code != cli.ExitOK || len(lines) != 4 {
 		t.Fatalf("%+v", got)
 	}
 	for i, want := range []string{"MEMBER ADDRESS ROLE LAST CONTACT BEHIND", "a h1:7001 leader", "d h4:7004 nonvoter - -"} {
@@ -33,7 +35,7 @@ func TestMembersAreChanged(t *testing.T) {
 	} {
 		node := respondWith(t, http.StatusOK, listed)
 		arguments := append([]string{"members"}, strings.Fields(test.arguments)...)
-		if got := runProgram(t.Context(), "", append(arguments, "--addr", node.url)...); got.code != exitOK || !strings.Contains(got.stdout, "h4:7004") {
+		if got := runProgram(t.Context(), "", append(arguments, "--addr", node.url)...); got.code != cli.ExitOK || !strings.Contains(got.stdout, "h4:7004") {
 			t.Errorf("%s: %+v", test.arguments, got)
 		}
 		if got := node.only(t); got.method != test.method || got.path != test.path || got.body != test.body {
@@ -44,10 +46,10 @@ func TestMembersAreChanged(t *testing.T) {
 
 func TestChangeThatWouldCostTheMajority(t *testing.T) {
 	node := rejectWith(t, http.StatusConflict, "majority", "remove member: it would cost the cluster its majority")
-	runProgram(t.Context(), "", "members", "remove", "a", "--addr", node.url).check(t, exitConflict, "", "majority")
+	runProgram(t.Context(), "", "members", "remove", "a", "--addr", node.url).check(t, cli.ExitConflict, "", "majority")
 }
 
 func TestUnknownMemberIsLookedForAmongTheMembers(t *testing.T) {
 	node := rejectWith(t, http.StatusNotFound, "not_found", "the cluster has no such member")
-	runProgram(t.Context(), "", "members", "promote", "x", "--addr", node.url).check(t, exitNotFound, "", "list the members with 'node members'")
+	runProgram(t.Context(), "", "members", "promote", "x", "--addr", node.url).check(t, cli.ExitNotFound, "", "list the members with 'node members'")
 }

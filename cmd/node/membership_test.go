@@ -16,6 +16,8 @@ import (
 
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/proc"
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
@@ -84,7 +86,7 @@ func startChangingCluster(t *testing.T, initialMembers ...string) *changingClust
 	t.Helper()
 	y := &changingCluster{t: t, raft: map[string]string{}, http: map[string]string{}, later: map[string]string{}, dirs: map[string]string{}, running: map[string]*running{}}
 	ids := strings.Split("abcdefg", "")
-	addresses, err := freeAddresses(3 * len(ids))
+	addresses, err := proc.FreeAddresses(3 * len(ids))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,7 +130,7 @@ func (y *changingCluster) stop(id string) {
 	if err := y.running[id].command.Process.Signal(syscall.SIGTERM); err != nil {
 		y.t.Fatal(err)
 	}
-	if code := y.running[id].wait(); code != exitOK {
+	if code := y.running[id].wait(); code != cli.ExitOK {
 		y.t.Errorf("%s has ended with status %d: %s", id, code, y.running[id].stderr)
 	}
 }
@@ -172,7 +174,7 @@ func (y *changingCluster) join(id string) {
 // awaitRemoved waits for the process of a removed member to exit.
 func (y *changingCluster) awaitRemoved(id string) {
 	y.t.Helper()
-	if code := y.running[id].wait(); code == exitOK || !strings.Contains(y.running[id].stderr.String(), "is no longer a member") {
+	if code := y.running[id].wait(); code == cli.ExitOK || !strings.Contains(y.running[id].stderr.String(), "is no longer a member") {
 		y.t.Errorf("%s was removed and has ended with status %d: %s", id, code, y.running[id].stderr)
 	}
 }

@@ -4,13 +4,16 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+
+	"example.com/gstate/cmd/node/internal/app"
+	"example.com/gstate/cmd/node/internal/cli"
 )
 
 // runAs runs the program in the test process. args includes the program name.
 func runAs(t *testing.T, args ...string) result {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
-	code := run(t.Context(), args, strings.NewReader(""), &stdout, &stderr)
+	code := app.Run(t.Context(), args, strings.NewReader(""), &stdout, &stderr)
 	return result{code, stdout.String(), stderr.String()}
 }
 
@@ -35,13 +38,13 @@ func TestProgramIsCalledWhatItsFileIsCalled(t *testing.T) {
 }
 
 func TestHelpCallsTheProgramByItsName(t *testing.T) {
-	root := newRootCommand("node")
-	calls := commandsOf(root)
-	for _, command := range allCommands(root) {
+	root := app.NewRootCommand("node")
+	calls := cli.NewInvocations(root)
+	for _, command := range cli.AllCommands(root) {
 		t.Run(command.Name(), func(t *testing.T) {
 			args := append([]string{"/opt/gstate"}, strings.Fields(command.CommandPath())[1:]...)
 			got := runAs(t, append(args, "--help")...)
-			if foreign := calls.as("other", got.stdout) != got.stdout; foreign || !strings.Contains(got.stdout, "  gstate ") {
+			if foreign := calls.Replace("other", got.stdout) != got.stdout; foreign || !strings.Contains(got.stdout, "  gstate ") {
 				t.Errorf("help does not use the program's name:\n%s", got.stdout)
 			}
 		})
@@ -49,10 +52,10 @@ func TestHelpCallsTheProgramByItsName(t *testing.T) {
 }
 
 func TestNodesOfAClusterKeepTheirName(t *testing.T) {
-	calls := commandsOf(newRootCommand("node"))
+	calls := cli.NewInvocations(app.NewRootCommand("node"))
 	const text = "each node says; node status, a node; 'node get --json'; one node watches; node-get.1"
 	const want = "each node says; x status, a node; 'x get --json'; one node watches; x-get.1"
-	if got := calls.as("x", text); got != want {
+	if got := calls.Replace("x", text); got != want {
 		t.Errorf("got %q", got)
 	}
 }
@@ -60,7 +63,7 @@ func TestNodesOfAClusterKeepTheirName(t *testing.T) {
 func TestVersionNamesTheBuild(t *testing.T) {
 	for _, asked := range []string{"--version", "version"} {
 		got := runAs(t, "gstate", asked)
-		if got.code != exitOK || !strings.HasPrefix(got.stdout, "gstate version ") || !strings.Contains(got.stdout, " (go1.") {
+		if got.code != cli.ExitOK || !strings.HasPrefix(got.stdout, "gstate version ") || !strings.Contains(got.stdout, " (go1.") {
 			t.Errorf("%s: exit status %d, stdout %q", asked, got.code, got.stdout)
 		}
 	}

@@ -6,6 +6,9 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"example.com/gstate/cmd/node/internal/app"
+	"example.com/gstate/cmd/node/internal/cli"
 )
 
 func TestOutputGoesThroughPipesAndDescriptors(t *testing.T) {
@@ -38,15 +41,15 @@ func TestImportAsksOnATerminal(t *testing.T) {
 		t.Fatal(err)
 	}
 	importing := func(screen *terminal, flags ...string) int {
-		return run(testContext(t), append([]string{"node", "import", file, "--addr", node.url}, flags...), screen.program, io.Discard, screen.program)
+		return app.Run(testContext(t), append([]string{"node", "import", file, "--addr", node.url}, flags...), screen.program, io.Discard, screen.program)
 	}
-	if code := importing(openTerminal(t)); code != exitOK {
+	if code := importing(openTerminal(t)); code != cli.ExitOK {
 		t.Errorf("into an empty cluster: status %d", code)
 	}
 	for _, c := range []struct {
 		typed, flag string
 		code, items int
-	}{{"\n", "--yes=false", exitError, 2}, {"y\n", "--yes=false", exitOK, 1}, {"", "--yes", exitOK, 1}} {
+	}{{"\n", "--yes=false", cli.ExitError, 2}, {"y\n", "--yes=false", cli.ExitOK, 1}, {"", "--yes", cli.ExitOK, 1}} {
 		mustRun(t, "", "set", "precious", "1", "--addr", node.url)
 		screen := openTerminal(t)
 		screen.WriteString(c.typed)

@@ -3,13 +3,15 @@ package main
 import (
 	"net/http"
 	"testing"
+
+	"example.com/gstate/cmd/node/internal/cli"
 )
 
 func TestQuotasShowUsage(t *testing.T) {
 	node := respondWith(t, http.StatusOK, `{"quotas":[`+
 		`{"path":"","quota":{"items":0,"bytes":100,"children":0},"usage":{"items":3,"bytes":50,"children":1},"share":0.5},`+
 		`{"path":"users","quota":{"items":2,"bytes":0,"children":0},"usage":{"items":2,"bytes":45,"children":2},"share":1}]}`)
-	runProgram(t.Context(), "", "quotas", "--addr", node.url).check(t, exitOK, ""+
+	runProgram(t.Context(), "", "quotas", "--addr", node.url).check(t, cli.ExitOK, ""+
 		"PATH    ITEMS  BYTES   CHILDREN  USED\n"+
 		"(root)  3      50/100  1         50%\n"+
 		"users   2/2    45      2         100%\n", "")
@@ -24,12 +26,12 @@ func TestQuotaIsSetAndTakenAway(t *testing.T) {
 		{[]string{"", "--none"}, `{"path":""}`},
 	} {
 		node := respondWith(t, http.StatusOK, `{"revision":18}`)
-		runProgram(t.Context(), "", append([]string{"quotas", "--addr", node.url}, test.arguments...)...).check(t, exitOK, "revision 18\n", "")
+		runProgram(t.Context(), "", append([]string{"quotas", "--addr", node.url}, test.arguments...)...).check(t, cli.ExitOK, "revision 18\n", "")
 		if got := node.only(t); got.method != http.MethodPut || got.path != "/v1/quotas" || got.body != test.body {
 			t.Errorf("the request is %+v", got)
 		}
 	}
 	for _, arguments := range [][]string{{"users"}, {"--items", "7"}, {"users", "--none", "--items", "7"}, {"users", "more"}} {
-		runProgram(t.Context(), "", append([]string{"quotas"}, arguments...)...).check(t, exitUsage, "", "PATH")
+		runProgram(t.Context(), "", append([]string{"quotas"}, arguments...)...).check(t, cli.ExitUsage, "", "PATH")
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"net/http"
 	"testing"
+
+	"example.com/gstate/cmd/node/internal/cli"
 )
 
 // contextEndingAfter returns a context that is canceled when the channel is closed.
@@ -42,7 +44,7 @@ func TestGetPrintsTheValue(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			node := respondWith(t, http.StatusOK, test.answer+"\n")
 			args := append([]string{"get", "users.anna", "--addr", node.url}, test.args...)
-			runProgram(t.Context(), "", args...).check(t, exitOK, test.want, "")
+			runProgram(t.Context(), "", args...).check(t, cli.ExitOK, test.want, "")
 			want := recordedRequest{method: "GET", path: "/v1/state/users/anna", query: test.query}
 			if arrived := node.only(t); arrived != want {
 				t.Errorf("asked %+v\nwant  %+v", arrived, want)
@@ -62,22 +64,22 @@ func TestQueryPrintsTheResult(t *testing.T) {
 	}{
 		{"indented", `{"revision":9,"result":{"items":["1","2"]},"exists":true}`,
 			[]string{`{"items": {"_": "$key"}}`}, "", `{"query":{"items":{"_":"$key"}}}`,
-			exitOK, "{\n  \"items\": [\n    \"1\",\n    \"2\"\n  ]\n}\n", ""},
+			cli.ExitOK, "{\n  \"items\": [\n    \"1\",\n    \"2\"\n  ]\n}\n", ""},
 		{"of a text", `{"revision":9,"result":[],"exists":true}`,
 			[]string{`users[age >= 18] $key`}, "",
-			`{"query":{"_":"$at","path":"users","query":{"_":"$key","where":{"age":{"\u003e=":18}}}}}`, exitOK, "[]\n", ""},
+			`{"query":{"_":"$at","path":"users","query":{"_":"$key","where":{"age":{"\u003e=":18}}}}}`, cli.ExitOK, "[]\n", ""},
 		{"of a text that begins like JSON", `{"revision":9,"result":{},"exists":true}`,
-			[]string{`{"a b", c}`}, "", `{"query":{"a b":1,"c":1}}`, exitOK, "{}\n", ""},
+			[]string{`{"a b", c}`}, "", `{"query":{"a b":1,"c":1}}`, cli.ExitOK, "{}\n", ""},
 		{"of a text at a path", `{"revision":9,"result":[],"exists":true}`,
-			[]string{`[] $key`, "--path", "users"}, "", `{"query":{"_":"$at","path":"users","query":{"_":"$key"}}}`, exitOK, "[]\n", ""},
+			[]string{`[] $key`, "--path", "users"}, "", `{"query":{"_":"$at","path":"users","query":{"_":"$key"}}}`, cli.ExitOK, "[]\n", ""},
 		{"of a shape from standard input", `{"revision":9,"result":{},"exists":true}`,
-			[]string{"-"}, "1", `{"query":1}`, exitOK, "{}\n", ""},
+			[]string{"-"}, "1", `{"query":1}`, cli.ExitOK, "{}\n", ""},
 		{"at a path", `{"revision":9,"result":{},"exists":true}`,
-			[]string{"1", "--path", "users.anna"}, "", `{"query":{"_":"$at","path":"users.anna","query":1}}`, exitOK, "{}\n", ""},
+			[]string{"1", "--path", "users.anna"}, "", `{"query":{"_":"$at","path":"users.anna","query":1}}`, cli.ExitOK, "{}\n", ""},
 		{"which is nothing", `{"revision":9,"result":null,"exists":false}`,
-			[]string{"1", "--path", "a"}, "", `{"query":{"_":"$at","path":"a","query":1}}`, exitNotFound, "", "node: not found"},
+			[]string{"1", "--path", "a"}, "", `{"query":{"_":"$at","path":"a","query":1}}`, cli.ExitNotFound, "", "node: not found"},
 		{"which is nothing, as JSON", `{"revision":9,"result":null,"exists":false}`,
-			[]string{"1", "--json"}, "", `{"query":1}`, exitNotFound,
+			[]string{"1", "--json"}, "", `{"query":1}`, cli.ExitNotFound,
 			`{"revision":9,"result":null,"exists":false}` + "\n", "node: not found"},
 	}
 	for _, test := range tests {
@@ -100,17 +102,17 @@ func TestReadsFailOver(t *testing.T) {
 		first func(t *testing.T) string
 		exit  int
 	}{
-		{"when nobody listens", closedPortURL, exitOK},
-		{"when the answer is lost", func(t *testing.T) string { return script(t, hangUp).url }, exitOK},
+		{"when nobody listens", closedPortURL, cli.ExitOK},
+		{"when the answer is lost", func(t *testing.T) string { return script(t, hangUp).url }, cli.ExitOK},
 		{"when there is no leader",
-			func(t *testing.T) string { return rejectWith(t, 503, "no_leader", "no leader").url }, exitOK},
+			func(t *testing.T) string { return rejectWith(t, 503, "no_leader", "no leader").url }, cli.ExitOK},
 		{"when the node is closed",
-			func(t *testing.T) string { return rejectWith(t, 503, "closed", "node is closed").url }, exitOK},
-		{"when a proxy answers", func(t *testing.T) string { return respondWith(t, 502, "<html>").url }, exitOK},
+			func(t *testing.T) string { return rejectWith(t, 503, "closed", "node is closed").url }, cli.ExitOK},
+		{"when a proxy answers", func(t *testing.T) string { return respondWith(t, 502, "<html>").url }, cli.ExitOK},
 		{"but not when the answer is that not found",
-			func(t *testing.T) string { return rejectWith(t, 404, "not_found", "item not found").url }, exitNotFound},
+			func(t *testing.T) string { return rejectWith(t, 404, "not_found", "item not found").url }, cli.ExitNotFound},
 		{"but not when the request is wrong",
-			func(t *testing.T) string { return rejectWith(t, 400, "invalid", "invalid").url }, exitUsage},
+			func(t *testing.T) string { return rejectWith(t, 400, "invalid", "invalid").url }, cli.ExitUsage},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -119,7 +121,7 @@ func TestReadsFailOver(t *testing.T) {
 			if got.code != test.exit {
 				t.Errorf("exit status %d, want %d; stderr: %s", got.code, test.exit, got.stderr)
 			}
-			if arrived := len(second.requests()) == 1; arrived != (test.exit == exitOK) {
+			if arrived := len(second.requests()) == 1; arrived != (test.exit == cli.ExitOK) {
 				t.Errorf("second address was asked: %v", arrived)
 			}
 		})
@@ -129,14 +131,14 @@ func TestReadsFailOver(t *testing.T) {
 func TestErrorResponseOutranksUnreachableNode(t *testing.T) {
 	first := rejectWith(t, 503, "no_leader", "no leader is known to a")
 	got := runProgram(t.Context(), "", "get", "a", "--addr", first.url+","+closedPortURL(t))
-	got.check(t, exitUnavailable, "", "node: no leader is known to a; a quorum")
+	got.check(t, cli.ExitUnavailable, "", "node: no leader is known to a; a quorum")
 }
 
 func TestSilentNodeLeavesTimeForTheNext(t *testing.T) {
 	silent := script(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	second := respondWith(t, http.StatusOK, `{"revision":2,"value":1,"modified":1,"version":1}`)
 	got := runProgram(t.Context(), "", "get", "a", "--timeout", "500ms", "--addr", silent.url+","+second.url)
-	if got.code == exitOK {
+	if got.code == cli.ExitOK {
 		return
 	}
 	t.Errorf("exit status %d: %s", got.code, got.stderr)
@@ -150,7 +152,7 @@ func TestUndecodableResponseIsAnError(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			node := respondWith(t, http.StatusOK, test.body)
-			runProgram(t.Context(), "", "get", "a", "--addr", node.url).check(t, exitError, "", test.stderr)
+			runProgram(t.Context(), "", "get", "a", "--addr", node.url).check(t, cli.ExitError, "", test.stderr)
 		})
 	}
 }

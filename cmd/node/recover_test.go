@@ -8,6 +8,8 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/wal"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/proc"
 )
 
 func TestRecoverSaysWhatItWouldDoAndDoesIt(t *testing.T) {
@@ -21,7 +23,7 @@ func recoverFrom(t *testing.T, storage string) {
 	if storage == "wal" {
 		config.Storage = wal.Storage
 	}
-	addresses, err := freeAddresses(3)
+	addresses, err := proc.FreeAddresses(3)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +38,7 @@ func recoverFrom(t *testing.T, storage string) {
 	if text := mustRun(t, "", "inspect", folder); !strings.Contains(text, `member "a"`) {
 		t.Errorf("inspect says\n%s", text)
 	}
-	settings := []string{"--storage", storage, "--id", "a", "--data", folder, "--peers", (*peerList)(&peers).String()}
+	settings := []string{"--storage", storage, "--id", "a", "--data", folder, "--peers", (*cli.PeerList)(&peers).String()}
 	planned := mustRun(t, "", append([]string{"recover", "--dry-run"}, settings...)...)
 	if !strings.Contains(planned, "unreachable: b, c;") || !strings.Contains(planned, "nothing was changed") {
 		t.Errorf("it would do this:\n%s", planned)
@@ -45,5 +47,5 @@ func recoverFrom(t *testing.T, storage string) {
 	if _, err := os.Stat(folder + ".former"); err != nil || !strings.Contains(done, "created a one-node cluster") {
 		t.Errorf("%v, and it has done this:\n%s", err, done)
 	}
-	runProgram(t.Context(), "", append([]string{"recover"}, settings...)...).check(t, exitError, "", "this member bootstrapped cluster")
+	runProgram(t.Context(), "", append([]string{"recover"}, settings...)...).check(t, cli.ExitError, "", "this member bootstrapped cluster")
 }

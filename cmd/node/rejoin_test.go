@@ -4,19 +4,21 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"example.com/gstate/cmd/node/internal/cli"
 )
 
 func TestRejoinLetsAMemberThatDivergedOpenAgain(t *testing.T) {
 	dir := t.TempDir()
-	runProgram(t.Context(), "", "rejoin", dir).check(t, exitError, "", dir+" is not a data directory")
+	runProgram(t.Context(), "", "rejoin", dir).check(t, cli.ExitError, "", dir+" is not a data directory")
 	const identity = `{"format":1,"id":"c","cluster":"gstate","cluster_id":"gstate/1","members":["c"],"formed":true}`
 	if err := os.WriteFile(filepath.Join(dir, "identity.json"), []byte(identity), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	runProgram(t.Context(), "", "rejoin", dir).check(t, exitError, "", "has not diverged")
+	runProgram(t.Context(), "", "rejoin", dir).check(t, cli.ExitError, "", "has not diverged")
 	if err := os.Mkdir(filepath.Join(dir, "diverged"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	runProgram(t.Context(), "", "rejoin", dir).check(t, exitOK, "the node can now be restarted\n", "")
-	runProgram(t.Context(), "", "rejoin").check(t, exitUsage, "", "DIR is missing")
+	runProgram(t.Context(), "", "rejoin", dir).check(t, cli.ExitOK, "the node can now be restarted\n", "")
+	runProgram(t.Context(), "", "rejoin").check(t, cli.ExitUsage, "", "DIR is missing")
 }

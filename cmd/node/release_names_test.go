@@ -6,12 +6,14 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"example.com/gstate/cmd/node/internal/app"
+	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/jepsen-like/release"
 )
 
 func TestReleasedCommandsFlagsAndExitStatusesRemain(t *testing.T) {
 	var names []string
-	for _, command := range allCommands(newRootCommand("gstate")) {
+	for _, command := range cli.AllCommands(app.NewRootCommand("gstate")) {
 		path := command.CommandPath()
 		names = append(names, path)
 		for _, alias := range command.Aliases {
@@ -29,8 +31,8 @@ func TestReleasedCommandsFlagsAndExitStatusesRemain(t *testing.T) {
 			}
 		})
 	}
-	for code, outcome := range outcomes {
-		names = append(names, fmt.Sprint("exit ", outcome.code, " for ", string(code)))
+	for code, outcome := range cli.Outcomes {
+		names = append(names, fmt.Sprint("exit ", outcome.Code, " for ", string(code)))
 	}
 	release.Check(t, "testdata/release/names.txt", names)
 }

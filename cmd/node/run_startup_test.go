@@ -6,6 +6,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/proc"
 )
 
 func TestNodeThatWaitsToJoinIsHealthyAndExitsCleanly(t *testing.T) {
@@ -15,7 +18,7 @@ func TestNodeThatWaitsToJoinIsHealthyAndExitsCleanly(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer mute.Close()
-	addresses, err := freeAddresses(2)
+	addresses, err := proc.FreeAddresses(2)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,11 +41,11 @@ func TestNodeThatWaitsToJoinIsHealthyAndExitsCleanly(t *testing.T) {
 			t.Errorf("%s: status %d, want %d", target, response.StatusCode, want)
 		}
 	}
-	runProgram(t.Context(), "", "get", "x", "--addr", addresses[1], "--timeout", "50ms").check(t, exitUnavailable, "", "")
+	runProgram(t.Context(), "", "get", "x", "--addr", addresses[1], "--timeout", "50ms").check(t, cli.ExitUnavailable, "", "")
 	if err := node.command.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	if code := node.wait(); code != exitOK {
+	if code := node.wait(); code != cli.ExitOK {
 		t.Errorf("exit status %d; stderr: %s", code, node.stderr)
 	}
 }

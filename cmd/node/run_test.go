@@ -15,6 +15,11 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"example.com/gstate/cmd/node/internal/app"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/proc"
+	"example.com/gstate/cmd/node/internal/server"
 )
 
 // testTimeout is the timeout for waiting on a real process.
@@ -85,7 +90,7 @@ func (r *running) wait() int {
 // single returns the arguments that run a one-node cluster.
 func single(t *testing.T, dir string) []string {
 	t.Helper()
-	addresses, err := freeAddresses(1)
+	addresses, err := proc.FreeAddresses(1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +104,7 @@ func TestGracefulShutdownOnSIGTERM(t *testing.T) {
 	dir := t.TempDir()
 	node := startProgram(t, single(t, dir)...)
 	url := node.await(t, readyLine)[0]
-	runProgram(t.Context(), "", "insert", "users.anna", `{"age":41}`, "--addr", url).check(t, exitOK, "revision 1\n", "")
+	runProgram(t.Context(), "", "insert", "users.anna", `{"age":41}`, "--addr", url).check(t, cli.ExitOK, "revision 1\n", "")
 
 	stream := openStream(t, url)
 	begin := time.Now()
@@ -110,10 +115,10 @@ func TestGracefulShutdownOnSIGTERM(t *testing.T) {
 	if err != nil || !strings.Contains(string(events), `"age":41`) {
 		t.Errorf("the open stream ended with %v after %q", err, events)
 	}
-	if code := node.wait(); code != exitOK {
+	if code := node.wait(); code != cli.ExitOK {
 		t.Errorf("exit status %d, stderr: %s", code, node.stderr)
 	}
-	if took := time.Since(begin); took > shutdownTimeout/2 {
+	if took := time.Since(begin); took > server.ShutdownTimeout/2 {
 		t.Errorf("the stop took %v: something was not ended but broken off", took)
 	}
 
@@ -123,7 +128,7 @@ func TestGracefulShutdownOnSIGTERM(t *testing.T) {
 	}
 	again.input.Close()
 	again.command.Process.Signal(os.Interrupt)
-	if code := again.wait(); code != exitOK {
+	if code := again.wait(); code != cli.ExitOK {
 		t.Errorf("exit status %d after an interrupt, stderr: %s", code, again.stderr)
 	}
 }
@@ -139,23 +144,23 @@ func TestGracefulShutdownOnSIGHUP(t *testing.T) {
 	if err := node.command.Process.Signal(syscall.SIGHUP); err != nil {
 		t.Fatal(err)
 	}
-	if code := node.wait(); code != exitOK {
+	if code := node.wait(); code != cli.ExitOK {
 		t.Errorf("exit status %d, stderr: %s", code, node.stderr)
 	}
 }
 
 func TestLoneMemberOfThreeNamesThoseItWaitsFor(t *testing.T) {
 	t.Parallel()
-	addresses, err := freeAddresses(3)
+	addresses, err := proc.FreeAddresses(3)
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	logs := &awaitedText{text: "no leader yet: waiting for a quorum of a, b, c\n", then: cancel}
-	code := run(ctx, []string{"node", "run", "--id", "b", "--data", t.TempDir(), "--http", "127.0.0.1:0",
+	code := app.Run(ctx, []string{"node", "run", "--id", "b", "--data", t.TempDir(), "--http", "127.0.0.1:0",
 		"--peers", "a=" + addresses[0] + ",b=" + addresses[1] + ",c=" + addresses[2]}, strings.NewReader(""), io.Discard, logs)
-	if text := logs.written.String(); code != exitOK || !strings.Contains(text, logs.text) || strings.Count(text, "\n") > 15 {
+	if text := logs.written.String(); code != cli.ExitOK || !strings.Contains(text, logs.text) || strings.Count(text, "\n") > 15 {
 		t.Errorf("exit status %d, log:\n%s", code, text)
 	}
 }
@@ -180,7 +185,7 @@ func TestMemberEndsWithItsInputWhenAskedTo(t *testing.T) {
 	node := startProgram(t, append(single(t, t.TempDir()), "--until-input-ends")...)
 	node.await(t, readyLine)
 	node.input.Close()
-	if code := node.wait(); code != exitOK {
+	if code := node.wait(); code != cli.ExitOK {
 		t.Errorf("exit status %d, stderr: %s", code, node.stderr)
 	}
 }
@@ -197,7 +202,7 @@ func TestMemberThatCannotStartSaysWhatToDo(t *testing.T) {
 	node := startProgram(t, single(t, dir)...)
 	node.await(t, readyLine)
 	foreign := filepath.Join(t.TempDir(), "a")
-	if code := runOnce(t, append(single(t, foreign), "--cluster", "shop")); code.code != exitOK {
+	if code := runOnce(t, append(single(t, foreign), "--cluster", "shop")); code.code != cli.ExitOK {
 		t.Fatalf("exit status %d, stderr: %s", code.code, code.stderr)
 	}
 	file := settingsFile(t, "{}")
@@ -214,7 +219,7 @@ func TestMemberThatCannotStartSaysWhatToDo(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			runProgram(t.Context(), "", append(test.args, "--log-level", "off")...).check(t, exitError, "", test.stderr)
+			runProgram(t.Context(), "", append(test.args, "--log-level", "off")...).check(t, cli.ExitError, "", test.stderr)
 		})
 	}
 }
@@ -231,7 +236,7 @@ func runOnce(t *testing.T, args []string) result {
 		io.Copy(io.Discard, reader)
 	}()
 	var stderr strings.Builder
-	code := run(ctx, slices.Concat([]string{"node"}, args, []string{"--log-level", "off"}), strings.NewReader(""), writer, &stderr)
+	code := app.Run(ctx, slices.Concat([]string{"node"}, args, []string{"--log-level", "off"}), strings.NewReader(""), writer, &stderr)
 	writer.Close()
 	return result{code: code, stderr: stderr.String()}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster/web/policy"
+	"example.com/gstate/cmd/node/internal/cli"
 )
 
 // file writes a temporary file and returns its path.
@@ -24,7 +25,7 @@ func file(t *testing.T, name, text string) string {
 func TestTLSAndPolicyAuthorizeClients(t *testing.T) {
 	dir := t.TempDir()
 	made := runProgram(t.Context(), "", "certs", "--out", dir, "--peers", "a=127.0.0.1:7001", "--client", "ops", "--days", "10")
-	if made.code != exitOK || strings.Count(made.stdout, ": created") != 2 {
+	if made.code != cli.ExitOK || strings.Count(made.stdout, ": created") != 2 {
 		t.Fatalf("%+v", made)
 	}
 	secret := filepath.Join(dir, "billing.token")
@@ -41,19 +42,19 @@ func TestTLSAndPolicyAuthorizeClients(t *testing.T) {
 	}
 	billing := []string{"--addr", url, "--certs", filepath.Dir(file(t, "ca.crt", string(authority))), "--token-file", secret}
 	call := func(as []string, args ...string) result { return runProgram(t.Context(), "", append(args, as...)...) }
-	call(ops, "set", "users.anna", "1").check(t, exitOK, "revision 1\n", "")
-	call(billing, "set", "invoices.7", "1").check(t, exitOK, "revision 2\n", "")
-	call(billing, "get", "users.anna").check(t, exitForbidden, "", `read permission on "users.anna"`)
-	runProgram(t.Context(), "", "get", "users", "--addr", url).check(t, exitUnavailable, "", "unknown authority; set --certs to a client directory")
-	runProgram(t.Context(), "", "get", "users", "--addr", strings.TrimPrefix(url, "https://")).check(t, exitError, "", "used HTTP; set --certs")
+	call(ops, "set", "users.anna", "1").check(t, cli.ExitOK, "revision 1\n", "")
+	call(billing, "set", "invoices.7", "1").check(t, cli.ExitOK, "revision 2\n", "")
+	call(billing, "get", "users.anna").check(t, cli.ExitForbidden, "", `read permission on "users.anna"`)
+	runProgram(t.Context(), "", "get", "users", "--addr", url).check(t, cli.ExitUnavailable, "", "unknown authority; set --certs to a client directory")
+	runProgram(t.Context(), "", "get", "users", "--addr", strings.TrimPrefix(url, "https://")).check(t, cli.ExitError, "", "used HTTP; set --certs")
 	t.Setenv("GSTATE_TOKEN", "wrong")
-	call(ops, "get", "invoices").check(t, exitForbidden, "", "; authenticate with --certs")
+	call(ops, "get", "invoices").check(t, cli.ExitForbidden, "", "; authenticate with --certs")
 
 	_ = node.command.Process.Signal(os.Interrupt)
-	if code := node.wait(); code != exitOK {
+	if code := node.wait(); code != cli.ExitOK {
 		t.Errorf("exit status %d", code)
 	}
-	token, err := readToken(secret)
+	token, err := cli.ReadToken(secret)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +85,7 @@ func TestInsecureNodeIsLoopbackOnly(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			got := runProgram(t.Context(), "", append(single(t, t.TempDir()), strings.Fields(test.flags)...)...)
-			if got.code == exitOK || !strings.Contains(got.stderr, test.stderr) {
+			if got.code == cli.ExitOK || !strings.Contains(got.stderr, test.stderr) {
 				t.Errorf("status %d, stderr %s", got.code, got.stderr)
 			}
 		})
@@ -93,8 +94,8 @@ func TestInsecureNodeIsLoopbackOnly(t *testing.T) {
 
 func TestSecretsAreNeverOverwritten(t *testing.T) {
 	path := file(t, "token", "old\n")
-	runProgram(t.Context(), "", "token", path).check(t, exitError, "", "file exists; choose another file name")
-	if token, err := readToken(path); token != "old" || err != nil {
+	runProgram(t.Context(), "", "token", path).check(t, cli.ExitError, "", "file exists; choose another file name")
+	if token, err := cli.ReadToken(path); token != "old" || err != nil {
 		t.Errorf("%q, %v", token, err)
 	}
 	dir := t.TempDir()
@@ -110,7 +111,7 @@ func TestTokenFileIsReadWithCare(t *testing.T) {
 	for _, text := range []string{"", " \n", "two tokens", "two\nlines"} {
 		path := file(t, "token", text)
 		got := runProgram(t.Context(), "", "get", "a", "--token-file", path)
-		got.check(t, exitUsage, "", "want a file with one token")
+		got.check(t, cli.ExitUsage, "", "want a file with one token")
 		if text != "" && strings.Contains(got.stderr, "two") {
 			t.Errorf("the error has what is in the file: %s", got.stderr)
 		}

@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"example.com/gstate/cmd/node/internal/cli"
 )
 
 // settingsFile writes a config file and returns its path.
@@ -19,6 +21,6 @@ func settingsFile(t *testing.T, text string) string {
 func TestAddressesComeFromTheEnvironment(t *testing.T) {
 	node := respondWith(t, 200, `{"revision":1,"value":5,"modified":1,"version":1}`)
 	t.Setenv("GSTATE_ADDR", closedPortURL(t)+","+node.url)
-	runProgram(t.Context(), "", "get", "a").check(t, exitOK, "5\n", "")
-	runProgram(t.Context(), "", "get", "a", "--addr", closedPortURL(t)).check(t, exitUnavailable, "", "connection refused")
+	runProgram(t.Context(), "", "get", "a").check(t, cli.ExitOK, "5\n", "")
+	runProgram(t.Context(), "", "get", "a", "--addr", closedPortURL(t)).check(t, cli.ExitUnavailable, "", "connection refused")
 }

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/term"
 )
 
 // statusOf starts a fake node with the given status and the members a, b and c.
@@ -38,7 +41,7 @@ const (
 func TestStatusShowsWhatEachMemberSays(t *testing.T) {
 	a, b := statusOf(t, statusA), statusOf(t, statusB)
 	got := runProgram(t.Context(), "", "status", "--addr", a.url+","+b.url)
-	if got.code != exitOK || got.stderr != "" {
+	if got.code != cli.ExitOK || got.stderr != "" {
 		t.Errorf("exit status %d, stderr %q", got.code, got.stderr)
 	}
 	want := []string{
@@ -57,7 +60,7 @@ func TestStatusOfAMissingMemberIsAnErrorAfterTheTable(t *testing.T) {
 	a, missing := statusOf(t, statusA), closedPortURL(t)
 	got := runProgram(t.Context(), "", "status", "--addr", a.url+","+missing)
 	want := "node: 1 of 2 nodes did not respond: " + missing + ": dial tcp"
-	if got.code != exitUnavailable || !strings.HasPrefix(got.stderr, want) {
+	if got.code != cli.ExitUnavailable || !strings.HasPrefix(got.stderr, want) {
 		t.Errorf("exit status %d, stderr %q", got.code, got.stderr)
 	}
 	if rows := fields(got.stdout); len(rows) != 4 || rows[2] != "? unknown "+host(missing) {
@@ -75,11 +78,11 @@ func TestStatusShowsEachMemberOnceWhenOthersAreUnreachable(t *testing.T) {
 		"? unknown " + host(second),
 		"no status from b, c",
 	}
-	if rows := fields(got.stdout); got.code != exitUnavailable || !equalLines(rows, want) {
+	if rows := fields(got.stdout); got.code != cli.ExitUnavailable || !equalLines(rows, want) {
 		t.Errorf("exit status %d, table:\n%s", got.code, got.stdout)
 	}
 	for line := range strings.Lines(got.stdout) {
-		if len(line) > defaultWidth+1 {
+		if len(line) > term.DefaultWidth+1 {
 			t.Errorf("line is too long for a terminal: %s", line)
 		}
 	}
@@ -115,10 +118,10 @@ func TestStatusWarnsOfNodesThatContradictEachOther(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			a, b := statusAmong(t, first, members), statusAmong(t, test.second, test.members)
 			got := runProgram(t.Context(), "", "status", "--addr", a.url+","+b.url)
-			if test.want == "" && (got.code != exitOK || got.stderr != "") {
+			if test.want == "" && (got.code != cli.ExitOK || got.stderr != "") {
 				t.Errorf("exit status %d, stderr %q", got.code, got.stderr)
 			}
-			if test.want != "" && (got.code != exitError ||
+			if test.want != "" && (got.code != cli.ExitError ||
 				!strings.HasPrefix(got.stderr, "node: the nodes disagree: "+test.want)) {
 				t.Errorf("exit status %d, stderr %q, want %q", got.code, got.stderr, test.want)
 			}
@@ -137,7 +140,7 @@ func TestNodeAskedInTheMidstOfAnElectionIsAskedAgain(t *testing.T) {
 		fmt.Fprintf(w, `{"id":"b","leader":%q,"term":3}`, leader)
 	})
 	got := runProgram(t.Context(), "", "status", "--addr", a.url+","+b.url)
-	if got.code != exitOK || got.stderr != "" || strings.Contains(got.stdout, " b ") {
+	if got.code != cli.ExitOK || got.stderr != "" || strings.Contains(got.stdout, " b ") {
 		t.Errorf("exit status %d, stderr %q, stdout:\n%s", got.code, got.stderr, got.stdout)
 	}
 }
@@ -147,7 +150,7 @@ func TestDisagreementOutranksUnreachableNode(t *testing.T) {
 	missing := closedPortURL(t)
 	got := runProgram(t.Context(), "", "status", "--addr", a.url+","+b.url+","+missing)
 	want := "a reports the leader of term 3 as a, but a reports b; 1 of 3 nodes did not respond: " + missing
-	if got.code != exitError || !strings.Contains(got.stderr, want) {
+	if got.code != cli.ExitError || !strings.Contains(got.stderr, want) {
 		t.Errorf("exit status %d, stderr %q", got.code, got.stderr)
 	}
 }
@@ -158,7 +161,7 @@ func TestStatusAsJSONHasEveryAnswer(t *testing.T) {
 	first := `{"nodes":[{"url":"` + a.url + `","status":` + statusA + `,"members":` +
 		`[{"id":"a","address":"h1:7001","voter":true,"leader":true,"self":true},`
 	second := `,{"url":"` + missing + `","error":"`
-	if got.code != exitUnavailable || !strings.HasPrefix(got.stdout, first) || !strings.Contains(got.stdout, second) {
+	if got.code != cli.ExitUnavailable || !strings.HasPrefix(got.stdout, first) || !strings.Contains(got.stdout, second) {
 		t.Errorf("exit status %d, stdout %s", got.code, got.stdout)
 	}
 }

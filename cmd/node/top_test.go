@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"example.com/gstate/cmd/node/internal/cli"
 )
 
 // top must also work if the node serves only the health poll.
@@ -18,8 +20,8 @@ func TestTopIsPrintedOnceWhereNoTerminalIs(t *testing.T) {
 		io.Copy(w, bytes.NewReader([]byte(`{"members":[{"id":"a","voter":true,"role":"leader","term":2,"ready":true,"revision":3,"items":9},{"id":"b","error":"gone"}]}`)))
 	})
 	got := runProgram(t.Context(), "", "top", "--every", "100ms", "--addr", node.url)
-	if got.code != exitOK || !strings.HasPrefix(got.stdout, "leader a, term 2, revision 3, 9 items\n\nMEMBER  ROLE") || strings.Count(got.stdout, "MEMBER") != 1 {
+	if got.code != cli.ExitOK || !strings.HasPrefix(got.stdout, "leader a, term 2, revision 3, 9 items\n\nMEMBER  ROLE") || strings.Count(got.stdout, "MEMBER") != 1 {
 		t.Errorf("%+v", got)
 	}
-	runProgram(t.Context(), "", "top", "--addr", closedPortURL(t)).check(t, exitUnavailable, "", "is a node running at that address?")
+	runProgram(t.Context(), "", "top", "--addr", closedPortURL(t)).check(t, cli.ExitUnavailable, "", "is a node running at that address?")
 }

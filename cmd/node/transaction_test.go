@@ -12,6 +12,8 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/commands"
 	"example.com/gstate/tree"
 )
 
@@ -34,7 +36,7 @@ func TestTransactionRequest(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			node := respondWith(t, http.StatusOK, `{"revision":18,"else":false,"results":[null]}`)
 			got := runProgram(t.Context(), test.stdin, append([]string{"transaction", "--addr", node.url}, test.args...)...)
-			got.check(t, exitOK, "revision 18\n", "")
+			got.check(t, cli.ExitOK, "revision 18\n", "")
 			want := recordedRequest{method: "POST", path: "/v1/transaction", body: body, contentType: "application/json"}
 			if arrived := node.only(t); arrived != want {
 				t.Errorf("asked %+v\nwant  %+v", arrived, want)
@@ -53,8 +55,8 @@ func TestTransactionPrintsWhatWasDecided(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			node := respondWith(t, http.StatusOK, test.answer+"\n")
-			runProgram(t.Context(), "", "transaction", "{}", "--addr", node.url).check(t, exitOK, test.stdout, "")
-			runProgram(t.Context(), "", "transaction", "{}", "--json", "--addr", node.url).check(t, exitOK, test.answer+"\n", "")
+			runProgram(t.Context(), "", "transaction", "{}", "--addr", node.url).check(t, cli.ExitOK, test.stdout, "")
+			runProgram(t.Context(), "", "transaction", "{}", "--json", "--addr", node.url).check(t, cli.ExitOK, test.answer+"\n", "")
 		})
 	}
 }
@@ -64,13 +66,13 @@ func TestTransactionExitStatuses(t *testing.T) {
 		code         string
 		status, exit int
 	}{
-		{"not_found", 404, exitNotFound},
-		{"exists", 409, exitExists},
-		{"conflict", 412, exitConflict},
-		{"wrong_kind", 409, exitWrongKind},
-		{"invalid", 400, exitUsage},
-		{"no_leader", 503, exitUnavailable},
-		{"outcome_unknown", 504, exitUnknown},
+		{"not_found", 404, cli.ExitNotFound},
+		{"exists", 409, cli.ExitExists},
+		{"conflict", 412, cli.ExitConflict},
+		{"wrong_kind", 409, cli.ExitWrongKind},
+		{"invalid", 400, cli.ExitUsage},
+		{"no_leader", 503, cli.ExitUnavailable},
+		{"outcome_unknown", 504, cli.ExitUnknown},
 	} {
 		t.Run(test.code, func(t *testing.T) {
 			node := rejectWith(t, test.status, test.code, "add a: the reason")
@@ -80,7 +82,7 @@ func TestTransactionExitStatuses(t *testing.T) {
 	t.Run("a lost answer", func(t *testing.T) {
 		first, second := script(t, hangUp), respondWith(t, http.StatusOK, `{"revision":18}`)
 		got := runProgram(t.Context(), "", "transaction", "{}", "--addr", first.url+","+second.url)
-		got.check(t, exitUnknown, "", "outcome unknown")
+		got.check(t, cli.ExitUnknown, "", "outcome unknown")
 		if len(second.requests()) > 0 {
 			t.Error("it was sent again")
 		}
@@ -89,7 +91,7 @@ func TestTransactionExitStatuses(t *testing.T) {
 
 func TestTransactionThatCannotBeReadIsAUsageError(t *testing.T) {
 	large := filepath.Join(t.TempDir(), "large.json")
-	if err := os.WriteFile(large, []byte(strings.Repeat(" ", maxInputBytes+1)), 0o600); err != nil {
+	if err := os.WriteFile(large, []byte(strings.Repeat(" ", commands.MaxInputBytes+1)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for _, test := range []struct {
@@ -107,7 +109,7 @@ func TestTransactionThatCannotBeReadIsAUsageError(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			got := runProgram(t.Context(), test.stdin, append([]string{"transaction"}, test.args...)...)
-			got.check(t, exitUsage, "", test.stderr)
+			got.check(t, cli.ExitUsage, "", test.stderr)
 		})
 	}
 }
@@ -146,9 +148,9 @@ func TestTransactionsOfTheHelpWork(t *testing.T) {
 	run := func(stdin string, args ...string) result {
 		return runProgram(t.Context(), stdin, append([]string{"transaction", "--addr", server.URL}, args...)...)
 	}
-	run("", transfer).check(t, exitOK, "revision 18\noperation 1: 70\noperation 2: 30\n", "")
-	run("", transfer).check(t, exitConflict, "", "condition unmodified since 17 accounts.anna: conflict")
-	run(job, "--json").check(t, exitOK, `{"revision":19,"else":false,"results":[null]}`+"\n", "")
-	run(job).check(t, exitOK, "revision 20, by else: a condition did not hold\noperation 1: 0\n", "")
-	run("", `{"then": [{"sett": "a"}]}`).check(t, exitUsage, "", `operation 1: invalid: unknown field "sett"`)
+	run("", transfer).check(t, cli.ExitOK, "revision 18\noperation 1: 70\noperation 2: 30\n", "")
+	run("", transfer).check(t, cli.ExitConflict, "", "condition unmodified since 17 accounts.anna: conflict")
+	run(job, "--json").check(t, cli.ExitOK, `{"revision":19,"else":false,"results":[null]}`+"\n", "")
+	run(job).check(t, cli.ExitOK, "revision 20, by else: a condition did not hold\noperation 1: 0\n", "")
+	run("", `{"then": [{"sett": "a"}]}`).check(t, cli.ExitUsage, "", `operation 1: invalid: unknown field "sett"`)
 }

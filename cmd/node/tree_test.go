@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"example.com/gstate/cmd/node/internal/cli"
 )
 
 // sampleTree is a tree with a value of every kind.
@@ -38,10 +40,10 @@ func TestTreeOutput(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			runProgram(t.Context(), "", append(strings.Fields("tree --addr "+url), strings.Fields(test.args)...)...).check(t, exitOK, test.want, "")
+			runProgram(t.Context(), "", append(strings.Fields("tree --addr "+url), strings.Fields(test.args)...)...).check(t, cli.ExitOK, test.want, "")
 		})
 	}
-	runProgram(t.Context(), "", "tree", "users.carl", "--addr", url).check(t, exitNotFound, "", "not found")
+	runProgram(t.Context(), "", "tree", "users.carl", "--addr", url).check(t, cli.ExitNotFound, "", "not found")
 }
 
 // All 60 x 40 items must be shown, although they do not fit in one response.
@@ -58,7 +60,7 @@ func TestTreeFitsATerminal(t *testing.T) {
 	t.Setenv("TERM", "xterm")
 	t.Setenv("NO_COLOR", "")
 	code, told := terminalRun(t, "never", "tree", "users", "--addr", serveStaticTree(t, sampleTree))
-	if code != exitOK || !strings.HasPrefix(told, "\x1b[1musers (6)\x1b[m\r\n├── ") || !strings.HasSuffix(told, "\x1b[2m6 items, revision 1\x1b[m\r\n") {
+	if code != cli.ExitOK || !strings.HasPrefix(told, "\x1b[1musers (6)\x1b[m\r\n├── ") || !strings.HasSuffix(told, "\x1b[2m6 items, revision 1\x1b[m\r\n") {
 		t.Errorf("exit status %d, the terminal was told %q", code, told)
 	}
 }

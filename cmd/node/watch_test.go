@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/tree"
 )
 
@@ -37,9 +38,9 @@ func TestWatchPrintsDeletionReasons(t *testing.T) {
 	} {
 		node := streaming(t, gone(reason), gone(reason))
 		runProgram(t.Context(), "", "watch", "--addr", node.url, "users", "--count", "1").
-			check(t, exitOK, "revision 9: (nothing) (users.a: "+words+")\n", "")
+			check(t, cli.ExitOK, "revision 9: (nothing) (users.a: "+words+")\n", "")
 		runProgram(t.Context(), "", "watch", "--addr", node.url, "users", "--count", "1", "--json").
-			check(t, exitOK, `{"revision":9,"exists":false,"result":null,"expelled":[{"path":"users.a","revision":8,"reason":"`+reason+`"}]}`+"\n", "")
+			check(t, cli.ExitOK, `{"revision":9,"exists":false,"result":null,"expelled":[{"path":"users.a","revision":8,"reason":"`+reason+`"}]}`+"\n", "")
 	}
 }
 
@@ -67,7 +68,7 @@ func TestWatchPrintsResults(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			node := streaming(t, stream)
-			runProgram(t.Context(), "", append([]string{"watch", "--addr", node.url}, test.args...)...).check(t, exitOK, test.want, "")
+			runProgram(t.Context(), "", append([]string{"watch", "--addr", node.url}, test.args...)...).check(t, cli.ExitOK, test.want, "")
 			if arrived := node.only(t); arrived != (recordedRequest{method: "GET", path: "/v1/watch", query: test.query}) {
 				t.Errorf("asked %+v, want the query %s", arrived, test.query)
 			}
@@ -81,9 +82,9 @@ func TestWatchPrintsReasonsAndChanges(t *testing.T) {
 		`"changes":[{"path":"a.b","old":1,"new":null},{"path":"a.c","new":{}},{"path":"a.d","old":[2]}]}`
 	node := streaming(t, `data: {"revision":9,"result":7,`+data+"\n\n", `data: {"revision":9,"result":7,`+data+"\n\n")
 	runProgram(t.Context(), "", "watch", "--addr", node.url, "a", "--count", "1").
-		check(t, exitOK, "revision 9: 7 (changes may have been missed) (a.b: 1 -> null) (a.c: (nothing) -> {}) (a.d: [2] -> (nothing))\n", "")
+		check(t, cli.ExitOK, "revision 9: 7 (changes may have been missed) (a.b: 1 -> null) (a.c: (nothing) -> {}) (a.d: [2] -> (nothing))\n", "")
 	want := `{"revision":9,"exists":true,"result":7,` + strings.TrimPrefix(data, `"exists":true,`) + "\n"
-	runProgram(t.Context(), "", "watch", "--addr", node.url, "a", "--count", "1", "--json").check(t, exitOK, want, "")
+	runProgram(t.Context(), "", "watch", "--addr", node.url, "a", "--count", "1", "--json").check(t, cli.ExitOK, want, "")
 }
 
 // TestWatchResumesFromRevision tests --since against a real node.
@@ -97,16 +98,16 @@ func TestWatchResumesFromRevision(t *testing.T) {
 	watched := func(args ...string) result {
 		return runProgram(testContext(t), "", append([]string{"watch", "n", "--addr", node.url}, args...)...)
 	}
-	watched("--since", "2", "--every", "--changes", "--count", "2").check(t, exitOK, "revision 3: 2 (n: 1 -> 2)\nrevision 4: 3 (n: 2 -> 3)\n", "")
-	watched("--since", "2", "--changes", "--count", "1").check(t, exitOK, "revision 4: 3 (n: 1 -> 3)\n", "")
-	watched("--since", "3", "--every", "--json", "--count", "1").check(t, exitOK, `{"revision":4,"exists":true,"result":3,"reasons":["write"]}`+"\n", "")
-	watched("--since", "5", "--timeout", "100ms").check(t, exitUnavailable, "", "waiting for revision 5")
+	watched("--since", "2", "--every", "--changes", "--count", "2").check(t, cli.ExitOK, "revision 3: 2 (n: 1 -> 2)\nrevision 4: 3 (n: 2 -> 3)\n", "")
+	watched("--since", "2", "--changes", "--count", "1").check(t, cli.ExitOK, "revision 4: 3 (n: 1 -> 3)\n", "")
+	watched("--since", "3", "--every", "--json", "--count", "1").check(t, cli.ExitOK, `{"revision":4,"exists":true,"result":3,"reasons":["write"]}`+"\n", "")
+	watched("--since", "5", "--timeout", "100ms").check(t, cli.ExitUnavailable, "", "waiting for revision 5")
 }
 
 func TestRejectedWatchDoesNotFailOver(t *testing.T) {
 	first, second := rejectWith(t, 400, "invalid", "query: no"), streaming(t, event(1, "1"))
 	got := runProgram(t.Context(), "", "watch", "a", "--addr", first.url+","+second.url)
-	got.check(t, exitUsage, "", "query: no")
+	got.check(t, cli.ExitUsage, "", "query: no")
 	if len(second.requests()) > 0 {
 		t.Error("the second address was asked although the first one has decided")
 	}
@@ -122,7 +123,7 @@ func TestInterruptedWatchExitsZero(t *testing.T) {
 	})
 	ctx, cancel := contextEndingAfter(t, opened)
 	defer cancel()
-	if got := runProgram(ctx, "", "watch", "a", "--addr", node.url); got.code != exitOK || got.stderr != "" {
+	if got := runProgram(ctx, "", "watch", "a", "--addr", node.url); got.code != cli.ExitOK || got.stderr != "" {
 		t.Errorf("exit status %d, stderr %q", got.code, got.stderr)
 	}
 }
@@ -130,7 +131,7 @@ func TestInterruptedWatchExitsZero(t *testing.T) {
 func TestDamagedStreamIsAnError(t *testing.T) {
 	node := streaming(t, "data: {\"revision\":\n\n")
 	got := runProgram(t.Context(), "", "watch", "a", "--addr", node.url)
-	if got.code != exitUnavailable || !strings.Contains(got.stderr, "cannot decode") {
+	if got.code != cli.ExitUnavailable || !strings.Contains(got.stderr, "cannot decode") {
 		t.Errorf("exit status %d, stderr %q", got.code, got.stderr)
 	}
 }
@@ -147,9 +148,9 @@ func TestValuesOfOthersDoNotSteerTheTerminal(t *testing.T) {
 		io.WriteString(w, data)
 	})
 	inLines := strings.NewReplacer("{", "{\n  ", ":", ": ", "}", "\n}").Replace(shown) + "\n"
-	runProgram(t.Context(), "", "get", "--addr", node.url, "a").check(t, exitOK, inLines, "")
-	runProgram(t.Context(), "", "query", "--addr", node.url, "a").check(t, exitOK, inLines, "")
-	runProgram(t.Context(), "", "watch", "--addr", node.url, "a", "--count", "1").check(t, exitOK, "revision 3: "+shown+"\n", "")
+	runProgram(t.Context(), "", "get", "--addr", node.url, "a").check(t, cli.ExitOK, inLines, "")
+	runProgram(t.Context(), "", "query", "--addr", node.url, "a").check(t, cli.ExitOK, inLines, "")
+	runProgram(t.Context(), "", "watch", "--addr", node.url, "a", "--count", "1").check(t, cli.ExitOK, "revision 3: "+shown+"\n", "")
 }
 
 // event encodes a watch event as a node sends it.

@@ -3,6 +3,8 @@ package main
 import (
 	"net/http"
 	"testing"
+
+	"example.com/gstate/cmd/node/internal/cli"
 )
 
 func TestWriteUnderALockNamesItsToken(t *testing.T) {
@@ -23,7 +25,7 @@ func TestWriteUnderALockNamesItsToken(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			node := respondWith(t, http.StatusOK, `{"revision": 18}`)
 			args := append(test.args, "--if-held", "locks.K:17", "--addr", node.url)
-			runProgram(t.Context(), "", args...).check(t, exitOK, "revision 18\n", "")
+			runProgram(t.Context(), "", args...).check(t, cli.ExitOK, "revision 18\n", "")
 			if test.want.body != "" {
 				test.want.contentType = "application/json"
 			}
@@ -43,7 +45,7 @@ func TestWriteUnderNoLockIsAUsageError(t *testing.T) {
 		{"a path that is none", "locks..K:1", `--if-held: path byte 6`},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			runProgram(t.Context(), "", "set", "a", "1", "--if-held", test.held).check(t, exitUsage, "", test.stderr)
+			runProgram(t.Context(), "", "set", "a", "1", "--if-held", test.held).check(t, cli.ExitUsage, "", test.stderr)
 		})
 	}
 }
@@ -51,5 +53,5 @@ func TestWriteUnderNoLockIsAUsageError(t *testing.T) {
 func TestWriteOfAFormerHolderIsRefused(t *testing.T) {
 	node := respondWith(t, http.StatusPreconditionFailed, `{"code":"conflict","detail":"condition held 17 locks.K: conflict","path":"locks.K","revision":20}`)
 	got := runProgram(t.Context(), "", "set", "a", "1", "--if-held", "locks.K:17", "--addr", node.url)
-	got.check(t, exitConflict, "", "condition held 17 locks.K: conflict")
+	got.check(t, cli.ExitConflict, "", "condition held 17 locks.K: conflict")
 }

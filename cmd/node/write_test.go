@@ -5,6 +5,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/commands"
 )
 
 func TestWriteRequests(t *testing.T) {
@@ -50,7 +53,7 @@ func TestWriteRequests(t *testing.T) {
 			node := respondWith(t, http.StatusOK, `{"revision": 18}`)
 			args := append([]string{"--addr", node.url}, test.args[1:]...)
 			got := runProgram(t.Context(), test.stdin, append(test.args[:1:1], args...)...)
-			got.check(t, exitOK, "revision 18\n", "")
+			got.check(t, cli.ExitOK, "revision 18\n", "")
 			if test.want.body != "" {
 				test.want.contentType = "application/json"
 			}
@@ -64,7 +67,7 @@ func TestWriteRequests(t *testing.T) {
 func TestJSONPrintsTheWholeAnswer(t *testing.T) {
 	node := respondWith(t, http.StatusCreated, `{"revision":18}`+"\n")
 	got := runProgram(t.Context(), "", "insert", "a", "1", "--json", "--addr", node.url)
-	got.check(t, exitOK, `{"revision":18}`+"\n", "")
+	got.check(t, cli.ExitOK, `{"revision":18}`+"\n", "")
 }
 
 func TestWriteExitStatuses(t *testing.T) {
@@ -74,20 +77,20 @@ func TestWriteExitStatuses(t *testing.T) {
 		exit   int
 		hint   string
 	}{
-		{"not_found", 404, exitNotFound, "list existing items"},
-		{"exists", 409, exitExists, "use 'node update'"},
-		{"conflict", 412, exitConflict, "read it again"},
-		{"wrong_kind", 409, exitWrongKind, "needs a different type"},
-		{"given_up", 410, exitNotApplied, "safe to retry"},
-		{"invalid", 400, exitUsage, ""},
-		{"too_large", 413, exitUsage, "split the value"},
-		{"no_leader", 503, exitUnavailable, "a quorum of the voters must be up"},
-		{"busy", 429, exitUnavailable, "try again later"},
-		{"closed", 503, exitUnavailable, "another node"},
-		{"timeout", 504, exitUnavailable, "--timeout"},
-		{"outcome_unknown", 504, exitUnknown, "check with 'node outcome'"},
-		{"internal", 500, exitError, "the node's log"},
-		{"from_a_later_release", 418, exitError, ""},
+		{"not_found", 404, cli.ExitNotFound, "list existing items"},
+		{"exists", 409, cli.ExitExists, "use 'node update'"},
+		{"conflict", 412, cli.ExitConflict, "read it again"},
+		{"wrong_kind", 409, cli.ExitWrongKind, "needs a different type"},
+		{"given_up", 410, cli.ExitNotApplied, "safe to retry"},
+		{"invalid", 400, cli.ExitUsage, ""},
+		{"too_large", 413, cli.ExitUsage, "split the value"},
+		{"no_leader", 503, cli.ExitUnavailable, "a quorum of the voters must be up"},
+		{"busy", 429, cli.ExitUnavailable, "try again later"},
+		{"closed", 503, cli.ExitUnavailable, "another node"},
+		{"timeout", 504, cli.ExitUnavailable, "--timeout"},
+		{"outcome_unknown", 504, cli.ExitUnknown, "check with 'node outcome'"},
+		{"internal", 500, cli.ExitError, "the node's log"},
+		{"from_a_later_release", 418, cli.ExitError, ""},
 	}
 	for _, test := range tests {
 		t.Run(test.code, func(t *testing.T) {
@@ -112,32 +115,32 @@ func TestWriteIsSentOnce(t *testing.T) {
 		second bool
 		stderr string
 	}{
-		{"and to the next address when nobody listens at the first", closedPortURL, exitOK, true, ""},
+		{"and to the next address when nobody listens at the first", closedPortURL, cli.ExitOK, true, ""},
 		{"and to the next address when the first cannot be resolved",
-			func(*testing.T) string { return "http://nowhere.invalid:1" }, exitOK, true, ""},
+			func(*testing.T) string { return "http://nowhere.invalid:1" }, cli.ExitOK, true, ""},
 		{"and not repeated when the answer is lost",
 			func(t *testing.T) string { return script(t, hangUp).url },
-			exitUnknown, false, "outcome unknown, the response was lost: http://"},
+			cli.ExitUnknown, false, "outcome unknown, the response was lost: http://"},
 		{"and not repeated when the node refuses it",
-			func(t *testing.T) string { return unavailable(t).url }, exitUnavailable, false, "no leader"},
+			func(t *testing.T) string { return unavailable(t).url }, cli.ExitUnavailable, false, "no leader"},
 		{"and not repeated when a proxy answers for the node",
 			func(t *testing.T) string { return respondWith(t, http.StatusBadGateway, "<html>").url },
-			exitUnknown, false, "502 Bad Gateway"},
+			cli.ExitUnknown, false, "502 Bad Gateway"},
 		{"and not taken for made when the answer is no node's",
-			func(t *testing.T) string { return respondWith(t, http.StatusOK, "<html>").url }, exitUnknown, false, "cannot decode"},
+			func(t *testing.T) string { return respondWith(t, http.StatusOK, "<html>").url }, cli.ExitUnknown, false, "cannot decode"},
 		{"and not followed to another place",
 			func(t *testing.T) string {
 				return script(t, func(w http.ResponseWriter, r *http.Request) {
 					http.Redirect(w, r, "/elsewhere", http.StatusTemporaryRedirect)
 				}).url
-			}, exitError, false, "307 Temporary Redirect, which is not a gstate response"},
+			}, cli.ExitError, false, "307 Temporary Redirect, which is not a gstate response"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			second := respondWith(t, http.StatusOK, `{"revision":2}`)
 			got := runProgram(t.Context(), "", "set", "a", "1", "--addr", test.first(t)+","+second.url)
 			stdout := ""
-			if test.exit == exitOK {
+			if test.exit == cli.ExitOK {
 				stdout = "revision 2\n"
 			}
 			got.check(t, test.exit, stdout, test.stderr)
@@ -151,7 +154,7 @@ func TestWriteIsSentOnce(t *testing.T) {
 func TestUnreachableNodesAreNamed(t *testing.T) {
 	first, second := closedPortURL(t), closedPortURL(t)
 	got := runProgram(t.Context(), "", "set", "a", "1", "--addr", first+","+second)
-	got.check(t, exitUnavailable, "", "no node could be reached: "+first+": dial tcp")
+	got.check(t, cli.ExitUnavailable, "", "no node could be reached: "+first+": dial tcp")
 	if !strings.Contains(got.stderr, second) || !strings.Contains(got.stderr, "'node run'") {
 		t.Errorf("stderr lacks the second address or the next step: %s", got.stderr)
 	}
@@ -165,7 +168,7 @@ func TestCanceledWriteHasUnknownOutcome(t *testing.T) {
 	})
 	ctx, cancel := contextEndingAfter(t, arrived)
 	defer cancel()
-	runProgram(ctx, "", "set", "a", "1", "--addr", node.url).check(t, exitUnknown, "", "context canceled")
+	runProgram(ctx, "", "set", "a", "1", "--addr", node.url).check(t, cli.ExitUnknown, "", "context canceled")
 }
 
 func TestErrorResponseAsJSON(t *testing.T) {
@@ -173,12 +176,12 @@ func TestErrorResponseAsJSON(t *testing.T) {
 		`"code":"conflict","detail":"update a: item was changed","path":"a","revision":18}`)
 	got := runProgram(t.Context(), "", "update", "a", "1", "--if-unmodified", "17", "--json", "--addr", node.url)
 	want := `{"code":"conflict","detail":"update a: item was changed","title":"Precondition Failed","path":"a","revision":18}` + "\n"
-	if got.code != exitConflict || got.stdout != "" || got.stderr != want {
+	if got.code != cli.ExitConflict || got.stdout != "" || got.stderr != want {
 		t.Errorf("exit status %d, stdout %q, stderr %q", got.code, got.stdout, got.stderr)
 	}
 	// An error that does not come from a node stays plain text.
 	got = runProgram(t.Context(), "", "update", "a", "1", "--json", "--addr", closedPortURL(t))
-	got.check(t, exitUnavailable, "", "node: http://")
+	got.check(t, cli.ExitUnavailable, "", "node: http://")
 }
 
 func TestSlashInAPathThatIsNotFoundIsExplained(t *testing.T) {
@@ -194,21 +197,21 @@ func TestSlashInAPathThatIsNotFoundIsExplained(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			node := respondWith(t, 404, `{"code":"not_found","detail":"get: item not found","path":`+strconv.Quote(test.path)+`}`)
 			got := runProgram(t.Context(), "", "remove", test.path, "--addr", node.url)
-			got.check(t, exitNotFound, "", "get: item not found; "+test.hint)
+			got.check(t, cli.ExitNotFound, "", "get: item not found; "+test.hint)
 			queried := respondWith(t, 200, `{"revision":9,"result":null,"exists":false}`)
 			got = runProgram(t.Context(), "", "query", "1", "--path", test.path, "--addr", queried.url)
-			got.check(t, exitNotFound, "", "not found; "+test.hint)
+			got.check(t, cli.ExitNotFound, "", "not found; "+test.hint)
 		})
 	}
 }
 
 func TestEmptyInputIsNamed(t *testing.T) {
 	for _, args := range [][]string{{"set", "a", "-"}, {"query", "-"}} {
-		runProgram(t.Context(), " \n", args...).check(t, exitUsage, "", ": standard input is empty; see: node "+args[0]+" --help")
+		runProgram(t.Context(), " \n", args...).check(t, cli.ExitUsage, "", ": standard input is empty; see: node "+args[0]+" --help")
 	}
 }
 
 func TestOversizeInputIsRefusedHere(t *testing.T) {
-	input := `"` + strings.Repeat("x", maxInputBytes) + `"`
-	runProgram(t.Context(), input, "set", "a", "-").check(t, exitUsage, "", "standard input is larger than 8388608 bytes")
+	input := `"` + strings.Repeat("x", commands.MaxInputBytes) + `"`
+	runProgram(t.Context(), input, "set", "a", "-").check(t, cli.ExitUsage, "", "standard input is larger than 8388608 bytes")
 }

@@ -2,7 +2,7 @@
 FROM golang:1.26 AS build
 WORKDIR /gstate
 COPY . .
-RUN CGO_ENABLED=0 go build -trimpath -o /out/gstate ./cmd/node && mkdir /out/data
+RUN CGO_ENABLED=0 go build -trimpath -o /out/gstate ./cmd/node/gstate && mkdir /out/data
 
 FROM scratch
 COPY --from=build /out/gstate /gstate

@@ -1,0 +1,64 @@
+package cli
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/tree"
+)
+
+// AllCommands returns command and all its descendants.
+func AllCommands(command *cobra.Command) []*cobra.Command {
+	all := []*cobra.Command{command}
+	for _, sub := range command.Commands() {
+		all = append(all, AllCommands(sub)...)
+	}
+	return all
+}
+
+// UnknownCommand returns the usage error for an unknown command, with suggestions if there are any.
+func UnknownCommand(root *cobra.Command, name string) error {
+	if near := root.SuggestionsFor(name); len(near) > 0 {
+		return Usagef(root, "unknown command %q: did you mean %s?", name, strings.Join(near, " or "))
+	}
+	return Usagef(root, "unknown command %q", name)
+}
+
+// Arguments returns a validator that requires exactly the named positional arguments.
+func Arguments(names ...string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		switch {
+		case len(args) == len(names):
+			return nil
+		case len(names) == 0:
+			return Usagef(cmd, "%s takes no arguments, got %q", cmd.Name(), args)
+		case len(args) < len(names):
+			return Usagef(cmd, "%s needs %s: %s is missing", cmd.Name(), strings.Join(names, " and "), names[len(args)])
+		}
+		return Usagef(cmd, "%s takes only %s: unexpected argument %q", cmd.Name(), strings.Join(names, " and "), args[len(names)])
+	}
+}
+
+// OptionalArgument returns a validator that accepts the named argument or none.
+func OptionalArgument(name string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return nil
+		}
+		return Arguments(name)(cmd, args)
+	}
+}
+
+// ItemPath parses a PATH argument that a URL can express. Its error is a usage error.
+func ItemPath(cmd *cobra.Command, text string) (tree.Path, error) {
+	path, err := tree.ParsePath(text)
+	if err == nil {
+		_, err = api.StatePath(path)
+	}
+	if err != nil {
+		return nil, Usagef(cmd, "PATH: %w", err)
+	}
+	return path, nil
+}

@@ -1,0 +1,168 @@
+package cli
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/transport/certs"
+)
+
+// ClientFlags holds the flags shared by all client commands.
+type ClientFlags struct {
+	// addresses are node URLs or host:port pairs.
+	addresses []string
+	// certs is the client's certificate directory, if any.
+	certs string
+	// tokenFile is the file with the client's token, if any.
+	tokenFile string
+	// timeout bounds a call across all addresses, and the time to open a stream.
+	timeout time.Duration
+	// JSON prints the node's response, including an error response, as JSON.
+	JSON bool
+}
+
+const JsonFlag = "json"
+
+// Register adds the connection flags and --json to cmd.
+func (c *ClientFlags) Register(cmd *cobra.Command) {
+	c.RegisterConnection(cmd)
+	cmd.Flags().BoolVar(&c.JSON, JsonFlag, false, "print the full response as JSON, and errors from a node as JSON on stderr")
+}
+
+// RegisterConnection adds only the connection flags to cmd.
+func (c *ClientFlags) RegisterConnection(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringSliceVar(&c.addresses, "addr", []string{DefaultAddress}, "`URL`s of nodes, tried in order (GSTATE_ADDR)")
+	flags.Lookup("addr").DefValue = DefaultAddress // without the brackets of a list
+	flags.StringVar(&c.certs, "certs", "", "`directory` with the client certificate, or with only ca.crt; enables HTTPS (GSTATE_CERTS)")
+	flags.StringVar(&c.tokenFile, "token-file", "", "`file` with the client's token (GSTATE_TOKEN_FILE, or the token itself in GSTATE_TOKEN)")
+	flags.DurationVar(&c.timeout, "timeout", api.DefaultTimeout,
+		"timeout for the request across all addresses; at most 1m (GSTATE_TIMEOUT)")
+}
+
+// Client returns a client configured by the flags and the environment. The caller must close it.
+// The error is a usage error, and never contains the token.
+func (c *ClientFlags) Client(cmd *cobra.Command) (nodes *client.Client, err error) {
+	if err := FillFlags(cmd, []string{"addr", "certs", "token-file", "timeout"}, FromEnvironment()); err != nil {
+		return nil, err
+	}
+	if c.timeout < time.Millisecond || c.timeout > api.MaxTimeout {
+		return nil, Usagef(cmd, "--timeout %v: want 1ms to %v", c.timeout, api.MaxTimeout)
+	}
+	// The token has no flag, because other local users can read a process's arguments.
+	cfg := client.Config{Addresses: c.addresses, Timeout: c.timeout, Token: os.Getenv(EnvironmentPrefix + "TOKEN")}
+	if c.tokenFile != "" {
+		if cfg.Token, err = ReadToken(c.tokenFile); err != nil {
+			return nil, Usagef(cmd, "--token-file: %w", err)
+		}
+	}
+	if c.certs != "" {
+		if cfg.TLS, err = clientTLS(c.certs); err != nil {
+			return nil, Usagef(cmd, "--certs: %w", err)
+		}
+	}
+	if nodes, err = client.New(cfg); err != nil {
+		return nil, Usagef(cmd, "--addr: %w", err)
+	}
+	return nodes, nil
+}
+
+// Call runs do with a client and prints the text that it returns. do must pass raw to its
+// request, whose response --json prints instead.
+func (c *ClientFlags) Call(cmd *cobra.Command, do func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error)) error {
+	nodes, err := c.Client(cmd)
+	if err != nil {
+		return err
+	}
+	defer nodes.Close()
+	var response []byte
+	text, err := do(cmd.Context(), nodes, client.RawResponse(&response))
+	if err != nil {
+		return err
+	}
+	return c.PrintResponse(cmd, response, text)
+}
+
+// PrintResponse prints the raw response if --json is set, and text otherwise.
+func (c *ClientFlags) PrintResponse(cmd *cobra.Command, response []byte, text string) error {
+	if c.JSON {
+		text = strings.TrimSpace(string(response))
+	}
+	_, err := fmt.Fprintln(cmd.OutOrStdout(), text)
+	return err
+}
+
+// clientTLS loads a client's certificate directory. For a client that uses a token, the directory
+// may contain only the CA certificate.
+func clientTLS(path string) (*tls.Config, error) {
+	// Reloading is unnecessary: certificates are valid for months, and commands exit sooner.
+	dir, err := certs.OpenFolder(path, func(error) {})
+	if err == nil {
+		return dir.Credentials().ClientConfig(), nil
+	}
+	if _, missing := os.Stat(filepath.Join(path, certs.CertificateFile)); !errors.Is(missing, fs.ErrNotExist) {
+		return nil, err
+	}
+	authorities := x509.NewCertPool()
+	if text, unread := os.ReadFile(filepath.Join(path, certs.AuthorityFile)); unread != nil || !authorities.AppendCertsFromPEM(text) {
+		return nil, err
+	}
+	return &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: authorities}, nil
+}
+
+// ReadToken reads the token in a file.
+func ReadToken(path string) (string, error) {
+	content, err := os.ReadFile(path)
+	token := strings.TrimSpace(string(content))
+	if err == nil && (token == "" || strings.ContainsAny(token, " \r\n\t")) {
+		err = fmt.Errorf("%s: want a file with one token", path)
+	}
+	return token, err
+}
+
+// DefaultAddress is the default HTTP address of a node. It is a loopback address, because by
+// default every client has full access.
+const DefaultAddress = "127.0.0.1:8001"
+
+// PeerList is a pflag.Value for a list of members: a=host:port,b=host:port.
+type PeerList []cluster.Peer
+
+func (l *PeerList) String() string {
+	pairs := make([]string, len(*l))
+	for i, peer := range *l {
+		pairs[i] = peer.ID + "=" + peer.Address
+	}
+	return strings.Join(pairs, ",")
+}
+
+// Set replaces the list. It rejects malformed entries and duplicate IDs.
+func (l *PeerList) Set(text string) error {
+	*l = nil
+	for pair := range strings.SplitSeq(text, ",") {
+		id, address, ok := strings.Cut(strings.TrimSpace(pair), "=")
+		if !ok || id == "" || address == "" {
+			return fmt.Errorf("%q: want id=host:port", pair)
+		}
+		if slices.ContainsFunc(*l, func(known cluster.Peer) bool { return known.ID == id }) {
+			return errors.New("member " + id + " is listed twice")
+		}
+		*l = append(*l, cluster.Peer{ID: id, Address: address})
+	}
+	return nil
+}
+
+func (l *PeerList) Type() string { return "id=address,..." }

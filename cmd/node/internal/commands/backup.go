@@ -1,0 +1,214 @@
+package commands
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/tree"
+)
+
+// backupFlags holds the flags of the commands that download the whole state.
+type backupFlags struct {
+	cli.ClientFlags
+	// local reads the node's local state, which may be stale.
+	local bool
+}
+
+func (s *backupFlags) register(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&s.local, "local", false, "use the node's local state, which may be stale; needs no quorum if the node has caught up since it started")
+	s.RegisterConnection(cmd)
+}
+
+// download copies a backup to target, verifies it and returns it.
+func download(cmd *cobra.Command, flags *cli.ClientFlags, local bool, target io.Writer) (cluster.Backup, error) {
+	nodes, err := flags.Client(cmd)
+	if err != nil {
+		return cluster.Backup{}, err
+	}
+	defer nodes.Close()
+	source, err := nodes.Backup(cmd.Context(), optionIf(local, client.AllowStale())...)
+	if err != nil {
+		return cluster.Backup{}, err
+	}
+	defer source.Close()
+	shown := term.NewProgress(cmd.ErrOrStderr(), cmd.Name())
+	defer shown.End()
+	return cluster.ReadBackup(io.TeeReader(source, shown.Counting(target)))
+}
+
+// optionIf returns a list that holds option if set is true.
+func optionIf(set bool, option client.Option) []client.Option {
+	if set {
+		return []client.Option{option}
+	}
+	return nil
+}
+
+func newBackupCommand() *cobra.Command {
+	var flags backupFlags
+	cmd := &cobra.Command{
+		Use:   "backup FILE|-",
+		Short: "Save the state of a running cluster to a file",
+		Long: `backup saves a consistent copy of the state at one revision while the cluster
+keeps running. It contains all items, the remaining time of their leases, the
+quotas, and every write acknowledged before the backup started.
+
+FILE appears only after the backup is complete and verified. Use - for
+standard output. A pipe or a device is written to directly. --timeout is the
+longest time without progress.`,
+		Example:           "  node backup monday.gstate",
+		Args:              cli.Arguments("FILE"),
+		ValidArgsFunction: cli.CompleteFile,
+	}
+	flags.register(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		var saved cluster.Backup
+		err := writeFile(cmd.Context(), args[0], 0o600, term.Unescaped(cmd.OutOrStdout()), func(w io.Writer) (err error) {
+			saved, err = download(cmd, &flags.ClientFlags, flags.local, w)
+			return err
+		})
+		if err == nil && !isStdout(args[0]) {
+			_, err = fmt.Fprintln(cmd.OutOrStdout(), backupSummary(saved))
+		}
+		return err
+	}
+	return cmd
+}
+
+// backupSummary returns a one-line summary of b.
+func backupSummary(b cluster.Backup) string {
+	return fmt.Sprintf("revision %d, %d items, digest %v", b.Tree.Revision(), b.Tree.Len(), b.Tree.Digest())
+}
+
+func newVerifyCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "verify FILE|-",
+		Short: "Check a backup's integrity and print a summary",
+		Long: `verify reads a whole backup, as restore would, and prints its revision, item
+count and digest. It exits with status 1 if the backup is corrupt or
+truncated.`,
+		Example:           "  node verify monday.gstate",
+		Args:              cli.Arguments("FILE"),
+		ValidArgsFunction: cli.CompleteFile,
+	}
+	asJSON := cmd.Flags().Bool(cli.JsonFlag, false, "print the summary as JSON")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		b, err := readBackup(args[0], cmd.InOrStdin())
+		if err != nil {
+			return err
+		}
+		if !*asJSON {
+			_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s\ntaken %s from cluster %q\n", backupSummary(b), b.Time.UTC().Format(time.RFC3339), b.Cluster)
+			return err
+		}
+		return json.NewEncoder(cmd.OutOrStdout()).Encode(struct {
+			Revision uint64    `json:"revision"`
+			Items    int       `json:"items"`
+			Digest   string    `json:"digest"`
+			Time     time.Time `json:"time"`
+			Cluster  string    `json:"cluster"`
+		}{b.Tree.Revision(), b.Tree.Len(), b.Tree.Digest().String(), b.Time.UTC(), b.Cluster})
+	}
+	return cmd
+}
+
+// readBackup reads and verifies the named backup file, or stdin if name is "-".
+func readBackup(name string, stdin io.Reader) (cluster.Backup, error) {
+	source := stdin
+	if name != "-" {
+		file, err := os.Open(name)
+		if err != nil {
+			return cluster.Backup{}, err
+		}
+		defer file.Close()
+		source = file
+	}
+	b, err := cluster.ReadBackup(source)
+	if err != nil {
+		return b, fmt.Errorf("%s: %w", name, err)
+	}
+	return b, nil
+}
+
+func newDiffCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "diff OLD NEW",
+		Short: "List the items that differ between two backups",
+		Long: `diff lists the items that were added (+), removed (-) or changed (~) between
+two backups. It exits with status 0 whether or not they differ.`,
+		Example:           "  node diff monday.gstate tuesday.gstate",
+		Args:              cli.Arguments("OLD", "NEW"),
+		ValidArgsFunction: cli.CompleteFile,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			old, err := readBackup(args[0], cmd.InOrStdin())
+			if err != nil {
+				return err
+			}
+			new, err := readBackup(args[1], cmd.InOrStdin())
+			if err != nil {
+				return err
+			}
+			out := bufio.NewWriter(cmd.OutOrStdout())
+			for change := range tree.Diff(old.Tree, new.Tree) {
+				if line := differenceText(change); line != "" {
+					fmt.Fprintln(out, line)
+				}
+			}
+			return out.Flush()
+		},
+	}
+}
+
+// differenceText formats a change for diff, or returns "" if only metadata changed. Objects and
+// arrays are shown without their children, which get separate lines.
+func differenceText(change tree.Change) string {
+	old, new := shallowText(change.Old), shallowText(change.New)
+	path := term.EscapeUnprintable(change.Path.String())
+	switch {
+	case !change.Old.Exists():
+		return fmt.Sprintf("+ %s: %s", path, new)
+	case !change.New.Exists():
+		return fmt.Sprintf("- %s: %s", path, old)
+	case old != new:
+		return fmt.Sprintf("~ %s: %s -> %s", path, old, new)
+	}
+	return ""
+}
+
+// shallowText formats the value of an item without its children.
+func shallowText(i tree.Item) string {
+	if i.IsLeaf() {
+		return term.EscapeUnprintable(i.Value().String())
+	}
+	if i.Kind() == tree.Array {
+		return "[]"
+	}
+	return "{}"
+}
+
+// backupFromJSON converts the JSON of a whole state into a backup.
+func backupFromJSON(data []byte) (cluster.Backup, error) {
+	value, err := tree.ParseJSON(data)
+	if err != nil {
+		return cluster.Backup{}, cli.LocateJSONError(data, err)
+	}
+	if value.Kind() != tree.Object {
+		return cluster.Backup{}, errors.New("the top-level JSON value must be an object")
+	}
+	edit := tree.New().Edit()
+	if err := edit.Set(nil, value); err != nil {
+		return cluster.Backup{}, err
+	}
+	return cluster.Backup{Time: time.Now(), Tree: edit.Tree()}, nil
+}

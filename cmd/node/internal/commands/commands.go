@@ -1,0 +1,49 @@
+package commands
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"example.com/gstate/cmd/node/internal/cli"
+)
+
+// AdminCommands returns the commands that monitor and administer a cluster.
+func AdminCommands() []*cobra.Command {
+	return []*cobra.Command{newStatusCommand(), newTopCommand(), newMembersCommand(), newCertsCommand(), newTokenCommand()}
+}
+
+// DataCommands returns the commands that read and write the tree.
+func DataCommands() []*cobra.Command {
+	return append(newWriteCommands(),
+		newGetCommand(), newTreeCommand(), newQueryCommand(), newWatchCommand(), newEditCommand(), newTransactionCommand(), newOutcomeCommand(), newQuotasCommand(), newSettingsCommand())
+}
+
+// BackupCommands returns the commands that save, compare and restore the whole state.
+func BackupCommands() []*cobra.Command {
+	return []*cobra.Command{newBackupCommand(), newVerifyCommand(), newDiffCommand(), newRestoreCommand(), newExportCommand(), newImportCommand()}
+}
+
+// RepairCommands returns the commands that work on a stopped node's data directory.
+func RepairCommands() []*cobra.Command {
+	return []*cobra.Command{newInspectCommand(), newRejoinCommand()}
+}
+
+// HelpCommands returns the commands that describe the program.
+func HelpCommands() []*cobra.Command {
+	return []*cobra.Command{newCompletionCommand(), newManCommand(), newVersionCommand()}
+}
+
+// newVersionCommand returns the subcommand equivalent of --version.
+func newVersionCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "version",
+		Short:   "Print the version",
+		Example: "  node version",
+		Args:    cli.Arguments(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s version %s\n", cmd.Root().Name(), cmd.Root().Version)
+			return err
+		},
+	}
+}

@@ -1,0 +1,103 @@
+package commands
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/tree"
+)
+
+func newExportCommand() *cobra.Command {
+	var flags backupFlags
+	cmd := &cobra.Command{
+		Use:   "export FILE|-",
+		Short: "Save the state as JSON",
+		Long: `export saves the state as JSON for other programs, without revisions and
+quotas. Integers, floats, byte strings and links keep their types, so import
+restores equal values.
+
+JSON has no lifetimes, so an import would make temporary items permanent, and
+a held lock would never be released. export therefore leaves out leased,
+ephemeral and keep-while items, and reports them on standard error. Use backup
+to save them with their lifetimes.`,
+		Example: `  node export - | jq .users
+  node export monday.json --from monday.gstate`,
+		Args:              cli.Arguments("FILE"),
+		ValidArgsFunction: cli.CompleteFile,
+	}
+	from := cmd.Flags().String("from", "", "read the state from this backup `file` instead of a node")
+	all := cmd.Flags().Bool("include-temporary", false, "also export leased, ephemeral and keep-while items, as permanent ones")
+	flags.register(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		var exported cluster.Backup
+		if *from != "" {
+			exported, err = readBackup(*from, cmd.InOrStdin())
+		} else {
+			exported, err = download(cmd, &flags.ClientFlags, flags.local, io.Discard)
+		}
+		if err != nil {
+			return err
+		}
+		return export(cmd, args[0], exported, *all)
+	}
+	return cmd
+}
+
+// export writes the items of b to the named output, the temporary ones only if all is set.
+func export(cmd *cobra.Command, name string, b cluster.Backup, all bool) error {
+	items, temporary := b.Tree, b.Temporary()
+	note := "included %s; an import makes them permanent\n"
+	if !all {
+		edit := items.Edit()
+		for _, item := range temporary {
+			if err := edit.Delete(item.Path); err != nil {
+				return err
+			}
+		}
+		items = edit.Tree()
+		note = "left out %s; use backup to keep their lifetimes, or --include-temporary to export them as permanent\n"
+	}
+	if err := writeFile(cmd.Context(), name, 0o600, cmd.OutOrStdout(), items.Root().WriteJSON); err != nil {
+		return err
+	}
+	if len(temporary) > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), note, temporaryText(temporary))
+	}
+	if isStdout(name) {
+		return nil
+	}
+	_, err := fmt.Fprintf(cmd.OutOrStdout(), "revision %d, %d items, digest %v\n", b.Tree.Revision(), items.Len(), items.Digest())
+	return err
+}
+
+// temporaryText counts temporary items by kind, and names the first few.
+func temporaryText(items []cluster.TemporaryItem) string {
+	var leased, ephemeral, dependent int
+	paths := make([]tree.Path, len(items))
+	for i, item := range items {
+		switch paths[i] = item.Path; {
+		case item.Leased:
+			leased++
+		case item.Ephemeral:
+			ephemeral++
+		default:
+			dependent++
+		}
+	}
+	slices.SortFunc(paths, func(a, b tree.Path) int { return slices.CompareFunc(a, b, tree.CompareKeys) })
+	var names []string
+	for _, path := range paths[:min(len(paths), 3)] {
+		names = append(names, term.EscapeUnprintable(path.String()))
+	}
+	if len(paths) > len(names) {
+		names = append(names, "...")
+	}
+	return fmt.Sprintf("%d leased, %d ephemeral and %d keep-while items (%s)", leased, ephemeral, dependent, strings.Join(names, ", "))
+}

@@ -1,0 +1,144 @@
+package commands
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/wal"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/term"
+)
+
+func newInspectCommand() *cobra.Command {
+	var asJSON bool
+	var entries int
+	cmd := &cobra.Command{
+		Use:   "inspect DIR",
+		Short: "Show the contents of a stopped node's data directory",
+		Long: `inspect shows a node's identity, term and vote, snapshots, sessions, and the
+last log entries with their writes. It changes nothing. Stop the node first,
+or inspect a copy of DIR. If anything is corrupt, inspect reports it and
+exits with status 1.`,
+		Example: `  node inspect data/a
+  node inspect data/a --entries -1 --json | jq .entries`,
+		Args:              cli.Arguments("DIR"),
+		ValidArgsFunction: cli.CompleteDirectory,
+	}
+	cmd.Flags().IntVar(&entries, "entries", 20, "number of log entries to show, from the end; -1 shows all")
+	cmd.Flags().BoolVar(&asJSON, cli.JsonFlag, false, "print one JSON object")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		var last []cluster.FolderEntry
+		found, err := cluster.Inspect(args[0], storageOf(args[0]), func(e cluster.FolderEntry) {
+			if last = append(last, e); entries >= 0 && len(last) > 2*entries {
+				last = append(last[:0], last[len(last)-entries:]...)
+			}
+		})
+		if err != nil {
+			return err
+		}
+		if entries >= 0 {
+			last = last[max(len(last)-entries, 0):]
+		}
+		if asJSON {
+			err = json.NewEncoder(cmd.OutOrStdout()).Encode(dataDirJSON(found, last))
+		} else {
+			_, err = io.WriteString(cmd.OutOrStdout(), dataDirText(found, last))
+		}
+		if err == nil && len(found.Damage) > 0 {
+			err = fmt.Errorf("%s is corrupt", args[0])
+		}
+		return err
+	}
+	return cmd
+}
+
+// dataDirText formats the contents of a data directory for display.
+func dataDirText(f cluster.Folder, entries []cluster.FolderEntry) string {
+	var b strings.Builder
+	line := func(format string, args ...any) {
+		b.WriteString(term.EscapeUnprintable(fmt.Sprintf(format, args...)) + "\n")
+	}
+	line("member %q of cluster %q (%s), initial members %s", f.ID, f.Cluster, f.ClusterID, strings.Join(f.Founders, ", "))
+	line("term %d, voted for %q in term %d", f.Term, f.VotedFor, f.VotedIn)
+	line("state as of entry %d: revision %d, %d items, digest %v", f.Applied, f.Tree.Revision(), f.Tree.Len(), f.Tree.Digest())
+	for _, s := range f.Snapshots {
+		if s.Err != nil {
+			line("snapshot up to entry %d: cannot be read", s.Index)
+			continue
+		}
+		line("snapshot up to entry %d of term %d: revision %d, %d items, %s, members %s", s.Index, s.Term, s.Revision, s.Items, term.ByteSize(s.Bytes), strings.Join(s.Members, ", "))
+	}
+	for _, s := range f.Sessions {
+		line("session %d: last used by entry %d, %d results retained from write %d", s.ID, s.Used, s.Answers, s.Floor)
+	}
+	line("log with entries %d to %d", f.First, f.Last)
+	for _, e := range entries {
+		line("%s", entryText(e))
+	}
+	for _, damage := range f.Damage {
+		line("corrupt: %v", damage)
+	}
+	return b.String()
+}
+
+// entryText formats a log entry, with one line per command.
+func entryText(e cluster.FolderEntry) string {
+	head := fmt.Sprintf("  %d term %d  ", e.Index, e.Term)
+	if e.Err != nil {
+		return head + "cannot be read: " + e.Err.Error()
+	}
+	if len(e.Commands) == 0 {
+		return head + e.Kind
+	}
+	return head + strings.Join(e.Commands, "\n"+strings.Repeat(" ", len(head)))
+}
+
+// dataDirJSON returns the contents of a data directory in the form that --json prints.
+func dataDirJSON(f cluster.Folder, entries []cluster.FolderEntry) any {
+	type object = map[string]any
+	snapshots, sessions, log, damage := []object{}, []object{}, []object{}, []string{}
+	for _, s := range f.Snapshots {
+		snapshots = append(snapshots, object{
+			"name": s.Name, "index": s.Index, "term": s.Term, "members": s.Members,
+			"bytes": s.Bytes, "revision": s.Revision, "items": s.Items, "error": errorText(s.Err),
+		})
+	}
+	for _, s := range f.Sessions {
+		sessions = append(sessions, object{"id": s.ID, "used": s.Used, "silent_ms": s.Silent, "floor": s.Floor, "answers": s.Answers})
+	}
+	for _, e := range entries {
+		log = append(log, object{"index": e.Index, "term": e.Term, "kind": e.Kind, "commands": e.Commands, "bytes": e.Bytes, "error": errorText(e.Err)})
+	}
+	for _, err := range f.Damage {
+		damage = append(damage, err.Error())
+	}
+	return object{
+		"id": f.ID, "cluster": f.Cluster, "cluster_id": f.ClusterID, "founders": f.Founders,
+		"term": f.Term, "voted_for": f.VotedFor, "voted_in": f.VotedIn,
+		"applied": f.Applied, "revision": f.Tree.Revision(), "items": f.Tree.Len(), "digest": f.Tree.Digest().String(),
+		"first": f.First, "last": f.Last, "snapshots": snapshots, "sessions": sessions, "entries": log, "damage": damage,
+	}
+}
+
+// errorText returns the message of err, or nil if err is nil.
+func errorText(err error) any {
+	if err == nil {
+		return nil
+	}
+	return err.Error()
+}
+
+// storageOf detects the log storage of an existing data directory. It returns nil for bbolt.
+func storageOf(dir string) *cluster.Storage {
+	if _, err := os.Stat(filepath.Join(dir, wal.Storage.Name)); err == nil {
+		return wal.Storage
+	}
+	return nil
+}

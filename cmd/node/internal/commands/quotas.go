@@ -1,0 +1,82 @@
+package commands
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/tree"
+)
+
+func newQuotasCommand() *cobra.Command {
+	var flags cli.ClientFlags
+	var limits api.Usage
+	var none bool
+	cmd := &cobra.Command{
+		Use:   "quotas [PATH]",
+		Short: "Show quotas and their usage, or set a quota",
+		Long: `quotas lists all quotas with their usage: items at all levels below the path,
+bytes of keys and values, and direct children.
+
+With PATH, it replaces the quota at that path with the given limits; --none
+removes the quota. A write that would exceed a quota is rejected. Removals,
+and writes that do not increase usage, are always allowed.`,
+		Example: `  node quotas
+  node quotas users --items 100000 --bytes 67108864
+  node quotas users --none`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 1 {
+				return cli.Usagef(cmd, "quotas takes only PATH: unexpected argument %q", args[1])
+			}
+			if set := limits != (api.Usage{}); len(args) == 1 && set == none || len(args) == 0 && (set || none) {
+				return cli.Usagef(cmd, "setting a quota needs PATH and either limits or --none")
+			}
+			return nil
+		},
+		ValidArgsFunction: flags.CompletePath,
+	}
+	cmd.Flags().Uint64Var(&limits.Items, "items", 0, "maximum `number` of items below PATH, at all levels")
+	cmd.Flags().Uint64Var(&limits.Bytes, "bytes", 0, "maximum `number` of bytes in keys and values")
+	cmd.Flags().Uint64Var(&limits.Children, "children", 0, "maximum `number` of direct children")
+	cmd.Flags().BoolVar(&none, "none", false, "remove the quota")
+	flags.Register(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		path, err := tree.ParsePath(strings.Join(args, ""))
+		if err != nil {
+			return cli.Usagef(cmd, "PATH: %w", err)
+		}
+		return flags.Call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
+			if len(args) > 0 {
+				return revisionText(nodes.SetQuota(ctx, path, limits, raw))
+			}
+			quotas, err := nodes.Quotas(ctx, raw)
+			return quotaTable(quotas), err
+		})
+	}
+	return cmd
+}
+
+// quotaTable formats a row for each quota.
+func quotaTable(quotas []api.Quota) string {
+	var rows []string
+	for _, q := range quotas {
+		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s\t%.0f%%", cmp.Or(term.EscapeUnprintable(q.Path), "(root)"),
+			usageText(q.Usage.Items, q.Quota.Items), usageText(q.Usage.Bytes, q.Quota.Bytes), usageText(q.Usage.Children, q.Quota.Children), 100*q.Share))
+	}
+	return term.Table("PATH\tITEMS\tBYTES\tCHILDREN\tUSED", rows)
+}
+
+// usageText formats a usage with its limit, if there is one.
+func usageText(usage, limit uint64) string {
+	if limit == 0 {
+		return fmt.Sprint(usage)
+	}
+	return fmt.Sprintf("%d/%d", usage, limit)
+}

@@ -1,0 +1,193 @@
+package commands
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"regexp"
+
+	"github.com/spf13/cobra"
+
+	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/tree"
+)
+
+// The values of --read.
+const (
+	readLocal        = "local"
+	readLinearizable = "linearizable"
+)
+
+// readFlags holds the flags of get and query.
+type readFlags struct {
+	cli.ClientFlags
+	// level is readLocal or readLinearizable.
+	level string
+	// revision is the minimum revision that the node must have applied, or 0.
+	revision uint64
+}
+
+func (r *readFlags) register(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&r.level, "read", readLocal,
+		"read `level`: local (the node's copy, possibly stale) or linearizable (includes every acknowledged write)")
+	flags.Uint64Var(&r.revision, "at-revision", 0, "wait until the node has applied at least this `revision`")
+	r.ClientFlags.Register(cmd)
+	cli.CompleteFlag(cmd, "read", cobra.FixedCompletions([]string{readLocal, readLinearizable}, cobra.ShellCompDirectiveNoFileComp))
+}
+
+// options returns the consistency that the flags request. Its error is a usage error.
+func (r *readFlags) options(cmd *cobra.Command) ([]client.Option, error) {
+	if r.level != readLocal && r.level != readLinearizable {
+		return nil, cli.Usagef(cmd, "--read %s: want %s or %s", r.level, readLocal, readLinearizable)
+	}
+	return append(optionIf(r.level == readLinearizable, client.Linearizable()), optionIf(r.revision > 0, client.AtRevision(r.revision))...), nil
+}
+
+func newGetCommand() *cobra.Command {
+	var flags readFlags
+	var unquoted bool
+	cmd := &cobra.Command{
+		Use:   "get PATH",
+		Short: "Print the value at a path",
+		Long: `get prints the value at PATH as JSON. It exits with status 3 if PATH does not
+exist.
+
+With --json it prints the full response, which includes the tree's revision
+and the item's "modified" revision. Pass the latter to --if-unmodified of a
+write for a compare-and-swap.`,
+		Example: `  node get users.anna
+  node get users.anna --json
+  node get settings.motd --raw
+  node get "" --read linearizable`,
+		Args:              cli.Arguments("PATH"),
+		ValidArgsFunction: flags.CompletePath,
+	}
+	cmd.Flags().BoolVar(&unquoted, "raw", false, "print a string without its quotes")
+	flags.register(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		path, err := cli.ItemPath(cmd, args[0])
+		if err != nil {
+			return err
+		}
+		options, err := flags.options(cmd)
+		if err != nil {
+			return err
+		}
+		return flags.Call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
+			item, err := nodes.Get(ctx, path, append(options, raw)...)
+			return valueText(item.Value, unquoted), err
+		})
+	}
+	return cmd
+}
+
+// valueText formats a value as indented JSON. If raw is set, a string is printed without quotes.
+func valueText(value json.RawMessage, raw bool) string {
+	var text string
+	if raw && json.Unmarshal(value, &text) == nil {
+		return text
+	}
+	return term.Indented(value)
+}
+
+// newQueryCommand returns the query command. If the query finds nothing, --json still prints the
+// response, and the exit status is ExitNotFound.
+func newQueryCommand() *cobra.Command {
+	var flags readFlags
+	var at string
+	cmd := &cobra.Command{
+		Use:   "query SHAPE|-",
+		Short: "Query the tree",
+		Long: `query prints the part of the tree that the query SHAPE selects. It exits with
+status 3 if the queried path does not exist. SHAPE is text or JSON.
+
+  users.anna                   the whole value at a path; . is the root
+  users.anna {name, age}       selected children; {} selects all leaves
+  users[] {name}               a list with one element per child; [] $key
+                               lists the keys, [] $count counts them
+  users[age >= 18 and (role = "admin" or boss missing)] {name}
+                               filter: = != < <= > >= in prefix exists missing
+  users[order team, -age offset 20 limit 10 keyed]
+                               sort (- is descending) and paginate; keyed
+                               returns an object instead of a list
+  users[match *.tags.**]       descendants that match a pattern: * is one key,
+                               ** is any number of keys
+
+Values are JSON. Quote a key that would otherwise be parsed as syntax. Put
+the whole query in single quotes, so that the shell leaves ", $ and * alone.
+
+The JSON form is 1 or an object: 1 or {} selects the leaves, {"key": SHAPE}
+selected children, {"_": SHAPE} each child, and {"_": "$key"} the keys.
+Options such as "where" and "order" go next to "_".`,
+		Example: `  node query 'users[age >= 18 order -age limit 10] {name}'
+  node query 'items[] $key'
+  node query '[match **.password] $key'
+  node query '{"_": {"name": 1, "age": 1}}' --path users`,
+		Args:              cli.Arguments("SHAPE"),
+		ValidArgsFunction: flags.CompletePath,
+	}
+	cmd.Flags().StringVar(&at, "path", "", "evaluate the query at this `path` instead of the root")
+	flags.register(cmd)
+	cli.CompleteFlag(cmd, "path", flags.CompletePathFlag)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		query, err := readQuery(cmd, args[0], at)
+		if err != nil {
+			return err
+		}
+		options, err := flags.options(cmd)
+		if err != nil {
+			return err
+		}
+		var missing error
+		err = flags.Call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
+			result, err := nodes.Query(ctx, query, append(options, raw)...)
+			if err == nil && !result.Exists {
+				if missing = (&cli.NotFoundError{Path: query.Path().String()}); !flags.JSON {
+					err = missing
+				}
+			}
+			return term.Indented(result.Result), err
+		})
+		return cmp.Or(err, missing)
+	}
+	return cmd
+}
+
+// readQuery builds a query from a shape (text, JSON or "-" for standard input) and the path at
+// which to evaluate it. It validates both as a node would, and its error is a usage error.
+func readQuery(cmd *cobra.Command, shape, at string) (tree.Query, error) {
+	data, err := readInput(shape, cmd.InOrStdin())
+	if err != nil {
+		return tree.Query{}, cli.Usagef(cmd, "SHAPE: %w", err)
+	}
+	query, err := parseQuery(string(data))
+	if err != nil {
+		return tree.Query{}, cli.Usagef(cmd, "SHAPE: %w", err)
+	}
+	if at != "" && len(query.Path()) > 0 {
+		return tree.Query{}, cli.Usagef(cmd, "--path cannot be combined with a query that starts with a path")
+	}
+	path, err := tree.ParsePath(at)
+	if err != nil {
+		return tree.Query{}, cli.Usagef(cmd, "--path: %w", err)
+	}
+	if len(path) > 0 {
+		query = query.At(path)
+	}
+	return query, nil
+}
+
+// jsonQuery matches the start of a query in JSON form. In the text form, a colon never follows a
+// quoted key. A bare 1 is treated as JSON for convenience; the path must be written "1".
+var jsonQuery = regexp.MustCompile(`^\s*(\{\s*"([^"\\]|\\.)*"\s*:|1(\.0)?\s*$)`)
+
+// parseQuery reads a query in either of its forms, JSON or text.
+func parseQuery(text string) (tree.Query, error) {
+	if jsonQuery.MatchString(text) {
+		return tree.ParseQuery([]byte(text))
+	}
+	return tree.ParseQueryText(text)
+}

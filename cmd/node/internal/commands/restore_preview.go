@@ -1,0 +1,132 @@
+package commands
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/tree"
+)
+
+// previewLines is how many removed or overwritten items a preview lists.
+const previewLines = 20
+
+// preview is what a restore would do to the cluster's items.
+type preview struct {
+	added, overwritten, removed int
+	// held counts the leased and ephemeral items that stay although the backup lacks them.
+	held int
+	// losses describes the first removed and overwritten items.
+	losses []string
+}
+
+// previewOf compares the cluster's current state with the one that would replace it.
+func previewOf(current, next cluster.Backup) preview {
+	var p preview
+	held, above := map[string]bool{}, map[string]bool{}
+	for _, item := range current.Temporary() {
+		if (item.Leased || item.Ephemeral) && isVacant(next.Tree, item.Path) {
+			p.held++
+			held[item.Path.String()] = true
+			for n := range item.Path {
+				above[item.Path[:n].String()] = true
+			}
+		}
+	}
+	stays := func(path tree.Path) bool {
+		for n := range path {
+			if held[path[:n+1].String()] {
+				return true
+			}
+		}
+		return above[path.String()]
+	}
+	for change := range tree.Diff(current.Tree, next.Tree) {
+		line := differenceText(change)
+		switch {
+		case line == "" || len(change.Path) == 0 || p.held > 0 && !change.New.Exists() && stays(change.Path):
+			continue
+		case !change.Old.Exists():
+			p.added++
+			continue
+		case !change.New.Exists():
+			p.removed++
+		default:
+			p.overwritten++
+		}
+		if len(p.losses) < previewLines {
+			p.losses = append(p.losses, fmt.Sprintf("%.160s\n", line))
+		}
+	}
+	return p
+}
+
+// isVacant reports whether t has neither an item at path nor a leaf above it.
+func isVacant(t *tree.Tree, path tree.Path) bool {
+	for n := range path {
+		if item, ok := t.Get(path[:n+1]); ok && (item.IsLeaf() || n+1 == len(path)) {
+			return false
+		}
+	}
+	return true
+}
+
+func (p preview) String() string {
+	text := strings.Join(p.losses, "")
+	if more := p.removed + p.overwritten - len(p.losses); more > 0 {
+		text += fmt.Sprintf("... and %d more\n", more)
+	}
+	text += fmt.Sprintf("this would remove %d items, overwrite %d and add %d", p.removed, p.overwritten, p.added)
+	if p.held > 0 {
+		text += fmt.Sprintf("; %d leased or ephemeral items stay", p.held)
+	}
+	return text + "\n"
+}
+
+// dryRun prints what replacing the state with b would do. It fails as the restore would
+// if a condition does not hold.
+func (r *restoreFlags) dryRun(cmd *cobra.Command, b cluster.Backup) error {
+	current, err := download(cmd, &r.ClientFlags, false, io.Discard)
+	if err != nil {
+		return err
+	}
+	revision := current.Tree.Revision()
+	if r.empty && current.Tree.Len() > 0 {
+		return errNotEmpty
+	}
+	if cmd.Flags().Changed("if-unmodified") && (current.Tree.Root().Newest() > r.unmodified || r.unmodified > revision) {
+		return &cli.HintedError{Err: fmt.Errorf("conflict: the cluster is at revision %d, not %d", revision, r.unmodified), Hint: "nothing was changed", Code: cli.ExitConflict}
+	}
+	p := previewOf(current, b)
+	response := fmt.Appendf(nil, `{"revision":%d,"removed":%d,"overwritten":%d,"added":%d,"held":%d}`, revision, p.removed, p.overwritten, p.added, p.held)
+	return r.PrintResponse(cmd, response, fmt.Sprintf("%vnothing was changed; the cluster is at revision %d", p, revision))
+}
+
+// confirm asks a user at a terminal before b replaces data. It asks nothing in a script,
+// or if a flag already says when to proceed.
+func (r *restoreFlags) confirm(cmd *cobra.Command, b cluster.Backup) error {
+	if r.yes || r.empty || cmd.Flags().Changed("if-unmodified") || !term.IsTerminal(cmd.InOrStdin()) || !term.IsTerminal(term.Unescaped(cmd.ErrOrStderr())) {
+		return nil
+	}
+	current, err := download(cmd, &r.ClientFlags, false, io.Discard)
+	if err != nil {
+		return err
+	}
+	p := previewOf(current, b)
+	if p.removed+p.overwritten == 0 {
+		return nil
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "%vReplace the cluster's state? [y/N] ", p)
+	reply, _ := interruptible(cmd.Context(), func() (string, error) { return bufio.NewReader(cmd.InOrStdin()).ReadString('\n') })
+	if reply = strings.ToLower(strings.TrimSpace(reply)); reply != "y" && reply != "yes" {
+		return errors.New("not confirmed; nothing was changed")
+	}
+	return nil
+}

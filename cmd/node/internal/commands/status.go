@@ -1,0 +1,88 @@
+package commands
+
+import (
+	"context"
+	"encoding/json"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/term"
+)
+
+func newStatusCommand() *cobra.Command {
+	var flags cli.ClientFlags
+	cmd := &cobra.Command{
+		Use:   "status",
+		Short: "Show the status of each node",
+		Long: `status queries every address in --addr and prints the status that each node
+reports. Nodes at the same revision have the same digest.
+
+It exits with status 6 if an address does not respond. It exits with status 1
+if nodes disagree about the cluster name, the members, the leader of a term
+or the digest of a revision.`,
+		Example: `  node status --addr 127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003
+  node status --json`,
+		Args: cli.Arguments(),
+	}
+	flags.Register(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		nodes, err := flags.Client(cmd)
+		if err != nil {
+			return err
+		}
+		defer nodes.Close()
+		reports := pollAll(cmd.Context(), nodes)
+		if contradictions(reports) != nil {
+			// During an election a node may briefly report the old leader with the new term, so
+			// poll again.
+			reports = pollAll(cmd.Context(), nodes)
+		}
+		if err := printReports(cmd.OutOrStdout(), reports, flags.JSON); err != nil {
+			return err
+		}
+		return assess(reports)
+	}
+	return cmd
+}
+
+// report is the result of polling one address.
+type report struct {
+	// URL is the polled address.
+	URL string `json:"url"`
+	// Status is the raw status response, or nil on error.
+	Status json.RawMessage `json:"status,omitempty"`
+	// Members is the node's member list.
+	Members []api.Member `json:"members,omitempty"`
+	// Error is the message of err, or empty.
+	Error string `json:"error,omitempty"`
+
+	// status is the decoded Status.
+	status api.Status
+	// err is why the poll failed, or nil.
+	err error
+}
+
+// pollAll polls all addresses concurrently and returns the reports in address order. It waits for
+// the slowest node, up to the client's timeout.
+func pollAll(ctx context.Context, nodes *client.Client) []report {
+	reports := make([]report, len(nodes.Addresses()))
+	var polls sync.WaitGroup
+	for i, node := range nodes.Nodes() {
+		polls.Go(func() {
+			r := report{URL: node.Addresses()[0]}
+			if r.status, r.err = node.Status(ctx, client.RawResponse((*[]byte)(&r.Status))); r.err == nil {
+				r.Members, r.err = node.Members(ctx)
+			}
+			if r.err != nil {
+				r.Status, r.Error = nil, term.OneLine(r.err)
+			}
+			reports[i] = r
+		})
+	}
+	polls.Wait()
+	return reports
+}

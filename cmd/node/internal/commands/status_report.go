@@ -1,0 +1,102 @@
+package commands
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"example.com/gstate/cmd/node/internal/term"
+)
+
+// printReports writes the reports as JSON, or as a table with one row per address and notes below.
+func printReports(out io.Writer, reports []report, asJSON bool) error {
+	if asJSON {
+		text, err := json.Marshal(map[string]any{"nodes": reports})
+		if err != nil {
+			return fmt.Errorf("cannot encode the status: %w", err)
+		}
+		_, err = fmt.Fprintln(out, string(text))
+		return err
+	}
+	var rows []string
+	for _, r := range reports {
+		rows = append(rows, r.row())
+	}
+	if _, err := fmt.Fprintln(out, term.Table("MEMBER\tROLE\tLEADER\tTERM\tREADY\tREVISION\tDIGEST\tITEMS\tADDRESS", rows)); err != nil {
+		return err
+	}
+	return printNotes(out, reports)
+}
+
+// printNotes lists the members without a report, and the errors of nodes that have stopped.
+func printNotes(out io.Writer, reports []report) error {
+	var notes strings.Builder
+	ids, failed := unreportedMembers(reports)
+	if len(ids) > 0 {
+		fmt.Fprintf(&notes, "no status from %s", strings.Join(ids, ", "))
+		if len(ids) > failed {
+			notes.WriteString(": list all nodes in --addr to see them")
+		}
+		notes.WriteByte('\n')
+	}
+	for _, r := range reports {
+		if r.status.Error != "" {
+			fmt.Fprintf(&notes, "%s has stopped: %s\n", r.status.ID, r.status.Error)
+		}
+	}
+	_, err := io.WriteString(out, notes.String())
+	return err
+}
+
+// row formats the report as a table row.
+func (r report) row() string {
+	s, address := r.status, strings.TrimPrefix(r.URL, "http://") // also a valid --addr
+	if r.err != nil {
+		return "?\tunknown\t\t\t\t\t\t\t" + address
+	}
+	ready := "no"
+	if s.Ready {
+		ready = "yes"
+	}
+	digest := term.ShortDigest(s.Digest)
+	return fmt.Sprintf("%s\t%s\t%s\t%d\t%s\t%d\t%s\t%d\t%s",
+		s.ID, s.Role, cmp.Or(s.Leader, "-"), s.Term, ready, s.Revision, digest, s.Items, address)
+}
+
+// unreportedMembers returns the IDs of known members without a report, in order of first mention, and the
+// number of addresses that failed. The two cannot be matched, because nodes know only each other's
+// peer addresses, not their HTTP URLs.
+func unreportedMembers(reports []report) (ids []string, failed int) {
+	seen := make(map[string]bool)
+	for _, r := range reports {
+		seen[r.status.ID] = true
+		if r.err != nil {
+			failed++
+		}
+	}
+	for _, r := range reports {
+		for _, member := range r.Members {
+			if !seen[member.ID] {
+				seen[member.ID], ids = true, append(ids, member.ID)
+			}
+		}
+	}
+	return ids, failed
+}
+
+// unreachableNodes returns an error that lists the addresses that did not respond, or nil if all did.
+func unreachableNodes(reports []report) error {
+	var failed []error
+	for _, r := range reports {
+		if r.err != nil {
+			failed = append(failed, r.err)
+		}
+	}
+	if len(failed) == 0 || len(reports) == 1 {
+		return errors.Join(failed...)
+	}
+	return fmt.Errorf("%d of %d nodes did not respond: %w", len(failed), len(reports), errors.Join(failed...))
+}

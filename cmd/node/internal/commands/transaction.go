@@ -1,0 +1,128 @@
+package commands
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/cmd/node/internal/cli"
+)
+
+// newTransactionCommand returns the transaction command. It checks only that the input is JSON, so
+// it can send operations that later releases add.
+func newTransactionCommand() *cobra.Command {
+	var flags cli.ClientFlags
+	cmd := &cobra.Command{
+		Use:   "transaction [FILE|JSON|-]",
+		Short: "Apply several writes atomically, with conditions",
+		Long: `transaction sends the JSON object in FILE. If all conditions in "if" hold,
+the operations in "then" are applied; otherwise those in "else" are.
+Conditions and operations are evaluated in one atomic step: either the whole
+branch is applied or none of it. Without FILE, or with -, the object is read
+from standard input. An argument that starts with { is the object itself.
+
+Without "else", a failed condition sets the exit status: 3 not found, 4
+already exists, 5 conflict. With "else" the status is 0, and the first line
+of output says if the else branch ran. The following lines give the result of
+each operation that has one, by position: a sum, an index or a new key.
+
+A PATH is a string, or an array of keys: ["users", "anna@example.com"].
+
+  if         {"exists": PATH}, {"missing": PATH}, {"equals": PATH, "value": V},
+             {"unmodified": PATH, "since": REVISION}, item-unmodified,
+             {"held": PATH, "token": REVISION}, {"matches": SHAPE, "result": V}
+  then,      {"set": PATH, "value": V}, insert, update, replace, add, min, max,
+  else       append, create; {"remove": PATH}, delete;
+             {"union": PATH, "values": [V, ...]}, difference;
+             {"expire": PATH, "ttl": "30s"}, ephemeral; {"persist": PATH};
+             {"keep-while": PATH, "keeper": PATH}; {"delete-when-empty": PATH};
+             {"on-leave": PATH, "make": [OPERATION, ...]}
+
+` + writeHelp,
+		Example: `  # transfer 30 to Bert if Anna's account is unchanged since revision 17
+  node transaction '{
+    "if":   [{"unmodified": "accounts.anna", "since": 17},
+             {"exists": "accounts.bert"}],
+    "then": [{"add": "accounts.anna", "value": -30},
+             {"add": "accounts.bert", "value": 30}]}'
+
+  # claim the job, or else join its wait list
+  node transaction --json <<'END'
+  {"if":   [{"missing": "jobs.nightly"}],
+   "then": [{"set": "jobs.nightly", "value": "worker-7"}],
+   "else": [{"append": "waiting", "value": "worker-7"}]}
+  END`,
+		Args: cli.OptionalArgument("FILE"),
+	}
+	flags.Register(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		body, err := readTransaction(cmd, append(args, "-")[0])
+		if err != nil {
+			return err
+		}
+		return flags.Call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
+			var result api.TransactionResult
+			response, err := nodes.Do(ctx, http.MethodPost, "/v1/transaction", body, raw)
+			if err == nil {
+				err = json.Unmarshal(response, &result)
+			}
+			return transactionText(result, err)
+		})
+	}
+	return cmd
+}
+
+// readTransaction reads the transaction and checks its JSON syntax. Its error is a usage error.
+func readTransaction(cmd *cobra.Command, arg string) ([]byte, error) {
+	body, err := transactionInput(cmd, arg)
+	if err != nil {
+		return nil, cli.Usagef(cmd, "FILE: %w", err)
+	}
+	var text json.RawMessage
+	if err := json.Unmarshal(body, &text); err != nil {
+		return nil, cli.Usagef(cmd, "transaction is not valid JSON: %w", cli.LocateJSONError(body, err))
+	}
+	return body, nil
+}
+
+// transactionInput returns the argument itself if it is an object, or else what
+// the file with that name or standard input holds, up to MaxInputBytes.
+func transactionInput(cmd *cobra.Command, arg string) ([]byte, error) {
+	if arg == "-" || strings.HasPrefix(strings.TrimSpace(arg), "{") {
+		return readInput(arg, cmd.InOrStdin())
+	}
+	file, err := os.Open(arg)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	body, err := io.ReadAll(io.LimitReader(file, MaxInputBytes+1))
+	if err == nil && len(body) > MaxInputBytes {
+		err = fmt.Errorf("%s is larger than %d bytes", arg, MaxInputBytes)
+	}
+	return body, err
+}
+
+// transactionText formats the result of a transaction.
+func transactionText(d api.TransactionResult, err error) (string, error) {
+	var b bytes.Buffer
+	fmt.Fprintf(&b, "revision %d", d.Revision)
+	if d.Else {
+		b.WriteString(", by else: a condition did not hold")
+	}
+	for i, result := range d.Results {
+		if string(result) != "null" {
+			fmt.Fprintf(&b, "\noperation %d: %s", i+1, result)
+		}
+	}
+	return b.String(), err
+}

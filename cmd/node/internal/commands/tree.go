@@ -1,0 +1,200 @@
+package commands
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/tree"
+)
+
+func newTreeCommand() *cobra.Command {
+	var flags cli.ClientFlags
+	var depth, limit int
+	cmd := &cobra.Command{
+		Use:   "tree [PATH]",
+		Short: "Show the items at a path as a tree",
+		Long: `tree shows the items at PATH, or the whole tree, one item per line. A number
+in parentheses counts an item's descendants; a following … means that they
+are not shown. Long values are truncated: use get to print them.
+
+Only the displayed items are fetched, so a large tree costs no more than a
+small one. The output is a consistent snapshot unless it has more than 1000
+items.`,
+		Example: `  node tree
+  node tree users -L 1
+  node tree users.anna --limit 1000`,
+		Args:              cli.OptionalArgument("PATH"),
+		ValidArgsFunction: flags.CompletePath,
+	}
+	cmd.Flags().IntVarP(&depth, "depth", "L", tree.MaxDepth, "number of `levels` to show below PATH")
+	cmd.Flags().IntVar(&limit, "limit", 20, "maximum number of children to show per item, up to 1000")
+	flags.RegisterConnection(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		path, err := tree.ParsePath(strings.Join(args, ""))
+		if err != nil {
+			return cli.Usagef(cmd, "PATH: %w", err)
+		}
+		if depth < 0 {
+			return cli.Usagef(cmd, "--depth %d: want 0 or more", depth)
+		}
+		if limit < 1 || limit > api.MaxListed {
+			return cli.Usagef(cmd, "--limit %d: want 1 to %d", limit, api.MaxListed)
+		}
+		nodes, err := flags.Client(cmd)
+		if err != nil {
+			return err
+		}
+		defer nodes.Close()
+		out := bufio.NewWriter(cmd.OutOrStdout())
+		printer := treePrinter{nodes: nodes, out: out, limit: limit}
+		printer.screen, _ = term.NewScreen(cmd.OutOrStdout())
+		return errors.Join(printer.draw(cmd.Context(), path, depth), out.Flush())
+	}
+	return cmd
+}
+
+// treePrinter prints items as a tree, and fetches them as needed.
+type treePrinter struct {
+	nodes *client.Client
+	out   *bufio.Writer
+	// screen is nil without a terminal. Lines are then neither truncated nor colored.
+	screen *term.Screen
+	// limit is the maximum number of children shown per item.
+	limit int
+	// revision is the revision of the first response, and the minimum for later requests.
+	revision uint64
+	// items counts the descendants shown so far.
+	items int
+}
+
+// Line prefixes for an item and for its descendants.
+const (
+	branchPrefix     = "├── "
+	branchIndent     = "│   "
+	lastBranchPrefix = "└── "
+	lastBranchIndent = "    "
+)
+
+// draw prints the item at path and depth levels below it, followed by a count of the items shown.
+func (d *treePrinter) draw(ctx context.Context, path tree.Path, depth int) error {
+	found, err := d.list(ctx, path, depth)
+	if err != nil {
+		return err
+	}
+	if !found.Exists {
+		return &cli.NotFoundError{Path: path.String()}
+	}
+	d.revision = found.Revision
+	d.item("", cmp.Or(path.String(), "."), found.Item, depth)
+	if err := d.descendants(ctx, path, found.Item, "", depth); err != nil || !isBranch(found.Item) {
+		return err
+	}
+	shown := fmt.Sprintf("%d items, revision %d", found.Item.Items, d.revision)
+	if d.items < found.Item.Items {
+		shown = fmt.Sprintf("%d of ", d.items) + shown
+	}
+	d.line("", term.Row{Kind: term.RowSame, Text: ""})
+	d.line("", term.Row{Kind: term.RowMore, Text: shown})
+	return nil
+}
+
+// list fetches an item and as many of the descendants to show as fit in one response.
+func (d *treePrinter) list(ctx context.Context, path tree.Path, depth int) (api.Listing, error) {
+	found, err := d.nodes.List(ctx, path, d.limit, client.Param("depth", strconv.Itoa(min(depth, tree.MaxDepth))), client.AtRevision(d.revision))
+	found.Item.Children = found.Children
+	return found, err
+}
+
+// descendants prints the descendants of an item.
+func (d *treePrinter) descendants(ctx context.Context, path tree.Path, item api.Entry, indent string, depth int) error {
+	if depth == 0 || item.Items == 0 {
+		return nil
+	}
+	if item.Children == nil {
+		found, err := d.list(ctx, path, depth)
+		if err != nil {
+			return err
+		}
+		item = found.Item
+	}
+	for i, child := range item.Children {
+		before, below := branchPrefix, branchIndent
+		if i == item.Length-1 {
+			before, below = lastBranchPrefix, lastBranchIndent
+		}
+		d.items++
+		d.item(indent+before, tree.Path{child.Key}.String(), child, depth-1)
+		if err := d.descendants(ctx, path.Child(child.Key), child, indent+below, depth-1); err != nil {
+			return err
+		}
+	}
+	if more := item.Length - len(item.Children); more > 0 {
+		d.line(indent+lastBranchPrefix, term.Row{Kind: term.RowMore, Text: fmt.Sprintf("… %d more", more)})
+	}
+	return nil
+}
+
+// item prints the line for an item that has depth levels left to show.
+func (d *treePrinter) item(before, name string, item api.Entry, depth int) {
+	switch {
+	case item.Items > 0 && depth == 0:
+		d.line(before, term.Row{Kind: term.RowBranch, Text: name + " " + summary(item) + " …"})
+	case item.Items > 0:
+		d.line(before, term.Row{Kind: term.RowBranch, Text: name + " " + summary(item)})
+	case item.Kind == tree.Link.String():
+		d.line(before, term.Row{Kind: term.RowSame, Text: name + " " + summary(item)})
+	default:
+		d.line(before, term.Row{Kind: term.RowSame, Text: name + ": " + summary(item)})
+	}
+}
+
+// line prints one line. Flush reports any write error.
+func (d *treePrinter) line(before string, r term.Row) {
+	r.Text = term.EscapeUnprintable(r.Text)
+	if d.screen != nil {
+		width, _ := d.screen.Size()
+		r.Text = d.screen.Paint(term.Row{Kind: r.Kind, Text: term.FitToWidth(r.Text, width-utf8.RuneCountInString(before))})
+	}
+	d.out.WriteString(before + r.Text + "\n")
+}
+
+// isBranch reports whether the item is an object or an array.
+func isBranch(l api.Entry) bool {
+	return l.Kind == tree.Object.String() || l.Kind == tree.Array.String()
+}
+
+// maxSummary is the maximum length of a value in a summary, in characters.
+const maxSummary = 60
+
+// summary returns the item's abbreviated value, or its number of descendants.
+func summary(l api.Entry) string {
+	var link struct{ Path string }
+	switch {
+	case l.Items > 0:
+		return fmt.Sprintf("(%d)", l.Items)
+	case l.Kind == tree.Object.String():
+		return "{}"
+	case l.Kind == tree.Array.String():
+		return "[]"
+	case l.Kind == tree.Link.String() && json.Unmarshal(l.Value, &link) == nil:
+		return "-> " + term.FitToWidth(link.Path, maxSummary)
+	case l.Kind == tree.Bytes.String():
+		return "(" + term.ByteSize(int64(l.Length)) + ")"
+	case l.Value == nil:
+		return "(" + term.ByteSize(int64(l.Length)) + " of text)"
+	}
+	return term.FitToWidth(string(l.Value), maxSummary)
+}

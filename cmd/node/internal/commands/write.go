@@ -1,0 +1,207 @@
+package commands
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/tree"
+)
+
+// MaxInputBytes exceeds a node's limit (4 MiB plus overhead), so that the node's limit applies.
+const MaxInputBytes = 8 << 20
+
+// verb describes one write command.
+type verb struct {
+	// name is the command's name.
+	name string
+	// send makes the request.
+	send func(*client.Client, context.Context, tree.Path, any, ...client.Option) (uint64, error)
+	// value reports that the command takes a VALUE argument.
+	value bool
+	// short, long and example are the command-specific help.
+	short, long, example string
+}
+
+// verbs lists the write commands.
+var verbs = []verb{
+	{
+		name: "set", send: (*client.Client).Set, value: true,
+		short: "Merge a value into an item, creating it if needed",
+		long: `set merges VALUE into the item at PATH, creating missing items. Objects are
+merged key by key, so keys that VALUE omits keep their values. Any other
+value replaces the old one. To overwrite an object, use replace.`,
+		example: `  node set users.anna '{"name": "Anna", "age": 41}'
+  node set settings.motd '"good morning"'
+  generate | node set config -`,
+	},
+	{
+		name: "insert", send: (*client.Client).Insert, value: true,
+		short: "Create an item that must not exist yet",
+		long: `insert creates the item at PATH with VALUE. It exits with status 4 if PATH
+already exists.`,
+		example: `  node insert locks.nightly '{"by": "worker-7"}'`,
+	},
+	{
+		name: "update", send: (*client.Client).Update, value: true,
+		short: "Merge a value into an item that must exist",
+		long: `update merges VALUE into the item at PATH, like set. It exits with status 3
+if PATH does not exist, for example because another client removed it.`,
+		example: `  node update users.anna '{"age": 42}'
+  node update users.anna '{"age": 42}' --if-unmodified 17`,
+	},
+	{
+		name: "replace", send: (*client.Client).Replace, value: true,
+		short: "Overwrite an item that must exist",
+		long: `replace overwrites the item at PATH with VALUE, removing keys that VALUE
+omits. It exits with status 3 if PATH does not exist.`,
+		example: `  node replace config - <config.json`,
+	},
+	{
+		name: "remove", send: func(c *client.Client, ctx context.Context, path tree.Path, _ any, options ...client.Option) (uint64, error) {
+			return c.Remove(ctx, path, options...)
+		},
+		short: "Remove an item and its descendants",
+		long: `remove deletes the item at PATH and its descendants. It exits with status 3
+if PATH does not exist.`,
+		example: `  node remove users.anna`,
+	},
+}
+
+// newWriteCommands returns a command for each verb.
+func newWriteCommands() []*cobra.Command {
+	commands := make([]*cobra.Command, len(verbs))
+	for i, v := range verbs {
+		commands[i] = newWriteCommand(v)
+	}
+	return commands
+}
+
+// newWriteCommand returns the command for v. --if-unmodified applies whenever it is given, because
+// revision 0 is a valid condition, which no item meets.
+func newWriteCommand(v verb) *cobra.Command {
+	var flags cli.ClientFlags
+	var unmodified uint64
+	names, usage, help := []string{"PATH"}, v.name+" PATH", v.long+"\n\n"
+	if v.value {
+		names, usage, help = append(names, "VALUE"), usage+" VALUE|-", help+valueHelp
+	}
+	cmd := &cobra.Command{
+		Use: usage, Short: v.short, Long: help + writeHelp, Example: v.example,
+		Args:              cli.Arguments(names...),
+		ValidArgsFunction: flags.CompletePath,
+	}
+	cmd.Flags().Uint64Var(&unmodified, "if-unmodified", 0,
+		"compare-and-swap: write only if nothing at or below PATH changed after this `revision`")
+	held := cmd.Flags().String("if-held", "", "write only if the lock is still held: `PATH:TOKEN`, as exported by the lock command")
+	cli.CompleteFlag(cmd, "if-held", flags.CompletePathFlag)
+	if v.value {
+		cmd.Flags().Duration("ttl", 0, "remove the item after this `duration`, unless the TTL is renewed")
+		cmd.Flags().String("while", "", "remove the item when its owner, the item at this `path`, is removed")
+		cmd.Flags().Duration("ephemeral", 0,
+			"remove the item when the node that handles the write shuts down or is unreachable for this `duration`")
+		cli.CompleteFlag(cmd, "while", flags.CompletePathFlag)
+	}
+	flags.Register(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		path, err := cli.ItemPath(cmd, args[0])
+		var value json.RawMessage
+		if err == nil && v.value {
+			value, err = readValue(cmd, args[1])
+		}
+		if err == nil && cmd.Flags().Changed("if-held") {
+			err = checkHeld(cmd, *held)
+		}
+		if err != nil {
+			return err
+		}
+		options := optionIf(cmd.Flags().Changed("if-unmodified"), client.IfUnmodified(unmodified))
+		for _, name := range []string{"if-held", "ttl", "while", "ephemeral"} { // each is also a URL parameter
+			if cmd.Flags().Changed(name) {
+				options = append(options, client.Param(name, cmd.Flag(name).Value.String()))
+			}
+		}
+		return flags.Call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
+			return revisionText(v.send(nodes, ctx, path, value, append(options, raw)...))
+		})
+	}
+	return cmd
+}
+
+// Help text appended to the write commands. valueHelp is only for those that take a VALUE.
+const (
+	valueHelp = `VALUE is JSON. Use - to read it from standard input. Put -- before a negative
+number.
+
+`
+	writeHelp = `With several addresses, the next one is tried only if the write certainly did
+not arrive. If the response is lost, the write is not retried and the exit
+status is 7.`
+)
+
+// readValue returns the VALUE argument unchanged, after validating it as a node would. A local
+// error can describe the mistake better.
+func readValue(cmd *cobra.Command, arg string) ([]byte, error) {
+	data, err := readInput(arg, cmd.InOrStdin())
+	if err != nil {
+		return nil, cli.Usagef(cmd, "VALUE: %w", err)
+	}
+	if _, err := tree.ParseJSON(data); err != nil {
+		err = cli.LocateJSONError(data, err)
+		if !json.Valid(data) {
+			return nil, cli.Usagef(cmd, `VALUE is not valid JSON (a string needs double quotes: '"text"'): %w`, err)
+		}
+		return nil, cli.Usagef(cmd, "VALUE: %w", err)
+	}
+	return data, nil
+}
+
+// readInput returns arg or, if arg is "-", all of stdin. Input that is empty or larger than
+// MaxInputBytes is an error.
+func readInput(arg string, stdin io.Reader) ([]byte, error) {
+	if arg != "-" {
+		return []byte(arg), nil
+	}
+	data, err := io.ReadAll(io.LimitReader(stdin, MaxInputBytes+1))
+	switch {
+	case err != nil:
+		return nil, err
+	case len(data) > MaxInputBytes:
+		return nil, fmt.Errorf("standard input is larger than %d bytes", MaxInputBytes)
+	case len(bytes.TrimSpace(data)) == 0:
+		return nil, errors.New("standard input is empty")
+	}
+	return data, nil
+}
+
+// checkHeld validates --if-held. An empty value is a usage error, so that a script with unset
+// variables cannot write without its lock.
+func checkHeld(cmd *cobra.Command, text string) error {
+	colon := strings.LastIndexByte(text, ':')
+	if colon < 0 {
+		return cli.Usagef(cmd, "--if-held %q: want PATH:TOKEN", text)
+	}
+	if path, err := tree.ParsePath(text[:colon]); err != nil {
+		return cli.Usagef(cmd, "--if-held: %w", err)
+	} else if len(path) == 0 {
+		return cli.Usagef(cmd, "--if-held %q: the path is empty", text)
+	}
+	if _, err := strconv.ParseUint(text[colon+1:], 10, 64); err != nil {
+		return cli.Usagef(cmd, "--if-held %q: the token must be a non-negative integer", text)
+	}
+	return nil
+}
+
+// revisionText formats the result of a write.
+func revisionText(revision uint64, err error) (string, error) {
+	return fmt.Sprintf("revision %d", revision), err
+}

@@ -1,0 +1,182 @@
+package lock
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/tree"
+)
+
+// Environment variables that identify the lock to COMMAND.
+const (
+	lockPathVariable  = cli.EnvironmentPrefix + "LOCK_PATH"
+	lockTokenVariable = cli.EnvironmentPrefix + "LOCK_TOKEN"
+)
+
+// lockFlags holds the flags of the lock command.
+type lockFlags struct {
+	cli.ClientFlags
+	// ttl is the lease duration of the queue entry.
+	ttl time.Duration
+	// wait is the longest time to wait for the lock. It applies only if limited is set.
+	wait    time.Duration
+	limited bool
+}
+
+func NewLockCommand() *cobra.Command {
+	var flags lockFlags
+	cmd := &cobra.Command{
+		Use:   "lock [flags] PATH -- COMMAND [ARGS...]",
+		Short: "Run a command while holding a lock",
+		Long: `lock acquires the lock at PATH, runs COMMAND, and releases the lock when
+COMMAND exits. Waiters acquire the lock in order of arrival. It is the same
+lock as a recipe.Mutex at that path. Store nothing else below PATH: every
+child counts as a queue entry.
+
+COMMAND gets GSTATE_LOCK_PATH and the fencing token GSTATE_LOCK_TOKEN in its
+environment. A write with --if-held "$GSTATE_LOCK_PATH:$GSTATE_LOCK_TOKEN" is
+rejected once another process holds the lock, however late the write arrives.
+The token increases with each holder. To protect an external store, make it
+reject any token lower than the highest it has seen.
+
+The queue entry is a lease that is refreshed three times per --ttl. If this
+process dies, the next waiter acquires the lock after about one TTL. If the
+lease cannot be refreshed, COMMAND gets SIGTERM and then SIGKILL before
+another process can acquire the lock.
+
+COMMAND inherits standard input and output. It runs in its own process group,
+which receives forwarded signals. In the foreground of a terminal, COMMAND
+stays in the current process group instead, so that it can use the terminal
+and receives Ctrl-C directly.
+
+On Linux, every process that COMMAND starts, including daemons, is stopped
+when COMMAND exits, the lock is lost or this process is killed. Other Unix
+systems stop only COMMAND's own group, and nothing if this process is killed.
+
+Exit status: that of COMMAND, or 128+n if signal n terminated it, or:
+
+  124  the lock was not acquired within --wait
+  125  the lock was lost before COMMAND exited
+  126  COMMAND cannot be run
+  127  COMMAND was not found
+
+If another error prevents COMMAND from starting, the program's usual exit
+statuses apply.`,
+		Example: `  node lock locks.nightly -- ./nightly.sh --full
+  node lock locks.nightly --wait 0 -- ./nightly.sh
+  node lock locks.deploy --ttl 30s --wait 10m -- sh -c '
+    node set deploy.state "\"running\"" \
+      --if-held "$GSTATE_LOCK_PATH:$GSTATE_LOCK_TOKEN"'`,
+		Args: lockArguments,
+		ValidArgsFunction: func(cmd *cobra.Command, args []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
+			if len(args) > 0 {
+				return cli.CompleteFile(cmd, args, typed) // for COMMAND
+			}
+			return flags.CompletePath(cmd, args, typed)
+		},
+		DisableFlagsInUseLine: true,
+	}
+	cmd.Flags().DurationVar(&flags.ttl, "ttl", recipe.DefaultTTL, "lease duration: how long the lock stays held if this process dies; at least 1s")
+	cmd.Flags().DurationVar(&flags.wait, "wait", 0,
+		"maximum time to wait for the lock; 0 does not wait (default: no limit)")
+	flags.RegisterConnection(cmd)
+	cmd.RunE = flags.run
+	return cmd
+}
+
+// lockArguments validates the arguments. It requires "--", because otherwise COMMAND's flags would
+// be parsed as flags of lock.
+func lockArguments(cmd *cobra.Command, args []string) error {
+	dash := cmd.ArgsLenAtDash()
+	switch {
+	case len(args) == 0 || dash == 0:
+		return cli.Usagef(cmd, "lock needs PATH before -- COMMAND: PATH is missing")
+	case dash > 1:
+		return cli.Usagef(cmd, "lock takes only PATH before --: unexpected argument %q", args[1])
+	case len(args) == 1:
+		return cli.Usagef(cmd, "lock needs -- COMMAND after PATH: COMMAND is missing")
+	case dash < 0:
+		return cli.Usagef(cmd, "lock needs -- before COMMAND: it is missing before %q", args[1])
+	}
+	return nil
+}
+
+// run acquires the lock, runs the command and releases the lock. It validates what it can before
+// joining the queue.
+func (l *lockFlags) run(cmd *cobra.Command, args []string) error {
+	path, err := l.check(cmd, args[0])
+	if err != nil {
+		return err
+	}
+	command := exec.Command(args[1], args[2:]...)
+	if command.Err != nil {
+		return cannotRun(command.Err)
+	}
+	nodes, err := l.Client(cmd)
+	if err != nil {
+		return err
+	}
+	defer nodes.Close()
+	if err := nodes.Connect(cmd.Context()); err != nil {
+		return fmt.Errorf("lock %s: %w", path, err)
+	}
+	note := func(format string, args ...any) {
+		fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s\n", cmd.Root().Name(), term.OneLine(fmt.Errorf(format, args...)))
+	}
+	queue := &lockQueue{nodes: nodes, path: path, ttl: l.ttl, holder: holderDescription(args[1]), note: note}
+	ctx := cmd.Context()
+	held, err := queue.acquire(ctx, l.deadline())
+	if err != nil {
+		return err
+	}
+	command.Stdin, command.Stdout, command.Stderr = cmd.InOrStdin(), term.Unescaped(cmd.OutOrStdout()), term.Unescaped(cmd.ErrOrStderr())
+	command.Env = append(os.Environ(), lockPathVariable+"="+held.path.String(),
+		lockTokenVariable+"="+strconv.FormatUint(held.token, 10))
+	return runLocked(ctx, command, held, note)
+}
+
+// check validates the flags and returns the lock's path. Its error is a usage error.
+func (l *lockFlags) check(cmd *cobra.Command, text string) (tree.Path, error) {
+	path, err := cli.ItemPath(cmd, text)
+	if err != nil {
+		return nil, err
+	}
+	if len(path) == 0 {
+		return nil, cli.Usagef(cmd, "PATH: the root of the tree cannot be a lock")
+	}
+	if l.ttl < recipe.MinTTL {
+		return nil, cli.Usagef(cmd, "--ttl %v: want %v or more", l.ttl, recipe.MinTTL)
+	}
+	if l.wait < 0 {
+		return nil, cli.Usagef(cmd, "--wait %v: want 0 or more", l.wait)
+	}
+	l.limited = cmd.Flags().Changed("wait")
+	return path, nil
+}
+
+// deadline returns the time at which to stop waiting for the lock, or zero for no limit.
+func (l *lockFlags) deadline() time.Time {
+	if !l.limited {
+		return time.Time{}
+	}
+	return time.Now().Add(l.wait)
+}
+
+// holderDescription returns the human-readable value of a queue entry: host, process ID and command name. It
+// omits the arguments, which may contain secrets.
+func holderDescription(command string) string {
+	host, err := os.Hostname()
+	if err != nil {
+		host = "unknown host"
+	}
+	return fmt.Sprintf("%s, process %d: %s", host, os.Getpid(), filepath.Base(command))
+}

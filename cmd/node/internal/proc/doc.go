@@ -1,0 +1,3 @@
+// Package proc has the process-level helpers of the commands: shutdown signals,
+// cancellable sleep, the lifetime of child processes, and free ports.
+package proc

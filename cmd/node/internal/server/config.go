@@ -1,0 +1,188 @@
+package server
+
+import (
+	"errors"
+	"io"
+	"slices"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/wal"
+	"example.com/gstate/cluster/web"
+	"example.com/gstate/cmd/node/internal/cli"
+)
+
+// runConfig holds the settings of 'node run'.
+type runConfig struct {
+	// node is passed to cluster.Open. Zero fields select the defaults.
+	node cluster.Config
+	// http is the address of the HTTP server.
+	http string
+	// page is the mode of the web UI.
+	page pageMode
+	// couch is the address of the CouchDB API, or empty to disable it.
+	couch string
+	// security applies to all ports.
+	security securityFlags
+	// logLevel is the name of the minimum hclog level.
+	logLevel string
+	// logJSON selects JSON log lines.
+	logJSON bool
+	// file is the path of the config file, if any.
+	file string
+	// untilInputEnds stops the node at EOF on standard input. A parent process holds the other end
+	// of the pipe, so its nodes stop however it dies.
+	untilInputEnds bool
+	// partition lets that parent partition the node. It is nil unless untilInputEnds is set.
+	partition *partitionNetwork
+}
+
+// register adds the flags to cmd, and returns the names of those that the environment and the
+// config file may also set.
+func (c *runConfig) register(cmd *cobra.Command) (settings []string) {
+	// Let each request's own timeout bound the wait for a leader.
+	c.node.LeaderWait = web.MaxTimeout
+	flags := pflag.NewFlagSet("settings", pflag.ContinueOnError)
+	flags.SortFlags = false
+	flags.StringVar(&c.node.ID, "id", "", "unique `name` of this node, as listed in --peers")
+	flags.StringVar(&c.node.Dir, "data", "", "data `directory`; only one node can use it at a time")
+	flags.Var(storageFlag{&c.node.Storage}, "storage",
+		"log storage: a bbolt file, or a write-ahead log with lower single-write latency; fixed when the data directory is created")
+	flags.Var((*cli.PeerList)(&c.node.Peers), "peers", "initial members and their peer addresses, the same on every node")
+	flags.StringSliceVar(&c.node.Join, "join", nil, "peer `address`es of a running cluster to join; use instead of --peers")
+	flags.StringVar(&c.node.JoinToken, "join-token", "", "shared `secret` that lets nodes join, the same on every node; prefer GSTATE_JOIN_TOKEN")
+	flags.StringVar(&c.node.Advertise, "advertise", "", "`address` at which peers reach this node (default: its address in --peers)")
+	flags.BoolVar(&c.node.Nonvoter, "nonvoter", false, "with --join, remain a non-voter")
+	flags.DurationVar(&c.node.ReplaceAfter, "replace-after", cluster.DefaultReplaceAfter,
+		"how long a voter may be unreachable before a non-voter replaces it")
+	flags.StringVar(&c.node.Listen, "listen", "", "`address` to listen on for peers (default: --advertise)")
+	flags.StringVar(&c.http, "http", cli.DefaultAddress, "`address` to serve HTTP on")
+	c.page = pageRead
+	flags.Var(&c.page, "page", "mode of the web UI at /: read, write or off")
+	flags.StringVar(&c.couch, "couch", "", "`address` to serve the CouchDB API on, such as 127.0.0.1:5984 (default: disabled)")
+	c.security.register(flags)
+	flags.StringVar(&c.node.Cluster, "cluster", cluster.DefaultCluster, "`name` of the cluster, the same on every node")
+	flags.DurationVar(&c.node.HeartbeatTimeout, "heartbeat", cluster.DefaultHeartbeatTimeout,
+		"time without contact from the leader before a follower starts an election")
+	flags.DurationVar(&c.node.ElectionTimeout, "election", 0,
+		"how long a candidate waits for votes (default: the greater of 1s and --heartbeat)")
+	flags.Uint64Var(&c.node.SnapshotEntries, "snapshot-entries", cluster.DefaultSnapshotEntries,
+		"take a snapshot after this many log entries")
+	flags.Uint64Var(&c.node.SnapshotBytes, "snapshot-bytes", cluster.DefaultSnapshotBytes,
+		"take a snapshot after this many bytes of log entries")
+	flags.DurationVar(&c.node.SnapshotAge, "snapshot-age", cluster.DefaultSnapshotAge,
+		"take a snapshot when log entries have waited this long for one")
+	flags.Uint64Var(&c.node.TrailingLogs, "trailing-logs", cluster.DefaultTrailingLogs,
+		"log entries to retain after a snapshot, for followers that are behind")
+	flags.Uint64Var(&c.node.DiskLow, "disk-low", cluster.DefaultDiskLow, "log a warning when free disk space falls below this many `bytes`")
+	flags.Uint64Var(&c.node.DiskFull, "disk-full", cluster.DefaultDiskFull, "stop storing writes while free disk space is below this many `bytes`")
+	flags.Uint64Var(&c.node.MemoryBudget, "memory-budget", 0,
+		"memory that the node may use, in `bytes`; the state may take a quarter (default: the least of the cgroup limit, GOMEMLIMIT, RLIMIT_DATA and RAM)")
+	flags.StringVar(&c.logLevel, "log-level", "info",
+		"minimum log `level`: trace, debug, info, warn, error or off")
+	flags.BoolVar(&c.logJSON, "log-json", false, "log in JSON, one object per line")
+	flags.VisitAll(func(flag *pflag.Flag) { settings = append(settings, flag.Name) })
+	cmd.Flags().AddFlagSet(flags)
+	cmd.Flags().StringVar(&c.file, "config", "", "config `file`: a JSON object whose keys are the names of these flags")
+	cmd.Flags().BoolVar(&c.untilInputEnds, "until-input-ends", false, "shut down when standard input is closed")
+	slices.Sort(settings)
+	return settings
+}
+
+// fill sets the remaining flags from the environment and the config file, and validates them. Its
+// error is a usage error.
+func (c *runConfig) fill(cmd *cobra.Command, settings []string) error {
+	if err := cli.FillFlags(cmd, []string{"config"}, cli.FromEnvironment()); err != nil {
+		return err
+	}
+	sources := []cli.Source{cli.FromEnvironment()}
+	if c.file != "" {
+		file, err := cli.FromFile(c.file, settings)
+		if err != nil {
+			return cli.Usagef(cmd, "%w", err)
+		}
+		sources = append(sources, file)
+	}
+	if err := cli.FillFlags(cmd, settings, sources...); err != nil {
+		return err
+	}
+	return c.check(cmd)
+}
+
+// check reports missing or conflicting settings by their flag names. cluster.Config.Validate checks
+// the rest, and uses field names.
+func (c *runConfig) check(cmd *cobra.Command) error {
+	switch {
+	case c.node.ID == "":
+		return cli.Usagef(cmd, "--id is required: give this node a name, such as --id a")
+	case c.node.Dir == "":
+		return cli.Usagef(cmd, "--data is required: give this node its own data directory")
+	case hclog.LevelFromString(c.logLevel) == hclog.NoLevel:
+		return cli.Usagef(cmd, "--log-level %s: want trace, debug, info, warn, error or off", c.logLevel)
+	case len(c.node.Join) > 0 && c.node.Advertise == "":
+		return cli.Usagef(cmd, "--advertise is required with --join: set the address at which peers reach this node")
+	case len(c.node.Join) > 0 && c.node.JoinToken == "":
+		return cli.Usagef(cmd, "--join needs the cluster's token: set GSTATE_JOIN_TOKEN")
+	case len(c.node.Join) > 0:
+	case len(c.node.Peers) == 0:
+		return cli.Usagef(cmd, "--peers or --join is required: list all initial members, such as --peers %s=127.0.0.1:7001", c.node.ID)
+	case !slices.ContainsFunc(c.node.Peers, func(p cluster.Peer) bool { return p.ID == c.node.ID }):
+		return cli.Usagef(cmd, "--id %s is not listed in --peers %s: correct one of them", c.node.ID, (*cli.PeerList)(&c.node.Peers))
+	}
+	if err := errors.Join(c.security.check(), c.node.Validate()); err != nil {
+		return cli.Usagef(cmd, "%w", err)
+	}
+	return nil
+}
+
+// logTime is the timestamp format of the log. Unlike time.RFC3339Nano it keeps trailing zeros, so
+// that the lines align.
+const logTime = "2006-01-02T15:04:05.000000Z07:00"
+
+// logger returns the logger that the settings describe.
+func (c *runConfig) logger(out io.Writer) hclog.Logger {
+	return hclog.New(&hclog.LoggerOptions{
+		Name:       "node",
+		Level:      hclog.LevelFromString(c.logLevel),
+		JSONFormat: c.logJSON,
+		Output:     out,
+		TimeFormat: logTime,
+	})
+}
+
+// settingsExample is a config file for one of three nodes on one machine. It omits the ID, so that
+// nodes on separate machines can share such a file.
+const settingsExample = `  {
+    "peers": {"a": "127.0.0.1:7001", "b": "127.0.0.1:7002",
+              "c": "127.0.0.1:7003"},
+    "data": "./data",
+    "http": "127.0.0.1:8003",
+    "snapshot-age": "30m"
+  }`
+
+// storageFlag is a pflag.Value that selects the log storage.
+type storageFlag struct{ chosen **cluster.Storage }
+
+func (f storageFlag) String() string {
+	if f.chosen == nil || *f.chosen == nil {
+		return "bolt"
+	}
+	return "wal"
+}
+
+func (f storageFlag) Set(name string) error {
+	switch name {
+	case "bolt":
+		*f.chosen = nil
+	case "wal":
+		*f.chosen = wal.Storage
+	default:
+		return errors.New("want bolt or wal")
+	}
+	return nil
+}
+
+func (storageFlag) Type() string { return "bolt|wal" }

@@ -1,0 +1,169 @@
+package server
+
+import (
+	"context"
+	"crypto/tls"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"example.com/gstate/cluster/web"
+)
+
+// maxConnections is the connection limit of an HTTP server: four times the default
+// limit of watches, and below common limits of open files.
+const maxConnections = 4096
+
+// connectionLimiter bounds the connections of an HTTP server, in such a way that no
+// client can make a health probe fail.
+//
+// A connection is either waiting for its client, to send a request or more of a
+// request body, or busy. At the limit, a new connection displaces the one that has
+// waited longest. An eighth of the connections is never allowed to become busy, so
+// there always is one to displace: further requests get status 429 instead.
+type connectionLimiter struct {
+	limit int
+	mu    struct {
+		sync.Mutex
+		// open holds all connections that are not closed or displaced.
+		open map[net.Conn]bool
+		// waiting holds the time at which each waiting connection last made progress.
+		waiting map[net.Conn]time.Time
+	}
+}
+
+// connectionKey is the context key of a request's net.Conn.
+type connectionKey struct{}
+
+// limitConnections sets the ConnState and ConnContext of server and wraps its Handler.
+func limitConnections(server *http.Server, limit int) *connectionLimiter {
+	l := &connectionLimiter{limit: limit}
+	l.mu.open, l.mu.waiting = make(map[net.Conn]bool), make(map[net.Conn]time.Time)
+	server.ConnState = l.stateChanged
+	server.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
+		return context.WithValue(ctx, connectionKey{}, c)
+	}
+	next := server.Handler
+	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { l.serve(next, w, r) })
+	return l
+}
+
+func (l *connectionLimiter) serve(next http.Handler, w http.ResponseWriter, r *http.Request) {
+	conn := r.Context().Value(connectionKey{}).(net.Conn)
+	if l.saturated() && r.URL.Path != "/healthz" && r.URL.Path != "/readyz" {
+		w.Header().Set("Connection", "close")
+		web.RejectBusy(w, "the node is serving too many requests")
+		return
+	}
+	// A request with a body is waiting until the handler has read all of it. If the
+	// handler does not, the server reads the rest afterwards.
+	l.setWaiting(conn, r.ContentLength != 0)
+	if r.ContentLength != 0 {
+		tracked := *r
+		tracked.Body = &trackedBody{ReadCloser: r.Body, limiter: l, conn: conn}
+		r = &tracked
+	}
+	next.ServeHTTP(w, r)
+}
+
+// trackedBody reports the progress of a request body to the limiter.
+type trackedBody struct {
+	io.ReadCloser
+	limiter *connectionLimiter
+	conn    net.Conn
+}
+
+func (b *trackedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	b.limiter.setWaiting(b.conn, err != io.EOF)
+	return n, err
+}
+
+func (l *connectionLimiter) saturated() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.saturatedLocked()
+}
+
+func (l *connectionLimiter) saturatedLocked() bool {
+	return len(l.mu.open)-len(l.mu.waiting) >= l.limit-l.limit/8
+}
+
+// setWaiting marks a connection as busy, or as waiting from now on. A connection stays
+// displaceable if too many are busy, since bodies can complete after they were admitted.
+func (l *connectionLimiter) setWaiting(c net.Conn, waiting bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.mu.open[c] && (waiting || l.saturatedLocked()) {
+		l.mu.waiting[c] = time.Now()
+	} else {
+		delete(l.mu.waiting, c)
+	}
+}
+
+func (l *connectionLimiter) stateChanged(c net.Conn, state http.ConnState) {
+	displaced := l.record(c, state)
+	if encrypted, ok := displaced.(*tls.Conn); ok {
+		displaced = encrypted.NetConn() // closing TLS sends an alert, which can block
+	}
+	if displaced != nil {
+		displaced.Close()
+	}
+}
+
+// record notes the state of a connection, and returns the connection to close, if any.
+func (l *connectionLimiter) record(c net.Conn, state http.ConnState) (displaced net.Conn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.mu.waiting, c)
+	switch state {
+	case http.StateNew:
+		l.mu.open[c], l.mu.waiting[c] = true, time.Now()
+		if len(l.mu.open) > l.limit {
+			return l.displaceLocked()
+		}
+	case http.StateActive, http.StateIdle: // only a handler makes a connection busy
+		if l.mu.open[c] {
+			l.mu.waiting[c] = time.Now()
+		}
+	case http.StateClosed, http.StateHijacked:
+		delete(l.mu.open, c)
+	}
+	return nil
+}
+
+// displaceLocked forgets the connection that has waited longest, and returns it.
+func (l *connectionLimiter) displaceLocked() (longest net.Conn) {
+	var oldest time.Time
+	for c, since := range l.mu.waiting {
+		if longest == nil || since.Before(oldest) {
+			longest, oldest = c, since
+		}
+	}
+	delete(l.mu.waiting, longest)
+	delete(l.mu.open, longest)
+	return longest
+}
+
+// serverLog returns the error log of an HTTP server.
+func serverLog(logger hclog.Logger) *log.Logger { return log.New(serverLogWriter{logger}, "", 0) }
+
+// serverLogWriter logs failed TLS handshakes at debug level, because anybody can cause
+// any number of them, and all other lines as warnings.
+type serverLogWriter struct{ hclog.Logger }
+
+// Write implements io.Writer for a log.Logger, which calls it once for each line.
+func (l serverLogWriter) Write(line []byte) (int, error) {
+	text, level := strings.TrimSpace(string(line)), hclog.Warn
+	if strings.HasPrefix(text, "http: TLS handshake error") {
+		level = hclog.Debug
+	}
+	l.Log(level, text)
+	return len(line), nil
+}

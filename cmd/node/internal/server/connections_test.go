@@ -1,0 +1,143 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"example.com/gstate/transport/memnet"
+)
+
+// TestNoClientKeepsTheHealthProbeOut opens far more connections than the server allows,
+// in each way that can hold a connection, and then calls the server.
+func TestNoClientKeepsTheHealthProbeOut(t *testing.T) {
+	const stalled = " HTTP/1.1\r\nHost: s\r\nContent-Length: 9\r\n"
+	for name, test := range map[string]struct {
+		sent string
+		// other is the expected status of an ordinary request while those connections are open.
+		other int
+	}{
+		"idle":                   {"", 200},
+		"stalled header":         {"GET / HTTP/1.1\r\n", 200},
+		"stalled body":           {"PUT /read" + stalled + "\r\n{", 200},
+		"stalled unread body":    {"PUT /" + stalled + "\r\n{", 200},
+		"stalled before handler": {"OPTIONS *" + stalled + "\r\n", 200},
+		"slow requests":          {"GET /slow HTTP/1.1\r\nHost: s\r\n\r\n", 429},
+		"slow writes":            {"PUT /slow" + stalled + "\r\n123456789", 429},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { probeBeside(t, test.sent, test.other) })
+		})
+	}
+}
+
+func probeBeside(t *testing.T, sent string, other int) {
+	network := memnet.New()
+	listener, err := network.Host("server").Listen(t.Context(), "server:80")
+	if err != nil {
+		t.Fatal(err)
+	}
+	release := make(chan struct{})
+	server := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/" {
+			_, _ = io.Copy(io.Discard, r.Body)
+		}
+		if r.URL.Path == "/slow" {
+			<-release
+		}
+	})}
+	limiter := limitConnections(server, 16)
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return network.Host("client").Dial(ctx, "server:80")
+	}
+	client := &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
+	get := func(path string, want int) {
+		if response, err := client.Get("http://server" + path); err != nil || response.StatusCode != want {
+			t.Errorf("GET %s: %v, %v, want status %d", path, response, err, want)
+		} else {
+			response.Body.Close()
+		}
+	}
+	var running sync.WaitGroup
+	running.Go(func() { _ = server.Serve(listener) })
+	running.Go(func() { get("/slow", 200) }) // a request in progress is never displaced
+	for range 50 {
+		time.Sleep(time.Millisecond)
+		c, err := dial(t.Context(), "", "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		_, _ = io.WriteString(c, sent)
+	}
+	time.Sleep(time.Millisecond)
+	get("/healthz", 200)
+	get("/", other)
+	close(release)
+	time.Sleep(time.Second)
+	_ = server.Close()
+	running.Wait()
+	time.Sleep(time.Second) // a server lingers on connections that it has closed
+	limiter.mu.Lock()
+	defer limiter.mu.Unlock()
+	if open, waiting := len(limiter.mu.open), len(limiter.mu.waiting); open != 0 || waiting != 0 {
+		t.Errorf("%d connections are counted after the end, %d of them waiting", open, waiting)
+	}
+}
+
+// sendRaw sends request headers to a node's HTTP server, and reads until the connection closes or a
+// minute has passed.
+func sendRaw(t *testing.T, handler http.HandlerFunc, head string) (answer []byte, err error) {
+	synctest.Test(t, func(t *testing.T) {
+		network := memnet.New()
+		listener, failed := network.Host("server").Listen(t.Context(), "server:80")
+		if failed != nil {
+			t.Fatal(failed)
+		}
+		server := newServer(handler, securityConfig{}, hclog.NewNullLogger())
+		go server.Serve(listener)
+		defer time.Sleep(time.Second) // a server lingers on connections that it has closed
+		defer server.Close()
+		c, failed := network.Host("client").Dial(t.Context(), "server:80")
+		if failed != nil {
+			t.Fatal(failed)
+		}
+		defer c.Close()
+		c.SetDeadline(time.Now().Add(time.Minute))
+		io.WriteString(c, head+"\r\nHost: server\r\n\r\n")
+		answer, err = io.ReadAll(c)
+	})
+	return answer, err
+}
+
+func TestStalledBodyClosesConnection(t *testing.T) {
+	for _, head := range []string{
+		"PUT /x HTTP/1.1\r\nContent-Length: 1",
+		"PUT /x HTTP/1.1\r\nTransfer-Encoding: chunked",
+		"PUT /x HTTP/1.1\r\nContent-Length: 1\r\nExpect: nonsense",
+		"OPTIONS * HTTP/1.1\r\nContent-Length: 1",
+	} {
+		if _, err := sendRaw(t, http.NotFound, head); err != nil {
+			t.Errorf("%q: %v", head, err)
+		}
+	}
+}
+
+func TestWatchOutlastsBodyTimeout(t *testing.T) {
+	answer, err := sendRaw(t, func(w http.ResponseWriter, r *http.Request) {
+		if time.Sleep(3 * bodyTimeout); r.Context().Err() == nil {
+			io.WriteString(w, "event")
+		}
+	}, "GET /watch HTTP/1.1\r\nConnection: close")
+	if !bytes.HasSuffix(answer, []byte("event")) {
+		t.Errorf("%q, %v", answer, err)
+	}
+}

@@ -1,0 +1,31 @@
+package server
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"example.com/gstate/cluster/clustertest"
+	"example.com/gstate/cluster/web/policy"
+)
+
+// TestWebUIModes sends the requests that the web UI would send from a browser.
+func TestWebUIModes(t *testing.T) { clustertest.Run(t, 1, testWebUIModes) }
+
+func testWebUIModes(t *testing.T, c *clustertest.Cluster) {
+	for mode, want := range map[pageMode][2]int{pageRead: {200, 403}, pageWrite: {200, 200}, pageOff: {404, 200}} {
+		handler := mode.handler(c.Node("a"), policy.Local)
+		for i, request := range []*http.Request{
+			httptest.NewRequestWithContext(t.Context(), "GET", "http://127.0.0.1/", nil),
+			httptest.NewRequestWithContext(t.Context(), "PUT", "http://127.0.0.1/v1/state/a", strings.NewReader("1")),
+		} {
+			request.Header.Set("Sec-Fetch-Site", "same-origin")
+			recorder := httptest.NewRecorder()
+			handler.ServeHTTP(recorder, request)
+			if recorder.Code != want[i] {
+				t.Errorf("--page %s: %s has status %d, want %d", mode, request.Method, recorder.Code, want[i])
+			}
+		}
+	}
+}

@@ -1,0 +1,91 @@
+package server
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"time"
+
+	"example.com/gstate/cluster/web/api"
+)
+
+// startupWait is how long a request waits for the node to open. It covers an
+// ordinary start, so that a script can send requests right after starting a node.
+const startupWait = 2 * time.Second
+
+// startupHandler serves a port from the moment it is bound. Opening a node can take
+// long: it loads a snapshot, or waits to join or rejoin. Meanwhile the process must
+// pass liveness probes and fail readiness probes.
+type startupHandler struct {
+	// couch selects CouchDB's error format. That port has no health endpoints.
+	couch bool
+	// opened is closed when next is set.
+	opened chan struct{}
+	next   http.Handler
+}
+
+func newStartupHandler(couch bool) *startupHandler {
+	return &startupHandler{couch: couch, opened: make(chan struct{})}
+}
+
+// open passes all waiting and later requests to next. It must be called only once.
+func (h *startupHandler) open(next http.Handler) {
+	h.next = next
+	close(h.opened)
+}
+
+// ServeHTTP implements http.Handler.
+func (h *startupHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	select {
+	case <-h.opened:
+		h.next.ServeHTTP(w, r)
+		return
+	default:
+	}
+	switch {
+	case !h.couch && r.URL.Path == "/healthz":
+		setStartupHeaders(w, "application/json")
+		_, _ = io.WriteString(w, `{"status":"ok"}`+"\n") // fails only if the client is gone
+	case !h.couch && r.URL.Path == "/readyz", !h.await(r):
+		h.reject(w)
+	default:
+		h.next.ServeHTTP(w, r)
+	}
+}
+
+// await reports whether the node opened within startupWait and the request's timeout.
+func (h *startupHandler) await(r *http.Request) bool {
+	wait := startupWait
+	if timeout, err := time.ParseDuration(r.URL.Query().Get("timeout")); err == nil {
+		wait = min(wait, timeout)
+	}
+	timer := time.NewTimer(wait)
+	defer timer.Stop()
+	select {
+	case <-h.opened:
+		return true
+	case <-timer.C:
+	case <-r.Context().Done():
+	}
+	return false
+}
+
+// reject responds with status 503 in the error format of the port.
+func (h *startupHandler) reject(w http.ResponseWriter) {
+	const status = http.StatusServiceUnavailable
+	const detail = "not ready: the node is starting; it is reading its data directory or waiting to join the cluster"
+	contentType := api.ProblemType
+	var body any = api.Problem{Type: "about:blank", Title: http.StatusText(status), Status: status, Code: api.CodeNotReady, Detail: detail}
+	if h.couch {
+		contentType, body = "application/json", map[string]any{"error": "service_unavailable", "reason": detail}
+	}
+	setStartupHeaders(w, contentType)
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(body) // fails only if the client is gone
+}
+
+func setStartupHeaders(w http.ResponseWriter, contentType string) {
+	w.Header().Set("Content-Type", contentType)
+	w.Header().Set("Cache-Control", "no-store")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+}

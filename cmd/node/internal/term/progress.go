@@ -1,0 +1,66 @@
+package term
+
+import (
+	"fmt"
+	"io"
+	"time"
+)
+
+// progressPause is the minimum time between progress updates.
+const progressPause = 100 * time.Millisecond
+
+// progress shows a command's progress on one line of a terminal. Without a terminal it does
+// nothing.
+type progress struct {
+	// out is nil if there is no terminal.
+	out  io.Writer
+	what string
+	last time.Time
+}
+
+// NewProgress returns a progress line on stderr, labeled with what.
+func NewProgress(stderr io.Writer, what string) *progress {
+	if _, ok := NewScreen(stderr); !ok {
+		return &progress{}
+	}
+	return &progress{out: stderr, what: what}
+}
+
+// Show displays the number of bytes transferred, or a percentage if total is positive.
+func (p *progress) Show(arrived, total int64) {
+	if p.out == nil || time.Since(p.last) < progressPause && arrived != total {
+		return
+	}
+	p.last = time.Now()
+	text := ByteSize(arrived)
+	if total > 0 {
+		text = fmt.Sprintf("%d%% of %s", arrived*100/total, ByteSize(total))
+	}
+	fmt.Fprintf(p.out, "\r%s: %s%s", p.what, text, clearLineEnd)
+}
+
+// End erases the line.
+func (p *progress) End() {
+	if p.out != nil {
+		fmt.Fprint(p.out, "\r"+clearLineEnd)
+	}
+}
+
+// Counting wraps target in a writer that reports its progress to p.
+func (p *progress) Counting(target io.Writer) io.Writer {
+	return &countedWriter{target: target, shown: p}
+}
+
+type countedWriter struct {
+	target io.Writer
+	bytes  int64
+	shown  *progress
+}
+
+// Write implements io.Writer.
+func (w *countedWriter) Write(piece []byte) (int, error) {
+	n, err := w.target.Write(piece)
+	w.bytes += int64(n)
+	w.shown.Show(w.bytes, 0)
+	return n, err
+}

@@ -1,0 +1,141 @@
+package term
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"golang.org/x/term"
+)
+
+// Terminal control sequences (ECMA-48 and DEC private modes).
+const (
+	HideCursor = "\x1b[?25l"
+	ShowCursor = "\x1b[?25h"
+	// With wrapping off, a row occupies one line even if it contains wide characters.
+	WrapOff      = "\x1b[?7l"
+	WrapOn       = "\x1b[?7h"
+	clearScreen  = "\x1b[H\x1b[2J"
+	clearLineEnd = "\x1b[K"
+	ClearBelow   = "\x1b[J"
+	plainText    = "\x1b[m"
+)
+
+// colors maps row kinds to text attributes. Other kinds are plain.
+var colors = map[RowKind]string{
+	RowStatus: "\x1b[1m", RowWarning: "\x1b[33m", RowNew: "\x1b[32m", RowRemoved: "\x1b[31m", RowMore: "\x1b[2m",
+	RowBranch: "\x1b[1m",
+}
+
+// The default size, for a terminal that does not report one.
+const (
+	DefaultWidth  = 80
+	DefaultHeight = 24
+)
+
+// Screen draws a view in place on a terminal, below the existing output.
+type Screen struct {
+	Out io.Writer
+	// Size returns the terminal's current size.
+	Size func() (width, height int)
+	// Colored is false if NO_COLOR is set.
+	Colored bool
+	// width and height are the terminal's size at the last draw, and drawn is the number of rows
+	// written.
+	width, height, drawn int
+}
+
+// NewScreen returns a screen for out, or false if out is not a terminal that can draw in place.
+func NewScreen(out io.Writer) (*Screen, bool) {
+	file, ok := Unescaped(out).(*os.File)
+	if kind := os.Getenv("TERM"); !ok || kind == "" || kind == "dumb" || !term.IsTerminal(int(file.Fd())) {
+		return nil, false
+	}
+	size := func() (int, int) {
+		width, height, err := term.GetSize(int(file.Fd()))
+		if err != nil || width <= 0 || height <= 0 {
+			return DefaultWidth, DefaultHeight
+		}
+		return width, height
+	}
+	return &Screen{Out: file, Size: size, Colored: os.Getenv("NO_COLOR") == ""}, true
+}
+
+// Begin prepares the terminal. The caller must call end even if begin fails.
+func (s *Screen) Begin() error {
+	_, err := io.WriteString(s.Out, HideCursor+WrapOff)
+	return err
+}
+
+// End restores the terminal, leaves the last view above the cursor and erases an echoed ^C. It
+// ignores write errors, because a closed terminal needs no cleanup.
+func (s *Screen) End() { _, _ = io.WriteString(s.Out, "\r"+ClearBelow+WrapOn+ShowCursor) }
+
+// View is anything that a Screen can draw.
+type View interface {
+	// Rows returns at least one row, fitted to the given size.
+	Rows(width, height int, now time.Time) []Row
+}
+
+// Draw replaces the previous view with view.
+func (s *Screen) Draw(view View, now time.Time) error {
+	width, height := s.Size()
+	var b strings.Builder
+	b.WriteString(s.rewind(width, height))
+	rows := view.Rows(width, height-1, now) // leave a row for the cursor
+	for _, r := range rows {
+		// Clear first: clearing after the text would erase the last character of a full row.
+		b.WriteString(clearLineEnd + s.Paint(r) + "\n")
+	}
+	b.WriteString(ClearBelow)
+	s.width, s.height, s.drawn = width, height, len(rows)
+	_, err := io.WriteString(s.Out, b.String())
+	return err
+}
+
+// rewind returns the sequence that moves the cursor to the view's first row. After a resize it clears
+// the screen instead, because the terminal may have moved or rewrapped the rows.
+func (s *Screen) rewind(width, height int) string {
+	switch {
+	case s.drawn == 0:
+		return ""
+	case width != s.width || height != s.height:
+		return clearScreen
+	}
+	return fmt.Sprintf("\r\x1b[%dA", s.drawn)
+}
+
+// Paint returns the text of r with its color codes.
+func (s *Screen) Paint(r Row) string {
+	if color := colors[r.Kind]; s.Colored && color != "" {
+		return color + r.Text + plainText
+	}
+	return r.Text
+}
+
+// RowKind determines the color and prefix of a row.
+type RowKind uint8
+
+const (
+	RowStatus  RowKind = iota // the status line
+	RowWarning                // an automatic deletion
+	RowSame                   // an unchanged line of the result
+	RowNew                    // a line added since the previous result
+	RowRemoved                // a line removed since the previous result
+	RowMore                   // a count of omitted lines
+	RowBranch                 // a tree item with children
+)
+
+// Row is one line of the view.
+type Row struct {
+	Kind RowKind
+	Text string
+}
+
+// IsTerminal reports whether a standard stream is a terminal.
+func IsTerminal(stream any) bool {
+	file, ok := stream.(*os.File)
+	return ok && term.IsTerminal(int(file.Fd()))
+}

@@ -1,8 +1,0 @@
-//go:build !linux
-
-package main
-
-import "os/exec"
-
-// startJob starts the command as a direct child. Only Linux has a supervisor.
-func startJob(command *exec.Cmd, _ *queueEntry) (job, error) { return startChild(command) }
