@@ -23,8 +23,8 @@ func (n *Node) Done() <-chan struct{} { return n.tasks.Done() }
 // rejects new writes, waits until in-flight writes finish or ctx is done, and then
 // calls [Node.Close]. It is idempotent and always returns nil.
 func (n *Node) Shutdown(ctx context.Context) error {
-	n.outbox.close(ErrClosed)
-	n.outbox.drain(ctx)
+	n.outbox.Close(ErrClosed)
+	n.outbox.Drain(ctx)
 	return n.Close()
 }
 
@@ -39,9 +39,9 @@ func (n *Node) Shutdown(ctx context.Context) error {
 // responds. Close is idempotent and always returns nil; concurrent calls also block
 // until the node has stopped.
 func (n *Node) Close() error {
-	n.outbox.close(ErrClosed)
-	n.leaveSession()
-	n.transferIfLeader()
+	n.outbox.Close(ErrClosed)
+	n.keepalive.TryRevoke()
+	n.reconfig.StepDown()
 	_ = n.tasks.Stop() // logs its error
 	return nil
 }
@@ -53,7 +53,7 @@ func (n *Node) teardown() error {
 	n.raftLogger.Quiet()
 	n.applied.Close(ErrClosed)
 	if n.outbox != nil {
-		n.outbox.close(ErrClosed)
+		n.outbox.Close(ErrClosed)
 	}
 	var problems []error
 	if n.raftTransport != nil {
@@ -65,7 +65,7 @@ func (n *Node) teardown() error {
 	problems = append(problems, n.stopRaft())
 	n.tasks.Wait()
 	if n.outbox != nil {
-		n.outbox.reject(func(*write) bool { return true }, ErrClosed)
+		n.outbox.RejectQueued(ErrClosed)
 	}
 	return errors.Join(append(problems, n.saveDiverged())...)
 }
@@ -73,10 +73,10 @@ func (n *Node) teardown() error {
 // saveDiverged dumps the state if the node stopped because it diverged.
 func (n *Node) saveDiverged() error {
 	diverged, ok := errors.AsType[*fsm.DivergedError](n.Err())
-	if !ok || n.cfg.Dir == "" {
+	if !ok || n.cfg.Dir == "" || n.applier == nil {
 		return nil
 	}
-	return datadir.SaveDiverged(n.cfg.Dir, n.cfg.ID, diverged, n.machine)
+	return datadir.SaveDiverged(n.cfg.Dir, n.cfg.ID, diverged, n.applier.Machine)
 }
 
 // stopRaft waits for pending futures, shuts Raft down and closes the stores. If Raft is blocked

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"time"
 	"unicode/utf8"
@@ -14,6 +13,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster/internal/datadir"
+	"example.com/gstate/cluster/internal/membership"
+	"example.com/gstate/cluster/internal/memory"
 	"example.com/gstate/transport"
 )
 
@@ -214,7 +215,7 @@ func (c Config) withDefaults() Config {
 	if c.MemoryBudget == 0 {
 		c.MemoryBudget = max(ProcessMemoryLimit(), MinMemoryBudget)
 	}
-	c.MemoryBudget = min(c.MemoryBudget, unlimitedMemory)
+	c.MemoryBudget = min(c.MemoryBudget, memory.Unlimited)
 	if cmp.Or(c.SnapshotBytes, DefaultSnapshotBytes) == DefaultSnapshotBytes {
 		// At a restart, Raft reads all entries since the snapshot into memory.
 		c.SnapshotBytes = uint64(c.memoryShare(16, 4<<20, DefaultSnapshotBytes))
@@ -295,7 +296,7 @@ func (c Config) peerProblems() []error {
 	}
 	seen, at := make(map[string]bool), make(map[string]string)
 	for _, peer := range c.Peers {
-		if err := checkID(peer.ID); err != nil {
+		if err := membership.CheckID(peer.ID); err != nil {
 			problems = append(problems, fmt.Errorf("peer %w", err))
 		}
 		if seen[peer.ID] {
@@ -306,7 +307,7 @@ func (c Config) peerProblems() []error {
 			problems = append(problems, fmt.Errorf("peers %q and %q have the same address %s", former, peer.ID, peer.Address))
 		}
 		at[peer.Address] = peer.ID
-		if err := checkAddress(peer.Address); err != nil {
+		if err := membership.CheckAddress(peer.Address); err != nil {
 			problems = append(problems, fmt.Errorf("peer %q: %w", peer.ID, err))
 		}
 	}
@@ -319,43 +320,21 @@ func (c Config) joinProblems() []error {
 	if !c.joins() {
 		return nil
 	}
-	if err := checkID(c.ID); err != nil {
+	if err := membership.CheckID(c.ID); err != nil {
 		problems = append(problems, err)
 	}
-	if err := checkAddress(c.Advertise); err != nil {
+	if err := membership.CheckAddress(c.Advertise); err != nil {
 		problems = append(problems, fmt.Errorf("field Advertise: %w", err))
 	}
 	if c.JoinToken == "" {
 		problems = append(problems, errors.New("field JoinToken is empty; joining requires the cluster's token"))
 	}
 	for _, address := range c.Join {
-		if err := checkAddress(address); err != nil {
+		if err := membership.CheckAddress(address); err != nil {
 			problems = append(problems, fmt.Errorf("field Join: %w", err))
 		}
 	}
 	return problems
-}
-
-func checkID(id string) error {
-	if !utf8.ValidString(id) {
-		return fmt.Errorf("id %q is not valid UTF-8", id)
-	}
-	if id == "" || len(id) > transport.MaxNameBytes {
-		return fmt.Errorf("id %q has %d bytes, must have 1 to %d", id, len(id), transport.MaxNameBytes)
-	}
-	return nil
-}
-
-// checkAddress rejects an address that other members cannot dial.
-func checkAddress(address string) error {
-	host, _, err := net.SplitHostPort(address)
-	if err != nil {
-		return fmt.Errorf("address %q is not host:port", address)
-	}
-	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		return fmt.Errorf("address %q has no host that other members can dial; give a reachable address, and set Listen to bind to all interfaces", address)
-	}
-	return nil
 }
 
 // peerIDs returns the peers' IDs, sorted so that the result does not depend on the list's order.
@@ -371,4 +350,13 @@ func peerIDs(peers []Peer) []string {
 // identity returns the identity of a member that bootstraps a cluster with c.Peers.
 func (c Config) identity() datadir.Identity {
 	return datadir.NewIdentity(c.ID, c.Cluster, peerIDs(c.Peers))
+}
+
+// addresses returns the addresses in c.Peers by member ID.
+func (c Config) addresses() map[string]string {
+	byID := make(map[string]string)
+	for _, peer := range c.Peers {
+		byID[peer.ID] = peer.Address
+	}
+	return byID
 }

@@ -23,11 +23,11 @@ func (n *Node) watchDisk(ctx context.Context) {
 // node cannot store entries.
 func (n *Node) suspendWrites(ctx context.Context) {
 	n.log.Error("member stopped accepting writes", "error", n.disk.Err(), "folder", n.cfg.Dir, "free_bytes", n.Status().DiskFree, "limit", n.cfg.DiskFull)
-	release := n.proposer.hold(ctx, 0)
+	release := n.proposer.Hold(ctx, 0)
 	defer release()
 	for n.disk.Refresh() != nil {
 		// The transfer fails if this node is not the leader, or no other voter can take over.
-		_, _ = n.changeAsLeader(ctx, memberChange{Action: actTransfer})
+		_ = n.reconfig.TryStepDown(ctx)
 		if lifecycle.Sleep(ctx, diskCheckInterval); ctx.Err() != nil {
 			return
 		}

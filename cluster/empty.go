@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"time"
 
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
@@ -32,32 +31,11 @@ func (n *Node) skipCleanup(ctx context.Context, command fsm.Transaction) fsm.Tra
 		for end > 1 && operations[end-1].Kind == fsm.OpDeleteWhenEmpty {
 			end--
 		}
-		if end == len(operations) || n.initializedLevel(ctx) >= (fsm.Transaction{Operations: operations[end:]}).Level() {
+		if end == len(operations) || n.levels.Initialized(ctx) >= (fsm.Transaction{Operations: operations[end:]}).Level() {
 			return operations
 		}
 		return operations[:end]
 	}
 	command.Operations, command.Else = trim(command.Operations), trim(command.Else)
 	return command
-}
-
-// firstRaiseTime is how long a new leader is given to raise the feature level.
-const firstRaiseTime = 500 * time.Millisecond
-
-// initializedLevel returns the cluster's feature level. Level 0 usually means that the
-// cluster or the node has just started, so it first waits for a leader, for up to
-// Config.LeaderWait, and for that leader's firstRaiseTime.
-func (n *Node) initializedLevel(ctx context.Context) fsm.Level {
-	if level := n.applied.State().Level; level > 0 {
-		return level
-	}
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.LeaderWait)
-	defer cancel()
-	defer context.AfterFunc(n.tasks.Context(), cancel)()
-	if _, err := n.leadership.await(ctx); err == nil {
-		ctx, cancel := context.WithTimeout(ctx, firstRaiseTime-n.leadership.sinceChange())
-		defer cancel()
-		_, _ = n.applied.Await(ctx, func(s fsm.State) bool { return s.Level > 0 })
-	}
-	return n.applied.State().Level
 }

@@ -5,24 +5,17 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
 
-// OpenRelease is like Open, but simulates a release that supports feature levels up to known. At
-// level 0 the node also lacks the level RPC.
-func OpenRelease(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
-	node, err := openAt(ctx, cfg, known)
-	if err == nil && known == 0 {
-		node.transport.Handle(kindLevel, nil)
-		node.transport.Handle(kindReadInTerm, nil)
-	}
-	return node, err
-}
+// OpenRelease is like Open, but simulates a release that supports feature levels up to known.
+var OpenRelease = openAt
 
 // AwaitLevel waits for a feature level, as a write that needs it does.
 func (n *Node) AwaitLevel(ctx context.Context, level fsm.Level) error {
-	return n.awaitLevel(ctx, level)
+	return n.levels.Await(ctx, level)
 }
 
 // Compared reports whether a checkpoint has confirmed that a quorum shares this node's state.
@@ -30,8 +23,8 @@ func (n *Node) Compared() bool { return n.applied.State().Compared }
 
 // Alter applies commands to this node's state only. Raft must be idle.
 func (n *Node) Alter(commands ...[]byte) {
-	state := n.machine.State()
-	n.machine.Apply(&raft.Log{Index: state.Index, Term: state.Term, Type: raft.LogCommand, Data: fsm.EncodeEntry(commands)})
+	state := n.applier.Machine.State()
+	n.applier.Machine.Apply(&raft.Log{Index: state.Index, Term: state.Term, Type: raft.LogCommand, Data: fsm.EncodeEntry(commands)})
 }
 
 // ReadByVerifyLeader reads with Raft's VerifyLeader, a common recipe that is not actually
@@ -58,7 +51,7 @@ func (e Event) Result() *tree.Result { return e.result }
 
 // BeginTransfer starts a leadership transfer without checking that the target is reachable.
 func (n *Node) BeginTransfer(to string) {
-	n.tasks.Go(func(ctx context.Context) { _ = n.yield(ctx, to) })
+	n.tasks.Go(func(ctx context.Context) { _ = n.reconfig.Yield(ctx, to) })
 }
 
 // BeginAddMember proposes a configuration change and does not wait for it.
@@ -70,16 +63,16 @@ func (n *Node) BeginAddMember(id, address string) {
 
 // Forward forwards a command to another node, whether or not that node is the leader.
 func (n *Node) Forward(ctx context.Context, to string, command []byte) error {
-	_, err := n.transport.Call(ctx, to, kindForward, fsm.AppendList(nil, [][]byte{command}))
+	_, err := n.transport.Call(ctx, to, peer.KindForward, fsm.AppendList(nil, [][]byte{command}))
 	return err
 }
 
 // ClaimTerm claims leadership in term to another node, with both an AppendEntries RPC and a commit
 // notification.
 func (n *Node) ClaimTerm(ctx context.Context, to string, term uint64) {
-	claim := commitNotice{leader: n.cfg.ID, term: term}.request()
+	claim := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.cfg.ID), Addr: []byte(n.cfg.ID)}, Term: term, PrevLogTerm: term}
 	_ = n.raftTransport.NetworkTransport.AppendEntries(raft.ServerID(to), raft.ServerAddress(to), claim, new(raft.AppendEntriesResponse))
-	_, _ = n.transport.Call(ctx, to, kindCommitted, encodeNumbers(1, term))
+	_, _ = n.transport.Call(ctx, to, peer.KindCommitted, peer.EncodeNumbers(1, term))
 }
 
 // TakeSnapshot takes a snapshot immediately.
@@ -88,8 +81,8 @@ func (n *Node) TakeSnapshot() error { return n.raft.Snapshot().Error() }
 // LoseTransfer makes this node campaign as after a leadership transfer, and then lose to winner.
 func (n *Node) LoseTransfer(ctx context.Context, winner string) {
 	term := n.raft.CurrentTerm() + 1
-	n.raftTransport.inject(ctx, timeoutNow())
-	n.raftTransport.inject(ctx, commitNotice{leader: winner, term: term}.request())
+	n.raftTransport.Campaign(ctx)
+	n.raftTransport.InjectCommit(ctx, winner, 0, term)
 }
 
 // MeasureDiskBy replaces the measurement of free disk space.
@@ -99,9 +92,9 @@ func (c *Config) MeasureDiskBy(free func() uint64) {
 
 // Route makes one attempt to propose an encoded command through leader.
 func (n *Node) Route(ctx context.Context, leader string, command []byte) (fsm.Answer, error) {
-	result, err := n.route(ctx, leader, [][]byte{command})
+	result, err := n.router.Route(ctx, leader, [][]byte{command})
 	if err != nil {
 		return fsm.Answer{}, err
 	}
-	return result.answers[0], nil
+	return result.Answers[0], nil
 }

@@ -143,3 +143,11 @@ const (
 	// ReasonTransaction means a write with several operations.
 	ReasonTransaction = fsm.ReasonTransaction
 )
+
+// Lease returns the remaining TTL of the item at path, according to this node's
+// copy of the replicated clock. ok is false if the item has no lease. The item may
+// live slightly longer; see [Expire]. Lease does not block.
+func (n *Node) Lease(path tree.Path) (left time.Duration, ok bool) {
+	milliseconds, ok := n.applied.State().Lease(path)
+	return time.Duration(milliseconds) * time.Millisecond, ok
+}

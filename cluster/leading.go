@@ -24,7 +24,7 @@ func (n *Node) ObserveLeader(ctx context.Context) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
 		var last Leader
 		for first := true; ; first = false {
-			now, changed := n.leadership.leader(n.cfg.ID)
+			now, changed := n.leader()
 			if (first || now != last) && !yield(now, nil) {
 				return
 			}
@@ -83,12 +83,18 @@ func (n *Node) WhileLeading(ctx context.Context, run func(ctx context.Context, t
 func (n *Node) runInTerm(
 	ctx context.Context, own Leader, run func(ctx context.Context, term uint64) error,
 ) (over bool, err error) {
-	ctx, stop := n.leadership.whileLeads(ctx, own.ID)
+	ctx, stop := n.leaders.WhileLeader(ctx, own.ID)
 	defer stop()
 	defer context.AfterFunc(n.tasks.Context(), stop)()
-	if now, _ := n.leadership.leader(own.ID); now != own {
+	if now, _ := n.leader(); now != own {
 		return false, nil // ctx may belong to a later term
 	}
 	err = run(ctx, own.Term)
 	return ctx.Err() == nil, err
+}
+
+// leader returns the current leader, and a channel that is closed when it changes.
+func (n *Node) leader() (Leader, <-chan struct{}) {
+	id, term, changed := n.leaders.Leader()
+	return Leader{ID: id, Term: term}, changed
 }

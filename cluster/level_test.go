@@ -11,7 +11,7 @@ import (
 )
 
 // upgradeInVirtualTime runs test on three nodes. Those named in earlier start with a release that
-// predates feature levels.
+// supports only level 0.
 func upgradeInVirtualTime(t *testing.T, earlier string, test func(t *testing.T, v *virtual)) {
 	inVirtualTime(t, 0, nil, func(t *testing.T, v *virtual) {
 		v.releases = map[string]fsm.Level{}
@@ -126,18 +126,4 @@ func TestOldReleaseReportsUnsupportedLevel(t *testing.T) {
 			})
 		})
 	}
-}
-
-// TestLevelZeroMemberBlocksMembershipChanges also checks that the member with the
-// old release can still be removed.
-func TestLevelZeroMemberBlocksMembershipChanges(t *testing.T) {
-	upgradeInVirtualTime(t, "b", func(t *testing.T, v *virtual) {
-		v.leadBy("a")
-		if err := v.nodes["c"].DemoteMember(within(t, time.Minute), "c"); !errors.Is(err, cluster.ErrLevel) {
-			t.Errorf("%v, want %v", err, cluster.ErrLevel)
-		}
-		if err := v.nodes["c"].RemoveMember(within(t, time.Minute), "b"); err != nil {
-			t.Error(err)
-		}
-	})
 }

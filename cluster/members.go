@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/reconfig"
 )
 
 // Member describes one member of the cluster.
@@ -32,13 +34,13 @@ type Member struct {
 // Members returns the members in the latest committed configuration known to this
 // node, in the order in which they joined. It does not contact other members.
 func (n *Node) Members() []Member {
-	configuration, _, _ := n.members.committed()
-	leader, _, _ := n.leadership.current()
+	configuration, _, _ := n.members.Committed()
+	leader, _, _ := n.leaders.Current()
 	commit := n.raft.CommitIndex()
 	var members []Member
 	for _, server := range configuration.Servers {
 		id := string(server.ID)
-		address, _ := n.members.address(id)
+		address, _ := n.members.Address(id)
 		member := Member{
 			ID:      id,
 			Address: address,
@@ -47,7 +49,7 @@ func (n *Node) Members() []Member {
 			Self:    id == n.cfg.ID,
 		}
 		if leader == n.cfg.ID && !member.Self {
-			answered, last := n.raftTransport.peers.of(id)
+			answered, last := n.raftTransport.Progress(id)
 			member.LastContact, member.Behind = answered, commit-min(last, commit)
 		}
 		members = append(members, member)
@@ -71,7 +73,7 @@ func (n *Node) Members() []Member {
 // change was not made. After any other error it may still take effect, but never
 // after a later request has changed the membership.
 func (n *Node) AddMember(ctx context.Context, member Peer) error {
-	return n.changeMember(ctx, "add member", memberChange{Action: actAdd, Member: member.ID, Address: member.Address})
+	return n.changeMember(ctx, "add member", reconfig.Change{Action: reconfig.Add, Member: member.ID, Address: member.Address})
 }
 
 // RemoveMember permanently removes a member, whether or not it is running. A
@@ -84,7 +86,7 @@ func (n *Node) AddMember(ctx context.Context, member Peer) error {
 // remaining voters responds and has stored all committed entries within the
 // election timeout. See [Node.AddMember] for blocking and other errors.
 func (n *Node) RemoveMember(ctx context.Context, id string) error {
-	return n.changeMember(ctx, "remove member", memberChange{Action: actRemove, Member: id})
+	return n.changeMember(ctx, "remove member", reconfig.Change{Action: reconfig.Remove, Member: id})
 }
 
 // PromoteMember makes a non-voter a voter, after waiting for it to catch up. It
@@ -95,7 +97,7 @@ func (n *Node) RemoveMember(ctx context.Context, id string) error {
 // The leader also promotes non-voters automatically, once they have been caught up
 // for 10 s, while there are fewer voters than Settings.Voters.
 func (n *Node) PromoteMember(ctx context.Context, id string) error {
-	return n.changeMember(ctx, "promote member", memberChange{Action: actPromote, Member: id})
+	return n.changeMember(ctx, "promote member", reconfig.Change{Action: reconfig.Promote, Member: id})
 }
 
 // DemoteMember makes a voter a non-voter. If that leaves fewer voters than
@@ -104,7 +106,7 @@ func (n *Node) PromoteMember(ctx context.Context, id string) error {
 // with [ErrMajority] as [Node.RemoveMember] does. See [Node.AddMember] for blocking
 // and other errors.
 func (n *Node) DemoteMember(ctx context.Context, id string) error {
-	return n.changeMember(ctx, "demote member", memberChange{Action: actDemote, Member: id})
+	return n.changeMember(ctx, "demote member", reconfig.Change{Action: reconfig.Demote, Member: id})
 }
 
 // ReplaceMember promotes successor and then removes old. It blocks and fails as
@@ -124,7 +126,7 @@ func (n *Node) ReplaceMember(ctx context.Context, old, successor string) error {
 // reachable voter. It fails with [ErrNotFound] if id is not a voter. It retries
 // until leadership has moved or ctx is done. See [Node.AddMember] for other errors.
 func (n *Node) TransferLeadership(ctx context.Context, id string) error {
-	return n.changeMember(ctx, "transfer leadership", memberChange{Action: actTransfer, Member: id})
+	return n.changeMember(ctx, "transfer leadership", reconfig.Change{Action: reconfig.Transfer, Member: id})
 }
 
 // Leave permanently removes this node from the cluster and closes it. Its data
@@ -132,44 +134,25 @@ func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 // because only members can write, and stay deleted if the removal fails. Leave
 // blocks and fails as [Node.RemoveMember] does.
 func (n *Node) Leave(ctx context.Context) error {
-	if err := n.endSession(ctx); err != nil {
+	if err := n.keepalive.Revoke(ctx); err != nil {
 		return &Error{Operation: "leave", Err: err}
 	}
 	if err := n.RemoveMember(ctx, n.cfg.ID); err != nil {
 		return err
 	}
-	if err := n.recordRemoval(); err != nil {
+	if err := n.joins.RecordRemoval(); err != nil {
 		return &Error{Operation: "leave", Err: err}
 	}
 	return n.Close()
 }
 
-func (n *Node) changeMember(ctx context.Context, operation string, c memberChange) error {
-	result, err := n.requestChange(ctx, c)
+func (n *Node) changeMember(ctx context.Context, operation string, c reconfig.Change) error {
+	result, err := n.reconfig.Request(ctx, c)
 	if err != nil {
 		return &Error{Operation: operation, Err: err}
 	}
-	if c.Action != actRemove || c.Member != n.cfg.ID { // a removed member never learns of the commit
-		n.awaitMembers(ctx, result.Index)
+	if c.Action != reconfig.Remove || c.Member != n.cfg.ID { // a removed member never learns of the commit
+		n.reconfig.AwaitCommitted(ctx, result.Index)
 	}
 	return nil
-}
-
-// awaitMembers waits until this node knows that the configuration at index is committed, so that
-// the caller sees its own change in Members. It gives up after the election timeout; the change is
-// committed either way.
-func (n *Node) awaitMembers(ctx context.Context, index uint64) {
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.ElectionTimeout)
-	defer cancel()
-	for {
-		_, known, changed := n.members.committed()
-		if known >= index {
-			return
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return
-		}
-	}
 }

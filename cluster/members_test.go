@@ -60,7 +60,7 @@ func suffrage(node *cluster.Node) string {
 	return strings.Join(ids, " ")
 }
 
-// awaitMembers waits until all open nodes report the members in want.
+// AwaitMembers waits until all open nodes report the members in want.
 func (v *virtual) awaitMembers(want string) {
 	v.t.Helper()
 	var got []string

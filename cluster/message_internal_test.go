@@ -4,62 +4,33 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
+	"example.com/gstate/cluster/internal/join"
+	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/cluster/internal/reconfig"
 	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
 	"example.com/gstate/transport/memnet"
 )
 
-func TestForwardedAnswersAreReadAsTheyWereWritten(t *testing.T) {
-	result := proposed{index: 300, term: 7, answers: []fsm.Answer{{Revision: 9}, {Code: fsm.CodeExists, Revision: 9, At: 1}}}
-	got, err := decodeForwarded(encodeForwarded(result, nil))
-	if err != nil || got.index != 300 || got.term != 7 || len(got.answers) != 2 || got.answers[1].Code != fsm.CodeExists {
-		t.Errorf("got %+v, %v", got, err)
-	}
-	for name, test := range map[string]struct {
-		body    []byte
-		certain bool
-	}{
-		"a refusal":                 {encodeForwarded(proposed{}, notProposedError{errors.New("not leader")}), true},
-		"a loss":                    {encodeForwarded(proposed{}, errors.New("leadership lost")), false},
-		"nothing":                   {nil, false},
-		"an unknown status":         {[]byte{9, 1, 1}, false},
-		"an answer cut short":       {encodeForwarded(result, nil)[:5], false},
-		"bytes after the answers":   {append(encodeForwarded(result, nil), 0), false},
-		"a number that never ends":  {append([]byte{forwardOK}, bytes.Repeat([]byte{0xff}, 20)...), false},
-		"a number in a longer form": {[]byte{forwardOK, 0x81, 0x00, 0x01, 0x00}, false},
-	} {
-		if _, err := decodeForwarded(test.body); err == nil || notProposed(err) != test.certain {
-			t.Errorf("%s: %v, certain %v", name, err, notProposed(err))
-		}
-	}
-}
-
 // TestBytesOfMessages pins the wire formats of message.go, because members of two releases
 // communicate during an upgrade.
 func TestBytesOfMessages(t *testing.T) {
-	result := proposed{index: 300, term: 7, answers: []fsm.Answer{{Revision: 9}}}
 	for name, test := range map[string]struct{ got, want []byte }{
-		"forwarded":  {encodeForwarded(result, nil), []byte{0, 0xac, 0x02, 7, 1, 0, 0, 9, 0, 0, 0}},
-		"refused":    {encodeForwarded(proposed{}, notProposedError{errors.New("no")}), []byte{1, 'n', 'o'}},
-		"unknown":    {encodeForwarded(proposed{}, errors.New("no")), []byte{2, 'n', 'o'}},
-		"committed":  {encodeNumbers(300, 7), []byte{0xac, 0x02, 7}},
-		"read index": {encodeNumbers(0), []byte{0}},
+		"committed":  {peer.EncodeNumbers(300, 7), []byte{0xac, 0x02, 7}},
+		"read index": {peer.EncodeNumbers(0), []byte{0}},
 		"report": {(&MemberReport{Role: RoleLeader, Term: 2, Ready: true, Revision: 300, Items: 5, Writes: 4, WriteTime: 9 * time.Microsecond}).encode(),
 			[]byte{3, 2, 1, 0xac, 0x02, 5, 0, 4, 9}},
-		"kinds":      {[]byte{byte(kindForward), byte(kindReadIndex), byte(kindTerm), byte(kindCommitted)}, []byte{1, 2, 3, 4}},
-		"membership": {[]byte{byte(kindJoin), byte(kindChange), byte(kindProgress), byte(kindMember)}, []byte{8, 9, 10, 11}},
-		"succession": {[]byte{byte(kindLivenessPoll), byte(kindFailover)}, []byte{13, 14}},
-		"change":     {encoded(t, memberChange{Action: actMove, Member: "a", Address: "b:1"}), []byte(`{"action":"move","member":"a","address":"b:1"}`)},
-		"changed":    {encoded(t, changeResult{Leader: "a", Term: 7}), []byte(`{"leader":"a","term":7}`)},
-		"refusal":    {encoded(t, changeResult{Rejection: "majority", Text: "no"}), []byte(`{"refusal":"majority","text":"no"}`)},
-		"join":       {encoded(t, joinRequest{Cluster: "c", ID: "a", Address: "a:1", Token: "t"}), []byte(`{"cluster":"c","id":"a","address":"a:1","token":"t"}`)},
-		"admission": {encoded(t, joinResponse{changeResult: changeResult{Leader: "a", Term: 7}, InitialMembers: []string{"a"}, Members: map[string]string{"a": "a:1"}}),
+		"kinds":      {[]byte{byte(peer.KindForward), byte(peer.KindReadIndex), byte(peer.KindTerm), byte(peer.KindCommitted)}, []byte{1, 2, 3, 4}},
+		"membership": {[]byte{byte(peer.KindJoin), byte(peer.KindChange), byte(peer.KindProgress), byte(peer.KindMember)}, []byte{8, 9, 10, 11}},
+		"succession": {[]byte{byte(peer.KindLivenessPoll), byte(peer.KindFailover)}, []byte{13, 14}},
+		"change":     {encoded(t, reconfig.Change{Action: reconfig.Move, Member: "a", Address: "b:1"}), []byte(`{"action":"move","member":"a","address":"b:1"}`)},
+		"changed":    {encoded(t, reconfig.Result{Leader: "a", Term: 7}), []byte(`{"leader":"a","term":7}`)},
+		"refusal":    {encoded(t, reconfig.Result{Rejection: "majority", Text: "no"}), []byte(`{"refusal":"majority","text":"no"}`)},
+		"join":       {encoded(t, join.Request{Cluster: "c", ID: "a", Address: "a:1", Token: "t"}), []byte(`{"cluster":"c","id":"a","address":"a:1","token":"t"}`)},
+		"admission": {encoded(t, join.Response{Result: reconfig.Result{Leader: "a", Term: 7}, InitialMembers: []string{"a"}, Members: map[string]string{"a": "a:1"}}),
 			[]byte(`{"leader":"a","term":7,"founders":["a"],"members":{"a":"a:1"}}`)},
 	} {
 		if !bytes.Equal(test.got, test.want) {
@@ -77,44 +48,13 @@ func encoded(t *testing.T, message any) []byte {
 	return body
 }
 
-func TestNumbersOfMessages(t *testing.T) {
-	for name, test := range map[string]struct {
-		body []byte
-		good bool
-	}{
-		"two":                      {[]byte{1, 2}, true},
-		"one":                      {[]byte{1}, false},
-		"three":                    {[]byte{1, 2, 3}, false},
-		"none":                     {nil, false},
-		"one in a longer form":     {[]byte{0x81, 0, 2}, false},
-		"one that is cut short":    {[]byte{1, 0x80}, false},
-		"one of more than 64 bits": {append(bytes.Repeat([]byte{0xff}, 10), 1, 2), false},
-	} {
-		var a, b uint64
-		if err := decodeNumbers(test.body, &a, &b); (err == nil) != test.good {
-			t.Errorf("%s: %v", name, err)
-		}
-	}
-}
-
-func FuzzDecodeForwarded(f *testing.F) {
-	f.Add(encodeForwarded(proposed{index: 1, term: 1, answers: []fsm.Answer{{Revision: 1}}}, nil))
-	f.Add(encodeForwarded(proposed{}, errors.New("lost")))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		result, err := decodeForwarded(data)
-		if err == nil && !bytes.Equal(encodeForwarded(result, nil), data) {
-			t.Errorf("%x is read as %+v", data, result)
-		}
-	})
-}
-
 // FuzzRequestOfAMember sends arbitrary requests of any kind to a leader, which must keep running.
 func FuzzRequestOfAMember(f *testing.F) {
 	for kind, body := range map[transport.Kind][]byte{
-		kindForward: fsm.AppendList(nil, [][]byte{fsm.EncodeTick(1)}), kindReadIndex: nil, kindTerm: nil, kindCommitted: encodeNumbers(1, 1),
-		kindLevel: nil, kindCheckpoint: nil, kindProgress: nil, kindMember: []byte("a:1"), kindReport: nil, kindHasLog: nil,
-		kindChange: []byte(`{"action":"add","member":"b","address":"b:1","empty":true}`), kindInstance: []byte("a"),
-		kindReadInTerm: encodeNumbers(2), kindFailover: encodeNumbers(1, 1), kindJoin: []byte(`{"cluster":"gstate","id":"b","address":"b:1","token":"t"}`),
+		peer.KindForward: fsm.AppendList(nil, [][]byte{fsm.EncodeTick(1)}), peer.KindReadIndex: nil, peer.KindTerm: nil, peer.KindCommitted: peer.EncodeNumbers(1, 1),
+		peer.KindLevel: nil, peer.KindCheckpoint: nil, peer.KindProgress: nil, peer.KindMember: []byte("a:1"), peer.KindReport: nil, peer.KindHasLog: nil,
+		peer.KindChange: []byte(`{"action":"add","member":"b","address":"b:1","empty":true}`), peer.KindInstance: []byte("a"),
+		peer.KindReadInTerm: peer.EncodeNumbers(2), peer.KindFailover: peer.EncodeNumbers(1, 1), peer.KindJoin: []byte(`{"cluster":"gstate","id":"b","address":"b:1","token":"t"}`),
 	} {
 		f.Add(byte(kind), body)
 	}
@@ -130,7 +70,7 @@ func FuzzRequestOfAMember(f *testing.F) {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 		defer cancel()
 		_, _ = node.transport.Call(ctx, "a", transport.Kind(kind), body)
-		_, _ = node.serveJoin(ctx, "b", body)
+		_, _ = node.joins.ServeJoin(ctx, "b", body)
 		if err := node.Err(); err != nil {
 			t.Errorf("the node has stopped: %v", err)
 		}
@@ -148,12 +88,11 @@ func FuzzAnswerOfAMember(f *testing.F) {
 		if report.decode(data) == nil && new(MemberReport).decode(report.encode()) != nil {
 			t.Errorf("%x is read as %+v, which is no report", data, report)
 		}
-		var answer joinResponse
-		if json.Unmarshal(data, &answer) != nil || answer.err() != nil {
+		var answer join.Response
+		if json.Unmarshal(data, &answer) != nil || answer.Err() != nil {
 			return
 		}
-		n := &Node{members: new(membership), log: hclog.NewNullLogger()}
-		if n.completeJoin(answer) == nil && (len(n.joinResponse.InitialMembers) == 0 || n.joinResponse.Term == 0) {
+		if answer.Check() == nil && (len(answer.InitialMembers) == 0 || answer.Term == 0) {
 			t.Errorf("%q admits to no cluster", data)
 		}
 	})

@@ -18,23 +18,28 @@ func (n *Node) Metrics() []Metric {
 
 func (n *Node) writeMetrics() []Metric {
 	o := n.outbox
-	writes, bytes := o.waiting()
-	stages := []Sample{durations(&o.waits), durations(&o.forwards), durations(&n.proposer.commits), durations(&o.applies)}
+	writes, bytes := o.Waiting()
+	var failures []Sample
+	for reason, count := range o.Failures() {
+		failures = append(failures, Sample{Label: reason, Value: float64(count)})
+	}
+	stages := []Sample{durations(&o.Waits), durations(&o.Forwards), durations(&n.proposer.Commits), durations(&o.Applies)}
 	for i, stage := range []string{"queue", "forward", "commit", "apply"} {
 		stages[i].Label = stage
 	}
 	return []Metric{
-		distribution("gstate_write_seconds", "Latency of writes submitted on this node, until they are applied on this node.", durations(&o.all)),
+		distribution("gstate_write_seconds", "Latency of writes submitted on this node, until they are applied on this node.", durations(&o.All)),
 		{Name: "gstate_write_stage_seconds", Help: "Write latency by stage. The leader reports the commit stage for the writes of all members.", Kind: Histogram, Label: "stage", Samples: stages},
-		{Name: "gstate_write_failures_total", Help: "Writes submitted on this node that failed, by reason.", Kind: Counter, Label: "reason", Samples: o.failures.samples()},
+		{Name: "gstate_write_failures_total", Help: "Writes submitted on this node that failed, by reason.", Kind: Counter, Label: "reason", Samples: failures},
 		gauge("gstate_queue_writes", "Writes queued on this node to be sent to the leader.", writes),
 		gauge("gstate_queue_bytes", "Size in bytes of the writes queued on this node.", bytes),
-		distribution("gstate_entry_writes", "Writes per batch proposed by this node as leader. A batch is one log entry unless it exceeds 128 KiB.", buckets(&n.proposer.sizes, 0, 13, 1)),
+		distribution("gstate_entry_writes", "Writes per batch proposed by this node as leader. A batch is one log entry unless it exceeds 128 KiB.", buckets(&n.proposer.Sizes, 0, 13, 1)),
 	}
 }
 
 func (n *Node) clusterMetrics() []Metric {
 	status := n.Status()
+	leaders, candidacies := n.leaders.Counts()
 	lag := Metric{Name: "gstate_member_lag_entries", Kind: Gauge, Label: "member",
 		Help: "Committed log entries that a member has not stored yet. Reported by the leader only."}
 	silence := Metric{Name: "gstate_member_silence_seconds", Kind: Gauge, Label: "member",
@@ -43,17 +48,17 @@ func (n *Node) clusterMetrics() []Metric {
 		if member.Self || status.Leader != n.cfg.ID {
 			continue
 		}
-		silent := min(time.Since(member.LastContact), n.leadership.sinceChange())
+		silent := min(time.Since(member.LastContact), n.leaders.SinceChange())
 		lag.Samples = append(lag.Samples, Sample{Label: member.ID, Value: float64(member.Behind)})
 		silence.Samples = append(silence.Samples, Sample{Label: member.ID, Value: silent.Seconds()})
 	}
 	return []Metric{
 		boolGauge("gstate_ready", "1 if this node knows a leader, has caught up since it started and can store entries, otherwise 0.", status.Ready),
 		boolGauge("gstate_leading", "1 if this node is the leader, otherwise 0.", status.Role == RoleLeader),
-		gauge("gstate_leaderless_seconds", "Time for which this node has had no leader, or 0 if it has one.", n.leadership.leaderless().Seconds()),
+		gauge("gstate_leaderless_seconds", "Time for which this node has had no leader, or 0 if it has one.", n.leaders.Leaderless().Seconds()),
 		gauge("gstate_term", "Current Raft term. It increases with each election.", status.Term),
-		counter("gstate_leader_changes_total", "Leader changes seen by this node.", n.leadership.leaders.Load()),
-		counter("gstate_elections_total", "Times this node became a candidate.", n.leadership.candidacies.Load()),
+		counter("gstate_leader_changes_total", "Leader changes seen by this node.", leaders),
+		counter("gstate_elections_total", "Times this node became a candidate.", candidacies),
 		lag,
 		silence,
 	}
@@ -75,7 +80,7 @@ func (n *Node) stateMetrics() []Metric {
 		gauge("gstate_sessions", "Client sessions in the replicated state.", now.Sessions),
 		gauge("gstate_watches", "Active watches, views and indexes on this node.", watches),
 		gauge("gstate_watched_queries", "Distinct queries among the watches, views and indexes on this node.", queries),
-		distribution("gstate_apply_seconds", "Time to apply a batch of committed log entries.", durations(&n.applier.applies)),
+		distribution("gstate_apply_seconds", "Time to apply a batch of committed log entries.", durations(&n.applier.Applies)),
 	}
 }
 

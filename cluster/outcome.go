@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"example.com/gstate/cluster/internal/outbox"
 	"example.com/gstate/fsm"
 )
 
@@ -33,11 +34,6 @@ func ParseWriteID(text string) (WriteID, error) {
 		return WriteID{}, fmt.Errorf("%w: %.40q is not a write ID such as 2048-17", ErrInvalid, text)
 	}
 	return id, nil
-}
-
-// resolving returns the command that resolves the write.
-func (id WriteID) resolving() []byte {
-	return fsm.AppendCommand(nil, fsm.KindResolve, fsm.Header{Session: id.Session, Sequence: id.Sequence}, nil)
 }
 
 // UnknownOutcome is the error of a write that may or may not have been applied. It
@@ -71,7 +67,9 @@ func (e *UnknownOutcome) Unwrap() []error { return []error{ErrOutcomeUnknown, e.
 // unresolved writes. Other nodes can resolve a write until its session is evicted
 // or has moved past it.
 func (n *Node) Outcome(ctx context.Context, id WriteID) (Result, error) {
-	answer, err := n.outcome(ctx, id)
+	waiting, cancel := n.tasks.Bind(ctx)
+	defer cancel()
+	answer, err := n.outbox.Outcome(waiting, outbox.ID(id))
 	if err == nil {
 		err = answer.Code.Err()
 	}
@@ -82,37 +80,4 @@ func (n *Node) Outcome(ctx context.Context, id WriteID) (Result, error) {
 		err = &UnknownOutcome{ID: id, Err: err}
 	}
 	return Result{}, &Error{Operation: "write", Revision: answer.Revision, Err: err}
-}
-
-func (n *Node) outcome(ctx context.Context, id WriteID) (fsm.Answer, error) {
-	ctx, cancel := n.tasks.Bind(ctx)
-	defer cancel()
-	w := n.outbox.findIndeterminate(id)
-	if w == nil {
-		return n.resolveWrite(ctx, id)
-	}
-	select {
-	case <-w.done:
-		return w.answer, w.err
-	case <-ctx.Done():
-		return fsm.Answer{}, context.Cause(ctx)
-	}
-}
-
-// resolveWrite asks the state machine for the outcome of a write. It is idempotent.
-func (n *Node) resolveWrite(ctx context.Context, id WriteID) (fsm.Answer, error) {
-	for attempt := 0; ; attempt++ {
-		leader, err := n.awaitLeader(ctx)
-		if err != nil {
-			return fsm.Answer{}, err
-		}
-		result, err := n.route(ctx, leader, [][]byte{id.resolving()})
-		if err == nil && len(result.answers) == 1 {
-			return result.answers[0], n.awaitApplied(ctx, result)
-		}
-		if ctx.Err() != nil {
-			return fsm.Answer{}, context.Cause(ctx)
-		}
-		n.pause(ctx, attempt)
-	}
 }

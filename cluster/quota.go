@@ -78,17 +78,8 @@ const (
 // watchQuotas logs a warning for each nearly full quota while this node leads. It warns again only
 // after the usage has dropped below quotaWarning.
 func (n *Node) watchQuotas(ctx context.Context) {
-	pause := time.NewTicker(quotaCheckInterval)
-	defer pause.Stop()
-	for warned := map[string]bool{}; ; {
-		select {
-		case <-pause.C:
-		case <-ctx.Done():
-			return
-		}
-		if leader, _, _ := n.leadership.current(); leader != n.cfg.ID {
-			continue
-		}
+	var warned map[string]bool
+	n.leaders.Every(ctx, quotaCheckInterval, func(context.Context) {
 		near := map[string]bool{}
 		for _, quota := range n.Quotas() {
 			if quota.Share() < quotaWarning {
@@ -100,5 +91,5 @@ func (n *Node) watchQuotas(ctx context.Context) {
 			}
 		}
 		warned = near
-	}
+	})
 }

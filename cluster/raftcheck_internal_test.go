@@ -51,7 +51,7 @@ func raftMessages() (messages [][]byte) {
 	}
 	keep(engine.RequestVote("a", "a", &raft.RequestVoteRequest{RPCHeader: fromPuppet, Term: 9, LastLogTerm: 8}, new(raft.RequestVoteResponse)))
 	keep(engine.RequestPreVote("a", "a", &raft.RequestPreVoteRequest{RPCHeader: fromPuppet, Term: 9}, new(raft.RequestPreVoteResponse)))
-	keep(engine.TimeoutNow("a", "a", timeoutNow(), new(raft.TimeoutNowResponse)))
+	keep(engine.TimeoutNow("a", "a", &raft.TimeoutNowRequest{RPCHeader: fromPuppet}, new(raft.TimeoutNowResponse)))
 	return messages
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/snapshotter"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
@@ -54,10 +55,9 @@ func withFakePeer(t *testing.T, test func(t *testing.T, a *Node, b fakePeer), tu
 		}
 		defer a.Close()
 		synctest.Wait()
-		a.members.bootstrapProbe.Store(nil) // as if b had responded to the log query
-		a.members.mayVote.Store(true)
+		a.voting.Admit() // as if b had responded to the log query
 		peer, err := transport.Open(t.Context(), transport.Config{
-			Network: network.Host("b"), Listen: "b:7000", Cluster: a.identity.Initial().ClusterID, ID: "b", Resolve: a.members.address,
+			Network: network.Host("b"), Listen: "b:7000", Cluster: a.identity.Initial().ClusterID, ID: "b", Resolve: a.members.Address,
 			Known: func(string) bool { return true },
 		})
 		if err != nil {
@@ -124,7 +124,7 @@ func TestTermDoesNotGoBackAfterAVote(t *testing.T) {
 func TestDeposedLeaderWritesNoEntryInTheTermOfItsSuccessor(t *testing.T) {
 	withFakePeer(t, func(t *testing.T, a *Node, b fakePeer) {
 		go b.agree()
-		a.raftTransport.inject(t.Context(), timeoutNow())
+		a.raftTransport.Campaign(t.Context())
 		time.Sleep(5 * flushTime)
 		if a.raft.State() != raft.Leader {
 			t.Fatal("it was not elected")
@@ -191,7 +191,7 @@ func TestLateSnapshotTakesNoChangeOfTheMembersBack(t *testing.T) {
 			RPCHeader: fromPuppet, SnapshotVersion: meta.Version, Term: 9, LastLogIndex: 2, LastLogTerm: 9, Size: meta.Size,
 			Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex,
 		}, &answer, state)
-		if voters := a.members.voters(); err != nil || !answer.Success || len(voters) != 3 {
+		if voters := a.members.Voters(); err != nil || !answer.Success || len(voters) != 3 {
 			t.Errorf("the voters are %v; success %v, error %v", voters, answer.Success, err)
 		}
 	})
@@ -236,7 +236,7 @@ func TestOwnSnapshotDoesNotEndAfterANewerOneOfTheLeader(t *testing.T) {
 	withFakePeer(t, func(t *testing.T, a *Node, b fakePeer) {
 		tick := &raft.Log{Index: 2, Term: 8, Data: fsm.EncodeEntry([][]byte{fsm.EncodeTick(1)})}
 		b.send(raft.AppendEntriesRequest{Term: 8, PrevLogEntry: 1, PrevLogTerm: 1, Entries: []*raft.Log{tick}, LeaderCommitIndex: 2})
-		time.Sleep(a.cfg.SnapshotAge + snapshotCheck)
+		time.Sleep(a.cfg.SnapshotAge + snapshotter.SnapshotCheck)
 		b.halfSnapshot()
 		atOnce := store.begun.Load()
 		if b.send(raft.AppendEntriesRequest{Term: 8}); a.raft.State() != raft.Follower {
@@ -255,7 +255,7 @@ func TestCandidateAfterTimeoutNowYieldsToItsLeader(t *testing.T) {
 	withFakePeer(t, func(t *testing.T, a *Node, b fakePeer) {
 		time.Sleep(3 * a.cfg.HeartbeatTimeout)
 		before := a.raft.State()
-		a.raftTransport.inject(t.Context(), timeoutNow())
+		a.raftTransport.Campaign(t.Context())
 		b.send(raft.AppendEntriesRequest{Term: 1})
 		if after := a.raft.State(); before != raft.Candidate || after != raft.Follower {
 			t.Errorf("%v, and then %v", before, after)

@@ -44,7 +44,7 @@ func (n *Node) awaitServing(ctx context.Context) error {
 	if err == nil || errors.Is(err, ErrClosed) {
 		return err
 	}
-	return fmt.Errorf("%w: %w", errNotCaughtUp, n.explainWait(err))
+	return fmt.Errorf("%w: %w", errNotCaughtUp, n.leaders.ExplainWait(err))
 }
 
 // ReadAt blocks until this node has caught up (see [Node.ReadLocal]) and reached at
@@ -73,11 +73,7 @@ func (n *Node) ReadAt(ctx context.Context, revision uint64) (*tree.Tree, error) 
 // matches the cause of ctx or [ErrClosed], and also [ErrNoLeader] if no leader was
 // known.
 func (n *Node) Read(ctx context.Context) (*tree.Tree, error) {
-	index, err := n.readIndex.await(ctx)
-	if err != nil {
-		return nil, &Error{Operation: "read", Err: n.explainWait(err)}
-	}
-	state, err := n.applied.AwaitIndex(ctx, index)
+	state, err := n.reads.Read(ctx)
 	if err != nil {
 		return nil, &Error{Operation: "read", Err: err}
 	}
@@ -91,11 +87,8 @@ func (n *Node) Read(ctx context.Context) (*tree.Tree, error) {
 // round of messages per staleness interval. With a staleness of 0 it is the same as
 // Read.
 func (n *Node) ReadWithin(ctx context.Context, staleness time.Duration) (*tree.Tree, error) {
-	proof := n.readIndex.confirmed.Load()
-	if proof != nil && time.Since(proof.at) < staleness {
-		if state := n.applied.State(); state.Index >= proof.index && n.tasks.Context().Err() == nil {
-			return state.Tree, nil
-		}
+	if state, ok := n.reads.Recent(staleness); ok {
+		return state.Tree, nil
 	}
 	return n.Read(ctx)
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/datadir"
+	"example.com/gstate/cluster/internal/membership"
+	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/raftstate"
 	"example.com/gstate/transport"
 )
@@ -117,7 +119,7 @@ func (r *Recovery) probeVoters(ctx context.Context, cfg Config) error {
 	}
 	t, err := transport.Open(ctx, transport.Config{
 		Network: cfg.Network, Listen: cfg.Listen, Cluster: r.Folder.ClusterID, ID: cfg.ID, Logger: cfg.Logger,
-		Resolve: members.address, Alternatives: members.addresses,
+		Resolve: members.Address, Alternatives: members.Addresses,
 	})
 	if err != nil {
 		return err
@@ -132,7 +134,7 @@ func (r *Recovery) probeVoters(ctx context.Context, cfg Config) error {
 		switch {
 		case member.Self:
 			present++
-		case isReachable(ctx, t, member.ID):
+		case peer.Reachable(ctx, t, member.ID):
 			present++
 			r.Answered = append(r.Answered, member.ID)
 		default:
@@ -145,25 +147,12 @@ func (r *Recovery) probeVoters(ctx context.Context, cfg Config) error {
 	return ctx.Err()
 }
 
-// recoverProbeTimeout is the timeout of one probe. It allows for packet loss, and for a machine that is
-// under load because the others have failed.
-const recoverProbeTimeout = 5 * time.Second
-
-// isReachable reports whether a member is running, in any state.
-func isReachable(ctx context.Context, t *transport.Transport, id string) bool {
-	ctx, cancel := context.WithTimeout(ctx, recoverProbeTimeout)
-	defer cancel()
-	_, err := t.Call(ctx, id, kindTerm, nil)
-	failed, ok := errors.AsType[*transport.CallError](err)
-	return err == nil || ok && failed.Reached()
-}
-
 // voterAddresses returns a membership that resolves the voters' addresses. It fails if a voter has none.
-func (r *Recovery) voterAddresses(cfg Config) (*membership, error) {
-	members := &membership{peers: cfg.Peers, raft: new(raftstate.Ref)}
-	members.setCommitted(1, r.Folder.configuration)
-	for _, id := range members.voters() {
-		if _, ok := members.address(id); !ok {
+func (r *Recovery) voterAddresses(cfg Config) (*membership.View, error) {
+	members := membership.NewView(cfg.addresses(), new(raftstate.Ref))
+	members.SetCommitted(1, r.Folder.configuration)
+	for _, id := range members.Voters() {
+		if _, ok := members.Address(id); !ok {
 			return nil, fmt.Errorf("%w: no address is known for voter %q; add it to Peers so that it can be checked", ErrInvalid, id)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"example.com/gstate/cluster/internal/datadir"
+	"example.com/gstate/cluster/internal/reconfig"
 )
 
 // A diverged member does not know when it diverged, so its snapshots may be wrong
@@ -31,23 +32,19 @@ import (
 func Rejoin(dir string) error { return datadir.SetAsideDiverged(dir) }
 
 // rejoin has this member readmitted after Rejoin, so that it starts like a newly joined one.
-func (n *Node) rejoin(ctx context.Context) error {
-	readmitted, err := n.awaitReadmission(ctx, n.formerMembers())
+func (n *Node) rejoin(ctx context.Context) (*reconfig.Result, error) {
+	readmitted, err := n.starter.AwaitReadmission(ctx, n.formerMembers())
 	if err != nil {
-		return err
+		return nil, err
 	}
-	n.joinResponse = &joinResponse{changeResult: readmitted}
 	n.log.Info("rejoined the cluster; fetching the state from the leader", "leader", readmitted.Leader)
-	return nil
+	return &readmitted, nil
 }
 
 // formerMembers returns the IDs of the other members in Config.Peers and in the log that Rejoin
 // moved away, and records their addresses.
 func (n *Node) formerMembers() []string {
-	known := make(map[string]string)
-	for _, peer := range n.cfg.Peers {
-		known[peer.ID] = peer.Address
-	}
+	known := n.cfg.addresses()
 	had, err := Inspect(filepath.Join(n.cfg.Dir, datadir.PreviousDivergenceDir), n.cfg.Storage, nil)
 	if err != nil {
 		n.log.Warn("cannot read the previous membership; using only the configured peers", "error", err)
@@ -56,6 +53,6 @@ func (n *Node) formerMembers() []string {
 		known[member.ID] = cmp.Or(member.Address, known[member.ID])
 	}
 	delete(known, n.cfg.ID)
-	n.members.learnAddresses(known)
+	n.members.LearnAddresses(known)
 	return slices.Sorted(maps.Keys(known))
 }

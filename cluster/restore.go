@@ -9,12 +9,13 @@ import (
 	"sync"
 	"time"
 
+	"example.com/gstate/cluster/internal/propose"
 	"example.com/gstate/fsm"
 )
 
 const (
 	// partBytes is the size of one part of a backup. With its framing, a part fills one log entry.
-	partBytes = entryBytes - 1<<10
+	partBytes = propose.EntryBytes - 1<<10
 	// partsInFlight is how many parts are uploaded at once: enough to keep the log busy, and few
 	// enough not to starve other writes.
 	partsInFlight = 32
@@ -62,7 +63,7 @@ func (n *Node) Restore(ctx context.Context, b Backup, progress func(arrived, tot
 	if err != nil {
 		return 0, &Error{Operation: "restore", Err: err}
 	}
-	if err := n.awaitLevel(ctx, fsm.KindRestore.Level()); err != nil {
+	if err := n.levels.Await(ctx, fsm.KindRestore.Level()); err != nil {
 		return 0, &Error{Operation: "restore", Err: err}
 	}
 	if err := n.checkFits(b); err != nil {
@@ -84,7 +85,7 @@ func (n *Node) Restore(ctx context.Context, b Backup, progress func(arrived, tot
 	if err != nil {
 		return 0, &Error{Operation: "restore", Err: err}
 	}
-	answer, err := n.outbox.command(ctx, kind, body)
+	answer, err := n.outbox.Submit(ctx, kind, body)
 	if err == nil {
 		err = stagingError(answer)
 	}
@@ -199,7 +200,7 @@ func (s *stager) flush() error {
 // send uploads one part, and cancels the whole upload if that fails. An unknown outcome is reported
 // as a plain failure, because a staged part does not change the tree.
 func (s *stager) send(body []byte, size int64) {
-	answer, err := s.node.outbox.command(s.ctx, fsm.KindStage, body)
+	answer, err := s.node.outbox.Submit(s.ctx, fsm.KindStage, body)
 	if unknown, ok := errors.AsType[*UnknownOutcome](err); ok {
 		err = unknown.Err
 	}

@@ -1,8 +1,13 @@
 package cluster
 
 import (
+	"errors"
+	"fmt"
+	"time"
+
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/datadir"
 	"example.com/gstate/tree"
 )
 
@@ -65,14 +70,14 @@ type Status struct {
 // Leader returns the ID of the leader known to this node. ok is false if no leader
 // is known. It does not block.
 func (n *Node) Leader() (id string, ok bool) {
-	leader, _, _ := n.leadership.current()
+	leader, _, _ := n.leaders.Current()
 	return leader, leader != ""
 }
 
 // Status returns this node's current status. It does not contact other members.
 func (n *Node) Status() Status {
 	state := n.applied.State()
-	leader, _, _ := n.leadership.current()
+	leader, _, _ := n.leaders.Current()
 	role := n.role()
 	status := Status{
 		ID:            n.cfg.ID,
@@ -84,7 +89,7 @@ func (n *Node) Status() Status {
 		Digest:        state.Tree.Digest(),
 		Remembered:    n.applied.OldestRevision(),
 		Level:         uint64(state.Level),
-		KnownLevel:    uint64(n.knownLevel),
+		KnownLevel:    uint64(n.levels.Known),
 		Items:         state.Tree.Len(),
 		CommitIndex:   n.stores.DurableCommitIndex(n.raft.CommitIndex()),
 		AppliedIndex:  state.Index,
@@ -112,4 +117,28 @@ func (n *Node) role() Role {
 		return RoleCandidate
 	}
 	return RoleStopped
+}
+
+// unready returns why a node with this status should get no traffic, or nil.
+func (n *Node) unready(s Status) error {
+	switch disk, mismatch := n.disk.Err(), n.starter.Mismatch(); {
+	case s.Role == RoleStopped && s.Err != nil:
+		return fmt.Errorf("%w: it stopped after a failure: %v", ErrClosed, s.Err)
+	case s.Role == RoleStopped:
+		return ErrClosed
+	case errors.Is(disk, datadir.ErrDiskFull):
+		return fmt.Errorf("%w: %w (%d bytes free, %d required)", ErrNotReady, disk, s.DiskFree, n.cfg.DiskFull)
+	case disk != nil:
+		return fmt.Errorf("%w: %w", ErrNotReady, disk)
+	case mismatch != nil:
+		return fmt.Errorf("%w: %w", ErrNoLeader, mismatch)
+	case s.Leader == "":
+		reachable, voters := n.leaders.ReachableVoters()
+		return fmt.Errorf("%w for %v: %d of %d voters are reachable, including this node; a quorum is %d",
+			ErrNoLeader, n.leaders.Leaderless().Round(100*time.Millisecond), reachable, voters, voters/2+1)
+	case n.applied.IsBehind():
+		return fmt.Errorf("%w: catching up with leader %s: commit index is %d, applied index is %d",
+			ErrNotReady, s.Leader, s.CommitIndex, s.AppliedIndex)
+	}
+	return nil
 }

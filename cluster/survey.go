@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"example.com/gstate/cluster/internal/peer"
 )
 
 // MemberReport is one member's response to the health poll of [Node.Survey].
@@ -36,7 +38,7 @@ type MemberReport struct {
 // set. Comparing revisions gives an estimate of each member's lag.
 func (n *Node) Survey(ctx context.Context) []MemberReport {
 	members := n.Members()
-	reports, err := askEach(ctx, n, members, n.askReport)
+	reports, err := peer.All(ctx, n.peers, members, n.askReport)
 	if err != nil {
 		for _, member := range members {
 			reports = append(reports, MemberReport{Member: member, Err: err})
@@ -53,12 +55,12 @@ func (n *Node) askReport(ctx context.Context, member Member) MemberReport {
 		return report
 	}
 	began := time.Now()
-	answer, err := n.transport.Call(ctx, member.ID, kindReport, nil)
+	answer, err := n.transport.Call(ctx, member.ID, peer.KindReport, nil)
 	if err == nil {
 		err = report.decode(answer)
 	}
 	if err != nil {
-		return MemberReport{Member: member, Err: fmt.Errorf("member %s %w: %w", member.ID, errMemberUnreachable, err)}
+		return MemberReport{Member: member, Err: fmt.Errorf("member %s is unreachable: %w", member.ID, err)}
 	}
 	report.RoundTrip = time.Since(began)
 	return report
@@ -75,7 +77,7 @@ func (n *Node) serveReport(context.Context, string, []byte) ([]byte, error) {
 func (r *MemberReport) fill(n *Node) {
 	s := n.Status()
 	r.Role, r.Term, r.Ready, r.Revision, r.Items, r.DiskLow = s.Role, s.Term, s.Ready, s.Revision, s.Items, s.DiskLow
-	writes, microseconds := n.outbox.all.Totals()
+	writes, microseconds := n.outbox.All.Totals()
 	r.Writes, r.WriteTime = writes, time.Duration(microseconds)*time.Microsecond
 }
 
@@ -84,14 +86,14 @@ var reportRoles = []Role{RoleStopped, RoleFollower, RoleCandidate, RoleLeader}
 
 // encode returns the wire form of the fields that fill sets.
 func (r *MemberReport) encode() []byte {
-	return encodeNumbers(uint64(slices.Index(reportRoles, r.Role)), r.Term, boolToUint(r.Ready), r.Revision, uint64(r.Items), boolToUint(r.DiskLow),
+	return peer.EncodeNumbers(uint64(slices.Index(reportRoles, r.Role)), r.Term, peer.Flag(r.Ready), r.Revision, uint64(r.Items), peer.Flag(r.DiskLow),
 		r.Writes, uint64(r.WriteTime.Microseconds()))
 }
 
 // decode is the inverse of encode.
 func (r *MemberReport) decode(body []byte) error {
 	var role, ready, items, diskLow, microseconds uint64
-	if err := decodeNumbers(body, &role, &r.Term, &ready, &r.Revision, &items, &diskLow, &r.Writes, &microseconds); err != nil {
+	if err := peer.DecodeNumbers(body, &role, &r.Term, &ready, &r.Revision, &items, &diskLow, &r.Writes, &microseconds); err != nil {
 		return err
 	}
 	if role >= uint64(len(reportRoles)) {
@@ -100,12 +102,4 @@ func (r *MemberReport) decode(body []byte) error {
 	r.Role, r.Ready, r.Items, r.DiskLow = reportRoles[role], ready != 0, int(items), diskLow != 0
 	r.WriteTime = time.Duration(microseconds) * time.Microsecond
 	return nil
-}
-
-// boolToUint returns 1 for true and 0 for false.
-func boolToUint(is bool) uint64 {
-	if is {
-		return 1
-	}
-	return 0
 }

@@ -1,6 +1,11 @@
 package cluster
 
-import "time"
+import (
+	"context"
+	"time"
+
+	"example.com/gstate/cluster/internal/outbox"
+)
 
 // WriteTrace holds the timestamps of one write, from which a service can build
 // tracing spans. [Config].Trace receives it on the writer's goroutine, with the
@@ -20,4 +25,14 @@ type WriteTrace struct {
 	// Err is nil if the write was applied. Otherwise it matches the same error
 	// variable as the error returned to the caller.
 	Err error
+}
+
+// tracer adapts c.Trace to the outbox. It returns nil if there is none.
+func (c Config) tracer() func(context.Context, outbox.Trace) {
+	if c.Trace == nil {
+		return nil
+	}
+	return func(ctx context.Context, t outbox.Trace) {
+		c.Trace(ctx, WriteTrace{ID: WriteID(t.ID), Queued: t.Queued, Sent: t.Sent, Committed: t.Committed, Applied: t.Applied, Err: t.Err})
+	}
 }

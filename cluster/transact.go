@@ -63,12 +63,12 @@ func (n *Node) submitTransaction(ctx context.Context, tx *Tx) (Result, *tree.Tre
 	command := n.skipCleanup(ctx, fsm.Transaction{Conditions: tx.conditions(), Operations: tx.ops})
 	body, err := fsm.EncodeBody(command)
 	if err == nil {
-		err = n.awaitLevel(ctx, command.Level())
+		err = n.levels.Await(ctx, command.Level())
 	}
 	if err != nil {
 		return Result{}, nil, &Error{Operation: "transaction", Err: err}
 	}
-	answer, err := n.outbox.write(ctx, body)
+	answer, err := n.outbox.Submit(ctx, fsm.KindApply, body)
 	if err != nil {
 		return Result{}, nil, &Error{Operation: "transaction", Err: err}
 	}

@@ -2,8 +2,6 @@ package cluster
 
 import (
 	"context"
-	"fmt"
-	"time"
 )
 
 // leaderlessTimeouts is how many election timeouts a watch with RequireLeader
@@ -24,38 +22,14 @@ func (w *watchLoop) runWithLeader(ctx context.Context) error {
 	monitored := make(chan struct{})
 	go func() {
 		defer close(monitored)
-		cancel(w.node.monitorLeader(ctx, leaderlessTimeouts*w.node.cfg.ElectionTimeout))
+		cancel(w.node.leaders.AwaitLoss(ctx, leaderlessTimeouts*w.node.cfg.ElectionTimeout))
 	}()
 	defer func() {
 		cancel(nil)
 		<-monitored
 	}()
-	if _, err := w.node.leadership.await(ctx); err != nil {
+	if _, err := w.node.leaders.Await(ctx); err != nil {
 		return err
 	}
 	return w.run(ctx)
-}
-
-// monitorLeader blocks until the node has had no leader for limit, ctx is done
-// or the node stops, and returns the reason.
-func (n *Node) monitorLeader(ctx context.Context, limit time.Duration) error {
-	for {
-		leader, _, changed := n.leadership.current()
-		var expired <-chan time.Time
-		if leader == "" {
-			elapsed := n.leadership.leaderless()
-			if elapsed >= limit {
-				return fmt.Errorf("%w for %v: this node may be partitioned from the quorum", ErrNoLeader, elapsed.Round(100*time.Millisecond))
-			}
-			expired = time.After(limit - elapsed)
-		}
-		select {
-		case <-changed:
-		case <-expired:
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-n.tasks.Context().Done():
-			return context.Cause(n.tasks.Context())
-		}
-	}
 }

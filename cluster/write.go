@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
@@ -129,10 +128,10 @@ func (n *Node) Decide(ctx context.Context, transaction Transaction) (Result, err
 	if err != nil {
 		return Result{}, writeError(command.Operations, err)
 	}
-	if err := n.awaitLevel(ctx, command.Level()); err != nil {
+	if err := n.levels.Await(ctx, command.Level()); err != nil {
 		return Result{}, writeError(command.Operations, err)
 	}
-	answer, err := n.outbox.write(ctx, body)
+	answer, err := n.outbox.Submit(ctx, fsm.KindApply, body)
 	if err != nil {
 		return Result{}, writeError(command.Operations, err)
 	}
@@ -155,46 +154,4 @@ func writeError(operations []fsm.Operation, cause error) error {
 		failed.Operation, failed.Path = operations[0].Kind.String(), operations[0].Path
 	}
 	return failed
-}
-
-// awaitLeader implements router.
-func (n *Node) awaitLeader(ctx context.Context) (string, error) { return n.leadership.await(ctx) }
-
-// awaitApplied implements router.
-func (n *Node) awaitApplied(ctx context.Context, result proposed) error {
-	_, err := n.applied.AwaitIndex(ctx, result.index)
-	return err
-}
-
-// hasLeader implements router.
-func (n *Node) hasLeader() bool {
-	_, ok := n.Leader()
-	return ok
-}
-
-// The backoff between attempts of a batch doubles from retryPause up to
-// retryPauseMax. A leader change ends it early.
-const (
-	retryPause    = 5 * time.Millisecond
-	retryPauseMax = 250 * time.Millisecond
-)
-
-// pause implements router.
-func (n *Node) pause(ctx context.Context, attempt int) {
-	_, _, changed := n.leadership.current()
-	timer := time.NewTimer(min(retryPause<<min(attempt, 10), retryPauseMax))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-changed:
-	case <-ctx.Done():
-	}
-}
-
-// explainWait implements router.
-func (n *Node) explainWait(cause error) error {
-	if !n.hasLeader() {
-		return fmt.Errorf("%w: %w", ErrNoLeader, cause)
-	}
-	return cause
 }

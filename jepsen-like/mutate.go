@@ -27,7 +27,8 @@ const (
 // mutatedFiles are the tree, the state machine, and the read and watch paths of a node.
 var mutatedFiles = []string{
 	"tree/*.go", "fsm/*.go",
-	"cluster/read*.go", "cluster/watch*.go", "cluster/internal/applied/*.go", "cluster/internal/watch/*.go",
+	"cluster/read.go", "cluster/watch*.go",
+	"cluster/internal/readindex/*.go", "cluster/internal/applied/*.go", "cluster/internal/watch/*.go",
 }
 
 // mutationTest holds the flags of the mutate command.

@@ -1,0 +1,133 @@
+package cluster
+
+import (
+	"context"
+
+	"example.com/gstate/cluster/internal/checkpoint"
+	"example.com/gstate/cluster/internal/clock"
+	"example.com/gstate/cluster/internal/commitnotice"
+	"example.com/gstate/cluster/internal/failover"
+	"example.com/gstate/cluster/internal/featurelevel"
+	"example.com/gstate/cluster/internal/forward"
+	"example.com/gstate/cluster/internal/join"
+	"example.com/gstate/cluster/internal/keepalive"
+	"example.com/gstate/cluster/internal/leadership"
+	"example.com/gstate/cluster/internal/memory"
+	"example.com/gstate/cluster/internal/outbox"
+	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/cluster/internal/propose"
+	"example.com/gstate/cluster/internal/readindex"
+	"example.com/gstate/cluster/internal/reconfig"
+	"example.com/gstate/cluster/internal/snapshotter"
+	"example.com/gstate/fsm"
+	"example.com/gstate/transport"
+)
+
+// assemble builds the components that need a running Raft, registers their RPCs and starts them.
+func (o *opener) assemble() {
+	cfg := o.cfg
+	o.leaders = leadership.NewTracker(leadership.Options{
+		Self: cfg.ID, Raft: o.raft, Elected: o.elected, NewerTerms: o.raftTransport.NewerTerms(), Members: o.members,
+		LastContact: o.raftTransport.LastContact, ElectionTimeout: cfg.ElectionTimeout, LeaderWait: cfg.LeaderWait, Tasks: o.tasks, Log: o.log,
+	})
+	o.reads = readindex.New(readindex.Options{
+		Self: cfg.ID, Raft: o.raft, Applied: o.applied, Members: o.members, Voting: o.voting, Leaders: o.leaders, Peers: o.peers,
+		ElectionTimeout: cfg.ElectionTimeout, Tasks: o.tasks,
+	})
+	notices := commitnotice.NewReceiver(o.stores, o.raftTransport.InjectCommit)
+	o.assembleWritePath(notices)
+	o.assembleMembership()
+	detector := &failover.Detector{
+		Self: cfg.ID, Raft: o.raftTransport, Members: o.members, Leaders: o.leaders, Peers: o.peers, CheckDisk: o.disk.Err, HeartbeatTimeout: cfg.HeartbeatTimeout,
+	}
+	checker := &checkpoint.Checker{Applied: o.applied, Members: o.members, Leaders: o.leaders, Peers: o.peers, Propose: o.proposer.Propose, Log: o.log}
+	o.handleRPCs(notices, detector, checker)
+
+	n, notifier := o.Node, o.notifier
+	n.tasks.GoOnRaft(func(context.Context) { n.proposer.Collect() })
+	n.tasks.GoOnRaft(snapshotter.New(snapshotter.Options{
+		SnapshotEntries: cfg.SnapshotEntries, SnapshotBytes: cfg.SnapshotBytes, SnapshotAge: cfg.SnapshotAge, TrailingBytes: cfg.TrailingBytes,
+		Raft: n.raft, Applied: n.applied, Stores: n.stores, CheckDisk: n.disk.Err, Log: n.log,
+	}).Run)
+	for _, run := range []func(context.Context){
+		n.raftTransport.Run, n.leaders.Run, n.proposer.Run, notices.Run, n.watches.Run,
+		n.levels.Run, n.memory.Run, n.keepalive.Run, checker.Run, detector.Run,
+		n.joins.WatchRemoval, n.joins.RunAdvertiser, n.starter.WatchRival, n.reconfig.RunAutopilot, n.watchQuotas, n.watchDisk,
+		(&clock.Ticker{Applied: n.applied, Leaders: n.leaders, Propose: n.proposer.Propose}).Run,
+		func(ctx context.Context) { n.outbox.Run(ctx, n.tasks.Go) },
+		func(ctx context.Context) { notifier.Run(ctx, n.leaders) },
+		func(ctx context.Context) { n.starter.Probe(ctx, n.raftTransport.InjectCommit) },
+		// The node catches up even if the user never calls WaitReady, which fails only if it stops.
+		func(ctx context.Context) { _ = n.WaitReady(ctx) },
+	} {
+		n.tasks.Go(run)
+	}
+}
+
+// assembleWritePath builds the components that a write passes, from the last to the first.
+func (o *opener) assembleWritePath(notices *commitnotice.Receiver) {
+	cfg := o.cfg
+	o.proposer = propose.New(o.raft)
+	o.memory = memory.NewMonitor(memory.Options{
+		Self: cfg.ID, Budget: cfg.MemoryBudget, Applied: o.applied, Members: o.members, Leaders: o.leaders, Peers: o.peers, Log: o.log,
+	})
+	limiter := memory.NewLimiter(o.memory.Usage, o.applied, o.leaders, o.proposer.Propose)
+	o.levels = featurelevel.New(featurelevel.Options{
+		Self: cfg.ID, Known: o.known, Applied: o.applied, Members: o.members, Leaders: o.leaders, Peers: o.peers,
+		Propose: o.proposer.Propose, LeaderWait: cfg.LeaderWait, Tasks: o.tasks, Log: o.log,
+	})
+	o.router = forward.NewRouter(forward.Options{
+		Self: cfg.ID, Applied: o.applied, Leaders: o.leaders, Peers: o.peers, OnCommit: notices.Offer,
+		Propose: func(ctx context.Context, commands [][]byte) (propose.Result, error) {
+			o.levels.AwaitFirstRaise(ctx)
+			return limiter.Propose(ctx, commands)
+		},
+	})
+	o.outbox = outbox.New(outbox.Options{
+		Leaders: o.leaders, Router: o.router, LeaderWait: cfg.LeaderWait, CheckDisk: o.disk.Err, Trace: cfg.tracer(),
+		UnknownOutcome: func(id outbox.ID, cause error) error { return &UnknownOutcome{ID: WriteID(id), Err: cause} },
+		MaxBytes:       cfg.memoryShare(32, 2*fsm.MaxCommandBytes, outbox.QueuedBytes),
+	})
+	o.keepalive = keepalive.New(keepalive.Options{
+		Session: o.outbox.Session, Applied: o.applied, Leaders: o.leaders, Router: o.router, ElectionTimeout: cfg.ElectionTimeout, Tasks: o.tasks, Log: o.log,
+	})
+}
+
+func (o *opener) assembleMembership() {
+	cfg := o.cfg
+	o.reconfig = reconfig.New(reconfig.Options{
+		Self: cfg.ID, Raft: o.raft, Proposer: o.proposer, Followers: o.raftTransport, Members: o.members, Voting: o.voting,
+		Leaders: o.leaders, Peers: o.peers, ConfirmLeadership: o.reads.ConfirmLeadership, CheckDisk: o.disk.Err,
+		WantedVoters: func() int { return o.Settings().Voters }, Nonvoter: cfg.Nonvoter, ReplaceAfter: cfg.ReplaceAfter,
+		HeartbeatTimeout: cfg.HeartbeatTimeout, ElectionTimeout: cfg.ElectionTimeout, Tasks: o.tasks, Log: o.log,
+	})
+	o.joins = &join.Service{
+		Client: o.joiner, Identity: o.identity, Members: o.members, Leaders: o.leaders, Peers: o.peers, Change: o.reconfig.Request,
+		Read: o.reads.Read, HeartbeatTimeout: cfg.HeartbeatTimeout, ElectionTimeout: cfg.ElectionTimeout, Tasks: o.tasks,
+	}
+}
+
+// handleRPCs assigns each RPC its handler. Those that only members may call are wrapped in only.
+func (o *opener) handleRPCs(notices *commitnotice.Receiver, detector *failover.Detector, checker *checkpoint.Checker) {
+	only := o.members.MembersOnly
+	for kind, serve := range map[transport.Kind]transport.Handler{
+		peer.KindForward:      only(o.router.Serve),
+		peer.KindReadIndex:    only(o.reads.ServeReadIndex),
+		peer.KindReadInTerm:   only(o.reads.ServeReadInTerm),
+		peer.KindCommitted:    only(notices.Serve),
+		peer.KindCheckpoint:   only(checker.Serve),
+		peer.KindReport:       only(o.serveReport),
+		peer.KindMemory:       only(o.memory.Serve),
+		peer.KindTerm:         o.reads.ServeTerm,
+		peer.KindLevel:        o.levels.Serve,
+		peer.KindChange:       o.reconfig.Serve,
+		peer.KindProgress:     o.reconfig.ServeProgress,
+		peer.KindMember:       o.joins.ServeMember,
+		peer.KindLivenessPoll: detector.ServeLivenessPoll,
+		peer.KindFailover:     detector.ServeFailover,
+		peer.KindHasLog:       o.starter.ServeHasLog,
+	} {
+		o.transport.Handle(kind, serve)
+	}
+	o.transport.HandleGuests(peer.KindJoin, o.joins.ServeJoin)
+}

@@ -1,0 +1,69 @@
+package bootstrap
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"example.com/gstate/cluster/internal/join"
+	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/cluster/internal/reconfig"
+	"example.com/gstate/tree"
+)
+
+// A member that has lost its log has forgotten its acknowledgments and its votes.
+// It may participate again once a quorum that excludes it has committed a new
+// entry, provided it votes only for candidates that have that entry. Every later
+// leader then has everything that the member forgot. So the member asks the leader
+// to write such an entry.
+
+// AwaitReadmission waits until a leader has committed a readmission entry for this member,
+// which does not participate in the meantime. It retries until ctx is done or
+// another process with the same ID is found.
+func (s *Starter) AwaitReadmission(ctx context.Context, others []string) (reconfig.Result, error) {
+	wanted := reconfig.Change{Action: reconfig.Readmit, Member: s.Self, Address: s.Advertise, Instance: s.instance}
+	for first := true; ; first = false {
+		var problems []string
+		answers, _ := peer.All(ctx, s.Peers, others, func(ctx context.Context, id string) readmissionResponse { return s.requestReadmission(ctx, id, wanted) })
+		for _, answer := range answers { // empty if the node is closing
+			if answer.err == nil || errors.Is(answer.err, tree.ErrExists) {
+				return answer.Result, answer.err
+			}
+			problems = append(problems, answer.err.Error())
+		}
+		if first {
+			s.Log.Warn("readmission needs a quorum of the other voters; retrying", "answers", problems)
+		}
+		select {
+		case <-time.After(join.RetryInterval):
+		case <-ctx.Done():
+			return reconfig.Result{}, fmt.Errorf("waiting for readmission: %w; responses: %q", context.Cause(ctx), problems)
+		}
+	}
+}
+
+// readmissionResponse is one member's response to a readmission request. Only the leader's can succeed.
+type readmissionResponse struct {
+	reconfig.Result
+	err error
+}
+
+func (s *Starter) requestReadmission(ctx context.Context, id string, wanted reconfig.Change) readmissionResponse {
+	answer, err := reconfig.Send(ctx, s.Peers, id, wanted)
+	if err == nil {
+		err = answer.Err()
+	}
+	if err != nil {
+		err = fmt.Errorf("%s: %w", id, err)
+	}
+	return readmissionResponse{answer, err}
+}
+
+// ServeInstance returns this node's instance token, if the node has the requested ID.
+func (s *Starter) ServeInstance(_ context.Context, _ string, id []byte) ([]byte, error) {
+	if string(id) != s.Self {
+		return nil, nil
+	}
+	return []byte(s.instance), nil
+}

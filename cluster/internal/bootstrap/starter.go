@@ -1,0 +1,71 @@
+// Package bootstrap decides how a node with a peer list enters its cluster. It keeps a changed
+// list from creating a second cluster, and finds out whether a member without a log is
+// bootstrapping or must be readmitted.
+package bootstrap
+
+import (
+	"crypto/rand"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"example.com/gstate/cluster/internal/datadir"
+	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/membership"
+	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/cluster/internal/raftstate"
+	"example.com/gstate/cluster/internal/storage"
+)
+
+// Options configures a Starter.
+type Options struct {
+	Self, Advertise string
+	// PeerList maps the IDs in Config.Peers to their addresses.
+	PeerList map[string]string
+	// Joins reports that the node is configured to join, and so never bootstraps.
+	Joins bool
+	// OwnsLog reports that the log is in the data directory.
+	OwnsLog         bool
+	Identity        *datadir.IdentityStore
+	Raft            *raftstate.Ref
+	Stores          *storage.Stores
+	Members         *membership.View
+	Voting          *membership.Eligibility
+	Peers           *peer.Client
+	ElectionTimeout time.Duration
+	Tasks           *lifecycle.Group
+	Log             hclog.Logger
+}
+
+// Starter runs the protocols of this package, and serves their RPCs.
+type Starter struct {
+	Options
+	// listed holds the sorted IDs of PeerList.
+	listed []string
+	// clusterID is that of this node, and listedClusterID that of the cluster which PeerList describes.
+	clusterID, listedClusterID string
+	// instance is a random token that distinguishes this process from others with the same ID.
+	instance string
+	probe    *probe
+}
+
+// New returns a starter.
+func New(opt Options) *Starter {
+	identity, listed := opt.Identity.Initial(), slices.Sorted(maps.Keys(opt.PeerList))
+	s := &Starter{
+		Options: opt, listed: listed, clusterID: identity.ClusterID, listedClusterID: identity.WithMembers(listed).ClusterID,
+		instance: rand.Text(), probe: &probe{initialMembers: len(identity.Members), peerFound: make(chan struct{}, 1)},
+	}
+	s.probe.mu.empty, s.probe.mu.foreign = make(map[string]bool), make(map[string]bool)
+	return s
+}
+
+// Mismatch returns why this node refuses to bootstrap a cluster, or nil.
+func (s *Starter) Mismatch() error {
+	if !s.Voting.Probing() {
+		return nil
+	}
+	return s.probe.mismatch()
+}

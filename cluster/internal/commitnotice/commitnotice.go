@@ -1,0 +1,118 @@
+// Package commitnotice tells followers of a commit at once, so that they need not wait for
+// Raft's next AppendEntries.
+package commitnotice
+
+import (
+	"context"
+	"sync"
+
+	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/cluster/internal/storage"
+)
+
+// A hashicorp/raft follower learns of a commit only with the next entry, or after
+// CommitTimeout. That would delay a single write's visibility on followers, and the
+// return of a forwarded write.
+//
+// So the leader sends a commit notification for a committed entry that nothing
+// follows. The follower turns it into an empty AppendEntries whose previous entry
+// is the committed one. This is safe because the leader of that term could have
+// sent the same request: it has the entry, from its own term, and has committed it.
+// Raft checks the term and the previous entry as usual. The request must never
+// reach the leader itself, which would step down on a message of its own term.
+
+// notice is a commit notification: leader proposed and committed the entry at index in term.
+type notice struct {
+	leader      string
+	index, term uint64
+}
+
+// noticeMailbox is a mailbox with one consumer that retains only the newest notification.
+type noticeMailbox struct {
+	// wake wakes the consumer. It has capacity 1.
+	wake chan struct{}
+
+	mu struct {
+		sync.Mutex
+		newest notice
+	}
+}
+
+func newNoticeMailbox() *noticeMailbox { return &noticeMailbox{wake: make(chan struct{}, 1)} }
+
+// offer stores a notification if it is the newest. It does not block.
+func (c *noticeMailbox) offer(next notice) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if next.index <= c.mu.newest.index {
+		return
+	}
+	c.mu.newest = next
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (c *noticeMailbox) newest() notice {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.mu.newest
+}
+
+// Receiver is the follower's side: it passes the newest notification to Raft as soon
+// as the log has the entry.
+type Receiver struct {
+	*noticeMailbox
+	stores *storage.Stores
+	inject func(ctx context.Context, leader string, index, term uint64)
+}
+
+// NewReceiver returns a receiver that passes notifications to inject; see raftnet.InjectCommit.
+func NewReceiver(stores *storage.Stores, inject func(ctx context.Context, leader string, index, term uint64)) *Receiver {
+	return &Receiver{noticeMailbox: newNoticeMailbox(), stores: stores, inject: inject}
+}
+
+// Offer reports that leader has committed the entry with the given index and term. It does not block.
+func (c *Receiver) Offer(leader string, index, term uint64) { c.offer(notice{leader, index, term}) }
+
+// Serve handles a commit notification from the leader.
+func (c *Receiver) Serve(_ context.Context, from string, body []byte) ([]byte, error) {
+	var index, term uint64
+	err := peer.DecodeNumbers(body, &index, &term)
+	if err == nil {
+		c.Offer(from, index, term)
+	}
+	return nil, err
+}
+
+// Run passes notifications to Raft until ctx is done.
+func (c *Receiver) Run(ctx context.Context) {
+	for {
+		select {
+		case <-c.wake:
+			c.deliver(ctx)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// deliver waits until the log has the entry of the newest notification, and then injects the
+// notification. One that arrives meanwhile supersedes it.
+func (c *Receiver) deliver(ctx context.Context) {
+	for {
+		newest := c.newest()
+		last, stored := c.stores.LastStored()
+		if last >= newest.index {
+			c.inject(ctx, newest.leader, newest.index, newest.term)
+			return
+		}
+		select {
+		case <-stored:
+		case <-c.wake:
+		case <-ctx.Done():
+			return
+		}
+	}
+}

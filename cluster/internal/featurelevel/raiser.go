@@ -1,0 +1,188 @@
+// Package featurelevel raises the cluster's feature level once all members support it.
+package featurelevel
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"example.com/gstate/cluster/internal/applied"
+	"example.com/gstate/cluster/internal/errs"
+	"example.com/gstate/cluster/internal/leadership"
+	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/membership"
+	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/cluster/internal/propose"
+	"example.com/gstate/fsm"
+)
+
+// The feature level lets members of different releases coexist during an upgrade: a
+// new feature is written to the log only once all members support it
+// (fsm/raiser.go). The leader polls the members and then raises the level,
+// irreversibly.
+
+// Options configures a Raiser.
+type Options struct {
+	Self string
+	// Known is the highest level that this node supports.
+	Known      fsm.Level
+	Applied    *applied.Publisher
+	Members    *membership.View
+	Leaders    *leadership.Tracker
+	Peers      *peer.Client
+	Propose    propose.Func
+	LeaderWait time.Duration
+	Tasks      *lifecycle.Group
+	Log        hclog.Logger
+}
+
+// Raiser polls the members' levels, raises the cluster's, and lets writes wait for it.
+type Raiser struct {
+	Options
+	// tried is closed once this node has tried to raise the level.
+	tried chan struct{}
+}
+
+// New returns a raiser.
+func New(opt Options) *Raiser { return &Raiser{Options: opt, tried: make(chan struct{})} }
+
+// levelPollInterval is the interval at which the leader polls the members' feature levels.
+const levelPollInterval = time.Second
+
+// Run raises the level while this node is the leader, until ctx is done.
+func (r *Raiser) Run(ctx context.Context) {
+	tried := sync.OnceFunc(func() { close(r.tried) })
+	defer tried()
+	r.Leaders.WhileLeading(ctx, func(ctx context.Context) {
+		defer tried()
+		for ; ctx.Err() == nil && r.Applied.State().Level < r.Known; lifecycle.Sleep(ctx, levelPollInterval) {
+			r.raiseLevel(ctx)
+			tried()
+		}
+	})
+}
+
+// AwaitFirstRaise delays the first writes of a new cluster until its leader has tried
+// to raise the feature level, so that they are not applied by the rules of level 0.
+// The attempt fails while a member is unreachable, and the writes then go ahead.
+func (r *Raiser) AwaitFirstRaise(ctx context.Context) {
+	if state := r.Applied.State(); state.Level > 0 || state.Tree.Revision() > 0 {
+		return
+	}
+	ctx, cancel := r.Leaders.WhileLeader(ctx, r.Self)
+	defer cancel()
+	select {
+	case <-r.tried:
+	case <-ctx.Done():
+	}
+}
+
+// raiseLevel proposes the highest level that all members support, if that is an increase.
+func (r *Raiser) raiseLevel(ctx context.Context) {
+	members, err := r.pollLevels(ctx)
+	if err != nil {
+		return
+	}
+	for level := r.Known; level > r.Applied.State().Level; level-- {
+		if checkLevelSupport(members, level) != nil {
+			continue
+		}
+		if _, err := r.Propose(ctx, [][]byte{fsm.EncodeRaise(level)}); err == nil {
+			r.Log.Info("feature level raised", "level", uint64(level))
+		}
+		return
+	}
+}
+
+// Await waits until the cluster has the feature level that a write needs. It
+// fails with ErrLevel immediately if a member does not support the level, or after
+// Config.LeaderWait if a member is unreachable.
+func (r *Raiser) Await(ctx context.Context, level fsm.Level) error {
+	if r.Applied.State().Level >= level {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.LeaderWait)
+	defer cancel()
+	members, err := r.pollLevels(ctx)
+	if err == nil {
+		err = checkLevelSupport(members, level)
+	}
+	if err == nil || errors.Is(err, errUnreachable) {
+		_, ended := r.Applied.Await(ctx, func(s fsm.State) bool { return s.Level >= level })
+		if ended == nil {
+			return nil
+		}
+		if err == nil {
+			err = ended
+		}
+	}
+	return fmt.Errorf("%w: the cluster stays at feature level %d until all members support level %d: %w", errs.ErrLevel, r.Applied.State().Level, level, err)
+}
+
+// memberLevel is the highest feature level that a member supports, or the error from polling it.
+type memberLevel struct {
+	id    string
+	level fsm.Level
+	err   error
+}
+
+var errUnreachable = errors.New("is unreachable")
+
+// checkLevelSupport returns an error if any member may not support level. A member with an older release
+// takes precedence over an unreachable one.
+func checkLevelSupport(members []memberLevel, level fsm.Level) error {
+	var silent error
+	for _, member := range members {
+		if member.err != nil {
+			silent = fmt.Errorf("member %s %w: %w", member.id, errUnreachable, member.err)
+		} else if member.level < level {
+			return fmt.Errorf("member %s runs an older release", member.id)
+		}
+	}
+	return silent
+}
+
+// pollLevels polls the feature level of every member, including non-voters.
+func (r *Raiser) pollLevels(ctx context.Context) ([]memberLevel, error) {
+	var members []string
+	for _, server := range r.Members.Latest().Servers {
+		members = append(members, string(server.ID))
+	}
+	return peer.All(ctx, r.Peers, members, r.pollLevel)
+}
+
+func (r *Raiser) pollLevel(ctx context.Context, id string) memberLevel {
+	member := memberLevel{id: id}
+	member.err = r.Peers.CallNumbers(ctx, id, peer.KindLevel, nil, (*uint64)(&member.level))
+	return member
+}
+
+// Serve responds with the highest feature level that this node supports.
+func (r *Raiser) Serve(context.Context, string, []byte) ([]byte, error) {
+	return peer.EncodeNumbers(uint64(r.Known)), nil
+}
+
+// firstRaiseTime is how long a new leader is given to raise the feature level.
+const firstRaiseTime = 500 * time.Millisecond
+
+// Initialized returns the cluster's feature level. Level 0 usually means that the
+// cluster or the node has just started, so it first waits for a leader, for up to
+// Config.LeaderWait, and for that leader's firstRaiseTime.
+func (r *Raiser) Initialized(ctx context.Context) fsm.Level {
+	if level := r.Applied.State().Level; level > 0 {
+		return level
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.LeaderWait)
+	defer cancel()
+	defer context.AfterFunc(r.Tasks.Context(), cancel)()
+	if _, err := r.Leaders.Await(ctx); err == nil {
+		ctx, cancel := context.WithTimeout(ctx, firstRaiseTime-r.Leaders.SinceChange())
+		defer cancel()
+		_, _ = r.Applied.Await(ctx, func(s fsm.State) bool { return s.Level > 0 })
+	}
+	return r.Applied.State().Level
+}

@@ -1,0 +1,117 @@
+// Package join adds a node to a running cluster, and keeps its membership current afterwards:
+// it announces a new address, and notices a removal.
+package join
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/cluster/internal/reconfig"
+	"example.com/gstate/transport"
+	"example.com/gstate/tree"
+)
+
+// Client sends join requests. It needs no open transport, because the response determines the
+// cluster ID with which the transport is opened. The fields are those of cluster.Config.
+type Client struct {
+	Self, Cluster, Advertise, JoinToken string
+	Addresses                           []string
+	Discover                            func(ctx context.Context) ([]string, error)
+	Network                             transport.Network
+	Log                                 hclog.Logger
+}
+
+// Request is a join request.
+type Request struct {
+	Cluster string `json:"cluster"`
+	ID      string `json:"id"`
+	Address string `json:"address"`
+	Token   string `json:"token"`
+	// Member is set by an existing member that only wants the others' addresses.
+	Member bool `json:"member,omitempty"`
+}
+
+// Response is the response to a join request.
+type Response struct {
+	reconfig.Result
+	// InitialMembers are the initial members' IDs, from which the cluster ID is derived.
+	InitialMembers []string `json:"founders,omitempty"`
+	// Members maps member IDs to addresses, which the new member needs until it has
+	// the log.
+	Members map[string]string `json:"members,omitempty"`
+}
+
+// RetryInterval is the delay between two rounds of join requests.
+const RetryInterval = time.Second
+
+// Join adds this node, whose data directory is empty, to a running cluster. It tries all addresses
+// until a request is accepted or permanently rejected, or ctx is done.
+func (c *Client) Join(ctx context.Context) (Response, error) {
+	for first := true; ; first = false {
+		addresses, err := c.joinAddresses(ctx)
+		for _, address := range addresses {
+			var admitted Response
+			if admitted, err = c.requestJoin(ctx, address, false); err == nil {
+				return admitted, admitted.Check()
+			}
+			if reconfig.ReasonOf(err) != "" {
+				return Response{}, fmt.Errorf("joining through %s: %w", address, err)
+			}
+		}
+		if first {
+			c.Log.Warn("failed to join the cluster; retrying", "addresses", addresses, "error", err)
+		}
+		select {
+		case <-time.After(RetryInterval):
+		case <-ctx.Done():
+			return Response{}, fmt.Errorf("joining through %q: %w: %w", addresses, context.Cause(ctx), err)
+		}
+	}
+}
+
+func (c *Client) joinAddresses(ctx context.Context) ([]string, error) {
+	if c.Discover == nil {
+		return c.Addresses, nil
+	}
+	found, err := c.Discover(ctx)
+	if found = append(found, c.Addresses...); len(found) == 0 && err == nil {
+		err = errors.New("Config.Discover returned no addresses")
+	}
+	return found, err
+}
+
+// requestJoin sends a join request to one address.
+func (c *Client) requestJoin(ctx context.Context, address string, member bool) (Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+	defer cancel()
+	body, err := json.Marshal(Request{Cluster: c.Cluster, ID: c.Self, Address: c.Advertise, Token: c.JoinToken, Member: member})
+	if err != nil {
+		return Response{}, err
+	}
+	response, err := transport.Ask(ctx, c.Network, c.Self, address, peer.KindJoin, body)
+	if err != nil {
+		return Response{}, err
+	}
+	var answer Response
+	if err := json.Unmarshal(response, &answer); err != nil {
+		return Response{}, fmt.Errorf("%w: decoding the response from %s: %w", tree.ErrCorrupt, address, err)
+	}
+	return answer, answer.Err()
+}
+
+// joinTimeout is the timeout of one join request, which may span an election.
+const joinTimeout = 15 * time.Second
+
+// Check returns an error unless the response has all that a new member needs.
+func (r Response) Check() error {
+	if len(r.InitialMembers) == 0 || r.Term == 0 || r.Leader == "" {
+		return fmt.Errorf("%w: the join response lacks the initial members or the leader", tree.ErrCorrupt)
+	}
+	return nil
+}

@@ -1,0 +1,89 @@
+package join
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/subtle"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"example.com/gstate/cluster/internal/datadir"
+	"example.com/gstate/cluster/internal/errs"
+	"example.com/gstate/cluster/internal/leadership"
+	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/membership"
+	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/cluster/internal/reconfig"
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+// Service handles join requests, and looks after this node's own membership.
+type Service struct {
+	*Client
+	Identity *datadir.IdentityStore
+	Members  *membership.View
+	Leaders  *leadership.Tracker
+	Peers    *peer.Client
+	// Change requests a membership change from the leader.
+	Change func(ctx context.Context, c reconfig.Change) (reconfig.Result, error)
+	// Read performs a linearizable read.
+	Read                              func(ctx context.Context) (fsm.State, error)
+	HeartbeatTimeout, ElectionTimeout time.Duration
+	Tasks                             *lifecycle.Group
+}
+
+// ServeJoin handles a join request.
+func (s *Service) ServeJoin(ctx context.Context, from string, body []byte) ([]byte, error) {
+	var a Request
+	if err := json.Unmarshal(body, &a); err != nil {
+		return nil, err
+	}
+	if err := s.checkJoinRequest(from, a); err != nil {
+		s.Log.Warn("rejected join request", "id", from, "error", err)
+		return json.Marshal(Response{Result: reconfig.Rejected(err)})
+	}
+	if a.Member {
+		if s.Members.Has(a.ID) {
+			s.Members.LearnAddresses(map[string]string{a.ID: a.Address})
+		}
+		return json.Marshal(Response{InitialMembers: s.Identity.Initial().Members, Members: s.memberAddresses()})
+	}
+	result, err := s.Change(ctx, reconfig.Change{Action: reconfig.Add, Member: a.ID, Address: a.Address, Empty: true})
+	if result.Rejection != "" {
+		return json.Marshal(Response{Result: result})
+	}
+	if err != nil {
+		return nil, err
+	}
+	answer := Response{Result: result, InitialMembers: s.Identity.Initial().Members, Members: s.memberAddresses()}
+	return json.Marshal(answer)
+}
+
+// memberAddresses returns the known addresses of all members, by ID.
+func (s *Service) memberAddresses() map[string]string {
+	found := make(map[string]string)
+	for _, server := range s.Members.Latest().Servers {
+		found[string(server.ID)], _ = s.Members.Address(string(server.ID))
+	}
+	found[s.Self] = s.Advertise
+	return found
+}
+
+// checkJoinRequest validates a join request. It compares the tokens in constant
+// time.
+func (s *Service) checkJoinRequest(from string, a Request) error {
+	given, want := sha256.Sum256([]byte(a.Token)), sha256.Sum256([]byte(s.JoinToken))
+	switch {
+	case a.Cluster != s.Cluster:
+		return fmt.Errorf("%w: this is cluster %q, not %q", errs.ErrJoinDenied, s.Cluster, a.Cluster)
+	case s.JoinToken == "":
+		return fmt.Errorf("%w: member %q has no JoinToken and accepts no join requests", errs.ErrJoinDenied, s.Self)
+	case subtle.ConstantTimeCompare(given[:], want[:]) != 1:
+		return fmt.Errorf("%w: JoinToken does not match the cluster's", errs.ErrJoinDenied)
+	case from != a.ID:
+		return fmt.Errorf("%w: peer %q sent a join request for %q", tree.ErrInvalid, from, a.ID)
+	}
+	return nil
+}

@@ -1,0 +1,19 @@
+package keepalive
+
+import (
+	"testing"
+	"time"
+
+	"example.com/gstate/fsm"
+)
+
+// TestSessionDoesNotEndBetweenItsRefreshes covers a lease TTL longer than the session's own. If the
+// session expired, the node would open a new one and stop refreshing the session that owns its
+// items.
+func TestSessionDoesNotEndBetweenItsRefreshes(t *testing.T) {
+	for _, ttl := range []time.Duration{time.Second, time.Hour, 24 * time.Hour, 30 * 24 * time.Hour} {
+		if pause := keepaliveInterval(ttl); 2*pause >= min(ttl, fsm.SessionTTL*time.Millisecond) {
+			t.Errorf("a session that may be silent for %v is refreshed each %v", ttl, pause)
+		}
+	}
+}

@@ -1,0 +1,213 @@
+// Package membership holds what a node knows about the members, and the rule that decides
+// whether the node itself may vote.
+package membership
+
+import (
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"unicode/utf8"
+
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/raftstate"
+	"example.com/gstate/cluster/internal/storage"
+	"example.com/gstate/transport"
+)
+
+// View is this node's view of the members and their addresses. Both are in
+// the Raft configuration. In the bootstrap entry each address is the member's ID,
+// meaning "see Config.Peers", so that all initial members write an identical entry.
+//
+// Two configurations matter. The latest is the last one in this node's log: it
+// determines quorums, as Raft requires, but may still be truncated. Users are shown
+// the committed one.
+type View struct {
+	// configured maps the IDs in Config.Peers to their addresses.
+	configured map[string]string
+	raft       *raftstate.Ref
+
+	mu struct {
+		sync.Mutex
+		committed raft.Configuration
+		index     uint64
+		// last is the last configuration that Raft read from the log at startup. It may be
+		// uncommitted.
+		last      raft.Configuration
+		lastIndex uint64
+		changed   lifecycle.Signal // fires when committed changes
+		// learned holds addresses learned outside the log, such as those that members report while
+		// there is no leader to commit them.
+		learned map[string]string
+	}
+}
+
+// NewView returns a view that knows the configured addresses, by member ID, and no configuration.
+func NewView(configured map[string]string, raft *raftstate.Ref) *View {
+	m := &View{configured: configured, raft: raft}
+	m.mu.learned = make(map[string]string)
+	return m
+}
+
+// LearnAddresses records addresses learned outside the log, keyed by member ID.
+func (m *View) LearnAddresses(addresses map[string]string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	maps.Copy(m.mu.learned, addresses)
+}
+
+// Others returns the IDs of all known members except self. It includes those learned outside the
+// log, because the local log may predate their joining.
+func (m *View) Others(self string) []string {
+	m.mu.Lock()
+	ids := slices.Collect(maps.Keys(m.mu.learned))
+	m.mu.Unlock()
+	for _, server := range m.Latest().Servers {
+		ids = append(ids, string(server.ID))
+	}
+	slices.Sort(ids)
+	return slices.DeleteFunc(slices.Compact(ids), func(id string) bool { return id == self })
+}
+
+// SetCommitted records a committed configuration, unless a newer one is known.
+func (m *View) SetCommitted(index uint64, configuration raft.Configuration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.setCommittedLocked(index, configuration)
+}
+
+func (m *View) setCommittedLocked(index uint64, configuration raft.Configuration) {
+	if index > m.mu.index {
+		m.mu.committed, m.mu.index = configuration, index
+		m.mu.changed.Fire()
+	}
+}
+
+// observeStartupEntry records a configuration that Raft reads from the log at startup. Only the last
+// configuration in a log can be uncommitted, and the bootstrap entry is committed by definition.
+func (m *View) observeStartupEntry(entry *raft.Log) {
+	if entry.Type != raft.LogConfiguration || m.raft.Started() {
+		return
+	}
+	configuration := raft.DecodeConfiguration(entry.Data)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if entry.Index > m.mu.lastIndex {
+		m.setCommittedLocked(m.mu.lastIndex, m.mu.last)
+		m.mu.last, m.mu.lastIndex = configuration, entry.Index
+	}
+	if entry.Index == 1 {
+		m.setCommittedLocked(1, configuration)
+	}
+}
+
+// Committed returns the newest committed configuration, its log index (0 if none is known), and a
+// channel that is closed when a newer one is committed.
+func (m *View) Committed() (configuration raft.Configuration, index uint64, changed <-chan struct{}) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.mu.committed, m.mu.index, m.mu.changed.Wait()
+}
+
+// Latest returns the last configuration of this node's log.
+func (m *View) Latest() raft.Configuration {
+	if m.raft.Started() {
+		return m.raft.Configuration()
+	}
+	configuration, _, _ := m.Committed()
+	return configuration
+}
+
+// Voters returns the IDs of the voters in the latest configuration.
+func (m *View) Voters() []string { return storage.Voters(m.Latest()) }
+
+// ServerOf returns the member with the given ID.
+func ServerOf(configuration raft.Configuration, id string) (raft.Server, bool) {
+	i := slices.IndexFunc(configuration.Servers, func(s raft.Server) bool { return string(s.ID) == id })
+	if i < 0 {
+		return raft.Server{}, false
+	}
+	return configuration.Servers[i], true
+}
+
+// Has reports whether id is a member of the latest configuration.
+func (m *View) Has(id string) bool {
+	_, ok := ServerOf(m.Latest(), id)
+	return ok
+}
+
+// Addresses returns a member's candidate addresses, most likely first. If the log and Config.Peers
+// differ, either may be newer: the member may have moved while it could not update the log, or
+// Config.Peers may predate the move.
+func (m *View) Addresses(id string) []string {
+	var found []string
+	add := func(address string) {
+		if address != "" && address != id && !slices.Contains(found, address) {
+			found = append(found, address)
+		}
+	}
+	committed, _, _ := m.Committed()
+	for _, configuration := range []raft.Configuration{m.Latest(), committed} {
+		server, _ := ServerOf(configuration, id)
+		add(string(server.Address))
+	}
+	add(m.configured[id])
+	m.mu.Lock()
+	add(m.mu.learned[id])
+	m.mu.Unlock()
+	if len(found) == 0 && CheckAddress(id) == nil {
+		return []string{id} // the member's ID is its address
+	}
+	return found
+}
+
+// Address returns the first of a member's addresses.
+func (m *View) Address(id string) (string, bool) {
+	if found := m.Addresses(id); len(found) > 0 {
+		return found[0], true
+	}
+	return "", false
+}
+
+// ObserveStartup wraps the log, so that the view sees the configurations that Raft reads at startup.
+func (m *View) ObserveStartup(log raft.LogStore) raft.LogStore { return startupLog{log, m} }
+
+type startupLog struct {
+	raft.LogStore
+	members *View
+}
+
+// GetLog implements raft.LogStore.
+func (l startupLog) GetLog(index uint64, entry *raft.Log) error {
+	err := l.LogStore.GetLog(index, entry)
+	if err == nil {
+		l.members.observeStartupEntry(entry)
+	}
+	return err
+}
+
+// CheckID rejects an ID that the transport cannot carry.
+func CheckID(id string) error {
+	if !utf8.ValidString(id) {
+		return fmt.Errorf("id %q is not valid UTF-8", id)
+	}
+	if id == "" || len(id) > transport.MaxNameBytes {
+		return fmt.Errorf("id %q has %d bytes, must have 1 to %d", id, len(id), transport.MaxNameBytes)
+	}
+	return nil
+}
+
+// CheckAddress rejects an address that other members cannot dial.
+func CheckAddress(address string) error {
+	host, _, err := net.SplitHostPort(address)
+	if err != nil {
+		return fmt.Errorf("address %q is not host:port", address)
+	}
+	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
+		return fmt.Errorf("address %q has no host that other members can dial; give a reachable address, and set Listen to bind to all interfaces", address)
+	}
+	return nil
+}

@@ -1,0 +1,215 @@
+package memory
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"example.com/gstate/cluster/internal/applied"
+	"example.com/gstate/cluster/internal/leadership"
+	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/propose"
+	"example.com/gstate/fsm"
+)
+
+// Limiter is the leader's admission control for the memory limit (monitor.go).
+// It admits a command if the applied state, the commands in flight and the command
+// itself fit. Replicas apply whatever is committed, so they need not agree on the limit.
+type Limiter struct {
+	usage   func() Usage
+	applied *applied.Publisher
+	leaders *leadership.Tracker
+	propose propose.Func
+	// turn has capacity 1. Its holder is the only one that admits commands.
+	turn chan struct{}
+
+	mu sync.Mutex
+	// inFlight is the most that the admitted commands without a result can add.
+	inFlight int64
+	// released fires when inFlight decreases.
+	released lifecycle.Signal
+}
+
+// NewLimiter returns a limiter that passes the commands which fit in usage to next.
+func NewLimiter(usage func() Usage, applied *applied.Publisher, leaders *leadership.Tracker, next propose.Func) *Limiter {
+	return &Limiter{usage: usage, applied: applied, leaders: leaders, propose: next, turn: make(chan struct{}, 1)}
+}
+
+// admitted is the decision about a batch of commands.
+type admitted struct {
+	// reserved is the batch's contribution to Limiter.inFlight.
+	reserved int64
+	// rejected lists the commands that do not fit, in order.
+	rejected []rejection
+}
+
+// rejection is a command that does not fit, with its position in the batch.
+type rejection struct {
+	position int
+	header   fsm.Header
+	answer   fsm.Answer
+}
+
+// Propose proposes the commands that fit in memory, and gives the others
+// the result fsm.CodeQuota. It fails as proposer.propose does.
+//
+// A rejected command may be the retry of one that an earlier leader has committed, or
+// an earlier attempt may still arrive. It is therefore replaced by fsm.KindResolve,
+// which either returns the stored result or cancels the command for good.
+func (g *Limiter) Propose(ctx context.Context, commands [][]byte) (propose.Result, error) {
+	decision, err := g.admitGrowth(ctx, commands)
+	if err != nil {
+		return propose.Result{}, propose.NotProposed(err)
+	}
+	defer g.reserve(-decision.reserved)
+	if len(decision.rejected) == 0 {
+		return g.propose(ctx, commands)
+	}
+	replaced, last := slices.Clone(commands), fsm.Header{}
+	for _, r := range decision.rejected {
+		replaced[r.position], last = propose.Resolve(r.header.Session, r.header.Sequence), r.header
+	}
+	result, err := g.propose(ctx, append(replaced, advancingFloor(last)))
+	if err != nil {
+		return result, err
+	}
+	result.Answers = slices.Clone(result.Answers[:len(commands)])
+	for _, r := range decision.rejected {
+		if answer := &result.Answers[r.position]; answer.Code == fsm.CodeGivenUp {
+			r.answer.Revision = answer.Revision
+			*answer = r.answer
+		}
+	}
+	return result, nil
+}
+
+// advancingFloor returns a retry of a resolved command that only advances its
+// session's floor, which fsm.KindResolve does not. Otherwise a run of rejected writes
+// would fill the session's window and cost the node its session. The condition never
+// holds, so the command cannot be mistaken for the write's success.
+func advancingFloor(resolved fsm.Header) []byte {
+	body, _ := fsm.EncodeBody(fsm.Transaction{Conditions: []fsm.Condition{{Kind: fsm.CondMissing}}}) // cannot fail
+	return fsm.AppendCommand(nil, fsm.KindApply, resolved, body)
+}
+
+// admitGrowth decides which commands fit, and reserves memory for them. It waits if
+// the decision depends on commands in flight.
+func (g *Limiter) admitGrowth(ctx context.Context, commands [][]byte) (admitted, error) {
+	bound := int64(0)
+	for _, command := range commands {
+		bound += growthBound(command)
+	}
+	if bound == 0 {
+		return admitted{}, nil
+	}
+	// A new leader has yet to apply the tail of its log, or after a restart possibly all of it.
+	if g.applied.IsBehind() || bound > g.usage().Headroom() {
+		if err := g.leaders.AwaitEstablished(ctx); err != nil {
+			return admitted{}, err
+		}
+	}
+	select {
+	case g.turn <- struct{}{}:
+		defer func() { <-g.turn }()
+	case <-ctx.Done():
+		return admitted{}, context.Cause(ctx)
+	}
+	inFlight, released := g.load()
+	if m := g.usage(); m.State+inFlight+bound <= m.Limit/2 {
+		g.reserve(bound) // far from the limit, there is no need to decode
+		return admitted{reserved: bound}, nil
+	}
+	for ; ; inFlight, released = g.load() {
+		m, state := g.usage(), g.applied.State()
+		demands := demandsOf(commands, state)
+		decision := decideGrowth(demands, m, int64(state.Staged()), inFlight)
+		if len(decision.rejected) == 0 || len(decision.rejected) <= len(decideGrowth(demands, m, int64(state.Staged()), 0).rejected) {
+			g.reserve(decision.reserved)
+			return decision, nil
+		}
+		select {
+		case <-released:
+		case <-ctx.Done():
+			return admitted{}, context.Cause(ctx)
+		}
+	}
+}
+
+// growthBound returns an upper bound of a command's fsm.MemoryDelta without decoding it.
+// The factor covers the differences between the two estimates.
+func growthBound(command []byte) int64 {
+	growth := fsm.CommandGrowth(command)
+	return 2 * (int64(growth.Values) + int64(growth.Lifetimes))
+}
+
+// memoryDemand is the memory that one command needs.
+type memoryDemand struct {
+	fsm.MemoryDelta
+	header fsm.Header
+	// part is the backup part that the command stages, or nil.
+	part *fsm.Part
+}
+
+// demandsOf returns the demand of each command. A malformed command has none, because
+// the state machine rejects it.
+func demandsOf(commands [][]byte, state fsm.State) []memoryDemand {
+	demands := make([]memoryDemand, len(commands))
+	for i, encoded := range commands {
+		if growthBound(encoded) == 0 {
+			continue
+		}
+		switch command, err := fsm.DecodeCommand(encoded); {
+		case err != nil:
+		case command.Kind == fsm.KindStage:
+			part := command.Part
+			demands[i] = memoryDemand{MemoryDelta: fsm.MemoryDelta{Gross: int64(len(part.Bytes))}, header: command.Header, part: &part}
+		default:
+			demands[i] = memoryDemand{MemoryDelta: state.MemoryDelta(command.Transaction), header: command.Header}
+		}
+	}
+	return demands
+}
+
+// decideGrowth admits commands in order while they fit. Staged parts have a limit of
+// their own, so that a full cluster can be restored, and an abandoned restore blocks
+// no writes.
+func decideGrowth(demands []memoryDemand, m Usage, staged, inFlight int64) (decision admitted) {
+	for i, d := range demands {
+		pending := inFlight + decision.reserved
+		used, needs, limit := m.State, d.Net, m.Limit
+		switch {
+		case d.part != nil && d.part.Number == 0: // the first part discards any staged parts
+			used, needs = 0, d.Gross
+		case d.part != nil:
+			used, needs = staged, d.Gross
+		case pending <= m.Headroom():
+			// Commands in flight may free the same items, so this credit is limited.
+			needs = min(needs, d.Gross-d.Freed)
+		}
+		if d.Leases || d.part != nil {
+			limit += m.Headroom()
+		}
+		if needs > 0 && used+pending+needs > limit {
+			decision.rejected = append(decision.rejected, rejection{i, d.header, fsm.MemoryFull(used+pending+needs, m.Limit)})
+			continue
+		}
+		decision.reserved += d.Gross
+	}
+	return decision
+}
+
+// load returns the bytes in flight, and a channel that is closed when they decrease.
+func (g *Limiter) load() (inFlight int64, released <-chan struct{}) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.inFlight, g.released.Wait()
+}
+
+// reserve adds bytes, which may be negative, to those in flight.
+func (g *Limiter) reserve(bytes int64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.inFlight += bytes; bytes < 0 {
+		g.released.Fire()
+	}
+}

@@ -1,0 +1,188 @@
+// Package memory keeps the state within the memory of the smallest voter.
+package memory
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/applied"
+	"example.com/gstate/cluster/internal/leadership"
+	"example.com/gstate/cluster/internal/membership"
+	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/cluster/internal/storage"
+	"example.com/gstate/tree"
+)
+
+// Every member holds the whole state, so a state that outgrows one member's memory
+// kills that member again at every restart. Each node therefore has a memory budget,
+// the leader collects the voters' budgets, and it rejects writes that would grow the
+// state beyond a share of the smallest one (limiter.go).
+
+const (
+	// MinBudget is the smallest valid Config.MemoryBudget.
+	MinBudget = 16 << 20
+	// memoryReserve is the part of a budget that an idle process needs.
+	memoryReserve = 16 << 20
+	// stateCopies is the budget divided by the state's limit. A restore holds the old
+	// state and about two copies of the new one, and the fourth share is for the change
+	// history, queues, requests and the garbage collector.
+	stateCopies = 4
+	// memoryWarning is the fraction of the limit from which a node logs a warning.
+	memoryWarning = 0.8
+	// memoryCheck is how often the leader polls the budgets and a node checks its usage.
+	memoryCheck = 5 * time.Second
+)
+
+// Usage is cluster.Memory.
+type Usage struct {
+	Budget, State, Limit int64
+	LimitedBy            string
+}
+
+// Headroom is how far new leases may exceed Limit, so that locks and elections work in a full
+// cluster. Restores may too, so that a full cluster's backup fits.
+func (u Usage) Headroom() int64 { return u.Limit / 16 }
+
+// Options configures a Monitor.
+type Options struct {
+	Self string
+	// Budget is Config.MemoryBudget.
+	Budget  uint64
+	Applied *applied.Publisher
+	Members *membership.View
+	Leaders *leadership.Tracker
+	Peers   *peer.Client
+	Log     hclog.Logger
+}
+
+// Monitor exchanges the members' budgets, and derives the limit of the state from them.
+type Monitor struct {
+	Options
+	budgets budgets
+}
+
+// NewMonitor returns a monitor that knows only this node's budget.
+func NewMonitor(opt Options) *Monitor { return &Monitor{Options: opt} }
+
+// Usage returns the size of the state and its limit. It does not block.
+func (m *Monitor) Usage() Usage {
+	u := Usage{Budget: int64(m.Budget), State: m.Applied.State().Memory(), LimitedBy: m.Self}
+	smallest := u.Budget
+	if id, budget := m.budgets.smallest(); id != "" && budget < smallest {
+		u.LimitedBy, smallest = id, budget
+	}
+	u.Limit = max((smallest-memoryReserve)/stateCopies, smallest/(2*stateCopies))
+	return u
+}
+
+// budgets holds the memory budgets that the voters last reported. The leader sends
+// its copy to all members, so the next leader knows the budget of a voter that is down.
+type budgets struct {
+	mu sync.Mutex
+	// byID is replaced, never modified.
+	byID map[string]int64
+}
+
+func (b *budgets) load() map[string]int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.byID
+}
+
+func (b *budgets) update(change func(byID map[string]int64)) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	byID := make(map[string]int64, len(b.byID))
+	maps.Copy(byID, b.byID)
+	change(byID)
+	b.byID = byID
+}
+
+// smallest returns the voter with the smallest budget, or "" if none is known.
+func (b *budgets) smallest() (id string, budget int64) {
+	for other, its := range b.load() {
+		if id == "" || its < budget || its == budget && other < id {
+			id, budget = other, its
+		}
+	}
+	return id, budget
+}
+
+// Run polls the budgets while this node leads, and logs when the state
+// approaches its limit.
+func (m *Monitor) Run(ctx context.Context) {
+	ticker := time.NewTicker(memoryCheck)
+	defer ticker.Stop()
+	for warned := false; ; {
+		leader, _, elected := m.Leaders.Current()
+		_, _, reconfigured := m.Members.Committed()
+		if leader == m.Self && m.pollBudgets(ctx) {
+			m.pollBudgets(ctx) // sends the updated budgets to the members
+		}
+		u := m.Usage()
+		low := float64(u.State) >= memoryWarning*float64(u.Limit)
+		if low && !warned {
+			m.Log.Warn("memory is low; writes that grow the state are rejected at the limit", "state_bytes", u.State, "limit", u.Limit, "limited_by", u.LimitedBy)
+		} else if warned && !low {
+			m.Log.Info("memory has recovered", "state_bytes", u.State, "limit", u.Limit)
+		}
+		warned = low
+		select {
+		case <-ticker.C:
+		case <-elected:
+		case <-reconfigured:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// pollBudgets sends the known budgets to all members and records the voters' own. It
+// reports whether anything has changed. A voter that does not respond, as older
+// releases do not, keeps its last budget or has none.
+func (m *Monitor) pollBudgets(ctx context.Context) (changed bool) {
+	before := m.budgets.load()
+	configuration, _, _ := m.Members.Committed()
+	voters := storage.Voters(configuration)
+	m.budgets.update(func(byID map[string]int64) {
+		byID[m.Self] = int64(m.Budget)
+		maps.DeleteFunc(byID, func(id string, _ int64) bool { return !slices.Contains(voters, id) })
+	})
+	request, _ := json.Marshal(m.budgets.load()) // a map of integers always marshals
+	_, _ = peer.All(ctx, m.Peers, configuration.Servers, func(ctx context.Context, server raft.Server) error {
+		if server.ID == raft.ServerID(m.Self) {
+			return nil
+		}
+		var budget uint64
+		err := m.Peers.CallNumbers(ctx, string(server.ID), peer.KindMemory, request, &budget)
+		if err == nil && server.Suffrage == raft.Voter && int64(budget) >= MinBudget {
+			m.budgets.update(func(byID map[string]int64) { byID[string(server.ID)] = int64(budget) })
+		}
+		return err
+	})
+	return !maps.Equal(before, m.budgets.load())
+}
+
+// Serve adopts the leader's list of budgets and returns this node's own.
+func (m *Monitor) Serve(_ context.Context, from string, body []byte) ([]byte, error) {
+	var known map[string]int64
+	if err := json.Unmarshal(body, &known); err != nil {
+		return nil, fmt.Errorf("%w: memory budgets: %w", tree.ErrCorrupt, err)
+	}
+	maps.DeleteFunc(known, func(id string, budget int64) bool { return id == m.Self || budget < MinBudget })
+	if leader, _, _ := m.Leaders.Current(); leader == from || leader == "" {
+		m.budgets.update(func(byID map[string]int64) {
+			clear(byID)
+			maps.Copy(byID, known)
+		})
+	}
+	return peer.EncodeNumbers(m.Budget), nil
+}

@@ -1,0 +1,353 @@
+package outbox
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"time"
+
+	"example.com/gstate/cluster/internal/errs"
+	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/propose"
+	"example.com/gstate/fsm"
+)
+
+// sessionState is the outbox's view of its replicated session.
+type sessionState struct {
+	// session is the number of the open session, 0 when there is none.
+	session uint64
+	// sequence is the last sequence number assigned in the session.
+	sequence uint64
+	// pending holds the numbered batches that still await a result, oldest first. The
+	// oldest one's first sequence number is the session's floor.
+	pending []*batch
+	retired lifecycle.Signal // fires when a batch is removed from sealed
+}
+
+// batch is a run of writes with consecutive sequence numbers, starting at first.
+type batch struct {
+	writes         []*write
+	session, first uint64
+	floor          uint64
+	// indeterminate is set once an attempt may have put the batch into the log.
+	indeterminate bool
+	times         *writeTimes
+}
+
+// writeTimes records when a batch was first sent, when the leader reported its commit,
+// and when it was applied locally.
+type writeTimes struct{ sent, committed, applied time.Time }
+
+// Run sends queued writes until ctx is done. It takes a slot before it reads the
+// queue, so writes accumulate while all slots are busy, but a single write is sent
+// immediately. Callers acknowledged together tend to write again together, and
+// yielding the processor once lets them share a batch. Each delivery runs on a
+// goroutine from spawn, which returns false when the node is closing.
+func (o *Outbox) Run(ctx context.Context, spawn func(func(context.Context)) bool) {
+	for o.next(ctx) {
+		runtime.Gosched()
+		batch := o.nextBatch(ctx)
+		if batch == nil {
+			<-o.slots
+			continue
+		}
+		started := spawn(func(context.Context) {
+			o.deliver(ctx, batch)
+			<-o.slots
+		})
+		if !started {
+			o.abandon(batch, errs.ErrClosed)
+			o.retire(batch)
+			return
+		}
+	}
+}
+
+// next takes a slot and waits for a queued write. It returns false if ctx is done.
+func (o *Outbox) next(ctx context.Context) bool {
+	if !o.takeSlot(ctx) {
+		return false
+	}
+	for {
+		if _, waiting := o.oldest(); waiting {
+			return ctx.Err() == nil
+		}
+		select {
+		case <-o.queued:
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// takeSlot waits for a slot. Without a leader all slots may be held by batches that
+// are being retried, so it also times out the writes queued behind them.
+func (o *Outbox) takeSlot(ctx context.Context) bool {
+	select {
+	case o.slots <- struct{}{}:
+		return true // fast path: no ticker needed
+	default:
+	}
+	ticker := time.NewTicker(max(o.opt.LeaderWait/10, time.Millisecond))
+	defer ticker.Stop()
+	for {
+		select {
+		case o.slots <- struct{}{}:
+			return true
+		case <-ticker.C:
+			if !o.opt.Leaders.HasLeader() {
+				o.rejectOverdue()
+			}
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// rejectOverdue fails the writes that have waited longer than leaderWait.
+func (o *Outbox) rejectOverdue() {
+	overdue := func(w *write) bool { return time.Since(w.since) >= o.opt.LeaderWait }
+	o.reject(overdue, fmt.Errorf("%w for %v", errs.ErrNoLeader, o.opt.LeaderWait))
+}
+
+// nextBatch takes a batch from the queue and numbers it. It returns nil if the queue is
+// empty, or if no session could be opened in time, in which case it fails the
+// overdue writes.
+func (o *Outbox) nextBatch(ctx context.Context) *batch {
+	oldest, ok := o.oldest()
+	if !ok {
+		return nil
+	}
+	deadline := oldest.Add(o.opt.LeaderWait)
+	if o.opt.Leaders.HasLeader() {
+		// The write has waited for earlier batches, not for a leader.
+		deadline = time.Now().Add(o.opt.LeaderWait)
+	}
+	waiting, cancel := context.WithDeadlineCause(ctx, deadline, errs.ErrNoLeader)
+	defer cancel()
+	if err := o.openSession(waiting); err != nil {
+		if ctx.Err() == nil {
+			o.rejectOverdue()
+		}
+		return nil
+	}
+	o.awaitWindow(ctx)
+	return o.number(o.take())
+}
+
+// number assigns the writes their sequence numbers in the current session.
+func (o *Outbox) number(writes []*write) *batch {
+	if len(writes) == 0 {
+		return nil
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	n := &o.mu.session
+	b := &batch{writes: writes, session: n.session, first: n.sequence + 1, times: new(writeTimes)}
+	for _, w := range writes {
+		n.sequence++
+		w.id = ID{Session: n.session, Sequence: n.sequence}
+		w.times = b.times
+	}
+	n.pending = append(n.pending, b)
+	b.floor = n.floor(b.session)
+	return b
+}
+
+// floor returns the session's lowest sequence number that still awaits a result.
+func (n *sessionState) floor(session uint64) uint64 {
+	for _, b := range n.pending {
+		if b.session == session {
+			return b.first
+		}
+	}
+	return n.sequence + 1
+}
+
+// awaitWindow waits until another full batch fits in the window of sequence numbers
+// whose results the state machine retains.
+func (o *Outbox) awaitWindow(ctx context.Context) {
+	for {
+		o.mu.Lock()
+		n := &o.mu.session
+		fits := n.sequence+batchCommands-n.floor(n.session) < fsm.MaxWindow
+		settled := n.retired.Wait()
+		o.mu.Unlock()
+		if fits {
+			return
+		}
+		select {
+		case <-settled:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// retire retires a batch, so that the state machine may drop its results.
+func (o *Outbox) retire(b *batch) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	n := &o.mu.session
+	n.pending = slices.DeleteFunc(n.pending, func(other *batch) bool { return other == b })
+	n.retired.Fire()
+}
+
+// openSession waits for a leader, and opens a session if there is none. A retry
+// after a lost response leaves an unused session behind, which is eventually
+// evicted.
+func (o *Outbox) openSession(ctx context.Context) error {
+	o.mu.Lock()
+	open := o.mu.session.session != 0
+	o.mu.Unlock()
+	if open {
+		_, err := o.opt.Leaders.Await(ctx)
+		return err
+	}
+	result, err := o.commit(ctx, fsm.AppendCommand(nil, fsm.KindOpenSession, fsm.Header{}, nil))
+	if err != nil {
+		return err
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.mu.session.session, o.mu.session.sequence = result.Answers[0].Detail, 0
+	return nil
+}
+
+// commit retries a command that is safe to repeat until it has a result or ctx is done.
+func (o *Outbox) commit(ctx context.Context, command []byte) (result propose.Result, err error) {
+	err = o.opt.Leaders.Retry(ctx, func(leader string) bool {
+		var failure error
+		result, failure = o.opt.Router.Route(ctx, leader, [][]byte{command})
+		return failure == nil && len(result.Answers) == 1
+	})
+	return result, err
+}
+
+// forgetSession discards a session that the state machine has evicted.
+func (o *Outbox) forgetSession(session uint64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.mu.session.session == session {
+		o.mu.session.session = 0
+	}
+}
+
+// deliver retries a batch until it gets a response or the node closes. Abandoned
+// writes that cannot have reached the log are dropped. Those that may have are
+// resolved, so that they are not applied long after the caller gave up.
+func (o *Outbox) deliver(ctx context.Context, b *batch) {
+	defer o.retire(b)
+	err := o.opt.Leaders.Retry(ctx, func(leader string) bool {
+		if b.times.sent.IsZero() {
+			b.times.sent = time.Now()
+		}
+		if b.markSent(); len(b.writes) == 0 {
+			return true
+		}
+		result, err := o.opt.Router.Route(ctx, leader, b.commands())
+		if err != nil || len(result.Answers) != len(b.writes) {
+			b.markFailed(err)
+			return false
+		}
+		b.times.committed = time.Now()
+		o.finish(ctx, b, result)
+		return true
+	})
+	if err != nil {
+		o.abandon(b, errs.ErrClosed)
+	}
+}
+
+// markSent marks the writes as sent, and drops abandoned writes that cannot be in
+// the log.
+func (b *batch) markSent() {
+	b.writes = slices.DeleteFunc(b.writes, func(w *write) bool {
+		w.state.CompareAndSwap(writeWaiting, writeSent)
+		if w.state.Load() != writeAbandoned || b.indeterminate {
+			return false
+		}
+		w.finish(fsm.Answer{Code: fsm.CodeGivenUp}, nil)
+		return true
+	})
+}
+
+// markFailed records a failed attempt. A caller can withdraw its write only while
+// every attempt is known not to have reached the log.
+func (b *batch) markFailed(err error) {
+	b.indeterminate = b.indeterminate || !propose.WasNotProposed(err)
+	if b.indeterminate {
+		return
+	}
+	for _, w := range b.writes {
+		w.state.CompareAndSwap(writeSent, writeWaiting)
+	}
+}
+
+// abandon fails all writes of the batch with cause.
+func (o *Outbox) abandon(b *batch, cause error) {
+	for _, w := range b.writes {
+		if b.indeterminate {
+			w.finish(fsm.Answer{}, o.opt.UnknownOutcome(w.id, cause))
+		} else {
+			w.finish(fsm.Answer{}, cause)
+		}
+	}
+}
+
+func (b *batch) commands() [][]byte {
+	commands, size := make([][]byte, len(b.writes)), 0
+	for _, w := range b.writes {
+		size += fsm.MaxHeaderBytes + len(w.body)
+	}
+	room := make([]byte, 0, size) // one allocation for all commands
+	for i, w := range b.writes {
+		if w.state.Load() == writeAbandoned {
+			commands[i] = propose.Resolve(w.id.Session, w.id.Sequence)
+			continue
+		}
+		header := fsm.Header{Session: b.session, Sequence: w.id.Sequence, Floor: b.floor}
+		commands[i] = fsm.AppendCommand(room, w.kind, header, w.body)
+		room = commands[i][len(commands[i]):]
+	}
+	return commands
+}
+
+// finish delivers the results after this node has applied the batch, so that
+// callers can read their own writes.
+func (o *Outbox) finish(ctx context.Context, b *batch, result propose.Result) {
+	if err := o.opt.Router.AwaitApplied(ctx, result); err != nil {
+		b.indeterminate = true
+		o.abandon(b, err)
+		return
+	}
+	b.times.applied = time.Now()
+	o.measure(b)
+	var evicted []*write
+	for i, w := range b.writes {
+		answer := result.Answers[i]
+		switch err := answer.Code.Err(); {
+		case errors.Is(err, fsm.ErrUnknownSession) && !b.indeterminate:
+			evicted = append(evicted, w)
+		case errors.Is(err, fsm.ErrUnknownSession), errors.Is(err, fsm.ErrAnswered):
+			w.finish(fsm.Answer{}, o.opt.UnknownOutcome(w.id, err))
+		default:
+			w.finish(answer, nil)
+		}
+	}
+	if len(evicted) > 0 {
+		o.forgetSession(b.session)
+		o.putBack(evicted)
+	}
+}
+
+// measure records the latency of a batch.
+func (o *Outbox) measure(b *batch) {
+	n, oldest := len(b.writes), b.writes[0].since
+	o.Waits.ObserveDuration(b.times.sent.Sub(oldest), n)
+	o.Forwards.ObserveDuration(b.times.committed.Sub(b.times.sent), n)
+	o.Applies.ObserveDuration(b.times.applied.Sub(b.times.committed), n)
+	o.All.ObserveDuration(b.times.applied.Sub(oldest), n)
+}

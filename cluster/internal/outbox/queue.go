@@ -1,0 +1,327 @@
+// Package outbox is the writer's side of a write: it numbers, batches and retries this
+// node's commands, so that each is applied exactly once.
+package outbox
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"example.com/gstate/cluster/internal/errs"
+	"example.com/gstate/cluster/internal/histogram"
+	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/propose"
+	"example.com/gstate/fsm"
+)
+
+const (
+	// batchBytes and batchCommands limit one batch sent to the leader. A single
+	// command may exceed batchBytes.
+	batchBytes    = 1 << 20
+	batchCommands = 1024
+	// batchesInFlight is how many batches may await a response at once: as many as
+	// the leader has groups in flight, plus two on the network.
+	batchesInFlight = propose.GroupsInFlight + 2
+	// queuedWrites and QueuedBytes limit this node's write queue. Beyond them a
+	// write fails with ErrBusy.
+	queuedWrites = 1 << 16
+	QueuedBytes  = 64 << 20
+	// maxIndeterminateWrites is how many writes with an unknown outcome the node retains for
+	// Outcome. An older one is resolved through the leader, as another node would
+	// do.
+	maxIndeterminateWrites = 1 << 12
+)
+
+// Outbox carries this node's writes to the leader. It numbers them in a replicated
+// session, sends them in batches, and retries a batch with the same sequence
+// numbers until it gets a response. The state machine applies each number once.
+// This file has the queue; delivery.go sends the batches.
+type Outbox struct {
+	opt Options
+	// slots is a semaphore with capacity batchesInFlight.
+	slots chan struct{}
+	// queued wakes run. Its capacity is 1.
+	queued chan struct{}
+	// Waits, Forwards, Applies and All record write latency: in the queue, until the
+	// leader's response, until applied locally, and in total. Every write in a batch
+	// is recorded with the latency of the oldest.
+	Waits, Forwards, Applies, All histogram.Histogram
+	failures                      failures
+
+	mu struct {
+		sync.Mutex
+		queue []*write
+		bytes int
+		// callers is how many writes have not returned yet.
+		callers int
+		// idle fires when callers drops to 0.
+		idle lifecycle.Signal
+		// err, once set, rejects all further writes.
+		err error
+		// session is the state of the current session.
+		session sessionState
+		// indeterminate holds the writes whose callers stopped waiting before the response.
+		// order lists their IDs, oldest first.
+		indeterminate map[ID]*write
+		order         []ID
+	}
+}
+
+// Options configures an Outbox.
+type Options struct {
+	Leaders Leaders
+	Router  Router
+	// LeaderWait is how long an unsent write may wait for a leader.
+	LeaderWait time.Duration
+	// MaxBytes limits the queue. It is QueuedBytes, or less on a node with little memory.
+	MaxBytes int
+	// CheckDisk returns the reason that this node cannot store entries, or nil. The node could not
+	// apply its own writes then, so it rejects them.
+	CheckDisk func() error
+	// UnknownOutcome returns the error of a write that may have been applied. It must match
+	// ErrOutcomeUnknown.
+	UnknownOutcome func(id ID, cause error) error
+	// Trace, if not nil, is called when a write completes.
+	Trace func(ctx context.Context, write Trace)
+}
+
+// Leaders is the part of *leadership.Tracker that an Outbox uses.
+type Leaders interface {
+	Await(ctx context.Context) (leader string, err error)
+	HasLeader() bool
+	Retry(ctx context.Context, try func(leader string) (done bool)) error
+	ExplainWait(cause error) error
+}
+
+// Router is the part of *forward.Router that an Outbox uses.
+type Router interface {
+	Route(ctx context.Context, leader string, commands [][]byte) (propose.Result, error)
+	AwaitApplied(ctx context.Context, result propose.Result) error
+}
+
+// write is one pending write.
+type write struct {
+	kind  fsm.Kind
+	body  []byte
+	since time.Time
+	// id is set when the write is numbered, and again if it is renumbered in a new
+	// session.
+	id ID
+	// times holds the timestamps of the write's batch.
+	times *writeTimes
+	state atomic.Int32
+	// done is closed when answer and err are set.
+	done   chan struct{}
+	answer fsm.Answer
+	err    error
+}
+
+// The states of a write. The caller may abandon it at any time. A write abandoned
+// while waiting is never applied; one that was already sent is resolved through the
+// log.
+const (
+	writeWaiting int32 = iota
+	writeSent
+	writeAbandoned
+)
+
+// New returns an outbox that sends nothing until Run is called.
+func New(opt Options) *Outbox {
+	return &Outbox{opt: opt, slots: make(chan struct{}, batchesInFlight), queued: make(chan struct{}, 1)}
+}
+
+// Submit sends one exactly-once command, and waits for its result until ctx is done. The error matches
+// ErrOutcomeUnknown if the command may have been applied.
+func (o *Outbox) Submit(ctx context.Context, kind fsm.Kind, body []byte) (fsm.Answer, error) {
+	w := &write{kind: kind, body: body, since: time.Now(), done: make(chan struct{})}
+	if err := o.enqueue(w); err != nil {
+		o.report(ctx, Trace{Queued: w.since, Err: err})
+		return fsm.Answer{}, err
+	}
+	defer o.leave()
+	trace := Trace{Queued: w.since}
+	answer, err := o.await(ctx, w, &trace)
+	trace.Err = cmp.Or(err, answer.Code.Err())
+	o.report(ctx, trace)
+	return answer, err
+}
+
+// report counts a failed write, and passes every write to Config.Trace.
+func (o *Outbox) report(ctx context.Context, trace Trace) {
+	if trace.Err != nil {
+		o.failures.count(trace.Err)
+	}
+	if o.opt.Trace != nil {
+		o.opt.Trace(ctx, trace)
+	}
+}
+
+// await waits for the result of a write, and fills in the trace.
+func (o *Outbox) await(ctx context.Context, w *write, trace *Trace) (fsm.Answer, error) {
+	select {
+	case <-w.done:
+		if w.times != nil {
+			trace.ID, trace.Sent, trace.Committed, trace.Applied = w.id, w.times.sent, w.times.committed, w.times.applied
+		}
+		return w.answer, w.err
+	case <-ctx.Done():
+	}
+	if w.state.Swap(writeAbandoned) == writeWaiting {
+		return fsm.Answer{}, o.opt.Leaders.ExplainWait(context.Cause(ctx))
+	}
+	o.retainIndeterminate(w)
+	trace.ID, trace.Sent = w.id, w.times.sent // the other timestamps may be written concurrently
+	return fsm.Answer{}, o.opt.UnknownOutcome(w.id, context.Cause(ctx))
+}
+
+func (o *Outbox) enqueue(w *write) error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.mu.err != nil {
+		return o.mu.err
+	}
+	if err := o.opt.CheckDisk(); err != nil {
+		return fmt.Errorf("%w: %w", errs.ErrBusy, err)
+	}
+	if len(o.mu.queue) >= queuedWrites || o.mu.bytes+len(w.body) > o.opt.MaxBytes {
+		return fmt.Errorf("%w: write queue is full: %d writes and %d bytes are queued, the limits are %d and %d; retry later", errs.ErrBusy, len(o.mu.queue), o.mu.bytes, queuedWrites, o.opt.MaxBytes)
+	}
+	o.mu.queue = append(o.mu.queue, w)
+	o.mu.bytes += len(w.body)
+	o.mu.callers++
+	o.wake()
+	return nil
+}
+
+func (o *Outbox) leave() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.mu.callers--; o.mu.callers == 0 {
+		o.mu.idle.Fire()
+	}
+}
+
+// Session returns the number of the open session, 0 when there is none.
+func (o *Outbox) Session() uint64 {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.mu.session.session
+}
+
+// Waiting returns how many writes are in the queue, and their size.
+func (o *Outbox) Waiting() (writes, bytes int) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.mu.queue), o.mu.bytes
+}
+
+func (o *Outbox) wake() {
+	select {
+	case o.queued <- struct{}{}:
+	default:
+	}
+}
+
+// take removes up to one batch of the oldest writes from the queue, dropping
+// abandoned ones.
+func (o *Outbox) take() []*write {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	var taken []*write
+	bytes, seen := 0, 0
+	for _, w := range o.mu.queue {
+		if len(taken) == batchCommands || bytes+len(w.body) > batchBytes && bytes > 0 {
+			break
+		}
+		seen++
+		o.mu.bytes -= len(w.body)
+		if w.state.Load() != writeAbandoned {
+			taken = append(taken, w)
+			bytes += len(w.body)
+		}
+	}
+	o.mu.queue = slices.Delete(o.mu.queue, 0, seen)
+	return taken
+}
+
+// putBack returns writes to the head of the queue to be renumbered. Writes
+// abandoned in the meantime are canceled instead.
+func (o *Outbox) putBack(writes []*write) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	writes = slices.DeleteFunc(writes, func(w *write) bool {
+		if w.state.CompareAndSwap(writeSent, writeWaiting) {
+			o.mu.bytes += len(w.body)
+			return false
+		}
+		w.finish(fsm.Answer{Code: fsm.CodeGivenUp}, nil)
+		return true
+	})
+	o.mu.queue = slices.Insert(o.mu.queue, 0, writes...)
+	o.wake()
+}
+
+// Drain waits until all writes have returned, or until ctx ends.
+func (o *Outbox) Drain(ctx context.Context) {
+	o.mu.Lock()
+	callers, idle := o.mu.callers, o.mu.idle.Wait()
+	o.mu.Unlock()
+	if callers == 0 {
+		return
+	}
+	select {
+	case <-idle:
+	case <-ctx.Done():
+	}
+}
+
+// oldest returns when the first write in the queue was submitted.
+func (o *Outbox) oldest() (since time.Time, ok bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if len(o.mu.queue) == 0 {
+		return time.Time{}, false
+	}
+	return o.mu.queue[0].since, true
+}
+
+// reject fails the queued writes that which selects. None of them has been sent.
+func (o *Outbox) reject(which func(*write) bool, err error) {
+	o.mu.Lock()
+	var rejected []*write
+	o.mu.queue = slices.DeleteFunc(o.mu.queue, func(w *write) bool {
+		if !which(w) {
+			return false
+		}
+		rejected = append(rejected, w)
+		o.mu.bytes -= len(w.body)
+		return true
+	})
+	o.mu.Unlock()
+	for _, w := range rejected {
+		w.finish(fsm.Answer{}, err)
+	}
+}
+
+// Close makes all further writes fail with err.
+func (o *Outbox) Close(err error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.mu.err == nil {
+		o.mu.err = err
+	}
+}
+
+// finish delivers the result to the caller. It drops the body, because the write
+// may be retained for Outcome.
+func (w *write) finish(answer fsm.Answer, err error) {
+	w.answer, w.err, w.body = answer, err, nil
+	close(w.done)
+}
+
+// RejectQueued fails all writes that were not sent. Call it once Run has returned.
+func (o *Outbox) RejectQueued(err error) { o.reject(func(*write) bool { return true }, err) }

@@ -1,0 +1,130 @@
+package raftnet
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/lifecycle"
+)
+
+// peerTracker tracks each member's last contact and match index, from the responses to Raft's RPCs. A
+// leader sends RPCs continuously, and a node without a leader sends them in each election.
+type peerTracker struct {
+	log hclog.Logger
+	// warnAfter is how long a member may be unreachable before that is logged, so that a quick
+	// restart causes no warning.
+	warnAfter time.Duration
+
+	mu struct {
+		sync.Mutex
+		of map[raft.ServerID]*peerState
+		// stored fires when a member reports its log index.
+		stored lifecycle.Signal
+	}
+}
+
+// peerState is the last known state of one member.
+type peerState struct {
+	// lastResponse is the time of the last response, or zero.
+	lastResponse time.Time
+	// matchIndex is the last log index that the member reported.
+	matchIndex uint64
+	// failingSince is when the member became unreachable, or zero if it is reachable. tried is the time
+	// of the last failed RPC. told is set once the failure has been logged.
+	failingSince, lastFailure time.Time
+	logged                    bool
+}
+
+// failureExpiry is how long after the last failed RPC a failure is stale, because this node has stopped
+// sending RPCs under another leader. It must exceed the duration of one RPC.
+const failureExpiry = 3 * raftIOTimeout
+
+// record records the outcome of an RPC to a member. index is 0 if the RPC did not reveal one.
+func (c *peerTracker) record(id raft.ServerID, index uint64, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.mu.of == nil {
+		c.mu.of = make(map[raft.ServerID]*peerState)
+	}
+	member := c.mu.of[id]
+	if member == nil {
+		member = new(peerState)
+		c.mu.of[id] = member
+	}
+	if time.Since(member.lastFailure) > failureExpiry {
+		member.failingSince, member.logged = time.Time{}, false
+	}
+	if err != nil {
+		c.recordFailure(id, member, err)
+		return
+	}
+	if member.logged {
+		c.log.Info("member is reachable again", "member", string(id), "after", time.Since(member.failingSince).Round(time.Millisecond))
+	}
+	member.lastResponse, member.failingSince, member.logged = time.Now(), time.Time{}, false
+	if index > 0 {
+		member.matchIndex = index
+		c.mu.stored.Fire()
+	}
+}
+
+// recordFailure records a failed RPC, and logs a warning once per outage.
+func (c *peerTracker) recordFailure(id raft.ServerID, member *peerState, err error) {
+	member.lastFailure = time.Now()
+	if member.failingSince.IsZero() {
+		member.failingSince = member.lastFailure
+	}
+	if !member.logged && time.Since(member.failingSince) >= c.warnAfter {
+		member.logged = true
+		c.log.Warn("member is unreachable", "member", string(id), "error", err)
+	}
+}
+
+// matchIndexAfter returns a member's match index after an AppendEntries RPC: exact if the RPC succeeded,
+// and otherwise an upper bound. The member's log may be longer, with entries from a former leader.
+// The result is 0 for a heartbeat.
+func matchIndexAfter(message *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) uint64 {
+	if answer.Success {
+		return message.PrevLogEntry + uint64(len(message.Entries))
+	}
+	return min(answer.LastLog, max(message.PrevLogEntry, 1)-1)
+}
+
+// Progress returns the time of a member's last response and its last reported index, or zero values.
+func (t *Transport) Progress(id string) (answered time.Time, index uint64) {
+	c := t.peers
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if member := c.mu.of[raft.ServerID(id)]; member != nil {
+		return member.lastResponse, member.matchIndex
+	}
+	return time.Time{}, 0
+}
+
+// AwaitStored waits until a member reports that its log has reached index, or ctx is done.
+func (t *Transport) AwaitStored(ctx context.Context, id string, index uint64) error {
+	c := t.peers
+	for ctx.Err() == nil {
+		c.mu.Lock()
+		stored := c.mu.stored.Wait()
+		c.mu.Unlock()
+		if _, last := t.Progress(id); last >= index {
+			return nil
+		}
+		select {
+		case <-stored:
+		case <-ctx.Done():
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// LastContact returns the time of a member's last response, or the zero time.
+func (t *Transport) LastContact(id string) time.Time {
+	responded, _ := t.Progress(id)
+	return responded
+}

@@ -1,0 +1,183 @@
+// Package readindex makes reads linearizable on any node.
+package readindex
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"example.com/gstate/cluster/internal/applied"
+	"example.com/gstate/cluster/internal/leadership"
+	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/membership"
+	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/fsm"
+)
+
+// A linearizable read needs a read index: the log index that the reader must have
+// applied (Ongaro's dissertation, 6.4). The leader finds it in these steps:
+//
+//  1. It has applied a barrier of its own term T (leadership.establish).
+//  2. It records its commit index.
+//  3. It asks the voters for their current terms, and needs a quorum, itself
+//     included, whose terms are at most T. A voter stores a new term before voting
+//     in it, so no other leader was elected before these responses, and none has
+//     acknowledged a write beyond the recorded index. Only requests sent after step
+//     2 count. raft.VerifyLeader lacks this rule, so a reply to an earlier
+//     heartbeat can confirm a deposed leader.
+//  4. It waits until it has applied the recorded index.
+//
+// The reader, on any node, then waits until it has applied the same index.
+//
+// Step 3 only requires that the terms were read after the read began. A voter
+// therefore sends its own term with the request. If it and the leader form a
+// quorum, no other voter is asked, which saves one of two round trips.
+
+// Raft is the part of *raft.Raft that a Reader uses.
+type Raft interface {
+	CommitIndex() uint64
+	CurrentTerm() uint64
+}
+
+// Options configures a Reader.
+type Options struct {
+	Self            string
+	Raft            Raft
+	Applied         *applied.Publisher
+	Members         *membership.View
+	Voting          *membership.Eligibility
+	Leaders         *leadership.Tracker
+	Peers           *peer.Client
+	ElectionTimeout time.Duration
+	Tasks           *lifecycle.Group
+}
+
+// Reader performs linearizable reads, and serves the RPCs that those of other nodes need.
+type Reader struct {
+	Options
+	rounds rounds
+}
+
+// New returns a reader.
+func New(opt Options) *Reader {
+	r := &Reader{Options: opt}
+	r.rounds.ask, r.rounds.start = r.askReadIndex, opt.Tasks.Go
+	return r
+}
+
+// Read returns a state that includes every write acknowledged before the call. It blocks until
+// then, until ctx is done, or until the node stops.
+func (r *Reader) Read(ctx context.Context) (fsm.State, error) {
+	index, err := r.rounds.await(ctx)
+	if err != nil {
+		return fsm.State{}, r.Leaders.ExplainWait(err)
+	}
+	return r.Applied.AwaitIndex(ctx, index)
+}
+
+// Recent returns the current state, if a read has confirmed that it includes every write
+// acknowledged more than staleness ago. It does not block.
+func (r *Reader) Recent(staleness time.Duration) (state fsm.State, ok bool) {
+	proof := r.rounds.confirmed.Load()
+	if proof == nil || time.Since(proof.at) >= staleness {
+		return state, false
+	}
+	state = r.Applied.State()
+	return state, state.Index >= proof.index && r.Tasks.Context().Err() == nil
+}
+
+// askReadIndex retries until it has a read index or ctx is done.
+func (r *Reader) askReadIndex(ctx context.Context) (index uint64, err error) {
+	err = r.Leaders.Retry(ctx, func(leader string) bool {
+		var failure error
+		index, failure = r.readIndexFrom(ctx, leader)
+		return failure == nil
+	})
+	return index, err
+}
+
+// readIndexFrom makes one attempt to get a read index from the presumed leader.
+func (r *Reader) readIndexFrom(ctx context.Context, leader string) (uint64, error) {
+	if leader == r.Self {
+		return r.ConfirmLeadership(ctx)
+	}
+	ctx, cancel := r.Leaders.WhileLeader(ctx, leader)
+	defer cancel()
+	kind, request := peer.KindReadIndex, []byte(nil)
+	if r.Voting.MayVote() { // otherwise this node's term proves nothing
+		kind, request = peer.KindReadInTerm, peer.EncodeNumbers(r.Raft.CurrentTerm())
+	}
+	var index uint64
+	err := r.Peers.CallNumbers(ctx, leader, kind, request, &index)
+	return index, err
+}
+
+// ServeReadInTerm is ServeReadIndex for a request that includes the sender's term.
+func (r *Reader) ServeReadInTerm(ctx context.Context, from string, body []byte) ([]byte, error) {
+	var term uint64
+	if err := peer.DecodeNumbers(body, &term); err != nil {
+		return nil, err
+	}
+	_, own, _ := r.Leaders.Current()
+	commit, voters := r.Raft.CommitIndex(), r.Members.Voters()
+	enough := len(voters) <= 3 && slices.Contains(voters, from) && slices.Contains(voters, r.Self)
+	if !enough || own.Term == 0 || max(term, r.Raft.CurrentTerm()) > own.Term {
+		return r.ServeReadIndex(ctx, from, nil)
+	}
+	index, err := r.awaitCommitted(ctx, own, commit)
+	return peer.EncodeNumbers(index), err
+}
+
+// ServeReadIndex adds another node's request to this node's next round.
+func (r *Reader) ServeReadIndex(ctx context.Context, _ string, _ []byte) ([]byte, error) {
+	if _, own, _ := r.Leaders.Current(); own.Term == 0 {
+		return nil, leadership.ErrNotLeading
+	}
+	index, err := r.rounds.await(ctx)
+	return peer.EncodeNumbers(index), err
+}
+
+// ConfirmLeadership runs steps 1 to 4 on the leader.
+func (r *Reader) ConfirmLeadership(ctx context.Context) (uint64, error) {
+	_, own, _ := r.Leaders.Current()
+	if own.Term == 0 {
+		return 0, leadership.ErrNotLeading
+	}
+	commit := r.Raft.CommitIndex()
+	ctx, cancel := context.WithTimeoutCause(ctx, r.ElectionTimeout, peer.ErrNoQuorum)
+	defer cancel()
+	if err := r.askTerms(ctx, r.Members.Voters(), own.Term); err != nil {
+		return 0, err
+	}
+	return r.awaitCommitted(ctx, own, commit)
+}
+
+// awaitCommitted is step 4.
+func (r *Reader) awaitCommitted(ctx context.Context, own leadership.Established, commit uint64) (uint64, error) {
+	// The state machine sees every entry except Raft's internal ones, of which the
+	// barrier is the last in this term.
+	state, err := r.Applied.Await(ctx, func(s fsm.State) bool { return max(s.Index, own.Barrier) >= commit })
+	return state.Index, err
+}
+
+// askTerms returns nil as soon as a quorum of the voters, possibly including this
+// node, reports a term of at most term.
+func (r *Reader) askTerms(ctx context.Context, voters []string, term uint64) error {
+	return r.Peers.Quorum(ctx, voters, func(ctx context.Context, voter string) error {
+		if voter != r.Self {
+			return r.Peers.CheckTerm(ctx, voter, term)
+		}
+		if r.Raft.CurrentTerm() > term {
+			return leadership.ErrNotLeading
+		}
+		return nil
+	})
+}
+
+// ServeTerm returns this node's current term, which Raft stores before exposing it.
+func (r *Reader) ServeTerm(context.Context, string, []byte) ([]byte, error) {
+	if r.Voting.Probing() {
+		return nil, membership.ErrNotEligible // it may have lost a later term with its log
+	}
+	return peer.EncodeNumbers(r.Raft.CurrentTerm()), nil
+}

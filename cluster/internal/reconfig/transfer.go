@@ -1,0 +1,100 @@
+package reconfig
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/tree"
+)
+
+// A leader transfers leadership in these steps (Ongaro's dissertation, 3.10):
+//
+//  1. It finds a reachable voter that keeps up with the log. Writes continue
+//     meanwhile.
+//  2. It stops accepting writes, and waits until that voter has the whole log.
+//  3. It tells the voter to start an election immediately.
+//
+// After an election timeout it accepts writes again, whatever the outcome.
+// hashicorp/raft's own transfer is not used because it has no such bound: a second
+// transfer to a member that stores nothing blocks all writes until that member
+// recovers (hashicorp/raft#696).
+
+// StepDown transfers leadership if this node is the leader. It waits at most one election timeout.
+func (m *Manager) StepDown() {
+	if _, own, _ := m.Leaders.Current(); own.Term == 0 || len(m.Members.Voters()) == 1 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(m.Tasks.Context(), m.ElectionTimeout)
+	defer cancel()
+	if _, err := m.changeAsLeader(ctx, Change{Action: Transfer}); err != nil {
+		m.Log.Warn("failed to transfer leadership", "error", err)
+	}
+}
+
+// transfer transfers leadership to the voter to, or to any other voter if to is empty.
+func (m *Manager) transfer(ctx context.Context, to string) error {
+	if to == m.Self {
+		return nil
+	}
+	voters := m.Members.Voters()
+	if to != "" {
+		if !slices.Contains(voters, to) {
+			return fmt.Errorf("%w: the cluster has no voter %q", tree.ErrNotFound, to)
+		}
+		voters = []string{to}
+	}
+	attempt, cancel := context.WithTimeout(ctx, m.ElectionTimeout)
+	defer cancel()
+	successor, err := m.successor(attempt, voters)
+	if err != nil {
+		return err
+	}
+	if err = m.Yield(attempt, successor); err != nil {
+		// Let writes proceed for a while before the next attempt blocks them again.
+		leading, cancel := m.Leaders.WhileLeader(ctx, m.Self)
+		defer cancel()
+		lifecycle.Sleep(leading, m.ElectionTimeout)
+	}
+	return err
+}
+
+// successor returns the first of the voters to respond and store this node's current last entry.
+func (m *Manager) successor(ctx context.Context, voters []string) (string, error) {
+	ctx, cancel := m.Leaders.WhileLeader(ctx, m.Self)
+	defer cancel()
+	goal := m.Raft.LastIndex()
+	others := slices.DeleteFunc(voters, func(voter string) bool { return voter == m.Self })
+	if voter, ok := m.Peers.First(ctx, others, func(ctx context.Context, voter string) error { return m.canStore(ctx, voter, goal) }); ok {
+		return voter, nil
+	}
+	<-ctx.Done() // so that a retry comes no sooner than after a timeout
+	return "", fmt.Errorf("no other voter is reachable and has stored entry %d: %w", goal, context.Cause(ctx))
+}
+
+// Yield performs steps 2 and 3, and waits until another member leads.
+func (m *Manager) Yield(ctx context.Context, successor string) error {
+	leading, cancel := m.Leaders.WhileLeader(ctx, m.Self)
+	defer cancel()
+	// The wait is bounded because the pending writes may be blocked on this node's own disk.
+	release := m.Proposer.Hold(leading, m.ElectionTimeout/4)
+	defer release()
+	if err := m.Followers.AwaitStored(leading, successor, m.Raft.LastIndex()); err != nil {
+		return fmt.Errorf("%q has not stored the last entries: %w", successor, err)
+	}
+	m.Tasks.Go(func(context.Context) {
+		err := m.Followers.AskToCampaign(successor)
+		if err != nil {
+			m.Log.Debug("leadership transfer target did not respond", "member", successor, "error", err)
+		}
+	})
+	return m.Leaders.AwaitOther(ctx)
+}
+
+// TryStepDown makes one attempt to transfer leadership to any other voter. It fails if this node is
+// not the leader.
+func (m *Manager) TryStepDown(ctx context.Context) error {
+	_, err := m.changeAsLeader(ctx, Change{Action: Transfer})
+	return err
+}

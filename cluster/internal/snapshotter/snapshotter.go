@@ -1,0 +1,120 @@
+// Package snapshotter decides when a node takes a snapshot.
+package snapshotter
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/applied"
+	"example.com/gstate/cluster/internal/storage"
+)
+
+// SnapshotCheck is how often the snapshot thresholds are checked.
+const SnapshotCheck = time.Second
+
+// Raft is the part of *raft.Raft that a Snapshotter uses.
+type Raft interface {
+	Snapshot() raft.SnapshotFuture
+	ReloadableConfig() raft.ReloadableConfig
+	ReloadConfig(raft.ReloadableConfig) error
+}
+
+// Options configures a Snapshotter. The thresholds are those of cluster.Config.
+type Options struct {
+	SnapshotEntries, SnapshotBytes, TrailingBytes uint64
+	SnapshotAge                                   time.Duration
+	Raft                                          Raft
+	Applied                                       *applied.Publisher
+	Stores                                        *storage.Stores
+	// CheckDisk returns the reason that this node cannot store entries, or nil.
+	CheckDisk func() error
+	Log       hclog.Logger
+}
+
+// Snapshotter takes a snapshot when the log since the last one exceeds a threshold of entries,
+// bytes or age. Raft's own trigger considers only the number of entries.
+type Snapshotter struct {
+	Options
+	// index, bytes and at describe the last snapshot.
+	index, bytes uint64
+	at           time.Time
+	// trailing is the most entries to keep in the log after a snapshot, however small they are.
+	trailing uint64
+	// retryAt is the earliest time to retry a failed snapshot.
+	retryAt time.Time
+}
+
+// New returns a snapshotter.
+func New(opt Options) *Snapshotter {
+	return &Snapshotter{Options: opt, at: time.Now(), trailing: opt.Raft.ReloadableConfig().TrailingLogs}
+}
+
+// Run checks the thresholds until ctx is done.
+func (s *Snapshotter) Run(ctx context.Context) {
+	ticker := time.NewTicker(SnapshotCheck)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+			if s.due() {
+				s.Stores.WithSnapshotLock(s.take)
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// due reports whether a threshold is reached, or the newest snapshot is damaged or missing. A
+// snapshot installed from the leader counts like a local one.
+func (s *Snapshotter) due() bool {
+	state := s.Applied.State()
+	if state.Bytes < s.bytes {
+		s.bytes, s.at = 0, time.Now()
+	}
+	s.index = max(s.index, s.Stores.SnapshotIndex())
+	switch {
+	case state.Err != nil || s.CheckDisk() != nil || time.Now().Before(s.retryAt):
+		return false
+	case s.Stores.SnapshotMissing():
+		return true
+	case state.Index <= s.index:
+		return false
+	}
+	return state.Index-s.index >= s.SnapshotEntries ||
+		// Staged parts of a restore are temporary, so they do not count toward the threshold.
+		state.Bytes-s.bytes >= s.SnapshotBytes+state.Staged() ||
+		time.Since(s.at) >= s.SnapshotAge
+}
+
+// take takes a snapshot. After a failure it backs off, so that retries use at most a tenth of the
+// time. The only cost of the delay is a longer log.
+func (s *Snapshotter) take() {
+	state, began := s.Applied.State(), time.Now()
+	err := s.boundLog()
+	if err == nil {
+		err = s.Raft.Snapshot().Error()
+	}
+	switch {
+	case errors.Is(err, raft.ErrNothingNewToSnapshot), errors.Is(err, raft.ErrRaftShutdown):
+		return
+	case err != nil:
+		s.retryAt = began.Add(10 * time.Since(began))
+		s.Log.Error("failed to take snapshot", "entry", state.Index, "error", err)
+		return
+	}
+	s.index, s.bytes, s.at = state.Index, state.Bytes, began
+	s.Log.Info("snapshot taken", "entry", state.Index, "revision", state.Tree.Revision(), "took", time.Since(began))
+}
+
+// boundLog sets Raft's TrailingLogs for the next snapshot. Raft counts only entries, so
+// Config.TrailingBytes is converted to a count.
+func (s *Snapshotter) boundLog() error {
+	config := s.Raft.ReloadableConfig()
+	config.TrailingLogs = s.Stores.Trailing(s.trailing, s.TrailingBytes)
+	return s.Raft.ReloadConfig(config)
+}

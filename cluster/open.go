@@ -1,0 +1,276 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/applied"
+	"example.com/gstate/cluster/internal/bootstrap"
+	"example.com/gstate/cluster/internal/commitnotice"
+	"example.com/gstate/cluster/internal/datadir"
+	"example.com/gstate/cluster/internal/join"
+	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/logfile"
+	"example.com/gstate/cluster/internal/membership"
+	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/cluster/internal/raftfsm"
+	"example.com/gstate/cluster/internal/raftlog"
+	"example.com/gstate/cluster/internal/raftnet"
+	"example.com/gstate/cluster/internal/raftstate"
+	"example.com/gstate/cluster/internal/reconfig"
+	"example.com/gstate/cluster/internal/storage"
+	"example.com/gstate/cluster/internal/watch"
+	"example.com/gstate/fsm"
+	"example.com/gstate/transport"
+)
+
+// opener builds a node from the bottom up: storage, transport and Raft in this file, and the
+// components that need a running Raft in assemble.go. Its own fields are needed only for that.
+type opener struct {
+	*Node
+	known     fsm.Level
+	machine   *fsm.Machine
+	raftState *raftstate.Ref
+	joiner    *join.Client
+	notifier  *commitnotice.Notifier
+	// elected is Raft's NotifyCh.
+	elected chan bool
+}
+
+func newOpener(cfg Config, known fsm.Level) *opener {
+	n := &Node{cfg: cfg, log: cfg.Logger.Named("gstate"), opened: time.Now(), contention: make(contention, 1)}
+	o := &opener{Node: n, known: known, raftState: new(raftstate.Ref), elected: make(chan bool, 1)}
+	n.tasks = lifecycle.NewGroup(n.log.With("id", cfg.ID), n.teardown)
+	n.raftLogger = raftlog.New(n.log.Named("raft"))
+	n.members = membership.NewView(cfg.addresses(), o.raftState)
+	o.machine = fsm.NewAt(known, n.publish)
+	n.applied = applied.NewPublisher(o.machine.State(), cfg.memoryShare(32, 4<<20, applied.HistoryBytes))
+	n.watches = watch.NewRegistry(n.applied)
+	o.joiner = &join.Client{
+		Self: cfg.ID, Cluster: cfg.Cluster, Advertise: cfg.Advertise, JoinToken: cfg.JoinToken,
+		Addresses: cfg.Join, Discover: cfg.Discover, Network: cfg.Network, Log: n.log,
+	}
+	return o
+}
+
+// publish is the state machine's callback. It runs on the apply goroutine.
+func (n *Node) publish(state fsm.State) {
+	n.applied.Publish(state)
+	if state.Err != nil {
+		n.tasks.Fail(state.Err)
+	}
+}
+
+// open opens and starts all components. After an error, teardown closes those that were opened.
+func (o *opener) open(ctx context.Context) error {
+	engine := o.engine()
+	identity, err := o.openStorage(engine)
+	if err != nil {
+		return err
+	}
+	_ = o.disk.Refresh() // a full disk does not prevent the start
+
+	// admission is the entry with which a leader admits this node now, if it joins or rejoins.
+	var admission *reconfig.Result
+	if o.cfg.joins() && !identity.Bootstrapped && !identity.Rejoins {
+		response, err := o.joiner.Join(ctx)
+		if err != nil {
+			return err
+		}
+		admission, identity = &response.Result, identity.WithMembers(response.InitialMembers)
+		o.members.LearnAddresses(response.Members)
+		o.log.Info("joined the cluster", "cluster", identity.ClusterID, "leader", response.Leader)
+	}
+	o.identity = datadir.NewIdentityStore(identity, o.cfg.Dir, o.stores.Stable())
+	if o.voting, err = membership.NewEligibility(o.stores, admission != nil || identity.Rejoins, len(identity.Members)); err != nil {
+		return err
+	}
+	if err := o.openTransport(ctx, o.cfg.Dir != "" && engine.Logs == nil); err != nil {
+		return err
+	}
+	if identity.Rejoins {
+		admission, err = o.rejoin(ctx)
+	} else {
+		err = o.starter.CheckPeers(ctx)
+	}
+	if err == nil {
+		err = o.survivingGoexit(func() error { return o.startRaft(engine.Config, admission) })
+	}
+	if err == nil {
+		o.assemble()
+	}
+	return err
+}
+
+// engine returns Raft's configuration and stores as Config.Tune leaves them.
+func (o *opener) engine() *Engine {
+	engine := &Engine{Config: o.raftConfig(o.elected)}
+	if o.cfg.Tune != nil {
+		o.cfg.Tune(engine)
+		engine.Config = cmp.Or(engine.Config, o.raftConfig(o.elected))
+		engine.Config.LocalID, engine.Config.NotifyCh = raft.ServerID(o.cfg.ID), o.elected
+		engine.Config.BatchApplyCh = false             // a buffered entry's future would hang at shutdown
+		engine.Config.NoSnapshotRestoreOnStart = false // the state is held only in memory
+	}
+	return engine
+}
+
+// openStorage claims the data directory, opens the stores and returns the stored identity. A node
+// needs no directory if Tune supplies all its stores.
+func (o *opener) openStorage(engine *Engine) (identity datadir.Identity, err error) {
+	dir, backend := o.cfg.Dir, o.cfg.Storage.backend()
+	identity = o.cfg.identity()
+	if dir != "" {
+		identity, err = datadir.Claim(dir, backend.Path(""), identity)
+		err = cmp.Or(err, datadir.CheckNotDiverged(dir))
+	} else if !engine.hasAllStores() {
+		err = fmt.Errorf("%w configuration: Dir is empty, and Tune did not supply all three stores", ErrInvalid)
+	}
+	if err != nil {
+		return identity, err
+	}
+	space := datadir.SpaceOptions{Dir: dir, Low: o.cfg.DiskLow, Full: o.cfg.DiskFull, Measure: o.cfg.freeBytes, Log: o.log}
+	if engine.Logs == nil || engine.Stable == nil {
+		space.LogPath = backend.Path(dir)
+	}
+	o.disk = datadir.NewSpace(space)
+	o.stores, err = storage.Open(storage.Options{
+		Dir: dir, Backend: backend, Logs: engine.Logs, Stable: engine.Stable, Snapshots: engine.Snapshots,
+		Identity: identity, CachedEntries: o.cfg.memoryShare(8*fsm.MaxCommandBytes, 8, cachedEntries),
+		IsLeader: o.raftState.IsLeader, OnFailure: o.tasks.Fail, CheckSpace: o.disk.CheckSnapshot,
+		Log: o.log, RaftLogger: o.raftLogger,
+	})
+	switch {
+	case err != nil || !o.cfg.joins():
+		return identity, err
+	case dir == "":
+		return datadir.LoadIdentity(o.stores.Stable(), identity)
+	case identity.Bootstrapped && engine.Logs == nil && o.stores.OnlyBootstrapped():
+		// The node was started with a peer list, but never took part in that cluster. Its
+		// directory counts as empty, so that it can join instead.
+		reset := datadir.NewIdentityStore(identity, dir, nil)
+		err = errors.Join(o.stores.Close(), reset.Update(func(i *datadir.Identity) { i.Bootstrapped = false }))
+		if o.stores = nil; err == nil {
+			return o.openStorage(engine)
+		}
+	}
+	return identity, err
+}
+
+// cachedEntries is how many recent entries are cached in memory for replication. An entry is at
+// most a few MiB, and usually a few KiB.
+const cachedEntries = 128
+
+// openTransport listens, and serves the RPCs that other nodes need while this one starts.
+func (o *opener) openTransport(ctx context.Context, ownsLog bool) (err error) {
+	cfg := o.cfg
+	o.transport, err = transport.Open(ctx, transport.Config{
+		Network: cfg.Network, Listen: cfg.Listen, Cluster: o.identity.Initial().ClusterID, ID: cfg.ID,
+		// Non-members may connect, and are authorized per RPC.
+		Known: func(string) bool { return true }, Heeded: o.members.Authorized,
+		Resolve: o.members.Address, Alternatives: o.members.Addresses, Logger: o.log.Named("transport"),
+	})
+	if err != nil {
+		return err
+	}
+	o.peers = peer.NewClient(peer.Options{Caller: o.transport, Self: cfg.ID, Network: cfg.Network, Timeout: cfg.ElectionTimeout, Tasks: o.tasks})
+	o.starter = bootstrap.New(bootstrap.Options{
+		Self: cfg.ID, Advertise: cfg.Advertise, PeerList: cfg.addresses(), Joins: cfg.joins(), OwnsLog: ownsLog,
+		Identity: o.identity, Raft: o.raftState, Stores: o.stores, Members: o.members, Voting: o.voting, Peers: o.peers,
+		ElectionTimeout: cfg.ElectionTimeout, Tasks: o.tasks, Log: o.log,
+	})
+	o.transport.HandleGuests(peer.KindInstance, o.starter.ServeInstance)
+	o.transport.HandleGuests(peer.KindOrigin, o.starter.ServeOrigin)
+	return nil
+}
+
+// survivingGoexit runs f on its own goroutine, because a store that fails calls runtime.Goexit.
+func (o *opener) survivingGoexit(f func() error) error {
+	result := make(chan error, 1)
+	go func() {
+		defer close(result)
+		result <- f()
+	}()
+	if err, returned := <-result; returned {
+		return err
+	}
+	return o.Err()
+}
+
+// startRaft bootstraps the cluster if this member has no log yet, and starts Raft. All initial
+// members bootstrap from the same list, so their first log entries are identical.
+func (o *opener) startRaft(cfg *raft.Config, admission *reconfig.Result) (err error) {
+	o.raftTransport = raftnet.New(raftnet.Options{
+		Stream: o.transport.StreamLayer(), Raft: o.raftState, Stores: o.stores, Members: o.members, Voting: o.voting,
+		CheckDisk: o.disk.Err, WarnAfter: o.cfg.HeartbeatTimeout, Log: o.log, RaftLogger: o.raftLogger,
+	})
+	identity := o.identity.Initial()
+	if last, _ := o.stores.LastStored(); last == 0 && admission != nil {
+		err = o.voting.RecordAdmission(admission.Leader, admission.Term, admission.Index)
+	} else {
+		err = o.stores.Bootstrap(cfg, o.raftTransport, identity)
+	}
+	if err != nil {
+		return fmt.Errorf("bootstrapping the cluster: %w", err)
+	}
+	if o.starter.OwnsLog && admission == nil && !identity.Bootstrapped {
+		if err := o.recordLog(); err != nil {
+			return err
+		}
+	}
+	o.notifier = commitnotice.NewNotifier(commitnotice.Options{
+		Self: o.cfg.ID, Raft: o.raftState, Members: o.members, Peers: o.peers, HeartbeatTimeout: o.cfg.HeartbeatTimeout, Tasks: o.tasks, Log: o.log,
+	})
+	o.applier = raftfsm.New(o.machine, o.stores, o.members, o.notifier.NotifyIfLast)
+	err = logfile.CatchFaults(func() (err error) {
+		o.raft, err = raft.NewRaft(cfg, o.applier, o.members.ObserveStartup(o.stores.Logs()), o.stores.Stable(), o.stores.Snapshots(), o.raftTransport)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("starting from the data directory: %w", cmp.Or(o.Err(), err))
+	}
+	o.raftState.Set(o.raft)
+	return o.electSoleVoter()
+}
+
+// electSoleVoter makes a sole voter start an election without waiting for the heartbeat timeout. Raft
+// checks for a leader immediately when its timeout is shortened, so electSoleVoter lengthens the timeout
+// and then restores it.
+func (o *opener) electSoleVoter() error {
+	if !o.isSoleVoter() {
+		return nil
+	}
+	own := o.raft.ReloadableConfig()
+	longer := own
+	longer.HeartbeatTimeout, longer.ElectionTimeout = own.HeartbeatTimeout+1, own.ElectionTimeout+1
+	return errors.Join(o.raft.ReloadConfig(longer), o.raft.ReloadConfig(own))
+}
+
+func (o *opener) raftConfig(notify chan<- bool) *raft.Config {
+	cfg := raft.DefaultConfig()
+	cfg.LocalID = raft.ServerID(o.cfg.ID)
+	cfg.HeartbeatTimeout = o.cfg.HeartbeatTimeout
+	cfg.ElectionTimeout = o.cfg.ElectionTimeout
+	cfg.LeaderLeaseTimeout = cfg.HeartbeatTimeout / 2
+	// An idle leader resends its commit index this often, in case a commit notification was lost.
+	cfg.CommitTimeout = min(cfg.HeartbeatTimeout, DefaultHeartbeatTimeout) / 4
+	cfg.MaxAppendEntries = o.cfg.memoryShare(32*fsm.MaxCommandBytes, 2, maxAppendEntries)
+	cfg.TrailingLogs = o.cfg.TrailingLogs
+	// The snapshotter triggers snapshots instead of Raft.
+	cfg.SnapshotThreshold = math.MaxUint64
+	cfg.SnapshotInterval = 24 * time.Hour
+	cfg.NotifyCh = notify
+	cfg.Logger = o.raftLogger
+	cfg.NoLegacyTelemetry = true
+	return cfg
+}
+
+// maxAppendEntries is the most entries in one AppendEntries RPC. Each entry is a batch of commands,
+// so Raft's default of 64 is too high.
+const maxAppendEntries = 16
