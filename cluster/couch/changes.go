@@ -57,20 +57,20 @@ func (h *handler) changes(c *call) error {
 	if err := c.require(web.Read, c.db.path); err != nil {
 		return err
 	}
-	asked, err := c.parseFeedOptions()
+	options, err := c.parseFeedOptions()
 	if err != nil {
 		return err
 	}
-	t, err := h.node.ReadAt(c.ctx, asked.since.revision) // the client must never see an older state
+	t, err := h.node.ReadAt(c.ctx, options.since.revision) // the client must never see an older state
 	if err != nil {
 		return err
 	}
-	if asked.now {
-		asked.since = c.db.last(t)
+	if options.now {
+		options.since = c.db.last(t)
 	}
-	f := &feed{handler: h, call: c, options: asked, current: t, at: asked.since, out: bufio.NewWriterSize(c, chunkBytes)}
-	first := f.changedSince(asked.since)
-	if asked.feed == "normal" || asked.feed == "longpoll" && len(first) > 0 {
+	f := &feed{handler: h, call: c, options: options, current: t, at: options.since, out: bufio.NewWriterSize(c, chunkBytes)}
+	first := f.changedSince(options.since)
+	if options.feed == "normal" || options.feed == "longpoll" && len(first) > 0 {
 		return f.list(first)
 	}
 	return f.follow(first)
@@ -178,15 +178,15 @@ type change struct {
 
 // line returns the encoded feed row for a document.
 func (f *feed) line(found document) ([]byte, error) {
-	told := change{
+	row := change{
 		Seq: found.position().String(), ID: found.id, Deleted: found.deleted(),
 		Changes: []listed{{Rev: found.history.revision()}},
 	}
 	if f.options.includeDocs {
 		var err error
-		if told.Doc, err = found.body(f.call.db, false); err != nil {
+		if row.Doc, err = found.body(f.call.db, false); err != nil {
 			return nil, err
 		}
 	}
-	return marshal(told)
+	return marshal(row)
 }

@@ -108,8 +108,8 @@ func (d database) get(t *tree.Tree, id string) document {
 func live(id string, item tree.Item, was history) document {
 	found := document{id: id, item: item, history: was, changed: item.Newest()}
 	rev, _ := item.Child(revMember)
-	if told, err := parseHistory(rev.Value().Str()); err == nil {
-		found.history, found.recorded = told, rev.Modified() == item.Newest()
+	if parsed, err := parseHistory(rev.Value().Str()); err == nil {
+		found.history, found.recorded = parsed, rev.Modified() == item.Newest()
 	}
 	if !found.recorded {
 		found.history = found.history.next(found.content(), false)

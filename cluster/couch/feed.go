@@ -26,7 +26,7 @@ type feed struct {
 	sent, pending int
 }
 
-// changedSince returns the documents of f.told that changed after since, ordered by position.
+// changedSince returns the documents of f.current that changed after since, ordered by position.
 func (f *feed) changedSince(since position) []document {
 	var changed []document
 	from := since.revision

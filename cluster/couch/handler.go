@@ -108,14 +108,14 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // writeError writes the error response for err.
 func (c *call) writeError(err error) {
-	told := couchErrorOf(err)
-	switch told.status {
+	failure := couchErrorOf(err)
+	switch failure.status {
 	case http.StatusUnauthorized:
 		c.w.Header().Set("WWW-Authenticate", `Basic realm="gstate"`)
 	case http.StatusTooManyRequests:
 		c.w.Header().Set("Retry-After", "1")
 	}
-	_ = c.respond(told.status, told) // encoding two strings cannot fail
+	_ = c.respond(failure.status, failure) // encoding two strings cannot fail
 }
 
 // serve handles a request. If it returns an error, no response has been sent.

@@ -154,8 +154,8 @@ func (h *handler) bulkDocs(c *call) error {
 }
 
 func (c *call) failedWrite(id string, err error) writeResult {
-	told := couchErrorOf(c.rights.Redact(err))
-	return writeResult{ID: id, Error: told.Code, Reason: told.Reason}
+	failure := couchErrorOf(c.rights.Redact(err))
+	return writeResult{ID: id, Error: failure.Code, Reason: failure.Reason}
 }
 
 // failures returns the results of the failed writes. It never returns nil.

@@ -20,11 +20,11 @@ func (h *handler) get(c *call) error {
 	if err != nil {
 		return err
 	}
-	asked := c.query.Get("rev")
+	wanted := c.query.Get("rev")
 	switch {
-	case asked != "" && asked != found.history.revision() && !c.flag("latest"):
+	case wanted != "" && wanted != found.history.revision() && !c.flag("latest"):
 		return errMissing // old revisions are not stored
-	case asked == "" && found.deleted():
+	case wanted == "" && found.deleted():
 		return errDeleted
 	case len(found.history.ids) == 0:
 		return errMissing
@@ -190,8 +190,8 @@ func (h *handler) revsDiff(c *call) error {
 	if err := c.require(web.Read, c.db.path); err != nil {
 		return err
 	}
-	var asked map[string][]string
-	if err := c.readBody(&asked); err != nil {
+	var wanted map[string][]string
+	if err := c.readBody(&wanted); err != nil {
 		return err
 	}
 	t, err := h.node.ReadAt(c.ctx, 0)
@@ -202,7 +202,7 @@ func (h *handler) revsDiff(c *call) error {
 		Missing []string `json:"missing"`
 	}
 	diff := make(map[string]lack)
-	for id, revisions := range asked {
+	for id, revisions := range wanted {
 		found := c.db.get(t, id)
 		missing := slices.DeleteFunc(revisions, func(text string) bool {
 			revision, err := parseHistory(text)
@@ -228,9 +228,9 @@ func (h *handler) bulkGet(c *call) error {
 		return err
 	}
 	var records []update
-	for _, asked := range body.Docs {
-		if c.db.checkID(asked.ID) == nil {
-			records = append(records, record(asked.ID))
+	for _, wanted := range body.Docs {
+		if c.db.checkID(wanted.ID) == nil {
+			records = append(records, record(wanted.ID))
 		}
 	}
 	for _, made := range h.write(c.ctx, c.db, records) {
@@ -243,9 +243,9 @@ func (h *handler) bulkGet(c *call) error {
 		return err
 	}
 	c.list(`{"results":`, func(yield func(any, error) bool) {
-		for _, asked := range body.Docs {
-			got, err := c.bulkGetResult(t, asked.ID, asked.Rev)
-			if !yield(map[string]any{"id": asked.ID, "docs": []any{got}}, err) {
+		for _, wanted := range body.Docs {
+			got, err := c.bulkGetResult(t, wanted.ID, wanted.Rev)
+			if !yield(map[string]any{"id": wanted.ID, "docs": []any{got}}, err) {
 				return
 			}
 		}

@@ -157,13 +157,13 @@ func (d database) planOne(t *tree.Tree, u update) (cluster.Transaction, string, 
 	if err := become.content.ValidateAt(at); err != nil {
 		return cluster.Transaction{}, "", err
 	}
-	standing, stands := t.Get(at)
-	if stands && !found.item.Exists() && (standing.IsLeaf() || standing.Len() > 0) {
+	existing, occupied := t.Get(at)
+	if occupied && !found.item.Exists() && (existing.IsLeaf() || existing.Len() > 0) {
 		return cluster.Transaction{}, "", forbidden("Cannot write %q: its path holds other documents or a value that is not a document.", u.id)
 	}
 	made := cluster.Transaction{
 		If:   []cluster.Condition{unchanged(t, at), unchanged(t, tombstone)},
-		Then: d.operations(become, at, tombstone, stands),
+		Then: d.operations(become, at, tombstone, occupied),
 	}
 	for _, parent := range parentsOf(u.id) {
 		above, exists := t.Get(d.at(parent))
@@ -184,7 +184,7 @@ func unchanged(t *tree.Tree, path tree.Path) cluster.Condition {
 }
 
 // operations returns the operations that put a document into the state become.
-func (d database) operations(become nextState, at, tombstone tree.Path, stands bool) []cluster.Op {
+func (d database) operations(become nextState, at, tombstone tree.Path, occupied bool) []cluster.Op {
 	switch become.effect {
 	case deleted:
 		return []cluster.Op{cluster.Delete(at), cluster.Set(tombstone, become.history.String())}
@@ -196,7 +196,7 @@ func (d database) operations(become nextState, at, tombstone tree.Path, stands b
 		members[key] = member
 	}
 	put := cluster.Set(at, tree.ObjectValue(members))
-	if stands {
+	if occupied {
 		put = cluster.Replace(at, tree.ObjectValue(members))
 	}
 	return []cluster.Op{put, cluster.Delete(tombstone)}

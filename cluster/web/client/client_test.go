@@ -6,6 +6,7 @@ import (
 	"io"
 	"math"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/gstate/cluster/clustertest"
@@ -80,7 +81,7 @@ func TestEveryConditionAndOperationReachesTheTree(t *testing.T) {
 }
 
 func TestSlowConsumerKeepsItsStream(t *testing.T) {
-	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+	synctest.Test(t, func(t *testing.T) {
 		nodes, writer := pipedClient()
 		go func() {
 			io.WriteString(writer, resultEvent(1, "1"))
@@ -92,6 +93,52 @@ func TestSlowConsumerKeepsItsStream(t *testing.T) {
 		})
 		if err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+func TestOutcomeResolvesAWriteToAPartitionedLeader(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		leader, others := c.Leader(), clientOfMembers(c, c.Followers()...)
+		isolated := clientOfMembers(c, leader)
+		if _, err := isolated.Set(t.Context(), tree.Path{"n"}, 1); err != nil {
+			t.Fatal(err)
+		}
+		c.Partition(leader)
+		_, err := isolated.Set(t.Context(), tree.Path{"n"}, 2)
+		p, ok := errors.AsType[*api.Problem](err)
+		if !ok || !errors.Is(err, ErrOutcomeUnknown) {
+			t.Fatalf("write: %v", err)
+		}
+		if _, err := others.Outcome(t.Context(), p.Write); !errors.Is(err, ErrGivenUp) {
+			t.Errorf("outcome of %q: %v", p.Write, err)
+		}
+	})
+}
+
+func TestAdministration(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		ctx, next := t.Context(), c.Followers()[0]
+		nodes := clientOfMembers(c, next, c.Leader())
+		_, errQuota := nodes.SetQuota(ctx, tree.Path{"q"}, api.Usage{Items: 7})
+		_, errSettings := nodes.SetSettings(ctx, api.Settings{Depth: 9})
+		_, errTransfer := nodes.TransferLeadership(ctx, next)
+		quotas, errQuotas := nodes.Quotas(ctx)
+		settings, err := nodes.Settings(ctx)
+		if err := errors.Join(errQuota, errSettings, errTransfer, errQuotas, err); err != nil {
+			t.Fatal(err)
+		}
+		if len(quotas) != 1 || quotas[0].Quota != (api.Usage{Items: 7}) || settings.Depth != 9 || settings.KeyBytes == 0 {
+			t.Errorf("quotas %+v, settings %+v", quotas, settings)
+		}
+		if status, err := nodes.Nodes()[0].Status(ctx); err != nil || status.ID != next || status.Role != "leader" {
+			t.Errorf("status %+v, error %v", status, err)
+		}
+		if members, err := nodes.Members(ctx); err != nil || len(members) != 3 {
+			t.Errorf("members %+v, error %v", members, err)
+		}
+		if _, err := nodes.PromoteMember(ctx, "nobody"); !errors.Is(err, ErrNotFound) {
+			t.Errorf("promoting a non-member: %v", err)
 		}
 	})
 }

@@ -98,15 +98,15 @@ func Explain(err error) (code int, hint string) {
 	return outcome.Code, "; " + outcome.hint
 }
 
-// outcome is the exit status and optional hint for one kind of failure.
-type outcome struct {
+// Outcome is the exit status and optional hint for one kind of failure.
+type Outcome struct {
 	Code int
 	hint string
 }
 
 // Outcomes maps the error codes of the HTTP API, which are stable, to exit statuses and hints. A
 // code added by a later release yields ExitError.
-var Outcomes = map[api.Code]outcome{
+var Outcomes = map[api.Code]Outcome{
 	api.CodeNotFound:        {ExitNotFound, "list existing items with 'node tree'"},
 	api.CodeExists:          {ExitExists, "use 'node update' to change it, or 'node set' to create or change it"},
 	api.CodeConflict:        {ExitConflict, "read it again with 'node get --json' and retry with its \"modified\" revision"},
@@ -129,7 +129,7 @@ var Outcomes = map[api.Code]outcome{
 }
 
 // notFound returns the outcome for a path that does not exist.
-func notFound(path string) outcome {
+func notFound(path string) Outcome {
 	known := Outcomes[api.CodeNotFound]
 	known.hint = cmp.Or(slashHint(path), parentHint(path), known.hint)
 	return known
@@ -167,7 +167,7 @@ func slashHint(path string) string {
 
 // OutcomeOf classifies the error of a request. Order matters: a write's unknown outcome takes
 // precedence over its cause, and a node's response over failures to reach other nodes.
-func OutcomeOf(err error) outcome {
+func OutcomeOf(err error) Outcome {
 	if errors.Is(err, client.ErrOutcomeUnknown) {
 		return Outcomes[api.CodeOutcomeUnknown]
 	}
@@ -175,7 +175,7 @@ func OutcomeOf(err error) outcome {
 		if p.Code == api.CodeNotFound {
 			return notFound(p.Path)
 		}
-		return cmp.Or(Outcomes[p.Code], outcome{Code: ExitError})
+		return cmp.Or(Outcomes[p.Code], Outcome{Code: ExitError})
 	}
 	if missing, ok := errors.AsType[*NotFoundError](err); ok {
 		return notFound(missing.Path)
@@ -183,17 +183,17 @@ func OutcomeOf(err error) outcome {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	switch {
 	case errors.Is(err, cluster.ErrInUse):
-		return outcome{ExitError, "stop the node first, or use a copy of its data directory"}
+		return Outcome{ExitError, "stop the node first, or use a copy of its data directory"}
 	case errors.Is(err, client.ErrHTTPSRequired):
-		return outcome{ExitError, certsHint}
+		return Outcome{ExitError, certsHint}
 	case untrusted:
-		return outcome{ExitUnavailable, certsHint}
+		return Outcome{ExitUnavailable, certsHint}
 	case errors.Is(err, context.Canceled): // the user interrupted, so no hint is needed
-		return outcome{Code: ExitError}
+		return Outcome{Code: ExitError}
 	case errors.Is(err, client.ErrNotSent), errors.Is(err, client.ErrResponseLost):
-		return outcome{ExitUnavailable, "is a node running at that address? start one with 'node run', or set --addr"}
+		return Outcome{ExitUnavailable, "is a node running at that address? start one with 'node run', or set --addr"}
 	}
-	return outcome{Code: ExitError}
+	return Outcome{Code: ExitError}
 }
 
 // certsHint is the hint for TLS failures between the client and a node.
@@ -203,7 +203,7 @@ const certsHint = "set --certs to a client directory created by 'node certs'"
 // was run without --json, or if err is not itself a node's response.
 func ProblemJSON(executed *cobra.Command, err error) (text string, ok bool) {
 	p, ok := err.(*api.Problem)
-	flag := executed.Flag(JsonFlag)
+	flag := executed.Flag(JSONFlag)
 	if !ok || flag == nil || flag.Value.String() != "true" {
 		return "", false
 	}

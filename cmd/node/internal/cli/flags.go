@@ -35,12 +35,12 @@ type ClientFlags struct {
 	JSON bool
 }
 
-const JsonFlag = "json"
+const JSONFlag = "json"
 
 // Register adds the connection flags and --json to cmd.
 func (c *ClientFlags) Register(cmd *cobra.Command) {
 	c.RegisterConnection(cmd)
-	cmd.Flags().BoolVar(&c.JSON, JsonFlag, false, "print the full response as JSON, and errors from a node as JSON on stderr")
+	cmd.Flags().BoolVar(&c.JSON, JSONFlag, false, "print the full response as JSON, and errors from a node as JSON on stderr")
 }
 
 // RegisterConnection adds only the connection flags to cmd.

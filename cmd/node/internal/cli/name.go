@@ -27,28 +27,28 @@ func Invocation(arg0, name string) string {
 	return name
 }
 
-// invocations matches the program's name followed by a subcommand, as in 'node get' or node-get.1.
+// Invocations matches the program's name followed by a subcommand, as in 'node get' or node-get.1.
 // It does not match other uses of the word node.
-type invocations struct{ pattern *regexp.Regexp }
+type Invocations struct{ pattern *regexp.Regexp }
 
 // NewInvocations returns a matcher for root's subcommands.
-func NewInvocations(root *cobra.Command) invocations {
+func NewInvocations(root *cobra.Command) Invocations {
 	var names []string
 	for _, command := range root.Commands() {
 		names = append(names, command.Name())
 	}
-	return invocations{regexp.MustCompile(`\b` + sourceName + `[ -](` + strings.Join(names, "|") + `)\b`)}
+	return Invocations{regexp.MustCompile(`\b` + sourceName + `[ -](` + strings.Join(names, "|") + `)\b`)}
 }
 
 // Replace replaces the program's name in text with name.
-func (i invocations) Replace(name, text string) string {
+func (i Invocations) Replace(name, text string) string {
 	return i.pattern.ReplaceAllStringFunc(text, func(call string) string {
 		return name + strings.TrimPrefix(call, sourceName)
 	})
 }
 
 // NameProgram substitutes name into a command's help, so that its examples run as shown.
-func (i invocations) NameProgram(command *cobra.Command, name string) {
+func (i Invocations) NameProgram(command *cobra.Command, name string) {
 	command.Long = i.Replace(name, command.Long)
 	command.Example = i.Replace(name, command.Example)
 }

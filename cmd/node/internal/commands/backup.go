@@ -102,7 +102,7 @@ truncated.`,
 		Args:              cli.Arguments("FILE"),
 		ValidArgsFunction: cli.CompleteFile,
 	}
-	asJSON := cmd.Flags().Bool(cli.JsonFlag, false, "print the summary as JSON")
+	asJSON := cmd.Flags().Bool(cli.JSONFlag, false, "print the summary as JSON")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		b, err := readBackup(args[0], cmd.InOrStdin())
 		if err != nil {

@@ -32,7 +32,7 @@ exits with status 1.`,
 		ValidArgsFunction: cli.CompleteDirectory,
 	}
 	cmd.Flags().IntVar(&entries, "entries", 20, "number of log entries to show, from the end; -1 shows all")
-	cmd.Flags().BoolVar(&asJSON, cli.JsonFlag, false, "print one JSON object")
+	cmd.Flags().BoolVar(&asJSON, cli.JSONFlag, false, "print one JSON object")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var last []cluster.FolderEntry
 		found, err := cluster.Inspect(args[0], storageOf(args[0]), func(e cluster.FolderEntry) {

@@ -44,7 +44,8 @@ type demo struct {
 	dir string
 }
 
-func NewDemoCommand() *cobra.Command {
+// NewCommand returns the demo command.
+func NewCommand() *cobra.Command {
 	var flags demo
 	cmd := &cobra.Command{
 		Use:   "demo",

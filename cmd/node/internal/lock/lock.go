@@ -32,7 +32,8 @@ type lockFlags struct {
 	limited bool
 }
 
-func NewLockCommand() *cobra.Command {
+// NewCommand returns the lock command.
+func NewCommand() *cobra.Command {
 	var flags lockFlags
 	cmd := &cobra.Command{
 		Use:   "lock [flags] PATH -- COMMAND [ARGS...]",

@@ -11,6 +11,7 @@ import (
 	"example.com/gstate/cmd/node/internal/cli"
 )
 
+// NewRecoverCommand returns the recover command.
 func NewRecoverCommand() *cobra.Command {
 	var config runConfig
 	cmd := &cobra.Command{

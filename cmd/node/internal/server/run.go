@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net"
 	"net/http"
 	"strings"
 	"sync"
@@ -50,6 +51,7 @@ const (
 	maxHeaderBytes = 512 << 10
 )
 
+// NewRunCommand returns the run command.
 func NewRunCommand() *cobra.Command {
 	var config runConfig
 	cmd := &cobra.Command{
@@ -346,4 +348,44 @@ func advertised(cfg cluster.Config) string {
 		}
 	}
 	return cfg.Advertise
+}
+
+// port is one of a node's HTTP listeners, with its server.
+type port struct {
+	net.Listener
+	server *http.Server
+}
+
+// listen binds --http and then, if set, --couch.
+func (c *runConfig) listen() (ports []*port, err error) {
+	addresses := []string{c.http}
+	if c.couch != "" {
+		addresses = append(addresses, c.couch)
+	}
+	for _, address := range addresses {
+		listener, err := net.Listen("tcp", address)
+		if err == nil {
+			ports = append(ports, &port{Listener: listener})
+			err = c.security.checkListener(listener)
+		}
+		if err != nil {
+			closePorts(ports)
+			return nil, err
+		}
+	}
+	return ports, nil
+}
+
+func closePorts(ports []*port) {
+	for _, p := range ports {
+		p.Close()
+	}
+}
+
+// accept serves connections until the server is shut down.
+func (p *port) accept() error {
+	if p.server.TLSConfig != nil {
+		return p.server.ServeTLS(p, "", "") // TLSConfig has the certificate
+	}
+	return p.server.Serve(p)
 }

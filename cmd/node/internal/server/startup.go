@@ -59,12 +59,10 @@ func (h *startupHandler) await(r *http.Request) bool {
 	if timeout, err := time.ParseDuration(r.URL.Query().Get("timeout")); err == nil {
 		wait = min(wait, timeout)
 	}
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
 	select {
 	case <-h.opened:
 		return true
-	case <-timer.C:
+	case <-time.After(wait):
 	case <-r.Context().Done():
 	}
 	return false

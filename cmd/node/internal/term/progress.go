@@ -9,9 +9,9 @@ import (
 // progressPause is the minimum time between progress updates.
 const progressPause = 100 * time.Millisecond
 
-// progress shows a command's progress on one line of a terminal. Without a terminal it does
+// Progress shows a command's progress on one line of a terminal. Without a terminal it does
 // nothing.
-type progress struct {
+type Progress struct {
 	// out is nil if there is no terminal.
 	out  io.Writer
 	what string
@@ -19,15 +19,15 @@ type progress struct {
 }
 
 // NewProgress returns a progress line on stderr, labeled with what.
-func NewProgress(stderr io.Writer, what string) *progress {
+func NewProgress(stderr io.Writer, what string) *Progress {
 	if _, ok := NewScreen(stderr); !ok {
-		return &progress{}
+		return &Progress{}
 	}
-	return &progress{out: stderr, what: what}
+	return &Progress{out: stderr, what: what}
 }
 
 // Show displays the number of bytes transferred, or a percentage if total is positive.
-func (p *progress) Show(arrived, total int64) {
+func (p *Progress) Show(arrived, total int64) {
 	if p.out == nil || time.Since(p.last) < progressPause && arrived != total {
 		return
 	}
@@ -40,21 +40,21 @@ func (p *progress) Show(arrived, total int64) {
 }
 
 // End erases the line.
-func (p *progress) End() {
+func (p *Progress) End() {
 	if p.out != nil {
 		fmt.Fprint(p.out, "\r"+clearLineEnd)
 	}
 }
 
 // Counting wraps target in a writer that reports its progress to p.
-func (p *progress) Counting(target io.Writer) io.Writer {
+func (p *Progress) Counting(target io.Writer) io.Writer {
 	return &countedWriter{target: target, shown: p}
 }
 
 type countedWriter struct {
 	target io.Writer
 	bytes  int64
-	shown  *progress
+	shown  *Progress
 }
 
 // Write implements io.Writer.

@@ -61,10 +61,8 @@ func (o *options) waitPace(ctx context.Context) {
 	if o.pace == 0 {
 		return
 	}
-	pause := time.NewTimer(o.pace)
-	defer pause.Stop()
 	select {
-	case <-pause.C:
+	case <-time.After(o.pace):
 	case <-ctx.Done():
 	}
 }
