@@ -92,7 +92,7 @@ var components = []string{
 	"errs", "lifecycle", "histogram", "raftlog", "applied", "watch",
 	"raftstate", "datadir", "logfile", "storage", "storagetest",
 	"peer", "membership", "leadership", "raftnet", "raftfsm", "commitnotice", "readindex",
-	"propose", "memory", "featurelevel", "forward", "outbox", "keepalive", "clock", "checkpoint", "snapshotter",
+	"propose", "peertest", "memory", "featurelevel", "forward", "outbox", "keepalive", "clock", "checkpoint", "snapshotter",
 	"reconfig", "join", "bootstrap", "failover",
 }
 

@@ -1,0 +1,127 @@
+// Package peertest surrounds a component under test with scripted peers and a fake Raft. It must
+// be used inside a synctest bubble.
+package peertest
+
+import (
+	"context"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/applied"
+	"example.com/gstate/cluster/internal/leadership"
+	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/membership"
+	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/cluster/internal/propose"
+	"example.com/gstate/cluster/internal/raftstate"
+	"example.com/gstate/cluster/internal/storage"
+	"example.com/gstate/fsm"
+	"example.com/gstate/transport"
+)
+
+// The timeouts of a Node, and the index of every barrier.
+const (
+	ElectionTimeout, LeaderWait = time.Second, 10 * time.Second
+	BarrierIndex                = 2
+)
+
+// Script maps the kinds of RPC to their handlers, which are given the called member's ID instead
+// of the caller's. Any other RPC fails as if the member's process were dead.
+type Script map[transport.Kind]transport.Handler
+
+// Call implements peer.Caller.
+func (s Script) Call(ctx context.Context, id string, kind transport.Kind, body []byte) ([]byte, error) {
+	if serve := s[kind]; serve != nil {
+		return serve(ctx, id, body)
+	}
+	return nil, syscall.ECONNREFUSED
+}
+
+// Node holds the lower components of a member, and is their Raft.
+type Node struct {
+	Script  Script
+	Tasks   *lifecycle.Group
+	Log     hclog.Logger
+	Members *membership.View
+	Leaders *leadership.Tracker
+	Peers   *peer.Client
+	Applied *applied.Publisher
+	// Term is Raft's current term. NewerTerms is the tracker's input of that name.
+	Term       atomic.Uint64
+	NewerTerms chan uint64
+	// BeforeBarrier, if set, runs before a barrier completes, and returns the barrier's error.
+	BeforeBarrier func() error
+
+	machine *fsm.Machine
+	leader  atomic.Value
+	elected chan bool
+}
+
+// New returns the member self of a bootstrapped cluster without a leader. It stops when the test ends.
+func New(t testing.TB, self string, voters ...string) *Node {
+	n := &Node{Script: Script{}, Log: hclog.NewNullLogger(), NewerTerms: make(chan uint64), elected: make(chan bool)}
+	n.leader.Store("")
+	n.Tasks = lifecycle.NewGroup(n.Log, func() error { n.Tasks.WaitOnRaft(); n.Tasks.Wait(); return nil })
+	t.Cleanup(func() { n.Tasks.Stop() })
+	n.machine = fsm.New(func(state fsm.State) { n.Applied.Publish(state) })
+	n.Applied = applied.NewPublisher(n.machine.State(), 0)
+	n.Members = membership.NewView(nil, new(raftstate.Ref))
+	n.Members.SetCommitted(storage.BootstrapIndex, storage.BootstrapConfiguration(voters))
+	n.Peers = peer.NewClient(peer.Options{Caller: n.Script, Self: self, Timeout: ElectionTimeout, Tasks: n.Tasks})
+	n.Leaders = leadership.NewTracker(leadership.Options{
+		Self: self, Raft: fakeRaft{n}, Elected: n.elected, NewerTerms: n.NewerTerms, Members: n.Members, Tasks: n.Tasks, Log: n.Log,
+		LastContact: func(string) time.Time { return time.Time{} }, ElectionTimeout: ElectionTimeout, LeaderWait: LeaderWait,
+	})
+	n.Tasks.Go(n.Leaders.Run)
+	return n
+}
+
+// Elect starts a new term with the given leader, or with none, and waits until the bubble is idle.
+func (n *Node) Elect(leader string) {
+	n.Term.Add(1)
+	n.leader.Store(leader)
+	n.elected <- leader == n.Peers.Self
+	synctest.Wait()
+}
+
+// CurrentTerm returns n.Term.
+func (n *Node) CurrentTerm() uint64 { return n.Term.Load() }
+
+// Propose applies the commands as the next entry. Calls must not overlap.
+func (n *Node) Propose(_ context.Context, commands [][]byte) (propose.Result, error) {
+	entry := &raft.Log{Index: n.Applied.State().Index + 1, Term: n.Term.Load(), Data: fsm.EncodeEntry(commands)}
+	result := n.machine.Apply(entry).(*fsm.Applied)
+	return propose.Result{Index: result.Index, Term: result.Term, Answers: result.Answers}, result.Err
+}
+
+// fakeRaft implements leadership.Raft, and is its own barrier future.
+type fakeRaft struct{ *Node }
+
+func (fakeRaft) RegisterObserver(*raft.Observer)     {}
+func (fakeRaft) DeregisterObserver(*raft.Observer)   {}
+func (r fakeRaft) Barrier(time.Duration) raft.Future { return r }
+func (fakeRaft) Index() uint64                       { return BarrierIndex }
+
+func (r fakeRaft) Error() error {
+	if r.BeforeBarrier == nil {
+		return nil
+	}
+	return r.BeforeBarrier()
+}
+
+func (r fakeRaft) LeaderWithID() (raft.ServerAddress, raft.ServerID) {
+	return "", raft.ServerID(r.leader.Load().(string))
+}
+
+func (r fakeRaft) State() raft.RaftState {
+	if r.leader.Load() == r.Peers.Self {
+		return raft.Leader
+	}
+	return raft.Follower
+}
