@@ -25,11 +25,8 @@ import (
 	"example.com/gstate/transport"
 )
 
-// The timeouts of a Node, and the index of every barrier.
-const (
-	ElectionTimeout, LeaderWait = time.Second, 10 * time.Second
-	BarrierIndex                = 2
-)
+// The timeouts of a Node.
+const ElectionTimeout, LeaderWait = time.Second, 10 * time.Second
 
 // Script maps the kinds of RPC to their handlers, which are given the called member's ID instead
 // of the caller's. Any other RPC fails as if the member's process were dead.
@@ -55,7 +52,7 @@ type Node struct {
 	// Term is Raft's current term. NewerTerms is the tracker's input of that name.
 	Term       atomic.Uint64
 	NewerTerms chan uint64
-	// BeforeBarrier, if set, runs before a barrier completes, and returns the barrier's error.
+	// BeforeBarrier runs before a barrier completes, and returns the barrier's error.
 	BeforeBarrier func() error
 
 	machine *fsm.Machine
@@ -66,6 +63,7 @@ type Node struct {
 // New returns the member self of a bootstrapped cluster without a leader. It stops when the test ends.
 func New(t testing.TB, self string, voters ...string) *Node {
 	n := &Node{Script: Script{}, Log: hclog.NewNullLogger(), NewerTerms: make(chan uint64), elected: make(chan bool)}
+	n.BeforeBarrier = func() error { return nil }
 	n.leader.Store("")
 	n.Tasks = lifecycle.NewGroup(n.Log, func() error { n.Tasks.WaitOnRaft(); n.Tasks.Wait(); return nil })
 	t.Cleanup(func() { n.Tasks.Stop() })
@@ -96,24 +94,27 @@ func (n *Node) CurrentTerm() uint64 { return n.Term.Load() }
 // Propose applies the commands as the next entry. Calls must not overlap.
 func (n *Node) Propose(_ context.Context, commands [][]byte) (propose.Result, error) {
 	entry := &raft.Log{Index: n.Applied.State().Index + 1, Term: n.Term.Load(), Data: fsm.EncodeEntry(commands)}
-	result := n.machine.Apply(entry).(*fsm.Applied)
+	result := n.machine.Apply(entry).(fsm.Applied)
 	return propose.Result{Index: result.Index, Term: result.Term, Answers: result.Answers}, result.Err
 }
 
-// fakeRaft implements leadership.Raft, and is its own barrier future.
+// Write raises the feature level, applies valid operations in a new session, and returns the session.
+func (n *Node) Write(operations ...fsm.Operation) (session uint64) {
+	opened, _ := n.Propose(n.Tasks.Context(), [][]byte{fsm.EncodeRaise(fsm.KnownLevel), fsm.AppendCommand(nil, fsm.KindOpenSession, fsm.Header{}, nil)})
+	header := fsm.Header{Session: opened.Answers[1].Detail, Sequence: 1, Floor: 1}
+	body, _ := fsm.EncodeBody(fsm.Transaction{Operations: operations})
+	n.Propose(n.Tasks.Context(), [][]byte{fsm.AppendCommand(nil, fsm.KindApply, header, body)})
+	return header.Session
+}
+
+// fakeRaft implements leadership.Raft, and is the future of every barrier, at index 2.
 type fakeRaft struct{ *Node }
 
 func (fakeRaft) RegisterObserver(*raft.Observer)     {}
 func (fakeRaft) DeregisterObserver(*raft.Observer)   {}
 func (r fakeRaft) Barrier(time.Duration) raft.Future { return r }
-func (fakeRaft) Index() uint64                       { return BarrierIndex }
-
-func (r fakeRaft) Error() error {
-	if r.BeforeBarrier == nil {
-		return nil
-	}
-	return r.BeforeBarrier()
-}
+func (fakeRaft) Index() uint64                       { return 2 }
+func (r fakeRaft) Error() error                      { return r.BeforeBarrier() }
 
 func (r fakeRaft) LeaderWithID() (raft.ServerAddress, raft.ServerID) {
 	return "", raft.ServerID(r.leader.Load().(string))

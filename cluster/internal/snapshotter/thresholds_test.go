@@ -1,0 +1,71 @@
+package snapshotter_test
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/applied"
+	"example.com/gstate/cluster/internal/snapshotter"
+	"example.com/gstate/cluster/internal/storage"
+	"example.com/gstate/cluster/internal/storagetest"
+	"example.com/gstate/fsm"
+)
+
+// fakeRaft records the seconds at which snapshots begin. Each takes a second and ends with err.
+type fakeRaft struct {
+	began time.Time
+	at    []int
+	err   error
+}
+
+func (r *fakeRaft) Snapshot() raft.SnapshotFuture {
+	r.at = append(r.at, int(time.Since(r.began).Seconds()))
+	return r
+}
+
+func (r *fakeRaft) Error() error { time.Sleep(time.Second); return r.err }
+func (*fakeRaft) Open() (*raft.SnapshotMeta, io.ReadCloser, error) {
+	return nil, nil, errors.ErrUnsupported
+}
+func (*fakeRaft) ReloadableConfig() raft.ReloadableConfig  { return raft.ReloadableConfig{} }
+func (*fakeRaft) ReloadConfig(raft.ReloadableConfig) error { return nil }
+
+func TestSnapshotThresholds(t *testing.T) {
+	failed := errors.New("failed")
+	for _, c := range []struct {
+		name                  string
+		entries, bytes        uint64
+		state, disk, snapshot error
+		want                  []int
+	}{
+		{name: "nothing new"},
+		{name: "entries", entries: 100, want: []int{1}},
+		{name: "bytes", entries: 1, bytes: 1000, want: []int{1}},
+		{name: "age", entries: 99, bytes: 999, want: []int{10}},
+		{name: "stopped state machine", entries: 100, state: failed},
+		{name: "full disk", entries: 100, disk: failed},
+		{name: "retries use a tenth of the time", entries: 100, snapshot: failed, want: []int{1, 11, 21}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			state, r := fsm.New(func(fsm.State) {}).State(), &fakeRaft{began: time.Now(), err: c.snapshot}
+			state.Index, state.Bytes, state.Err = c.entries, c.bytes, c.state
+			ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second)
+			defer cancel()
+			snapshotter.New(snapshotter.Options{
+				SnapshotEntries: 100, SnapshotBytes: 1000, SnapshotAge: 10 * time.Second, Raft: r, Applied: applied.NewPublisher(state, 0),
+				Stores: storagetest.Open(t, storage.Options{}), CheckDisk: func() error { return c.disk }, Log: hclog.NewNullLogger(),
+			}).Run(ctx)
+			if !slices.Equal(r.at, c.want) {
+				t.Errorf("%s: snapshots at %v s, want %v", c.name, r.at, c.want)
+			}
+		})
+	}
+}
