@@ -205,15 +205,16 @@ func (o *opener) survivingGoexit(f func() error) error {
 
 // startRaft bootstraps the cluster if this member has no log yet, and starts Raft. All initial
 // members bootstrap from the same list, so their first log entries are identical.
-func (o *opener) startRaft(cfg *raft.Config, admission *reconfig.Result) (err error) {
+func (o *opener) startRaft(cfg *raft.Config, admission *reconfig.Result) error {
 	o.raftTransport = raftnet.New(raftnet.Options{
 		Stream: o.transport.StreamLayer(), Raft: o.raftState, Stores: o.stores, Members: o.members, Voting: o.voting,
 		CheckDisk: o.disk.Err, WarnAfter: o.cfg.HeartbeatTimeout, Log: o.log, RaftLogger: o.raftLogger,
 	})
 	identity := o.identity.Initial()
-	if last, _ := o.stores.LastStored(); last == 0 && admission != nil {
+	last, err := o.stores.Logs().LastIndex()
+	if err == nil && last == 0 && admission != nil {
 		err = o.voting.RecordAdmission(admission.Leader, admission.Term, admission.Index)
-	} else {
+	} else if err == nil {
 		err = o.stores.Bootstrap(cfg, o.raftTransport, identity)
 	}
 	if err != nil {
