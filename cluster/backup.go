@@ -67,6 +67,14 @@ func (b Backup) WriteTo(w io.Writer) (int64, error) {
 // [ErrVersion] if a newer release wrote it, or it comes from r.
 func ReadBackup(r io.Reader) (Backup, error) { return backupOf(fsm.DecodeBackup(r)) }
 
+// ReadBackup is like the function [ReadBackup], but stops reading as soon as the
+// backup is too large for [Node.Restore] on this cluster, before it has exhausted this
+// node's memory. The error then matches [ErrQuota].
+func (n *Node) ReadBackup(r io.Reader) (Backup, error) {
+	m := n.memory.Usage()
+	return backupOf(fsm.DecodeBackupWithin(r, m.Limit+m.Headroom()))
+}
+
 func backupOf(read fsm.Backup, err error) (Backup, error) {
 	if err != nil {
 		return Backup{}, err

@@ -82,7 +82,7 @@ func (n *Node) saveDiverged() error {
 // stopRaft waits for pending futures, shuts Raft down and closes the stores. If Raft is blocked
 // on a hung disk, stopRaft times out and the shutdown completes when the disk responds.
 func (n *Node) stopRaft() error {
-	ended := make(chan error, 1)
+	stopped := make(chan error, 1)
 	go func() {
 		var problems []error
 		if n.raft != nil {
@@ -92,12 +92,12 @@ func (n *Node) stopRaft() error {
 		if n.stores != nil {
 			problems = append(problems, n.stores.Close())
 		}
-		ended <- errors.Join(problems...)
+		stopped <- errors.Join(problems...)
 	}()
 	timer := time.NewTimer(2 * n.raftStopTimeout())
 	defer timer.Stop()
 	select {
-	case err := <-ended:
+	case err := <-stopped:
 		return err
 	case <-timer.C:
 		return errors.New("timed out waiting for Raft to shut down: it is blocked on disk I/O")
@@ -107,15 +107,15 @@ func (n *Node) stopRaft() error {
 // awaitRaftFutures waits up to raftStopTimeout for all pending Raft futures. A leader without a network
 // steps down when its lease expires, which completes them. Entries committed earlier are applied.
 func (n *Node) awaitRaftFutures() {
-	answered := make(chan struct{})
+	completed := make(chan struct{})
 	go func() {
 		n.tasks.WaitOnRaft()
-		close(answered)
+		close(completed)
 	}()
 	timer := time.NewTimer(n.raftStopTimeout())
 	defer timer.Stop()
 	select {
-	case <-answered:
+	case <-completed:
 	case <-timer.C:
 		n.log.Warn("timed out waiting for pending Raft operations; shutting down anyway")
 	}

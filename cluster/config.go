@@ -162,7 +162,7 @@ type Config struct {
 	// garbage collector's settings, so set GOMEMLIMIT as well. The minimum is
 	// MinMemoryBudget, and the default is ProcessMemoryLimit().
 	MemoryBudget uint64
-	// FreeBytes returns the free space in a directory. Tests replace it.
+	// freeBytes returns the free space in a directory. Tests replace it.
 	freeBytes func(dir string) (free uint64, ok bool)
 
 	// Network provides the connections between members. Nil means plaintext TCP,
@@ -359,4 +359,10 @@ func (c Config) addresses() map[string]string {
 		byID[peer.ID] = peer.Address
 	}
 	return byID
+}
+
+// memoryShare returns the budget divided by parts, within the given bounds. It sizes
+// the buffers that are too large for a small node.
+func (c Config) memoryShare(parts uint64, least, most int) int {
+	return int(min(max(c.MemoryBudget/parts, uint64(least)), uint64(most)))
 }

@@ -22,7 +22,8 @@ func (n *Node) watchDisk(ctx context.Context) {
 // suspendWrites blocks proposals and tries to transfer leadership for as long as this
 // node cannot store entries.
 func (n *Node) suspendWrites(ctx context.Context) {
-	n.log.Error("member stopped accepting writes", "error", n.disk.Err(), "folder", n.cfg.Dir, "free_bytes", n.Status().DiskFree, "limit", n.cfg.DiskFull)
+	n.log.Error("member stopped accepting writes", "error", n.disk.Err(),
+		"folder", n.cfg.Dir, "free_bytes", n.Status().DiskFree, "limit", n.cfg.DiskFull)
 	release := n.proposer.Hold(ctx, 0)
 	defer release()
 	for n.disk.Refresh() != nil {

@@ -175,8 +175,8 @@ func (f *Folder) readEntries(store raft.LogStore, machine *fsm.Machine, entry fu
 	if f.Last, err = store.LastIndex(); err != nil || f.Last == 0 {
 		return err
 	}
-	whole := f.First <= f.snapshotEnd()+1
-	if !whole {
+	gapless := f.First <= f.snapshotEnd()+1
+	if !gapless {
 		f.addDamage(fmt.Errorf("%w: the log starts at entry %d, but the newest readable snapshot ends at %d", ErrCorrupt, f.First, f.snapshotEnd()))
 	}
 	for index := f.First; index <= f.Last; index++ {
@@ -184,13 +184,13 @@ func (f *Folder) readEntries(store raft.LogStore, machine *fsm.Machine, entry fu
 		entry(read)
 		if read.Err != nil {
 			f.addDamage(fmt.Errorf("entry %d: %w", index, read.Err))
-			whole = false
+			gapless = false
 		}
 		if read.Err == nil && log.Type == raft.LogConfiguration {
 			f.setConfiguration(raft.DecodeConfiguration(log.Data))
 		}
 		seen := log.Type == raft.LogCommand || log.Type == raft.LogConfiguration // Raft passes only these to the FSM
-		if whole && seen && index > machine.State().Index {
+		if gapless && seen && index > machine.State().Index {
 			machine.Apply(log)
 		}
 	}

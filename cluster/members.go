@@ -49,8 +49,8 @@ func (n *Node) Members() []Member {
 			Self:    id == n.cfg.ID,
 		}
 		if leader == n.cfg.ID && !member.Self {
-			answered, last := n.raftTransport.Progress(id)
-			member.LastContact, member.Behind = answered, commit-min(last, commit)
+			lastResponse, last := n.raftTransport.Progress(id)
+			member.LastContact, member.Behind = lastResponse, commit-min(last, commit)
 		}
 		members = append(members, member)
 	}

@@ -65,28 +65,37 @@ func (n *Node) clusterMetrics() []Metric {
 }
 
 func (n *Node) stateMetrics() []Metric {
-	now := n.applied.State()
+	state := n.applied.State()
 	watches, queries := n.watches.Counts()
 	taken := 0.0
 	for _, quota := range n.Quotas() {
 		taken = max(taken, quota.Share())
 	}
 	return []Metric{
-		gauge("gstate_revision", "Revision of this node's tree.", now.Tree.Revision()),
-		gauge("gstate_items", "Items in the tree.", now.Tree.Len()),
-		gauge("gstate_state_bytes", "Size of all keys and values, as counted by quotas. Excludes the memory overhead of each item.", now.Tree.Root().Bytes()),
-		gauge("gstate_feature_level", "Feature level of the cluster. It increases when all members run a release that supports a higher level.", uint64(now.Level)),
+		gauge("gstate_revision", "Revision of this node's tree.", state.Tree.Revision()),
+		gauge("gstate_items", "Items in the tree.", state.Tree.Len()),
+		gauge("gstate_state_bytes", "Size of all keys and values, as counted by quotas. Excludes the memory overhead of each item.", state.Tree.Root().Bytes()),
+		gauge("gstate_feature_level", "Feature level of the cluster. It increases when all members run a release that supports a higher level.", uint64(state.Level)),
 		gauge("gstate_quota_taken_ratio", "Highest usage of any quota, as a fraction of its limit. 1 means full.", taken),
-		gauge("gstate_sessions", "Client sessions in the replicated state.", now.Sessions),
+		gauge("gstate_sessions", "Client sessions in the replicated state.", state.Sessions),
 		gauge("gstate_watches", "Active watches, views and indexes on this node.", watches),
 		gauge("gstate_watched_queries", "Distinct queries among the watches, views and indexes on this node.", queries),
 		distribution("gstate_apply_seconds", "Time to apply a batch of committed log entries.", durations(&n.applier.Applies)),
 	}
 }
 
+func (n *Node) memoryMetrics() []Metric {
+	m := n.Memory()
+	return []Metric{
+		gauge("gstate_memory_budget_bytes", "Memory budget of this node.", m.Budget),
+		gauge("gstate_memory_state_bytes", "Estimated memory taken by the items and their lifetimes.", m.State),
+		gauge("gstate_memory_limit_bytes", "Size of the state in memory at which writes that grow it are rejected.", m.Limit),
+	}
+}
+
 func (n *Node) diskMetrics() []Metric {
 	status := n.Status()
-	entries, writes, made := n.stores.Stats()
+	entries, writes, snapshot := n.stores.Stats()
 	return []Metric{
 		distribution("gstate_log_write_seconds", "Time to append entries to the Raft log, including fsync.", durations(writes)),
 		gauge("gstate_log_entries", "Entries in the Raft log.", entries),
@@ -96,9 +105,9 @@ func (n *Node) diskMetrics() []Metric {
 		gauge("gstate_commit_index", "Index of the last log entry that this node knows to be committed.", status.CommitIndex),
 		gauge("gstate_applied_index", "Index of the last log entry applied to this node's state machine.", status.AppliedIndex),
 		gauge("gstate_snapshot_index", "Index of the last log entry covered by a snapshot on this node.", status.SnapshotIndex),
-		timestamp("gstate_snapshot_timestamp_seconds", "Unix time of the last completed snapshot, or of the node's start if there has been none since.", made.At),
-		gauge("gstate_snapshot_duration_seconds", "Duration of the last snapshot, or 0 if there has been none since the node started.", made.Took.Seconds()),
-		gauge("gstate_snapshot_bytes", "Size of the newest snapshot, or 0 if there is none.", made.Bytes),
+		timestamp("gstate_snapshot_timestamp_seconds", "Unix time of the last completed snapshot, or of the node's start if there has been none since.", snapshot.At),
+		gauge("gstate_snapshot_duration_seconds", "Duration of the last snapshot, or 0 if there has been none since the node started.", snapshot.Took.Seconds()),
+		gauge("gstate_snapshot_bytes", "Size of the newest snapshot, or 0 if there is none.", snapshot.Bytes),
 	}
 }
 

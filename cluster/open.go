@@ -69,7 +69,7 @@ func (n *Node) publish(state fsm.State) {
 
 // open opens and starts all components. After an error, teardown closes those that were opened.
 func (o *opener) open(ctx context.Context) error {
-	engine := o.engine()
+	engine := o.tunedEngine()
 	identity, err := o.openStorage(engine)
 	if err != nil {
 		return err
@@ -108,8 +108,8 @@ func (o *opener) open(ctx context.Context) error {
 	return err
 }
 
-// engine returns Raft's configuration and stores as Config.Tune leaves them.
-func (o *opener) engine() *Engine {
+// tunedEngine returns Raft's configuration and stores as Config.Tune leaves them.
+func (o *opener) tunedEngine() *Engine {
 	engine := &Engine{Config: o.raftConfig(o.elected)}
 	if o.cfg.Tune != nil {
 		o.cfg.Tune(engine)

@@ -125,7 +125,7 @@ func (r *Recovery) probeVoters(ctx context.Context, cfg Config) error {
 		return err
 	}
 	defer t.Close()
-	present, voters := 0, 0
+	running, voters := 0, 0
 	for _, member := range r.Folder.Members {
 		if !member.Voter {
 			continue
@@ -133,21 +133,21 @@ func (r *Recovery) probeVoters(ctx context.Context, cfg Config) error {
 		voters++
 		switch {
 		case member.Self:
-			present++
+			running++
 		case peer.Reachable(ctx, t, member.ID):
-			present++
+			running++
 			r.Answered = append(r.Answered, member.ID)
 		default:
 			r.Silent = append(r.Silent, member.ID)
 		}
 	}
-	if present > voters/2 {
+	if running > voters/2 {
 		return fmt.Errorf("%w: %s of %d voters responded; start this member normally, or stop those members first if they have lost their data", ErrMajorityLives, strings.Join(r.Answered, ", "), voters)
 	}
 	return ctx.Err()
 }
 
-// voterAddresses returns a membership that resolves the voters' addresses. It fails if a voter has none.
+// voterAddresses returns a view that resolves the voters' addresses. It fails if a voter has none.
 func (r *Recovery) voterAddresses(cfg Config) (*membership.View, error) {
 	members := membership.NewView(cfg.addresses(), new(raftstate.Ref))
 	members.SetCommitted(1, r.Folder.configuration)
@@ -159,12 +159,9 @@ func (r *Recovery) voterAddresses(cfg Config) (*membership.View, error) {
 	return members, nil
 }
 
-// soleMemberPeers returns a peer list with only this member.
-func soleMemberPeers(cfg Config) []Peer { return []Peer{{ID: cfg.ID, Address: cfg.Advertise}} }
-
 // buildCluster bootstraps a single-member cluster in dir, and restores the old cluster's state into it.
 func (r *Recovery) buildCluster(ctx context.Context, cfg Config, dir string) error {
-	cfg.Dir, cfg.Peers, cfg.Join, cfg.Discover = dir, soleMemberPeers(cfg), nil, nil
+	cfg.Dir, cfg.Peers, cfg.Join, cfg.Discover = dir, []Peer{{ID: cfg.ID, Address: cfg.Advertise}}, nil, nil
 	node, err := Open(ctx, cfg)
 	if err != nil {
 		return err

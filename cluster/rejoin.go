@@ -14,7 +14,7 @@ import (
 // A diverged member does not know when it diverged, so its snapshots may be wrong
 // too. It restarts with an empty log and the leader's snapshot. It may have
 // acknowledged entries that only one other member has, so it must be readmitted
-// before it votes; see readmission.go.
+// before it votes; see package bootstrap.
 
 // Rejoin prepares the data directory of a member that stopped with [ErrDiverged],
 // so that it can be opened again. It moves the log, the snapshots and the diverged
@@ -45,11 +45,11 @@ func (n *Node) rejoin(ctx context.Context) (*reconfig.Result, error) {
 // moved away, and records their addresses.
 func (n *Node) formerMembers() []string {
 	known := n.cfg.addresses()
-	had, err := Inspect(filepath.Join(n.cfg.Dir, datadir.PreviousDivergenceDir), n.cfg.Storage, nil)
+	previous, err := Inspect(filepath.Join(n.cfg.Dir, datadir.PreviousDivergenceDir), n.cfg.Storage, nil)
 	if err != nil {
 		n.log.Warn("cannot read the previous membership; using only the configured peers", "error", err)
 	}
-	for _, member := range had.Members {
+	for _, member := range previous.Members {
 		known[member.ID] = cmp.Or(member.Address, known[member.ID])
 	}
 	delete(known, n.cfg.ID)

@@ -96,6 +96,16 @@ func (n *Node) Restore(ctx context.Context, b Backup, progress func(arrived, tot
 	return result.Revision, err
 }
 
+// checkFits returns an error if the state in b exceeds the memory limit.
+func (n *Node) checkFits(b Backup) error {
+	m, needs := n.memory.Usage(), fsm.Backup{Tree: b.Tree, Lives: b.lifetimes}.Memory()
+	if needs <= m.Limit+m.Headroom() {
+		return nil
+	}
+	return fmt.Errorf("the backup needs %d bytes of memory, too much for member %s: %w",
+		needs, m.LimitedBy, &QuotaError{What: fsm.QuotaMemory, Would: uint64(needs), Limit: uint64(m.Limit)})
+}
+
 // restoreCommand returns the command that applies the staged backup b. A new cluster
 // goes from level 0 to the highest level in one step, so only a cluster with members
 // of an earlier release gets KindRestore.
@@ -161,8 +171,8 @@ type stager struct {
 // Write implements io.Writer.
 func (s *stager) Write(p []byte) (int, error) {
 	for rest := p; len(rest) > 0; {
-		room := min(partBytes-len(s.buffer), len(rest))
-		s.buffer, rest = append(s.buffer, rest[:room]...), rest[room:]
+		n := min(partBytes-len(s.buffer), len(rest))
+		s.buffer, rest = append(s.buffer, rest[:n]...), rest[n:]
 		if len(s.buffer) < partBytes {
 			break
 		}

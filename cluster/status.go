@@ -67,22 +67,14 @@ type Status struct {
 	Err error
 }
 
-// Leader returns the ID of the leader known to this node. ok is false if no leader
-// is known. It does not block.
-func (n *Node) Leader() (id string, ok bool) {
-	leader, _, _ := n.leaders.Current()
-	return leader, leader != ""
-}
-
 // Status returns this node's current status. It does not contact other members.
 func (n *Node) Status() Status {
 	state := n.applied.State()
 	leader, _, _ := n.leaders.Current()
-	role := n.role()
 	status := Status{
 		ID:            n.cfg.ID,
 		Cluster:       n.cfg.Cluster,
-		Role:          role,
+		Role:          n.role(),
 		Leader:        leader,
 		Term:          n.raft.CurrentTerm(),
 		Revision:      state.Tree.Revision(),

@@ -81,19 +81,19 @@ func (v *View[S]) Get() (state S, revision uint64) {
 	if v.subscriber == nil {
 		return v.mu.state, v.mu.revision
 	}
-	result, present, news := v.node.watches.Take(v.subscriber)
-	v.mu.unreported.Add(news.Causes)
+	result, current, update := v.node.watches.Take(v.subscriber)
+	v.mu.unreported.Add(update.Causes)
 	if result.Load().Err() != nil {
 		return v.mu.state, v.mu.revision
 	}
 	switch {
 	case v.mu.result == nil || !result.Load().Equal(v.mu.result.Load()):
-		v.mu.state = v.reduce(v.mu.state, v.event(result.Load(), present.Revision()))
+		v.mu.state = v.reduce(v.mu.state, v.event(result.Load(), current.Revision()))
 		v.mu.result, v.mu.unreported = result, watch.Causes{}
 	case len(result.Load().Deltas(v.mu.result.Load())) == 0:
 		v.mu.result = result // releases the old tree
 	}
-	v.mu.revision = present.Revision()
+	v.mu.revision = current.Revision()
 	return v.mu.state, v.mu.revision
 }
 

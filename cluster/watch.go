@@ -195,7 +195,7 @@ type watchLoop struct {
 	result   *watch.LastResult
 	revision uint64
 	// lastSent is the result of the last event, and lastSentAt is when it was yielded (set only with the
-	// Progress option). untold accumulates the causes that no event has reported yet.
+	// Progress option). unreported accumulates the causes that no event has reported yet.
 	lastSent   *watch.LastResult
 	lastSentAt time.Time
 	unreported watch.Causes
@@ -237,7 +237,7 @@ func (w *watchLoop) run(ctx context.Context) error {
 
 // begin yields the initial events, up to and including the Synced one.
 func (w *watchLoop) begin(ctx context.Context) error {
-	result, present, _ := w.node.watches.Take(w.subscriber)
+	result, current, _ := w.node.watches.Take(w.subscriber)
 	first := Event{Synced: true}
 	if w.options.resume {
 		old, segments, known := w.resultAt(w.options.since)
@@ -251,7 +251,7 @@ func (w *watchLoop) begin(ctx context.Context) error {
 			first.Reset = true
 		case w.options.every:
 			w.result, w.lastSent = watch.NewLastResult(old), watch.NewLastResult(old)
-			if err := w.eachIn(ctx, segments, w.options.since, present); err != nil {
+			if err := w.eachIn(ctx, segments, w.options.since, current); err != nil {
 				return err
 			}
 			return w.emit(first, w.result, w.revision)
@@ -259,7 +259,7 @@ func (w *watchLoop) begin(ctx context.Context) error {
 			w.lastSent = watch.NewLastResult(old)
 		}
 	}
-	return w.emit(first, result, present.Revision())
+	return w.emit(first, result, current.Revision())
 }
 
 // await waits for an update, or until a progress event is due, which it reports. Cancellation of
@@ -273,23 +273,23 @@ func (w *watchLoop) await(ctx context.Context) (due bool, err error) {
 		<-w.subscriber.Wake
 		return false, w.ended(ctx)
 	}
-	silent := time.NewTimer(time.Until(w.lastSentAt.Add(w.options.progress)))
-	defer silent.Stop()
+	idle := time.NewTimer(time.Until(w.lastSentAt.Add(w.options.progress)))
+	defer idle.Stop()
 	select {
 	case <-w.subscriber.Wake:
 		return false, w.ended(ctx)
-	case <-silent.C:
+	case <-idle.C:
 		return true, nil
 	}
 }
 
 // ended returns the reason that the watch must end, or nil.
 func (w *watchLoop) ended(ctx context.Context) error {
-	switch life := w.node.tasks.Context(); {
+	switch running := w.node.tasks.Context(); {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case life.Err() != nil:
-		return context.Cause(life)
+	case running.Err() != nil:
+		return context.Cause(running)
 	}
 	return nil
 }
@@ -304,19 +304,19 @@ func (w *watchLoop) poll(ctx context.Context) error {
 
 // latest yields the current result if it has changed.
 func (w *watchLoop) latest() error {
-	result, present, news := w.node.watches.Take(w.subscriber)
+	result, current, update := w.node.watches.Take(w.subscriber)
 	if err := w.authorize(result.Load()); err != nil {
 		return err
 	}
-	w.unreported.Add(news.Causes)
+	w.unreported.Add(update.Causes)
 	if result.Load().Equal(w.result.Load()) {
-		w.advance(result, present.Revision())
+		w.advance(result, current.Revision())
 		return nil
 	}
-	return w.emit(Event{Reasons: w.unreported.Reasons}, result, present.Revision())
+	return w.emit(Event{Reasons: w.unreported.Reasons}, result, current.Revision())
 }
 
-// authorize authorizes a result that follows links; see GuardLinks.
+// authorize calls the GuardLinks callback if the result follows links.
 func (w *watchLoop) authorize(result *tree.Result) error {
 	if w.options.guard == nil || !result.Follows() {
 		return nil
@@ -324,8 +324,8 @@ func (w *watchLoop) authorize(result *tree.Result) error {
 	return w.options.guard(result.Reads())
 }
 
-// advance advances to a result that equals the previous one, without an event. The result also
-// replaces told, to release the old tree, unless it has the same value from different items.
+// advance moves to a result that equals the previous one, without an event. The result also
+// replaces lastSent, to release the old tree, unless it has the same value from different items.
 func (w *watchLoop) advance(result *watch.LastResult, revision uint64) {
 	w.revision = revision
 	if result.Load() == w.result.Load() {

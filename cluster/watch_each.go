@@ -15,24 +15,24 @@ import (
 
 // each yields every change since the last call.
 func (w *watchLoop) each(ctx context.Context) error {
-	_, present, news := w.node.watches.Take(w.subscriber)
-	after := max(w.revision, news.UnchangedUntil)
+	_, current, update := w.node.watches.Take(w.subscriber)
+	after := max(w.revision, update.UnchangedUntil)
 	_, segments, known := w.node.applied.Since(after)
 	if !known {
-		w.unreported.Add(news.Causes)
+		w.unreported.Add(update.Causes)
 		return w.reset()
 	}
-	return w.eachIn(ctx, segments, after, present)
+	return w.eachIn(ctx, segments, after, current)
 }
 
-// eachIn yields the changes in segments after the revision after, up to the revision of present.
-func (w *watchLoop) eachIn(ctx context.Context, segments []applied.Segment, after uint64, present *tree.Tree) error {
+// eachIn yields the changes in segments after the revision after, up to the revision of current.
+func (w *watchLoop) eachIn(ctx context.Context, segments []applied.Segment, after uint64, current *tree.Tree) error {
 	if len(segments) == 0 {
 		w.revision = after
 		return nil
 	}
-	replayer := watch.NewReplayer(segments, present, w.result.Load())
-	for change := range applied.ChangesUpTo(segments, present.Revision()) {
+	replayer := watch.NewReplayer(segments, current, w.result.Load())
+	for change := range applied.ChangesUpTo(segments, current.Revision()) {
 		if change.Revision <= after {
 			replayer.Replay(change)
 			continue
@@ -44,7 +44,7 @@ func (w *watchLoop) eachIn(ctx context.Context, segments []applied.Segment, afte
 			return err
 		}
 	}
-	w.revision = present.Revision()
+	w.revision = current.Revision()
 	return nil
 }
 
@@ -69,9 +69,9 @@ func (w *watchLoop) reset() error {
 	if w.options.endWhenSlow {
 		return ErrSlow
 	}
-	result, present, news := w.node.watches.Take(w.subscriber)
-	w.unreported.Add(news.Causes)
-	return w.emit(Event{Reset: true}, result, present.Revision())
+	result, current, update := w.node.watches.Take(w.subscriber)
+	w.unreported.Add(update.Causes)
+	return w.emit(Event{Reset: true}, result, current.Revision())
 }
 
 // resultAt returns the result at an earlier revision, and segments with all changes since. It

@@ -89,15 +89,15 @@ func (h *history) shouldMerge() bool {
 
 // merge appends the oldest recent segment to its predecessor, unless that is full.
 func (h *history) merge() {
-	place := h.merged
-	if place == 0 || h.full(h.segments[place-1]) {
+	i := h.merged
+	if i == 0 || h.full(h.segments[i-1]) {
 		h.merged++
 		return
 	}
-	before, old := &h.segments[place-1], h.segments[place]
+	before, old := &h.segments[i-1], h.segments[i]
 	before.Changes = append(before.Changes, old.Changes...) // safe: readers hold shorter slices
 	before.bytes += old.bytes
-	h.segments = slices.Delete(h.segments, place, place+1)
+	h.segments = slices.Delete(h.segments, i, i+1)
 }
 
 func (h *history) full(s Segment) bool {
@@ -131,7 +131,7 @@ func (h *history) since(revision uint64) ([]Segment, bool) {
 	return slices.Clone(h.segments[first:]), true
 }
 
-// OldestRevision returns the oldest revision that since accepts.
+// oldestRevision returns the oldest revision that since accepts.
 func (h *history) oldestRevision() uint64 {
 	switch {
 	case len(h.segments) > 0:

@@ -34,7 +34,7 @@ type Publisher struct {
 }
 
 // NewPublisher returns a publisher whose state is initial, and whose history retains about
-// HistoryBytes of changes. The node is behind until AwaitIndex has succeeded.
+// historyBytes of changes. The node is behind until AwaitIndex has succeeded.
 func NewPublisher(initial fsm.State, historyBytes int) *Publisher {
 	p := new(Publisher)
 	p.mu.history.maxBytes = historyBytes
@@ -82,7 +82,7 @@ func (p *Publisher) Since(revision uint64) (state fsm.State, segments []Segment,
 	return p.State(), segments, known
 }
 
-// OldestRevision returns the oldest revision that since accepts.
+// OldestRevision returns the oldest revision that Since accepts.
 func (p *Publisher) OldestRevision() uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -100,7 +100,7 @@ func (p *Publisher) Close(err error) {
 }
 
 // Observe returns the current state, a channel that is closed when it changes, and the
-// error given to close, if any.
+// error given to Close, if any.
 func (p *Publisher) Observe() (fsm.State, <-chan struct{}, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -108,7 +108,7 @@ func (p *Publisher) Observe() (fsm.State, <-chan struct{}, error) {
 }
 
 // Await returns the first state for which done is true. It fails with the cause of ctx, or with the
-// error given to close.
+// error given to Close.
 func (p *Publisher) Await(ctx context.Context, done func(fsm.State) bool) (fsm.State, error) {
 	for {
 		state, changed, err := p.Observe()

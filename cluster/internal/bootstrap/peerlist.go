@@ -43,9 +43,8 @@ func (s *Starter) ServeOrigin(_ context.Context, _ string, id []byte) ([]byte, e
 	}
 	last, _ := s.Stores.LastStored()
 	hasLog := max(last, s.Stores.SnapshotIndex()) > storage.BootstrapIndex
-	own := origin{ClusterID: s.clusterID, Bootstrapped: hasLog || s.Voting.MayVote()}
-	own.HasLeader = s.Raft.Leader() != ""
-	return json.Marshal(own)
+	bootstrapped := hasLog || s.Voting.MayVote()
+	return json.Marshal(origin{ClusterID: s.clusterID, Bootstrapped: bootstrapped, HasLeader: s.Raft.Leader() != ""})
 }
 
 // askOrigin asks a listed peer which cluster it belongs to.
@@ -69,7 +68,7 @@ func (s *Starter) origins(ctx context.Context) []origin {
 }
 
 // hasOtherLog reports whether a peer that rejected this node's cluster ID belongs to a bootstrapped
-// cluster of the same name. It returns true if the peer does not respond, as in older releases.
+// cluster of the same name. It returns true if the peer does not respond.
 func (s *Starter) hasOtherLog(ctx context.Context, id string) bool {
 	found, err := s.askOrigin(ctx, id)
 	name := found.ClusterID[:max(strings.LastIndexByte(found.ClusterID, '/'), 0)]
@@ -147,13 +146,13 @@ func (s *Starter) mayHaveRival() bool {
 func (s *Starter) findRival(found []origin) error {
 	rival := s.listedClusterID
 	var members []string
-	led := false
+	hasLeader := false
 	for i, other := range found {
 		if other.ClusterID == rival && other.Bootstrapped {
-			members, led = append(members, s.listed[i]), led || other.HasLeader
+			members, hasLeader = append(members, s.listed[i]), hasLeader || other.HasLeader
 		}
 	}
-	if rival == s.clusterID || !led && len(members) <= len(found)/2 {
+	if rival == s.clusterID || !hasLeader && len(members) <= len(found)/2 {
 		return nil
 	}
 	return fmt.Errorf("%w: peers %q run a separate cluster, which does not have this node's data; stop them first; %s", errs.ErrPeersMismatch, members, growthAdvice)

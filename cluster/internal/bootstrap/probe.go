@@ -42,46 +42,46 @@ type probe struct {
 }
 
 // recordPeer records whether another member has a log.
-func (c *probe) recordPeer(id string, log bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.mu.foreign, id)
-	if log {
-		c.mu.logExists = true
-	} else if !c.mu.empty[id] {
-		c.mu.empty[id] = true
+func (p *probe) recordPeer(id string, hasLog bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.mu.foreign, id)
+	if hasLog {
+		p.mu.logExists = true
+	} else if !p.mu.empty[id] {
+		p.mu.empty[id] = true
 		select {
-		case c.peerFound <- struct{}{}:
+		case p.peerFound <- struct{}{}:
 		default:
 		}
 	}
 }
 
 // status reports whether any member has a log, and whether a quorum of the initial members has none.
-func (c *probe) status() (bootstrapped, forms bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.mu.logExists, len(c.mu.empty)+1 > c.initialMembers/2
+func (p *probe) status() (bootstrapped, quorumEmpty bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.logExists, len(p.mu.empty)+1 > p.initialMembers/2
 }
 
 // recordForeignPeer records whether a peer with another cluster ID has a log.
-func (c *probe) recordForeignPeer(id string, log bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if delete(c.mu.foreign, id); log {
-		c.mu.foreign[id] = true
+func (p *probe) recordForeignPeer(id string, hasLog bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if delete(p.mu.foreign, id); hasLog {
+		p.mu.foreign[id] = true
 	}
 }
 
 // mismatch returns why this member must not bootstrap, or nil.
-func (c *probe) mismatch() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(c.mu.foreign) == 0 || c.mu.logExists {
+func (p *probe) mismatch() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.mu.foreign) == 0 || p.mu.logExists {
 		return nil
 	}
 	return fmt.Errorf("%w: peers %q already belong to a cluster with other initial members; %s",
-		errs.ErrPeersMismatch, slices.Sorted(maps.Keys(c.mu.foreign)), growthAdvice)
+		errs.ErrPeersMismatch, slices.Sorted(maps.Keys(p.mu.foreign)), growthAdvice)
 }
 
 // Probe asks the other members whether they have a log, until this member
@@ -91,11 +91,10 @@ func (s *Starter) Probe(ctx context.Context, injectCommit func(ctx context.Conte
 	if !s.Voting.Probing() {
 		return
 	}
-	c := s.probe
 	for blocked := false; ctx.Err() == nil; {
-		_, _ = peer.All(ctx, s.Peers, s.Members.Others(s.Self), func(ctx context.Context, id string) error { return s.askHasLog(ctx, id) })
-		bootstrapped, forms := c.status()
-		mismatch := c.mismatch()
+		_, _ = peer.All(ctx, s.Peers, s.Members.Others(s.Self), s.askHasLog)
+		bootstrapped, quorumEmpty := s.probe.status()
+		mismatch := s.probe.mismatch()
 		if blocked != (mismatch != nil) {
 			blocked = !blocked
 			if err := s.recordPeersMismatch(mismatch); err != nil {
@@ -107,12 +106,12 @@ func (s *Starter) Probe(ctx context.Context, injectCommit func(ctx context.Conte
 		case bootstrapped:
 			s.readmitAfterLogLoss(ctx, injectCommit)
 			return
-		case forms && !blocked:
+		case quorumEmpty && !blocked:
 			s.Voting.Admit()
 			return
 		}
 		select {
-		case <-c.peerFound: // retry now, or the others bootstrap without this member
+		case <-s.probe.peerFound: // retry now, or the others bootstrap without this member
 		case <-time.After(join.RetryInterval):
 		case <-ctx.Done():
 		}
@@ -134,12 +133,12 @@ func (s *Starter) recordPeersMismatch(mismatch error) error {
 
 // askHasLog asks another member whether it has a log.
 func (s *Starter) askHasLog(ctx context.Context, id string) error {
-	var log uint64
-	err := s.Peers.CallNumbers(ctx, id, peer.KindHasLog, nil, &log)
+	var hasLog uint64
+	err := s.Peers.CallNumbers(ctx, id, peer.KindHasLog, nil, &hasLog)
 	if errors.Is(err, transport.ErrWrongCluster) {
 		s.probe.recordForeignPeer(id, s.hasOtherLog(ctx, id))
 	} else if err == nil {
-		s.probe.recordPeer(id, log == 1)
+		s.probe.recordPeer(id, hasLog == 1)
 	}
 	return err
 }

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"example.com/gstate/cluster/internal/join"
+	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/reconfig"
 	"example.com/gstate/tree"
@@ -22,22 +22,20 @@ import (
 // which does not participate in the meantime. It retries until ctx is done or
 // another process with the same ID is found.
 func (s *Starter) AwaitReadmission(ctx context.Context, others []string) (reconfig.Result, error) {
-	wanted := reconfig.Change{Action: reconfig.Readmit, Member: s.Self, Address: s.Advertise, Instance: s.instance}
+	change := reconfig.Change{Action: reconfig.Readmit, Member: s.Self, Address: s.Advertise, Instance: s.instance}
 	for first := true; ; first = false {
 		var problems []string
-		answers, _ := peer.All(ctx, s.Peers, others, func(ctx context.Context, id string) readmissionResponse { return s.requestReadmission(ctx, id, wanted) })
-		for _, answer := range answers { // empty if the node is closing
-			if answer.err == nil || errors.Is(answer.err, tree.ErrExists) {
-				return answer.Result, answer.err
+		responses, _ := peer.All(ctx, s.Peers, others, func(ctx context.Context, id string) readmissionResponse { return s.requestReadmission(ctx, id, change) })
+		for _, response := range responses { // empty if the node is closing
+			if response.err == nil || errors.Is(response.err, tree.ErrExists) {
+				return response.Result, response.err
 			}
-			problems = append(problems, answer.err.Error())
+			problems = append(problems, response.err.Error())
 		}
 		if first {
 			s.Log.Warn("readmission needs a quorum of the other voters; retrying", "answers", problems)
 		}
-		select {
-		case <-time.After(join.RetryInterval):
-		case <-ctx.Done():
+		if lifecycle.Sleep(ctx, join.RetryInterval); ctx.Err() != nil {
 			return reconfig.Result{}, fmt.Errorf("waiting for readmission: %w; responses: %q", context.Cause(ctx), problems)
 		}
 	}
@@ -49,15 +47,15 @@ type readmissionResponse struct {
 	err error
 }
 
-func (s *Starter) requestReadmission(ctx context.Context, id string, wanted reconfig.Change) readmissionResponse {
-	answer, err := reconfig.Send(ctx, s.Peers, id, wanted)
+func (s *Starter) requestReadmission(ctx context.Context, id string, change reconfig.Change) readmissionResponse {
+	response, err := reconfig.Send(ctx, s.Peers, id, change)
 	if err == nil {
-		err = answer.Err()
+		err = response.Err()
 	}
 	if err != nil {
 		err = fmt.Errorf("%s: %w", id, err)
 	}
-	return readmissionResponse{answer, err}
+	return readmissionResponse{response, err}
 }
 
 // ServeInstance returns this node's instance token, if the node has the requested ID.

@@ -47,14 +47,14 @@ func (t *Ticker) tickWhileLeading(ctx context.Context) {
 		if err != nil {
 			return
 		}
-		due, stop := tickDue(state, last)
+		due := time.NewTimer(time.Until(last.Add(tickInterval(state))))
 		select {
-		case <-due:
+		case <-due.C:
 			last = t.tick(ctx, state, last)
 		case <-changed:
 		case <-ctx.Done():
 		}
-		stop()
+		due.Stop()
 	}
 }
 
@@ -75,14 +75,12 @@ func (t *Ticker) tick(ctx context.Context, state fsm.State, last time.Time) time
 	return last.Add(elapsed)
 }
 
-// tickDue returns a channel that fires when the next tick is due. last is the time
-// of the previous tick.
-func tickDue(state fsm.State, last time.Time) (due <-chan time.Time, stop func()) {
-	pause := idleTickInterval
-	if wait, needed := state.NextTick(); needed {
-		milliseconds := min(wait, uint64(maxTickInterval.Milliseconds()))
-		pause = max(minTickInterval, time.Duration(milliseconds)*time.Millisecond)
+// tickInterval returns the time from the previous tick to the next.
+func tickInterval(state fsm.State) time.Duration {
+	wait, needed := state.NextTick()
+	if !needed {
+		return idleTickInterval
 	}
-	timer := time.NewTimer(time.Until(last.Add(pause)))
-	return timer.C, func() { timer.Stop() }
+	milliseconds := min(wait, uint64(maxTickInterval.Milliseconds()))
+	return max(minTickInterval, time.Duration(milliseconds)*time.Millisecond)
 }

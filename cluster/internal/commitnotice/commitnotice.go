@@ -41,23 +41,35 @@ type noticeMailbox struct {
 func newNoticeMailbox() *noticeMailbox { return &noticeMailbox{wake: make(chan struct{}, 1)} }
 
 // offer stores a notification if it is the newest. It does not block.
-func (c *noticeMailbox) offer(next notice) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if next.index <= c.mu.newest.index {
+func (m *noticeMailbox) offer(next notice) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if next.index <= m.mu.newest.index {
 		return
 	}
-	c.mu.newest = next
+	m.mu.newest = next
 	select {
-	case c.wake <- struct{}{}:
+	case m.wake <- struct{}{}:
 	default:
 	}
 }
 
-func (c *noticeMailbox) newest() notice {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.mu.newest
+func (m *noticeMailbox) newest() notice {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.mu.newest
+}
+
+// consume calls handle after each new notification, until ctx is done.
+func (m *noticeMailbox) consume(ctx context.Context, handle func(context.Context)) {
+	for {
+		select {
+		case <-m.wake:
+			handle(ctx)
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // Receiver is the follower's side: it passes the newest notification to Raft as soon
@@ -74,43 +86,34 @@ func NewReceiver(stores *storage.Stores, inject func(ctx context.Context, leader
 }
 
 // Offer reports that leader has committed the entry with the given index and term. It does not block.
-func (c *Receiver) Offer(leader string, index, term uint64) { c.offer(notice{leader, index, term}) }
+func (r *Receiver) Offer(leader string, index, term uint64) { r.offer(notice{leader, index, term}) }
 
 // Serve handles a commit notification from the leader.
-func (c *Receiver) Serve(_ context.Context, from string, body []byte) ([]byte, error) {
+func (r *Receiver) Serve(_ context.Context, from string, body []byte) ([]byte, error) {
 	var index, term uint64
 	err := peer.DecodeNumbers(body, &index, &term)
 	if err == nil {
-		c.Offer(from, index, term)
+		r.Offer(from, index, term)
 	}
 	return nil, err
 }
 
 // Run passes notifications to Raft until ctx is done.
-func (c *Receiver) Run(ctx context.Context) {
-	for {
-		select {
-		case <-c.wake:
-			c.deliver(ctx)
-		case <-ctx.Done():
-			return
-		}
-	}
-}
+func (r *Receiver) Run(ctx context.Context) { r.consume(ctx, r.deliver) }
 
 // deliver waits until the log has the entry of the newest notification, and then injects the
 // notification. One that arrives meanwhile supersedes it.
-func (c *Receiver) deliver(ctx context.Context) {
+func (r *Receiver) deliver(ctx context.Context) {
 	for {
-		newest := c.newest()
-		last, stored := c.stores.LastStored()
+		newest := r.newest()
+		last, stored := r.stores.LastStored()
 		if last >= newest.index {
-			c.inject(ctx, newest.leader, newest.index, newest.term)
+			r.inject(ctx, newest.leader, newest.index, newest.term)
 			return
 		}
 		select {
 		case <-stored:
-		case <-c.wake:
+		case <-r.wake:
 		case <-ctx.Done():
 			return
 		}

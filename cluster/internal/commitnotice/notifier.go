@@ -47,15 +47,8 @@ type sender struct {
 	stop context.CancelFunc
 }
 
-func (a *sender) run(ctx context.Context) {
-	for {
-		select {
-		case <-a.wake:
-			a.send(ctx, a.newest())
-		case <-ctx.Done():
-			return
-		}
-	}
+func (s *sender) run(ctx context.Context) {
+	s.consume(ctx, func(ctx context.Context) { s.send(ctx, s.newest()) })
 }
 
 // newSender returns a sender for one member. A lost notification is harmless,

@@ -45,11 +45,11 @@ func ReplaceFile(from, path string) error {
 
 // SyncDir fsyncs a directory, which makes changes to its entries durable.
 func SyncDir(dir string) error {
-	subdir, err := os.Open(dir)
+	file, err := os.Open(dir)
 	if err != nil {
 		return err
 	}
-	return errors.Join(subdir.Sync(), subdir.Close())
+	return errors.Join(file.Sync(), file.Close())
 }
 
 // RemoveFile removes a file, and succeeds if it does not exist.

@@ -34,7 +34,7 @@ type Identity struct {
 	// Removed reports that this member was removed from the cluster.
 	Removed bool `json:"removed,omitempty"`
 	// Rejoins reports that this member must fetch the state from the others before it may vote. See
-	// Rejoin.
+	// cluster.Rejoin.
 	Rejoins bool `json:"rejoins,omitempty"`
 }
 
@@ -117,7 +117,7 @@ func parseIdentity(content []byte) (Identity, error) {
 }
 
 // resetIdentity restarts an unfinished first start, possibly with different initial members. It does not
-// rewrite a matching identity, because another process may be about to set Formed in it.
+// rewrite a matching identity, because another process may be about to set Bootstrapped in it.
 func resetIdentity(dir string, found, now Identity) (Identity, error) {
 	if found.ClusterID == now.ClusterID && slices.Equal(found.Members, now.Members) {
 		return found, nil

@@ -95,14 +95,14 @@ func CheckReplaceable(dir string) error {
 // Replace has build create the new contents in an empty directory, and swaps them in. It returns
 // the directory to which the old contents were moved.
 func Replace(dir string, build func(empty string) error) (former string, err error) {
-	made := filepath.Join(dir, recoveringDir)
-	if err := os.RemoveAll(made); err != nil {
+	built := filepath.Join(dir, recoveringDir)
+	if err := os.RemoveAll(built); err != nil {
 		return "", err
 	}
-	if err := build(made); err != nil {
-		return "", errors.Join(fmt.Errorf("creating the new cluster: %w", err), os.RemoveAll(made))
+	if err := build(built); err != nil {
+		return "", errors.Join(fmt.Errorf("creating the new cluster: %w", err), os.RemoveAll(built))
 	}
-	if err := ReplaceFile(made, filepath.Join(dir, recoveredDir)); err != nil {
+	if err := ReplaceFile(built, filepath.Join(dir, recoveredDir)); err != nil {
 		return "", err
 	}
 	return Swap(dir)
@@ -110,7 +110,7 @@ func Replace(dir string, build func(empty string) error) (former string, err err
 
 // Swap performs steps 3 to 5, or what remains of them, and returns as Replace does.
 func Swap(dir string) (string, error) {
-	made, former := filepath.Join(dir, recoveredDir), filepath.Join(dir, formerDir)
+	built, former := filepath.Join(dir, recoveredDir), filepath.Join(dir, formerDir)
 	var err error
 	if partial := filepath.Join(dir, partialDir); !pathExists(former) {
 		if err = os.MkdirAll(partial, 0o700); err == nil {
@@ -121,10 +121,10 @@ func Swap(dir string) (string, error) {
 		}
 	}
 	if err == nil {
-		err = moveContents(made, dir)
+		err = moveContents(built, dir)
 	}
 	if err == nil {
-		err = os.Remove(made)
+		err = os.Remove(built)
 	}
 	if err != nil {
 		return "", fmt.Errorf("%w; remove the cause and run the recovery again", err)

@@ -19,6 +19,7 @@ import (
 // would succeed but be lost at the next start. It does not stop, because its memory
 // may hold the last copy of the state.
 
+// ErrDiskFull and errLogRemoved are the errors of Space.Err.
 var (
 	ErrDiskFull   = errors.New("this member's disk is full; it stores nothing until space is freed")
 	errLogRemoved = errors.New("this member's Raft log was deleted from its data directory, so it cannot store entries; take a backup before stopping it")

@@ -90,7 +90,7 @@ func (d *Detector) requestFailover(ctx context.Context) bool {
 	voters := d.Members.Voters()
 	asking, stop := context.WithTimeout(ctx, d.HeartbeatTimeout/4) // some voters may be unreachable
 	defer stop()
-	answers, _ := peer.All(asking, d.Peers, voters, func(ctx context.Context, voter string) error {
+	results, _ := peer.All(asking, d.Peers, voters, func(ctx context.Context, voter string) error {
 		_, err := d.Peers.Call(ctx, voter, peer.KindFailover, peer.EncodeNumbers(index, term))
 		if _, rejected := errors.AsType[*transport.RemoteError](err); rejected {
 			stop()
@@ -98,8 +98,8 @@ func (d *Detector) requestFailover(ctx context.Context) bool {
 		return err
 	})
 	agreed := 0
-	for _, answer := range answers {
-		if answer == nil {
+	for _, err := range results {
+		if err == nil {
 			agreed++
 		}
 	}
@@ -121,11 +121,11 @@ func (d *Detector) ServeFailover(ctx context.Context, from string, body []byte) 
 	if _, err := d.Peers.Call(ctx, leader, peer.KindTerm, nil); !errors.Is(err, syscall.ECONNREFUSED) {
 		return nil, fmt.Errorf("this member cannot confirm that leader %q is down", leader)
 	}
-	last, of, err := d.Raft.LastEntry(ctx)
+	lastIndex, lastTerm, err := d.Raft.LastEntry(ctx)
 	if err != nil {
 		return nil, err
 	}
-	newer := cmp.Or(cmp.Compare(of, term), cmp.Compare(last, index), cmp.Compare(from, d.Self)) > 0
+	newer := cmp.Or(cmp.Compare(lastTerm, term), cmp.Compare(lastIndex, index), cmp.Compare(from, d.Self)) > 0
 	if newer && d.CheckDisk() == nil || !slices.Contains(d.Members.Voters(), from) {
 		return nil, fmt.Errorf("member %q is not a voter, or has an older log than this member", from)
 	}

@@ -22,7 +22,7 @@ import (
 
 // The feature level lets members of different releases coexist during an upgrade: a
 // new feature is written to the log only once all members support it
-// (fsm/raiser.go). The leader polls the members and then raises the level,
+// (fsm/level.go). The leader polls the members and then raises the level,
 // irreversibly.
 
 // Options configures a Raiser.
@@ -135,15 +135,15 @@ var errUnreachable = errors.New("is unreachable")
 // checkLevelSupport returns an error if any member may not support level. A member with an older release
 // takes precedence over an unreachable one.
 func checkLevelSupport(members []memberLevel, level fsm.Level) error {
-	var silent error
+	var unreachable error
 	for _, member := range members {
 		if member.err != nil {
-			silent = fmt.Errorf("member %s %w: %w", member.id, errUnreachable, member.err)
+			unreachable = fmt.Errorf("member %s %w: %w", member.id, errUnreachable, member.err)
 		} else if member.level < level {
 			return fmt.Errorf("member %s runs an older release", member.id)
 		}
 	}
-	return silent
+	return unreachable
 }
 
 // pollLevels polls the feature level of every member, including non-voters.

@@ -16,11 +16,11 @@ type Histogram struct {
 
 // Observe records value with a weight of times.
 func (h *Histogram) Observe(value uint64, times int) {
-	place := 0
+	bucket := 0
 	if value > 1 {
-		place = min(bits.Len64(value-1), len(h.counts)-1)
+		bucket = min(bits.Len64(value-1), len(h.counts)-1)
 	}
-	h.counts[place].Add(uint64(times))
+	h.counts[bucket].Add(uint64(times))
 	h.sum.Add(value * uint64(times))
 }
 

@@ -45,18 +45,19 @@ func (s *Service) RunAdvertiser(ctx context.Context) {
 // concurrently, because stale addresses may time out.
 func (s *Service) exchangeAddresses(ctx context.Context) {
 	addresses, _ := s.joinAddresses(ctx)
-	answers, _ := peer.All(ctx, s.Peers, addresses, func(ctx context.Context, address string) Response {
-		answer, _ := s.requestJoin(ctx, address, true) // a failed request yields no members
-		return answer
+	responses, _ := peer.All(ctx, s.Peers, addresses, func(ctx context.Context, address string) Response {
+		response, _ := s.requestJoin(ctx, address, true) // a failed request yields no members
+		return response
 	})
-	for i, answer := range answers {
-		if len(answer.InitialMembers) == 0 {
+	own := s.Identity.Initial()
+	for i, response := range responses {
+		if len(response.InitialMembers) == 0 {
 			continue
 		}
-		if found := s.Identity.Initial().WithMembers(answer.InitialMembers).ClusterID; found != s.Identity.Initial().ClusterID {
-			s.Log.Error("join address belongs to a different cluster than the data directory", "address", addresses[i], "cluster", found, "folder", s.Identity.Initial().ClusterID)
+		if found := own.WithMembers(response.InitialMembers).ClusterID; found != own.ClusterID {
+			s.Log.Error("join address belongs to a different cluster than the data directory", "address", addresses[i], "cluster", found, "folder", own.ClusterID)
 			continue
 		}
-		s.Members.LearnAddresses(answer.Members)
+		s.Members.LearnAddresses(response.Members)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/reconfig"
 	"example.com/gstate/transport"
@@ -67,9 +68,7 @@ func (c *Client) Join(ctx context.Context) (Response, error) {
 		if first {
 			c.Log.Warn("failed to join the cluster; retrying", "addresses", addresses, "error", err)
 		}
-		select {
-		case <-time.After(RetryInterval):
-		case <-ctx.Done():
+		if lifecycle.Sleep(ctx, RetryInterval); ctx.Err() != nil {
 			return Response{}, fmt.Errorf("joining through %q: %w: %w", addresses, context.Cause(ctx), err)
 		}
 	}
@@ -94,15 +93,15 @@ func (c *Client) requestJoin(ctx context.Context, address string, member bool) (
 	if err != nil {
 		return Response{}, err
 	}
-	response, err := transport.Ask(ctx, c.Network, c.Self, address, peer.KindJoin, body)
+	encoded, err := transport.Ask(ctx, c.Network, c.Self, address, peer.KindJoin, body)
 	if err != nil {
 		return Response{}, err
 	}
-	var answer Response
-	if err := json.Unmarshal(response, &answer); err != nil {
+	var response Response
+	if err := json.Unmarshal(encoded, &response); err != nil {
 		return Response{}, fmt.Errorf("%w: decoding the response from %s: %w", tree.ErrCorrupt, address, err)
 	}
-	return answer, answer.Err()
+	return response, response.Err()
 }
 
 // joinTimeout is the timeout of one join request, which may span an election.

@@ -22,7 +22,7 @@ func (s *Service) WatchRemoval(ctx context.Context) {
 	s.exchangeAddresses(ctx)
 	for s.awaitLeaderless(ctx) == nil {
 		s.exchangeAddresses(ctx)
-		if removed := s.askWhetherRemoved(ctx); !removed {
+		if !s.askWhetherRemoved(ctx) {
 			continue
 		}
 		if err := s.RecordRemoval(); err != nil {

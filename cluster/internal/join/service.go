@@ -36,54 +36,53 @@ type Service struct {
 
 // ServeJoin handles a join request.
 func (s *Service) ServeJoin(ctx context.Context, from string, body []byte) ([]byte, error) {
-	var a Request
-	if err := json.Unmarshal(body, &a); err != nil {
+	var request Request
+	if err := json.Unmarshal(body, &request); err != nil {
 		return nil, err
 	}
-	if err := s.checkJoinRequest(from, a); err != nil {
+	if err := s.checkJoinRequest(from, request); err != nil {
 		s.Log.Warn("rejected join request", "id", from, "error", err)
 		return json.Marshal(Response{Result: reconfig.Rejected(err)})
 	}
-	if a.Member {
-		if s.Members.Has(a.ID) {
-			s.Members.LearnAddresses(map[string]string{a.ID: a.Address})
+	if request.Member {
+		if s.Members.Has(request.ID) {
+			s.Members.LearnAddresses(map[string]string{request.ID: request.Address})
 		}
-		return json.Marshal(Response{InitialMembers: s.Identity.Initial().Members, Members: s.memberAddresses()})
+		return json.Marshal(s.accepted(reconfig.Result{}))
 	}
-	result, err := s.Change(ctx, reconfig.Change{Action: reconfig.Add, Member: a.ID, Address: a.Address, Empty: true})
+	result, err := s.Change(ctx, reconfig.Change{Action: reconfig.Add, Member: request.ID, Address: request.Address, Empty: true})
 	if result.Rejection != "" {
 		return json.Marshal(Response{Result: result})
 	}
 	if err != nil {
 		return nil, err
 	}
-	answer := Response{Result: result, InitialMembers: s.Identity.Initial().Members, Members: s.memberAddresses()}
-	return json.Marshal(answer)
+	return json.Marshal(s.accepted(result))
 }
 
-// memberAddresses returns the known addresses of all members, by ID.
-func (s *Service) memberAddresses() map[string]string {
+// accepted returns the response to an accepted request, with the known addresses of all members.
+func (s *Service) accepted(result reconfig.Result) Response {
 	found := make(map[string]string)
 	for _, server := range s.Members.Latest().Servers {
 		found[string(server.ID)], _ = s.Members.Address(string(server.ID))
 	}
 	found[s.Self] = s.Advertise
-	return found
+	return Response{Result: result, InitialMembers: s.Identity.Initial().Members, Members: found}
 }
 
 // checkJoinRequest validates a join request. It compares the tokens in constant
 // time.
-func (s *Service) checkJoinRequest(from string, a Request) error {
-	given, want := sha256.Sum256([]byte(a.Token)), sha256.Sum256([]byte(s.JoinToken))
+func (s *Service) checkJoinRequest(from string, request Request) error {
+	given, want := sha256.Sum256([]byte(request.Token)), sha256.Sum256([]byte(s.JoinToken))
 	switch {
-	case a.Cluster != s.Cluster:
-		return fmt.Errorf("%w: this is cluster %q, not %q", errs.ErrJoinDenied, s.Cluster, a.Cluster)
+	case request.Cluster != s.Cluster:
+		return fmt.Errorf("%w: this is cluster %q, not %q", errs.ErrJoinDenied, s.Cluster, request.Cluster)
 	case s.JoinToken == "":
 		return fmt.Errorf("%w: member %q has no JoinToken and accepts no join requests", errs.ErrJoinDenied, s.Self)
 	case subtle.ConstantTimeCompare(given[:], want[:]) != 1:
 		return fmt.Errorf("%w: JoinToken does not match the cluster's", errs.ErrJoinDenied)
-	case from != a.ID:
-		return fmt.Errorf("%w: peer %q sent a join request for %q", tree.ErrInvalid, from, a.ID)
+	case from != request.ID:
+		return fmt.Errorf("%w: peer %q sent a join request for %q", tree.ErrInvalid, from, request.ID)
 	}
 	return nil
 }

@@ -70,8 +70,8 @@ func keepaliveInterval(ttl time.Duration) time.Duration {
 // and returns it. 0 means that the session has no lease.
 func (k *Keeper) awaitSessionTTL(ctx context.Context, known time.Duration) (ttl time.Duration, err error) {
 	_, err = k.Applied.Await(ctx, func(state fsm.State) bool {
-		whole, _ := state.SessionTTL(k.Session())
-		ttl = time.Duration(whole) * time.Millisecond
+		milliseconds, _ := state.SessionTTL(k.Session())
+		ttl = time.Duration(milliseconds) * time.Millisecond
 		return ttl != known
 	})
 	return ttl, err

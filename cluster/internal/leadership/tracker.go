@@ -61,7 +61,7 @@ type Tracker struct {
 		cancelLeaderCtx context.CancelFunc
 		// established is this node's established leadership, or zero.
 		established Established
-		// changed fires when leader or reign changes.
+		// changed fires when leader or established changes.
 		changed lifecycle.Signal
 		// since is when leader last changed.
 		since time.Time
@@ -84,47 +84,47 @@ type Established struct {
 
 // NewTracker returns a tracker that knows no leader until Run is called.
 func NewTracker(opt Options) *Tracker {
-	l := &Tracker{opt: opt, observed: make(chan raft.Observation, 1)}
-	l.mu.leaderCtx, l.mu.cancelLeaderCtx = context.WithCancel(context.Background())
-	l.mu.since = time.Now()
-	return l
+	t := &Tracker{opt: opt, observed: make(chan raft.Observation, 1)}
+	t.mu.leaderCtx, t.mu.cancelLeaderCtx = context.WithCancel(context.Background())
+	t.mu.since = time.Now()
+	return t
 }
 
 // Run follows Raft's leader changes until ctx is done. It waits for a new term's
 // barrier on a separate goroutine, because that can take as long as the quorum is
 // lost. The goroutine exits when leadership is lost or Raft shuts down.
-func (l *Tracker) Run(ctx context.Context) {
-	observer := raft.NewObserver(l.observed, false, func(o *raft.Observation) bool {
+func (t *Tracker) Run(ctx context.Context) {
+	observer := raft.NewObserver(t.observed, false, func(o *raft.Observation) bool {
 		if o.Data == raft.Candidate {
-			l.candidacies.Add(1)
+			t.candidacies.Add(1)
 		}
 		_, ok := o.Data.(raft.LeaderObservation)
 		return ok
 	})
-	l.opt.Raft.RegisterObserver(observer)
-	defer l.opt.Raft.DeregisterObserver(observer)
-	alone := time.NewTimer(leaderlessAfter)
-	defer alone.Stop()
+	t.opt.Raft.RegisterObserver(observer)
+	defer t.opt.Raft.DeregisterObserver(observer)
+	leaderless := time.NewTimer(leaderlessAfter)
+	defer leaderless.Stop()
 	for {
-		if l.refresh() {
-			alone.Reset(leaderlessAfter)
+		if t.refresh() {
+			leaderless.Reset(leaderlessAfter)
 		}
 		select {
-		case <-alone.C:
-			if leader, _, _ := l.Current(); leader == "" {
-				reachable, voters := l.ReachableVoters()
-				l.opt.Log.Warn("no leader: an election needs a quorum of the voters", "answering", reachable, "voters", voters)
+		case <-leaderless.C:
+			if leader, _, _ := t.Current(); leader == "" {
+				reachable, voters := t.ReachableVoters()
+				t.opt.Log.Warn("no leader: an election needs a quorum of the voters", "answering", reachable, "voters", voters)
 			}
-		case won := <-l.opt.Elected:
-			l.clearEstablished()
+		case won := <-t.opt.Elected:
+			t.clearEstablished()
 			if won {
-				l.opt.Tasks.GoOnRaft(func(context.Context) { l.establish() })
+				t.opt.Tasks.GoOnRaft(func(context.Context) { t.establish() })
 			}
-		case term := <-l.opt.NewerTerms:
-			if _, own, _ := l.Current(); own.Term > 0 && own.Term < term {
-				l.clearEstablished()
+		case term := <-t.opt.NewerTerms:
+			if _, own, _ := t.Current(); own.Term > 0 && own.Term < term {
+				t.clearEstablished()
 			}
-		case <-l.observed:
+		case <-t.observed:
 		case <-ctx.Done():
 			return
 		}
@@ -136,106 +136,106 @@ func (l *Tracker) Run(ctx context.Context) {
 const leaderlessAfter = 5 * time.Second
 
 // refresh reads Raft's current leader, and reports whether it has changed.
-func (l *Tracker) refresh() bool {
-	_, id := l.opt.Raft.LeaderWithID()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.mu.leader == string(id) {
+func (t *Tracker) refresh() bool {
+	_, id := t.opt.Raft.LeaderWithID()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.mu.leader == string(id) {
 		return false
 	}
-	l.mu.leader, l.mu.since = string(id), time.Now()
-	l.resetLeaderContext()
+	t.mu.leader, t.mu.since = string(id), time.Now()
+	t.resetLeaderContext()
 	if id != "" {
-		l.leaders.Add(1)
-		l.opt.Log.Info("new leader", "leader", string(id))
+		t.leaders.Add(1)
+		t.opt.Log.Info("new leader", "leader", string(id))
 	}
 	return true
 }
 
 // establish establishes leadership after an election win. If this node is still the leader in the
 // same term after the barrier, the barrier belongs to that term.
-func (l *Tracker) establish() {
-	term := l.opt.Raft.CurrentTerm()
-	barrier := l.opt.Raft.Barrier(0)
-	if barrier.Error() != nil || l.opt.Raft.State() != raft.Leader || l.opt.Raft.CurrentTerm() != term {
+func (t *Tracker) establish() {
+	term := t.opt.Raft.CurrentTerm()
+	barrier := t.opt.Raft.Barrier(0)
+	if barrier.Error() != nil || t.opt.Raft.State() != raft.Leader || t.opt.Raft.CurrentTerm() != term {
 		return
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if term > l.mu.established.Term {
-		if l.mu.established.Term > 0 {
-			l.resetLeaderContext() // work begun in the earlier term must end
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if term > t.mu.established.Term {
+		if t.mu.established.Term > 0 {
+			t.resetLeaderContext() // work begun in the earlier term must end
 		}
-		l.mu.established = Established{Term: term, Barrier: barrier.(raft.IndexFuture).Index()}
-		l.mu.changed.Fire()
+		t.mu.established = Established{Term: term, Barrier: barrier.(raft.IndexFuture).Index()}
+		t.mu.changed.Fire()
 	}
 }
 
-func (l *Tracker) clearEstablished() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.mu.established != (Established{}) {
-		l.mu.established = Established{}
-		l.resetLeaderContext()
+func (t *Tracker) clearEstablished() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.mu.established != (Established{}) {
+		t.mu.established = Established{}
+		t.resetLeaderContext()
 	}
 }
 
-// resetLeaderContext cancels and replaces the leader context, and wakes all waiters. l.mu must be held.
-func (l *Tracker) resetLeaderContext() {
-	l.mu.cancelLeaderCtx()
-	l.mu.leaderCtx, l.mu.cancelLeaderCtx = context.WithCancel(context.Background())
-	l.mu.changed.Fire()
+// resetLeaderContext cancels and replaces the leader context, and wakes all waiters. t.mu must be held.
+func (t *Tracker) resetLeaderContext() {
+	t.mu.cancelLeaderCtx()
+	t.mu.leaderCtx, t.mu.cancelLeaderCtx = context.WithCancel(context.Background())
+	t.mu.changed.Fire()
 }
 
 // Current returns the leader's ID or "", this node's established leadership or zero, and a channel
 // that is closed when either changes.
-func (l *Tracker) Current() (leader string, own Established, changed <-chan struct{}) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.mu.leader, l.mu.established, l.mu.changed.Wait()
+func (t *Tracker) Current() (leader string, own Established, changed <-chan struct{}) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.mu.leader, t.mu.established, t.mu.changed.Wait()
 }
 
 // Leaderless returns how long no leader has been known, or 0 if one is known.
-func (l *Tracker) Leaderless() time.Duration {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.mu.leader != "" {
+func (t *Tracker) Leaderless() time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.mu.leader != "" {
 		return 0
 	}
-	return time.Since(l.mu.since)
+	return time.Since(t.mu.since)
 }
 
 // SinceChange returns the time since the leader last changed.
-func (l *Tracker) SinceChange() time.Duration {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return time.Since(l.mu.since)
+func (t *Tracker) SinceChange() time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return time.Since(t.mu.since)
 }
 
 // Leader returns the leader's ID or "", and a channel that is closed when the leader changes. term
 // is non-zero only if this node is the established leader. An established leadership that lingers
 // after another node has become the leader is ignored.
-func (l *Tracker) Leader() (id string, term uint64, changed <-chan struct{}) {
-	id, own, changed := l.Current()
-	if id != l.opt.Self {
+func (t *Tracker) Leader() (id string, term uint64, changed <-chan struct{}) {
+	id, own, changed := t.Current()
+	if id != t.opt.Self {
 		return id, 0, changed
 	}
 	return id, own.Term, changed
 }
 
 // Counts returns how many leaders this node has seen, and how often it became a candidate.
-func (l *Tracker) Counts() (leaders, candidacies uint64) {
-	return l.leaders.Load(), l.candidacies.Load()
+func (t *Tracker) Counts() (leaders, candidacies uint64) {
+	return t.leaders.Load(), t.candidacies.Load()
 }
 
 // ReachableVoters returns the number of reachable voters, including this node, and of all voters. A
 // voter is reachable if it has responded recently and since the leader was lost; each election sends
 // it an RPC.
-func (l *Tracker) ReachableVoters() (reachable, voters int) {
-	recent := min(l.Leaderless(), 10*l.opt.ElectionTimeout)
-	configuration, _, _ := l.opt.Members.Committed()
+func (t *Tracker) ReachableVoters() (reachable, voters int) {
+	recent := min(t.Leaderless(), 10*t.opt.ElectionTimeout)
+	configuration, _, _ := t.opt.Members.Committed()
 	for _, id := range storage.Voters(configuration) {
-		if voters++; id == l.opt.Self || time.Since(l.opt.LastContact(id)) < recent {
+		if voters++; id == t.opt.Self || time.Since(t.opt.LastContact(id)) < recent {
 			reachable++
 		}
 	}

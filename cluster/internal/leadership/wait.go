@@ -13,8 +13,8 @@ import (
 )
 
 // Await waits until a leader is known and returns its ID. If ctx is done, it returns the cause.
-func (l *Tracker) Await(ctx context.Context) (leader string, err error) {
-	err = l.awaitChange(ctx, func(id string) bool {
+func (t *Tracker) Await(ctx context.Context) (leader string, err error) {
+	err = t.awaitChange(ctx, func(id string) bool {
 		leader = id
 		return id != ""
 	})
@@ -22,18 +22,18 @@ func (l *Tracker) Await(ctx context.Context) (leader string, err error) {
 }
 
 // AwaitOther waits until a member other than this node is the known leader.
-func (l *Tracker) AwaitOther(ctx context.Context) error {
-	return l.awaitChange(ctx, func(id string) bool { return id != "" && id != l.opt.Self })
+func (t *Tracker) AwaitOther(ctx context.Context) error {
+	return t.awaitChange(ctx, func(id string) bool { return id != "" && id != t.opt.Self })
 }
 
 // awaitChange waits until done accepts the leader. A done context takes precedence,
 // because callers rely on the error to leave their retry loops.
-func (l *Tracker) awaitChange(ctx context.Context, done func(leader string) bool) error {
+func (t *Tracker) awaitChange(ctx context.Context, done func(leader string) bool) error {
 	for {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		leader, _, changed := l.Current()
+		leader, _, changed := t.Current()
 		if done(leader) {
 			return nil
 		}
@@ -53,34 +53,34 @@ var errLeaderChanged = errors.New("the leader has changed")
 
 // WhileLeader returns a context that is also canceled as soon as id is no longer the
 // known leader. Without it, a request to a partitioned or paused leader would hang.
-func (l *Tracker) WhileLeader(ctx context.Context, id string) (context.Context, context.CancelFunc) {
+func (t *Tracker) WhileLeader(ctx context.Context, id string) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.mu.leader != id {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.mu.leader != id {
 		cancel(errLeaderChanged)
 	}
-	stop := context.AfterFunc(l.mu.leaderCtx, func() { cancel(errLeaderChanged) })
+	stop := context.AfterFunc(t.mu.leaderCtx, func() { cancel(errLeaderChanged) })
 	return ctx, func() { stop(); cancel(nil) }
 }
 
-// AwaitBriefly is like Await, but fails with ErrNoLeader after Config.LeaderWait.
-func (l *Tracker) AwaitBriefly(ctx context.Context) (string, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, l.opt.LeaderWait, fmt.Errorf("%w for %v", errs.ErrNoLeader, l.opt.LeaderWait))
+// AwaitBriefly is like Await, but fails with ErrNoLeader after Options.LeaderWait.
+func (t *Tracker) AwaitBriefly(ctx context.Context) (string, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, t.opt.LeaderWait, fmt.Errorf("%w for %v", errs.ErrNoLeader, t.opt.LeaderWait))
 	defer cancel()
-	return l.Await(ctx)
+	return t.Await(ctx)
 }
 
 // AwaitEstablished waits until this node, as the leader, has applied all earlier commits. It fails
 // with raft.ErrNotLeader if this node is not the leader.
-func (l *Tracker) AwaitEstablished(ctx context.Context) error {
+func (t *Tracker) AwaitEstablished(ctx context.Context) error {
 	var leader string
 	var term uint64
-	err := l.awaitChange(ctx, func(string) bool {
-		leader, term, _ = l.Leader()
-		return leader != l.opt.Self || term > 0
+	err := t.awaitChange(ctx, func(string) bool {
+		leader, term, _ = t.Leader()
+		return leader != t.opt.Self || term > 0
 	})
-	if err == nil && leader != l.opt.Self {
+	if err == nil && leader != t.opt.Self {
 		return raft.ErrNotLeader
 	}
 	return err
@@ -88,12 +88,12 @@ func (l *Tracker) AwaitEstablished(ctx context.Context) error {
 
 // AwaitLoss blocks until the node has had no leader for limit, ctx is done
 // or the node stops, and returns the reason.
-func (l *Tracker) AwaitLoss(ctx context.Context, limit time.Duration) error {
+func (t *Tracker) AwaitLoss(ctx context.Context, limit time.Duration) error {
 	for {
-		leader, _, changed := l.Current()
+		leader, _, changed := t.Current()
 		var expired <-chan time.Time
 		if leader == "" {
-			elapsed := l.Leaderless()
+			elapsed := t.Leaderless()
 			if elapsed >= limit {
 				return fmt.Errorf("%w for %v: this node may be partitioned from the quorum", errs.ErrNoLeader, elapsed.Round(100*time.Millisecond))
 			}
@@ -104,21 +104,21 @@ func (l *Tracker) AwaitLoss(ctx context.Context, limit time.Duration) error {
 		case <-expired:
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-l.opt.Tasks.Context().Done():
-			return context.Cause(l.opt.Tasks.Context())
+		case <-t.opt.Tasks.Context().Done():
+			return context.Cause(t.opt.Tasks.Context())
 		}
 	}
 }
 
 // HasLeader reports whether a leader is known.
-func (l *Tracker) HasLeader() bool {
-	leader, _, _ := l.Current()
+func (t *Tracker) HasLeader() bool {
+	leader, _, _ := t.Current()
 	return leader != ""
 }
 
 // ExplainWait adds ErrNoLeader to the cause of a failed wait if no leader is known.
-func (l *Tracker) ExplainWait(cause error) error {
-	if !l.HasLeader() {
+func (t *Tracker) ExplainWait(cause error) error {
+	if !t.HasLeader() {
 		return fmt.Errorf("%w: %w", errs.ErrNoLeader, cause)
 	}
 	return cause
@@ -131,8 +131,8 @@ const (
 )
 
 // Backoff waits before a retry. A leader change ends the wait early.
-func (l *Tracker) Backoff(ctx context.Context, attempt int) {
-	_, _, changed := l.Current()
+func (t *Tracker) Backoff(ctx context.Context, attempt int) {
+	_, _, changed := t.Current()
 	timer := time.NewTimer(min(minBackoff<<min(attempt, 10), maxBackoff))
 	defer timer.Stop()
 	select {
@@ -143,24 +143,24 @@ func (l *Tracker) Backoff(ctx context.Context, attempt int) {
 }
 
 // Retry calls try with the current leader, and backs off, until try returns true or ctx is done.
-func (l *Tracker) Retry(ctx context.Context, try func(leader string) (done bool)) error {
+func (t *Tracker) Retry(ctx context.Context, try func(leader string) (done bool)) error {
 	for attempt := 0; ; attempt++ {
-		leader, err := l.Await(ctx)
+		leader, err := t.Await(ctx)
 		if err != nil || try(leader) {
 			return err
 		}
-		l.Backoff(ctx, attempt)
+		t.Backoff(ctx, attempt)
 	}
 }
 
 // WhileLeading calls run each time this node becomes the established leader, until ctx is done.
 // run's context is canceled when that leadership ends.
-func (l *Tracker) WhileLeading(ctx context.Context, run func(ctx context.Context)) {
+func (t *Tracker) WhileLeading(ctx context.Context, run func(ctx context.Context)) {
 	for ctx.Err() == nil {
-		l.mu.Lock()
-		established := l.mu.leader == l.opt.Self && l.mu.established.Term > 0
-		leaderCtx, changed := l.mu.leaderCtx, l.mu.changed.Wait()
-		l.mu.Unlock()
+		t.mu.Lock()
+		established := t.mu.leader == t.opt.Self && t.mu.established.Term > 0
+		leaderCtx, changed := t.mu.leaderCtx, t.mu.changed.Wait()
+		t.mu.Unlock()
 		if established {
 			// Deriving it from leaderCtx cancels it before any waiter learns of the change.
 			leading, cancel := context.WithCancel(leaderCtx)
@@ -178,10 +178,10 @@ func (l *Tracker) WhileLeading(ctx context.Context, run func(ctx context.Context
 
 // Every calls run at each interval at which this node is the established leader, until ctx is
 // done. run's context is canceled when that leadership ends.
-func (l *Tracker) Every(ctx context.Context, interval time.Duration, run func(ctx context.Context)) {
+func (t *Tracker) Every(ctx context.Context, interval time.Duration, run func(ctx context.Context)) {
 	for lifecycle.Sleep(ctx, interval); ctx.Err() == nil; lifecycle.Sleep(ctx, interval) {
-		if _, term, _ := l.Leader(); term > 0 {
-			leading, cancel := l.WhileLeader(ctx, l.opt.Self)
+		if _, term, _ := t.Leader(); term > 0 {
+			leading, cancel := t.WhileLeader(ctx, t.opt.Self)
 			run(leading)
 			cancel()
 		}

@@ -6,9 +6,9 @@ import (
 )
 
 // Signal broadcasts the next change of a value. It must be guarded by the same mutex as the value,
-// so that a goroutine that reads the value and calls wait under the lock misses no change.
+// so that a goroutine that reads the value and calls Wait under the lock misses no change.
 type Signal struct {
-	// next is closed by fire. It is nil while there are no waiters.
+	// next is closed by Fire. It is nil while there are no waiters.
 	next chan struct{}
 }
 

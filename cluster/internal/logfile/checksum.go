@@ -17,6 +17,7 @@ import (
 
 const checksumBytes = 4
 
+// Castagnoli is the CRC-32C table.
 var Castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // ChecksummedEntry returns a copy of entry for storage, with a checksum of its index, term, type and

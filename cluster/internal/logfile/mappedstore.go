@@ -33,7 +33,7 @@ func (s *mappedStore) call(call func() error) (err error) {
 	return err
 }
 
-// readMapped is like use for a call that returns a value.
+// readMapped is like mappedStore.call for a call that returns a value.
 func readMapped[T any](s *mappedStore, call func() (T, error)) (result T, err error) {
 	err = s.call(func() (err error) {
 		result, err = call()

@@ -31,10 +31,7 @@ func checkLog(path string, snapshot uint64) error {
 	if err == nil {
 		err = CatchFaults(func() error { return checkBoltEntries(path, snapshot) })
 	}
-	if err != nil {
-		return boltError(path, err)
-	}
-	return nil
+	return boltError(path, err)
 }
 
 // checkPages verifies the file's structure, which bbolt does not, before it is opened for writing.

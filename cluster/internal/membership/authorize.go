@@ -11,7 +11,7 @@ import (
 
 // A certificate proves an ID, but a removed member still has its certificate. So
 // the ID is also checked against the membership. A non-member may ask whether it is
-// a member (removal.go), and for terms and feature levels, but cannot write or send
+// a member (package join), and for terms and feature levels, but cannot write or send
 // Raft RPCs.
 
 // Authorized reports whether to accept RPCs from a peer. Members and the current leader
@@ -19,15 +19,15 @@ import (
 // because the local configuration may be stale and lack the leader itself. A
 // candidate counts as having no leader, although Raft may still report the previous
 // one.
-func (m *View) Authorized(id string) bool {
-	leader := m.raft.Leader()
-	return leader == "" || m.raft.State() == raft.Candidate || leader == id || m.Has(id)
+func (v *View) Authorized(id string) bool {
+	leader := v.raft.Leader()
+	return leader == "" || v.raft.State() == raft.Candidate || leader == id || v.Has(id)
 }
 
-// MembersOnly wraps a handler so that it rejects the peers that heeds does not accept.
-func (m *View) MembersOnly(serve transport.Handler) transport.Handler {
+// MembersOnly wraps a handler so that it rejects the peers that Authorized does not accept.
+func (v *View) MembersOnly(serve transport.Handler) transport.Handler {
 	return func(ctx context.Context, from string, body []byte) ([]byte, error) {
-		if !m.Authorized(from) {
+		if !v.Authorized(from) {
 			return nil, fmt.Errorf("%q is not a member", from)
 		}
 		return serve(ctx, from, body)

@@ -108,7 +108,7 @@ func (e *Eligibility) RecordAdmission(leader string, term, index uint64) error {
 // precedesAdmission reports whether a log that ends at the given entry lacks the entry that admitted
 // this member. Such a log might have an outdated set of voters, and so an outdated quorum.
 func (e *Eligibility) precedesAdmission(term, index uint64) bool {
-	of, termErr := e.stores.Stable().GetUint64(keyAdmittedTerm) // 0 for an initial member
-	at, indexErr := e.stores.Stable().GetUint64(keyAdmittedIndex)
-	return term < of || term == of && index < at || termErr != nil || indexErr != nil
+	admittedTerm, termErr := e.stores.Stable().GetUint64(keyAdmittedTerm) // 0 for an initial member
+	admittedIndex, indexErr := e.stores.Stable().GetUint64(keyAdmittedIndex)
+	return term < admittedTerm || term == admittedTerm && index < admittedIndex || termErr != nil || indexErr != nil
 }

@@ -47,25 +47,25 @@ type View struct {
 
 // NewView returns a view that knows the configured addresses, by member ID, and no configuration.
 func NewView(configured map[string]string, raft *raftstate.Ref) *View {
-	m := &View{configured: configured, raft: raft}
-	m.mu.learned = make(map[string]string)
-	return m
+	v := &View{configured: configured, raft: raft}
+	v.mu.learned = make(map[string]string)
+	return v
 }
 
 // LearnAddresses records addresses learned outside the log, keyed by member ID.
-func (m *View) LearnAddresses(addresses map[string]string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	maps.Copy(m.mu.learned, addresses)
+func (v *View) LearnAddresses(addresses map[string]string) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	maps.Copy(v.mu.learned, addresses)
 }
 
 // Others returns the IDs of all known members except self. It includes those learned outside the
 // log, because the local log may predate their joining.
-func (m *View) Others(self string) []string {
-	m.mu.Lock()
-	ids := slices.Collect(maps.Keys(m.mu.learned))
-	m.mu.Unlock()
-	for _, server := range m.Latest().Servers {
+func (v *View) Others(self string) []string {
+	v.mu.Lock()
+	ids := slices.Collect(maps.Keys(v.mu.learned))
+	v.mu.Unlock()
+	for _, server := range v.Latest().Servers {
 		ids = append(ids, string(server.ID))
 	}
 	slices.Sort(ids)
@@ -73,56 +73,56 @@ func (m *View) Others(self string) []string {
 }
 
 // SetCommitted records a committed configuration, unless a newer one is known.
-func (m *View) SetCommitted(index uint64, configuration raft.Configuration) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.setCommittedLocked(index, configuration)
+func (v *View) SetCommitted(index uint64, configuration raft.Configuration) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.setCommittedLocked(index, configuration)
 }
 
-func (m *View) setCommittedLocked(index uint64, configuration raft.Configuration) {
-	if index > m.mu.index {
-		m.mu.committed, m.mu.index = configuration, index
-		m.mu.changed.Fire()
+func (v *View) setCommittedLocked(index uint64, configuration raft.Configuration) {
+	if index > v.mu.index {
+		v.mu.committed, v.mu.index = configuration, index
+		v.mu.changed.Fire()
 	}
 }
 
 // observeStartupEntry records a configuration that Raft reads from the log at startup. Only the last
 // configuration in a log can be uncommitted, and the bootstrap entry is committed by definition.
-func (m *View) observeStartupEntry(entry *raft.Log) {
-	if entry.Type != raft.LogConfiguration || m.raft.Started() {
+func (v *View) observeStartupEntry(entry *raft.Log) {
+	if entry.Type != raft.LogConfiguration || v.raft.Started() {
 		return
 	}
 	configuration := raft.DecodeConfiguration(entry.Data)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if entry.Index > m.mu.lastIndex {
-		m.setCommittedLocked(m.mu.lastIndex, m.mu.last)
-		m.mu.last, m.mu.lastIndex = configuration, entry.Index
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if entry.Index > v.mu.lastIndex {
+		v.setCommittedLocked(v.mu.lastIndex, v.mu.last)
+		v.mu.last, v.mu.lastIndex = configuration, entry.Index
 	}
 	if entry.Index == 1 {
-		m.setCommittedLocked(1, configuration)
+		v.setCommittedLocked(1, configuration)
 	}
 }
 
 // Committed returns the newest committed configuration, its log index (0 if none is known), and a
 // channel that is closed when a newer one is committed.
-func (m *View) Committed() (configuration raft.Configuration, index uint64, changed <-chan struct{}) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.mu.committed, m.mu.index, m.mu.changed.Wait()
+func (v *View) Committed() (configuration raft.Configuration, index uint64, changed <-chan struct{}) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.mu.committed, v.mu.index, v.mu.changed.Wait()
 }
 
 // Latest returns the last configuration of this node's log.
-func (m *View) Latest() raft.Configuration {
-	if m.raft.Started() {
-		return m.raft.Configuration()
+func (v *View) Latest() raft.Configuration {
+	if v.raft.Started() {
+		return v.raft.Configuration()
 	}
-	configuration, _, _ := m.Committed()
+	configuration, _, _ := v.Committed()
 	return configuration
 }
 
 // Voters returns the IDs of the voters in the latest configuration.
-func (m *View) Voters() []string { return storage.Voters(m.Latest()) }
+func (v *View) Voters() []string { return storage.Voters(v.Latest()) }
 
 // ServerOf returns the member with the given ID.
 func ServerOf(configuration raft.Configuration, id string) (raft.Server, bool) {
@@ -134,30 +134,30 @@ func ServerOf(configuration raft.Configuration, id string) (raft.Server, bool) {
 }
 
 // Has reports whether id is a member of the latest configuration.
-func (m *View) Has(id string) bool {
-	_, ok := ServerOf(m.Latest(), id)
+func (v *View) Has(id string) bool {
+	_, ok := ServerOf(v.Latest(), id)
 	return ok
 }
 
 // Addresses returns a member's candidate addresses, most likely first. If the log and Config.Peers
 // differ, either may be newer: the member may have moved while it could not update the log, or
 // Config.Peers may predate the move.
-func (m *View) Addresses(id string) []string {
+func (v *View) Addresses(id string) []string {
 	var found []string
 	add := func(address string) {
 		if address != "" && address != id && !slices.Contains(found, address) {
 			found = append(found, address)
 		}
 	}
-	committed, _, _ := m.Committed()
-	for _, configuration := range []raft.Configuration{m.Latest(), committed} {
+	committed, _, _ := v.Committed()
+	for _, configuration := range []raft.Configuration{v.Latest(), committed} {
 		server, _ := ServerOf(configuration, id)
 		add(string(server.Address))
 	}
-	add(m.configured[id])
-	m.mu.Lock()
-	add(m.mu.learned[id])
-	m.mu.Unlock()
+	add(v.configured[id])
+	v.mu.Lock()
+	add(v.mu.learned[id])
+	v.mu.Unlock()
 	if len(found) == 0 && CheckAddress(id) == nil {
 		return []string{id} // the member's ID is its address
 	}
@@ -165,15 +165,15 @@ func (m *View) Addresses(id string) []string {
 }
 
 // Address returns the first of a member's addresses.
-func (m *View) Address(id string) (string, bool) {
-	if found := m.Addresses(id); len(found) > 0 {
+func (v *View) Address(id string) (string, bool) {
+	if found := v.Addresses(id); len(found) > 0 {
 		return found[0], true
 	}
 	return "", false
 }
 
 // ObserveStartup wraps the log, so that the view sees the configurations that Raft reads at startup.
-func (m *View) ObserveStartup(log raft.LogStore) raft.LogStore { return startupLog{log, m} }
+func (v *View) ObserveStartup(log raft.LogStore) raft.LogStore { return startupLog{log, v} }
 
 type startupLog struct {
 	raft.LogStore

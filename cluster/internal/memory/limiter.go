@@ -51,25 +51,25 @@ type rejection struct {
 }
 
 // Propose proposes the commands that fit in memory, and gives the others
-// the result fsm.CodeQuota. It fails as proposer.propose does.
+// the result fsm.CodeQuota. It fails as propose.Proposer.Propose does.
 //
 // A rejected command may be the retry of one that an earlier leader has committed, or
 // an earlier attempt may still arrive. It is therefore replaced by fsm.KindResolve,
 // which either returns the stored result or cancels the command for good.
-func (g *Limiter) Propose(ctx context.Context, commands [][]byte) (propose.Result, error) {
-	decision, err := g.admitGrowth(ctx, commands)
+func (l *Limiter) Propose(ctx context.Context, commands [][]byte) (propose.Result, error) {
+	decision, err := l.admitGrowth(ctx, commands)
 	if err != nil {
 		return propose.Result{}, propose.NotProposed(err)
 	}
-	defer g.reserve(-decision.reserved)
+	defer l.reserve(-decision.reserved)
 	if len(decision.rejected) == 0 {
-		return g.propose(ctx, commands)
+		return l.propose(ctx, commands)
 	}
 	replaced, last := slices.Clone(commands), fsm.Header{}
 	for _, r := range decision.rejected {
 		replaced[r.position], last = propose.Resolve(r.header.Session, r.header.Sequence), r.header
 	}
-	result, err := g.propose(ctx, append(replaced, advancingFloor(last)))
+	result, err := l.propose(ctx, append(replaced, advancingFloor(last)))
 	if err != nil {
 		return result, err
 	}
@@ -94,7 +94,7 @@ func advancingFloor(resolved fsm.Header) []byte {
 
 // admitGrowth decides which commands fit, and reserves memory for them. It waits if
 // the decision depends on commands in flight.
-func (g *Limiter) admitGrowth(ctx context.Context, commands [][]byte) (admitted, error) {
+func (l *Limiter) admitGrowth(ctx context.Context, commands [][]byte) (admitted, error) {
 	bound := int64(0)
 	for _, command := range commands {
 		bound += growthBound(command)
@@ -103,28 +103,28 @@ func (g *Limiter) admitGrowth(ctx context.Context, commands [][]byte) (admitted,
 		return admitted{}, nil
 	}
 	// A new leader has yet to apply the tail of its log, or after a restart possibly all of it.
-	if g.applied.IsBehind() || bound > g.usage().Headroom() {
-		if err := g.leaders.AwaitEstablished(ctx); err != nil {
+	if l.applied.IsBehind() || bound > l.usage().Headroom() {
+		if err := l.leaders.AwaitEstablished(ctx); err != nil {
 			return admitted{}, err
 		}
 	}
 	select {
-	case g.turn <- struct{}{}:
-		defer func() { <-g.turn }()
+	case l.turn <- struct{}{}:
+		defer func() { <-l.turn }()
 	case <-ctx.Done():
 		return admitted{}, context.Cause(ctx)
 	}
-	inFlight, released := g.load()
-	if m := g.usage(); m.State+inFlight+bound <= m.Limit/2 {
-		g.reserve(bound) // far from the limit, there is no need to decode
+	inFlight, released := l.load()
+	if u := l.usage(); u.State+inFlight+bound <= u.Limit/2 {
+		l.reserve(bound) // far from the limit, there is no need to decode
 		return admitted{reserved: bound}, nil
 	}
-	for ; ; inFlight, released = g.load() {
-		m, state := g.usage(), g.applied.State()
+	for ; ; inFlight, released = l.load() {
+		u, state := l.usage(), l.applied.State()
 		demands := demandsOf(commands, state)
-		decision := decideGrowth(demands, m, int64(state.Staged()), inFlight)
-		if len(decision.rejected) == 0 || len(decision.rejected) <= len(decideGrowth(demands, m, int64(state.Staged()), 0).rejected) {
-			g.reserve(decision.reserved)
+		decision := decideGrowth(demands, u, int64(state.Staged()), inFlight)
+		if len(decision.rejected) == 0 || len(decision.rejected) <= len(decideGrowth(demands, u, int64(state.Staged()), 0).rejected) {
+			l.reserve(decision.reserved)
 			return decision, nil
 		}
 		select {
@@ -173,24 +173,24 @@ func demandsOf(commands [][]byte, state fsm.State) []memoryDemand {
 // decideGrowth admits commands in order while they fit. Staged parts have a limit of
 // their own, so that a full cluster can be restored, and an abandoned restore blocks
 // no writes.
-func decideGrowth(demands []memoryDemand, m Usage, staged, inFlight int64) (decision admitted) {
+func decideGrowth(demands []memoryDemand, u Usage, staged, inFlight int64) (decision admitted) {
 	for i, d := range demands {
 		pending := inFlight + decision.reserved
-		used, needs, limit := m.State, d.Net, m.Limit
+		used, needs, limit := u.State, d.Net, u.Limit
 		switch {
 		case d.part != nil && d.part.Number == 0: // the first part discards any staged parts
 			used, needs = 0, d.Gross
 		case d.part != nil:
 			used, needs = staged, d.Gross
-		case pending <= m.Headroom():
+		case pending <= u.Headroom():
 			// Commands in flight may free the same items, so this credit is limited.
 			needs = min(needs, d.Gross-d.Freed)
 		}
 		if d.Leases || d.part != nil {
-			limit += m.Headroom()
+			limit += u.Headroom()
 		}
 		if needs > 0 && used+pending+needs > limit {
-			decision.rejected = append(decision.rejected, rejection{i, d.header, fsm.MemoryFull(used+pending+needs, m.Limit)})
+			decision.rejected = append(decision.rejected, rejection{i, d.header, fsm.MemoryFull(used+pending+needs, u.Limit)})
 			continue
 		}
 		decision.reserved += d.Gross
@@ -199,17 +199,17 @@ func decideGrowth(demands []memoryDemand, m Usage, staged, inFlight int64) (deci
 }
 
 // load returns the bytes in flight, and a channel that is closed when they decrease.
-func (g *Limiter) load() (inFlight int64, released <-chan struct{}) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.inFlight, g.released.Wait()
+func (l *Limiter) load() (inFlight int64, released <-chan struct{}) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.inFlight, l.released.Wait()
 }
 
 // reserve adds bytes, which may be negative, to those in flight.
-func (g *Limiter) reserve(bytes int64) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.inFlight += bytes; bytes < 0 {
-		g.released.Fire()
+func (l *Limiter) reserve(bytes int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.inFlight += bytes; bytes < 0 {
+		l.released.Fire()
 	}
 }

@@ -108,9 +108,9 @@ func (b *budgets) update(change func(byID map[string]int64)) {
 
 // smallest returns the voter with the smallest budget, or "" if none is known.
 func (b *budgets) smallest() (id string, budget int64) {
-	for other, its := range b.load() {
-		if id == "" || its < budget || its == budget && other < id {
-			id, budget = other, its
+	for other, otherBudget := range b.load() {
+		if id == "" || otherBudget < budget || otherBudget == budget && other < id {
+			id, budget = other, otherBudget
 		}
 	}
 	return id, budget
@@ -146,8 +146,8 @@ func (m *Monitor) Run(ctx context.Context) {
 }
 
 // pollBudgets sends the known budgets to all members and records the voters' own. It
-// reports whether anything has changed. A voter that does not respond, as older
-// releases do not, keeps its last budget or has none.
+// reports whether anything has changed. A voter that does not respond
+// keeps its last budget or has none.
 func (m *Monitor) pollBudgets(ctx context.Context) (changed bool) {
 	before := m.budgets.load()
 	configuration, _, _ := m.Members.Committed()

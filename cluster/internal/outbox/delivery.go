@@ -23,7 +23,7 @@ type sessionState struct {
 	// pending holds the numbered batches that still await a result, oldest first. The
 	// oldest one's first sequence number is the session's floor.
 	pending []*batch
-	retired lifecycle.Signal // fires when a batch is removed from sealed
+	retired lifecycle.Signal // fires when a batch is removed from pending
 }
 
 // batch is a run of writes with consecutive sequence numbers, starting at first.
@@ -106,7 +106,7 @@ func (o *Outbox) takeSlot(ctx context.Context) bool {
 	}
 }
 
-// rejectOverdue fails the writes that have waited longer than leaderWait.
+// rejectOverdue fails the writes that have waited longer than LeaderWait.
 func (o *Outbox) rejectOverdue() {
 	overdue := func(w *write) bool { return time.Since(w.since) >= o.opt.LeaderWait }
 	o.reject(overdue, fmt.Errorf("%w for %v", errs.ErrNoLeader, o.opt.LeaderWait))
@@ -144,26 +144,26 @@ func (o *Outbox) number(writes []*write) *batch {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	n := &o.mu.session
-	b := &batch{writes: writes, session: n.session, first: n.sequence + 1, times: new(writeTimes)}
+	s := &o.mu.session
+	b := &batch{writes: writes, session: s.session, first: s.sequence + 1, times: new(writeTimes)}
 	for _, w := range writes {
-		n.sequence++
-		w.id = ID{Session: n.session, Sequence: n.sequence}
+		s.sequence++
+		w.id = ID{Session: s.session, Sequence: s.sequence}
 		w.times = b.times
 	}
-	n.pending = append(n.pending, b)
-	b.floor = n.floor(b.session)
+	s.pending = append(s.pending, b)
+	b.floor = s.floor(b.session)
 	return b
 }
 
 // floor returns the session's lowest sequence number that still awaits a result.
-func (n *sessionState) floor(session uint64) uint64 {
-	for _, b := range n.pending {
+func (s *sessionState) floor(session uint64) uint64 {
+	for _, b := range s.pending {
 		if b.session == session {
 			return b.first
 		}
 	}
-	return n.sequence + 1
+	return s.sequence + 1
 }
 
 // awaitWindow waits until another full batch fits in the window of sequence numbers
@@ -171,28 +171,28 @@ func (n *sessionState) floor(session uint64) uint64 {
 func (o *Outbox) awaitWindow(ctx context.Context) {
 	for {
 		o.mu.Lock()
-		n := &o.mu.session
-		fits := n.sequence+batchCommands-n.floor(n.session) < fsm.MaxWindow
-		settled := n.retired.Wait()
+		s := &o.mu.session
+		fits := s.sequence+batchCommands-s.floor(s.session) < fsm.MaxWindow
+		retired := s.retired.Wait()
 		o.mu.Unlock()
 		if fits {
 			return
 		}
 		select {
-		case <-settled:
+		case <-retired:
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// retire retires a batch, so that the state machine may drop its results.
+// retire removes a batch from the pending ones, so that the state machine may drop its results.
 func (o *Outbox) retire(b *batch) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	n := &o.mu.session
-	n.pending = slices.DeleteFunc(n.pending, func(other *batch) bool { return other == b })
-	n.retired.Fire()
+	s := &o.mu.session
+	s.pending = slices.DeleteFunc(s.pending, func(other *batch) bool { return other == b })
+	s.retired.Fire()
 }
 
 // openSession waits for a leader, and opens a session if there is none. A retry
@@ -302,15 +302,15 @@ func (b *batch) commands() [][]byte {
 	for _, w := range b.writes {
 		size += fsm.MaxHeaderBytes + len(w.body)
 	}
-	room := make([]byte, 0, size) // one allocation for all commands
+	buf := make([]byte, 0, size) // one allocation for all commands
 	for i, w := range b.writes {
 		if w.state.Load() == writeAbandoned {
 			commands[i] = propose.Resolve(w.id.Session, w.id.Sequence)
 			continue
 		}
 		header := fsm.Header{Session: b.session, Sequence: w.id.Sequence, Floor: b.floor}
-		commands[i] = fsm.AppendCommand(room, w.kind, header, w.body)
-		room = commands[i][len(commands[i]):]
+		commands[i] = fsm.AppendCommand(buf, w.kind, header, w.body)
+		buf = commands[i][len(commands[i]):]
 	}
 	return commands
 }

@@ -36,7 +36,7 @@ func (o *Outbox) Outcome(ctx context.Context, id ID) (fsm.Answer, error) {
 	return result.Answers[0], o.opt.Router.AwaitApplied(ctx, result)
 }
 
-// retainIndeterminate retains an abandoned write for Node.Outcome.
+// retainIndeterminate retains an abandoned write for Outcome.
 func (o *Outbox) retainIndeterminate(w *write) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -51,7 +51,7 @@ func (o *Outbox) retainIndeterminate(w *write) {
 	o.mu.order = append(o.mu.order, w.id)
 }
 
-// findIndeterminate returns a write retained by remember, or nil.
+// findIndeterminate returns a write retained by retainIndeterminate, or nil.
 func (o *Outbox) findIndeterminate(id ID) *write {
 	o.mu.Lock()
 	defer o.mu.Unlock()

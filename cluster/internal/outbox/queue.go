@@ -44,7 +44,7 @@ type Outbox struct {
 	opt Options
 	// slots is a semaphore with capacity batchesInFlight.
 	slots chan struct{}
-	// queued wakes run. Its capacity is 1.
+	// queued wakes Run. Its capacity is 1.
 	queued chan struct{}
 	// Waits, Forwards, Applies and All record write latency: in the queue, until the
 	// leader's response, until applied locally, and in total. Every write in a batch
@@ -150,7 +150,7 @@ func (o *Outbox) Submit(ctx context.Context, kind fsm.Kind, body []byte) (fsm.An
 	return answer, err
 }
 
-// report counts a failed write, and passes every write to Config.Trace.
+// report counts a failed write, and passes every write to Options.Trace.
 func (o *Outbox) report(ctx context.Context, trace Trace) {
 	if trace.Err != nil {
 		o.failures.count(trace.Err)
@@ -289,12 +289,12 @@ func (o *Outbox) oldest() (since time.Time, ok bool) {
 	return o.mu.queue[0].since, true
 }
 
-// reject fails the queued writes that which selects. None of them has been sent.
-func (o *Outbox) reject(which func(*write) bool, err error) {
+// reject fails the queued writes for which match is true. None of them has been sent.
+func (o *Outbox) reject(match func(*write) bool, err error) {
 	o.mu.Lock()
 	var rejected []*write
 	o.mu.queue = slices.DeleteFunc(o.mu.queue, func(w *write) bool {
-		if !which(w) {
+		if !match(w) {
 			return false
 		}
 		rejected = append(rejected, w)

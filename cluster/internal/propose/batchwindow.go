@@ -30,7 +30,7 @@ type batchWindow struct {
 		sync.Mutex
 		// inFlight is the number of groups in flight.
 		inFlight  int
-		completed lifecycle.Signal // fires when flying decreases
+		completed lifecycle.Signal // fires when inFlight decreases
 		// expected is how many more commands the next group waits for.
 		expected int
 		// until is the deadline of both waits.
@@ -39,41 +39,41 @@ type batchWindow struct {
 }
 
 // arrived records the arrival of commands.
-func (c *batchWindow) arrived(commands int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.mu.expected = max(c.mu.expected-commands, 0)
+func (w *batchWindow) arrived(commands int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.mu.expected = max(w.mu.expected-commands, 0)
 }
 
 // proposed records that a group is in flight.
-func (c *batchWindow) proposed() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.mu.inFlight++
-	c.mu.until = time.Now().Add(maxInFlightWait)
+func (w *batchWindow) proposed() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.mu.inFlight++
+	w.mu.until = time.Now().Add(maxInFlightWait)
 }
 
 // completed records that a group has completed. It is called before the group's
 // writers get their results.
-func (c *batchWindow) completed(commands int, took time.Duration) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.mu.inFlight--
-	c.mu.expected = commands
-	if c.mu.inFlight == 0 {
-		c.mu.until = time.Now().Add(min(took, maxWriterWait))
+func (w *batchWindow) completed(commands int, took time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.mu.inFlight--
+	w.mu.expected = commands
+	if w.mu.inFlight == 0 {
+		w.mu.until = time.Now().Add(min(took, maxWriterWait))
 	}
-	c.mu.completed.Fire()
+	w.mu.completed.Fire()
 }
 
 // wait returns two channels; a group of the given size should ask again when either
 // is ready. Both are nil if the group should be proposed now.
-func (c *batchWindow) wait(commands, bytes int) (landed <-chan struct{}, over <-chan time.Time) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	left := time.Until(c.mu.until)
-	if commands >= batchWindowCommands || bytes >= batchWindowBytes || left <= 0 || c.mu.inFlight+c.mu.expected == 0 {
+func (w *batchWindow) wait(commands, bytes int) (completed <-chan struct{}, timeout <-chan time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	left := time.Until(w.mu.until)
+	if commands >= batchWindowCommands || bytes >= batchWindowBytes || left <= 0 || w.mu.inFlight+w.mu.expected == 0 {
 		return nil, nil
 	}
-	return c.mu.completed.Wait(), time.After(left)
+	return w.mu.completed.Wait(), time.After(left)
 }

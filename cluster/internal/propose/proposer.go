@@ -51,14 +51,14 @@ type Proposer struct {
 	// proposals is the queue of batches.
 	proposals chan *proposal
 	// slots is a semaphore with capacity GroupsInFlight. groups carries the proposed
-	// groups from run to collect, in log order.
+	// groups from Run to Collect, in log order.
 	slots  chan struct{}
 	groups chan group
-	// holds counts the active calls of hold. Nothing is proposed unless it is 0.
+	// holds counts the active calls of Hold. Nothing is proposed unless it is 0.
 	holds  atomic.Int32
 	window batchWindow
 
-	// Commits records each command's latency from proposal to result, and sizes the
+	// Commits records each command's latency from proposal to result, and Sizes the
 	// number of commands per group.
 	Commits, Sizes histogram.Histogram
 }
@@ -97,7 +97,7 @@ func New(r Raft) *Proposer {
 }
 
 // Propose submits commands and waits for their results until ctx is done. If
-// certain(err) is true, none of them is in the log.
+// WasNotProposed(err) is true, none of them is in the log.
 func (p *Proposer) Propose(ctx context.Context, commands [][]byte) (Result, error) {
 	batch := &proposal{commands: commands, result: make(chan Result, 1)}
 	for _, command := range commands {
@@ -186,15 +186,15 @@ func (p *Proposer) gather(ctx context.Context, first *proposal) (batch []*propos
 // should be proposed now.
 func (p *Proposer) more(ctx context.Context, commands, bytes int) *proposal {
 	for len(p.proposals) == 0 {
-		landed, over := p.window.wait(commands, bytes)
-		if over == nil {
+		completed, timeout := p.window.wait(commands, bytes)
+		if timeout == nil {
 			return nil
 		}
 		select {
 		case next := <-p.proposals:
 			return next
-		case <-landed:
-		case <-over:
+		case <-completed:
+		case <-timeout:
 		case <-ctx.Done():
 			return nil
 		}
@@ -217,7 +217,7 @@ func entriesOf(batch []*proposal) (entries [][][]byte) {
 	return append(entries, commands)
 }
 
-// Collect waits for each group in log order and distributes the results, until run
+// Collect waits for each group in log order and distributes the results, until Run
 // has exited. Raft completes every future, at the latest on shutdown.
 func (p *Proposer) Collect() {
 	for group := range p.groups {
@@ -236,7 +236,7 @@ func (p *Proposer) Collect() {
 
 // await waits until the group's entries are applied. It returns the last entry with
 // the results of all of them, or the reason that an entry may not have been
-// applied. A future without an error does not prove the commit; see ParallelLog.
+// applied. A future without an error does not prove the commit; see storage.parallelLog.
 func (g group) await() (all fsm.Applied, err error) {
 	if len(g.futures) == 0 {
 		return all, errHeld

@@ -32,30 +32,30 @@ func New(machine *fsm.Machine, stores *storage.Stores, members *membership.View,
 
 // ApplyBatch implements raft.BatchingFSM. It also records the committed configurations in the
 // batch. A leader whose disk has failed applies nothing more.
-func (m *FSM) ApplyBatch(logs []*raft.Log) []any {
-	if err := m.stores.AwaitStored(context.Background(), logs[len(logs)-1].Index); err != nil {
-		m.Machine.Stop(err)
+func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
+	if err := f.stores.AwaitStored(context.Background(), logs[len(logs)-1].Index); err != nil {
+		f.Machine.Stop(err)
 	}
-	if m.Machine.State().Err == nil {
-		m.committed(logs[len(logs)-1])
+	if f.Machine.State().Err == nil {
+		f.committed(logs[len(logs)-1])
 	}
 	began := time.Now()
-	responses := m.Machine.ApplyBatch(logs)
-	m.Applies.ObserveDuration(time.Since(began), 1)
+	responses := f.Machine.ApplyBatch(logs)
+	f.Applies.ObserveDuration(time.Since(began), 1)
 	for _, log := range logs {
 		if log.Type == raft.LogConfiguration {
-			m.members.SetCommitted(log.Index, raft.DecodeConfiguration(log.Data))
+			f.members.SetCommitted(log.Index, raft.DecodeConfiguration(log.Data))
 		}
 	}
 	return responses
 }
 
 // Restore implements raft.FSM.
-func (m *FSM) Restore(source io.ReadCloser) error {
-	return m.stores.Restore(source, func(meta *raft.SnapshotMeta, state fsm.Verified) error {
-		err := m.Machine.Take(state)
+func (f *FSM) Restore(source io.ReadCloser) error {
+	return f.stores.Restore(source, func(meta *raft.SnapshotMeta, state fsm.Verified) error {
+		err := f.Machine.Take(state)
 		if err == nil {
-			m.members.SetCommitted(meta.ConfigurationIndex, meta.Configuration)
+			f.members.SetCommitted(meta.ConfigurationIndex, meta.Configuration)
 		}
 		return err
 	})

@@ -19,8 +19,8 @@ const (
 )
 
 // routineRaftMessages lists the Raft warnings and errors that accompany any election or member outage. The
-// node logs the underlying events itself: unreachable members in contacts, and leader changes and
-// the lack of a leader in leadership.
+// node logs the underlying events itself: unreachable members in package raftnet, and leader
+// changes and the lack of a leader in package leadership.
 var routineRaftMessages = map[string]bool{
 	"heartbeat timeout reached, starting election":               true,
 	"Election timeout reached, restarting election":              true,
@@ -44,7 +44,7 @@ var routineRaftMessages = map[string]bool{
 }
 
 // Logger is the logger given to Raft. It passes warnings and errors through, and demotes info
-// lines and routine or repeated lines to debug level. After quiet it demotes everything, because
+// lines and routine or repeated lines to debug level. After Quiet it demotes everything, because
 // Raft logs errors about closed resources while it shuts down.
 type Logger struct {
 	hclog.Logger
@@ -87,6 +87,7 @@ func (l *seenLine) suppress(now time.Time) bool {
 // limit the state is reset, so lines may repeat early.
 const seenLinesMax = 1024
 
+// New returns a Logger that writes to logger.
 func New(logger hclog.Logger) *Logger {
 	return &Logger{Logger: logger, seen: &seenLines{}}
 }

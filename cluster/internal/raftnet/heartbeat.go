@@ -29,21 +29,21 @@ func (t *Transport) handleHeartbeat(request raft.RPC) {
 		request.Respond(nil, membership.ErrNotEligible)
 		return
 	}
-	term, heard := t.opt.Raft.CurrentTerm(), request.Command.(*raft.AppendEntriesRequest).Term
-	if heard > term {
+	term, leaderTerm := t.opt.Raft.CurrentTerm(), request.Command.(*raft.AppendEntriesRequest).Term
+	if leaderTerm > term {
 		select {
-		case t.newerTerms <- heard:
+		case t.newerTerms <- leaderTerm:
 		default:
 		}
 	}
-	present := heard >= term
-	if present {
+	current := leaderTerm >= term
+	if current {
 		select {
 		case t.heartbeats <- raft.RPC{Command: request.Command, RespChan: make(chan raft.RPCResponse, 1)}:
 		default: // a heartbeat is already queued, and more will follow
 		}
 	}
-	request.Respond(&raft.AppendEntriesResponse{Term: term, LastLog: t.opt.Raft.LastIndex(), Success: present}, nil)
+	request.Respond(&raft.AppendEntriesResponse{Term: term, LastLog: t.opt.Raft.LastIndex(), Success: current}, nil)
 }
 
 // NewerTerms delivers the terms of heartbeats that are newer than Raft's term.

@@ -40,18 +40,18 @@ func timeoutNow() *raft.TimeoutNowRequest {
 
 // inject passes a locally created RPC to Raft, and returns the response or nil.
 func (t *Transport) inject(ctx context.Context, request any) any {
-	answer, _ := t.ask(ctx, raft.RPC{Command: request})
-	return answer.Response
+	response, _ := t.ask(ctx, raft.RPC{Command: request})
+	return response.Response
 }
 
 // ask passes an RPC to Raft and waits for the response. It returns false if ctx is done first.
 func (t *Transport) ask(ctx context.Context, request raft.RPC) (raft.RPCResponse, bool) {
-	answers := make(chan raft.RPCResponse, 1)
-	request.RespChan = answers
+	responses := make(chan raft.RPCResponse, 1)
+	request.RespChan = responses
 	t.pass(ctx, request)
 	select {
-	case answer := <-answers:
-		return answer, true
+	case response := <-responses:
+		return response, true
 	case <-ctx.Done():
 		return raft.RPCResponse{}, false
 	}

@@ -17,9 +17,9 @@ func (t *Transport) install(ctx context.Context, request raft.RPC, skipping *syn
 	locked := t.opt.Stores.WithSnapshotLock(func() {
 		if t.logCoversSnapshot(ctx, request.Command.(*raft.InstallSnapshotRequest)) {
 			skipping.Go(func() { discardSnapshot(request, nil) })
-		} else if answer, ok := t.ask(ctx, request); ok {
+		} else if response, ok := t.ask(ctx, request); ok {
 			// Until Raft responds it may still be reading the connection, so nothing else may use it.
-			request.Respond(answer.Response, answer.Error)
+			request.Respond(response.Response, response.Error)
 		}
 	})
 	if !locked {
@@ -27,11 +27,10 @@ func (t *Transport) install(ctx context.Context, request raft.RPC, skipping *syn
 	}
 }
 
-// discardSnapshot discards a snapshot and then responds. The sender reads the response only after it has sent
-// everything.
-func discardSnapshot(request raft.RPC, refusal error) {
+// discardSnapshot drains a snapshot before it responds, because the sender reads nothing until then.
+func discardSnapshot(request raft.RPC, rejection error) {
 	_, err := io.Copy(io.Discard, request.Reader)
-	err = errors.Join(refusal, err)
+	err = errors.Join(rejection, err)
 	request.Respond(&raft.InstallSnapshotResponse{Success: err == nil}, err)
 }
 
@@ -39,14 +38,14 @@ func discardSnapshot(request raft.RPC, refusal error) {
 // to that entry (Raft paper, figure 13, step 6). hashicorp/raft would instead install the snapshot
 // and keep the later entries, but lose the configuration changes among them.
 func (t *Transport) logCoversSnapshot(ctx context.Context, snapshot *raft.InstallSnapshotRequest) bool {
-	answer, ok := t.inject(ctx, &raft.AppendEntriesRequest{
+	response, ok := t.inject(ctx, &raft.AppendEntriesRequest{
 		RPCHeader:         snapshot.RPCHeader,
 		Term:              snapshot.Term,
 		PrevLogEntry:      snapshot.LastLogIndex,
 		PrevLogTerm:       snapshot.LastLogTerm,
 		LeaderCommitIndex: snapshot.LastLogIndex,
 	}).(*raft.AppendEntriesResponse)
-	return ok && answer.Success
+	return ok && response.Success
 }
 
 // InstallSnapshot implements raft.Transport.

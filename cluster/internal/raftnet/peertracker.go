@@ -33,8 +33,8 @@ type peerState struct {
 	lastResponse time.Time
 	// matchIndex is the last log index that the member reported.
 	matchIndex uint64
-	// failingSince is when the member became unreachable, or zero if it is reachable. tried is the time
-	// of the last failed RPC. told is set once the failure has been logged.
+	// failingSince is when the member became unreachable, or zero if it is reachable. lastFailure is
+	// the time of the last failed RPC. logged is set once the failure has been logged.
 	failingSince, lastFailure time.Time
 	logged                    bool
 }
@@ -44,62 +44,62 @@ type peerState struct {
 const failureExpiry = 3 * raftIOTimeout
 
 // record records the outcome of an RPC to a member. index is 0 if the RPC did not reveal one.
-func (c *peerTracker) record(id raft.ServerID, index uint64, err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.mu.of == nil {
-		c.mu.of = make(map[raft.ServerID]*peerState)
+func (p *peerTracker) record(id raft.ServerID, index uint64, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.mu.of == nil {
+		p.mu.of = make(map[raft.ServerID]*peerState)
 	}
-	member := c.mu.of[id]
+	member := p.mu.of[id]
 	if member == nil {
 		member = new(peerState)
-		c.mu.of[id] = member
+		p.mu.of[id] = member
 	}
 	if time.Since(member.lastFailure) > failureExpiry {
 		member.failingSince, member.logged = time.Time{}, false
 	}
 	if err != nil {
-		c.recordFailure(id, member, err)
+		p.recordFailure(id, member, err)
 		return
 	}
 	if member.logged {
-		c.log.Info("member is reachable again", "member", string(id), "after", time.Since(member.failingSince).Round(time.Millisecond))
+		p.log.Info("member is reachable again", "member", string(id), "after", time.Since(member.failingSince).Round(time.Millisecond))
 	}
 	member.lastResponse, member.failingSince, member.logged = time.Now(), time.Time{}, false
 	if index > 0 {
 		member.matchIndex = index
-		c.mu.stored.Fire()
+		p.mu.stored.Fire()
 	}
 }
 
 // recordFailure records a failed RPC, and logs a warning once per outage.
-func (c *peerTracker) recordFailure(id raft.ServerID, member *peerState, err error) {
+func (p *peerTracker) recordFailure(id raft.ServerID, member *peerState, err error) {
 	member.lastFailure = time.Now()
 	if member.failingSince.IsZero() {
 		member.failingSince = member.lastFailure
 	}
-	if !member.logged && time.Since(member.failingSince) >= c.warnAfter {
+	if !member.logged && time.Since(member.failingSince) >= p.warnAfter {
 		member.logged = true
-		c.log.Warn("member is unreachable", "member", string(id), "error", err)
+		p.log.Warn("member is unreachable", "member", string(id), "error", err)
 	}
 }
 
 // matchIndexAfter returns a member's match index after an AppendEntries RPC: exact if the RPC succeeded,
 // and otherwise an upper bound. The member's log may be longer, with entries from a former leader.
 // The result is 0 for a heartbeat.
-func matchIndexAfter(message *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) uint64 {
-	if answer.Success {
+func matchIndexAfter(message *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) uint64 {
+	if response.Success {
 		return message.PrevLogEntry + uint64(len(message.Entries))
 	}
-	return min(answer.LastLog, max(message.PrevLogEntry, 1)-1)
+	return min(response.LastLog, max(message.PrevLogEntry, 1)-1)
 }
 
 // Progress returns the time of a member's last response and its last reported index, or zero values.
-func (t *Transport) Progress(id string) (answered time.Time, index uint64) {
-	c := t.peers
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if member := c.mu.of[raft.ServerID(id)]; member != nil {
+func (t *Transport) Progress(id string) (lastResponse time.Time, index uint64) {
+	p := t.peers
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if member := p.mu.of[raft.ServerID(id)]; member != nil {
 		return member.lastResponse, member.matchIndex
 	}
 	return time.Time{}, 0
@@ -107,11 +107,11 @@ func (t *Transport) Progress(id string) (answered time.Time, index uint64) {
 
 // AwaitStored waits until a member reports that its log has reached index, or ctx is done.
 func (t *Transport) AwaitStored(ctx context.Context, id string, index uint64) error {
-	c := t.peers
+	p := t.peers
 	for ctx.Err() == nil {
-		c.mu.Lock()
-		stored := c.mu.stored.Wait()
-		c.mu.Unlock()
+		p.mu.Lock()
+		stored := p.mu.stored.Wait()
+		p.mu.Unlock()
 		if _, last := t.Progress(id); last >= index {
 			return nil
 		}

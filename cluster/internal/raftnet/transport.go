@@ -189,7 +189,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 }
 
 // bounded returns a copy of message with its entries limited by firstEntries, and its commit index
-// limited to the entries on the local disk; see ParallelLog.
+// limited to the entries on the local disk; see storage.parallelLog.
 func (t *Transport) bounded(message *raft.AppendEntriesRequest) raft.AppendEntriesRequest {
 	bounded := *message
 	bounded.Entries = firstEntries(message.Entries)

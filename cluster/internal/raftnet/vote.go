@@ -12,7 +12,7 @@ import (
 
 // This file restricts campaigning and voting beyond the rules of hashicorp/raft.
 
-// errTainted keeps this node from being elected; see SnapshotLog.
+// errTainted keeps this node from being elected; see storage.snapshotLog.
 var errTainted = errors.New("this node's log conflicts with its snapshot; waiting for the leader to repair it")
 
 // mayCampaign returns the reason that this node must not campaign, or nil.
@@ -79,12 +79,11 @@ func (t *Transport) checkCandidate(candidate *raft.RPCHeader, term, index uint64
 // Raft uses the candidate's ID only for the voter check, and its address for
 // everything else, so the ID is replaced with that of a known voter.
 func (t *Transport) allowUnknownCandidate(candidate *raft.RPCHeader, term, index uint64) {
-	configuration := t.opt.Members.Latest()
-	voters := storage.Voters(configuration)
+	voters := t.opt.Members.Voters()
 	if len(voters) == 0 || slices.Contains(voters, string(candidate.ID)) {
 		return
 	}
-	if last, of, err := t.opt.Stores.LastEntry(); err == nil && (term > of || term == of && index > last) {
+	if lastIndex, lastTerm, err := t.opt.Stores.LastEntry(); err == nil && (term > lastTerm || term == lastTerm && index > lastIndex) {
 		candidate.ID = []byte(voters[0])
 	}
 }

@@ -17,7 +17,7 @@ import (
 // A linearizable read needs a read index: the log index that the reader must have
 // applied (Ongaro's dissertation, 6.4). The leader finds it in these steps:
 //
-//  1. It has applied a barrier of its own term T (leadership.establish).
+//  1. It has applied a barrier of its own term T (leadership.Established).
 //  2. It records its commit index.
 //  3. It asks the voters for their current terms, and needs a quorum, itself
 //     included, whose terms are at most T. A voter stores a new term before voting

@@ -34,8 +34,8 @@ type health struct {
 	id    string
 	voter bool
 	self  bool
-	// firstPolled is when this leader first polled the member. answered is the time of the member's last
-	// response, or zero.
+	// firstPolled is when this leader first polled the member. lastResponse is the time of the
+	// member's last response, or zero.
 	firstPolled, lastResponse time.Time
 	// eligibleSince is since when the member has continuously been a reachable, caught-up
 	// non-voter that is willing to vote, or zero.
@@ -64,11 +64,11 @@ func (m *Manager) adjustVoters(ctx context.Context, members []health) {
 	}
 }
 
-// pollHealth polls all members' progress concurrently, and returns former updated with the results. It
+// pollHealth polls all members' progress concurrently, and returns previous updated with the results. It
 // returns nil if the node is closing.
-func (m *Manager) pollHealth(ctx context.Context, former []health) []health {
+func (m *Manager) pollHealth(ctx context.Context, previous []health) []health {
 	known := make(map[string]health)
-	for _, h := range former {
+	for _, h := range previous {
 		known[h.id] = h
 	}
 	configuration, _, _ := m.Members.Committed()

@@ -32,8 +32,10 @@ type Change struct {
 	Since uint64 `json:"since,omitempty"`
 }
 
+// changeAction names the desired state. See package bootstrap for the purpose of Readmit.
 type changeAction string
 
+// The actions of a Change.
 const (
 	Add      changeAction = "add"      // the node is a member
 	Move     changeAction = "move"     // the member has the given address
@@ -41,21 +43,20 @@ const (
 	Demote   changeAction = "demote"   // the member is a non-voter
 	Remove   changeAction = "remove"   // the node is not a member
 	Transfer changeAction = "transfer" // the member is the leader
-	Readmit  changeAction = "renew"    // a quorum has committed an entry without the member: see readmission.go
+	Readmit  changeAction = "renew"    // a quorum has committed an entry without the member
 )
 
-// Result is the leader's response. Unless Refusal or Outdated is set, the change
+// Result is the leader's response. Unless Rejection or Outdated is set, the change
 // is in effect.
 type Result struct {
-	// Outdated reports that nothing was done, because Index is newer than change.Since.
+	// Outdated reports that nothing was done, because Index is newer than Change.Since.
 	Outdated  bool   `json:"outdated,omitempty"`
 	Rejection Reason `json:"refusal,omitempty"`
 	Text      string `json:"text,omitempty"`
 	// Leader and Term identify the leader that made the change.
 	Leader string `json:"leader,omitempty"`
 	Term   uint64 `json:"term,omitempty"`
-	// Index is the index of the committed configuration with the change, or 0 if the
-	// leader's release does not report it.
+	// Index is the index of the committed configuration with the change.
 	Index uint64 `json:"index,omitempty"`
 }
 
@@ -83,15 +84,15 @@ func ReasonOf(err error) Reason {
 }
 
 // Err returns the rejection as an error, or nil.
-func (c Result) Err() error {
-	if c.Rejection == "" {
+func (r Result) Err() error {
+	if r.Rejection == "" {
 		return nil
 	}
-	sentinel, ok := rejectReasons[c.Rejection]
+	sentinel, ok := rejectReasons[r.Rejection]
 	if !ok {
 		sentinel = tree.ErrInvalid // a reason added by a newer release
 	}
-	return &rejectedError{sentinel, c.Text}
+	return &rejectedError{sentinel, r.Text}
 }
 
 // rejectedError is a rejection from another node. Its text already includes the

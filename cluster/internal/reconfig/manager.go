@@ -226,8 +226,8 @@ type configStep func(r Raft, index uint64) raft.IndexFuture
 func (m *Manager) commitStep(ctx context.Context, index uint64, next configStep) error {
 	done := make(chan error, 1)
 	m.Tasks.GoOnRaft(func(context.Context) {
-		waiting, over := context.WithCancel(m.Tasks.Context())
-		defer over()
+		waiting, cancel := context.WithCancel(m.Tasks.Context())
+		defer cancel()
 		m.Tasks.Go(func(context.Context) { m.nudgeCommit(waiting) })
 		done <- next(m.Raft, index).Error()
 	})
@@ -244,13 +244,9 @@ func (m *Manager) commitStep(ctx context.Context, index uint64, next configStep)
 // arrives in between. If the quorum needs that voter, the step commits only when
 // the voter acknowledges another entry.
 func (m *Manager) nudgeCommit(ctx context.Context) {
-	for {
-		select {
-		case <-time.After(m.HeartbeatTimeout / 4):
-			_, _ = m.Proposer.Propose(ctx, nil) // an error here also fails the step
-		case <-ctx.Done():
-			return
-		}
+	interval := m.HeartbeatTimeout / 4
+	for lifecycle.Sleep(ctx, interval); ctx.Err() == nil; lifecycle.Sleep(ctx, interval) {
+		_, _ = m.Proposer.Propose(ctx, nil) // an error here also fails the step
 	}
 }
 

@@ -10,8 +10,7 @@ import (
 )
 
 // writeReadmission writes the readmission entry, as the leader. The entry repeats the
-// current configuration, so ParallelLog writes it to the leader's disk
-// synchronously.
+// current configuration, so storage.parallelLog writes it to the leader's disk synchronously.
 func (m *Manager) writeReadmission(ctx context.Context, c Change) error {
 	configuration, index, _ := m.Members.Committed()
 	server, known := membership.ServerOf(configuration, c.Member)
@@ -34,8 +33,8 @@ func (m *Manager) checkInstance(ctx context.Context, c Change) error {
 	defer cancel()
 	addresses := m.Members.Addresses(c.Member)
 	instances, _ := peer.All(ctx, m.Peers, addresses, func(ctx context.Context, address string) string {
-		answer, _ := m.Peers.Ask(ctx, address, peer.KindInstance, []byte(c.Member))
-		return string(answer) // empty if the peer is unreachable or has another ID
+		response, _ := m.Peers.Ask(ctx, address, peer.KindInstance, []byte(c.Member))
+		return string(response) // empty if the peer is unreachable or has another ID
 	})
 	for i, instance := range instances {
 		if instance != "" && instance != c.Instance {

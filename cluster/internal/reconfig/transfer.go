@@ -28,7 +28,7 @@ func (m *Manager) StepDown() {
 	}
 	ctx, cancel := context.WithTimeout(m.Tasks.Context(), m.ElectionTimeout)
 	defer cancel()
-	if _, err := m.changeAsLeader(ctx, Change{Action: Transfer}); err != nil {
+	if err := m.TryStepDown(ctx); err != nil {
 		m.Log.Warn("failed to transfer leadership", "error", err)
 	}
 }
@@ -84,8 +84,7 @@ func (m *Manager) Yield(ctx context.Context, successor string) error {
 		return fmt.Errorf("%q has not stored the last entries: %w", successor, err)
 	}
 	m.Tasks.Go(func(context.Context) {
-		err := m.Followers.AskToCampaign(successor)
-		if err != nil {
+		if err := m.Followers.AskToCampaign(successor); err != nil {
 			m.Log.Debug("leadership transfer target did not respond", "member", successor, "error", err)
 		}
 	})

@@ -16,17 +16,15 @@ import (
 // writes itself.
 const BootstrapIndex = 1
 
-// BootstrapConfiguration returns the bootstrap configuration. It omits addresses, which may differ between the
-// initial members' peer lists; see membership.
+// BootstrapConfiguration returns the bootstrap configuration. It omits addresses, which may differ
+// between the initial members' peer lists; see membership.View.
 func BootstrapConfiguration(initialMembers []string) raft.Configuration {
-	var formation raft.Configuration
+	var configuration raft.Configuration
 	for _, id := range initialMembers {
-		formation.Servers = append(formation.Servers, raft.Server{
-			ID:      raft.ServerID(id),
-			Address: raft.ServerAddress(id),
-		})
+		server := raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id)}
+		configuration.Servers = append(configuration.Servers, server)
 	}
-	return formation
+	return configuration
 }
 
 // bootstrapStore hides term 1, which an interrupted bootstrap leaves behind, from raft.BootstrapCluster.
@@ -34,8 +32,8 @@ func BootstrapConfiguration(initialMembers []string) raft.Configuration {
 type bootstrapStore struct{ raft.StableStore }
 
 // GetUint64 implements raft.StableStore.
-func (f bootstrapStore) GetUint64(key []byte) (uint64, error) {
-	value, err := f.StableStore.GetUint64(key)
+func (s bootstrapStore) GetUint64(key []byte) (uint64, error) {
+	value, err := s.StableStore.GetUint64(key)
 	if value <= 1 {
 		value = 0
 	}

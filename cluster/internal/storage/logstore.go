@@ -40,7 +40,7 @@ type logStore struct {
 		sync.Mutex
 		lastIndex uint64
 		stored    lifecycle.Signal // fires when lastIndex changes
-		trail     logSizeIndex
+		sizes     logSizeIndex
 	}
 }
 
@@ -85,7 +85,7 @@ func (s *logStore) append(logs []*raft.Log) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, entry := range logs {
-		s.mu.trail.add(entry.Index, uint64(len(entry.Data)))
+		s.mu.sizes.add(entry.Index, uint64(len(entry.Data)))
 	}
 	s.mu.lastIndex = logs[len(logs)-1].Index
 	s.mu.stored.Fire()
@@ -95,7 +95,7 @@ func (s *logStore) append(logs []*raft.Log) {
 func (s *logStore) trailing(entries, bytes uint64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if first := s.mu.trail.within(bytes); first > 0 {
+	if first := s.mu.sizes.within(bytes); first > 0 {
 		entries = min(entries, s.mu.lastIndex-first+1)
 	}
 	return entries
@@ -163,7 +163,7 @@ func (s *logStore) DeleteRange(first, last uint64) error {
 func (s *logStore) truncate(first uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.trail.cut(first)
+	s.mu.sizes.cut(first)
 	s.mu.lastIndex = first - 1
 	s.mu.stored.Fire()
 }

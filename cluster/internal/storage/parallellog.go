@@ -16,11 +16,11 @@ import (
 // stored locally before they are. No commit may therefore become visible until the
 // local write has finished:
 //
-//   - the state machine waits for the write (raftFSM),
-//   - followers are sent no commit index beyond it (raftTransport.AppendEntries),
+//   - the state machine waits for the write (raftfsm.FSM),
+//   - followers are sent no commit index beyond it (raftnet.Transport.AppendEntries),
 //   - commit notifications cover only what the state machine may apply, and
 //   - a deposed leader finishes the write before it reports its log to the new
-//     leader (raftTransport.pass).
+//     leader (raftnet.Transport.checkRPC).
 //
 // Queued entries lost in a crash are as if never proposed. Raft acts on the commit
 // of its internal entries by itself, so those are written synchronously, as are all
@@ -77,7 +77,7 @@ func (l *parallelLog) write() {
 		err := l.LogStore.StoreLogs(batch)
 		l.mu.Lock()
 		if err != nil {
-			return // waiters get the error from the latch
+			return // waiters get the sticky error
 		}
 		l.mu.queued = slices.Delete(l.mu.queued, 0, len(batch))
 		l.mu.written.Fire()

@@ -33,7 +33,7 @@ type startupSnapshots struct {
 	damaged map[string]bool
 	// verified is the newest readable snapshot.
 	verified *verifiedSnapshot
-	// initialMembers is the configuration expected of a snapshot without a membersChecksumFile file.
+	// initialMembers is the configuration expected of a snapshot without a membersChecksumFile.
 	initialMembers raft.Configuration
 }
 
@@ -43,7 +43,7 @@ type verifiedSnapshot struct {
 	fsm.Verified
 }
 
-// record records one snapshot. problem is the reason that it is unreadable, or nil.
+// record adds one snapshot. problem is the reason that it is unreadable, or nil.
 func (s *startupSnapshots) record(index, term uint64, problem error) {
 	switch {
 	case problem == nil && index >= s.index:
@@ -57,7 +57,7 @@ func (s *startupSnapshots) record(index, term uint64, problem error) {
 }
 
 // readSnapshots verifies snapshots in full, newest first, until one is intact. That takes as long
-// as restoring it. founders is the configuration expected of a snapshot without a membersChecksumFile file.
+// as restoring it. initialMembers is described at startupSnapshots.
 // dir is the data directory if store is Raft's file store, and otherwise empty. It is scanned
 // because that store silently skips the snapshots that it cannot list.
 func readSnapshots(store raft.SnapshotStore, initialMembers raft.Configuration, dir string) (startupSnapshots, error) {
@@ -72,8 +72,8 @@ func readSnapshots(store raft.SnapshotStore, initialMembers raft.Configuration, 
 		problem := all.check(store, meta, dir)
 		all.damaged[meta.ID] = problem != nil
 		index, term := meta.Index, meta.Term
-		if named, of, ok := parseSnapshotID(meta.ID); ok {
-			index, term = named, of
+		if namedIndex, namedTerm, ok := parseSnapshotID(meta.ID); ok {
+			index, term = namedIndex, namedTerm
 		}
 		all.record(index, term, problem)
 	}
@@ -161,7 +161,7 @@ const membersChecksumFile = "members.sum"
 
 // checkMembers verifies a snapshot's configuration. dir is the snapshot's own directory.
 func checkMembers(meta *raft.SnapshotMeta, initialMembers raft.Configuration, dir string) error {
-	seal, err := os.ReadFile(filepath.Join(dir, membersChecksumFile))
+	checksum, err := os.ReadFile(filepath.Join(dir, membersChecksumFile))
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && !reflect.DeepEqual(meta.Configuration, initialMembers):
 		return fmt.Errorf("meta.json lists members %v, expected %v", meta.Configuration.Servers, initialMembers.Servers)
@@ -169,7 +169,7 @@ func checkMembers(meta *raft.SnapshotMeta, initialMembers raft.Configuration, di
 		return nil
 	case err != nil:
 		return err
-	case string(seal) != membersChecksum(meta.Configuration, meta.ConfigurationIndex):
+	case string(checksum) != membersChecksum(meta.Configuration, meta.ConfigurationIndex):
 		return fmt.Errorf("meta.json lists members %v at entry %d, which does not match the checksum in %s", meta.Configuration.Servers, meta.ConfigurationIndex, membersChecksumFile)
 	}
 	return nil
@@ -181,7 +181,7 @@ func membersChecksum(configuration raft.Configuration, index uint64) string {
 	return fmt.Sprintf("%08x\n", crc32.Update(sum, logfile.Castagnoli, binary.BigEndian.AppendUint64(nil, index)))
 }
 
-// writeMembersChecksum writes the membersChecksumFile file of a snapshot that has just been created.
+// writeMembersChecksum writes the membersChecksumFile of a snapshot that has just been created.
 func writeMembersChecksum(dir, id string, configuration raft.Configuration, index uint64) error {
 	path := filepath.Join(dir, datadir.SnapshotsDir, id+unfinishedSuffix, membersChecksumFile)
 	return datadir.WriteFile(path, []byte(membersChecksum(configuration, index)))

@@ -25,7 +25,7 @@ import (
 //     committed. So they are deleted, at the next start if the process exits first.
 //   - If the log reaches the snapshot's last index, it rejects the entries after
 //     the snapshot and is sent the snapshot again, forever (hashicorp/raft#697). So
-//     raftTransport has those entries accepted without the comparison, and Raft's
+//     adjustAppend has those entries accepted without the comparison, and Raft's
 //     conflict rule then truncates the stale suffix. Until then the log is tainted,
 //     and this node must not be elected. The stale entry stays, so that the taint
 //     is detected after a restart.
@@ -103,7 +103,7 @@ func (s *snapshotLog) compare(index, term uint64) (last uint64, matches bool, er
 	return last, entry.Term == term, err
 }
 
-// matchIndexAfter returns the index and the term of the last entry that this node has,
+// lastEntry returns the index and the term of the last entry that this node has,
 // in its log or in a snapshot.
 func (s *snapshotLog) lastEntry() (index, term uint64, err error) {
 	s.mu.Lock()
@@ -173,7 +173,7 @@ func (s *snapshotLog) coverLocked(index, term uint64, taint bool) {
 }
 
 // GetLog implements raft.LogStore. Raft panics on an unreadable entry, which would crash the host
-// process. So GetLog exits the calling goroutine instead, as StableStore does. The underlying store
+// process. So GetLog exits the calling goroutine instead, as stableStore does. The underlying store
 // has already reported the error to the node, which stops.
 func (s *snapshotLog) GetLog(index uint64, entry *raft.Log) error {
 	err := s.LogStore.GetLog(index, entry)
@@ -216,7 +216,7 @@ func (s *snapshotLog) deleteThrough(last uint64) error {
 // terms anyway. Only entries up to Raft's applied index count as covered, because Raft may have
 // failed to install the snapshot, and its log would then get a gap.
 //
-// accept also limits the commit index to the request's last entry, as in figure 2 of the Raft
+// adjustAppend also limits the commit index to the request's last entry, as in figure 2 of the Raft
 // paper. hashicorp/raft uses the last entry of its own log, which may not match the leader's.
 func (s *snapshotLog) adjustAppend(message *raft.AppendEntriesRequest, applied uint64) {
 	message.LeaderCommitIndex = min(message.LeaderCommitIndex, message.PrevLogEntry+uint64(len(message.Entries)))

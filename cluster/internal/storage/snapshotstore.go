@@ -26,14 +26,14 @@ type snapshotStore struct {
 	sticky *stickyError
 	// checkSpace returns an error if there is no disk space for a snapshot to grow.
 	checkSpace func(bytes uint64) error
-	// damaged holds the IDs of the snapshots found corrupt at startup, and rotted the IDs of those
-	// that have failed to open since.
+	// damaged holds the IDs of the snapshots found corrupt at startup, and unreadable the IDs of
+	// those that have failed to open since.
 	damaged    map[string]bool
 	unreadable sync.Map
 	// newestMissing is set if the newest snapshot is damaged or missing. The snapshotter then takes
 	// another.
 	newestMissing atomic.Bool
-	// initialMembers is the configuration expected of a snapshot without a membersChecksumFile file.
+	// initialMembers is the configuration expected of a snapshot without a membersChecksumFile.
 	initialMembers raft.Configuration
 	// dir is the data directory, or empty if Tune supplied the store.
 	dir string
@@ -57,8 +57,8 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	}
 	list, err := s.SnapshotStore.List()
 	list = slices.DeleteFunc(list, func(meta *raft.SnapshotMeta) bool {
-		_, rotted := s.unreadable.Load(meta.ID)
-		return rotted || s.damaged[meta.ID]
+		_, unreadable := s.unreadable.Load(meta.ID)
+		return unreadable || s.damaged[meta.ID]
 	})
 	if newest > 0 && (len(list) == 0 || list[0].Index < newest) {
 		s.newestMissing.Store(true)
@@ -157,11 +157,11 @@ func (s *snapshotSink) end(how func() error) error {
 
 // complete verifies a snapshot that is on disk, makes it the newest, and deletes superseded ones.
 func (s *snapshotSink) complete() error {
-	made := &SnapshotStats{At: time.Now(), Took: time.Since(s.began), Bytes: s.bytes}
+	stats := &SnapshotStats{At: time.Now(), Took: time.Since(s.began), Bytes: s.bytes}
 	if err := s.store.readBack(s.ID()); err != nil {
 		return err
 	}
-	s.store.log.lastSnapshot.Store(made)
+	s.store.log.lastSnapshot.Store(stats)
 	s.store.newestMissing.Store(false)
 	if err := s.store.log.stored(s.index, s.term); err != nil {
 		return err

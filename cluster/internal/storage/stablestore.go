@@ -64,5 +64,5 @@ func (s *stableStore) GetUint64(key []byte) (uint64, error) {
 	return binary.BigEndian.Uint64(value), nil
 }
 
-// The keys that hashicorp/raft uses in the stable store.
+// KeyTerm, KeyVoteTerm and KeyVotedFor are the keys that hashicorp/raft uses in the stable store.
 var KeyTerm, KeyVoteTerm, KeyVotedFor = []byte("CurrentTerm"), []byte("LastVoteTerm"), []byte("LastVoteCand")

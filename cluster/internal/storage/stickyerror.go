@@ -14,7 +14,7 @@ const diskTimeout = 20 * time.Second
 
 var errDiskHangs = fmt.Errorf("disk is hung: a write has not completed in %v", diskTimeout)
 
-// stickyError is a sticky storage error: the first failed or timed-out write disables the
+// stickyError records the first failed or timed-out write, which disables the
 // store. What a failed fsync left on disk is unknown until the next start reads it
 // back.
 type stickyError struct {
@@ -29,38 +29,38 @@ type stickyError struct {
 }
 
 // state returns a channel that is closed by the first failure, and that failure if it has occurred.
-func (l *stickyError) state() (failed <-chan struct{}, err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.mu.closed.Wait(), l.mu.err
+func (s *stickyError) state() (failed <-chan struct{}, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.closed.Wait(), s.mu.err
 }
 
 // guard runs one storage write under diskTimeout and records its failure. After a failure it
 // returns the sticky error without running the write.
-func (l *stickyError) guard(change func() error) error {
-	_, err := l.state()
+func (s *stickyError) guard(change func() error) error {
+	_, err := s.state()
 	if err != nil {
 		return err
 	}
-	defer l.watchdog(diskTimeout).Stop()
+	defer s.watchdog(diskTimeout).Stop()
 	if err = change(); err != nil {
-		err = l.fail(err)
+		err = s.fail(err)
 	}
 	return err
 }
 
 // watchdog returns a timer that fails the store with errDiskHangs unless it is stopped in time.
-func (l *stickyError) watchdog(timeout time.Duration) *time.Timer {
-	return time.AfterFunc(timeout, func() { l.fail(errDiskHangs) })
+func (s *stickyError) watchdog(timeout time.Duration) *time.Timer {
+	return time.AfterFunc(timeout, func() { s.fail(errDiskHangs) })
 }
 
-func (l *stickyError) fail(cause error) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.mu.err == nil {
-		l.mu.err = fmt.Errorf("storage failed and is disabled until restart: %w", cause)
-		l.mu.closed.Fire()
-		l.failed(l.mu.err)
+func (s *stickyError) fail(cause error) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.mu.err == nil {
+		s.mu.err = fmt.Errorf("storage failed and is disabled until restart: %w", cause)
+		s.mu.closed.Fire()
+		s.failed(s.mu.err)
 	}
-	return l.mu.err
+	return s.mu.err
 }

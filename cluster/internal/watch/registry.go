@@ -15,11 +15,11 @@ import (
 
 // Registry keeps the results of all watched queries current, and wakes their watchers. A
 // change costs work only for the queries that it can affect, and watches of the
-// same query share one result. The hub never waits for a watcher, and the apply
-// goroutine never waits for the hub.
+// same query share one result. The registry never waits for a watcher, and the apply
+// goroutine never waits for the registry.
 type Registry struct {
 	states *applied.Publisher
-	// watchAdded wakes run when a watch is added.
+	// watchAdded wakes Run when a watch is added.
 	watchAdded chan struct{}
 
 	mu struct {
@@ -33,7 +33,7 @@ type Registry struct {
 	}
 }
 
-// watchedQuery is one watched query. The hub's mutex guards it.
+// watchedQuery is one watched query. The registry's mutex guards it.
 type watchedQuery struct {
 	query       tree.Query
 	key         queryKey
@@ -54,13 +54,14 @@ type queryKey struct{ path, text string }
 // in place, so that an idle watcher does not keep an old tree alive.
 type LastResult struct{ atomic.Pointer[tree.Result] }
 
+// NewLastResult returns a LastResult that holds result.
 func NewLastResult(result *tree.Result) *LastResult {
-	s := new(LastResult)
-	s.Store(result)
-	return s
+	last := new(LastResult)
+	last.Store(result)
+	return last
 }
 
-// Subscriber is one subscriber of a topic. The hub's mutex guards its news.
+// Subscriber is one watch of a query. The registry's mutex guards its pending update.
 type Subscriber struct {
 	query *watchedQuery
 	// every requests a wakeup for each change that may affect the query, not only for new results.
@@ -97,19 +98,20 @@ func (c *Causes) Add(more Causes) {
 	}
 }
 
+// NewRegistry returns a registry that follows the states of p once Run is called.
 func NewRegistry(p *applied.Publisher) *Registry {
-	h := &Registry{states: p, watchAdded: make(chan struct{}, 1)}
-	h.mu.queries = make(map[queryKey]*watchedQuery)
-	return h
+	r := &Registry{states: p, watchAdded: make(chan struct{}, 1)}
+	r.mu.queries = make(map[queryKey]*watchedQuery)
+	return r
 }
 
 // Run keeps the results up to date until ctx is done, and then wakes all subscribers.
-func (h *Registry) Run(ctx context.Context) {
-	defer h.wakeAll()
+func (r *Registry) Run(ctx context.Context) {
+	defer r.wakeAll()
 	for ctx.Err() == nil {
-		_, changed, _ := h.states.Observe()
-		if !h.Advance() {
-			changed = h.watchAdded
+		_, changed, _ := r.states.Observe()
+		if !r.Advance() {
+			changed = r.watchAdded
 		}
 		select {
 		case <-changed:
@@ -118,75 +120,75 @@ func (h *Registry) Run(ctx context.Context) {
 	}
 }
 
-func (h *Registry) wakeAll() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for _, t := range h.mu.queries {
-		for r := range t.subscribers {
-			r.WakeUp()
+func (r *Registry) wakeAll() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, q := range r.mu.queries {
+		for s := range q.subscribers {
+			s.WakeUp()
 		}
 	}
 }
 
 // Advance updates all results to the current state. It returns false if nothing is watched.
-func (h *Registry) Advance() bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if len(h.mu.queries) == 0 {
+func (r *Registry) Advance() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.mu.queries) == 0 {
 		return false
 	}
-	h.advanceLocked()
+	r.advanceLocked()
 	return true
 }
 
-func (h *Registry) advanceLocked() {
-	old := h.mu.tree
-	if h.states.Tree() == old {
-		return // skip progress's lock, on which all woken subscribers would contend
+func (r *Registry) advanceLocked() {
+	old := r.mu.tree
+	if r.states.Tree() == old {
+		return // skip the publisher's lock, on which all woken subscribers would contend
 	}
-	state, segments, known := h.states.Since(old.Revision())
-	h.mu.tree = state.Tree
+	state, segments, known := r.states.Since(old.Revision())
+	r.mu.tree = state.Tree
 	var touched []*watchedQuery
 	if known {
-		touched = h.affected(segments, old.Revision())
+		touched = r.affected(segments, old.Revision())
 	} else {
-		for _, t := range h.mu.queries {
-			touched = append(touched, t)
+		for _, q := range r.mu.queries {
+			touched = append(touched, q)
 		}
 	}
-	for _, t := range touched {
-		before := t.last.Load()
-		t.advance(old, state.Tree)
-		h.mu.matcher.Follow(t.match, before, t.last.Load())
+	for _, q := range touched {
+		before := q.last.Load()
+		q.advance(old, state.Tree)
+		r.mu.matcher.Follow(q.match, before, q.last.Load())
 	}
 }
 
-// affected returns the topics that the changes after the given revision may affect, and records
+// affected returns the queries that the changes after the given revision may affect, and records
 // the causes in each.
-func (h *Registry) affected(segments []applied.Segment, after uint64) []*watchedQuery {
+func (r *Registry) affected(segments []applied.Segment, after uint64) []*watchedQuery {
 	var touched []*watchedQuery
-	for _, s := range segments {
-		for _, change := range s.Changes {
+	for _, segment := range segments {
+		for _, change := range segment.Changes {
 			if change.Revision > after {
-				touched = h.affectedBy(change, touched)
+				touched = r.affectedBy(change, touched)
 			}
 		}
 	}
 	return touched
 }
 
-// affectedBy appends the topics that change may affect to touched, without duplicates.
-func (h *Registry) affectedBy(change fsm.Change, touched []*watchedQuery) []*watchedQuery {
+// affectedBy appends the queries that change may affect to touched, without duplicates.
+func (r *Registry) affectedBy(change fsm.Change, touched []*watchedQuery) []*watchedQuery {
 	for _, write := range change.Writes {
-		h.mu.matcher.Concerned(write, func(t *watchedQuery) {
-			if t.touched == change.Revision {
+		r.mu.matcher.Concerned(write, func(q *watchedQuery) {
+			if q.touched == change.Revision {
 				return
 			}
-			if t.touched == 0 {
-				touched = append(touched, t)
+			if q.touched == 0 {
+				touched = append(touched, q)
 			}
-			t.touched = change.Revision
-			t.causes.Add(Causes{change.Reasons, ExpelledAt(t.query.Path(), change.Expelled)})
+			q.touched = change.Revision
+			q.causes.Add(Causes{change.Reasons, ExpelledAt(q.query.Path(), change.Expelled)})
 		})
 	}
 	return touched
@@ -203,178 +205,178 @@ func ExpelledAt(path tree.Path, expelled []fsm.Expelled) []fsm.Expelled {
 	return at
 }
 
-// advance updates the topic's result from tree old to tree new, and notifies its subscribers.
-func (t *watchedQuery) advance(old, new *tree.Tree) {
-	before := t.last.Load()
+// advance updates the query's result from tree old to tree new, and notifies its subscribers.
+func (q *watchedQuery) advance(old, new *tree.Tree) {
+	before := q.last.Load()
 	next := before.Next(old, new)
 	changed := !next.Equal(before)
 	if changed || len(next.Deltas(before)) > 0 {
-		t.last = NewLastResult(next)
+		q.last = NewLastResult(next)
 	} else {
-		t.last.Store(next)
+		q.last.Store(next)
 	}
-	elsewhere := next.Follows() && !slices.EqualFunc(next.Reads(), before.Reads(), tree.Path.Equal)
-	for r := range t.subscribers {
-		r.notify(t, changed, elsewhere, old.Revision())
+	relinked := next.Follows() && !slices.EqualFunc(next.Reads(), before.Reads(), tree.Path.Equal)
+	for s := range q.subscribers {
+		s.notify(q, changed, relinked, old.Revision())
 	}
-	t.touched, t.causes = 0, Causes{}
+	q.touched, q.causes = 0, Causes{}
 }
 
-// notify adds the topic's changes after revision quiet to the pending update, and wakes the
-// subscriber if needed. elsewhere reports that links now resolve to other paths, for GuardLinks.
-func (r *Subscriber) notify(t *watchedQuery, changed, elsewhere bool, quiet uint64) {
-	come := t.causes
+// notify adds the query's changes after revision since to the pending update, and wakes the
+// subscriber if needed. relinked reports that links now resolve to other paths, for GuardLinks.
+func (s *Subscriber) notify(q *watchedQuery, changed, relinked bool, since uint64) {
+	causes := q.causes
 	if !changed {
-		come.Reasons = 0 // these changes did not affect the result
+		causes.Reasons = 0 // these changes did not affect the result
 	}
-	r.pending.Causes.Add(come)
-	if !changed && !elsewhere && !r.every {
+	s.pending.Causes.Add(causes)
+	if !changed && !relinked && !s.every {
 		return
 	}
-	if !r.pending.woken {
-		r.pending.woken, r.pending.UnchangedUntil = true, quiet
+	if !s.pending.woken {
+		s.pending.woken, s.pending.UnchangedUntil = true, since
 	}
-	r.WakeUp()
+	s.WakeUp()
 }
 
 // WakeUp wakes the subscriber. It does not block.
-func (r *Subscriber) WakeUp() {
+func (s *Subscriber) WakeUp() {
 	select {
-	case r.Wake <- struct{}{}:
+	case s.Wake <- struct{}{}:
 	default:
 	}
 }
 
 // Subscribe subscribes to query. The first result includes everything that this node had applied before
 // the call.
-func (h *Registry) Subscribe(query tree.Query, every bool) *Subscriber {
+func (r *Registry) Subscribe(query tree.Query, every bool) *Subscriber {
 	key := queryKey{query.Path().String(), query.String()}
-	r := &Subscriber{every: every, Wake: make(chan struct{}, 1)}
+	s := &Subscriber{every: every, Wake: make(chan struct{}, 1)}
 	for {
-		before, result := h.prepare(query, key)
-		if h.register(r, query, key, before, result) {
-			return r
+		before, result := r.prepare(query, key)
+		if r.register(s, query, key, before, result) {
+			return s
 		}
 	}
 }
 
-// prepare evaluates query without holding the hub's lock. It returns nil if the query is already
+// prepare evaluates query without holding the registry's lock. It returns nil if the query is already
 // watched.
-func (h *Registry) prepare(query tree.Query, key queryKey) (*tree.Tree, *tree.Result) {
-	h.mu.Lock()
-	_, watched := h.mu.queries[key]
-	h.mu.Unlock()
+func (r *Registry) prepare(query tree.Query, key queryKey) (*tree.Tree, *tree.Result) {
+	r.mu.Lock()
+	_, watched := r.mu.queries[key]
+	r.mu.Unlock()
 	if watched {
 		return nil, nil
 	}
-	present := h.states.State().Tree
-	return present, query.Result(present)
+	current := r.states.Tree()
+	return current, query.Result(current)
 }
 
-// register registers a subscriber. It returns false if the query must be evaluated first.
-func (h *Registry) register(r *Subscriber, query tree.Query, key queryKey, before *tree.Tree, result *tree.Result) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	t := h.mu.queries[key]
+// register adds a subscriber to its query. It returns false if the query must be evaluated first.
+func (r *Registry) register(s *Subscriber, query tree.Query, key queryKey, before *tree.Tree, result *tree.Result) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	q := r.mu.queries[key]
 	switch {
-	case t == nil && result == nil:
-		return false // the topic was removed after prepare
-	case len(h.mu.queries) == 0:
-		h.mu.tree = before
+	case q == nil && result == nil:
+		return false // the query was removed after prepare
+	case len(r.mu.queries) == 0:
+		r.mu.tree = before
 	}
-	h.advanceLocked()
-	if t == nil {
-		t = &watchedQuery{query: query, key: key, last: NewLastResult(result.Next(before, h.mu.tree)), subscribers: make(map[*Subscriber]struct{})}
-		t.match = h.mu.matcher.Add(t.last.Load(), t)
-		h.mu.queries[key] = t
+	r.advanceLocked()
+	if q == nil {
+		q = &watchedQuery{query: query, key: key, last: NewLastResult(result.Next(before, r.mu.tree)), subscribers: make(map[*Subscriber]struct{})}
+		q.match = r.mu.matcher.Add(q.last.Load(), q)
+		r.mu.queries[key] = q
 	}
-	r.query = t
-	t.subscribers[r] = struct{}{}
-	h.mu.watches++
+	s.query = q
+	q.subscribers[s] = struct{}{}
+	r.mu.watches++
 	select {
-	case h.watchAdded <- struct{}{}:
+	case r.watchAdded <- struct{}{}:
 	default:
 	}
 	return true
 }
 
 // Unsubscribe removes a subscriber.
-func (h *Registry) Unsubscribe(r *Subscriber) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	delete(r.query.subscribers, r)
-	h.mu.watches--
-	if len(r.query.subscribers) > 0 {
+func (r *Registry) Unsubscribe(s *Subscriber) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(s.query.subscribers, s)
+	r.mu.watches--
+	if len(s.query.subscribers) > 0 {
 		return
 	}
-	h.mu.matcher.Remove(r.query.match)
-	if delete(h.mu.queries, r.query.key); len(h.mu.queries) == 0 {
-		h.mu.tree = nil                                 // release the old tree
-		h.mu.queries = make(map[queryKey]*watchedQuery) // release the map's capacity
+	r.mu.matcher.Remove(s.query.match)
+	if delete(r.mu.queries, s.query.key); len(r.mu.queries) == 0 {
+		r.mu.tree = nil                                 // release the old tree
+		r.mu.queries = make(map[queryKey]*watchedQuery) // release the map's capacity
 	}
 }
 
 // Take returns the subscriber's current result and the tree that it reflects, and removes and
 // returns the pending update.
-func (h *Registry) Take(r *Subscriber) (*LastResult, *tree.Tree, pendingUpdate) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.advanceLocked() // include the writes that have already returned to the caller
-	taken := r.pending
-	r.pending = pendingUpdate{}
+func (r *Registry) Take(s *Subscriber) (*LastResult, *tree.Tree, pendingUpdate) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.advanceLocked() // include the writes that have already returned to the caller
+	taken := s.pending
+	s.pending = pendingUpdate{}
 	if !taken.woken {
-		taken.UnchangedUntil = h.mu.tree.Revision()
+		taken.UnchangedUntil = r.mu.tree.Revision()
 	}
-	result := r.query.last
-	if r.every {
+	result := s.query.last
+	if s.every {
 		result = NewLastResult(result.Load()) // a private copy, which is not replaced in place
 	}
-	return result, h.mu.tree, taken
+	return result, r.mu.tree, taken
 }
 
 // Counts returns the number of watches and of distinct queries.
-func (h *Registry) Counts() (watches, queries int) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.mu.watches, len(h.mu.queries)
+func (r *Registry) Counts() (watches, queries int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.mu.watches, len(r.mu.queries)
 }
 
 // AddIndex maintains the result of an index query until remove is called.
-func (h *Registry) AddIndex(query tree.Query) (remove func()) {
-	r := h.Subscribe(query, false)
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.mu.indexes = append(h.mu.indexes, r)
-	return sync.OnceFunc(func() { h.removeIndex(r) })
+func (r *Registry) AddIndex(query tree.Query) (remove func()) {
+	s := r.Subscribe(query, false)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.mu.indexes = append(r.mu.indexes, s)
+	return sync.OnceFunc(func() { r.removeIndex(s) })
 }
 
-func (h *Registry) removeIndex(r *Subscriber) {
-	h.mu.Lock()
-	h.mu.indexes = slices.DeleteFunc(h.mu.indexes, func(other *Subscriber) bool { return other == r })
-	h.mu.Unlock()
-	h.Unsubscribe(r)
+func (r *Registry) removeIndex(s *Subscriber) {
+	r.mu.Lock()
+	r.mu.indexes = slices.DeleteFunc(r.mu.indexes, func(other *Subscriber) bool { return other == s })
+	r.mu.Unlock()
+	r.Unsubscribe(s)
 }
 
 // Indexed returns the current tree and its indexes, or nil if there are no indexes.
-func (h *Registry) Indexed() (*tree.Tree, []tree.Index) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if len(h.mu.indexes) == 0 {
+func (r *Registry) Indexed() (*tree.Tree, []tree.Index) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.mu.indexes) == 0 {
 		return nil, nil
 	}
-	h.advanceLocked()
-	indexes := make([]tree.Index, len(h.mu.indexes))
-	for i, r := range h.mu.indexes {
-		indexes[i] = tree.IndexOf(r.query.last.Load(), h.mu.tree)
+	r.advanceLocked()
+	indexes := make([]tree.Index, len(r.mu.indexes))
+	for i, s := range r.mu.indexes {
+		indexes[i] = tree.IndexOf(s.query.last.Load(), r.mu.tree)
 	}
-	return h.mu.tree, indexes
+	return r.mu.tree, indexes
 }
 
 // Retained returns the number of queries in the matcher, and whether the registry holds a tree.
 // Tests use it to find leaks.
-func (h *Registry) Retained() (matched int, holdsTree bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.mu.matcher.Concerned(tree.Write{}, func(*watchedQuery) { matched++ }) // a root write matches all
-	return matched, h.mu.tree != nil
+func (r *Registry) Retained() (matched int, holdsTree bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.mu.matcher.Concerned(tree.Write{}, func(*watchedQuery) { matched++ }) // a root write matches all
+	return matched, r.mu.tree != nil
 }

@@ -13,16 +13,16 @@ import (
 // the links' future targets are unknown.
 type Replayer struct {
 	segments []applied.Segment
-	present  *tree.Tree // the tree after the last change to replay
+	current  *tree.Tree // the tree after the last change to replay
 	all      bool
 	matcher  tree.Matcher[struct{}]
 	edit     *tree.Edit
 }
 
-// NewReplayer returns a redo positioned at the start of segments. It replays the writes that can affect
+// NewReplayer returns a replayer positioned at the start of segments. It replays the writes that can affect
 // result, or all writes if result is nil.
-func NewReplayer(segments []applied.Segment, present *tree.Tree, result *tree.Result) *Replayer {
-	r := &Replayer{segments: segments, present: present, edit: segments[0].Before.Edit(), all: result == nil || result.Follows()}
+func NewReplayer(segments []applied.Segment, current *tree.Tree, result *tree.Result) *Replayer {
+	r := &Replayer{segments: segments, current: current, edit: segments[0].Before.Edit(), all: result == nil || result.Follows()}
 	if !r.all {
 		r.matcher.Add(result, struct{}{})
 	}
@@ -55,17 +55,17 @@ func (r *Replayer) replayUpTo(revision uint64) {
 }
 
 // Next replays a change. It returns the updated result, and whether the change can affect it. When
-// the result first follows a link, next restarts the replay with all writes. For the last change it
-// uses the present tree, so that the result retains no old tree.
+// the result first follows a link, Next restarts the replay with all writes. For the last change it
+// uses the current tree, so that the result retains no old tree.
 func (r *Replayer) Next(result *tree.Result, change fsm.Change) (next *tree.Result, concerned bool) {
 	before := r.edit.Tree()
-	if change.Revision == r.present.Revision() {
-		return result.Next(before, r.present), slices.ContainsFunc(change.Writes, r.concerns)
+	if change.Revision == r.current.Revision() {
+		return result.Next(before, r.current), slices.ContainsFunc(change.Writes, r.concerns)
 	}
 	concerned = r.Replay(change)
 	next = result.Next(before, r.edit.Tree())
 	if next.Follows() && !r.all {
-		*r = *NewReplayer(r.segments, r.present, nil)
+		*r = *NewReplayer(r.segments, r.current, nil)
 		r.replayUpTo(change.Revision)
 		next = result.Next(before, r.edit.Tree())
 	}

@@ -55,9 +55,9 @@ func (n *Node) askReport(ctx context.Context, member Member) MemberReport {
 		return report
 	}
 	began := time.Now()
-	answer, err := n.transport.Call(ctx, member.ID, peer.KindReport, nil)
+	response, err := n.transport.Call(ctx, member.ID, peer.KindReport, nil)
 	if err == nil {
-		err = report.decode(answer)
+		err = report.decode(response)
 	}
 	if err != nil {
 		return MemberReport{Member: member, Err: fmt.Errorf("member %s is unreachable: %w", member.ID, err)}

@@ -144,13 +144,13 @@ func (tx *Tx) firstLeaf(path tree.Path) tree.Path {
 }
 
 // note records the effect of an applied operation on later reads and on Written.
-func (tx *Tx) note(made fsm.Operation, result Result) {
-	tx.written = made.Path
-	switch made.Kind {
+func (tx *Tx) note(operation fsm.Operation, result Result) {
+	tx.written = operation.Path
+	switch operation.Kind {
 	case fsm.OpCreate:
-		tx.written = made.Path.Child(result.Value(0).Str())
+		tx.written = operation.Path.Child(result.Value(0).Str())
 	case fsm.OpAppend, fsm.OpUnion, fsm.OpDifference:
-		tx.moving = append(tx.moving, made.Path)
+		tx.moving = append(tx.moving, operation.Path)
 	}
 }
 

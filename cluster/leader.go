@@ -15,6 +15,13 @@ type Leader struct {
 	Term uint64
 }
 
+// Leader returns the ID of the leader known to this node. ok is false if no leader
+// is known. It does not block.
+func (n *Node) Leader() (id string, ok bool) {
+	leader, _, _ := n.leaders.Current()
+	return leader, leader != ""
+}
+
 // ObserveLeader returns an iterator that yields the current leader immediately and
 // then after each change. Brief intermediate states may be skipped, but the latest
 // state never is. Any number of loops may run concurrently. The iterator blocks
@@ -71,18 +78,18 @@ func (n *Node) WhileLeading(ctx context.Context, run func(ctx context.Context, t
 		if leader.Term == 0 {
 			continue
 		}
-		if over, err := n.runInTerm(ctx, leader, run); over {
+		if finished, err := n.runInTerm(ctx, leader, run); finished {
 			return err
 		}
 	}
 	return nil // not reached: ObserveLeader always ends with an error
 }
 
-// runInTerm calls run for one term in which this node is the leader. over is false if run was
+// runInTerm calls run for one term in which this node is the leader. finished is false if run was
 // skipped or its context was canceled.
 func (n *Node) runInTerm(
 	ctx context.Context, own Leader, run func(ctx context.Context, term uint64) error,
-) (over bool, err error) {
+) (finished bool, err error) {
 	ctx, stop := n.leaders.WhileLeader(ctx, own.ID)
 	defer stop()
 	defer context.AfterFunc(n.tasks.Context(), stop)()

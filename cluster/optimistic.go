@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -39,7 +40,7 @@ func (n *Node) Transact(ctx context.Context, run func(tx *Tx) error) (Result, er
 	return result, err
 }
 
-// attempt runs the function once on base. If its reads turn out to be stale,
+// attempt calls run once on base. If its reads turn out to be stale,
 // attempt returns a newer tree, and the caller must retry.
 func (n *Node) attempt(ctx context.Context, base *tree.Tree, run func(tx *Tx) error) (Result, *tree.Tree, error) {
 	tx := newTx(base)
@@ -129,12 +130,6 @@ const contentionTimeout = time.Second
 // backOff waits before the next attempt, or returns the cause of ctx.
 func backOff(ctx context.Context, attempt int) error {
 	bound := min(backOffFirst<<min(attempt, 10), backOffMax)
-	timer := time.NewTimer(rand.N(bound))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	lifecycle.Sleep(ctx, rand.N(bound))
+	return context.Cause(ctx)
 }
