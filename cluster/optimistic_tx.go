@@ -105,12 +105,11 @@ func (tx *Tx) Do(ops ...Op) error {
 }
 
 func (tx *Tx) do(op Op) error {
-	shown := op
+	resolved := op
 	if op.operation.OfWritten() {
-		shown.operation.Path = tx.written
+		resolved.operation.Path = tx.written
 	}
-	one := Transaction{Then: []Op{shown}}
-	command, err := one.command()
+	command, err := Transaction{Then: []Op{resolved}}.command()
 	if err == nil {
 		err = command.Validate()
 	}
@@ -122,14 +121,14 @@ func (tx *Tx) do(op Op) error {
 	}
 	result, err := resultOf(tx.draft.Apply(command), command)
 	if err != nil {
-		tx.readItem(shown.operation.Path, fsm.CondUnmodified)
+		tx.readItem(resolved.operation.Path, fsm.CondUnmodified)
 		if errors.Is(err, ErrWrongKind) {
-			tx.readItem(tx.firstLeaf(shown.operation.Path), fsm.CondUnmodified)
+			tx.readItem(tx.firstLeaf(resolved.operation.Path), fsm.CondUnmodified)
 		}
 		return err
 	}
 	tx.ops = append(tx.ops, op.operation)
-	tx.note(shown.operation, result)
+	tx.note(resolved.operation, result)
 	return nil
 }
 

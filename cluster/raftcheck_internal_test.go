@@ -30,8 +30,8 @@ func (t *tap) Close() error                                             { return
 // raftMessages returns encoded Raft RPCs of each kind, including some that would make Raft panic.
 func raftMessages() (messages [][]byte) {
 	wire := new(tap)
-	engine := raft.NewNetworkTransport(wire, 1, 0, io.Discard)
-	defer engine.Close()
+	sender := raft.NewNetworkTransport(wire, 1, 0, io.Discard)
+	defer sender.Close()
 	keep := func(error) { messages = append(messages, bytes.Clone(wire.sent.Next(wire.sent.Len()))) }
 	members := raft.EncodeConfiguration(storage.BootstrapConfiguration([]string{"a", "b"}))
 	for _, entry := range []*raft.Log{
@@ -42,16 +42,16 @@ func raftMessages() (messages [][]byte) {
 		{Index: 7, Term: 9, Type: raft.LogNoop},
 		nil,
 	} {
-		message := &raft.AppendEntriesRequest{RPCHeader: fromPuppet, Term: 9, PrevLogEntry: 1, PrevLogTerm: 1, Entries: []*raft.Log{entry}, LeaderCommitIndex: 7}
-		keep(engine.AppendEntries("a", "a", message, new(raft.AppendEntriesResponse)))
+		message := &raft.AppendEntriesRequest{RPCHeader: fakePeerHeader, Term: 9, PrevLogEntry: 1, PrevLogTerm: 1, Entries: []*raft.Log{entry}, LeaderCommitIndex: 7}
+		keep(sender.AppendEntries("a", "a", message, new(raft.AppendEntriesResponse)))
 	}
 	for _, configuration := range [][]byte{members, members[:5]} {
-		message := &raft.InstallSnapshotRequest{RPCHeader: fromPuppet, SnapshotVersion: 1, Term: 9, LastLogIndex: 7, LastLogTerm: 9, Configuration: configuration, Size: 5}
-		keep(engine.InstallSnapshot("a", "a", message, new(raft.InstallSnapshotResponse), bytes.NewBufferString("state")))
+		message := &raft.InstallSnapshotRequest{RPCHeader: fakePeerHeader, SnapshotVersion: 1, Term: 9, LastLogIndex: 7, LastLogTerm: 9, Configuration: configuration, Size: 5}
+		keep(sender.InstallSnapshot("a", "a", message, new(raft.InstallSnapshotResponse), bytes.NewBufferString("state")))
 	}
-	keep(engine.RequestVote("a", "a", &raft.RequestVoteRequest{RPCHeader: fromPuppet, Term: 9, LastLogTerm: 8}, new(raft.RequestVoteResponse)))
-	keep(engine.RequestPreVote("a", "a", &raft.RequestPreVoteRequest{RPCHeader: fromPuppet, Term: 9}, new(raft.RequestPreVoteResponse)))
-	keep(engine.TimeoutNow("a", "a", &raft.TimeoutNowRequest{RPCHeader: fromPuppet}, new(raft.TimeoutNowResponse)))
+	keep(sender.RequestVote("a", "a", &raft.RequestVoteRequest{RPCHeader: fakePeerHeader, Term: 9, LastLogTerm: 8}, new(raft.RequestVoteResponse)))
+	keep(sender.RequestPreVote("a", "a", &raft.RequestPreVoteRequest{RPCHeader: fakePeerHeader, Term: 9}, new(raft.RequestPreVoteResponse)))
+	keep(sender.TimeoutNow("a", "a", &raft.TimeoutNowRequest{RPCHeader: fakePeerHeader}, new(raft.TimeoutNowResponse)))
 	return messages
 }
 

@@ -24,7 +24,7 @@ type fakePeer struct {
 	wire   *raft.NetworkTransport
 }
 
-var fromPuppet = raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("b"), Addr: []byte("b")}
+var fakePeerHeader = raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("b"), Addr: []byte("b")}
 
 // slowVotes takes flushTime to store a term or a vote.
 type slowVotes struct{ raft.StableStore }
@@ -74,17 +74,17 @@ func withFakePeer(t *testing.T, test func(t *testing.T, a *Node, b fakePeer), tu
 // send sends entries or a heartbeat, and waits until they are fully processed.
 func (b fakePeer) send(message raft.AppendEntriesRequest) {
 	b.t.Helper()
-	message.RPCHeader = fromPuppet
+	message.RPCHeader = fakePeerHeader
 	if err := b.wire.AppendEntries("a", "a", &message, new(raft.AppendEntriesResponse)); err != nil {
 		b.t.Fatal(err)
 	}
 	time.Sleep(4 * flushTime)
 }
 
-// elected reports whether the puppet gets the vote in term, with a log that ends in lastTerm.
+// elected reports whether the fake peer gets the vote in term, with a log that ends in lastTerm.
 func (b fakePeer) elected(term, lastTerm uint64) bool {
 	var vote raft.RequestVoteResponse
-	err := b.wire.RequestVote("a", "a", &raft.RequestVoteRequest{RPCHeader: fromPuppet, Term: term, LastLogTerm: lastTerm, LastLogIndex: 1}, &vote)
+	err := b.wire.RequestVote("a", "a", &raft.RequestVoteRequest{RPCHeader: fakePeerHeader, Term: term, LastLogTerm: lastTerm, LastLogIndex: 1}, &vote)
 	return err == nil && vote.Granted
 }
 
@@ -188,7 +188,7 @@ func TestLateSnapshotTakesNoChangeOfTheMembersBack(t *testing.T) {
 		b.send(raft.AppendEntriesRequest{Term: 9, PrevLogEntry: 2, PrevLogTerm: 9, Entries: []*raft.Log{three}})
 		var answer raft.InstallSnapshotResponse
 		err = b.wire.InstallSnapshot("a", "a", &raft.InstallSnapshotRequest{
-			RPCHeader: fromPuppet, SnapshotVersion: meta.Version, Term: 9, LastLogIndex: 2, LastLogTerm: 9, Size: meta.Size,
+			RPCHeader: fakePeerHeader, SnapshotVersion: meta.Version, Term: 9, LastLogIndex: 2, LastLogTerm: 9, Size: meta.Size,
 			Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex,
 		}, &answer, state)
 		if voters := a.members.Voters(); err != nil || !answer.Success || len(voters) != 3 {
@@ -202,7 +202,7 @@ func (b fakePeer) halfSnapshot() {
 	state, sending := io.Pipe()
 	b.t.Cleanup(func() { sending.Close() })
 	go b.wire.InstallSnapshot("a", "a", &raft.InstallSnapshotRequest{
-		RPCHeader: fromPuppet, SnapshotVersion: 1, Term: 8, LastLogIndex: 7, LastLogTerm: 8, Size: 1 << 20,
+		RPCHeader: fakePeerHeader, SnapshotVersion: 1, Term: 8, LastLogIndex: 7, LastLogTerm: 8, Size: 1 << 20,
 		Configuration: raft.EncodeConfiguration(storage.BootstrapConfiguration([]string{"a", "b"})),
 	}, new(raft.InstallSnapshotResponse), state)
 	go sending.Write(make([]byte, 1<<19))

@@ -57,8 +57,8 @@ func takesNull[T any]() bool {
 	case reflect.Pointer, reflect.Map, reflect.Slice, reflect.Interface:
 		return true
 	}
-	_, decides := any(new(T)).(json.Unmarshaler)
-	return decides
+	_, unmarshals := any(new(T)).(json.Unmarshaler)
+	return unmarshals
 }
 
 // put returns the operations that create or overwrite the item at path. They

@@ -61,7 +61,7 @@ func (w *historyFixture) oldest() uint64 {
 	for revision := uint64(0); ; revision++ {
 		if _, known := w.history.since(revision); known {
 			if reported := w.history.oldestRevision(); reported != revision {
-				w.Errorf("begins at revision %d, and tells %d", revision, reported)
+				w.Errorf("begins at revision %d, but reports %d", revision, reported)
 			}
 			return revision
 		}
@@ -135,8 +135,8 @@ func from(first, last uint64) (all []uint64) {
 	return all
 }
 
-// TestHistoryThatIsReadStaysAsItWas checks that later additions do not modify returned segments.
-func TestHistoryThatIsReadStaysAsItWas(t *testing.T) {
+// TestHistorySegmentsAreImmutableOnceRead checks that later additions do not modify returned segments.
+func TestHistorySegmentsAreImmutableOnceRead(t *testing.T) {
 	w := newHistoryFixture(t)
 	w.batches(300, 1, 1)
 	segments, _ := w.history.since(0)
@@ -144,7 +144,7 @@ func TestHistoryThatIsReadStaysAsItWas(t *testing.T) {
 	want := uint64(1)
 	for _, s := range segments {
 		if s.Before.Revision() != want-1 {
-			t.Errorf("a tree of revision %d stands before change %d", s.Before.Revision(), want)
+			t.Errorf("a tree of revision %d precedes change %d", s.Before.Revision(), want)
 		}
 		for _, change := range s.Changes {
 			if change.Revision != want {

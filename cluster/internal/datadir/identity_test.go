@@ -32,7 +32,7 @@ func TestBitFlipInIdentityDoesNotDiscardTheLog(t *testing.T) {
 			t.Fatal(err)
 		}
 		if claimed, err := Claim(dir, BoltFile, want); err == nil && !reflect.DeepEqual(claimed, bootstrapped) {
-			t.Errorf("with bit %d flipped the folder is that of %+v, in\n%s", bit, claimed, flipped)
+			t.Errorf("with bit %d flipped the directory belongs to %+v, in\n%s", bit, claimed, flipped)
 		}
 	}
 }

@@ -24,19 +24,19 @@ func TestTickOfAnotherMemberIsNotProposed(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := decodeForwarded(answer); !propose.WasNotProposed(err) || proposed {
-		t.Errorf("error %v, certain %v, proposed %v", err, propose.WasNotProposed(err), proposed)
+		t.Errorf("error %v, not proposed %v, proposed %v", err, propose.WasNotProposed(err), proposed)
 	}
 }
 
-func TestForwardedAnswersAreReadAsTheyWereWritten(t *testing.T) {
+func TestForwardedResponseRoundTrip(t *testing.T) {
 	result := propose.Result{Index: 300, Term: 7, Answers: []fsm.Answer{{Revision: 9}, {Code: fsm.CodeExists, Revision: 9, At: 1}}}
 	got, err := decodeForwarded(encodeForwarded(result, nil))
 	if err != nil || got.Index != 300 || got.Term != 7 || len(got.Answers) != 2 || got.Answers[1].Code != fsm.CodeExists {
 		t.Errorf("got %+v, %v", got, err)
 	}
 	for name, test := range map[string]struct {
-		body    []byte
-		certain bool
+		body        []byte
+		notProposed bool
 	}{
 		"a refusal":                 {encodeForwarded(propose.Result{}, propose.NotProposed(errors.New("not leader"))), true},
 		"a loss":                    {encodeForwarded(propose.Result{}, errors.New("leadership lost")), false},
@@ -47,8 +47,8 @@ func TestForwardedAnswersAreReadAsTheyWereWritten(t *testing.T) {
 		"a number that never ends":  {append([]byte{forwardOK}, bytes.Repeat([]byte{0xff}, 20)...), false},
 		"a number in a longer form": {[]byte{forwardOK, 0x81, 0x00, 0x01, 0x00}, false},
 	} {
-		if _, err := decodeForwarded(test.body); err == nil || propose.WasNotProposed(err) != test.certain {
-			t.Errorf("%s: %v, certain %v", name, err, propose.WasNotProposed(err))
+		if _, err := decodeForwarded(test.body); err == nil || propose.WasNotProposed(err) != test.notProposed {
+			t.Errorf("%s: %v, not proposed %v", name, err, propose.WasNotProposed(err))
 		}
 	}
 }
@@ -64,11 +64,11 @@ func FuzzDecodeForwarded(f *testing.F) {
 	})
 }
 
-func TestBytesOfResponses(t *testing.T) {
+func TestResponseEncoding(t *testing.T) {
 	result := propose.Result{Index: 300, Term: 7, Answers: []fsm.Answer{{Revision: 9}}}
 	for name, test := range map[string]struct{ got, want []byte }{
 		"forwarded": {encodeForwarded(result, nil), []byte{0, 0xac, 0x02, 7, 1, 0, 0, 9, 0, 0, 0}},
-		"refused":   {encodeForwarded(propose.Result{}, propose.NotProposed(errors.New("no"))), []byte{1, 'n', 'o'}},
+		"rejected":  {encodeForwarded(propose.Result{}, propose.NotProposed(errors.New("no"))), []byte{1, 'n', 'o'}},
 		"unknown":   {encodeForwarded(propose.Result{}, errors.New("no")), []byte{2, 'n', 'o'}},
 	} {
 		if !bytes.Equal(test.got, test.want) {

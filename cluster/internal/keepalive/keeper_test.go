@@ -13,7 +13,7 @@ import (
 func TestSessionDoesNotEndBetweenItsRefreshes(t *testing.T) {
 	for _, ttl := range []time.Duration{time.Second, time.Hour, 24 * time.Hour, 30 * 24 * time.Hour} {
 		if pause := keepaliveInterval(ttl); 2*pause >= min(ttl, fsm.SessionTTL*time.Millisecond) {
-			t.Errorf("a session that may be silent for %v is refreshed each %v", ttl, pause)
+			t.Errorf("a session with a TTL of %v is refreshed every %v", ttl, pause)
 		}
 	}
 }

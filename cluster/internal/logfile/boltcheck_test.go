@@ -91,10 +91,10 @@ func TestLogFilesOfManyHistoriesAreAccepted(t *testing.T) {
 	}
 }
 
-// TestEveryByteCounts flips one bit in each structural byte. The contents of keys and values are
+// TestCorruptionOfAnyByteIsDetected flips one bit in each structural byte. The contents of keys and values are
 // checked elsewhere. The last value of a page may grow undetected, because trailing bytes are
 // ignored.
-func TestEveryByteCounts(t *testing.T) {
+func TestCorruptionOfAnyByteIsDetected(t *testing.T) {
 	content := usedFile(t)
 	l := layoutOf(content)
 	path := filepath.Join(t.TempDir(), "raft.db")
@@ -118,10 +118,10 @@ func TestEveryByteCounts(t *testing.T) {
 	}
 }
 
-// TestWhatIsAcceptedOpensWithAllItsKeys flips random bits. An accepted file must open without
+// TestAcceptedFileOpensWithAllKeys flips random bits. An accepted file must open without
 // crashing, which takes a subprocess to observe, and have the same keys. The exception is a flipped
 // page reference, which may point to an older, valid version of the page with other keys.
-func TestWhatIsAcceptedOpensWithAllItsKeys(t *testing.T) {
+func TestAcceptedFileOpensWithAllKeys(t *testing.T) {
 	content := usedFile(t)
 	want, err := openElsewhere(writeFile(t, content))
 	if err != nil {

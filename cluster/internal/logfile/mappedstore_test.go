@@ -13,9 +13,9 @@ import (
 	"example.com/gstate/tree"
 )
 
-// TestEmptiedLogFileNeitherEndsTheProcessNorHangsTheNextCall covers a fault while bbolt reads its
+// TestTruncatedLogFileCausesNoCrashOrHang covers a fault while bbolt reads its
 // meta pages, which leaves a lock held. That is also why the test does not close the store.
-func TestEmptiedLogFileNeitherEndsTheProcessNorHangsTheNextCall(t *testing.T) {
+func TestTruncatedLogFileCausesNoCrashOrHang(t *testing.T) {
 	for name, call := range map[string]func(Store) error{
 		"first":  func(s Store) error { _, err := s.FirstIndex(); return err },
 		"last":   func(s Store) error { _, err := s.LastIndex(); return err },

@@ -100,9 +100,9 @@ func TestLogThatCannotBeCopiedIsUsedAsItIs(t *testing.T) {
 	openBoltStore(t, path)
 }
 
-// TestProcessThatFoundTheFormerLogDoesNotGetIt uses a hard link to the old file to simulate a
+// TestReplacedLogFileStaysLocked uses a hard link to the old file to simulate a
 // process that has already opened it.
-func TestProcessThatFoundTheFormerLogDoesNotGetIt(t *testing.T) {
+func TestReplacedLogFileStaysLocked(t *testing.T) {
 	path, _ := longLog(t, 2401)
 	former := path + ".found"
 	if err := os.Link(path, former); err != nil {
@@ -113,7 +113,7 @@ func TestProcessThatFoundTheFormerLogDoesNotGetIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	if sizeOf(t, former) != 0 {
-		t.Error("the former log still takes room")
+		t.Error("the old log still uses disk space")
 	}
 	options := boltOptions(false)
 	options.Timeout = 1 // fail immediately

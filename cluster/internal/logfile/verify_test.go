@@ -15,14 +15,14 @@ type readThrough struct {
 }
 
 func (s readThrough) GetLog(index uint64, entry *raft.Log) error {
-	room := entry.Data[:0]
+	buf := entry.Data[:0]
 	err := s.LogStore.GetLog(index, entry)
-	entry.Data = append(room, entry.Data...)
+	entry.Data = append(buf, entry.Data...)
 	s.kept[index] = *entry
 	return err
 }
 
-func TestCheckOfTheLogOverwritesNoEntryThatAStoreKeeps(t *testing.T) {
+func TestVerificationDoesNotOverwriteRetainedEntries(t *testing.T) {
 	store := readThrough{raft.NewInmemStore(), map[uint64]raft.Log{}}
 	for index := uint64(1); index <= 3; index++ {
 		entry := &raft.Log{Index: index, Term: 1, Data: fsm.EncodeEntry([][]byte{fsm.EncodeTick(index)})}

@@ -11,7 +11,7 @@ func systemMemoryLimit() uint64 {
 	if err != nil {
 		return Unlimited
 	}
-	var Flag [8]byte // Sysctl drops a trailing zero byte
-	copy(Flag[:], value)
-	return binary.LittleEndian.Uint64(Flag[:])
+	var encoded [8]byte // Sysctl drops a trailing zero byte
+	copy(encoded[:], value)
+	return binary.LittleEndian.Uint64(encoded[:])
 }

@@ -181,16 +181,16 @@ func TestContextThatEnds(t *testing.T) {
 					t.Errorf("it goes on: %v", goesOn)
 				}
 				if unknown, ok := errors.AsType[*unknownOutcome](err); ok != c.unknown || ok && unknown.ID != (ID{1, 1}) {
-					t.Errorf("the error tells the id %+v", unknown)
+					t.Errorf("the error has the ID %+v", unknown)
 				}
 			})
 		})
 	}
 }
 
-// TestWriteThatNobodyWaitsForIsResolved checks that an abandoned write cannot be applied much
+// TestAbandonedWriteIsResolved checks that an abandoned write cannot be applied much
 // later, when the leader is reachable again.
-func TestWriteThatNobodyWaitsForIsResolved(t *testing.T) {
+func TestAbandonedWriteIsResolved(t *testing.T) {
 	var applies, resolves atomic.Int64
 	var free atomic.Bool
 	router := &scripted{attempt: func(number int, commands []fsm.Command) (propose.Result, error) {
@@ -335,7 +335,7 @@ func TestWindowOfTheStateMachineIsNotExceeded(t *testing.T) {
 	})
 }
 
-func TestFullQueueRefusesAtOnce(t *testing.T) {
+func TestFullQueueRejectsImmediately(t *testing.T) {
 	router := &scripted{attempt: func(_ int, commands []fsm.Command) (propose.Result, error) { return accepted(commands) }}
 	synctest.Test(t, func(t *testing.T) {
 		o := newOutbox(router) // run is not started
@@ -351,7 +351,7 @@ func TestFullQueueRefusesAtOnce(t *testing.T) {
 	})
 }
 
-func TestWritesGatherInBatchesWhileOthersAreUnderWay(t *testing.T) {
+func TestWritesAreBatchedWhileOthersAreInFlight(t *testing.T) {
 	var release chan struct{} // made in the bubble
 	var sizes []int
 	router := &scripted{attempt: func(number int, commands []fsm.Command) (propose.Result, error) {
@@ -397,7 +397,7 @@ func TestWriteBehindFullSlotsIsRefusedWithoutALeader(t *testing.T) {
 			t.Errorf("%v, want ErrNoLeader", err)
 		}
 		if took := time.Since(began); took > 1200*time.Millisecond {
-			t.Errorf("refused after %v, want little more than a second", took)
+			t.Errorf("rejected after %v, want little more than a second", took)
 		}
 	})
 }
@@ -422,7 +422,7 @@ func TestWriteThatFindsNoLeaderIsRefusedAfterItsOwnWait(t *testing.T) {
 				t.Errorf("%v, want ErrNoLeader", err)
 			}
 			if took := time.Since(began); took != time.Second {
-				t.Errorf("refused after %v, want a second", took)
+				t.Errorf("rejected after %v, want a second", took)
 			}
 		}
 		go rejected()

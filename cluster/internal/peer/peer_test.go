@@ -50,7 +50,7 @@ func TestQuorumReturnsAsSoonAsItIsDecided(t *testing.T) {
 	}
 }
 
-func TestNumbersOfMessages(t *testing.T) {
+func TestNumberEncoding(t *testing.T) {
 	for name, test := range map[string]struct {
 		body []byte
 		good bool

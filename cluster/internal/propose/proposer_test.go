@@ -16,7 +16,7 @@ func proposalOf(n, bytes int) *proposal {
 	return &proposal{commands: make([][]byte, n), bytes: n * bytes}
 }
 
-func TestGroupTakesWhatWaitsUpToItsLimits(t *testing.T) {
+func TestGroupTakesQueuedProposalsUpToItsLimits(t *testing.T) {
 	for name, test := range map[string]struct {
 		waiting []*proposal
 		taken   int
@@ -51,7 +51,7 @@ func TestCommandOfALaterReleaseIsNotProposed(t *testing.T) {
 	command := fsm.AppendCommand(nil, 255, fsm.Header{}, nil)
 	_, err := p.Propose(t.Context(), [][]byte{command})
 	if !errors.Is(err, tree.ErrVersion) || !WasNotProposed(err) || len(p.proposals) > 0 {
-		t.Errorf("error %v, certain %v, %d proposals", err, WasNotProposed(err), len(p.proposals))
+		t.Errorf("error %v, not proposed %v, %d proposals", err, WasNotProposed(err), len(p.proposals))
 	}
 }
 
@@ -64,7 +64,7 @@ func TestWhichRaftErrorsMeanNotProposed(t *testing.T) {
 		raft.ErrEnqueueTimeout:   false,
 	} {
 		if _, got := (group{futures: []raft.ApplyFuture{appliedFuture{err: err}}}).await(); WasNotProposed(got) != want || !errors.Is(got, err) {
-			t.Errorf("%v is certain: %v, want %v", err, WasNotProposed(got), want)
+			t.Errorf("%v means not proposed: %v, want %v", err, WasNotProposed(got), want)
 		}
 	}
 }
@@ -88,7 +88,7 @@ func TestWriteFailsIfTheLeaderFailedToStoreIt(t *testing.T) {
 		close(p.groups)
 		p.Collect()
 		if result := <-writer.result; result.Index != want || result.err != failure {
-			t.Errorf("with failure %v the writer is told %+v", failure, result)
+			t.Errorf("with failure %v the writer gets %+v", failure, result)
 		}
 	}
 }
@@ -124,15 +124,15 @@ func TestGroupIsAnsweredAsAWhole(t *testing.T) {
 	}
 	rejected := appliedFuture{err: raft.ErrNotLeader}
 	for name, test := range map[string]struct {
-		futures []raft.ApplyFuture
-		certain bool
+		futures     []raft.ApplyFuture
+		notProposed bool
 	}{
-		"all are refused":      {[]raft.ApplyFuture{rejected, rejected}, true},
-		"the last is refused":  {[]raft.ApplyFuture{applied(7), rejected}, false},
-		"the first is refused": {[]raft.ApplyFuture{rejected, applied(7)}, false},
+		"all are rejected":      {[]raft.ApplyFuture{rejected, rejected}, true},
+		"the last is rejected":  {[]raft.ApplyFuture{applied(7), rejected}, false},
+		"the first is rejected": {[]raft.ApplyFuture{rejected, applied(7)}, false},
 	} {
-		if _, err := (group{futures: test.futures}).await(); err == nil || WasNotProposed(err) != test.certain {
-			t.Errorf("%s: error %v, certain %v", name, err, WasNotProposed(err))
+		if _, err := (group{futures: test.futures}).await(); err == nil || WasNotProposed(err) != test.notProposed {
+			t.Errorf("%s: error %v, not proposed %v", name, err, WasNotProposed(err))
 		}
 	}
 }

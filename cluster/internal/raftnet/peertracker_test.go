@@ -11,9 +11,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// TestOutageDuringAFormerLeadershipIsForgotten checks that a stale outage is dropped: another
+// TestOutageDuringAnEarlierLeadershipExpires checks that a stale outage is dropped: another
 // leader has since logged its end.
-func TestOutageDuringAFormerLeadershipIsForgotten(t *testing.T) {
+func TestOutageDuringAnEarlierLeadershipExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
 		c := &peerTracker{log: hclog.New(&hclog.LoggerOptions{Output: &out}), warnAfter: time.Second}

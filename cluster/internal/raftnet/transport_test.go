@@ -14,7 +14,7 @@ import (
 )
 
 // The test covers the commit index sent to followers, and the responses to a new leader.
-func TestPeersLearnNothingOfWhatALeaderHasNotWritten(t *testing.T) {
+func TestUnwrittenEntriesAreNotReportedToPeers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stores, entry, finish := storagetest.Queued(t)
 		transport := &Transport{opt: Options{Stores: stores}}

@@ -47,7 +47,7 @@ func TestStoredEntryWhoseTypeOrTermFlipsIsNotApplied(t *testing.T) {
 			}
 			index := stored.Index
 			if err := store.GetLog(index, &got); !errors.Is(err, tree.ErrCorrupt) || !errors.Is(failed, tree.ErrCorrupt) {
-				t.Errorf("read %+v, %v; the node is told %v", got, err, failed)
+				t.Errorf("read %+v, %v; OnFailure got %v", got, err, failed)
 			}
 		})
 	}

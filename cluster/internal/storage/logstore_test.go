@@ -45,7 +45,7 @@ func storeOf(t *testing.T, entries uint64) (*recordingStore, *logStore, *[]error
 	return below, store, failures
 }
 
-func TestCompactionDeletesFromTheHeadInPieces(t *testing.T) {
+func TestCompactionDeletesFromTheHeadInChunks(t *testing.T) {
 	below, store, _ := storeOf(t, 1500)
 	if err := store.DeleteRange(1, 1200); err != nil {
 		t.Fatal(err)
@@ -73,7 +73,7 @@ func TestConflictingTailIsDeletedAtOnce(t *testing.T) {
 	select {
 	case <-changed:
 	default:
-		t.Error("nobody was told")
+		t.Error("OnFailure was not called")
 	}
 }
 
@@ -104,7 +104,7 @@ func TestStorageErrorIsSticky(t *testing.T) {
 		t.Errorf("a deletion after a failed write: %v", err)
 	}
 	if len(*failures) != 1 {
-		t.Errorf("%d failures were told, want 1", len(*failures))
+		t.Errorf("%d failures were reported, want 1", len(*failures))
 	}
 }
 
@@ -120,6 +120,6 @@ func TestEntryThatIsMissingFromTheMiddleIsDamage(t *testing.T) {
 		}
 	}
 	if err := store.GetLog(5, new(raft.Log)); !errors.Is(err, tree.ErrCorrupt) || errors.Is(err, raft.ErrLogNotFound) || len(*failures) != 1 {
-		t.Errorf("entry 5: %v, and the node was told %v", err, *failures)
+		t.Errorf("entry 5: %v, and OnFailure got %v", err, *failures)
 	}
 }

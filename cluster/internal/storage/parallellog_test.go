@@ -90,15 +90,15 @@ func TestLeaderTakesCommandsBeforeTheyAreOnItsDisk(t *testing.T) {
 		third := ended(func() { _ = log.await(t.Context(), 3) })
 		fourth := ended(func() { _ = log.await(t.Context(), 4) })
 		if third() || log.durableCommitIndex(3) != 1 || log.durableCommitIndex(1) != 1 {
-			t.Errorf("entry 3 counts as stored, and %d entries may be told", log.durableCommitIndex(3))
+			t.Errorf("entry 3 counts as stored, and the durable commit index is %d", log.durableCommitIndex(3))
 		}
 		disk.let <- nil
 		if !third() || fourth() || log.durableCommitIndex(9) != 3 {
-			t.Errorf("with 2 and 3 on disk their wait has ended: %v, and that for 4: %v; %d entries may be told", third(), fourth(), log.durableCommitIndex(9))
+			t.Errorf("with 2 and 3 on disk their wait has ended: %v, and that for 4: %v; the durable commit index is %d", third(), fourth(), log.durableCommitIndex(9))
 		}
 		disk.let <- nil
 		if !fourth() || log.durableCommitIndex(9) != 9 {
-			t.Errorf("all is on disk, and %d entries may be told", log.durableCommitIndex(9))
+			t.Errorf("all is on disk, and the durable commit index is %d", log.durableCommitIndex(9))
 		}
 		if !slices.Equal(disk.writes, []int{1, 2, 3}) {
 			t.Errorf("writes of %v entries", disk.writes)
@@ -106,10 +106,10 @@ func TestLeaderTakesCommandsBeforeTheyAreOnItsDisk(t *testing.T) {
 	})
 }
 
-// TestOnlyCommandsOfALeaderAreTakenBeforeTheyAreOnItsDisk checks that other writes are synchronous:
+// TestOnlyLeaderCommandsAreWrittenAsynchronously checks that other writes are synchronous:
 // a follower's response asserts that entries are stored, and Raft acts on its internal entries by
 // itself.
-func TestOnlyCommandsOfALeaderAreTakenBeforeTheyAreOnItsDisk(t *testing.T) {
+func TestOnlyLeaderCommandsAreWrittenAsynchronously(t *testing.T) {
 	for name, store := range map[string]func(log *parallelLog) error{
 		"follower": func(log *parallelLog) error {
 			log.isLeader = func() bool { return false }
@@ -149,7 +149,7 @@ func TestOnlyCommandsOfALeaderAreTakenBeforeTheyAreOnItsDisk(t *testing.T) {
 	}
 }
 
-func TestWhatALeaderCouldNotWriteIsNeverStored(t *testing.T) {
+func TestFailedLeaderWriteNeverCountsAsStored(t *testing.T) {
 	broken := errors.New("broken disk")
 	t.Run("failed", func(t *testing.T) {
 		neverStored(t, broken, func(disk *blockingStore) { disk.let <- broken })
@@ -181,7 +181,7 @@ func neverStored(t *testing.T, cause error, fail func(disk *blockingStore)) {
 			t.Errorf("a further entry is taken with error %v", err)
 		}
 		if log.durableCommitIndex(3) != 1 {
-			t.Errorf("others are told of %d entries", log.durableCommitIndex(3))
+			t.Errorf("the durable commit index is %d", log.durableCommitIndex(3))
 		}
 	})
 }

@@ -95,7 +95,7 @@ func noticed(t *testing.T, store raft.SnapshotStore, dir string, want *raft.Snap
 	}
 	if got.damage != nil {
 		if !errors.Is(got.damage, tree.ErrCorrupt) || got.index != 28 || got.newest < 52 || len(shown) != 1 || shown[0].Index != 28 {
-			t.Errorf("damage %v, starts from entry %d of %d, and the engine is shown %d snapshots", got.damage, got.index, got.newest, len(shown))
+			t.Errorf("damage %v, starts from entry %d of %d, and Raft is given %d snapshots", got.damage, got.index, got.newest, len(shown))
 		}
 		return true
 	}

@@ -158,7 +158,7 @@ func TestTaintEndsWithTheFirstEntriesAfterTheSnapshot(t *testing.T) {
 	}
 }
 
-func TestMessagesAreReadByWhatTheSnapshotCovers(t *testing.T) {
+func TestAppendIsAdjustedToTheSnapshot(t *testing.T) {
 	for name, test := range map[string]struct {
 		previous, first, last, commit uint64
 		applied                       uint64 // 0 means 10

@@ -57,22 +57,22 @@ func writeHookedSnapshot(t *testing.T, dir, step string, hinder func() error) (f
 	return failure
 }
 
-func TestSnapshotThatMetAFullDiskDoesNotKeepItFull(t *testing.T) {
+func TestFailedSnapshotFreesItsDiskSpace(t *testing.T) {
 	for _, step := range []string{"close", "cancel"} {
 		dir := t.TempDir()
 		failure := writeHookedSnapshot(t, dir, step, func() error { return syscall.ENOSPC })
 		if left, err := os.ReadDir(filepath.Join(dir, datadir.SnapshotsDir)); len(left) > 0 || err != nil || failure != nil {
-			t.Errorf("a failed %s leaves %v, error %v, and the node is told %v", step, left, err, failure)
+			t.Errorf("a failed %s leaves %v, error %v, and OnFailure got %v", step, left, err, failure)
 		}
 	}
 }
 
-func TestDiskThatHangsWithinASnapshotIsNoticed(t *testing.T) {
+func TestHungSnapshotWriteIsDetected(t *testing.T) {
 	for _, step := range []string{"create", "write", "close", "cancel"} {
 		synctest.Test(t, func(t *testing.T) {
 			hang := func() error { time.Sleep(diskTimeout + time.Second); return nil }
 			if failure := writeHookedSnapshot(t, t.TempDir(), step, hang); !errors.Is(failure, errDiskHangs) {
-				t.Errorf("after a %s that hangs the node is told %v", step, failure)
+				t.Errorf("after a %s that hangs OnFailure got %v", step, failure)
 			}
 		})
 	}

@@ -166,7 +166,7 @@ func TestHistoryBoundsMemoryOfSmallCommands(t *testing.T) {
 	runtime.KeepAlive(h)
 }
 
-// fixture connects a state machine directly to a node that has only a hub, without Raft.
+// fixture connects a state machine directly to a node that has only a registry, without Raft.
 type fixture struct {
 	tb       testing.TB
 	machine  *fsm.Machine
