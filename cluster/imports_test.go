@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// allowed lists the imports outside the standard library that each package may use. Unlisted
-// packages in jepsen-like may import only each other.
+// allowed lists the imports outside the standard library that each package may use. init adds
+// the components and the harness.
 var allowed = map[string][]string{
 	"tree":             {},
 	"fsm":              {"tree", "github.com/hashicorp/raft"},
@@ -96,6 +96,16 @@ var components = []string{
 	"reconfig", "join", "bootstrap", "failover",
 }
 
+// harness lists the packages below jepsen-like. They may import each other.
+var harness = []string{
+	"checker", "client", "cycles", "disk", "fake", "fakehttp", "files", "general", "harness", "history", "model",
+	"mutants", "mutation", "nemesis", "network", "nodes", "oracle", "overlay", "overlay/disk", "overlay/seeded",
+	"overlay/skew", "overload", "release", "report", "scratch", "sim", "simulate", "swarm", "tier", "workload",
+}
+
+// fixtures may be imported only by tests.
+var fixtures = []string{"cluster/clustertest", "cluster/internal/storagetest", "cluster/internal/peertest"}
+
 func init() {
 	below := []string{"tree", "fsm", "transport", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"}
 	for _, component := range components {
@@ -104,6 +114,14 @@ func init() {
 		below = append(below, name)
 	}
 	allowed["cluster"] = append(allowed["cluster"], below...)
+
+	packages := []string{"jepsen-like"}
+	for _, name := range harness {
+		packages = append(packages, "jepsen-like/"+name)
+	}
+	for _, name := range packages {
+		allowed[name] = append(allowed[name], packages...)
+	}
 }
 
 func TestPackagesImportOnlyWhatTheDesignAllows(t *testing.T) {
@@ -122,21 +140,16 @@ func TestPackagesImportOnlyWhatTheDesignAllows(t *testing.T) {
 			t.Fatal(err)
 		}
 		name := strings.TrimPrefix(p.ImportPath, module)
-		if slices.Contains(p.Imports, module+"cluster/clustertest") {
-			t.Errorf("%s imports the test kit outside of its tests", name)
-		}
-		permitted, restricted := allowed[name]
-		if !restricted && !strings.HasPrefix(name, "jepsen-like") {
+		permitted, listed := allowed[name]
+		if !listed {
+			t.Errorf("%s is not listed; add it to this test and to docs/architecture.md", name)
 			continue
 		}
 		seen++
 		for _, imported := range p.Imports {
 			short := strings.TrimPrefix(imported, module)
 			outside := strings.Contains(strings.SplitN(imported, "/", 2)[0], ".")
-			if strings.HasPrefix(short, "jepsen-like") && strings.HasPrefix(name, "jepsen-like") {
-				continue
-			}
-			if outside && !slices.Contains(permitted, short) {
+			if outside && !slices.Contains(permitted, short) || slices.Contains(fixtures, short) && !slices.Contains(fixtures, name) {
 				t.Errorf("%s must not import %s", name, imported)
 			}
 		}
