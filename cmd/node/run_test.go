@@ -224,6 +224,28 @@ func TestMemberThatCannotStartSaysWhatToDo(t *testing.T) {
 	}
 }
 
+func TestLongerPeerListGetsCompleteAdviceOnce(t *testing.T) {
+	t.Parallel()
+	args := single(t, t.TempDir())
+	if r := runOnce(t, args); r.code != cli.ExitOK {
+		t.Fatalf("exit status %d, stderr: %s", r.code, r.stderr)
+	}
+	others, err := proc.FreeAddresses(2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	args[slices.Index(args, "--peers")+1] += ",b=" + others[0] + ",c=" + others[1]
+	refused := startProgram(t, args...)
+	if code := refused.wait(); code != cli.ExitError {
+		t.Errorf("exit status %d", code)
+	}
+	for part, want := range map[string]int{"--join": 1, "--advertise": 1, "GSTATE_JOIN_TOKEN": 1, "Config.": 0, "empty data": 0} {
+		if got := refused.stderr.String(); strings.Count(got, part) != want {
+			t.Errorf("want %q %d times in: %s", part, want, got)
+		}
+	}
+}
+
 // runOnce runs a node in this process until it is ready, and stops it.
 func runOnce(t *testing.T, args []string) result {
 	t.Helper()

@@ -75,9 +75,11 @@ func (s *Starter) hasOtherLog(ctx context.Context, id string) bool {
 	return err != nil || found.Bootstrapped && name == s.Identity.Initial().Cluster
 }
 
-// growthAdvice ends every error that matches ErrPeersMismatch.
-const growthAdvice = "changing the peer list does not change a cluster: keep the original list on the existing members, " +
-	"and start each new node with an empty data directory and Config.Join (run --join ADDRESS --advertise ADDRESS)"
+// growthAdvice ends every error that matches ErrPeersMismatch. It names the flags because a
+// refused node keeps running, and shows the text only in its log and its status.
+const growthAdvice = "changing the peer list adds no members: run the existing members with their original list and a join token, " +
+	"and let each new node join with that token (set GSTATE_JOIN_TOKEN on all nodes, and on a new node replace --peers " +
+	"with --join MEMBER_ADDRESS --advertise OWN_ADDRESS); a new node that was refused can keep its data directory"
 
 // refusalDelay is how many election timeouts a member stays reachable before Open
 // fails by check 2. New nodes that start at about the same time find it meanwhile,
@@ -104,11 +106,11 @@ func (s *Starter) CheckPeers(ctx context.Context) error {
 	if err := s.findRival(found); err != nil || initialMembers == nil {
 		return err
 	}
-	err = fmt.Errorf("%w: this node's data belongs to a cluster of %q, but the new nodes among the peers %q could bootstrap a second one; %s",
-		errs.ErrPeersMismatch, initialMembers, s.listed, growthAdvice)
+	err = fmt.Errorf("%w: this node's data belongs to a cluster of %q, but the new nodes among the peers %q could bootstrap a second one",
+		errs.ErrPeersMismatch, initialMembers, s.listed)
 	s.Log.Error("refusing to start", "error", err)
 	lifecycle.Sleep(ctx, refusalDelay*s.ElectionTimeout)
-	return err
+	return fmt.Errorf("%w; %s", err, growthAdvice)
 }
 
 // supplantedInitialMembers returns the initial members if check 2 applies, and otherwise
@@ -155,7 +157,8 @@ func (s *Starter) findRival(found []origin) error {
 	if rival == s.clusterID || !hasLeader && len(members) <= len(found)/2 {
 		return nil
 	}
-	return fmt.Errorf("%w: peers %q run a separate cluster, which does not have this node's data; stop them first; %s", errs.ErrPeersMismatch, members, growthAdvice)
+	return fmt.Errorf("%w: peers %q run a separate cluster, which does not have this node's data; "+
+		"stop them, export what was written there and empty their data directories; %s", errs.ErrPeersMismatch, members, growthAdvice)
 }
 
 // rivalCheckInterval is how often a running member repeats check 3.

@@ -325,7 +325,6 @@ func explainStart(err error, config *runConfig) error {
 		{transport.ErrPlaintext, secureHint},
 		{errPlainHTTP, secureHint},
 		{errAnonymousHTTP, "require authentication with --certs or --policy, or disable it with --insecure-anonymous"},
-		{cluster.ErrPeersMismatch, "restart this node with its original --peers, then add each new node with 'node run --join " + advertised(config.node) + "'"},
 		{cluster.ErrRemoved, "use --join and another --data"},
 		{cluster.ErrJoinDenied, "use the same --cluster and GSTATE_JOIN_TOKEN as the existing members"},
 		{cluster.ErrWrongIdentity, "use the --id and --cluster that created the data directory, or choose another --data"},
@@ -338,16 +337,6 @@ func explainStart(err error, config *runConfig) error {
 		}
 	}
 	return err
-}
-
-// advertised returns the address at which peers reach the node.
-func advertised(cfg cluster.Config) string {
-	for _, peer := range cfg.Peers {
-		if peer.ID == cfg.ID && cfg.Advertise == "" {
-			return peer.Address
-		}
-	}
-	return cfg.Advertise
 }
 
 // port is one of a node's HTTP listeners, with its server.
