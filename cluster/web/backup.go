@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 
 	"example.com/gstate/cluster"
@@ -73,6 +74,9 @@ func (h *handler) restore(waiting context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
+	if c.dryRun {
+		return respond(c.w, http.StatusOK, api.WriteResult{})
+	}
 	ctx, cancel := context.WithCancelCause(c.r.Context())
 	defer cancel(nil)
 	stalled := fmt.Errorf("restore made no progress for %v: %w", c.timeout, context.DeadlineExceeded)
@@ -86,11 +90,21 @@ func (h *handler) restore(waiting context.Context, c *call) error {
 			c.sendProgress(arrived, total)
 		}
 	}, conditions...)
+	// The caller asked for an empty cluster, and does not know the condition that implements it.
+	if failed, ok := errors.AsType[*cluster.Error](err); ok && errors.Is(err, cluster.ErrConflict) && strings.HasSuffix(failed.Operation, "equals") {
+		err = &cluster.Error{Operation: "restore", Revision: failed.Revision, Err: notEmptyError{}}
+	}
 	if err != nil {
 		return err
 	}
 	return respond(c.w, http.StatusOK, api.WriteResult{Revision: revision})
 }
+
+// notEmptyError is a cluster.ErrConflict without that error's text, "the state has changed".
+type notEmptyError struct{}
+
+func (notEmptyError) Error() string { return "conflict: the cluster is not empty" }
+func (notEmptyError) Unwrap() error { return cluster.ErrConflict }
 
 // sendProgress sends a 102 Processing response, except to HTTP/1.0 clients, which do not support it.
 func (c *call) sendProgress(arrived, total int64) {

@@ -58,6 +58,8 @@ type options struct {
 	progress time.Duration
 	// empty makes a restore fail unless the tree is empty.
 	empty bool
+	// dryRun makes a restore only read and check the backup.
+	dryRun bool
 }
 
 // parameters maps each URL parameter to its parser.
@@ -95,6 +97,7 @@ var parameters = map[string]func(o *options, text string) error{
 	"pace":           (*options).setPace,
 	"progress":       (*options).setProgress,
 	"empty":          boolParameter("empty", func(o *options) *bool { return &o.empty }),
+	"dry-run":        boolParameter("dry-run", func(o *options) *bool { return &o.dryRun }),
 
 	"delete-empty-parent": boolParameter("delete-empty-parent", func(o *options) *bool { return &o.deleteEmptyParent }),
 }

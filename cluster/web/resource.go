@@ -76,7 +76,7 @@ var resources = map[string]resource{
 	"/v1/search":   {http.MethodGet: {serve: (*handler).search, who: callers, takes: append([]string{"path", "text", "limit"}, consistency...)}},
 	"/v1/survey":   readOnly(readers, (*handler).survey),
 	"/v1/backup":   {http.MethodGet: {serve: (*handler).backup, takes: consistency}},
-	"/v1/restore":  {http.MethodPost: {serve: (*handler).restore, takes: []string{"empty", "progress"}}},
+	"/v1/restore":  {http.MethodPost: {serve: (*handler).restore, takes: []string{"empty", "progress", "dry-run"}}},
 	"/v1/status":   readOnly(readers, (*handler).status),
 	"/v1/members": {
 		http.MethodGet:  {serve: (*handler).members, who: readers},

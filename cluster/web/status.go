@@ -14,6 +14,13 @@ type health struct {
 	Status string `json:"status"`
 }
 
+// memoryReporter is the optional part of Node that reports the memory limit.
+type memoryReporter interface {
+	Memory() cluster.Memory
+}
+
+var _ memoryReporter = (*cluster.Node)(nil)
+
 // status serves the local node's status, even if the node has stopped.
 func (h *handler) status(_ context.Context, c *call) error {
 	s := h.node.Status()
@@ -35,6 +42,12 @@ func (h *handler) status(_ context.Context, c *call) error {
 		SnapshotIndex: s.SnapshotIndex,
 		DiskFree:      s.DiskFree,
 		DiskLow:       s.DiskLow,
+	}
+	if s.NotReady != nil {
+		body.NotReady = s.NotReady.Error()
+	}
+	if node, ok := h.node.(memoryReporter); ok {
+		body.Memory = api.Memory(node.Memory())
 	}
 	if s.Err != nil {
 		body.Error = s.Err.Error()

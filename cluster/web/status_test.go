@@ -17,10 +17,10 @@ func TestStatusHasAllFields(t *testing.T) {
 		`"revision":3,"digest":"` + digest + `","remembered":0,"items":9,"level":1,"known_level":2,"commit_index":8,"applied_index":7,"snapshot_index":4,"disk_free":1000,"disk_low":true,"error":""}`}
 	e.check(t, handler)
 
-	node.setStatus(func(s *cluster.Status) { s.Leader, s.Ready = "", false })
+	node.setStatus(func(s *cluster.Status) { s.Leader, s.Ready, s.NotReady = "", false, cluster.ErrClosed })
 	node.stop(errors.New("digest differs"))
 	e.want = `{"id":"a","cluster":"test","role":"stopped","leader":"","term":2,"ready":false,` +
-		`"revision":3,"digest":"` + digest + `","remembered":0,"items":9,"level":1,"known_level":2,"commit_index":8,"applied_index":7,"snapshot_index":4,"disk_free":1000,"disk_low":true,"error":"digest differs"}`
+		`"revision":3,"digest":"` + digest + `","remembered":0,"items":9,"level":1,"known_level":2,"commit_index":8,"applied_index":7,"snapshot_index":4,"disk_free":1000,"disk_low":true,"error":"digest differs","not_ready":"` + cluster.ErrClosed.Error() + `"}`
 	e.check(t, handler)
 }
 

@@ -31,6 +31,22 @@ type Status struct {
 	DiskLow  bool   `json:"disk_low"`
 	// Error is the failure that stopped the node, if any.
 	Error string `json:"error"`
+	// NotReady is why Ready is false, as GET /readyz reports it, or empty.
+	NotReady string `json:"not_ready,omitempty"`
+	// Memory is zero for a node of the first release.
+	Memory Memory `json:"memory,omitzero"`
+}
+
+// Memory compares the size of the state with the memory available for it, in bytes.
+type Memory struct {
+	// Budget is the node's memory budget.
+	Budget int64 `json:"budget"`
+	// State is the estimated heap size of the items. Writes that would grow it beyond
+	// Limit fail with [CodeQuota].
+	State int64 `json:"state"`
+	Limit int64 `json:"limit"`
+	// LimitedBy is the ID of the member whose budget sets Limit.
+	LimitedBy string `json:"limited_by"`
 }
 
 // Members is the response to GET /v1/members and to every membership change.

@@ -17,7 +17,7 @@ import (
 // if the download breaks or stalls for the timeout; it is not restarted. The client does
 // not verify the backup; cluster.ReadBackup and [Client.Restore] do.
 func (c *Client) Backup(ctx context.Context, options ...Option) (io.ReadCloser, error) {
-	r := request{method: http.MethodGet, path: "/v1/backup", query: url.Values{"read": {"linearizable"}}}.with(options)
+	r := request{caller: "Backup", method: http.MethodGet, path: "/v1/backup", query: url.Values{"read": {"linearizable"}}}.with(options)
 	if r.allowStale {
 		r.set("read", "local")
 	}
@@ -62,9 +62,10 @@ func (d *download) Close() error {
 
 // Restore replaces the cluster's state with the backup in the first size bytes of backup,
 // in one atomic write, and returns the new revision. It needs admin permission. A
-// corrupt backup is [ErrInvalid]. See also [IfEmpty], [IfUnmodified] and [OnProgress].
+// corrupt backup is [ErrInvalid], and one beyond the memory limit [ErrQuota]. See also
+// [IfEmpty], [IfUnmodified], [DryRun] and [OnProgress].
 func (c *Client) Restore(ctx context.Context, backup io.ReaderAt, size int64, options ...Option) (revision uint64, err error) {
-	r := request{method: http.MethodPost, path: "/v1/restore", query: url.Values{"progress": {"1s"}}, size: size, write: true}.with(options)
+	r := request{caller: "Restore", method: http.MethodPost, path: "/v1/restore", query: url.Values{"progress": {"1s"}}, size: size, write: true}.with(options)
 	if err := c.prepare(ctx, r, true); err != nil {
 		return 0, err
 	}

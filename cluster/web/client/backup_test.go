@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -52,8 +53,12 @@ func TestBackupAndRestoreOverTLSWithAToken(t *testing.T) {
 	if _, err := nodes.Set(ctx, path, 2); errors.Join(err, readErr, source.Close()) != nil {
 		t.Fatal(err, readErr)
 	}
-	if _, err := nodes.Restore(ctx, bytes.NewReader(backup), int64(len(backup)), client.IfEmpty()); !errors.Is(err, client.ErrConflict) {
+	if _, err := nodes.Restore(ctx, bytes.NewReader(backup), int64(len(backup)), client.IfEmpty()); !errors.Is(err, client.ErrConflict) || !strings.Contains(err.Error(), "not empty") {
 		t.Errorf("restore if empty: %v", err)
+	}
+	_, err = nodes.Restore(ctx, bytes.NewReader(backup), int64(len(backup)), client.DryRun())
+	if item, _ := nodes.Get(ctx, path); err != nil || string(item.Value) != "2" {
+		t.Errorf("a dry run left %s, error %v", item.Value, err)
 	}
 	var complete atomic.Bool
 	revision, err := nodes.Restore(ctx, bytes.NewReader(backup), int64(len(backup)), client.OnProgress(func(arrived, total int64) { complete.Store(arrived == total) }))

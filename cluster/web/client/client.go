@@ -137,7 +137,7 @@ func (c *Client) Nodes() []*Client {
 // response. path is percent-encoded and begins with a slash, and body is JSON or nil.
 // A request other than GET or HEAD counts as a write, unless it is [Idempotent].
 func (c *Client) Do(ctx context.Context, method, path string, body []byte, options ...Option) ([]byte, error) {
-	r := request{method: method, path: path, body: body, write: method != http.MethodGet && method != http.MethodHead}
+	r := request{caller: "Do", method: method, path: path, body: body, write: method != http.MethodGet && method != http.MethodHead}
 	return c.call(ctx, r.with(options))
 }
 
@@ -145,7 +145,7 @@ func (c *Client) Do(ctx context.Context, method, path string, body []byte, optio
 func decode[T any](ctx context.Context, c *Client, r request, body any) (result T, err error) {
 	if body != nil {
 		if r.body, err = json.Marshal(body); err != nil {
-			return result, fmt.Errorf("%w: %w", ErrInvalid, err)
+			return result, argumentError(err)
 		}
 	}
 	response, err := c.call(ctx, r)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,6 +34,9 @@ func TestWritesAndTheirErrors(t *testing.T) {
 		expect(ErrInvalid)(nodes.Set(ctx, path, math.NaN()))
 		expect(ErrInvalid)(nodes.Set(ctx, tree.Path{""}, 1))
 		expect(ErrInvalid)(nodes.Set(ctx, path, 1, Linearizable()))
+		expect(ErrNotFound)(nodes.Set(ctx, tree.Path{"new"}, 1, IfUnmodified(1)))
+		expect(ErrNotFound)(nodes.Set(ctx, path, 1, IfHeld(tree.Path{"new"}, 1)))
+		expect(ErrConflict)(nodes.Set(ctx, path, 1, IfHeld(path, 2)))
 		_, err := nodes.Remove(ctx, path, IfUnmodified(1))
 		if p, ok := errors.AsType[*api.Problem](err); !ok || !errors.Is(err, ErrConflict) || p.Path != path.String() || p.Revision != 3 {
 			t.Errorf("stale remove: %#v", err)
@@ -141,4 +146,52 @@ func TestAdministration(t *testing.T) {
 			t.Errorf("promoting a non-member: %v", err)
 		}
 	})
+}
+
+func TestArgumentsAreRejectedBeforeAnythingIsSent(t *testing.T) {
+	c, asked := slowClient(time.Second, slowNode{})
+	ctx, path, large := t.Context(), tree.Path{"a"}, strings.Repeat("x", 2<<20)
+	long, deep := tree.Path{large}, tree.Path(slices.Repeat(path, tree.MaxDepth+1))
+	var nested any
+	for range tree.MaxDepth + 1 {
+		nested = []any{nested}
+	}
+	errOf := func(_ any, err error) error { return err }
+	watch := func(path tree.Path, options ...Option) error {
+		for _, err := range c.Watch(ctx, path, options...) {
+			return err
+		}
+		return nil
+	}
+	for name, err := range map[string]error{
+		"value":            errOf(c.Set(ctx, path, large)),
+		"nested value":     errOf(c.Set(ctx, path, nested)),
+		"key":              errOf(c.Remove(ctx, long)),
+		"depth":            errOf(c.Get(ctx, deep)),
+		"listed path":      errOf(c.List(ctx, long, 1)),
+		"watched path":     watch(long),
+		"held path":        errOf(c.Set(ctx, path, 1, IfHeld(long, 1))),
+		"operation value":  errOf(c.Transact(ctx, Transaction{Then: []Op{Set(path, large)}})),
+		"condition's path": errOf(c.Transact(ctx, Transaction{If: []Condition{Exists(long)}})),
+	} {
+		if !errors.Is(err, ErrTooLarge) {
+			t.Errorf("%s: %.200v, want ErrTooLarge", name, err)
+		}
+	}
+	for name, err := range map[string]error{
+		"IfHeld":       errOf(c.Transact(ctx, Transaction{}, IfHeld(path, 1))),
+		"IfUnmodified": errOf(c.Get(ctx, path, IfUnmodified(1))),
+		"TTL":          errOf(c.Remove(ctx, path, TTL(time.Second))),
+		"IfEmpty":      errOf(c.Backup(ctx, IfEmpty())),
+		"DryRun":       errOf(c.Set(ctx, path, 1, DryRun())),
+		"Since":        errOf(c.Restore(ctx, strings.NewReader(""), 0, Since(1))),
+		"Linearizable": watch(path, Linearizable()),
+	} {
+		if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), "option "+name+" applies only to ") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	if len(*asked) > 0 {
+		t.Errorf("requests were sent to %v", *asked)
+	}
 }

@@ -9,9 +9,11 @@ import (
 	"strings"
 
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/tree"
 )
 
 // Errors that a node reports. Each matches an [*api.Problem] with the code of the same name.
+// The client also returns ErrInvalid and ErrTooLarge for arguments that it rejects itself.
 var (
 	ErrNotFound        error = api.CodeNotFound        // the item or member does not exist
 	ErrExists          error = api.CodeExists          // the item already exists
@@ -60,6 +62,14 @@ func IsDefinitive(err error) bool {
 		return true
 	}
 	return false
+}
+
+// argumentError gives an argument that the client rejects the code that a node would give it.
+func argumentError(err error) error {
+	if errors.Is(err, tree.ErrTooLarge) {
+		return fmt.Errorf("%w: %w", ErrTooLarge, err)
+	}
+	return fmt.Errorf("%w: %w", ErrInvalid, err)
 }
 
 // readProblem converts an unsuccessful response into an error. A 5xx response that is not in a

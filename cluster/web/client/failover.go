@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync"
 	"time"
 
@@ -84,16 +85,23 @@ func (c *Client) Connect(ctx context.Context) error {
 	// A rejection counts as success, since a node checks permissions after the read. A
 	// failure without a node's response may concern only the probe, as behind a proxy
 	// that filters requests.
-	if _, responded := errors.AsType[*api.Problem](found.err); !IsDefinitive(found.err) && (responded || !time.Now().Before(deadline)) {
-		return found.err
+	p, responded := errors.AsType[*api.Problem](found.err)
+	if IsDefinitive(found.err) || !responded && time.Now().Before(deadline) {
+		return nil
 	}
-	return nil
+	if responded && strings.HasPrefix(p.Detail, "read: ") { // the caller did not ask for the probe's read
+		p.Detail = "no node reaches the quorum: " + strings.TrimPrefix(p.Detail, "read: ")
+	}
+	return found.err
 }
 
-// prepare probes the nodes if r needs it. Only a request that requires the quorum can fail.
+// prepare probes the nodes if r needs it. It fails if r is invalid, or requires a quorum
+// that no node reaches.
 func (c *Client) prepare(ctx context.Context, r request, requireQuorum bool) error {
 	_, confirmed, probed := c.route.get()
 	switch {
+	case r.err != nil:
+		return r.err
 	case requireQuorum && !confirmed:
 		return c.Connect(ctx)
 	case !probed && !r.allowStale:

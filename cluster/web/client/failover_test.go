@@ -69,7 +69,7 @@ func TestCallsWithoutAQuorum(t *testing.T) {
 		c.Kill("b")
 		c.Kill("c")
 		nodes := clientOfMembers(c, "a", "a")
-		if _, err := nodes.Set(t.Context(), tree.Path{"n"}, 2); err == nil || IsDefinitive(err) || errors.Is(err, ErrOutcomeUnknown) {
+		if _, err := nodes.Set(t.Context(), tree.Path{"n"}, 2); err == nil || IsDefinitive(err) || errors.Is(err, ErrOutcomeUnknown) || strings.HasPrefix(err.Error(), "read") {
 			t.Errorf("write: %v", err)
 		}
 		start := time.Now()

@@ -3,81 +3,132 @@ package client
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"example.com/gstate/tree"
 )
 
-// Option modifies one call. A node rejects a parameter that does not apply to the call
-// with [ErrInvalid].
+// Option modifies one call. Each option lists the methods that take it. Any other method
+// except [Client.Do] fails with [ErrInvalid] and sends nothing.
 type Option func(*request)
 
-// Param sets a URL parameter of the HTTP API for which there is no other option.
-func Param(name, value string) Option { return func(r *request) { r.set(name, value) } }
+// The methods that take an option.
+var (
+	reads   = []string{"Get", "Query", "List", "Backup"}
+	stores  = []string{"Set", "Insert", "Update", "Replace"}
+	writes  = slices.Concat(stores, []string{"Remove"})
+	watches = []string{"Watch", "WatchQuery"}
+)
 
-// RawResponse stores the JSON of a successful response in *body. Watches and backups ignore it.
-func RawResponse(body *[]byte) Option { return func(r *request) { r.rawResponse = body } }
-
-// Linearizable makes a read include every write that was acknowledged before the call.
-// The read then needs a quorum.
-func Linearizable() Option { return Param("read", "linearizable") }
-
-// AtRevision makes a read wait until the node has applied at least the given revision.
-func AtRevision(revision uint64) Option { return Param("revision", strconv.FormatUint(revision, 10)) }
-
-// WithChildren makes [Client.Get] include the revisions of the item's children.
-func WithChildren() Option { return Param("children", "true") }
-
-// AllowStale lets a watch or a backup use a node that does not reach the quorum. For
-// these and for reads, it also skips the search for a node that does.
-func AllowStale() Option { return func(r *request) { r.allowStale = true } }
-
-// IfUnmodified makes a write or a restore fail with [ErrConflict] if the item or a
-// descendant changed after revision, such as [api.Item.Modified].
-func IfUnmodified(revision uint64) Option {
-	return func(r *request) { r.header = http.Header{"If-Match": {strconv.FormatUint(revision, 10)}} }
-}
-
-// IfHeld makes a write fail unless the item at path, such as a lock's queue entry, exists
-// and was created at the revision token.
-func IfHeld(path tree.Path, token uint64) Option {
-	return Param("if-held", fmt.Sprintf("%s:%d", path, token))
-}
-
-// TTL makes the cluster delete the written item after ttl, unless its lease is renewed.
-func TTL(ttl time.Duration) Option { return Param("ttl", ttl.String()) }
-
-// DeleteEmptyParent makes the cluster delete the written item's parent with its last
-// child. It has no effect on a node of the first release.
-func DeleteEmptyParent() Option {
+// only restricts the option with the given name to some methods of Client.
+func only(name string, option Option, methods ...string) Option {
 	return func(r *request) {
-		r.optional = "delete-empty-parent"
-		r.set(r.optional, "true")
+		if r.caller == "Do" || slices.Contains(methods, r.caller) {
+			option(r)
+		} else {
+			r.err = fmt.Errorf("%w: option %s applies only to %s", ErrInvalid, name, strings.Join(methods, ", "))
+		}
 	}
 }
 
+// Param sets a URL parameter of the HTTP API for which there is no other option. Every
+// method takes it, and a node rejects an unknown parameter with [ErrInvalid].
+func Param(name, value string) Option { return func(r *request) { r.set(name, value) } }
+
+// RawResponse stores the JSON of a successful response in *body. Every method takes it,
+// but watches and backups ignore it.
+func RawResponse(body *[]byte) Option { return func(r *request) { r.rawResponse = body } }
+
+// Linearizable makes Get, Query, List or Backup include every write that was acknowledged
+// before the call. The read then needs a quorum.
+func Linearizable() Option { return only("Linearizable", Param("read", "linearizable"), reads...) }
+
+// AtRevision makes Get, Query, List or Backup wait until the node has applied at least the
+// given revision.
+func AtRevision(revision uint64) Option {
+	return only("AtRevision", Param("revision", strconv.FormatUint(revision, 10)), reads...)
+}
+
+// WithChildren makes [Client.Get] include the revisions of the item's children.
+func WithChildren() Option { return only("WithChildren", Param("children", "true"), "Get") }
+
+// AllowStale lets a watch or a backup use a node that does not reach the quorum. For
+// these and for reads, it also skips the search for a node that does. Every method takes it.
+func AllowStale() Option { return func(r *request) { r.allowStale = true } }
+
+// IfUnmodified makes Set, Insert, Update, Replace, Remove or Restore fail with [ErrConflict]
+// if the item or a descendant changed after revision, such as [api.Item.Modified], and with
+// [ErrNotFound] if the item does not exist. In a transaction, use the condition [Unmodified].
+func IfUnmodified(revision uint64) Option {
+	set := func(r *request) { r.header = http.Header{"If-Match": {strconv.FormatUint(revision, 10)}} }
+	return only("IfUnmodified", set, slices.Concat(writes, []string{"Restore"})...)
+}
+
+// IfHeld makes Set, Insert, Update, Replace or Remove fail unless the item at path, such as
+// a lock's queue entry, was created at the revision token. The error is [ErrNotFound] if
+// that item does not exist, and [ErrConflict] if it was created at another revision. In a
+// transaction, use the condition [Held].
+func IfHeld(path tree.Path, token uint64) Option {
+	return only("IfHeld", func(r *request) {
+		r.checkPath(path)
+		r.set("if-held", fmt.Sprintf("%s:%d", path, token))
+	}, writes...)
+}
+
+// TTL makes the cluster delete the item that Set, Insert, Update or Replace writes after
+// ttl, unless its lease is renewed. In a transaction, use the operation [Expire].
+func TTL(ttl time.Duration) Option { return only("TTL", Param("ttl", ttl.String()), stores...) }
+
+// DeleteEmptyParent makes the cluster delete the parent of the item that Set, Insert, Update
+// or Replace writes, together with the parent's last child. It has no effect on a node of the
+// first release. In a transaction, use the operation [DeleteWhenEmpty].
+func DeleteEmptyParent() Option {
+	return only("DeleteEmptyParent", func(r *request) {
+		r.optional = "delete-empty-parent"
+		r.set(r.optional, "true")
+	}, stores...)
+}
+
 // Idempotent declares that a write may be applied more than once, so that it fails over
-// like a read. After any error, such a write may have been applied.
+// like a read. After any error, such a write may have been applied. Every method takes it.
 func Idempotent() Option { return func(r *request) { r.write = false } }
 
-// Since makes a watch start after revision, whose result the caller already has.
-func Since(revision uint64) Option { return Param("since", strconv.FormatUint(revision, 10)) }
+// Since makes Watch or WatchQuery start after revision, whose result the caller already has.
+func Since(revision uint64) Option {
+	return only("Since", Param("since", strconv.FormatUint(revision, 10)), watches...)
+}
 
-// EveryChange makes a watch yield every change instead of only the latest result. If a
-// node no longer retains a change, the next event has Reset set.
-func EveryChange() Option { return Param("every", "true") }
+// EveryChange makes Watch or WatchQuery yield every change instead of only the latest
+// result. If a node no longer retains a change, the next event has Reset set.
+func EveryChange() Option { return only("EveryChange", Param("every", "true"), watches...) }
 
-// WithChanges makes a watch set [api.Event.Changes].
-func WithChanges() Option { return Param("changes", "true") }
+// WithChanges makes Watch or WatchQuery set [api.Event.Changes].
+func WithChanges() Option { return only("WithChanges", Param("changes", "true"), watches...) }
 
-// OnConnect makes a watch call f with a node's URL when it opens a stream, and with ""
-// when that stream ends. f runs on the iterating goroutine.
-func OnConnect(f func(address string)) Option { return func(r *request) { r.onConnect = f } }
+// OnConnect makes Watch or WatchQuery call f with a node's URL when it opens a stream, and
+// with "" when that stream ends. f runs on the iterating goroutine.
+func OnConnect(f func(address string)) Option {
+	return only("OnConnect", func(r *request) { r.onConnect = f }, watches...)
+}
 
-// IfEmpty makes a restore fail with [ErrConflict] unless the cluster has no items.
-func IfEmpty() Option { return Param("empty", "true") }
+// IfEmpty makes [Client.Restore] fail with [ErrConflict] unless the cluster has no items.
+func IfEmpty() Option { return only("IfEmpty", Param("empty", "true"), "Restore") }
 
-// OnProgress makes a restore call f about once a second, on another goroutine, with the
-// number of bytes that the cluster has received and the total.
-func OnProgress(f func(arrived, total int64)) Option { return func(r *request) { r.onProgress = f } }
+// DryRun makes [Client.Restore] upload and verify the backup and check it against the memory
+// limit, but change nothing and return revision 0. It does not check conditions. A node of
+// the first release, which has no memory limit, rejects it with [ErrInvalid].
+func DryRun() Option {
+	return only("DryRun", func(r *request) {
+		r.write = false
+		r.set("dry-run", "true")
+	}, "Restore")
+}
+
+// OnProgress makes [Client.Restore] call f about once a second, on another goroutine, with
+// the number of bytes that the cluster has received and the total.
+func OnProgress(f func(arrived, total int64)) Option {
+	return only("OnProgress", func(r *request) { r.onProgress = f }, "Restore")
+}

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/tree"
 )
 
 const (
@@ -32,6 +33,10 @@ const (
 
 // request is an HTTP request that is not tied to a node. Sending does not modify it.
 type request struct {
+	// caller is the name of the Client method, if an option is restricted to it.
+	caller string
+	// err, if not nil, is why the request must not be sent.
+	err          error
 	method, path string
 	// query holds the URL parameters other than the timeout. It and header may be nil.
 	query  url.Values
@@ -58,6 +63,14 @@ func (r request) with(options []Option) request {
 		option(&r)
 	}
 	return r
+}
+
+// checkPath makes r fail if path is invalid. A path beyond the limits may not fit in a URL, so
+// a node could not report it.
+func (r *request) checkPath(path tree.Path) {
+	if err := path.Validate(); err != nil {
+		r.err = argumentError(err)
+	}
 }
 
 // set sets a URL parameter, without changing copies of r.
@@ -88,7 +101,7 @@ func (c *Client) exchange(ctx context.Context, base string, r request, budget ti
 	case err != nil:
 		err = cmp.Or(context.Cause(ctx), err)
 	case len(body) > maxResponseBytes:
-		err = fmt.Errorf("response is larger than %d bytes", maxResponseBytes)
+		err = fmt.Errorf("%w: the response has more than %d bytes", ErrTooLarge, maxResponseBytes)
 	case r.write:
 		// A success response from something other than a node, such as a proxy's login
 		// page, leaves the outcome of a write unknown.

@@ -93,7 +93,7 @@ func readLine(r *bufio.Reader, limit int) ([]byte, error) {
 		line = append(line, part...)
 		switch {
 		case len(line) > limit:
-			return nil, fmt.Errorf("event is larger than %d bytes", maxResponseBytes)
+			return nil, fmt.Errorf("%w: an event has more than %d bytes", ErrTooLarge, maxResponseBytes)
 		case err == nil:
 			return bytes.TrimRight(line, "\r\n"), nil
 		case err != bufio.ErrBufferFull:

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -18,21 +17,24 @@ import (
 func (c *Client) Get(ctx context.Context, path tree.Path, options ...Option) (api.Item, error) {
 	target, err := api.StatePath(path)
 	if err != nil {
-		return api.Item{}, fmt.Errorf("%w: %w", ErrInvalid, err)
+		return api.Item{}, argumentError(err)
 	}
-	return decode[api.Item](ctx, c, get(target, options), nil)
+	r := request{caller: "Get", method: http.MethodGet, path: target}.with(options)
+	r.checkPath(path)
+	return decode[api.Item](ctx, c, r, nil)
 }
 
 // Query evaluates a query. A missing path is not an error; see [api.QueryResult.Exists].
 func (c *Client) Query(ctx context.Context, query tree.Query, options ...Option) (api.QueryResult, error) {
-	return decode[api.QueryResult](ctx, c, request{method: http.MethodPost, path: "/v1/query"}.with(options), api.QueryRequest{Query: query})
+	return decode[api.QueryResult](ctx, c, request{caller: "Query", method: http.MethodPost, path: "/v1/query"}.with(options), api.QueryRequest{Query: query})
 }
 
 // List describes the item at path and its first limit children, at most [api.MaxListed].
 // The cost depends on limit, not on the size of the item. A missing path is not an
 // error. Use [Param] for "from", "offset" and "depth".
 func (c *Client) List(ctx context.Context, path tree.Path, limit int, options ...Option) (api.Listing, error) {
-	r := get("/v1/children", options)
+	r := request{caller: "List", method: http.MethodGet, path: "/v1/children"}.with(options)
+	r.checkPath(path)
 	r.set("path", path.String())
 	r.set("limit", strconv.Itoa(min(limit, api.MaxListed)))
 	return decode[api.Listing](ctx, c, r, nil)
@@ -45,29 +47,29 @@ func get(path string, options []Option) request {
 // Set merges value into the item at path, creating it if needed. Keys that value omits
 // keep their values. Like all writes, it returns the revision after the write.
 func (c *Client) Set(ctx context.Context, path tree.Path, value any, options ...Option) (revision uint64, err error) {
-	return c.store(ctx, request{method: http.MethodPut}, path, value, options)
+	return c.store(ctx, request{caller: "Set", method: http.MethodPut}, path, value, options)
 }
 
 // Insert creates the item at path. It returns [ErrExists] if the path exists.
 func (c *Client) Insert(ctx context.Context, path tree.Path, value any, options ...Option) (revision uint64, err error) {
-	return c.store(ctx, request{method: http.MethodPost}, path, value, options)
+	return c.store(ctx, request{caller: "Insert", method: http.MethodPost}, path, value, options)
 }
 
 // Update is like [Client.Set], but returns [ErrNotFound] if the path does not exist.
 func (c *Client) Update(ctx context.Context, path tree.Path, value any, options ...Option) (revision uint64, err error) {
-	return c.store(ctx, request{method: http.MethodPatch}, path, value, options)
+	return c.store(ctx, request{caller: "Update", method: http.MethodPatch}, path, value, options)
 }
 
 // Replace overwrites the item at path, removing keys that value omits. It returns
 // [ErrNotFound] if the path does not exist.
 func (c *Client) Replace(ctx context.Context, path tree.Path, value any, options ...Option) (revision uint64, err error) {
-	return c.store(ctx, request{method: http.MethodPut, query: url.Values{"replace": {"true"}}}, path, value, options)
+	return c.store(ctx, request{caller: "Replace", method: http.MethodPut, query: url.Values{"replace": {"true"}}}, path, value, options)
 }
 
 // Remove deletes the item at path and its descendants. It returns [ErrNotFound] if the
 // path does not exist.
 func (c *Client) Remove(ctx context.Context, path tree.Path, options ...Option) (revision uint64, err error) {
-	return c.store(ctx, request{method: http.MethodDelete}, path, nil, options)
+	return c.store(ctx, request{caller: "Remove", method: http.MethodDelete}, path, nil, options)
 }
 
 // store sends r as a write to the item at path.
@@ -76,9 +78,10 @@ func (c *Client) store(ctx context.Context, r request, path tree.Path, v any, op
 		r.body, err = value{v}.MarshalJSON()
 	}
 	if err != nil {
-		return 0, fmt.Errorf("%w: %w", ErrInvalid, err)
+		return 0, argumentError(err)
 	}
 	r.write = true
+	r.checkPath(path)
 	result, err := decode[api.WriteResult](ctx, c, r.with(options), nil)
 	return result.Revision, err
 }

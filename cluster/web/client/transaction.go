@@ -21,6 +21,8 @@ type Transaction struct {
 
 // Transact commits t. If a condition fails and t has no else branch, the error is
 // [ErrConflict], [ErrNotFound] or [ErrExists], depending on the condition.
+// Transact does not take the options [IfHeld], [IfUnmodified] and [TTL]: put [Held],
+// [Unmodified] and [Expire] in t.
 func (c *Client) Transact(ctx context.Context, t Transaction, options ...Option) (api.TransactionResult, error) {
 	return decode[api.TransactionResult](ctx, c, request{method: http.MethodPost, path: "/v1/transaction", write: true}.with(options), t)
 }

@@ -38,16 +38,19 @@ const (
 // Nodes that only lack a leader are retried for the timeout. To continue after an error,
 // pass the last revision to [Since].
 func (c *Client) Watch(ctx context.Context, path tree.Path, options ...Option) iter.Seq2[api.Event, error] {
-	return c.watch(ctx, url.Values{"path": {path.String()}}, options)
+	r := request{caller: "Watch", query: url.Values{"path": {path.String()}}}
+	r.checkPath(path)
+	return c.watch(ctx, r, options)
 }
 
 // WatchQuery is like [Client.Watch], for the result of a query.
 func (c *Client) WatchQuery(ctx context.Context, query tree.Query, options ...Option) iter.Seq2[api.Event, error] {
-	return c.watch(ctx, url.Values{"query": {query.String()}}, options)
+	return c.watch(ctx, request{caller: "WatchQuery", query: url.Values{"query": {query.String()}}}, options)
 }
 
-func (c *Client) watch(ctx context.Context, subject url.Values, options []Option) iter.Seq2[api.Event, error] {
-	r := request{method: http.MethodGet, path: "/v1/watch", query: subject, optional: "require-leader"}.with(options)
+func (c *Client) watch(ctx context.Context, r request, options []Option) iter.Seq2[api.Event, error] {
+	r.method, r.path, r.optional = http.MethodGet, "/v1/watch", "require-leader"
+	r = r.with(options)
 	every := r.query.Get("every") == "true"
 	if len(c.bases) > 1 {
 		r.set("progress", failoverProgress)
@@ -58,7 +61,10 @@ func (c *Client) watch(ctx context.Context, subject url.Values, options []Option
 		r.set("require-leader", "true")
 	}
 	return func(yield func(api.Event, error) bool) {
-		_ = c.prepare(ctx, r, false) // cannot fail
+		if err := c.prepare(ctx, r, false); err != nil {
+			yield(api.Event{}, err)
+			return
+		}
 		at, order, giveUp := position{every: every}, c.order(), time.Now().Add(c.timeout)
 		var failed unreachableError
 		for n := 0; len(failed) < len(order); n++ {

@@ -86,7 +86,7 @@ func (s streams) watched(t *testing.T, query url.Values, hosts ...string) (resul
 	for _, host := range hosts {
 		nodes.bases = append(nodes.bases, "http://"+host)
 	}
-	for event, err := range nodes.watch(t.Context(), query, nil) {
+	for event, err := range nodes.watch(t.Context(), request{caller: "Watch", query: query}, nil) {
 		if ended = err; err == nil {
 			result := fmt.Sprintf("%d: %s", event.Revision, event.Result)
 			if event.Reset {
@@ -203,7 +203,7 @@ func TestLineBeyondTheLimitIsRefused(t *testing.T) {
 	}{{"at the limit", 5001, true}, {"beyond the limit", 5000, false}} {
 		t.Run(test.name, func(t *testing.T) {
 			line, err := readLine(bufio.NewReader(strings.NewReader(strings.Repeat("x", 5000)+"\n")), test.limit)
-			if (err == nil) != test.ok || (test.ok && len(line) != 5000) {
+			if (err == nil) != test.ok || errors.Is(err, ErrTooLarge) == test.ok || (test.ok && len(line) != 5000) {
 				t.Errorf("read %d bytes, error %v", len(line), err)
 			}
 		})
