@@ -1,6 +1,10 @@
 package main
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -19,7 +23,7 @@ func TestTemporaryItemsAreNotExportedAsPermanent(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
-	const which = "1 leased, 1 ephemeral and 1 keep-while items (kept, locks.a, own)"
+	const which = "1 leased, 1 ephemeral and 1 keep-while item (kept, locks.a, own)"
 	for flag, want := range map[string]struct{ json, note string }{
 		"--include-temporary=false": {`{"data":1,"locks":{}}`, "left out " + which},
 		"--include-temporary":       {`{"data":1,"kept":1,"locks":{"a":1},"own":1}`, "included " + which},
@@ -43,7 +47,7 @@ func TestDryRunOfAnImportShowsWhatWouldBeLost(t *testing.T) {
 	}
 	dry().check(t, cli.ExitOK, `~ a.changed: 1 -> 2
 - a.gone: 1
-this would remove 1 items, overwrite 1 and add 1; 1 leased or ephemeral items stay
+this would remove 1 item, overwrite 1 and add 1; it would keep 1 leased or ephemeral item
 nothing was changed; the cluster is at revision 2
 `, "")
 	dry("--json", "--if-unmodified", "2").check(t, cli.ExitOK, `{"revision":2,"removed":1,"overwritten":1,"added":1,"held":1}`+"\n", "")
@@ -51,5 +55,44 @@ nothing was changed; the cluster is at revision 2
 	dry("--if-unmodified", "1").check(t, cli.ExitConflict, "", "conflict")
 	if node.Tree().Revision() != before.Revision() {
 		t.Error("a dry run changed the state")
+	}
+}
+
+func TestExportCountsTheItemsOfItsFile(t *testing.T) {
+	node, file := openLockNode(t), filepath.Join(t.TempDir(), "state.json")
+	defer unlock(t, node.mutex(t))
+	said := runProgram(t.Context(), "", "export", file, "--addr", node.url).stdout
+	data, err := os.ReadFile(file)
+	if want := fmt.Sprintf(", %d items, ", strings.Count(string(data), `":`)); err != nil || !strings.Contains(said, want) {
+		t.Errorf("export prints %q for the file %s, error %v", said, data, err)
+	}
+}
+
+func TestImportOfABackupSuggestsRestore(t *testing.T) {
+	var backup strings.Builder
+	if _, err := (cluster.Backup{Tree: tree.New()}).WriteTo(&backup); err != nil {
+		t.Fatal(err)
+	}
+	runProgram(t.Context(), backup.String(), "import", "-").check(t, cli.ExitUsage, "", "is a backup, not JSON; use 'node restore'")
+}
+
+func TestMemoryLimitIsShownAndFailsADryRun(t *testing.T) {
+	node := openLockNode(t, func(cfg *cluster.Config) { cfg.MemoryBudget = cluster.MinMemoryBudget })
+	t.Setenv("GSTATE_ADDR", node.url)
+	state := func(items int) string { return `{"a":[` + strings.Repeat("1,", items) + "1]}" }
+	for _, flag := range []string{"--dry-run", "--yes"} {
+		r := runProgram(t.Context(), state(20_000), "import", "-", flag)
+		if r.check(t, cli.ExitUnavailable, "", "memory limit"); strings.Count(r.stderr, "remove") != 1 {
+			t.Errorf("%s does not give its advice once: %s", flag, r.stderr)
+		}
+	}
+	for items, warns := range map[int]bool{10: false, 9_500: true} {
+		mustRun(t, state(items), "import", "-", "--dry-run")
+		mustRun(t, state(items), "import", "-")
+		for _, command := range []string{"status", "quotas"} {
+			if got := mustRun(t, "", command); !strings.Contains(got, " of 2.0 MiB (") || strings.Contains(got, "warning") != warns {
+				t.Errorf("%s with %d items:\n%s", command, items, got)
+			}
+		}
 	}
 }

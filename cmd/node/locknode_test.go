@@ -33,14 +33,18 @@ type lockNode struct {
 }
 
 // openLockNode opens a node that is closed at the end of the test.
-func openLockNode(t *testing.T) *lockNode {
+func openLockNode(t *testing.T, changes ...func(*cluster.Config)) *lockNode {
 	t.Helper()
-	node, err := cluster.Open(t.Context(), cluster.Config{
+	cfg := cluster.Config{
 		ID: "a", Dir: t.TempDir(), Network: memnet.New().Host("a"),
 		Peers:            []cluster.Peer{{ID: "a", Address: "a:7000"}},
 		HeartbeatTimeout: 100 * time.Millisecond, ElectionTimeout: 100 * time.Millisecond,
 		Logger: hclog.New(&hclog.LoggerOptions{Output: t.Output(), Level: hclog.Error}),
-	})
+	}
+	for _, change := range changes {
+		change(&cfg)
+	}
+	node, err := cluster.Open(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -56,6 +56,14 @@ func TestStatusShowsWhatEachMemberSays(t *testing.T) {
 	}
 }
 
+func TestStatusSaysWhyANodeIsNotReady(t *testing.T) {
+	node := statusOf(t, `{"id":"a","role":"candidate","not_ready":"no leader for 3s"}`)
+	const want = "a is not ready: no leader for 3s\nuntil a restarted node has caught up, it shows an older state than it has on disk\n"
+	if got := mustRun(t, "", "status", "--addr", node.url); !strings.HasSuffix(got, want) {
+		t.Errorf("status prints:\n%s", got)
+	}
+}
+
 func TestStatusOfAMissingMemberIsAnErrorAfterTheTable(t *testing.T) {
 	a, missing := statusOf(t, statusA), closedPortURL(t)
 	got := runProgram(t.Context(), "", "status", "--addr", a.url+","+missing)

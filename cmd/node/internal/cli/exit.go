@@ -117,7 +117,7 @@ var Outcomes = map[api.Code]Outcome{
 	api.CodeTooLarge:        {ExitUsage, "split the value across several paths, or narrow the query"},
 	api.CodeUnauthenticated: {ExitForbidden, "authenticate with --certs or --token-file"},
 	api.CodeForbidden:       {ExitForbidden, "grant the permission in the nodes' policy file: see 'node token --help'"},
-	api.CodeQuota:           {ExitUnavailable, "remove items, or raise the quota (see 'node quotas') or the memory budget"},
+	api.CodeQuota:           {ExitUnavailable, "see the usage and the limits with 'node quotas'"},
 	api.CodeLevel:           {ExitUnavailable, "upgrade that member: 'node status --json' shows the feature level that each node supports"},
 	api.CodeNoLeader:        {ExitUnavailable, "a quorum of the voters must be up: check with 'node status'"},
 	api.CodeNotReady:        {ExitUnavailable, "try again when the node has caught up, or set --addr to another node"},

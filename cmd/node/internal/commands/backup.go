@@ -88,7 +88,7 @@ longest time without progress.`,
 
 // backupSummary returns a one-line summary of b.
 func backupSummary(b cluster.Backup) string {
-	return fmt.Sprintf("revision %d, %d items, digest %v", b.Tree.Revision(), b.Tree.Len(), b.Tree.Digest())
+	return fmt.Sprintf("revision %d, %s, digest %v", b.Tree.Revision(), term.Count(b.Tree.Len(), "item"), b.Tree.Digest())
 }
 
 func newVerifyCommand() *cobra.Command {

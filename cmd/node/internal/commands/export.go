@@ -73,7 +73,7 @@ func export(cmd *cobra.Command, name string, b cluster.Backup, all bool) error {
 	if isStdout(name) {
 		return nil
 	}
-	_, err := fmt.Fprintf(cmd.OutOrStdout(), "revision %d, %d items, digest %v\n", b.Tree.Revision(), items.Len(), items.Digest())
+	_, err := fmt.Fprintf(cmd.OutOrStdout(), "revision %d, %s, digest %v\n", b.Tree.Revision(), term.Count(items.Len(), "item"), items.Digest())
 	return err
 }
 
@@ -99,5 +99,5 @@ func temporaryText(items []cluster.TemporaryItem) string {
 	if len(paths) > len(names) {
 		names = append(names, "...")
 	}
-	return fmt.Sprintf("%d leased, %d ephemeral and %d keep-while items (%s)", leased, ephemeral, dependent, strings.Join(names, ", "))
+	return fmt.Sprintf("%d leased, %d ephemeral and %s (%s)", leased, ephemeral, term.Count(dependent, "keep-while item"), strings.Join(names, ", "))
 }

@@ -67,16 +67,16 @@ func dataDirText(f cluster.Folder, entries []cluster.FolderEntry) string {
 	}
 	line("member %q of cluster %q (%s), initial members %s", f.ID, f.Cluster, f.ClusterID, strings.Join(f.Founders, ", "))
 	line("term %d, voted for %q in term %d", f.Term, f.VotedFor, f.VotedIn)
-	line("state as of entry %d: revision %d, %d items, digest %v", f.Applied, f.Tree.Revision(), f.Tree.Len(), f.Tree.Digest())
+	line("state as of entry %d: revision %d, %s, digest %v", f.Applied, f.Tree.Revision(), term.Count(f.Tree.Len(), "item"), f.Tree.Digest())
 	for _, s := range f.Snapshots {
 		if s.Err != nil {
 			line("snapshot up to entry %d: cannot be read", s.Index)
 			continue
 		}
-		line("snapshot up to entry %d of term %d: revision %d, %d items, %s, members %s", s.Index, s.Term, s.Revision, s.Items, term.ByteSize(s.Bytes), strings.Join(s.Members, ", "))
+		line("snapshot up to entry %d of term %d: revision %d, %s, %s, members %s", s.Index, s.Term, s.Revision, term.Count(s.Items, "item"), term.ByteSize(s.Bytes), strings.Join(s.Members, ", "))
 	}
 	for _, s := range f.Sessions {
-		line("session %d: last used by entry %d, %d results retained from write %d", s.ID, s.Used, s.Answers, s.Floor)
+		line("session %d: last used by entry %d, %s retained from write %d", s.ID, s.Used, term.Count(s.Answers, "result"), s.Floor)
 	}
 	line("log with entries %d to %d", f.First, f.Last)
 	for _, e := range entries {

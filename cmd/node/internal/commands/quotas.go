@@ -23,7 +23,8 @@ func newQuotasCommand() *cobra.Command {
 		Use:   "quotas [PATH]",
 		Short: "Show quotas and their usage, or set a quota",
 		Long: `quotas lists all quotas with their usage: items at all levels below the path,
-bytes of keys and values, and direct children.
+bytes of keys and values, and direct children. It also shows how much of the
+memory limit the whole state uses.
 
 With PATH, it replaces the quota at that path with the given limits; --none
 removes the quota. A write that would exceed a quota is rejected. Removals,
@@ -57,7 +58,11 @@ and writes that do not increase usage, are always allowed.`,
 				return revisionText(nodes.SetQuota(ctx, path, limits, raw))
 			}
 			quotas, err := nodes.Quotas(ctx, raw)
-			return quotaTable(quotas), err
+			if err != nil || flags.JSON {
+				return "", err
+			}
+			status, err := nodes.Status(ctx)
+			return strings.TrimSuffix(quotaTable(quotas)+"\n"+memoryText(status.Memory), "\n"), err
 		})
 	}
 	return cmd
@@ -65,6 +70,9 @@ and writes that do not increase usage, are always allowed.`,
 
 // quotaTable formats a row for each quota.
 func quotaTable(quotas []api.Quota) string {
+	if len(quotas) == 0 {
+		return "no quotas are set"
+	}
 	var rows []string
 	for _, q := range quotas {
 		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s\t%.0f%%", cmp.Or(term.EscapeUnprintable(q.Path), "(root)"),
@@ -79,4 +87,21 @@ func usageText(usage, limit uint64) string {
 		return fmt.Sprint(usage)
 	}
 	return fmt.Sprintf("%d/%d", usage, limit)
+}
+
+// memoryWarning is the percentage of the memory limit from which nodes log a warning too.
+const memoryWarning = 80
+
+// memoryText returns lines that describe the use of the memory limit, or "" if there is no limit.
+func memoryText(m api.Memory) string {
+	if m.Limit <= 0 {
+		return ""
+	}
+	percent := 100 * m.State / m.Limit
+	text := fmt.Sprintf("memory: the state uses %s of %s (%d%%); the budget of %s sets the limit\n",
+		term.ByteSize(m.State), term.ByteSize(m.Limit), percent, term.EscapeUnprintable(m.LimitedBy))
+	if percent >= memoryWarning {
+		text += "warning: at the limit, writes that grow the state fail; remove data or raise --memory-budget\n"
+	}
+	return text
 }

@@ -44,7 +44,7 @@ var errNotEmpty = &cli.HintedError{Err: errors.New("the cluster is not empty"), 
 func (r *restoreFlags) register(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&r.empty, "if-empty", false, "proceed only if the cluster has no items")
 	cmd.Flags().Uint64Var(&r.unmodified, "if-unmodified", 0, "proceed only if nothing changed after this `revision`")
-	cmd.Flags().BoolVar(&r.dry, "dry-run", false, "show what would be lost and change nothing")
+	cmd.Flags().BoolVar(&r.dry, "dry-run", false, "show what would be lost, check the memory limit and change nothing")
 	cmd.Flags().BoolVarP(&r.yes, "yes", "y", false, "do not ask for confirmation on a terminal")
 	r.ClientFlags.Register(cmd)
 }
@@ -69,7 +69,7 @@ func (r *restoreFlags) replace(cmd *cobra.Command, b cluster.Backup) error {
 		if r.empty && !r.JSON && errors.Is(err, client.ErrConflict) {
 			err = errNotEmpty
 		}
-		return fmt.Sprintf("revision %d, %d items", revision, b.Tree.Len()), err
+		return fmt.Sprintf("revision %d, %s", revision, term.Count(b.Tree.Len(), "item")), err
 	})
 }
 
@@ -116,6 +116,9 @@ use set.` + restoreHelp,
 		}
 		b, err := backupFromJSON(data)
 		if err != nil {
+			if _, notBackup := cluster.ReadBackup(bytes.NewReader(data)); notBackup == nil {
+				return &cli.HintedError{Err: fmt.Errorf("%s is a backup, not JSON", args[0]), Hint: "use 'node restore'", Code: cli.ExitUsage}
+			}
 			return cli.Usagef(cmd, "%s: %w", args[0], err)
 		}
 		return flags.replace(cmd, b)

@@ -2,6 +2,7 @@ package commands
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/term"
 	"example.com/gstate/tree"
@@ -83,15 +85,15 @@ func (p preview) String() string {
 	if more := p.removed + p.overwritten - len(p.losses); more > 0 {
 		text += fmt.Sprintf("... and %d more\n", more)
 	}
-	text += fmt.Sprintf("this would remove %d items, overwrite %d and add %d", p.removed, p.overwritten, p.added)
+	text += fmt.Sprintf("this would remove %s, overwrite %d and add %d", term.Count(p.removed, "item"), p.overwritten, p.added)
 	if p.held > 0 {
-		text += fmt.Sprintf("; %d leased or ephemeral items stay", p.held)
+		text += "; it would keep " + term.Count(p.held, "leased or ephemeral item")
 	}
 	return text + "\n"
 }
 
 // dryRun prints what replacing the state with b would do. It fails as the restore would
-// if a condition does not hold.
+// if a condition does not hold or b exceeds the memory limit.
 func (r *restoreFlags) dryRun(cmd *cobra.Command, b cluster.Backup) error {
 	current, err := download(cmd, &r.ClientFlags, false, io.Discard)
 	if err != nil {
@@ -104,9 +106,30 @@ func (r *restoreFlags) dryRun(cmd *cobra.Command, b cluster.Backup) error {
 	if cmd.Flags().Changed("if-unmodified") && (current.Tree.Root().Newest() > r.unmodified || r.unmodified > revision) {
 		return &cli.HintedError{Err: fmt.Errorf("conflict: the cluster is at revision %d, not %d", revision, r.unmodified), Hint: "nothing was changed", Code: cli.ExitConflict}
 	}
+	if err := r.checkFits(cmd, b); err != nil {
+		return err
+	}
 	p := previewOf(current, b)
 	response := fmt.Appendf(nil, `{"revision":%d,"removed":%d,"overwritten":%d,"added":%d,"held":%d}`, revision, p.removed, p.overwritten, p.added, p.held)
 	return r.PrintResponse(cmd, response, fmt.Sprintf("%vnothing was changed; the cluster is at revision %d", p, revision))
+}
+
+// checkFits has a node check b against the limits of a restore.
+func (r *restoreFlags) checkFits(cmd *cobra.Command, b cluster.Backup) error {
+	var data bytes.Buffer
+	if _, err := b.WriteTo(&data); err != nil {
+		return err
+	}
+	nodes, err := r.Client(cmd)
+	if err != nil {
+		return err
+	}
+	defer nodes.Close()
+	if status, err := nodes.Status(cmd.Context()); err != nil || status.Memory.Limit == 0 {
+		return err // a node of the first release has neither a memory limit nor dry runs
+	}
+	_, err = nodes.Restore(cmd.Context(), bytes.NewReader(data.Bytes()), int64(data.Len()), client.DryRun())
+	return err
 }
 
 // confirm asks a user at a terminal before b replaces data. It asks nothing in a script,

@@ -8,6 +8,8 @@ import (
 	"io"
 	"strings"
 
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cmd/node/internal/term"
 )
 
@@ -31,7 +33,8 @@ func printReports(out io.Writer, reports []report, asJSON bool) error {
 	return printNotes(out, reports)
 }
 
-// printNotes lists the members without a report, and the errors of nodes that have stopped.
+// printNotes lists the members without a report, why nodes have stopped or are not ready, and the
+// memory of the node that is closest to its limit.
 func printNotes(out io.Writer, reports []report) error {
 	var notes strings.Builder
 	ids, failed := unreportedMembers(reports)
@@ -42,11 +45,24 @@ func printNotes(out io.Writer, reports []report) error {
 		}
 		notes.WriteByte('\n')
 	}
+	var fullest api.Memory
+	unready := false
 	for _, r := range reports {
-		if r.status.Error != "" {
-			fmt.Fprintf(&notes, "%s has stopped: %s\n", r.status.ID, r.status.Error)
+		s := r.status
+		if s.Error != "" {
+			fmt.Fprintf(&notes, "%s has stopped: %s\n", s.ID, s.Error)
+		} else if s.NotReady != "" {
+			fmt.Fprintf(&notes, "%s is not ready: %s\n", s.ID, strings.TrimPrefix(s.NotReady, "not ready: "))
+			unready = true
+		}
+		if m := s.Memory; m.Limit > 0 && (fullest.Limit == 0 || cluster.Memory(m).Share() > cluster.Memory(fullest).Share()) {
+			fullest = m
 		}
 	}
+	if unready {
+		notes.WriteString("until a restarted node has caught up, it shows an older state than it has on disk\n")
+	}
+	notes.WriteString(memoryText(fullest))
 	_, err := io.WriteString(out, notes.String())
 	return err
 }

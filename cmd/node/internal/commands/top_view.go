@@ -67,7 +67,7 @@ func (v *topView) title() string {
 			leader = "leader " + m.ID
 		}
 	}
-	return fmt.Sprintf("%s, term %d, revision %d, %d items", leader, latest.Term, latest.Revision, latest.Items)
+	return fmt.Sprintf("%s, term %d, revision %d, %s", leader, latest.Term, latest.Revision, term.Count(latest.Items, "item"))
 }
 
 // members returns the table of members.

@@ -102,7 +102,7 @@ func (d *treePrinter) draw(ctx context.Context, path tree.Path, depth int) error
 	if err := d.descendants(ctx, path, found.Item, "", depth); err != nil || !isBranch(found.Item) {
 		return err
 	}
-	shown := fmt.Sprintf("%d items, revision %d", found.Item.Items, d.revision)
+	shown := fmt.Sprintf("%s, revision %d", term.Count(found.Item.Items, "item"), d.revision)
 	if d.items < found.Item.Items {
 		shown = fmt.Sprintf("%d of ", d.items) + shown
 	}

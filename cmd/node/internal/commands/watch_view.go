@@ -127,7 +127,7 @@ func cutBody(body []term.Row, height int) []term.Row {
 			changed++
 		}
 	}
-	more := fmt.Sprintf("… %d more lines", len(hidden))
+	more := "… " + term.Count(len(hidden), "more line")
 	if changed > 0 {
 		more += fmt.Sprintf(", %d of them changed", changed)
 	}

@@ -61,7 +61,11 @@ cluster reject each other's connections.`,
 // recoveryText describes what a recovery did, or would do in a dry run.
 func recoveryText(r cluster.Recovery) string {
 	f := r.Folder
-	text := fmt.Sprintf("member %s has %d items at revision %d, as of log entry %d\n", f.ID, f.Tree.Len(), f.Tree.Revision(), f.Applied)
+	items := "items"
+	if f.Tree.Len() == 1 {
+		items = "item"
+	}
+	text := fmt.Sprintf("member %s has %d %s at revision %d, as of log entry %d\n", f.ID, f.Tree.Len(), items, f.Tree.Revision(), f.Applied)
 	if len(r.Answered) > 0 {
 		text += fmt.Sprintf("reachable, but not a quorum: %s; stop them\n", strings.Join(r.Answered, ", "))
 	}

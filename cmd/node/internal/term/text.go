@@ -77,9 +77,17 @@ func ByteSize(bytes int64) string {
 		size, unit = size/1024, unit+1
 	}
 	if unit == 0 {
-		return fmt.Sprintf("%d bytes", bytes)
+		return Count(bytes, "byte")
 	}
 	return fmt.Sprintf("%.1f %s", size, units[unit])
+}
+
+// Count formats a number with a noun that has a regular plural, as in "1 item" and "2 items".
+func Count[N int | int64 | uint64](n N, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 // OneLine returns the message of err on one line, for log collectors and grep.
