@@ -319,3 +319,17 @@ func TestTwoDozenNonvotersFollowAndHoldUpNoWrite(t *testing.T) {
 		v.converged()
 	})
 }
+
+func TestNodeRestartedWithoutAQuorumCountsTheVotersOfItsElections(t *testing.T) {
+	inVirtualTime(t, 1, withToken, func(t *testing.T, v *virtual) {
+		v.joined("b")
+		v.joined("c")
+		v.awaitMembers("a* b* c*")
+		v.stopAll()
+		node := v.join("c")
+		v.mustHaveNoLeader()
+		if why := node.Status().NotReady; !strings.Contains(why.Error(), "1 of 3 voters") {
+			t.Errorf("the node is not ready because of %q", why)
+		}
+	})
+}

@@ -12,7 +12,6 @@ import (
 
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/membership"
-	"example.com/gstate/cluster/internal/storage"
 )
 
 // Raft is the part of *raft.Raft that a Tracker uses.
@@ -233,8 +232,7 @@ func (t *Tracker) Counts() (leaders, candidacies uint64) {
 // it an RPC.
 func (t *Tracker) ReachableVoters() (reachable, voters int) {
 	recent := min(t.Leaderless(), 10*t.opt.ElectionTimeout)
-	configuration, _, _ := t.opt.Members.Committed()
-	for _, id := range storage.Voters(configuration) {
+	for _, id := range t.opt.Members.Voters() {
 		if voters++; id == t.opt.Self || time.Since(t.opt.LastContact(id)) < recent {
 			reachable++
 		}
