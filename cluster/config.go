@@ -52,9 +52,16 @@ const (
 	DefaultDiskFull = 32 << 20
 )
 
-// Config configures a node. ID, Dir, and one of Peers, Join and Discover are
-// required. Every other field has a default, which its zero value selects.
+// Config configures a node. Unless Dev is set, ID, Dir, and one of Peers, Join and
+// Discover are required. Every other field has a default, which its zero value selects.
 type Config struct {
+	// Dev selects dev mode: a single node that opens no port and is ready when [Open]
+	// returns. No other field is required. ID defaults to DefaultDevID. If Dir is
+	// empty, the log and snapshots are kept in memory, and all data is lost when the
+	// node closes. Peers, Join, Discover, Advertise, Listen and Nonvoter must not be
+	// set, and JoinToken and Network are not used. The node cannot add members, but its
+	// Dir can later be opened without Dev, with the same ID as the only entry of Peers.
+	Dev bool
 	// ID is the member's stable name: 1 to 255 bytes of UTF-8. Unless the node joins
 	// an existing cluster, Peers must include it.
 	ID string
@@ -95,8 +102,8 @@ type Config struct {
 	// count toward the quorum.
 	Nonvoter bool
 	// Dir is the data directory. It is created with mode 0700 if it is missing, and
-	// only one node can use it at a time. It may be empty only if Tune supplies all
-	// three stores.
+	// only one node can use it at a time. It may be empty only if Dev is set or Tune
+	// supplies all three stores.
 	Dir string
 	// Storage selects how the Raft log is stored in Dir, and must be the same at
 	// every start. Nil means a single bbolt file. Package cluster/wal provides an
@@ -206,6 +213,9 @@ func (e *Engine) hasAllStores() bool {
 
 // withDefaults returns the configuration with its zero fields filled in.
 func (c Config) withDefaults() Config {
+	if c.Dev {
+		c = c.asDev()
+	}
 	c.Cluster = cmp.Or(c.Cluster, DefaultCluster)
 	c.HeartbeatTimeout = cmp.Or(c.HeartbeatTimeout, DefaultHeartbeatTimeout)
 	c.ElectionTimeout = cmp.Or(c.ElectionTimeout, max(DefaultElectionTimeout, c.HeartbeatTimeout))
@@ -253,10 +263,11 @@ func (c Config) peer(id string) (Peer, bool) {
 // Validate checks the configuration and reports all problems in one error, which
 // matches [ErrInvalid]. [Open] calls it.
 func (c Config) Validate() error {
+	problems := c.devProblems()
 	c = c.withDefaults()
-	problems := append(c.peerProblems(), c.joinProblems()...)
-	if c.Dir == "" && c.Tune == nil {
-		problems = append(problems, errors.New("field Dir is empty; set it to the data directory"))
+	problems = slices.Concat(problems, c.peerProblems(), c.joinProblems())
+	if c.Dir == "" && c.Tune == nil && !c.Dev {
+		problems = append(problems, errors.New("field Dir is empty; set it to the data directory, or set Dev for a single node in memory"))
 	}
 	if c.HeartbeatTimeout < raftTimeoutMin {
 		problems = append(problems, fmt.Errorf("HeartbeatTimeout is %v, the minimum is %v", c.HeartbeatTimeout, raftTimeoutMin))

@@ -63,7 +63,7 @@ func (n *Node) Members() []Member {
 // on AddMember describes the behavior that the methods below share.
 
 // AddMember adds a non-voting member, which need not be running yet. A node opened
-// with [Config].Join is added automatically.
+// with [Config].Join is added automatically. In dev mode it fails with [ErrInvalid].
 //
 // Like all membership changes, AddMember is idempotent, can be called on any node,
 // and can be retried after an error. The leader makes one change at a time. The
@@ -75,6 +75,9 @@ func (n *Node) Members() []Member {
 // change was not made. After any other error it may still take effect, but never
 // after a later request has changed the membership.
 func (n *Node) AddMember(ctx context.Context, member Peer) error {
+	if n.cfg.Dev {
+		return &Error{Operation: "add member", Err: errDevPeers}
+	}
 	return n.changeMember(ctx, "add member", reconfig.Change{Action: reconfig.Add, Member: member.ID, Address: member.Address})
 }
 

@@ -83,6 +83,10 @@ type Node struct {
 // existing one through Config.Join, and restarts a member. Until the node has
 // caught up, local reads wait or fail with [ErrNotReady]; see [Node.ReadLocal].
 //
+// With [Config].Dev, Open needs no other setting and blocks until the node is ready:
+//
+//	node, err := cluster.Open(ctx, cluster.Config{Dev: true})
+//
 // A node that is joining, or rejoining after [Rejoin], blocks until the cluster
 // admits it. ctx bounds that wait and binding the listen address, but not reading
 // the data directory. Once Open has returned, ctx has no effect: stop the node with
@@ -105,16 +109,21 @@ func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+	cfg = cfg.withDefaults()
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("opening member %q: %w", cfg.ID, context.Cause(ctx))
 	}
-	o := newOpener(cfg.withDefaults(), known)
+	o := newOpener(cfg, known)
 	if err := o.open(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("opening member %q: %w", cfg.ID, err), o.tasks.Stop())
 	}
 	o.tasks.MarkStarted()
 	o.log.Info("member started", "id", cfg.ID, "cluster", o.identity.Initial().ClusterID, "address", o.transport.Addr())
-	o.awaitSoleVoter(ctx)
+	if !cfg.Dev {
+		o.awaitSoleVoter(ctx)
+	} else if err := o.WaitReady(ctx); err != nil {
+		return nil, errors.Join(fmt.Errorf("opening member %q: %w", cfg.ID, err), o.Close())
+	}
 	return o.Node, nil
 }
 

@@ -88,6 +88,9 @@ func (o *opener) open(ctx context.Context) error {
 		o.log.Info("joined the cluster", "cluster", identity.ClusterID, "leader", response.Leader)
 	}
 	o.identity = datadir.NewIdentityStore(identity, o.cfg.Dir, o.stores.Stable())
+	if err := o.checkDevDir(); err != nil {
+		return err
+	}
 	if o.voting, err = membership.NewEligibility(o.stores, admission != nil || identity.Rejoins, len(identity.Members)); err != nil {
 		return err
 	}
@@ -101,6 +104,9 @@ func (o *opener) open(ctx context.Context) error {
 	}
 	if err == nil {
 		err = o.survivingGoexit(func() error { return o.startRaft(engine.Config, admission) })
+	}
+	if err == nil {
+		err = o.checkDevDir() // again, now that Raft has read the stored configuration
 	}
 	if err == nil {
 		o.assemble()
@@ -117,6 +123,9 @@ func (o *opener) tunedEngine() *Engine {
 		engine.Config.LocalID, engine.Config.NotifyCh = raft.ServerID(o.cfg.ID), o.elected
 		engine.Config.BatchApplyCh = false             // a buffered entry's future would hang at shutdown
 		engine.Config.NoSnapshotRestoreOnStart = false // the state is held only in memory
+	}
+	if o.cfg.Dev && o.cfg.Dir == "" {
+		engine.useMemory()
 	}
 	return engine
 }

@@ -47,7 +47,7 @@ Exit status (lock returns the status of its command):
   4  already exists           10  not authenticated, or permission denied
   5  conflict`,
 		Example: `  node demo
-  node run --id solo --data ./solo --peers solo=127.0.0.1:7000
+  node run --dev
   node set users.anna '{"age": 41}'
   node get users.anna
   node watch users`,

@@ -47,6 +47,7 @@ func (c *runConfig) register(cmd *cobra.Command) (settings []string) {
 	c.node.LeaderWait = web.MaxTimeout
 	flags := pflag.NewFlagSet("settings", pflag.ContinueOnError)
 	flags.SortFlags = false
+	flags.BoolVar(&c.node.Dev, "dev", false, "run a single node for development, without a peer port; its data is in memory unless --data is set")
 	flags.StringVar(&c.node.ID, "id", "", "unique `name` of this node, as listed in --peers")
 	flags.StringVar(&c.node.Dir, "data", "", "data `directory`; only one node can use it at a time")
 	flags.Var(storageFlag{&c.node.Storage}, "storage",
@@ -116,12 +117,16 @@ func (c *runConfig) fill(cmd *cobra.Command, settings []string) error {
 // the rest, and uses field names.
 func (c *runConfig) check(cmd *cobra.Command) error {
 	switch {
+	case hclog.LevelFromString(c.logLevel) == hclog.NoLevel:
+		return cli.Usagef(cmd, "--log-level %s: want trace, debug, info, warn, error or off", c.logLevel)
+	case c.node.Dev:
+		if err := c.checkDev(cmd); err != nil {
+			return err
+		}
 	case c.node.ID == "":
 		return cli.Usagef(cmd, "--id is required: give this node a name, such as --id a")
 	case c.node.Dir == "":
 		return cli.Usagef(cmd, "--data is required: give this node its own data directory")
-	case hclog.LevelFromString(c.logLevel) == hclog.NoLevel:
-		return cli.Usagef(cmd, "--log-level %s: want trace, debug, info, warn, error or off", c.logLevel)
 	case len(c.node.Join) > 0 && c.node.Advertise == "":
 		return cli.Usagef(cmd, "--advertise is required with --join: set the address at which peers reach this node")
 	case len(c.node.Join) > 0 && c.node.JoinToken == "":
@@ -134,6 +139,23 @@ func (c *runConfig) check(cmd *cobra.Command) error {
 	}
 	if err := errors.Join(c.security.check(), c.node.Validate()); err != nil {
 		return cli.Usagef(cmd, "%w", err)
+	}
+	return nil
+}
+
+// checkDev reports a setting that contradicts --dev.
+func (c *runConfig) checkDev(cmd *cobra.Command) error {
+	if cmd.Name() != "run" {
+		return cli.Usagef(cmd, "--dev applies only to run")
+	}
+	for _, name := range []string{"peers", "join", "advertise", "listen", "nonvoter"} {
+		if flag := cmd.Flag(name); flag.Value.String() != flag.DefValue {
+			return cli.Usagef(cmd, "--%s conflicts with --dev, which runs a single node without a peer port: "+
+				"remove one of them from the command line, the environment or the config file", name)
+		}
+	}
+	if c.node.Storage != nil && c.node.Dir == "" {
+		return cli.Usagef(cmd, "--storage needs --data: without it, --dev keeps the log in memory")
 	}
 	return nil
 }

@@ -179,3 +179,15 @@ func TestMemberThatJoinsNeedsNoPeers(t *testing.T) {
 		t.Errorf("settings %+v", node)
 	}
 }
+
+func TestDevNamesConflictingFlags(t *testing.T) {
+	for _, flag := range []string{"--peers=a=h:1", "--join=h:1", "--advertise=h:1", "--listen=h:1", "--nonvoter", "--storage=wal"} {
+		name, _, _ := strings.Cut(flag, "=")
+		if _, err := parseRunConfig(t, "--dev", flag); err == nil || !strings.HasPrefix(err.Error(), name) || !strings.Contains(err.Error(), "--dev") {
+			t.Errorf("%s: %v", flag, err)
+		}
+	}
+	if got, err := parseRunConfig(t, "--dev", "--nonvoter=false"); err != nil || got.http != "127.0.0.1:8001" {
+		t.Errorf("HTTP address %s, error %v", got.http, err)
+	}
+}

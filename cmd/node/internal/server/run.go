@@ -63,6 +63,9 @@ start every node with the same --peers, in any order. Use the same command
 for every restart. Changing --peers does not change a cluster: add nodes
 with --join.
 
+With --dev, run needs no other flag. It starts a single node without a peer
+port, whose data is lost at exit unless --data is set.
+
 run prints one line when the node knows a leader and has caught up. Every
 flag can also be set by an environment variable (--snapshot-age is
 GSTATE_SNAPSHOT_AGE) or in a config file (--config). Flags override the
@@ -77,7 +80,10 @@ A config file is a JSON object whose keys are flag names. This is the
 cluster.json used in the examples:
 
 ` + settingsExample,
-		Example: `  # a one-node cluster
+		Example: `  # a single node for development
+  node run --dev
+
+  # a one-node cluster
   node run --id solo --data ./solo --peers solo=127.0.0.1:7000
 
   # nodes a and b of a three-node cluster on one machine
@@ -135,6 +141,9 @@ func serve(ctx context.Context, config *runConfig, out, logs io.Writer) error {
 	config.node.Logger, config.node.Network = logger, security.network
 	if config.partition != nil && security.network == nil {
 		config.node.Network = config.partition
+	}
+	if config.node.Dev && config.node.Dir == "" {
+		logger.Warn("dev mode: all data is in memory and is lost at exit; set --data to keep it")
 	}
 	api, couchAPI := newStartupHandler(false), newStartupHandler(true)
 	ports[0].server = newServer(api, security, logger.Named("http"))
