@@ -1,6 +1,7 @@
 package web
 
 import (
+	"errors"
 	"maps"
 	"math"
 	"net/url"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
 
@@ -131,7 +133,7 @@ func parseOptions(rawQuery string, takes []string) (options, error) {
 }
 
 func (o *options) setTimeout(text string) error {
-	timeout, err := time.ParseDuration(text)
+	timeout, err := api.ParseDuration(text)
 	if err != nil || timeout <= 0 || timeout > MaxTimeout {
 		return invalid("timeout %.40q is not a duration above 0 and up to %v, such as 2s", text, MaxTimeout)
 	}
@@ -162,7 +164,10 @@ func (o *options) lifetimeOps(path tree.Path) ([]cluster.Op, error) {
 
 // parseTTL parses a lease TTL. name identifies the input in the error.
 func parseTTL(name, text string) (time.Duration, error) {
-	ttl, err := time.ParseDuration(text)
+	ttl, err := api.ParseDuration(text)
+	if errors.Is(err, api.ErrNoUnit) {
+		return 0, invalid("%s %q: %v", name, text, err)
+	}
 	if err != nil || ttl <= 0 {
 		return 0, invalid("%s %.40q is not a duration above 0, such as 30s", name, text)
 	}

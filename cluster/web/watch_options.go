@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web/api"
 )
 
 // MinProgress is the shortest interval that a watch or a restore accepts in its
@@ -40,7 +41,7 @@ func (o *options) setSince(text string) error {
 }
 
 func (o *options) setProgress(text string) (err error) {
-	o.progress, err = time.ParseDuration(text)
+	o.progress, err = api.ParseDuration(text)
 	if err != nil || o.progress < MinProgress {
 		return invalid("progress %.40q is not a duration of at least %v, such as 10s", text, MinProgress)
 	}
@@ -48,7 +49,7 @@ func (o *options) setProgress(text string) (err error) {
 }
 
 func (o *options) setPace(text string) (err error) {
-	o.pace, err = time.ParseDuration(text)
+	o.pace, err = api.ParseDuration(text)
 	if err != nil || o.pace < 0 || o.pace > MaxTimeout {
 		return invalid("pace %.40q is not a duration up to %v, such as 250ms", text, MaxTimeout)
 	}

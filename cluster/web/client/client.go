@@ -92,14 +92,18 @@ func New(cfg Config) (*Client, error) {
 }
 
 // baseURL converts a node address to a URL without a trailing slash, using scheme if the address
-// has none. It keeps the path, because nodes may be served under a prefix.
+// has none. It keeps the path, because nodes may be served under a prefix. A port without a
+// host, as in :8001, is on this machine.
 func baseURL(address, scheme string) (string, error) {
 	if !strings.Contains(address, "://") {
 		address = scheme + "://" + address
 	}
 	u, err := url.Parse(address)
-	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
+	if err != nil || u.Host == "" || u.Host == ":" || (u.Scheme != "http" && u.Scheme != "https") {
 		return "", fmt.Errorf("%q is not a valid node address: want http://host:port", address)
+	}
+	if u.Hostname() == "" {
+		u.Host = "127.0.0.1" + u.Host // a node rejects a Host header without a name
 	}
 	return strings.TrimRight(u.Scheme+"://"+u.Host+u.EscapedPath(), "/"), nil
 }

@@ -76,6 +76,7 @@ Exit status (lock returns the status of its command):
 	calls := cli.NewInvocations(root)
 	for _, command := range cli.AllCommands(root) {
 		command.Flags().SortFlags = false // list a command's own flags before the shared ones
+		cli.AcceptTypedForms(command.Flags())
 		cli.CompleteFlags(command)
 		calls.NameProgram(command, name)
 	}

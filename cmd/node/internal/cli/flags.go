@@ -152,8 +152,9 @@ func (l *PeerList) String() string {
 // Set replaces the list. It rejects malformed entries and duplicate IDs.
 func (l *PeerList) Set(text string) error {
 	*l = nil
-	for pair := range strings.SplitSeq(text, ",") {
-		id, address, ok := strings.Cut(strings.TrimSpace(pair), "=")
+	for _, pair := range peerEntries(text) {
+		id, address, ok := strings.Cut(pair, "=")
+		id, address = strings.TrimSpace(id), strings.TrimSpace(address)
 		if !ok || id == "" || address == "" {
 			return fmt.Errorf("%q: want id=host:port", pair)
 		}
@@ -163,6 +164,19 @@ func (l *PeerList) Set(text string) error {
 		*l = append(*l, cluster.Peer{ID: id, Address: address})
 	}
 	return nil
+}
+
+// peerEntries splits a list at commas, and at the spaces between two entries. A single entry is not
+// split, because an ID may contain spaces.
+func peerEntries(text string) (entries []string) {
+	for entry := range strings.SplitSeq(listText(text, false), ",") {
+		if strings.Count(entry, "=") > 1 {
+			entries = append(entries, strings.Fields(entry)...)
+		} else {
+			entries = append(entries, entry)
+		}
+	}
+	return entries
 }
 
 func (l *PeerList) Type() string { return "id=address,..." }

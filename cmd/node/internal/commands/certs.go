@@ -53,7 +53,7 @@ reloads them.`,
 	flags.StringVar(&s.out, "out", "certs", "output `directory`")
 	flags.Var((*cli.PeerList)(&s.peers), "peers", "members to create certificates for, in the format of run --peers")
 	flags.StringSliceVar(&s.clients, "client", nil, "`names` of clients to create certificates for")
-	flags.StringSliceVar(&s.hosts, "host", nil, "additional host `names` at which clients reach the nodes over HTTPS")
+	flags.StringSliceVar(&s.hosts, "host", nil, "additional `hosts` at which clients reach the nodes over HTTPS")
 	flags.IntVar(&s.days, "days", int(certs.Valid/(24*time.Hour)), "validity period of the certificates, in days")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		switch {

@@ -44,7 +44,7 @@ and writes that do not increase usage, are always allowed.`,
 		ValidArgsFunction: flags.CompletePath,
 	}
 	cmd.Flags().Uint64Var(&limits.Items, "items", 0, "maximum `number` of items below PATH, at all levels")
-	cmd.Flags().Uint64Var(&limits.Bytes, "bytes", 0, "maximum `number` of bytes in keys and values")
+	cmd.Flags().Uint64Var(&limits.Bytes, "bytes", 0, "maximum `size` of all keys and values, such as 64MB")
 	cmd.Flags().Uint64Var(&limits.Children, "children", 0, "maximum `number` of direct children")
 	cmd.Flags().BoolVar(&none, "none", false, "remove the quota")
 	flags.Register(cmd)

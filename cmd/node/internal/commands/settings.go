@@ -29,10 +29,10 @@ be removed. The default limits are also the highest allowed.`,
   node settings --voters 5`,
 		Args: cli.Arguments(),
 	}
-	cmd.Flags().IntVar(&changed.KeyBytes, "key-bytes", 0, "maximum `length` of a key, in bytes")
+	cmd.Flags().IntVar(&changed.KeyBytes, "key-bytes", 0, "maximum `size` of a key")
 	cmd.Flags().IntVar(&changed.Depth, "depth", 0, "maximum `number` of keys in a path, including the nesting of the value")
-	cmd.Flags().IntVar(&changed.ValueBytes, "value-bytes", 0, "maximum `length` of a string or byte string, in bytes")
-	cmd.Flags().IntVar(&changed.CommandBytes, "command-bytes", 0, "maximum `size` of one write, in bytes")
+	cmd.Flags().IntVar(&changed.ValueBytes, "value-bytes", 0, "maximum `size` of a string or byte string, such as 512KiB")
+	cmd.Flags().IntVar(&changed.CommandBytes, "command-bytes", 0, "maximum `size` of one write")
 	cmd.Flags().IntVar(&changed.Operations, "operations", 0, "maximum `number` of operations in one write")
 	cmd.Flags().IntVar(&changed.Sessions, "sessions", 0, "maximum `number` of sessions retained; every start of a node opens one")
 	cmd.Flags().IntVar(&changed.Watches, "watches", 0, "maximum `number` of HTTP watches per node")

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
@@ -73,15 +74,15 @@ func (c *runConfig) register(cmd *cobra.Command) (settings []string) {
 	flags.Uint64Var(&c.node.SnapshotEntries, "snapshot-entries", cluster.DefaultSnapshotEntries,
 		"take a snapshot after this many log entries")
 	flags.Uint64Var(&c.node.SnapshotBytes, "snapshot-bytes", cluster.DefaultSnapshotBytes,
-		"take a snapshot after this many bytes of log entries")
+		"take a snapshot when the log entries reach this `size`")
 	flags.DurationVar(&c.node.SnapshotAge, "snapshot-age", cluster.DefaultSnapshotAge,
 		"take a snapshot when log entries have waited this long for one")
 	flags.Uint64Var(&c.node.TrailingLogs, "trailing-logs", cluster.DefaultTrailingLogs,
 		"log entries to retain after a snapshot, for followers that are behind")
-	flags.Uint64Var(&c.node.DiskLow, "disk-low", cluster.DefaultDiskLow, "log a warning when free disk space falls below this many `bytes`")
-	flags.Uint64Var(&c.node.DiskFull, "disk-full", cluster.DefaultDiskFull, "stop storing writes while free disk space is below this many `bytes`")
+	flags.Uint64Var(&c.node.DiskLow, "disk-low", cluster.DefaultDiskLow, "log a warning when free disk space falls below this `size`")
+	flags.Uint64Var(&c.node.DiskFull, "disk-full", cluster.DefaultDiskFull, "stop storing writes while free disk space is below this `size`")
 	flags.Uint64Var(&c.node.MemoryBudget, "memory-budget", 0,
-		"memory that the node may use, in `bytes`; the state may take a quarter (default: the least of the cgroup limit, GOMEMLIMIT, RLIMIT_DATA and RAM)")
+		"`size` of the memory that the node may use, such as 512MiB; the state may take a quarter (default: the least of the cgroup limit, GOMEMLIMIT, RLIMIT_DATA and RAM)")
 	flags.StringVar(&c.logLevel, "log-level", "info",
 		"minimum log `level`: trace, debug, info, warn, error or off")
 	flags.BoolVar(&c.logJSON, "log-json", false, "log in JSON, one object per line")
@@ -110,7 +111,25 @@ func (c *runConfig) fill(cmd *cobra.Command, settings []string) error {
 	if err := cli.FillFlags(cmd, settings, sources...); err != nil {
 		return err
 	}
+	c.defaultHosts()
 	return c.check(cmd)
+}
+
+// defaultHosts completes addresses such as :7001 with the loopback host, where that is the only
+// possible meaning. Other listen addresses without a host mean all interfaces.
+func (c *runConfig) defaultHosts() {
+	complete := func(address *string) {
+		if strings.HasPrefix(*address, ":") {
+			*address = "127.0.0.1" + *address
+		}
+	}
+	for i := range c.node.Join {
+		complete(&c.node.Join[i])
+	}
+	if c.node.Dev && c.security == (securityFlags{}) {
+		complete(&c.http)
+		complete(&c.couch)
+	}
 }
 
 // check reports missing or conflicting settings by their flag names. cluster.Config.Validate checks
@@ -148,10 +167,16 @@ func (c *runConfig) checkDev(cmd *cobra.Command) error {
 	if cmd.Name() != "run" {
 		return cli.Usagef(cmd, "--dev applies only to run")
 	}
-	for _, name := range []string{"peers", "join", "advertise", "listen", "nonvoter"} {
-		if flag := cmd.Flag(name); flag.Value.String() != flag.DefValue {
+	for _, flag := range []struct {
+		name string
+		set  bool
+	}{
+		{"peers", len(c.node.Peers) > 0}, {"join", len(c.node.Join) > 0},
+		{"advertise", c.node.Advertise != ""}, {"listen", c.node.Listen != ""}, {"nonvoter", c.node.Nonvoter},
+	} {
+		if flag.set {
 			return cli.Usagef(cmd, "--%s conflicts with --dev, which runs a single node without a peer port: "+
-				"remove one of them from the command line, the environment or the config file", name)
+				"remove one of them from the command line, the environment or the config file", flag.name)
 		}
 	}
 	if c.node.Storage != nil && c.node.Dir == "" {

@@ -56,7 +56,7 @@ func (h *startupHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // await reports whether the node opened within startupWait and the request's timeout.
 func (h *startupHandler) await(r *http.Request) bool {
 	wait := startupWait
-	if timeout, err := time.ParseDuration(r.URL.Query().Get("timeout")); err == nil {
+	if timeout, err := api.ParseDuration(r.URL.Query().Get("timeout")); err == nil {
 		wait = min(wait, timeout)
 	}
 	select {

@@ -1,0 +1,99 @@
+package cli
+
+import (
+	"errors"
+	"math/big"
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/spf13/pflag"
+
+	"example.com/gstate/cluster/web/api"
+)
+
+// translated is a flag value that rewrites its input into the syntax of the value that it wraps.
+// The environment and the config file go through Set too, so they accept the same forms.
+type translated struct {
+	pflag.Value
+	translate func(string) (string, error)
+}
+
+func (v translated) Set(text string) error {
+	text, err := v.translate(text)
+	if err != nil {
+		return err
+	}
+	return v.Value.Set(text)
+}
+
+// AcceptTypedForms makes the durations, sizes and lists among flags accept what people type: 1d12h,
+// 64MB, and "a, b,". A size is a flag whose usage has the placeholder `size`. The entries of a list
+// may also be separated by spaces alone, unless its placeholder is `names`.
+func AcceptTypedForms(flags *pflag.FlagSet) {
+	flags.VisitAll(func(flag *pflag.Flag) {
+		switch placeholder, _ := pflag.UnquoteUsage(flag); {
+		case flag.Value.Type() == "duration":
+			flag.Value = translated{flag.Value, durationText}
+		case flag.Value.Type() == "stringSlice":
+			flag.Value = translated{flag.Value, func(text string) (string, error) { return listText(text, placeholder != "names"), nil }}
+		case placeholder == "size":
+			flag.Value = translated{flag.Value, sizeText}
+		default:
+			return
+		}
+		if flag.DefValue == "0s" || flag.DefValue == "[]" {
+			flag.DefValue = "" // pflag omits these from the help only for its own types
+		}
+	})
+}
+
+func durationText(text string) (string, error) {
+	d, err := api.ParseDuration(text)
+	return d.String(), err
+}
+
+// listText removes empty entries and the space around entries. A list with CSV quotes is unchanged.
+func listText(text string, splitAtSpace bool) string {
+	if strings.Contains(text, `"`) {
+		return text
+	}
+	var entries []string
+	for entry := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || splitAtSpace && unicode.IsSpace(r) }) {
+		if entry = strings.TrimSpace(entry); entry != "" {
+			entries = append(entries, entry)
+		}
+	}
+	return strings.Join(entries, ",")
+}
+
+// sizeWithUnit matches a number, a unit prefix, and the i of a binary unit.
+var sizeWithUnit = regexp.MustCompile(`^(\d{1,20}(?:\.\d{1,20})?) *(?:([kmgt])(i?))?b?$`)
+
+// sizeText converts a size to a number of bytes, rounded down. MB is 10^6 bytes and MiB is 2^20.
+func sizeText(text string) (string, error) {
+	text = strings.ToLower(strings.TrimSpace(text))
+	if _, err := strconv.ParseUint(text, 0, 64); err == nil {
+		return text, nil
+	}
+	parts := sizeWithUnit.FindStringSubmatch(text)
+	if parts == nil || parts[2] == "" && strings.Contains(text, ".") {
+		return "", errors.New("want a number of bytes, or a size such as 512KB, 64MiB or 1.5GB")
+	}
+	size, _ := new(big.Rat).SetString(parts[1]) // the pattern admits only decimals
+	if parts[2] != "" {
+		base := big.NewRat(1000, 1)
+		if parts[3] != "" {
+			base.SetInt64(1024)
+		}
+		for range strings.Index("kmgt", parts[2]) + 1 {
+			size.Mul(size, base)
+		}
+	}
+	bytes := new(big.Int).Quo(size.Num(), size.Denom())
+	if !bytes.IsUint64() {
+		return "", errors.New("a size must be less than 2^64 bytes")
+	}
+	return bytes.String(), nil
+}
