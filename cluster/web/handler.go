@@ -9,6 +9,7 @@ import (
 	"iter"
 	"net/http"
 	"runtime"
+	"sync"
 	"time"
 
 	"example.com/gstate/cluster"
@@ -105,9 +106,10 @@ type Config struct {
 	// missing or invalid; the error's text is sent to the client. If Authorize is
 	// nil, every caller has full access.
 	//
-	// Authorize is called for every request except /healthz and /readyz, and again
-	// before each event of a watch. It must be safe for concurrent use, and must
-	// not block or read the request body. Package policy has implementations.
+	// Authorize is called for every request except /healthz, /readyz and
+	// /v1/openapi.json, and again before each event of a watch. It must be safe for
+	// concurrent use, and must not block or read the request body. Package policy
+	// has implementations.
 	Authorize func(r *http.Request) (Rights, error)
 	// KeepAlive is the interval between keep-alive comments on a watch stream. A
 	// shorter interval detects vanished clients sooner. The default is
@@ -153,6 +155,8 @@ func Handler(node Node, cfg Config) http.Handler {
 		framing:   make(semaphore, max(runtime.GOMAXPROCS(0)/2, 1)),
 		bodies:    intake.NewPool(node),
 		restoring: make(chan struct{}, 1),
+
+		description: sync.OnceValue(describeAPI),
 	}
 }
 
@@ -168,6 +172,8 @@ type handler struct {
 	bodies *intake.Pool
 	// restoring holds a token while a backup is in memory.
 	restoring chan struct{}
+	// description returns the OpenAPI description, which is built on first use.
+	description func() openAPIDocument
 }
 
 // call holds the state of one request, including its parsed URL.

@@ -2,7 +2,6 @@ package web
 
 import (
 	"fmt"
-	"maps"
 	"strings"
 	"testing"
 
@@ -12,9 +11,7 @@ import (
 
 func TestReleasedRoutesAndErrorCodesRemain(t *testing.T) {
 	names := []string{"event " + api.EventSynced, "event " + api.EventProgress, "event " + api.EventError}
-	routes := maps.Clone(resources)
-	routes[api.StateRoot+"/{path}"], routes[api.MembersRoot+"/{id}"] = items, oneMember
-	for path, methods := range routes {
+	for path, methods := range routes() {
 		for method, endpoint := range methods {
 			route := "route " + method + " " + path
 			names = append(names, route)

@@ -93,6 +93,7 @@ var resources = map[string]resource{
 		http.MethodHead: {serve: (*handler).settings, who: readers},
 		http.MethodPut:  {serve: (*handler).setSettings},
 	},
+	"/v1/openapi.json": readOnly(anybody, (*handler).openAPI),
 	// The handler omits the metrics that the caller may not see.
 	"/metrics": readOnly(callers, (*handler).metrics),
 	"/healthz": readOnly(anybody, (*handler).health),

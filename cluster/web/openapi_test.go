@@ -1,0 +1,184 @@
+package web_test
+
+import (
+	"context"
+	"maps"
+	"mime"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+
+	"example.com/gstate/cluster/clustertest"
+	"example.com/gstate/cluster/web"
+)
+
+// description checks exchanges against the OpenAPI description that a handler serves.
+type description struct {
+	t        *testing.T
+	handler  http.Handler
+	compiler *jsonschema.Compiler
+	// untried holds the routes that have not had a successful request yet.
+	untried map[string]bool
+}
+
+func readDescription(t *testing.T, handler http.Handler) *description {
+	document, err := jsonschema.UnmarshalJSON(exchange{request: "GET /v1/openapi.json"}.perform(t, handler).Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := &description{t: t, handler: handler, compiler: jsonschema.NewCompiler(), untried: map[string]bool{}}
+	for path, methods := range document.(map[string]any)["paths"].(map[string]any) {
+		for method := range methods.(map[string]any) {
+			d.untried[strings.ToUpper(method)+" "+path] = true
+		}
+	}
+	// A field of a response that the description lacks must fail the test.
+	for _, schema := range document.(map[string]any)["components"].(map[string]any)["schemas"].(map[string]any) {
+		if object := schema.(map[string]any); object["properties"] != nil {
+			object["additionalProperties"] = false
+		}
+	}
+	if err := d.compiler.AddResource("urn:openapi", document); err != nil {
+		t.Fatal(err)
+	}
+	return d
+}
+
+// validate checks a JSON text against the schema at a location in the description.
+func (d *description) validate(text string, location ...string) error {
+	pointer := "urn:openapi#"
+	for _, key := range location {
+		pointer += "/" + url.PathEscape(strings.ReplaceAll(key, "/", "~1"))
+	}
+	schema, err := d.compiler.Compile(pointer)
+	if err != nil || text == "" {
+		return err
+	}
+	value, err := jsonschema.UnmarshalJSON(strings.NewReader(text))
+	if err != nil {
+		return err
+	}
+	return schema.Validate(value)
+}
+
+// send performs a request, checks it and its response, and returns the response's body.
+func (d *description) send(status int, method, target, body string) string {
+	d.t.Helper()
+	ctx, cancel := context.WithTimeout(d.t.Context(), 3*time.Second) // ends a watch
+	defer cancel()
+	request, response := httptest.NewRequestWithContext(ctx, method, target, strings.NewReader(body)), httptest.NewRecorder()
+	d.handler.ServeHTTP(response, request)
+	if response.Code != status {
+		d.t.Fatalf("%s %s: status %d, want %d: %s", method, target, response.Code, status, response.Body)
+	}
+
+	path := request.URL.Path
+	if strings.HasPrefix(path, "/v1/state/") {
+		path = "/v1/state/{path}"
+	} else if strings.HasPrefix(path, "/v1/members/") {
+		path = "/v1/members/{id}"
+	}
+	operation := []string{"paths", path, strings.ToLower(method)}
+	if body != "" && path != "/v1/restore" {
+		err := d.validate(body, append(operation, "requestBody", "content", "application/json", "schema")...)
+		if valid := status != http.StatusBadRequest; valid != (err == nil) {
+			d.t.Errorf("%s %s %s has status %d, but validating it gives: %v", method, target, body, status, err)
+		}
+	}
+
+	outcome := "default"
+	if status < 300 {
+		outcome = strconv.Itoa(status)
+		delete(d.untried, method+" "+path)
+	}
+	mediaType, _, _ := mime.ParseMediaType(response.Header().Get("Content-Type"))
+	location, text := append(operation, "responses", outcome, "content", mediaType), ""
+	if strings.HasSuffix(mediaType, "json") {
+		location, text = append(location, "schema"), response.Body.String()
+	}
+	if err := d.validate(text, location...); err != nil {
+		d.t.Errorf("response to %s %s: %v\n%s", method, target, err, text)
+	}
+	return response.Body.String()
+}
+
+func (d *description) watch(parameters string) {
+	d.t.Helper()
+	kinds := map[string]string{"": "Event", "synced": "Mark", "progress": "Mark", "error": "Problem"}
+	name, events := "", 0
+	for line := range strings.SplitSeq(d.send(200, "GET", "/v1/watch?"+parameters, ""), "\n") {
+		if rest, ok := strings.CutPrefix(line, "event: "); ok {
+			name = rest
+		} else if data, ok := strings.CutPrefix(line, "data: "); ok {
+			if err := d.validate(data, "components", "schemas", kinds[name]); err != nil {
+				d.t.Errorf("watch with %s: %v\n%s", parameters, err, data)
+			}
+			name, events = "", events+1
+		}
+	}
+	if events < 2 {
+		d.t.Errorf("watch with %s: only %d events", parameters, events)
+	}
+}
+
+func TestOpenAPIDescribesTheRealResponses(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		d := readDescription(t, web.Handler(c.Node(c.Leader()), web.Config{}))
+		d.send(201, "POST", "/v1/state/users/anna", `{"age": 41, "bio": "`+strings.Repeat("x", 300)+`", "tags": ["a"], "none": null}`)
+		d.send(409, "POST", "/v1/state/users/anna", `1`)
+		d.send(200, "PUT", "/v1/state/users/bert?ttl=1s", `{"key": {"_": "$bytes", "base64": "AA=="}}`)
+		d.send(200, "PATCH", "/v1/state/users/anna?ttl=1h", `{"age": 42.5}`)
+		d.send(200, "DELETE", "/v1/state/users/anna/none", "")
+		d.send(200, "POST", "/v1/transaction", `{
+			"if": [{"exists": "users"}, {"unmodified": ["users", "anna"], "since": 4}, {"matches": {"age": 1}, "path": "users.anna", "result": {"age": 42.5}}],
+			"then": [{"add": "n", "value": 1}, {"union": "s", "values": [1]}, {"create": "jobs", "value": 1}, {"expire": "", "ttl": "1h"},
+				{"keep-while": "n", "keeper": "users"}, {"on-leave": "s", "make": [{"delete": "n"}]}],
+			"else": []}`)
+		d.send(412, "POST", "/v1/transaction", `{"if": [{"equals": "n", "value": 7}]}`)
+		for _, invalid := range []string{`{"add": "n"}`, `{"remove": "n", "value": 1}`, `{"remove": "n", "delete": "n"}`, `{"remove": 1}`, `{"expire": "n", "ttl": 1}`} {
+			d.send(400, "POST", "/v1/transaction", `{"then": [`+invalid+`]}`)
+		}
+		d.send(200, "POST", "/v1/query", `{"path": "users", "query": {"_": {"age": 1}}}`)
+		d.send(200, "POST", "/v1/query", `{"path": "nothing"}`)
+		d.send(200, "PUT", "/v1/quotas", `{"path": "users", "items": 1000}`)
+		d.send(400, "PUT", "/v1/quotas", `{"items": 1000}`)
+		d.send(200, "PUT", "/v1/settings", `{"watches": 200}`)
+		d.send(400, "PUT", "/v1/settings", `{"watchers": 200}`)
+		d.send(404, "GET", "/v1/state/nothing", "")
+		for _, target := range []string{
+			"/v1/state/users/anna?children=true", "/v1/state/", "/v1/children?depth=3", "/v1/children?path=nothing", "/v1/search?text=a",
+			"/v1/search?text=nothing", "/v1/status", "/v1/survey", "/v1/members", "/v1/quotas", "/v1/settings", "/v1/openapi.json",
+			"/metrics", "/healthz", "/readyz",
+		} {
+			d.send(200, "GET", target, "")
+		}
+		for _, parameters := range []string{"changes=true", "delta=true", "only-changes=true", "only-revisions=true"} {
+			d.watch("path=users&since=1&every=true&progress=1s&" + parameters)
+		}
+		d.send(200, "POST", "/v1/restore", d.send(200, "GET", "/v1/backup", ""))
+
+		for _, id := range c.Followers() {
+			c.SlowDisk(id, 50*time.Millisecond)
+		}
+		unknown := decode[problem](t, d.send(504, "PUT", "/v1/state/late?timeout=10ms", `1`))
+		c.Advance(time.Second)
+		d.send(200, "POST", "/v1/outcome", `{"write": "`+unknown.Write+`"}`)
+
+		follower := c.Followers()[0]
+		d.send(200, "PATCH", "/v1/members/"+follower, `{"voter": true}`)
+		d.send(200, "POST", "/v1/members", `{"id": "absent", "address": "absent:7000"}`)
+		d.send(200, "GET", "/v1/survey?timeout=1s", "")
+		d.send(200, "DELETE", "/v1/members/absent", "")
+
+		if len(d.untried) > 0 {
+			t.Errorf("this test lacks a successful request for %q", slices.Sorted(maps.Keys(d.untried)))
+		}
+	})
+}

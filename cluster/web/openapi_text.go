@@ -1,0 +1,146 @@
+package web
+
+import "net/http"
+
+const apiDescription = "The state tree of a gstate cluster. Send any request to any node. A write that fails with a code other than " +
+	"outcome_unknown was not applied. Unknown parameters and fields are rejected. docs/http-api.md has the details."
+
+// operationDoc holds what the OpenAPI description cannot derive from an endpoint.
+type operationDoc struct {
+	id, summary, note string
+	// request and response map media types to schemas.
+	request, response map[string]openAPIMedia
+	// status is the status of a successful response. 0 means 200.
+	status  int
+	headers []string
+}
+
+func jsonOf(s *schema) map[string]openAPIMedia { return map[string]openAPIMedia{jsonType: {s}} }
+
+func jsonNamed(name string) map[string]openAPIMedia { return jsonOf(ref(name)) }
+
+// itemWriteDoc describes a method that stores an item.
+func itemWriteDoc(id, summary string, status int) operationDoc {
+	return operationDoc{
+		id: id, summary: summary, request: jsonNamed("Value"), response: jsonNamed("WriteResult"), status: status,
+		headers: []string{"If-Match", "If-None-Match"},
+	}
+}
+
+// operationDocs has an entry for each route except those for HEAD.
+var operationDocs = map[string]operationDoc{
+	"GET /v1/state/{path}":   {id: "getItem", summary: "Read an item with its descendants", response: jsonNamed("Item")},
+	"PUT /v1/state/{path}":   itemWriteDoc("setItem", "Create an item, or merge into or overwrite an existing one", http.StatusOK),
+	"POST /v1/state/{path}":  itemWriteDoc("insertItem", "Create an item that must not exist", http.StatusCreated),
+	"PATCH /v1/state/{path}": itemWriteDoc("updateItem", "Merge into an item that must exist", http.StatusOK),
+	"DELETE /v1/state/{path}": {
+		id: "removeItem", summary: "Delete an item that must exist", response: jsonNamed("WriteResult"), headers: []string{"If-Match", "If-None-Match"},
+	},
+	"POST /v1/transaction": {
+		id: "transact", summary: "Check conditions and apply operations atomically",
+		request: jsonNamed("Transaction"), response: jsonNamed("TransactionResult"),
+	},
+	"POST /v1/outcome": {
+		id: "resolveOutcome", summary: "Find out whether a write that failed with outcome_unknown was applied",
+		note:    "A write that has not been applied is cancelled.",
+		request: jsonOf(requestObject(schemas{"write": stringSchema}, "write")), response: jsonNamed("TransactionResult"),
+	},
+	"POST /v1/query": {
+		id: "query", summary: "Evaluate a query, or read the item at a path",
+		request: jsonOf(requestObject(schemas{"query": ref("Query"), "path": ref("Path")})), response: jsonNamed("QueryResult"),
+	},
+	"GET /v1/watch": {
+		id: "watch", summary: "Watch a path or a query",
+		note:     "The response is a stream of server-sent events. The data is an Event in unnamed events, a Mark in synced and progress, and a Problem in error.",
+		response: map[string]openAPIMedia{"text/event-stream": {stringSchema}}, headers: []string{"Last-Event-ID"},
+	},
+	"GET /v1/children": {id: "listChildren", summary: "List one page of an item's children", response: jsonNamed("Listing")},
+	"GET /v1/search":   {id: "search", summary: "Find the items whose key or value contains a text", response: jsonNamed("SearchResult")},
+	"GET /v1/status":   {id: "getStatus", summary: "Read this node's status", response: jsonNamed("Status")},
+	"GET /v1/survey":   {id: "surveyMembers", summary: "Poll every member for its health", response: jsonNamed("Survey")},
+	"GET /v1/members":  {id: "listMembers", summary: "List the members", response: jsonNamed("Members")},
+	"POST /v1/members": {
+		id: "addMember", summary: "Add a non-voter",
+		request: jsonOf(requestObject(schemas{"id": stringSchema, "address": stringSchema}, "id", "address")), response: jsonNamed("Members"),
+	},
+	"PATCH /v1/members/{id}": {
+		id: "changeMember", summary: "Promote or demote a member, or make it the leader", note: "The body has exactly one field, and leader must be true.",
+		request: jsonOf(requestObject(schemas{"voter": booleanSchema, "leader": booleanSchema})), response: jsonNamed("Members"),
+	},
+	"DELETE /v1/members/{id}": {id: "removeMember", summary: "Remove a member", response: jsonNamed("Members")},
+	"GET /v1/quotas":          {id: "listQuotas", summary: "List the quotas with their usage", response: jsonNamed("Quotas")},
+	"PUT /v1/quotas": {
+		id: "setQuota", summary: "Set the quota of a path", note: "An omitted limit is unlimited, and a path alone deletes the quota.",
+		request:  jsonOf(requestObject(schemas{"path": ref("Path"), "items": integerSchema, "bytes": integerSchema, "children": integerSchema}, "path")),
+		response: jsonNamed("WriteResult"),
+	},
+	"GET /v1/settings": {id: "getSettings", summary: "Read the cluster-wide settings", response: jsonNamed("Settings")},
+	"PUT /v1/settings": {id: "changeSettings", summary: "Change the settings that the body names", request: jsonNamed("SettingsChange"), response: jsonNamed("WriteResult")},
+	"GET /v1/backup":   {id: "backup", summary: "Download a backup of the whole state", response: map[string]openAPIMedia{backupType: {}}},
+	"POST /v1/restore": {
+		id: "restore", summary: "Replace the whole state with a backup",
+		request: map[string]openAPIMedia{backupType: {}}, response: jsonNamed("WriteResult"), headers: []string{"If-Match"},
+	},
+	"GET /v1/openapi.json": {id: "describeAPI", summary: "Read this description", response: jsonOf(&schema{Type: "object"})},
+	"GET /metrics":         {id: "getMetrics", summary: "Read the metrics in the Prometheus text format", response: map[string]openAPIMedia{"text/plain": {stringSchema}}},
+	"GET /healthz":         {id: "checkHealth", summary: "Check that the node is running", response: jsonNamed("Health")},
+	"GET /readyz":          {id: "checkReadiness", summary: "Check that the node knows a leader and has caught up", response: jsonNamed("Health")},
+}
+
+var audienceDocs = map[audience]string{
+	administrators: "The caller needs admin on the root.",
+	readers:        "The caller needs read on the root.",
+	writers:        "The caller needs write on the root.",
+	callers:        "The caller needs a permission on each path that the request reads or writes.",
+	anybody:        "No credentials are needed.",
+}
+
+type parameterDoc struct {
+	schema *schema
+	text   string
+}
+
+// parameterDocs describes each parameter, by its location and name.
+var parameterDocs = map[string]map[string]parameterDoc{
+	"path": {
+		"path": {stringSchema, "One percent-encoded key per segment, such as users/anna. %2F is a slash inside a key, so a client that " +
+			"escapes the slashes of a parameter must use /v1/query and /v1/transaction for nested items."},
+		"id": {stringSchema, "The member's ID."},
+	},
+	"header": {
+		"If-Match":      {stringSchema, "Write only if nothing at or below the path has changed after this revision. For an item, * requires that it exists."},
+		"If-None-Match": {stringSchema, "With *, write only if the item does not exist."},
+		"Last-Event-ID": {stringSchema, "Resume after this revision. It takes precedence over since."},
+	},
+	"query": {
+		"timeout":             {durationSchema, "How long to wait for the cluster. The default is 10s and the maximum 1m."},
+		"read":                {&schema{Type: "string", Enum: []string{"local", "linearizable"}}, "A local read, the default, can be stale. A linearizable read sees every acknowledged write."},
+		"revision":            {integerSchema, "Wait until the node has reached at least this revision."},
+		"children":            {booleanSchema, "Also return the metadata of each child."},
+		"replace":             {booleanSchema, "Overwrite the item, which must exist, instead of merging into it."},
+		"if-held":             {stringSchema, "PATH:TOKEN. Write only if the item at PATH is the one that revision TOKEN created."},
+		"ttl":                 {durationSchema, "Delete the item after this time."},
+		"ephemeral":           {durationSchema, "Delete the item when this node shuts down or has been unreachable for this time."},
+		"while":               {stringSchema, "Delete the item when the item at this dotted path is deleted."},
+		"delete-empty-parent": {booleanSchema, "Delete the item's parent once it has no children."},
+		"path":                {stringSchema, "A dotted path, such as users.anna. The empty path is the root."},
+		"from":                {stringSchema, "Start at this key, whether or not it exists."},
+		"offset":              {integerSchema, "Skip this many children."},
+		"limit":               {integerSchema, "The page size, up to 1000. The default is 100."},
+		"depth":               {integerSchema, "List this many levels of descendants."},
+		"text":                {stringSchema, "For a search, the text to find, which is required. For a watch, a query in text syntax."},
+		"query":               {stringSchema, "The query to watch, as JSON."},
+		"since":               {integerSchema, "Resume after this revision."},
+		"every":               {booleanSchema, "Send one event for each change, instead of skipping to the latest result."},
+		"end-when-slow":       {booleanSchema, "Like every, but end the stream with the error slow instead of sending a reset."},
+		"require-leader":      {booleanSchema, "End the stream with the error no_leader when the node has lost its leader."},
+		"delta":               {booleanSchema, "Send a JSON Patch instead of the result when that is shorter."},
+		"changes":             {booleanSchema, "Add the changed items to each event."},
+		"only-changes":        {booleanSchema, "Like changes, but omit the result except in the first event and in resets."},
+		"only-revisions":      {booleanSchema, "Omit both results and changes."},
+		"pace":                {durationSchema, "The minimum interval between events."},
+		"progress":            {durationSchema, "Report progress at this interval: in events for an idle watch, and in 102 responses for a restore."},
+		"empty":               {booleanSchema, "Restore only into an empty tree."},
+		"dry-run":             {booleanSchema, "Verify the backup and change nothing."},
+	},
+}
