@@ -1,9 +1,17 @@
 package main
 
 import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/creack/pty"
+	"golang.org/x/term"
+
+	"example.com/gstate/cmd/node/internal/app"
 	"example.com/gstate/cmd/node/internal/cli"
 )
 
@@ -33,6 +41,75 @@ func TestInputAsPeopleTypeIt(t *testing.T) {
 	} {
 		if got := run(args...); got.code != cli.ExitOK || !strings.Contains(got.stdout, want) {
 			t.Errorf("%v: %+v, want %s", args, got, want)
+		}
+	}
+}
+
+func TestCommandNamesOfOtherTools(t *testing.T) {
+	run := startDev(t)
+	run("set", "a", `{"x":1,"y":2,"z.z":3}`).check(t, cli.ExitOK, "revision 1\n", "")
+	run("ls").check(t, cli.ExitOK, "a\n", "")
+	run("ls", "a").check(t, cli.ExitOK, "a.x\na.y\na.\"z.z\"\n", "")
+	run("ls", "a.x").check(t, cli.ExitOK, "a.x\n", "")
+	run("rm", "a.x").check(t, cli.ExitOK, "revision 2\n", "")
+	run("delete", "a.y").check(t, cli.ExitOK, "revision 3\n", "")
+	run("ls", "a.y").check(t, cli.ExitNotFound, "", "not found")
+	if got := run("txn", `{"then":[{"delete":"a"}]}`); got.code != cli.ExitOK {
+		t.Errorf("txn: %+v", got)
+	}
+	run("ls").check(t, cli.ExitOK, "", "")
+	run("members", "list").check(t, cli.ExitOK, run("members").stdout, "")
+}
+
+func TestListPrintsEveryPage(t *testing.T) {
+	for _, count := range []int{1000, 2500} {
+		var elements, fields []string
+		for i := range count {
+			elements, fields = append(elements, "0"), append(fields, fmt.Sprintf(`"%d":0`, i))
+		}
+		url := serveStaticTree(t, `{"array":[`+strings.Join(elements, ",")+`],"object":{`+strings.Join(fields, ",")+`}}`)
+		for _, path := range []string{"array", "object"} {
+			lines := strings.Fields(runProgram(t.Context(), "", "ls", path, "--addr", url).stdout)
+			if distinct := slices.Compact(slices.Sorted(slices.Values(lines))); len(lines) != count || len(distinct) != count {
+				t.Errorf("%s: %d lines, %d distinct, want %d", path, len(lines), len(distinct), count)
+			}
+		}
+	}
+}
+
+func TestSlashesStayPartOfAKeyAndAreExplained(t *testing.T) {
+	run := startDev(t)
+	run("set", "/app/config/db", "1").check(t, cli.ExitOK, "revision 1\n", "separate keys with dots: app.config.db")
+	run("get", `"/app/config/db"`).check(t, cli.ExitOK, "1\n", "")
+	run("ls", "/app/config").check(t, cli.ExitNotFound, "", "separate keys with dots: app.config")
+	run("ls", "/").check(t, cli.ExitNotFound, "", `write the root as the empty path ""`)
+	for _, args := range [][]string{{"set", `"/a/b"`, "1"}, {"set", "routes./a/b", "1"}, {"set", "/a/b", "2", "--json"}} {
+		if got := run(args...); got.code != cli.ExitOK || got.stderr != "" {
+			t.Errorf("%v: %+v", args, got)
+		}
+	}
+}
+
+func TestTopQuitsOnAKeyAndRestoresTheTerminal(t *testing.T) {
+	t.Setenv("TERM", "xterm")
+	for _, keys := range []string{"xq", "\x03"} {
+		ours, theirs, err := pty.Open()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer ours.Close()
+		defer theirs.Close()
+		before, _ := term.GetState(int(theirs.Fd()))
+		go func() {
+			_, _ = ours.Read(make([]byte, 1)) // top has begun to draw
+			_, _ = io.WriteString(ours, keys)
+			_, _ = io.Copy(io.Discard, ours)
+		}()
+		ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+		defer cancel()
+		code := app.Run(ctx, []string{"node", "top", "--addr", respondWith(t, 200, `{}`).url}, theirs, theirs, io.Discard)
+		if after, _ := term.GetState(int(theirs.Fd())); code != cli.ExitOK || ctx.Err() != nil || *after != *before {
+			t.Errorf("%q: exit status %d, context error %v, terminal %v, was %v", keys, code, ctx.Err(), after, before)
 		}
 	}
 }

@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cmd/node/internal/term"
 	"example.com/gstate/tree"
 )
 
@@ -61,4 +63,20 @@ func ItemPath(cmd *cobra.Command, text string) (tree.Path, error) {
 		return nil, Usagef(cmd, "PATH: %w", err)
 	}
 	return path, nil
+}
+
+// NoteSlashes prints a note if the first argument is written like an etcd or Consul key, such as
+// /app/config/db. A slash is valid in a key, so this cannot be an error. Quoting the key, or
+// --json, which reserves stderr for JSON, turns the note off.
+func NoteSlashes(cmd *cobra.Command, args []string) {
+	if asJSON, _ := cmd.Flags().GetBool(JSONFlag); asJSON || len(args) == 0 {
+		return
+	}
+	text := args[0]
+	if strings.Contains(text, `"`) || strings.Contains(text, ".") && !strings.HasPrefix(text, "/") {
+		return
+	}
+	if hint := slashHint(text); hint != "" {
+		fmt.Fprintln(cmd.ErrOrStderr(), term.EscapeUnprintable(cmd.Root().Name()+": note: the slashes in "+text+" are part of a key; "+hint))
+	}
 }

@@ -132,6 +132,9 @@ var Outcomes = map[api.Code]Outcome{
 func notFound(path string) Outcome {
 	known := Outcomes[api.CodeNotFound]
 	known.hint = cmp.Or(slashHint(path), parentHint(path), known.hint)
+	if path == "/" {
+		known.hint += `, or write the root as the empty path ""`
+	}
 	return known
 }
 

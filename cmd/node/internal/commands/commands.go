@@ -15,9 +15,22 @@ func AdminCommands() []*cobra.Command {
 
 // DataCommands returns the commands that read and write the tree.
 func DataCommands() []*cobra.Command {
-	return append(newWriteCommands(),
-		newGetCommand(), newTreeCommand(), newQueryCommand(), newWatchCommand(), newEditCommand(), newTransactionCommand(), newOutcomeCommand(), newQuotasCommand(), newSettingsCommand())
+	writes, watch := newWriteCommands(), newWatchCommand()
+	// A read explains slashes in its "not found" error. A write succeeds, and a watch waits.
+	for _, write := range writes {
+		write.PostRun = cli.NoteSlashes
+	}
+	watch.PreRun = cli.NoteSlashes
+	commands := append(writes,
+		newGetCommand(), newListCommand(), newTreeCommand(), newQueryCommand(), watch, newEditCommand(), newTransactionCommand(), newOutcomeCommand(), newQuotasCommand(), newSettingsCommand())
+	for _, command := range commands {
+		command.Aliases = append(command.Aliases, aliases[command.Name()]...)
+	}
+	return commands
 }
+
+// aliases maps data commands to the names that etcdctl, consul and the shell have for them.
+var aliases = map[string][]string{"remove": {"rm", "delete", "del"}, "transaction": {"txn"}}
 
 // BackupCommands returns the commands that save, compare and restore the whole state.
 func BackupCommands() []*cobra.Command {

@@ -17,14 +17,15 @@ import (
 
 func newMembersCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "members",
-		Short: "List or change the members of a cluster",
+		Use:     "members",
+		Aliases: []string{"member"},
+		Short:   "List or change the members of a cluster",
 		Long: `members lists the cluster's members, as known to the node that is queried.
 Only the leader knows when each member last responded and how many log
 entries it is behind: set --addr to the leader to see those columns.
 
-The subcommands change the membership. They work on any node, return when the
-change is committed, and are idempotent.`,
+The subcommands other than list change the membership. They work on any node,
+return when the change is committed, and are idempotent.`,
 		Example: `  node members
   node members remove c
   node members promote d`,
@@ -36,6 +37,24 @@ change is committed, and are idempotent.`,
 		},
 		SuggestionsMinimumDistance: 2,
 	}
+	list := &cobra.Command{Use: "list", Aliases: []string{"ls"}, Short: "List the members, as members does without a subcommand", Args: cli.Arguments()}
+	listMembers(cmd)
+	listMembers(list)
+	remove := newMemberCommand("remove", "Remove a member permanently; its node exits if it is running", (*client.Client).RemoveMember)
+	remove.Aliases = aliases["remove"]
+	cmd.AddCommand(
+		list,
+		newMemberCommand("promote", "Make a member a voter, once it has caught up", (*client.Client).PromoteMember),
+		newMemberCommand("demote", "Make a member a non-voter", (*client.Client).DemoteMember),
+		newMemberCommand("transfer", "Transfer leadership to a member", (*client.Client).TransferLeadership),
+		remove,
+		newAddMemberCommand(),
+	)
+	return cmd
+}
+
+// listMembers makes cmd print the members.
+func listMembers(cmd *cobra.Command) {
 	var flags cli.ClientFlags
 	flags.Register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -43,14 +62,6 @@ change is committed, and are idempotent.`,
 			return memberTable(nodes.Members(ctx, raw))
 		})
 	}
-	cmd.AddCommand(
-		newMemberCommand("promote", "Make a member a voter, once it has caught up", (*client.Client).PromoteMember),
-		newMemberCommand("demote", "Make a member a non-voter", (*client.Client).DemoteMember),
-		newMemberCommand("transfer", "Transfer leadership to a member", (*client.Client).TransferLeadership),
-		newMemberCommand("remove", "Remove a member permanently; its node exits if it is running", (*client.Client).RemoveMember),
-		newAddMemberCommand(),
-	)
-	return cmd
 }
 
 // newMemberCommand returns a command that sends a request about one member.

@@ -34,8 +34,8 @@ latency of each write stage, as reported by the nodes in --addr, and the
 top-level items with the most descendants. Only the leader reports the commit
 stage.
 
-On a terminal, the display refreshes until you interrupt it. Otherwise, or
-with --once, top samples for one --every interval, prints the result and
+On a terminal, the display refreshes until you press q or Ctrl-C. Otherwise,
+or with --once, top samples for one --every interval, prints the result and
 exits.`,
 		Example: `  node top
   node top --once --every 10s`,
@@ -55,7 +55,11 @@ exits.`,
 		defer nodes.Close()
 		screen, ok := term.NewScreen(cmd.OutOrStdout())
 		if ok && !once {
-			return liveTop(samples(cmd.Context(), nodes, every), screen)
+			ctx, quit := context.WithCancel(cmd.Context())
+			defer quit()
+			restore := screen.OnQuitKey(cmd.InOrStdin(), quit)
+			defer restore()
+			return liveTop(samples(ctx, nodes, every), screen)
 		}
 		var view topView
 		for taken := range samples(cmd.Context(), nodes, every) {
