@@ -11,11 +11,12 @@ import (
 // allowed lists the imports outside the standard library that each package may use. init adds
 // the components and the harness.
 var allowed = map[string][]string{
-	"tree":             {},
-	"fsm":              {"tree", "github.com/hashicorp/raft"},
-	"transport":        {"transport/certs", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"},
-	"transport/certs":  {},
-	"transport/memnet": {},
+	"tree":              {},
+	"fsm":               {"tree", "github.com/hashicorp/raft"},
+	"transport":         {"transport/certs", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"},
+	"transport/certs":   {},
+	"transport/memnet":  {},
+	"internal/textfile": {"tree"},
 	// In addition to what init adds.
 	"cluster/internal/logfile": {"github.com/hashicorp/raft-boltdb/v2", "go.etcd.io/bbolt", "go.etcd.io/bbolt/errors"},
 	"cluster/recipe":           {"cluster", "tree"},
@@ -106,7 +107,13 @@ var harness = []string{
 // fixtures may be imported only by tests.
 var fixtures = []string{"cluster/clustertest", "cluster/internal/storagetest", "cluster/internal/peertest"}
 
+// textReaders lists the packages that read what users write.
+var textReaders = []string{"cluster/internal/intake", "cluster/web", "cluster/web/policy", "cmd/node/internal/cli", "cmd/node/internal/commands"}
+
 func init() {
+	for _, name := range textReaders {
+		allowed[name] = append(allowed[name], "internal/textfile")
+	}
 	below := []string{"tree", "fsm", "transport", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"}
 	for _, component := range components {
 		name := "cluster/internal/" + component

@@ -15,8 +15,8 @@ import (
 // for the largest write, 4 MiB, in base64. A larger body gets status 413.
 const MaxBodyBytes = 6 << 20
 
-// readBody returns the whole request body. It reads only until ctx's deadline, so that a stalled client
-// cannot hold the connection forever.
+// readBody returns the whole request body as UTF-8. It reads only until ctx's deadline, so that a stalled
+// client cannot hold the connection forever.
 func (c *call) readBody(ctx context.Context) ([]byte, error) {
 	if err := checkContentType(c.r.Header); err != nil {
 		return nil, err

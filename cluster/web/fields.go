@@ -10,6 +10,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/strictjson"
+	"example.com/gstate/internal/textfile"
 	"example.com/gstate/tree"
 )
 
@@ -62,7 +63,7 @@ func (f fields) ttl(name string) (time.Duration, error) {
 
 // onLeaveOps parses the named field as a list of operations that run when an item is deleted.
 func (f fields) onLeaveOps(name string) (ops []cluster.Op, err error) {
-	r := newBodyReader(f[name])
+	r := newFieldReader(f[name])
 	if err := readClauses(r, name, onLeaveForms, &ops); err != nil {
 		return nil, err
 	}
@@ -120,13 +121,20 @@ func inField(name string, err error) error {
 // bodyReader parses a request body strictly.
 type bodyReader struct{ strictjson.Reader }
 
+// newBodyReader returns a reader whose errors give the line and column in body.
 func newBodyReader(body []byte) bodyReader {
 	return bodyReader{strictjson.NewReader(body, func(offset int64, err error) error {
 		if errors.Is(err, io.ErrUnexpectedEOF) {
-			return invalid("unexpected end of JSON")
+			err = errors.New("unexpected end of JSON")
 		}
-		return invalid("JSON near byte %d: %v", offset, err)
+		return invalid("%v", textfile.ErrorAt(body, int(offset), err))
 	})}
+}
+
+// newFieldReader returns a reader of one field's value. Its errors give no position,
+// because that would not be the position in the body.
+func newFieldReader(value []byte) bodyReader {
+	return bodyReader{strictjson.NewReader(value, func(_ int64, err error) error { return invalid("%v", err) })}
 }
 
 // parseFields parses a body that is a single object with only the known fields.

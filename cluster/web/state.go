@@ -7,6 +7,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/internal/textfile"
 	"example.com/gstate/tree"
 )
 
@@ -81,7 +82,7 @@ func (h *handler) store(ctx context.Context, c *call, status int, operation func
 	}
 	value, err := tree.ParseJSON(body)
 	if err != nil {
-		return fmt.Errorf("body: %w", err)
+		return fmt.Errorf("body: %w", textfile.LocateJSONError(body, err))
 	}
 	return h.write(ctx, c, status, operation(c.path, value))
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/textfile"
 	"example.com/gstate/tree"
 )
 
@@ -71,10 +72,15 @@ type Body struct {
 // writing it until Release is called. length is the expected size, or -1. Read waits
 // for memory until ctx is done, and then fails with [cluster.ErrBusy]. It fails with
 // [cluster.ErrTooLarge] if the text has too many values for this node. Other errors
-// are those of r, which must limit the size.
+// are a [*textfile.Error] for an unsupported encoding, and those of r, which must limit
+// the size. The result is UTF-8.
 func (b *Body) Read(ctx context.Context, r io.Reader, length int64) ([]byte, error) {
 	if b.Pool == nil {
-		return io.ReadAll(r)
+		text, err := io.ReadAll(r)
+		if err != nil {
+			return nil, err
+		}
+		return textfile.Decode(text)
 	}
 	b.Pool.size()
 	text, counter := make([]byte, 0, 512), valueCounter{values: 1}
@@ -92,18 +98,44 @@ func (b *Body) Read(ctx context.Context, r io.Reader, length int64) ([]byte, err
 		free := text[len(text):cap(text)]
 		n, err := r.Read(free)
 		text = text[:len(text)+n]
-		switch counter.add(free[:n]); {
+		if !textfile.IsUTF16(text) {
+			counter.add(free[:n])
+		}
+		switch {
 		case counter.values > b.Pool.maxValues:
 			b.Release()
 			// A client that is still sending would see a connection reset instead of the error.
 			_, _ = io.Copy(io.Discard, r)
-			return nil, fmt.Errorf("%w: body has more than the %d JSON values that this node's memory budget allows; split it into several requests", cluster.ErrTooLarge, b.Pool.maxValues)
+			return nil, b.Pool.tooManyValues()
 		case err == io.EOF:
-			return text, b.reserve(ctx, textCopies*int64(len(text))+valueBytes*counter.values)
+			return b.decode(ctx, text, counter)
 		case err != nil:
 			return nil, err
 		}
 	}
+}
+
+// decode converts a complete body to UTF-8, and reserves the memory for parsing it.
+func (b *Body) decode(ctx context.Context, data []byte, counter valueCounter) ([]byte, error) {
+	if err := b.reserve(ctx, textCopies*int64(len(data))); err != nil {
+		return nil, err
+	}
+	text, err := textfile.Decode(data)
+	if err != nil {
+		return nil, err
+	}
+	// Half of a UTF-16 character can look like a quote, so the values are counted only now.
+	if textfile.IsUTF16(data) {
+		counter = valueCounter{values: 1}
+		if counter.add(text); counter.values > b.Pool.maxValues {
+			return nil, b.Pool.tooManyValues()
+		}
+	}
+	return text, b.reserve(ctx, textCopies*int64(len(text))+valueBytes*counter.values)
+}
+
+func (p *Pool) tooManyValues() error {
+	return fmt.Errorf("%w: body has more than the %d JSON values that this node's memory budget allows; split it into several requests", cluster.ErrTooLarge, p.maxValues)
 }
 
 // reserve raises the reservation to total bytes.

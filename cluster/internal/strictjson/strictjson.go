@@ -13,17 +13,18 @@ import (
 
 // Reader reads one JSON document. After an error it must not be used again.
 type Reader struct {
+	text    []byte
 	decoder *json.Decoder
 	wrap    func(offset int64, err error) error
 }
 
 // NewReader returns a reader of text. The reader passes each error that it finds
-// through wrap, with the input offset. Truncated input is io.ErrUnexpectedEOF.
-// Errors from callbacks are returned unchanged.
+// through wrap, with the input offset, which for a syntax error is that of the rejected
+// byte. Truncated input is io.ErrUnexpectedEOF. Errors from callbacks are returned unchanged.
 func NewReader(text []byte, wrap func(offset int64, err error) error) Reader {
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
-	return Reader{decoder, wrap}
+	return Reader{text, decoder, wrap}
 }
 
 // Offset returns the number of bytes consumed.
@@ -76,8 +77,8 @@ func (r Reader) list(open json.Delim, what string, next func() error) error {
 
 // End returns an error if any input remains. what names the document in that error.
 func (r Reader) End(what string) error {
-	if _, err := r.decoder.Token(); err != io.EOF {
-		return r.fail(errors.New("unexpected data after the " + what))
+	if rest := bytes.TrimLeft(r.text[r.Offset():], " \t\r\n"); len(rest) > 0 {
+		return r.wrap(int64(len(r.text)-len(rest)), errors.New("unexpected data after the "+what))
 	}
 	return nil
 }
@@ -90,6 +91,15 @@ func (r Reader) fail(err error) error {
 	// its text distinguishes from others.
 	if err == io.EOF || err.Error() == "unexpected end of JSON input" {
 		err = io.ErrUnexpectedEOF
+	}
+	if err == io.ErrUnexpectedEOF {
+		return r.wrap(int64(len(r.text)), err)
+	}
+	// The decoder's own offsets omit the bytes that Token has read, so scan the text again.
+	if _, ok := errors.AsType[*json.SyntaxError](err); ok {
+		if exact, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(r.text, new(json.RawMessage))); ok {
+			return r.wrap(exact.Offset-1, exact)
+		}
 	}
 	return r.wrap(r.Offset(), err)
 }

@@ -12,7 +12,7 @@ func TestReaderAcceptsOnlyOneWellFormedDocument(t *testing.T) {
 		`{"a": [], "a": []}`:                     `a at 13: "a" appears twice`,
 		`{"a": {}}`:                              "a at 7: expected an array, got {",
 		`7`:                                      "at 1: expected an object, got 7",
-		`{} 1`:                                   "at 4: unexpected data after the document",
+		`{} 1`:                                   "at 3: unexpected data after the document",
 		``:                                       "at 0: unexpected EOF",
 		`{"a": [`:                                "a at 7: unexpected EOF",
 		`{"a": [}`:                               "a at 7: invalid character '}'",

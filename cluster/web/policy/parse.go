@@ -1,7 +1,6 @@
 package policy
 
 import (
-	"bytes"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -11,6 +10,7 @@ import (
 
 	"example.com/gstate/cluster/internal/strictjson"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/internal/textfile"
 	"example.com/gstate/tree"
 )
 
@@ -23,9 +23,19 @@ var rights = []web.Right{web.Read, web.Write, web.Admin, web.Metrics}
 // Parse parses a policy in the JSON format shown in the package documentation. It
 // rejects unknown or duplicate fields, callers without credentials, and callers
 // that share a token or certificate name. An error gives the line and the field,
-// and never includes the value of a "token" field.
+// and never includes the value of a "token" field. content is UTF-8 or UTF-16, with or
+// without a byte order mark.
 func Parse(content []byte) (*Policy, error) {
-	r := reader{strictjson.NewReader(content, func(_ int64, err error) error { return err })}
+	text, err := textfile.Decode(content)
+	if err != nil {
+		return nil, err
+	}
+	return parseJSON(text)
+}
+
+func parseJSON(text []byte) (*Policy, error) {
+	var offset int64 // of the last error that the JSON reader found
+	r := reader{strictjson.NewReader(text, func(at int64, err error) error { offset = at; return err })}
 	p := new(Policy)
 	err := r.object(func(name string) error {
 		c := caller{name: name}
@@ -41,7 +51,11 @@ func Parse(content []byte) (*Policy, error) {
 	if err == nil {
 		return p, nil
 	}
-	return nil, fmt.Errorf("line %d: %w", 1+bytes.Count(content[:r.at(err)], []byte("\n")), err)
+	located := textfile.ErrorAt(text, int(max(offset, r.Offset())), err)
+	if json.Valid(text) {
+		located.Column = 0 // the error names the field, and the reader is already past it
+	}
+	return nil, located
 }
 
 // checkLast rejects the last caller if it has no credentials or shares one with another caller.
@@ -60,14 +74,6 @@ func (p *Policy) checkLast() error {
 
 // reader parses JSON token by token, so that errors can report their position.
 type reader struct{ strictjson.Reader }
-
-// at returns the input offset at which err occurred.
-func (r reader) at(err error) int64 {
-	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok && syntax.Offset > r.Offset() {
-		return syntax.Offset
-	}
-	return r.Offset()
-}
 
 // object is like Object, but prefixes any error from member with the member's name.
 func (r reader) object(member func(name string) error) error {

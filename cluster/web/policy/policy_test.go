@@ -113,11 +113,11 @@ func TestUnknownCallersAreRefused(t *testing.T) {
 func TestParseRefusesWithTheLine(t *testing.T) {
 	sum := policy.SumOf("x").String()
 	for _, test := range []struct{ text, want string }{
-		{"", "line 1: unexpected EOF"},
+		{"", "line 1, column 1: unexpected EOF"},
 		{"[]", "line 1: expected an object, got ["},
 		{"{\n\"a\": 1}", `line 2: "a": expected an object, got 1`},
-		{"{\n\"a\": {\n\"certificate\": \"x\"", `line 3: "a": unexpected EOF`},
-		{"{\n\"a\": {\"certificate\": \"x\"}\n}\n1", "line 4: unexpected data after the policy object"},
+		{"{\n\"a\": {\n\"certificate\": \"x\"", `line 3, column 19: "a": unexpected EOF`},
+		{"{\n\"a\": {\"certificate\": \"x\"}\n}\n1", "line 4, column 1: unexpected data after the policy object"},
 		{"{\n\"a\": {\"may\": {\"\": \"read\"}}}", `line 2: "a": expected "token", "certificate" or both`},
 		{"{\"a\": {\"certificate\": \"x\",\n\"may\": {\"u\": \"read\",\n\"v\": \"raed\"}}}", `line 3: "a": "may": "v": unknown permission "raed", expected read, write, admin or metrics`},
 		{"{\"a\": {\"certificate\": \"x\",\n\"may\": {\"u..v\": \"read\"}}}", `line 2: "a": "may": "u..v": path byte 2`},
@@ -130,7 +130,9 @@ func TestParseRefusesWithTheLine(t *testing.T) {
 		{"{\"a\": {\"token\": \"" + sum + "0\"}}", `expected sha256: and 64 hex digits`},
 		{"{\"a\": {\"token\": \"" + sum[:20] + "\"}}", `expected sha256: and 64 hex digits`},
 		{"{\"a\": {\"token\": 7}}", `"token": expected a non-empty string`},
-		{"{\"a\": {\n\"certificate\" \"x\"}}", "line 2: "},
+		{"{\"a\": {\n\"certificate\" \"x\"}}", "line 2, column 15: "},
+		{"\ufeff{\r\n\"a\": 1}", `line 2: "a": expected an object`},
+		{"{\n\"j\xf6rg\": {}}", "line 2, column 3: byte 0xF6 is not UTF-8"},
 	} {
 		_, err := policy.Parse([]byte(test.text))
 		if err == nil || !strings.Contains(err.Error(), test.want) {

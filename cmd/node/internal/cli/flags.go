@@ -124,9 +124,12 @@ func clientTLS(path string) (*tls.Config, error) {
 	return &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: authorities}, nil
 }
 
+// maxTokenFileBytes exceeds any token that fits in an HTTP header.
+const maxTokenFileBytes = 1 << 20
+
 // ReadToken reads the token in a file.
 func ReadToken(path string) (string, error) {
-	content, err := os.ReadFile(path)
+	content, err := ReadTextFile(path, maxTokenFileBytes)
 	token := strings.TrimSpace(string(content))
 	if err == nil && (token == "" || strings.ContainsAny(token, " \r\n\t")) {
 		err = fmt.Errorf("%s: want a file with one token", path)

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"example.com/gstate/internal/textfile"
 	"github.com/spf13/cobra"
 )
 
@@ -86,11 +87,14 @@ func readSettings(path string) (map[string]string, error) {
 	if err != nil {
 		return nil, WithoutPath(err)
 	}
+	if data, err = textfile.Decode(data); err != nil {
+		return nil, err
+	}
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.UseNumber()
 	var values map[string]any
 	if err := decoder.Decode(&values); err != nil {
-		return nil, fmt.Errorf("not a JSON object: %w", LocateJSONError(data, err))
+		return nil, fmt.Errorf("not a JSON object: %w", textfile.LocateJSONError(data, err))
 	}
 	if _, err := decoder.Token(); err != io.EOF {
 		return nil, errors.New("unexpected data after the JSON object")

@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"example.com/gstate/internal/textfile"
 )
 
 func FuzzSettingsFile(f *testing.F) {
@@ -19,7 +21,7 @@ func FuzzSettingsFile(f *testing.F) {
 			t.Fatal(err)
 		}
 		texts, err := readSettings(path)
-		if err == nil && !json.Valid(data) {
+		if text, _ := textfile.Decode(data); err == nil && !json.Valid(text) {
 			t.Errorf("settings %v were read from what is no JSON: %q", texts, data)
 		}
 	})

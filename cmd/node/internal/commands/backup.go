@@ -15,6 +15,7 @@ import (
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/internal/textfile"
 	"example.com/gstate/tree"
 )
 
@@ -199,9 +200,13 @@ func shallowText(i tree.Item) string {
 
 // backupFromJSON converts the JSON of a whole state into a backup.
 func backupFromJSON(data []byte) (cluster.Backup, error) {
+	data, err := textfile.Decode(data)
+	if err != nil {
+		return cluster.Backup{}, err
+	}
 	value, err := tree.ParseJSON(data)
 	if err != nil {
-		return cluster.Backup{}, cli.LocateJSONError(data, err)
+		return cluster.Backup{}, textfile.LocateJSONError(data, err)
 	}
 	if value.Kind() != tree.Object {
 		return cluster.Backup{}, errors.New("the top-level JSON value must be an object")

@@ -18,6 +18,7 @@ import (
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/internal/textfile"
 	"example.com/gstate/tree"
 )
 
@@ -100,7 +101,7 @@ func (d *draft) edit(cmd *cobra.Command) ([]byte, error) {
 		if err := openEditor(d.file); err != nil {
 			return nil, err
 		}
-		text, err := os.ReadFile(d.file)
+		text, err := cli.ReadTextFile(d.file, MaxInputBytes)
 		if err != nil || len(bytes.TrimSpace(text)) == 0 {
 			return nil, err
 		}
@@ -111,7 +112,7 @@ func (d *draft) edit(cmd *cobra.Command) ([]byte, error) {
 			}
 			return text, nil
 		}
-		err = cli.LocateJSONError(text, err)
+		err = textfile.LocateJSONError(text, err)
 		if !confirmed(cmd, fmt.Sprintf("%s: %v\nEdit it again? [Y/n] ", d.file, err)) {
 			return nil, &cli.HintedError{Err: err, Code: cli.ExitUsage}
 		}

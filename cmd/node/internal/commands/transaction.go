@@ -5,9 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,6 +14,7 @@ import (
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/internal/textfile"
 )
 
 // newTransactionCommand returns the transaction command. It checks only that the input is JSON, so
@@ -90,7 +89,7 @@ func readTransaction(cmd *cobra.Command, arg string) ([]byte, error) {
 	}
 	var text json.RawMessage
 	if err := json.Unmarshal(body, &text); err != nil {
-		return nil, cli.Usagef(cmd, "transaction is not valid JSON: %w", cli.LocateJSONError(body, err))
+		return nil, cli.Usagef(cmd, "transaction is not valid JSON: %w", textfile.LocateJSONError(body, err))
 	}
 	return body, nil
 }
@@ -101,16 +100,7 @@ func transactionInput(cmd *cobra.Command, arg string) ([]byte, error) {
 	if arg == "-" || strings.HasPrefix(strings.TrimSpace(arg), "{") {
 		return readInput(arg, cmd.InOrStdin())
 	}
-	file, err := os.Open(arg)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	body, err := io.ReadAll(io.LimitReader(file, MaxInputBytes+1))
-	if err == nil && len(body) > MaxInputBytes {
-		err = fmt.Errorf("%s is larger than %d bytes", arg, MaxInputBytes)
-	}
-	return body, err
+	return cli.ReadTextFile(arg, MaxInputBytes)
 }
 
 // transactionText formats the result of a transaction.

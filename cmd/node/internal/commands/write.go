@@ -1,12 +1,9 @@
 package commands
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
 
@@ -16,9 +13,6 @@ import (
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/tree"
 )
-
-// MaxInputBytes exceeds a node's limit (4 MiB plus overhead), so that the node's limit applies.
-const MaxInputBytes = 8 << 20
 
 // verb describes one write command.
 type verb struct {
@@ -147,41 +141,6 @@ number.
 not arrive. If the response is lost, the write is not retried and the exit
 status is 7.`
 )
-
-// readValue returns the VALUE argument unchanged, after validating it as a node would. A local
-// error can describe the mistake better.
-func readValue(cmd *cobra.Command, arg string) ([]byte, error) {
-	data, err := readInput(arg, cmd.InOrStdin())
-	if err != nil {
-		return nil, cli.Usagef(cmd, "VALUE: %w", err)
-	}
-	if _, err := tree.ParseJSON(data); err != nil {
-		err = cli.LocateJSONError(data, err)
-		if !json.Valid(data) {
-			return nil, cli.Usagef(cmd, `VALUE is not valid JSON (a string needs double quotes: '"text"'): %w`, err)
-		}
-		return nil, cli.Usagef(cmd, "VALUE: %w", err)
-	}
-	return data, nil
-}
-
-// readInput returns arg or, if arg is "-", all of stdin. Input that is empty or larger than
-// MaxInputBytes is an error.
-func readInput(arg string, stdin io.Reader) ([]byte, error) {
-	if arg != "-" {
-		return []byte(arg), nil
-	}
-	data, err := io.ReadAll(io.LimitReader(stdin, MaxInputBytes+1))
-	switch {
-	case err != nil:
-		return nil, err
-	case len(data) > MaxInputBytes:
-		return nil, fmt.Errorf("standard input is larger than %d bytes", MaxInputBytes)
-	case len(bytes.TrimSpace(data)) == 0:
-		return nil, errors.New("standard input is empty")
-	}
-	return data, nil
-}
 
 // checkHeld validates --if-held. An empty value is a usage error, so that a script with unset
 // variables cannot write without its lock.
