@@ -39,10 +39,14 @@ func (m Map[T]) Ref(key string) Ref[T] { return Ref[T]{node: m.node, path: m.pat
 // [ErrWrongKind] if the entry cannot be decoded as a T.
 func (m Map[T]) Get(key string) (Entry[T], error) { return m.Ref(key).Get() }
 
-// Set creates or overwrites the entry for key. Unlike [Node.Set], it does not
-// merge. It blocks and returns as [Ref.Set] does.
+// Put creates or overwrites the entry for key. It blocks and returns as [Ref.Put] does.
+func (m Map[T]) Put(ctx context.Context, key string, value T, conditions ...Condition) (uint64, error) {
+	return m.Ref(key).Put(ctx, value, conditions...)
+}
+
+// Set is the same as [Map.Put]. Unlike [Node.Set], it does not merge.
 func (m Map[T]) Set(ctx context.Context, key string, value T, conditions ...Condition) (uint64, error) {
-	return m.Ref(key).Set(ctx, value, conditions...)
+	return m.Put(ctx, key, value, conditions...)
 }
 
 // Insert creates the entry for key, and fails with [ErrExists] if it already

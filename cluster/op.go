@@ -10,8 +10,8 @@ import (
 // Op is one operation of a write, with optional conditions. Creating an Op changes
 // nothing: pass it to [Node.Apply], [Tx.Do] or a [Transaction].
 //
-//   - [Set], [Insert], [Update], [Replace], [Remove] and [Delete] write and delete
-//     items.
+//   - [Put], [Set], [Insert], [Update], [Replace], [Remove] and [Delete] write and
+//     delete items.
 //   - [Add], [Min], [Max], [Append], [Union], [Difference] and [Create] are atomic
 //     read-modify-write operations, which need no condition or retry. Like [Insert],
 //     they fail with [ErrWrongKind] rather than create an item below a leaf.
@@ -27,12 +27,25 @@ type Op struct {
 	err error
 }
 
+// Put returns an operation that stores value at path, creating the item and its
+// parents if they are missing and overwriting the item otherwise. Object keys that
+// value omits are deleted. Writing the current value changes nothing. The root
+// cannot be overwritten.
+//
+// An overwritten item is still the same item: it keeps its TTL, which is not
+// renewed, its owners and its fencing token. Add [Persist] or [Expire] to the write
+// to change that.
+//
+// Below feature level 3, a Put of an object is sent as two operations, which count
+// separately towards limits and in the result of [Node.Outcome].
+func Put(path tree.Path, value any) Op { return newOp(fsm.OpPut, path, value) }
+
 // Set returns an operation that merges value into the item at path, creating the
 // item and its parents if they are missing. Objects are merged key by key; any
 // other value, including an array, replaces what was there. Writing the current
 // value changes nothing. The empty path is the root.
 //
-// To overwrite an object instead of merging into it, use [Replace] or [Ref.Set].
+// To overwrite an object instead of merging into it, use [Put].
 func Set(path tree.Path, value any) Op { return newOp(fsm.OpSet, path, value) }
 
 // Insert returns an operation that creates the item at path, and any missing

@@ -61,7 +61,8 @@ func (n *Node) attempt(ctx context.Context, base *tree.Tree, run func(tx *Tx) er
 // submitTransaction submits the transaction's operations, conditional on its reads. After a
 // conflict it returns a newer tree to retry on.
 func (n *Node) submitTransaction(ctx context.Context, tx *Tx) (Result, *tree.Tree, error) {
-	command := n.skipCleanup(ctx, fsm.Transaction{Conditions: tx.conditions(), Operations: tx.ops})
+	original := n.skipCleanup(ctx, fsm.Transaction{Conditions: tx.conditions(), Operations: tx.ops})
+	command := n.expandPuts(ctx, original)
 	body, err := fsm.EncodeBody(command)
 	if err == nil {
 		err = n.levels.Await(ctx, command.Level())
@@ -81,7 +82,7 @@ func (n *Node) submitTransaction(ctx context.Context, tx *Tx) (Result, *tree.Tre
 	if now := n.Tree(); answer.Code != fsm.CodeOK && !overLimit && answer.At > 0 && now.Revision() != tx.Revision() {
 		return Result{}, now, nil
 	}
-	result, err := resultOf(answer, command)
+	result, err := resultOf(collapsePuts(answer, command, original), original)
 	return result, nil, err
 }
 

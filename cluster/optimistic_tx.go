@@ -104,6 +104,11 @@ func (tx *Tx) Do(ops ...Op) error {
 	return nil
 }
 
+// Put creates or overwrites the item at path. It is [Tx.Do] of a [Put].
+func (tx *Tx) Put(path tree.Path, value any, conditions ...Condition) error {
+	return tx.do(Put(path, value).If(conditions...))
+}
+
 func (tx *Tx) do(op Op) error {
 	resolved := op
 	if op.operation.OfWritten() {

@@ -69,19 +69,26 @@ func (r Ref[T]) GetIn(tx *Tx) (value T, exists bool, err error) {
 	return value, true, err
 }
 
-// Set creates or overwrites the item, if all conditions hold. Unlike [Node.Set], it
-// does not merge: stored fields that value lacks are deleted. It blocks until the
-// write is applied on this node or ctx is done, and returns the tree's revision.
-// See [Node.Apply] for the errors.
-func (r Ref[T]) Set(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
-	result, err := r.node.Apply(ctx, put(r.path, value, conditions)...)
-	return result.Revision, err
+// Put creates or overwrites the item, if all conditions hold. Stored fields that
+// value lacks are deleted. It blocks and returns as [Node.Put] does.
+func (r Ref[T]) Put(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
+	return r.node.Put(ctx, r.path, value, conditions...)
 }
 
-// SetIn creates or overwrites the item as part of a transaction. It fails as
+// Set is the same as [Ref.Put]. Unlike [Node.Set], it does not merge.
+func (r Ref[T]) Set(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
+	return r.Put(ctx, value, conditions...)
+}
+
+// PutIn creates or overwrites the item as part of a transaction. It fails as
 // [Tx.Do] does.
+func (r Ref[T]) PutIn(tx *Tx, value T, conditions ...Condition) error {
+	return tx.Put(r.path, value, conditions...)
+}
+
+// SetIn is the same as [Ref.PutIn].
 func (r Ref[T]) SetIn(tx *Tx, value T, conditions ...Condition) error {
-	return tx.Do(put(r.path, value, conditions)...)
+	return r.PutIn(tx, value, conditions...)
 }
 
 // Insert creates the item, and fails with [ErrExists] if it already exists. It
@@ -128,7 +135,7 @@ func (r Ref[T]) UpdateIn(tx *Tx, change func(T) (T, error), conditions ...Condit
 	if err != nil {
 		return r.failed("update", tx.Revision(), err)
 	}
-	return tx.Do(put(r.path, keepUnknown[T](stored, known, written), conditions)...)
+	return tx.Put(r.path, keepUnknown[T](stored, known, written), conditions...)
 }
 
 // Remove deletes the item, and fails with [ErrNotFound] if it does not exist. It

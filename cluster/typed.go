@@ -61,19 +61,6 @@ func takesNull[T any]() bool {
 	return unmarshals
 }
 
-// put returns the operations that create or overwrite the item at path. They
-// contain the value only once, and writing the current value changes nothing.
-func put(path tree.Path, value any, conditions []Condition) []Op {
-	write := Set(path, value).If(conditions...)
-	if len(path) > 0 && write.operation.Value.Kind() != tree.Object {
-		return []Op{write} // Set already overwrites with a non-object value
-	}
-	// Replace needs an existing item. Set of an empty object creates one if it is
-	// missing, and leaves an existing object unchanged. The root cannot be replaced,
-	// so put always fails there.
-	return []Op{Set(path, map[string]any{}).If(conditions...), Replace(path, write.operation.Value)}
-}
-
 // keepUnknown returns written plus the fields of stored that T lacks, which a newer
 // release may have written. known is stored after a round trip through T, so these
 // are the fields missing from known. They are dropped if they would change how T

@@ -8,15 +8,25 @@ import (
 	"example.com/gstate/tree"
 )
 
+// Put stores value at path, if all conditions hold. It creates the item and its
+// parents if they are missing, and otherwise overwrites the item: object keys that
+// value omits are deleted. value is converted by [tree.ValueOf]. An overwritten item
+// keeps its TTL and its owners; see [Put]. The root cannot be overwritten.
+//
+// Put blocks until the write is committed by a quorum and applied on this node, or
+// until ctx is done. It returns the tree's revision after the write. If the error
+// matches [ErrOutcomeUnknown], the write may have been applied; after any other
+// error it was not. See [Node.Apply] for the errors.
+func (n *Node) Put(ctx context.Context, path tree.Path, value any, conditions ...Condition) (uint64, error) {
+	return n.write(ctx, Put(path, value).If(conditions...))
+}
+
 // Set merges value into the item at path, creating the item and its parents if they
 // are missing. Objects are merged key by key, so keys that value omits keep their
 // old values. Any other value, including an array, replaces what was there. value
 // is converted by [tree.ValueOf].
 //
-// To overwrite an object instead of merging into it, use [Node.Replace] if the item
-// must already exist, or [Ref.Set], which creates or overwrites it:
-//
-//	rev, err := cluster.NewRef[any](node, path).Set(ctx, value)
+// To overwrite an object instead of merging into it, use [Node.Put].
 //
 // For a compare-and-swap, pass a condition such as [Unmodified] or [Equals].
 //
@@ -39,7 +49,7 @@ func (n *Node) Insert(ctx context.Context, path tree.Path, value any, conditions
 }
 
 // Update merges value into the existing item at path, if all conditions hold.
-// Object keys that value omits keep their old values; use [Node.Replace] to
+// Object keys that value omits keep their old values; use [Node.Put] to
 // overwrite. It fails with [ErrNotFound] if the item does not exist.
 //
 // Update blocks until the write is applied on this node or ctx is done, and returns
@@ -50,7 +60,7 @@ func (n *Node) Update(ctx context.Context, path tree.Path, value any, conditions
 
 // Replace overwrites the existing item at path with value, if all conditions hold.
 // Object keys that value omits are deleted. It fails with [ErrNotFound] if the item
-// does not exist; [Ref.Set] creates or overwrites. The root cannot be replaced.
+// does not exist; [Node.Put] creates or overwrites. The root cannot be replaced.
 //
 // Replace blocks until the write is applied on this node or ctx is done, and
 // returns the tree's revision after the write. See [Node.Apply] for other errors.
@@ -124,18 +134,19 @@ func (n *Node) Decide(ctx context.Context, transaction Transaction) (Result, err
 		return Result{}, writeError(command.Operations, err)
 	}
 	command = n.skipCleanup(ctx, command)
+	command, original := n.expandPuts(ctx, command), command
 	body, err := fsm.EncodeBody(command)
 	if err != nil {
-		return Result{}, writeError(command.Operations, err)
+		return Result{}, writeError(original.Operations, err)
 	}
 	if err := n.levels.Await(ctx, command.Level()); err != nil {
-		return Result{}, writeError(command.Operations, err)
+		return Result{}, writeError(original.Operations, err)
 	}
 	answer, err := n.outbox.Submit(ctx, fsm.KindApply, body)
 	if err != nil {
-		return Result{}, writeError(command.Operations, err)
+		return Result{}, writeError(original.Operations, err)
 	}
-	return resultOf(answer, command)
+	return resultOf(collapsePuts(answer, command, original), original)
 }
 
 // resultOf converts a state machine response to a Result or an error.

@@ -113,7 +113,7 @@ func (d *Draft) push(o Operation, item tree.Item, exists bool) (tree.Value, erro
 }
 
 // checkNoLeafOnPath returns ErrWrongKind if o, by creating its item, would turn a leaf on
-// its path into an object. From feature level 3 on, only OpSet may do that.
+// its path into an object. From feature level 3 on, only OpSet and OpPut may do that.
 func (d *Draft) checkNoLeafOnPath(o Operation) error {
 	if !d.cost.enforced {
 		return nil

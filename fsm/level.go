@@ -23,9 +23,9 @@ type Level uint64
 //	        and one MaxQueryWork budget for all conditions of a command
 //	2       large items count in proportion to their size in MaxQueryWork
 //	3       MaxCost for each command and a budget for cascades; quotas bound
-//	        on-leave operations; only OpSet overwrites a leaf on its path;
+//	        on-leave operations; only OpSet and OpPut overwrite a leaf on their path;
 //	        KindRestoreAt, which skips revisions and keeps held items;
-//	        OpDeleteWhenEmpty;
+//	        OpDeleteWhenEmpty and OpPut;
 //	        the small steps of a query count in MaxQueryWork
 const KnownLevel Level = 3
 

@@ -66,7 +66,7 @@ func (d *Draft) noteEmptiedBy(o Operation) {
 	switch o.Kind {
 	case OpRemove, OpDelete:
 		d.noteEmptied(o.Path[:len(o.Path)-1])
-	case OpReplace:
+	case OpReplace, OpPut:
 		d.noteEmptied(o.Path)
 	}
 }

@@ -59,7 +59,7 @@ func (s State) branchGrowth(operations []Operation) (g MemoryDelta) {
 		case o.Kind.grows() && o.Kind != OpDifference:
 			written = o.valuePath()
 			gross, net = s.writeGrowth(o)
-			if o.Kind == OpReplace {
+			if o.Kind == OpReplace || o.Kind == OpPut {
 				freed = append(freed, o.Path)
 			}
 		}

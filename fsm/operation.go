@@ -74,6 +74,9 @@ const (
 	// together with the otherwise empty parents that the same command created. It is a
 	// lifetime operation, and requires feature level 3.
 	OpDeleteWhenEmpty OperationKind = 21
+	// OpPut overwrites the item with Value, or creates it as OpSet does. The item keeps
+	// its lifetime. It requires feature level 3.
+	OpPut OperationKind = 22
 )
 
 // operationKinds is indexed by OperationKind. Index 0 is unused.
@@ -111,6 +114,7 @@ var operationKinds = [...]struct {
 	OpSettings:   {name: "settings", value: true, root: true, level: 1},
 
 	OpDeleteWhenEmpty: {name: "delete-when-empty", lifetime: true, level: 3},
+	OpPut:             {name: "put", value: true, level: 3},
 }
 
 func (k OperationKind) known() bool { return k > 0 && int(k) < len(operationKinds) }

@@ -34,7 +34,7 @@ func (d *Draft) certainlyOverQuota(operations []Operation) *QuotaError {
 	case o.Kind == OpCreate, o.Kind == OpAppend && (!exists || target.Kind() == tree.Array):
 		depth = len(o.Path) // the new key is unknown, so skip quotas below the parent
 		o.Path, target = o.valuePath(), tree.Item{}
-	case o.Kind == OpSet, o.Kind == OpInsert && !exists, (o.Kind == OpUpdate || o.Kind == OpReplace) && exists:
+	case o.Kind == OpSet, o.Kind == OpPut, o.Kind == OpInsert && !exists, (o.Kind == OpUpdate || o.Kind == OpReplace) && exists:
 	default:
 		return nil
 	}

@@ -316,6 +316,12 @@ func (d *Draft) dispatch(o Operation) (result tree.Value, err error) {
 		err = d.edit.Update(o.Path, o.Value)
 	case OpReplace:
 		err = d.edit.Replace(o.Path, o.Value)
+	case OpPut:
+		if _, exists := d.edit.Get(o.Path); exists {
+			err = d.edit.Replace(o.Path, o.Value)
+		} else {
+			err = d.edit.Set(o.Path, o.Value)
+		}
 	case OpRemove:
 		err = d.edit.Remove(o.Path)
 	case OpDelete:

@@ -43,6 +43,7 @@ var operationForms = func() forms[cluster.Op] {
 
 // onLeaveForms has the operations that may be nested in on-leave.
 var onLeaveForms = forms[cluster.Op]{
+	"put":        valueForm(cluster.Put),
 	"set":        valueForm(cluster.Set),
 	"insert":     valueForm(cluster.Insert),
 	"update":     valueForm(cluster.Update),

@@ -32,6 +32,8 @@ type options struct {
 	deleteEmptyParent bool
 	// replace makes a set delete the fields that the value omits.
 	replace bool
+	// noMerge makes a set overwrite the item, which need not exist.
+	noMerge bool
 	// children makes a get include the metadata of the item's children.
 	children bool
 	// from and offset select the first child of a listing. limit is the page size, and depth the number
@@ -70,6 +72,12 @@ var parameters = map[string]func(o *options, text string) error{
 	"revision": (*options).setRevision,
 	"read":     (*options).setRead,
 	"replace":  boolParameter("replace", func(o *options) *bool { return &o.replace }),
+	"merge": func(o *options, text string) error {
+		var merge bool
+		err := boolParameter("merge", func(*options) *bool { return &merge })(o, text)
+		o.noMerge = !merge
+		return err
+	},
 	"ttl": func(o *options, text string) (err error) {
 		o.ttl, err = parseTTL("ttl", text)
 		return err
@@ -125,6 +133,9 @@ func parseOptions(rawQuery string, takes []string) (options, error) {
 	}
 	if parsed.onlyChanges && values.Has("changes") && !parsed.changes {
 		return parsed, invalid("parameter changes=false conflicts with only-changes=true")
+	}
+	if parsed.replace && values.Has("merge") && !parsed.noMerge {
+		return parsed, invalid("parameter merge=true conflicts with replace=true")
 	}
 	if parsed.endWhenSlow && values.Has("every") && !parsed.every {
 		return parsed, invalid("parameter every=false conflicts with end-when-slow=true")

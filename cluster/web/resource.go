@@ -52,7 +52,7 @@ var watchParameters = []string{"query", "text", "path", "since", "every", "end-w
 var items = resource{
 	http.MethodGet:    {serve: (*handler).get, who: callers, takes: itemRead},
 	http.MethodHead:   {serve: (*handler).get, who: callers, takes: itemRead},
-	http.MethodPut:    {serve: (*handler).set, who: callers, takes: append([]string{"replace"}, itemWrite...)},
+	http.MethodPut:    {serve: (*handler).set, who: callers, takes: append([]string{"replace", "merge"}, itemWrite...)},
 	http.MethodPost:   {serve: (*handler).insert, who: callers, takes: itemWrite},
 	http.MethodPatch:  {serve: (*handler).update, who: callers, takes: itemWrite},
 	http.MethodDelete: {serve: (*handler).remove, who: callers, takes: []string{"if-held"}},

@@ -50,11 +50,13 @@ func (h *handler) read(ctx context.Context, o options) (*tree.Tree, error) {
 	return h.node.ReadAt(ctx, o.revision)
 }
 
-// set merges the body into the item at the path, or overwrites the item if replace is set.
+// set merges the body into the item at the path, or overwrites the item if replace or noMerge is set.
 func (h *handler) set(ctx context.Context, c *call) error {
 	operation := cluster.Set
 	if c.replace {
 		operation = cluster.Replace
+	} else if c.noMerge {
+		operation = cluster.Put
 	}
 	return h.store(ctx, c, http.StatusOK, operation)
 }

@@ -129,6 +129,8 @@ func TestEachMethodMakesItsOperation(t *testing.T) {
 	for _, test := range []struct{ name, request, users string }{
 		{"PUT merges", `PUT /v1/state/users {"anna":{"town":"Ulm"},"bert":1}`, `{"anna":{"age":41,"town":"Ulm"},"bert":1}`},
 		{"PUT with replace drops the rest", `PUT /v1/state/users?replace=true {"anna":{"town":"Ulm"}}`, `{"anna":{"town":"Ulm"}}`},
+		{"PUT without merging overwrites", `PUT /v1/state/users?merge=false {"anna":{"town":"Ulm"}}`, `{"anna":{"town":"Ulm"}}`},
+		{"PUT with merge=true merges", `PUT /v1/state/users?merge=true {"bert":1}`, `{"anna":{"age":41},"bert":1}`},
 		{"POST adds", `POST /v1/state/users/c%20d/e [1,{"_":"$bytes","base64":"AA=="}]`,
 			`{"anna":{"age":41},"bert":{"age":7.0,"key":{"_":"$bytes","base64":"AP8="}},"c d":{"e":[1,{"_":"$bytes","base64":"AA=="}]}}`},
 		{"PATCH merges", `PATCH /v1/state/users {"bert":9223372036854775807}`, `{"anna":{"age":41},"bert":9223372036854775807}`},

@@ -37,6 +37,8 @@ var operationForms = []struct {
 	path, after     string
 }{
 	{"set merges", `{"set": "users.anna", "value": {"town": "Ulm"}}`, "null", "users.anna", `{"age":41,"town":"Ulm"}`},
+	{"put overwrites", `{"put": "users.anna", "value": {"town": "Ulm"}}`, "null", "users.anna", `{"town":"Ulm"}`},
+	{"put creates", `{"put": "a.b", "value": {"c": 1}}`, "null", "a", `{"b":{"c":1}}`},
 	{"insert", `{"insert": "users.carl", "value": null}`, "null", "users.carl", "null"},
 	{"update", `{"update": "users.anna", "value": {"age": 9007199254740993}}`, "null", "users.anna", `{"age":9007199254740993}`},
 	{"replace", `{"replace": "users.anna", "value": []}`, "null", "users.anna", "[]"},

@@ -25,6 +25,8 @@ func TestWriteRequests(t *testing.T) {
 			recordedRequest{method: "POST", path: "/v1/state/a", body: "1"}},
 		{"update patches", []string{"update", "a", "null"}, "",
 			recordedRequest{method: "PATCH", path: "/v1/state/a", body: "null"}},
+		{"put does not merge", []string{"put", "a", "{}", "--ttl", "90s"}, "",
+			recordedRequest{method: "PUT", path: "/v1/state/a", query: "merge=false&ttl=1m30s", body: "{}"}},
 		{"replace is a put that says so", []string{"replace", "a", "[]"}, "",
 			recordedRequest{method: "PUT", path: "/v1/state/a", query: "replace=true", body: "[]"}},
 		{"replace with a lease says both", []string{"replace", "a", "[]", "--ttl", "90s"}, "",

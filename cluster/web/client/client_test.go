@@ -44,6 +44,11 @@ func TestWritesAndTheirErrors(t *testing.T) {
 		if item, err := nodes.Get(ctx, path, Linearizable()); err != nil || string(item.Value) != `{"float":2.0,"int":9007199254740993}` || item.Modified != 3 {
 			t.Errorf("item %s, modified at %d, error %v", item.Value, item.Modified, err)
 		}
+		expect(nil)(nodes.Put(ctx, tree.Path{"put"}, map[string]int{"a": 1}))
+		expect(nil)(nodes.Put(ctx, tree.Path{"put"}, map[string]int{"b": 2}, TTL(time.Hour)))
+		if item, err := nodes.Get(ctx, tree.Path{"put"}); err != nil || string(item.Value) != `{"b":2}` {
+			t.Errorf("after Put: %s, error %v", item.Value, err)
+		}
 		c.Advance(2 * time.Minute)
 		if result, err := nodes.Query(ctx, tree.Subtree(path)); err != nil || result.Exists {
 			t.Errorf("after the TTL: %s, error %v", result.Result, err)
@@ -56,7 +61,7 @@ func TestEveryConditionAndOperationReachesTheTree(t *testing.T) {
 		nodes, p := clientOfMembers(c, "a"), func(keys ...string) tree.Path { return keys }
 		_, err := nodes.Transact(t.Context(), Transaction{If: []Condition{Exists(nil), Missing(p("n"))}, Then: []Op{
 			Insert(p("n"), 1), Update(p("n"), 2), Replace(p("n"), 3), Min(p("n"), 2), Max(p("n"), 5), Set(p("list"), []int{1, 2}),
-			Union(p("list"), 2, 3), Difference(p("list"), 1), Set(p("x"), 1), Remove(p("x")), Delete(p("x")),
+			Union(p("list"), 2, 3), Difference(p("list"), 1), Put(p("x"), 1), Remove(p("x")), Delete(p("x")),
 			Set(p("kept"), 1), Expire(p("kept"), time.Second), Persist(p("kept")), Set(p("session"), 1), Ephemeral(p("session"), time.Hour),
 			Set(p("owner"), 1), Expire(p("owner"), time.Second), OnLeave(p("owner"), Set(p("left"), true)),
 			Create(p("queue"), 1), DeleteWhenEmpty(p("queue")), KeepWhile(p("queue"), p("owner")),

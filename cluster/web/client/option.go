@@ -18,7 +18,7 @@ type Option func(*request)
 // The methods that take an option.
 var (
 	reads   = []string{"Get", "Query", "List", "Backup"}
-	stores  = []string{"Set", "Insert", "Update", "Replace"}
+	stores  = []string{"Put", "Set", "Insert", "Update", "Replace"}
 	writes  = slices.Concat(stores, []string{"Remove"})
 	watches = []string{"Watch", "WatchQuery"}
 )
@@ -59,7 +59,7 @@ func WithChildren() Option { return only("WithChildren", Param("children", "true
 // these and for reads, it also skips the search for a node that does. Every method takes it.
 func AllowStale() Option { return func(r *request) { r.allowStale = true } }
 
-// IfUnmodified makes Set, Insert, Update, Replace, Remove or Restore fail with [ErrConflict]
+// IfUnmodified makes Put, Set, Insert, Update, Replace, Remove or Restore fail with [ErrConflict]
 // if the item or a descendant changed after revision, such as [api.Item.Modified], and with
 // [ErrNotFound] if the item does not exist. In a transaction, use the condition [Unmodified].
 func IfUnmodified(revision uint64) Option {
@@ -67,7 +67,7 @@ func IfUnmodified(revision uint64) Option {
 	return only("IfUnmodified", set, slices.Concat(writes, []string{"Restore"})...)
 }
 
-// IfHeld makes Set, Insert, Update, Replace or Remove fail unless the item at path, such as
+// IfHeld makes Put, Set, Insert, Update, Replace or Remove fail unless the item at path, such as
 // a lock's queue entry, was created at the revision token. The error is [ErrNotFound] if
 // that item does not exist, and [ErrConflict] if it was created at another revision. In a
 // transaction, use the condition [Held].
@@ -78,11 +78,11 @@ func IfHeld(path tree.Path, token uint64) Option {
 	}, writes...)
 }
 
-// TTL makes the cluster delete the item that Set, Insert, Update or Replace writes after
+// TTL makes the cluster delete the item that Put, Set, Insert, Update or Replace writes after
 // ttl, unless its lease is renewed. In a transaction, use the operation [Expire].
 func TTL(ttl time.Duration) Option { return only("TTL", Param("ttl", ttl.String()), stores...) }
 
-// DeleteEmptyParent makes the cluster delete the parent of the item that Set, Insert, Update
+// DeleteEmptyParent makes the cluster delete the parent of the item that Put, Set, Insert, Update
 // or Replace writes, together with the parent's last child. It has no effect on a node of the
 // first release. In a transaction, use the operation [DeleteWhenEmpty].
 func DeleteEmptyParent() Option {

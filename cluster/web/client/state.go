@@ -44,6 +44,13 @@ func get(path string, options []Option) request {
 	return request{method: http.MethodGet, path: path}.with(options)
 }
 
+// Put creates the item at path or overwrites it, removing keys that value omits. An
+// overwritten item keeps its TTL and its owners. It returns the revision after the write.
+// A node of the first release rejects Put with [ErrInvalid].
+func (c *Client) Put(ctx context.Context, path tree.Path, value any, options ...Option) (revision uint64, err error) {
+	return c.store(ctx, request{caller: "Put", method: http.MethodPut, query: url.Values{"merge": {"false"}}}, path, value, options)
+}
+
 // Set merges value into the item at path, creating it if needed. Keys that value omits
 // keep their values. Like all writes, it returns the revision after the write.
 func (c *Client) Set(ctx context.Context, path tree.Path, value any, options ...Option) (revision uint64, err error) {

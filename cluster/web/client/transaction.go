@@ -88,6 +88,9 @@ func Matches(query tree.Query, result any) Condition {
 	return Condition{clause{"matches": query, "result": value{result}}}
 }
 
+// Put is [Client.Put] as an operation.
+func Put(path tree.Path, v any) Op { return Op{clause{"put": keys(path), "value": value{v}}} }
+
 // Set is [Client.Set] as an operation.
 func Set(path tree.Path, v any) Op { return Op{clause{"set": keys(path), "value": value{v}}} }
 

@@ -40,8 +40,8 @@ A PATH is a string, or an array of keys: ["users", "anna@example.com"].
   if         {"exists": PATH}, {"missing": PATH}, {"equals": PATH, "value": V},
              {"unmodified": PATH, "since": REVISION}, item-unmodified,
              {"held": PATH, "token": REVISION}, {"matches": SHAPE, "result": V}
-  then,      {"set": PATH, "value": V}, insert, update, replace, add, min, max,
-  else       append, create; {"remove": PATH}, delete;
+  then,      {"put": PATH, "value": V}, set, insert, update, replace, add, min,
+  else       max, append, create; {"remove": PATH}, delete;
              {"union": PATH, "values": [V, ...]}, difference;
              {"expire": PATH, "ttl": "30s"}, ephemeral; {"persist": PATH};
              {"keep-while": PATH, "keeper": PATH}; {"delete-when-empty": PATH};

@@ -29,11 +29,20 @@ type verb struct {
 // verbs lists the write commands.
 var verbs = []verb{
 	{
+		name: "put", send: (*client.Client).Put, value: true,
+		short: "Create or overwrite an item",
+		long: `put stores VALUE at PATH, creating missing items. An existing item is
+overwritten, so keys that VALUE omits are removed. It keeps its TTL and its
+owners; --ttl sets a new TTL.`,
+		example: `  node put users.anna '{"name": "Anna", "age": 41}'
+  node put tokens.t1 '"anna"' --ttl 30s`,
+	},
+	{
 		name: "set", send: (*client.Client).Set, value: true,
 		short: "Merge a value into an item, creating it if needed",
 		long: `set merges VALUE into the item at PATH, creating missing items. Objects are
 merged key by key, so keys that VALUE omits keep their values. Any other
-value replaces the old one. To overwrite an object, use replace.`,
+value replaces the old one. To overwrite an object, use put.`,
 		example: `  node set users.anna '{"name": "Anna", "age": 41}'
   node set settings.motd '"good morning"'
   generate | node set config -`,
