@@ -1,6 +1,9 @@
 package web_test
 
 import (
+	"net/http/httptest"
+	"regexp"
+	"strconv"
 	"testing"
 	"time"
 
@@ -23,7 +26,7 @@ func TestItemExpiresWithItsLease(t *testing.T) {
 				time.Sleep(time.Second)
 				exchange{request: `PATCH /v1/state/leased?ttl=3s 2`, status: 200, want: `{"revision":5}`}.check(t, handler)
 				time.Sleep(3 * time.Second)
-				exchange{request: `GET /v1/state/leased`, status: 200, want: `{"revision":5,"value":2,"modified":5,"version":2}`}.check(t, handler)
+				exchange{request: `GET /v1/state/leased`, status: 200, want: `{"revision":5,"value":2,"modified":5,"version":2,"ttl":1.001}`}.check(t, handler)
 				time.Sleep(time.Second)
 				exchange{request: `GET /v1/state/leased`, status: 404, code: "not_found", path: "leased"}.check(t, handler)
 			})
@@ -44,4 +47,29 @@ func TestInvalidLease(t *testing.T) {
 	} {
 		e.run(t, onFake)
 	}
+}
+
+func TestReadsShowTheRemainingTTL(t *testing.T) {
+	withCluster(t, 1, func(t *testing.T, nodes []*cluster.Node) {
+		handler := web.Handler(nodes[0], web.Config{})
+		exchange{request: `PUT /v1/state/a/leased?ttl=1d 1`, status: 200, want: `{"revision":1}`}.check(t, handler)
+		exchange{request: `PUT /v1/state/a/permanent 2`, status: 200, want: `{"revision":2}`}.check(t, handler)
+		time.Sleep(10 * time.Second)
+		for target, count := range map[string]int{
+			"/v1/state/a/leased": 1, "/v1/state/a/permanent": 0, "/v1/state/a": 0, "/v1/search?text=leased": 1,
+			"/v1/children?path=a": 1, "/v1/children?path=a.leased": 1, "/v1/children?depth=2": 1, "/v1/children": 0,
+		} {
+			response := httptest.NewRecorder()
+			handler.ServeHTTP(response, httptest.NewRequest("GET", target, nil))
+			found := regexp.MustCompile(`"ttl":([\d.]+)`).FindAllStringSubmatch(response.Body.String(), -1)
+			if response.Code != 200 || len(found) != count {
+				t.Errorf("%s: %s, want %d TTLs", target, response.Body, count)
+			}
+			for _, match := range found {
+				if left, _ := strconv.ParseFloat(match[1], 64); left < 86390 || left > 86392 {
+					t.Errorf("%s: %v s left, want a day less 10 s", target, left)
+				}
+			}
+		}
+	})
 }

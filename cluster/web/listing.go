@@ -50,10 +50,13 @@ func (h *handler) children(ctx context.Context, c *call) error {
 	}
 	entries := entriesOf(item, offset, c.limit)
 	deepen(item, entries, c.depth, c.limit)
+	h.addTTLs(path, entries)
 	return respondStreamed(ctx, c.w, func(j *jsonWriter) {
 		j.text(`{"revision":`).number(t.Revision()).text(`,"exists":`).boolean(exists)
 		if exists {
-			j.text(`,"item":`).small(entryOf(item.Key(), item))
+			e := entryOf(item.Key(), item)
+			e.TTL = h.ttl(path)
+			j.text(`,"item":`).small(e)
 		}
 		j.text(`,"offset":`).number(uint64(offset)).text(`,"children":`)
 		writeList(j, entries, func(e api.Entry) { j.small(e) })

@@ -25,9 +25,13 @@ func (h *handler) get(ctx context.Context, c *call) error {
 		return &cluster.Error{Operation: "get", Path: c.path, Revision: t.Revision(), Err: cluster.ErrNotFound}
 	}
 	c.w.Header().Set("ETag", fmt.Sprintf(`"%d"`, item.Newest()))
+	ttl := h.ttl(c.path)
 	return respondStreamed(ctx, c.w, func(j *jsonWriter) {
 		j.text(`{"revision":`).number(t.Revision()).text(`,"value":`).value(item)
 		j.text(`,"modified":`).number(item.Newest()).text(`,"version":`).number(item.Version())
+		if ttl > 0 {
+			j.text(`,"ttl":`).small(ttl)
+		}
 		if c.children {
 			writeChildren(j.text(`,"children":`), item)
 		}

@@ -113,3 +113,14 @@ func TestTopQuitsOnAKeyAndRestoresTheTerminal(t *testing.T) {
 		}
 	}
 }
+
+func TestRemainingTTLIsShown(t *testing.T) {
+	listing := respondWith(t, 200, `{"revision":1,"exists":true,"item":{"key":"a","kind":"int","value":1,"ttl":129604.2}}`)
+	runProgram(t.Context(), "", "tree", "a", "--addr", listing.url).check(t, cli.ExitOK, "a [ttl 1d12h5s]: 1\n", "")
+
+	run := startDev(t)
+	run("set", "a", "1", "--ttl", "1d").check(t, cli.ExitOK, "revision 1\n", "")
+	if got := run("get", "a", "--json"); !strings.Contains(got.stdout, `"ttl":86`) {
+		t.Errorf("get: %+v", got)
+	}
+}

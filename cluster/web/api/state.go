@@ -16,6 +16,9 @@ type Item struct {
 	Modified uint64 `json:"modified"`
 	// Version counts the changes to the item itself.
 	Version uint64 `json:"version"`
+	// TTL is the remaining time of the item's lease, in seconds, or 0 if it has none. It
+	// is read from the node's latest state, which may be newer than Revision.
+	TTL float64 `json:"ttl,omitempty"`
 	// Children is set only on request. Its entries have only Key, Created, Modified
 	// and Version.
 	Children []Entry `json:"children,omitempty"`
@@ -94,6 +97,8 @@ type Entry struct {
 	Created  uint64 `json:"created"`
 	Modified uint64 `json:"modified"`
 	Version  uint64 `json:"version"`
+	// TTL is as in [Item].
+	TTL float64 `json:"ttl,omitempty"`
 	// Children holds the first children if the requested depth includes them.
 	Children []Entry `json:"children,omitempty"`
 }

@@ -57,7 +57,8 @@ exist.
 
 With --json it prints the full response, which includes the tree's revision
 and the item's "modified" revision. Pass the latter to --if-unmodified of a
-write for a compare-and-swap.`,
+write for a compare-and-swap. If the item has a lease, "ttl" is its remaining
+time in seconds.`,
 		Example: `  node get users.anna
   node get users.anna --json
   node get settings.motd --raw

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -28,7 +29,8 @@ func newTreeCommand() *cobra.Command {
 		Short: "Show the items at a path as a tree",
 		Long: `tree shows the items at PATH, or the whole tree, one item per line. A number
 in parentheses counts an item's descendants; a following … means that they
-are not shown. Long values are truncated: use get to print them.
+are not shown. Long values are truncated: use get to print them. An item with
+a lease shows its remaining time, as in [ttl 4m30s].
 
 Only the displayed items are fetched, so a large tree costs no more than a
 small one. The output is a consistent snapshot unless it has more than 1000
@@ -149,6 +151,9 @@ func (d *treePrinter) descendants(ctx context.Context, path tree.Path, item api.
 
 // item prints the line for an item that has depth levels left to show.
 func (d *treePrinter) item(before, name string, item api.Entry, depth int) {
+	if item.TTL > 0 {
+		name += " [ttl " + ttlText(item.TTL) + "]"
+	}
 	switch {
 	case item.Items > 0 && depth == 0:
 		d.line(before, term.Row{Kind: term.RowBranch, Text: name + " " + summary(item) + " …"})
@@ -159,6 +164,21 @@ func (d *treePrinter) item(before, name string, item api.Entry, depth int) {
 	default:
 		d.line(before, term.Row{Kind: term.RowSame, Text: name + ": " + summary(item)})
 	}
+}
+
+// ttlText formats seconds as --ttl accepts them, rounded up: 45s, 1d12h.
+func ttlText(seconds float64) (text string) {
+	left := int64(math.Ceil(seconds))
+	for _, unit := range []struct {
+		name    string
+		seconds int64
+	}{{"d", 24 * 3600}, {"h", 3600}, {"m", 60}, {"s", 1}} {
+		if left >= unit.seconds {
+			text += strconv.FormatInt(left/unit.seconds, 10) + unit.name
+			left %= unit.seconds
+		}
+	}
+	return text
 }
 
 // line prints one line. Flush reports any write error.
