@@ -117,6 +117,7 @@ func (o *opener) handleRPCs(notices *commitnotice.Receiver, detector *failover.D
 		peer.KindCommitted:    only(notices.Serve),
 		peer.KindCheckpoint:   only(checker.Serve),
 		peer.KindReport:       only(o.serveReport),
+		peer.KindVersion:      only(o.serveVersion),
 		peer.KindMemory:       only(o.memory.Serve),
 		peer.KindTerm:         o.reads.ServeTerm,
 		peer.KindLevel:        o.levels.Serve,

@@ -30,6 +30,12 @@ type MemberReport struct {
 	// WriteTime is the total latency of those writes. The difference between two
 	// reports gives the mean latency over the interval.
 	WriteTime time.Duration
+	// Version is the version of the gstate module in the member's program, or "(devel)"
+	// if its build recorded none. KnownLevel is the highest feature level that the
+	// member supports. Both are zero if the member did not report them, as is the case
+	// for the first release.
+	Version    string
+	KnownLevel uint64
 }
 
 // Survey polls the health of all members, including this one, and returns their
@@ -63,7 +69,16 @@ func (n *Node) askReport(ctx context.Context, member Member) MemberReport {
 		return MemberReport{Member: member, Err: fmt.Errorf("member %s is unreachable: %w", member.ID, err)}
 	}
 	report.RoundTrip = time.Since(began)
+	// A member of the first release has no handler for this RPC, and its report is still valid.
+	if response, err := n.transport.Call(ctx, member.ID, peer.KindVersion, nil); err == nil {
+		report.KnownLevel, report.Version, _ = peer.DecodeVersion(response)
+	}
 	return report
+}
+
+// serveVersion returns this member's version.
+func (n *Node) serveVersion(context.Context, string, []byte) ([]byte, error) {
+	return peer.EncodeVersion(uint64(n.levels.Known), peer.ModuleVersion()), nil
 }
 
 // serveReport returns this member's health report.
@@ -77,6 +92,7 @@ func (n *Node) serveReport(context.Context, string, []byte) ([]byte, error) {
 func (r *MemberReport) fill(n *Node) {
 	s := n.Status()
 	r.Role, r.Term, r.Ready, r.Revision, r.Items, r.DiskLow = s.Role, s.Term, s.Ready, s.Revision, s.Items, s.DiskLow
+	r.Version, r.KnownLevel = peer.ModuleVersion(), s.KnownLevel
 	writes, microseconds := n.outbox.All.Totals()
 	r.Writes, r.WriteTime = writes, time.Duration(microseconds)*time.Microsecond
 }
@@ -84,7 +100,7 @@ func (r *MemberReport) fill(n *Node) {
 // reportRoles lists the roles in the order of their wire values.
 var reportRoles = []Role{RoleStopped, RoleFollower, RoleCandidate, RoleLeader}
 
-// encode returns the wire form of the fields that fill sets.
+// encode returns the response to peer.KindReport, which does not include the version.
 func (r *MemberReport) encode() []byte {
 	return peer.EncodeNumbers(uint64(slices.Index(reportRoles, r.Role)), r.Term, peer.Flag(r.Ready), r.Revision, uint64(r.Items), peer.Flag(r.DiskLow),
 		r.Writes, uint64(r.WriteTime.Microseconds()))

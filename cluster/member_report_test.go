@@ -76,7 +76,8 @@ func checkReports(t *testing.T, v *virtual, reports []cluster.MemberReport, sile
 		}
 		s := v.nodes[report.ID].Status()
 		if report.Err != nil || report.Role != s.Role || report.Term != s.Term || report.Ready != s.Ready ||
-			report.Revision != s.Revision || report.Items != s.Items || report.DiskLow != s.DiskLow {
+			report.Revision != s.Revision || report.Items != s.Items || report.DiskLow != s.DiskLow ||
+			report.Version == "" || report.KnownLevel != s.KnownLevel {
 			t.Errorf("%+v is told of a node that says %+v", report, s)
 		}
 	}

@@ -77,7 +77,7 @@ func FuzzRequestOfAMember(f *testing.F) {
 	})
 }
 
-// FuzzAnswerOfAMember decodes arbitrary bytes as a health report, and as the response to a
+// FuzzAnswerOfAMember decodes arbitrary bytes as a health report or a version, and as the response to a
 // membership change or a join request.
 func FuzzAnswerOfAMember(f *testing.F) {
 	f.Add((&MemberReport{Role: RoleLeader, Term: 3}).encode())
@@ -87,6 +87,9 @@ func FuzzAnswerOfAMember(f *testing.F) {
 		var report MemberReport
 		if report.decode(data) == nil && new(MemberReport).decode(report.encode()) != nil {
 			t.Errorf("%x is read as %+v, which is no report", data, report)
+		}
+		if level, version, err := peer.DecodeVersion(data); err == nil && !bytes.Equal(peer.EncodeVersion(level, version), data) {
+			t.Errorf("%x is decoded as level %d and version %q", data, level, version)
 		}
 		var answer join.Response
 		if json.Unmarshal(data, &answer) != nil || answer.Err() != nil {

@@ -129,7 +129,8 @@ func (n *fakeNode) Survey(context.Context) []cluster.MemberReport {
 		report := cluster.MemberReport{Member: member, Err: errors.New("member b does not answer")}
 		if member.Self {
 			report = cluster.MemberReport{Member: member, Role: s.Role, Term: s.Term, Ready: s.Ready, Revision: s.Revision,
-				Items: s.Items, DiskLow: s.DiskLow, RoundTrip: 1500 * time.Microsecond, Writes: 4, WriteTime: time.Second / 4}
+				Items: s.Items, DiskLow: s.DiskLow, RoundTrip: 1500 * time.Microsecond, Writes: 4, WriteTime: time.Second / 4,
+				Version: "v1.2.0", KnownLevel: 3}
 		}
 		reports = append(reports, report)
 	}

@@ -99,7 +99,7 @@ func (h *handler) survey(ctx context.Context, c *call) error {
 		report := api.MemberReport{
 			Member: memberJSON(r.Member), RoundTrip: r.RoundTrip.Seconds(), Role: string(r.Role), Term: r.Term,
 			Ready: r.Ready, Revision: r.Revision, Items: r.Items, DiskLow: r.DiskLow,
-			Writes: r.Writes, WriteTime: r.WriteTime.Seconds(),
+			Writes: r.Writes, WriteTime: r.WriteTime.Seconds(), Version: r.Version, KnownLevel: r.KnownLevel,
 		}
 		if r.Err != nil {
 			report.Error = r.Err.Error()

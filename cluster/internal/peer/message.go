@@ -33,6 +33,7 @@ import (
 //	KindReadInTerm    the sender's term          read index
 //	KindMemory        voters' budgets, as JSON   the receiver's memory budget
 //	KindOrigin *      member ID                  its cluster, as JSON; zero if the receiver has another ID
+//	KindVersion       empty                      highest known feature level, then the module version
 //
 // cluster/assemble.go assigns each kind its handler.
 const (
@@ -54,6 +55,7 @@ const (
 	KindReadInTerm   transport.Kind = 17
 	KindMemory       transport.Kind = 20
 	KindOrigin       transport.Kind = 24
+	KindVersion      transport.Kind = 28
 )
 
 // EncodeNumbers encodes the numbers as consecutive uvarints.

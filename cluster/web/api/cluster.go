@@ -92,6 +92,10 @@ type MemberReport struct {
 	// latency in seconds.
 	Writes    uint64  `json:"writes"`
 	WriteTime float64 `json:"write_time"`
+	// Version is the version of the gstate module in the node's program, and KnownLevel
+	// the highest feature level that it supports. A node of the first release reports neither.
+	Version    string `json:"version,omitempty"`
+	KnownLevel uint64 `json:"known_level,omitempty"`
 }
 
 // Quotas is the response to GET /v1/quotas.
