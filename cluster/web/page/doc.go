@@ -1,6 +1,6 @@
-// Package page serves gstate's web UI. The UI shows the members with their role,
-// health and lag, a live tree browser, the history of an item, live queries, a
-// watch list and charts.
+// Package page serves gstate's web UI. The UI shows the members with their address,
+// version, role, health and lag, a live tree browser, the history of an item, live
+// queries, a watch list and charts. A banner reports problems such as a lost quorum.
 //
 // [Handler] serves the UI at / and passes other requests to the HTTP API:
 //

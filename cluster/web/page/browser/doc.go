@@ -5,6 +5,7 @@
 //	go test -screenshots DIR    # also save screenshots in three sizes, light and dark
 //
 // The tests cover live updates across a leader failure, keys and values that look
-// like markup, keyboard navigation of a million items, and the token prompt. They
-// are skipped if Chromium is not installed.
+// like markup, keyboard navigation of a million items, the token prompt, the health
+// banner, the path in the URL and the charts. They are skipped if Chromium is not
+// installed.
 package browser

@@ -61,6 +61,9 @@ func (v *view) text(expression string) string {
 	return text
 }
 
+// run evaluates a script for its effect.
+func (v *view) run(script string) { v.Helper(); v.do(chromedp.Evaluate[chromedp.Void](script)) }
+
 // click clicks on the element that selector matches.
 func (v *view) click(selector string) { v.Helper(); v.do(chromedp.Click(chromedp.CSS(selector))) }
 

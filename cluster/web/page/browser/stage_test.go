@@ -5,6 +5,7 @@ import (
 	"context"
 	"flag"
 	"io"
+	"log"
 	"net/http"
 	"os"
 	"os/exec"
@@ -41,16 +42,32 @@ func findBrowser(t *testing.T) string {
 	return ""
 }
 
-// buildNode builds cmd/node and returns the path of the binary.
+// binaries is the directory of the program under test.
+var binaries string
+
+func TestMain(m *testing.M) {
+	var err error
+	if binaries, err = os.MkdirTemp("", "gstate-browser"); err != nil {
+		log.Fatal(err)
+	}
+	defer os.RemoveAll(binaries)
+	m.Run()
+}
+
+// build builds cmd/node once for all tests.
+var build = sync.OnceValues(func() ([]byte, error) {
+	command := exec.Command("go", "build", "-o", filepath.Join(binaries, "node"), "./cmd/node")
+	command.Dir = "../../../.."
+	return command.CombinedOutput()
+})
+
+// buildNode returns the path of the cmd/node binary.
 func buildNode(t *testing.T) string {
 	t.Helper()
-	program := filepath.Join(t.TempDir(), "node")
-	build := exec.Command("go", "build", "-o", program, "./cmd/node")
-	build.Dir = "../../../.."
-	if output, err := build.CombinedOutput(); err != nil {
+	if output, err := build(); err != nil {
 		t.Fatalf("%v: %s", err, output)
 	}
-	return program
+	return filepath.Join(binaries, "node")
 }
 
 // openDemo starts the demo, waits until it is ready and returns the URL of its UI. The demo stops when
@@ -87,6 +104,13 @@ func openDemo(t *testing.T) string {
 // UI.
 func openNode(t *testing.T, settings ...string) string {
 	t.Helper()
+	url, _ := startNode(t, settings...)
+	return url
+}
+
+// startNode is like openNode, and also returns a function that stops the node early.
+func startNode(t *testing.T, settings ...string) (url string, stop func()) {
+	t.Helper()
 	node := exec.Command(buildNode(t), append([]string{"run", "--until-input-ends", "--id", "a", "--data", filepath.Join(t.TempDir(), "a"),
 		"--peers", "a=127.0.0.1:0", "--http", "127.0.0.1:0"}, settings...)...)
 	input, err := node.StdinPipe()
@@ -100,12 +124,13 @@ func openNode(t *testing.T, settings ...string) string {
 	if err := node.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { input.Close(); _ = node.Wait() })
+	stop = sync.OnceFunc(func() { input.Close(); _ = node.Wait() })
+	t.Cleanup(stop)
 	ready, err := bufio.NewReader(output).ReadString('\n')
 	if err != nil {
 		t.Fatal(err)
 	}
-	return regexp.MustCompile(`http://[^ ]+`).FindString(ready)
+	return regexp.MustCompile(`http://[^ ]+`).FindString(ready), stop
 }
 
 // set merges a value into the root, as a non-browser client with full access.
@@ -129,7 +154,8 @@ func set(t *testing.T, url, value string) {
 // openBrowser starts a browser for the duration of the test, and returns its first tab.
 func openBrowser(t *testing.T) context.Context {
 	t.Helper()
-	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(findBrowser(t)))
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(findBrowser(t)),
+		chromedp.DisableGPU, chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true))
 	if os.Geteuid() == 0 {
 		options = append(options, chromedp.NoSandbox) // Chromium does not start as root otherwise
 	}

@@ -40,7 +40,8 @@ const address = (path, parameters) => {
 };
 
 async function ask(url, options = {}) {
-  const signal = AbortSignal.any([conversation.signal, ...(options.signal ? [options.signal] : [])]);
+  // The timeout starts again with each attempt, because the user may take long to enter a token.
+  const signal = AbortSignal.any([conversation.signal, options.signal, options.timeout && AbortSignal.timeout(options.timeout)].filter(Boolean));
   const headers = { ...options.headers, ...(token && { Authorization: 'Bearer ' + token }) };
   const response = await fetch(url, { ...options, signal, headers, cache: 'no-store', credentials: 'same-origin' });
   if (response.ok) return response;
@@ -54,8 +55,8 @@ async function ask(url, options = {}) {
 const patience = 5000;
 
 /** get asks for something; what is undefined among the parameters is left out. */
-export const get = async (path, parameters = {}, signal = AbortSignal.timeout(patience)) =>
-  parse(await (await ask(address(path, parameters), { signal })).text());
+export const get = async (path, parameters = {}, signal) =>
+  parse(await (await ask(address(path, parameters), signal ? { signal } : { timeout: patience })).text());
 
 /** post sends a body, which is JSON already. */
 export const post = async (path, body) =>

@@ -44,5 +44,12 @@ const numbers = new Intl.NumberFormat('en');
 /** count is a number with the noun that it counts. */
 export const count = (n, noun) => `${numbers.format(n)} ${noun}${n === 1 ? '' : 's'}`;
 
+/** bytes formats a size in binary units, such as "1.5 MiB". */
+export function bytes(n) {
+  const units = ['bytes', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB', 'EiB'];
+  const power = n < 1024 ? 0 : Math.floor(Math.log2(n) / 10);
+  return `${numbers.format(Math.round(10 * n / 1024 ** power) / 10)} ${units[power]}`;
+}
+
 /** format is a number as people read it. */
 export const format = (n) => numbers.format(n);

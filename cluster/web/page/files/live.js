@@ -34,8 +34,10 @@ export async function follow(tell) {
       tell(new Error('connection closed'));
     } catch (error) {
       if (error.name === 'AbortError') continue;
+      // A retry helps only after the root or the node has changed, and tell may change the root.
+      const changed = error.code === 'forbidden' && hungUp();
       tell(error);
-      if (error.code === 'forbidden') await hungUp(); // to ask again would not help
+      await changed;
     }
     await pause(1000);
   }

@@ -1,11 +1,15 @@
 // The page of a gstate node. What it shows comes from the node's HTTP interface
 // alone, and from no other host.
-import { Problem, get, through } from './api.js';
+import { Problem, through } from './api.js';
+import { report } from './banner.js';
+import { unreachable } from './diagnose.js';
 import { format, h, set, write } from './dom.js';
 import { showFaults } from './faults.js';
+import { followHealth } from './health.js';
 import { Item } from './item.js';
-import { follow, onChange, root, rootAt } from './live.js';
-import { followMembers } from './members.js';
+import { follow, onChange, rootAt } from './live.js';
+import { pathInURL, pushPath } from './location.js';
+import { showMembers } from './members.js';
 import { query } from './query.js';
 import { search } from './search.js';
 import { visible } from './text.js';
@@ -16,16 +20,26 @@ const config = await (await fetch('page/config.json')).json();
 const element = (id) => document.getElementById(id);
 if (config.nodes.length) through(config.nodes[0].url);
 
-const tree = new Tree(element('tree'), (path) => item.show(path));
+const tree = new Tree(element('tree'), (path) => {
+  pushPath(path);
+  item.show(path);
+});
 let confined = false; // to a part of the state
 
-/** go turns the page to an item. */
-async function go(path) {
+/** show selects an item without changing the URL. The item need not exist. */
+function show(path) {
   if (confined) {
     rootAt(path);
     tree.base(path);
   }
-  await (path.length > root.length ? tree.reveal(path) : item.show(path));
+  item.show(path);
+  return tree.reveal(path);
+}
+
+/** go selects an item and records it in the browser's history. */
+function go(path) {
+  pushPath(path);
+  return show(path);
 }
 
 const item = new Item(element('item'), { go, watch: watchList(go), edit: config.edit });
@@ -33,32 +47,46 @@ search(go);
 query();
 onChange(() => { tree.refresh(); item.refresh(); });
 
-const connection = element('connection');
-const tell = (state) => {
-  set(connection, 'data-state', state === true ? 'good' : 'bad');
-  write(connection, state === true ? 'live' : wordsFor(state));
-  if (state.code === 'forbidden') confined = true;
-  else if (state !== true) nextNode();
-};
+addEventListener('popstate', () => show(pathInURL()));
+// Following this link would replace the path in the URL.
+document.querySelector('.skip').addEventListener('click', (event) => {
+  event.preventDefault();
+  element('state').focus();
+});
 
-function wordsFor(error) {
-  if (error.code === 'forbidden') return 'no permission to read the whole tree: enter a path that you can read';
-  return `${error instanceof Problem ? error.message : 'no response'}; retrying`;
+/** streamChanged receives the state of the change stream: true, or an error. */
+function streamChanged(state) {
+  if (state === true) return report('stream', []);
+  if (state.code !== 'forbidden') {
+    report('stream', [state instanceof Problem && state.code ? {
+      kind: 'bad', label: 'not updating', title: 'This node rejects live updates.',
+      effect: 'The page shows the last data that it received, and keeps retrying.', reason: state.message,
+    } : unreachable()]);
+    return nextNode();
+  }
+  report('stream', [{ kind: 'bad', code: state.code, label: 'no permission to read the whole tree: enter a path that you can read' }]);
+  if (confined) return;
+  confined = true;
+  const path = pathInURL();
+  if (path.length) show(path);
 }
+
 // What was asked for in vain can be asked for again; that there was no answer, the header says.
 addEventListener('unhandledrejection', (event) => {
   if (event.reason instanceof Problem || ['AbortError', 'TimeoutError'].includes(event.reason?.name)) event.preventDefault();
 });
 
-follow(tell);
-followMembers(async (members) => {
-  const self = members.find((member) => member.self);
-  if (!self) return tell(new Error('the node has stopped'));
-  const { cluster } = await get('v1/status');
-  document.title = `${cluster} · gstate`;
-  write(element('where'), `${visible(cluster)} · ${visible(self.id)} · revision ${format(self.revision)} · ${format(self.items)} items`);
-  if (config.faults) await showFaults();
-}, tell);
+show(pathInURL());
+follow(streamChanged);
+followHealth(({ findings, status, members, down }) => {
+  report('health', findings);
+  if (down) nextNode();
+  if (config.faults) showFaults().catch(() => {}); // the banner reports a demo that has exited
+  if (!status) return;
+  showMembers(members);
+  document.title = `${status.cluster} · gstate`;
+  write(element('where'), `${visible(status.cluster)} · ${visible(status.id)} · revision ${format(status.revision)} · ${format(status.items)} items`);
+}, () => set(element('cluster'), 'hidden', true));
 
 // Where the page is served for several nodes, one can choose through whose eyes it
 // looks. When that one does not answer, it is the next one's.

@@ -1,5 +1,5 @@
 // The members: what each says of itself, and how far it is behind.
-import { Problem, get, pause, visibleAgain } from './api.js';
+import { maxLag } from './diagnose.js';
 import { count, format, h, set, write } from './dom.js';
 import { tellEvents } from './events.js';
 import { Plot } from './plot.js';
@@ -7,32 +7,14 @@ import { visible } from './text.js';
 
 const rows = new Map();
 const body = document.querySelector('#members tbody');
-const writes = new Plot('Writes', (n) => `${format(n)}/s`);
-const latencies = new Plot('Write latency', (n) => `${format(n)} ms`);
-const lags = new Plot('Maximum lag', (n) => count(n, 'revision'));
+const writes = new Plot('Writes', 'writes/s', (n) => `${format(n)}/s`);
+const latencies = new Plot('Write latency', 'ms', (n) => `${format(n)} ms`);
+const lags = new Plot('Maximum lag', 'revisions', (n) => count(n, 'revision'));
+document.getElementById('plots').append(writes.element, latencies.element, lags.element);
 let last;
 
-/**
- * followMembers asks again and again, if the user may know. told is called with each survey, and lost
- * when there is no answer.
- */
-export async function followMembers(told, lost) {
-  document.getElementById('plots').append(writes.element, latencies.element, lags.element);
-  for (;;) {
-    await visibleAgain();
-    try {
-      const { members } = await get('v1/survey');
-      show(members);
-      await told(members);
-    } catch (error) {
-      if (error.code === 'forbidden') return set(document.getElementById('cluster'), 'hidden', true);
-      if (!(error instanceof Problem) && error.name !== 'AbortError') lost(error);
-    }
-    await pause(1000);
-  }
-}
-
-function show(members) {
+/** showMembers updates the table, the event log and the charts from a response of /v1/survey. */
+export function showMembers(members) {
   const newest = Math.max(...members.map((member) => member.revision));
   members.forEach((member, i) => {
     if (!rows.has(member.id)) rows.set(member.id, rowOf(member, i));
@@ -51,18 +33,21 @@ function rowOf(member, place) {
   const cell = (name) => h('td', { 'data-name': name });
   const row = h('tr', { 'data-member': member.id },
     h('th', { scope: 'row' }, h('i', { class: `swatch line${place % 6}` }), visible(member.id), ' ', h('small')),
-    cell('Role'), cell('Health'), cell('Revision'), cell('Lag'), cell('Round trip'));
+    cell('Address'), cell('Version'), cell('Role'), cell('Health'), cell('Revision'), cell('Lag'), cell('Round trip'));
   body.append(row);
   return row;
 }
 
 function update(row, member, behind) {
-  const [role, health, revision, lag, trip] = row.querySelectorAll('td[data-name]');
+  const [address, version, role, health, revision, lag, trip] = row.querySelectorAll('td[data-name]');
   const answers = !member.error;
   write(row.querySelector('small'), member.self ? 'this node' : '');
   const state = healthOf(member, behind);
   set(row, 'data-state', state.kind);
-  set(row, 'title', member.error || member.address);
+  set(row, 'title', member.error);
+  write(address, visible(member.address) || '–');
+  write(version, answers ? versionOf(member) : '–');
+  set(version, 'title', member.version);
   set(row, 'data-role', member.role || 'unknown');
   write(role, answers ? member.role + (member.voter ? '' : ', non-voter') : '–');
   write(health, state.text);
@@ -71,13 +56,19 @@ function update(row, member, behind) {
   write(trip, member.self ? '–' : answers ? `${(member.round_trip * 1000).toFixed(1)} ms` : '–');
 }
 
+/** versionOf shortens a Go pseudo-version to its commit, and adds the highest feature level that the member supports. */
+function versionOf({ version, known_level: level }) {
+  if (!version) return 'unknown';
+  return `${visible(version.replace(/^v.*[-.]\d{14}-([0-9a-f]{8})[0-9a-f]{4}/, '$1'))}, level ${level}`;
+}
+
 /** healthOf says the worst that is known of a member. */
 function healthOf(member, behind) {
   if (member.error) return { kind: 'bad', text: 'unreachable' };
   if (member.role === 'stopped') return { kind: 'bad', text: 'stopped' };
   if (!member.ready) return { kind: 'warn', text: member.role === 'candidate' ? 'election in progress' : 'not ready' };
   if (member.disk_low) return { kind: 'warn', text: 'disk almost full' };
-  if (behind > 1000) return { kind: 'warn', text: 'catching up' };
+  if (behind > maxLag) return { kind: 'warn', text: 'catching up' };
   return { kind: 'good', text: 'healthy' };
 }
 

@@ -1,20 +1,30 @@
 // Small plots of the last two minutes.
-import { format, h, set, write } from './dom.js';
+import { h, set, write } from './dom.js';
 
 const [width, height, seconds] = [240, 64, 120];
+const tick = new Intl.NumberFormat('en', { notation: 'compact' });
 
 /** Plot draws a line for each name, and says in words what the greatest is now. */
 export class Plot {
   #points = [];
   #lines = new Map();
 
-  constructor(title, words) {
+  /** unit labels the vertical axis, and words formats the current value. */
+  constructor(title, unit, words) {
     this.words = words;
-    this.now = h('strong');
-    this.top = h('text', { x: width - 2, y: 10, 'text-anchor': 'end' });
+    this.now = h('strong', {}, '–');
+    // The labels are HTML, because the SVG is stretched to fit and would distort text.
+    this.ticks = [h('span'), h('span'), h('span')];
     this.svg = h('svg', { viewBox: `0 0 ${width} ${height}`, preserveAspectRatio: 'none', role: 'img', 'aria-label': title },
-      h('line', { x1: 0, x2: width, y1: height - 1, y2: height - 1 }));
-    this.element = h('figure', { class: 'panel plot' }, h('figcaption', {}, h('span', {}, title), this.now), this.svg, this.scale = h('small'));
+      ...[0, 0.5, 1].flatMap((share) => [
+        h('line', { class: share === 1 && 'axis', x1: 0, x2: width, y1: share * height, y2: share * height }),
+        h('line', { class: share === 0 && 'axis', x1: share * width, x2: share * width, y1: 0, y2: height }),
+      ]));
+    const labels = (name, ...children) => h('div', { class: name, 'aria-hidden': 'true' }, ...children);
+    this.element = h('figure', { class: 'panel plot' }, h('figcaption', {}, h('span', {}, title), this.now),
+      labels('unit', unit), labels('y', ...this.ticks), this.svg,
+      labels('x', ...[`−${seconds} s`, `−${seconds / 2} s`, 'now'].map((text) => h('span', {}, text))));
+    this.#draw(0);
   }
 
   /** add takes one value for each name; undefined leaves a gap. */
@@ -30,8 +40,8 @@ export class Plot {
 
   #draw(now) {
     const all = this.#points.flatMap((point) => Object.values(point.values)).filter((value) => value !== undefined);
-    const most = ceiling(Math.max(1, ...all));
-    write(this.scale, `0–${format(most)} · last 2 min`);
+    const most = ceiling(Math.max(2, ...all));
+    [most, most / 2, 0].forEach((value, i) => write(this.ticks[i], tick.format(value)));
     for (const name of new Set(this.#points.flatMap((point) => Object.keys(point.values)))) {
       if (!this.#lines.has(name)) {
         this.#lines.set(name, h('path', { class: `line ${name}`, 'vector-effect': 'non-scaling-stroke' }));
@@ -44,7 +54,7 @@ export class Plot {
           return '';
         }
         const x = width * (1 - (now - at) / (seconds * 1000));
-        const y = height - 2 - (height - 6) * values[name] / most;
+        const y = height * (1 - values[name] / most);
         const step = `${pen}${x.toFixed(1)} ${y.toFixed(1)}${pen === 'M' ? 'h0' : ''}`; // a lone value is a dot
         pen = 'L';
         return step;
@@ -56,8 +66,8 @@ export class Plot {
 
 const round = (value) => (value < 10 ? Math.round(value * 10) / 10 : Math.round(value));
 
-/** ceiling is the next of 1, 2, 5, 10, 20, 50 and so on. */
+/** ceiling rounds up to 2, 4, 6, 10, 20, 40 and so on, so that the middle tick is a whole number. */
 function ceiling(value) {
   const ten = 10 ** Math.floor(Math.log10(value));
-  return ten * [1, 2, 5, 10].find((step) => step * ten >= value);
+  return ten * [1, 2, 4, 6, 10].find((step) => step * ten >= value);
 }

@@ -85,10 +85,10 @@ class Branch {
     const answer = await get('v1/children', { path: pathText(this.path), offset, limit: grown }).finally(() => { this.moving = false; });
     const rows = this.list.querySelectorAll(':scope > [data-key]');
     const anchor = rows[by < 0 ? 0 : rows.length - 1];
-    const before = anchor.getBoundingClientRect().top;
+    const before = anchor?.getBoundingClientRect().top;
     this.count = grown;
     this.#show(answer);
-    this.tree.element.scrollTop += anchor.getBoundingClientRect().top - before;
+    if (anchor) this.tree.element.scrollTop += anchor.getBoundingClientRect().top - before;
   }
 
   /** around brings a child into the window, with some before it. */
@@ -159,7 +159,11 @@ export class Tree {
     this.sight = new IntersectionObserver((seen) => seen.forEach(({ target, isIntersecting }) => isIntersecting && target.load()),
       { root: element, rootMargin: '200px' });
     this.base([]);
-    this.refresh = steady(() => this.root.refresh().then(() => this.#reachable()));
+    this.refresh = steady(async () => {
+      await this.revealing; // a refresh would move the windows back
+      await this.root.refresh();
+      this.#reachable();
+    });
     element.addEventListener('click', ({ target }) => this.#choose(target.closest('li')));
     element.addEventListener('keydown', (event) => this.#key(event));
   }
@@ -170,27 +174,43 @@ export class Tree {
     this.root = new Branch(this, path, this.element);
   }
 
-  /** reveal opens all above an item, and chooses it. */
-  async reveal(path) {
+  /** reveal expands the ancestors of an item and marks it as selected, if it exists. It supersedes earlier calls. */
+  reveal(path) {
+    this.wanted = path;
+    this.#mark(undefined);
+    const done = Promise.resolve(this.revealing).then(() => this.#expand(path));
+    this.revealing = done.catch(() => {});
+    return done;
+  }
+
+  async #expand(path) {
     let branch = this.root;
     let row;
     for (const key of path.slice(this.root.path.length)) {
       await row?.toggle(true);
-      branch = row?.branch ?? branch;
+      if (row) branch = row.branch;
+      if (!branch || path !== this.wanted) return;
       await branch.around(key);
       row = branch.rows.get(key);
       if (!row) return;
     }
-    row?.element.scrollIntoView({ block: 'center' });
-    this.#choose(row?.element);
+    if (path !== this.wanted) return;
+    if (row) this.element.scrollTop += row.line.getBoundingClientRect().top - this.element.getBoundingClientRect().top - this.element.clientHeight / 2;
+    this.#mark(row?.element);
   }
 
   #choose(element) {
     if (!element?.row) return;
+    this.wanted = element.row.path;
+    this.#mark(element);
+    this.select(element.row.path);
+  }
+
+  #mark(element) {
     this.element.querySelector('[aria-selected]')?.removeAttribute('aria-selected');
+    if (!element) return;
     set(element, 'aria-selected', 'true');
     this.focus(element);
-    this.select(element.row.path);
   }
 
   focus(element) {

@@ -1,0 +1,127 @@
+package browser
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+)
+
+// awaitBanner waits until the header shows label, is not green, and the banner contains all phrases.
+func (v *view) awaitBanner(label string, phrases ...string) {
+	v.Helper()
+	quoted, _ := json.Marshal(phrases)
+	v.await(fmt.Sprintf(`document.querySelector('#connection:not([data-state="good"])')?.textContent === %q &&
+		%s.every((phrase) => document.querySelector('#banner').innerText.includes(phrase))`, label, quoted))
+}
+
+// awaitLive waits until the header is green and the banner is gone.
+func (v *view) awaitLive() {
+	v.Helper()
+	v.await(`document.querySelector('#connection[data-state="good"]')?.textContent === 'live' && document.querySelector('#banner').offsetHeight === 0`)
+}
+
+func TestBannerFollowsQuorumLossAndRecovery(t *testing.T) {
+	v := open(t, openBrowser(t), openDemo(t))
+	v.awaitLive()
+	v.click(`[data-member="c"] [data-fault="kill"]`)
+	v.awaitBanner("degraded", "Member c is unreachable", "Reads and writes still work", "Losing another voter")
+	v.click(`[data-member="b"] [data-fault="kill"]`)
+	v.awaitBanner("no quorum", "reaches 1 of 3 voters, and 2 are needed", "Writes and linearizable reads through this node fail", "Local reads", "b and c")
+	v.fill("#search input", "users\n") // the banner promises that local reads work
+	v.await(`document.querySelector('#item pre').textContent.startsWith('{')`)
+	picture(t, v, "no-quorum")
+	v.click(`[data-member="b"] [data-fault="kill"]`)
+	v.awaitBanner("degraded", "Member c is unreachable")
+	v.click(`[data-member="c"] [data-fault="kill"]`)
+	v.awaitLive()
+	v.said.check(t)
+}
+
+func TestBannerReportsAnUnreachableNode(t *testing.T) {
+	browser := openBrowser(t)
+	url, stop := startNode(t)
+	v := openWindow(t, browser, url)
+	v.awaitLive()
+	stop()
+	v.awaitBanner("disconnected", "not responding", "last data")
+	v.await(`document.body.hasAttribute('data-disconnected')`)
+	picture(t, v, "unreachable")
+}
+
+// TestPageLeavesAPausedNode pauses the page's node, which keeps its connections open but never responds.
+func TestPageLeavesAPausedNode(t *testing.T) {
+	v := open(t, openBrowser(t), openDemo(t))
+	v.click(`[data-member="a"] [data-fault="pause"]`)
+	v.awaitBanner("degraded", "Member a is unreachable")
+	v.click(`[data-member="a"] [data-fault="pause"]`)
+	v.awaitLive()
+}
+
+func TestBannerReportsAFullDisk(t *testing.T) {
+	const petabyte = "1000000000000000"
+	browser, url := openBrowser(t), openNode(t, "--disk-low", petabyte, "--disk-full", petabyte, "--policy", guarded(t))
+	for _, token := range []string{"all", "some"} { // the guest may call only /readyz
+		v := openWindow(t, browser, url+"#path=guests")
+		v.await(`document.querySelector('#token').open`)
+		v.fill("#token input", token+"\n")
+		v.awaitBanner("disk full", "rejects writes", "Local reads")
+	}
+}
+
+func TestBannerReportsLowMemory(t *testing.T) {
+	browser, url := openBrowser(t), openNode(t, "--memory-budget", "67108864")
+	v := openWindow(t, browser, url)
+	v.awaitLive()
+	var status struct{ Memory struct{ State, Limit int64 } }
+	for n := 0; status.Memory.State*100 <= status.Memory.Limit*85; n++ {
+		set(t, url, fmt.Sprintf(`{"key%d": %q}`, n, strings.Repeat("x", 256<<10)))
+		response, err := http.Get(url + "/v1/status")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(json.NewDecoder(response.Body).Decode(&status), response.Body.Close()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	v.awaitBanner("memory low", "deletions still work", "memory budget of a", "MiB used")
+}
+
+func TestBannerReportsLowDiskSpace(t *testing.T) {
+	v := openWindow(t, openBrowser(t), openNode(t, "--disk-low", "1000000000000000"))
+	v.awaitBanner("disk low", "Member a is low on disk space", "free on this node")
+}
+
+// TestDiagnosis covers the states that a real node passes through too quickly, or reaches too slowly, for a browser test.
+func TestDiagnosis(t *testing.T) {
+	v := openWindow(t, openBrowser(t), openNode(t))
+	v.awaitLive()
+	v.run(`import('./page/diagnose.js').then(({ diagnose }) => { window.diagnose = diagnose; }), undefined`)
+	v.await(`!!window.diagnose`)
+	const down = `{error: 'unreachable'}`
+	for _, test := range []struct{ name, status, members, want string }{
+		{"healthy", `{}`, `{}, {}, {}`, ""},
+		{"election", `{ready: false, leader: '', not_ready: 'no leader'}`, `{}, {}, ` + down, "bad no leader"},
+		{"half of four voters", `{ready: false, leader: ''}`, `{}, {}, ` + down + `, ` + down, "bad no quorum"},
+		{"non-voters do not count", `{ready: false, leader: ''}`, `{}, {voter: false}, {voter: false}, ` + down, "bad no quorum"},
+		{"not yet joined", `{ready: false, leader: ''}`, ``, "bad no leader"},
+		{"restarted", `{ready: false, not_ready: 'catching up with leader b'}`, `{}, {}, {}`, "warn catching up"},
+		{"fallen behind", `{}`, `{}, {revision: 1002}, {}`, "warn catching up"},
+		{"slightly behind", `{}`, `{}, {revision: 1001}, {}`, ""},
+		{"disk full", `{ready: false, leader: '', not_ready: 'disk is full'}`, `{disk_low: true}`, "bad disk full"},
+		{"log deleted", `{ready: false, not_ready: 'log was deleted'}`, `{}, {}, {}`, "bad not ready"},
+		{"memory to spare", `{memory: {state: 79, limit: 100}}`, `{}`, ""},
+		{"memory low", `{memory: {state: 80, limit: 100}}`, `{}`, "warn memory low"},
+		{"several problems", `{memory: {state: 100, limit: 100}}`, `{}, {revision: 5000}, ` + down, "bad memory full,warn catching up,warn degraded"},
+		{"stopped", `{role: 'stopped', ready: false}`, down, "bad stopped"},
+	} {
+		got := v.text(fmt.Sprintf(`diagnose({role: 'follower', ready: true, leader: 'b', revision: 1, ...%s},
+			[%s].map((member, i) => ({id: 'abcde'[i], self: i === 0, voter: true, revision: 1, ...member}))).map(({kind, label}) => kind + ' ' + label).join()`,
+			test.status, test.members))
+		if got != test.want {
+			t.Errorf("%s: findings %q, want %q", test.name, got, test.want)
+		}
+	}
+}

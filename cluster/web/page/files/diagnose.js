@@ -1,0 +1,93 @@
+// Turns a health poll into findings. A finding has a kind ("bad" or "warn"), a label for the header,
+// a title that says what is wrong, the effect on clients, and optionally the node's own reason.
+import { bytes, count, format } from './dom.js';
+
+/** maxLag is the number of revisions by which a healthy member may trail the others. */
+export const maxLag = 1000;
+
+// The share of the memory limit at which a node logs a warning.
+const memoryWarning = 0.8;
+
+const localReads = 'Local reads, watches and this page still work, but may show stale data.';
+const noWrites = `Writes and linearizable reads through this node fail. ${localReads}`;
+const names = (members) => new Intl.ListFormat('en').format(members.map(({ id }) => id));
+const subject = (members) => (members.length === 1 ? `Member ${names(members)} is` : `Members ${names(members)} are`);
+
+/** unreachable is the finding for a node that does not respond to the page. */
+export const unreachable = () => ({
+  kind: 'bad', label: 'disconnected', title: 'This node is not responding.',
+  effect: 'The page shows the last data that it received, and keeps retrying. The other nodes may still be serving clients.',
+});
+
+/** diagnose returns the findings for the responses of /v1/status and /v1/survey, the most severe first. */
+export function diagnose(status, members) {
+  if (status.role === 'stopped') return [notReady('closed', status.error)];
+  const found = [availability(status, members), memory(status.memory), disks(status, members), peers(status, members)].filter(Boolean);
+  return [...found.filter(({ kind }) => kind === 'bad'), ...found.filter(({ kind }) => kind !== 'bad')];
+}
+
+/** notReady is the finding for an error of /readyz, which is all that a user without read permission on the root can see. */
+export function notReady(code, reason) {
+  const finding = (kind, label, title, effect) => ({ kind, label, title, effect, reason });
+  if (code === 'closed') return finding('bad', 'stopped', 'This node has stopped.', 'It accepts no writes and receives no updates until it is restarted. The other nodes may still be serving clients.');
+  if (code === 'no_leader') return finding('bad', 'no leader', 'This node has no leader.', `Writes and linearizable reads through this node wait for a leader, or time out. ${localReads}`);
+  if (/disk is full/.test(reason)) return finding('bad', 'disk full', "This node's disk is full.", 'It rejects writes and receives no updates until space is freed. Local reads and this page still work, but may show stale data.');
+  if (/catching up/.test(reason)) return { ...catchingUp(), reason };
+  return finding('bad', 'not ready', 'This node is not ready.', `Send writes to another node. ${localReads}`);
+}
+
+const catchingUp = () => ({
+  kind: 'warn', label: 'catching up', title: 'This node has not caught up with the leader.',
+  effect: `Writes and linearizable reads through this node wait until it has. ${localReads}`,
+});
+
+/** votes counts the voters, those that responded to the poll, and how many are needed. */
+function votes(members) {
+  const voters = members.filter(({ voter }) => voter);
+  return { voters: voters.length, reachable: voters.filter(({ error }) => !error).length, quorum: Math.floor(voters.length / 2) + 1 };
+}
+
+function availability(status, members) {
+  const { voters, reachable, quorum } = votes(members);
+  if (!status.leader && voters > 0 && reachable < quorum) {
+    // One node cannot tell whether the others are down or it is partitioned from them.
+    return {
+      kind: 'bad', label: 'no quorum',
+      title: `No quorum: this node reaches ${reachable} of ${count(voters, 'voter')}, and ${quorum} ${quorum === 1 ? 'is' : 'are'} needed.`,
+      effect: `${noWrites} Restart or reconnect ${names(members.filter(({ voter, error }) => voter && error))}.`,
+    };
+  }
+  if (!status.ready) return notReady(status.leader || /disk is full/.test(status.not_ready) ? 'not_ready' : 'no_leader', status.not_ready);
+  const lag = Math.max(...members.map(({ revision }) => revision)) - status.revision;
+  return lag > maxLag && { ...catchingUp(), reason: `${format(lag)} revisions behind` };
+}
+
+function memory({ state, limit, limited_by: member } = {}) {
+  if (!limit || state < memoryWarning * limit) return undefined;
+  const full = state >= limit;
+  return {
+    kind: full ? 'bad' : 'warn', label: full ? 'memory full' : 'memory low',
+    title: full ? 'The state has reached its memory limit.' : 'The state is close to its memory limit.',
+    effect: `Writes that would exceed the limit fail. Reads, watches and deletions still work. Delete items, or raise the memory budget of ${member}.`,
+    reason: `${bytes(state)} of ${bytes(limit)} used`,
+  };
+}
+
+function disks(status, members) {
+  const low = members.filter(({ self, disk_low: isLow }) => isLow && !(self && /disk is full/.test(status.not_ready)));
+  return low.length > 0 && {
+    kind: 'warn', label: 'disk low', title: `${subject(low)} low on disk space.`,
+    effect: 'A member with a full disk stops storing writes, but still serves local reads. Writes work while a quorum has space.',
+    reason: status.disk_low ? `${bytes(status.disk_free)} free on this node` : '',
+  };
+}
+
+function peers(status, members) {
+  const down = members.filter(({ error }) => error);
+  if (!down.length || !status.ready) return undefined;
+  const { reachable, quorum } = votes(members);
+  const margin = reachable > quorum ? `The cluster tolerates the loss of ${count(reachable - quorum, 'more voter')}.` : 'Losing another voter may stop writes.';
+  // Without a reachable quorum, the node's belief in its leader may be about to expire.
+  const effect = reachable < quorum ? `This node reaches no quorum, so writes may fail. ${localReads}` : `Reads and writes still work. ${margin}`;
+  return { kind: 'warn', label: 'degraded', title: `${subject(down)} unreachable from this node.`, effect };
+}
