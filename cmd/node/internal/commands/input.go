@@ -4,7 +4,11 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
+	"io/fs"
+	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -26,23 +30,52 @@ func readValue(cmd *cobra.Command, arg string) ([]byte, error) {
 	if _, err := tree.ParseJSON(data); err != nil {
 		err = textfile.LocateJSONError(data, err)
 		if !json.Valid(data) {
-			return nil, cli.Usagef(cmd, `VALUE is not valid JSON (a string needs double quotes: '"text"'): %w`, err)
+			return nil, cli.Usagef(cmd, "VALUE is not valid JSON (%s): %w", valueHint(arg, data), err)
 		}
 		return nil, cli.Usagef(cmd, "VALUE: %w", err)
 	}
 	return data, nil
 }
 
-// readInput returns arg or, if arg is "-", all of stdin as UTF-8. Input that is empty or larger than
-// MaxInputBytes is an error.
-func readInput(arg string, stdin io.Reader) ([]byte, error) {
-	if arg != "-" {
-		// "$(cat file)" keeps a byte order mark.
-		return textfile.Decode([]byte(arg))
+// valueHint says how to write text, which is not JSON, as the VALUE argument arg.
+func valueHint(arg string, text []byte) string {
+	value := strings.TrimSpace(string(text))
+	literal := arg != "-" && !strings.HasPrefix(arg, "@")
+	switch lower := strings.ToLower(value); {
+	case lower == "true" || lower == "false" || lower == "null":
+		return "write " + lower + " in lower case"
+	case strings.HasPrefix(value, "{") || strings.HasPrefix(value, "["):
+		if literal {
+			return `keys and strings need double quotes, which the shell must keep: '{"name": "Anna"}'; or use @FILE`
+		}
+		return "keys and strings need double quotes; comments and trailing commas are not allowed"
+	case !literal:
+		return "to store text as a string, pipe it through jq -Rs ."
 	}
-	data, err := cli.ReadText(stdin, "standard input", MaxInputBytes)
+	if info, err := os.Stat(arg); err == nil && info.Mode().IsRegular() {
+		return "to read that file, write @" + arg
+	}
+	return `a string needs double quotes: '"text"'`
+}
+
+// readInput returns the text that arg stands for, as UTF-8: all of stdin for "-" or "@-", the
+// contents of a file for "@FILE", and otherwise arg itself. Input that is empty or larger than
+// MaxInputBytes is an error.
+func readInput(arg string, stdin io.Reader) (data []byte, err error) {
+	name, isFile := strings.CutPrefix(arg, "@")
+	switch {
+	case name == "-":
+		name = "standard input"
+		data, err = cli.ReadText(stdin, name, MaxInputBytes)
+	case isFile:
+		if data, err = cli.ReadTextFile(name, MaxInputBytes); errors.Is(err, fs.ErrNotExist) {
+			err = fmt.Errorf(`%w (@ names a file; a string needs double quotes: '"@text"')`, err)
+		}
+	default:
+		return textfile.Decode([]byte(arg)) // "$(cat file)" keeps a byte order mark
+	}
 	if err == nil && len(bytes.TrimSpace(data)) == 0 {
-		return nil, errors.New("standard input is empty")
+		return nil, fmt.Errorf("%s is empty", name)
 	}
 	return data, err
 }

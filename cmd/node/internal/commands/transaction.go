@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -97,7 +98,9 @@ func readTransaction(cmd *cobra.Command, arg string) ([]byte, error) {
 // transactionInput returns the argument itself if it is an object, or else what
 // the file with that name or standard input holds, up to MaxInputBytes.
 func transactionInput(cmd *cobra.Command, arg string) ([]byte, error) {
-	if arg == "-" || strings.HasPrefix(strings.TrimSpace(arg), "{") {
+	// A file whose name begins with @ takes precedence over the @FILE form.
+	_, missing := os.Stat(arg)
+	if arg == "-" || missing != nil && strings.HasPrefix(arg, "@") || strings.HasPrefix(strings.TrimSpace(arg), "{") {
 		return readInput(arg, cmd.InOrStdin())
 	}
 	return cli.ReadTextFile(arg, MaxInputBytes)

@@ -142,8 +142,8 @@ func newWriteCommand(v verb) *cobra.Command {
 
 // Help text appended to the write commands. valueHelp is only for those that take a VALUE.
 const (
-	valueHelp = `VALUE is JSON. Use - to read it from standard input. Put -- before a negative
-number.
+	valueHelp = `VALUE is JSON. Use @FILE to read it from a file, or - to read it from standard
+input. Put -- before a negative number.
 
 `
 	writeHelp = `With several addresses, the next one is tried only if the write certainly did

@@ -1,0 +1,32 @@
+package main
+
+import (
+	"testing"
+
+	"example.com/gstate/cmd/node/internal/cli"
+)
+
+func TestValueComesFromAFile(t *testing.T) {
+	t.Setenv("GSTATE_ADDR", openLockNode(t).url)
+	mustRun(t, "", "set", "a", "@"+settingsFile(t, "\ufeff{\"file\": 1}\r\n"))
+	mustRun(t, "2", "set", "a.input", "@-")
+	mustRun(t, "", "transaction", "@"+settingsFile(t, `{"then":[{"add":"a.file","value":2}]}`))
+	for path, want := range map[string]string{"a.file": "3\n", "a.input": "2\n"} {
+		runProgram(t.Context(), "", "get", path).check(t, cli.ExitOK, want, "")
+	}
+}
+
+func TestInvalidValueSaysHowToWriteIt(t *testing.T) {
+	file := settingsFile(t, "plain text")
+	for value, want := range map[string]string{
+		"True":                          "write true in lower case",
+		"{name:Anna}":                   `which the shell must keep: '{"name": "Anna"}'`,
+		file:                            "to read that file, write @" + file,
+		"@" + file:                      "jq -Rs",
+		"@anna":                         `@ names a file; a string needs double quotes: '"@text"'`,
+		"@" + settingsFile(t, " "):      "settings.json is empty",
+		"@" + settingsFile(t, "[1,\n]"): "trailing commas are not allowed): line 2, column 1",
+	} {
+		runProgram(t.Context(), "", "set", "a", value).check(t, cli.ExitUsage, "", want)
+	}
+}
