@@ -17,6 +17,7 @@ var allowed = map[string][]string{
 	"transport/certs":   {},
 	"transport/memnet":  {},
 	"internal/textfile": {"tree"},
+	"internal/yamljson": {"internal/textfile", "go.yaml.in/yaml/v3"},
 	// In addition to what init adds.
 	"cluster/internal/logfile": {"github.com/hashicorp/raft-boltdb/v2", "go.etcd.io/bbolt", "go.etcd.io/bbolt/errors"},
 	"cluster/recipe":           {"cluster", "tree"},
@@ -113,6 +114,10 @@ var textReaders = []string{"cluster/internal/intake", "cluster/web", "cluster/we
 func init() {
 	for _, name := range textReaders {
 		allowed[name] = append(allowed[name], "internal/textfile")
+	}
+	// Neither cluster nor cluster/web may depend on a YAML library.
+	for _, name := range []string{"cluster/web/policy", "cmd/node/internal/cli"} {
+		allowed[name] = append(allowed[name], "internal/yamljson")
 	}
 	below := []string{"tree", "fsm", "transport", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"}
 	for _, component := range components {

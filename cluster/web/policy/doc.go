@@ -8,7 +8,7 @@
 //	}
 //	api := web.Handler(node, web.Config{Authorize: file.Authorize})
 //
-// A policy is a JSON object with one entry for each caller:
+// A policy is a JSON object or a YAML mapping with one entry for each caller:
 //
 //	{
 //	  "ops":     {"certificate": "ops", "may": {"": "admin"}},

@@ -27,7 +27,8 @@ type File struct {
 }
 
 // OpenFile loads the policy at path. It returns an error if the file cannot be read
-// or parsed.
+// or parsed. The extension .json, .yaml or .yml selects the format; for any other name,
+// the format is detected as by [Parse].
 //
 // If a later reload fails, the previous policy stays in effect and report is called
 // with the error. It is not called again until a reload has succeeded and another
@@ -68,7 +69,7 @@ func (f *File) read() error {
 	if err != nil {
 		return err
 	}
-	policy, err := Parse(content)
+	policy, err := parseFile(f.path, content)
 	if err != nil {
 		return fmt.Errorf("policy %s: %w", f.path, err)
 	}

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"bytes"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"example.com/gstate/cluster/internal/strictjson"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/internal/textfile"
+	"example.com/gstate/internal/yamljson"
 	"example.com/gstate/tree"
 )
 
@@ -20,13 +22,25 @@ const sumPrefix = "sha256:"
 // rights lists the permissions that a policy can grant.
 var rights = []web.Right{web.Read, web.Write, web.Admin, web.Metrics}
 
-// Parse parses a policy in the JSON format shown in the package documentation. It
-// rejects unknown or duplicate fields, callers without credentials, and callers
+// Parse parses a policy in the format shown in the package documentation: JSON if it
+// begins with a brace, and YAML otherwise. content is UTF-8 or UTF-16, with or without
+// a byte order mark.
+//
+// Parse rejects unknown or duplicate fields, callers without credentials, and callers
 // that share a token or certificate name. An error gives the line and the field,
-// and never includes the value of a "token" field. content is UTF-8 or UTF-16, with or
-// without a byte order mark.
-func Parse(content []byte) (*Policy, error) {
+// and never includes the value of a "token" field.
+func Parse(content []byte) (*Policy, error) { return parseFile("", content) }
+
+// parseFile is like Parse, but lets the extension of the file name select the format.
+func parseFile(name string, content []byte) (*Policy, error) {
 	text, err := textfile.Decode(content)
+	if err == nil && yamljson.IsYAML(name, text) {
+		text, err = yamljson.Convert(text, yamljson.AsText)
+		// A token file parses as one YAML string, which the error would quote.
+		if err == nil && bytes.HasPrefix(bytes.TrimSpace(text), []byte(`"`)) {
+			err = errors.New("line 1: expected an object with one entry for each caller")
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -114,6 +114,10 @@ func TestParseRefusesWithTheLine(t *testing.T) {
 	sum := policy.SumOf("x").String()
 	for _, test := range []struct{ text, want string }{
 		{"", "line 1, column 1: unexpected EOF"},
+		{"a:\n  certificate: 007\n  may:\n    u: read\n    v: raed\n", `line 5: "a": "may": "v": unknown permission`},
+		{"a:\n  token: " + token, `line 2: "a": "token": expected sha256:`},
+		{"# a: {}", "the YAML document is empty"},
+		{token, "line 1: expected an object"},
 		{"[]", "line 1: expected an object, got ["},
 		{"{\n\"a\": 1}", `line 2: "a": expected an object, got 1`},
 		{"{\n\"a\": {\n\"certificate\": \"x\"", `line 3, column 19: "a": unexpected EOF`},

@@ -1,19 +1,12 @@
 package cli
 
 import (
-	"bytes"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"io"
-	"maps"
 	"os"
-	"slices"
-	"strconv"
 	"strings"
 
-	"example.com/gstate/internal/textfile"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 // EnvironmentPrefix begins the name of every environment variable that this
@@ -24,8 +17,8 @@ const EnvironmentPrefix = "GSTATE_"
 type Source struct {
 	// label describes a flag's origin for errors, as in "environment variable GSTATE_ID".
 	label func(flag string) string
-	// lookup returns a flag's value and whether it is set.
-	lookup func(flag string) (string, bool)
+	// lookup returns a flag's value in command-line syntax, and whether it is set.
+	lookup func(flag *pflag.Flag) (string, bool, error)
 }
 
 // FillFlags sets each named flag that is not on the command line from the first source that has it.
@@ -33,11 +26,12 @@ type Source struct {
 func FillFlags(cmd *cobra.Command, names []string, sources ...Source) error {
 	for _, name := range names {
 		for _, from := range sources {
-			text, ok := from.lookup(name)
-			if !ok || cmd.Flags().Changed(name) {
-				continue
+			// A malformed entry is an error even if another source overrides it.
+			text, ok, err := from.lookup(cmd.Flags().Lookup(name))
+			if ok && err == nil && !cmd.Flags().Changed(name) {
+				err = cmd.Flags().Set(name, text)
 			}
-			if err := cmd.Flags().Set(name, text); err != nil {
+			if err != nil {
 				return Usagef(cmd, "%s: %w", from.label(name), err)
 			}
 		}
@@ -55,80 +49,11 @@ func environmentName(flag string) string {
 func FromEnvironment() Source {
 	return Source{
 		label: func(flag string) string { return "environment variable " + environmentName(flag) },
-		lookup: func(flag string) (string, bool) {
-			text := os.Getenv(environmentName(flag))
-			return text, text != ""
+		lookup: func(flag *pflag.Flag) (string, bool, error) {
+			text := os.Getenv(environmentName(flag.Name))
+			return text, text != "", nil
 		},
 	}
-}
-
-// FromFile returns the source for a config file, a JSON object keyed by flag names. It rejects keys
-// that are not in names, and values of unsupported types.
-func FromFile(path string, names []string) (Source, error) {
-	texts, err := readSettings(path)
-	if err != nil {
-		return Source{}, fmt.Errorf("config file %s: %w", path, err)
-	}
-	for _, key := range slices.Sorted(maps.Keys(texts)) {
-		if !slices.Contains(names, key) {
-			return Source{}, fmt.Errorf("config file %s: unknown setting %q: want one of %s", path, key, strings.Join(names, ", "))
-		}
-	}
-	return Source{
-		label:  func(flag string) string { return fmt.Sprintf("config file %s: %q", path, flag) },
-		lookup: func(flag string) (string, bool) { text, ok := texts[flag]; return text, ok },
-	}, nil
-}
-
-// readSettings reads a config file and converts each value to flag syntax. Numbers are kept as
-// written, so they lose no precision.
-func readSettings(path string) (map[string]string, error) {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return nil, WithoutPath(err)
-	}
-	if data, err = textfile.Decode(data); err != nil {
-		return nil, err
-	}
-	decoder := json.NewDecoder(bytes.NewReader(data))
-	decoder.UseNumber()
-	var values map[string]any
-	if err := decoder.Decode(&values); err != nil {
-		return nil, fmt.Errorf("not a JSON object: %w", textfile.LocateJSONError(data, err))
-	}
-	if _, err := decoder.Token(); err != io.EOF {
-		return nil, errors.New("unexpected data after the JSON object")
-	}
-	texts := make(map[string]string, len(values))
-	for key, value := range values {
-		if texts[key], err = settingText(value); err != nil {
-			return nil, fmt.Errorf("%q: %w", key, err)
-		}
-	}
-	return texts, nil
-}
-
-// settingText converts a JSON value to flag syntax. An object becomes key=value,key=value.
-func settingText(value any) (string, error) {
-	switch value := value.(type) {
-	case string:
-		return value, nil
-	case json.Number:
-		return value.String(), nil
-	case bool:
-		return strconv.FormatBool(value), nil
-	case map[string]any:
-		pairs := make([]string, 0, len(value))
-		for _, key := range slices.Sorted(maps.Keys(value)) {
-			text, ok := value[key].(string)
-			if !ok {
-				return "", fmt.Errorf("%q: want a string", key)
-			}
-			pairs = append(pairs, key+"="+text)
-		}
-		return strings.Join(pairs, ","), nil
-	}
-	return "", errors.New("want a string, a number, true, false, or an object of strings")
 }
 
 // WithoutPath unwraps an *os.PathError, for messages that already name the path.

@@ -2,11 +2,7 @@ package cli
 
 import (
 	"encoding/json"
-	"os"
-	"path/filepath"
 	"testing"
-
-	"example.com/gstate/internal/textfile"
 )
 
 func FuzzSettingsFile(f *testing.F) {
@@ -15,14 +11,10 @@ func FuzzSettingsFile(f *testing.F) {
 	} {
 		f.Add([]byte(seed))
 	}
-	path := filepath.Join(f.TempDir(), "settings.json")
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if err := os.WriteFile(path, data, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		texts, err := readSettings(path)
-		if text, _ := textfile.Decode(data); err == nil && !json.Valid(text) {
-			t.Errorf("settings %v were read from what is no JSON: %q", texts, data)
+		settings, err := parseSettings("settings.json", data)
+		if err == nil && !json.Valid(data) {
+			t.Errorf("settings %v were read from what is no JSON: %q", settings, data)
 		}
 	})
 }

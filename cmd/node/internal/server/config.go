@@ -88,7 +88,7 @@ func (c *runConfig) register(cmd *cobra.Command) (settings []string) {
 	flags.BoolVar(&c.logJSON, "log-json", false, "log in JSON, one object per line")
 	flags.VisitAll(func(flag *pflag.Flag) { settings = append(settings, flag.Name) })
 	cmd.Flags().AddFlagSet(flags)
-	cmd.Flags().StringVar(&c.file, "config", "", "config `file`: a JSON object whose keys are the names of these flags")
+	cmd.Flags().StringVar(&c.file, "config", "", "config `file`: JSON or YAML whose keys are the names of these flags")
 	cmd.Flags().BoolVar(&c.untilInputEnds, "until-input-ends", false, "shut down when standard input is closed")
 	slices.Sort(settings)
 	return settings

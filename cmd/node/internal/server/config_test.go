@@ -129,7 +129,7 @@ func TestWrongSettingsAreNamed(t *testing.T) {
 		{"a variable that is no duration", good, "", "soon", "environment variable GSTATE_SNAPSHOT_AGE: invalid"},
 		{"an unknown key in the file", good, `{"snapshots": 1}`, "", `"snapshots": want one of advertise, certs, cluster, couch, data`},
 		{"the file naming a file", good, `{"config": "x"}`, "", `unknown setting "config"`},
-		{"a list in the file", good, `{"peers": ["a"]}`, "", `"peers": want a string, a number`},
+		{"a list in the file", good, `{"peers": ["a"]}`, "", `"a": want id=host:port`},
 		{"a number for an address in the file", good, `{"peers": {"a": 1}}`, "", `"peers": "a": want a string`},
 		{"a wrong value in the file", good, `{"snapshot-age": 5}`, "", `"snapshot-age": invalid argument "5"`},
 		{"a file that is no object", good, `[]`, "", "not a JSON object"},

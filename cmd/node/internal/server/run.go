@@ -76,7 +76,7 @@ gives every local client full access. With --certs, all ports use TLS: nodes
 authenticate each other, and clients need a certificate or a token listed in
 --policy.
 
-A config file is a JSON object whose keys are flag names. This is the
+A config file is JSON or YAML, and its keys are flag names. This is the
 cluster.json used in the examples:
 
 ` + settingsExample,

@@ -1,0 +1,56 @@
+package server
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func parseConfigFile(t *testing.T, name, text string) (string, error) {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), name)
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c, err := parseRunConfig(t, "--config", path)
+	if err != nil {
+		return "", err
+	}
+	return fmt.Sprintln(c.node.ID, c.node.Peers, c.node.Join, c.node.SnapshotBytes, c.logJSON), nil
+}
+
+func TestConfigFileAcceptsNaturalForms(t *testing.T) {
+	const (
+		rest  = "id: 007\ndata: d\nsnapshot_bytes: 1e9\nlog-json: yes\npage: off\ncouch:\n"
+		peers = "007 [{007 h:1} {b h:2}] [] 1000000000 true\n"
+	)
+	for _, test := range []struct{ name, text, want string }{
+		{"map.yaml", rest + "join: []\npeers:\n  007: h:1\n  b: h:2\n", peers},
+		{"list.yml", rest + "peers: [007=h:1, b=h:2]", peers},
+		{"objects.conf", "\ufeff" + rest + "peers:\r\n- id: 007\r\n  address: h:1\r\n- b: h:2\r\n", peers},
+		{"join.json", `{"id": 7, "data": "d", "join": ["h:1", "h:2"], "join-token": "0123456789abcdef0123456789abcdef", "advertise": "h:3", "snapshot-bytes": 1e9}`, "7 [] [h:1 h:2] 1000000000 false\n"},
+	} {
+		if got, err := parseConfigFile(t, test.name, test.text); err != nil || got != test.want {
+			t.Errorf("%s: got %q, %v, want %q", test.name, got, err, test.want)
+		}
+	}
+}
+
+func TestConfigFileErrorsGiveTheLine(t *testing.T) {
+	for text, want := range map[string]string{
+		"# node\nid: a\ndta: d":       `line 3: unknown setting "dta"`,
+		"id: a\n\nsnapshot-age: soon": `line 3: "snapshot-age": invalid argument`,
+		"id: a\ndata: [x, y]":         `line 2: "data": want a single value`,
+		"join: {a: b}":                `line 1: "join": want a value or a list`,
+		"id: a\nid: b":                `line 2, column 1: "id" appears twice`,
+		"id: a\ndata: \xe4":           "line 2, column 7: byte 0xE4 is not UTF-8",
+		"id=a":                        "not a JSON object or YAML mapping",
+		strings.Repeat(" ", 1<<20+1):  "larger than 1048576 bytes",
+	} {
+		if _, err := parseConfigFile(t, "node.yaml", text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%.40q: got %v, want %q", text, err, want)
+		}
+	}
+}

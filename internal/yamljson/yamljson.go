@@ -1,0 +1,213 @@
+// Package yamljson converts YAML to JSON that has every key and scalar on its original
+// line. A reader of JSON thus accepts YAML with the same checks, and its errors give
+// the right line.
+package yamljson
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"example.com/gstate/internal/textfile"
+)
+
+const (
+	// maxExpansion and minBudget bound the work and the output, which aliases could
+	// otherwise make exponential: minBudget bytes plus maxExpansion times the input.
+	maxExpansion = 16
+	minBudget    = 1 << 20
+	// maxDepth exceeds the depth of any valid state, and ends the expansion of an alias
+	// that contains itself.
+	maxDepth = 128
+)
+
+// HasExtension reports whether the file name ends in .yaml or .yml.
+func HasExtension(name string) bool {
+	extension := strings.ToLower(filepath.Ext(name))
+	return extension == ".yaml" || extension == ".yml"
+}
+
+// IsYAML reports whether a settings file is to be read as YAML. The extension decides
+// if it is that of YAML or JSON. Otherwise, text is YAML unless it is empty or begins
+// like a JSON object, array or comment.
+func IsYAML(name string, text []byte) bool {
+	text = bytes.TrimSpace(text)
+	return HasExtension(name) || !strings.EqualFold(filepath.Ext(name), ".json") && len(text) > 0 && !bytes.ContainsAny(text[:1], "{[/")
+}
+
+// Convert converts one YAML document in UTF-8 to JSON. It expands aliases and merge
+// keys. It rejects duplicate keys, unknown tags, a second document, and aliases that
+// multiply the size by more than 16, beyond 1 MiB. Errors give the line where it is known.
+func Convert(text []byte, scalars Scalars) ([]byte, error) {
+	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	var root *yaml.Node
+	for {
+		var document yaml.Node
+		if err := decoder.Decode(&document); err == io.EOF {
+			break
+		} else if err != nil {
+			return nil, syntaxError(err)
+		}
+		switch n := document.Content[0]; {
+		case n.ShortTag() == "!!null" && n.Value == "": // a stray "---"
+		case root != nil:
+			return nil, errorAt(&document, "a second YAML document begins: want only one")
+		default:
+			root = n
+		}
+	}
+	if root == nil {
+		return nil, errors.New("the YAML document is empty")
+	}
+	c := converter{scalars: scalars, line: 1, budget: minBudget + maxExpansion*len(text)}
+	err := c.value(root, 0)
+	return c.out, err
+}
+
+// syntaxError rewords an error of the parser, which has its line only in the text.
+func syntaxError(err error) error {
+	reason := strings.TrimPrefix(err.Error(), "yaml: ")
+	var line int
+	if _, err := fmt.Sscanf(reason, "line %d:", &line); err != nil {
+		if strings.HasPrefix(reason, "unknown anchor") || strings.HasPrefix(reason, "control characters") {
+			return errors.New("invalid YAML: " + reason)
+		}
+		line = 1 // the parser omits the first line
+	} else {
+		_, reason, _ = strings.Cut(reason, ": ")
+	}
+	if strings.Contains(reason, "cannot start any token") {
+		reason += " (indent with spaces, not tabs, and quote a value that begins with @, % or `)"
+	}
+	return &textfile.Error{Line: line, Err: errors.New("invalid YAML: " + reason)}
+}
+
+func errorAt(n *yaml.Node, format string, args ...any) error {
+	return &textfile.Error{Line: n.Line, Column: n.Column, Err: fmt.Errorf(format, args...)}
+}
+
+type converter struct {
+	scalars Scalars
+	out     []byte
+	// line is the line on which out ends.
+	line int
+	// budget is the remaining work, in nodes visited plus bytes of their text.
+	budget int
+}
+
+// visit charges n to the budget, and returns n or the node that it is an alias of.
+func (c *converter) visit(n *yaml.Node, depth int) (*yaml.Node, error) {
+	target := n
+	if n.Kind == yaml.AliasNode {
+		target = n.Alias
+	}
+	if c.budget -= 4 + len(target.Value); c.budget < 0 {
+		return nil, errorAt(n, "aliases expand the document to more than %d times its size", maxExpansion)
+	}
+	if depth > maxDepth {
+		return nil, errorAt(n, "nested more than %d levels deep, or an alias contains itself", maxDepth)
+	}
+	return target, nil
+}
+
+// advance continues the output on the line of n, unless it is already past that line.
+func (c *converter) advance(n *yaml.Node) {
+	for ; c.line < n.Line; c.line++ {
+		c.out = append(c.out, '\n')
+	}
+}
+
+func (c *converter) value(n *yaml.Node, depth int) error {
+	c.advance(n)
+	n, err := c.visit(n, depth)
+	if err != nil {
+		return err
+	}
+	switch {
+	case n.Kind == yaml.ScalarNode:
+		c.out, err = c.scalars.append(c.out, n)
+		return err
+	case n.ShortTag() == "!!seq":
+		c.out = append(c.out, '[')
+		for _, element := range n.Content {
+			c.separate()
+			if err := c.value(element, depth+1); err != nil {
+				return err
+			}
+		}
+		c.out = append(c.out, ']')
+		return nil
+	case n.ShortTag() == "!!map":
+		c.out = append(c.out, '{')
+		err := c.members(n, map[string]bool{}, depth)
+		c.out = append(c.out, '}')
+		return err
+	}
+	return errorAt(n, "unsupported tag %.40q", n.Tag)
+}
+
+// separate writes a comma, unless an array or object has just begun.
+func (c *converter) separate() {
+	if last := c.out[len(c.out)-1]; last != '[' && last != '{' {
+		c.out = append(c.out, ',')
+	}
+}
+
+// members writes those members of a mapping that are not in written. The mapping's own
+// keys come first, because they override merged ones.
+func (c *converter) members(mapping *yaml.Node, written map[string]bool, depth int) error {
+	if mapping.Kind != yaml.MappingNode {
+		return errorAt(mapping, "want a mapping")
+	}
+	own := map[string]bool{}
+	var merged []*yaml.Node
+	for i := 0; i < len(mapping.Content); i += 2 {
+		at, value := mapping.Content[i], mapping.Content[i+1]
+		key, err := c.visit(at, depth)
+		switch {
+		case err != nil:
+			return err
+		case key.Kind != yaml.ScalarNode:
+			return errorAt(at, "a key must be a string")
+		case key.ShortTag() == "!!merge" && value.Kind == yaml.SequenceNode:
+			merged = append(merged, value.Content...)
+			continue
+		case key.ShortTag() == "!!merge":
+			merged = append(merged, value)
+			continue
+		case own[key.Value]:
+			return errorAt(at, "%.80q appears twice", key.Value)
+		}
+		if own[key.Value] = true; written[key.Value] {
+			continue
+		}
+		written[key.Value] = true
+		c.separate()
+		c.advance(at)
+		c.out = append(appendString(c.out, key.Value), ':')
+		if err := c.value(value, depth+1); err != nil {
+			return err
+		}
+	}
+	for _, source := range merged {
+		source, err := c.visit(source, depth+1)
+		if err == nil {
+			err = c.members(source, written, depth+1)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func appendString(out []byte, text string) []byte {
+	quoted, _ := json.Marshal(text) // a string cannot fail
+	return append(out, quoted...)
+}

@@ -1,0 +1,74 @@
+package yamljson
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+var conversions = []struct {
+	yaml    string
+	scalars Scalars
+	want    string
+}{
+	{"# note\r\na: 1\r\n\r\nb:\r\n  - x\r\n  - {}\r\n---\r\n", Typed, "\n{\"a\":1,\n\n\"b\":\n[\"x\",\n{}]}"},
+	{"[007, 1.10, True, no, ~, 0x1F]", AsText, `["007","1.10","True","no",null,"0x1F"]`},
+	{"[1.0, True, no, 0x1F, 1_000, .5, 2024-01-02, '1', !!float 1]", Typed, `[1.0,true,"no",31,1000,5e-01,"2024-01-02","1",1e+00]`},
+	{"[123456789012345678901234567890, !!binary aGk=]", Typed, `[123456789012345678901234567890,{"_":"$bytes","base64":"aGk="}]`},
+	{"{a: &a {x: 1, y: 2}, b: {<<: [*a, {y: 3, z: 4}], x: 5}, 1: *a}", Typed, `{"a":{"x":1,"y":2},"b":{"x":5,"y":2,"z":4},"1":{"x":1,"y":2}}`},
+}
+
+func TestConvertKeepsValuesAndLines(t *testing.T) {
+	for _, test := range conversions {
+		if got, err := Convert([]byte(test.yaml), test.scalars); err != nil || string(got) != test.want {
+			t.Errorf("%q: got %q, %v, want %q", test.yaml, got, err, test.want)
+		}
+	}
+}
+
+// bomb returns 30 levels of aliases, each of which uses the one before twice.
+func bomb(level string) string {
+	text := "a0: &a0 {}\n"
+	for i := 1; i < 30; i++ {
+		text += fmt.Sprintf("a%d: &a%[1]d "+level+"\n", i, i-1)
+	}
+	return text
+}
+
+func TestConvertRejectsWhatItCannotKeep(t *testing.T) {
+	for text, want := range map[string]string{
+		"# nothing":                      "is empty",
+		"a: b: c":                        "line 1: invalid YAML",
+		"a:\n\tb: 1":                     "line 2: invalid YAML: found character that cannot start any token (indent with spaces",
+		"a: 1\na: 2":                     `line 2, column 1: "a" appears twice`,
+		"a: 1\n---\nb: 2":                "line 2, column 1: a second YAML document",
+		"zip: 01234":                     "line 1, column 6: 01234 is ambiguous",
+		"a: .inf":                        "not a finite number",
+		"a: !secret x":                   "unsupported tag",
+		"a: !!set {x}":                   "unsupported tag",
+		"[a]: 1":                         "a key must be a string",
+		"<<: 1":                          "want a mapping",
+		"a: *b":                          "unknown anchor",
+		"a: &a [*a]":                     "an alias contains itself",
+		"a: &a {<<: *a}":                 "an alias contains itself",
+		bomb("[*a%[2]d, *a%[2]d]"):       "aliases expand",
+		bomb("{<<: [*a%[2]d, *a%[2]d]}"): "aliases expand",
+		"[&a " + strings.Repeat("x", 1<<16) + strings.Repeat(", *a", 100) + "]": "aliases expand",
+	} {
+		if _, err := Convert([]byte(text), Typed); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%.60q: got %v, want %q", text, err, want)
+		}
+	}
+}
+
+func FuzzConvert(f *testing.F) {
+	for _, test := range conversions {
+		f.Add(test.yaml)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		if got, err := Convert([]byte(text), Typed); err == nil && !json.Valid(got) {
+			t.Errorf("%q is converted to %q", text, got)
+		}
+	})
+}
