@@ -68,13 +68,14 @@ var allowed = map[string][]string{
 	"cmd/node/internal/commands": {
 		"cluster", "cluster/wal", "cluster/web/api", "cluster/web/client", "cluster/web/policy", "cmd/node/internal/cli",
 		"cmd/node/internal/proc", "cmd/node/internal/term", "transport/certs", "tree",
-		"github.com/aymanbagabas/go-udiff/lcs", "github.com/spf13/cobra", "github.com/spf13/cobra/doc",
+		"cmd/node/internal/importer", "github.com/aymanbagabas/go-udiff/lcs", "github.com/spf13/cobra", "github.com/spf13/cobra/doc",
 		"github.com/spf13/pflag",
 	},
 	"cmd/node/internal/demo": {
 		"cluster/web/api", "cluster/web/client", "cluster/web/page", "cluster/web/policy", "cmd/node/internal/cli",
 		"cmd/node/internal/proc", "cmd/node/internal/server", "cmd/node/internal/term", "tree", "github.com/spf13/cobra",
 	},
+	"cmd/node/internal/importer": {"internal/textfile", "internal/yamljson", "tree"},
 	"cmd/node/internal/lock": {
 		"cluster/recipe", "cluster/web/api", "cluster/web/client", "cmd/node/internal/cli", "cmd/node/internal/proc",
 		"cmd/node/internal/term", "tree", "github.com/spf13/cobra", "golang.org/x/sys/unix",

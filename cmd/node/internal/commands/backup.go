@@ -3,7 +3,6 @@ package commands
 import (
 	"bufio"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -15,7 +14,6 @@ import (
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/term"
-	"example.com/gstate/internal/textfile"
 	"example.com/gstate/tree"
 )
 
@@ -196,24 +194,4 @@ func shallowText(i tree.Item) string {
 		return "[]"
 	}
 	return "{}"
-}
-
-// backupFromJSON converts the JSON of a whole state into a backup.
-func backupFromJSON(data []byte) (cluster.Backup, error) {
-	data, err := textfile.Decode(data)
-	if err != nil {
-		return cluster.Backup{}, err
-	}
-	value, err := tree.ParseJSON(data)
-	if err != nil {
-		return cluster.Backup{}, textfile.LocateJSONError(data, err)
-	}
-	if value.Kind() != tree.Object {
-		return cluster.Backup{}, errors.New("the top-level JSON value must be an object")
-	}
-	edit := tree.New().Edit()
-	if err := edit.Set(nil, value); err != nil {
-		return cluster.Backup{}, err
-	}
-	return cluster.Backup{Time: time.Now(), Tree: edit.Tree()}, nil
 }

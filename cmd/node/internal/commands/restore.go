@@ -95,33 +95,3 @@ with it. Leases resume with the time they had left.` + restoreHelp,
 	}
 	return cmd
 }
-
-func newImportCommand() *cobra.Command {
-	var flags restoreFlags
-	cmd := &cobra.Command{
-		Use:   "import FILE|-",
-		Short: "Replace the cluster's state with a JSON file",
-		Long: `import replaces the cluster's state with a JSON object, such as one written
-by export. Every imported item is permanent. To merge into the existing state,
-use set.` + restoreHelp,
-		Example:           "  node import monday.json --if-empty",
-		Args:              cli.Arguments("FILE"),
-		ValidArgsFunction: cli.CompleteFile,
-	}
-	flags.register(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		data, err := readFile(args[0], cmd.InOrStdin())
-		if err != nil {
-			return err
-		}
-		b, err := backupFromJSON(data)
-		if err != nil {
-			if _, notBackup := cluster.ReadBackup(bytes.NewReader(data)); notBackup == nil {
-				return &cli.HintedError{Err: fmt.Errorf("%s is a backup, not JSON", args[0]), Hint: "use 'node restore'", Code: cli.ExitUsage}
-			}
-			return cli.Usagef(cmd, "%s: %w", args[0], err)
-		}
-		return flags.replace(cmd, b)
-	}
-	return cmd
-}

@@ -109,7 +109,11 @@ func (r *restoreFlags) dryRun(cmd *cobra.Command, b cluster.Backup) error {
 	if err := r.checkFits(cmd, b); err != nil {
 		return err
 	}
-	p := previewOf(current, b)
+	return r.printPreview(cmd, previewOf(current, b), revision)
+}
+
+// printPreview prints the result of a dry run at a revision.
+func (r *restoreFlags) printPreview(cmd *cobra.Command, p preview, revision uint64) error {
 	response := fmt.Appendf(nil, `{"revision":%d,"removed":%d,"overwritten":%d,"added":%d,"held":%d}`, revision, p.removed, p.overwritten, p.added, p.held)
 	return r.PrintResponse(cmd, response, fmt.Sprintf("%vnothing was changed; the cluster is at revision %d", p, revision))
 }
@@ -132,21 +136,30 @@ func (r *restoreFlags) checkFits(cmd *cobra.Command, b cluster.Backup) error {
 	return err
 }
 
-// confirm asks a user at a terminal before b replaces data. It asks nothing in a script,
-// or if a flag already says when to proceed.
+// asks reports whether to ask before data is replaced: not in a script, and not if a flag
+// already says when to proceed.
+func (r *restoreFlags) asks(cmd *cobra.Command) bool {
+	return !r.yes && !r.empty && !cmd.Flags().Changed("if-unmodified") && term.IsTerminal(cmd.InOrStdin()) && term.IsTerminal(term.Unescaped(cmd.ErrOrStderr()))
+}
+
+// confirm asks a user at a terminal before b replaces data.
 func (r *restoreFlags) confirm(cmd *cobra.Command, b cluster.Backup) error {
-	if r.yes || r.empty || cmd.Flags().Changed("if-unmodified") || !term.IsTerminal(cmd.InOrStdin()) || !term.IsTerminal(term.Unescaped(cmd.ErrOrStderr())) {
+	if !r.asks(cmd) {
 		return nil
 	}
 	current, err := download(cmd, &r.ClientFlags, false, io.Discard)
 	if err != nil {
 		return err
 	}
-	p := previewOf(current, b)
+	return previewOf(current, b).ask(cmd, "the cluster's state")
+}
+
+// ask shows p and asks whether to replace what, unless nothing would be lost.
+func (p preview) ask(cmd *cobra.Command, what string) error {
 	if p.removed+p.overwritten == 0 {
 		return nil
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "%vReplace the cluster's state? [y/N] ", p)
+	fmt.Fprintf(cmd.ErrOrStderr(), "%vReplace %s? [y/N] ", p, what)
 	reply, _ := interruptible(cmd.Context(), func() (string, error) { return bufio.NewReader(cmd.InOrStdin()).ReadString('\n') })
 	if reply = strings.ToLower(strings.TrimSpace(reply)); reply != "y" && reply != "yes" {
 		return errors.New("not confirmed; nothing was changed")

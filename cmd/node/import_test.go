@@ -1,0 +1,41 @@
+package main
+
+import (
+	"testing"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/tree"
+)
+
+func TestImportUnderAPrefixKeepsTheRest(t *testing.T) {
+	node := openLockNode(t)
+	t.Setenv("GSTATE_ADDR", node.url)
+	lease := tree.Path{"lease"}
+	if _, err := node.Apply(testContext(t), cluster.Set(lease, 1), cluster.Expire(lease, time.Hour), cluster.Set(tree.Path{"app", "other"}, []int{1})); err != nil {
+		t.Fatal(err)
+	}
+	run := func(input, prefix string, flags ...string) result {
+		return runProgram(t.Context(), input, append([]string{"import", "-", "--prefix", prefix}, flags...)...)
+	}
+	run("a: 1\nb: 2.0", "app.new", "--format", "yaml", "--if-empty").check(t, cli.ExitOK, "revision 2, 3 items\n", "")
+	const consul = `[{"key":"a","flags":0,"value":"eA=="}]`
+	run(consul, "app.new", "--dry-run").check(t, cli.ExitOK, `~ app.new.a: 1 -> "x"
+- app.new.b: 2.0
+this would remove 1 item, overwrite 1 and add 0
+nothing was changed; the cluster is at revision 2
+`, "")
+	run(consul, "app.new", "--if-empty").check(t, cli.ExitConflict, "", "app.new is not empty")
+	run(consul, "app.new", "--if-unmodified", "1").check(t, cli.ExitConflict, "", "conflict")
+	run(consul, "lease.a.b").check(t, cli.ExitConflict, "", "lease is not an object")
+	run(consul, "app.other.a").check(t, cli.ExitConflict, "", "app.other is not an object")
+	run(consul, "").check(t, cli.ExitUsage, "", "--prefix: the path is empty")
+	run(consul, "app.new", "--if-unmodified", "2").check(t, cli.ExitOK, "revision 3, 2 items\n", "")
+
+	if got, want := node.Tree().Root().Value().String(), `{"app":{"new":{"a":"x"},"other":[1]},"lease":1}`; got != want {
+		t.Errorf("the state is %s, want %s", got, want)
+	}
+	exported := runProgram(t.Context(), "", "export", "-")
+	exported.check(t, cli.ExitOK, exported.stdout, "left out 1 leased")
+}

@@ -1,0 +1,116 @@
+// Package importer converts the files that the import command accepts to a value.
+package importer
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"example.com/gstate/internal/textfile"
+	"example.com/gstate/internal/yamljson"
+	"example.com/gstate/tree"
+)
+
+// Format names an input format. It is a pflag.Value, and its zero value means detection.
+type Format string
+
+// The supported formats.
+const (
+	JSON   Format = "json"
+	YAML   Format = "yaml"
+	Etcd   Format = "etcd"
+	Consul Format = "consul"
+)
+
+func (f *Format) String() string { return string(*f) }
+
+// Set rejects an unknown format.
+func (f *Format) Set(name string) error {
+	switch *f = Format(name); *f {
+	case JSON, YAML, Etcd, Consul:
+		return nil
+	}
+	return errors.New("want json, yaml, etcd or consul")
+}
+
+// Type names the flag's argument in help.
+func (*Format) Type() string { return "name" }
+
+// Options control a conversion.
+type Options struct {
+	Format Format
+	// ValueKey is the child that takes the value of an etcd or Consul key that also has
+	// children. If it is empty, such a key is an error.
+	ValueKey string
+}
+
+// Parse converts data, the content of the named file. notes tell the user what the
+// value does not carry over.
+func Parse(name string, data []byte, options Options) (value tree.Value, notes []string, err error) {
+	text, err := textfile.Decode(data)
+	if err != nil {
+		return value, nil, err
+	}
+	format := options.Format
+	if format == "" {
+		format = detect(name, text)
+	}
+	switch format {
+	case YAML:
+		value, err = parseYAML(text)
+		return value, nil, err
+	case JSON:
+		value, err = tree.ParseJSON(text)
+		if err = textfile.LocateJSONError(text, err); err != nil && options.Format == "" && yamljson.IsYAML(name, text) {
+			err = fmt.Errorf("%w (for YAML, add --format yaml)", err)
+		}
+		return value, nil, err
+	}
+	read := readEtcd
+	if format == Consul {
+		read = readConsul
+	}
+	pairs, notes, err := read(text)
+	if err != nil {
+		return value, nil, fmt.Errorf("%s export: %w", format, textfile.LocateJSONError(text, err))
+	}
+	value, err = nest(pairs, options.ValueKey)
+	return value, notes, err
+}
+
+// detect returns the format of a file. It never infers YAML from content: an error
+// message such as "Error: connection refused" in a pipe is valid YAML, and would
+// replace the state.
+func detect(name string, text []byte) Format {
+	var etcd struct {
+		Header struct {
+			ClusterID json.RawMessage `json:"cluster_id"`
+			MemberID  json.RawMessage `json:"member_id"`
+		}
+	}
+	var consul []struct{ Key, Flags, Value json.RawMessage }
+	switch {
+	case yamljson.HasExtension(name):
+		return YAML
+	case bytes.Contains(text, []byte(`"cluster_id"`)) && json.Unmarshal(text, &etcd) == nil && etcd.Header.ClusterID != nil && etcd.Header.MemberID != nil:
+		return Etcd
+	case bytes.HasPrefix(bytes.TrimSpace(text), []byte("[")) && json.Unmarshal(text, &consul) == nil &&
+		len(consul) > 0 && consul[0].Key != nil && consul[0].Flags != nil && consul[0].Value != nil:
+		return Consul
+	}
+	return JSON
+}
+
+func parseYAML(text []byte) (tree.Value, error) {
+	converted, err := yamljson.Convert(text, yamljson.Typed)
+	if err != nil {
+		return tree.Value{}, err
+	}
+	value, err := tree.ParseJSON(converted)
+	err = textfile.LocateJSONError(converted, err)
+	if located, ok := errors.AsType[*textfile.Error](err); ok {
+		located.Column = 0 // the conversion keeps only lines
+	}
+	return value, err
+}
