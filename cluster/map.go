@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"time"
 
 	"example.com/gstate/tree"
 )
@@ -20,6 +21,8 @@ import (
 type Map[T any] struct {
 	node *Node
 	path tree.Path
+	// lease is passed on to the Ref of each entry.
+	lease []Op
 }
 
 // NewMap returns a handle for the map at path. The item need not exist.
@@ -32,7 +35,17 @@ func (m Map[T]) Path() tree.Path { return slices.Clone(m.path) }
 
 // Ref returns a handle for the entry with the given key. Use it to read and write
 // the entry in a transaction.
-func (m Map[T]) Ref(key string) Ref[T] { return Ref[T]{node: m.node, path: m.path.Child(key)} }
+func (m Map[T]) Ref(key string) Ref[T] {
+	return Ref[T]{node: m.node, path: m.path.Child(key), lease: m.lease}
+}
+
+// WithTTL returns a handle for the same map whose writes, including Create, also start
+// or renew the lease of the entry that they write. Each entry expires on its own; see
+// [Ref.WithTTL]. To renew, remove or read one entry's TTL, use its [Map.Ref].
+func (m Map[T]) WithTTL(ttl time.Duration) Map[T] {
+	m.lease = Ref[T]{}.WithTTL(ttl).lease
+	return m
+}
 
 // Get returns the entry for key from this node's local state, without blocking. A
 // missing entry has Exists set to false and is not an error. The error matches
@@ -59,7 +72,7 @@ func (m Map[T]) Insert(ctx context.Context, key string, value T, conditions ...C
 // Generated keys sort in order of creation; see [Create]. It blocks and fails as
 // [Node.Apply] does.
 func (m Map[T]) Create(ctx context.Context, value T, conditions ...Condition) (key string, revision uint64, err error) {
-	result, err := m.node.Apply(ctx, Create(m.path, value).If(conditions...))
+	result, err := Ref[T](m).store(ctx, Create(m.path, value).If(conditions...))
 	return result.Value(0).Str(), result.Revision, err
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"slices"
+	"time"
 
 	"example.com/gstate/tree"
 )
@@ -24,6 +25,8 @@ import (
 type Ref[T any] struct {
 	node *Node
 	path tree.Path
+	// lease holds the operation that follows each write, if the handle has a TTL.
+	lease []Op
 }
 
 // NewRef returns a handle for the value at path. The item need not exist. A Ref can
@@ -34,6 +37,50 @@ func NewRef[T any](node *Node, path tree.Path) Ref[T] {
 
 // Path returns a copy of the path, for use in conditions and operations.
 func (r Ref[T]) Path() tree.Path { return slices.Clone(r.path) }
+
+// WithTTL returns a handle for the same item whose writes also start or renew the
+// item's lease, atomically: the item is deleted ttl after the last such write. This
+// applies to Put, Set, Insert, Update and their transactional forms, which fail with
+// [ErrInvalid] if ttl is not positive. See [Expire] for the precision of a TTL.
+//
+//	session.WithTTL(30*time.Minute).Put(ctx, value)
+func (r Ref[T]) WithTTL(ttl time.Duration) Ref[T] {
+	r.lease = []Op{Expire(Written, ttl)}
+	return r
+}
+
+// Expire starts or renews the item's lease without writing its value: the item is
+// deleted after ttl. It fails with [ErrNotFound] if the item does not exist, and
+// blocks and returns as [Ref.Put] does.
+func (r Ref[T]) Expire(ctx context.Context, ttl time.Duration, conditions ...Condition) (uint64, error) {
+	return r.node.write(ctx, Expire(r.path, ttl).If(conditions...))
+}
+
+// Persist removes the item's TTL and its owners; see [Persist]. It fails with
+// [ErrNotFound] if the item does not exist, and blocks and returns as [Ref.Put] does.
+func (r Ref[T]) Persist(ctx context.Context, conditions ...Condition) (uint64, error) {
+	return r.node.write(ctx, Persist(r.path).If(conditions...))
+}
+
+// TTL returns the item's remaining TTL, and false if it has none. It does not block;
+// see [Node.Lease].
+func (r Ref[T]) TTL() (left time.Duration, ok bool) { return r.node.Lease(r.path) }
+
+// store applies write together with the handle's lease.
+func (r Ref[T]) store(ctx context.Context, write Op) (Result, error) {
+	return r.node.Apply(ctx, append([]Op{write}, r.lease...)...)
+}
+
+// storeIn is like store, as part of a transaction.
+func (r Ref[T]) storeIn(tx *Tx, write Op) error {
+	for _, op := range r.lease {
+		// An invalid TTL must not leave the value in the transaction without a lease.
+		if err := op.operation.Validate(); err != nil {
+			return r.failed("expire", tx.Revision(), err)
+		}
+	}
+	return tx.Do(append([]Op{write}, r.lease...)...)
+}
 
 // Get returns the value from this node's local state, without blocking. A missing
 // item has Exists set to false and is not an error. The error matches
@@ -72,7 +119,8 @@ func (r Ref[T]) GetIn(tx *Tx) (value T, exists bool, err error) {
 // Put creates or overwrites the item, if all conditions hold. Stored fields that
 // value lacks are deleted. It blocks and returns as [Node.Put] does.
 func (r Ref[T]) Put(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
-	return r.node.Put(ctx, r.path, value, conditions...)
+	result, err := r.store(ctx, Put(r.path, value).If(conditions...))
+	return result.Revision, err
 }
 
 // Set is the same as [Ref.Put]. Unlike [Node.Set], it does not merge.
@@ -83,7 +131,7 @@ func (r Ref[T]) Set(ctx context.Context, value T, conditions ...Condition) (uint
 // PutIn creates or overwrites the item as part of a transaction. It fails as
 // [Tx.Do] does.
 func (r Ref[T]) PutIn(tx *Tx, value T, conditions ...Condition) error {
-	return tx.Put(r.path, value, conditions...)
+	return r.storeIn(tx, Put(r.path, value).If(conditions...))
 }
 
 // SetIn is the same as [Ref.PutIn].
@@ -94,7 +142,8 @@ func (r Ref[T]) SetIn(tx *Tx, value T, conditions ...Condition) error {
 // Insert creates the item, and fails with [ErrExists] if it already exists. It
 // blocks and returns as [Node.Insert] does.
 func (r Ref[T]) Insert(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
-	return r.node.Insert(ctx, r.path, value, conditions...)
+	result, err := r.store(ctx, Insert(r.path, value).If(conditions...))
+	return result.Revision, err
 }
 
 // Update atomically replaces the value with the result of change, and returns the
@@ -135,7 +184,7 @@ func (r Ref[T]) UpdateIn(tx *Tx, change func(T) (T, error), conditions ...Condit
 	if err != nil {
 		return r.failed("update", tx.Revision(), err)
 	}
-	return tx.Put(r.path, keepUnknown[T](stored, known, written), conditions...)
+	return r.storeIn(tx, Put(r.path, keepUnknown[T](stored, known, written)).If(conditions...))
 }
 
 // Remove deletes the item, and fails with [ErrNotFound] if it does not exist. It
