@@ -45,6 +45,9 @@ func Unmodified(path tree.Path, since uint64) Condition {
 // Equals returns a compare-and-swap condition on a value. It holds if the whole
 // value at path equals value. The write fails with [ErrNotFound] if the item is
 // missing, and with [ErrConflict] if the value differs.
+//
+// From feature level 3 on, numbers at any depth are compared by their exact values, so
+// 10.0 equals 10. Strings, including timestamps, must be identical.
 func Equals(path tree.Path, value any) Condition {
 	converted, err := tree.ValueOf(value)
 	return Condition{condition: fsm.Condition{Kind: fsm.CondEquals, Path: slices.Clone(path), Value: converted}, err: err}

@@ -14,7 +14,7 @@ import (
 //     delete items.
 //   - [Add], [Min], [Max], [Append], [Union], [Difference] and [Create] are atomic
 //     read-modify-write operations, which need no condition or retry. Like [Insert],
-//     they fail with [ErrWrongKind] rather than create an item below a leaf.
+//     they fail with [ErrWrongKind] rather than create an item below a leaf other than null.
 //   - [Expire], [Persist], [Ephemeral], [KeepWhile], [OnLeave] and
 //     [DeleteWhenEmpty] control an item's lifetime.
 //
@@ -50,7 +50,7 @@ func Set(path tree.Path, value any) Op { return newOp(fsm.OpSet, path, value) }
 
 // Insert returns an operation that creates the item at path, and any missing
 // parents. It fails with [ErrExists] if the item already exists, and with
-// [ErrWrongKind] if an ancestor is a leaf, which [Set] would overwrite.
+// [ErrWrongKind] if an ancestor is a leaf other than null, which [Set] would overwrite.
 func Insert(path tree.Path, value any) Op { return newOp(fsm.OpInsert, path, value) }
 
 // Update returns an operation that merges value into the existing item at path, as
@@ -97,8 +97,10 @@ func (o Op) If(conditions ...Condition) Op {
 // Add returns an operation that atomically adds number to the number at path. A
 // missing item counts as 0. The sum is returned in [Result.Value].
 //
-// It fails with [ErrWrongKind] if the item is not a number, or if a float is added
-// to an integer, and with [ErrTooLarge] if the sum overflows 64 bits.
+// The sum is a float if either number is. Add fails with [ErrTooLarge] if the sum
+// overflows 64 bits, and with [ErrWrongKind] if the item is not a number. A float
+// cannot be added to an integer that would lose digits as a float64, or below
+// feature level 3 to any integer.
 func Add(path tree.Path, number any) Op { return newOp(fsm.OpAdd, path, number) }
 
 // Min returns an operation that atomically stores the smaller of number and the
@@ -114,6 +116,9 @@ func Max(path tree.Path, number any) Op { return newOp(fsm.OpMax, path, number) 
 // Append returns an operation that atomically appends element to the array at path,
 // creating the array if it is missing. The element's index is returned in
 // [Result.Value]. It fails with [ErrWrongKind] if the item is not an array.
+//
+// From feature level 3 on, null, which is how a nil slice is stored, counts as missing
+// here and in [Union] and [Difference].
 func Append(path tree.Path, element any) Op { return newOp(fsm.OpAppend, path, element) }
 
 // Union returns an operation that atomically appends to the array at path each of

@@ -40,7 +40,7 @@ func (n *Node) Set(ctx context.Context, path tree.Path, value any, conditions ..
 
 // Insert creates the item at path, and any missing parents, if all conditions hold.
 // It fails with [ErrExists] if the item already exists, and with [ErrWrongKind] if
-// an ancestor is a leaf.
+// an ancestor is a leaf other than null.
 //
 // Insert blocks until the write is applied on this node or ctx is done, and returns
 // the tree's revision after the write. See [Node.Apply] for other errors.

@@ -25,6 +25,9 @@ func errKind(o Operation, item tree.Item) error {
 // difference.
 func (d *Draft) compute(o Operation) (result tree.Value, err error) {
 	item, exists := d.edit.Get(o.Path)
+	if (o.Kind == OpAppend || o.Kind == OpUnion || o.Kind == OpDifference) && d.isNilContainer(item) {
+		item, exists = tree.Item{}, false
+	}
 	if o.Kind == OpCreate || !exists && o.Kind != OpDifference {
 		if err := d.checkNoLeafOnPath(o); err != nil {
 			return tree.Value{}, err
@@ -32,7 +35,7 @@ func (d *Draft) compute(o Operation) (result tree.Value, err error) {
 	}
 	switch o.Kind {
 	case OpAdd, OpMin, OpMax:
-		if result, err = number(o, item, exists); err != nil {
+		if result, err = d.number(o, item, exists); err != nil {
 			return tree.Value{}, err
 		}
 		return result, d.edit.Set(o.Path, result)
@@ -46,10 +49,15 @@ func (d *Draft) compute(o Operation) (result tree.Value, err error) {
 	return tree.Value{}, fmt.Errorf("%w: unknown %v", tree.ErrInvalid, o.Kind)
 }
 
-// number returns the result of a numeric operation on item. The item keeps its
-// kind: a float item accepts an integer operand, but an integer item rejects a
-// float.
-func number(o Operation, item tree.Item, exists bool) (tree.Value, error) {
+// isNilContainer reports whether item is a null that counts as an empty array or object. Go
+// stores a nil slice or map as null. The rule applies from feature level 3 on.
+func (d *Draft) isNilContainer(item tree.Item) bool {
+	return d.cost.enforced && item.Exists() && item.Kind() == tree.Null
+}
+
+// number returns the result of a numeric operation on item. A float item stays a float.
+// Below feature level 3, an integer item rejects a float operand.
+func (d *Draft) number(o Operation, item tree.Item, exists bool) (tree.Value, error) {
 	if !exists {
 		return o.Value, nil
 	}
@@ -61,8 +69,27 @@ func number(o Operation, item tree.Item, exists bool) (tree.Value, error) {
 		return integer(o.Kind, present.Int(), o.Value.Int())
 	case present.Kind() == tree.Float && isNumber(o.Value.Kind()):
 		return float(o.Kind, present.Float(), asFloat(o.Value))
+	case present.Kind() == tree.Int && o.Value.Kind() == tree.Float && d.cost.enforced:
+		return integerWithFloat(o.Kind, present, o.Value)
 	}
 	return tree.Value{}, errKind(o, item)
+}
+
+// integerWithFloat applies a float operand to an integer, which is how JSON writes a whole
+// float64. A sum is a float. Min and max compare exactly, and keep the integer in a tie.
+func integerWithFloat(kind OperationKind, present, operand tree.Value) (tree.Value, error) {
+	if kind != OpAdd {
+		if by := tree.CompareNumbers(operand, present); by < 0 && kind == OpMin || by > 0 && kind == OpMax {
+			return operand, nil
+		}
+		return present, nil
+	}
+	// JSON writes a large float64 as its shortest decimal form, which need not be its exact value.
+	converted := asFloat(present)
+	if tree.CompareNumbers(tree.FloatValue(converted), present) != 0 && strconv.FormatFloat(converted, 'f', -1, 64) != present.String() {
+		return tree.Value{}, fmt.Errorf("%w: the integer %v would lose digits as a float", ErrWrongKind, present)
+	}
+	return float(kind, converted, operand.Float())
 }
 
 func asFloat(v tree.Value) float64 {
@@ -113,19 +140,20 @@ func (d *Draft) push(o Operation, item tree.Item, exists bool) (tree.Value, erro
 }
 
 // checkNoLeafOnPath returns ErrWrongKind if o, by creating its item, would turn a leaf on
-// its path into an object. From feature level 3 on, only OpSet and OpPut may do that.
+// its path into an object. From feature level 3 on, only OpSet and OpPut may do that,
+// unless the leaf is null.
 func (d *Draft) checkNoLeafOnPath(o Operation) error {
 	if !d.cost.enforced {
 		return nil
 	}
 	item, _ := d.edit.Get(nil)
 	for _, key := range o.Path {
-		if item.IsLeaf() {
+		if item.IsLeaf() && !d.isNilContainer(item) {
 			return errKind(o, item)
 		}
 		item, _ = item.Child(key)
 	}
-	if o.Kind == OpCreate && item.IsLeaf() {
+	if o.Kind == OpCreate && item.IsLeaf() && !d.isNilContainer(item) {
 		return errKind(o, item)
 	}
 	return nil

@@ -26,6 +26,8 @@ type Level uint64
 //	        on-leave operations; only OpSet and OpPut overwrite a leaf on their path;
 //	        KindRestoreAt, which skips revisions and keeps held items;
 //	        OpDeleteWhenEmpty and OpPut;
+//	        integers and floats mix in OpAdd, OpMin, OpMax and CondEquals;
+//	        null counts as an empty array or object;
 //	        the small steps of a query count in MaxQueryWork
 const KnownLevel Level = 3
 

@@ -26,9 +26,10 @@ const (
 	OpRemove OperationKind = 5
 	// OpDelete removes the item if it exists.
 	OpDelete OperationKind = 6
-	// OpAdd adds Value to the number at Path. A missing item is set to Value. The item
-	// keeps its kind: adding a float to an integer fails with [ErrWrongKind], and
-	// overflow fails with [tree.ErrTooLarge].
+	// OpAdd adds Value to the number at Path. A missing item is set to Value. The sum
+	// is a float if either number is. Adding a float to an integer fails with
+	// [ErrWrongKind] below feature level 3, or if the integer would lose digits.
+	// Overflow fails with [tree.ErrTooLarge].
 	OpAdd OperationKind = 7
 	// OpMin stores the smaller of Value and the number at Path. A missing item is set
 	// to Value.
@@ -37,7 +38,7 @@ const (
 	// Value.
 	OpMax OperationKind = 9
 	// OpAppend appends Value to the array at Path. A missing item counts as an empty
-	// array.
+	// array. From feature level 3 on so does null, also for OpUnion and OpDifference.
 	OpAppend OperationKind = 10
 	// OpUnion appends, in order, the elements of Value that the array at Path does not
 	// contain. A missing item counts as an empty array.

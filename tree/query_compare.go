@@ -91,6 +91,10 @@ func boolOrder(b bool) int {
 	return 0
 }
 
+// CompareNumbers returns -1, 0 or +1 as a is less than, equal to or greater than b. It
+// compares an Int with a Float exactly, without rounding either. Both must be numbers.
+func CompareNumbers(a, b Value) int { return compareNumbers(a, b) }
+
 // compareNumbers compares two numbers without rounding. An Int is compared with a Float's integer
 // part first, and then with its fraction.
 func compareNumbers(a, b Value) int {

@@ -3,6 +3,7 @@ package general
 import (
 	"encoding/json"
 	"net/http"
+	"reflect"
 	"slices"
 
 	"example.com/gstate/jepsen-like/client"
@@ -88,16 +89,18 @@ type Write struct {
 	Reply Reply  `json:"reply"`
 }
 
-// leavesKeptFrom is the feature level from which only set overwrites a leaf on its path.
-const leavesKeptFrom = 3
+// newestRulesFrom is the feature level from which the oracle's default rules apply.
+const newestRulesFrom = 3
 
 // outcomes returns what the write may do to a state: the outcome by the newest rules
 // and, unless the cluster is known to have them, the one by the earlier rules.
 func (w Write) outcomes(s oracle.State, revision uint64) []oracle.Outcome {
 	outcomes := []oracle.Outcome{s.Apply(w.Transaction, revision)}
-	if w.Level < leavesKeptFrom && outcomes[0].Code == oracle.WrongKind {
-		w.OverwritesLeaves = true
-		outcomes = append(outcomes, s.Apply(w.Transaction, revision))
+	if w.Level < newestRulesFrom {
+		w.BelowLevel3 = true
+		if earlier := s.Apply(w.Transaction, revision); !reflect.DeepEqual(earlier, outcomes[0]) {
+			outcomes = append(outcomes, earlier)
+		}
 	}
 	return outcomes
 }

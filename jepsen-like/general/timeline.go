@@ -70,9 +70,14 @@ func (t *timeline) write(writes []Write) error {
 		if !w.Reply.succeeded() {
 			continue
 		}
-		outcomes := w.outcomes(t.state, max(w.Reply.revision(), t.known+1))
-		outcome := outcomes[len(outcomes)-1]
-		if err := checkSuccess(w, outcome, t.known); err != nil {
+		var outcome oracle.Outcome
+		var err error
+		for _, outcome = range w.outcomes(t.state, max(w.Reply.revision(), t.known+1)) {
+			if err = checkSuccess(w, outcome, t.known); err == nil {
+				break
+			}
+		}
+		if err != nil {
 			return err
 		}
 		t.advance(outcome, w.Reply.revision())

@@ -41,9 +41,10 @@ type Transaction struct {
 	Then    []Clause `json:"then,omitempty"`
 	Else    []Clause `json:"else,omitempty"`
 	HasElse bool     `json:"has_else,omitempty"`
-	// OverwritesLeaves selects the rule below feature level 3, where every operation
-	// that creates an item turns a leaf on its path into an object.
-	OverwritesLeaves bool `json:"-"`
+	// BelowLevel3 selects the rules below feature level 3: every operation that creates
+	// an item turns a leaf on its path into an object, an integer neither equals nor
+	// accepts a float, and null is not an empty array.
+	BelowLevel3 bool `json:"-"`
 }
 
 // State is the replicated state at one revision. The zero State is empty.
@@ -85,9 +86,9 @@ type draft struct {
 	lifetimes map[int]lifetime
 	quotas    map[string]Clause
 	// created counts the create operations, and written is the path of the last operation.
-	created          int
-	written          Path
-	overwritesLeaves bool
+	created     int
+	written     Path
+	belowLevel3 bool
 }
 
 func (s State) draft(revision uint64) *draft {
@@ -102,7 +103,7 @@ func (s State) draft(revision uint64) *draft {
 func (s State) Apply(t Transaction, revision uint64) Outcome {
 	outcome, operations := Outcome{Results: []any{}}, t.Then
 	for _, condition := range t.If {
-		code := s.decide(condition, revision)
+		code := s.decide(condition, revision, t.BelowLevel3)
 		if code == "" {
 			continue
 		}
@@ -117,7 +118,7 @@ func (s State) Apply(t Transaction, revision uint64) Outcome {
 		return failed
 	}
 	d := s.draft(revision)
-	d.overwritesLeaves = t.OverwritesLeaves
+	d.belowLevel3 = t.BelowLevel3
 	for _, operation := range operations {
 		result, code := d.operate(operation)
 		if code != "" {
@@ -136,7 +137,7 @@ func (s State) Apply(t Transaction, revision uint64) Outcome {
 }
 
 // decide returns the error code of a condition, empty if the condition holds.
-func (s State) decide(c Clause, revision uint64) string {
+func (s State) decide(c Clause, revision uint64, belowLevel3 bool) string {
 	item, holds := s.Get(c.Path), true
 	switch {
 	case c.Kind == "missing" && item != nil:
@@ -154,12 +155,27 @@ func (s State) decide(c Clause, revision uint64) string {
 	case c.Kind == "held":
 		holds = item.Created == c.Revision
 	case c.Kind == "equals":
-		holds = Equal(item.Value(), c.Value.V)
+		holds = Equal(item.Value(), c.Value.V) || !belowLevel3 && numericallyEqual(item.Value(), c.Value.V)
 	}
 	if !holds {
 		return Conflict
 	}
 	return ""
+}
+
+// numericallyEqual is like Equal, but compares the numbers at any depth by value.
+func numericallyEqual(a, b any) bool {
+	switch a := a.(type) {
+	case []any:
+		b, ok := b.([]any)
+		return ok && slices.EqualFunc(a, b, numericallyEqual)
+	case map[string]any:
+		b, ok := b.(map[string]any)
+		return ok && maps.EqualFunc(a, b, numericallyEqual)
+	case int64, float64:
+		return compare(a, b) == 0
+	}
+	return Equal(a, b)
 }
 
 // overQuota reports whether a usage has grown and is above its limit.
@@ -193,7 +209,7 @@ func (d *draft) operate(o Clause) (result any, code string) {
 		return nil, Exists
 	case item == nil && slices.Contains([]string{"update", "replace", "remove"}, o.Kind):
 		return nil, NotFound
-	case !d.overwritesLeaves && d.destroysLeaf(o):
+	case !d.belowLevel3 && d.destroysLeaf(o):
 		return nil, WrongKind
 	}
 	switch o.Kind {
@@ -202,7 +218,7 @@ func (d *draft) operate(o Clause) (result any, code string) {
 	case "remove", "delete":
 		d.remove(o.Path)
 	case "add", "min", "max":
-		if result, code = arithmetic(o, item); code == "" {
+		if result, code = d.arithmetic(o, item); code == "" {
 			d.set(o.Path, result, false)
 		}
 	case "append", "union", "difference":
@@ -222,18 +238,21 @@ func (d *draft) operate(o Clause) (result any, code string) {
 }
 
 // destroysLeaf reports whether an operation other than set would create an item below
-// a leaf.
+// a leaf other than null.
 func (d *draft) destroysLeaf(o Clause) bool {
 	for n := range o.Path {
-		if d.root.Get(o.Path[:n]).IsLeaf() {
+		if holdsValue(d.root.Get(o.Path[:n])) {
 			return slices.Contains([]string{"insert", "create", "add", "min", "max", "append", "union"}, o.Kind)
 		}
 	}
-	return o.Kind == "create" && d.root.Get(o.Path).IsLeaf()
+	return o.Kind == "create" && holdsValue(d.root.Get(o.Path))
 }
 
+// holdsValue reports whether item is a leaf other than null.
+func holdsValue(item *Item) bool { return item.IsLeaf() && item.leaf != nil }
+
 // arithmetic returns the result of add, min or max.
-func arithmetic(o Clause, item *Item) (result any, code string) {
+func (d *draft) arithmetic(o Clause, item *Item) (result any, code string) {
 	if item == nil {
 		return o.Value.V, ""
 	}
@@ -242,7 +261,7 @@ func arithmetic(o Clause, item *Item) (result any, code string) {
 	switch present := item.leaf.(type) {
 	case int64:
 		if !isInt {
-			return nil, WrongKind
+			return d.integerWithFloat(o.Kind, present, operand.(float64))
 		}
 		if sum := new(big.Int).Add(big.NewInt(present), big.NewInt(whole)); o.Kind == "add" && !sum.IsInt64() {
 			return nil, TooLarge
@@ -268,9 +287,28 @@ func arithmetic(o Clause, item *Item) (result any, code string) {
 	return item.leaf, ""
 }
 
+// integerWithFloat is arithmetic for an integer item and a float operand.
+func (d *draft) integerWithFloat(kind string, present int64, operand float64) (result any, code string) {
+	by, converted := compare(operand, present), float64(present)
+	switch {
+	case d.belowLevel3:
+		return nil, WrongKind
+	case kind == "min" && by < 0, kind == "max" && by > 0:
+		return operand, ""
+	case kind != "add":
+		return present, ""
+	case compare(converted, present) != 0 && strconv.FormatFloat(converted, 'f', -1, 64) != fmt.Sprint(present):
+		return nil, WrongKind
+	}
+	return converted + operand, ""
+}
+
 // operateOnArray applies append, union or difference.
 func (d *draft) operateOnArray(o Clause, item *Item) (result any, code string) {
 	elements := []any{}
+	if !d.belowLevel3 && item.IsLeaf() && item.leaf == nil {
+		item = nil
+	}
 	switch {
 	case item.IsArray():
 		elements = item.Value().([]any)

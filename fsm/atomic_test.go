@@ -1,0 +1,72 @@
+package fsm
+
+import (
+	"testing"
+
+	"example.com/gstate/tree"
+)
+
+func TestOperationsOnWholeFloatsAndNilContainers(t *testing.T) {
+	const rejected = ""
+	for _, test := range []struct {
+		stored         string
+		kind           OperationKind
+		path, operand  string
+		level2, level3 string
+	}{
+		{`10`, OpAdd, "v", `0.5`, rejected, `10.5`},
+		{`10`, OpAdd, "v", `1.0`, rejected, `11.0`},
+		{`10`, OpAdd, "v", `1`, `11`, `11`},
+		{`1152921504606847200`, OpAdd, "v", `-1152921504606846976.0`, rejected, `256.0`},
+		{`9007199254740993`, OpAdd, "v", `0.5`, rejected, rejected},
+		{`10`, OpMin, "v", `9.5`, rejected, `9.5`},
+		{`10`, OpMin, "v", `10.0`, rejected, `10`},
+		{`10`, OpMax, "v", `9.5`, rejected, `10`},
+		{`10`, OpMax, "v", `10.5`, rejected, `10.5`},
+		{`9007199254740993`, OpMin, "v", `9007199254740992.0`, rejected, `9007199254740992.0`},
+		{`null`, OpAdd, "v", `1`, rejected, rejected},
+		{`null`, OpAppend, "v", `1`, rejected, `[1]`},
+		{`null`, OpUnion, "v", `[1,1,2]`, rejected, `[1,2]`},
+		{`null`, OpDifference, "v", `[1]`, rejected, `null`},
+		{`{}`, OpAppend, "v.a", `1`, `{"a":[1]}`, `{"a":[1]}`},
+		{`null`, OpAppend, "v.a", `1`, `{"a":[1]}`, `{"a":[1]}`},
+		{`null`, OpInsert, "v.a", `1`, `{"a":1}`, `{"a":1}`},
+		{`null`, OpCreate, "v", `1`, `{"0000000000000002-0000":1}`, `{"0000000000000002-0000":1}`},
+		{`false`, OpAppend, "v", `1`, rejected, rejected},
+	} {
+		for level, want := range map[Level]string{2: test.level2, 3: test.level3} {
+			d, code := newDriver(t, level), CodeOK
+			if want == rejected {
+				want, code = test.stored, CodeWrongKind
+			}
+			d.must(set(t, "v", test.stored))
+			answer, _ := d.try(Operation{Kind: test.kind, Path: parsePath(t, test.path), Value: parseValue(t, test.operand)})
+			if got := d.item("v").Value(); answer.Code != code || !got.Equal(parseValue(t, want)) {
+				t.Errorf("level %d, %v %s on %s: %v with code %d, want %s", level, test.kind, test.operand, test.stored, got, answer.Code, want)
+			}
+		}
+	}
+}
+
+func TestEqualsComparesNumbersByValueFromLevel3(t *testing.T) {
+	for _, test := range []struct {
+		stored, given string
+		equal         bool
+	}{
+		{`10`, `10.0`, true}, {`10.0`, `10`, true}, {`0`, `-0.0`, true},
+		{`{"a":[1,{"b":2.0}]}`, `{"a":[1.0,{"b":2}]}`, true},
+		{`10`, `10.5`, false}, {`10`, `"10"`, false}, {`0`, `null`, false},
+		{`9007199254740993`, `9007199254740992.0`, false},
+		{`9223372036854775807`, `9223372036854775808.0`, false},
+	} {
+		for _, level := range []Level{2, 3} {
+			d := newDriver(t, level)
+			d.must(set(t, "v", test.stored))
+			equals := Condition{Kind: CondEquals, Path: tree.Path{"v"}, Value: parseValue(t, test.given)}
+			answer, _ := d.send(d.encode(Transaction{Conditions: []Condition{equals}}))
+			if (answer.Code == CodeOK) != (test.equal && level == 3) {
+				t.Errorf("level %d, %s equals %s: code %d", level, test.stored, test.given, answer.Code)
+			}
+		}
+	}
+}
