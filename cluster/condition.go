@@ -78,7 +78,8 @@ func Held(path tree.Path, token uint64) Condition {
 //
 // Every member evaluates the query when it applies the write. The conditions of one
 // write may visit at most [fsm.MaxQueryWork] items in total; beyond that the write
-// fails with [ErrTooLarge].
+// fails with [ErrTooLarge]. Below feature level 3, the members compare timestamps as
+// plain strings.
 func Matches(query tree.Query, result any) Condition {
 	converted, err := tree.ValueOf(result)
 	return Condition{condition: fsm.Condition{Kind: fsm.CondResult, Query: query, Sum: fsm.SumResult(converted, true)}, err: err}

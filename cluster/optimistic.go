@@ -43,7 +43,7 @@ func (n *Node) Transact(ctx context.Context, run func(tx *Tx) error) (Result, er
 // attempt calls run once on base. If its reads turn out to be stale,
 // attempt returns a newer tree, and the caller must retry.
 func (n *Node) attempt(ctx context.Context, base *tree.Tree, run func(tx *Tx) error) (Result, *tree.Tree, error) {
-	tx := newTx(base)
+	tx := newTx(base, func() fsm.Level { return n.levels.Initialized(ctx) })
 	failure := run(tx)
 	if failure == nil {
 		failure = tx.problem()
@@ -93,7 +93,7 @@ func (n *Node) confirmReads(ctx context.Context, tx *Tx) (Result, *tree.Tree, er
 	if err != nil {
 		return Result{}, nil, err
 	}
-	if !fsm.NewDraft(now).Hold(tx.conditions()) {
+	if !tx.readsHold(now) {
 		return Result{}, now, nil
 	}
 	return Result{Revision: now.Revision()}, nil, nil

@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"slices"
+	"sync"
 
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
@@ -15,6 +16,8 @@ import (
 type Tx struct {
 	base  *tree.Tree
 	draft *fsm.Draft
+	// level returns the cluster's feature level, the same one on every call.
+	level func() fsm.Level
 	ops   []fsm.Operation
 	// written is the path in the view that the last operation wrote.
 	written tree.Path
@@ -33,8 +36,8 @@ type readKey struct {
 	where string
 }
 
-func newTx(base *tree.Tree) *Tx {
-	return &Tx{base: base, draft: fsm.NewView(base), reads: make(map[readKey]fsm.Condition)}
+func newTx(base *tree.Tree, level func() fsm.Level) *Tx {
+	return &Tx{base: base, level: sync.OnceValue(level), draft: fsm.NewView(base), reads: make(map[readKey]fsm.Condition)}
 }
 
 // Revision returns the revision of the tree on which this attempt started.
@@ -68,11 +71,18 @@ func (tx *Tx) Keys(path tree.Path) []string {
 // transaction fails with [ErrTooLarge]. The transaction also fails if all its
 // queries together exceed that limit, or if its own writes take a query beyond
 // [tree.MaxAfreshWork].
+//
+// Below feature level 3, Query compares timestamps as plain strings, as the members do
+// when they validate it. On a node that has just started, it may wait to learn the level.
 func (tx *Tx) Query(query tree.Query) (value tree.Value, exists bool) {
 	for _, array := range tx.moving {
 		tx.readBase(array, fsm.CondUnmodified)
 	}
-	was, existed, err := query.EvalWithin(tx.base, fsm.MaxQueryWork)
+	// The members validate the result by the rules of their level, so it is computed by the same.
+	base := fsm.NewView(tx.base)
+	base.SetQueryLevel(tx.level())
+	tx.draft.SetQueryLevel(tx.level())
+	was, existed, err := base.EvalWithin(query, fsm.MaxQueryWork)
 	if err != nil {
 		tx.err = errors.Join(tx.err, err)
 		return tree.Value{}, false
@@ -205,6 +215,15 @@ func (tx *Tx) problem() error {
 		return nil
 	}
 	return &Error{Operation: "transaction", Err: tx.err}
+}
+
+// readsHold reports whether the read set is unchanged in now.
+func (tx *Tx) readsHold(now *tree.Tree) bool {
+	draft := fsm.NewDraft(now)
+	if slices.ContainsFunc(tx.order, func(key readKey) bool { return key.kind == fsm.CondResult }) {
+		draft.SetQueryLevel(tx.level())
+	}
+	return draft.Hold(tx.conditions())
 }
 
 // conditions returns the read set as conditions, in order.

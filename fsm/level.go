@@ -28,6 +28,7 @@ type Level uint64
 //	        OpDeleteWhenEmpty and OpPut;
 //	        integers and floats mix in OpAdd, OpMin, OpMax and CondEquals;
 //	        null counts as an empty array or object;
+//	        queries compare timestamps chronologically;
 //	        the small steps of a query count in MaxQueryWork
 const KnownLevel Level = 3
 

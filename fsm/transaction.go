@@ -40,6 +40,8 @@ type Draft struct {
 	// MaxQueryWork budget of its conditions.
 	size, work int
 	cost       meter
+	// queryLevel is the lowest feature level by whose rules result conditions are evaluated.
+	queryLevel Level
 	// journal tracks the memory that the edit's journal retains.
 	journal journalSize
 }
@@ -48,7 +50,7 @@ type Draft struct {
 // It applies operations by the rules of [KnownLevel].
 func NewDraft(t *tree.Tree) *Draft {
 	draft := newDraft(t, tree.New())
-	draft.cost.enforced = true
+	draft.cost.enforced, draft.queryLevel = true, KnownLevel
 	return draft
 }
 
@@ -76,8 +78,19 @@ func (d *Draft) Eval(q tree.Query) (tree.Value, bool) { return d.edit.Eval(q) }
 
 // EvalWithin is like [Draft.Eval], with a work limit as in [tree.Query.EvalWithin].
 func (d *Draft) EvalWithin(q tree.Query, work int) (tree.Value, bool, error) {
-	return d.edit.EvalBounded(q, &work)
+	if d.queryLevel >= 3 {
+		return d.edit.EvalBounded(q, &work)
+	}
+	// The earlier rules do not bound the time, so the query has to pass the current ones first.
+	if _, _, err := d.edit.EvalBounded(q, new(work)); err != nil {
+		return tree.Value{}, false, err
+	}
+	return d.edit.EvalWithin(q, &work)
 }
+
+// SetQueryLevel makes [Draft.EvalWithin] and result conditions compare values as a
+// cluster at the given feature level does. Below level 3, timestamps are plain strings.
+func (d *Draft) SetQueryLevel(level Level) { d.queryLevel = level }
 
 // Hold reports whether all conditions hold in the draft's current state.
 func (d *Draft) Hold(conditions []Condition) bool {
@@ -218,7 +231,7 @@ func (d *Draft) evalCondition(c Condition) (code Code, detail uint64) {
 
 // evalResultCondition evaluates a CondResult. The item at the query's path need not exist.
 func (d *Draft) evalResultCondition(c Condition, item tree.Item) (code Code, detail uint64) {
-	level, eval := levelIn(d.settings), d.edit.EvalBounded
+	level, eval := max(levelIn(d.settings), d.queryLevel), d.edit.EvalBounded
 	if level < 1 {
 		d.work = MaxQueryWork
 	}

@@ -114,6 +114,9 @@ func (x Index) testBounds(t test) (from, to int) {
 	case ">=":
 		return x.first(atLeast(t.value)), x.first(afterKind(t.value))
 	case "prefix":
+		if low, high, ok := timestampPrefixRange(t.value.Str()); ok {
+			return x.first(atLeast(StringValue(low))), x.first(atLeast(StringValue(high)))
+		}
 		return x.first(atLeast(t.value)), x.first(beyondPrefix(t.value))
 	case "in":
 		return x.boundsOfAny(t.sorted)

@@ -7,8 +7,12 @@ import (
 	"strings"
 )
 
-// sameContent is like Value.Equal, but compares an Int and a Float numerically.
-func sameContent(a, b Value) bool {
+// sameContent is like Value.Equal, but compares an Int and a Float numerically, and two strings
+// by o.
+func (o stringOrder) sameContent(a, b Value) bool {
+	if a.Kind() == String && b.Kind() == String {
+		return o.compare(a.Str(), b.Str()) == 0
+	}
 	if isNumeric(a) && isNumeric(b) {
 		return compareNumbers(a, b) == 0
 	}
@@ -22,6 +26,14 @@ func compareContent(a, b Value) int {
 		return by
 	}
 	return compareExactly(a, b)
+}
+
+// compareSpellings is like compareContent, but also orders the spellings of one instant.
+func compareSpellings(a, b Value) int {
+	if by := compareContent(a, b); by != 0 {
+		return by
+	}
+	return strings.Compare(a.Str(), b.Str())
 }
 
 // compareExactly is a total order in which only Equal values tie. It reads no more of
@@ -38,7 +50,7 @@ func compareExactly(a, b Value) int {
 			return cmp.Or(strings.Compare(x.key, y.key), compareExactly(x.value, y.value))
 		})
 	}
-	return compareValues(a, b)
+	return bytewise.compareValues(a, b)
 }
 
 func isNumeric(v Value) bool { return v.Kind() == Int || v.Kind() == Float }
@@ -65,7 +77,10 @@ func kindRank(v Value) int {
 
 // compareValues orders values by the rank of their kind, then by content. All arrays and objects
 // compare equal.
-func compareValues(a, b Value) int {
+func compareValues(a, b Value) int { return chronological.compareValues(a, b) }
+
+// compareValues is like the function of that name, but orders strings by o.
+func (o stringOrder) compareValues(a, b Value) int {
 	if by := kindRank(a) - kindRank(b); by != 0 {
 		return by
 	}
@@ -75,7 +90,7 @@ func compareValues(a, b Value) int {
 	case Int, Float:
 		return compareNumbers(a, b)
 	case String:
-		return strings.Compare(a.Str(), b.Str())
+		return o.compare(a.Str(), b.Str())
 	case Bytes:
 		return strings.Compare(a.rawBytes(), b.rawBytes())
 	case Link:

@@ -35,15 +35,17 @@ type operandValue struct {
 	// An array or object is represented by an empty array until load builds it.
 	value   Value
 	exists  bool
-	link    *record // nil unless the operand's path holds a link
-	unbuilt *record // the array or object that value represents
-	steps   int     // upper bound on the steps for one comparison with the item
+	order   stringOrder // for comparisons with the value
+	link    *record     // nil unless the operand's path holds a link
+	unbuilt *record     // the array or object that value represents
+	steps   int         // upper bound on the steps for one comparison with the item
 }
 
 // find returns the item that the operand names. It allocates nothing.
 func (o operand) find(e *evaluation, child *record) (f operandValue) {
+	f.order = e.stringOrder()
 	if o.key {
-		f = operandValue{value: StringValue(child.key), exists: true, steps: keySteps(child.key)}
+		f.value, f.exists, f.steps = StringValue(child.key), true, keySteps(child.key)
 		e.step(f.steps)
 		return f
 	}
@@ -90,5 +92,5 @@ func (f operandValue) against(given Value) (found Value, exists bool) {
 // is reports whether the operand's value equals given.
 func (f operandValue) is(given Value) bool {
 	found, exists := f.against(given)
-	return exists && (f.unbuilt == nil || given.isLeaf()) && sameContent(found, given)
+	return exists && (f.unbuilt == nil || given.isLeaf()) && f.order.sameContent(found, given)
 }

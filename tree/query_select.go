@@ -84,7 +84,7 @@ func (s *selection) selects(e *evaluation, path Path, item *record) (candidate, 
 		return candidate{}, false
 	}
 	c := s.candidate(e, path, item)
-	return c, s.after == nil || e.step(len(s.order)+keySteps(item.key)) && s.isAfter(c)
+	return c, s.after == nil || e.step(len(s.order)+keySteps(item.key)) && s.isAfter(c, e.stringOrder())
 }
 
 // ranked is a candidate that is being sorted. Its position among the matches of a
@@ -106,7 +106,7 @@ func (s *selection) sorted(e *evaluation, items iter.Seq2[Path, *record]) []rank
 			if !e.running() {
 				return 0
 			}
-			if by := s.compareFields(a.candidate, b.candidate); by != 0 || s.match != nil {
+			if by := s.compareFields(a.candidate, b.candidate, e.stringOrder()); by != 0 || s.match != nil {
 				return cmp.Or(by, a.position-b.position)
 			}
 			return CompareKeys(a.record.key, b.record.key)
@@ -154,16 +154,16 @@ func (s *selection) candidate(e *evaluation, path Path, item *record) candidate 
 
 // compare orders two candidates.
 func (s *selection) compare(a, b candidate) int {
-	if by := s.compareFields(a, b); by != 0 {
+	if by := s.compareFields(a, b, chronological); by != 0 {
 		return by
 	}
 	return compareNames(a, b)
 }
 
 // compareFields orders two candidates by the sort fields alone.
-func (s *selection) compareFields(a, b candidate) int {
+func (s *selection) compareFields(a, b candidate, order stringOrder) int {
 	for i, o := range s.sortBy {
-		if by := o.compare(a, i, b, i); by != 0 {
+		if by := o.compare(a, i, b, i, order); by != 0 {
 			return by
 		}
 	}
@@ -171,8 +171,8 @@ func (s *selection) compareFields(a, b candidate) int {
 }
 
 // compare orders field i of a and field j of b. A missing field sorts first.
-func (o ordering) compare(a candidate, i int, b candidate, j int) int {
-	by := cmp.Or(boolOrder(a.has[i])-boolOrder(b.has[j]), compareValues(a.by[i], b.by[j]))
+func (o ordering) compare(a candidate, i int, b candidate, j int, order stringOrder) int {
+	by := cmp.Or(boolOrder(a.has[i])-boolOrder(b.has[j]), order.compareValues(a.by[i], b.by[j]))
 	if o.descending {
 		return -by
 	}
@@ -186,12 +186,12 @@ func compareNames(a, b candidate) int {
 
 // isAfter reports whether a candidate follows the cursor. The cursor has a value for
 // every field of order, and the values of a repeated field may differ.
-func (s *selection) isAfter(c candidate) bool {
+func (s *selection) isAfter(c candidate, order stringOrder) bool {
 	if s.after == nil {
 		return true
 	}
 	for i, o := range s.order {
-		if by := o.compare(c, o.slot, s.last, i); by != 0 {
+		if by := o.compare(c, o.slot, s.last, i, order); by != 0 {
 			return by > 0
 		}
 	}

@@ -35,7 +35,7 @@ type operand struct {
 type test struct {
 	operator string
 	value    Value
-	sorted   []Value // for "in": the elements of the value, sorted by compareContent
+	sorted   []Value // for "in": the elements of the value, sorted by compareSpellings
 	items    int     // in the value, or in the largest element for "in"
 	steps    int     // upper bound on the steps for one comparison with the value
 }
@@ -58,7 +58,7 @@ var operators = map[string]func(f operandValue, t test) bool{
 func ordered(holds func(order int) bool) func(operandValue, test) bool {
 	return func(f operandValue, t test) bool {
 		found, exists := f.against(t.value)
-		return exists && kindRank(found) == kindRank(t.value) && holds(compareValues(found, t.value))
+		return exists && kindRank(found) == kindRank(t.value) && holds(f.order.compareValues(found, t.value))
 	}
 }
 
@@ -66,12 +66,16 @@ func ordered(holds func(order int) bool) func(operandValue, test) bool {
 // value is never a link, so it cannot match a link element, and an unresolved link matches only
 // those.
 func isIn(f operandValue, t test) bool {
-	return f.exists && f.unbuilt == nil && t.has(f.value) || f.link != nil && t.has(f.link.value)
+	return f.exists && f.unbuilt == nil && t.has(f.value, f.order) || f.link != nil && t.has(f.link.value, f.order)
 }
 
 // has reports whether one of the sorted elements has the same content as v.
-func (t test) has(v Value) bool {
-	_, found := slices.BinarySearchFunc(t.sorted, v, compareContent)
+func (t test) has(v Value, order stringOrder) bool {
+	compare := compareContent
+	if order == bytewise {
+		compare = compareSpellings
+	}
+	_, found := slices.BinarySearchFunc(t.sorted, v, compare)
 	return found
 }
 
@@ -255,7 +259,7 @@ func newTest(operator string, value Value) (test, error) {
 	t := test{operator: operator, value: value, items: value.itemCount()}
 	t.steps = t.items + value.weight()/stepBytes
 	if operator == "in" {
-		t.sorted, t.items = slices.SortedFunc(slices.Values(value.elements()), compareContent), 0
+		t.sorted, t.items = slices.SortedFunc(slices.Values(value.elements()), compareSpellings), 0
 		for _, element := range t.sorted {
 			t.items = max(t.items, element.itemCount())
 		}

@@ -56,7 +56,7 @@ func (s *shape) entryFor(path Path, child *record) *listEntry {
 		return nil
 	}
 	one := &listEntry{candidate: s.selection.candidate(nil, slices.Clone(path), child)}
-	if !s.selection.isAfter(one.candidate) {
+	if !s.selection.isAfter(one.candidate, chronological) {
 		return nil
 	}
 	return one
