@@ -15,6 +15,7 @@ import (
 //   - [Add], [Min], [Max], [Append], [Union], [Difference] and [Create] are atomic
 //     read-modify-write operations, which need no condition or retry. Like [Insert],
 //     they fail with [ErrWrongKind] rather than create an item below a leaf other than null.
+//   - [RemoveAt] removes an array element and closes the gap.
 //   - [Expire], [Persist], [Ephemeral], [KeepWhile], [OnLeave] and
 //     [DeleteWhenEmpty] control an item's lifetime.
 //
@@ -63,7 +64,8 @@ func Update(path tree.Path, value any) Op { return newOp(fsm.OpUpdate, path, val
 func Replace(path tree.Path, value any) Op { return newOp(fsm.OpReplace, path, value) }
 
 // Remove returns an operation that deletes the item at path and all its
-// descendants. It fails with [ErrNotFound] if the item does not exist.
+// descendants. It fails with [ErrNotFound] if the item does not exist. It does not
+// renumber the elements of an array; [RemoveAt] does.
 func Remove(path tree.Path) Op { return bareOp(fsm.OpRemove, path) }
 
 // Delete returns an operation that deletes the item at path and all its
@@ -131,6 +133,16 @@ func Union(path tree.Path, elements ...any) Op { return newOp(fsm.OpUnion, path,
 // fails with [ErrWrongKind] if the item is not an array. The later elements move
 // up, and each counts towards [fsm.MaxCost] like a written one.
 func Difference(path tree.Path, elements ...any) Op { return newOp(fsm.OpDifference, path, elements) }
+
+// RemoveAt returns an operation that removes the element with the given index from
+// the array at path and closes the gap. It fails with [ErrNotFound] if there is no
+// such element, with [ErrWrongKind] if the item is not an array, and with [ErrLevel]
+// below feature level 3. Add a condition such as [Unmodified] if the index comes from
+// an earlier read.
+//
+// Each later element counts towards [fsm.MaxCost] like a written one. Only the values
+// move: a TTL or an owner stays with its index.
+func RemoveAt(path tree.Path, index int) Op { return newOp(fsm.OpRemoveAt, path, index) }
 
 // Create returns an operation that inserts value as a child of path under a
 // generated key, which is returned in [Result.Value]. The key sorts after every key

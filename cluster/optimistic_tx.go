@@ -163,7 +163,7 @@ func (tx *Tx) note(operation fsm.Operation, result Result) {
 	switch operation.Kind {
 	case fsm.OpCreate:
 		tx.written = operation.Path.Child(result.Value(0).Str())
-	case fsm.OpAppend, fsm.OpUnion, fsm.OpDifference:
+	case fsm.OpAppend, fsm.OpUnion, fsm.OpDifference, fsm.OpRemoveAt:
 		tx.moving = append(tx.moving, operation.Path)
 	}
 }

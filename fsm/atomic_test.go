@@ -70,3 +70,43 @@ func TestEqualsComparesNumbersByValueFromLevel3(t *testing.T) {
 		}
 	}
 }
+
+func TestRemoveAtClosesTheGap(t *testing.T) {
+	for _, test := range []struct {
+		level  Level
+		stored string
+		index  int64
+		want   string
+		code   Code
+	}{
+		{3, `["x","y","z"]`, 0, `["y","z"]`, CodeOK},
+		{3, `["x","y","z"]`, 1, `["x","z"]`, CodeOK},
+		{3, `["x","y","z"]`, 2, `["x","y"]`, CodeOK},
+		{3, `[{"a":1},{"b":[2]}]`, 0, `[{"b":[2]}]`, CodeOK},
+		{3, `[1,1]`, 0, `[1]`, CodeOK},
+		{3, `[1]`, 0, `[]`, CodeOK},
+		{3, `[1]`, 1, `[1]`, CodeNotFound},
+		{3, `[1]`, 1 << 40, `[1]`, CodeNotFound},
+		{3, `null`, 0, `null`, CodeNotFound},
+		{3, `[1]`, -1, `[1]`, CodeInvalid},
+		{3, `{"0":1}`, 0, `{"0":1}`, CodeWrongKind},
+		{3, `"x"`, 0, `"x"`, CodeWrongKind},
+		{2, `[1]`, 0, `[1]`, CodeInvalid},
+	} {
+		d := newDriver(t, test.level)
+		d.must(set(t, "v", test.stored))
+		answer, _ := d.try(write(OpRemoveAt, tree.IntValue(test.index), "v"))
+		if got := d.item("v").Value().String(); answer.Code != test.code || got != test.want {
+			t.Errorf("%+v: %s with code %d", test, got, answer.Code)
+		}
+	}
+}
+
+func TestRemoveAtDeletesTheDependentsOfTheLastIndex(t *testing.T) {
+	d := newDriver(t, KnownLevel)
+	d.must(set(t, "v", `[1,2]`), set(t, "dependent", `1`), Operation{Kind: OpKeepWhile, Keeper: tree.Path{"v", "1"}})
+	d.must(write(OpRemoveAt, tree.IntValue(1), "v"))
+	if got := d.item().Value().String(); got != `{"v":[1]}` {
+		t.Errorf("the tree is %s", got)
+	}
+}

@@ -81,10 +81,12 @@ func (a *adversary) operations(kind OperationKind) []Operation {
 		switch kind {
 		case OpInsert:
 			o.Path = a.base.Child("new", strconv.Itoa(i))
-		case OpSet, OpUpdate, OpReplace, OpUnion, OpDifference:
+		case OpSet, OpUpdate, OpReplace, OpPut, OpUnion, OpDifference:
 			if between {
 				o.Value = tree.ArrayValue(word(i))
 			}
+		case OpRemoveAt:
+			o.Value = tree.IntValue(0)
 		case OpRemove:
 			if n > 1 {
 				o.Path = child

@@ -24,10 +24,31 @@ func (d *Draft) combine(o Operation, item tree.Item, exists bool) error {
 	if err != nil || from == item.Len() {
 		return err
 	}
-	if err := d.cost.spend(d.lifetimes.countBeneath(o.Path) * checkCost); err != nil {
+	return d.replaceTail(o.Path, from, tail)
+}
+
+// removeAt applies OpRemoveAt.
+func (d *Draft) removeAt(o Operation) error {
+	array, exists := d.edit.Get(o.Path)
+	if exists && array.Kind() != tree.Array && !d.isNilContainer(array) {
+		return errKind(o, array)
+	}
+	if o.Value.Int() >= int64(array.Len()) {
+		return tree.ErrNotFound
+	}
+	from, tail, err := d.tailWithout(array, []int{int(o.Value.Int())})
+	if err != nil {
 		return err
 	}
-	return d.edit.Splice(o.Path, from, tree.ArrayValue(tail...))
+	return d.replaceTail(o.Path, from, tail)
+}
+
+// replaceTail replaces the elements of the array at path, starting at the index from.
+func (d *Draft) replaceTail(path tree.Path, from int, tail []tree.Value) error {
+	if err := d.cost.spend(d.lifetimes.countBeneath(path) * checkCost); err != nil {
+		return err
+	}
+	return d.edit.Splice(path, from, tree.ArrayValue(tail...))
 }
 
 func (d *Draft) union(o Operation, array tree.Item) error {
@@ -61,6 +82,12 @@ func (d *Draft) remainder(array tree.Item, given tree.Value) (from int, tail []t
 	}); err != nil || len(found) == 0 {
 		return array.Len(), nil, err
 	}
+	return d.tailWithout(array, found)
+}
+
+// tailWithout returns the first of the ascending indexes in found, and the later elements of
+// array whose indexes are not in found.
+func (d *Draft) tailWithout(array tree.Item, found []int) (from int, tail []tree.Value, err error) {
 	from = found[0]
 	moving := array.Len() - from - len(found)
 	if err := d.cost.spend(moving * itemCost); err != nil {

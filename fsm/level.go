@@ -25,7 +25,7 @@ type Level uint64
 //	3       MaxCost for each command and a budget for cascades; quotas bound
 //	        on-leave operations; only OpSet and OpPut overwrite a leaf on their path;
 //	        KindRestoreAt, which skips revisions and keeps held items;
-//	        OpDeleteWhenEmpty and OpPut;
+//	        OpDeleteWhenEmpty, OpPut and OpRemoveAt;
 //	        integers and floats mix in OpAdd, OpMin, OpMax and CondEquals;
 //	        null counts as an empty array or object;
 //	        queries compare timestamps chronologically;

@@ -128,7 +128,7 @@ func (d *Draft) endRemoved(o Operation) {
 	switch o.Kind {
 	case OpSet, OpUpdate:
 		d.endRemovedByMerge(o.Path, o.Value)
-	case OpReplace, OpPut, OpRemove, OpDelete, OpUnion, OpDifference:
+	case OpReplace, OpPut, OpRemove, OpDelete, OpUnion, OpDifference, OpRemoveAt:
 		d.endRemovedBeneath(o.Path)
 	default:
 		return

@@ -78,6 +78,10 @@ const (
 	// OpPut overwrites the item with Value, or creates it as OpSet does. The item keeps
 	// its lifetime. It requires feature level 3.
 	OpPut OperationKind = 22
+	// OpRemoveAt removes the element with the index Value from the array at Path, and
+	// moves the later elements up. It fails with [tree.ErrNotFound] if there is no such
+	// element. It requires feature level 3.
+	OpRemoveAt OperationKind = 23
 )
 
 // operationKinds is indexed by OperationKind. Index 0 is unused.
@@ -116,6 +120,7 @@ var operationKinds = [...]struct {
 
 	OpDeleteWhenEmpty: {name: "delete-when-empty", lifetime: true, level: 3},
 	OpPut:             {name: "put", value: true, level: 3},
+	OpRemoveAt:        {name: "remove-at", value: true, level: 3},
 }
 
 func (k OperationKind) known() bool { return k > 0 && int(k) < len(operationKinds) }
@@ -138,7 +143,7 @@ func (k OperationKind) allowedOnLeave() bool {
 
 // grows reports whether operations of this kind can make the tree larger.
 func (k OperationKind) grows() bool {
-	return k.known() && !operationKinds[k].lifetime && k != OpRemove && k != OpDelete && !k.changesSettings()
+	return k.known() && !operationKinds[k].lifetime && k != OpRemove && k != OpDelete && k != OpRemoveAt && !k.changesSettings()
 }
 
 // changesSettings reports whether operations of this kind change the settings instead of the tree.
@@ -199,6 +204,10 @@ func (o Operation) Validate() error {
 		return o.validateOnLeave()
 	case OpExpire, OpEphemeral:
 		return validLease(o.Value)
+	case OpRemoveAt:
+		if o.Value.Kind() != tree.Int || o.Value.Int() < 0 {
+			return fmt.Errorf("%w: %v takes an index of at least 0, not %.40s", tree.ErrInvalid, o.Kind, o.Value)
+		}
 	case OpQuota:
 		_, err := quotaOf(o.Value)
 		return err

@@ -342,6 +342,8 @@ func (d *Draft) dispatch(o Operation) (result tree.Value, err error) {
 		err = d.edit.Remove(o.Path)
 	case OpDelete:
 		err = d.edit.Delete(o.Path)
+	case OpRemoveAt:
+		err = d.removeAt(o)
 	case OpExpire:
 		err = d.setLease(o)
 	case OpPersist:

@@ -2,6 +2,7 @@ package web
 
 import (
 	"maps"
+	"math"
 	"slices"
 
 	"example.com/gstate/cluster"
@@ -56,6 +57,7 @@ var onLeaveForms = forms[cluster.Op]{
 	"append":     valueForm(cluster.Append),
 	"union":      listForm(cluster.Union),
 	"difference": listForm(cluster.Difference),
+	"remove-at":  argumentForm("index", fields.index, cluster.RemoveAt),
 	"create":     valueForm(cluster.Create),
 	"expire":     argumentForm("ttl", fields.ttl, cluster.Expire),
 	"persist":    pathForm(cluster.Persist),
@@ -102,6 +104,15 @@ func argumentForm[T, V any](name string, read func(fields, string) (V, error), m
 		}
 		return make(path, taken), nil
 	}}
+}
+
+// index parses the named field as the index of an array element.
+func (f fields) index(name string) (int, error) {
+	value, err := f.value(name)
+	if err == nil && (value.Kind() != tree.Int || value.Int() < 0 || value.Int() > math.MaxInt32) {
+		err = invalid("%s %.40s is not an integer from 0 to %d", name, value, math.MaxInt32)
+	}
+	return int(value.Int()), err
 }
 
 // readMatches parses "matches", the only kind that takes a query instead of a path.

@@ -134,7 +134,7 @@ func (s schemas) addStruct(t reflect.Type) {
 // clauseFields has the schemas of the fields of conditions and operations. All others hold a path.
 var clauseFields = schemas{
 	"matches": ref("Query"), "result": ref("Value"), "value": ref("Value"), "values": arrayOf(ref("Value")),
-	"since": integerSchema, "token": integerSchema, "ttl": durationSchema, "make": arrayOf(ref("OnLeaveOperation")),
+	"index": integerSchema, "since": integerSchema, "token": integerSchema, "ttl": durationSchema, "make": arrayOf(ref("OnLeaveOperation")),
 }
 
 // clauseSchema returns a schema with one alternative for each kind of clause.

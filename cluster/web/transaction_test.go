@@ -299,3 +299,10 @@ func TestTransactionThroughAnyNodeOfACluster(t *testing.T) {
 			want: `{"revision":3,"value":{"anna":70,"bert":30},"modified":2,"version":1}`}.check(t, on(0))
 	})
 }
+
+func TestRemoveAtRejectsWhatIsNotAnIndex(t *testing.T) {
+	handler := web.Handler(populated(t), web.Config{})
+	for _, index := range []string{`-1`, `0.5`, `"0"`, `null`, `4294967296`} {
+		transaction(index, `{"then": [{"remove-at": "list", "index": `+index+`}]}`).malformed("is not an integer from 0").check(t, handler)
+	}
+}

@@ -60,7 +60,8 @@ func TestEveryConditionAndOperationReachesTheTree(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		nodes, p := clientOfMembers(c, "a"), func(keys ...string) tree.Path { return keys }
 		_, err := nodes.Transact(t.Context(), Transaction{If: []Condition{Exists(nil), Missing(p("n"))}, Then: []Op{
-			Insert(p("n"), 1), Update(p("n"), 2), Replace(p("n"), 3), Min(p("n"), 2), Max(p("n"), 5), Set(p("list"), []int{1, 2}),
+			Insert(p("n"), 1), Update(p("n"), 2), Replace(p("n"), 3), Min(p("n"), 2), Max(p("n"), 5), Set(p("list"), []int{1, 9, 2}),
+			RemoveAt(p("list"), 1),
 			Union(p("list"), 2, 3), Difference(p("list"), 1), Put(p("x"), 1), Remove(p("x")), Delete(p("x")),
 			Set(p("kept"), 1), Expire(p("kept"), time.Second), Persist(p("kept")), Set(p("session"), 1), Ephemeral(p("session"), time.Hour),
 			Set(p("owner"), 1), Expire(p("owner"), time.Second), OnLeave(p("owner"), Set(p("left"), true)),

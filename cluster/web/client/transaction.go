@@ -134,6 +134,11 @@ func Difference(path tree.Path, elements ...any) Op {
 	return Op{clause{"difference": keys(path), "values": value{append([]any{}, elements...)}}}
 }
 
+// RemoveAt removes the element with the given index from the array at path, and closes the gap.
+func RemoveAt(path tree.Path, index int) Op {
+	return Op{clause{"remove-at": keys(path), "index": index}}
+}
+
 // Expire starts or renews a lease: the item at path is deleted after ttl.
 func Expire(path tree.Path, ttl time.Duration) Op {
 	return Op{clause{"expire": keys(path), "ttl": ttl.String()}}

@@ -44,6 +44,7 @@ A PATH is a string, or an array of keys: ["users", "anna@example.com"].
   then,      {"put": PATH, "value": V}, set, insert, update, replace, add, min,
   else       max, append, create; {"remove": PATH}, delete;
              {"union": PATH, "values": [V, ...]}, difference;
+             {"remove-at": PATH, "index": N};
              {"expire": PATH, "ttl": "30s"}, ephemeral; {"persist": PATH};
              {"keep-while": PATH, "keeper": PATH}; {"delete-when-empty": PATH};
              {"on-leave": PATH, "make": [OPERATION, ...]}
