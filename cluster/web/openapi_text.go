@@ -118,6 +118,7 @@ var parameterDocs = map[string]map[string]parameterDoc{
 		"revision":            {integerSchema, "Wait until the node has reached at least this revision."},
 		"children":            {booleanSchema, "Also return the metadata of each child."},
 		"replace":             {booleanSchema, "Overwrite the item, which must exist, instead of merging into it."},
+		"merge":               {booleanSchema, "If false, create the item or overwrite it instead of merging into it."},
 		"if-held":             {stringSchema, "PATH:TOKEN. Write only if the item at PATH is the one that revision TOKEN created."},
 		"ttl":                 {durationSchema, "Delete the item after this time."},
 		"ephemeral":           {durationSchema, "Delete the item when this node shuts down or has been unreachable for this time."},
