@@ -149,6 +149,9 @@ func (j *jsonReader) array(depth int) (Value, error) {
 // makes duplicate keys adjacent.
 func (j *jsonReader) object(depth int) (Value, error) {
 	var members []member
+	// The strings of a special form are not stored, so they count towards neither size nor depth.
+	// unchecked is the length of the longest string that may belong to one, or -1.
+	unchecked := -1
 	err := j.list('}', func() error {
 		if j.peek() != '"' {
 			return j.errorf("expected a key in double quotes")
@@ -161,6 +164,12 @@ func (j *jsonReader) object(depth int) (Value, error) {
 			return j.errorf("expected a colon after the key %q", key)
 		}
 		j.at++
+		if (key == mapKey || key == bytesContent || key == linkContent) && j.peek() == '"' {
+			s, err := j.text()
+			members = append(members, member{key, StringValue(s)})
+			unchecked = max(unchecked, len(s))
+			return err
+		}
 		v, err := j.value(depth + 1)
 		members = append(members, member{key, v})
 		return err
@@ -170,6 +179,11 @@ func (j *jsonReader) object(depth int) (Value, error) {
 	}
 	sortMembers(members)
 	v, err := j.rules.object(members)
+	if err == nil && unchecked >= 0 && v.Kind() == Object {
+		if err = checkLeafSize(unchecked); depth >= MaxDepth {
+			err = errTooDeep
+		}
+	}
 	if err != nil {
 		return Value{}, j.wrap(err)
 	}

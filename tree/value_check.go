@@ -1,7 +1,6 @@
 package tree
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"unicode/utf8"
@@ -81,7 +80,7 @@ func (e *PathError) under(key string) *PathError {
 
 // errNested prepends key to the path of err, first wrapping err in a PathError for op if necessary.
 func errNested(op, key string, err error) error {
-	if at, ok := errors.AsType[*PathError](err); ok {
+	if at, ok := err.(*PathError); ok { // a wrapped PathError belongs to a marshal method
 		return at.under(key)
 	}
 	return &PathError{Op: op, Path: Path{key}, Err: err}

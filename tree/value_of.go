@@ -1,26 +1,32 @@
 package tree
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
-	"math"
 	"reflect"
 )
 
-// ValueOf converts a Go value to a Value.
-//
-// These types are converted directly and keep their kind: nil, bool, string, the
-// built-in integer and float types, []byte, json.Number, [Path] (as a Link), Value,
-// []any and map[string]any. Any other type goes through encoding/json, so struct
-// tags apply. Inside such a type, a []byte becomes a base64 string, a Path becomes
-// an array of keys, and a float with a whole-number value becomes an Int. The
+// ValueOf converts a Go value to a Value, which [Value.Decode] converts back. The
 // result may share strings with v, but nothing mutable.
 //
-// The error wraps [ErrInvalid] for what JSON cannot represent (such as NaN or a
-// channel), an unsigned integer above the int64 range, invalid UTF-8 in a directly
-// converted string, or a reserved key. It wraps [ErrTooLarge] if a limit of
-// [Value.Validate] is exceeded. A cyclic value fails with one of the two.
+// Struct tags, embedded structs, map keys and marshal methods work as in
+// encoding/json, with these differences:
+//
+//   - A float is a Float even if it is a whole number.
+//   - An unsigned integer above the int64 range is a String of 20 decimal digits.
+//   - A marshal method with a pointer receiver is also called for a value that is
+//     not addressable, if the type has an unmarshal method.
+//   - A []byte is a Bytes value and a [Path] is a Link, if it is v itself or is
+//     nested only in []any and map[string]any. There, a map can also spell the
+//     special forms of [ParseJSON]. Inside any other type, a Path is an array of
+//     keys, and a []byte is a base64 string unless that would exceed
+//     [MaxValueBytes].
+//
+// An error below the top level is a [*PathError] that names the field. The error
+// wraps [ErrInvalid] for what JSON cannot represent (such as NaN or a channel),
+// invalid UTF-8, a reserved key or a failed marshal method. It wraps [ErrTooLarge]
+// if a limit of [Value.Validate] is exceeded. A cyclic value fails with one of the
+// two.
 func ValueOf(v any) (Value, error) { return strictRules.valueOf(v, 0) }
 
 // rules control how JSON and Go data are converted to values.
@@ -45,6 +51,10 @@ func (r rules) valueOf(v any, depth int) (Value, error) {
 		return v, r.validate(v, MaxDepth-depth)
 	case bool:
 		return BoolValue(v), nil
+	case int:
+		return IntValue(int64(v)), nil
+	case float32:
+		return FloatValue(float64(v)), checkFloat(float64(v))
 	case string:
 		return StringValue(v), checkText(v)
 	case []byte:
@@ -58,10 +68,8 @@ func (r rules) valueOf(v any, depth int) (Value, error) {
 	case json.Number:
 		return parseNumber(v.String())
 	}
-	if number, ok, err := valueOfNumber(v); ok {
-		return number, err
-	}
-	return r.valueOfJSON(v, depth)
+	e := goEncoder{rules: r}
+	return e.encode(planOf(reflect.TypeOf(v)), reflect.ValueOf(v), depth)
 }
 
 // checkKey validates key, allowing the reserved keys if r does.
@@ -70,25 +78,6 @@ func (r rules) checkKey(key string) error {
 		return nil
 	}
 	return checkKey(key)
-}
-
-// valueOfNumber converts Go's numeric types, and returns false for any other type. The Go type
-// determines the kind, so float64(3) is a Float and reads back as one.
-func valueOfNumber(v any) (number Value, ok bool, err error) {
-	switch v.(type) {
-	case int, int8, int16, int32, int64:
-		return IntValue(reflect.ValueOf(v).Int()), true, nil
-	case uint, uint8, uint16, uint32, uint64, uintptr:
-		u := reflect.ValueOf(v).Uint()
-		if u > math.MaxInt64 {
-			return Value{}, true, fmt.Errorf("integer %d is out of range for int64: %w", u, ErrInvalid)
-		}
-		return IntValue(int64(u)), true, nil
-	case float32, float64:
-		f := reflect.ValueOf(v).Float()
-		return FloatValue(f), true, checkFloat(f)
-	}
-	return Value{}, false, nil
 }
 
 // valueOfSlice converts a slice. A cyclic slice fails the depth check in valueOf.
@@ -105,6 +94,9 @@ func (r rules) valueOfSlice(list []any, depth int) (Value, error) {
 
 // valueOfMap converts a map. It processes keys in sorted order, so that errors are deterministic.
 func (r rules) valueOfMap(m map[string]any, depth int) (Value, error) {
+	if text, ok := m[bytesContent].(string); ok && len(m) == 2 && m[mapKey] == bytesForm && !r.reserved {
+		return parseBytes(text) // the limit applies to the decoded bytes
+	}
 	members := make([]member, 0, len(m))
 	for key := range m {
 		members = append(members, member{key: key})
@@ -117,15 +109,6 @@ func (r rules) valueOfMap(m map[string]any, depth int) (Value, error) {
 		}
 	}
 	return r.object(members)
-}
-
-// valueOfJSON converts v through encoding/json.
-func (r rules) valueOfJSON(v any, depth int) (Value, error) {
-	text, err := json.Marshal(v)
-	if err != nil {
-		return Value{}, fmt.Errorf("encode %T as JSON: %w: %w", v, ErrInvalid, err)
-	}
-	return r.parseJSON(text, depth)
 }
 
 // object validates the keys of the sorted members and returns their object, or the value of a
@@ -143,36 +126,6 @@ func (r rules) object(members []member) (Value, error) {
 		}
 	}
 	return objectOf(members), nil
-}
-
-// Decode stores v in dst, which must be a non-nil pointer, by the rules of
-// encoding/json. A Bytes value decodes into a []byte, and a Link into a string or a
-// [Path]. Numbers in nested fields of type any become json.Number, so they lose no
-// digits. In a nested field of type Value, Bytes and Link values become strings.
-//
-// If dst is a *Value it receives v itself, and if it is a *any it receives the
-// result of [Value.Any]. Otherwise the error wraps that of encoding/json, or
-// [ErrInvalid] if v contains NaN or an infinity.
-func (v Value) Decode(dst any) error {
-	switch dst := dst.(type) {
-	case *Value:
-		*dst = v
-		return nil
-	case *any:
-		*dst = v.Any()
-		return nil
-	}
-	w := jsonWriter{plain: true}
-	w.value(v)
-	if w.err != nil {
-		return w.err
-	}
-	d := json.NewDecoder(bytes.NewReader(w.buf))
-	d.UseNumber()
-	if err := d.Decode(dst); err != nil {
-		return fmt.Errorf("decode value into %T: %w", dst, err)
-	}
-	return nil
 }
 
 // Any returns v as plain Go data that the caller may modify: nil, bool, int64,

@@ -169,6 +169,8 @@ func TestValueOf(t *testing.T) {
 		{"int", -5, `-5`},
 		{"int8", int8(-8), `-8`},
 		{"the largest uint64 that fits", uint64(math.MaxInt64), `9223372036854775807`},
+		{"uint64 beyond int64", uint64(1 << 63), `"09223372036854775808"`},
+		{"the largest uint64", uint64(math.MaxUint64), `"18446744073709551615"`},
 		{"float64 with an integral value stays a float", 3.0, `3.0`},
 		{"float32", float32(0.5), `0.5`},
 		{"string", "é", `"é"`},
@@ -185,7 +187,7 @@ func TestValueOf(t *testing.T) {
 		{"a pointer", new(7), `7`},
 		{"raw JSON", json.RawMessage(`{"a":1.0}`), `{"a":1.0}`},
 		{"a struct by its tags", person{Name: "A", Age: math.MaxInt64, Weight: 70, Photo: []byte("a"), Private: "p"},
-			`{"age":9223372036854775807,"name":"A","photo":"YQ==","tags":null,"weight":70}`},
+			`{"age":9223372036854775807,"name":"A","photo":"YQ==","tags":null,"weight":70.0}`},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			got, err := ValueOf(test.in)
@@ -214,7 +216,6 @@ func TestValueOfErrors(t *testing.T) {
 		{"NaN", math.NaN(), ErrInvalid},
 		{"an infinity in a map", map[string]any{"a": math.Inf(1)}, ErrInvalid},
 		{"NaN in a struct", person{Weight: math.NaN()}, ErrInvalid},
-		{"uint64 beyond int64", uint64(1 << 63), ErrInvalid},
 		{"a string that is not UTF-8", "\xff", ErrInvalid},
 		{"a reserved key", map[string]any{"a": map[string]any{"_": 1}}, ErrInvalid},
 		{"the anchor key", map[string]any{"#": 1}, ErrInvalid},

@@ -1,0 +1,119 @@
+package tree
+
+import (
+	"encoding"
+	"encoding/json"
+	"reflect"
+	"sync"
+)
+
+// typePlan holds what the conversions need to know about a Go type, so that method sets and struct
+// tags are inspected once. It is immutable after planOf has returned it.
+type typePlan struct {
+	typ                reflect.Type
+	kind               reflect.Kind
+	marshal, unmarshal conversion
+	byPointer          bool // the marshal method has a pointer receiver
+
+	key, elem *typePlan      // of a map; elem also of a pointer, slice or array
+	values    reflect.Type   // of a map: a slice of its elements
+	fields    []fieldPlan    // of a struct, in CompareKeys order
+	byName    map[string]int // indexes into fields
+}
+
+// conversion selects how a type is converted in one direction.
+type conversion uint8
+
+const (
+	byKind       conversion = iota // according to its reflect.Kind
+	byJSONMethod                   // MarshalJSON or UnmarshalJSON
+	byTextMethod                   // MarshalText or UnmarshalText
+	asValue                        // Value
+	asTime                         // time.Time
+	asNumber                       // json.Number
+	asPath                         // Path, when decoding
+)
+
+// typePlans maps a reflect.Type to its complete *typePlan.
+var typePlans sync.Map
+
+// planOf returns the plan of t.
+func planOf(t reflect.Type) *typePlan {
+	if p, ok := typePlans.Load(t); ok {
+		return p.(*typePlan)
+	}
+	// Plans of recursive types refer to each other, so none is published before all are complete.
+	built := planner{}
+	p := built.plan(t)
+	for t, p := range built {
+		typePlans.Store(t, p)
+	}
+	return p
+}
+
+// planner holds the plans that are being built.
+type planner map[reflect.Type]*typePlan
+
+func (b planner) plan(t reflect.Type) *typePlan {
+	if p, ok := typePlans.Load(t); ok {
+		return p.(*typePlan)
+	}
+	if p := b[t]; p != nil {
+		return p
+	}
+	p := &typePlan{typ: t, kind: t.Kind()}
+	b[t] = p
+	switch t {
+	case reflect.TypeFor[Value]():
+		p.marshal, p.unmarshal = asValue, asValue
+	case reflect.TypeFor[json.Number]():
+		p.marshal, p.unmarshal = asNumber, asNumber
+	case reflect.TypeFor[Path]():
+		p.unmarshal = asPath
+	default:
+		p.findMethods()
+	}
+	switch p.kind {
+	case reflect.Map:
+		p.key, p.elem, p.values = b.plan(t.Key()), b.plan(t.Elem()), reflect.SliceOf(t.Elem())
+	case reflect.Pointer, reflect.Slice, reflect.Array:
+		p.elem = b.plan(t.Elem())
+	case reflect.Struct:
+		p.fields = b.fields(t)
+		p.byName = make(map[string]int, len(p.fields))
+		for i, f := range p.fields {
+			p.byName[f.name] = i
+		}
+	}
+	return p
+}
+
+// findMethods records the type's marshaling methods. It finds none for a pointer or interface,
+// whose methods are found on the value that it refers to.
+func (p *typePlan) findMethods() {
+	// The JSON methods of time.Time only quote its text, and its text methods are faster. The type
+	// is recognized by name because this package, being deterministic, does not import time.
+	if p.typ.PkgPath() == "time" && p.typ.Name() == "Time" {
+		p.marshal, p.unmarshal = asTime, asTime
+		return
+	}
+	pointer := reflect.PointerTo(p.typ)
+	switch {
+	case implements[json.Marshaler](pointer):
+		p.marshal, p.byPointer = byJSONMethod, !implements[json.Marshaler](p.typ)
+	case implements[encoding.TextMarshaler](pointer):
+		p.marshal, p.byPointer = byTextMethod, !implements[encoding.TextMarshaler](p.typ)
+	}
+	switch {
+	case implements[json.Unmarshaler](pointer):
+		p.unmarshal = byJSONMethod
+	case implements[encoding.TextUnmarshaler](pointer):
+		p.unmarshal = byTextMethod
+	}
+}
+
+func implements[I any](t reflect.Type) bool { return t.Implements(reflect.TypeFor[I]()) }
+
+func isSigned(k reflect.Kind) bool   { return k >= reflect.Int && k <= reflect.Int64 }
+func isUnsigned(k reflect.Kind) bool { return k >= reflect.Uint && k <= reflect.Uintptr }
+func isFloat(k reflect.Kind) bool    { return k == reflect.Float32 || k == reflect.Float64 }
