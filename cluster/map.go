@@ -50,7 +50,24 @@ func (m Map[T]) WithTTL(ttl time.Duration) Map[T] {
 // Get returns the entry for key from this node's local state, without blocking. A
 // missing entry has Exists set to false and is not an error. The error matches
 // [ErrWrongKind] if the entry cannot be decoded as a T.
-func (m Map[T]) Get(key string) (Entry[T], error) { return m.Ref(key).Get() }
+func (m Map[T]) Get(key string) (Entry[T], error) {
+	t, err := m.node.ReadLocal()
+	if err != nil {
+		return Entry[T]{}, err
+	}
+	parent, _ := t.Get(m.path)
+	item, _ := parent.Child(key)
+	return m.entry(t, key, item)
+}
+
+// entry decodes the item of t that has the given key in the map.
+func (m Map[T]) entry(t *tree.Tree, key string, item tree.Item) (Entry[T], error) {
+	entry, err := newEntry[T](key, item)
+	if err != nil {
+		err = m.Ref(key).failed("read", t.Revision(), err)
+	}
+	return entry, err
+}
 
 // Put creates or overwrites the entry for key. It blocks and returns as [Ref.Put] does.
 func (m Map[T]) Put(ctx context.Context, key string, value T, conditions ...Condition) (uint64, error) {
@@ -72,7 +89,7 @@ func (m Map[T]) Insert(ctx context.Context, key string, value T, conditions ...C
 // Generated keys sort in order of creation; see [Create]. It blocks and fails as
 // [Node.Apply] does.
 func (m Map[T]) Create(ctx context.Context, value T, conditions ...Condition) (key string, revision uint64, err error) {
-	result, err := Ref[T](m).store(ctx, Create(m.path, value).If(conditions...))
+	result, err := Ref[T](m).store(ctx, Create(m.path, readable[T]{value}).If(conditions...))
 	return result.Value(0).Str(), result.Revision, err
 }
 
@@ -130,7 +147,7 @@ func (m Map[T]) AllFrom(t *tree.Tree) iter.Seq2[Entry[T], error] {
 			return
 		}
 		for key, child := range item.Children() {
-			if !yield(newEntry[T](t, m.path.Child(key), child)) {
+			if !yield(m.entry(t, key, child)) {
 				return
 			}
 		}

@@ -120,14 +120,14 @@ func (m Map[T]) changedKeys(deltas []tree.Delta, old, now tree.Item) []string {
 func newMapChange[T any](key string, old, now tree.Item) (MapChange[T], error) {
 	change := MapChange[T]{Key: key}
 	if item, was := old.Child(key); was {
-		value, err := decode[T](item.Value())
+		value, err := decode[T](item)
 		change.Old, change.Was = value, err == nil
 	}
 	item, is := now.Child(key)
 	if !is {
 		return change, nil
 	}
-	value, err := decode[T](item.Value())
+	value, err := decode[T](item)
 	change.New, change.Is = value, err == nil
 	return change, err
 }

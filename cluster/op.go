@@ -73,9 +73,12 @@ func Remove(path tree.Path) Op { return bareOp(fsm.OpRemove, path) }
 func Delete(path tree.Path) Op { return bareOp(fsm.OpDelete, path) }
 
 func newOp(kind fsm.OperationKind, path tree.Path, value any) Op {
-	converted, err := tree.ValueOf(value)
 	op := bareOp(kind, path)
-	op.operation.Value, op.err = converted, err
+	if c, ok := value.(converter); ok {
+		op.operation.Value, op.err = c.convert()
+	} else {
+		op.operation.Value, op.err = tree.ValueOf(value)
+	}
 	return op
 }
 

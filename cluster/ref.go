@@ -19,6 +19,9 @@ import (
 // null, unless T is a pointer, map, slice or interface, or implements
 // json.Unmarshaler.
 //
+// Values are encoded by [tree.ValueOf]. A write of a value that could not be
+// decoded again fails with [ErrInvalid], and the error names the field.
+//
 // Methods that write take optional conditions, block until the write is applied on
 // this node or ctx is done, and return the tree's revision after the write. See
 // [Node.Apply] for their errors.
@@ -99,7 +102,15 @@ func (r Ref[T]) Get() (Entry[T], error) {
 // revision.
 func (r Ref[T]) GetFrom(t *tree.Tree) (Entry[T], error) {
 	item, _ := t.Get(r.path)
-	return newEntry[T](t, r.Path(), item)
+	key := ""
+	if len(r.path) > 0 {
+		key = r.path[len(r.path)-1]
+	}
+	entry, err := newEntry[T](key, item)
+	if err != nil {
+		err = r.failed("read", t.Revision(), err)
+	}
+	return entry, err
 }
 
 // GetIn returns the value as the transaction sees it, and whether it exists. It
@@ -119,7 +130,7 @@ func (r Ref[T]) GetIn(tx *Tx) (value T, exists bool, err error) {
 // Put creates or overwrites the item, if all conditions hold. Stored fields that
 // value lacks are deleted. It blocks and returns as [Node.Put] does.
 func (r Ref[T]) Put(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
-	result, err := r.store(ctx, Put(r.path, value).If(conditions...))
+	result, err := r.store(ctx, Put(r.path, readable[T]{value}).If(conditions...))
 	return result.Revision, err
 }
 
@@ -131,7 +142,7 @@ func (r Ref[T]) Set(ctx context.Context, value T, conditions ...Condition) (uint
 // PutIn creates or overwrites the item as part of a transaction. It fails as
 // [Tx.Do] does.
 func (r Ref[T]) PutIn(tx *Tx, value T, conditions ...Condition) error {
-	return r.storeIn(tx, Put(r.path, value).If(conditions...))
+	return r.storeIn(tx, Put(r.path, readable[T]{value}).If(conditions...))
 }
 
 // SetIn is the same as [Ref.PutIn].
@@ -142,7 +153,7 @@ func (r Ref[T]) SetIn(tx *Tx, value T, conditions ...Condition) error {
 // Insert creates the item, and fails with [ErrExists] if it already exists. It
 // blocks and returns as [Node.Insert] does.
 func (r Ref[T]) Insert(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
-	result, err := r.store(ctx, Insert(r.path, value).If(conditions...))
+	result, err := r.store(ctx, Insert(r.path, readable[T]{value}).If(conditions...))
 	return result.Revision, err
 }
 
@@ -180,7 +191,7 @@ func (r Ref[T]) UpdateIn(tx *Tx, change func(T) (T, error), conditions ...Condit
 	if value, err = change(value); err != nil {
 		return err
 	}
-	written, err := tree.ValueOf(value)
+	written, err := encode(value)
 	if err != nil {
 		return r.failed("update", tx.Revision(), err)
 	}

@@ -23,23 +23,24 @@ type Entry[T any] struct {
 }
 
 // newEntry decodes an item into an Entry. After an error the entry has no value.
-func newEntry[T any](t *tree.Tree, path tree.Path, item tree.Item) (Entry[T], error) {
-	entry := Entry[T]{Exists: item.Exists(), Revision: item.Newest()}
-	if len(path) > 0 {
-		entry.Key = path[len(path)-1]
-	}
-	if !entry.Exists {
-		return entry, nil
-	}
+func newEntry[T any](key string, item tree.Item) (Entry[T], error) {
+	entry := Entry[T]{Key: key, Exists: item.Exists(), Revision: item.Newest()}
 	var err error
-	if entry.Value, err = decode[T](item.Value()); err != nil {
-		return entry, &Error{Operation: "read", Path: path, Revision: t.Revision(), Err: err}
+	if entry.Exists {
+		entry.Value, err = decode[T](item)
 	}
-	return entry, nil
+	return entry, err
+}
+
+// decodable is a value or an item.
+type decodable interface {
+	tree.Value | tree.Item
+	Kind() tree.Kind
+	Decode(dst any) error
 }
 
 // decode returns v as a T. The error wraps ErrWrongKind.
-func decode[T any](v tree.Value) (T, error) {
+func decode[T any, V decodable](v V) (T, error) {
 	var value, zero T
 	if v.Kind() == tree.Null && !takesNull[T]() {
 		return zero, fmt.Errorf("%w: cannot decode null into %T", ErrWrongKind, zero)
@@ -49,6 +50,27 @@ func decode[T any](v tree.Value) (T, error) {
 	}
 	return value, nil
 }
+
+// encode converts value for a write through a Ref or Map. It rejects a value that
+// the handle could not read back, such as one with a field of type error.
+func encode[T any](value T) (tree.Value, error) {
+	v, err := tree.ValueOf(value)
+	if err != nil {
+		return tree.Value{}, err
+	}
+	if err := v.Decode(new(T)); err != nil {
+		return tree.Value{}, fmt.Errorf("%w: the value could not be read back: %w", tree.ErrInvalid, err)
+	}
+	return v, nil
+}
+
+// converter is an operand that newOp converts by a method instead of by tree.ValueOf.
+type converter interface{ convert() (tree.Value, error) }
+
+// readable is an operand that is converted by encode.
+type readable[T any] struct{ value T }
+
+func (r readable[T]) convert() (tree.Value, error) { return encode(r.value) }
 
 // takesNull reports whether T can represent null. encoding/json accepts null for
 // any type, and silently leaves the zero value.

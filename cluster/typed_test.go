@@ -1,6 +1,10 @@
 package cluster_test
 
 import (
+	"errors"
+	"math"
+	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -36,6 +40,58 @@ func TestUpdateLeavesLinksAndBytesInOtherFields(t *testing.T) {
 		want, _ := tree.ValueOf(stored)
 		if got, _ := node.Tree().Get(path("services", "shop")); !got.Value().Equal(want) {
 			t.Errorf("an update of the address gave %v, want %v", got.Value(), want)
+		}
+	})
+}
+
+func TestStructFieldsKeepTheirTypes(t *testing.T) {
+	type job struct {
+		Price float64  `json:"price"`
+		Hash  uint64   `json:"hash"`
+		Steps []string `json:"steps"`
+	}
+	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
+		node, ctx := v.nodes[v.leader()], within(t, time.Minute)
+		jobs := cluster.NewMap[job](node, path("jobs"))
+		if _, err := jobs.Set(ctx, "a", job{10, math.MaxUint64, []string{"x", "y", "z"}}); err != nil {
+			t.Fatal(err)
+		}
+		price := path("jobs", "a", "price")
+		_, err := node.Apply(ctx,
+			cluster.Add(price, 0.5).If(cluster.Equals(price, 10.0), cluster.Equals(path("jobs", "a", "hash"), uint64(math.MaxUint64))),
+			cluster.Remove(path("jobs", "a", "steps", "1")))
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := job{10.5, math.MaxUint64, []string{"x", "z"}}
+		if got, err := jobs.Get("a"); err != nil || !reflect.DeepEqual(got.Value, want) {
+			t.Errorf("got %+v, %v, want %+v", got.Value, err, want)
+		}
+	})
+}
+
+func TestTypedWritesRejectWhatCannotBeReadBack(t *testing.T) {
+	type result struct {
+		Failure error `json:"failure"`
+	}
+	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
+		node, ctx := v.nodes[v.leader()], within(t, time.Minute)
+		results, bad := cluster.NewMap[result](node, path("results")), result{errors.New("lost")}
+		revision, err := results.Set(ctx, "a", result{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, set := results.Set(ctx, "b", bad)
+		_, insert := results.Insert(ctx, "b", bad)
+		_, _, create := results.Create(ctx, bad)
+		_, update := results.Update(ctx, "a", func(result) (result, error) { return bad, nil })
+		for name, err := range map[string]error{"Set": set, "Insert": insert, "Create": create, "Update": update} {
+			if !errors.Is(err, cluster.ErrInvalid) || !strings.Contains(err.Error(), "failure") {
+				t.Errorf("%s gives %v, want ErrInvalid with the name of the field", name, err)
+			}
+		}
+		if got := node.Tree().Revision(); got != revision {
+			t.Errorf("the revision is %d, want %d", got, revision)
 		}
 	})
 }
