@@ -54,9 +54,20 @@ func (t *demoUI) handler(nodes []*demoNode) (http.Handler, error) {
 		prefix := "/" + i.id
 		config.Nodes = append(config.Nodes, page.Node{Name: i.id, URL: i.id + "/"})
 		proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) }, ErrorLog: log.New(io.Discard, "", 0)}
-		mux.Handle(prefix+"/", http.StripPrefix(prefix, proxy))
+		mux.Handle(prefix+"/", http.StripPrefix(prefix, fullDuplex(proxy)))
 	}
 	return localOnly(page.Handler(mux, config)), nil
+}
+
+// fullDuplex keeps the request body open while a proxy writes the response. Otherwise the server closes
+// it with the first bytes of the response, and a proxy that has yet to read its end drops the connection
+// to the node, which truncates the response.
+func fullDuplex(proxy http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_ = http.NewResponseController(w).EnableFullDuplex() // the demo's server supports it
+		defer r.Body.Close()
+		proxy.ServeHTTP(w, r)
+	})
 }
 
 // localOnly rejects cross-origin and DNS rebinding requests, as the nodes behind the proxy would.
