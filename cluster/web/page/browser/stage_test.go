@@ -136,7 +136,13 @@ func startNode(t *testing.T, settings ...string) (url string, stop func()) {
 // set merges a value into the root, as a non-browser client with full access.
 func set(t *testing.T, url, value string) {
 	t.Helper()
-	request, err := http.NewRequest("PUT", url+"/v1/state/?timeout=60s", strings.NewReader(value))
+	put(t, url+"/v1/state/?timeout=60s", value)
+}
+
+// put sends a PUT request with full access.
+func put(t *testing.T, url, value string) {
+	t.Helper()
+	request, err := http.NewRequest("PUT", url, strings.NewReader(value))
 	if err != nil {
 		t.Fatal(err)
 	}

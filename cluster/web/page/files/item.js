@@ -5,6 +5,7 @@ import { editor } from './edit.js';
 import { History } from './history.js';
 import { steady } from './live.js';
 import { keyText, pathText, pretty, visible } from './text.js';
+import { showTTL } from './ttl.js';
 
 // More than this is shown when it is asked for.
 const shown = 2000;
@@ -19,11 +20,12 @@ export class Item {
     Object.assign(this, { element, go });
     this.trail = h('nav', { 'aria-label': 'Path' });
     this.facts = h('p', { class: 'facts' });
+    this.ttl = h('p', { class: 'ttl' });
     this.value = h('pre', { tabindex: '0', role: 'region', 'aria-label': 'Value' });
     this.all = h('button', { type: 'button', hidden: true, onclick: () => { this.#whole = true; this.#modified = undefined; this.refresh(); } });
     this.history = new History();
     element.append(
-      h('h2', { id: 'item-title' }, 'Item'), this.trail, this.facts,
+      h('h2', { id: 'item-title' }, 'Item'), this.trail, this.facts, this.ttl,
       h('p', { class: 'actions' },
         h('button', { type: 'button', onclick: () => navigator.clipboard?.writeText(pathText(this.#path)) }, 'Copy path'),
         h('button', { type: 'button', onclick: () => watch(this.#path) }, 'Add to watch list')),
@@ -49,6 +51,7 @@ export class Item {
     const step = (keys, text) => h('button', { type: 'button', onclick: () => this.go(keys) }, text);
     this.trail.replaceChildren(step([], 'root'), ...path.map((key, i) => step(path.slice(0, i + 1), visible(keyText(key)))));
     write(this.value, '');
+    showTTL(this.ttl, undefined);
     this.history.show(path);
     return this.refresh();
   }
@@ -56,7 +59,9 @@ export class Item {
   async #look() {
     const path = this.#path;
     const { exists, item } = await get('v1/children', { path: pathText(path), limit: 0 });
-    if (path !== this.#path || (exists && item.modified === this.#modified)) return;
+    if (path !== this.#path) return;
+    showTTL(this.ttl, item);
+    if (exists && item.modified === this.#modified) return;
     this.#modified = item?.modified;
     set(this.element, 'data-gone', !exists);
     if (!exists) {

@@ -14,6 +14,7 @@ import { query } from './query.js';
 import { search } from './search.js';
 import { visible } from './text.js';
 import { Tree } from './tree.js';
+import { hasTTL } from './ttl.js';
 import { watchList } from './watched.js';
 
 const config = await (await fetch('page/config.json')).json();
@@ -81,6 +82,7 @@ follow(streamChanged);
 followHealth(({ findings, status, members, down }) => {
   report('health', findings);
   if (down) nextNode();
+  else for (const view of [tree, item]) if (hasTTL(view.element)) view.refresh();
   if (config.faults) showFaults().catch(() => {}); // the banner reports a demo that has exited
   if (!status) return;
   showMembers(members);

@@ -4,6 +4,7 @@ import { get } from './api.js';
 import { count, flash, format, h, set, write } from './dom.js';
 import { steady } from './live.js';
 import { brief, pathText, visible } from './text.js';
+import { hasTTL, showTTL } from './ttl.js';
 
 const [page, most] = [100, 500];
 
@@ -39,7 +40,7 @@ class Branch {
     let before = this.earlier;
     children.forEach((child, i) => {
       const row = this.rows.get(child.key) ?? this.#row(child);
-      if (row.update(child, offset + i + 1, this.total)) changed.push(row);
+      if (row.update(child, offset + i + 1, this.total) || (row.branch && hasTTL(row.branch.list))) changed.push(row);
       if (before.nextSibling !== row.element) before.after(row.element);
       before = row.element;
     });
@@ -105,8 +106,9 @@ class Row {
     Object.assign(this, { tree, path });
     this.name = h('span', { class: 'key' });
     this.value = h('span', { class: 'value' });
+    this.ttl = h('span', { class: 'ttl' });
     const toggle = (event) => { event.stopPropagation(); this.toggle(); };
-    this.line = h('div', { class: 'row' }, h('span', { class: 'toggle', 'aria-hidden': 'true', onclick: toggle }), this.name, this.value);
+    this.line = h('div', { class: 'row' }, h('span', { class: 'toggle', 'aria-hidden': 'true', onclick: toggle }), this.name, this.value, this.ttl);
     this.element = h('li', { role: 'treeitem', tabindex: '-1', 'data-key': path.at(-1), 'aria-level': path.length }, this.line);
     this.element.row = this;
     const key = path.at(-1);
@@ -124,6 +126,7 @@ class Row {
     set(this.element, 'aria-expanded', opens || this.branch ? String(!!this.branch) : undefined);
     set(this.value, 'data-kind', entry.kind);
     write(this.value, summary(entry));
+    showTTL(this.ttl, entry);
     if (known === undefined || known === entry.modified) return false;
     flash(this.value);
     return true;
