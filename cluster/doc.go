@@ -17,6 +17,8 @@
 //	}
 //	anna, err := users.Get("anna") // a local read; anna.Value is a User
 //
+// For development and tests, Config{Dev: true} alone opens a single node in memory.
+//
 // The whole state is in memory on every member, as an immutable [tree.Tree]. Each
 // write that changes it creates the next revision.
 //

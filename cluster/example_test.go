@@ -13,7 +13,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// This is the example of the README.
+// This is the main function of one instance of a three-instance service.
 func Example_embedding() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()

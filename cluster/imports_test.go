@@ -51,12 +51,13 @@ var allowed = map[string][]string{
 	"cluster/couch":               {"cluster", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web", "cluster/web/api", "tree"},
 
 	// The program. Its subcommands (commands, demo, lock, server) share cli, proc and term.
-	"cmd/node":                   {"cmd/node/internal/app"},
-	"cmd/node/examples/flags":    {"cluster", "cmd/node/examples/local", "tree"},
-	"cmd/node/examples/jobs":     {"cluster", "cluster/recipe", "cmd/node/examples/local", "tree"},
-	"cmd/node/examples/local":    {"cluster"},
-	"cmd/node/examples/sessions": {"cluster", "cmd/node/examples/local", "tree"},
-	"cmd/node/gstate":            {"cmd/node/internal/app"},
+	"cmd/node":                     {"cmd/node/internal/app"},
+	"cmd/node/examples/flags":      {"cluster", "cmd/node/examples/local", "tree"},
+	"cmd/node/examples/jobs":       {"cluster", "cluster/recipe", "cmd/node/examples/local", "tree"},
+	"cmd/node/examples/local":      {"cluster"},
+	"cmd/node/examples/quickstart": {"cluster", "cluster/recipe", "tree"},
+	"cmd/node/examples/sessions":   {"cluster", "cmd/node/examples/local", "tree"},
+	"cmd/node/gstate":              {"cmd/node/internal/app"},
 	"cmd/node/internal/app": {
 		"cmd/node/internal/cli", "cmd/node/internal/commands", "cmd/node/internal/demo", "cmd/node/internal/lock",
 		"cmd/node/internal/proc", "cmd/node/internal/server", "cmd/node/internal/term", "github.com/spf13/cobra",
