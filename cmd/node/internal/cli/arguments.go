@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/gstate/cluster/web/api"
-	"example.com/gstate/cmd/node/internal/term"
 	"example.com/gstate/tree"
 )
 
@@ -77,6 +76,7 @@ func NoteSlashes(cmd *cobra.Command, args []string) {
 		return
 	}
 	if hint := slashHint(text); hint != "" {
-		fmt.Fprintln(cmd.ErrOrStderr(), term.EscapeUnprintable(cmd.Root().Name()+": note: the slashes in "+text+" are part of a key; "+hint))
+		// An unquoted path that parses has no C0 control characters, and stderr escapes C1.
+		fmt.Fprintf(cmd.ErrOrStderr(), "%s: note: the slashes in %s are part of a key; %s\n", cmd.Root().Name(), text, hint)
 	}
 }
