@@ -127,7 +127,7 @@ func newBodyReader(body []byte) bodyReader {
 		if errors.Is(err, io.ErrUnexpectedEOF) {
 			err = errors.New("unexpected end of JSON")
 		}
-		return invalid("%v", textfile.ErrorAt(body, int(offset), err))
+		return invalid("%v", textfile.JSONErrorAt(body, int(offset), err))
 	})}
 }
 

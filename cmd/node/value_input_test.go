@@ -25,7 +25,7 @@ func TestInvalidValueSaysHowToWriteIt(t *testing.T) {
 		"@" + file:                      "jq -Rs",
 		"@anna":                         `@ names a file; a string needs double quotes: '"@text"'`,
 		"@" + settingsFile(t, " "):      "settings.json is empty",
-		"@" + settingsFile(t, "[1,\n]"): "trailing commas are not allowed): line 2, column 1",
+		"@" + settingsFile(t, "[1,\n]"): "line 2, column 1: expected a value (remove the trailing comma)",
 	} {
 		runProgram(t.Context(), "", "set", "a", value).check(t, cli.ExitUsage, "", want)
 	}

@@ -39,10 +39,10 @@ func ErrorAt(text []byte, offset int, err error) *Error {
 // the syntax errors of json.Unmarshal. It returns any other error unchanged.
 func LocateJSONError(text []byte, err error) error {
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-		return ErrorAt(text, int(syntax.Offset)-1, syntax) // Offset includes the rejected byte
+		return JSONErrorAt(text, int(syntax.Offset)-1, syntax) // Offset includes the rejected byte
 	}
 	if syntax, ok := errors.AsType[*tree.JSONError](err); ok {
-		return ErrorAt(text, syntax.Offset, reason{syntax.Err})
+		return JSONErrorAt(text, syntax.Offset, reason{syntax.Err})
 	}
 	return err
 }

@@ -52,7 +52,7 @@ func Convert(text []byte, scalars Scalars) ([]byte, error) {
 		if err := decoder.Decode(&document); err == io.EOF {
 			break
 		} else if err != nil {
-			return nil, syntaxError(err)
+			return nil, syntaxError(text, err)
 		}
 		switch n := document.Content[0]; {
 		case n.ShortTag() == "!!null" && n.Value == "": // a stray "---"
@@ -68,24 +68,6 @@ func Convert(text []byte, scalars Scalars) ([]byte, error) {
 	c := converter{scalars: scalars, line: 1, budget: minBudget + maxExpansion*len(text)}
 	err := c.value(root, 0)
 	return c.out, err
-}
-
-// syntaxError rewords an error of the parser, which has its line only in the text.
-func syntaxError(err error) error {
-	reason := strings.TrimPrefix(err.Error(), "yaml: ")
-	var line int
-	if _, err := fmt.Sscanf(reason, "line %d:", &line); err != nil {
-		if strings.HasPrefix(reason, "unknown anchor") || strings.HasPrefix(reason, "control characters") {
-			return errors.New("invalid YAML: " + reason)
-		}
-		line = 1 // the parser omits the first line
-	} else {
-		_, reason, _ = strings.Cut(reason, ": ")
-	}
-	if strings.Contains(reason, "cannot start any token") {
-		reason += " (indent with spaces, not tabs, and quote a value that begins with @, % or `)"
-	}
-	return &textfile.Error{Line: line, Err: errors.New("invalid YAML: " + reason)}
 }
 
 func errorAt(n *yaml.Node, format string, args ...any) error {

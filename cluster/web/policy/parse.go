@@ -65,7 +65,7 @@ func parseJSON(text []byte) (*Policy, error) {
 	if err == nil {
 		return p, nil
 	}
-	located := textfile.ErrorAt(text, int(max(offset, r.Offset())), err)
+	located := textfile.JSONErrorAt(text, int(max(offset, r.Offset())), err)
 	if json.Valid(text) {
 		located.Column = 0 // the error names the field, and the reader is already past it
 	}

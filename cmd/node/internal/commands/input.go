@@ -44,13 +44,10 @@ func valueHint(arg string, text []byte) string {
 	switch lower := strings.ToLower(value); {
 	case lower == "true" || lower == "false" || lower == "null":
 		return "write " + lower + " in lower case"
-	case strings.HasPrefix(value, "{") || strings.HasPrefix(value, "["):
-		if literal {
-			return `keys and strings need double quotes, which the shell must keep: '{"name": "Anna"}'; or use @FILE`
-		}
-		return "keys and strings need double quotes; comments and trailing commas are not allowed"
 	case !literal:
-		return "to store text as a string, pipe it through jq -Rs ."
+		return "to store it as text, pipe it through 'jq -Rs .'; for YAML, use import --prefix"
+	case strings.HasPrefix(value, "{") || strings.HasPrefix(value, "["):
+		return `keys and strings need double quotes, which the shell must keep: '{"name": "Anna"}'; or use @FILE`
 	}
 	if info, err := os.Stat(arg); err == nil && info.Mode().IsRegular() {
 		return "to read that file, write @" + arg

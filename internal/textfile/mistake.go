@@ -1,0 +1,48 @@
+package textfile
+
+import (
+	"bytes"
+	"fmt"
+)
+
+// mistakes lists what people write where JSON does not allow it.
+var mistakes = []struct {
+	starts []string
+	advice string
+}{
+	{[]string{"//", "/*", "#"}, "JSON has no comments"},
+	{[]string{"```"}, "remove the Markdown fence"},
+	{[]string{"NaN", "Infinity", "-Infinity"}, "JSON has no NaN or Infinity"},
+	{[]string{"True", "False", "None"}, "write true, false or null"},
+	{[]string{"'", "“", "”", "„", "‘"}, "JSON needs straight double quotes"},
+	{[]string{"\u00a0"}, "replace the no-break space with a space"},
+	{[]string{byteOrderMark}, "remove the byte order mark"},
+}
+
+// JSONErrorAt is like [ErrorAt] for JSON text that was rejected at offset. It adds the
+// cause if the text there is a common mistake.
+func JSONErrorAt(text []byte, offset int, err error) *Error {
+	offset = min(max(offset, 0), len(text))
+	if advice := mistakeAt(text[:offset], text[offset:]); advice != "" {
+		err = fmt.Errorf("%w (%s)", err, advice)
+	}
+	return ErrorAt(text, offset, err)
+}
+
+func mistakeAt(before, rest []byte) string {
+	before = bytes.TrimSpace(before)
+	switch {
+	case len(before) == 0 && len(bytes.TrimSpace(rest)) == 0:
+		return "the text is empty"
+	case bytes.HasSuffix(before, []byte(",")) && len(rest) > 0 && (rest[0] == '}' || rest[0] == ']'):
+		return "remove the trailing comma"
+	}
+	for _, mistake := range mistakes {
+		for _, start := range mistake.starts {
+			if bytes.HasPrefix(rest, []byte(start)) {
+				return mistake.advice
+			}
+		}
+	}
+	return ""
+}
