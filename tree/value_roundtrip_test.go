@@ -264,7 +264,8 @@ func TestStructFieldsFollowEncodingJSON(t *testing.T) {
 		Audit `json:"audit"`
 	}
 	type options struct {
-		Skipped    int       `json:"-"`
+		Skipped int `json:"-"`
+		//lint:ignore SA5008 the tag names the field "-"
 		Dash       int       `json:"-,"`
 		Even, Odd  evenZero  `json:",omitzero"`
 		Pointer    *evenZero `json:",omitzero"`
