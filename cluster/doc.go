@@ -28,8 +28,8 @@
 // and the local node has applied it. It is applied at most once, even across
 // leader changes.
 //
-//   - [Node.Set] merges into an object. [Node.Replace], [Ref.Set] and [Map.Set]
-//     overwrite it.
+//   - [Node.Put] creates or overwrites an item, and [Node.Set] merges into an
+//     object.
 //   - A [Condition] such as [Unmodified] or [Equals] makes a write a
 //     compare-and-swap. [Ref.Update] runs the retry loop for you.
 //   - [Node.Apply] applies several operations atomically, [Node.Decide] adds an
