@@ -158,6 +158,9 @@ func (v *Value) setScalar(kind Kind, dst reflect.Value) bool {
 		return true
 	case kind == Int:
 		return setInteger(dst, int64(v.num))
+	case kind == Float && (isSigned(to) || isUnsigned(to)):
+		// As with encoding/json, a whole number from a float field can be read into an integer field.
+		return parseInteger(dst, strconv.FormatFloat(v.Float(), 'f', -1, 64))
 	case kind == String && isUnsigned(to): // see unsignedValue
 		u, err := strconv.ParseUint(v.Str(), 10, 64)
 		return err == nil && u > math.MaxInt64 && parseInteger(dst, v.Str())
