@@ -265,11 +265,11 @@ func TestWrongShapeIsAnError(t *testing.T) {
 				t.Errorf("an update of %v: %v", stored, err)
 			}
 		}
-		if _, err := node.Set(within(t, time.Minute), path("n"), 1.0); err != nil {
+		if _, err := node.Set(within(t, time.Minute), path("n"), 1.5); err != nil {
 			t.Fatal(err)
 		}
 		if entry, err := cluster.NewRef[int](node, path("n")).Get(); !errors.Is(err, cluster.ErrWrongKind) {
-			t.Errorf("a float as an int: %+v, %v", entry, err)
+			t.Errorf("a fraction as an int: %+v, %v", entry, err)
 		}
 		if entry, err := cluster.NewRef[*user](node, path("n")).Get(); !errors.Is(err, cluster.ErrWrongKind) || entry.Value != nil {
 			t.Errorf("a float as a pointer: %+v, %v", entry, err)
