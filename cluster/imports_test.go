@@ -11,13 +11,13 @@ import (
 // allowed lists the imports outside the standard library that each package may use. init adds
 // the components and the harness.
 var allowed = map[string][]string{
-	"tree":              {},
-	"fsm":               {"tree", "github.com/hashicorp/raft"},
-	"transport":         {"transport/certs", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"},
-	"transport/certs":   {},
-	"transport/memnet":  {},
-	"internal/textfile": {"tree"},
-	"internal/yamljson": {"internal/textfile", "go.yaml.in/yaml/v3"},
+	"tree":                      {},
+	"fsm":                       {"tree", "github.com/hashicorp/raft"},
+	"transport":                 {"transport/certs", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"},
+	"transport/certs":           {},
+	"transport/memnet":          {},
+	"cluster/textfile":          {"tree"},
+	"cluster/textfile/yamljson": {"cluster/textfile", "go.yaml.in/yaml/v3"},
 	// In addition to what init adds.
 	"cluster/internal/logfile": {"github.com/hashicorp/raft-boltdb/v2", "go.etcd.io/bbolt", "go.etcd.io/bbolt/errors"},
 	"cluster/recipe":           {"cluster", "tree"},
@@ -76,7 +76,7 @@ var allowed = map[string][]string{
 		"cluster/web/api", "cluster/web/client", "cluster/web/page", "cluster/web/policy", "cmd/node/internal/cli",
 		"cmd/node/internal/proc", "cmd/node/internal/server", "cmd/node/internal/term", "tree", "github.com/spf13/cobra",
 	},
-	"cmd/node/internal/importer": {"internal/textfile", "internal/yamljson", "tree"},
+	"cmd/node/internal/importer": {"cluster/textfile", "cluster/textfile/yamljson", "tree"},
 	"cmd/node/internal/lock": {
 		"cluster/recipe", "cluster/web/api", "cluster/web/client", "cmd/node/internal/cli", "cmd/node/internal/proc",
 		"cmd/node/internal/term", "tree", "github.com/spf13/cobra", "golang.org/x/sys/unix",
@@ -115,11 +115,11 @@ var textReaders = []string{"cluster/internal/intake", "cluster/web", "cluster/we
 
 func init() {
 	for _, name := range textReaders {
-		allowed[name] = append(allowed[name], "internal/textfile")
+		allowed[name] = append(allowed[name], "cluster/textfile")
 	}
 	// Neither cluster nor cluster/web may depend on a YAML library.
 	for _, name := range []string{"cluster/web/policy", "cmd/node/internal/cli"} {
-		allowed[name] = append(allowed[name], "internal/yamljson")
+		allowed[name] = append(allowed[name], "cluster/textfile/yamljson")
 	}
 	below := []string{"tree", "fsm", "transport", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"}
 	for _, component := range components {

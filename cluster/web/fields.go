@@ -10,7 +10,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/strictjson"
-	"example.com/gstate/internal/textfile"
+	"example.com/gstate/cluster/textfile"
 	"example.com/gstate/tree"
 )
 

@@ -6,8 +6,8 @@ import (
 	"net/http"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/textfile"
 	"example.com/gstate/cluster/web/api"
-	"example.com/gstate/internal/textfile"
 	"example.com/gstate/tree"
 )
 

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/internal/textfile"
+	"example.com/gstate/cluster/textfile"
 	"example.com/gstate/tree"
 )
 

@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"example.com/gstate/cluster/internal/strictjson"
+	"example.com/gstate/cluster/textfile"
+	"example.com/gstate/cluster/textfile/yamljson"
 	"example.com/gstate/cluster/web"
-	"example.com/gstate/internal/textfile"
-	"example.com/gstate/internal/yamljson"
 	"example.com/gstate/tree"
 )
 

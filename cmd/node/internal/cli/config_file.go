@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"example.com/gstate/internal/textfile"
-	"example.com/gstate/internal/yamljson"
+	"example.com/gstate/cluster/textfile"
+	"example.com/gstate/cluster/textfile/yamljson"
 )
 
 // maxConfigBytes is far above any real config file, and stops the reading of a wrong one.

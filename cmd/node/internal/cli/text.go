@@ -5,7 +5,7 @@ import (
 	"io"
 	"os"
 
-	"example.com/gstate/internal/textfile"
+	"example.com/gstate/cluster/textfile"
 )
 
 // ReadText reads r to its end and returns the text as UTF-8. It fails for more than limit

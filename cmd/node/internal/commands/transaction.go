@@ -12,10 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/textfile"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/cli"
-	"example.com/gstate/internal/textfile"
 )
 
 // newTransactionCommand returns the transaction command. It checks only that the input is JSON, so

@@ -7,8 +7,8 @@ import (
 	"errors"
 	"fmt"
 
-	"example.com/gstate/internal/textfile"
-	"example.com/gstate/internal/yamljson"
+	"example.com/gstate/cluster/textfile"
+	"example.com/gstate/cluster/textfile/yamljson"
 	"example.com/gstate/tree"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"example.com/gstate/internal/textfile"
+	"example.com/gstate/cluster/textfile"
 )
 
 var parserPrefix = regexp.MustCompile(`^yaml: (line \d+: )?`)

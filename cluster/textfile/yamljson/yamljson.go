@@ -14,7 +14,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"example.com/gstate/internal/textfile"
+	"example.com/gstate/cluster/textfile"
 )
 
 const (
