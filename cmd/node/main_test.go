@@ -86,6 +86,7 @@ func TestUsageErrorsNameTheMistakeAndTheHelp(t *testing.T) {
 		{"a dot for the root", "tree .", `PATH: path ".": use the empty string for the root`},
 		{"a path that is none", "get a..b", `PATH: path byte 2: key "" must be quoted`},
 		{"a path that no URL can name", `get a.""`, `path a."" has an empty key`},
+		{"a negative number", "put a -5.5", `put -- before a negative number, after all flags: -- -5.5`},
 		{"a value that is no JSON", "set a hello", `VALUE is not valid JSON (a string needs double quotes: '"text"')`},
 		{"a value with a reserved key", `set a {"_":1}`, `VALUE: `},
 		{"a shape that is none", `query [1]`, `SHAPE: query`},

@@ -66,7 +66,7 @@ Exit status (lock returns the status of its command):
 		},
 	}
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), "Flags.FlagUsages", fmt.Sprintf("Flags.FlagUsagesWrapped %d", term.DefaultWidth)))
-	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return cli.Usagef(cmd, "%w", err) })
+	root.SetFlagErrorFunc(cli.FlagError)
 	addGroup(root, "Run nodes:", append([]*cobra.Command{demo.NewCommand(), server.NewRunCommand()}, commands.AdminCommands()...))
 	addGroup(root, "Read and write the tree:", append(commands.DataCommands(), lock.NewCommand()))
 	addGroup(root, "Back up and restore:", commands.BackupCommands())
