@@ -3,6 +3,7 @@ package general
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"sort"
@@ -190,7 +191,30 @@ func (t *timeline) read(r Read) error {
 		return nil
 	}
 	want["revision"] = int64(revision)
-	return difference(fmt.Sprintf("at revision %d, response", revision), r.Reply.Body.V, want)
+	return difference(fmt.Sprintf("at revision %d, response", revision), withoutTTLs(r.Reply.Body.V), want)
+}
+
+// withoutTTLs returns a copy of a response without the remaining times of its items, because the
+// model has no clock. It leaves stored values and results alone, which may have a key "ttl".
+func withoutTTLs(response any) any {
+	switch response := response.(type) {
+	case []any:
+		entries := make([]any, len(response))
+		for i, entry := range response {
+			entries[i] = withoutTTLs(entry)
+		}
+		return entries
+	case map[string]any:
+		entry := maps.Clone(response)
+		delete(entry, "ttl")
+		for _, name := range []string{"item", "children", "found"} {
+			if nested, ok := entry[name]; ok {
+				entry[name] = withoutTTLs(nested)
+			}
+		}
+		return entry
+	}
+	return response
 }
 
 // difference returns an error that names the first place where two values differ.
