@@ -166,6 +166,9 @@ func TestWatchThatMustMissNothingEndsWhenItsReaderIsSlow(t *testing.T) {
 func (v *virtual) installed(id string, values ...any) {
 	v.t.Helper()
 	v.behind(id, func(leader *cluster.Node) {
+		// An open connection would hold the entries and deliver them when the partition heals,
+		// possibly before the snapshot.
+		v.net.Reset(leader.Status().ID, id)
 		setAll(v.t, leader, values...)
 		time.Sleep(10 * time.Second) // waits for a snapshot and log compaction
 		for i := range 3 {
