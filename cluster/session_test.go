@@ -415,7 +415,7 @@ func TestWatchReportsWhyItemsWereDeleted(t *testing.T) {
 		}
 		if len(reported) != 2 || !reported[0].Path.Equal(path("a", "1")) || reported[0].Reason != cluster.ReasonLease ||
 			!reported[1].Path.Equal(path("a", "2")) || reported[1].Reason != cluster.ReasonKeeper || reported[0].Revision != reported[1].Revision {
-			t.Errorf("told %+v", reported)
+			t.Errorf("the watch reported %+v", reported)
 		}
 		last := deep.events[len(deep.events)-1]
 		if last.Exists || len(last.Expelled) != 1 || last.Expelled[0].Reason != cluster.ReasonKeeper {

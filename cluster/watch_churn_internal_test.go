@@ -16,7 +16,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// watchFixture connects a state machine directly to a node that has only a hub, without Raft.
+// watchFixture connects a state machine directly to a node that has only a watch registry, without Raft.
 type watchFixture struct {
 	tb       testing.TB
 	machine  *fsm.Machine

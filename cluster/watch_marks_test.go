@@ -172,7 +172,7 @@ func TestSlowWatchWithAnEqualResultReportsExpelledItems(t *testing.T) {
 		}
 		writer.Wait() // the response may arrive after the event
 		if len(reported) != 1 || reported[0].Revision != 2 {
-			t.Errorf("told of %v", reported)
+			t.Errorf("the watch reported %v", reported)
 		}
 	})
 }

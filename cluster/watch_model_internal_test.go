@@ -60,22 +60,22 @@ func (m *watchModel) operation() fsm.Operation {
 
 // modelWatch is one watch whose events are compared with the model.
 type modelWatch struct {
-	m       *watchModel
-	watch   *watchLoop
-	ctx     context.Context
-	told    uint64 // the last revision reported
-	pending bool   // not started yet
+	m        *watchModel
+	watch    *watchLoop
+	ctx      context.Context
+	reported uint64 // the last revision reported
+	pending  bool   // not started yet
 }
 
 func (m *watchModel) watch(query tree.Query, options ...WatchOption) *modelWatch {
 	present := uint64(len(m.trees) - 1)
-	mw := &modelWatch{m: m, ctx: m.tb.Context(), told: present, pending: true}
+	mw := &modelWatch{m: m, ctx: m.tb.Context(), reported: present, pending: true}
 	mw.watch = &watchLoop{node: m.node, query: query, yield: mw.yield}
 	for _, option := range options {
 		option(&mw.watch.options)
 	}
 	if mw.watch.options.resume {
-		mw.told = mw.watch.options.since
+		mw.reported = mw.watch.options.since
 	}
 	mw.watch.subscriber = m.registry.Subscribe(query, mw.watch.options.every)
 	return mw
@@ -88,22 +88,22 @@ func (mw *modelWatch) result(revision uint64) *tree.Result {
 // yield checks an event. Its value and changes must match its revision, and an EveryChange watch
 // must skip nothing.
 func (mw *modelWatch) yield(e Event, err error) bool {
-	now, before := mw.result(e.Revision), mw.result(mw.told)
+	now, before := mw.result(e.Revision), mw.result(mw.reported)
 	want, exists := now.Value()
 	switch {
-	case err != nil || e.Revision < mw.told || e.Reset:
-		mw.m.tb.Fatalf("%v: revision %d after %d, reset %v: %v", mw.watch.query, e.Revision, mw.told, e.Reset, err)
+	case err != nil || e.Revision < mw.reported || e.Reset:
+		mw.m.tb.Fatalf("%v: revision %d after %d, reset %v: %v", mw.watch.query, e.Revision, mw.reported, e.Reset, err)
 	case e.Exists != exists || !e.Value.Equal(want):
 		mw.m.tb.Fatalf("%v: %v at revision %d, want %v", mw.watch.query, e.Value, e.Revision, want)
 	case e.before != nil && !mw.sameChanges(e.Changes(), before, now):
-		mw.m.tb.Fatalf("%v: changes %v from %d to %d, want %v", mw.watch.query, e.Changes(), mw.told, e.Revision, now.Deltas(before))
+		mw.m.tb.Fatalf("%v: changes %v from %d to %d, want %v", mw.watch.query, e.Changes(), mw.reported, e.Revision, now.Deltas(before))
 	case !e.Synced && now.Equal(before):
-		mw.m.tb.Fatalf("%v: revision %d is the same as %d: %v", mw.watch.query, e.Revision, mw.told, want)
+		mw.m.tb.Fatalf("%v: revision %d is the same as %d: %v", mw.watch.query, e.Revision, mw.reported, want)
 	}
 	if mw.watch.options.every {
 		mw.quiet(max(e.Revision, 1) - 1)
 	}
-	mw.told = e.Revision
+	mw.reported = e.Revision
 	return true
 }
 
@@ -124,9 +124,9 @@ func (mw *modelWatch) sameChanges(changes []tree.Delta, before, now *tree.Result
 
 // quiet fails the test if a change up to revision upTo was not reported.
 func (mw *modelWatch) quiet(upTo uint64) {
-	for revision := mw.told + 1; revision <= upTo; revision++ {
-		if !mw.result(revision).Equal(mw.result(mw.told)) {
-			mw.m.tb.Fatalf("%v: revision %d was not told after %d", mw.watch.query, revision, mw.told)
+	for revision := mw.reported + 1; revision <= upTo; revision++ {
+		if !mw.result(revision).Equal(mw.result(mw.reported)) {
+			mw.m.tb.Fatalf("%v: revision %d was not reported after %d", mw.watch.query, revision, mw.reported)
 		}
 	}
 }
@@ -137,7 +137,7 @@ func (mw *modelWatch) look() {
 	switch {
 	case mw.pending:
 		if !mw.watch.options.resume {
-			mw.told = uint64(len(mw.m.trees) - 1)
+			mw.reported = uint64(len(mw.m.trees) - 1)
 		}
 		mw.pending, err = false, mw.watch.begin(mw.ctx)
 	case mw.watch.options.every:
@@ -152,8 +152,8 @@ func (mw *modelWatch) look() {
 	if mw.watch.options.every {
 		mw.quiet(present)
 	}
-	if !mw.result(present).Equal(mw.result(mw.told)) {
-		mw.m.tb.Fatalf("%v: the result of revision %d was not told after %d", mw.watch.query, present, mw.told)
+	if !mw.result(present).Equal(mw.result(mw.reported)) {
+		mw.m.tb.Fatalf("%v: the result of revision %d was not reported after %d", mw.watch.query, present, mw.reported)
 	}
 }
 

@@ -55,7 +55,7 @@ func TestRename(t *testing.T) {
 	}
 	testRename(renameStale).wantFailure(t, `users.anna: is {"name":"Annabel"}, want nothing`)
 	if healed := testRename(rename); healed.Failed() {
-		t.Errorf("the mended service fails: %q", healed.failures)
+		t.Errorf("the corrected service fails: %q", healed.failures)
 	}
 }
 

@@ -279,8 +279,8 @@ func BenchmarkEvent(b *testing.B) {
 			var text bytes.Buffer
 			for b.Loop() {
 				text.Reset()
-				told := eventEncoder{deltas: asDeltas, existed: true, value: other}
-				if err := told.frame(cluster.Event{Revision: 7, Value: one, Exists: true}).writeTo(&text); err != nil {
+				encoder := eventEncoder{deltas: asDeltas, existed: true, value: other}
+				if err := encoder.frame(cluster.Event{Revision: 7, Value: one, Exists: true}).writeTo(&text); err != nil {
 					b.Fatal(err)
 				}
 				one, other = other, one

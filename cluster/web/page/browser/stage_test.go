@@ -24,8 +24,8 @@ var (
 	screenshots = flag.String("screenshots", "", "`folder` to keep pictures of the page in")
 )
 
-// patience is the timeout of a whole test. It allows for a busy machine.
-const patience = 3 * time.Minute
+// testTimeout is the timeout of a whole test. It allows for a busy machine.
+const testTimeout = 3 * time.Minute
 
 // findBrowser returns the path of the browser, or skips the test.
 func findBrowser(t *testing.T) string {
@@ -165,7 +165,7 @@ func openBrowser(t *testing.T) context.Context {
 	if os.Geteuid() == 0 {
 		options = append(options, chromedp.NoSandbox) // Chromium does not start as root otherwise
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	t.Cleanup(cancel)
 	ctx, cancel = chromedp.NewExecAllocator(ctx, options...)
 	t.Cleanup(cancel)
@@ -176,8 +176,8 @@ func openBrowser(t *testing.T) context.Context {
 
 // complaints collects the errors and warnings from a tab's console.
 type complaints struct {
-	mu   sync.Mutex
-	told []string
+	mu       sync.Mutex
+	messages []string
 }
 
 // listen collects messages until the tab is closed.
@@ -190,7 +190,7 @@ func (c *complaints) listen(tab context.Context) {
 			}
 			if message.Type == "error" || message.Type == "warning" || message.Type == chromedp.ConsoleException {
 				c.mu.Lock()
-				c.told = append(c.told, message.Text)
+				c.messages = append(c.messages, message.Text)
 				c.mu.Unlock()
 			}
 		}
@@ -202,7 +202,7 @@ func (c *complaints) check(t *testing.T) {
 	t.Helper()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, text := range c.told {
+	for _, text := range c.messages {
 		t.Errorf("the browser's console says: %s", text)
 	}
 }
