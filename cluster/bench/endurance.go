@@ -23,7 +23,7 @@ func endurance(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
 	}
 	loaded := make(chan error, 1)
 	go func() {
-		_, err := f.load(ctx, numbers, busy(o.Lasts))
+		_, _, err := f.measure(ctx, numbers, busy(o.Lasts))
 		loaded <- err
 	}()
 	var most [2]struct{ heap, goroutines, disk float64 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -21,6 +22,8 @@ type Options struct {
 	Items   int
 	// Mirrors is the number of mirrors in the experiment of that name.
 	Mirrors int
+	// Places are the entries of placeNames at which writers run.
+	Places []string
 }
 
 // Figure is one result of an experiment.
@@ -133,38 +136,77 @@ func (d Done) figures(name string) []Figure {
 	}
 }
 
-// place is where clients are, and how the names of figures say so.
-type place struct {
-	name    string
+// measure runs a load like [fleet.load], and profiles the nodes if that was requested. It also returns
+// the CPU time of all nodes during the load, or 0 if the platform cannot report it.
+func (f *fleet) measure(ctx context.Context, numbers []int, load Load) (Done, time.Duration, error) {
+	stopProfiles, err := f.startProfiles(ctx, numbers, load)
+	if err != nil {
+		return Done{}, 0, err
+	}
+	before, errBefore := f.cpuTime()
+	done, err := f.load(ctx, numbers, load)
+	after, errAfter := f.cpuTime()
+	return done, after - before, errors.Join(err, errBefore, errAfter, stopProfiles())
+}
+
+// cpuTime returns the CPU time that all nodes have used. It asks the kernel, so it works for every build.
+func (f *fleet) cpuTime() (total time.Duration, err error) {
+	for _, p := range f.processes[:nodes] {
+		used, err := processCPUTime(p.command.Process.Pid)
+		if err != nil {
+			return 0, err
+		}
+		total += used
+	}
+	return total, nil
+}
+
+// placeNames are the values of -places.
+var placeNames = []string{"all", "follower", "leader"}
+
+// placement is a set of nodes that run clients.
+type placement struct {
+	// suffix ends the names of the figures.
+	suffix  string
 	numbers []int
 }
 
-// places returns where writers are, one place after the other.
-func (f *fleet) places(ctx context.Context) ([]place, error) {
+// placements returns the selected places. A system that does not forward writes has only one, the leader.
+func (f *fleet) placements(ctx context.Context, selected []string) (chosen []placement, err error) {
 	everywhere, err := f.everywhere(ctx)
 	if err != nil || !system.Forwards(f.system) {
-		return []place{{"", everywhere}}, err
+		return []placement{{"", everywhere}}, err
 	}
 	leader, followers, err := f.apart(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return []place{{"", everywhere}, {" on a follower", followers[:1]}, {" on the leader", []int{leader}}}, nil
+	for i, at := range []placement{{"", everywhere}, {" on a follower", followers[:1]}, {" on the leader", []int{leader}}} {
+		if slices.Contains(selected, placeNames[i]) {
+			chosen = append(chosen, at)
+		}
+	}
+	return chosen, nil
 }
 
+// writes measures write throughput, latency and CPU time for each number and placement of writers.
 func writes(ctx context.Context, f *fleet, o Options) (all []Figure, err error) {
-	places, err := f.places(ctx)
+	placements, err := f.placements(ctx, o.Places)
 	if err != nil {
 		return nil, err
 	}
 	load := Load{Kind: Writes, Lasts: o.Lasts, Keys: keys, Bytes: valueBytes}
 	for _, load.Clients = range o.Writers {
-		for _, at := range places {
-			done, err := f.load(ctx, at.numbers, load)
+		for _, at := range placements {
+			done, cpu, err := f.measure(ctx, at.numbers, load)
 			if err != nil {
 				return nil, err
 			}
-			all = append(all, done.figures(fmt.Sprintf("writes, %d writers%s", load.Clients, at.name))...)
+			name := fmt.Sprintf("writes, %d writers%s", load.Clients, at.suffix)
+			all = append(all, done.figures(name)...)
+			if cpu > 0 {
+				all = append(all, Figure{Name: name + " CPU", Value: 1e6 * cpu.Seconds() / float64(done.Operations), Unit: "µs per write", Less: true})
+			}
 		}
 	}
 	return all, nil
@@ -189,11 +231,11 @@ func reads(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
 		return nil, err
 	}
 	load.Kind, load.Clients, load.Lasts = Reads, readers, o.Lasts
-	linearizable, err := f.load(ctx, numbers, load)
+	linearizable, _, err := f.measure(ctx, numbers, load)
 	if err != nil {
 		return nil, err
 	}
 	load.Kind, load.Clients = Locals, 1
-	local, err := f.load(ctx, numbers[:1], load)
+	local, _, err := f.measure(ctx, numbers[:1], load)
 	return append(linearizable.figures("linearizable reads, 256 readers"), local.figures("local reads, 1 reader")...), err
 }

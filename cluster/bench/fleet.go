@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 )
@@ -23,12 +24,16 @@ const settleTime = time.Minute
 
 // fleet is the processes of one system.
 type fleet struct {
-	system    string
-	dir       string
-	addresses []string
-	clients   []string
+	system string
+	// executable is the build of this program that runs the processes.
+	executable string
+	dir        string
+	addresses  []string
+	clients    []string
 	// processes has the members, and then the mirrors. A killed one is nil.
 	processes []*process
+	// profiler is nil unless profiles were requested.
+	profiler *profiler
 }
 
 // process is one of them. It ends when its input does, so that none outlives this
@@ -39,12 +44,16 @@ type process struct {
 }
 
 // launch starts a fleet and waits until it serves. The folder is removed by close.
-func launch(ctx context.Context, system string) (*fleet, error) {
+func launch(ctx context.Context, entry string) (*fleet, error) {
+	name, executable, err := resolveSystem(entry)
+	if err != nil {
+		return nil, err
+	}
 	dir, err := os.MkdirTemp("", "gstate-bench-")
 	if err != nil {
 		return nil, err
 	}
-	f := &fleet{system: system, dir: dir, processes: make([]*process, nodes)}
+	f := &fleet{system: name, executable: executable, dir: dir, processes: make([]*process, nodes)}
 	free, err := freeAddresses(2 * nodes) // at once, or one could come twice
 	if err == nil {
 		f.addresses, f.clients = free[:nodes], free[nodes:]
@@ -58,7 +67,7 @@ func launch(ctx context.Context, system string) (*fleet, error) {
 		err = f.settle(ctx)
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("%s: %w", system, err), f.close())
+		return nil, errors.Join(fmt.Errorf("%s: %w", entry, err), f.close())
 	}
 	return f, nil
 }
@@ -94,11 +103,7 @@ func (f *fleet) placeOf(number int) Place {
 
 // spawn starts a process whose worker has nothing open yet.
 func (f *fleet) spawn(number int) error {
-	self, err := os.Executable()
-	if err != nil {
-		return err
-	}
-	command := exec.Command(self, nodeCommand)
+	command := exec.Command(f.executable, nodeCommand)
 	command.Stderr = os.Stderr
 	pipe, err := connect(command)
 	if err != nil {
@@ -140,10 +145,17 @@ func (f *fleet) settle(ctx context.Context) error {
 	return errors.Join(errs[:]...)
 }
 
+// errOldBuild means that the executable of a fleet lacks a method of [Worker].
+var errOldBuild = errors.New("the build is too old for this experiment")
+
 // call lets the worker of a node do something, and waits for it until ctx ends.
 func (f *fleet) call(ctx context.Context, number int, method string, args, reply any) error {
 	select {
 	case done := <-f.processes[number].Go("Worker."+method, args, reply, make(chan *rpc.Call, 1)).Done:
+		// net/rpc reports a missing method only as text.
+		if done.Error != nil && strings.HasPrefix(done.Error.Error(), "rpc: can't find method") {
+			return fmt.Errorf("node %d: %s: %w", number, method, errOldBuild)
+		}
 		if done.Error != nil {
 			return fmt.Errorf("node %d: %s: %w", number, method, done.Error)
 		}

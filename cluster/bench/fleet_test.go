@@ -2,9 +2,11 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -52,5 +54,86 @@ func TestEverySystemIsMeasured(t *testing.T) {
 	}
 	if left, err := os.ReadDir(os.Getenv("TMPDIR")); err != nil || len(left) > 0 {
 		t.Errorf("a fleet leaves %v, %v", left, err)
+	}
+}
+
+// bench runs the program for one short round, and returns its results.
+func bench(t *testing.T, args ...string) results {
+	t.Helper()
+	t.Setenv("TMPDIR", t.TempDir())
+	dir := t.TempDir()
+	var out bytes.Buffer
+	if err := run(t.Context(), append([]string{"-rounds", "1", "-time", "200ms", "-out", dir}, args...), &out); err != nil {
+		t.Fatalf("%v\n%s", err, out.String())
+	}
+	r, err := load(filepath.Join(dir, resultsName))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+// figure returns the median of a figure, or 0 if it was not measured.
+func (r results) figure(name, system string) float64 {
+	for _, s := range r.Series {
+		if value, known := s.median(system); known && s.Name == name {
+			return value
+		}
+	}
+	return 0
+}
+
+func TestOtherBuildRunsItsOwnNodes(t *testing.T) {
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	other := filepath.Join(t.TempDir(), "other")
+	if err := os.WriteFile(other, fmt.Appendf(nil, "#!/bin/sh\necho >>\"$0.starts\"\nexec %q \"$@\"\n", self), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	r := bench(t, "-systems", "gstate,gstate@"+other, "-experiments", "writes", "-writers", "2", "-places", "leader")
+	if starts, err := os.ReadFile(other + ".starts"); len(starts) != nodes {
+		t.Errorf("the other build was started %d times, want %d: %v", len(starts), nodes, err)
+	}
+	for name, want := range map[string]bool{
+		"writes, 2 writers":                   false,
+		"writes, 2 writers on a follower":     false,
+		"writes, 2 writers on the leader":     true,
+		"writes, 2 writers on the leader CPU": runtime.GOOS == "linux",
+	} {
+		for _, system := range r.Systems {
+			if value := r.figure(name, system); (value > 0) != want {
+				t.Errorf("%q is %v for %s", name, value, system)
+			}
+		}
+	}
+}
+
+func TestExperimentThatABuildLacksIsSkipped(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	future := func(ctx context.Context, f *fleet, _ Options) ([]Figure, error) {
+		return []Figure{{Name: "future"}}, f.call(ctx, 0, "Future", struct{}{}, new(struct{}))
+	}
+	p := plan{systems: []string{"gstate"}, rounds: 1, experiments: []experiment{{name: "future", run: future}}}
+	var out bytes.Buffer
+	if r, err := p.measure(t.Context(), launch, &out); err != nil || len(r.Series) > 0 || !strings.Contains(out.String(), "skipped") {
+		t.Errorf("got %v, %v\n%s", r, err, out.String())
+	}
+}
+
+func TestEveryNodeWritesProfiles(t *testing.T) {
+	dir := t.TempDir()
+	bench(t, "-systems", "gstate", "-experiments", "writes", "-writers", "2", "-places", "follower", "-profiles", dir, "-trace")
+	for _, extension := range []string{"cpu.pprof", "allocs.pprof", "allocs-base.pprof", "trace"} {
+		files, _ := filepath.Glob(filepath.Join(dir, "gstate", "writes-round1", "01-writes-2-on-follower.n*."+extension))
+		if len(files) != nodes {
+			t.Errorf("%s files: %q, want %d", extension, files, nodes)
+		}
+		for _, file := range files {
+			if data, err := os.ReadFile(file); len(data) == 0 {
+				t.Errorf("%s is empty: %v", file, err)
+			}
+		}
 	}
 }

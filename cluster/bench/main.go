@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"slices"
@@ -45,26 +46,33 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	return results.write(p.out, out)
 }
 
-// plan is what is to be measured.
+// plan describes a run.
 type plan struct {
+	// systems are the entries of -systems: NAME or NAME@EXECUTABLE.
 	systems     []string
 	experiments []experiment
 	rounds      int
 	options     Options
 	out         string
+	// profiles is the directory for profiles, or empty. trace adds execution traces to them.
+	profiles string
+	trace    bool
 }
 
 func parse(args []string, out io.Writer) (p plan, err error) {
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.SetOutput(out)
-	systems := flags.String("systems", "gstate,etcd,dragonboat,raft,raft-packed", "systems to measure; the first is compared with the others")
+	systems := flags.String("systems", "gstate,etcd,dragonboat,raft,raft-packed", "systems to measure, each NAME or NAME@EXECUTABLE for another build of this program; the first is compared with the others")
 	chosen := flags.String("experiments", "", "experiments to run (default all)")
 	writers := flags.String("writers", "1,16,64,256,1024", "numbers of concurrent writers")
+	places := flags.String("places", strings.Join(placeNames, ","), "where the writers run: on all nodes, on one follower, on the leader")
 	flags.IntVar(&p.rounds, "rounds", 5, "number of measurements of each system")
 	flags.IntVar(&p.options.Items, "items", 200_000, "number of items in the memory and mirrors experiments")
 	flags.IntVar(&p.options.Mirrors, "mirrors", 50, "number of processes in the mirrors experiment")
 	flags.DurationVar(&p.options.Lasts, "time", 4*time.Second, "duration of each load")
 	flags.StringVar(&p.out, "out", "results", "directory for results.json, table.md and the plots")
+	flags.StringVar(&p.profiles, "profiles", "", "directory for each node's CPU and allocation profiles of each load (default none)")
+	flags.BoolVar(&p.trace, "trace", false, "add execution traces to -profiles")
 	if err := flags.Parse(args); err != nil {
 		return p, err
 	}
@@ -74,10 +82,19 @@ func parse(args []string, out io.Writer) (p plan, err error) {
 	if p.rounds < 1 || p.options.Lasts <= 0 || p.options.Items < 1 || p.options.Mirrors < 1 {
 		return p, errors.New("-rounds, -time, -items and -mirrors have to be more than 0")
 	}
+	if p.trace && p.profiles == "" {
+		return p, errors.New("-trace requires -profiles")
+	}
 	p.systems = strings.Split(*systems, ",")
-	for _, name := range p.systems {
-		if system.All()[name] == nil {
-			return p, fmt.Errorf("there is no system %q", name)
+	for _, entry := range p.systems {
+		if _, _, err := resolveSystem(entry); err != nil {
+			return p, fmt.Errorf("-systems: %w", err)
+		}
+	}
+	p.options.Places = strings.Split(*places, ",")
+	for _, name := range p.options.Places {
+		if !slices.Contains(placeNames, name) {
+			return p, fmt.Errorf("-places: unknown place %q, want one of %s", name, strings.Join(placeNames, ", "))
 		}
 	}
 	for _, text := range strings.Split(*writers, ",") {
@@ -89,6 +106,24 @@ func parse(args []string, out io.Writer) (p plan, err error) {
 	}
 	p.experiments, err = choose(*chosen)
 	return p, err
+}
+
+// resolveSystem returns the system that an entry of -systems names, and the absolute path of the
+// executable that runs its nodes.
+func resolveSystem(entry string) (name, executable string, err error) {
+	name, path, otherBuild := strings.Cut(entry, "@")
+	if system.All()[name] == nil {
+		return "", "", fmt.Errorf("unknown system %q", name)
+	}
+	if !otherBuild {
+		executable, err = os.Executable()
+		return name, executable, err
+	}
+	if path, err = filepath.Abs(path); err != nil {
+		return "", "", err
+	}
+	executable, err = exec.LookPath(path)
+	return name, executable, err
 }
 
 // choose returns the experiments of these names, all if there are none.
@@ -111,23 +146,30 @@ func choose(names string) (chosen []experiment, err error) {
 // a bad moment of a peer is not worth the whole run.
 const peerAttempts = 3
 
-// measure makes all experiments with all systems, in turn, each with a fleet of its
-// own.
-func (p plan) measure(ctx context.Context, launch func(context.Context, string) (*fleet, error), out io.Writer) (results, error) {
+// launcher starts a fleet for an entry of -systems.
+type launcher func(ctx context.Context, entry string) (*fleet, error)
+
+// measure runs every experiment on every system, one at a time.
+func (p plan) measure(ctx context.Context, launch launcher, out io.Writer) (results, error) {
 	r := results{Systems: p.systems}
 	for round := range p.rounds {
 		for _, e := range p.experiments {
 			for _, name := range inTurn(p.systems, round) {
-				figures, err := one(ctx, launch, name, e, p.options)
+				step := fmt.Sprintf("round %d, %s of %s", round+1, e.name, name)
+				figures, err := p.measureOnce(ctx, launch, name, e, round)
+				if errors.Is(err, errOldBuild) {
+					fmt.Fprintf(out, "%s skipped: %v\n", step, errOldBuild)
+					continue
+				}
 				for attempt := 1; err != nil && name != p.systems[0] && attempt < peerAttempts && ctx.Err() == nil; attempt++ {
-					fmt.Fprintf(out, "round %d, %s of %s is made again: %v\n", round+1, e.name, name, err)
-					figures, err = one(ctx, launch, name, e, p.options)
+					fmt.Fprintf(out, "%s failed, retrying: %v\n", step, err)
+					figures, err = p.measureOnce(ctx, launch, name, e, round)
 				}
 				if err != nil {
-					return results{}, fmt.Errorf("round %d, %s of %s: %w", round+1, e.name, name, err)
+					return results{}, fmt.Errorf("%s: %w", step, err)
 				}
 				r.add(name, figures)
-				fmt.Fprintf(out, "round %d, %s of %s\n", round+1, e.name, name)
+				fmt.Fprintln(out, step)
 			}
 		}
 	}
@@ -143,13 +185,17 @@ func inTurn(systems []string, round int) []string {
 	return order
 }
 
-// one makes an experiment with a fleet of a system.
-func one(ctx context.Context, launch func(context.Context, string) (*fleet, error), name string, e experiment, o Options) ([]Figure, error) {
-	f, err := launch(ctx, name)
+// measureOnce runs an experiment on a new fleet.
+func (p plan) measureOnce(ctx context.Context, launch launcher, entry string, e experiment, round int) ([]Figure, error) {
+	f, err := launch(ctx, entry)
 	if err != nil {
 		return nil, err
 	}
-	figures, err := e.run(ctx, f, o)
+	if p.profiles != "" {
+		dir := filepath.Join(p.profiles, fileName(entry), fmt.Sprintf("%s-round%d", fileName(e.name), round+1))
+		f.profiler = &profiler{dir: dir, trace: p.trace}
+	}
+	figures, err := e.run(ctx, f, p.options)
 	return figures, errors.Join(err, f.close())
 }
 

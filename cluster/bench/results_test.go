@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"os"
 	"path/filepath"
 	"reflect"
 	"strings"
@@ -117,7 +118,8 @@ func TestAFailedMeasurementIsNone(t *testing.T) {
 }
 
 func TestArgumentsAreNamedThatMeanNothing(t *testing.T) {
-	for _, args := range []string{"-rounds 0", "-writers 0", "-writers x", "-systems none", "-experiments none", "writes", "-time 0s"} {
+	for _, args := range []string{"-rounds 0", "-writers 0", "-writers x", "-systems none", "-experiments none", "writes", "-time 0s",
+		"-places none", "-trace", "-systems gstate@", "-systems gstate@no-such-file", "-systems none@" + os.Args[0]} {
 		if err := run(t.Context(), strings.Fields(args), new(bytes.Buffer)); err == nil {
 			t.Errorf("%s is accepted", args)
 		}

@@ -144,7 +144,7 @@ func (f *fleet) writeRate(ctx context.Context, o Options) (float64, error) {
 	if _, err := f.load(ctx, numbers, busy(o.Lasts)); err != nil {
 		return 0, err
 	}
-	done, err := f.load(ctx, numbers, busy(o.Lasts))
+	done, _, err := f.measure(ctx, numbers, busy(o.Lasts))
 	return float64(done.Operations) / done.Took.Seconds(), err
 }
 

@@ -49,6 +49,8 @@ type Worker struct {
 	member  system.Member
 	watcher system.Watcher
 	told    *told
+	// stopProfile ends the running profile, and is nil if there is none.
+	stopProfile func() error
 }
 
 // Place is where a node is, and in which system.
