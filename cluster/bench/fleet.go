@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"example.com/gstate/cluster/bench/system"
 )
 
 // nodes is how many a fleet has.
@@ -49,7 +51,11 @@ func launch(ctx context.Context, entry string) (*fleet, error) {
 	if err != nil {
 		return nil, err
 	}
-	dir, err := os.MkdirTemp("", "gstate-bench-")
+	temp, err := filepath.Abs(os.TempDir()) // the nodes have another working directory
+	if err != nil {
+		return nil, err
+	}
+	dir, err := os.MkdirTemp(temp, "gstate-bench-")
 	if err != nil {
 		return nil, err
 	}
@@ -57,6 +63,7 @@ func launch(ctx context.Context, entry string) (*fleet, error) {
 	free, err := freeAddresses(2 * nodes) // at once, or one could come twice
 	if err == nil {
 		f.addresses, f.clients = free[:nodes], free[nodes:]
+		err = system.Prepare(name, dir)
 	}
 	for i := range nodes {
 		if err == nil {
@@ -104,7 +111,7 @@ func (f *fleet) placeOf(number int) Place {
 // spawn starts a process whose worker has nothing open yet.
 func (f *fleet) spawn(number int) error {
 	command := exec.Command(f.executable, nodeCommand)
-	command.Stderr = os.Stderr
+	command.Dir, command.Stderr = f.dir, os.Stderr
 	pipe, err := connect(command)
 	if err != nil {
 		return err

@@ -56,9 +56,12 @@ func newHistogram() *hdrhistogram.Histogram {
 	return hdrhistogram.New(leastLatency, mostLatency, digits)
 }
 
+// drainTimeout is how long after the end of a load its last operations may take.
+const drainTimeout = 5 * time.Second
+
 // Run lets clients work for a while, each with one operation at a time.
 func (w *Worker) Run(load Load, done *Done) error {
-	ctx, cancel := context.WithTimeout(context.Background(), load.Lasts+settleTime)
+	ctx, cancel := context.WithTimeout(context.Background(), load.Lasts+drainTimeout)
 	defer cancel()
 	var clients sync.WaitGroup
 	results := make([]client, load.Clients)
@@ -69,8 +72,11 @@ func (w *Worker) Run(load Load, done *Done) error {
 		clients.Go(func() { results[i].run(ctx, w.member, load, i, began.Add(load.Lasts)) })
 	}
 	clients.Wait()
-	done.Took = time.Since(began)
 	for _, c := range results {
+		// Waiting for a lost operation must not count as time in which the system was loaded.
+		if c.done > 0 {
+			done.Took = max(done.Took, load.Lasts, c.lastSuccess.Sub(began))
+		}
 		done.Operations += c.done
 		if done.Failed += c.failed; c.err != nil {
 			done.Error = c.err.Error()
@@ -101,6 +107,7 @@ func (l *latencies) add(lot []time.Duration) {
 type client struct {
 	done, failed int
 	err          error
+	lastSuccess  time.Time
 	latencies    *latencies
 }
 
@@ -119,7 +126,7 @@ func (c *client) run(ctx context.Context, member system.Member, load Load, numbe
 		if err != nil {
 			c.failed, c.err = c.failed+1, err
 		} else {
-			c.done++
+			c.done, c.lastSuccess = c.done+1, now
 			lot = append(lot, now.Sub(at))
 		}
 		if len(lot) == latencyLot {

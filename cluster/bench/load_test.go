@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -41,6 +42,34 @@ func TestAPacedClientKeepsItsRate(t *testing.T) {
 		c.run(t.Context(), remembering{values: map[string]bool{}}, load, 1, time.Now().Add(load.Lasts))
 		if c.done < 100 || c.done > 101 {
 			t.Errorf("%d writes in a second, want 100", c.done)
+		}
+	})
+}
+
+// lossyMember takes 1 ms for each write, and never responds to the tenth.
+type lossyMember struct {
+	system.Member
+	writes atomic.Int64
+}
+
+func (m *lossyMember) Write(ctx context.Context, _, _ string) error {
+	if m.writes.Add(1) == 10 {
+		<-ctx.Done()
+	}
+	time.Sleep(time.Millisecond)
+	return ctx.Err()
+}
+
+func TestLostOperationNeitherStallsNorLengthensALoad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := Worker{member: new(lossyMember)}
+		var done Done
+		began := time.Now()
+		if err := w.Run(Load{Kind: Writes, Clients: 2, Keys: 1, Lasts: time.Second}, &done); err != nil {
+			t.Fatal(err)
+		}
+		if waited := time.Since(began); done.Failed != 1 || done.Took != time.Second || waited > 7*time.Second {
+			t.Errorf("%d operations failed in a load of %v that returned after %v", done.Failed, done.Took, waited)
 		}
 	})
 }

@@ -2,7 +2,11 @@ package system
 
 import (
 	"context"
+	"errors"
 	"io"
+	"os"
+	"path/filepath"
+	"time"
 
 	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/client"
@@ -22,6 +26,22 @@ const (
 	snapshotEntries = 100_000
 	keptEntries     = 10_000
 )
+
+// dragonboatSettings enlarges dragonboat's queues beyond what 2,048 clients can fill. A node drops
+// messages that do not fit into its receive queue, by default 1,024. That happens during a slow fsync,
+// and a follower never learns that the proposal it forwarded was dropped.
+const dragonboatSettings = `{"ReceiveQueueLength": 8192, "SendQueueLength": 8192, "IncomingProposalQueueLength": 4096}`
+
+// proposalTimeout is how long a proposal may take before it counts as lost. It is the longest election timeout.
+const proposalTimeout = 2 * electionTrip * roundTrip * time.Millisecond
+
+// Prepare writes the files that a system reads from the working directory when its process starts.
+func Prepare(name, workDir string) error {
+	if name != "dragonboat" {
+		return nil
+	}
+	return os.WriteFile(filepath.Join(workDir, "dragonboat-soft-settings.json"), []byte(dragonboatSettings), 0o600)
+}
 
 // boat is a node of dragonboat with one shard.
 type boat struct {
@@ -59,9 +79,30 @@ func openDragonboat(n Node) (Member, error) {
 	return b, nil
 }
 
+// Write repeats a proposal that has timed out, as the documentation of SyncPropose advises. It uses
+// Propose, whose timeout is cheaper than a context for each attempt.
 func (b *boat) Write(ctx context.Context, key, value string) error {
-	_, err := b.host.SyncPropose(ctx, b.session, encode(key, value))
-	return err
+	entry := encode(key, value)
+	for {
+		request, err := b.host.Propose(b.session, entry, proposalTimeout)
+		if err != nil {
+			return err
+		}
+		select {
+		case result := <-request.AppliedC():
+			request.Release()
+			switch {
+			case result.Completed():
+				return nil
+			case result.Dropped():
+				return dragonboat.ErrShardNotReady
+			case !result.Timeout():
+				return errors.New("the proposal was rejected or aborted")
+			}
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
 }
 
 func (b *boat) Read(ctx context.Context, key string) (string, error) {
