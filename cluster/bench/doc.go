@@ -26,6 +26,7 @@
 //
 //	writes        acknowledged writes of 128 bytes over 10,000 keys, with 1 to 1,024 writers
 //	              on all nodes, on one follower and on the leader; each write changes its item
+//	delay         writes by 1 and 16 writers with a round-trip time of -rtt between the nodes
 //	reads         linearizable reads by 256 readers on all nodes, and local reads
 //	watch         time from a write's acknowledgement on one node to its event on another
 //	fan-out       the same, until all of 1,000 watchers on the other nodes have the event

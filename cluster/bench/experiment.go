@@ -24,6 +24,8 @@ type Options struct {
 	Mirrors int
 	// Places are the entries of placeNames at which writers run.
 	Places []string
+	// RoundTrip is the round-trip time between nodes in a delayed experiment.
+	RoundTrip time.Duration
 }
 
 // Figure is one result of an experiment.
@@ -39,22 +41,25 @@ type Figure struct {
 type experiment struct {
 	name string
 	run  func(context.Context, *fleet, Options) ([]Figure, error)
+	// delayed connects the nodes through proxies that add Options.RoundTrip.
+	delayed bool
 }
 
 // experiments are all of them, in the order in which they are made.
 func experiments() []experiment {
 	return []experiment{
-		{"writes", writes},
-		{"reads", reads},
-		{"watch", watchLatency},
-		{"fan-out", fanOut},
-		{"idle watches", idleWatches},
-		{"failover", failover},
-		{"closing", closing},
-		{"idle", idle},
-		{"memory", memory},
-		{"mirrors", mirrors},
-		{"endurance", endurance},
+		{name: "writes", run: writes},
+		{name: "delay", run: delayedWrites, delayed: true},
+		{name: "reads", run: reads},
+		{name: "watch", run: watchLatency},
+		{name: "fan-out", run: fanOut},
+		{name: "idle watches", run: idleWatches},
+		{name: "failover", run: failover},
+		{name: "closing", run: closing},
+		{name: "idle", run: idle},
+		{name: "memory", run: memory},
+		{name: "mirrors", run: mirrors},
+		{name: "endurance", run: endurance},
 	}
 }
 

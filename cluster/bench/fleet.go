@@ -32,6 +32,8 @@ type fleet struct {
 	dir        string
 	addresses  []string
 	clients    []string
+	// proxies delay the traffic to each node. They are nil unless the experiment has a link delay.
+	proxies []*delayProxy
 	// processes has the members, and then the mirrors. A killed one is nil.
 	processes []*process
 	// profiler is nil unless profiles were requested.
@@ -45,8 +47,9 @@ type process struct {
 	*rpc.Client
 }
 
-// launch starts a fleet and waits until it serves. The folder is removed by close.
-func launch(ctx context.Context, entry string) (*fleet, error) {
+// launch starts a fleet for an entry of -systems and waits until it serves. A positive roundTrip delays
+// the traffic between its nodes. The caller must close the fleet.
+func launch(ctx context.Context, entry string, roundTrip time.Duration) (*fleet, error) {
 	name, executable, err := resolveSystem(entry)
 	if err != nil {
 		return nil, err
@@ -60,23 +63,37 @@ func launch(ctx context.Context, entry string) (*fleet, error) {
 		return nil, err
 	}
 	f := &fleet{system: name, executable: executable, dir: dir, processes: make([]*process, nodes)}
-	free, err := freeAddresses(2 * nodes) // at once, or one could come twice
-	if err == nil {
-		f.addresses, f.clients = free[:nodes], free[nodes:]
-		err = system.Prepare(name, dir)
-	}
-	for i := range nodes {
-		if err == nil {
-			err = f.start(i)
-		}
-	}
-	if err == nil {
-		err = f.settle(ctx)
-	}
-	if err != nil {
+	if err := f.open(ctx, roundTrip); err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", entry, err), f.close())
 	}
 	return f, nil
+}
+
+func (f *fleet) open(ctx context.Context, roundTrip time.Duration) error {
+	// One call reserves all addresses, because two calls could return the same port.
+	free, err := freeAddresses(3 * nodes)
+	if err != nil {
+		return err
+	}
+	f.addresses, f.clients = free[:nodes], free[nodes:2*nodes]
+	if roundTrip > 0 {
+		for number, target := range free[2*nodes:] {
+			proxy, err := newDelayProxy(f.addresses[number], target, roundTrip)
+			if err != nil {
+				return err
+			}
+			f.proxies = append(f.proxies, proxy)
+		}
+	}
+	if err := system.Prepare(f.system, f.dir); err != nil {
+		return err
+	}
+	for number := range nodes {
+		if err := f.start(ctx, number); err != nil {
+			return err
+		}
+	}
+	return f.settle(ctx)
 }
 
 // freeAddresses returns addresses at which nobody listens at the moment.
@@ -93,7 +110,7 @@ func freeAddresses(count int) (addresses []string, err error) {
 }
 
 // start starts a node, for the first time or again.
-func (f *fleet) start(number int) error {
+func (f *fleet) start(ctx context.Context, number int) error {
 	place := f.placeOf(number)
 	if err := os.MkdirAll(place.Dir, 0o700); err != nil {
 		return err
@@ -101,7 +118,11 @@ func (f *fleet) start(number int) error {
 	if err := f.spawn(number); err != nil {
 		return err
 	}
-	return f.processes[number].Call("Worker.Open", place, new(struct{}))
+	method := "Open"
+	if f.proxies != nil {
+		method, place.Listen = "OpenProxied", f.proxies[number].target
+	}
+	return f.call(ctx, number, method, place, new(struct{}))
 }
 
 func (f *fleet) placeOf(number int) Place {
@@ -208,6 +229,9 @@ func (f *fleet) close() error {
 		if p != nil {
 			all = append(all, f.kill(number))
 		}
+	}
+	for _, proxy := range f.proxies {
+		proxy.close()
 	}
 	return errors.Join(append(all, os.RemoveAll(f.dir))...)
 }

@@ -107,7 +107,7 @@ func (f *fleet) restart(ctx context.Context, o Options) ([]Figure, error) {
 	load.Clients, load.Apart = restartWriters, restartWriters*time.Second/restartRate
 	clients.Go(func() { done, failed = f.load(ctx, []int{leader}, load) })
 	began := time.Now()
-	if err := f.start(number); err != nil {
+	if err := f.start(ctx, number); err != nil {
 		return nil, fmt.Errorf("starting again: %w", err)
 	}
 	if err := f.call(ctx, number, "Await", keyOf(0), new(struct{})); err != nil {

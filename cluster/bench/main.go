@@ -70,6 +70,7 @@ func parse(args []string, out io.Writer) (p plan, err error) {
 	flags.IntVar(&p.options.Items, "items", 200_000, "number of items in the memory and mirrors experiments")
 	flags.IntVar(&p.options.Mirrors, "mirrors", 50, "number of processes in the mirrors experiment")
 	flags.DurationVar(&p.options.Lasts, "time", 4*time.Second, "duration of each load")
+	flags.DurationVar(&p.options.RoundTrip, "rtt", 2*time.Millisecond, "round-trip time between nodes in the delay experiment")
 	flags.StringVar(&p.out, "out", "results", "directory for results.json, table.md and the plots")
 	flags.StringVar(&p.profiles, "profiles", "", "directory for each node's CPU and allocation profiles of each load (default none)")
 	flags.BoolVar(&p.trace, "trace", false, "add execution traces to -profiles")
@@ -81,6 +82,9 @@ func parse(args []string, out io.Writer) (p plan, err error) {
 	}
 	if p.rounds < 1 || p.options.Lasts <= 0 || p.options.Items < 1 || p.options.Mirrors < 1 {
 		return p, errors.New("-rounds, -time, -items and -mirrors have to be more than 0")
+	}
+	if p.options.RoundTrip <= 0 {
+		return p, errors.New("-rtt must be positive")
 	}
 	if p.trace && p.profiles == "" {
 		return p, errors.New("-trace requires -profiles")
@@ -147,7 +151,7 @@ func choose(names string) (chosen []experiment, err error) {
 const peerAttempts = 3
 
 // launcher starts a fleet for an entry of -systems.
-type launcher func(ctx context.Context, entry string) (*fleet, error)
+type launcher func(ctx context.Context, entry string, roundTrip time.Duration) (*fleet, error)
 
 // measure runs every experiment on every system, one at a time.
 func (p plan) measure(ctx context.Context, launch launcher, out io.Writer) (results, error) {
@@ -187,7 +191,11 @@ func inTurn(systems []string, round int) []string {
 
 // measureOnce runs an experiment on a new fleet.
 func (p plan) measureOnce(ctx context.Context, launch launcher, entry string, e experiment, round int) ([]Figure, error) {
-	f, err := launch(ctx, entry)
+	var roundTrip time.Duration
+	if e.delayed {
+		roundTrip = p.options.RoundTrip
+	}
+	f, err := launch(ctx, entry, roundTrip)
 	if err != nil {
 		return nil, err
 	}

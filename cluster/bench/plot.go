@@ -36,7 +36,7 @@ func (r results) plot(path string) error {
 func (r results) points(system string) (points plotter.XYs) {
 	for _, rate := range r.Series {
 		for _, latency := range r.Series {
-			if !strings.HasSuffix(rate.Name, "writers") || latency.Name != rate.Name+" p50" {
+			if !strings.HasPrefix(rate.Name, "writes, ") || !strings.HasSuffix(rate.Name, "writers") || latency.Name != rate.Name+" p50" {
 				continue
 			}
 			x, known := rate.median(system)

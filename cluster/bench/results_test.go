@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 )
 
 // measured is what two systems have given in three rounds.
@@ -79,7 +80,7 @@ func TestAClearlyWorseRatioIsAnError(t *testing.T) {
 
 func TestRoundsGoThereAndBack(t *testing.T) {
 	var order []string
-	p := plan{systems: []string{"one", "other"}, rounds: 3, experiments: []experiment{{"writes", nil}}}
+	p := plan{systems: []string{"one", "other"}, rounds: 3, experiments: []experiment{{name: "writes", run: nil}}}
 	p.experiments[0].run = func(_ context.Context, f *fleet, _ Options) ([]Figure, error) {
 		order = append(order, f.system)
 		return []Figure{{Name: "writes", Value: float64(len(order))}}, nil
@@ -97,11 +98,13 @@ func TestRoundsGoThereAndBack(t *testing.T) {
 }
 
 // noFleet is a fleet without nodes.
-func noFleet(_ context.Context, system string) (*fleet, error) { return &fleet{system: system}, nil }
+func noFleet(_ context.Context, system string, _ time.Duration) (*fleet, error) {
+	return &fleet{system: system}, nil
+}
 
 func TestAFailedMeasurementIsNone(t *testing.T) {
 	broken := errors.New("broken")
-	p := plan{systems: []string{"one"}, rounds: 1, experiments: []experiment{{"writes", func(context.Context, *fleet, Options) ([]Figure, error) {
+	p := plan{systems: []string{"one"}, rounds: 1, experiments: []experiment{{name: "writes", run: func(context.Context, *fleet, Options) ([]Figure, error) {
 		return nil, broken
 	}}}}
 	if _, err := p.measure(t.Context(), noFleet, new(bytes.Buffer)); !errors.Is(err, broken) {
@@ -119,7 +122,7 @@ func TestAFailedMeasurementIsNone(t *testing.T) {
 
 func TestArgumentsAreNamedThatMeanNothing(t *testing.T) {
 	for _, args := range []string{"-rounds 0", "-writers 0", "-writers x", "-systems none", "-experiments none", "writes", "-time 0s",
-		"-places none", "-trace", "-systems gstate@", "-systems gstate@no-such-file", "-systems none@" + os.Args[0]} {
+		"-places none", "-trace", "-rtt 0s", "-systems gstate@", "-systems gstate@no-such-file", "-systems none@" + os.Args[0]} {
 		if err := run(t.Context(), strings.Fields(args), new(bytes.Buffer)); err == nil {
 			t.Errorf("%s is accepted", args)
 		}
@@ -129,7 +132,7 @@ func TestArgumentsAreNamedThatMeanNothing(t *testing.T) {
 func TestOnlyAPeerIsMeasuredAgain(t *testing.T) {
 	for failing, want := range map[string]int{"first": 1, "peer": peerAttempts} {
 		attempts := 0
-		launch := func(_ context.Context, name string) (*fleet, error) {
+		launch := func(_ context.Context, name string, _ time.Duration) (*fleet, error) {
 			if name != failing {
 				return &fleet{dir: t.TempDir()}, nil
 			}
@@ -137,7 +140,7 @@ func TestOnlyAPeerIsMeasuredAgain(t *testing.T) {
 			return nil, errors.New("no fleet")
 		}
 		nothing := func(context.Context, *fleet, Options) ([]Figure, error) { return nil, nil }
-		p := plan{systems: []string{"first", "peer"}, experiments: []experiment{{"nothing", nothing}}, rounds: 1}
+		p := plan{systems: []string{"first", "peer"}, experiments: []experiment{{name: "nothing", run: nothing}}, rounds: 1}
 		if _, err := p.measure(t.Context(), launch, new(bytes.Buffer)); err == nil || attempts != want {
 			t.Errorf("%s fails, and has %d attempts, want %d: %v", failing, attempts, want, err)
 		}

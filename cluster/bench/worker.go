@@ -59,6 +59,8 @@ type Place struct {
 	Number             int
 	Addresses, Clients []string
 	Dir                string
+	// Listen is set for OpenProxied; see [system.Node].
+	Listen string
 }
 
 // Open opens the node.
@@ -67,10 +69,13 @@ func (w *Worker) Open(p Place, _ *struct{}) (err error) {
 	if !known {
 		return fmt.Errorf("there is no system %q", p.System)
 	}
-	w.member, err = open(system.Node{Number: p.Number, Addresses: p.Addresses, Clients: p.Clients, Dir: p.Dir})
+	w.member, err = open(system.Node{Number: p.Number, Addresses: p.Addresses, Clients: p.Clients, Listen: p.Listen, Dir: p.Dir})
 	w.watcher = w.member
 	return err
 }
+
+// OpenProxied is Open under a name that a build without Place.Listen rejects, instead of ignoring that field.
+func (w *Worker) OpenProxied(p Place, reply *struct{}) error { return w.Open(p, reply) }
 
 // Opened describes a mirror that has just become ready.
 type Opened struct {

@@ -56,7 +56,7 @@ func openDragonboat(n Node) (Member, error) {
 		logger.GetLogger(name).SetLevel(logger.CRITICAL)
 	}
 	host, err := dragonboat.NewNodeHost(config.NodeHostConfig{
-		NodeHostDir: n.Dir, RTTMillisecond: roundTrip, RaftAddress: n.Addresses[n.Number],
+		NodeHostDir: n.Dir, RTTMillisecond: roundTrip, RaftAddress: n.Addresses[n.Number], ListenAddress: n.Listen,
 	})
 	if err != nil {
 		return nil, err

@@ -42,7 +42,7 @@ func newEngine(n Node, tuned bool) (*engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	if e.transport, err = raft.NewTCPTransport(n.Addresses[n.Number], address, connections, patience, io.Discard); err != nil {
+	if e.transport, err = raft.NewTCPTransport(n.listenAddress(), address, connections, patience, io.Discard); err != nil {
 		return nil, err
 	}
 	options := raftboltdb.Options{Path: filepath.Join(n.Dir, "raft.db")}

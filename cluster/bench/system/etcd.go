@@ -22,7 +22,7 @@ func openEtcd(n Node) (Member, error) {
 	cfg := embed.NewConfig()
 	cfg.Name, cfg.Dir, cfg.LogLevel = id(n.Number), n.Dir, "panic"
 	peer, client := web(n.Addresses[n.Number]), web(n.Clients[n.Number])
-	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = peer, peer
+	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = web(n.listenAddress()), peer
 	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = client, client
 	cfg.InitialCluster = ""
 	for i, address := range n.Addresses {

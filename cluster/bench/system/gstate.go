@@ -15,7 +15,7 @@ type gstate struct{ node *cluster.Node }
 func gstateWith(base cluster.Config) Open {
 	return func(n Node) (Member, error) {
 		cfg := base
-		cfg.ID, cfg.Dir, cfg.MirrorToken = id(n.Number), n.Dir, mirrorToken
+		cfg.ID, cfg.Dir, cfg.Listen, cfg.MirrorToken = id(n.Number), n.Dir, n.Listen, mirrorToken
 		for i, address := range n.Addresses {
 			cfg.Peers = append(cfg.Peers, cluster.Peer{ID: id(i), Address: address})
 		}

@@ -1,6 +1,7 @@
 package system
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -8,16 +9,19 @@ import (
 	"example.com/gstate/cluster/wal"
 )
 
-// Node says which one a member is, and where all of them are.
+// Node identifies a member and lists the addresses of its cluster.
 type Node struct {
-	// Number is its own, from 0.
+	// Number is the member's index in Addresses and Clients.
 	Number int
-	// Addresses are those of all members, by their number, and Clients those at
-	// which clients would find them.
+	// Addresses are where the members reach each other, and Clients where clients reach them.
 	Addresses, Clients []string
-	// Dir is its folder.
+	// Listen is where the member accepts its peers if its entry in Addresses is a proxy, or else empty.
+	Listen string
+	// Dir is the data directory.
 	Dir string
 }
+
+func (n Node) listenAddress() string { return cmp.Or(n.Listen, n.Addresses[n.Number]) }
 
 // Open opens a member. It need not wait until there is a leader.
 type Open func(Node) (Member, error)
