@@ -70,7 +70,7 @@ func (o *opener) assemble() {
 // assembleWritePath builds the components that a write passes, from the last to the first.
 func (o *opener) assembleWritePath(notices *commitnotice.Receiver) {
 	cfg := o.cfg
-	o.proposer = propose.New(o.raft)
+	o.proposer = propose.New(o.raft, o.raftTransport.QuorumRoundTrip)
 	o.assembleLimits()
 	limiter := memory.NewLimiter(o.memory.Usage, o.applied, o.leaders, o.proposer.Propose)
 	o.router = forward.NewRouter(forward.Options{

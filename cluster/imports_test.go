@@ -96,7 +96,7 @@ var allowed = map[string][]string{
 var components = []string{
 	"errs", "lifecycle", "histogram", "raftlog", "applied", "appliedtest",
 	"raftstate", "datadir", "logfile", "storage", "storagetest",
-	"peer", "history", "watch", "membership", "leadership", "raftnet", "raftfsm", "commitnotice", "readindex",
+	"peer", "history", "watch", "membership", "leadership", "pipeline", "raftnet", "raftfsm", "commitnotice", "readindex",
 	"propose", "peertest", "memory", "featurelevel", "forward", "outbox", "keepalive", "clock", "checkpoint", "snapshotter",
 	"reconfig", "join", "bootstrap", "failover", "mirror",
 }

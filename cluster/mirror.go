@@ -139,7 +139,7 @@ func (o *opener) openMirror(ctx context.Context) (err error) {
 	})
 	o.peers = peer.NewClient(peer.Options{Caller: o.follower, Timeout: cfg.ElectionTimeout, Tasks: o.tasks})
 	o.reads = readindex.New(readindex.Options{Applied: o.applied, Voting: o.voting, Leaders: o.leaders, Peers: o.peers, Tasks: o.tasks})
-	o.proposer = propose.New(nil) // a mirror never leads, so only its empty metrics are used
+	o.proposer = propose.New(nil, nil) // a mirror never leads, so only its empty metrics are used
 	o.router = forward.NewRouter(forward.Options{Applied: o.applied, Leaders: o.leaders, Peers: o.peers, OnCommit: func(string, uint64, uint64) {}})
 	o.assembleLimits()
 	o.assembleOutbox()

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net"
 	"path/filepath"
 	"time"
 
@@ -239,13 +240,19 @@ func (o *opener) survivingGoexit(f func() error) error {
 	return o.Err()
 }
 
+// pipelineLevel is the feature level from which all members accept replication streams.
+const pipelineLevel fsm.Level = 3
+
 // startRaft bootstraps the cluster if this member has no log yet, and starts Raft. All initial
 // members bootstrap from the same list, so their first log entries are identical.
 func (o *opener) startRaft(cfg *raft.Config, admission *reconfig.Result) error {
 	o.raftTransport = raftnet.New(raftnet.Options{
 		Stream: o.transport.StreamLayer(), Raft: o.raftState, Stores: o.stores, Members: o.members, Voting: o.voting,
-		CheckDisk: o.disk.Err, WarnAfter: o.cfg.HeartbeatTimeout, Log: o.log, RaftLogger: o.raftLogger,
+		MayPipeline:  func() bool { return o.applied.State().Level >= pipelineLevel },
+		DialPipeline: func(id string) (net.Conn, error) { return o.transport.DialReplication(o.tasks.Context(), id) },
+		CheckDisk:    o.disk.Err, WarnAfter: o.cfg.HeartbeatTimeout, Log: o.log, RaftLogger: o.raftLogger,
 	})
+	o.transport.HandleReplication(o.raftTransport.ServePipeline)
 	identity := o.identity.Initial()
 	last, err := o.stores.Logs().LastIndex()
 	if err == nil && last == 0 && admission != nil {
@@ -262,9 +269,10 @@ func (o *opener) startRaft(cfg *raft.Config, admission *reconfig.Result) error {
 		}
 	}
 	o.notifier = commitnotice.NewNotifier(commitnotice.Options{
-		Self: o.cfg.ID, Raft: o.raftState, Members: o.members, Peers: o.peers, HeartbeatTimeout: o.cfg.HeartbeatTimeout, Tasks: o.tasks, Log: o.log,
+		Self: o.cfg.ID, Raft: o.raftState, Members: o.members, Peers: o.peers, Pipeline: o.raftTransport.NotifyCommit,
+		HeartbeatTimeout: o.cfg.HeartbeatTimeout, Tasks: o.tasks, Log: o.log,
 	})
-	o.applier = raftfsm.New(o.machine, o.stores, o.members, o.notifier.NotifyIfLast)
+	o.applier = raftfsm.New(o.machine, o.stores, o.members, o.notifier.Notify)
 	o.applier.History, o.applier.Feed = o.recorded, o.feed
 	err = logfile.CatchFaults(func() (err error) {
 		o.raft, err = raft.NewRaft(cfg, o.applier, o.members.ObserveStartup(o.stores.Logs()), o.stores.Stable(), o.stores.Snapshots(), o.raftTransport)

@@ -178,6 +178,7 @@ func (v *virtual) installed(id string, values ...any) {
 		// An open connection would hold the entries and deliver them when the partition heals,
 		// possibly before the snapshot.
 		v.net.Reset(leader.Status().ID, id)
+		time.Sleep(time.Second) // the request that the leader then keeps retrying has no entries
 		setAll(v.t, leader, values...)
 		time.Sleep(10 * time.Second) // waits for a snapshot and log compaction
 		for i := range 3 {

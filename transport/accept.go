@@ -96,6 +96,9 @@ func (t *Transport) serveConn(c *conn) {
 		t.serveGuest(c, p)
 	case p.stream == streamRaft:
 		t.handOver(c)
+	case p.stream == streamReplication:
+		defer c.Close()
+		(*t.replication.Load())(t.ctx, p.from, heededConn{c})
 	case p.stream == streamMirrorFeed:
 		defer c.Close()
 		t.mirrors.Load().Feed(t.ctx, p.from, c)

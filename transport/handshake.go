@@ -196,9 +196,9 @@ func (t *Transport) checkHandshake(c *conn, p handshakeRequest) error {
 		return reject(rejectedNode, "reached node %q instead of %q", t.cfg.ID, p.to)
 	case p.from == t.cfg.ID:
 		return reject(rejectedPeer, "two nodes have the ID %q; give each node a unique ID", p.from)
-	case !t.cfg.Known(p.from), p.stream == streamRaft && !t.cfg.Heeded(p.from):
+	case !t.cfg.Known(p.from), p.stream.reachesRaft() && !t.cfg.Heeded(p.from):
 		return reject(rejectedPeer, "%q is not a member according to the listening node", p.from)
-	case p.stream == streamRaft && t.streamLayer() == nil:
+	case p.stream == streamRaft && t.streamLayer() == nil, p.stream == streamReplication && t.replication.Load() == nil:
 		return reject(rejectedBusy, "Raft is not running on the listening node")
 	}
 	return t.admit(c, p.from, p.stream)

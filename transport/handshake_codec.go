@@ -34,6 +34,7 @@ const (
 	// The two connections of a mirror; see mirror.go.
 	streamMirrorFeed     streamType = 4
 	streamMirrorRequests streamType = 5
+	streamReplication    streamType = 6
 )
 
 // String returns the word used in logs.
@@ -41,6 +42,8 @@ func (s streamType) String() string {
 	switch s {
 	case streamRaft:
 		return "raft"
+	case streamReplication:
+		return "replication"
 	case streamGuest:
 		return "guest"
 	case streamMirrorFeed, streamMirrorRequests:
@@ -48,6 +51,8 @@ func (s streamType) String() string {
 	}
 	return "requests"
 }
+
+func (s streamType) reachesRaft() bool { return s == streamRaft || s == streamReplication }
 
 func (s streamType) isMirror() bool { return s == streamMirrorFeed || s == streamMirrorRequests }
 
@@ -86,7 +91,7 @@ func readHandshakeRequest(r io.Reader) (handshakeRequest, error) {
 		from:    d.name(),
 		to:      d.name(),
 	}
-	if p.stream < streamRaft || p.stream > streamMirrorRequests {
+	if p.stream < streamRaft || p.stream > streamReplication {
 		return handshakeRequest{}, fmt.Errorf("%w: unknown stream type %d", ErrVersion, stream)
 	}
 	return p, d.finish("handshake request")

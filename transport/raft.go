@@ -78,11 +78,8 @@ func (c *raftConn) Read(b []byte) (int, error) {
 	if c.inRequest.Load() {
 		defer time.AfterFunc(c.t.cfg.SilenceTimeout, func() { c.Close() }).Stop()
 	}
-	n, err := c.conn.Read(b)
+	n, err := heededConn{c.conn}.Read(b)
 	c.inRequest.Store(true)
-	if !c.t.cfg.Heeded(c.peer) { // c.peer was set before Raft got the connection
-		return 0, io.EOF
-	}
 	if errors.Is(err, net.ErrClosed) {
 		err = io.EOF
 	}

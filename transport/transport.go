@@ -50,6 +50,8 @@ type Transport struct {
 
 	// mirrors serves mirrors. They are rejected while it is nil.
 	mirrors atomic.Pointer[MirrorService]
+	// replication serves replication streams. They are rejected while it is nil.
+	replication atomic.Pointer[ReplicationHandler]
 
 	// dialRequests opens the RPC connection to a peer.
 	dialRequests func(peer string) (*conn, serverLimits, error)

@@ -66,13 +66,19 @@ func TestNotifierAnnouncesBarriersAndConfigurationsToTheOtherMembers(t *testing.
 		}
 		defer r.Shutdown()
 		ref.Set(r)
-		notifier := commitnotice.NewNotifier(commitnotice.Options{Self: "a", Raft: ref, Members: n.Members, Peers: n.Peers, Tasks: n.Tasks, Log: n.Log})
+		pipeline := func(_ context.Context, id string, index, term uint64) bool {
+			if id == "d" {
+				sent <- fmt.Sprint("pipeline to d: ", index, term)
+			}
+			return id == "d"
+		}
+		notifier := commitnotice.NewNotifier(commitnotice.Options{Self: "a", Raft: ref, Members: n.Members, Peers: n.Peers, Pipeline: pipeline, Tasks: n.Tasks, Log: n.Log})
 		n.Tasks.Go(func(ctx context.Context) { notifier.Run(ctx, n.Leaders) })
 		expect(t, sent)
 		n.Elect("a")
 		expect(t, sent, "b[2 1]", "c[2 1]")
 		n.Members.SetCommitted(5, storage.BootstrapConfiguration([]string{"a", "b", "d"}))
-		expect(t, sent, "b[5 1]", "d[5 1]")
+		expect(t, sent, "b[5 1]", "pipeline to d: 5 1")
 		n.Elect("a") // the tracker's term now differs from Raft's
 		n.Members.SetCommitted(6, n.Members.Latest())
 		expect(t, sent)

@@ -23,6 +23,8 @@ type Options struct {
 	Raft    *raftstate.Ref
 	Members *membership.View
 	Peers   peer.Caller
+	// Pipeline sends a notification without an RPC, if it can; see raftnet.Transport.NotifyCommit.
+	Pipeline func(ctx context.Context, member string, index, term uint64) bool
 	// HeartbeatTimeout bounds one notification.
 	HeartbeatTimeout time.Duration
 	Tasks            *lifecycle.Group
@@ -55,6 +57,9 @@ func (s *sender) run(ctx context.Context) {
 // because Raft's next AppendEntries carries the commit index.
 func (n *Notifier) newSender(member string) *sender {
 	return &sender{noticeMailbox: newNoticeMailbox(), send: func(ctx context.Context, next notice) {
+		if n.Pipeline(ctx, member, next.index, next.term) {
+			return
+		}
 		ctx, cancel := context.WithTimeout(ctx, n.HeartbeatTimeout)
 		defer cancel()
 		if _, err := n.Peers.Call(ctx, member, peer.KindCommitted, peer.EncodeNumbers(next.index, next.term)); err != nil {
@@ -99,11 +104,10 @@ func (n *Notifier) Run(ctx context.Context, leaders *leadership.Tracker) {
 	}
 }
 
-// NotifyIfLast announces a committed entry that this leader has stored, if no entry
-// follows it. It runs before the entry is applied locally, so that all members
-// apply it in parallel.
-func (n *Notifier) NotifyIfLast(entry *raft.Log) {
-	if n.Raft.LeadsIn(entry.Term) && n.Raft.LastIndex() == entry.Index {
+// Notify announces a committed entry that this leader has stored. It runs before the entry is
+// applied locally, so that all members apply it in parallel.
+func (n *Notifier) Notify(entry *raft.Log) {
+	if n.Raft.LeadsIn(entry.Term) {
 		n.notifyCommitted(entry.Index, entry.Term)
 	}
 }

@@ -31,6 +31,9 @@ type batch struct {
 	writes         []*write
 	session, first uint64
 	floor          uint64
+	// numbered is when the batch left the queue, and bytes the size of its writes.
+	numbered time.Time
+	bytes    int
 	// indeterminate is set once an attempt may have put the batch into the log.
 	indeterminate bool
 	times         *writeTimes
@@ -40,24 +43,15 @@ type batch struct {
 // and when it was applied locally.
 type writeTimes struct{ sent, committed, applied time.Time }
 
-// Run sends queued writes until ctx is done. It takes a slot before it reads the
-// queue, so writes accumulate while all slots are busy, but a single write is sent
-// immediately. Callers acknowledged together tend to write again together, and
-// yielding the processor once lets them share a batch. Each delivery runs on a
-// goroutine from spawn, which returns false when the node is closing.
+// Run sends queued writes until ctx is done. A single write is sent immediately, and writes
+// accumulate while earlier batches hold up the next one. Callers acknowledged together tend to
+// write again together, and yielding the processor once lets them share a batch. Each delivery
+// runs on a goroutine from spawn, which returns false when the node is closing.
 func (o *Outbox) Run(ctx context.Context, spawn func(func(context.Context)) bool) {
-	for o.next(ctx) {
+	for o.awaitWrite(ctx) && o.awaitTurn(ctx) {
 		runtime.Gosched()
 		batch := o.nextBatch(ctx)
-		if batch == nil {
-			<-o.slots
-			continue
-		}
-		started := spawn(func(context.Context) {
-			o.deliver(ctx, batch)
-			<-o.slots
-		})
-		if !started {
+		if batch != nil && !spawn(func(context.Context) { o.deliver(ctx, batch) }) {
 			o.abandon(batch, errs.ErrClosed)
 			o.retire(batch)
 			return
@@ -65,11 +59,8 @@ func (o *Outbox) Run(ctx context.Context, spawn func(func(context.Context)) bool
 	}
 }
 
-// next takes a slot and waits for a queued write. It returns false if ctx is done.
-func (o *Outbox) next(ctx context.Context) bool {
-	if !o.takeSlot(ctx) {
-		return false
-	}
+// awaitWrite waits for a queued write. It returns false if ctx is done.
+func (o *Outbox) awaitWrite(ctx context.Context) bool {
 	for {
 		if _, waiting := o.oldest(); waiting {
 			return ctx.Err() == nil
@@ -82,28 +73,44 @@ func (o *Outbox) next(ctx context.Context) bool {
 	}
 }
 
-// takeSlot waits for a slot. Without a leader all slots may be held by batches that
-// are being retried, so it also times out the writes queued behind them.
-func (o *Outbox) takeSlot(ctx context.Context) bool {
-	select {
-	case o.slots <- struct{}{}:
-		return true // fast path: no ticker needed
-	default:
-	}
-	ticker := time.NewTicker(max(o.opt.LeaderWait/10, time.Millisecond))
-	defer ticker.Stop()
+// awaitTurn waits until the batches in flight allow another. Without a leader they may be retried
+// for long, so it also times out the writes queued behind them. It returns false if ctx is done.
+func (o *Outbox) awaitTurn(ctx context.Context) bool {
 	for {
-		select {
-		case o.slots <- struct{}{}:
+		wait, retired := o.untilTurn()
+		if wait <= 0 {
 			return true
-		case <-ticker.C:
-			if !o.opt.Leaders.HasLeader() {
-				o.rejectOverdue()
-			}
+		}
+		select {
+		case <-retired:
+		case <-time.After(wait):
 		case <-ctx.Done():
 			return false
 		}
+		if !o.opt.Leaders.HasLeader() {
+			o.rejectOverdue()
+		}
 	}
+}
+
+// untilTurn returns how long the next batch must wait before asking again, unless retired fires.
+func (o *Outbox) untilTurn() (wait time.Duration, retired <-chan struct{}) {
+	poll := max(o.opt.LeaderWait/10, time.Millisecond)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	pending, bytes := o.mu.session.pending, 0
+	for _, b := range pending {
+		bytes += b.bytes
+	}
+	if len(pending) >= batchesInFlight || bytes > bytesInFlight {
+		wait = poll
+	} else if len(pending) > 0 {
+		wait = min(poll, time.Until(propose.Pace(len(pending), pending[0].numbered, pending[len(pending)-1].numbered)))
+	}
+	if wait > 0 {
+		retired = o.mu.session.retired.Wait()
+	}
+	return wait, retired
 }
 
 // rejectOverdue fails the writes that have waited longer than LeaderWait.
@@ -145,11 +152,12 @@ func (o *Outbox) number(writes []*write) *batch {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	s := &o.mu.session
-	b := &batch{writes: writes, session: s.session, first: s.sequence + 1, times: new(writeTimes)}
+	b := &batch{writes: writes, session: s.session, first: s.sequence + 1, numbered: time.Now(), times: new(writeTimes)}
 	for _, w := range writes {
 		s.sequence++
 		w.id = ID{Session: s.session, Sequence: s.sequence}
 		w.times = b.times
+		b.bytes += len(w.body)
 	}
 	s.pending = append(s.pending, b)
 	b.floor = s.floor(b.session)

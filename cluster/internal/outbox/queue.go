@@ -23,9 +23,10 @@ const (
 	// command may exceed batchBytes.
 	batchBytes    = 1 << 20
 	batchCommands = 1024
-	// batchesInFlight is how many batches may await a response at once: as many as
-	// the leader has groups in flight, plus two on the network.
-	batchesInFlight = propose.GroupsInFlight + 2
+	// batchesInFlight and bytesInFlight limit the batches that await a response. One more batch
+	// may exceed bytesInFlight.
+	batchesInFlight = propose.SlotsInFlight
+	bytesInFlight   = 5 << 20
 	// queuedWrites and QueuedBytes limit this node's write queue. Beyond them a
 	// write fails with ErrBusy.
 	queuedWrites = 1 << 16
@@ -42,8 +43,6 @@ const (
 // This file has the queue; delivery.go sends the batches.
 type Outbox struct {
 	opt Options
-	// slots is a semaphore with capacity batchesInFlight.
-	slots chan struct{}
 	// queued wakes Run. Its capacity is 1.
 	queued chan struct{}
 	// used is closed when the first session is open.
@@ -134,7 +133,7 @@ const (
 
 // New returns an outbox that sends nothing until Run is called.
 func New(opt Options) *Outbox {
-	o := &Outbox{opt: opt, slots: make(chan struct{}, batchesInFlight), queued: make(chan struct{}, 1), used: make(chan struct{})}
+	o := &Outbox{opt: opt, queued: make(chan struct{}, 1), used: make(chan struct{})}
 	o.markUsed = sync.OnceFunc(func() { close(o.used) })
 	return o
 }

@@ -1,6 +1,7 @@
 package propose
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -18,19 +19,30 @@ const (
 	// maxInFlightWait is the longest wait for groups in flight. On a slow link or
 	// disk it is better to overlap the next group with them.
 	maxInFlightWait = 10 * time.Millisecond
+	// latencySmoothing is roughly how many groups the average latency covers.
+	latencySmoothing = 8
 )
 
-// batchWindow implements group commit. Clients acknowledged together tend to write
-// again together. If the first of them got its own group, the rest would wait for
-// its fsyncs and then for their own. So a small group first waits for the groups in
-// flight, and then for as many commands as the last group had, but no longer than
-// that group took. A single client never waits.
+// batchWindow implements group commit, and adapts it to what limits a commit.
+//
+// If that is the disk or the CPU, every group costs the others time. Clients acknowledged together
+// tend to write again together. If the first of them got its own group, the rest would wait for its
+// fsyncs and then for their own. So a small group first waits for the groups in flight, and then for
+// as many commands as the last group had, but no longer than that group took. A single client never
+// waits.
+//
+// If it is the network, waiting gains nothing, and groups follow each other as Pace allows.
 type batchWindow struct {
+	// roundTrip returns the network's share of a commit's latency.
+	roundTrip func() time.Duration
+
 	mu struct {
 		sync.Mutex
-		// inFlight is the number of groups in flight.
-		inFlight  int
-		completed lifecycle.Signal // fires when inFlight decreases
+		// inFlight holds when each group in flight was proposed, oldest first.
+		inFlight  []time.Time
+		completed lifecycle.Signal // fires when a group leaves inFlight
+		// latency is a moving average of the time that groups take.
+		latency time.Duration
 		// expected is how many more commands the next group waits for.
 		expected int
 		// until is the deadline of both waits.
@@ -49,8 +61,8 @@ func (w *batchWindow) arrived(commands int) {
 func (w *batchWindow) proposed() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.mu.inFlight++
-	w.mu.until = time.Now().Add(maxInFlightWait)
+	now := time.Now()
+	w.mu.inFlight, w.mu.until = append(w.mu.inFlight, now), now.Add(maxInFlightWait)
 }
 
 // completed records that a group has completed. It is called before the group's
@@ -58,9 +70,10 @@ func (w *batchWindow) proposed() {
 func (w *batchWindow) completed(commands int, took time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.mu.inFlight--
+	w.mu.inFlight = slices.Delete(w.mu.inFlight, 0, 1)
+	w.mu.latency += (took - w.mu.latency) / latencySmoothing
 	w.mu.expected = commands
-	if w.mu.inFlight == 0 {
+	if len(w.mu.inFlight) == 0 {
 		w.mu.until = time.Now().Add(min(took, maxWriterWait))
 	}
 	w.mu.completed.Fire()
@@ -71,9 +84,21 @@ func (w *batchWindow) completed(commands int, took time.Duration) {
 func (w *batchWindow) wait(commands, bytes int) (completed <-chan struct{}, timeout <-chan time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	left := time.Until(w.mu.until)
-	if commands >= batchWindowCommands || bytes >= batchWindowBytes || left <= 0 || w.mu.inFlight+w.mu.expected == 0 {
+	left := time.Until(w.deadlineLocked())
+	if commands >= batchWindowCommands || bytes >= batchWindowBytes || left <= 0 {
 		return nil, nil
 	}
 	return w.mu.completed.Wait(), time.After(left)
+}
+
+// deadlineLocked returns how long a small group waits, unless a group completes or commands arrive.
+func (w *batchWindow) deadlineLocked() time.Time {
+	inFlight, networkBound := w.mu.inFlight, 2*w.roundTrip() > w.mu.latency
+	switch {
+	case networkBound && len(inFlight) > 0:
+		return Pace(len(inFlight), inFlight[0], inFlight[len(inFlight)-1])
+	case networkBound, len(inFlight)+w.mu.expected == 0:
+		return time.Time{}
+	}
+	return w.mu.until
 }

@@ -27,7 +27,7 @@ func TestSmallEntryWaitsForTheWritersOfTheLastOne(t *testing.T) {
 		"a large one meanwhile": {3, ms, []time.Duration{500 * us}, batchWindowBytes, 500 * us},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			p, began := New(nil), time.Now()
+			p, began := New(nil, noRoundTrip), time.Now()
 			p.window.proposed()
 			time.AfterFunc(test.took, func() { p.window.completed(test.last, test.took) })
 			for _, at := range test.come {
@@ -35,6 +35,40 @@ func TestSmallEntryWaitsForTheWritersOfTheLastOne(t *testing.T) {
 			}
 			if batch, _ := p.gather(t.Context(), nil); len(batch) != len(test.come) || time.Since(began) != test.goes {
 				t.Errorf("%s: %d go after %v, want all after %v", name, len(batch), time.Since(began), test.goes)
+			}
+		})
+	}
+}
+
+func noRoundTrip() time.Duration { return 0 }
+
+func TestGroupsOverlapOnlyIfTheNetworkIsTheLimit(t *testing.T) {
+	const ms = time.Millisecond
+	for name, test := range map[string]struct {
+		roundTrip time.Duration
+		// inFlight groups were proposed 4 ms apart. Groups take 30 ms.
+		inFlight int
+		waits    time.Duration
+	}{
+		"slow disk":               {ms, 1, maxInFlightWait},
+		"long link":               {28 * ms, 1, 0},
+		"long link, none":         {28 * ms, 0, 0},
+		"long link, many at once": {28 * ms, 9, 8 * 4 * ms / batchesPerRoundTrip},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := New(nil, func() time.Duration { return test.roundTrip })
+			for range 50 {
+				p.window.proposed()
+				p.window.completed(100, 30*ms)
+			}
+			for range test.inFlight {
+				time.Sleep(4 * ms)
+				p.window.proposed()
+			}
+			began := time.Now()
+			p.proposals <- proposalOf(1, 1)
+			if p.gather(t.Context(), nil); time.Since(began) != test.waits {
+				t.Errorf("%s: the group waits %v, want %v", name, time.Since(began), test.waits)
 			}
 		})
 	}

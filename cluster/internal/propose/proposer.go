@@ -22,10 +22,9 @@ const (
 	groupBytes = 1 << 20
 	// groupCommands bounds the work of applying one group.
 	groupCommands = 8192
-	// GroupsInFlight is how many groups may await their commit at once. New writes
-	// accumulate in the meantime, so a higher value means smaller groups and more
-	// fsyncs.
-	GroupsInFlight = 4
+	// SlotsInFlight limits what may await its commit at once. A group takes one slot, and one more
+	// for each EntryBytes.
+	SlotsInFlight = 32
 	// EntryBytes limits one log entry of a group; a single command may exceed it. On
 	// each commit bbolt rewrites the last three or four entries of the log, whatever
 	// their size.
@@ -50,7 +49,7 @@ type Proposer struct {
 	raft Raft
 	// proposals is the queue of batches.
 	proposals chan *proposal
-	// slots is a semaphore with capacity GroupsInFlight. groups carries the proposed
+	// slots is a semaphore with capacity SlotsInFlight. groups carries the proposed
 	// groups from Run to Collect, in log order.
 	slots  chan struct{}
 	groups chan group
@@ -84,15 +83,19 @@ type group struct {
 	futures   []raft.ApplyFuture
 	proposals []*proposal
 	began     time.Time
+	// extraSlots is how many slots the group has taken beyond the first.
+	extraSlots int
 }
 
-// New returns a proposer. Run and Collect must both be called.
-func New(r Raft) *Proposer {
+// New returns a proposer. Run and Collect must both be called. roundTrip returns the network's share
+// of a commit's latency.
+func New(r Raft, roundTrip func() time.Duration) *Proposer {
 	return &Proposer{
 		raft:      r,
+		window:    batchWindow{roundTrip: roundTrip},
 		proposals: make(chan *proposal, proposalsQueued),
-		slots:     make(chan struct{}, GroupsInFlight),
-		groups:    make(chan group, GroupsInFlight),
+		slots:     make(chan struct{}, SlotsInFlight),
+		groups:    make(chan group, SlotsInFlight),
 	}
 }
 
@@ -125,16 +128,18 @@ func (p *Proposer) Run(ctx context.Context) {
 	defer close(p.groups)
 	var left *proposal
 	for {
-		select {
-		case p.slots <- struct{}{}:
-		case <-ctx.Done():
+		if !p.takeSlots(ctx, 1) {
 			return
 		}
 		var batch []*proposal
 		if batch, left = p.gather(ctx, left); batch == nil {
 			return
 		}
-		next := group{proposals: batch, began: time.Now()}
+		next := group{proposals: batch}
+		if next.extraSlots = min(next.bytes()/EntryBytes, SlotsInFlight-1); !p.takeSlots(ctx, next.extraSlots) {
+			return
+		}
+		next.began = time.Now()
 		if p.holds.Load() == 0 {
 			for _, commands := range entriesOf(batch) {
 				next.futures = append(next.futures, p.raft.Apply(fsm.EncodeEntry(commands), 0))
@@ -143,6 +148,18 @@ func (p *Proposer) Run(ctx context.Context) {
 		p.window.proposed()
 		p.groups <- next
 	}
+}
+
+// takeSlots waits for n slots. It returns false if ctx is done first.
+func (p *Proposer) takeSlots(ctx context.Context, n int) bool {
+	for range n {
+		select {
+		case p.slots <- struct{}{}:
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
 }
 
 var errHeld = notProposedError{errors.New("the leader is transferring leadership or cannot store entries")}
@@ -223,7 +240,9 @@ func (p *Proposer) Collect() {
 	for group := range p.groups {
 		applied, err := group.await()
 		p.window.completed(group.commands(), time.Since(group.began))
-		<-p.slots
+		for range 1 + group.extraSlots {
+			<-p.slots
+		}
 		if err != nil {
 			group.fail(err)
 			continue
@@ -265,6 +284,13 @@ func (g group) await() (all fsm.Applied, err error) {
 func (g group) commands() (n int) {
 	for _, proposal := range g.proposals {
 		n += len(proposal.commands)
+	}
+	return n
+}
+
+func (g group) bytes() (n int) {
+	for _, proposal := range g.proposals {
+		n += proposal.bytes
 	}
 	return n
 }

@@ -29,7 +29,7 @@ func TestGroupTakesQueuedProposalsUpToItsLimits(t *testing.T) {
 		"not one that goes beyond": {[]*proposal{proposalOf(groupCommands-1, 1), proposalOf(2, 1)}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := New(nil)
+			p := New(nil, noRoundTrip)
 			for _, waiting := range test.waiting {
 				p.proposals <- waiting
 			}
@@ -47,7 +47,7 @@ func TestGroupTakesQueuedProposalsUpToItsLimits(t *testing.T) {
 // TestCommandOfALaterReleaseIsNotProposed matters because applying such a command would stop every
 // member.
 func TestCommandOfALaterReleaseIsNotProposed(t *testing.T) {
-	p := New(nil)
+	p := New(nil, noRoundTrip)
 	command := fsm.AppendCommand(nil, 255, fsm.Header{}, nil)
 	_, err := p.Propose(t.Context(), [][]byte{command})
 	if !errors.Is(err, tree.ErrVersion) || !WasNotProposed(err) || len(p.proposals) > 0 {
@@ -81,9 +81,10 @@ func (f appliedFuture) Index() uint64 { return f.applied.Index }
 
 func TestWriteFailsIfTheLeaderFailedToStoreIt(t *testing.T) {
 	for failure, want := range map[error]uint64{nil: 7, errors.New("the disk hangs"): 0} {
-		p := New(nil)
+		p := New(nil, noRoundTrip)
 		writer := &proposal{result: make(chan Result, 1)}
 		p.slots <- struct{}{}
+		p.window.proposed()
 		p.groups <- group{futures: []raft.ApplyFuture{appliedFuture{applied: fsm.Applied{Index: 7, Term: 2, Err: failure}}}, proposals: []*proposal{writer}}
 		close(p.groups)
 		p.Collect()

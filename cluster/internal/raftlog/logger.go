@@ -31,6 +31,7 @@ var routineRaftMessages = map[string]bool{
 	"failed to make requestVote RPC":                             true,
 	"failed to heartbeat to":                                     true,
 	"failed to appendEntries to":                                 true,
+	"failed to pipeline appendEntries":                           true,
 	"appendEntries rejected, sending older logs":                 true,
 	"failed to get previous log":                                 true,
 	"previous log term mis-match":                                true,

@@ -2,13 +2,16 @@ package raftnet
 
 import (
 	"context"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/storage"
 )
 
 // peerTracker tracks each member's last contact and match index, from the responses to Raft's RPCs. A
@@ -18,6 +21,8 @@ type peerTracker struct {
 	// warnAfter is how long a member may be unreachable before that is logged, so that a quick
 	// restart causes no warning.
 	warnAfter time.Duration
+	// quorumRoundTrip is the result of Transport.QuorumRoundTrip.
+	quorumRoundTrip atomic.Int64
 
 	mu struct {
 		sync.Mutex
@@ -37,6 +42,8 @@ type peerState struct {
 	// the time of the last failed RPC. logged is set once the failure has been logged.
 	failingSince, lastFailure time.Time
 	logged                    bool
+	// roundTrips holds the durations of the latest heartbeats. The shortest had the least queueing.
+	roundTrips []time.Duration
 }
 
 // failureExpiry is how long after the last failed RPC a failure is stale, because this node has stopped
@@ -82,6 +89,37 @@ func (p *peerTracker) recordFailure(id raft.ServerID, member *peerState, err err
 		member.logged = true
 		p.log.Warn("member is unreachable", "member", string(id), "error", err)
 	}
+}
+
+// roundTripSamples is how many heartbeats are remembered: about two heartbeat timeouts.
+const roundTripSamples = 16
+
+// recordRoundTrip records the duration of a heartbeat, and updates quorumRoundTrip.
+func (p *peerTracker) recordRoundTrip(id raft.ServerID, took time.Duration, configuration raft.Configuration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if member := p.mu.of[id]; member != nil {
+		member.roundTrips = append(member.roundTrips[max(0, len(member.roundTrips)+1-roundTripSamples):], took)
+	}
+	voters := storage.Voters(configuration)
+	var times []time.Duration
+	for _, voter := range voters {
+		if member := p.mu.of[raft.ServerID(voter)]; member != nil && len(member.roundTrips) > 0 && member.failingSince.IsZero() {
+			times = append(times, slices.Min(member.roundTrips))
+		}
+	}
+	slices.Sort(times)
+	var quorum time.Duration
+	if followers := len(voters) / 2; followers > 0 && followers <= len(times) {
+		quorum = times[followers-1]
+	}
+	p.quorumRoundTrip.Store(int64(quorum))
+}
+
+// QuorumRoundTrip returns the part of a commit's latency that is due to the network: the round-trip
+// time to the farthest voter of the nearest quorum. It is 0 until heartbeats have measured that.
+func (t *Transport) QuorumRoundTrip() time.Duration {
+	return time.Duration(t.peers.quorumRoundTrip.Load())
 }
 
 // matchIndexAfter returns a member's match index after an AppendEntries RPC: exact if the RPC succeeded,

@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/storage"
 )
 
 // TestOutageDuringAnEarlierLeadershipExpires checks that a stale outage is dropped: another
@@ -33,4 +36,27 @@ func TestOutageDuringAnEarlierLeadershipExpires(t *testing.T) {
 			t.Errorf("the log says\n%s", text)
 		}
 	})
+}
+
+func TestQuorumRoundTripIsThatOfTheNearestQuorum(t *testing.T) {
+	tr := &Transport{peers: &peerTracker{log: hclog.NewNullLogger()}}
+	five := storage.BootstrapConfiguration([]string{"leader", "a", "b", "c", "d"})
+	heartbeats := func(id raft.ServerID, count int, took, want time.Duration) {
+		t.Helper()
+		for range count {
+			tr.peers.record(id, 0, nil)
+			tr.peers.recordRoundTrip(id, took, five)
+		}
+		if got := tr.QuorumRoundTrip(); got != want {
+			t.Errorf("%d, want %d", got, want)
+		}
+	}
+	heartbeats("a", 1, 10, 0)
+	heartbeats("non-voter", 1, 1, 0)
+	heartbeats("b", 1, 30, 30)
+	heartbeats("c", 1, 20, 20)
+	heartbeats("c", roundTripSamples-1, 99, 20)
+	heartbeats("c", 1, 99, 30)
+	tr.peers.record("a", 0, errors.New("unreachable"))
+	heartbeats("b", 1, 30, 99)
 }

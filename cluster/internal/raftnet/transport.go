@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net"
 	"sync"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster/internal/membership"
+	"example.com/gstate/cluster/internal/pipeline"
 	"example.com/gstate/cluster/internal/raftstate"
 	"example.com/gstate/cluster/internal/storage"
 )
@@ -24,6 +26,9 @@ type Options struct {
 	Stores  *storage.Stores
 	Members *membership.View
 	Voting  *membership.Eligibility
+	// MayPipeline reports whether all members accept the streams that DialPipeline opens.
+	MayPipeline  func() bool
+	DialPipeline func(id string) (net.Conn, error)
 	// CheckDisk returns the reason that this node cannot store entries, or nil.
 	CheckDisk func() error
 	// WarnAfter is how long a member may be unreachable before that is logged.
@@ -31,9 +36,9 @@ type Options struct {
 	Log, RaftLogger hclog.Logger
 }
 
-// Transport runs raft.NetworkTransport over the node's port, with three additions. The node can
+// Transport runs raft.NetworkTransport over the node's port, with four additions. The node can
 // inject its own RPCs, such as commit notifications. RPCs and elections are checked against the
-// stores. Heartbeats reach Raft in sequence with all other RPCs.
+// stores. Heartbeats reach Raft in sequence with all other RPCs. Package pipeline replaces Raft's own.
 //
 // Members are addressed by ID; package transport resolves the current address on each dial.
 type Transport struct {
@@ -41,6 +46,9 @@ type Transport struct {
 	opt      Options
 	requests chan raft.RPC
 	peers    *peerTracker
+	// pipelines are this node's as a leader. pipelined carries the requests from another leader's.
+	pipelines pipelines
+	pipelined chan raft.RPC
 	// heartbeats buffers one heartbeat that has been acknowledged but not yet passed to Raft.
 	heartbeats chan raft.RPC
 	// newerTerms buffers the term of one heartbeat, if that term is newer than Raft's.
@@ -54,14 +62,6 @@ const (
 	// raftIOTimeout bounds one Raft RPC. It is Raft's default, which Raft scales by size for
 	// snapshots.
 	raftIOTimeout = 10 * time.Second
-	// messageBytes limits the entry data in one RPC. A member can catch up over any link that
-	// carries one RPC within raftIOTimeout, which is 4 Mbit/s for the largest command.
-	messageBytes = 1 << 20
-	// rpcsInFlight is 1, which disables Raft's pipelining. With pipelining, replication deadlocks
-	// if a response reveals a newer term while the next RPC waits for a slot, and shutdown then
-	// hangs (hashicorp/raft#612). Entries are already batches, so one RPC at a time is just as
-	// fast.
-	rpcsInFlight = 1
 )
 
 // New returns a transport that passes nothing to Raft until Run is called.
@@ -72,12 +72,13 @@ func New(opt Options) *Transport {
 			ServerAddressProvider: byID{},
 			MaxPool:               raftConns,
 			Timeout:               raftIOTimeout,
-			MaxRPCsInFlight:       rpcsInFlight,
 			Logger:                opt.RaftLogger,
 		}),
 		opt:        opt,
 		requests:   make(chan raft.RPC),
 		peers:      &peerTracker{log: opt.Log, warnAfter: opt.WarnAfter},
+		pipelines:  pipelines{open: make(map[raft.ServerID]*pipeline.Sender), failed: make(map[raft.ServerID]time.Time)},
+		pipelined:  make(chan raft.RPC),
 		heartbeats: make(chan raft.RPC, 1),
 		newerTerms: make(chan uint64, 1),
 	}
@@ -101,19 +102,25 @@ func (t *Transport) Run(ctx context.Context) {
 	for {
 		select {
 		case request := <-t.NetworkTransport.Consumer():
-			switch _, snapshot := request.Command.(*raft.InstallSnapshotRequest); {
-			case t.opt.Voting.Probing():
-				request.Respond(nil, membership.ErrNotEligible)
-			case snapshot:
-				t.install(ctx, request, &skipping)
-			default:
-				t.pass(ctx, request)
-			}
+			t.handle(ctx, request, &skipping)
+		case request := <-t.pipelined:
+			t.handle(ctx, request, &skipping)
 		case heartbeat := <-t.heartbeats:
 			t.pass(ctx, heartbeat)
 		case <-ctx.Done():
 			return
 		}
+	}
+}
+
+func (t *Transport) handle(ctx context.Context, request raft.RPC, skipping *sync.WaitGroup) {
+	switch _, snapshot := request.Command.(*raft.InstallSnapshotRequest); {
+	case t.opt.Voting.Probing():
+		request.Respond(nil, membership.ErrNotEligible)
+	case snapshot:
+		t.install(ctx, request, skipping)
+	default:
+		t.pass(ctx, request)
 	}
 }
 
@@ -168,17 +175,21 @@ const redialInterval = 100 * time.Millisecond
 // leading or the member is removed. Given the error, Raft would back off for up to 10 s, and a
 // member that has returned would be unusable for that long.
 //
-// It sends only the entries that firstEntries selects, and truncates args.Entries to match. Raft
-// derives the member's next index from args.
+// It sends only the entries that fit in one message, because raftIOTimeout does not scale with
+// their size. It truncates args.Entries to match, from which Raft derives the member's next index.
 func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if t.termEnded(args.Term) {
 		return raft.ErrLeadershipLost
 	}
 	message := t.bounded(args)
 	for {
+		sent := time.Now()
 		err := t.NetworkTransport.AppendEntries(id, target, &message, resp)
 		if err == nil {
 			args.Entries = message.Entries
+			if args.PrevLogEntry == 0 && len(args.Entries) == 0 { // a heartbeat waits for no disk
+				t.peers.recordRoundTrip(id, time.Since(sent), t.opt.Raft.Configuration())
+			}
 		}
 		t.recordContact(id, matchIndexAfter(&message, resp), err)
 		if err == nil || !t.opt.Raft.LeadsIn(args.Term) || !t.opt.Members.Has(string(id)) || t.IsShutdown() {
@@ -188,25 +199,13 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	}
 }
 
-// bounded returns a copy of message with its entries limited by firstEntries, and its commit index
+// bounded returns a copy of message with its entries limited to one message, and its commit index
 // limited to the entries on the local disk; see storage.parallelLog.
 func (t *Transport) bounded(message *raft.AppendEntriesRequest) raft.AppendEntriesRequest {
 	bounded := *message
-	bounded.Entries = firstEntries(message.Entries)
+	bounded.Entries = pipeline.FirstEntries(message.Entries)
 	bounded.LeaderCommitIndex = t.opt.Stores.DurableCommitIndex(message.LeaderCommitIndex)
 	return bounded
-}
-
-// firstEntries returns the longest prefix of entries within messageBytes, but at least one entry.
-// Raft limits only the number of entries, and raftIOTimeout does not scale with their size.
-func firstEntries(entries []*raft.Log) []*raft.Log {
-	bytes := 0
-	for i, entry := range entries {
-		if bytes += len(entry.Data); bytes > messageBytes && i > 0 {
-			return entries[:i]
-		}
-	}
-	return entries
 }
 
 // termEnded reports whether this node has moved past term. Raft builds RPCs without a lock, so an RPC of

@@ -1,0 +1,110 @@
+package raftnet
+
+import (
+	"context"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/pipeline"
+	"example.com/gstate/cluster/internal/storage"
+)
+
+// streamRetryInterval is how long a member is sent single RPCs after a stream to it could not be opened.
+const streamRetryInterval = time.Second
+
+// pipelines holds the leader's pipeline to each member.
+type pipelines struct {
+	sync.Mutex
+	open map[raft.ServerID]*pipeline.Sender
+	// failed is when each member's last stream could not be opened.
+	failed map[raft.ServerID]time.Time
+}
+
+// AppendEntriesPipeline implements raft.Transport. Raft calls it after each successful RPC until it
+// succeeds.
+func (t *Transport) AppendEntriesPipeline(id raft.ServerID, _ raft.ServerAddress) (raft.AppendPipeline, error) {
+	p := &t.pipelines
+	p.Lock()
+	failed := p.failed[id]
+	p.Unlock()
+	if !t.opt.MayPipeline() || time.Since(failed) < streamRetryInterval {
+		return nil, raft.ErrPipelineReplicationNotSupported
+	}
+	conn, err := t.opt.DialPipeline(string(id))
+	p.Lock()
+	defer p.Unlock()
+	if delete(p.failed, id); err != nil {
+		p.failed[id] = time.Now()
+		return nil, raft.ErrPipelineReplicationNotSupported // package transport logs the cause
+	}
+	sender := pipeline.NewSender(conn, pipeline.Options{
+		Leader:   leaderState{t.opt.Stores.Logs(), t.opt.Stores, t},
+		Timeout:  raftIOTimeout,
+		OnStored: func(index uint64) { t.recordContact(id, index, nil) },
+	})
+	p.open[id] = sender
+	return registeredSender{sender, p, id}, nil
+}
+
+// registeredSender leaves pipelines.open when Raft closes it.
+type registeredSender struct {
+	*pipeline.Sender
+	all *pipelines
+	id  raft.ServerID
+}
+
+// Close implements raft.AppendPipeline.
+func (s registeredSender) Close() error {
+	s.all.Lock()
+	if s.all.open[s.id] == s.Sender {
+		delete(s.all.open, s.id)
+	}
+	s.all.Unlock()
+	return s.Sender.Close()
+}
+
+// leaderState implements pipeline.Leader.
+type leaderState struct {
+	raft.LogStore
+	stores    *storage.Stores
+	transport *Transport
+}
+
+func (l leaderState) TermEnded(term uint64) bool { return l.transport.termEnded(term) }
+
+func (l leaderState) DurableCommitIndex(commit uint64) uint64 {
+	return l.stores.DurableCommitIndex(commit)
+}
+
+// NotifyCommit sends a commit notification through the pipeline to a member. It returns false if
+// there is none for that term, or when ctx is done.
+func (t *Transport) NotifyCommit(ctx context.Context, id string, index, term uint64) bool {
+	t.pipelines.Lock()
+	sender := t.pipelines.open[raft.ServerID(id)]
+	t.pipelines.Unlock()
+	return sender != nil && sender.Notify(ctx, index, term)
+}
+
+// ServePipeline passes a leader's pipelined requests to Raft, until conn fails or ctx is done. They
+// go through Run like RPCs, so that none is checked while a snapshot is being installed.
+func (t *Transport) ServePipeline(ctx context.Context, leader string, conn net.Conn) {
+	responses := make(chan raft.RPCResponse, 1)
+	err := pipeline.Serve(conn, leader, func(request *raft.AppendEntriesRequest) (*raft.AppendEntriesResponse, error) {
+		select {
+		case t.pipelined <- raft.RPC{Command: request, RespChan: responses}:
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+		select {
+		case response := <-responses:
+			result, _ := response.Response.(*raft.AppendEntriesResponse)
+			return result, response.Error
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	})
+	t.opt.Log.Debug("replication stream ended", "leader", leader, "error", err)
+}
