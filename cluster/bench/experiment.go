@@ -51,6 +51,8 @@ func experiments() []experiment {
 		{name: "writes", run: writes},
 		{name: "delay", run: delayedWrites, delayed: true},
 		{name: "reads", run: reads},
+		{name: "locks", run: locks},
+		{name: "hot key", run: hotKey},
 		{name: "watch", run: watchLatency},
 		{name: "fan-out", run: fanOut},
 		{name: "idle watches", run: idleWatches},
@@ -95,6 +97,10 @@ func (f *fleet) followers(ctx context.Context) (numbers []int, err error) {
 // load lets clients work on some nodes, as many on each, and returns what all have
 // done.
 func (f *fleet) load(ctx context.Context, numbers []int, load Load) (Done, error) {
+	method := "Run"
+	if load.Kind == Locks || load.Kind == Increments {
+		method = "Contend"
+	}
 	var all sync.WaitGroup
 	parts, errs := make([]Done, len(numbers)), make([]error, len(numbers))
 	for i, number := range numbers {
@@ -103,7 +109,7 @@ func (f *fleet) load(ctx context.Context, numbers []int, load Load) (Done, error
 		if i < load.Clients%len(numbers) {
 			part.Clients++
 		}
-		all.Go(func() { errs[i] = f.call(ctx, number, "Run", part, &parts[i]) })
+		all.Go(func() { errs[i] = f.call(ctx, number, method, part, &parts[i]) })
 	}
 	all.Wait()
 	return sum(parts, errs)
@@ -116,6 +122,7 @@ func sum(parts []Done, errs []error) (Done, error) {
 	total, latencies := Done{}, newHistogram()
 	for _, part := range parts {
 		total.Operations += part.Operations
+		total.Acquisitions = append(total.Acquisitions, part.Acquisitions...)
 		total.Failed += part.Failed
 		total.Took = max(total.Took, part.Took)
 		if part.Error != "" {

@@ -32,6 +32,9 @@ const (
 	Writes Kind = "writes"
 	Reads  Kind = "reads"
 	Locals Kind = "locals"
+	// Locks and Increments are served by [Worker.Contend], the others by [Worker.Run].
+	Locks      Kind = "locks"
+	Increments Kind = "increments"
 )
 
 // Done is what has come of a load.
@@ -43,6 +46,8 @@ type Done struct {
 	Error              string
 	// Latencies are in nanoseconds.
 	Latencies *hdrhistogram.Snapshot
+	// Acquisitions are recorded by a load of Locks.
+	Acquisitions []Acquisition
 }
 
 // The latencies that are told apart: up to a minute, to one in a thousand.
@@ -61,6 +66,15 @@ const drainTimeout = 5 * time.Second
 
 // Run lets clients work for a while, each with one operation at a time.
 func (w *Worker) Run(load Load, done *Done) error {
+	*done = runClients(load, keyOperation(w.member, load))
+	return nil
+}
+
+// operation is one request by the client with the given index.
+type operation func(ctx context.Context, client int, key string) error
+
+// runClients runs the clients of a load until it ends.
+func runClients(load Load, op operation) (done Done) {
 	ctx, cancel := context.WithTimeout(context.Background(), load.Lasts+drainTimeout)
 	defer cancel()
 	var clients sync.WaitGroup
@@ -69,7 +83,7 @@ func (w *Worker) Run(load Load, done *Done) error {
 	began := time.Now()
 	for i := range results {
 		results[i].latencies = all
-		clients.Go(func() { results[i].run(ctx, w.member, load, i, began.Add(load.Lasts)) })
+		clients.Go(func() { results[i].run(ctx, op, load, i, began.Add(load.Lasts)) })
 	}
 	clients.Wait()
 	for _, c := range results {
@@ -83,7 +97,7 @@ func (w *Worker) Run(load Load, done *Done) error {
 		}
 	}
 	done.Latencies = all.histogram.Export()
-	return nil
+	return done
 }
 
 // latencies are those of all clients, who bring them in lots. A histogram for each of a
@@ -111,8 +125,7 @@ type client struct {
 	latencies    *latencies
 }
 
-func (c *client) run(ctx context.Context, member system.Member, load Load, number int, until time.Time) {
-	filler := strings.Repeat("v", load.Bytes)
+func (c *client) run(ctx context.Context, op operation, load Load, number int, until time.Time) {
 	lot := make([]time.Duration, 0, latencyLot)
 	first := until.Add(-load.Lasts + load.Apart*time.Duration(number)/time.Duration(max(load.Clients, 1)))
 	for at := time.Now(); at.Before(until); {
@@ -121,7 +134,7 @@ func (c *client) run(ctx context.Context, member system.Member, load Load, numbe
 			at = time.Now()
 		}
 		key := keyOf((number*7919 + c.done) % load.Keys)
-		err := operate(ctx, member, load.Kind, key, filler)
+		err := op(ctx, number, key)
 		now := time.Now()
 		if err != nil {
 			c.failed, c.err = c.failed+1, err
@@ -147,14 +160,18 @@ func fresh(filler string) string {
 	return mark + filler[min(len(mark), len(filler)):]
 }
 
-func operate(ctx context.Context, member system.Member, kind Kind, key, filler string) (err error) {
-	switch kind {
-	case Writes:
-		err = member.Write(ctx, key, fresh(filler))
-	case Reads:
-		_, err = member.Read(ctx, key)
-	default:
-		_, err = member.Local(ctx, key)
+// keyOperation returns the operation of a load of Writes, Reads or Locals.
+func keyOperation(member system.Member, load Load) operation {
+	filler := strings.Repeat("v", load.Bytes)
+	return func(ctx context.Context, _ int, key string) (err error) {
+		switch load.Kind {
+		case Writes:
+			err = member.Write(ctx, key, fresh(filler))
+		case Reads:
+			_, err = member.Read(ctx, key)
+		default:
+			_, err = member.Local(ctx, key)
+		}
+		return err
 	}
-	return err
 }

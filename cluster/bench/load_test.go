@@ -24,7 +24,8 @@ func (r remembering) Write(_ context.Context, _, value string) error {
 func TestEachWriteChangesItsItem(t *testing.T) {
 	member := remembering{values: map[string]bool{}}
 	c := client{latencies: &latencies{histogram: newHistogram()}}
-	c.run(t.Context(), member, Load{Kind: Writes, Keys: 1, Bytes: valueBytes}, 0, time.Now().Add(50*time.Millisecond))
+	load := Load{Kind: Writes, Keys: 1, Bytes: valueBytes}
+	c.run(t.Context(), keyOperation(member, load), load, 0, time.Now().Add(50*time.Millisecond))
 	if len(member.values) != c.done {
 		t.Errorf("%d writes had %d values", c.done, len(member.values))
 	}
@@ -39,7 +40,7 @@ func TestAPacedClientKeepsItsRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := client{latencies: &latencies{histogram: newHistogram()}}
 		load := Load{Kind: Writes, Clients: 2, Keys: 1, Bytes: valueBytes, Lasts: time.Second, Apart: 10 * time.Millisecond}
-		c.run(t.Context(), remembering{values: map[string]bool{}}, load, 1, time.Now().Add(load.Lasts))
+		c.run(t.Context(), keyOperation(remembering{values: map[string]bool{}}, load), load, 1, time.Now().Add(load.Lasts))
 		if c.done < 100 || c.done > 101 {
 			t.Errorf("%d writes in a second, want 100", c.done)
 		}
