@@ -123,8 +123,8 @@ type Config struct {
 	// supplies all three stores.
 	Dir string
 	// Storage selects how the Raft log is stored in Dir, and must be the same at
-	// every start. Nil means a single bbolt file. Package cluster/wal provides an
-	// alternative.
+	// every start. Nil means a bbolt file with a journal. Package cluster/wal
+	// provides an alternative.
 	Storage *Storage
 	// Listen is the address on which the node accepts connections from other
 	// members. The default is Advertise.

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/journal"
 	"example.com/gstate/fsm"
 	"example.com/gstate/jepsen-like/tier"
 )
@@ -269,13 +270,21 @@ func TestLogThatIsLostWhileItIsOpenStopsTheNodeAndNotTheProcess(t *testing.T) {
 			if err = errors.Join(err, damage(log), log.Close()); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := node.Set(within(t, time.Minute), path("n"), 2); err == nil {
-				t.Fatal("a write was acknowledged")
+			// Writes reach the damaged file when the journal has filled, by one block for each.
+			acknowledged := int64(1)
+			for {
+				if _, err = node.Set(within(t, time.Minute), path("n"), acknowledged+1); err != nil {
+					break
+				}
+				if acknowledged++; acknowledged > journal.DefaultBytes/4096 {
+					t.Fatal("more writes were acknowledged than the journal holds")
+				}
 			}
 			<-node.Done()
 			mustSay(t, node.Err(), diskFaults["a log that becomes unreadable"])
-			if item, _ := node.Tree().Get(path("n")); item.Value().Int() != 1 {
-				t.Errorf("a local read gives %v", item.Value())
+			item, _ := node.Tree().Get(path("n"))
+			if got := item.Value().Int(); got != acknowledged && (got != acknowledged+1 || !errors.Is(err, cluster.ErrOutcomeUnknown)) {
+				t.Errorf("a local read gives %d after %d writes and the error %v", got, acknowledged, err)
 			}
 		})
 	}

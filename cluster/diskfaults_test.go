@@ -18,6 +18,7 @@ var diskFaults = map[string][]string{
 	"a log that is removed while it is open": {"log was deleted from its data directory"},
 	"an entry with a flipped bit":            {"checksum mismatch in entry", "leave this member stopped and its data directory unchanged"},
 	"a truncated log":                        {"raft.db", "leave this member stopped and its data directory unchanged"},
+	"a damaged journal":                      {"raft.journal", "leave this member stopped and its data directory unchanged"},
 	"a log that is missing":                  {"this member's Raft log is missing"},
 	"only damaged snapshots":                 {"corrupt encoding: snapshot"},
 	"a damaged identity":                     {"corrupt encoding", "identity.json"},

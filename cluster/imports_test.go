@@ -95,7 +95,7 @@ var allowed = map[string][]string{
 // may import only earlier ones, and none may import cluster.
 var components = []string{
 	"errs", "lifecycle", "histogram", "raftlog", "applied", "appliedtest",
-	"raftstate", "datadir", "logfile", "storage", "storagetest",
+	"raftstate", "datadir", "journal", "logfile", "storage", "storagetest",
 	"peer", "history", "watch", "membership", "leadership", "pipeline", "raftnet", "raftfsm", "commitnotice", "readindex",
 	"propose", "peertest", "memory", "featurelevel", "forward", "outbox", "keepalive", "clock", "checkpoint", "snapshotter",
 	"reconfig", "join", "bootstrap", "failover", "mirror",

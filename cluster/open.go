@@ -80,6 +80,7 @@ func (o *opener) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	o.disk.LogOpened()
 	_ = o.disk.Refresh() // a full disk does not prevent the start
 	o.openHistory(engine)
 

@@ -4,9 +4,8 @@
 //	cfg.Storage = wal.Storage
 //	node, err := cluster.Open(ctx, cfg)
 //
-// An append takes one fsync where bbolt takes two, which lowers the latency of a
-// single writer. Under concurrent load the difference is smaller. BenchmarkWrites
-// in package cluster measures both.
+// An append takes one fsync, as in the default store, which detects more kinds of
+// corruption. BenchmarkWrites in package cluster measures both.
 //
 // # Durability
 //

@@ -15,6 +15,8 @@ const (
 	identityFile = "identity.json"
 	// BoltFile holds the Raft log, the term and the vote, unless another backend is configured.
 	BoltFile = "raft.db"
+	// JournalFile holds the entries that have not moved to BoltFile yet. A clean stop removes it.
+	JournalFile = "raft.journal"
 	// SnapshotsDir is where Raft's file store keeps snapshots.
 	SnapshotsDir = "snapshots"
 	// HistoryDir holds the segments of the history.

@@ -65,7 +65,7 @@ func Claim(dir, logName string, want Identity) (Identity, error) {
 	}
 	found, err := ReadIdentity(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		for _, log := range []string{BoltFile, logName} {
+		for _, log := range []string{BoltFile, JournalFile, logName} {
 			if _, err := os.Stat(filepath.Join(dir, log)); err == nil {
 				return Identity{}, fmt.Errorf("%w: %s has the Raft log %s, but no %s", tree.ErrCorrupt, dir, log, identityFile)
 			}

@@ -74,7 +74,7 @@ func checkMovable(dir string) error {
 	entries, err := os.ReadDir(dir)
 	for _, entry := range entries {
 		name := entry.Name()
-		isData := name == SnapshotsDir || name == BoltFile || filepath.Ext(name) == ".wal"
+		isData := name == SnapshotsDir || name == BoltFile || name == JournalFile || filepath.Ext(name) == ".wal"
 		if isData && entry.Type()&fs.ModeSymlink != 0 {
 			return fmt.Errorf("%w: %s is a symbolic link; move its target into the data directory first", tree.ErrInvalid, filepath.Join(dir, name))
 		}

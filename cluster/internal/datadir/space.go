@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"math"
 	"os"
+	"path/filepath"
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
@@ -41,6 +42,8 @@ type SpaceOptions struct {
 // Space tracks whether the data directory can store entries.
 type Space struct {
 	opt SpaceOptions
+	// journal is the path of the log's journal, if it has one.
+	journal string
 	// free is in bytes, or 0 if unknown.
 	free               atomic.Uint64
 	low, full, logGone atomic.Bool
@@ -48,6 +51,20 @@ type Space struct {
 
 // NewSpace returns a Space that reports no problem until Refresh is called.
 func NewSpace(opt SpaceOptions) *Space { return &Space{opt: opt} }
+
+// LogOpened notes whether the open log has a journal, which Refresh then treats as part of it.
+// It must be called before Refresh.
+func (s *Space) LogOpened() {
+	journal := filepath.Join(s.opt.Dir, JournalFile)
+	if filepath.Base(s.opt.LogPath) == BoltFile && pathExists(journal) {
+		s.journal = journal
+	}
+}
+
+func isMissing(path string) bool {
+	_, err := os.Stat(path)
+	return errors.Is(err, fs.ErrNotExist)
+}
 
 // Free returns the free space in bytes, or 0 if it is unknown, and whether it is low.
 func (s *Space) Free() (bytes uint64, low bool) { return s.free.Load(), s.low.Load() }
@@ -75,8 +92,7 @@ func (s *Space) Err() error {
 // returns Err.
 func (s *Space) Refresh() error {
 	if s.opt.LogPath != "" {
-		_, err := os.Stat(s.opt.LogPath)
-		s.logGone.Store(errors.Is(err, fs.ErrNotExist))
+		s.logGone.Store(isMissing(s.opt.LogPath) || s.journal != "" && isMissing(s.journal))
 	}
 	free, ok := s.opt.Measure(s.opt.Dir)
 	if !ok {

@@ -22,7 +22,10 @@ type Store interface {
 	io.Closer
 }
 
-// Backend is cluster.Storage. The nil *Backend stands for bbolt.
+// Guard runs a write that a store makes on its own, and stops the node if it fails or hangs.
+type Guard func(write func() error) error
+
+// Backend is cluster.Storage. The nil *Backend stands for bbolt with a journal.
 type Backend struct {
 	Name string
 	Open func(path string, log hclog.Logger) (Store, error)
@@ -48,10 +51,10 @@ func (b *Backend) OpenReadOnly(dir string) (Store, error) {
 // OpenVerified opens the log in dir and reads all of it, so that corruption is detected at
 // startup. snapshot is the last index of the snapshot that the log must continue. Unless the member
 // has bootstrapped, the log is recreated: Raft has never run on it, and it may list other members.
-func (b *Backend) OpenVerified(dir string, snapshot uint64, bootstrapped bool, log hclog.Logger) (Store, error) {
+func (b *Backend) OpenVerified(dir string, snapshot uint64, bootstrapped bool, guard Guard, log hclog.Logger) (Store, error) {
 	path := b.Path(dir)
 	if b == nil {
-		return openBolt(path, snapshot, bootstrapped, log)
+		return openJournaled(path, snapshot, bootstrapped, guard, log)
 	}
 	store, err := b.open(path, snapshot, bootstrapped, log)
 	if err != nil {

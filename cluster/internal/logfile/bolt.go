@@ -13,13 +13,14 @@ import (
 
 	"example.com/gstate/cluster/internal/datadir"
 	"example.com/gstate/cluster/internal/errs"
+	"example.com/gstate/cluster/internal/journal"
 	"example.com/gstate/tree"
 )
 
 // lockWait is how long Open waits for an exiting process to release the log's file lock.
 const lockWait = time.Second
 
-// openBolt is Backend.OpenVerified for bbolt. It also compacts a file that is mostly free pages.
+// openBolt verifies the log and opens its bbolt file. It also compacts a file that is mostly free pages.
 func openBolt(path string, snapshot uint64, bootstrapped bool, log hclog.Logger) (Store, error) {
 	err := checkLog(path, snapshot)
 	if !bootstrapped && !errors.Is(err, errs.ErrInUse) {
@@ -43,8 +44,8 @@ func openBolt(path string, snapshot uint64, bootstrapped bool, log hclog.Logger)
 	return &mappedStore{inner: bolt, path: path, close: func() error { return errors.Join(bolt.Close(), unlock()) }}, nil
 }
 
-// viewBolt opens the bbolt file read-only.
-func viewBolt(path string) (Store, error) {
+// viewBolt opens the bbolt file and its journal read-only.
+func viewBolt(path string) (store Store, err error) {
 	// It is unsafe to open a file with a corrupt page structure; see boltcheck.go.
 	if err := CatchFaults(func() error { return checkPages(path) }); err != nil {
 		return nil, boltError(path, err)
@@ -53,7 +54,14 @@ func viewBolt(path string) (Store, error) {
 	if err != nil {
 		return nil, boltError(path, err)
 	}
-	return bolt, nil
+	err = CatchFaults(func() (err error) {
+		store, err = journal.View(boltBase{bolt}, journalPath(path))
+		return err
+	})
+	if err != nil {
+		return nil, errors.Join(boltError(path, err), bolt.Close())
+	}
+	return store, nil
 }
 
 // boltOptions keeps bbolt's freelist in memory only. Writing it with every transaction is known to

@@ -9,7 +9,6 @@ import (
 	"runtime/debug"
 
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
 
@@ -28,11 +27,12 @@ func checkLog(path string, snapshot uint64) error {
 	if err != nil {
 		return fmt.Errorf("log: %w", err)
 	}
-	err = CatchFaults(func() error { return checkPages(path) })
-	if err == nil {
-		err = CatchFaults(func() error { return checkBoltEntries(path, snapshot) })
+	store, err := viewBolt(path)
+	if err != nil {
+		return err
 	}
-	return boltError(path, err)
+	defer store.Close()
+	return boltError(path, CatchFaults(func() error { return checkEntries(store, snapshot) }))
 }
 
 // checkPages verifies the file's structure, which bbolt does not, before it is opened for writing.
@@ -62,32 +62,6 @@ func checkConf(tx *bbolt.Tx) error {
 		_, err := VerifyValue(key, stored)
 		return err
 	})
-}
-
-func checkBoltEntries(path string, snapshot uint64) error {
-	store, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: boltOptions(true)})
-	if err != nil {
-		return err
-	}
-	defer store.Close()
-	return checkEntries(&recyclingLog{BoltStore: store}, snapshot)
-}
-
-// recyclingLog reuses one buffer for all entries that it reads. It is specific to BoltStore,
-// because another store might retain the data that it returns.
-type recyclingLog struct {
-	*raftboltdb.BoltStore
-	buf []byte
-}
-
-// GetLog implements raft.LogStore. entry.Data is valid until the next call.
-func (l *recyclingLog) GetLog(index uint64, entry *raft.Log) error {
-	entry.Data = l.buf[:0]
-	err := l.BoltStore.GetLog(index, entry)
-	if cap(entry.Data) > cap(l.buf) {
-		l.buf = entry.Data
-	}
-	return err
 }
 
 // checkEntries decodes all entries, and checks that there is no gap after the snapshot.

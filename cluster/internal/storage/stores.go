@@ -67,8 +67,9 @@ func Open(opt Options) (s *Stores, err error) {
 		return nil, err
 	}
 	s = new(Stores)
+	sticky := &stickyError{failed: opt.OnFailure}
 	if opt.Logs == nil || opt.Stable == nil {
-		file, err := opt.Backend.OpenVerified(opt.Dir, from.index, opt.Identity.Bootstrapped, opt.Log)
+		file, err := opt.Backend.OpenVerified(opt.Dir, from.index, opt.Identity.Bootstrapped, sticky.guard, opt.Log)
 		if err != nil {
 			if errs.IsEnvironment(from.damage) && errors.Is(err, tree.ErrCorrupt) {
 				// The log seems to have a gap if the snapshot that precedes it could not be opened.
@@ -88,15 +89,14 @@ func Open(opt Options) (s *Stores, err error) {
 			return nil, errors.Join(err, s.Close())
 		}
 	}
-	if err := s.wrap(opt, from, snapshotDir); err != nil {
+	if err := s.wrap(opt, from, snapshotDir, sticky); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
 }
 
 // wrap builds the layers that Raft uses on the stores in opt.
-func (s *Stores) wrap(opt Options, from startupSnapshots, snapshotDir string) (err error) {
-	sticky := &stickyError{failed: opt.OnFailure}
+func (s *Stores) wrap(opt Options, from startupSnapshots, snapshotDir string, sticky *stickyError) (err error) {
 	s.stable = &stableStore{StableStore: opt.Stable, sticky: sticky}
 	if s.stored, err = newLogStore(opt.Logs, sticky); err != nil {
 		return err

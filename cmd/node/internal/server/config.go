@@ -56,7 +56,7 @@ func (c *runConfig) register(cmd *cobra.Command) (settings []string) {
 	flags.StringVar(&c.node.ID, "id", "", "unique `name` of this node, as listed in --peers")
 	flags.StringVar(&c.node.Dir, "data", "", "data `directory`; only one node can use it at a time")
 	flags.Var(storageFlag{&c.node.Storage}, "storage",
-		"log storage: a bbolt file, or a write-ahead log with lower single-write latency; fixed when the data directory is created")
+		"log storage: a bbolt file with a journal, or raft-wal's segment files; fixed when the data directory is created")
 	flags.Var((*cli.PeerList)(&c.node.Peers), "peers", "initial members and their peer addresses, the same on every node")
 	flags.StringSliceVar(&c.node.Join, "join", nil, "peer `address`es of a running cluster to join; use instead of --peers")
 	flags.StringVar(&c.node.JoinToken, "join-token", "", "shared `secret` that lets nodes join, the same on every node; prefer GSTATE_JOIN_TOKEN")
