@@ -8,25 +8,24 @@ import (
 	"strings"
 )
 
-// compareCommand is the argument with which two results are compared.
+// compareCommand is the argument that makes this program compare two runs.
 const compareCommand = "compare"
 
-// errWorse: a ratio has become clearly worse.
+// errWorse means that a ratio has dropped by more than the allowed share.
 var errWorse = errors.New("worse than before")
 
-// compare holds the ratios of new results against those of old ones. Times of two
-// runs say nothing about each other; ratios to a system that was measured in the
-// same run do.
+// compare compares the ratios of a new run with those of an old one. Absolute figures of two runs are not
+// comparable, but ratios to a system in the same run are.
 func compare(args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("bench compare", flag.ContinueOnError)
 	flags.SetOutput(out)
-	against := flags.String("against", "raft", "the system to which the ratios are")
-	allowed := flags.Float64("allowed", 0.2, "which part of a ratio may be lost")
+	against := flags.String("against", "raft", "reference system of the ratios")
+	allowed := flags.Float64("allowed", 0.2, "share by which a ratio may drop")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
 	if flags.NArg() != 2 {
-		return errors.New("want the old and the new results.json")
+		return errors.New("compare takes two arguments: the old and the new results.json")
 	}
 	before, err := load(flags.Arg(0))
 	if err != nil {
@@ -39,8 +38,8 @@ func compare(args []string, out io.Writer) error {
 	return after.against(before, *against, *allowed, out)
 }
 
-// against prints each ratio that is known of both, and returns errWorse if one has
-// lost more than what is allowed. The slowest hundredth of a short load is too much a matter of chance.
+// against prints each ratio that both runs have, and returns errWorse if one has dropped by more than the
+// allowed share. It ignores the 99th percentiles, which are too noisy in short loads.
 func (r results) against(before results, other string, allowed float64, out io.Writer) (err error) {
 	compared := 0
 	for _, s := range r.Series {

@@ -53,12 +53,12 @@ func hotKey(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
 
 // contend runs the contenders on all nodes. It tolerates no failed operation, whose unknown outcome
 // would weaken the checks.
-func (f *fleet) contend(ctx context.Context, kind Kind, o Options) (Done, error) {
-	numbers, err := f.everywhere(ctx)
+func (f *fleet) contend(ctx context.Context, kind Kind, o Options) (LoadResult, error) {
+	numbers, err := f.clientNodes(ctx)
 	if err != nil {
-		return Done{}, err
+		return LoadResult{}, err
 	}
-	done, _, err := f.measure(ctx, numbers, Load{Kind: kind, Clients: contenders, Lasts: o.Lasts, Keys: 1})
+	done, _, err := f.measure(ctx, numbers, Load{Kind: kind, Clients: contenders, Lasts: o.Duration, Keys: 1})
 	if err == nil && done.Failed > 0 {
 		err = fmt.Errorf("%d operations failed, one with %q", done.Failed, done.Error)
 	}
@@ -93,7 +93,7 @@ func checkCounter(counter string, increments int) error {
 }
 
 // Contend is Run for Locks and Increments. A build without these kinds would mistake them for Locals in Run.
-func (w *Worker) Contend(load Load, done *Done) (err error) {
+func (w *Worker) Contend(load Load, done *LoadResult) (err error) {
 	coordinator, ok := w.member.(system.Coordinator)
 	if !ok {
 		return errors.New("the system has no locks or transactions")
@@ -102,7 +102,7 @@ func (w *Worker) Contend(load Load, done *Done) (err error) {
 		*done = runClients(load, func(ctx context.Context, _ int, _ string) error { return coordinator.Increment(ctx, contendedKey) })
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), load.Lasts+settleTime)
+	ctx, cancel := context.WithTimeout(context.Background(), load.Lasts+readyTimeout)
 	defer cancel()
 	clients, acquired := make([]system.Lock, load.Clients), make([][]Acquisition, load.Clients)
 	for i := range clients {
@@ -125,7 +125,7 @@ func (w *Worker) Contend(load Load, done *Done) (err error) {
 
 // Read returns the value of a key, linearizably.
 func (w *Worker) Read(key string, value *string) (err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), settleTime)
+	ctx, cancel := context.WithTimeout(context.Background(), readyTimeout)
 	defer cancel()
 	*value, err = w.member.Read(ctx, key)
 	return err

@@ -22,13 +22,13 @@ func delayedWrites(ctx context.Context, f *fleet, o Options) (all []Figure, err 
 	if err != nil {
 		return nil, err
 	}
-	load := Load{Kind: Writes, Lasts: o.Lasts, Keys: keys, Bytes: valueBytes}
+	load := Load{Kind: Writes, Lasts: o.Duration, Keys: keys, Bytes: valueBytes}
 	for _, load.Clients = range delayWriters {
 		for _, at := range placements {
 			var probing sync.WaitGroup
 			var roundTrips []time.Duration
 			var errProbe error
-			probing.Go(func() { roundTrips, errProbe = probeRoundTrips(ctx, o.RoundTrip, o.Lasts) })
+			probing.Go(func() { roundTrips, errProbe = probeRoundTrips(ctx, o.RoundTrip, o.Duration) })
 			done, _, err := f.measure(ctx, at.numbers, load)
 			probing.Wait()
 			if err := errors.Join(err, errProbe); err != nil {

@@ -12,7 +12,8 @@
 //
 // Every system runs as three nodes on one machine, each in its own process, with fsync
 // on and TCP between them. The clients run inside those processes. The figures therefore
-// include no network latency. The baselines are read and written only at the leader.
+// include no network latency, except in the delay experiment. The baselines are read and
+// written only at the leader.
 //
 // Experiments run one at a time. Each round measures the systems in turn, and the next
 // round reverses their order. The speed of a machine varies, so the results are medians
@@ -25,7 +26,8 @@
 // # Experiments
 //
 //	writes        acknowledged writes of 128 bytes over 10,000 keys, with 1 to 1,024 writers
-//	              on all nodes, on one follower and on the leader; each write changes its item
+//	              on all nodes, on one follower and on the leader; each write changes its item;
+//	              also the CPU time of all nodes per write
 //	delay         writes by 1 and 16 writers with a round-trip time of -rtt between the nodes
 //	reads         linearizable reads by 256 readers on all nodes, and local reads
 //	locks         handovers of one lock among 16 contenders on all nodes, for gstate and etcd
@@ -44,11 +46,18 @@
 //	endurance     growth of heap, goroutines and files under 256 writers, and the number of
 //	              Raft terms; use -time 10m
 //
+// # Other builds and profiles
+//
+// An entry NAME@EXECUTABLE of -systems runs its nodes from another build of this program.
+// -places selects where the writers run. -profiles and -trace make each node write
+// profiles and execution traces. README.md has examples.
+//
 // # Files
 //
 // main.go runs the rounds. fleet.go manages the processes of one system, which exit when
-// their standard input closes. worker.go serves requests inside a process, with load.go,
-// told.go, gap.go and usage.go. The experiments are in experiment.go, watching.go,
-// failover.go, keeping.go, mirrors.go and endurance.go. results.go and plot.go write the
-// output, and compare.go compares it with an earlier run.
+// their standard input closes, and proxy.go delays the traffic between them. worker.go and
+// worker_*.go serve the parent's requests inside a process, and profile.go profiles it. The
+// experiments are in experiment.go, delay.go, contention.go, watch.go, failover.go,
+// resources.go, mirrors.go and endurance.go. results.go and plot.go write the output, and
+// compare.go compares it with an earlier run.
 package main

@@ -13,13 +13,13 @@ import (
 	"example.com/gstate/cluster/bench/system"
 )
 
-// Options are what the experiments do how long.
+// Options are the parameters of the experiments.
 type Options struct {
-	// Lasts is how long a load goes on, Writers the numbers of clients, and Items how
-	// many are kept.
-	Lasts   time.Duration
-	Writers []int
-	Items   int
+	// Duration is the length of each load, Writers the numbers of concurrent writers, and Items the size
+	// of the state in the memory and mirrors experiments.
+	Duration time.Duration
+	Writers  []int
+	Items    int
 	// Mirrors is the number of mirrors in the experiment of that name.
 	Mirrors int
 	// Places are the entries of placeNames at which writers run.
@@ -33,11 +33,11 @@ type Figure struct {
 	Name  string
 	Value float64
 	Unit  string
-	// Less says that less is better.
+	// Less is true if a lower value is better.
 	Less bool
 }
 
-// experiment drives a fleet that serves. What it returns are its figures.
+// experiment measures a running fleet and returns its figures.
 type experiment struct {
 	name string
 	run  func(context.Context, *fleet, Options) ([]Figure, error)
@@ -45,7 +45,7 @@ type experiment struct {
 	delayed bool
 }
 
-// experiments are all of them, in the order in which they are made.
+// experiments returns all experiments, in the order in which they run.
 func experiments() []experiment {
 	return []experiment{
 		{name: "writes", run: writes},
@@ -65,17 +65,18 @@ func experiments() []experiment {
 	}
 }
 
-// The work that all have: values of 128 bytes, over 10,000 keys.
+// Every system gets the same workload: values of 128 bytes over 10,000 keys.
 const (
 	keys       = 10_000
 	valueBytes = 128
 )
 
-// mostFailed is the share of a load's operations that may fail.
-const mostFailed = 0.01
+// maxFailedShare is the share of a load's operations that may fail.
+const maxFailedShare = 0.01
 
-// everywhere returns the nodes that clients use.
-func (f *fleet) everywhere(ctx context.Context) ([]int, error) {
+// clientNodes returns the nodes that accept clients: all of them, or the leader if the system does not
+// forward.
+func (f *fleet) clientNodes(ctx context.Context) ([]int, error) {
 	if system.Forwards(f.system) {
 		return []int{0, 1, 2}, nil
 	}
@@ -83,7 +84,7 @@ func (f *fleet) everywhere(ctx context.Context) ([]int, error) {
 	return []int{leader}, err
 }
 
-// followers returns the nodes that do not lead.
+// followers returns the nodes other than the leader.
 func (f *fleet) followers(ctx context.Context) (numbers []int, err error) {
 	leader, err := f.leader(ctx)
 	for number := range nodes {
@@ -94,15 +95,14 @@ func (f *fleet) followers(ctx context.Context) (numbers []int, err error) {
 	return numbers, err
 }
 
-// load lets clients work on some nodes, as many on each, and returns what all have
-// done.
-func (f *fleet) load(ctx context.Context, numbers []int, load Load) (Done, error) {
+// load spreads the clients of a load evenly over the given nodes, and returns their combined result.
+func (f *fleet) load(ctx context.Context, numbers []int, load Load) (LoadResult, error) {
 	method := "Run"
 	if load.Kind == Locks || load.Kind == Increments {
 		method = "Contend"
 	}
 	var all sync.WaitGroup
-	parts, errs := make([]Done, len(numbers)), make([]error, len(numbers))
+	parts, errs := make([]LoadResult, len(numbers)), make([]error, len(numbers))
 	for i, number := range numbers {
 		part := load
 		part.Clients = load.Clients / len(numbers)
@@ -115,11 +115,12 @@ func (f *fleet) load(ctx context.Context, numbers []int, load Load) (Done, error
 	return sum(parts, errs)
 }
 
-func sum(parts []Done, errs []error) (Done, error) {
+// sum combines the results of several nodes. It returns an error if too many operations failed.
+func sum(parts []LoadResult, errs []error) (LoadResult, error) {
 	if err := errors.Join(errs...); err != nil {
-		return Done{}, err
+		return LoadResult{}, err
 	}
-	total, latencies := Done{}, newHistogram()
+	total, latencies := LoadResult{}, newHistogram()
 	for _, part := range parts {
 		total.Operations += part.Operations
 		total.Acquisitions = append(total.Acquisitions, part.Acquisitions...)
@@ -131,14 +132,14 @@ func sum(parts []Done, errs []error) (Done, error) {
 		latencies.Merge(hdrhistogram.Import(part.Latencies))
 	}
 	total.Latencies = latencies.Export()
-	if total.Operations == 0 || float64(total.Failed) > mostFailed*float64(total.Operations) {
-		return total, fmt.Errorf("%d operations have failed and %d have not, one with %q", total.Failed, total.Operations, total.Error)
+	if total.Operations == 0 || float64(total.Failed) > maxFailedShare*float64(total.Operations) {
+		return total, fmt.Errorf("%d operations failed and %d succeeded; one error was %q", total.Failed, total.Operations, total.Error)
 	}
 	return total, nil
 }
 
 // figures returns the rate and the latencies of a load.
-func (d Done) figures(name string) []Figure {
+func (d LoadResult) figures(name string) []Figure {
 	latencies := hdrhistogram.Import(d.Latencies)
 	at := func(quantile float64) float64 { return float64(latencies.ValueAtQuantile(quantile)) / 1e6 }
 	return []Figure{
@@ -150,10 +151,10 @@ func (d Done) figures(name string) []Figure {
 
 // measure runs a load like [fleet.load], and profiles the nodes if that was requested. It also returns
 // the CPU time of all nodes during the load, or 0 if the platform cannot report it.
-func (f *fleet) measure(ctx context.Context, numbers []int, load Load) (Done, time.Duration, error) {
+func (f *fleet) measure(ctx context.Context, numbers []int, load Load) (LoadResult, time.Duration, error) {
 	stopProfiles, err := f.startProfiles(ctx, numbers, load)
 	if err != nil {
-		return Done{}, 0, err
+		return LoadResult{}, 0, err
 	}
 	before, errBefore := f.cpuTime()
 	done, err := f.load(ctx, numbers, load)
@@ -185,15 +186,15 @@ type placement struct {
 
 // placements returns the selected places. A system that does not forward writes has only one, the leader.
 func (f *fleet) placements(ctx context.Context, selected []string) (chosen []placement, err error) {
-	everywhere, err := f.everywhere(ctx)
+	all, err := f.clientNodes(ctx)
 	if err != nil || !system.Forwards(f.system) {
-		return []placement{{"", everywhere}}, err
+		return []placement{{"", all}}, err
 	}
-	leader, followers, err := f.apart(ctx)
+	leader, followers, err := f.roles(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for i, at := range []placement{{"", everywhere}, {" on a follower", followers[:1]}, {" on the leader", []int{leader}}} {
+	for i, at := range []placement{{"", all}, {" on a follower", followers[:1]}, {" on the leader", []int{leader}}} {
 		if slices.Contains(selected, placeNames[i]) {
 			chosen = append(chosen, at)
 		}
@@ -207,7 +208,7 @@ func writes(ctx context.Context, f *fleet, o Options) (all []Figure, err error) 
 	if err != nil {
 		return nil, err
 	}
-	load := Load{Kind: Writes, Lasts: o.Lasts, Keys: keys, Bytes: valueBytes}
+	load := Load{Kind: Writes, Lasts: o.Duration, Keys: keys, Bytes: valueBytes}
 	for _, load.Clients = range o.Writers {
 		for _, at := range placements {
 			done, cpu, err := f.measure(ctx, at.numbers, load)
@@ -224,17 +225,17 @@ func writes(ctx context.Context, f *fleet, o Options) (all []Figure, err error) 
 	return all, nil
 }
 
-// busy is a load that takes all that a machine has.
-func busy(lasts time.Duration) Load {
-	return Load{Kind: Writes, Clients: 256, Lasts: lasts, Keys: keys, Bytes: valueBytes}
+// saturatingLoad returns a write load that uses all CPUs of a small machine.
+func saturatingLoad(duration time.Duration) Load {
+	return Load{Kind: Writes, Clients: 256, Lasts: duration, Keys: keys, Bytes: valueBytes}
 }
 
-// readers are as many as the issue of reads is about: enough that each round for
-// the leadership serves many.
+// readers is large enough that each confirmation of leadership serves many reads.
 const readers = 256
 
+// reads measures linearizable and local reads.
 func reads(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
-	numbers, err := f.everywhere(ctx)
+	numbers, err := f.clientNodes(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -242,7 +243,7 @@ func reads(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
 	if _, err := f.load(ctx, numbers, load); err != nil {
 		return nil, err
 	}
-	load.Kind, load.Clients, load.Lasts = Reads, readers, o.Lasts
+	load.Kind, load.Clients, load.Lasts = Reads, readers, o.Duration
 	linearizable, _, err := f.measure(ctx, numbers, load)
 	if err != nil {
 		return nil, err

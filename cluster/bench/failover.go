@@ -11,31 +11,31 @@ import (
 )
 
 const (
-	// failoverWriters work while the leader ends, after failoverAfter, for
-	// failoverTime in all.
+	// failoverWriters write for failoverTime, and the leader stops after failoverAfter.
 	failoverWriters = 64
 	failoverAfter   = 3 * time.Second
 	failoverTime    = 12 * time.Second
 )
 
-// failover measures the longest time in which no write was acknowledged when the
-// leader is killed, on the nodes that stay.
+// failover kills the leader, and measures the longest time without an acknowledged write on the other
+// nodes.
 func failover(ctx context.Context, f *fleet, _ Options) ([]Figure, error) {
 	return f.gap(ctx, "gap when the leader is killed", f.kill)
 }
 
-// closing measures the same when the leader is closed in order.
+// closing is like failover, but shuts the leader down gracefully.
 func closing(ctx context.Context, f *fleet, _ Options) ([]Figure, error) {
 	return f.gap(ctx, "gap when the leader is closed", func(leader int) error {
 		return f.call(ctx, leader, "Close", struct{}{}, new(struct{}))
 	})
 }
 
+// gap measures the longest time without an acknowledged write while end stops the leader.
 func (f *fleet) gap(ctx context.Context, name string, end func(leader int) error) ([]Figure, error) {
 	if !system.Forwards(f.system) {
 		return nil, nil // its clients would have to look for the leader
 	}
-	leader, followers, err := f.apart(ctx)
+	leader, followers, err := f.roles(ctx)
 	if err != nil {
 		return nil, err
 	}

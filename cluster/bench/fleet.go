@@ -18,13 +18,13 @@ import (
 	"example.com/gstate/cluster/bench/system"
 )
 
-// nodes is how many a fleet has.
+// nodes is the number of members in a fleet.
 const nodes = 3
 
-// settleTime is how long a fleet may take until it has a leader and serves everybody.
-const settleTime = time.Minute
+// readyTimeout limits the wait until a fleet has a leader and all its nodes serve.
+const readyTimeout = time.Minute
 
-// fleet is the processes of one system.
+// fleet is a cluster of one system, with one process per node.
 type fleet struct {
 	system string
 	// executable is the build of this program that runs the processes.
@@ -40,8 +40,8 @@ type fleet struct {
 	profiler *profiler
 }
 
-// process is one of them. It ends when its input does, so that none outlives this
-// program.
+// process is a child process with its RPC client. It exits when its standard input closes, so it cannot
+// outlive this program.
 type process struct {
 	command *exec.Cmd
 	*rpc.Client
@@ -93,10 +93,10 @@ func (f *fleet) open(ctx context.Context, roundTrip time.Duration) error {
 			return err
 		}
 	}
-	return f.settle(ctx)
+	return f.awaitReady(ctx)
 }
 
-// freeAddresses returns addresses at which nobody listens at the moment.
+// freeAddresses returns distinct loopback addresses that are currently unused.
 func freeAddresses(count int) (addresses []string, err error) {
 	for range count {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -109,10 +109,10 @@ func freeAddresses(count int) (addresses []string, err error) {
 	return addresses, nil
 }
 
-// start starts a node, for the first time or again.
+// start starts or restarts a node.
 func (f *fleet) start(ctx context.Context, number int) error {
-	place := f.placeOf(number)
-	if err := os.MkdirAll(place.Dir, 0o700); err != nil {
+	spec := f.nodeSpec(number)
+	if err := os.MkdirAll(spec.Dir, 0o700); err != nil {
 		return err
 	}
 	if err := f.spawn(number); err != nil {
@@ -120,13 +120,13 @@ func (f *fleet) start(ctx context.Context, number int) error {
 	}
 	method := "Open"
 	if f.proxies != nil {
-		method, place.Listen = "OpenProxied", f.proxies[number].target
+		method, spec.Listen = "OpenProxied", f.proxies[number].target
 	}
-	return f.call(ctx, number, method, place, new(struct{}))
+	return f.call(ctx, number, method, spec, new(struct{}))
 }
 
-func (f *fleet) placeOf(number int) Place {
-	return Place{System: f.system, Number: number, Addresses: f.addresses, Clients: f.clients, Dir: filepath.Join(f.dir, strconv.Itoa(number))}
+func (f *fleet) nodeSpec(number int) NodeSpec {
+	return NodeSpec{System: f.system, Number: number, Addresses: f.addresses, Clients: f.clients, Dir: filepath.Join(f.dir, strconv.Itoa(number))}
 }
 
 // spawn starts a process whose worker has nothing open yet.
@@ -141,7 +141,7 @@ func (f *fleet) spawn(number int) error {
 	return nil
 }
 
-// pipe is the input and the output of a process.
+// pipe joins the standard input and output of a process into one connection.
 type pipe struct {
 	io.Reader
 	io.WriteCloser
@@ -159,10 +159,9 @@ func connect(command *exec.Cmd) (pipe, error) {
 	return pipe{out, in}, command.Start()
 }
 
-// settle waits until a write is acknowledged where one can be made, and known to
-// all nodes.
-func (f *fleet) settle(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, settleTime)
+// awaitReady blocks until a write has been acknowledged and every node has applied it.
+func (f *fleet) awaitReady(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	var all sync.WaitGroup
 	var errs [nodes]error
@@ -176,7 +175,7 @@ func (f *fleet) settle(ctx context.Context) error {
 // errOldBuild means that the executable of a fleet lacks a method of [Worker].
 var errOldBuild = errors.New("the build is too old for this experiment")
 
-// call lets the worker of a node do something, and waits for it until ctx ends.
+// call calls a method of a node's [Worker], and blocks until it returns or ctx is done.
 func (f *fleet) call(ctx context.Context, number int, method string, args, reply any) error {
 	select {
 	case done := <-f.processes[number].Go("Worker."+method, args, reply, make(chan *rpc.Call, 1)).Done:
@@ -193,7 +192,7 @@ func (f *fleet) call(ctx context.Context, number int, method string, args, reply
 	}
 }
 
-// leader returns the number of the node that leads.
+// leader returns the number of the leader.
 func (f *fleet) leader(ctx context.Context) (int, error) {
 	for number, p := range f.processes[:nodes] {
 		if p == nil {
@@ -210,7 +209,7 @@ func (f *fleet) leader(ctx context.Context) (int, error) {
 	return 0, errors.New("no node is the leader")
 }
 
-// kill ends a node as a crash does.
+// kill kills a process, to simulate a crash.
 func (f *fleet) kill(number int) error {
 	p := f.processes[number]
 	f.processes[number] = nil
@@ -222,7 +221,7 @@ func (f *fleet) kill(number int) error {
 	return nil
 }
 
-// close ends all nodes and removes what they have stored.
+// close kills all processes, stops the proxies and removes the data directories.
 func (f *fleet) close() error {
 	var all []error
 	for number, p := range f.processes {

@@ -13,7 +13,7 @@ import (
 	"example.com/gstate/cluster/bench/system"
 )
 
-// TestMain lets the test's program be a node, as the program itself is.
+// TestMain lets the test binary run a node, as the program does.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == nodeCommand {
 		if err := serveNode(); err != nil {
@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestEverySystemIsMeasured makes the experiments that take no long time.
+// TestEverySystemIsMeasured runs the short experiments.
 func TestEverySystemIsMeasured(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	for name := range system.All() {

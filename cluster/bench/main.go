@@ -27,7 +27,7 @@ func main() {
 	}
 }
 
-// run does what the arguments say.
+// run executes the command line.
 func run(ctx context.Context, args []string, out io.Writer) error {
 	switch {
 	case len(args) > 0 && args[0] == nodeCommand:
@@ -69,7 +69,7 @@ func parse(args []string, out io.Writer) (p plan, err error) {
 	flags.IntVar(&p.rounds, "rounds", 5, "number of measurements of each system")
 	flags.IntVar(&p.options.Items, "items", 200_000, "number of items in the memory and mirrors experiments")
 	flags.IntVar(&p.options.Mirrors, "mirrors", 50, "number of processes in the mirrors experiment")
-	flags.DurationVar(&p.options.Lasts, "time", 4*time.Second, "duration of each load")
+	flags.DurationVar(&p.options.Duration, "time", 4*time.Second, "duration of each load")
 	flags.DurationVar(&p.options.RoundTrip, "rtt", 2*time.Millisecond, "round-trip time between nodes in the delay experiment")
 	flags.StringVar(&p.out, "out", "results", "directory for results.json, table.md and the plots")
 	flags.StringVar(&p.profiles, "profiles", "", "directory for each node's CPU and allocation profiles of each load (default none)")
@@ -78,10 +78,10 @@ func parse(args []string, out io.Writer) (p plan, err error) {
 		return p, err
 	}
 	if flags.NArg() > 0 {
-		return p, fmt.Errorf("%q is no flag", flags.Arg(0))
+		return p, fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	}
-	if p.rounds < 1 || p.options.Lasts <= 0 || p.options.Items < 1 || p.options.Mirrors < 1 {
-		return p, errors.New("-rounds, -time, -items and -mirrors have to be more than 0")
+	if p.rounds < 1 || p.options.Duration <= 0 || p.options.Items < 1 || p.options.Mirrors < 1 {
+		return p, errors.New("-rounds, -time, -items and -mirrors must be positive")
 	}
 	if p.options.RoundTrip <= 0 {
 		return p, errors.New("-rtt must be positive")
@@ -104,11 +104,11 @@ func parse(args []string, out io.Writer) (p plan, err error) {
 	for _, text := range strings.Split(*writers, ",") {
 		count, err := strconv.Atoi(text)
 		if err != nil || count < 1 {
-			return p, fmt.Errorf("-writers has %q, want numbers from 1 on", text)
+			return p, fmt.Errorf("-writers: %q is not a positive integer", text)
 		}
 		p.options.Writers = append(p.options.Writers, count)
 	}
-	p.experiments, err = choose(*chosen)
+	p.experiments, err = selectExperiments(*chosen)
 	return p, err
 }
 
@@ -130,8 +130,8 @@ func resolveSystem(entry string) (name, executable string, err error) {
 	return name, executable, err
 }
 
-// choose returns the experiments of these names, all if there are none.
-func choose(names string) (chosen []experiment, err error) {
+// selectExperiments returns the experiments in a comma-separated list, or all if the list is empty.
+func selectExperiments(names string) (chosen []experiment, err error) {
 	all := experiments()
 	if names == "" {
 		return all, nil
@@ -139,15 +139,15 @@ func choose(names string) (chosen []experiment, err error) {
 	for _, name := range strings.Split(names, ",") {
 		at := slices.IndexFunc(all, func(e experiment) bool { return e.name == name })
 		if at < 0 {
-			return nil, fmt.Errorf("there is no experiment %q", name)
+			return nil, fmt.Errorf("unknown experiment %q", name)
 		}
 		chosen = append(chosen, all[at])
 	}
 	return chosen, nil
 }
 
-// peerAttempts is how often an experiment is tried with a system that the first is held against:
-// a bad moment of a peer is not worth the whole run.
+// peerAttempts is the number of attempts for each system but the first, so that a transient failure of a
+// reference system does not waste the whole run.
 const peerAttempts = 3
 
 // launcher starts a fleet for an entry of -systems.
@@ -158,7 +158,7 @@ func (p plan) measure(ctx context.Context, launch launcher, out io.Writer) (resu
 	r := results{Systems: p.systems}
 	for round := range p.rounds {
 		for _, e := range p.experiments {
-			for _, name := range inTurn(p.systems, round) {
+			for _, name := range roundOrder(p.systems, round) {
 				step := fmt.Sprintf("round %d, %s of %s", round+1, e.name, name)
 				figures, err := p.measureOnce(ctx, launch, name, e, round)
 				if errors.Is(err, errOldBuild) {
@@ -180,8 +180,9 @@ func (p plan) measure(ctx context.Context, launch launcher, out io.Writer) (resu
 	return r, nil
 }
 
-// inTurn returns the systems in the order of a round: there, and then back.
-func inTurn(systems []string, round int) []string {
+// roundOrder returns the order of the systems in a round. Every second round is reversed, which cancels
+// out a drift in the machine's speed.
+func roundOrder(systems []string, round int) []string {
 	order := slices.Clone(systems)
 	if round%2 == 1 {
 		slices.Reverse(order)
@@ -207,7 +208,7 @@ func (p plan) measureOnce(ctx context.Context, launch launcher, entry string, e 
 	return figures, errors.Join(err, f.close())
 }
 
-// write leaves the results in a folder, and prints the table.
+// write saves the results in a directory and prints the table.
 func (r results) write(dir string, out io.Writer) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err

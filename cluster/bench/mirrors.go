@@ -30,7 +30,7 @@ func mirrors(ctx context.Context, f *fleet, o Options) (all []Figure, err error)
 	if err := f.fill(ctx, o.Items); err != nil {
 		return nil, err
 	}
-	if err := f.settle(ctx); err != nil {
+	if err := f.awaitReady(ctx); err != nil {
 		return nil, err
 	}
 	f.processes = append(f.processes, make([]*process, o.Mirrors)...)
@@ -54,13 +54,13 @@ func (f *fleet) mirrorNumbers() (numbers []int) {
 
 // startMirror starts a process, waits until its mirror has the items, and returns the time spent in Open.
 func (f *fleet) startMirror(ctx context.Context, number, items int) (time.Duration, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*settleTime)
+	ctx, cancel := context.WithTimeout(ctx, 2*readyTimeout)
 	defer cancel()
 	if err := f.spawn(number); err != nil {
 		return 0, err
 	}
 	var opened Opened
-	if err := f.call(ctx, number, "OpenMirror", f.placeOf(number), &opened); err != nil {
+	if err := f.call(ctx, number, "OpenMirror", f.nodeSpec(number), &opened); err != nil {
 		return 0, err
 	}
 	if opened.Items < items {
@@ -82,7 +82,7 @@ func (f *fleet) startAlone(ctx context.Context, o Options) ([]Figure, error) {
 		if err := f.kill(nodes); err != nil {
 			return nil, err
 		}
-		time.Sleep(min(soloPause, o.Lasts))
+		time.Sleep(min(soloPause, o.Duration))
 	}
 	name := fmt.Sprintf("one mirror ready with %d items", o.Items)
 	return []Figure{medianTime(name+", from process start", fromStart), medianTime(name+", from Open", fromOpen)}, nil
@@ -179,7 +179,7 @@ func (f *fleet) idleMirrors(ctx context.Context, o Options) ([]Figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	time.Sleep(o.Lasts)
+	time.Sleep(o.Duration)
 	elapsed := time.Since(began)
 	after, err := f.mirrorCPUTime(ctx)
 	return []Figure{
@@ -206,8 +206,8 @@ func (f *fleet) mirrorLatency(ctx context.Context, o Options) ([]Figure, error) 
 	if err != nil {
 		return nil, err
 	}
-	pace := Pace{Key: "mirrored", Count: max(int(o.Lasts/mirrorWriteInterval), 1), Apart: mirrorWriteInterval, FromIssue: true}
-	waits, err := f.watchWaits(ctx, pace, leader, f.mirrorNumbers(), 1)
+	pace := PacedWrites{Key: "mirrored", Count: max(int(o.Duration/mirrorWriteInterval), 1), Apart: mirrorWriteInterval, FromIssue: true}
+	waits, err := f.watchLatencies(ctx, pace, leader, f.mirrorNumbers(), 1)
 	if err != nil {
 		return nil, err
 	}
@@ -225,7 +225,7 @@ func (f *fleet) dropMirrors(ctx context.Context, o Options) ([]Figure, error) {
 			return nil, err
 		}
 	}
-	time.Sleep(min(time.Second, o.Lasts)) // the members close their ends
+	time.Sleep(min(time.Second, o.Duration)) // the members close their ends
 	alone, err := f.liveBytes(ctx)
 	return []Figure{{Name: "member's heap and stacks per mirror", Value: (connected - alone) / 1e3 / float64(o.Mirrors), Unit: "kB", Less: true}}, err
 }

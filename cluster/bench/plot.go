@@ -10,12 +10,12 @@ import (
 	"gonum.org/v1/plot/vg"
 )
 
-// plot draws how latency grows with load: for each number of writers the writes a
-// second and their median latency. Without writes there is nothing to draw.
+// plot draws median latency against write throughput, with one point for each number of writers. It writes
+// no file if the writes experiment did not run on all nodes.
 func (r results) plot(path string) error {
 	p := plot.New()
 	p.Title.Text = "writes of 128 bytes on three nodes"
-	p.X.Label.Text, p.Y.Label.Text = "writes a second", "median latency in ms"
+	p.X.Label.Text, p.Y.Label.Text = "writes per second", "median latency in ms"
 	p.X.Scale, p.X.Tick.Marker = plot.LogScale{}, plot.LogTicks{Prec: -1}
 	p.Y.Scale, p.Y.Tick.Marker = plot.LogScale{}, plot.LogTicks{Prec: -1}
 	var lines []any

@@ -8,22 +8,22 @@ import (
 	"strings"
 )
 
-// resultsName is the file of the results.
+// resultsName is the name of the results file.
 const resultsName = "results.json"
 
-// results are what was measured.
+// results is the content of the results file.
 type results struct {
-	// Systems are in the order in which they are compared: the first with each other.
+	// Systems are in the order of -systems. The first is compared with the others.
 	Systems []string
-	// Series are in the order in which they were measured first.
+	// Series are in the order of their first measurement.
 	Series []series
 }
 
-// series is one figure of all systems: each time that it was measured.
+// series holds every measurement of one figure.
 type series struct {
 	Name, Unit string
 	Less       bool
-	// Values are by system.
+	// Values maps each system to its values, one per round.
 	Values map[string][]float64
 }
 
@@ -38,7 +38,7 @@ func (r *results) add(system string, figures []Figure) {
 	}
 }
 
-// median returns the middle one, false if there is none.
+// median returns the median of a system's values, or false if it has none.
 func (s series) median(system string) (float64, bool) {
 	values := slices.Sorted(slices.Values(s.Values[system]))
 	if len(values) == 0 {
@@ -47,8 +47,7 @@ func (s series) median(system string) (float64, bool) {
 	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2, true
 }
 
-// ratio returns how many times better one system is than another, false if that is
-// not known.
+// ratio returns how many times better one system is than another, or false if that is undefined.
 func (s series) ratio(one, other string) (float64, bool) {
 	a, known := s.median(one)
 	b, both := s.median(other)
@@ -61,8 +60,7 @@ func (s series) ratio(one, other string) (float64, bool) {
 	return a / b, true
 }
 
-// table returns the medians, and how many times better the first system is than
-// each other, as Markdown.
+// table returns a Markdown table of the medians, and of the first system's ratio to each other system.
 func (r results) table() string {
 	var b strings.Builder
 	first := r.Systems[0]

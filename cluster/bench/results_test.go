@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// measured is what two systems have given in three rounds.
+// measured returns the results of two systems, with one round per value.
 func measured(system, other []float64) results {
 	r := results{Systems: []string{"gstate", "raft"}}
 	for round := range system {
@@ -22,7 +22,7 @@ func measured(system, other []float64) results {
 	return r
 }
 
-func TestTheTableHasMediansAndRatios(t *testing.T) {
+func TestTableHasMediansAndRatios(t *testing.T) {
 	table := measured([]float64{40, 1000, 30}, []float64{10, 20, 3}).table()
 	for _, want := range []string{"| writes, /s | 40 | 10 | 4.00x |", "| gap, ms | 40 | 10 | 0.25x |"} {
 		if !strings.Contains(table, want) {
@@ -30,11 +30,11 @@ func TestTheTableHasMediansAndRatios(t *testing.T) {
 		}
 	}
 	if even := measured([]float64{10, 30}, []float64{1, 1}); !strings.Contains(even.table(), "| 20 | 1 | 20.00x |") {
-		t.Errorf("the middle of 10 and 30 is not 20:\n%s", even.table())
+		t.Errorf("the median of 10 and 30 is not 20:\n%s", even.table())
 	}
 }
 
-func TestWhatASystemDoesNotHaveIsLeftOut(t *testing.T) {
+func TestMissingFigureIsADash(t *testing.T) {
 	r := measured([]float64{1}, []float64{1})
 	r.add("gstate", []Figure{{Name: "failover", Unit: "ms", Value: 7, Less: true}})
 	if !strings.Contains(r.table(), "| failover, ms | 7 | - | - |") {
@@ -42,7 +42,7 @@ func TestWhatASystemDoesNotHaveIsLeftOut(t *testing.T) {
 	}
 }
 
-func TestResultsAreLoadedAsTheyWereSaved(t *testing.T) {
+func TestResultsRoundTrip(t *testing.T) {
 	path := filepath.Join(t.TempDir(), resultsName)
 	want := measured([]float64{1, 2}, []float64{3, 4})
 	if err := want.save(path); err != nil {
@@ -53,7 +53,7 @@ func TestResultsAreLoadedAsTheyWereSaved(t *testing.T) {
 	}
 }
 
-func TestAClearlyWorseRatioIsAnError(t *testing.T) {
+func TestDroppedRatioIsAnError(t *testing.T) {
 	before := measured([]float64{40}, []float64{10})
 	for _, test := range []struct {
 		name string
@@ -78,7 +78,7 @@ func TestAClearlyWorseRatioIsAnError(t *testing.T) {
 	}
 }
 
-func TestRoundsGoThereAndBack(t *testing.T) {
+func TestRoundsAlternateTheirOrder(t *testing.T) {
 	var order []string
 	p := plan{systems: []string{"one", "other"}, rounds: 3, experiments: []experiment{{name: "writes", run: nil}}}
 	p.experiments[0].run = func(_ context.Context, f *fleet, _ Options) ([]Figure, error) {
@@ -97,12 +97,12 @@ func TestRoundsGoThereAndBack(t *testing.T) {
 	}
 }
 
-// noFleet is a fleet without nodes.
+// noFleet returns a fleet without nodes.
 func noFleet(_ context.Context, system string, _ time.Duration) (*fleet, error) {
 	return &fleet{system: system}, nil
 }
 
-func TestAFailedMeasurementIsNone(t *testing.T) {
+func TestFailedMeasurementIsAnError(t *testing.T) {
 	broken := errors.New("broken")
 	p := plan{systems: []string{"one"}, rounds: 1, experiments: []experiment{{name: "writes", run: func(context.Context, *fleet, Options) ([]Figure, error) {
 		return nil, broken
@@ -110,17 +110,17 @@ func TestAFailedMeasurementIsNone(t *testing.T) {
 	if _, err := p.measure(t.Context(), noFleet, new(bytes.Buffer)); !errors.Is(err, broken) {
 		t.Errorf("got %v, want %v", err, broken)
 	}
-	for name, done := range map[string]Done{
-		"nothing":         {Latencies: newHistogram().Export()},
-		"mostly failures": {Operations: 10, Failed: 1, Error: "late", Latencies: newHistogram().Export()},
+	for name, done := range map[string]LoadResult{
+		"no operations":     {Latencies: newHistogram().Export()},
+		"too many failures": {Operations: 10, Failed: 1, Error: "late", Latencies: newHistogram().Export()},
 	} {
-		if _, err := sum([]Done{done}, []error{nil}); err == nil {
-			t.Errorf("a load that has done %s is measured", name)
+		if _, err := sum([]LoadResult{done}, []error{nil}); err == nil {
+			t.Errorf("a load with %s was accepted", name)
 		}
 	}
 }
 
-func TestArgumentsAreNamedThatMeanNothing(t *testing.T) {
+func TestInvalidArgumentsAreRejected(t *testing.T) {
 	for _, args := range []string{"-rounds 0", "-writers 0", "-writers x", "-systems none", "-experiments none", "writes", "-time 0s",
 		"-places none", "-trace", "-rtt 0s", "-systems gstate@", "-systems gstate@no-such-file", "-systems none@" + os.Args[0]} {
 		if err := run(t.Context(), strings.Fields(args), new(bytes.Buffer)); err == nil {
@@ -129,7 +129,7 @@ func TestArgumentsAreNamedThatMeanNothing(t *testing.T) {
 	}
 }
 
-func TestOnlyAPeerIsMeasuredAgain(t *testing.T) {
+func TestOnlyReferenceSystemsAreRetried(t *testing.T) {
 	for failing, want := range map[string]int{"first": 1, "peer": peerAttempts} {
 		attempts := 0
 		launch := func(_ context.Context, name string, _ time.Duration) (*fleet, error) {
@@ -147,7 +147,7 @@ func TestOnlyAPeerIsMeasuredAgain(t *testing.T) {
 	}
 }
 
-func TestASlowTailIsNoRegression(t *testing.T) {
+func TestCompareIgnoresP99(t *testing.T) {
 	withTail := func(ms float64) results {
 		r := measured([]float64{1}, []float64{1})
 		r.add("gstate", []Figure{{Name: "some p99", Value: ms, Less: true}})

@@ -12,29 +12,29 @@ import (
 	"example.com/gstate/cluster/bench/system"
 )
 
-// nodeCommand is the argument with which this program is a node.
+// nodeCommand is the argument that makes this program run a node.
 const nodeCommand = "node"
 
-// serveNode is a node of a fleet until its input ends.
+// serveNode serves a [Worker] on standard input and output until the input closes.
 func serveNode() error {
 	server := rpc.NewServer()
 	if err := server.Register(new(Worker)); err != nil {
 		return err
 	}
-	input := &lastInput{Reader: os.Stdin, ended: make(chan struct{})}
+	input := &eofReader{Reader: os.Stdin, ended: make(chan struct{})}
 	go server.ServeConn(pipe{input, os.Stdout})
-	// Whatever is under way then, nobody waits for it any more.
+	// The parent is gone once the input closes, so calls in progress are abandoned.
 	<-input.ended
 	return nil
 }
 
-// lastInput tells when there is no more input.
-type lastInput struct {
+// eofReader closes ended when a read fails.
+type eofReader struct {
 	io.Reader
 	ended chan struct{}
 }
 
-func (r *lastInput) Read(p []byte) (int, error) {
+func (r *eofReader) Read(p []byte) (int, error) {
 	n, err := r.Reader.Read(p)
 	if err != nil {
 		close(r.ended)
@@ -42,19 +42,19 @@ func (r *lastInput) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Worker does in the process of a node what the program wants. Its methods are
-// those of package net/rpc.
+// Worker is the net/rpc service of a node's process. The parent may be a newer build, so the names of its
+// methods, and of the fields of their arguments and replies, must not change.
 type Worker struct {
 	// member is nil in the process of a mirror. watcher is the member or the mirror.
 	member  system.Member
 	watcher system.Watcher
-	told    *told
+	events  *eventLog
 	// stopProfile ends the running profile, and is nil if there is none.
 	stopProfile func() error
 }
 
-// Place is where a node is, and in which system.
-type Place struct {
+// NodeSpec names a system and one of its nodes; see [system.Node].
+type NodeSpec struct {
 	System             string
 	Number             int
 	Addresses, Clients []string
@@ -64,18 +64,18 @@ type Place struct {
 }
 
 // Open opens the node.
-func (w *Worker) Open(p Place, _ *struct{}) (err error) {
+func (w *Worker) Open(p NodeSpec, _ *struct{}) (err error) {
 	open, known := system.All()[p.System]
 	if !known {
-		return fmt.Errorf("there is no system %q", p.System)
+		return fmt.Errorf("unknown system %q", p.System)
 	}
 	w.member, err = open(system.Node{Number: p.Number, Addresses: p.Addresses, Clients: p.Clients, Listen: p.Listen, Dir: p.Dir})
 	w.watcher = w.member
 	return err
 }
 
-// OpenProxied is Open under a name that a build without Place.Listen rejects, instead of ignoring that field.
-func (w *Worker) OpenProxied(p Place, reply *struct{}) error { return w.Open(p, reply) }
+// OpenProxied is Open under a name that a build without NodeSpec.Listen rejects, instead of ignoring that field.
+func (w *Worker) OpenProxied(p NodeSpec, reply *struct{}) error { return w.Open(p, reply) }
 
 // Opened describes a mirror that has just become ready.
 type Opened struct {
@@ -84,7 +84,7 @@ type Opened struct {
 }
 
 // OpenMirror opens a mirror, which runs until the process exits.
-func (w *Worker) OpenMirror(p Place, opened *Opened) error {
+func (w *Worker) OpenMirror(p NodeSpec, opened *Opened) error {
 	open, known := system.Mirrors()[p.System]
 	if !known {
 		return fmt.Errorf("system %q has no mirrors", p.System)
@@ -98,12 +98,12 @@ func (w *Worker) OpenMirror(p Place, opened *Opened) error {
 	return nil
 }
 
-// settlePause is the time between two looks at a system that does not serve yet.
-const settlePause = 20 * time.Millisecond
+// readyPollInterval separates two checks of a node that is not ready yet.
+const readyPollInterval = 20 * time.Millisecond
 
-// Settle waits until the node has what was acknowledged.
+// Settle blocks until the node is ready: it has applied an acknowledged write.
 func (w *Worker) Settle(struct{}, *struct{}) error {
-	ctx, cancel := context.WithTimeout(context.Background(), settleTime)
+	ctx, cancel := context.WithTimeout(context.Background(), readyTimeout)
 	defer cancel()
 	const key, value = "settled", "yes"
 	for {
@@ -117,15 +117,15 @@ func (w *Worker) Settle(struct{}, *struct{}) error {
 		select {
 		case <-ctx.Done():
 			return errors.Join(err, ctx.Err())
-		case <-time.After(settlePause):
+		case <-time.After(readyPollInterval):
 		}
 	}
 }
 
-// Close ends the node in order.
+// Close shuts the node down gracefully.
 func (w *Worker) Close(struct{}, *struct{}) error { return w.member.Close() }
 
-// Leads reports whether the node leads.
+// Leads reports whether the node is the leader.
 func (w *Worker) Leads(_ struct{}, leads *bool) error {
 	*leads = w.member.Leads()
 	return nil

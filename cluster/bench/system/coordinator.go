@@ -45,12 +45,12 @@ func incremented(text string) (string, error) {
 
 func (g gstate) Increment(ctx context.Context, key string) error {
 	_, err := g.node.Transact(ctx, func(tx *cluster.Tx) error {
-		value, _ := tx.Get(place(key))
+		value, _ := tx.Get(keyPath(key))
 		next, err := incremented(value.Str())
 		if err != nil {
 			return err
 		}
-		return tx.Put(place(key), next)
+		return tx.Put(keyPath(key), next)
 	})
 	return err
 }

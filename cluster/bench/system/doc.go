@@ -25,7 +25,7 @@
 // A [Mirror] is a copy of all keys in a process that is not a member: for gstate a node with
 // Config.Mirror, and for etcd a gRPC client that lists all keys into a map and watches them.
 //
-// Nodes communicate over TCP. Each has three addresses, because etcd needs one for
+// Nodes communicate over TCP. Each has a second address, because etcd needs one for
 // clients even if there are none. Timeouts are each system's defaults, or what its
 // documentation recommends for a local network.
 package system

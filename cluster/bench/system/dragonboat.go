@@ -17,23 +17,23 @@ import (
 
 const (
 	shard = 1
-	// roundTrip is the unit of dragonboat's timeouts, in milliseconds: a heartbeat
-	// each 50, an election after half a second, as gstate.
-	roundTrip     = 50
-	heartbeatTrip = 1
-	electionTrip  = 10
-	// snapshotEntries and keptEntries are like those of gstate.
+	// tickMillis is the unit of dragonboat's timeouts. As in gstate, heartbeats are 50 ms apart and the
+	// election timeout is 500 ms.
+	tickMillis     = 50
+	heartbeatTicks = 1
+	electionTicks  = 10
+	// snapshotEntries and keptEntries are similar to the defaults of gstate.
 	snapshotEntries = 100_000
 	keptEntries     = 10_000
 )
 
 // dragonboatSettings enlarges dragonboat's queues beyond what 2,048 clients can fill. A node drops
-// messages that do not fit into its receive queue, by default 1,024. That happens during a slow fsync,
+// messages that do not fit into its receive queue, by default 1,024. That happens with 1,024 writers,
 // and a follower never learns that the proposal it forwarded was dropped.
 const dragonboatSettings = `{"ReceiveQueueLength": 8192, "SendQueueLength": 8192, "IncomingProposalQueueLength": 4096}`
 
 // proposalTimeout is how long a proposal may take before it counts as lost. It is the longest election timeout.
-const proposalTimeout = 2 * electionTrip * roundTrip * time.Millisecond
+const proposalTimeout = 2 * electionTicks * tickMillis * time.Millisecond
 
 // Prepare writes the files that a system reads from the working directory when its process starts.
 func Prepare(name, workDir string) error {
@@ -43,8 +43,8 @@ func Prepare(name, workDir string) error {
 	return os.WriteFile(filepath.Join(workDir, "dragonboat-soft-settings.json"), []byte(dragonboatSettings), 0o600)
 }
 
-// boat is a node of dragonboat with one shard.
-type boat struct {
+// dragonboatNode is a node of dragonboat with one shard.
+type dragonboatNode struct {
 	host    *dragonboat.NodeHost
 	session *client.Session
 	store   *store
@@ -56,20 +56,20 @@ func openDragonboat(n Node) (Member, error) {
 		logger.GetLogger(name).SetLevel(logger.CRITICAL)
 	}
 	host, err := dragonboat.NewNodeHost(config.NodeHostConfig{
-		NodeHostDir: n.Dir, RTTMillisecond: roundTrip, RaftAddress: n.Addresses[n.Number], ListenAddress: n.Listen,
+		NodeHostDir: n.Dir, RTTMillisecond: tickMillis, RaftAddress: n.Addresses[n.Number], ListenAddress: n.Listen,
 	})
 	if err != nil {
 		return nil, err
 	}
-	b := &boat{host: host, session: host.GetNoOPSession(shard), store: newStore(), replica: uint64(n.Number) + 1}
+	b := &dragonboatNode{host: host, session: host.GetNoOPSession(shard), store: newStore(), replica: uint64(n.Number) + 1}
 	members := map[uint64]dragonboat.Target{}
 	for i, address := range n.Addresses {
 		members[uint64(i)+1] = address
 	}
-	machine := func(uint64, uint64) statemachine.IStateMachine { return boatMachine{b.store} }
+	machine := func(uint64, uint64) statemachine.IStateMachine { return dragonboatMachine{b.store} }
 	err = host.StartReplica(members, false, machine, config.Config{
 		ReplicaID: b.replica, ShardID: shard, CheckQuorum: true, PreVote: true,
-		HeartbeatRTT: heartbeatTrip, ElectionRTT: electionTrip,
+		HeartbeatRTT: heartbeatTicks, ElectionRTT: electionTicks,
 		SnapshotEntries: snapshotEntries, CompactionOverhead: keptEntries,
 	})
 	if err != nil {
@@ -81,7 +81,7 @@ func openDragonboat(n Node) (Member, error) {
 
 // Write repeats a proposal that has timed out, as the documentation of SyncPropose advises. It uses
 // Propose, whose timeout is cheaper than a context for each attempt.
-func (b *boat) Write(ctx context.Context, key, value string) error {
+func (b *dragonboatNode) Write(ctx context.Context, key, value string) error {
 	entry := encode(key, value)
 	for {
 		request, err := b.host.Propose(b.session, entry, proposalTimeout)
@@ -105,7 +105,7 @@ func (b *boat) Write(ctx context.Context, key, value string) error {
 	}
 }
 
-func (b *boat) Read(ctx context.Context, key string) (string, error) {
+func (b *dragonboatNode) Read(ctx context.Context, key string) (string, error) {
 	value, err := b.host.SyncRead(ctx, shard, key)
 	if err != nil {
 		return "", err
@@ -113,7 +113,7 @@ func (b *boat) Read(ctx context.Context, key string) (string, error) {
 	return value.(string), nil
 }
 
-func (b *boat) Local(_ context.Context, key string) (string, error) {
+func (b *dragonboatNode) Local(_ context.Context, key string) (string, error) {
 	value, err := b.host.StaleRead(shard, key)
 	if err != nil {
 		return "", err
@@ -121,42 +121,42 @@ func (b *boat) Local(_ context.Context, key string) (string, error) {
 	return value.(string), nil
 }
 
-func (b *boat) Watch(ctx context.Context, key string, ready func(), onValue func(string)) error {
+func (b *dragonboatNode) Watch(ctx context.Context, key string, ready func(), onValue func(string)) error {
 	b.store.watch(ctx.Done(), key, ready, onValue)
 	return nil
 }
 
-func (b *boat) Leads() bool {
+func (b *dragonboatNode) Leads() bool {
 	leader, _, known, err := b.host.GetLeaderID(shard)
 	return err == nil && known && leader == b.replica
 }
 
-func (b *boat) Term() uint64 {
-	_, term, _, _ := b.host.GetLeaderID(shard) // 0 while it knows no leader
+func (b *dragonboatNode) Term() uint64 {
+	_, term, _, _ := b.host.GetLeaderID(shard) // 0 while no leader is known
 	return term
 }
 
-func (b *boat) Close() error {
+func (b *dragonboatNode) Close() error {
 	b.host.Close()
 	return nil
 }
 
-// boatMachine is the store as dragonboat's state machine.
-type boatMachine struct{ store *store }
+// dragonboatMachine is the store as dragonboat's state machine.
+type dragonboatMachine struct{ store *store }
 
-func (m boatMachine) Update(entry statemachine.Entry) (statemachine.Result, error) {
+func (m dragonboatMachine) Update(entry statemachine.Entry) (statemachine.Result, error) {
 	m.store.apply(entry.Cmd)
 	return statemachine.Result{Value: 1}, nil
 }
 
-func (m boatMachine) Lookup(key any) (any, error) { return m.store.get(key.(string)), nil }
+func (m dragonboatMachine) Lookup(key any) (any, error) { return m.store.get(key.(string)), nil }
 
-func (m boatMachine) SaveSnapshot(to io.Writer, _ statemachine.ISnapshotFileCollection, _ <-chan struct{}) error {
-	return save(m.store.copied(), to)
+func (m dragonboatMachine) SaveSnapshot(to io.Writer, _ statemachine.ISnapshotFileCollection, _ <-chan struct{}) error {
+	return save(m.store.clone(), to)
 }
 
-func (m boatMachine) RecoverFromSnapshot(from io.Reader, _ []statemachine.SnapshotFile, _ <-chan struct{}) error {
+func (m dragonboatMachine) RecoverFromSnapshot(from io.Reader, _ []statemachine.SnapshotFile, _ <-chan struct{}) error {
 	return m.store.load(from)
 }
 
-func (m boatMachine) Close() error { return nil }
+func (m dragonboatMachine) Close() error { return nil }

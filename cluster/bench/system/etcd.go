@@ -11,8 +11,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
 )
 
-// etcd is a server of etcd in this process. Its client is that for such servers:
-// there is no network between the two.
+// etcd is an embedded etcd server with an in-process client, which uses no network.
 type etcd struct {
 	server *embed.Etcd
 	client *clientv3.Client
@@ -21,8 +20,8 @@ type etcd struct {
 func openEtcd(n Node) (Member, error) {
 	cfg := embed.NewConfig()
 	cfg.Name, cfg.Dir, cfg.LogLevel = id(n.Number), n.Dir, "panic"
-	peer, client := web(n.Addresses[n.Number]), web(n.Clients[n.Number])
-	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = web(n.listenAddress()), peer
+	peer, client := httpURLs(n.Addresses[n.Number]), httpURLs(n.Clients[n.Number])
+	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = httpURLs(n.listenAddress()), peer
 	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = client, client
 	cfg.InitialCluster = ""
 	for i, address := range n.Addresses {
@@ -31,7 +30,7 @@ func openEtcd(n Node) (Member, error) {
 		}
 		cfg.InitialCluster += fmt.Sprintf("%s=http://%s", id(i), address)
 	}
-	// A long run must not meet its limit of two gigabytes.
+	// A long run would exceed the default quota of 2 GB.
 	cfg.QuotaBackendBytes = 8 << 30
 	server, err := embed.StartEtcd(cfg)
 	if err != nil {
@@ -40,7 +39,7 @@ func openEtcd(n Node) (Member, error) {
 	return &etcd{server: server, client: v3client.New(server.Server)}, nil
 }
 
-func web(address string) []url.URL { return []url.URL{{Scheme: "http", Host: address}} }
+func httpURLs(address string) []url.URL { return []url.URL{{Scheme: "http", Host: address}} }
 
 func (e *etcd) Write(ctx context.Context, key, value string) error {
 	_, err := e.client.Put(ctx, key, value)
@@ -48,14 +47,14 @@ func (e *etcd) Write(ctx context.Context, key, value string) error {
 }
 
 func (e *etcd) Read(ctx context.Context, key string) (string, error) {
-	return first(e.client.Get(ctx, key))
+	return firstValue(e.client.Get(ctx, key))
 }
 
 func (e *etcd) Local(ctx context.Context, key string) (string, error) {
-	return first(e.client.Get(ctx, key, clientv3.WithSerializable()))
+	return firstValue(e.client.Get(ctx, key, clientv3.WithSerializable()))
 }
 
-func first(got *clientv3.GetResponse, err error) (string, error) {
+func firstValue(got *clientv3.GetResponse, err error) (string, error) {
 	if err != nil || len(got.Kvs) == 0 {
 		return "", err
 	}
@@ -63,14 +62,14 @@ func first(got *clientv3.GetResponse, err error) (string, error) {
 }
 
 func (e *etcd) Watch(ctx context.Context, key string, ready func(), onValue func(string)) error {
-	for answer := range e.client.Watch(ctx, key, clientv3.WithCreatedNotify()) {
-		if answer.Created {
+	for response := range e.client.Watch(ctx, key, clientv3.WithCreatedNotify()) {
+		if response.Created {
 			ready()
 		}
-		if err := answer.Err(); err != nil && ctx.Err() == nil {
+		if err := response.Err(); err != nil && ctx.Err() == nil {
 			return err
 		}
-		for _, event := range answer.Events {
+		for _, event := range response.Events {
 			onValue(string(event.Kv.Value))
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// gstate is a member of gstate as a service embeds it.
+// gstate is a gstate member, embedded as in a service.
 type gstate struct{ node *cluster.Node }
 
 // gstateWith returns a function that opens a member with the settings of base.
@@ -27,17 +27,17 @@ func gstateWith(base cluster.Config) Open {
 	}
 }
 
-// id names a member.
+// id returns the ID of a member.
 func id(number int) string { return fmt.Sprint("n", number) }
 
 // prefix is the parent of all keys.
 const prefix = "bench"
 
-// place is where the value of a key stands.
-func place(key string) tree.Path { return tree.Path{prefix, key} }
+// keyPath returns the path at which a key is stored.
+func keyPath(key string) tree.Path { return tree.Path{prefix, key} }
 
 func (g gstate) Write(ctx context.Context, key, value string) error {
-	_, err := g.node.Set(ctx, place(key), value)
+	_, err := g.node.Set(ctx, keyPath(key), value)
 	return err
 }
 
@@ -54,12 +54,12 @@ func (g gstate) Local(_ context.Context, key string) (string, error) {
 }
 
 func valueIn(t *tree.Tree, key string) string {
-	item, _ := t.Get(place(key))
+	item, _ := t.Get(keyPath(key))
 	return item.Value().Str()
 }
 
 func (g gstate) Watch(ctx context.Context, key string, ready func(), onValue func(string)) error {
-	for event, err := range g.node.Watch(ctx, tree.Subtree(place(key))) {
+	for event, err := range g.node.Watch(ctx, tree.Subtree(keyPath(key))) {
 		switch {
 		case ctx.Err() != nil:
 			return nil

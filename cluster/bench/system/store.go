@@ -9,21 +9,21 @@ import (
 	"sync"
 )
 
-// store is the state of those systems that bring none.
+// store is the state machine for systems that have none of their own.
 type store struct {
 	mu       sync.RWMutex
 	values   map[string]string
 	watchers map[string][]*watcher
 }
 
-// watcher has the newest value of a key that its reader has not had yet.
-type watcher struct{ news chan string }
+// watcher holds the newest value of a key that has not been delivered yet.
+type watcher struct{ latest chan string }
 
 func newStore() *store {
 	return &store{values: map[string]string{}, watchers: map[string][]*watcher{}}
 }
 
-// encode returns a write as an entry.
+// encode returns a log entry with one write.
 func encode(key, value string) []byte {
 	return appendWrite(make([]byte, 0, len(key)+len(value)+4), key, value)
 }
@@ -47,18 +47,18 @@ func (s *store) apply(entry []byte) {
 		key, value := next(), next()
 		s.values[key] = value
 		for _, w := range s.watchers[key] {
-			w.tell(value)
+			w.notify(value)
 		}
 	}
 }
 
-// tell replaces a value that was not read yet. Only one tells at a time.
-func (w *watcher) tell(value string) {
+// notify replaces any undelivered value. The caller must hold the store's lock.
+func (w *watcher) notify(value string) {
 	select {
-	case <-w.news:
+	case <-w.latest:
 	default:
 	}
-	w.news <- value
+	w.latest <- value
 }
 
 func (s *store) get(key string) string {
@@ -67,17 +67,17 @@ func (s *store) get(key string) string {
 	return s.values[key]
 }
 
-// watch tells of a key until done is closed.
+// watch calls onValue with new values of a key until done is closed.
 func (s *store) watch(done <-chan struct{}, key string, ready func(), onValue func(string)) {
 	w := &watcher{make(chan string, 1)}
 	s.mu.Lock()
 	s.watchers[key] = append(s.watchers[key], w)
 	s.mu.Unlock()
-	defer s.leave(key, w)
+	defer s.unwatch(key, w)
 	ready()
 	for {
 		select {
-		case value := <-w.news:
+		case value := <-w.latest:
 			onValue(value)
 		case <-done:
 			return
@@ -85,14 +85,14 @@ func (s *store) watch(done <-chan struct{}, key string, ready func(), onValue fu
 	}
 }
 
-func (s *store) leave(key string, w *watcher) {
+func (s *store) unwatch(key string, w *watcher) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.watchers[key] = slices.DeleteFunc(s.watchers[key], func(other *watcher) bool { return other == w })
 }
 
-// copied returns the values of now, which nobody changes.
-func (s *store) copied() map[string]string {
+// clone returns a copy of all values.
+func (s *store) clone() map[string]string {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return maps.Clone(s.values)

@@ -23,42 +23,41 @@ type Node struct {
 
 func (n Node) listenAddress() string { return cmp.Or(n.Listen, n.Addresses[n.Number]) }
 
-// Open opens a member. It need not wait until there is a leader.
+// Open opens a member. It need not wait for a leader.
 type Open func(Node) (Member, error)
 
 // Member is one node of a system.
 type Member interface {
-	// Write sets the value of a key. It waits until the write is acknowledged, or ctx
-	// ends.
+	// Write sets the value of a key. It blocks until the write is acknowledged or ctx is done.
 	Write(ctx context.Context, key, value string) error
-	// Read returns the value of a key, linearizably: it waits for what that takes, or
-	// until ctx ends. A key that is not there has the empty value.
+	// Read returns the value of a key, linearizably. It blocks until it has the value or ctx is done. A
+	// missing key has the empty value.
 	Read(ctx context.Context, key string) (string, error)
-	// Local returns the value that this node has, without asking others.
+	// Local returns the value in this node's state, which may be stale.
 	Local(ctx context.Context, key string) (string, error)
 	Watcher
 	// Leads reports whether the member is the leader.
 	Leads() bool
-	// Term returns its term of Raft, which rises with each election.
+	// Term returns the Raft term, which rises with each election.
 	Term() uint64
-	// Close ends the member in order.
+	// Close shuts the member down gracefully.
 	Close() error
 }
 
 // Watcher reports the changes of keys.
 type Watcher interface {
-	// Watch calls onValue with each new value of the key, until ctx ends. It calls ready
-	// once, when no later value can be missed any more.
+	// Watch calls onValue with each new value of the key, until ctx is done. It calls ready once, as soon
+	// as it cannot miss a later value.
 	Watch(ctx context.Context, key string, ready func(), onValue func(value string)) error
 }
 
-// ErrNotLeader: the system wants writes and reads to be made at the leader.
+// ErrNotLeader means that the system accepts writes and linearizable reads only on the leader.
 var ErrNotLeader = errors.New("not the leader, and the system does not forward")
 
-// Forwards reports whether clients of a system may be on any node.
+// Forwards reports whether a system accepts clients on every node.
 func Forwards(name string) bool { return name != "raft" && name != "raft-packed" }
 
-// All returns the systems by their names.
+// All returns the systems by name.
 func All() map[string]Open {
 	return map[string]Open{
 		"gstate":            gstateWith(cluster.Config{}),
@@ -66,7 +65,7 @@ func All() map[string]Open {
 		"gstate-no-history": gstateWith(cluster.Config{NoHistory: true}),
 		"etcd":              openEtcd,
 		"dragonboat":        openDragonboat,
-		"raft":              openEngine,
+		"raft":              openRaft,
 		"raft-packed":       openPacked,
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"example.com/gstate/cluster/bench/system"
 )
 
-// addresses returns some at which nobody listens at the moment.
+// addresses returns three unused loopback addresses.
 func addresses(t *testing.T) (free []string) {
 	for range 3 {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -26,7 +26,7 @@ func addresses(t *testing.T) (free []string) {
 	return free
 }
 
-// open opens three members, as at the same time as they have to be.
+// open opens three members concurrently, because opening one may block until its peers run.
 func open(t *testing.T, open system.Open) (members [3]system.Member) {
 	peers, clients, dir := addresses(t), addresses(t), t.TempDir()
 	var opening sync.WaitGroup
@@ -53,7 +53,7 @@ func open(t *testing.T, open system.Open) (members [3]system.Member) {
 	return members
 }
 
-// write makes a write on the first member that makes it, and returns which one.
+// write tries each member until one accepts the write, and returns that member.
 func write(ctx context.Context, t *testing.T, members [3]system.Member, key, value string) system.Member {
 	for ctx.Err() == nil {
 		for _, m := range members {
@@ -62,11 +62,11 @@ func write(ctx context.Context, t *testing.T, members [3]system.Member, key, val
 			}
 		}
 	}
-	t.Fatal("no member makes a write")
+	t.Fatal("no member accepted the write")
 	return nil
 }
 
-func TestEverySystemDoesWhatIsMeasured(t *testing.T) {
+func TestEverySystemImplementsMember(t *testing.T) {
 	for name, opener := range system.All() {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -114,7 +114,7 @@ func TestEverySystemDoesWhatIsMeasured(t *testing.T) {
 				}
 			}
 			if leaders != 1 {
-				t.Errorf("%d members lead", leaders)
+				t.Errorf("%d members are the leader", leaders)
 			}
 		})
 	}

@@ -13,19 +13,20 @@ import (
 	"example.com/gstate/cluster/bench/system"
 )
 
-// Load is what the clients of a node do for a while.
+// Load describes the work of a node's clients.
 type Load struct {
 	Kind    Kind
 	Clients int
-	Lasts   time.Duration
-	// Keys is how many there are, and Bytes the length of a value.
+	// Lasts is the duration of the load.
+	Lasts time.Duration
+	// Keys is the number of keys, and Bytes the length of a value.
 	Keys, Bytes int
-	// Apart is the time from one operation of a client to its next, on average: what it is late
-	// it makes up for. Zero is as fast as it can.
+	// Apart is the mean interval between the operations of one client, which catches up after a delay.
+	// Zero means no pause.
 	Apart time.Duration
 }
 
-// Kind is a kind of operations.
+// Kind is the operation that a load repeats.
 type Kind string
 
 const (
@@ -37,10 +38,9 @@ const (
 	Increments Kind = "increments"
 )
 
-// Done is what has come of a load.
-type Done struct {
-	// Operations were successful, within Took. Failed were not, and Error is one of
-	// their errors.
+// LoadResult is the outcome of a load.
+type LoadResult struct {
+	// Operations counts the successes within Took, and Failed the failures. Error is one of their errors.
 	Operations, Failed int
 	Took               time.Duration
 	Error              string
@@ -50,22 +50,22 @@ type Done struct {
 	Acquisitions []Acquisition
 }
 
-// The latencies that are told apart: up to a minute, to one in a thousand.
+// The histograms cover 100 ns to 1 minute, with 3 significant digits.
 const (
-	leastLatency = int64(100 * time.Nanosecond)
-	mostLatency  = int64(time.Minute)
-	digits       = 3
+	minLatency = int64(100 * time.Nanosecond)
+	maxLatency = int64(time.Minute)
+	digits     = 3
 )
 
 func newHistogram() *hdrhistogram.Histogram {
-	return hdrhistogram.New(leastLatency, mostLatency, digits)
+	return hdrhistogram.New(minLatency, maxLatency, digits)
 }
 
 // drainTimeout is how long after the end of a load its last operations may take.
 const drainTimeout = 5 * time.Second
 
-// Run lets clients work for a while, each with one operation at a time.
-func (w *Worker) Run(load Load, done *Done) error {
+// Run runs a load. Each client has one operation in flight at a time.
+func (w *Worker) Run(load Load, done *LoadResult) error {
 	*done = runClients(load, keyOperation(w.member, load))
 	return nil
 }
@@ -74,7 +74,7 @@ func (w *Worker) Run(load Load, done *Done) error {
 type operation func(ctx context.Context, client int, key string) error
 
 // runClients runs the clients of a load until it ends.
-func runClients(load Load, op operation) (done Done) {
+func runClients(load Load, op operation) (done LoadResult) {
 	ctx, cancel := context.WithTimeout(context.Background(), load.Lasts+drainTimeout)
 	defer cancel()
 	var clients sync.WaitGroup
@@ -100,24 +100,24 @@ func runClients(load Load, op operation) (done Done) {
 	return done
 }
 
-// latencies are those of all clients, who bring them in lots. A histogram for each of a
-// thousand would take 200 MB, and much of the time that is measured.
+// latencies is the histogram of all clients, which add to it in batches. With 1,000 clients, one histogram
+// each would take 200 MB and much of the measured time.
 type latencies struct {
 	sync.Mutex
 	histogram *hdrhistogram.Histogram
 }
 
-const latencyLot = 128
+const latencyBatch = 128
 
-func (l *latencies) add(lot []time.Duration) {
+func (l *latencies) add(batch []time.Duration) {
 	l.Lock()
 	defer l.Unlock()
-	for _, latency := range lot {
-		l.histogram.RecordValue(max(int64(latency), leastLatency))
+	for _, latency := range batch {
+		l.histogram.RecordValue(max(int64(latency), minLatency))
 	}
 }
 
-// client is one that makes operations.
+// client counts the outcomes of one client's operations.
 type client struct {
 	done, failed int
 	err          error
@@ -126,7 +126,7 @@ type client struct {
 }
 
 func (c *client) run(ctx context.Context, op operation, load Load, number int, until time.Time) {
-	lot := make([]time.Duration, 0, latencyLot)
+	batch := make([]time.Duration, 0, latencyBatch)
 	first := until.Add(-load.Lasts + load.Apart*time.Duration(number)/time.Duration(max(load.Clients, 1)))
 	for at := time.Now(); at.Before(until); {
 		if due := first.Add(load.Apart * time.Duration(c.done)); due.After(at) {
@@ -140,22 +140,22 @@ func (c *client) run(ctx context.Context, op operation, load Load, number int, u
 			c.failed, c.err = c.failed+1, err
 		} else {
 			c.done, c.lastSuccess = c.done+1, now
-			lot = append(lot, now.Sub(at))
+			batch = append(batch, now.Sub(at))
 		}
-		if len(lot) == latencyLot {
-			c.latencies.add(lot)
-			lot = lot[:0]
+		if len(batch) == latencyBatch {
+			c.latencies.add(batch)
+			batch = batch[:0]
 		}
 		at = now
 	}
-	c.latencies.add(lot)
+	c.latencies.add(batch)
 }
 
 func keyOf(number int) string { return "key-" + strconv.Itoa(number) }
 
-// fresh returns a value as long as filler that no key has yet. To write what stands there
-// already is no change for gstate, and costs it less than it does the others.
-func fresh(filler string) string {
+// uniqueValue returns a random value of the length of filler. Rewriting the current value would favor
+// gstate, which does less work for a write that changes nothing.
+func uniqueValue(filler string) string {
 	mark := strconv.FormatUint(rand.Uint64(), 32)
 	return mark + filler[min(len(mark), len(filler)):]
 }
@@ -166,7 +166,7 @@ func keyOperation(member system.Member, load Load) operation {
 	return func(ctx context.Context, _ int, key string) (err error) {
 		switch load.Kind {
 		case Writes:
-			err = member.Write(ctx, key, fresh(filler))
+			err = member.Write(ctx, key, uniqueValue(filler))
 		case Reads:
 			_, err = member.Read(ctx, key)
 		default:

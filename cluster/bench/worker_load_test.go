@@ -10,19 +10,19 @@ import (
 	"example.com/gstate/cluster/bench/system"
 )
 
-// remembering is a member that keeps all values that were written.
-type remembering struct {
+// recordingMember records every value that is written.
+type recordingMember struct {
 	system.Member
 	values map[string]bool
 }
 
-func (r remembering) Write(_ context.Context, _, value string) error {
+func (r recordingMember) Write(_ context.Context, _, value string) error {
 	r.values[value] = true
 	return nil
 }
 
 func TestEachWriteChangesItsItem(t *testing.T) {
-	member := remembering{values: map[string]bool{}}
+	member := recordingMember{values: map[string]bool{}}
 	c := client{latencies: &latencies{histogram: newHistogram()}}
 	load := Load{Kind: Writes, Keys: 1, Bytes: valueBytes}
 	c.run(t.Context(), keyOperation(member, load), load, 0, time.Now().Add(50*time.Millisecond))
@@ -36,11 +36,11 @@ func TestEachWriteChangesItsItem(t *testing.T) {
 	}
 }
 
-func TestAPacedClientKeepsItsRate(t *testing.T) {
+func TestPacedClientKeepsItsRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := client{latencies: &latencies{histogram: newHistogram()}}
 		load := Load{Kind: Writes, Clients: 2, Keys: 1, Bytes: valueBytes, Lasts: time.Second, Apart: 10 * time.Millisecond}
-		c.run(t.Context(), keyOperation(remembering{values: map[string]bool{}}, load), load, 1, time.Now().Add(load.Lasts))
+		c.run(t.Context(), keyOperation(recordingMember{values: map[string]bool{}}, load), load, 1, time.Now().Add(load.Lasts))
 		if c.done < 100 || c.done > 101 {
 			t.Errorf("%d writes in a second, want 100", c.done)
 		}
@@ -64,7 +64,7 @@ func (m *lossyMember) Write(ctx context.Context, _, _ string) error {
 func TestLostOperationNeitherStallsNorLengthensALoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := Worker{member: new(lossyMember)}
-		var done Done
+		var done LoadResult
 		began := time.Now()
 		if err := w.Run(Load{Kind: Writes, Clients: 2, Keys: 1, Lasts: time.Second}, &done); err != nil {
 			t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// Usage returns what the process takes, without garbage.
+// Usage collects garbage, and then returns the resource usage of the process.
 func (w *Worker) Usage(_ struct{}, usage *Usage) (err error) {
 	debug.FreeOSMemory()
 	var memory runtime.MemStats
@@ -48,9 +48,9 @@ func residentBytes(pid int) (uint64, error) {
 	return resident * uint64(os.Getpagesize()), err
 }
 
-// Fill writes items, each once.
+// Fill writes each item of a range once.
 func (w *Worker) Fill(fill Fill, _ *struct{}) error {
-	ctx, cancel := context.WithTimeoutCause(context.Background(), 10*settleTime, fmt.Errorf("%d items were not written in time", fill.To-fill.From))
+	ctx, cancel := context.WithTimeoutCause(context.Background(), 10*readyTimeout, fmt.Errorf("%d items were not written in time", fill.To-fill.From))
 	defer cancel()
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
@@ -71,9 +71,9 @@ func (w *Worker) Fill(fill Fill, _ *struct{}) error {
 	return context.Cause(ctx)
 }
 
-// Await waits until the node has a key.
+// Await blocks until the node's local state has a key.
 func (w *Worker) Await(key string, _ *struct{}) error {
-	ctx, cancel := context.WithTimeout(context.Background(), settleTime)
+	ctx, cancel := context.WithTimeout(context.Background(), readyTimeout)
 	defer cancel()
 	for {
 		value, err := w.member.Local(ctx, key)
@@ -82,7 +82,7 @@ func (w *Worker) Await(key string, _ *struct{}) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%s is not there: %w", key, ctx.Err())
+			return fmt.Errorf("waiting for key %q: %w", key, ctx.Err())
 		case <-time.After(time.Millisecond):
 		}
 	}

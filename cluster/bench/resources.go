@@ -8,26 +8,26 @@ import (
 )
 
 const (
-	// fillers is how many clients write the items.
+	// fillers is the number of clients that write the items.
 	fillers = 256
-	// idleTime is how long a cluster is left alone.
+	// idleTime is the duration of the idle experiment.
 	idleTime = 10 * time.Second
-	// restartTime is how long others write when a node is started again.
+	// restartTime is the duration of the load during a restart.
 	restartTime = 10 * time.Second
-	// restartWriters write then, restartRate times a second together.
+	// restartWriters together offer restartRate writes per second during a restart.
 	restartWriters, restartRate = 2048, 20_000
 )
 
-// Usage is what a process takes.
+// Usage is the resource usage of a process. Processor is its CPU time.
 type Usage struct {
 	Resident, Heap, Stacks uint64
 	Processor              time.Duration
 	Goroutines             int
-	// Term is that of Raft; of several nodes, the highest.
+	// Term is the Raft term. For several nodes it is the highest.
 	Term uint64
 }
 
-// idle measures the processor time of nodes that nobody uses.
+// idle measures the CPU use of nodes without clients.
 func idle(ctx context.Context, f *fleet, _ Options) ([]Figure, error) {
 	before, err := f.usage(ctx)
 	if err != nil {
@@ -42,8 +42,7 @@ func idle(ctx context.Context, f *fleet, _ Options) ([]Figure, error) {
 	return []Figure{{Name: "idle node", Value: 100 * used.Seconds() / idleTime.Seconds(), Unit: "% of a core", Less: true}}, nil
 }
 
-// memory measures what items take in a node, and how soon one that was killed has
-// them again while others write.
+// memory measures a node's memory per item, and how fast a killed node recovers under load.
 func memory(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
 	before, err := f.usage(ctx)
 	if err != nil {
@@ -56,15 +55,15 @@ func memory(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	each := func(after, before uint64) float64 { return (float64(after) - float64(before)) / float64(o.Items*nodes) }
+	perItem := func(after, before uint64) float64 { return (float64(after) - float64(before)) / float64(o.Items*nodes) }
 	restarted, err := f.restart(ctx, o)
 	return append([]Figure{
-		{Name: "resident bytes an item", Value: each(after.Resident, before.Resident), Unit: "bytes", Less: true},
-		{Name: "heap bytes an item", Value: each(after.Heap, before.Heap), Unit: "bytes", Less: true},
+		{Name: "resident bytes an item", Value: perItem(after.Resident, before.Resident), Unit: "bytes", Less: true},
+		{Name: "heap bytes an item", Value: perItem(after.Heap, before.Heap), Unit: "bytes", Less: true},
 	}, restarted...), err
 }
 
-// usage returns what all nodes together take, with no garbage.
+// usage collects garbage on all nodes, and returns the sum of their usage.
 func (f *fleet) usage(ctx context.Context) (all Usage, err error) {
 	for number := range nodes {
 		var one Usage
@@ -81,17 +80,17 @@ func (f *fleet) usage(ctx context.Context) (all Usage, err error) {
 type Fill struct{ From, To, Clients, Bytes int }
 
 func (f *fleet) fill(ctx context.Context, items int) error {
-	numbers, err := f.everywhere(ctx)
+	numbers, err := f.clientNodes(ctx)
 	if err != nil {
 		return err
 	}
 	return f.call(ctx, numbers[0], "Fill", Fill{0, items, fillers, valueBytes}, new(struct{}))
 }
 
-// restart kills a follower and starts it again while the others write. It returns how
-// long it took until it had the first item, the last one, and then what was written after it had.
+// restart kills a follower and restarts it under load. It measures the time until the follower has the
+// first item, the last item, and a write issued after that.
 func (f *fleet) restart(ctx context.Context, o Options) ([]Figure, error) {
-	leader, followers, err := f.apart(ctx)
+	leader, followers, err := f.roles(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -101,14 +100,14 @@ func (f *fleet) restart(ctx context.Context, o Options) ([]Figure, error) {
 	}
 	var clients sync.WaitGroup
 	defer clients.Wait()
-	var done Done
+	var done LoadResult
 	var failed error
-	load := busy(restartTime)
+	load := saturatingLoad(restartTime)
 	load.Clients, load.Apart = restartWriters, restartWriters*time.Second/restartRate
 	clients.Go(func() { done, failed = f.load(ctx, []int{leader}, load) })
 	began := time.Now()
 	if err := f.start(ctx, number); err != nil {
-		return nil, fmt.Errorf("starting again: %w", err)
+		return nil, fmt.Errorf("restarting: %w", err)
 	}
 	if err := f.call(ctx, number, "Await", keyOf(0), new(struct{})); err != nil {
 		return nil, err
@@ -118,20 +117,20 @@ func (f *fleet) restart(ctx context.Context, o Options) ([]Figure, error) {
 		return nil, err
 	}
 	complete := time.Since(began)
-	const news = "news"
-	if err := f.call(ctx, leader, "Write", Pace{Key: news, Count: 1, Apart: time.Millisecond}, new([]Stamp)); err != nil {
+	const marker = "marker"
+	if err := f.call(ctx, leader, "Write", PacedWrites{Key: marker, Count: 1, Apart: time.Millisecond}, new([]Timestamp)); err != nil {
 		return nil, err
 	}
-	if err := f.call(ctx, number, "Await", news, new(struct{})); err != nil {
+	if err := f.call(ctx, number, "Await", marker, new(struct{})); err != nil {
 		return nil, err
 	}
 	caughtUp := time.Since(began)
 	clients.Wait()
-	of := fmt.Sprintf("restart with %d items", o.Items)
+	name := fmt.Sprintf("restart with %d items", o.Items)
 	return []Figure{
-		{Name: of + ", serves", Value: float64(serves.Microseconds()) / 1e3, Unit: "ms", Less: true},
-		{Name: of + ", has them", Value: float64(complete.Microseconds()) / 1e3, Unit: "ms", Less: true},
-		{Name: of + ", caught up", Value: float64(caughtUp.Microseconds()) / 1e3, Unit: "ms", Less: true},
+		{Name: name + ", serves", Value: float64(serves.Microseconds()) / 1e3, Unit: "ms", Less: true},
+		{Name: name + ", has them", Value: float64(complete.Microseconds()) / 1e3, Unit: "ms", Less: true},
+		{Name: name + ", caught up", Value: float64(caughtUp.Microseconds()) / 1e3, Unit: "ms", Less: true},
 		{Name: "writes meanwhile", Value: float64(done.Operations) / done.Took.Seconds(), Unit: "/s"},
 	}, failed
 }

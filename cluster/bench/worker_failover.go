@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Gap lets clients write for a while, and returns the longest time in which none of
-// their writes was acknowledged. A write that fails is made anew at once.
+// Gap runs a write load, and returns the longest time without an acknowledged write. Clients continue
+// after a failed write.
 func (w *Worker) Gap(load Load, gap *time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), load.Lasts)
 	defer cancel()
@@ -36,19 +36,18 @@ func (w *Worker) Gap(load Load, gap *time.Duration) error {
 	return nil
 }
 
-// attemptTime is how long a client waits for a write when a leader may be gone,
-// and attemptPause what it waits after a failure.
+// attemptTimeout limits one write while the leader may be down. retryPause follows a failed write.
 const (
-	attemptTime  = 10 * time.Second
-	attemptPause = time.Millisecond
+	attemptTimeout = 10 * time.Second
+	retryPause     = time.Millisecond
 )
 
 func (w *Worker) attempt(ctx context.Context, key, value string) error {
-	ctx, cancel := context.WithTimeout(ctx, attemptTime)
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	err := w.member.Write(ctx, key, value)
 	if err != nil {
-		time.Sleep(attemptPause)
+		time.Sleep(retryPause)
 	}
 	return err
 }
