@@ -2,6 +2,7 @@ package logfile
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -161,5 +162,35 @@ func TestDamagedMarkerIsCorrupt(t *testing.T) {
 	}
 	if _, err := (boltBase{bolt}).Checkpoint(); !errors.Is(err, tree.ErrCorrupt) {
 		t.Errorf("error is %v", err)
+	}
+}
+
+// BenchmarkCommit appends one entry at a time, and compacts the log as a node does.
+func BenchmarkCommit(b *testing.B) {
+	for _, size := range []int{200, 32 << 10} {
+		for _, journaled := range []bool{false, true} {
+			b.Run(fmt.Sprintf("bytes=%d/journal=%v", size, journaled), func(b *testing.B) {
+				path := filepath.Join(b.TempDir(), datadir.BoltFile)
+				store, err := openBolt(path, 0, false, hclog.NewNullLogger())
+				if err == nil && journaled {
+					store, err = journal.Open(boltBase{store}, journal.Options{Path: journalPath(path), Bytes: journal.DefaultBytes, Guard: unguarded})
+				}
+				if err != nil {
+					b.Fatal(err)
+				}
+				defer store.Close()
+				data := make([]byte, size)
+				b.ReportAllocs()
+				for index := uint64(1); b.Loop(); index++ {
+					err := store.StoreLog(ChecksummedEntry(&raft.Log{Index: index, Term: 1, Data: data}))
+					if err == nil && index%512 == 0 && index > 1024 {
+						err = store.DeleteRange(1, index-1024)
+					}
+					if err != nil {
+						b.Fatal(err)
+					}
+				}
+			})
+		}
 	}
 }
