@@ -2,6 +2,8 @@ package nodes
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"slices"
 )
 
@@ -33,14 +35,28 @@ func (c *Cluster) Upgraded(id string) bool {
 // Install says which program a node runs from its next start on: Config.Program, or the
 // former one. Once all were to run the newer one, the former may refuse to go on in
 // this cluster: the node is given the newer one then, and started, as an operator does.
+// A node that did not stop cleanly keeps the newer one too, because the former may refuse its journal.
 func (c *Cluster) Install(id string, upgraded bool) error {
+	crashed := c.hasJournal(id)
 	return c.with(id, func(n *node) error {
 		if err := c.CanUpgrade(); err != nil {
 			return err
 		}
-		c.installLocked(n, upgraded || n.joins)
+		c.installLocked(n, upgraded || n.joins || n.upgraded && crashed)
 		return nil
 	})
+}
+
+// hasJournal reports whether a node's directory has the file that a clean stop removes.
+func (c *Cluster) hasJournal(id string) bool {
+	n, err := c.node(id)
+	if err == nil {
+		err = c.inFolders(func() error {
+			_, err := os.Stat(filepath.Join(n.dir, "raft.journal"))
+			return err
+		})
+	}
+	return err == nil
 }
 
 func (c *Cluster) installLocked(n *node, upgraded bool) {
