@@ -37,13 +37,6 @@ func newBase() *memoryBase {
 	return &memoryBase{InmemStore: raft.NewInmemStore(), before: func() error { return nil }}
 }
 
-func (b *memoryBase) clone() *memoryBase {
-	c := newBase()
-	c.checkpoint = b.checkpoint
-	check(c.StoreLogs(readAll(b)))
-	return c
-}
-
 func (b *memoryBase) Append(entries []*raft.Log, checkpoint []byte) error {
 	if err := b.before(); err != nil {
 		return err
@@ -140,7 +133,7 @@ func (f *fixture) abandon() {
 	_ = f.file.handle.Close()
 }
 
-// view returns the log that a copy of the base and a journal with the given content hold.
+// view returns the log that the base and a journal with the given content hold.
 func (f *fixture) view(content []byte) ([]*raft.Log, error) {
 	// Truncating the file for each view would take most of the tests' time.
 	file := must(os.OpenFile(f.path+".copy", os.O_WRONLY|os.O_CREATE, 0o600))
