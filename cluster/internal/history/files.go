@@ -21,8 +21,8 @@ type Files interface {
 	List() (map[string]int64, error)
 	// Read fills buffer from offset on, and returns the part that the file had content for.
 	Read(name string, offset int64, buffer []byte) ([]byte, error)
-	// Write creates a file, which need not be durable. It takes ownership of content.
-	Write(name string, content []byte) error
+	// Write creates a file, which need not be durable. Its content is the concatenated parts.
+	Write(name string, parts ...[]byte) error
 	// Sync makes the files durable. It skips those that no longer exist.
 	Sync(names []string) error
 	// Remove deletes a file, and succeeds if it does not exist.
@@ -68,11 +68,20 @@ func (d Dir) Read(name string, offset int64, buffer []byte) ([]byte, error) {
 const partialName = "partial"
 
 // Write implements Files.
-func (d Dir) Write(name string, content []byte) error {
+func (d Dir) Write(name string, parts ...[]byte) error {
 	if err := os.MkdirAll(string(d), 0o700); err != nil {
 		return err
 	}
-	if err := os.WriteFile(d.path(partialName), content, 0o600); err != nil {
+	file, err := os.OpenFile(d.path(partialName), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	for _, part := range parts {
+		if err == nil {
+			_, err = file.Write(part)
+		}
+	}
+	if err := errors.Join(err, file.Close()); err != nil {
 		return errors.Join(err, d.Remove(partialName))
 	}
 	return os.Rename(d.path(partialName), d.path(name))
@@ -146,10 +155,10 @@ func chunkOf(content []byte, offset, size int64) []byte {
 	return content[:min(size, int64(len(content)))]
 }
 
-func (m *memoryFiles) Write(name string, content []byte) error {
+func (m *memoryFiles) Write(name string, parts ...[]byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.files[name] = content
+	m.files[name] = slices.Concat(parts...)
 	return nil
 }
 

@@ -159,8 +159,13 @@ func (s *Store) record(change fsm.Change, now time.Time) {
 	}
 	s.mu.open.at = now.UnixMilli()
 	if target := int(min(s.opt.Bytes/segmentsPerLimit, segmentBytes)); len(s.mu.open.body) >= target {
+		// A busy node will fill the next segment soon.
+		body, size := s.mu.open.body, target+target/16
+		if s.mu.shared || cap(body) != size {
+			body = make([]byte, 0, size)
+		}
 		s.seal()
-		s.mu.open.body = make([]byte, 0, target+target/16) // a busy node will fill it soon
+		s.mu.open.body, s.mu.shared = body[:0], false
 	}
 }
 

@@ -52,15 +52,18 @@ type segment struct {
 	body []byte
 }
 
-// encode returns the content of the segment's file.
-func (s segment) encode() []byte {
-	file := append(make([]byte, 0, headerBytes+len(s.body)+checksumBytes), segmentMagic...)
+// parts returns the content of the segment's file, without copying the body.
+func (s segment) parts() [][]byte {
+	header := append(make([]byte, 0, headerBytes), segmentMagic...)
 	for _, number := range []uint64{s.after, s.last, uint64(s.at)} {
-		file = binary.BigEndian.AppendUint64(file, number)
+		header = binary.BigEndian.AppendUint64(header, number)
 	}
-	file = append(file, s.body...)
-	return binary.BigEndian.AppendUint32(file, crc32.Checksum(file, castagnoli))
+	checksum := crc32.Update(crc32.Checksum(header, castagnoli), castagnoli, s.body)
+	return [][]byte{header, s.body, binary.BigEndian.AppendUint32(nil, checksum)}
 }
+
+// encode returns the content of the segment's file.
+func (s segment) encode() []byte { return bytes.Join(s.parts(), nil) }
 
 // decodeSegment verifies the content of a file. The segment shares memory with it.
 func decodeSegment(file []byte) (segment, error) {

@@ -49,6 +49,8 @@ type Store struct {
 		// open has the newest changes, which are in no file yet. Its body is only appended to.
 		open   segment
 		opened time.Time
+		// shared reports that a reader has been given open, so that its memory cannot be reused.
+		shared bool
 		// unsynced names the files written since the last Sync.
 		unsynced []string
 		// floor is the revision up to which changes were dropped on purpose or are lost on all
@@ -143,15 +145,14 @@ func (s *Store) write(seg segment) bool {
 	if seg.after == seg.last {
 		return true
 	}
-	content := seg.encode()
-	if err := s.opt.Files.Write(seg.name(), content); err != nil {
+	if err := s.opt.Files.Write(seg.name(), seg.parts()...); err != nil {
 		if s.mu.damaged++; !s.mu.failing {
 			s.opt.Log.Error("cannot write the history; the node continues without these changes", "file", seg.name(), "error", err)
 		}
 		s.mu.failing = true
 		return false
 	}
-	s.insert(file{seg.span, int64(len(content))})
+	s.insert(file{seg.span, int64(headerBytes + len(seg.body) + checksumBytes)})
 	s.mu.unsynced, s.mu.failing = append(s.mu.unsynced, seg.name()), false
 	return true
 }
@@ -200,6 +201,7 @@ func (s *Store) locate(revision uint64) (f file, open segment, found bool) {
 	if i := s.search(revision); i < len(s.mu.files) && s.mu.files[i].has(revision) {
 		return s.mu.files[i], segment{}, true
 	}
+	s.mu.shared = true
 	return file{}, s.mu.open, s.mu.open.has(revision)
 }
 

@@ -138,11 +138,11 @@ type failingFiles struct {
 	err *error
 }
 
-func (f failingFiles) Write(name string, content []byte) error {
+func (f failingFiles) Write(name string, parts ...[]byte) error {
 	if *f.err != nil {
 		return *f.err
 	}
-	return f.Files.Write(name, content)
+	return f.Files.Write(name, parts...)
 }
 
 func (f failingFiles) Read(name string, offset int64, buffer []byte) ([]byte, error) {
