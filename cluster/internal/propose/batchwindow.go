@@ -13,12 +13,14 @@ const (
 	// own fsyncs and does not wait.
 	batchWindowCommands = 512
 	batchWindowBytes    = 128 << 10
-	// maxWriterWait is the longest wait for writers that are expected to write
-	// again.
-	maxWriterWait = 2 * time.Millisecond
-	// maxInFlightWait is the longest wait for groups in flight. On a slow link or
-	// disk it is better to overlap the next group with them.
-	maxInFlightWait = 10 * time.Millisecond
+	// writerWait is the longest wait for writers that are expected to write again. Each of them
+	// adds writerWaitEach, because its node has to apply its command and run it first.
+	writerWait     = 2 * time.Millisecond
+	writerWaitEach = 20 * time.Microsecond
+	// maxWait limits that wait, and the wait for groups in flight.
+	maxWait = 30 * time.Millisecond
+	// networkShare is the fraction of the latency, as a divisor, from which the network is the limit.
+	networkShare = 4
 	// latencySmoothing is roughly how many groups the average latency covers.
 	latencySmoothing = 8
 )
@@ -62,7 +64,7 @@ func (w *batchWindow) proposed() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
-	w.mu.inFlight, w.mu.until = append(w.mu.inFlight, now), now.Add(maxInFlightWait)
+	w.mu.inFlight, w.mu.until = append(w.mu.inFlight, now), now.Add(maxWait)
 }
 
 // completed records that a group has completed. It is called before the group's
@@ -74,7 +76,7 @@ func (w *batchWindow) completed(commands int, took time.Duration) {
 	w.mu.latency += (took - w.mu.latency) / latencySmoothing
 	w.mu.expected = commands
 	if len(w.mu.inFlight) == 0 {
-		w.mu.until = time.Now().Add(min(took, maxWriterWait))
+		w.mu.until = time.Now().Add(min(took, writerWait+time.Duration(commands)*writerWaitEach, maxWait))
 	}
 	w.mu.completed.Fire()
 }
@@ -93,7 +95,7 @@ func (w *batchWindow) wait(commands, bytes int) (completed <-chan struct{}, time
 
 // deadlineLocked returns how long a small group waits, unless a group completes or commands arrive.
 func (w *batchWindow) deadlineLocked() time.Time {
-	inFlight, networkBound := w.mu.inFlight, 2*w.roundTrip() > w.mu.latency
+	inFlight, networkBound := w.mu.inFlight, networkShare*w.roundTrip() > w.mu.latency
 	switch {
 	case networkBound && len(inFlight) > 0:
 		return Pace(len(inFlight), inFlight[0], inFlight[len(inFlight)-1])

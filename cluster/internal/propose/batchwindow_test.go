@@ -21,8 +21,9 @@ func TestSmallEntryWaitsForTheWritersOfTheLastOne(t *testing.T) {
 		"all come again":        {3, ms, []time.Duration{1010 * us, 1020 * us, 1300 * us}, 1, 1300 * us},
 		"one stays away":        {3, ms, []time.Duration{1010 * us, 1020 * us}, 1, 2 * ms},
 		"one more in between":   {1, ms, []time.Duration{500 * us, 1100 * us}, 1, 1100 * us},
-		"after a slow entry":    {3, 50 * ms, []time.Duration{51 * ms}, 1, 50*ms + maxWriterWait},
-		"behind a slow entry":   {3, 50 * ms, []time.Duration{ms}, 1, maxInFlightWait},
+		"after a slow entry":    {3, 50 * ms, []time.Duration{51 * ms}, 1, 50*ms + writerWait + 3*writerWaitEach},
+		"after very many":       {8000, 50 * ms, []time.Duration{51 * ms}, 1, 50*ms + maxWait},
+		"behind a slow entry":   {3, 50 * ms, []time.Duration{ms}, 1, maxWait},
 		"long after many":       {100, ms, []time.Duration{5 * ms}, 1, 5 * ms},
 		"a large one meanwhile": {3, ms, []time.Duration{500 * us}, batchWindowBytes, 500 * us},
 	} {
@@ -50,7 +51,7 @@ func TestGroupsOverlapOnlyIfTheNetworkIsTheLimit(t *testing.T) {
 		inFlight int
 		waits    time.Duration
 	}{
-		"slow disk":               {ms, 1, maxInFlightWait},
+		"slow disk":               {ms, 1, maxWait},
 		"long link":               {28 * ms, 1, 0},
 		"long link, none":         {28 * ms, 0, 0},
 		"long link, many at once": {28 * ms, 9, 8 * 4 * ms / batchesPerRoundTrip},

@@ -25,10 +25,13 @@ const (
 	// SlotsInFlight limits what may await its commit at once. A group takes one slot, and one more
 	// for each EntryBytes.
 	SlotsInFlight = 32
-	// EntryBytes limits one log entry of a group; a single command may exceed it. On
-	// each commit bbolt rewrites the last three or four entries of the log, whatever
-	// their size.
-	EntryBytes = 128 << 10
+	// EntryBytes limits one log entry of a group; a single command may exceed it. With
+	// each batch that it stores, bbolt rewrites its first and last few entries, whatever
+	// their size. raft-boltdb encodes an entry in a buffer that doubles, so the limit is just
+	// below a power of two.
+	EntryBytes = 128<<10 - 256
+	// lengthBytes is at least what the length of a command takes in such an entry.
+	lengthBytes = 3
 	// proposalsQueued is how many batches may wait to be grouped. Beyond that
 	// senders block, and their nodes' queues fill up.
 	proposalsQueued = 256
@@ -225,8 +228,8 @@ func entriesOf(batch []*proposal) (entries [][][]byte) {
 	bytes := 0
 	for _, proposal := range batch {
 		for _, command := range proposal.commands {
-			if bytes += len(command); bytes > EntryBytes && len(commands) > 0 {
-				entries, commands, bytes = append(entries, commands), nil, len(command)
+			if bytes += lengthBytes + len(command); bytes > EntryBytes && len(commands) > 0 {
+				entries, commands, bytes = append(entries, commands), nil, lengthBytes+len(command)
 			}
 			commands = append(commands, command)
 		}

@@ -97,8 +97,8 @@ func TestWriteFailsIfTheLeaderFailedToStoreIt(t *testing.T) {
 func TestLargeGroupIsCutIntoEntries(t *testing.T) {
 	for name, test := range map[string]struct{ sizes, want []int }{
 		"no command":            {nil, []int{0}},
-		"as much as fits":       {[]int{EntryBytes - 1, 1}, []int{2}},
-		"a byte more":           {[]int{EntryBytes, 1, 1}, []int{1, 2}},
+		"as much as fits":       {[]int{EntryBytes - 1 - 2*lengthBytes, 1}, []int{2}},
+		"a byte more":           {[]int{EntryBytes - 2*lengthBytes, 1, 1}, []int{1, 2}},
 		"one that is too large": {[]int{2 * EntryBytes, 1, 2 * EntryBytes}, []int{1, 1, 1}},
 	} {
 		batch := new(proposal)
