@@ -192,6 +192,35 @@ func TestCommitNotification(t *testing.T) {
 	})
 }
 
+func TestNotificationWaitsForTheNextEntryDuringARun(t *testing.T) {
+	for gap, postponed := range map[time.Duration]bool{0: false, runGap - 1: true, runGap + 1: false} {
+		withLink(t, func(l *link) {
+			// commit stores an entry on the follower, and reports whether its notification is sent at once.
+			commit := func() bool {
+				l.write(0)
+				for ; len(l.requests) > 0; synctest.Wait() {
+					<-l.requests
+					l.responses <- raft.AppendEntriesResponse{Term: term, Success: true}
+				}
+				l.sender.Notify(l.t.Context(), l.next-1, term)
+				synctest.Wait()
+				return len(l.requests) > 0
+			}
+			for i := range runLength + 3 {
+				time.Sleep(gap)
+				if sent := commit(); sent == (postponed && i >= runLength) {
+					l.t.Errorf("gap %v, write %d: notification sent: %v", gap, i, sent)
+				}
+			}
+			time.Sleep(runGap)
+			l.accept(fmt.Sprintf("%d+0 commit %[1]d", l.next-1))
+			if !commit() {
+				l.t.Errorf("gap %v: the run has not ended", gap)
+			}
+		})
+	}
+}
+
 func TestCommitIndexIsLimitedToTheLeadersDisk(t *testing.T) {
 	withLink(t, func(l *link) {
 		l.durable.Store(0)

@@ -2,7 +2,6 @@ package pipeline
 
 import (
 	"bufio"
-	"context"
 	"errors"
 	"net"
 	"sync"
@@ -74,6 +73,7 @@ type stream struct {
 	// follower has not been sent the committed entries yet.
 	commit, known uint64
 	buf           []byte
+	run           writeRun
 }
 
 // NewSender starts a pipeline on conn, which Close closes.
@@ -166,24 +166,12 @@ func (s *Sender) send(m message) error {
 	if s.opt.Leader.TermEnded(m.term) {
 		return raft.ErrLeadershipLost
 	}
+	if len(m.entries) > 0 {
+		state.run.entrySent()
+	}
 	return s.write(state, m)
 }
 
-// Notify tells the follower that the entries up to index are committed in term, now or with the
-// message that carries them. It returns false if this pipeline cannot, or when ctx is done.
-func (s *Sender) Notify(ctx context.Context, index, term uint64) bool {
-	select {
-	case state := <-s.writing:
-		defer func() { s.writing <- state }()
-		if state.term != term {
-			return false
-		}
-		state.known = max(state.known, index)
-		return min(index, state.last.index) <= state.commit || s.write(state, message{term: term, previous: state.last}) == nil
-	case <-ctx.Done():
-		return false
-	}
-}
 
 // write sends m with the highest commit index that is known.
 func (s *Sender) write(state *stream, m message) error {
