@@ -17,14 +17,15 @@ const (
 // Mutating methods take the draft's owner token. Those that return a page copy the receiver if
 // necessary; the others require a receiver that the draft owns.
 type page struct {
-	owner    *owner
-	records  []*record
-	pages    []*page
-	sum      digestSum // of all record digests in the subtree; valid if summed
-	size     int32     // records in the subtree; valid if summed
-	summed   bool
-	prefixes *prefixIndex // search index; nil for a small subtree and after the keys have changed
-	pending  uint64       // while hasPartialSum: bit i is set if sum and size omit records[i] and pages[i]
+	owner        *owner
+	records      []*record
+	pages        []*page
+	sum          digestSum // of all record digests in the subtree; valid if summed
+	size         int32     // records in the subtree; valid if summed
+	summed       bool
+	ownsPrefixes bool         // prefixes is a copy that no other page has
+	prefixes     *prefixIndex // search index; nil for a small subtree and after most changes of the keys
+	pending      uint64       // while hasPartialSum: bit i is set if sum and size omit records[i] and pages[i]
 }
 
 // own returns p if o owns it, and otherwise a copy that o owns, with capacity for one more record.
@@ -156,7 +157,7 @@ func (p *page) put(o *owner, r *record) (self *page, added bool) {
 		p.subtractEntry(i)
 		p.records[i] = r
 	case p.pages == nil:
-		p.records, p.prefixes = slices.Insert(p.records, i, r), nil
+		p.insertLeaf(i, r)
 		added = true
 	default:
 		p.subtractEntry(i)
@@ -166,6 +167,22 @@ func (p *page) put(o *owner, r *record) (self *page, added bool) {
 		}
 	}
 	return p, added
+}
+
+// insertLeaf inserts r into a leaf page. It keeps the search index and the partial sum if it can,
+// because rebuilding them reads every record of the page.
+func (p *page) insertLeaf(i int, r *record) {
+	p.records = slices.Insert(p.records, i, r)
+	if p.prefixes == nil || len(p.records) > maxRecords || !p.prefixes.covers(r.key) {
+		p.prefixes = nil
+		return
+	}
+	if !p.ownsPrefixes {
+		p.prefixes, p.ownsPrefixes = new(*p.prefixes), true
+	}
+	p.prefixes.insert(i, len(p.records), r.key)
+	before := p.pending & (1<<i - 1)
+	p.pending = (p.pending-before)<<1 | 1<<i | before
 }
 
 // split moves the upper half of pages[i], which o must own, to a new right sibling, and the median

@@ -9,7 +9,7 @@ import (
 // the page's common prefix. The numbers are contiguous, so a search avoids a cache miss for each
 // key compared.
 //
-// The index is built when its page is published and is immutable. It has no pointers, so the
+// The index is built when its page is published, and is immutable while published. It has no pointers, so the
 // garbage collector does not scan it.
 type prefixIndex struct {
 	// common[:length] is the common prefix of the page's keys, truncated so that the struct fits
@@ -39,6 +39,19 @@ func newPrefixIndex(records []*record) *prefixIndex {
 		}
 	}
 	return h
+}
+
+// covers reports whether key can be added without changing the common prefix.
+func (h *prefixIndex) covers(key string) bool {
+	return h.length == 0 || !isIndex(key) && len(key) >= int(h.length) && key[:h.length] == string(h.common[:h.length])
+}
+
+// insert adds a key that h covers at position i, which makes n keys.
+func (h *prefixIndex) insert(i, n int, key string) {
+	for at := uint(n - 1); at > uint(i); at-- {
+		*h.at(at) = *h.at(at - 1)
+	}
+	*h.at(uint(i)) = h.number(key)
 }
 
 // at returns a pointer to the number of record i.
