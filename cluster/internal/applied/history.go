@@ -93,20 +93,18 @@ func (h *history) shouldMerge() bool {
 // merge appends the oldest recent segment to its predecessor, unless that is full.
 func (h *history) merge() {
 	i := h.merged
-	if i == 0 || h.full(h.segments[i-1], h.segments[i]) {
+	if i == 0 || h.full(h.segments[i-1]) {
 		h.merged++
 		return
 	}
 	before, old := &h.segments[i-1], h.segments[i]
-	before.Changes = slices.Grow(before.Changes, segmentChanges-len(before.Changes))
 	before.Changes = append(before.Changes, old.Changes...) // safe: readers hold shorter slices
 	before.bytes += old.bytes
 	h.segments = slices.Delete(h.segments, i, i+1)
 }
 
-// full reports whether s has no room for the changes of next.
-func (h *history) full(s, next Segment) bool {
-	return len(s.Changes)+len(next.Changes) > segmentChanges || s.bytes >= h.limit()/segmentShare
+func (h *history) full(s Segment) bool {
+	return len(s.Changes) >= segmentChanges || s.bytes >= h.limit()/segmentShare
 }
 
 // shrink drops the oldest segments, as long as the remainder still reaches one of the limits.
