@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"strings"
 	"sync"
 	"testing"
@@ -75,6 +76,38 @@ func BenchmarkApply(b *testing.B) {
 				}
 				m.Apply(logs[next])
 				next++
+			}
+			b.ReportMetric(float64(b.N*commands)/b.Elapsed().Seconds(), "commands/s")
+		})
+	}
+}
+
+// BenchmarkScatteredWrites applies entries of 256 writes to random children of one item. The tree is
+// larger than the processor's cache.
+func BenchmarkScatteredWrites(b *testing.B) {
+	const items, commands = 300_000, 256
+	for name, keys := range map[string]int{"update": items, "insert": 1 << 30} {
+		b.Run(name, func(b *testing.B) {
+			m, random, value := New(nil), rand.New(rand.NewPCG(1, 2)), strings.Repeat("x", 120)
+			session, sequence := opened(b, m, 1), uint64(0)
+			entry := func(key func() int) *raft.Log {
+				encoded, floor := make([][]byte, commands), sequence+1
+				for i := range encoded {
+					sequence++
+					path := tree.Path{"items", fmt.Sprintf("k%x", uint32(key())*2654435761)}
+					set := Operation{Kind: OpSet, Path: path, Value: tree.StringValue(fmt.Sprint(sequence, value))}
+					encoded[i] = applyCommand(Header{session, sequence, floor}, nil, []Operation{set})
+				}
+				return commandLog(sequence, encoded...)
+			}
+			for sequence < items {
+				applied(b, m, entry(func() int { return int(sequence) }))
+			}
+			for b.Loop() {
+				b.StopTimer()
+				log := entry(func() int { return 1 + random.IntN(keys) })
+				b.StartTimer()
+				m.Apply(log)
 			}
 			b.ReportMetric(float64(b.N*commands)/b.Elapsed().Seconds(), "commands/s")
 		})
