@@ -73,21 +73,9 @@ func (b *batch) commands(log *raft.Log) ([]Answer, error) {
 	b.draft.reserve(len(encoded))
 	answers := make([]Answer, len(encoded))
 	for i, data := range encoded {
-		if i%tree.PrefetchPaths == 0 && len(encoded) > i+1 {
-			b.prefetch(encoded[i:])
-		}
 		answers[i] = b.command(data, log.Index)
 	}
 	return answers, nil
-}
-
-// prefetch loads the items that the next commands use first.
-func (b *batch) prefetch(commands [][]byte) {
-	var paths [tree.PrefetchPaths][]byte
-	for i := range min(len(commands), len(paths)) {
-		paths[i] = firstPath(commands[i])
-	}
-	b.draft.edit.Prefetch(&paths)
 }
 
 // check looks for a reason to stop the replica. Only errors that wrap

@@ -150,21 +150,6 @@ func CheckKind(command []byte, level Level) error {
 // result shares memory with data.
 func DecodeCommand(data []byte) (Command, error) { return new(commandDecoder).decode(data) }
 
-// firstPath returns an encoded transaction from the path of its first condition or operation on.
-// It returns nil for any other command.
-func firstPath(command []byte) []byte {
-	d := decoder{rest: command}
-	if Kind(d.byte()) != KindApply {
-		return nil
-	}
-	d.header()
-	if conditions := d.uvarint(); conditions == 0 && d.uvarint() == 0 {
-		return nil
-	}
-	d.byte() // the kind of the condition or operation
-	return d.rest
-}
-
 // commandDecoder decodes successive commands and reuses its buffers.
 type commandDecoder struct {
 	decoder

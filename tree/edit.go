@@ -31,7 +31,6 @@ type Edit struct {
 	journaling bool
 	journal    []Write // all operations since the draft began, if journaling
 	undo       undoLog // of the current operation, if journaling
-	prefetched byte    // keeps the compiler from removing the loads of Prefetch
 }
 
 // Set merges v into the item at p, creating the item if necessary. Missing
