@@ -240,6 +240,22 @@ func TestNothingIsSentInATermThatHasEnded(t *testing.T) {
 	})
 }
 
+func TestNotificationDoesNotCarryTheCommitIndexOfALaterLeader(t *testing.T) {
+	withLink(t, func(l *link) {
+		l.write(0)
+		l.write(0)
+		l.accept("1+1 commit 0", "2+1 commit 0")
+		// The next leader has replaced entry 3 and committed its own.
+		l.ended.Store(term)
+		l.store(1, 10)
+		if err := l.send(3); !errors.Is(err, raft.ErrLeadershipLost) {
+			l.t.Errorf("error %v", err)
+		}
+		l.sender.Notify(l.t.Context(), 2, term)
+		l.accept("3+0 commit 2")
+	})
+}
+
 func TestBacklogIsSentWithoutFurtherWrites(t *testing.T) {
 	withLink(t, func(l *link) {
 		l.store(10, MessageBytes/4)

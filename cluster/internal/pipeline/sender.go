@@ -162,16 +162,16 @@ func (s *Sender) awaitWindow() error {
 func (s *Sender) send(m message) error {
 	state := <-s.writing
 	defer func() { s.writing <- state }()
-	state.known = max(state.known, s.opt.Leader.DurableCommitIndex(m.commit))
+	// A later leader's commit index must not be kept either, or a notification would carry it.
 	if s.opt.Leader.TermEnded(m.term) {
 		return raft.ErrLeadershipLost
 	}
+	state.known = max(state.known, s.opt.Leader.DurableCommitIndex(m.commit))
 	if len(m.entries) > 0 {
 		state.run.entrySent()
 	}
 	return s.write(state, m)
 }
-
 
 // write sends m with the highest commit index that is known.
 func (s *Sender) write(state *stream, m message) error {
