@@ -305,6 +305,20 @@ func TestFailureEndsABlockedSend(t *testing.T) {
 	}
 }
 
+// Raft's reader of the results exits only after a rejection if the sending goroutine has exited.
+func TestClosedPipelineEndsWithARejection(t *testing.T) {
+	for unread := range 4 {
+		withLink(t, func(l *link) {
+			for i := range unread {
+				l.write(0)
+				l.accept(fmt.Sprintf("%d+1 commit 0", i+1))
+			}
+			l.sender.Close()
+			l.acked("failed")
+		})
+	}
+}
+
 func TestIdlePipelineStaysOpen(t *testing.T) {
 	withLink(t, func(l *link) {
 		for _, index := range []string{"2", "3"} {

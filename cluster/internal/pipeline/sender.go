@@ -42,6 +42,7 @@ type Options struct {
 type Sender struct {
 	opt  Options
 	conn net.Conn
+	// acks has room for one result, so that the last one can outlast Close.
 	acks chan raft.AppendFuture
 	// broken is closed when no more acknowledgements are read, and closed when Raft takes no more.
 	broken, closed chan struct{}
@@ -79,7 +80,7 @@ type stream struct {
 // NewSender starts a pipeline on conn, which Close closes.
 func NewSender(conn net.Conn, opt Options) *Sender {
 	s := &Sender{
-		opt: opt, conn: conn, acks: make(chan raft.AppendFuture),
+		opt: opt, conn: conn, acks: make(chan raft.AppendFuture, 1),
 		broken: make(chan struct{}), closed: make(chan struct{}), writing: make(chan *stream, 1),
 	}
 	s.close = sync.OnceFunc(func() { close(s.closed) })
@@ -211,10 +212,22 @@ func (s *Sender) readAcks() {
 			s.conn.Close()
 			close(s.broken)
 		}
+		s.report(newResult(term, a, success))
+	}
+}
+
+// report passes a result to Raft. After Close it does not wait, and replaces an unread result. Raft
+// may still be reading then: if an entry is unreadable, the sending goroutine exits without stopping
+// the reading one, which would block Raft's shutdown unless it gets the final rejection.
+func (s *Sender) report(r *result) {
+	select {
+	case s.acks <- r:
+	case <-s.closed:
 		select {
-		case s.acks <- newResult(term, a, success):
-		case <-s.closed:
+		case <-s.acks:
+		default:
 		}
+		s.acks <- r
 	}
 }
 
