@@ -104,6 +104,9 @@ func (s *logStore) trailing(entries, bytes uint64) uint64 {
 // GetLog implements raft.LogStore. A failure to read a stored entry stops the node, which must not
 // lead or report entries that it cannot read.
 func (s *logStore) GetLog(index uint64, entry *raft.Log) error {
+	// bbolt's decoder would overwrite entry.Data, which an earlier call may have shared with the
+	// cache or the journal.
+	*entry = raft.Log{}
 	err := s.LogStore.GetLog(index, entry)
 	if errors.Is(err, raft.ErrLogNotFound) {
 		if !s.hasHole(index) {

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/logfile"
 	"example.com/gstate/tree"
 )
 
@@ -121,5 +123,31 @@ func TestEntryThatIsMissingFromTheMiddleIsDamage(t *testing.T) {
 	}
 	if err := store.GetLog(5, new(raft.Log)); !errors.Is(err, tree.ErrCorrupt) || errors.Is(err, raft.ErrLogNotFound) || len(*failures) != 1 {
 		t.Errorf("entry 5: %v, and OnFailure got %v", err, *failures)
+	}
+}
+
+func TestReadingIntoAUsedEntryLeavesTheLogIntact(t *testing.T) {
+	sticky := &stickyError{failed: func(error) {}}
+	file, err := (*logfile.Backend)(nil).OpenVerified(t.TempDir(), 0, false, sticky.guard, hclog.NewNullLogger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	store, err := newLogStore(file, sticky)
+	if err != nil {
+		t.Fatal(err)
+	}
+	// The first entry goes to bbolt, and the second stays in the journal.
+	data := map[uint64]string{1: "one", 2: "two"}
+	for _, index := range []uint64{1, 2} {
+		if err := store.StoreLog(&raft.Log{Index: index, Term: 1, Data: []byte(data[index])}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var entry raft.Log
+	for _, index := range []uint64{2, 1, 2} {
+		if err := store.GetLog(index, &entry); err != nil || string(entry.Data) != data[index] {
+			t.Errorf("entry %d is %q, error %v", index, entry.Data, err)
+		}
 	}
 }
