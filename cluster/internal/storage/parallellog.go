@@ -17,7 +17,7 @@ import (
 // local write has finished:
 //
 //   - the state machine waits for the write (raftfsm.FSM),
-//   - followers are sent no commit index beyond it (raftnet.Transport.AppendEntries),
+//   - followers are sent no commit index beyond it (raftnet.Transport.AppendEntries, pipeline.Sender),
 //   - commit notifications cover only what the state machine may apply, and
 //   - a deposed leader finishes the write before it reports its log to the new
 //     leader (raftnet.Transport.checkRPC).
