@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/fsm"
@@ -165,6 +167,21 @@ func TestMirrorMovesWithoutGapsAndWritesOnce(t *testing.T) {
 			}, acceptMirrors)
 		})
 	}
+}
+
+func TestMirrorDoesNotCallItselfAMemberInItsLog(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		var log strings.Builder
+		cfg := mirrorConfig(c, "mirror")
+		cfg.Logger = hclog.New(&hclog.LoggerOptions{Output: &log})
+		m, err := cluster.Open(t.Context(), cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if m.Close(); !strings.Contains(log.String(), "mirror stopped") || strings.Contains(log.String(), "member stopped") {
+			t.Error(log.String())
+		}
+	})
 }
 
 func TestMirrorSoonLeavesTheLeader(t *testing.T) {

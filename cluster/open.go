@@ -52,6 +52,9 @@ func newOpener(cfg Config, known fsm.Level) *opener {
 	n := &Node{cfg: cfg, log: cfg.Logger.Named("gstate"), opened: time.Now(), contention: make(contention, 1)}
 	o := &opener{Node: n, known: known, raftState: new(raftstate.Ref), feed: new(mirror.Feed), elected: make(chan bool, 1)}
 	n.tasks = lifecycle.NewGroup(n.log.With("id", cfg.ID), n.teardown)
+	if cfg.Mirror {
+		n.tasks.Subject = "mirror"
+	}
 	n.raftLogger = raftlog.New(n.log.Named("raft"))
 	n.members = membership.NewView(cfg.addresses(), o.raftState)
 	o.machine = fsm.NewAt(known, n.publish)

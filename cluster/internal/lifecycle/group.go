@@ -13,6 +13,9 @@ import (
 
 // Group tracks the goroutines of a node from its start to its shutdown.
 type Group struct {
+	// Subject is what the log calls the node. It may be changed before the group is used.
+	Subject string
+
 	// ctx is canceled with cause ErrClosed when the node starts to stop.
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
@@ -37,7 +40,7 @@ type Group struct {
 // NewGroup returns a group whose Stop calls teardown once, after it has canceled the
 // group's context. teardown must call Wait.
 func NewGroup(log hclog.Logger, teardown func() error) *Group {
-	g := &Group{log: log, teardown: teardown, done: make(chan struct{})}
+	g := &Group{Subject: "member", log: log, teardown: teardown, done: make(chan struct{})}
 	g.ctx, g.cancel = context.WithCancelCause(context.Background())
 	return g
 }
@@ -92,7 +95,7 @@ func (g *Group) Fail(cause error) {
 		return
 	}
 	g.mu.err = cause
-	g.log.Error("member is stopping after a fatal error", "error", cause)
+	g.log.Error(g.Subject+" is stopping after a fatal error", "error", cause)
 	if g.mu.started {
 		go g.Stop() // Done signals completion
 	}
@@ -119,9 +122,9 @@ func (g *Group) Stop() (err error) {
 		g.cancel(errs.ErrClosed)
 		if err = g.teardown(); started {
 			if err != nil {
-				g.log.Error("member did not stop cleanly", "error", err)
+				g.log.Error(g.Subject+" did not stop cleanly", "error", err)
 			}
-			g.log.Info("member stopped")
+			g.log.Info(g.Subject + " stopped")
 		}
 		close(g.done)
 	}
