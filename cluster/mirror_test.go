@@ -181,7 +181,7 @@ func TestMirrorDoesNotCallItselfAMemberInItsLog(t *testing.T) {
 		if m.Close(); !strings.Contains(log.String(), "mirror stopped") || strings.Contains(log.String(), "member stopped") {
 			t.Error(log.String())
 		}
-	})
+	}, acceptMirrors)
 }
 
 func TestMirrorSoonLeavesTheLeader(t *testing.T) {
