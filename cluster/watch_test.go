@@ -119,6 +119,7 @@ func parseQuery(t *testing.T, text string) tree.Query {
 func TestWatchFiresExactlyWhenTheResultChanges(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		writer, reader := v.nodes[v.leader()], v.nodes[v.follower()]
+		time.Sleep(time.Second) // the follower may have to retry the read that its watches wait for
 		keys := watchLoop(t.Context(), reader, parseQuery(t, `{"items": {"_": "$key"}}`))
 		subtree := watchLoop(t.Context(), reader, tree.Subtree(path("items", "b")))
 		steps := []cluster.Op{
