@@ -98,6 +98,7 @@ func TestMemberThatCannotReadTheSnapshotItWasSentKeepsItsLog(t *testing.T) {
 				v.start("c")
 				v.leader()
 				v.net.Isolate("c")
+				v.net.Reset("a", "c") // the pipeline would hold the entries until the partition heals
 				for i := range 20 {
 					if _, err := v.nodes["a"].Set(within(t, time.Minute), path("n"), i); err != nil {
 						t.Fatal(err)

@@ -64,6 +64,7 @@ func withLink(t *testing.T, test func(l *link)) {
 		go func() {
 			defer l.remote.Close()
 			Serve(l.remote, "a", l.deliver)
+			io.Copy(io.Discard, l.remote) // closing now could fail a write before the rejection is read
 		}()
 		test(l)
 	})
