@@ -209,7 +209,7 @@ func TestMirrorDoesNotGoBackToALaggingMember(t *testing.T) {
 		first, expect := m.Status().Upstream, everyOrder(t, m)
 		for _, id := range c.Followers() {
 			if id != first {
-				c.Lag(id, 200*time.Millisecond)
+				c.Lag(id, 80*time.Millisecond) // even an RPC on a new connection fits in the leader's lease
 			}
 		}
 		_, revisions := writeOrders(t, c.Node(leader))

@@ -136,6 +136,7 @@ func (v *virtual) leader() string {
 		}
 		for id, n := range seen {
 			if n == len(v.nodes) && v.nodes[id] != nil {
+				v.settle()
 				return id
 			}
 		}
@@ -143,6 +144,14 @@ func (v *virtual) leader() string {
 	}
 	v.t.Fatal("no leader in ten virtual seconds")
 	return ""
+}
+
+// settle gives nodes that have only just learned of the leader a moment to catch up. A watch that
+// starts before then misses the state before the next write.
+func (v *virtual) settle() {
+	for _, node := range v.nodes {
+		_ = node.WaitReady(within(v.t, 100*time.Millisecond)) // a test may keep a node from becoming ready
+	}
 }
 
 // leadBy makes node id the leader. The current leader transfers leadership to any reachable voter
