@@ -233,13 +233,17 @@ func saturatingLoad(duration time.Duration) Load {
 // readers is large enough that each confirmation of leadership serves many reads.
 const readers = 256
 
+// readKeys is small enough that every system writes them all before the reads. Reading a missing key
+// is cheaper, which would favor the system that writes more slowly.
+const readKeys = 1000
+
 // reads measures linearizable and local reads.
 func reads(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
 	numbers, err := f.clientNodes(ctx)
 	if err != nil {
 		return nil, err
 	}
-	load := Load{Kind: Writes, Clients: 64, Lasts: time.Second, Keys: keys, Bytes: valueBytes}
+	load := Load{Kind: Writes, Clients: 64, Lasts: time.Second, Keys: readKeys, Bytes: valueBytes}
 	if _, err := f.load(ctx, numbers, load); err != nil {
 		return nil, err
 	}
