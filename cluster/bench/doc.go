@@ -29,7 +29,7 @@
 //	              on all nodes, on one follower and on the leader; each write changes its item;
 //	              also the CPU time of all nodes per write
 //	delay         writes by 1 and 16 writers with a round-trip time of -rtt between the nodes
-//	reads         linearizable reads by 256 readers on all nodes, and local reads
+//	reads         linearizable reads by 256 readers on all nodes, and local reads, over 1,000 keys
 //	locks         handovers of one lock among 16 contenders on all nodes, for gstate and etcd
 //	hot key       transactions that increment one key, by 16 clients on all nodes, likewise
 //	watch         time from a write's acknowledgement on one node to its event on another
