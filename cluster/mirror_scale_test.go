@@ -305,7 +305,12 @@ func TestLeaderTrafficDoesNotGrowWithMirrors(t *testing.T) {
 					per = idleSeconds
 					c.Advance(idleSeconds * time.Second)
 				} else {
-					c.Advance(10 * time.Millisecond) // the last write reaches the mirrors
+					last := c.Node(leader).Tree().Revision()
+					for _, mirror := range mirrors {
+						if _, err := mirror.ReadAt(within(t, time.Second), last); err != nil {
+							t.Fatal(err)
+						}
+					}
 				}
 				sent, relayed := meters[leader].take(per), meters[follower].take(per)
 				fmt.Fprintf(columns, "%d\t%s\t%.2f\t%.0f\t%d\t%.2f\t%.0f\t\n", n, load.name, sent.messages, sent.bytes, served, relayed.messages, relayed.bytes)
