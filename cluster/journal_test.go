@@ -37,15 +37,15 @@ func TestEntriesInTheJournalSurviveACrash(t *testing.T) {
 		if _, err := os.Stat(filepath.Join(dir("a"), "raft.journal")); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("the journal after a clean stop: %v", err)
 		}
-		expect := func(what string, folder cluster.Folder, err error) {
+		expect := func(what string, inspected cluster.Folder, err error) {
 			t.Helper()
-			if item, _ := folder.Tree.Get(path("n", "7")); err != nil || len(folder.Damage) > 0 || item.Value().Int() != 7 {
-				t.Errorf("%s: the value is %v, damage %v, error %v", what, item.Value(), folder.Damage, err)
+			if item, _ := inspected.Tree.Get(path("n", "7")); err != nil || len(inspected.Damage) > 0 || item.Value().Int() != 7 {
+				t.Errorf("%s: the value is %v, damage %v, error %v", what, item.Value(), inspected.Damage, err)
 			}
 		}
 		before := contentsOf(t, cfg.Dir)
-		folder, err := cluster.Inspect(cfg.Dir, nil, nil)
-		expect("Inspect", folder, err)
+		inspected, err := cluster.Inspect(cfg.Dir, nil, nil)
+		expect("Inspect", inspected, err)
 		plan, err := cluster.Recover(t.Context(), cfg, true)
 		expect("a dry run", plan.Folder, err)
 		if !maps.Equal(contentsOf(t, cfg.Dir), before) {
@@ -56,14 +56,14 @@ func TestEntriesInTheJournalSurviveACrash(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, dir := range []string{cfg.Dir, done.Former} {
-			folder, err = cluster.Inspect(dir, nil, nil)
-			expect(dir+" after Recover", folder, err)
+			inspected, err = cluster.Inspect(dir, nil, nil)
+			expect(dir+" after Recover", inspected, err)
 		}
 
 		cfg.Dir = started
 		open(t, cfg).Close()
-		folder, err = cluster.Inspect(started, nil, nil)
-		expect("after a start", folder, err)
+		inspected, err = cluster.Inspect(started, nil, nil)
+		expect("after a start", inspected, err)
 	})
 }
 
@@ -95,8 +95,8 @@ func TestDamagedJournalPreventsTheStart(t *testing.T) {
 				t.Errorf("%s: error is %v, want ErrCorrupt and an unchanged directory", name, err)
 			}
 			mustSay(t, err, diskFaults["a damaged journal"])
-			if folder, err := cluster.Inspect(cfg.Dir, nil, nil); err != nil || len(folder.Damage) != 1 {
-				t.Errorf("%s: Inspect finds the damage %v, error %v", name, folder.Damage, err)
+			if inspected, err := cluster.Inspect(cfg.Dir, nil, nil); err != nil || len(inspected.Damage) != 1 {
+				t.Errorf("%s: Inspect finds the damage %v, error %v", name, inspected.Damage, err)
 			}
 		}
 	})
@@ -116,9 +116,9 @@ func TestDeletedJournalStopsWritesAndACleanStopSavesItsEntries(t *testing.T) {
 		}
 		mustSay(t, v.nodes["a"].Status().NotReady, diskFaults["a log that is removed while it is open"])
 		v.stop("a")
-		folder, err := cluster.Inspect(dir("a"), nil, nil)
-		if item, _ := folder.Tree.Get(path("n", "7")); err != nil || len(folder.Damage) > 0 || item.Value().Int() != 7 {
-			t.Errorf("the value is %v, damage %v, error %v", item.Value(), folder.Damage, err)
+		inspected, err := cluster.Inspect(dir("a"), nil, nil)
+		if item, _ := inspected.Tree.Get(path("n", "7")); err != nil || len(inspected.Damage) > 0 || item.Value().Int() != 7 {
+			t.Errorf("the value is %v, damage %v, error %v", item.Value(), inspected.Damage, err)
 		}
 	})
 }

@@ -14,8 +14,8 @@ import (
 // CommitTimeout. That would delay a single write's visibility on followers, and the
 // return of a forwarded write.
 //
-// So the leader sends a commit notification for a committed entry, through the pipeline or
-// else as an RPC. The follower turns it into an empty AppendEntries whose previous entry
+// So the leader sends a commit notification for a committed entry, through package pipeline or
+// else as an RPC. The follower turns that RPC into an empty AppendEntries whose previous entry
 // is the committed one. This is safe because the leader of that term could have
 // sent the same request: it has the entry, from its own term, and has committed it.
 // Raft checks the term and the previous entry as usual. The request must never
