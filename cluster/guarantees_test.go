@@ -18,7 +18,7 @@ import (
 var module = os.DirFS("..")
 
 // TestDocumentationNamesTestsThatExist checks that each guarantee in docs/guarantees.md
-// names a test, and that each named test exists. The package is not checked, so tests can move.
+// names one test, and that this test exists. The package is not checked, so tests can move.
 func TestDocumentationNamesTestsThatExist(t *testing.T) {
 	declared := map[string]bool{}
 	for _, file := range goFiles(t, "*_test.go") {
@@ -30,13 +30,13 @@ func TestDocumentationNamesTestsThatExist(t *testing.T) {
 	testName := regexp.MustCompile(`\b(?:Test|Fuzz)[A-Z]\w*`)
 	rows := 0
 	for line := range strings.Lines(readText(t, "docs/guarantees.md")) {
-		if !strings.HasPrefix(line, "| ") || strings.HasSuffix(line, "| tests |\n") {
+		if !strings.HasPrefix(line, "| ") || strings.HasSuffix(line, "| test |\n") {
 			continue
 		}
 		rows++
 		names := testName.FindAllString(line, -1)
-		if len(names) == 0 {
-			t.Errorf("this guarantee names no test: %s", line)
+		if len(names) != 1 {
+			t.Errorf("this guarantee names %d tests, want 1: %s", len(names), line)
 		}
 		for _, name := range names {
 			if !declared[name] {
