@@ -18,11 +18,15 @@ import (
 )
 
 // Each directory in testdata/releases holds data that one release has written: a data
-// directory for each log store, a backup, and a description of their content. The
-// files are never written again. To add those of a new release, run
+// directory for each log store, a backup, and a description of their content. Releases with
+// a journal and a history also have the directory as a crash leaves it, and a list of its past
+// revisions. The files are never written again. To add those of a new release, run
 //
 //	go test ./cluster -run TestDataOfEachReleaseOpens -release COMMIT
 var newRelease = flag.String("release", "", "store data written by this build in testdata/releases/`name`")
+
+// firstRelease had neither a journal nor a history.
+const firstRelease = "98feba3"
 
 var logStores = map[string]*cluster.Storage{"bolt": nil, "wal": wal.Storage}
 
@@ -40,16 +44,27 @@ func TestDataOfEachReleaseOpens(t *testing.T) {
 		for name, storage := range logStores {
 			fixture := filepath.Join("testdata/releases", release.Name(), name)
 			want := string(mustReadFile(t, fixture+".txt"))
-			t.Run(release.Name()+"/"+name+"/directory", func(t *testing.T) {
-				node := openDataDir(t, storage, unzip(t, fixture+".zip"))
-				if got := describeTree(node.Tree()) + describeRules(node); got != want {
-					t.Errorf("the content is\n%s\nwant\n%s", got, want)
-				}
-				if status := node.Status(); status.SnapshotIndex == 0 || node.Settings().Watches != 1234 {
-					t.Errorf("the snapshot or the settings are missing: %+v, %+v", status, node.Settings())
-				}
-				checkLifetimes(t, node)
-			})
+			archives := []string{".zip", "-crashed.zip"}
+			if release.Name() == firstRelease {
+				archives = archives[:1]
+			}
+			for _, archive := range archives {
+				t.Run(release.Name()+"/"+name+archive, func(t *testing.T) {
+					node := openDataDir(t, storage, unzip(t, fixture+archive))
+					if got := describeTree(node.Tree()) + describeRules(node); got != want {
+						t.Errorf("the content is\n%s\nwant\n%s", got, want)
+					}
+					if status := node.Status(); status.SnapshotIndex == 0 || node.Settings().Watches != 1234 {
+						t.Errorf("the snapshot or the settings are missing: %+v, %+v", status, node.Settings())
+					}
+					if release.Name() != firstRelease {
+						if got, want := describeHistory(t, node), string(mustReadFile(t, fixture+"-history.txt")); got != want {
+							t.Errorf("the history is\n%s\nwant\n%s", got, want)
+						}
+					}
+					checkLifetimes(t, node)
+				})
+			}
 			t.Run(release.Name()+"/"+name+"/backup", func(t *testing.T) {
 				checkBackup(t, mustReadFile(t, fixture+".gstate"), want)
 			})
@@ -116,7 +131,10 @@ func fixtureWrites(part string) [][]cluster.Op {
 		{cluster.Union(at("set"), 1, 2, 3, 4)},
 		{cluster.Union(at("set"), 4, 5), cluster.Difference(at("set"), 2)},
 		{cluster.Set(at("leaf"), "text")},
-		{cluster.Insert(at("leaf", "below"), 1)}, // turns the leaf into an object at feature level 2
+		{cluster.Put(at("leaf"), map[string]any{"below": 1})},
+		{cluster.RemoveAt(at("values", "array"), 0)},
+		{cluster.Set(at("group", "only"), 1), cluster.DeleteWhenEmpty(at("group"))},
+		{cluster.Set(at("cursor"), 1), cluster.HoldHistory(at("cursor"))},
 		{cluster.Set(at("leased"), 1), cluster.Expire(cluster.Written, 24*time.Hour)},
 		{cluster.Set(at("owner"), 1), cluster.Set(at("dependent"), 2), cluster.KeepWhile(at("dependent"), at("owner")),
 			cluster.OnLeave(at("dependent"), cluster.Set(at("left"), true))},
@@ -137,18 +155,37 @@ func writeFixture(t *testing.T, storage *cluster.Storage, fixture string) {
 	for _, ops := range fixtureWrites("log") {
 		mustApply(t, node, ops...)
 	}
-	var backup, zipped bytes.Buffer
+	var backup bytes.Buffer
 	_, backupErr := node.Backup(ctx, &backup)
 	description := describeTree(node.Tree()) + describeRules(node)
-	archive := zip.NewWriter(&zipped)
-	err := errors.Join(snapshotErr, backupErr, node.Close(), archive.AddFS(os.DirFS(dir)), archive.Close(),
-		os.MkdirAll(filepath.Dir(fixture), 0o755),
-		os.WriteFile(fixture+".zip", zipped.Bytes(), 0o644),
+	history := describeHistory(t, node)
+	err := errors.Join(snapshotErr, backupErr, os.MkdirAll(filepath.Dir(fixture), 0o755),
+		writeZip(fixture+"-crashed.zip", dir), node.Close(), writeZip(fixture+".zip", dir),
+		os.WriteFile(fixture+"-history.txt", []byte(history), 0o644),
 		os.WriteFile(fixture+".gstate", backup.Bytes(), 0o644),
 		os.WriteFile(fixture+".txt", []byte(description), 0o644))
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+func writeZip(file, dir string) error {
+	var zipped bytes.Buffer
+	archive := zip.NewWriter(&zipped)
+	return errors.Join(archive.AddFS(os.DirFS(dir)), archive.Close(), os.WriteFile(file, zipped.Bytes(), 0o644))
+}
+
+// describeHistory lists the digest of every past revision, which covers the metadata of the items.
+func describeHistory(t *testing.T, node *cluster.Node) string {
+	var text strings.Builder
+	for revision := range node.Tree().Revision() {
+		past, err := node.TreeAt(within(t, time.Minute), revision)
+		if err != nil {
+			t.Fatal(err)
+		}
+		fmt.Fprintf(&text, "revision %d, digest %v\n", revision, past.Digest())
+	}
+	return text.String()
 }
 
 // describeTree lists the content of a tree and the revisions of each item.
@@ -181,7 +218,8 @@ func describeRules(node *cluster.Node) string {
 
 func openDataDir(t *testing.T, storage *cluster.Storage, dir string) *cluster.Node {
 	t.Helper()
-	return openReal(t, 1, func(cfg *cluster.Config) { cfg.Dir, cfg.Storage = dir, storage })[0]
+	const century = 100 * 365 * 24 * time.Hour // the history of a fixture must not expire
+	return openReal(t, 1, func(cfg *cluster.Config) { cfg.Dir, cfg.Storage, cfg.HistoryAge = dir, storage, century })[0]
 }
 
 func mustReadFile(t *testing.T, file string) []byte {
