@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net"
 	"path/filepath"
 	"time"
 
@@ -253,8 +252,8 @@ func (o *opener) startRaft(cfg *raft.Config, admission *reconfig.Result) error {
 	o.raftTransport = raftnet.New(raftnet.Options{
 		Stream: o.transport.StreamLayer(), Raft: o.raftState, Stores: o.stores, Members: o.members, Voting: o.voting,
 		MayPipeline:  func() bool { return o.applied.State().Level >= pipelineLevel },
-		DialPipeline: func(id string) (net.Conn, error) { return o.transport.DialReplication(o.tasks.Context(), id) },
-		CheckDisk:    o.disk.Err, WarnAfter: o.cfg.HeartbeatTimeout, Log: o.log, RaftLogger: o.raftLogger,
+		DialPipeline: o.transport.DialReplication, Tasks: o.tasks,
+		CheckDisk: o.disk.Err, WarnAfter: o.cfg.HeartbeatTimeout, Log: o.log, RaftLogger: o.raftLogger,
 	})
 	o.transport.HandleReplication(o.raftTransport.ServePipeline)
 	identity := o.identity.Initial()

@@ -3,6 +3,7 @@ package clustertest
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -22,6 +23,9 @@ const (
 	waitTimeout = time.Minute
 	// latency is the delay of every link. Without it, all events would share one virtual instant.
 	latency = 500 * time.Microsecond
+	// longestIdleInterval bounds the time between two RPCs of an idle leader to a follower: twice
+	// Raft's CommitTimeout, plus the round trip.
+	longestIdleInterval = cluster.DefaultHeartbeatTimeout/2 + 4*latency
 )
 
 // Cluster is a set of nodes in the test process, with an in-memory network,
@@ -53,7 +57,7 @@ type Cluster struct {
 }
 
 // Run starts a cluster of n nodes named "a", "b", "c" and so on, waits until all
-// are ready, and calls test. The tune functions can modify a node's configuration
+// are ready and the cluster has finished starting, and calls test. The tune functions can modify a node's configuration
 // each time the node starts.
 //
 // The test runs in a [testing/synctest] bubble, where the clock jumps forward
@@ -100,7 +104,26 @@ func New(t testing.TB, n int, tune ...func(*cluster.Config)) *Cluster {
 			t.Fatalf("%s is not ready: %v", id, err)
 		}
 	}
+	c.finishStart()
 	return c
+}
+
+// finishStart waits for what a new cluster does after it is ready: the leader raises the feature
+// level, and then switches each follower to pipelined replication. A fault injected before that
+// would meet a cluster that behaves as no running one does.
+func (c *Cluster) finishStart() {
+	for deadline := time.Now().Add(waitTimeout); slices.ContainsFunc(c.IDs(), c.belowKnownLevel); time.Sleep(latency) {
+		if time.Now().After(deadline) {
+			c.t.Fatal("the cluster has not raised its feature level")
+		}
+	}
+	// The leader opens a pipeline after one RPC, and starts to use it after the next.
+	time.Sleep(2 * longestIdleInterval)
+}
+
+func (c *Cluster) belowKnownLevel(id string) bool {
+	status := c.Node(id).Status()
+	return status.Level < status.KnownLevel
 }
 
 // inBubble reports whether the caller is in a synctest bubble.

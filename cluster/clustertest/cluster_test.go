@@ -155,9 +155,9 @@ func TestLaggingNodeHasAnOldStateAndCanWrite(t *testing.T) {
 		if value(c.Node(late)) != nil {
 			t.Error("the node is not late")
 		}
-		c.Advance(time.Second)
+		c.Advance(310 * time.Millisecond)
 		if value(c.Node(late)) == nil {
-			t.Error("the node has not heard after a second")
+			t.Error("the node is later than its lag")
 		}
 		set(t, c.Node(late), 2)
 		if value(leader) != int64(2) {

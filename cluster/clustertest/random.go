@@ -8,8 +8,9 @@ import (
 )
 
 // SeedVariable is the environment variable that seeds [Cluster.RandomFaults]. If it
-// is unset or is not a positive integer, the seed is 1. The seed fixes the random
-// choices, but not goroutine scheduling.
+// is unset or is not a positive integer, the seed is 1. The seed fixes the kind,
+// duration and target of each fault. It does not fix goroutine scheduling or election
+// timeouts, and so not which node leads: one seed can both pass and fail.
 const SeedVariable = "CLUSTERTEST_SEED"
 
 func seed() uint64 {

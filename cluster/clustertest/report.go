@@ -60,6 +60,7 @@ func (c *Cluster) report() string {
 	defer c.mu.Unlock()
 	var b strings.Builder
 	fmt.Fprintf(&b, "cluster state after %v, with %s=%d\n", time.Since(c.began), SeedVariable, c.seed)
+	fmt.Fprintln(&b, "(the seed fixes the choices of RandomFaults, but not elections or goroutine scheduling: repeat with go test -count=100)")
 	for _, m := range c.all() {
 		if m.node != nil {
 			fmt.Fprintln(&b, m)

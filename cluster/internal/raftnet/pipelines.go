@@ -12,33 +12,35 @@ import (
 	"example.com/gstate/cluster/internal/storage"
 )
 
-// streamRetryInterval is how long a member is sent single RPCs after a stream to it could not be opened.
+// streamRetryInterval is how long a member is sent single RPCs after a stream to it could not be
+// opened, and how long an open stream waits for Raft. Raft asks at least every half second.
 const streamRetryInterval = time.Second
 
 // pipelines holds the leader's pipeline to each member.
 type pipelines struct {
 	sync.Mutex
 	open map[raft.ServerID]*pipeline.Sender
-	// failed is when each member's last stream could not be opened.
-	failed map[raft.ServerID]time.Time
+	// dialing has a channel for each member whose stream is being opened, which delivers that stream.
+	dialing map[raft.ServerID]chan net.Conn
 }
 
 // AppendEntriesPipeline implements raft.Transport. Raft calls it after each successful RPC until it
-// succeeds.
+// succeeds. It does not wait for the stream to open, which takes two round trips or a dial timeout,
+// because Raft sends the member no entries during the call.
 func (t *Transport) AppendEntriesPipeline(id raft.ServerID, _ raft.ServerAddress) (raft.AppendPipeline, error) {
 	p := &t.pipelines
 	p.Lock()
-	failed := p.failed[id]
-	p.Unlock()
-	if !t.opt.MayPipeline() || time.Since(failed) < streamRetryInterval {
-		return nil, raft.ErrPipelineReplicationNotSupported
-	}
-	conn, err := t.opt.DialPipeline(string(id))
-	p.Lock()
 	defer p.Unlock()
-	if delete(p.failed, id); err != nil {
-		p.failed[id] = time.Now()
-		return nil, raft.ErrPipelineReplicationNotSupported // package transport logs the cause
+	if p.dialing[id] == nil && t.opt.MayPipeline() {
+		opened := make(chan net.Conn)
+		p.dialing[id] = opened
+		t.opt.Tasks.Go(func(ctx context.Context) { t.dialPipeline(ctx, id, opened) })
+	}
+	var conn net.Conn
+	select {
+	case conn = <-p.dialing[id]:
+	default:
+		return nil, raft.ErrPipelineReplicationNotSupported
 	}
 	sender := pipeline.NewSender(conn, pipeline.Options{
 		Leader:   leaderState{t.opt.Stores.Logs(), t.opt.Stores, t},
@@ -47,6 +49,28 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, _ raft.ServerAddress
 	})
 	p.open[id] = sender
 	return registeredSender{sender, p, id}, nil
+}
+
+// dialPipeline opens a stream to a member and sends it on opened. It closes a stream that Raft does
+// not take, for example because this node no longer leads.
+func (t *Transport) dialPipeline(ctx context.Context, id raft.ServerID, opened chan<- net.Conn) {
+	defer func() {
+		t.pipelines.Lock()
+		defer t.pipelines.Unlock()
+		delete(t.pipelines.dialing, id)
+	}()
+	conn, err := t.opt.DialPipeline(ctx, string(id))
+	ctx, cancel := context.WithTimeout(ctx, streamRetryInterval)
+	defer cancel()
+	if err != nil {
+		<-ctx.Done() // package transport logs the cause
+		return
+	}
+	select {
+	case opened <- conn:
+	case <-ctx.Done():
+		conn.Close()
+	}
 }
 
 // registeredSender leaves pipelines.open when Raft closes it.

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/pipeline"
 	"example.com/gstate/cluster/internal/raftstate"
@@ -28,11 +29,12 @@ type Options struct {
 	Voting  *membership.Eligibility
 	// MayPipeline reports whether all members accept the streams that DialPipeline opens.
 	MayPipeline  func() bool
-	DialPipeline func(id string) (net.Conn, error)
+	DialPipeline func(ctx context.Context, id string) (net.Conn, error)
 	// CheckDisk returns the reason that this node cannot store entries, or nil.
 	CheckDisk func() error
 	// WarnAfter is how long a member may be unreachable before that is logged.
 	WarnAfter       time.Duration
+	Tasks           *lifecycle.Group
 	Log, RaftLogger hclog.Logger
 }
 
@@ -77,7 +79,7 @@ func New(opt Options) *Transport {
 		opt:        opt,
 		requests:   make(chan raft.RPC),
 		peers:      &peerTracker{log: opt.Log, warnAfter: opt.WarnAfter},
-		pipelines:  pipelines{open: make(map[raft.ServerID]*pipeline.Sender), failed: make(map[raft.ServerID]time.Time)},
+		pipelines:  pipelines{open: make(map[raft.ServerID]*pipeline.Sender), dialing: make(map[raft.ServerID]chan net.Conn)},
 		pipelined:  make(chan raft.RPC),
 		heartbeats: make(chan raft.RPC, 1),
 		newerTerms: make(chan uint64, 1),
