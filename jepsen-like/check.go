@@ -10,8 +10,8 @@ import (
 	"example.com/gstate/jepsen-like/report"
 )
 
-// check judges the runs that were kept in folders, with the rules of today, and
-// writes their reports again. Its status is the worst of all.
+// check checks kept runs with the current checkers and rewrites their reports. It returns the worst
+// status.
 func check(_ context.Context, args []string, stdout, stderr io.Writer) int {
 	flags := flag.NewFlagSet("jepsen-like check", flag.ContinueOnError)
 	flags.SetOutput(stderr)
@@ -26,15 +26,15 @@ func check(_ context.Context, args []string, stdout, stderr io.Writer) int {
 	worst := exitPass
 	for _, dir := range flags.Args() {
 		status := checkOne(dir, stdout, stderr)
-		if gravity[status] > gravity[worst] {
+		if severity[status] > severity[worst] {
 			worst = status
 		}
 	}
 	return worst
 }
 
-// gravity orders the statuses: what is broken may hide a violation.
-var gravity = map[int]int{exitPass: 0, exitVoid: 1, exitViolation: 2, exitBroken: 3}
+// severity orders the exit statuses. A broken run ranks highest because it may hide a violation.
+var severity = map[int]int{exitPass: 0, exitVoid: 1, exitViolation: 2, exitBroken: 3}
 
 func checkOne(dir string, stdout, stderr io.Writer) int {
 	record, err := harness.Load(dir)

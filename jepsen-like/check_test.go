@@ -10,16 +10,16 @@ import (
 	"time"
 
 	"example.com/gstate/jepsen-like/harness"
+	"example.com/gstate/jepsen-like/internal/rules"
 	"example.com/gstate/jepsen-like/report"
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// savedHistories is where the histories of bugs that were found are kept, each in
-// a folder with the names of the rules that must notice it. No other may: that would
-// be a false alarm, or is to be added.
+// savedHistories holds the histories of past bugs. Each directory lists exactly the rules that must
+// report its history.
 const savedHistories = "testdata"
 
-func TestHistoriesOfBugsAreStillViolations(t *testing.T) {
+func TestSavedBugsAreStillDetected(t *testing.T) {
 	tier.Slow(t)
 	records, err := filepath.Glob(filepath.Join(savedHistories, "*", harness.RecordFile+"*"))
 	if err != nil || len(records) == 0 {
@@ -42,13 +42,13 @@ func TestHistoriesOfBugsAreStillViolations(t *testing.T) {
 			}
 			want, noticed := strings.Fields(string(rules)), rulesOf(v)
 			if !slices.Equal(noticed, want) {
-				t.Errorf("rules %v notice it, want %v", noticed, want)
+				t.Errorf("violated rules are %v, want %v", noticed, want)
 			}
 		})
 	}
 }
 
-// rulesOf returns the names of the rules that notice something, in order.
+// rulesOf returns the sorted names of the violated rules.
 func rulesOf(v harness.Verdict) []string {
 	var noticed []string
 	for _, finding := range v.Violations {
@@ -57,13 +57,14 @@ func rulesOf(v harness.Verdict) []string {
 	return slices.Compact(slices.Sorted(slices.Values(noticed)))
 }
 
-func TestCheckJudgesAndReportsASavedHistory(t *testing.T) {
+func TestCheckWritesReport(t *testing.T) {
 	dir := copied(t, "fake-stale-update")
 	var out, problems bytes.Buffer
 	if status := run(t.Context(), []string{"check", dir}, &out, &problems); status != exitViolation {
 		t.Fatalf("status %d, want %d\n%s%s", status, exitViolation, out.String(), problems.String())
 	}
-	if !strings.Contains(out.String(), "stale-updates: an update was accepted") || !strings.HasSuffix(out.String(), "must not do\n") {
+	want := "violated guarantee (stale-updates): " + rules.Guarantee("stale-updates") + "\nstale-updates: an update was accepted"
+	if !strings.Contains(out.String(), want) || !strings.HasSuffix(out.String(), "violated a guarantee\n") {
 		t.Errorf("it does not say what is wrong:\n%s", out.String())
 	}
 	for _, name := range []string{report.PageFile, report.SummaryFile, report.EDNFile} {
@@ -73,7 +74,7 @@ func TestCheckJudgesAndReportsASavedHistory(t *testing.T) {
 	}
 }
 
-func TestCheckSaysWhatItCannotJudge(t *testing.T) {
+func TestCheckErrors(t *testing.T) {
 	for _, test := range []struct {
 		name string
 		args []string
@@ -83,8 +84,8 @@ func TestCheckSaysWhatItCannotJudge(t *testing.T) {
 		{"nothing", nil, exitBroken, "usage"},
 		{"help", []string{"-help"}, exitPass, "usage"},
 		{"an unknown flag", []string{"-x"}, exitBroken, "-x"},
-		{"an empty folder", []string{t.TempDir()}, exitBroken, harness.ErrNoRecord.Error()},
-		{"a violation and an empty folder", []string{copied(t, "fake-lost-write"), t.TempDir()}, exitBroken, harness.ErrNoRecord.Error()},
+		{"an empty directory", []string{t.TempDir()}, exitBroken, harness.ErrNoRecord.Error()},
+		{"a violation and an empty directory", []string{copied(t, "fake-lost-write"), t.TempDir()}, exitBroken, harness.ErrNoRecord.Error()},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			var out, problems bytes.Buffer
@@ -96,7 +97,7 @@ func TestCheckSaysWhatItCannotJudge(t *testing.T) {
 	}
 }
 
-// copied returns a folder with a saved history that may be written to.
+// copied returns a writable copy of a saved history.
 func copied(t *testing.T, name string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -106,9 +107,8 @@ func copied(t *testing.T, name string) string {
 	return dir
 }
 
-// TestAKeptRunOfRealNodesCanBeCheckedAgain: it is kept in any case, though most
-// such short runs are void.
-func TestAKeptRunOfRealNodesCanBeCheckedAgain(t *testing.T) {
+// The run is kept whatever its outcome. Most runs this short are void.
+func TestCheckKeptRealRun(t *testing.T) {
 	tier.Slow(t)
 	parent := t.ArtifactDir()
 	var out bytes.Buffer
@@ -119,7 +119,7 @@ func TestAKeptRunOfRealNodesCanBeCheckedAgain(t *testing.T) {
 	}
 	kept, err := filepath.Glob(filepath.Join(parent, "*"))
 	if err != nil || len(kept) != 1 {
-		t.Fatalf("kept %v, error %v, want one folder", kept, err)
+		t.Fatalf("kept %v, error %v, want one directory", kept, err)
 	}
 	record, err := harness.Load(kept[0])
 	if err != nil {

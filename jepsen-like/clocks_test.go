@@ -13,8 +13,8 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// TestLeasesDoNotGoByWallClocks makes the wall clocks of real nodes jump and strobe.
-func TestLeasesDoNotGoByWallClocks(t *testing.T) {
+// The wall clocks of real nodes jump and strobe.
+func TestLeasesIgnoreWallClocks(t *testing.T) {
 	tier.Slow(t)
 	config := seedOne(t)
 	config.Time, config.Period = 5*time.Second, 500*time.Millisecond
@@ -24,11 +24,11 @@ func TestLeasesDoNotGoByWallClocks(t *testing.T) {
 	if errors.Is(err, skew.ErrUnsupported) || errors.Is(err, overlay.ErrToolchain) {
 		t.Skip(err)
 	}
-	// A machine that is busy may see too few writes to say anything.
+	// A busy machine may complete too few writes for a conclusive run.
 	if err != nil || result.Outcome() == harness.Violation {
 		t.Fatalf("outcome %v, error %v", result.Outcome(), err)
 	}
 	if !regexp.MustCompile(`clock-[a-z-]+ [1-9]\d* \([1-9]`).MatchString(printed) {
-		t.Error("want jumps of clocks that nodes have seen")
+		t.Error("want clock jumps that had an effect")
 	}
 }

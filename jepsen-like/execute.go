@@ -17,53 +17,52 @@ import (
 	"example.com/gstate/jepsen-like/scratch"
 )
 
-// errNotBegun is matched by the error of a run of which nothing is left to look at.
-var errNotBegun = errors.New("the run could not start")
+// errNotStarted is matched by the error of a run that produced nothing worth keeping.
+var errNotStarted = errors.New("the run could not start")
 
-// execute makes one run on real processes. Its folder is removed if the run
-// passes, has not begun, or ctx ends before there is a verdict, unless it is to be
-// kept; else its path is the last line printed. No process is left behind, whatever happens, and
-// no folder when this program is killed.
+// execute performs one run on real processes. It keeps the run directory and prints its path if the
+// run started and did not pass, or if config.Keep is set. An interrupted run counts as not started.
+// No process outlives the harness, and the directory is removed if the harness is killed.
 func execute(ctx context.Context, config options, out io.Writer) (v harness.Verdict, err error) {
-	if err := makeFolder("dir", config.Dir); err != nil {
-		return harness.Verdict{}, fmt.Errorf("%w: cannot create the run directory: %w", errNotBegun, err)
+	if err := makeDir("dir", config.Dir); err != nil {
+		return harness.Verdict{}, fmt.Errorf("%w: cannot create the run directory: %w", errNotStarted, err)
 	}
-	folder, err := scratch.Make(config.Dir, fmt.Sprintf("jepsen-like-%d-", config.Seed))
+	runDir, err := scratch.Make(config.Dir, fmt.Sprintf("jepsen-like-%d-", config.Seed))
 	if err != nil {
-		return harness.Verdict{}, fmt.Errorf("%w: cannot create the run directory in -dir: %w", errNotBegun, err)
+		return harness.Verdict{}, fmt.Errorf("%w: cannot create the run directory in -dir: %w", errNotStarted, err)
 	}
 	defer func() {
 		passed := err == nil && v.Outcome() == harness.Pass
-		nothing := errors.Is(err, errNotBegun) || err != nil && ctx.Err() != nil
+		nothing := errors.Is(err, errNotStarted) || err != nil && ctx.Err() != nil
 		if config.Keep || !passed && !nothing {
-			fmt.Fprintln(out, left(err), folder.Path())
-			err = errors.Join(err, folder.Keep())
+			fmt.Fprintln(out, keptFiles(err), runDir.Path())
+			err = errors.Join(err, runDir.Keep())
 		} else {
-			err = errors.Join(err, folder.Remove())
+			err = errors.Join(err, runDir.Remove())
 		}
 	}()
 	config.OlderRelease = config.Other != "" || config.OtherCommit != ""
 	if config.OtherCommit != "" {
-		if config.Other, err = nodes.BuildCommit(ctx, folder.Path(), config.OtherCommit); err != nil {
-			return harness.Verdict{}, fmt.Errorf("%w: -other-commit: %w", errNotBegun, err)
+		if config.Other, err = nodes.BuildCommit(ctx, runDir.Path(), config.OtherCommit); err != nil {
+			return harness.Verdict{}, fmt.Errorf("%w: -other-commit: %w", errNotStarted, err)
 		}
 	}
-	program, err := nodes.Build(ctx, folder.Path())
+	program, err := nodes.Build(ctx, runDir.Path())
 	if err != nil {
-		return harness.Verdict{}, fmt.Errorf("%w: %w", errNotBegun, err)
+		return harness.Verdict{}, fmt.Errorf("%w: %w", errNotStarted, err)
 	}
-	return onProcesses(ctx, config, program, folder.Path(), out)
+	return onProcesses(ctx, config, program, runDir.Path(), out)
 }
 
-// left says what is in the folder of a run that has ended so.
-func left(err error) string {
+// keptFiles describes the run directory of a run that ended with err.
+func keptFiles(err error) string {
 	if err != nil {
 		return "history, data and logs:"
 	}
 	return "report, history, data and logs:"
 }
 
-// onProcesses makes the run with a program that is built already.
+// onProcesses performs a run with a node binary that is already built.
 func onProcesses(ctx context.Context, config options, program nodes.Program, dir string, out io.Writer) (v harness.Verdict, err error) {
 	file, err := os.Create(filepath.Join(dir, harness.HistoryFile))
 	if err != nil {
@@ -75,7 +74,7 @@ func onProcesses(ctx context.Context, config options, program nodes.Program, dir
 		Network: config.Network, Storage: config.Storage, Seed: config.Seed, Disks: true,
 	})
 	if err != nil {
-		return harness.Verdict{}, fmt.Errorf("%w: %w", errNotBegun, err)
+		return harness.Verdict{}, fmt.Errorf("%w: %w", errNotStarted, err)
 	}
 	defer func() { err = errors.Join(err, processes.Close()) }()
 	fmt.Fprintln(out, "network:", processes.Connected())
@@ -84,7 +83,7 @@ func onProcesses(ctx context.Context, config options, program nodes.Program, dir
 	defer transport.CloseIdleConnections()
 	h, err := harness.New(config.Config, processes, faultsOf(processes, client.New(processes.Addresses(), transport)), transport, file, out)
 	if err != nil {
-		return harness.Verdict{}, fmt.Errorf("%w: %w", errNotBegun, err)
+		return harness.Verdict{}, fmt.Errorf("%w: %w", errNotStarted, err)
 	}
 	if v, err = h.Run(ctx); err != nil {
 		return harness.Verdict{}, err
@@ -99,10 +98,10 @@ func onProcesses(ctx context.Context, config options, program nodes.Program, dir
 	return v, report.Write(dir, record, v)
 }
 
-// spares are a fourth node and a fifth, where there are three, and the victim.
+// spares counts the two nodes that the growth fault adds, and the victim of read errors.
 const spares = 3
 
-// members are real processes with who changes that they are members.
+// members combines the processes with the client that changes their membership.
 type members struct {
 	*nodes.Cluster
 	*client.Operator
@@ -114,7 +113,7 @@ func (m members) Spares() []string { return m.Cluster.Spares()[:spares-1] }
 // Victim implements nemesis.OpenFiles.
 func (m members) Victim() string { return m.Cluster.Spares()[spares-1] }
 
-// faultsOf returns every fault of real processes, which the client reaches.
+// faultsOf returns every fault of real processes. c sends the membership changes.
 func faultsOf(processes *nodes.Cluster, c *client.Client) []nemesis.Nemesis {
 	changing := members{processes, c.Operator(processes.IDs())}
 	links := processes.ZonedLinks()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -19,31 +20,22 @@ import (
 	"example.com/gstate/jepsen-like/workload"
 )
 
-// maxDrawnSeed keeps a seed that was not given short enough to be typed.
+// maxDrawnSeed keeps random seeds short enough to type.
 const maxDrawnSeed = 1_000_000
 
-// options is everything that a run can be told. The flags say what each field
-// means.
+// options holds the flags of a run on real processes. parse describes each field.
 type options struct {
 	harness.Config
-	// Nodes and Mirrors are their numbers.
-	Nodes, Mirrors int
-	// Network is the way to connect them.
-	Network string
-	// Storage is how the nodes keep their logs.
-	Storage string
-	// Dir is where the folder of the run is made. Empty: the system's own
-	// folder for temporary files.
-	Dir string
-	// Other is the path of the program that the nodes run at first, and OtherCommit
-	// the commit from which that is built. Empty: they run the present one alone.
+	Nodes, Mirrors     int
+	Network            string
+	Storage            string
+	Dir                string
 	Other, OtherCommit string
-	// Keep keeps the folder also when the run passes.
-	Keep bool
+	Keep               bool
 }
 
-// defaults is the run that is meant when no flag is given. Three faults in four
-// are kills: a paused node keeps its state, and so has less to get wrong.
+// defaults returns the default options. Three faults in four are kills, because a paused node keeps
+// its state and has less to get wrong.
 func defaults() options {
 	return options{
 		Config: harness.Config{
@@ -70,6 +62,7 @@ const runUsage = `Usage:
   jepsen-like mutants [flags]    inject known bugs and check that they are found
   jepsen-like mutate [flags]     inject random one-line bugs and report which are found
   jepsen-like coverage [flags]   measure the library's coverage under the simulation
+  jepsen-like overload [flags]   send expensive requests to nodes with a memory limit
 
 Exit status: 0 pass, 1 violation, 2 void (inconclusive), 3 harness error.
 The manual is docs/harness.md.
@@ -83,8 +76,8 @@ func usage(flags *flag.FlagSet, text string) func() {
 	}
 }
 
-// parse reads the command line. It prints what is wrong, or the help, to out;
-// the error is flag.ErrHelp for the latter.
+// parse parses the command line, and prints errors or the help to out. After the help it returns
+// flag.ErrHelp.
 func parse(args []string, out io.Writer) (options, error) {
 	c := defaults()
 	flags := flag.NewFlagSet("jepsen-like", flag.ContinueOnError)
@@ -120,8 +113,8 @@ func parse(args []string, out io.Writer) (options, error) {
 	return c, nil
 }
 
-// command returns the command line of the same run: the flags that were given
-// and the seed, which may have been drawn.
+// command returns the command line that repeats the run: the given flags and the seed, which may be
+// random.
 func command(flags *flag.FlagSet) string {
 	line := []string{"go run ./jepsen-like -keep"}
 	flags.Visit(func(f *flag.Flag) {
@@ -132,18 +125,17 @@ func command(flags *flag.FlagSet) string {
 	return strings.Join(append(line, fmt.Sprintf("-seed=%s", flags.Lookup("seed").Value)), " ")
 }
 
-// minPeriod is the least time in which a node can be stopped and started.
+// minPeriod is the shortest time in which a node can stop and restart.
 const minPeriod = 100 * time.Millisecond
 
-// maxNodes is what one machine can bear; the sixth node adds no majority that
-// five have not.
+// maxNodes is as many as one machine can run.
 const maxNodes = 7
 
 // maxClients is far more than one machine can serve at the rate of a run.
 const maxClients = 1000
 
-// validate reports everything that is wrong at once. Whether a fault is possible
-// here is found out where it is chosen.
+// validate reports all invalid flags at once. Whether this machine supports a fault is checked
+// later.
 func (c options) validate(rest []string) error {
 	var problems []error
 	if len(rest) > 0 {
@@ -192,4 +184,16 @@ func (c options) validate(rest []string) error {
 		problems = append(problems, fmt.Errorf("-writes is %d, want 0 or more", c.Writes))
 	}
 	return errors.Join(problems...)
+}
+
+// makeDir creates the directory that the flag name gives, with its parents. An empty dir means
+// that the flag is not set.
+func makeDir(name, dir string) error {
+	if dir == "" {
+		return nil
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return fmt.Errorf("-%s: %w", name, err)
+	}
+	return nil
 }

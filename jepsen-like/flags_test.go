@@ -22,14 +22,14 @@ func TestParse(t *testing.T) {
 	}
 	const again = "go run ./jepsen-like -keep -calm=2s -clients=10 -nemesis=pause -network=proxies -nodes=5 -period=2s -time=20s -writes=99 -seed=7"
 	if c.Command != again {
-		t.Errorf("the same run is made by %q, want %q", c.Command, again)
+		t.Errorf("the repeat command is %q, want %q", c.Command, again)
 	}
 	if c, err = parse(nil, &out); err != nil || c.Seed == 0 || c.Time != time.Minute || c.Nodes != 3 {
 		t.Errorf("without flags: %+v, %v", c, err)
 	}
 }
 
-func TestParseRefusesWhatCannotBeRun(t *testing.T) {
+func TestParseRejectsInvalidFlags(t *testing.T) {
 	for _, test := range []struct{ args, want string }{
 		{"-nodes 2", "-nodes is 2"},
 		{"-nodes 8", "-nodes is 8"},
@@ -61,7 +61,7 @@ func TestParseRefusesWhatCannotBeRun(t *testing.T) {
 	}
 }
 
-func TestHelpIsNoFailure(t *testing.T) {
+func TestHelpExitsZero(t *testing.T) {
 	var out bytes.Buffer
 	if _, err := parse([]string{"-help"}, &out); !errors.Is(err, flag.ErrHelp) {
 		t.Errorf("got %v", err)

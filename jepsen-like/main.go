@@ -16,15 +16,14 @@ import (
 // The exit statuses.
 const (
 	exitPass = iota
-	// exitViolation: the cluster did what it must not do.
+	// exitViolation: the cluster violated a guarantee.
 	exitViolation
-	// exitVoid: nothing is wrong, but the run has not tested enough to say so.
+	// exitVoid: nothing failed, but the run tested too little.
 	exitVoid
-	// exitBroken: the harness could not do its work, or was interrupted.
+	// exitBroken: the harness failed or was interrupted.
 	exitBroken
 )
 
-// statuses are those of the outcomes.
 var statuses = map[harness.Outcome]int{
 	harness.Pass:      exitPass,
 	harness.Violation: exitViolation,
@@ -34,13 +33,12 @@ var statuses = map[harness.Outcome]int{
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	// A second one ends the process at once; what it leaves behind is removed as after a crash.
+	// A second signal kills the process. Its leftovers are removed as after a crash.
 	context.AfterFunc(ctx, stop)
 	os.Exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))
 }
 
-// commands are what the first argument can ask for. Without one of them it is a
-// run.
+// commands are the subcommands. Without one, the harness runs real processes.
 var commands = map[string]func(ctx context.Context, args []string, stdout, stderr io.Writer) int{
 	"check":    check,
 	"simulate": runSimulations,
@@ -50,8 +48,8 @@ var commands = map[string]func(ctx context.Context, args []string, stdout, stder
 	"overload": runOverload,
 }
 
-// run is main without the process: it returns the exit status. When ctx ends,
-// it stops all nodes first.
+// run executes a command line and returns the exit status. If ctx is done, it stops all nodes
+// before it returns.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if len(args) > 0 && commands[args[0]] != nil {
 		return commands[args[0]](ctx, args[1:], stdout, stderr)
@@ -68,8 +66,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return statuses[result.Outcome()]
 }
 
-// flagStatus returns the status when the flags could not be parsed: it was said
-// why, or what there is.
+// flagStatus returns the exit status for a flag error, which has already been printed.
 func flagStatus(err error) int {
 	if errors.Is(err, flag.ErrHelp) {
 		return exitPass

@@ -12,9 +12,9 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// TestAcknowledgedWritesOutlivePowerCutsOfAllNodes on disks that lose what was not
-// flushed. Where there are none, the run has to say so.
-func TestAcknowledgedWritesOutlivePowerCutsOfAllNodes(t *testing.T) {
+// The disks lose unsynced data. Without such disks, the run must say that it cannot inject the
+// fault.
+func TestAcknowledgedWritesSurviveClusterPowerCuts(t *testing.T) {
 	tier.Slow(t)
 	config := seedOne(t)
 	config.Time, config.Period = 9*time.Second, 2*time.Second
@@ -23,7 +23,7 @@ func TestAcknowledgedWritesOutlivePowerCutsOfAllNodes(t *testing.T) {
 	if errors.Is(err, disk.ErrUnavailable) {
 		t.Skip("NOT RUN: ", err)
 	}
-	// A machine that is busy may see too few writes to say anything.
+	// A busy machine may complete too few writes for a conclusive run.
 	if err != nil || result.Outcome() == harness.Violation {
 		t.Fatalf("outcome %v, error %v", result.Outcome(), err)
 	}

@@ -17,22 +17,16 @@ import (
 	"example.com/gstate/jepsen-like/workload"
 )
 
-// simulation is everything that simulated runs can be told. The flags say what
-// each field means.
+// simulation holds the flags of the simulate command. parseSimulation describes each field.
 type simulation struct {
 	simulate.Campaign
-	// Limit is how long one run may take, in real time.
-	Limit time.Duration
-	// Traces is the folder in which what each run records is kept; empty: nobody
-	// wants it.
+	Limit  time.Duration
 	Traces string
-	// Keep is the folder in which failed runs are kept; empty: nobody wants them.
-	Keep string
-	// Plant names the bug that all nodes have; empty: none.
-	Plant string
+	Keep   string
+	Plant  string
 }
 
-// runSimulations is the command, without the process: it returns the exit status.
+// runSimulations runs the simulate command and returns the exit status.
 func runSimulations(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	s, err := parseSimulation(args, stderr)
 	if err != nil {
@@ -46,11 +40,10 @@ func runSimulations(ctx context.Context, args []string, stdout, stderr io.Writer
 	return status
 }
 
-// voidShare is the part of the runs, in percent, that may be void: now and then the
-// chances of a seed let nothing happen that a run is about.
+// voidShare is the percentage of runs that may be void. Some seeds happen to test too little.
 const voidShare = 10
 
-// worst returns the exit status: that of the worst run, but for a few void ones.
+// worst returns the exit status of the worst run, tolerating a few void runs.
 func worst(summary simulate.Summary) int {
 	switch {
 	case summary.Failed > 0:
@@ -66,7 +59,7 @@ func worst(summary simulate.Summary) int {
 // run builds the program, runs all seeds, prints the summary and returns the exit
 // status. It leaves no files except those that -traces and -keep ask for.
 func (s simulation) run(ctx context.Context, out io.Writer) (status int, err error) {
-	if err := errors.Join(makeFolder("traces", s.Traces), makeFolder("keep", s.Keep)); err != nil {
+	if err := errors.Join(makeDir("traces", s.Traces), makeDir("keep", s.Keep)); err != nil {
 		return exitBroken, err
 	}
 	dir, err := scratch.Make("", "jepsen-like-simulate-")
@@ -106,8 +99,8 @@ Runs simulated clusters in virtual time, one process per seed. The seed chooses
 every setting that no flag gives.
 `
 
-// parseSimulation reads the command line. It prints what is wrong, or the help,
-// to out; the error is flag.ErrHelp for the latter.
+// parseSimulation parses the command line, and prints errors or the help to out. After the help it
+// returns flag.ErrHelp.
 func parseSimulation(args []string, out io.Writer) (simulation, error) {
 	s := simulation{
 		Campaign: simulate.Campaign{
@@ -139,7 +132,7 @@ func parseSimulation(args []string, out io.Writer) (simulation, error) {
 	return s, nil
 }
 
-// setSeeds reads a seed, or a range of them.
+// setSeeds parses a seed or a range of seeds.
 func (s *simulation) setSeeds(text string) error {
 	first, last, isRange := strings.Cut(text, "-")
 	if !isRange {
@@ -151,8 +144,7 @@ func (s *simulation) setSeeds(text string) error {
 	return errors.Join(err, lastErr)
 }
 
-// validate reports everything that is wrong at once. What is wrong with a run is
-// found by the run.
+// validate reports all invalid flags at once. Each run validates its own kind and faults.
 func (s simulation) validate(rest []string) error {
 	var problems []error
 	if len(rest) > 0 {

@@ -27,7 +27,7 @@ func TestParseSimulation(t *testing.T) {
 	}
 }
 
-func TestParseSimulationRefusesWhatCannotBeRun(t *testing.T) {
+func TestParseSimulationRejectsInvalidFlags(t *testing.T) {
 	for _, test := range []struct{ args, want string }{
 		{"-seeds 0-9", "-seeds is 0-9"},
 		{"-seeds 9-1", "-seeds is 9-1"},
@@ -56,14 +56,14 @@ func TestParseSimulationRefusesWhatCannotBeRun(t *testing.T) {
 	}
 }
 
-func TestHelpOfSimulationIsNoFailure(t *testing.T) {
+func TestSimulationHelpExitsZero(t *testing.T) {
 	var out bytes.Buffer
 	if status := run(t.Context(), []string{"simulate", "-help"}, &out, &out); status != exitPass || !strings.Contains(out.String(), "-twice") {
 		t.Errorf("status %d:\n%s", status, out.String())
 	}
 }
 
-func TestTheWorstSimulationDecidesTheStatus(t *testing.T) {
+func TestWorstSimulationDecidesStatus(t *testing.T) {
 	for want, summary := range map[int]simulate.Summary{
 		exitPass:      {Passed: 9, Void: 1},
 		exitViolation: {Passed: 9, Failed: 1, Void: 1, Differing: 1},

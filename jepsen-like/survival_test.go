@@ -16,14 +16,14 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// seedOne returns a run of seed 1, whose folder is that of the test's artifacts.
+// seedOne returns the options of a run with seed 1 in the test's artifact directory.
 func seedOne(t *testing.T) options {
 	config := defaults()
 	config.Seed, config.Dir = 1, t.ArtifactDir()
 	return config
 }
 
-// onRealNodes makes the run, and logs what it prints.
+// onRealNodes performs the run and logs its output.
 func onRealNodes(t *testing.T, config options) (result harness.Verdict, printed string, err error) {
 	t.Helper()
 	var out bytes.Buffer
@@ -32,11 +32,10 @@ func onRealNodes(t *testing.T, config options) (result harness.Verdict, printed 
 	return result, out.String(), err
 }
 
-// TestFiveThousandWritesSurviveKillsEverySecond is the promise of the whole
-// project on real processes: three nodes, 5,000 writes from all of them at
-// once, a kill -9 of a random node and its restart every second; then nothing
-// acknowledged is lost and all nodes agree. If it fails, the folder of the run
-// outlives the test only with go test -artifacts.
+// TestFiveThousandWritesSurviveKillsEverySecond tests gstate's central promise on real processes.
+// Three nodes take 5,000 concurrent writes while a random node is killed and restarted every
+// second. No acknowledged write may be lost, and all nodes must agree. Use go test -artifacts to
+// keep the directory of a failed run.
 func TestFiveThousandWritesSurviveKillsEverySecond(t *testing.T) {
 	tier.Slow(t)
 	config := seedOne(t)
@@ -57,8 +56,8 @@ func TestFiveThousandWritesSurviveKillsEverySecond(t *testing.T) {
 	}
 }
 
-// TestWritesSurvivePartitions: the same with cut and slow links in place of
-// kills. These faults are possible on every machine.
+// TestWritesSurvivePartitions cuts and slows links instead of killing nodes. Every machine supports
+// these faults.
 func TestWritesSurvivePartitions(t *testing.T) {
 	tier.Slow(t)
 	config := seedOne(t)
@@ -75,7 +74,7 @@ func TestWritesSurvivePartitions(t *testing.T) {
 	}
 }
 
-func TestARunThatIsInterruptedLeavesNoFolder(t *testing.T) {
+func TestInterruptedRunLeavesNoDirectory(t *testing.T) {
 	for _, keep := range []bool{false, true} {
 		config := defaults()
 		config.Dir, config.Keep = t.TempDir(), keep
@@ -87,17 +86,17 @@ func TestARunThatIsInterruptedLeavesNoFolder(t *testing.T) {
 		}
 		left, err := os.ReadDir(config.Dir)
 		if err != nil || (len(left) > 0) != keep || (out.Len() > 0) != keep {
-			t.Errorf("to be kept: %v; left are %v, error %v, printed %q", keep, left, err, out.String())
+			t.Errorf("keep=%v: found %v, error %v, output %q", keep, left, err, out.String())
 		}
 	}
 }
 
-func TestARunThatCannotBeginSaysWhyAndLeavesNothing(t *testing.T) {
-	t.Setenv("PATH", t.TempDir()) // there is no Go to build the nodes with
+func TestStartFailureLeavesNothing(t *testing.T) {
+	t.Setenv("PATH", t.TempDir()) // no go command to build the nodes
 	parent := t.TempDir()
 	var out, problems bytes.Buffer
 	status := run(t.Context(), []string{"-dir", parent, "-time", "2s"}, &out, &problems)
-	if status != exitBroken || !strings.Contains(problems.String(), errNotBegun.Error()) || !strings.Contains(problems.String(), `"go"`) {
+	if status != exitBroken || !strings.Contains(problems.String(), errNotStarted.Error()) || !strings.Contains(problems.String(), `"go"`) {
 		t.Errorf("status %d, want %d and what is missing: %s", status, exitBroken, problems.String())
 	}
 	if left, err := os.ReadDir(parent); err != nil || len(left) > 0 || out.Len() > 0 {

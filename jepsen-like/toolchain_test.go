@@ -40,7 +40,7 @@ func useUnknownGo(t *testing.T) {
 	t.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
 }
 
-func TestSimulationOnAnUnknownGoSaysWhatItLeftOut(t *testing.T) {
+func TestSimulationOnUnknownGoListsOmissions(t *testing.T) {
 	tier.Slow(t)
 	useUnknownGo(t)
 	const common = "simulate -seeds 1 -virtual 5s -kind service -nodes 3 -rate 60 -period 500ms -workload inserts -disks files -nemesis kill,dead-disk,clock-drift"
@@ -57,7 +57,7 @@ func TestSimulationOnAnUnknownGoSaysWhatItLeftOut(t *testing.T) {
 	}
 }
 
-func TestRealRunOnAnUnknownGoSaysWhatItLeftOut(t *testing.T) {
+func TestRealRunOnUnknownGoListsOmissions(t *testing.T) {
 	tier.Slow(t)
 	useUnknownGo(t)
 	config := seedOne(t)

@@ -8,8 +8,7 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// Agreement checks that all nodes hold the same at the end. Its first dump is
-// the measure of the others.
+// Agreement checks that all nodes end with the same tree. It compares each dump with the first.
 func Agreement(dumps []history.Dump) []Finding {
 	var findings []Finding
 	for _, dump := range dumps {
@@ -20,15 +19,15 @@ func Agreement(dumps []history.Dump) []Finding {
 	return findings
 }
 
-// differ says in what two nodes differ, or nothing.
+// differ describes the difference between two dumps, or returns "".
 func differ(one, other history.Dump) string {
 	switch {
 	case one.Revision != other.Revision:
-		return fmt.Sprintf("node %s is at revision %d, node %s at %d", one.Node, one.Revision, other.Node, other.Revision)
+		return fmt.Sprintf("nodes ended at different revisions: node %s at %d, node %s at %d", one.Node, one.Revision, other.Node, other.Revision)
 	case one.Digest != other.Digest:
-		return fmt.Sprintf("at revision %d node %s has digest %s, node %s has %s", one.Revision, one.Node, one.Digest, other.Node, other.Digest)
+		return fmt.Sprintf("replicas diverged: at final revision %d, node %s has digest %s but node %s has %s", one.Revision, one.Node, one.Digest, other.Node, other.Digest)
 	case !maps.Equal(one.Items, other.Items), !bytes.Equal(one.Root, other.Root):
-		return fmt.Sprintf("at revision %d with equal digests, nodes %s and %s show different items", one.Revision, one.Node, other.Node)
+		return fmt.Sprintf("replicas diverged: at final revision %d, nodes %s and %s have equal digests but return different items", one.Revision, one.Node, other.Node)
 	}
 	return ""
 }

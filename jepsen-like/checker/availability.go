@@ -8,25 +8,24 @@ import (
 	"example.com/gstate/jepsen-like/nemesis"
 )
 
-// Availability checks that no time longer than bound has passed, while writes were
-// tried, from one decided write to the next: by the clock of a leader, which may
-// go slower for a while than the others, and without the time in which the network
-// was parted, since a majority may be gone then together with who had failed before.
-// A time in which nobody wanted to write ends what was before it: who had failed is
-// back since, and may fail again.
-// It is the one rule that is about the time of events.
+// Availability checks that no write outage lasts longer than bound. An outage runs from one decided
+// write to the next while clients keep trying.
+//
+// The bound is extended while a leader's clock runs slow, and by the duration of partitions, which
+// can destroy the quorum together with an earlier fault. An idle period ends an outage, because
+// failed nodes may have recovered and failed again during it.
 func Availability(events []history.Event, bound time.Duration) []Finding {
 	var findings []Finding
-	paces, parted := pacesOf(events), partingsOf(events)
-	d := drought{since: -1}
-	judge := func(until time.Duration) {
+	paces, partitioned := clockFaultsOf(events), partitionsOf(events)
+	d := outage{since: -1}
+	check := func(until time.Duration) {
 		gap := until - d.since
 		if d.since < 0 || d.tried == 0 || gap <= bound {
 			return
 		}
-		if allowed := paces.longest(bound, d.since, until) + parted.within(d.since, until); gap > allowed {
+		if allowed := paces.longest(bound, d.since, until) + partitioned.within(d.since, until); gap > allowed {
 			findings = append(findings, Finding{Rule: "availability", Text: fmt.Sprintf(
-				"no write was decided for %v from %v on, and %d were tried: at most %v is allowed",
+				"write outage of %v starting at %v, during which %d writes were attempted; want at most %v",
 				gap.Round(time.Millisecond), d.since.Round(time.Millisecond), d.tried, allowed.Round(time.Millisecond))})
 		}
 	}
@@ -34,13 +33,13 @@ func Availability(events []history.Event, bound time.Duration) []Finding {
 		switch {
 		case event.Process == history.Nemesis || !event.Function.Writes():
 		case event.Kind == history.Invoke:
-			if d.rested(event.Time) {
-				judge(d.last)
+			if d.wasIdle(event.Time) {
+				check(d.last)
 				d.restart(event.Time)
 			}
 			d.try(event.Time)
 		case event.Kind == history.OK || event.Decided():
-			judge(event.Time)
+			check(event.Time)
 			d.answer(event.Time)
 			d.restart(event.Time)
 		default:
@@ -50,54 +49,52 @@ func Availability(events []history.Event, bound time.Duration) []Finding {
 	return findings
 }
 
-// rest is the least time without a write that is one in which nobody wanted any.
-// Clients that are refused try again much sooner.
-const rest = 2 * time.Second
+// idleGap is the shortest gap between writes that counts as idle. Rejected clients retry much sooner.
+const idleGap = 2 * time.Second
 
-// drought is a time in which no write was decided: neither acknowledged, nor refused by
-// the state of the tree, which takes a majority as well.
-type drought struct {
-	// since is when it began; negative: no write was decided yet.
+// outage is a period in which no write was decided. A write is decided if it is acknowledged or if
+// the state machine rejects it; both need a quorum.
+type outage struct {
+	// since is the start of the outage. It is negative until the first write is decided.
 	since time.Duration
-	// tried counts the writes that were begun since, and waiting all those that are
-	// not answered.
+	// tried counts the writes invoked during the outage, and waiting all writes in flight.
 	tried, waiting int
-	// last is the time of the last write or answer.
+	// last is the time of the latest invocation or completion.
 	last time.Duration
 }
 
-// rested reports whether nobody had wanted to write for a while before a time.
-func (d *drought) rested(at time.Duration) bool {
-	return d.since >= 0 && d.waiting == 0 && at-d.last > rest
+// wasIdle reports whether the clients were idle before the given time.
+func (d *outage) wasIdle(at time.Duration) bool {
+	return d.since >= 0 && d.waiting == 0 && at-d.last > idleGap
 }
 
-func (d *drought) restart(at time.Duration) { d.since, d.tried = at, 0 }
+func (d *outage) restart(at time.Duration) { d.since, d.tried = at, 0 }
 
-func (d *drought) try(at time.Duration) {
+func (d *outage) try(at time.Duration) {
 	d.tried++
 	d.waiting++
 	d.last = at
 }
 
-func (d *drought) answer(at time.Duration) {
+func (d *outage) answer(at time.Duration) {
 	d.waiting = max(0, d.waiting-1)
 	d.last = at
 }
 
-// partings are the times in which the network was parted. They follow each other.
-type partings []pace
+// partitions are the periods of network partitions. They do not overlap.
+type partitions []clockFault
 
-func partingsOf(events []history.Event) (all partings) {
+func partitionsOf(events []history.Event) (all partitions) {
 	for i, event := range events {
 		if nemesis.Parts(event) {
-			all = append(all, pace{from: event.Time, to: faultEnd(events[i:])})
+			all = append(all, clockFault{from: event.Time, to: faultEnd(events[i:])})
 		}
 	}
 	return all
 }
 
-// within returns how much of the time between two times that is.
-func (p partings) within(from, to time.Duration) (sum time.Duration) {
+// within returns how long the network was partitioned between from and to.
+func (p partitions) within(from, to time.Duration) (sum time.Duration) {
 	for _, x := range p {
 		sum += max(0, x.overlap(from, to))
 	}

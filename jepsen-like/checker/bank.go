@@ -7,8 +7,8 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// Bank checks the reads of all accounts beneath an item: together they hold the
-// sum, and none is overdrawn. It does not look at revisions.
+// Bank checks that every read of the accounts under item shows the total sum and no overdraft. It
+// does not use revisions.
 func Bank(item string, sum int, calls []history.Call, dumps []history.Dump) []Finding {
 	type account struct{ Balance int }
 	return eachRead("bank", item, calls, dumps, func(accounts map[string]account) string {
@@ -16,19 +16,19 @@ func Bank(item string, sum int, calls []history.Call, dumps []history.Dump) []Fi
 		for _, name := range sortedKeys(accounts) {
 			balance := accounts[name].Balance
 			if balance < 0 {
-				return fmt.Sprintf("account %s holds %d", name, balance)
+				return fmt.Sprintf("account %s is overdrawn: balance is %d, want at least 0", name, balance)
 			}
 			total += balance
 		}
 		if total != sum {
-			return fmt.Sprintf("the accounts hold %d together, want %d", total, sum)
+			return fmt.Sprintf("total balance is %d, want %d", total, sum)
 		}
 		return ""
 	})
 }
 
-// OnCall checks the reads of all doctors beneath an item: one of them is on call
-// at least. It does not look at revisions.
+// OnCall checks that every read of the doctors under item shows at least one on call. It does not
+// use revisions.
 func OnCall(item string, calls []history.Call, dumps []history.Dump) []Finding {
 	type doctor struct{ On bool }
 	return eachRead("on-call", item, calls, dumps, func(doctors map[string]doctor) string {
@@ -37,21 +37,21 @@ func OnCall(item string, calls []history.Call, dumps []history.Dump) []Finding {
 				return ""
 			}
 		}
-		return "nobody is on call"
+		return "write skew: no doctor is on call, want at least one"
 	})
 }
 
-// eachRead judges each read of an item, and the reads that the dumps stand for.
-// The judge says what is wrong with the children, or nothing.
-func eachRead[C any](rule, item string, calls []history.Call, dumps []history.Dump, judge func(map[string]C) string) []Finding {
+// eachRead calls judge on the children of item in each read and each dump. judge returns a
+// description of the violation, or "".
+func eachRead[C any](rule, item string, calls []history.Call, dumps []history.Dump, check func(map[string]C) string) []Finding {
 	var findings []Finding
 	for _, call := range readsAt(item, calls, dumps) {
 		var children map[string]C
 		text := ""
 		if err := json.Unmarshal(call.Whole, &children); err != nil {
-			text = fmt.Sprintf("a read of %s shows no objects: %v", item, err)
+			text = fmt.Sprintf("a read of %s did not return an object of objects: %v", item, err)
 		} else {
-			text = judge(children)
+			text = check(children)
 		}
 		if text != "" {
 			findings = append(findings, Finding{Rule: rule, Text: text, Calls: []history.Call{call}})
@@ -60,7 +60,7 @@ func eachRead[C any](rule, item string, calls []history.Call, dumps []history.Du
 	return findings
 }
 
-// readsAt returns the reads that have found an item, and those of the dumps.
+// readsAt returns the reads that found the item, followed by one read per dump.
 func readsAt(item string, calls []history.Call, dumps []history.Dump) []history.Call {
 	var reads []history.Call
 	for _, call := range calls {

@@ -9,14 +9,13 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// itemCalls are the calls that concern one item, in order of invocation.
+// itemCalls are the calls on one item, in invocation order.
 type itemCalls struct {
 	item  string
 	calls []history.Call
 }
 
-// byItem groups the calls by item, sorted by name, so that findings come in
-// the same order each time.
+// byItem groups calls by item. The groups are sorted by name so that findings have a stable order.
 func byItem(calls []history.Call) []itemCalls {
 	groups := map[string][]history.Call{}
 	for _, call := range calls {
@@ -33,5 +32,5 @@ func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
 	return slices.Sorted(maps.Keys(m))
 }
 
-// parent returns the item above another one, nothing for one at the top.
+// parent returns the parent of an item, or "" for a top-level item.
 func parent(item string) string { return item[:max(0, strings.LastIndexByte(item, '/'))] }

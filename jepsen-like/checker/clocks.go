@@ -9,38 +9,38 @@ import (
 	"example.com/gstate/jepsen-like/nemesis"
 )
 
-// LeapMost is the most that a lease may lose with a leap of the leader's monotonic
-// clock, however far that is. Of a shorter lease a leap proves nothing.
+// LeapMost is the most that a lease can be shortened by a leap of the leader's monotonic clock,
+// however large the leap. A leap can end a shorter lease at once.
 const LeapMost = 2 * time.Second
 
 const (
-	// notedWithin is how much later than it was made a fault may be noted, and how
-	// long after its end a node may go by a timer that it had set before.
-	notedWithin = time.Second
-	// lookedWithin is how old that may be which a look at a node tells.
-	lookedWithin = 100 * time.Millisecond
+	// faultSlack bounds the delay between injecting a fault and recording it, and how long a timer
+	// set during the fault can outlast it.
+	faultSlack = time.Second
+	// sampleAge bounds the age of a status sample.
+	sampleAge = 100 * time.Millisecond
 )
 
-// pace is a time in which the monotonic clock of a node that may have led went
-// wrong. By that of its leader the cluster counts.
-type pace struct {
+// clockFault is a period in which a possible leader's monotonic clock was faulty. The cluster measures
+// time by that clock.
+type clockFault struct {
 	from, to time.Duration
-	// leap is by how much it was put forward, and rate how much faster it went.
+	// leap is the size of a forward jump. rate is the relative drift, positive if the clock is
+	// fast.
 	leap time.Duration
 	rate float64
 }
 
-// paces are all those of a run.
-type paces []pace
+type paces []clockFault
 
-func pacesOf(events []history.Event) (all paces) {
+func clockFaultsOf(events []history.Event) (all paces) {
 	roles := rolesOf(events)
 	for i, event := range events {
-		p := pace{from: event.Time - notedWithin, to: event.Time}
+		p := clockFault{from: event.Time - faultSlack, to: event.Time}
 		leap, leaps := nemesis.Leap(event)
 		rate, drifts := nemesis.Drift(event)
 		if drifts {
-			p.to = faultEnd(events[i:]) + notedWithin
+			p.to = faultEnd(events[i:]) + faultSlack
 		}
 		if p.leap, p.rate = leap, rate; (leaps || drifts) && !roles.followed(event.Node, p.from, p.to) {
 			all = append(all, p)
@@ -49,19 +49,19 @@ func pacesOf(events []history.Event) (all paces) {
 	return all
 }
 
-// faultEnd returns when the fault was over with which the events begin.
+// faultEnd returns the end time of the fault that starts at events[0].
 func faultEnd(events []history.Event) time.Duration {
 	fault := events[0]
 	at := slices.IndexFunc(events, func(e history.Event) bool {
 		return e.Function == fault.Function+nemesis.EndSuffix && e.Node == fault.Node || e.Function == nemesis.HealName
 	})
 	if at < 0 {
-		return never - notedWithin
+		return never - faultSlack
 	}
 	return events[at].Time
 }
 
-// roles are the looks at each node, in order.
+// roles holds each node's status samples in time order.
 type roles map[string][]history.Event
 
 func rolesOf(events []history.Event) roles {
@@ -74,27 +74,26 @@ func rolesOf(events []history.Event) roles {
 	return all
 }
 
-// followed reports whether a node surely did not lead between two times: it was a
-// follower before and after, and its term was the same.
+// followed reports whether a node certainly did not lead between from and to: it was a follower in
+// the same term before and after.
 func (r roles) followed(node string, from, to time.Duration) bool {
-	looks := r[node]
-	before := looked(looks, from+1) - 1
-	after := looked(looks, to+lookedWithin)
-	if before < 0 || after == len(looks) {
+	samples := r[node]
+	before := sampleIndex(samples, from+1) - 1
+	after := sampleIndex(samples, to+sampleAge)
+	if before < 0 || after == len(samples) {
 		return false
 	}
-	const follower = "follower"
-	return looks[before].Role == follower && looks[after].Role == follower && looks[before].Term == looks[after].Term
+	const cursor = "follower"
+	return samples[before].Role == cursor && samples[after].Role == cursor && samples[before].Term == samples[after].Term
 }
 
-// looked returns the place of the first look that is not before a time.
-func looked(looks []history.Event, at time.Duration) int {
-	place, _ := slices.BinarySearchFunc(looks, at, func(e history.Event, at time.Duration) int { return cmp.Compare(e.Time, at) })
+// sampleIndex returns the index of the first sample at or after the given time.
+func sampleIndex(samples []history.Event, at time.Duration) int {
+	place, _ := slices.BinarySearchFunc(samples, at, func(e history.Event, at time.Duration) int { return cmp.Compare(e.Time, at) })
 	return place
 }
 
-// gain returns how much more the cluster may have counted between two times than
-// there was.
+// gain bounds how far the cluster's clock can have run ahead between from and to.
 func (p paces) gain(from, to time.Duration) (sum time.Duration) {
 	for _, x := range p {
 		if both := x.overlap(from, to); both >= 0 {
@@ -104,7 +103,7 @@ func (p paces) gain(from, to time.Duration) (sum time.Duration) {
 	return sum
 }
 
-// loss returns how much less it may have counted.
+// loss bounds how far the cluster's clock can have fallen behind between from and to.
 func (p paces) loss(from, to time.Duration) (sum time.Duration) {
 	for _, x := range p {
 		sum += time.Duration(max(0, -x.rate) * float64(max(0, x.overlap(from, to))))
@@ -112,7 +111,7 @@ func (p paces) loss(from, to time.Duration) (sum time.Duration) {
 	return sum
 }
 
-// longest returns how long a timer of a leader may last that is set between two times.
+// longest returns the longest real duration of a leader's timer that is set between from and to.
 func (p paces) longest(timer, from, to time.Duration) time.Duration {
 	slowest := 0.0
 	for _, x := range p {
@@ -123,11 +122,14 @@ func (p paces) longest(timer, from, to time.Duration) time.Duration {
 	return time.Duration(float64(timer) / (1 + slowest))
 }
 
-// overlap is negative if it was not between the times.
-func (x pace) overlap(from, to time.Duration) time.Duration { return min(to, x.to) - max(from, x.from) }
+// overlap returns the length of the fault's overlap with [from, to], which is negative if there is
+// none.
+func (x clockFault) overlap(from, to time.Duration) time.Duration {
+	return min(to, x.to) - max(from, x.from)
+}
 
-// until returns the time until which the grants let an item live at least, which may
-// be gone by a time.
+// until returns the earliest time at which the grants let an item expire, allowing for clock faults
+// up to the time by.
 func (p paces) until(grants []history.Call, by time.Duration) time.Duration {
 	least := never
 	for _, g := range lastGrants(grants) {

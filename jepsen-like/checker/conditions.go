@@ -2,18 +2,17 @@ package checker
 
 import "example.com/gstate/jepsen-like/history"
 
-// StaleUpdates reports updates that were accepted though the item's removal
-// had been acknowledged before they were sent, and nothing can have brought it
-// back meanwhile. That is the heart of what the cluster promises: an
-// instance that still sees the item cannot write to it.
+// StaleUpdates reports updates that were accepted although the item's deletion was acknowledged
+// before they were invoked and no write can have recreated the item. A node that still sees a
+// deleted item must not be able to write to it.
 func StaleUpdates(calls []history.Call) []Finding {
 	var findings []Finding
 	for _, item := range byItem(calls) {
 		for _, update := range accepted(item.calls, history.Update) {
 			for _, removal := range accepted(item.calls, history.Remove) {
-				if removal.Before(update) && !revived(item.calls, removal, update) {
+				if removal.Before(update) && !recreated(item.calls, removal, update) {
 					findings = append(findings, Finding{
-						Rule: "stale-updates", Text: "an update was accepted after the removal of its item",
+						Rule: "stale-updates", Text: "an update was accepted after its item was deleted; want a rejection",
 						Calls: []history.Call{removal, update},
 					})
 				}
@@ -33,10 +32,10 @@ func accepted(calls []history.Call, function history.Function) []history.Call {
 	return found
 }
 
-// revived reports whether a write may have made the item anew after the removal
-// and before the update: it was not refused, had not returned before the
-// removal was sent, and was sent before the update returned.
-func revived(calls []history.Call, removal, update history.Call) bool {
+// recreated reports whether a write may have recreated the item between the removal and the update.
+// Such a write did not fail, did not complete before the removal was invoked, and was invoked
+// before the update completed.
+func recreated(calls []history.Call, removal, update history.Call) bool {
 	for _, call := range calls {
 		makes := call.Function == history.Insert || call.Function == history.Put && call.IfMatch == 0
 		if makes && call.Kind != history.Fail &&
@@ -47,9 +46,8 @@ func revived(calls []history.Call, removal, update history.Call) bool {
 	return false
 }
 
-// LostUpdates reports writes that were both accepted on the condition that the
-// item be unmodified since the same revision: the second has overwritten the
-// first without having seen it.
+// LostUpdates reports pairs of accepted writes that were conditional on the same revision of an
+// item. The second overwrote the first without having seen it.
 func LostUpdates(calls []history.Call) []Finding {
 	type condition struct {
 		item  string
@@ -64,7 +62,7 @@ func LostUpdates(calls []history.Call) []Finding {
 		at := condition{call.Item, call.IfMatch}
 		if other, taken := first[at]; taken {
 			findings = append(findings, Finding{
-				Rule: "lost-updates", Text: "two writes were accepted on the same condition",
+				Rule: "lost-updates", Text: "two writes conditional on the same revision were both accepted; want at most one",
 				Calls: []history.Call{other, call},
 			})
 		}

@@ -18,14 +18,14 @@ func TestContract(t *testing.T) {
 		call history.Call
 		want int
 	}{
-		{"a write that was made", acked(history.Put, 1, 0, 1, 5), 0},
+		{"a successful write", acked(history.Put, 1, 0, 1, 5), 0},
 		{"a node that could not be reached", coded(""), 0},
 		{"no leader", coded("no_leader"), 0},
 		{"an unknown outcome", doubtful, 0},
-		{"a fault of the node", broken, 1},
-		{"a request that was right and is called wrong", coded("invalid"), 1},
-		{"a code that is new", coded("teapot"), 1},
-		{"an answer that makes no sense", coded(history.Unexpected), 1},
+		{"an internal error", broken, 1},
+		{"a valid request reported as invalid", coded("invalid"), 1},
+		{"an unknown code", coded("teapot"), 1},
+		{"a malformed response", coded(history.Unexpected), 1},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			expect(t, checker.Contract([]history.Call{test.call}), "contract", test.want)

@@ -9,8 +9,8 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// Counters checks additions of one: that each was made exactly once, and that
-// what was told of unknown outcomes is true. It does not look at revisions.
+// Counters checks that each increment was applied exactly once, and that the outcomes reported for
+// indeterminate writes are true. It does not use revisions.
 func Counters(calls []history.Call, dumps []history.Dump) []Finding {
 	var findings []Finding
 	for _, counter := range byItem(calls) {
@@ -20,14 +20,14 @@ func Counters(calls []history.Call, dumps []history.Dump) []Finding {
 	return append(findings, outcomes(calls)...)
 }
 
-// sums reports two additions that gave the same sum: one of them was lost.
+// sums reports two increments that returned the same value, which means that one was lost.
 func sums(counter itemCalls) []Finding {
 	var findings []Finding
 	first := map[int64]history.Call{}
 	for _, call := range settled(counter.calls) {
 		sum, known := sumOf(call)
 		if other, taken := first[sum]; known && taken {
-			findings = append(findings, Finding{Rule: "counters", Text: fmt.Sprintf("two additions gave the sum %d", sum),
+			findings = append(findings, Finding{Rule: "counters", Text: fmt.Sprintf("lost increment: two increments both returned %d, want distinct values", sum),
 				Calls: []history.Call{other, call}})
 		}
 		if known {
@@ -37,7 +37,7 @@ func sums(counter itemCalls) []Finding {
 	return findings
 }
 
-// sumOf returns what an addition gave.
+// sumOf returns the value that an acknowledged increment returned.
 func sumOf(call history.Call) (int64, bool) {
 	if call.Kind != history.OK || call.Function != history.Transact || len(call.Results) != 1 {
 		return 0, false
@@ -46,9 +46,9 @@ func sumOf(call history.Call) (int64, bool) {
 	return sum, err == nil
 }
 
-// bounds checks each count that was read, and those at the end: it lies between
-// the additions that had been acknowledged before the read was sent, and those
-// that were sent before it returned and were not refused.
+// bounds checks each read and each final value. The count must be at least the number of increments
+// acknowledged before the read was invoked, and at most the number that were invoked before it
+// completed and did not fail.
 func bounds(counter itemCalls, dumps []history.Dump) []Finding {
 	var findings []Finding
 	additions, reads := split(counter, dumps)
@@ -57,14 +57,14 @@ func bounds(counter itemCalls, dumps []history.Dump) []Finding {
 		least, most := below(acknowledged, read.Invoked), below(sent, read.Returned)
 		if read.Value < least || read.Value > most {
 			findings = append(findings, Finding{Rule: "counters", Text: fmt.Sprintf(
-				"counter %s shows %d, want %d to %d", counter.item, read.Value, least, most), Calls: []history.Call{read}})
+				"increment lost or applied twice: counter %s is %d, want %d to %d", counter.item, read.Value, least, most), Calls: []history.Call{read}})
 		}
 	}
 	return findings
 }
 
-// places returns where in the history the additions were acknowledged, and where those
-// were sent that were not refused, both in order.
+// places returns the sorted history indexes of the increments' acknowledgements, and of the
+// invocations of those that did not fail.
 func places(additions []history.Call) (acknowledged, sent []int) {
 	for _, call := range additions {
 		if call.Kind == history.OK {
@@ -79,15 +79,13 @@ func places(additions []history.Call) (acknowledged, sent []int) {
 	return acknowledged, sent
 }
 
-// below returns how many of the places come before another one. No two events have the
-// same.
+// below counts the indexes that are less than place. History indexes are unique.
 func below(places []int, place int) int64 {
 	n, _ := slices.BinarySearch(places, place)
 	return int64(n)
 }
 
-// split returns the additions as all answers together tell of them, and the
-// reads.
+// split separates the increments, with their outcomes resolved, from the reads.
 func split(counter itemCalls, dumps []history.Dump) (additions, reads []history.Call) {
 	for _, call := range settled(counter.calls) {
 		switch {
@@ -103,21 +101,20 @@ func split(counter itemCalls, dumps []history.Dump) (additions, reads []history.
 	return additions, reads
 }
 
-// outcomes reports answers to questions about one write that contradict each
-// other.
+// outcomes reports outcome lookups of one write that contradict each other.
 func outcomes(calls []history.Call) []Finding {
 	var findings []Finding
-	told := map[int64]history.Call{}
+	reported := map[int64]history.Call{}
 	for _, call := range calls {
 		if call.Function != history.Outcome || call.Kind != history.OK && call.Code != history.GivenUp {
 			continue
 		}
-		other, asked := told[call.Of]
+		other, asked := reported[call.Of]
 		if asked && (other.Kind != call.Kind || other.Revision != call.Revision || !sameResults(other.Results, call.Results)) {
-			findings = append(findings, Finding{Rule: "counters", Text: "two answers about one outcome contradict each other",
+			findings = append(findings, Finding{Rule: "counters", Text: "two lookups of one write's outcome returned different results; want a resolved outcome to be final",
 				Calls: []history.Call{other, call}})
 		}
-		told[call.Of] = call
+		reported[call.Of] = call
 	}
 	return findings
 }

@@ -6,8 +6,8 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// Digests checks what the nodes have shown of their trees all the while: two
-// trees of one revision have one digest, whichever nodes have them and when.
+// Digests checks that all status samples with the same revision have the same digest, on any node
+// and at any time.
 func Digests(events []history.Event) []Finding {
 	var findings []Finding
 	first := map[uint64]history.Event{}
@@ -22,7 +22,7 @@ func Digests(events []history.Event) []Finding {
 		}
 		if other.Digest != event.Digest {
 			findings = append(findings, Finding{Rule: "digests", At: event.Time, Event: event.Index, Text: fmt.Sprintf(
-				"at revision %d node %s had digest %s at %v, and node %s had %s at %v",
+				"replicas diverged: at revision %d, node %s had digest %s (at %v) but node %s had %s (at %v)",
 				event.TreeRevision, other.Node, other.Digest, other.Time, event.Node, event.Digest, event.Time)})
 		}
 	}

@@ -9,33 +9,31 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// maxCalls is how many calls a finding prints. What led to a violation is
-// seldom further back, and a screen has few lines.
+// maxCalls limits the calls that a finding prints. The cause of a violation is seldom further back.
 const maxCalls = 12
 
-// Finding is one thing that is wrong with a history.
+// Finding is one violation in a history, or one place where a rule could not be checked.
 type Finding struct {
-	// Rule names the rule, as in "items".
+	// Rule is the name of the rule, such as "items".
 	Rule string
-	// Undecided says that the rule could not be checked here. The cluster may
-	// be right or wrong.
+	// Undecided is set if the rule could not be checked. The cluster may or may not have violated
+	// it.
 	Undecided bool
-	// Text says what is wrong, in one line.
+	// Text says in one line what was observed and what was expected.
 	Text string
-	// Calls are those that show it, the decisive one last. May be empty.
+	// Calls are the operations that prove the finding, with the decisive one last. It may be empty.
 	Calls []history.Call
-	// At is when it shows, as a time of the run. 0: its calls tell, or it shows
-	// when all is over.
+	// At is the time of the violation since the start of the run. If it is 0, the time is that of
+	// the last call, or else the end of the run.
 	At time.Duration
-	// Event is the index of the event that shows it, if no calls do.
+	// Event is the index of the event that proves the finding, if Calls is empty.
 	Event int
-	// Drawing is a page in HTML on which another tool shows it. May be empty.
+	// Drawing is an optional HTML visualization from another tool.
 	Drawing []byte
 }
 
-// Place is where in the history the finding shows first: the index at which its
-// decisive call was invoked, or that of its event, 0 if there is none. The first of many findings is
-// the nearest to their common cause.
+// Place returns the finding's index in the history: the invocation of its decisive call, or else
+// Event. The earliest of several findings is the closest to their common cause.
 func (f Finding) Place() int {
 	if len(f.Calls) == 0 {
 		return f.Event
@@ -43,7 +41,7 @@ func (f Finding) Place() int {
 	return f.Calls[len(f.Calls)-1].Invoked
 }
 
-// String returns the text, and beneath it the last calls, one a line.
+// String returns the rule and the text, followed by the last calls, one per line.
 func (f Finding) String() string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "%s: %s", f.Rule, f.Text)
@@ -57,17 +55,15 @@ func (f Finding) String() string {
 	return text.String()
 }
 
-// describe returns a call in one line: its place in the history, how it ended,
-// what was asked and what came back.
+// describe formats a call as its history indexes, outcome, request and response.
 func describe(call history.Call) string {
 	if call.Function == history.Backup || call.Function == history.Restore {
-		call.Whole = nil // no line could hold it
+		call.Whole = nil // too large to print
 	}
 	return fmt.Sprintf("[%s-%s] %s %s -> %s", place(call.Invoked), place(call.Returned), call.Kind, compact(call.Request), compact(call.Answer))
 }
 
-// place is an index in a line. What is read at the end has none, nor has an answer
-// that never came.
+// place formats a history index. Final reads and missing responses have none.
 func place(index int) string {
 	if index == history.Never {
 		return "..."
@@ -75,8 +71,7 @@ func place(index int) string {
 	return fmt.Sprint(index)
 }
 
-// compact returns a request or an answer as JSON, which leaves out what is not
-// set. Both are plain data, and always have such a form.
+// compact returns v as JSON, which omits the unset fields of requests and responses.
 func compact(v any) string {
 	text, err := json.Marshal(v)
 	if err != nil {

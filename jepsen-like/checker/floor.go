@@ -7,15 +7,14 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// floor is the greatest revision that any answer had shown before a call was
-// invoked, and the call that showed it. What the cluster decides about the
-// call comes after that revision.
+// floor is the highest revision that any response had returned before a call was invoked, and the
+// call that returned it. The cluster must decide the later call at or after that revision.
 type floor struct {
 	revision uint64
 	by       history.Call
 }
 
-// floors returns the floor of each call, by its number.
+// floors returns the floor of each call, by call number.
 func floors(calls []history.Call) map[int64]floor {
 	var newest floor
 	known := map[int64]floor{}
@@ -30,15 +29,14 @@ func floors(calls []history.Call) map[int64]floor {
 	return known
 }
 
-// end is one of the two ends of a call.
+// end is the invocation or the completion of a call.
 type end struct {
 	index   int
 	invoked bool
 	call    *history.Call
 }
 
-// ends returns the ends of the calls in the order in which they happened. A
-// call that never returned has one.
+// ends returns all invocations and completions in history order.
 func ends(calls []history.Call) []end {
 	all := make([]end, 0, 2*len(calls))
 	for i := range calls {

@@ -7,12 +7,12 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// Foreign is a subtree whose writes are not among the calls, since another checker
-// judges them. The zero Foreign means that there is none.
+// Foreign is a subtree whose writes are not among the calls, because another checker covers them.
+// The zero value means that there is none.
 type Foreign struct {
 	// Key is the subtree's key at the root.
 	Key string
-	// Least and Most bound the number of revisions that its changes have taken.
+	// Least and Most bound the number of revisions that its changes took.
 	Least, Most uint64
 }
 

@@ -19,7 +19,7 @@ func TestWitnessExcusesOnlyTheForeignSubtree(t *testing.T) {
 	}
 }
 
-func TestRevisionsCountsThoseOfTheForeignSubtree(t *testing.T) {
+func TestRevisionsCountsForeignSubtree(t *testing.T) {
 	for final, violations := range map[uint64]int{2: 1, 3: 0, 5: 0, 6: 1} {
 		if got := (checker.Foreign{Key: "general", Least: 3, Most: 5}).Revisions(nil, final); len(got) != violations {
 			t.Errorf("final revision %d: got %v, want %d findings", final, got, violations)

@@ -7,8 +7,8 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// reference is a correct cluster of one item: it executes calls one after the
-// other, and tells some of the clients that the outcome is unknown.
+// reference is a correct cluster with one item. It executes calls sequentially and reports some
+// outcomes as unknown.
 type reference struct {
 	revision, modified uint64
 	value              int64
@@ -18,11 +18,11 @@ type reference struct {
 	place              int
 }
 
-// functions are what a byte of fuzz input can ask for.
+// functions are the operations that a byte of fuzz input can select.
 var functions = []history.Function{history.Insert, history.Update, history.Put, history.Remove, history.Get}
 
-// step executes what the byte asks for: a function, whether there is a
-// condition on a past revision, and whether the answer gets lost.
+// step executes one byte of input, which selects a function, an optional condition on a past
+// revision, and whether the response is lost.
 func (r *reference) step(b byte) {
 	call := acked(functions[int(b)%len(functions)], int64(r.place+1), r.place, r.place+1, 0)
 	r.place += 2
@@ -46,7 +46,7 @@ func (r *reference) step(b byte) {
 	r.calls = append(r.calls, call)
 }
 
-// write decides the call and makes it.
+// write decides and applies a write.
 func (r *reference) write(call *history.Call) {
 	refuse := func(code string, revision uint64) {
 		call.Kind, call.Code, call.Revision = history.Fail, code, revision
@@ -66,7 +66,7 @@ func (r *reference) write(call *history.Call) {
 	}
 }
 
-// unknownOf is the call as a client sees it whose answer was lost.
+// unknownOf returns the call as a client sees it when the response is lost.
 func unknownOf(call history.Call) history.Call {
 	lost := unknown(call.Function, call.Number, call.Invoked)
 	lost.IfMatch = call.IfMatch
@@ -80,9 +80,9 @@ func (r *reference) end() []history.Dump {
 	return holding(r.revision, one(r.value))
 }
 
-// FuzzCheckersAcceptWhatACorrectClusterDoes also changes the end of each
-// history, so that the checkers must object.
-func FuzzCheckersAcceptWhatACorrectClusterDoes(f *testing.F) {
+// FuzzCheckersAcceptCorrectHistories also corrupts the final state of each history, which the
+// checkers must report.
+func FuzzCheckersAcceptCorrectHistories(f *testing.F) {
 	f.Add([]byte{0, 1, 3, 1, 0, 4})
 	f.Add([]byte{0, 0x42, 0x43, 4, 0x40, 4, 2, 0x22})
 	f.Add([]byte("the quick brown fox jumps over the lazy dog"))
@@ -103,7 +103,7 @@ func FuzzCheckersAcceptWhatACorrectClusterDoes(f *testing.F) {
 			return
 		}
 		if len(checker.Items(r.calls, holding(r.revision+1, one(-1)))) == 0 {
-			t.Errorf("an end that no write explains is not reported: %v", r.calls)
+			t.Errorf("an unexplained final state is not reported: %v", r.calls)
 		}
 	})
 }

@@ -7,8 +7,8 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// The calls of hand-made histories. They concern the item "set/x" unless on
-// says otherwise; from and to are the indices of a call's two events.
+// Constructors for the calls of test histories. They use the item "set/x" unless on changes it.
+// from and to are the indexes of a call's two events.
 
 const theItem = "set/x"
 
@@ -58,7 +58,7 @@ func on(item string, call history.Call) history.Call {
 	return call
 }
 
-// holding is what nodes a and b hold at the end, when they agree.
+// holding returns identical final dumps of nodes a and b.
 func holding(revision uint64, items map[string]int64) []history.Dump {
 	return []history.Dump{
 		{Node: "a", Revision: revision, Digest: "d", Items: items},
@@ -66,10 +66,10 @@ func holding(revision uint64, items map[string]int64) []history.Dump {
 	}
 }
 
-// one is a dump's items with the item of the histories.
+// one returns dump items in which the test item has the given value.
 func one(value int64) map[string]int64 { return map[string]int64{theItem: value} }
 
-// expect fails unless there are as many findings as wanted, all of the rule.
+// expect fails unless there are want findings, all of the given rule.
 func expect(t *testing.T, findings []checker.Finding, rule string, want int) {
 	t.Helper()
 	if len(findings) != want {

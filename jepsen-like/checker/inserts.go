@@ -7,11 +7,9 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// Inserts checks the calls of a workload that only inserts, against what the
-// nodes hold at the end: nothing acknowledged is lost, nothing refused is
-// there, nothing was acknowledged twice, nothing comes from nowhere. Items that
-// the calls do not touch are no concern of it, unless they stand beside others
-// that they do.
+// Inserts checks an insert-only workload against the final dumps: no acknowledged insert is lost,
+// no rejected insert is present, no item was inserted twice, and no item appears without an insert.
+// It ignores items whose parent the calls never inserted into, and does not use revisions.
 func Inserts(calls []history.Call, dumps []history.Dump) []Finding {
 	items := byItem(calls)
 	var findings []Finding
@@ -22,12 +20,12 @@ func Inserts(calls []history.Call, dumps []history.Dump) []Finding {
 		}
 	}
 	for _, dump := range dumps {
-		findings = append(findings, strangers(items, dump)...)
+		findings = append(findings, phantoms(items, dump)...)
 	}
 	return findings
 }
 
-// twice reports an insert that was acknowledged though an earlier one was.
+// twice reports a second acknowledged insert of one item.
 func twice(inserts []history.Call) []Finding {
 	var first *history.Call
 	for i, call := range inserts {
@@ -36,14 +34,13 @@ func twice(inserts []history.Call) []Finding {
 		case first == nil:
 			first = &inserts[i]
 		default:
-			return []Finding{{Rule: "inserts", Text: "an item was inserted twice", Calls: []history.Call{*first, call}}}
+			return []Finding{{Rule: "inserts", Text: "two inserts of one item were acknowledged; want the second rejected", Calls: []history.Call{*first, call}}}
 		}
 	}
 	return nil
 }
 
-// kept reports an acknowledged insert that some nodes do not show, or a refused
-// one that some do.
+// kept reports an acknowledged insert that a node lacks, or a rejected insert that a node has.
 func kept(insert history.Call, dumps []history.Dump) []Finding {
 	var with, without []string
 	for _, dump := range dumps {
@@ -56,18 +53,17 @@ func kept(insert history.Call, dumps []history.Dump) []Finding {
 	text := ""
 	switch {
 	case insert.Kind == history.OK && len(without) > 0:
-		text = fmt.Sprintf("an acknowledged insert is lost on %s", strings.Join(without, ", "))
+		text = fmt.Sprintf("lost write: an acknowledged insert is missing on %s; want it on every node", strings.Join(without, ", "))
 	case insert.Kind == history.Fail && len(with) > 0:
-		text = fmt.Sprintf("a refused insert is on %s", strings.Join(with, ", "))
+		text = fmt.Sprintf("a rejected insert is present on %s; want it on no node", strings.Join(with, ", "))
 	default:
 		return nil
 	}
 	return []Finding{{Rule: "inserts", Text: text, Calls: []history.Call{insert}}}
 }
 
-// strangers reports items that nobody has inserted, beneath what somebody has
-// inserted into.
-func strangers(items []itemCalls, dump history.Dump) []Finding {
+// phantoms reports items that no call inserted, among the siblings of inserted items.
+func phantoms(items []itemCalls, dump history.Dump) []Finding {
 	known, parents := map[string]bool{}, map[string]bool{}
 	for _, item := range items {
 		known[item.item], parents[parent(item.item)] = true, true
@@ -75,7 +71,7 @@ func strangers(items []itemCalls, dump history.Dump) []Finding {
 	var findings []Finding
 	for _, item := range sortedKeys(dump.Items) {
 		if parents[parent(item)] && !known[item] {
-			findings = append(findings, Finding{Rule: "inserts", Text: fmt.Sprintf("item %s on node %s was never inserted", item, dump.Node)})
+			findings = append(findings, Finding{Rule: "inserts", Text: fmt.Sprintf("item %s is present on node %s but was never inserted", item, dump.Node)})
 		}
 	}
 	return findings

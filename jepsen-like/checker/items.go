@@ -8,40 +8,41 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// MaxUnknown is how many writes with unknown outcome one item may have. The
-// search tries subsets of them between any two known writes; a workload gives
-// an item up after two or three.
+// MaxUnknown limits the writes with an unknown outcome per item. The search tries subsets of them
+// between any two known writes. A workload abandons an item after two or three.
 const MaxUnknown = 12
 
-// Items looks for a story for each item that the calls touch: see the package
-// comment. The dumps are reads of all items at the end.
+// Items checks that each item has a valid sequential history. It orders the acknowledged writes by
+// revision and places some of the indeterminate writes between them, such that every write is
+// possible (an update needs the item, an insert its absence) and every read and rejection is
+// correct at its revision. The dumps count as final reads of all items.
 func Items(calls []history.Call, dumps []history.Dump) []Finding {
 	known := floors(calls)
 	var findings []Finding
 	for _, item := range byItem(calls) {
-		s := story{steps: steps(item, dumps), known: map[chapter]bool{}}
+		s := itemSearch{steps: steps(item, dumps), known: map[position]bool{}}
 		for _, call := range item.calls {
 			if call.Kind == history.Info && call.Function.Writes() {
 				s.unknown = append(s.unknown, unknownWrite{call, known[call.Number].revision})
 			}
 		}
-		if finding, wrong := s.judge(item); wrong {
+		if finding, wrong := s.check(item); wrong {
 			findings = append(findings, finding)
 		}
 	}
 	return findings
 }
 
-// step is one fact about an item whose place in the order is known: a write at
-// its revision, or what a read or a refusal shows of the state after it.
+// step is a fact about an item with a known position: a write at its revision, or a read or
+// rejection that observed that revision.
 type step struct {
 	call     history.Call
 	revision uint64
 	write    bool
 }
 
-// steps returns the facts about an item in the order of their revisions, a
-// write before what shows its effect. What has no revision shows nothing.
+// steps returns the facts about an item in revision order, each write before the observations of
+// its revision. It skips calls without a revision.
 func steps(item itemCalls, dumps []history.Dump) []step {
 	var facts []step
 	for _, call := range item.calls {
@@ -66,28 +67,28 @@ func steps(item itemCalls, dumps []history.Dump) []step {
 	return facts
 }
 
-// seen returns the read of one item that a dump stands for.
+// seen returns a dump's value of one item as a read.
 func seen(item string, dump history.Dump) history.Call {
 	value, found := dump.Items[item]
 	return history.Call{
 		Kind:     history.OK,
 		Request:  history.Request{Function: history.Get, Node: dump.Node, Item: item},
-		Answer:   history.Answer{Revision: dump.Revision, Found: found, Value: value, Detail: "at the end"},
+		Answer:   history.Answer{Revision: dump.Revision, Found: found, Value: value, Detail: "final read"},
 		Invoked:  history.Never,
 		Returned: history.Never,
 	}
 }
 
-// judge looks for the story and says what is wrong when there is none.
-func (s *story) judge(item itemCalls) (Finding, bool) {
+// check runs the search, and returns a finding if it fails.
+func (s *itemSearch) check(item itemCalls) (Finding, bool) {
 	if len(s.unknown) > MaxUnknown {
 		return Finding{Rule: "items", Undecided: true, Text: fmt.Sprintf(
-			"item %s has %d writes with unknown outcome, the limit is %d", item.item, len(s.unknown), MaxUnknown)}, true
+			"cannot check item %s: %d writes have an unknown outcome, and the limit is %d", item.item, len(s.unknown), MaxUnknown)}, true
 	}
-	if s.holds(chapter{}) {
+	if s.holds(position{}) {
 		return Finding{}, false
 	}
-	finding := Finding{Rule: "items", Text: fmt.Sprintf("no order of the writes to %s explains what was seen of it", item.item)}
+	finding := Finding{Rule: "items", Text: fmt.Sprintf("no order of the writes to %s explains its reads and rejections; the last call is the first that does not fit", item.item)}
 	for _, unknown := range s.unknown {
 		finding.Calls = append(finding.Calls, unknown.call)
 	}
@@ -95,4 +96,22 @@ func (s *story) judge(item itemCalls) (Finding, bool) {
 		finding.Calls = append(finding.Calls, fact.call)
 	}
 	return finding, true
+}
+
+// Lasting returns the calls on items that never expire, for [Items], which does not model expiry.
+// It omits rejections that may concern another item, such as a lock.
+func Lasting(calls []history.Call) []history.Call {
+	ends := map[string]bool{}
+	for _, call := range calls {
+		if call.Ends() || call.While != "" {
+			ends[call.Item] = true
+		}
+	}
+	var lasting []history.Call
+	for _, call := range calls {
+		if !ends[call.Item] && (call.Kind != history.Fail || !call.Depends()) {
+			lasting = append(lasting, call)
+		}
+	}
+	return lasting
 }

@@ -9,37 +9,40 @@ import (
 )
 
 const (
-	// lateMax is how late an item may end while one leader goes on: a quarter of
-	// a second for its ticks, and the rest for a machine that is busy with other
-	// things.
+	// lateMax is how late an item may expire under one leader: 250 ms for the tick interval, and
+	// the rest for a busy machine.
 	lateMax = 750 * time.Millisecond
-	// lateForLeader is how much later for each change of leader: a second of the
-	// cluster's clock may be lost, and the signs of both leaders may be off.
-	lateForLeader = time.Second + 2*quick
+	// lateForLeader is the extra allowance per leader change. The cluster's clock may lose 1 s, and
+	// the evidence for each of the two leaders is imprecise.
+	lateForLeader = time.Second + 2*quickWrite
 )
 
-// Leases checks when items end. Each of their calls' items is inserted once.
+// Leases checks when items expire. Each item must be inserted only once.
+//   - A leased item exists at least until its TTL has passed since the last grant was invoked. It
+//     is gone once the TTL has passed since that grant completed.
+//   - An ephemeral item exists while its node runs undisturbed, and is gone once the node has been
+//     unreachable for the item's timeout.
+//   - A dependent item exists exactly as long as its owner.
+//   - An expired item never comes back.
 //
-// An item with a lease is there until its time has passed since the last write
-// that gave it one was sent, and is gone when it has passed since that was
-// answered, not counting the time for which there may have been no leader. An
-// item that lives with a node is there while the node runs undisturbed, and is
-// gone when it has been silent for the item's time. An item that lives with
-// another one is there exactly as long as that. What is gone does not come back.
+// All times are on the harness's monotonic clock. The cluster's clock stops while there is no
+// leader and may lose 1 s per election, so expiry may be late by that much. The cluster's clock
+// follows the leader's monotonic clock: drift shifts expiry by the same amount, and a leap advances
+// it by up to [LeapMost]. Clock faults on a node that was certainly a follower excuse nothing, nor
+// do wall clock faults.
 //
-// events and all calls of the run tell of leaders and of nodes; the items are those
-// of the workload's own calls.
+// events and all describe the whole run. own are the workload's calls, whose items are checked.
 func Leases(events []history.Event, all, own []history.Call) []Finding {
-	c := courts{reign: reignOf(events, all), paces: pacesOf(events), starts: startsOf(events), settled: never}
+	c := leaseChecker{leadership: leadershipOf(events, all), paces: clockFaultsOf(events), starts: startsOf(events), settled: never}
 	if settled, ok := history.SettledAt(events); ok {
 		c.settled = settled.Time
 	}
-	lives := livesOf(own)
+	lives := lifetimesOf(own)
 	var findings []Finding
 	for _, item := range sortedKeys(lives) {
 		x := lives[item]
-		for _, judge := range []func(life) (Finding, bool){returned, c.early, c.late, c.orphaned, c.abandoned} {
-			if finding, wrong := judge(x); wrong {
+		for _, check := range []func(lifetime) (Finding, bool){returned, c.early, c.late, c.orphaned, c.abandoned} {
+			if finding, wrong := check(x); wrong {
 				findings = append(findings, finding)
 			}
 		}
@@ -50,39 +53,38 @@ func Leases(events []history.Event, all, own []history.Call) []Finding {
 	return findings
 }
 
-// never is the time of what does not happen.
+// never is the time of an event that does not happen.
 const never = history.NeverAnswered
 
-// courts has what is known beside the calls of the items.
-type courts struct {
-	reign  reign
-	paces  paces
-	starts map[string][]start
-	// settled is when the faults were over.
+// leaseChecker holds what is known about the run apart from the calls on the items.
+type leaseChecker struct {
+	leadership leadership
+	paces      paces
+	starts     map[string][]start
+	// settled is when the cluster had recovered from all faults.
 	settled time.Duration
 }
 
-// life is what is known of an item whose insert was acknowledged. It is empty for
-// any other item.
-type life struct {
+// lifetime is what is known about an item whose insert was acknowledged. It is zero for any other item.
+type lifetime struct {
 	insert history.Call
-	// grants are the writes that gave it a lease, or may have, its insert first.
+	// grants are the writes that gave or may have given the item a lease, starting with the insert.
 	grants []history.Call
-	// removals are those that removed it, or may have.
+	// removals are the writes that removed or may have removed the item.
 	removals []history.Call
-	// there and gone are the calls that found it, and that did not find it any
-	// more, in the order of their invocation.
+	// there and gone are the calls that found the item and that no longer found it, in invocation
+	// order.
 	there, gone []history.Call
 }
 
-func livesOf(calls []history.Call) map[string]life {
-	lives := map[string]life{}
+func lifetimesOf(calls []history.Call) map[string]lifetime {
+	lives := map[string]lifetime{}
 	for _, item := range byItem(calls) {
 		at := slices.IndexFunc(item.calls, func(c history.Call) bool { return c.Function == history.Insert && c.Kind == history.OK })
 		if at < 0 {
 			continue
 		}
-		x := life{insert: item.calls[at]}
+		x := lifetime{insert: item.calls[at]}
 		for _, call := range item.calls {
 			x.learn(call)
 		}
@@ -91,7 +93,7 @@ func livesOf(calls []history.Call) map[string]life {
 	return lives
 }
 
-func (x *life) learn(call history.Call) {
+func (x *lifetime) learn(call history.Call) {
 	missing := call.Code == history.NotFound && call.Revision >= x.insert.Revision
 	switch {
 	case call.Function == history.Remove && call.Kind != history.Fail:
@@ -105,22 +107,21 @@ func (x *life) learn(call history.Call) {
 	}
 }
 
-// firstGone returns the call that was the first to be answered that the item is
-// gone.
-func (x life) firstGone() (history.Call, bool) {
+// firstGone returns the first call to complete that found the item gone.
+func (x lifetime) firstGone() (history.Call, bool) {
 	if len(x.gone) == 0 {
 		return history.Call{}, false
 	}
 	return slices.MinFunc(x.gone, func(a, b history.Call) int { return int(a.Answered - b.Answered) }), true
 }
 
-// removedBy reports whether a write may have removed the item by a time.
-func (x life) removedBy(at time.Duration) bool {
+// removedBy reports whether a write may have removed the item by the given time.
+func (x lifetime) removedBy(at time.Duration) bool {
 	return slices.ContainsFunc(x.removals, func(c history.Call) bool { return c.Sent <= at })
 }
 
-// lastGrants returns the grants of which each may be the one that counts: after
-// it no other was begun that was made.
+// lastGrants returns the grants that may be in effect: those that no acknowledged grant follows in
+// real time.
 func lastGrants(grants []history.Call) (last []history.Call) {
 	for _, g := range grants {
 		if !slices.ContainsFunc(grants, func(other history.Call) bool { return other.Kind == history.OK && g.Before(other) }) {
@@ -134,36 +135,35 @@ func leaseFinding(calls []history.Call, text string, values ...any) (Finding, bo
 	return Finding{Rule: "leases", Text: fmt.Sprintf(text, values...), Calls: calls}, true
 }
 
-// returned says that an item was seen at a revision after one at which it was
-// gone.
-func returned(x life) (Finding, bool) {
+// returned reports an item that was present at a later revision than one at which it was gone.
+func returned(x lifetime) (Finding, bool) {
 	for _, gone := range x.gone {
 		for _, there := range x.there {
 			if there.Revision > gone.Revision {
-				return leaseFinding([]history.Call{gone, there}, "an item came back")
+				return leaseFinding([]history.Call{gone, there}, "an expired item came back: it is present at a later revision than one at which it was gone")
 			}
 		}
 	}
 	return Finding{}, false
 }
 
-// early says that an item was gone before its lease had ended.
-func (c courts) early(x life) (Finding, bool) {
+// early reports an item that expired before its lease ended.
+func (c leaseChecker) early(x lifetime) (Finding, bool) {
 	gone, is := x.firstGone()
 	if !is || len(x.grants) == 0 || x.removedBy(gone.Answered) {
 		return Finding{}, false
 	}
 	if late := x.grants[len(x.grants)-1]; late.Kind == history.OK && gone.Before(late) {
-		return leaseFinding([]history.Call{gone, late}, "an item was given a lease when it was gone")
+		return leaseFinding([]history.Call{gone, late}, "a lease was renewed after its item had expired; want a rejection")
 	}
 	if least := c.paces.until(x.grants, gone.Answered); gone.Answered < least {
-		return leaseFinding(append(slices.Clip(x.grants), gone), "an item was gone at %v, and had a lease until %v", gone.Answered, least)
+		return leaseFinding(append(slices.Clip(x.grants), gone), "lease expired early: the item was gone at %v, want it present until %v", gone.Answered, least)
 	}
 	return Finding{}, false
 }
 
-// late says that an item was there when its lease must have ended.
-func (c courts) late(x life) (Finding, bool) {
+// late reports an item that outlived its lease.
+func (c leaseChecker) late(x lifetime) (Finding, bool) {
 	if len(x.grants) == 0 {
 		return Finding{}, false
 	}
@@ -171,21 +171,21 @@ func (c courts) late(x life) (Finding, bool) {
 	for _, there := range x.there {
 		lives := func(g history.Call) bool { return c.mayLast(g.Answered, g.TTL, there.Sent) }
 		if there.Linearizable && !slices.ContainsFunc(last, lives) {
-			return leaseFinding(append(slices.Clip(x.grants), there), "an item was there at %v, when its lease had ended", there.Sent)
+			return leaseFinding(append(slices.Clip(x.grants), there), "lease expired late: the item was still present at %v, after its TTL and the allowance for leader changes", there.Sent)
 		}
 	}
 	return Finding{}, false
 }
 
-// mayLast reports whether a time that began at most at a moment may go on at
-// another one. Whatever was before, no more than all of it is left at any moment:
-// so it is over when it would be over from some moment on.
-func (c courts) mayLast(began, lasts, at time.Duration) bool {
+// mayLast reports whether a timer of duration lasts, started no later than began, can still be
+// running at the time at. The remaining time never exceeds lasts, so the timer has also expired if
+// one started at any later moment would have.
+func (c leaseChecker) mayLast(began, lasts, at time.Duration) bool {
 	if began == never {
 		return true
 	}
 	for ; at > began+lasts+lateMax; began += time.Second {
-		waited := c.reign.without(began, at) + c.paces.loss(began, at) + time.Duration(c.reign.changes(began, at))*lateForLeader
+		waited := c.leadership.without(began, at) + c.paces.loss(began, at) + time.Duration(c.leadership.changes(began, at))*lateForLeader
 		if at > began+lasts+lateMax+waited {
 			return false
 		}
@@ -193,43 +193,40 @@ func (c courts) mayLast(began, lasts, at time.Duration) bool {
 	return true
 }
 
-// orphaned says that an item was there long after the node it lived with had
-// been killed.
-func (c courts) orphaned(x life) (Finding, bool) {
+// orphaned reports an ephemeral item that long outlived its node's process.
+func (c leaseChecker) orphaned(x lifetime) (Finding, bool) {
 	if x.insert.Ephemeral == 0 || x.insert.Life == 0 {
 		return Finding{}, false
 	}
 	ended := c.endOf(x.insert.Node, x.insert.Life)
 	for _, there := range x.there {
 		if there.Linearizable && !c.mayLast(ended, x.insert.Ephemeral, there.Sent) {
-			return leaseFinding([]history.Call{x.insert, there}, "an item was there at %v, and its node was started anew before %v", there.Sent, ended)
+			return leaseFinding([]history.Call{x.insert, there}, "an ephemeral item outlived its session: it was still present at %v, although its node restarted before %v", there.Sent, ended)
 		}
 	}
 	return Finding{}, false
 }
 
-// abandoned says that an item was gone while the node it lived with ran on, and
-// nothing disturbed it.
-func (c courts) abandoned(x life) (Finding, bool) {
+// abandoned reports an ephemeral item that expired while its node ran undisturbed.
+func (c leaseChecker) abandoned(x lifetime) (Finding, bool) {
 	gone, is := x.firstGone()
 	if x.insert.Ephemeral == 0 || !is || x.removedBy(gone.Answered) || x.insert.Sent < c.settled {
 		return Finding{}, false
 	}
-	// A node that does not get on, as on a busy machine, loses it by right.
-	silent := max(c.reign.without(x.insert.Sent, gone.Answered), c.reign.silence(x.insert.Node, x.insert.Sent, gone.Answered))
+	// A node that stalls, as on a busy machine, may lose its session.
+	silent := max(c.leadership.without(x.insert.Sent, gone.Answered), c.leadership.silence(x.insert.Node, x.insert.Sent, gone.Answered))
 	if c.endOf(x.insert.Node, x.insert.Life) < never || silent > x.insert.Ephemeral/4 {
 		return Finding{}, false
 	}
-	return leaseFinding([]history.Call{x.insert, gone}, "an item was gone at %v, and the node it lived with runs", gone.Answered)
+	return leaseFinding([]history.Call{x.insert, gone}, "an ephemeral item expired early: it was gone at %v, although its node was running and there were no faults", gone.Answered)
 }
 
-// together says that one of two items was gone without the other, of which the
-// first lives with the second.
-func together(x, keeper life) (Finding, bool) {
-	for _, gone := range keeper.gone {
+// together reports a dependent item x that was not deleted in the same revision as its owner.
+func together(x, owner lifetime) (Finding, bool) {
+	for _, gone := range owner.gone {
 		for _, there := range x.there {
 			if there.Revision >= gone.Revision {
-				return leaseFinding([]history.Call{x.insert, gone, there}, "an item was there without the one that it lived with")
+				return leaseFinding([]history.Call{x.insert, gone, there}, "a dependent item was present after its owner was deleted; want both deleted in one revision")
 			}
 		}
 	}
@@ -237,22 +234,22 @@ func together(x, keeper life) (Finding, bool) {
 		return Finding{}, false
 	}
 	for _, gone := range x.gone {
-		for _, there := range keeper.there {
+		for _, there := range owner.there {
 			if there.Revision >= gone.Revision {
-				return leaseFinding([]history.Call{x.insert, there, gone}, "an item was gone before the one that it lived with")
+				return leaseFinding([]history.Call{x.insert, there, gone}, "a dependent item was deleted before its owner; want both deleted in one revision")
 			}
 		}
 	}
 	return Finding{}, false
 }
 
-// start is the first that was seen of a node's start.
+// start is the first observation of one process of a node.
 type start struct {
 	number int
 	at     time.Duration
 }
 
-// startsOf returns the starts that were seen of each node, in order.
+// startsOf returns the observed starts of each node, in order.
 func startsOf(events []history.Event) map[string][]start {
 	starts := map[string][]start{}
 	for _, event := range events {
@@ -265,10 +262,10 @@ func startsOf(events []history.Event) map[string][]start {
 	return starts
 }
 
-// endOf returns by when a life of a node had ended: when the next was seen.
-func (c courts) endOf(node string, life int) time.Duration {
+// endOf returns a time by which a node's process had exited: when the next one was first observed.
+func (c leaseChecker) endOf(node string, lifetime int) time.Duration {
 	for _, s := range c.starts[node] {
-		if s.number > life {
+		if s.number > lifetime {
 			return s.at
 		}
 	}

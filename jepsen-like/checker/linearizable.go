@@ -10,56 +10,53 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// searchTime is how long the search for an order of one item may take. Those of
-// the workload take milliseconds.
+// searchTime limits Porcupine's search for one item. The workload's histories take milliseconds.
 const searchTime = 20 * time.Second
 
-// Linearizable lets porcupine look for an order of the calls of each item, as a
-// second opinion on what the cluster says of its own order: it does not look at
-// revisions, but as names of what was seen with them. The calls are those of the
-// workload of registers.
+// Linearizable checks each register of the registers workload with Porcupine. The check is
+// independent of the order that the cluster reports: it uses a revision only to identify the value
+// that a conditional write expects.
 func Linearizable(calls []history.Call) []Finding {
 	var findings []Finding
 	for _, item := range byItem(calls) {
 		switch porcupine.CheckOperationsTimeout(register, operationsOf(item.calls), searchTime) {
 		case porcupine.Illegal:
 			finding := Finding{Rule: "linearizable", Calls: item.calls,
-				Text: fmt.Sprintf("no order of the calls of %s explains what they gave", item.item)}
-			if len(findings) == 0 { // one drawing says enough, and each takes long
+				Text: fmt.Sprintf("the history of register %s is not linearizable", item.item)}
+			if len(findings) == 0 { // drawing is slow, and one is enough
 				finding.Drawing = Visualize(item.calls)
 			}
 			findings = append(findings, finding)
 		case porcupine.Unknown:
 			findings = append(findings, Finding{
 				Rule: "linearizable", Undecided: true,
-				Text: fmt.Sprintf("no order of the calls of %s was found within %v", item.item, searchTime),
+				Text: fmt.Sprintf("cannot check register %s: Porcupine timed out after %v", item.item, searchTime),
 			})
 		}
 	}
 	return findings
 }
 
-// Visualize returns a page of HTML on which porcupine draws the calls of one item,
-// with the longest orders that it has found.
+// Visualize returns Porcupine's HTML visualization of the calls on one item, with the longest
+// partial linearizations.
 func Visualize(calls []history.Call) []byte {
 	_, info := porcupine.CheckOperationsVerbose(register, operationsOf(calls), searchTime)
 	var page bytes.Buffer
 	if err := porcupine.Visualize(register, info, &page); err != nil {
-		return fmt.Appendf(nil, "porcupine cannot draw this: %v", err)
+		return fmt.Appendf(nil, "Porcupine cannot visualize this history: %v", err)
 	}
 	return page.Bytes()
 }
 
-// registerInput is what a call asks of a register.
 type registerInput struct {
 	history.Request
-	// expected is the number that the condition's revision was seen with. 0: there
-	// is no condition, or nobody has seen it.
+	// expected is the value that was observed at the condition's revision. It is 0 if there is no
+	// condition or no client observed that revision.
 	expected int64
 }
 
-// register is one item. Its state is the number that it holds, 0 for none. A call
-// of unknown outcome has no end: if it was never made, it stands behind all others.
+// register models one item. Its state is the stored number, or 0 if the item is missing. An
+// indeterminate call never returns, so one that was not applied can be ordered last.
 var register = porcupine.Model{
 	Init: func() any { return int64(0) },
 	Step: func(state, in, out any) (bool, any) {
@@ -69,8 +66,8 @@ var register = porcupine.Model{
 	DescribeState:     func(state any) string { return fmt.Sprint(state) },
 }
 
-// try says whether a call can have ended as it has where the register holds a
-// number, and what it holds then.
+// try reports whether a call's result is possible when the register has the value holds, and
+// returns the next value.
 func try(holds int64, in registerInput, call history.Call) (bool, any) {
 	made := in.Function == history.Insert && holds == 0 ||
 		in.Function == history.Put && (in.IfMatch == 0 || in.expected == holds || in.expected == 0 && holds != 0)
@@ -80,14 +77,13 @@ func try(holds int64, in registerInput, call history.Call) (bool, any) {
 	case call.Kind == history.Info && !made:
 		return true, holds
 	case call.Kind == history.Fail:
-		return in.refusable(holds, call.Code), holds
+		return in.canReject(holds, call.Code), holds
 	}
 	return made, in.Number
 }
 
-// refusable says whether a call can have been refused with a code where the register
-// holds a number.
-func (in registerInput) refusable(holds int64, code string) bool {
+// canReject reports whether the register can reject the call with code when it has the value holds.
+func (in registerInput) canReject(holds int64, code string) bool {
 	switch code {
 	case history.NotFound:
 		return holds == 0
@@ -97,8 +93,8 @@ func (in registerInput) refusable(holds int64, code string) bool {
 	return holds != 0 && holds != in.expected
 }
 
-// operationsOf returns what is known of calls in the terms of porcupine. What was
-// not served, and what the tree has not decided, says nothing.
+// operationsOf converts calls to Porcupine operations. It omits failures that the state machine did
+// not decide.
 func operationsOf(calls []history.Call) []porcupine.Operation {
 	numbers := numbersSeen(calls)
 	var operations []porcupine.Operation
@@ -115,7 +111,7 @@ func operationsOf(calls []history.Call) []porcupine.Operation {
 	return operations
 }
 
-// numbersSeen returns the number that clients have seen with each revision.
+// numbersSeen returns the value that clients observed at each revision.
 func numbersSeen(calls []history.Call) map[uint64]int64 {
 	numbers := map[uint64]int64{}
 	for _, call := range calls {

@@ -9,18 +9,18 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// Lists looks for a serial order of transactions that append to lists and read
-// them, as package cycles does. Item is of each call the item above its lists.
+// Lists checks that list-append transactions are strictly serializable, using package cycles. Each
+// call's Item is the parent of its lists.
 func Lists(calls []history.Call, dumps []history.Dump) []Finding {
 	var findings []Finding
 	for _, anomaly := range cycles.Check(Transactions(calls, dumps)) {
-		findings = append(findings, Finding{Rule: "lists", Text: anomaly.String(), Calls: entangled(anomaly, calls)})
+		findings = append(findings, Finding{Rule: "lists", Text: anomaly.String(), Calls: cycleCalls(anomaly, calls)})
 	}
 	return findings
 }
 
-// Transactions returns the calls of the workload of lists in the terms of package
-// cycles, by their places, and then for each dump one that reads all lists.
+// Transactions converts the calls of the lists workload for package cycles, keeping their indexes.
+// It appends one read of all lists per dump.
 func Transactions(calls []history.Call, dumps []history.Dump) []cycles.Transaction {
 	names := listNames(calls)
 	var all []cycles.Transaction
@@ -40,7 +40,7 @@ func Transactions(calls []history.Call, dumps []history.Dump) []cycles.Transacti
 	return all
 }
 
-// listNames returns the lists beneath each item.
+// listNames returns the lists under each item.
 func listNames(calls []history.Call) map[string][]string {
 	names := map[string][]string{}
 	for _, call := range calls {
@@ -74,8 +74,7 @@ func transaction(call history.Call, names map[string][]string) cycles.Transactio
 	return tx
 }
 
-// readsOf returns the reads of all lists beneath an item. Those that are not there
-// yet are empty.
+// readsOf returns a read of each list under item. A missing list reads as empty.
 func readsOf(item string, whole json.RawMessage, names []string) []cycles.Op {
 	var ops []cycles.Op
 	lists := ListsOf(item, whole)
@@ -85,8 +84,8 @@ func readsOf(item string, whole json.RawMessage, names []string) []cycles.Op {
 	return ops
 }
 
-// ListsOf returns the elements of all lists beneath an item, by their items. What
-// is no object of lists has none.
+// ListsOf returns the elements of each list under item, keyed by the list's path. The result is
+// empty if whole is not an object.
 func ListsOf(item string, whole json.RawMessage) map[string][]int {
 	var byName map[string]json.RawMessage
 	lists := map[string][]int{}
@@ -99,7 +98,6 @@ func ListsOf(item string, whole json.RawMessage) map[string][]int {
 	return lists
 }
 
-// listOf returns the elements of a list.
 func listOf(text json.RawMessage) []int {
 	var list []int
 	if json.Unmarshal(text, &list) != nil {
@@ -108,20 +106,20 @@ func listOf(text json.RawMessage) []int {
 	return list
 }
 
-// ListJSON is the inverse of reading a list. No list and an empty one are equal.
+// ListJSON returns the JSON of a list. A nil list is equivalent to an empty one.
 func ListJSON(list []int) json.RawMessage { return json.RawMessage(compact(slices.Clip(list))) }
 
-// ElementOf returns what a clause appends.
+// ElementOf returns the element that a clause appends.
 func ElementOf(clause history.Clause) int {
 	var element int
 	if err := json.Unmarshal(clause.Value, &element); err != nil {
-		panic(fmt.Sprintf("checker: an append of %s to a list of numbers", clause.Value))
+		panic(fmt.Sprintf("checker: append of %s, want a number", clause.Value))
 	}
 	return element
 }
 
-// entangled returns the calls of an anomaly's cycle.
-func entangled(anomaly cycles.Anomaly, calls []history.Call) []history.Call {
+// cycleCalls returns the calls on an anomaly's cycle.
+func cycleCalls(anomaly cycles.Anomaly, calls []history.Call) []history.Call {
 	var list []history.Call
 	for _, edge := range anomaly.Cycle {
 		if edge.From < len(calls) {

@@ -6,8 +6,8 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// Liveness checks the calls that were made after the faults were healed: each
-// node must have served the given number of writes and of linearizable reads.
+// Liveness checks that each node served at least each writes and each linearizable reads after the
+// faults were healed.
 func Liveness(calls []history.Call, nodes []string, each int) []Finding {
 	type count struct{ writes, reads int }
 	served := map[string]count{}
@@ -26,7 +26,7 @@ func Liveness(calls []history.Call, nodes []string, each int) []Finding {
 	for _, node := range nodes {
 		if got := served[node]; got.writes < each || got.reads < each {
 			findings = append(findings, Finding{Rule: "liveness", Text: fmt.Sprintf(
-				"after the faults node %s served %d of %d writes and %d of %d linearizable reads", node, got.writes, each, got.reads, each)})
+				"after the faults were healed, node %s served only %d of %d writes and %d of %d linearizable reads", node, got.writes, each, got.reads, each)})
 		}
 	}
 	return findings

@@ -9,38 +9,36 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// Locks checks items that are locks: whoever inserts one holds it, with the
-// revision of the insert as token, until it is removed or has ended by itself.
+// Locks checks items that are used as locks. The client that inserts the item holds the lock until
+// the item is removed or expires, and the insert's revision is its fencing token.
 //
-// Tokens rise from grant to grant. No lock is granted while the one before is
-// still held. A write under a lock is made before the lock is granted again, and
-// it is refused only when the lock may be lost. events tell of clocks.
+// Tokens must increase, and a lock must not be granted while it is held. A fenced write must be
+// applied before the next grant, and may be rejected only if the lock may have been lost. events
+// supply the clock faults, which are allowed for as in [Leases].
 func Locks(events []history.Event, calls []history.Call) []Finding {
 	var findings []Finding
-	paces, locks := pacesOf(events), locksOf(calls)
+	paces, locks := clockFaultsOf(events), locksOf(calls)
 	for _, item := range sortedKeys(locks) {
 		l := locks[item]
 		l.paces = paces
 		l.order()
-		findings = append(findings, l.judge()...)
+		findings = append(findings, l.check()...)
 	}
 	return findings
 }
 
-// lock is what concerns one lock.
+// lock holds the calls on one lock.
 type lock struct {
 	item  string
 	paces paces
-	// grants are in the order of their tokens.
+	// grants are sorted by token.
 	grants []history.Call
-	// soonest has for each grant the one that was answered first of itself and
-	// those with greater tokens.
+	// soonest[i] is the call in grants[i:] that completed first.
 	soonest []history.Call
-	// under are the writes under the lock, by their tokens.
+	// under holds the fenced writes by token.
 	under map[uint64][]history.Call
 }
 
-// locksOf returns what concerns each lock, by its item.
 func locksOf(calls []history.Call) map[string]*lock {
 	locks := map[string]*lock{}
 	of := func(item string) *lock {
@@ -62,8 +60,7 @@ func locksOf(calls []history.Call) map[string]*lock {
 	return locks
 }
 
-// order puts the grants in the order of their tokens, and finds those that were
-// answered first.
+// order sorts the grants and computes soonest.
 func (l *lock) order() {
 	slices.SortStableFunc(l.grants, func(a, b history.Call) int { return cmp.Compare(a.Revision, b.Revision) })
 	l.soonest = slices.Clone(l.grants)
@@ -78,8 +75,8 @@ func (l lock) finding(text string, calls ...history.Call) Finding {
 	return Finding{Rule: "locks", Text: fmt.Sprintf("%s: %s", l.item, text), Calls: calls}
 }
 
-// judge compares each grant with the one after it, and with the writes under it.
-func (l lock) judge() (findings []Finding) {
+// check compares each grant with the next grant and with its fenced writes.
+func (l lock) check() (findings []Finding) {
 	for i, grant := range l.grants {
 		findings = append(findings, l.refusals(grant)...)
 		if i+1 == len(l.grants) {
@@ -87,41 +84,41 @@ func (l lock) judge() (findings []Finding) {
 		}
 		next := l.grants[i+1]
 		if later := l.soonest[i+1]; later.Before(grant) || next.Revision == grant.Revision {
-			findings = append(findings, l.finding("a token is not greater than that of a holder before", later, grant))
+			findings = append(findings, l.finding("fencing token did not increase: a later holder's token is not greater than an earlier holder's", later, grant))
 		}
 		if !l.mayBeLost(grant, next.Answered) {
-			findings = append(findings, l.finding("two hold the lock", grant, next))
+			findings = append(findings, l.finding("mutual exclusion violated: the lock was granted while its previous holder's lease was valid", grant, next))
 		}
 		findings = append(findings, l.fenced(grant, next, l.soonest[i+1])...)
 	}
 	return findings
 }
 
-// fenced reports writes under a grant that were made after the next, by their
-// revisions or because one that is newer had been answered before they were sent.
+// fenced reports writes under a grant that were applied after the next grant, by revision or in
+// real time.
 func (l lock) fenced(grant, next, soonest history.Call) (findings []Finding) {
 	for _, write := range l.under[grant.Revision] {
 		if write.Kind == history.OK && (next.Revision < write.Revision || soonest.Before(write)) {
-			findings = append(findings, l.finding("a write of an old holder was made after another had the lock", next, write))
+			findings = append(findings, l.finding("fencing failed: a former holder's write was accepted after the lock was granted again; want a rejection", next, write))
 		}
 	}
 	return findings
 }
 
-// refusals reports writes that were refused to the one who surely had the lock.
+// refusals reports rejected writes of a client that certainly held the lock.
 func (l lock) refusals(grant history.Call) (findings []Finding) {
 	for _, write := range l.under[grant.Revision] {
 		refused := write.Kind == history.Fail && (write.Code == history.NotFound || write.Code == history.Conflict)
 		if refused && !l.mayBeLost(grant, write.Answered) {
-			findings = append(findings, l.finding("a write was refused to the one who held the lock", grant, write))
+			findings = append(findings, l.finding("the holder's write was rejected while its lease was valid; want it accepted", grant, write))
 		}
 	}
 	return findings
 }
 
-// mayBeLost reports whether a lock that was granted may be lost by a time: it was
-// given back, or its lease has ended. One that lives with a node may be lost at any
-// time, as nobody knows for how long that was silent.
+// mayBeLost reports whether a granted lock may have been released or expired by the given time. An
+// ephemeral lock may be lost at any time, because the history does not show how long its node was
+// unreachable.
 func (l lock) mayBeLost(grant history.Call, by time.Duration) bool {
 	if grant.Ephemeral > 0 {
 		return true

@@ -44,24 +44,24 @@ func TestLocks(t *testing.T) {
 		calls []history.Call
 		want  int
 	}{
-		{"one after the other", told(grant(0, 5), write(5, 20*ms, 6), grant(100*ms, 7), write(7, 120*ms, 8)), 0},
-		{"the lease had not ended", told(grant(0, 5), grant(80*ms, 7)), 1},
-		{"it was given back", told(grant(0, 5), release(5, ok, 20*ms), grant(40*ms, 7)), 0},
-		{"it was perhaps given back", told(grant(0, 5), release(5, history.Info, 20*ms), grant(40*ms, 7)), 0},
-		{"it was not given back", told(grant(0, 5), release(5, fail, 20*ms), grant(40*ms, 7)), 1},
-		{"its second lease had not ended", told(grant(0, 5), refresh(5, 50*ms), grant(110*ms, 7)), 1},
-		{"its second lease had ended", told(grant(0, 5), refresh(5, 50*ms), grant(150*ms, 7)), 0},
-		{"the token falls", told(grant(0, 7), grant(200*ms, 5)), 2}, // it is also held twice
-		{"the token is the same", told(grant(0, 5), grant(200*ms, 5)), 1},
-		{"an old holder writes after a grant", told(grant(0, 5), grant(200*ms, 7), write(5, 220*ms, 8)), 1},
-		{"a write of an old holder has an old revision", told(grant(0, 5), grant(200*ms, 7), write(5, 220*ms, 6)), 1},
-		{"an old holder is refused", told(grant(0, 5), grant(200*ms, 7), refused(5, 220*ms, history.Conflict)), 0},
-		{"nobody holds the lock", told(grant(0, 5), refused(5, 200*ms, history.NotFound)), 0},
-		{"the holder is refused", told(grant(0, 5), refused(5, 20*ms, history.Conflict)), 1},
-		{"the holder is told that nobody has it", told(grant(0, 5), refused(5, 20*ms, history.NotFound)), 1},
-		{"it may have ended with its node", told(of(5), of(7)), 0},
-		{"it has ended with its node, and an old holder writes", told(of(5), of(7), write(5, 220*ms, 8)), 1},
-		{"there was no leader", told(grant(0, 5), refused(5, 20*ms, "no_leader")), 0},
+		{"one after the other", reported(grant(0, 5), write(5, 20*ms, 6), grant(100*ms, 7), write(7, 120*ms, 8)), 0},
+		{"the lease had not expired", reported(grant(0, 5), grant(80*ms, 7)), 1},
+		{"it was released", reported(grant(0, 5), release(5, ok, 20*ms), grant(40*ms, 7)), 0},
+		{"it may have been released", reported(grant(0, 5), release(5, history.Info, 20*ms), grant(40*ms, 7)), 0},
+		{"it was not released", reported(grant(0, 5), release(5, fail, 20*ms), grant(40*ms, 7)), 1},
+		{"its second lease had not expired", reported(grant(0, 5), refresh(5, 50*ms), grant(110*ms, 7)), 1},
+		{"its second lease had expired", reported(grant(0, 5), refresh(5, 50*ms), grant(150*ms, 7)), 0},
+		{"the token decreases", reported(grant(0, 7), grant(200*ms, 5)), 2}, // also violates mutual exclusion
+		{"the token is the same", reported(grant(0, 5), grant(200*ms, 5)), 1},
+		{"an old holder writes after a grant", reported(grant(0, 5), grant(200*ms, 7), write(5, 220*ms, 8)), 1},
+		{"a write of an old holder has an old revision", reported(grant(0, 5), grant(200*ms, 7), write(5, 220*ms, 6)), 1},
+		{"an old holder is rejected", reported(grant(0, 5), grant(200*ms, 7), refused(5, 220*ms, history.Conflict)), 0},
+		{"nobody holds the lock", reported(grant(0, 5), refused(5, 200*ms, history.NotFound)), 0},
+		{"the holder is rejected", reported(grant(0, 5), refused(5, 20*ms, history.Conflict)), 1},
+		{"the holder gets not_found", reported(grant(0, 5), refused(5, 20*ms, history.NotFound)), 1},
+		{"it may have expired with its session", reported(of(5), of(7)), 0},
+		{"it expired with its session, and a former holder writes", reported(of(5), of(7), write(5, 220*ms, 8)), 1},
+		{"there was no leader", reported(grant(0, 5), refused(5, 20*ms, "no_leader")), 0},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			expect(t, checker.Locks(nil, test.calls), "locks", test.want)

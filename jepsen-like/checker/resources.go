@@ -8,9 +8,8 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// What a node may take of its machine. Its tree is in memory, so that memory may
-// grow with the revisions; beside that these are bounds for what grows without
-// end, far above what a node of a run takes.
+// Resource limits of a node. They are far above normal use and catch only leaks. The tree is in
+// memory, so the memory limit grows with the revision.
 const (
 	maxMemory         = 256 << 20
 	memoryPerRevision = 4 << 10
@@ -19,8 +18,7 @@ const (
 	maxGoroutines     = 2000
 )
 
-// How much more a node may take later in its life than before, when it has run for
-// warmUp, and then for longer than steady.
+// Limits on the growth of one process, measured after warmUp over a period of at least steady.
 const (
 	warmUp            = 10 * time.Second
 	steady            = 20 * time.Second
@@ -30,8 +28,8 @@ const (
 	maxMoreGoroutines = 200
 )
 
-// Resources checks what the nodes have taken of the machine: never more than a
-// bound, and in one life not much more later than before.
+// Resources checks that each node's memory, file descriptors, threads and goroutines stay below
+// fixed limits and do not keep growing within one process.
 func Resources(events []history.Event) []Finding {
 	type life struct {
 		node  string
@@ -51,7 +49,7 @@ func Resources(events []history.Event) []Finding {
 		lives[at] = append(lives[at], event)
 		if event.Files > maxFiles || event.Threads > maxThreads || event.Goroutines > maxGoroutines ||
 			event.Memory > memoryAt(maxMemory, event.TreeRevision) {
-			findings = append(findings, resourcesFinding(event, "node %s takes too much: %s", event.Node, usageOf(event)))
+			findings = append(findings, resourcesFinding(event, "node %s exceeds a resource limit: %s", event.Node, usageOf(event)))
 		}
 	}
 	for _, at := range order {
@@ -60,17 +58,17 @@ func Resources(events []history.Event) []Finding {
 	return findings
 }
 
-// growth compares the first and the last quarter of a life that has warmed up: what
-// the last one never falls beneath. Memory may be high for a while, as when many
-// streams begin anew or the whole tree is sent, and is given back slowly.
-func growth(looks []history.Event) []Finding {
-	warm := slices.IndexFunc(looks, func(e history.Event) bool { return e.Time >= looks[0].Time+warmUp })
-	if warm < 0 || looks[len(looks)-1].Time < looks[warm].Time+steady {
+// growth compares the median of a warm process's first quarter with the minimum of its last
+// quarter. It uses the minimum because memory peaks, for example when many streams restart, and is
+// released slowly.
+func growth(samples []history.Event) []Finding {
+	warm := slices.IndexFunc(samples, func(e history.Event) bool { return e.Time >= samples[0].Time+warmUp })
+	if warm < 0 || samples[len(samples)-1].Time < samples[warm].Time+steady {
 		return nil
 	}
-	looks = looks[warm:]
-	quarter := max(1, len(looks)/4)
-	before, after := looks[:quarter], looks[len(looks)-quarter:]
+	samples = samples[warm:]
+	quarter := max(1, len(samples)/4)
+	before, after := samples[:quarter], samples[len(samples)-quarter:]
 	revisions := median(after, func(e history.Event) int64 { return int64(e.TreeRevision) }) -
 		median(before, func(e history.Event) int64 { return int64(e.TreeRevision) })
 	for _, taken := range []struct {
@@ -84,14 +82,14 @@ func growth(looks []history.Event) []Finding {
 		{"goroutines", func(e history.Event) int64 { return int64(e.Goroutines) }, maxMoreGoroutines},
 	} {
 		if least(after, taken.of)-median(before, taken.of) > taken.more {
-			last := len(looks) - 1
-			return []Finding{resourcesFinding(looks[last], "the %s of node %s grow without end: %s, then %s", taken.what, looks[0].Node, usageOf(looks[0]), usageOf(looks[last]))}
+			last := len(samples) - 1
+			return []Finding{resourcesFinding(samples[last], "leak of %s on node %s: usage grew from %s to %s", taken.what, samples[0].Node, usageOf(samples[0]), usageOf(samples[last]))}
 		}
 	}
 	return nil
 }
 
-// memoryAt returns a bound of memory for a number of revisions.
+// memoryAt returns the memory limit after a number of revisions.
 func memoryAt(bound int64, revisions uint64) int64 {
 	return bound + memoryPerRevision*int64(revisions)
 }

@@ -35,7 +35,7 @@ func Restarts(calls []history.Call) []Finding {
 			if before := reached[call.Node][life]; call.Revision < before.revision {
 				findings = append(findings, Finding{
 					Rule: "restarts", Calls: []history.Call{before.by, call},
-					Text: fmt.Sprintf("a read of node %s shows revision %d, but revision %d was committed before the node restarted", call.Node, call.Revision, before.revision),
+					Text: fmt.Sprintf("stale read after a restart: node %s returned revision %d, want at least %d, which was committed before it restarted", call.Node, call.Revision, before.revision),
 				})
 				break
 			}

@@ -6,15 +6,17 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// Revisions checks the order of all operations by their revisions alone. final
-// is the revision on which all nodes agree at the end, and the tree had
-// revision 0 before the first call; 0 says that they did not agree, and leaves
-// the number of revisions unchecked.
+// Revisions checks the order of all operations by their revisions alone. Acknowledged writes have
+// unique revisions, revisions respect real-time order, and the final revision matches the number of
+// writes.
+//
+// The tree must start at revision 0. final is the revision at which all nodes ended; if it is 0,
+// the number of revisions is not checked.
 func Revisions(calls []history.Call, final uint64) []Finding {
 	return Foreign{}.Revisions(calls, final)
 }
 
-// Revisions is the function of that name for a tree that also has the foreign subtree.
+// Revisions is like the function [Revisions], for a tree that also contains the foreign subtree.
 func (f Foreign) Revisions(calls []history.Call, final uint64) []Finding {
 	var findings []Finding
 	known := floors(calls)
@@ -28,7 +30,7 @@ func (f Foreign) Revisions(calls []history.Call, final uint64) []Finding {
 			continue
 		}
 		if other, taken := writes[call.Revision]; taken {
-			text := fmt.Sprintf("two acknowledged writes have revision %d", call.Revision)
+			text := fmt.Sprintf("two writes were acknowledged with revision %d; want unique revisions", call.Revision)
 			findings = append(findings, Finding{Rule: "revisions", Text: text, Calls: []history.Call{other, call}})
 		}
 		writes[call.Revision] = call
@@ -39,38 +41,36 @@ func (f Foreign) Revisions(calls []history.Call, final uint64) []Finding {
 	return findings
 }
 
-// early says in what way the revision of an answer lies before the floor of
-// its call, or nothing. A conflict names an old change of its item by right, as does
-// a transaction of what must be missing, and an outcome that of a write made before.
+// early describes how a response's revision violates the call's floor, or returns "". Three
+// responses may name an older revision: a conflict, a transaction's failed "missing" condition, and
+// an outcome lookup.
 func early(call history.Call, floor uint64) string {
 	switch {
 	case call.Kind == history.Info || call.Function == history.Outcome:
 		return ""
 	case call.Code == history.Conflict:
 		if call.IfMatch > 0 && call.Revision <= call.IfMatch {
-			return fmt.Sprintf("a write on the condition of revision %d is refused because of revision %d", call.IfMatch, call.Revision)
+			return fmt.Sprintf("false conflict: a write conditional on revision %d was rejected because of revision %d, which is not newer", call.IfMatch, call.Revision)
 		}
 	case call.Kind == history.Fail:
 		namesChange := call.Function == history.Transact && call.Code == history.Exists
 		if call.Decided() && !namesChange && call.Revision < floor {
-			return fmt.Sprintf("a refusal judges by revision %d, but revision %d was known before it was sent", call.Revision, floor)
+			return fmt.Sprintf("stale rejection: a write was rejected at revision %d, want at least %d, which was returned before it was invoked", call.Revision, floor)
 		}
 	case call.Function.Writes():
 		if call.Revision <= floor {
-			return fmt.Sprintf("a write has revision %d, but revision %d was known before it was sent", call.Revision, floor)
+			return fmt.Sprintf("real-time order violated: a write got revision %d, want more than %d, which was returned before it was invoked", call.Revision, floor)
 		}
 	case call.Revision < call.AtLeast:
-		return fmt.Sprintf("a read of at least revision %d shows revision %d", call.AtLeast, call.Revision)
+		return fmt.Sprintf("stale read: a read that asked for at least revision %d returned revision %d", call.AtLeast, call.Revision)
 	case call.Linearizable && call.Revision < floor:
-		return fmt.Sprintf("a linearizable read shows revision %d, but revision %d was known before it was sent", call.Revision, floor)
+		return fmt.Sprintf("stale read: a linearizable read returned revision %d, want at least %d, which was returned before it was invoked", call.Revision, floor)
 	}
 	return ""
 }
 
-// count compares the number of revisions with that of the writes. Every write
-// of a workload changes something, since its number is unique, and so takes
-// exactly one revision if it is applied. The end of an item that ends by itself
-// may take one more.
+// count compares the final revision with the number of writes. Every write stores a unique number,
+// so it takes exactly one revision if it is applied. Each expiry may take one more.
 func count(calls []history.Call, final uint64, foreign Foreign) []Finding {
 	acknowledged, unknown := foreign.Least, foreign.Most-foreign.Least
 	for _, call := range calls {
@@ -82,26 +82,26 @@ func count(calls []history.Call, final uint64, foreign Foreign) []Finding {
 			unknown++
 		}
 	}
-	ends := endings(calls)
+	ends := expiries(calls)
 	if acknowledged <= final && final <= acknowledged+unknown+ends {
 		return nil
 	}
 	return []Finding{{Rule: "revisions", Text: fmt.Sprintf(
-		"the final revision is %d, but %d writes were acknowledged, %d have an unknown outcome, and %d items may have ended by themselves",
+		"write lost or applied twice: the final revision is %d, want one revision for each of %d "+
+			"acknowledged writes, plus at most %d indeterminate writes and %d expiries",
 		final, acknowledged, unknown, ends)}}
 }
 
-// endings returns how many items may have ended by themselves: one for each insert,
-// but not those that were removed.
-func endings(calls []history.Call) uint64 {
-	inserted, removed, mortal := 0, 0, map[string]bool{}
+// expiries bounds the number of expiries: one per insert of an expiring item that was not removed.
+func expiries(calls []history.Call) uint64 {
+	inserted, removed, expiring := 0, 0, map[string]bool{}
 	for _, call := range calls {
 		switch {
 		case call.Kind == history.Fail:
-		case call.Function == history.Remove && call.Kind == history.OK && mortal[call.Item]:
+		case call.Function == history.Remove && call.Kind == history.OK && expiring[call.Item]:
 			removed++
 		case call.Ends():
-			mortal[call.Item] = true
+			expiring[call.Item] = true
 			if call.Function != history.Update {
 				inserted++
 			}

@@ -22,10 +22,10 @@ func TestInserts(t *testing.T) {
 		{"an acknowledged insert is lost on one node", []history.Call{inserted},
 			append(holding(9, one(1)), history.Dump{Node: "c"}), 1},
 		{"an acknowledged insert is overwritten", []history.Call{inserted, unknown(history.Insert, 2, 2)}, holding(9, one(2)), 1},
-		{"a refused duplicate", []history.Call{inserted, refused(history.Insert, 2, 2, 3, history.Exists, 5)}, holding(9, one(1)), 0},
+		{"a rejected duplicate", []history.Call{inserted, refused(history.Insert, 2, 2, 3, history.Exists, 5)}, holding(9, one(1)), 0},
 		{"a duplicate is acknowledged", []history.Call{inserted, acked(history.Insert, 2, 2, 3, 6)}, holding(9, one(1)), 2},
-		{"a refused insert is there", []history.Call{refused(history.Insert, 2, 2, 3, "no_leader", 0)}, holding(9, one(2)), 1},
-		{"a refused insert is not there", []history.Call{refused(history.Insert, 2, 2, 3, "no_leader", 0)}, holding(9, nil), 0},
+		{"a rejected insert is there", []history.Call{refused(history.Insert, 2, 2, 3, "no_leader", 0)}, holding(9, one(2)), 1},
+		{"a rejected insert is not there", []history.Call{refused(history.Insert, 2, 2, 3, "no_leader", 0)}, holding(9, nil), 0},
 		{"an unknown insert is there", []history.Call{unknown(history.Insert, 2, 2)}, holding(9, one(2)), 0},
 		{"an unknown insert is not there", []history.Call{unknown(history.Insert, 2, 2)}, holding(9, nil), 0},
 		{"an item that nobody inserted", []history.Call{on("set/y", refused(history.Insert, 2, 2, 3, "busy", 0))}, holding(9, one(2)), 2},
@@ -47,12 +47,12 @@ func TestStaleUpdates(t *testing.T) {
 		{"an update before the removal", []history.Call{acked(history.Update, 2, 0, 1, 0), removed}, 0},
 		{"an update at the same time", []history.Call{removed, acked(history.Update, 2, 4, 6, 0)}, 0},
 		{"an update after the removal", []history.Call{removed, acked(history.Update, 2, 6, 7, 0)}, 1},
-		{"a refused update after the removal", []history.Call{removed, refused(history.Update, 2, 6, 7, history.NotFound, 0)}, 0},
+		{"a rejected update after the removal", []history.Call{removed, refused(history.Update, 2, 6, 7, history.NotFound, 0)}, 0},
 		{"an update of another item", []history.Call{removed, on("set/y", acked(history.Update, 2, 6, 7, 0))}, 0},
 		{"an update after an insert", []history.Call{removed, acked(history.Insert, 2, 6, 7, 0), acked(history.Update, 3, 8, 9, 0)}, 0},
 		{"an update after an insert of unknown outcome", []history.Call{removed, unknown(history.Insert, 2, 6), acked(history.Update, 3, 8, 9, 0)}, 0},
 		{"an update after an insert of unknown outcome from before", []history.Call{unknown(history.Insert, 2, 0), removed, acked(history.Update, 3, 8, 9, 0)}, 0},
-		{"an update after a refused insert", []history.Call{removed, refused(history.Insert, 2, 6, 7, "busy", 0), acked(history.Update, 3, 8, 9, 0)}, 1},
+		{"an update after a rejected insert", []history.Call{removed, refused(history.Insert, 2, 6, 7, "busy", 0), acked(history.Update, 3, 8, 9, 0)}, 1},
 		{"an update between removal and insert", []history.Call{removed, acked(history.Update, 3, 6, 7, 0), acked(history.Insert, 2, 8, 9, 0)}, 1},
 		{"an insert that had returned before the removal", []history.Call{acked(history.Insert, 2, 0, 1, 0), removed, acked(history.Update, 3, 6, 7, 0)}, 1},
 	} {
@@ -73,7 +73,7 @@ func TestLostUpdates(t *testing.T) {
 		{"a later condition", since(5, acked(history.Put, 2, 2, 3, 6)), 0},
 		{"no condition", acked(history.Put, 2, 2, 3, 6), 0},
 		{"the same condition of another item", on("set/y", since(4, acked(history.Put, 2, 2, 3, 6))), 0},
-		{"the same condition, refused", since(4, refused(history.Put, 2, 0, 2, history.Conflict, 5)), 0},
+		{"the same condition, rejected", since(4, refused(history.Put, 2, 0, 2, history.Conflict, 5)), 0},
 		{"the same condition, unknown", since(4, unknown(history.Put, 2, 0)), 0},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -121,7 +121,7 @@ func TestLiveness(t *testing.T) {
 		{"no write", []history.Call{read}, 1},
 		{"a local read", []history.Call{written, local}, 1},
 		{"a read that found nothing", []history.Call{written, by("a", missed(2, 2, 3, 5))}, 1},
-		{"a refused write", []history.Call{by("a", refused(history.Put, 1, 0, 1, "no_leader", 0)), read}, 1},
+		{"a rejected write", []history.Call{by("a", refused(history.Put, 1, 0, 1, "no_leader", 0)), read}, 1},
 		{"another node's", []history.Call{by("b", written), by("b", read)}, 1},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -130,7 +130,7 @@ func TestLiveness(t *testing.T) {
 	}
 }
 
-func TestAFindingShowsOnlyTheLastCalls(t *testing.T) {
+func TestFindingPrintsOnlyLastCalls(t *testing.T) {
 	finding := checker.Finding{Rule: "items", Text: "text"}
 	for i := range 40 {
 		finding.Calls = append(finding.Calls, acked(history.Put, int64(i), i, i, 1))
@@ -162,5 +162,5 @@ func ExampleItems() {
 	for _, finding := range checker.Items(calls, nil) {
 		fmt.Println(finding.Text)
 	}
-	// Output: no order of the writes to users/anna explains what was seen of it
+	// Output: no order of the writes to users/anna explains its reads and rejections; the last call is the first that does not fit
 }

@@ -9,10 +9,8 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// Sessions checks what the local reads of a node show, as long as it is not
-// started anew: nothing older than what it has shown before, nor than a write
-// that was acknowledged through it. So a client that stays with a node sees time
-// go forward, and its own writes.
+// Sessions checks monotonic reads and read-your-writes within one process of a node. A local read
+// is never older than an earlier response of that process.
 func Sessions(calls []history.Call) []Finding {
 	type life struct {
 		node  string
@@ -34,7 +32,7 @@ func Sessions(calls []history.Call) []Finding {
 		if isLocalRead(call) && call.Life > 0 && call.Revision < before.revision {
 			findings = append(findings, Finding{
 				Rule: "sessions", Calls: []history.Call{before.by, call},
-				Text: fmt.Sprintf("a read of node %s shows revision %d, after it has shown revision %d", call.Node, call.Revision, before.revision),
+				Text: fmt.Sprintf("non-monotonic read: node %s returned revision %d, want at least %d, which it had returned before", call.Node, call.Revision, before.revision),
 			})
 		}
 	}
@@ -45,28 +43,26 @@ func isLocalRead(call history.Call) bool {
 	return call.Kind == history.OK && call.Function == history.Get && !call.Linearizable
 }
 
-// StaleMax is by how much a local read may be behind when there are no faults. A
-// follower hears of each write in some milliseconds; the rest is for a machine
-// that is busy with other things.
+// StaleMax is how far a local read may lag without faults. A follower learns of a write within
+// milliseconds; the rest allows for a busy machine.
 const StaleMax = 3 * time.Second
 
-// Staleness checks how far local reads are behind that were sent when the cluster
-// had been without faults for StaleMax: none may be older than that. settled is
-// when the faults were over.
+// Staleness checks that local reads lag by at most StaleMax once the cluster has been free of
+// faults for StaleMax. settled is when the cluster recovered from the faults.
 func Staleness(calls []history.Call, settled time.Duration) []Finding {
 	var findings []Finding
 	for _, read := range localReads(calls, settled+StaleMax) {
 		if read.behind > StaleMax {
 			findings = append(findings, Finding{
 				Rule: "staleness", Calls: []history.Call{read.newer, read.call},
-				Text: fmt.Sprintf("a read of node %s is %v behind, %v are allowed", read.call.Node, read.behind, StaleMax),
+				Text: fmt.Sprintf("stale read without faults: node %s lagged by %v, want at most %v", read.call.Node, read.behind, StaleMax),
 			})
 		}
 	}
 	return findings
 }
 
-// Stalest returns by how much the local reads after settled were behind at most.
+// Stalest returns the largest lag of a local read after settled.
 func Stalest(calls []history.Call, settled time.Duration) time.Duration {
 	most := time.Duration(0)
 	for _, read := range localReads(calls, settled) {
@@ -75,8 +71,8 @@ func Stalest(calls []history.Call, settled time.Duration) time.Duration {
 	return most
 }
 
-// localRead is a read, and for how long it had been known when it was sent that
-// there is something newer. newer is what had shown that first.
+// localRead is a read with its lag. newer is the first call that returned a higher revision, and
+// behind is the time from that response to the read's invocation.
 type localRead struct {
 	call, newer history.Call
 	behind      time.Duration
@@ -97,8 +93,7 @@ func localReads(calls []history.Call, since time.Duration) (reads []localRead) {
 	return reads
 }
 
-// firstShown returns the calls that showed a greater revision than all that had
-// been answered before.
+// firstShown returns the calls that returned a higher revision than all earlier responses.
 func firstShown(calls []history.Call) (news []history.Call) {
 	for _, end := range ends(calls) {
 		if !end.invoked && (len(news) == 0 || end.call.Revision > news[len(news)-1].Revision) {

@@ -8,7 +8,7 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// at says where and in which life of the node a call was answered, and when.
+// at sets a call's node, start count and send time.
 func at(node string, life int, sent time.Duration, call history.Call) history.Call {
 	call.Node, call.Life = node, life
 	call.Sent, call.Answered = sent, sent+time.Millisecond
@@ -32,13 +32,13 @@ func TestSessions(t *testing.T) {
 	}{
 		{"a write is read", written, at("a", 1, 0, shown(2, 2, 3, 7)), 0},
 		{"a write is not read yet", written, at("a", 1, 0, shown(2, 2, 3, 6)), 1},
-		{"it was under way", written, at("a", 1, 0, shown(2, 0, 3, 6)), 0},
+		{"the write was in flight", written, at("a", 1, 0, shown(2, 0, 3, 6)), 0},
 		{"another node may be behind", written, at("b", 1, 0, shown(2, 2, 3, 6)), 0},
-		{"the next life may be behind", written, at("a", 2, 0, shown(2, 2, 3, 6)), 0},
-		{"a life that is not known", written, at("a", 0, 0, shown(2, 2, 3, 6)), 0},
+		{"the next process may be behind", written, at("a", 2, 0, shown(2, 2, 3, 6)), 0},
+		{"an unknown process", written, at("a", 0, 0, shown(2, 2, 3, 6)), 0},
 		{"a read goes back", at("a", 1, 0, shown(1, 0, 1, 7)), at("a", 1, 0, shown(2, 2, 3, 6)), 1},
 		{"a read goes back behind a linearizable one", at("a", 1, 0, missed(1, 0, 1, 7)), at("a", 1, 0, shown(2, 2, 3, 6)), 1},
-		{"a refusal is decided elsewhere", at("a", 1, 0, refused(history.Insert, 1, 0, 1, history.Exists, 7)), at("a", 1, 0, shown(2, 2, 3, 6)), 0},
+		{"a rejection is decided elsewhere", at("a", 1, 0, refused(history.Insert, 1, 0, 1, history.Exists, 7)), at("a", 1, 0, shown(2, 2, 3, 6)), 0},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			expect(t, checker.Sessions([]history.Call{test.first, test.then}), "sessions", test.want)

@@ -8,55 +8,53 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// SetClasses counts what has become of the elements of sets.
+// SetClasses counts set elements by outcome. An element is known once it is acknowledged or read.
 type SetClasses struct {
-	// OK were in every read after they were known: acknowledged, or seen.
+	// OK elements were in every read after they became known.
 	OK int
-	// Lost were known, and not in the last read.
+	// Lost elements were known but missing from the last read.
 	Lost int
-	// Stale were known, and not in a later read, but in one after that.
+	// Stale elements were known, missing from a later read, and present again after that.
 	Stale int
-	// NeverRead had an unknown outcome, and were in no read.
+	// NeverRead elements had an unknown outcome and were in no read.
 	NeverRead int
-	// Recovered had an unknown outcome, and were in reads.
+	// Recovered elements had an unknown outcome and were read.
 	Recovered int
-	// Duplicated were acknowledged more than once.
+	// Duplicated elements were acknowledged more than once.
 	Duplicated int
 }
 
-// Set checks linearizable reads of whole sets: an element that is known is in each
-// of them. It does not look at revisions. The calls are inserts of elements and
-// reads of what they stand beneath.
+// Set checks that an element that was acknowledged or read appears in every later linearizable read
+// of its set. The calls are inserts of elements and reads of their parents. It does not use
+// revisions.
 func Set(calls []history.Call, dumps []history.Dump) (SetClasses, []Finding) {
 	var classes SetClasses
 	var findings []Finding
 	reads, unreadable := setReads(calls, dumps)
 	for _, read := range unreadable {
-		findings = append(findings, Finding{Rule: "set", Text: fmt.Sprintf("a read of %s shows no set", read.Item), Calls: []history.Call{read}})
+		findings = append(findings, Finding{Rule: "set", Text: fmt.Sprintf("a read of %s did not return a set", read.Item), Calls: []history.Call{read}})
 	}
 	for _, group := range byItem(calls) {
 		if parent(group.item) == "" {
-			continue // the reads
+			continue // a read of the set
 		}
 		one := element{item: group.item, inserts: group.calls}
 		one.look(reads[parent(group.item)])
 		one.count(&classes)
-		if finding, wrong := one.judge(); wrong {
+		if finding, wrong := one.check(); wrong {
 			findings = append(findings, finding)
 		}
 	}
 	return classes, findings
 }
 
-// setRead is a read of a whole set.
 type setRead struct {
 	call history.Call
-	// numbers are those of the inserts that it shows, by the element's key.
+	// numbers maps each element's key to the number of its insert.
 	numbers map[string]int64
 }
 
-// setReads returns the reads of each set, in order, and those that show something
-// else.
+// setReads returns the reads of each set in order, and the reads that did not return a set.
 func setReads(calls []history.Call, dumps []history.Dump) (all map[string][]setRead, unreadable []history.Call) {
 	sets, all := map[string]bool{}, map[string][]setRead{}
 	add := func(call history.Call) {
@@ -87,19 +85,18 @@ func setReads(calls []history.Call, dumps []history.Dump) (all map[string][]setR
 	return all, unreadable
 }
 
-// element is an item of a set, and what reads have shown of it.
+// element is a set element and what reads showed of it.
 type element struct {
 	item    string
 	inserts []history.Call
-	// acknowledged counts the inserts that were.
+	// acknowledged counts the acknowledged inserts.
 	acknowledged int
-	// missing is the last read without it after it was known, returned the first
-	// one with it after that.
+	// missing is the last read that lacked the known element. returned is a later read that had it.
 	missing, returned *history.Call
 	known             bool
 }
 
-// look goes through the reads of the element's set.
+// look scans the reads of the element's set.
 func (e *element) look(reads []setRead) {
 	since := history.Never
 	for _, insert := range e.inserts {
@@ -126,7 +123,7 @@ func (e *element) look(reads []setRead) {
 	e.known = e.known || e.acknowledged > 0
 }
 
-// in reports whether a read shows one of the inserts that were not refused.
+// in reports whether a read shows an insert of the element that did not fail.
 func (e *element) in(read setRead) bool {
 	number, found := read.numbers[path.Base(e.item)]
 	for _, insert := range e.inserts {
@@ -154,14 +151,13 @@ func (e *element) count(classes *SetClasses) {
 	}
 }
 
-// judge says what is wrong with the element.
-func (e *element) judge() (Finding, bool) {
+func (e *element) check() (Finding, bool) {
 	switch {
 	case e.missing != nil && e.returned != nil:
-		return Finding{Rule: "set", Text: fmt.Sprintf("element %s was known, then missing, and then there again", e.item),
+		return Finding{Rule: "set", Text: fmt.Sprintf("stale read: element %s was acknowledged or read, then missing, then present again; want it in every later read", e.item),
 			Calls: append(e.inserts, *e.returned, *e.missing)}, true
 	case e.missing != nil:
-		return Finding{Rule: "set", Text: fmt.Sprintf("element %s was known, and is lost", e.item),
+		return Finding{Rule: "set", Text: fmt.Sprintf("lost write: element %s was acknowledged or read, but is missing from the last read", e.item),
 			Calls: append(e.inserts, *e.missing)}, true
 	}
 	return Finding{}, false

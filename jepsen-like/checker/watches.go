@@ -11,23 +11,23 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// Watch says what the stream of a watch is to tell.
+// Watch describes what a watch stream must deliver.
 type Watch struct {
-	// Every says that each change is told, and Strict that there is no excuse. Else
-	// steps between may be missing.
+	// Every requires an event for each change; otherwise intermediate results may be skipped.
+	// Strict also forbids resets.
 	Every, Strict bool
-	// Whole says that all items are told as they are. What such streams with Every
-	// have told is checked against the calls, and all others against that.
+	// Whole is set if the result contains all items unchanged. Streams with Whole and Every are
+	// checked against the writes, and all other streams against those.
 	Whole bool
-	// Result returns what is told when the items are these; nil stands for nothing.
+	// Result returns the expected result for the given items, or nil for no result.
 	Result func(items map[string]any) any
 }
 
-// Watches checks streams, by name, against the calls that have changed what they
-// tell. Each tells results in the order of their revisions, from node to node; none
-// twice, none that has not changed, and the right one, the same on all nodes. One
-// that is to tell each change leaves none out, unless it says so. The last result
-// is what a query gives. The items stand beneath parent.
+// Watches checks the named streams against the writes to the items under parent.
+//
+// Even as a stream moves between nodes, its results must be correct, in revision order, not
+// repeated, and different from their predecessor. A stream with Every must skip no change without
+// reporting a reset. The last result must equal that of a query.
 func Watches(parent string, events []history.Event, calls []history.Call, watches map[string]Watch) []Finding {
 	streams := map[string][]history.Event{}
 	for _, event := range events {
@@ -35,7 +35,7 @@ func Watches(parent string, events []history.Event, calls []history.Call, watche
 			streams[event.Stream] = append(streams[event.Stream], event)
 		}
 	}
-	w := scenes{parent: parent, writes: writesOf(calls), at: map[uint64]*scene{}}
+	w := watchChecker{parent: parent, writes: writesOf(calls), at: map[uint64]*watchedState{}}
 	for _, name := range sortedKeys(streams) {
 		if watch := watches[name]; watch.Whole && watch.Every {
 			w.learn(streams[name])
@@ -43,22 +43,22 @@ func Watches(parent string, events []history.Event, calls []history.Call, watche
 	}
 	_, settled := history.SettledAt(events)
 	for _, name := range sortedKeys(watches) {
-		w.judge(watches[name], streams[name])
+		w.check(watches[name], streams[name])
 		if all := streams[name]; settled && (len(all) == 0 || all[len(all)-1].Function != history.Asked) {
-			w.findings = append(w.findings, Finding{Rule: "watches", Text: fmt.Sprintf("stream %s has not come to its end after the faults", name)})
+			w.findings = append(w.findings, Finding{Rule: "watches", Text: fmt.Sprintf("stream %s did not catch up after the faults were healed", name)})
 		}
 	}
-	w.weigh(watches, streams)
+	w.checkResets(watches, streams)
 	return w.findings
 }
 
-// Streams say little whose results tell mostly of a reset, from so many results on.
-const weighedResults = 50
+// Streams is the number of results from which the share of resets is checked.
+const minResultsForResets = 50
 
-// weigh reports that the streams that were to tell each change have mostly said that
-// they may have left some out: any node could say so. One of them alone may be told of
-// little else, if what it watches changes seldom, and the nodes often forget.
-func (w *scenes) weigh(watches map[string]Watch, streams map[string][]history.Event) {
+// checkResets returns an undecided finding if most results of the Every streams are resets, because a
+// reset hides any skipped change. It counts the streams together: a single one may see little but
+// resets if its result seldom changes and the nodes often lose their history.
+func (w *watchChecker) checkResets(watches map[string]Watch, streams map[string][]history.Event) {
 	results, resets := 0, 0
 	for name, watch := range watches {
 		for _, event := range streams[name] {
@@ -70,33 +70,32 @@ func (w *scenes) weigh(watches map[string]Watch, streams map[string][]history.Ev
 			}
 		}
 	}
-	if results >= weighedResults && resets*2 > results {
+	if results >= minResultsForResets && resets*2 > results {
 		w.findings = append(w.findings, Finding{Rule: "watches", Undecided: true, Text: fmt.Sprintf(
-			"%d of %d results of streams of each change came with a reset: what they have left out is not known", resets, results)})
+			"cannot check for skipped changes: %d of %d results on streams of every change were resets", resets, results)})
 	}
 }
 
-// scenes is what the items were at each revision, as far as that was told.
-type scenes struct {
+// watchChecker holds the watched items at each revision that a stream reported.
+type watchChecker struct {
 	parent   string
 	writes   writes
-	at       map[uint64]*scene
+	at       map[uint64]*watchedState
 	findings []Finding
 }
 
-// scene is the items at one revision and the event that has told it first.
-type scene struct {
+// watchedState is the items at one revision, and the event that first reported them.
+type watchedState struct {
 	items map[string]any
 	by    history.Event
 }
 
-func (w *scenes) find(event history.Event, text string, values ...any) {
+func (w *watchChecker) find(event history.Event, text string, values ...any) {
 	w.findings = append(w.findings, Finding{Rule: "watches", At: event.Time, Event: event.Index, Text: fmt.Sprintf(
 		"stream %s on node %s, event %d at revision %d: %s", event.Stream, event.Node, event.Index, event.Revision, fmt.Sprintf(text, values...))})
 }
 
-// resultOf returns the result that an event tells. One that is no JSON is wrong in
-// any case.
+// resultOf returns an event's result, or nil if it has none or it is invalid JSON.
 func resultOf(event history.Event) any {
 	var result any
 	if event.Nothing || json.Unmarshal([]byte(event.Result), &result) != nil {
@@ -111,9 +110,9 @@ func itemsOf(event history.Event) map[string]any {
 	return items
 }
 
-// learn takes what a stream of all items tells, and compares it with the writes.
-func (w *scenes) learn(events []history.Event) {
-	var last *scene
+// learn records the states that a Whole stream reports, and compares them with the writes.
+func (w *watchChecker) learn(events []history.Event) {
+	var last *watchedState
 	reached := uint64(0)
 	for _, event := range events {
 		switch {
@@ -127,7 +126,7 @@ func (w *scenes) learn(events []history.Event) {
 		case event.Result == "":
 			w.stay(last, reached, event.Revision, event)
 		default:
-			now := &scene{itemsOf(event), event}
+			now := &watchedState{itemsOf(event), event}
 			now.share(last)
 			if last != nil && !event.Reset && reached < event.Revision {
 				w.stay(last, reached, event.Revision-1, event)
@@ -140,9 +139,9 @@ func (w *scenes) learn(events []history.Event) {
 	}
 }
 
-// share takes those items that are as they were from the scene before: a long run
-// has thousands of scenes, and from one to the next mostly one item changes.
-func (s *scene) share(before *scene) {
+// share reuses unchanged items of the previous state to save memory. A long run has thousands of
+// states, and most differ in one item.
+func (s *watchedState) share(before *watchedState) {
 	if before == nil {
 		return
 	}
@@ -153,48 +152,48 @@ func (s *scene) share(before *scene) {
 	}
 }
 
-// stay notes that nothing has changed after one revision up to another.
-func (w *scenes) stay(last *scene, after, to uint64, by history.Event) {
+// stay records that nothing changed in the revisions (after, to].
+func (w *watchChecker) stay(last *watchedState, after, to uint64, by history.Event) {
 	for revision := after + 1; revision <= to; revision++ {
 		if missed, is := w.writes.made[revision]; is {
-			w.find(by, "the change at revision %d is missing: %s", revision, describe(missed))
+			w.find(by, "skipped event: want one for the write at revision %d: %s", revision, describe(missed))
 			return
 		}
 		w.set(revision, last)
 	}
 }
 
-// step compares a change with the write that has made it.
-func (w *scenes) step(last, now *scene) {
+// step compares a change with the write that made it.
+func (w *watchChecker) step(last, now *watchedState) {
 	changed := differences(last.items, now.items)
 	if len(changed) != 1 {
-		w.find(now.by, "%d items have changed in one revision", len(changed))
+		w.find(now.by, "%d items changed in one revision, want 1", len(changed))
 		return
 	}
 	item, value := w.parent+"/"+changed[0], now.items[changed[0]]
 	if write, known := w.writes.made[now.by.Revision]; known {
 		if write.Item != item || valueOf(write) != numberIn(value) {
-			w.find(now.by, "%s has become %v, and the write was %s", item, value, describe(write))
+			w.find(now.by, "wrong event: %s changed to %v, but the write at this revision was %s", item, value, describe(write))
 		}
 	} else if !w.writes.mayHaveMade(item, numberIn(value)) {
-		w.find(now.by, "%s has become %v, which nobody has written", item, value)
+		w.find(now.by, "phantom event: %s changed to %v, which no client wrote", item, value)
 	}
 }
 
-// set notes the items at a revision, which must be the same to all.
-func (w *scenes) set(revision uint64, now *scene) {
+// set records the items at a revision, on which all streams must agree.
+func (w *watchChecker) set(revision uint64, now *watchedState) {
 	known, is := w.at[revision]
 	if !is {
 		w.at[revision] = now
 		return
 	}
 	if known != now && !reflect.DeepEqual(known.items, now.items) {
-		w.find(now.by, "the items at revision %d are %v, and stream %s was told on node %s that they are %v",
+		w.find(now.by, "streams disagree: the items at revision %d are %v, but stream %s on node %s reported %v",
 			revision, now.items, known.by.Stream, known.by.Node, known.items)
 	}
 }
 
-// differences returns the items in which two results differ, in order.
+// differences returns the sorted names of the items that differ.
 func differences(old, now map[string]any) (changed []string) {
 	all := maps.Clone(old)
 	if all == nil {
@@ -209,7 +208,7 @@ func differences(old, now map[string]any) (changed []string) {
 	return changed
 }
 
-// numberIn returns the number of the write that an item shows, 0 if it is gone.
+// numberIn returns the number of the write that an item holds, or 0 if the item is missing.
 func numberIn(item any) int64 {
 	fields, _ := item.(map[string]any)
 	for _, value := range fields {
@@ -219,8 +218,7 @@ func numberIn(item any) int64 {
 	return 0
 }
 
-// writes are the writes of what is watched: those that were acknowledged, by their
-// revisions, and those of unknown outcome.
+// writes are the acknowledged writes to the watched items by revision, and the indeterminate ones.
 type writes struct {
 	made    map[uint64]history.Call
 	unknown []history.Call
@@ -240,7 +238,7 @@ func writesOf(calls []history.Call) writes {
 	return w
 }
 
-// valueOf returns the number that a write leaves, 0 for a removal.
+// valueOf returns the number that a write stores, or 0 for a removal.
 func valueOf(write history.Call) int64 {
 	if write.Function == history.Remove {
 		return 0
@@ -252,19 +250,20 @@ func (w writes) mayHaveMade(item string, value int64) bool {
 	return slices.ContainsFunc(w.unknown, func(write history.Call) bool { return write.Item == item && valueOf(write) == value })
 }
 
-// follower is how far a stream has come.
-type follower struct {
+// cursor is the position of one stream.
+type cursor struct {
 	watch Watch
-	// told says that there is a result, at a revision up to which all is told.
-	told     bool
+	// reported is set once the stream has delivered a result. All changes up to revision are then
+	// delivered.
+	reported bool
 	result   any
 	revision uint64
 	synced   bool
 }
 
-// judge compares what a stream was told with what was so.
-func (w *scenes) judge(watch Watch, events []history.Event) {
-	f := follower{watch: watch}
+// check checks a stream's events against the recorded states.
+func (w *watchChecker) check(watch Watch, events []history.Event) {
+	f := cursor{watch: watch}
 	for _, event := range events {
 		if problem := w.next(&f, event); problem != "" {
 			w.find(event, "%s", problem)
@@ -272,69 +271,70 @@ func (w *scenes) judge(watch Watch, events []history.Event) {
 	}
 }
 
-// next moves a follower on, and says what is wrong with what it was told.
-func (w *scenes) next(f *follower, event history.Event) string {
+// next advances f by one event and describes any violation.
+func (w *watchChecker) next(f *cursor, event history.Event) string {
 	switch {
 	case event.Function == history.Opened:
 		if f.synced = false; event.AtLeast == 0 {
-			*f = follower{watch: f.watch}
+			*f = cursor{watch: f.watch}
 		}
 		return ""
 	case event.Function == history.Asked:
 		return f.compare(event)
 	}
 	result := resultOf(event)
-	problem := cmp.Or(f.judgeSynced(event), f.judgeOrder(event, result), w.judgeResult(f, event, result))
+	problem := cmp.Or(f.checkSynced(event), f.checkOrder(event, result), w.checkResult(f, event, result))
 	if event.Result != "" {
-		f.told, f.result = true, result
+		f.reported, f.result = true, result
 	}
 	f.revision, f.synced = event.Revision, f.synced || event.Synced
 	return problem
 }
 
-// compare holds the last result against that of a query.
-func (f *follower) compare(event history.Event) string {
-	if result := resultOf(event); !f.told || !reflect.DeepEqual(f.result, result) {
-		return fmt.Sprintf("at the end the query gives %v, and the stream has %v", result, f.result)
+// compare checks the stream's last result against a query's.
+func (f *cursor) compare(event history.Event) string {
+	if result := resultOf(event); !f.reported || !reflect.DeepEqual(f.result, result) {
+		return fmt.Sprintf("wrong final result: a query returns %v, but the stream's last result is %v", result, f.result)
 	}
 	return ""
 }
 
-func (f *follower) judgeSynced(event history.Event) string {
+func (f *cursor) checkSynced(event history.Event) string {
 	switch {
 	case event.Synced && f.synced:
-		return "it is synced again"
+		return "second synced event on one connection, want only one"
 	case event.Reset && f.watch.Strict:
-		return "there is a reset where the stream should have ended"
-	case !f.told && !event.Synced:
-		return "the first result is not synced"
+		return "a strict watch was reset; want the stream to end with an error"
+	case !f.reported && !event.Synced:
+		return "the first result is not marked as synced"
 	}
 	return ""
 }
 
-func (f *follower) judgeOrder(event history.Event, result any) string {
+func (f *cursor) checkOrder(event history.Event, result any) string {
 	switch {
-	case !f.told:
+	case !f.reported:
 		return ""
 	case event.Revision < f.revision:
-		return fmt.Sprintf("the revision goes back from %d", f.revision)
+		return fmt.Sprintf("events out of order: the revision went back from %d", f.revision)
 	case event.Result == "" || event.Reset:
 		return ""
 	case event.Revision == f.revision:
-		return "the revision is told twice"
+		return "duplicate event: this revision was already delivered"
 	case reflect.DeepEqual(result, f.result):
-		return fmt.Sprintf("the result is told again: %v", f.result)
+		return fmt.Sprintf("duplicate event: the result equals the previous one, %v", f.result)
 	}
 	return ""
 }
 
-// judgeResult compares a result, and the way to it, with the scenes.
-func (w *scenes) judgeResult(f *follower, event history.Event, result any) string {
+// checkResult checks a result, and the revisions since the previous one, against the recorded
+// states.
+func (w *watchChecker) checkResult(f *cursor, event history.Event, result any) string {
 	now, known := w.result(f.watch, event.Revision)
 	if event.Result != "" && known && !reflect.DeepEqual(now, result) {
-		return fmt.Sprintf("the result is %v, and should be %v", result, now)
+		return fmt.Sprintf("wrong result: got %v, want %v", result, now)
 	}
-	if !f.told || event.Reset || !f.watch.Every {
+	if !f.reported || event.Reset || !f.watch.Every {
 		return ""
 	}
 	last := event.Revision
@@ -343,18 +343,18 @@ func (w *scenes) judgeResult(f *follower, event history.Event, result any) strin
 	}
 	for revision := f.revision + 1; revision <= last; revision++ {
 		if w.changed(f.watch, revision) {
-			return fmt.Sprintf("the change at revision %d is missing, after %d", revision, f.revision)
+			return fmt.Sprintf("skipped event: want one for the change at revision %d; the previous event was at %d", revision, f.revision)
 		}
 	}
 	before, had := w.result(f.watch, event.Revision-1)
 	if event.Result != "" && had && known && reflect.DeepEqual(before, now) {
-		return "the result has not changed at that revision"
+		return "spurious event: the result did not change at this revision"
 	}
 	return ""
 }
 
-// result returns what a watch is to tell at a revision, if that is known.
-func (w *scenes) result(watch Watch, revision uint64) (any, bool) {
+// result returns the expected result of a watch at a revision, if the state there is known.
+func (w *watchChecker) result(watch Watch, revision uint64) (any, bool) {
 	at, known := w.at[revision]
 	if !known {
 		return nil, false
@@ -363,7 +363,7 @@ func (w *scenes) result(watch Watch, revision uint64) (any, bool) {
 }
 
 // changed reports whether a revision is known to have changed a result.
-func (w *scenes) changed(watch Watch, revision uint64) bool {
+func (w *watchChecker) changed(watch Watch, revision uint64) bool {
 	old, now := w.at[revision-1], w.at[revision]
 	return old != now && old != nil && now != nil && !reflect.DeepEqual(watch.Result(old.items), watch.Result(now.items))
 }

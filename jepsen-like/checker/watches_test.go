@@ -8,8 +8,7 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// The streams of the histories: all of the items, each change of them, and their
-// number.
+// watched returns the test streams: all items, each change of them, and their count.
 func watched() map[string]checker.Watch {
 	whole := func(items map[string]any) any {
 		if items == nil {
@@ -26,7 +25,7 @@ func watched() map[string]checker.Watch {
 	}
 }
 
-// stream makes the events of a stream, with their places.
+// stream builds the events of a stream with their indexes.
 type stream struct {
 	name   string
 	events []history.Event
@@ -51,7 +50,7 @@ func (s *stream) tell(revision uint64, result string) *stream {
 	})
 }
 
-// synced and reset say more of the last event.
+// synced and reset mark the last event.
 func (s *stream) synced() *stream { s.events[len(s.events)-1].Synced = true; return s }
 func (s *stream) reset() *stream  { s.events[len(s.events)-1].Reset = true; return s }
 
@@ -60,7 +59,7 @@ func (s *stream) ask(revision uint64, result string) *stream {
 	return s
 }
 
-// x and y are the items with the numbers of their writes; 0 is none.
+// items returns the JSON of x and y with the numbers of their writes. 0 omits an item.
 func items(x, y int) string {
 	switch {
 	case x == 0:
@@ -85,27 +84,27 @@ func TestWatches(t *testing.T) {
 		s     *stream
 		want  int
 	}{
-		{"each change is told", writes, every().open(0).tell(5, items(1, 0)).synced().tell(6, items(2, 0)).tell(7, items(2, 3)).tell(9, items(4, 3)), 0},
+		{"each change is delivered", writes, every().open(0).tell(5, items(1, 0)).synced().tell(6, items(2, 0)).tell(7, items(2, 3)).tell(9, items(4, 3)), 0},
 		{"a change is missing", writes, every().open(0).tell(5, items(1, 0)).synced().tell(7, items(2, 3)).tell(9, items(4, 3)), 2},
-		{"a mark passes a change", writes, every().open(0).tell(5, items(1, 0)).synced().tell(6, ""), 1},
+		{"a progress event skips a change", writes, every().open(0).tell(5, items(1, 0)).synced().tell(6, ""), 1},
 		{"a mark", writes, every().open(0).tell(7, items(2, 3)).synced().tell(8, "").tell(9, items(4, 3)), 0},
-		{"it goes on", writes, every().open(0).tell(6, items(2, 0)).synced().open(6).tell(7, items(2, 3)).synced(), 0},
-		{"it goes on with a mark", writes, every().open(0).tell(7, items(2, 3)).synced().open(7).tell(8, "").synced().tell(9, items(4, 3)), 0},
-		{"it goes on with what it has", writes, every().open(0).tell(6, items(2, 0)).synced().open(6).tell(6, items(2, 0)).tell(7, items(2, 3)).synced(), 1},
-		{"it goes on with a gap", writes, every().open(0).tell(5, items(1, 0)).synced().open(5).tell(7, items(2, 3)).synced(), 2},
-		{"it says that there is a gap", writes, every().open(0).tell(5, items(1, 0)).synced().open(5).tell(7, items(2, 3)).synced().reset(), 0},
-		{"a strict one must not", writes, (&stream{name: "strict"}).open(0).tell(5, items(1, 0)).synced().open(5).tell(7, items(2, 3)).synced().reset(), 1},
-		{"it begins anew", writes, every().open(0).tell(5, items(1, 0)).synced().open(0).tell(7, items(2, 3)).synced(), 0},
-		{"it begins without all", writes, every().open(0).tell(5, items(1, 0)), 1},
+		{"it resumes", writes, every().open(0).tell(6, items(2, 0)).synced().open(6).tell(7, items(2, 3)).synced(), 0},
+		{"it resumes with a progress event", writes, every().open(0).tell(7, items(2, 3)).synced().open(7).tell(8, "").synced().tell(9, items(4, 3)), 0},
+		{"it resumes with a duplicate", writes, every().open(0).tell(6, items(2, 0)).synced().open(6).tell(6, items(2, 0)).tell(7, items(2, 3)).synced(), 1},
+		{"it resumes with a gap", writes, every().open(0).tell(5, items(1, 0)).synced().open(5).tell(7, items(2, 3)).synced(), 2},
+		{"it reports a gap", writes, every().open(0).tell(5, items(1, 0)).synced().open(5).tell(7, items(2, 3)).synced().reset(), 0},
+		{"a strict watch is reset", writes, (&stream{name: "strict"}).open(0).tell(5, items(1, 0)).synced().open(5).tell(7, items(2, 3)).synced().reset(), 1},
+		{"it restarts", writes, every().open(0).tell(5, items(1, 0)).synced().open(0).tell(7, items(2, 3)).synced(), 0},
+		{"the first result is not synced", writes, every().open(0).tell(5, items(1, 0)), 1},
 		{"it is synced twice", writes, every().open(0).tell(5, items(1, 0)).synced().tell(6, items(2, 0)).synced(), 1},
 		{"it goes back", writes, every().open(0).tell(7, items(2, 3)).synced().open(7).tell(6, items(2, 0)).synced(), 1},
 		{"another value than was written", writes, every().open(0).tell(5, items(1, 0)).synced().tell(6, items(7, 0)), 1},
-		{"a change that nobody has made", writes, every().open(0).tell(7, items(2, 3)).synced().tell(8, items(4, 3)), 1},
-		{"a write of unknown outcome was made", lost, every().open(0).tell(6, items(2, 0)).synced().tell(7, items(2, 3)).tell(9, items(4, 3)), 0},
-		{"a write of unknown outcome was not made", lost, every().open(0).tell(6, items(2, 0)).synced().tell(9, items(4, 0)), 0},
+		{"a change without a write", writes, every().open(0).tell(7, items(2, 3)).synced().tell(8, items(4, 3)), 1},
+		{"a write of unknown outcome was applied", lost, every().open(0).tell(6, items(2, 0)).synced().tell(7, items(2, 3)).tell(9, items(4, 3)), 0},
+		{"a write of unknown outcome was not applied", lost, every().open(0).tell(6, items(2, 0)).synced().tell(9, items(4, 0)), 0},
 		{"two items at once", lost, every().open(0).tell(6, items(2, 0)).synced().tell(9, items(4, 3)), 1},
-		{"the last one is what is there", writes, every().open(0).tell(9, items(4, 3)).synced().ask(9, items(4, 3)), 0},
-		{"the last one is not what is there", writes, every().open(0).tell(7, items(2, 3)).synced().ask(9, items(4, 3)), 1},
+		{"the last result matches the query", writes, every().open(0).tell(9, items(4, 3)).synced().ask(9, items(4, 3)), 0},
+		{"the last result differs from the query", writes, every().open(0).tell(7, items(2, 3)).synced().ask(9, items(4, 3)), 1},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			expect(t, checker.Watches("watched", test.s.events, test.calls, watched()), "watches", test.want)
@@ -124,7 +123,7 @@ func TestWatches(t *testing.T) {
 			{"each change of the number", (&stream{name: "number"}).open(0).tell(5, "1").synced().tell(7, "2"), 0},
 			{"a number that has not changed", (&stream{name: "number"}).open(0).tell(5, "1").synced().tell(6, "1"), 1},
 			{"a number too late", (&stream{name: "number"}).open(0).tell(5, "1").synced().tell(9, "2"), 1},
-			{"a mark that passes a change", (&stream{name: "number"}).open(0).tell(5, "1").synced().tell(8, ""), 1},
+			{"a progress event that skips a change", (&stream{name: "number"}).open(0).tell(5, "1").synced().tell(8, ""), 1},
 			{"other items on another node", (&stream{name: "strict"}).open(0).tell(7, items(2, 8)).synced(), 2},
 		} {
 			t.Run(test.name, func(t *testing.T) {
@@ -132,7 +131,7 @@ func TestWatches(t *testing.T) {
 			})
 		}
 	})
-	t.Run("a stream that does not come to its end", func(t *testing.T) {
+	t.Run("a stream that does not catch up", func(t *testing.T) {
 		settled := history.Event{Request: history.Request{Function: history.Settled}}
 		none := map[string]checker.Watch{"every": watched()["every"]}
 		expect(t, checker.Watches("watched", []history.Event{settled}, nil, none), "watches", 1)
@@ -140,12 +139,12 @@ func TestWatches(t *testing.T) {
 	})
 }
 
-func TestStreamsOfResetsAreUndecided(t *testing.T) {
+func TestMostlyResetsIsUndecided(t *testing.T) {
 	for _, test := range []struct {
 		name          string
 		results       int
 		resetsInThree int
-		// beside is how many changes another stream tells without a reset.
+		// beside is the number of changes that another stream delivers without a reset.
 		beside int
 		want   int
 	}{

@@ -13,23 +13,31 @@ import (
 	"example.com/gstate/jepsen-like/model"
 )
 
-// decidedShare is the part of the revisions, in percent, that the feeds must have
-// told for a run to say something.
+// decidedShare is the percentage of revisions that the feeds must cover for a run to be conclusive.
 const decidedShare = 90
 
-// Witness replays what the change feeds have told on a plain model of the tree,
-// and holds every call against it: see the package comment. The dumps are reads
-// of the whole tree at the end.
+// Witness replays the change feeds on a model of the tree (package model) and checks every call
+// against the replay. The dumps are final reads of the whole tree.
+//   - The feeds form one sequence of revisions, with no fork and no unreported gap.
+//   - Each acknowledged write appears at its revision with exactly its effect and results, and its
+//     conditions hold there.
+//   - A rejected write never appears. An indeterminate write appears at most once, after its
+//     invocation.
+//   - Only items with a lifetime expire.
+//   - Each read, rejection, backup, restore and dump matches the tree at its revision.
+//
+// After a reset a feed restarts with the whole tree, and the other feeds usually cover the gap. If
+// they all miss more than 10% of the revisions, the result is undecided.
 func Witness(feeds []history.Feed, calls []history.Call, dumps []history.Dump) []Finding {
 	return Foreign{}.Witness(feeds, calls, dumps)
 }
 
-// Witness is the function of that name for a tree that also has the foreign subtree. It
-// follows the changes there, but does not look for the writes that made them.
+// Witness is like the function [Witness], for a tree that also contains the foreign subtree. It
+// replays the changes in that subtree but does not look for the writes that made them.
 func (f Foreign) Witness(feeds []history.Feed, calls []history.Call, dumps []history.Dump) []Finding {
 	w := &witness{
 		foreign: f,
-		log:     merge(feeds), suspects: suspectsOf(calls), claims: map[uint64]history.Call{}, mortal: mortals(calls), shown: shownAt(calls),
+		log:     merge(feeds), indeterminates: indeterminatesOf(calls), claims: map[uint64]history.Call{}, expiring: expiringItems(calls), shown: shownAt(calls),
 		dumps: map[uint64][]history.Dump{},
 	}
 	w.claim(calls)
@@ -40,34 +48,32 @@ func (f Foreign) Witness(feeds []history.Feed, calls []history.Call, dumps []his
 	w.reportUnseen()
 	if all := w.decided + w.undecided; w.undecided*100 > all*(100-decidedShare) {
 		w.findings = append(w.findings, Finding{Rule: "witness", Undecided: true, Text: fmt.Sprintf(
-			"no feed has told %d of %d revisions", w.undecided, all)})
+			"cannot replay the history: %d of %d revisions are in no change feed", w.undecided, all)})
 	}
 	return w.findings
 }
 
-// witness is a replay under way.
+// witness is the state of a replay.
 type witness struct {
 	log
 	foreign Foreign
 	tree    *model.Tree
-	// claims are the writes whose revision is known, by it.
+	// claims are the acknowledged writes by revision.
 	claims map[uint64]history.Call
-	// mortal are the items that can end by themselves.
-	mortal map[string]bool
-	// suspects are the writes that may have been made, but nobody knows at which
-	// revision.
-	suspects suspects
-	// shown are the reads and refusals that show the tree of a revision.
+	// expiring is the set of items that can expire.
+	expiring map[string]bool
+	// indeterminates are the writes with an unknown outcome.
+	indeterminates indeterminates
+	// shown are the reads and rejections by the revision that they observed.
 	shown map[uint64][]history.Call
-	// dumps are what nodes hold at the end, by the revision, until the replay comes
-	// to it.
+	// dumps are the final dumps by revision. The replay deletes those that it has checked.
 	dumps map[uint64][]history.Dump
 	// decided and undecided count revisions.
 	decided, undecided uint64
 }
 
-// replay goes from the first revision that a feed has told to the last. What was
-// acknowledged before the first one, or after the last, nobody has witnessed.
+// replay covers the feeds from their first revision to their last. Writes acknowledged outside that
+// range count as undecided.
 func (w *witness) replay() {
 	all := w.revisions()
 	for revision := range w.claims {
@@ -78,15 +84,15 @@ func (w *witness) replay() {
 	if len(all) > 0 {
 		w.begin(all[0])
 		w.observe(all[0])
-		w.retell(all[0], all[1:])
+		w.replayFrom(all[0], all[1:])
 	}
 }
 
-// retell goes on from one revision to the next.
-func (w *witness) retell(previous uint64, revisions []uint64) {
+// replayFrom replays the revisions that follow previous.
+func (w *witness) replayFrom(previous uint64, revisions []uint64) {
 	for _, revision := range revisions {
-		if untold := revision - previous - 1; untold < restoreJump {
-			w.undecided += untold
+		if skipped := revision - previous - 1; skipped < restoreJump {
+			w.undecided += skipped
 		}
 		previous = revision
 		switch {
@@ -104,103 +110,100 @@ func (w *witness) retell(previous uint64, revisions []uint64) {
 	}
 }
 
-// begin takes the whole tree of a revision for what it was, whatever had led to
-// it. The writes up to there are suspected no more.
+// begin restarts the replay from the whole tree that a feed sent at revision.
 func (w *witness) begin(revision uint64) {
 	tree, err := model.Parse(revision, w.bases[revision])
 	if err != nil {
-		w.report(revision, "the feed tells a tree that is none: %v", err)
+		w.report(revision, "change feed sent an invalid tree: %v", err)
 	}
 	w.tree = tree
 }
 
-// step judges who has made a revision, and makes its changes.
+// step finds the write that made a revision, and applies the revision's changes.
 func (w *witness) step(revision uint64) {
-	told, err := model.Told(w.foreign.others(w.changes[revision].Changes))
+	reported, err := model.Told(w.foreign.others(w.changes[revision].Changes))
 	if err == nil {
-		w.judge(revision, told)
+		w.check(revision, reported)
 		err = w.tree.Follow(w.changes[revision].Changes, revision)
 	}
 	if err != nil {
-		w.report(revision, "the feed tells changes that are none: %v", err)
+		w.report(revision, "change feed sent invalid changes: %v", err)
 	}
 	w.compareBase(revision)
 }
 
-// compareBase compares the tree with what a feed that began here has told of it.
+// compareBase compares the replayed tree with that of a feed that restarted at revision.
 func (w *witness) compareBase(revision uint64) {
-	base, told := w.bases[revision]
-	if !told {
+	base, reported := w.bases[revision]
+	if !reported {
 		return
 	}
 	if whole, _ := w.tree.Get(""); !sameJSON(base, whole.JSON) {
-		w.report(revision, "a feed begins anew with another tree than the changes lead to")
+		w.report(revision, "a change feed restarted with a tree that differs from the result of the earlier changes")
 	}
 }
 
-// judge finds the write that has made the changes of a revision.
-func (w *witness) judge(revision uint64, told model.Leaves) {
+// check finds the write that made a revision's changes.
+func (w *witness) check(revision uint64, reported model.Leaves) {
 	claim, claimed := w.claims[revision]
 	alone := byWrites(w.changes[revision].Reasons)
 	if claimed {
-		w.judgeClaim(revision, told, claim, alone)
+		w.checkClaim(revision, reported, claim, alone)
 		return
 	}
-	if !alone || w.foreign.Key != "" && len(told) == 0 {
-		if told = w.written(told, nil); len(told) == 0 {
+	if !alone || w.foreign.Key != "" && len(reported) == 0 {
+		if reported = w.written(reported, nil); len(reported) == 0 {
 			return
 		}
 	}
-	if !w.suspects.convict(revision, told, w.effectOf) {
-		w.report(revision, "the feed tells that %v, but no write that may have done so was left", told)
+	if !w.indeterminates.match(revision, reported, w.effectOf) {
+		w.report(revision, "unexplained change: the change feed reports %v, but no acknowledged or indeterminate write accounts for it", reported)
 	}
 }
 
-// judgeClaim compares what an acknowledged write was to do, and what it has given,
-// with what the feed tells: with all of it if the write has made the changes alone.
-func (w *witness) judgeClaim(revision uint64, told model.Leaves, claim history.Call, alone bool) {
+// checkClaim compares an acknowledged write's expected effect and results with the feed. alone is
+// set if nothing expired in the same revision.
+func (w *witness) checkClaim(revision uint64, reported model.Leaves, claim history.Call, alone bool) {
 	effect, refusal, results, err := w.tree.Decide(claim.Request)
 	if !alone {
-		told = w.written(told, w.tree.Changed(effect))
+		reported = w.written(reported, w.tree.Changed(effect))
 	}
 	switch {
 	case err != nil:
 	case refusal.Code != "":
-		w.report(revision, "a write was acknowledged that was to be refused with %s", refusal.Code, claim)
-	case !reflect.DeepEqual(w.tree.Changed(effect), told):
-		w.report(revision, "the feed tells that %v, of the acknowledged write it was to be: %v", told, w.tree.Changed(effect), claim)
+		w.report(revision, "a write was acknowledged, want a rejection with %s", refusal.Code, claim)
+	case !reflect.DeepEqual(w.tree.Changed(effect), reported):
+		w.report(revision, "wrong effect of an acknowledged write: the change feed reports %v, want %v", reported, w.tree.Changed(effect), claim)
 	case !gives(claim.Results, results):
-		w.report(revision, "a transaction has given %s, it was to give %s", compact(claim.Results), compact(results), claim)
+		w.report(revision, "a transaction returned %s, want %s", compact(claim.Results), compact(results), claim)
 	}
 }
 
-// written returns what is told without what has ended by itself beside the effect of
-// the write, as what has lived with a removed item does. What is to stay does not end
-// so, whatever the feed gives as the reason.
-func (w *witness) written(told, effect model.Leaves) model.Leaves {
-	rest := model.Leaves{}
-	for leaf, text := range told {
-		if _, its := effect[leaf]; its || text != "" || !w.mayEnd(leaf) {
-			rest[leaf] = text
+// written returns the reported changes without the expiries that are not part of the write's
+// effect. Only items with a lifetime can expire, whatever reason the feed gives.
+func (w *witness) written(reported, effect model.Leaves) model.Leaves {
+	idleGap := model.Leaves{}
+	for leaf, text := range reported {
+		if _, its := effect[leaf]; its || text != "" || !w.mayExpire(leaf) {
+			idleGap[leaf] = text
 		}
 	}
-	return rest
+	return idleGap
 }
 
-// mayEnd reports whether a leaf is one of an item that can end by itself, or of what
-// stands beneath one.
-func (w *witness) mayEnd(leaf string) bool {
+// mayExpire reports whether a leaf is at or under an item that can expire.
+func (w *witness) mayExpire(leaf string) bool {
 	for item := leaf; item != ""; item = parent(item) {
-		if w.mortal[item] {
+		if w.expiring[item] {
 			return true
 		}
 	}
 	return false
 }
 
-// gives reports whether the results of an answer are these, where it has them.
-func gives(told []json.RawMessage, results []any) bool {
-	for place, result := range told {
+// gives reports whether a response's non-null results equal the expected ones.
+func gives(reported []json.RawMessage, results []any) bool {
+	for place, result := range reported {
 		if place >= len(results) || string(result) != "null" && !sameJSON(result, results[place]) {
 			return false
 		}
@@ -208,21 +211,20 @@ func gives(told []json.RawMessage, results []any) bool {
 	return true
 }
 
-// byWrites reports whether nothing but writes has made a change. When items end by
-// themselves is judged by those who use them.
+// byWrites reports whether writes alone caused a revision. Other checkers cover the timing of
+// expiries.
 func byWrites(reasons []string) bool {
 	return !slices.ContainsFunc(reasons, func(reason string) bool { return reason != "write" && reason != "transaction" })
 }
 
-// effectOf returns which leaves a write would change now, or says that the model
-// does not know. One that would be refused changes none.
+// effectOf returns the leaves that a write would change now, or false if the model cannot tell. A
+// rejected write changes none.
 func (w *witness) effectOf(call history.Call) (model.Leaves, bool) {
 	effect, _, err := w.tree.Effect(call.Request)
 	return w.tree.Changed(effect), err == nil
 }
 
-// observe compares what was answered about a revision with its tree, if that is
-// known.
+// observe compares the responses at a revision with the replayed tree, if there is one.
 func (w *witness) observe(revision uint64) {
 	if w.tree == nil {
 		return
@@ -241,26 +243,26 @@ func (w *witness) observe(revision uint64) {
 }
 
 func (w *witness) observeRead(revision uint64, call history.Call) {
-	stands, modified := w.tree.Get(call.Item)
+	value, modified := w.tree.Get(call.Item)
 	switch {
-	case stands.Is != call.Found:
-		w.report(revision, "a read has found the item: %v, in the tree of its revision that is %v", call.Found, stands.Is, call)
-	case stands.Is && call.Whole != nil && !sameJSON(call.Whole, stands.JSON):
-		w.report(revision, "a read shows %s, at its revision there was %v", call.Whole, stands.JSON, call)
-	case stands.Is && call.Whole == nil && !showsNumber(call.Value, stands.JSON):
-		w.report(revision, "a read shows %d, at its revision there was %v", call.Value, stands.JSON, call)
-	case stands.Is && modified > 0 && call.Modified > 0 && modified != call.Modified:
-		w.report(revision, "a read shows a change of revision %d, the newest was that of %d", call.Modified, modified, call)
+	case value.Is != call.Found:
+		w.report(revision, "wrong read: found is %v, want %v", call.Found, value.Is, call)
+	case value.Is && call.Whole != nil && !sameJSON(call.Whole, value.JSON):
+		w.report(revision, "wrong read: got %s, want %v", call.Whole, value.JSON, call)
+	case value.Is && call.Whole == nil && !showsNumber(call.Value, value.JSON):
+		w.report(revision, "wrong read: got %d, want %v", call.Value, value.JSON, call)
+	case value.Is && modified > 0 && call.Modified > 0 && modified != call.Modified:
+		w.report(revision, "wrong read: the item's newest change is at revision %d, want %d", call.Modified, modified, call)
 	}
 }
 
-// observeBackup compares a backup with the tree of its revision: that from which it was
-// taken, or which its restore has made. There, the backup's ephemeral items are gone, and
-// the leased and ephemeral items from before the restore have stayed.
+// observeBackup compares a backup with the tree that it was taken from, or that its restore
+// produced. A restore drops the backup's ephemeral items and keeps the existing leased and
+// ephemeral items.
 func (w *witness) observeBackup(revision uint64, call history.Call) {
 	root, err := valueIn(call.Whole)
 	if err != nil {
-		w.report(revision, "a backup has no JSON: %v", err, call)
+		w.report(revision, "a backup contains invalid JSON: %v", err, call)
 		return
 	}
 	differs := w.tree.Changed(model.Effect{"": {JSON: root, Is: true}})
@@ -268,30 +270,30 @@ func (w *witness) observeBackup(revision uint64, call history.Call) {
 		item := strings.TrimPrefix(leaf, "/")
 		// The calls do not say which items of the foreign subtree have leases.
 		foreign := w.foreign.Key != "" && strings.HasPrefix(item, w.foreign.Key+"/")
-		return call.Function == history.Restore && (foreign || w.mayEnd(item))
+		return call.Function == history.Restore && (foreign || w.mayExpire(item))
 	})
 	if len(differs) > 0 {
-		w.report(revision, "a backup is not the tree of its revision: in it %.300v", differs, call)
+		w.report(revision, "a backup differs from the tree at this revision; in the backup, %.300v", differs, call)
 	}
 }
 
-// observeRefusal does not judge a transaction that reads: its conditions are what
-// it has read, and that is not known of one that was refused.
+// observeRefusal checks a rejection. It skips transactions that read, because their conditions
+// depend on what they read, which a rejection does not report.
 func (w *witness) observeRefusal(revision uint64, call history.Call) {
 	reads := func(c history.Clause) bool { return c.Function == history.Get }
 	_, refusal, err := w.tree.Effect(call.Request)
 	if err == nil && !slices.ContainsFunc(call.Then, reads) && refusal.Code != call.Code {
-		w.report(revision, "a write was refused with %s, the tree of that revision has the answer %q", call.Code, refusal.Code, call)
+		w.report(revision, "wrong rejection: got code %s, want %q (empty: the write succeeds)", call.Code, refusal.Code, call)
 	}
 }
 
-// sameJSON reports whether a text is the JSON of a value.
+// sameJSON reports whether text is the JSON of v.
 func sameJSON(text json.RawMessage, v any) bool {
 	read, err := valueIn(text)
 	return err == nil && reflect.DeepEqual(read, v)
 }
 
-// equalJSON reports whether two texts are the JSON of one value.
+// equalJSON reports whether two texts encode the same value.
 func equalJSON(a, b json.RawMessage) bool {
 	if bytes.Equal(a, b) {
 		return true
@@ -300,7 +302,7 @@ func equalJSON(a, b json.RawMessage) bool {
 	return err == nil && sameJSON(a, v)
 }
 
-// valueIn returns the value of a text, with numbers as they are written.
+// valueIn decodes JSON, keeping numbers as text.
 func valueIn(text json.RawMessage) (v any, err error) {
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
@@ -308,8 +310,7 @@ func valueIn(text json.RawMessage) (v any, err error) {
 	return v, err
 }
 
-// showsNumber reports whether a value is this number, or an object with no more
-// than it.
+// showsNumber reports whether v is the number, or an object whose only field is the number.
 func showsNumber(number int64, v any) bool {
 	if fields, ok := v.(map[string]any); ok && len(fields) == 1 {
 		for _, field := range fields {
@@ -319,33 +320,32 @@ func showsNumber(number int64, v any) bool {
 	return v == json.Number(fmt.Sprint(number))
 }
 
-// compareDumps compares the tree with what nodes hold at the end. It is no more the
-// newest one if something has ended by itself since then.
+// compareDumps compares the replayed tree with the final dumps at revision.
 func (w *witness) compareDumps(revision uint64) {
 	for _, dump := range w.dumps[revision] {
 		if whole, _ := w.tree.Get(""); !sameJSON(dump.Root, whole.JSON) {
-			w.contradict("what node %s holds at the end is not what its feed has told", dump.Node)
+			w.contradict("the final tree of node %s differs from the replay of the change feeds", dump.Node)
 		}
 	}
 	delete(w.dumps, revision)
 }
 
-// reportUnseen reports what nodes hold at the end if the replay has not come there.
+// reportUnseen reports the dumps that the replay did not reach.
 func (w *witness) reportUnseen() {
 	for _, revision := range sortedKeys(w.dumps) {
 		w.findings = append(w.findings, Finding{Rule: "witness", Undecided: true, Text: fmt.Sprintf(
-			"no feed has come to revision %d, which node %s holds at the end", revision, w.dumps[revision][0].Node)})
+			"cannot check the final state: no change feed reached revision %d, at which node %s ended", revision, w.dumps[revision][0].Node)})
 	}
 }
 
-// neighbours is how many revisions a finding shows on each side.
-const neighbours = 3
+// neighbors is the number of revisions that a finding shows on each side.
+const neighbors = 3
 
-// report adds a finding about a revision: with the writes that have the revisions
-// around it, and at their end the call that is the last argument, if one is.
+// report adds a finding that lists the writes around revision. If the last argument is a
+// history.Call, it is listed last and is not formatted.
 func (w *witness) report(revision uint64, format string, args ...any) {
 	finding := Finding{Rule: "witness"}
-	for near := revision - min(revision, neighbours); near <= revision+neighbours; near++ {
+	for near := revision - min(revision, neighbors); near <= revision+neighbors; near++ {
 		if call, claimed := w.claims[near]; claimed {
 			finding.Calls = append(finding.Calls, call)
 		}

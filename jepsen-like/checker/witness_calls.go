@@ -9,26 +9,26 @@ import (
 	"example.com/gstate/jepsen-like/model"
 )
 
-// settled returns the calls with what later questions have told of outcomes: a
-// write is acknowledged or refused then as if its own answer had said so.
+// settled returns the calls with each indeterminate write resolved by its outcome lookup, if it has
+// one.
 func settled(calls []history.Call) []history.Call {
-	told := map[int64]history.Call{}
+	reported := map[int64]history.Call{}
 	for _, call := range calls {
 		if call.Function == history.Outcome && (call.Kind == history.OK || call.Code == history.GivenUp) {
-			told[call.Of] = call
+			reported[call.Of] = call
 		}
 	}
 	calls = slices.Clone(calls)
 	for i, call := range calls {
-		if outcome, asked := told[call.Number]; asked {
+		if outcome, asked := reported[call.Number]; asked {
 			calls[i].Kind, calls[i].Answer, calls[i].Returned = outcome.Kind, outcome.Answer, outcome.Returned
 		}
 	}
 	return calls
 }
 
-// claim notes the writes whose revision is known. No two have one, and none has one
-// that was there before it was sent, also where a later question has told it.
+// claim records the acknowledged writes, including those resolved by a lookup. Their revisions must
+// be unique and above their floors.
 func (w *witness) claim(calls []history.Call) {
 	known := floors(calls)
 	for _, call := range settled(calls) {
@@ -38,17 +38,17 @@ func (w *witness) claim(calls []history.Call) {
 		other, taken := w.claims[call.Revision]
 		switch floor := known[call.Number]; {
 		case taken:
-			w.report(call.Revision, "two writes are told to have it, the other one is number %d", other.Number, call)
+			w.report(call.Revision, "two writes were acknowledged with this revision; the other is write #%d", other.Number, call)
 		case call.Revision <= floor.revision:
-			w.report(call.Revision, "a write is told to have it, but revision %d was known before it was sent", floor.revision, call)
+			w.report(call.Revision, "real-time order violated: a write was acknowledged with this revision, want more than %d, "+
+				"which was returned before it was invoked", floor.revision, call)
 		}
 		w.claims[call.Revision] = call
 	}
 }
 
-// mortals returns the items that can end by themselves, as far as any write has let
-// them.
-func mortals(calls []history.Call) map[string]bool {
+// expiringItems returns the items to which some write gave a lifetime.
+func expiringItems(calls []history.Call) map[string]bool {
 	items := map[string]bool{}
 	for _, call := range calls {
 		if call.Ends() || call.While != "" {
@@ -58,8 +58,8 @@ func mortals(calls []history.Call) map[string]bool {
 	return items
 }
 
-// shownAt returns the reads, the restores and the decided refusals, by the revision of the tree
-// that they are about.
+// shownAt returns the reads, backups, restores and decided rejections by the revision that they
+// observed.
 func shownAt(calls []history.Call) map[uint64][]history.Call {
 	shown := map[uint64][]history.Call{}
 	for _, call := range calls {
@@ -73,24 +73,24 @@ func shownAt(calls []history.Call) map[uint64][]history.Call {
 	return shown
 }
 
-// suspects are writes of unknown outcome, by each item that they touch.
-type suspects map[string][]*suspect
+// indeterminates holds the writes with an unknown outcome, under each item that they touch.
+type indeterminates map[string][]*indeterminate
 
-type suspect struct {
+type indeterminate struct {
 	call history.Call
-	// floor is a revision that was there before the write was sent.
+	// floor is a revision that existed before the write was invoked.
 	floor uint64
-	// convicted says that the write was made.
-	convicted bool
+	// matched is set once the write has been matched with a revision.
+	matched bool
 }
 
-func suspectsOf(calls []history.Call) suspects {
-	all, known := suspects{}, floors(calls)
+func indeterminatesOf(calls []history.Call) indeterminates {
+	all, known := indeterminates{}, floors(calls)
 	for _, call := range settled(calls) {
 		if call.Kind != history.Info || !call.Function.Writes() {
 			continue
 		}
-		one := &suspect{call: call, floor: known[call.Number].revision}
+		one := &indeterminate{call: call, floor: known[call.Number].revision}
 		for _, item := range touched(call.Request) {
 			all[item] = append(all[item], one)
 		}
@@ -110,18 +110,18 @@ func touched(request history.Request) []string {
 	return items
 }
 
-// convict finds a suspect that may have made the changes, which it then has: no
-// write is made twice. One that would have made just these goes before one of which
-// the model does not know what it would do: that one may be needed for another change.
-func (s suspects) convict(revision uint64, told model.Leaves, effectOf func(history.Call) (model.Leaves, bool)) bool {
-	var doubtful *suspect
-	for one := range s.near(told) {
-		if one.convicted || one.floor >= revision {
+// match matches a revision's changes with an indeterminate write that is not matched yet. It
+// prefers an exact match to a write whose effect the model cannot compute, because another revision
+// may need that write.
+func (s indeterminates) match(revision uint64, reported model.Leaves, effectOf func(history.Call) (model.Leaves, bool)) bool {
+	var doubtful *indeterminate
+	for one := range s.near(reported) {
+		if one.matched || one.floor >= revision {
 			continue
 		}
 		effect, known := effectOf(one.call)
-		if known && reflect.DeepEqual(effect, told) {
-			one.convicted = true
+		if known && reflect.DeepEqual(effect, reported) {
+			one.matched = true
 			return true
 		}
 		if !known && doubtful == nil {
@@ -129,15 +129,15 @@ func (s suspects) convict(revision uint64, told model.Leaves, effectOf func(hist
 		}
 	}
 	if doubtful != nil {
-		doubtful.convicted = true
+		doubtful.matched = true
 	}
 	return doubtful != nil
 }
 
-// near goes through the suspects that may have touched one of the leaves.
-func (s suspects) near(told model.Leaves) iter.Seq[*suspect] {
-	return func(yield func(*suspect) bool) {
-		for _, leaf := range sortedKeys(told) {
+// near yields the indeterminate writes that may have touched one of the leaves.
+func (s indeterminates) near(reported model.Leaves) iter.Seq[*indeterminate] {
+	return func(yield func(*indeterminate) bool) {
+		for _, leaf := range sortedKeys(reported) {
 			for item := leaf; ; item = parent(item) {
 				for _, one := range s[item] {
 					if !yield(one) {

@@ -10,31 +10,30 @@ import (
 	"example.com/gstate/jepsen-like/model"
 )
 
-// log is what all feeds together have told.
+// log is the union of all change feeds.
 type log struct {
-	// changes are the news of each revision that any feed has told.
+	// changes holds the event of each revision that any feed reported.
 	changes map[uint64]history.News
-	// bases are the whole trees that feeds began with, by revision.
+	// bases holds the whole trees that feeds started with, by revision.
 	bases map[uint64]json.RawMessage
-	// spans are the revisions that some feed has followed without a gap.
+	// spans are the ranges that some feed covered without a gap.
 	spans    []span
 	findings []Finding
 }
 
-// restoreJump is more revisions than any run makes, and fewer than a restore skips.
+// restoreJump is more revisions than any run creates, and fewer than a restore skips.
 const restoreJump = 1 << 30
 
-// span is what one feed has told without a gap: all after first, up to last.
+// span is a range of revisions (first, last] that one feed covered without a gap.
 type span struct{ first, last uint64 }
 
-// merge merges the feeds. Where they contradict each other or themselves, there
-// is a finding.
+// merge merges the feeds and reports their contradictions.
 func merge(feeds []history.Feed) log {
 	l := log{changes: map[uint64]history.News{}, bases: map[uint64]json.RawMessage{}}
 	for _, feed := range feeds {
 		for i, news := range feed.News {
 			if i > 0 && news.Revision < feed.News[i-1].Revision {
-				l.contradict("the feed of %s goes back from revision %d to %d", feed.Name, feed.News[i-1].Revision, news.Revision)
+				l.contradict("events out of order: the change feed of %s went back from revision %d to %d", feed.Name, feed.News[i-1].Revision, news.Revision)
 			}
 			if news.Gap || i == 0 {
 				l.begin(news)
@@ -47,41 +46,40 @@ func merge(feeds []history.Feed) log {
 	return l
 }
 
-// begin adds the whole tree with which a feed begins.
+// begin adds the whole tree with which a feed starts.
 func (l *log) begin(news history.News) {
-	if other, told := l.bases[news.Revision]; told && !equalJSON(other, news.Whole) {
-		l.contradict("fork: two feeds begin at revision %d with different trees, the one of node %s with %.300s, and another with %.300s",
+	if other, reported := l.bases[news.Revision]; reported && !equalJSON(other, news.Whole) {
+		l.contradict("fork: two change feeds start at revision %d with different trees: node %s sent %.300s, another sent %.300s",
 			news.Revision, news.Node, news.Whole, other)
 	}
 	l.bases[news.Revision] = news.Whole
 	l.spans = append(l.spans, span{news.Revision, news.Revision})
 }
 
-// follow adds what a feed tells of the next revision.
+// follow adds a feed's next revision.
 func (l *log) follow(feed string, news history.News) {
 	now := &l.spans[len(l.spans)-1]
 	if news.Revision <= now.last {
-		l.contradict("the feed of %s goes from revision %d to %d", feed, now.last, news.Revision)
+		l.contradict("events repeated or out of order: the change feed of %s went from revision %d to %d", feed, now.last, news.Revision)
 		return
 	}
 	if news.Revision-now.last > restoreJump {
-		l.contradict("the feed of %s goes from revision %d to %d, across a restore, without a reset", feed, now.last, news.Revision)
+		l.contradict("the change feed of %s went from revision %d to %d across a restore; want a reset", feed, now.last, news.Revision)
 		l.spans = append(l.spans, span{news.Revision, news.Revision})
 		return
 	}
 	now.last = news.Revision
-	other, told := l.changes[news.Revision]
-	if told && !alike(other.Changes, news.Changes) {
-		l.contradict("fork: revision %d is told as %s by node %s, and as %s by node %s",
+	other, reported := l.changes[news.Revision]
+	if reported && !alike(other.Changes, news.Changes) {
+		l.contradict("fork: the changes of revision %d are %s on node %s, but %s on node %s",
 			news.Revision, compact(other.Changes), other.Node, compact(news.Changes), news.Node)
 	}
-	if !told {
+	if !reported {
 		l.changes[news.Revision] = news
 	}
 }
 
-// alike reports whether two feeds tell the same changes. Most tell them in the same
-// words.
+// alike reports whether two lists of changes are equivalent. Usually they are identical.
 func alike(a, b []history.Change) bool {
 	if reflect.DeepEqual(a, b) {
 		return true
@@ -91,8 +89,7 @@ func alike(a, b []history.Change) bool {
 	return err == nil && errOther == nil && reflect.DeepEqual(one, other)
 }
 
-// findSkipped reports revisions that a feed has left out, without a word of it,
-// though another one has told changes of them.
+// findSkipped reports revisions that one feed skipped without a reset and another feed reported.
 func (l *log) findSkipped(feeds []history.Feed) {
 	for _, feed := range feeds {
 		for i, news := range feed.News {
@@ -100,8 +97,8 @@ func (l *log) findSkipped(feeds []history.Feed) {
 				continue
 			}
 			for left := feed.News[i-1].Revision + 1; left < news.Revision; left++ {
-				if other, told := l.changes[left]; told {
-					l.contradict("the feed of %s goes from revision %d to %d without a reset, node %s has told of %d: %s",
+				if other, reported := l.changes[left]; reported {
+					l.contradict("skipped event: the change feed of %s went from revision %d to %d without a reset, but node %s reported changes at %d: %s",
 						feed.Name, feed.News[i-1].Revision, news.Revision, other.Node, left, compact(other.Changes))
 				}
 			}
@@ -113,8 +110,8 @@ func (l *log) contradict(format string, args ...any) {
 	l.findings = append(l.findings, Finding{Rule: "witness", Text: fmt.Sprintf(format, args...)})
 }
 
-// revisions returns the revisions that some feed has followed, in order. It does not
-// enumerate those between, because a restore skips about 2^50 of them.
+// revisions returns the revisions that some feed covered, in order. It does not enumerate the gaps,
+// because a restore skips about 2^50 revisions.
 func (l *log) revisions() []uint64 {
 	var all []uint64
 	for _, s := range l.spans {
@@ -127,7 +124,7 @@ func (l *log) revisions() []uint64 {
 	return slices.Compact(all)
 }
 
-// covered reports whether a feed has told what led to a revision.
+// covered reports whether some feed covers the step to revision.
 func (l *log) covered(revision uint64) bool {
 	return slices.ContainsFunc(l.spans, func(s span) bool { return s.first < revision && revision <= s.last })
 }

@@ -11,14 +11,13 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// begins is the news with which a feed begins, or goes on after a gap.
-func begins(revision uint64, whole string) history.News {
+// resetEvent returns the event with which a feed starts, or restarts after a gap.
+func resetEvent(revision uint64, whole string) history.News {
 	return history.News{Revision: revision, Gap: true, Whole: json.RawMessage(whole)}
 }
 
-// tells is the news that the item of the histories holds a number, or nothing if
-// it is 0.
-func tells(revision uint64, number int64) history.News {
+// changeEvent returns an event that sets the test item to number, or deletes it if number is 0.
+func changeEvent(revision uint64, number int64) history.News {
 	change := history.Change{Path: "set.x"}
 	if number != 0 {
 		change.New = json.RawMessage(fmt.Sprint(number))
@@ -28,8 +27,8 @@ func tells(revision uint64, number int64) history.News {
 	return history.News{Node: "a", Revision: revision, Changes: []history.Change{change}, Reasons: []string{"write"}}
 }
 
-// removes is the news that items are gone.
-func removes(revision uint64, paths ...string) history.News {
+// removalEvent returns an event that deletes items.
+func removalEvent(revision uint64, paths ...string) history.News {
 	news := history.News{Node: "a", Revision: revision, Reasons: []string{"write"}}
 	for _, path := range paths {
 		news.Changes = append(news.Changes, history.Change{Path: path, Old: json.RawMessage("1")})
@@ -46,7 +45,7 @@ func feed(name string, news ...history.News) history.Feed {
 	return history.Feed{Name: name, News: news}
 }
 
-// root is what a node holds at the end, with its whole tree.
+// root returns a final dump with the whole tree.
 func root(revision uint64, whole string) []history.Dump {
 	return []history.Dump{{Node: "a", Revision: revision, Root: json.RawMessage(whole)}}
 }
@@ -54,8 +53,8 @@ func root(revision uint64, whole string) []history.Dump {
 func TestWitness(t *testing.T) {
 	const insert, put, remove = history.Insert, history.Put, history.Remove
 	type calls = []history.Call
-	begun := begins(4, `{"set":{}}`)
-	told := func(news ...history.News) []history.Feed {
+	begun := resetEvent(4, `{"set":{}}`)
+	reported := func(news ...history.News) []history.Feed {
 		return []history.Feed{feed("a", append([]history.News{begun}, news...)...)}
 	}
 	inserted := acked(insert, 1, 0, 1, 5)
@@ -70,73 +69,73 @@ func TestWitness(t *testing.T) {
 		end   []history.Dump
 		want  string
 	}{
-		{"a write that is told", told(tells(5, 1)), calls{inserted}, root(5, `{"set":{"x":1}}`), ""},
-		{"a write that is told with another value", told(tells(5, 2)), calls{inserted}, nil, "the feed tells that set/x is 2"},
-		{"a write that is told without an effect", told(history.News{Revision: 5}), calls{inserted}, nil, "of the acknowledged write it was to be: set/x is 1"},
-		{"a write that nobody made", told(tells(5, 1)), nil, nil, "no write that may have done so was left"},
-		{"a refused write that is told", told(tells(5, 1)), calls{refused(insert, 1, 0, 1, "busy", 0)}, nil, "no write that may"},
-		{"a write that should have been refused", told(tells(5, 1), tells(6, 2)), calls{inserted, acked(insert, 2, 2, 3, 6)}, nil, "to be refused with exists"},
-		{"an unknown write that is told", told(tells(5, 1)), calls{unknown(insert, 1, 0)}, nil, ""},
-		{"an unknown write that is not told", told(), calls{unknown(insert, 1, 0)}, nil, ""},
-		{"an unknown write that is told twice", told(tells(5, 1), tells(6, 0), tells(7, 1)),
+		{"a write in the feed", reported(changeEvent(5, 1)), calls{inserted}, root(5, `{"set":{"x":1}}`), ""},
+		{"a write in the feed with another value", reported(changeEvent(5, 2)), calls{inserted}, nil, "the change feed reports set/x is 2"},
+		{"a write in the feed without an effect", reported(history.News{Revision: 5}), calls{inserted}, nil, "want set/x is 1"},
+		{"a change without a write", reported(changeEvent(5, 1)), nil, nil, "no acknowledged or indeterminate write accounts for it"},
+		{"a rejected write in the feed", reported(changeEvent(5, 1)), calls{refused(insert, 1, 0, 1, "busy", 0)}, nil, "unexplained change"},
+		{"a write that should have been rejected", reported(changeEvent(5, 1), changeEvent(6, 2)), calls{inserted, acked(insert, 2, 2, 3, 6)}, nil, "want a rejection with exists"},
+		{"an unknown write in the feed", reported(changeEvent(5, 1)), calls{unknown(insert, 1, 0)}, nil, ""},
+		{"an unknown write missing from the feed", reported(), calls{unknown(insert, 1, 0)}, nil, ""},
+		{"an unknown write twice in the feed", reported(changeEvent(5, 1), changeEvent(6, 0), changeEvent(7, 1)),
 			calls{unknown(insert, 1, 0), acked(remove, 2, 1, 2, 6)}, nil, "revision 7"},
-		{"an unknown write that is told before it was sent", told(tells(5, 1)), calls{missed(2, 0, 1, 5), unknown(insert, 1, 2)}, nil, "revision 5"},
-		{"an item that ended by itself", told(tells(5, 1), because("lease", tells(6, 0))), calls{leased}, root(6, `{"set":{}}`), ""},
-		{"a removal with which another item ended", told(tells(5, 1), because("keeper", removes(6, "set.x", "set.y"))),
+		{"an unknown write in the feed before it was sent", reported(changeEvent(5, 1)), calls{missed(2, 0, 1, 5), unknown(insert, 1, 2)}, nil, "revision 5"},
+		{"an expired item", reported(changeEvent(5, 1), because("lease", changeEvent(6, 0))), calls{leased}, root(6, `{"set":{}}`), ""},
+		{"a removal that deletes a dependent item", reported(changeEvent(5, 1), because("keeper", removalEvent(6, "set.x", "set.y"))),
 			calls{kept, inserted, acked(remove, 2, 2, 3, 6)}, nil, ""},
-		{"a removal that is told of another item alone", told(tells(5, 1), because("keeper", removes(6, "set.y"))),
-			calls{kept, inserted, acked(remove, 2, 2, 3, 6)}, nil, "it was to be: set/x is gone"},
-		{"an item without a lease that ended as if it had one", told(tells(5, 1), because("lease", tells(6, 0))), calls{inserted}, nil,
-			"the feed tells that set/x is gone, but no write"},
-		{"an item that was changed as if its lease had ended", told(tells(5, 1), because("lease", tells(6, 2))), calls{leased}, nil,
-			"the feed tells that set/x is 2, but no write"},
-		{"an item without a keeper that ended with another", told(tells(5, 1), because("keeper", removes(6, "set.x", "set.y"))),
-			calls{inserted, acked(remove, 2, 2, 3, 6)}, nil, "the feed tells that set/x is gone, set/y is gone"},
-		{"a removal of unknown outcome with which another item ended", told(tells(5, 1), because("keeper", removes(6, "set.x", "set.y"))),
+		{"a removal reported only for another item", reported(changeEvent(5, 1), because("keeper", removalEvent(6, "set.y"))),
+			calls{kept, inserted, acked(remove, 2, 2, 3, 6)}, nil, "want set/x is gone"},
+		{"an item without a lease that expires", reported(changeEvent(5, 1), because("lease", changeEvent(6, 0))), calls{inserted}, nil,
+			"the change feed reports set/x is gone, but no"},
+		{"an item changed with the reason lease", reported(changeEvent(5, 1), because("lease", changeEvent(6, 2))), calls{leased}, nil,
+			"the change feed reports set/x is 2, but no"},
+		{"an item without an owner that is deleted with another", reported(changeEvent(5, 1), because("keeper", removalEvent(6, "set.x", "set.y"))),
+			calls{inserted, acked(remove, 2, 2, 3, 6)}, nil, "the change feed reports set/x is gone, set/y is gone"},
+		{"an unknown removal that deletes a dependent item", reported(changeEvent(5, 1), because("keeper", removalEvent(6, "set.x", "set.y"))),
 			calls{kept, inserted, unknown(remove, 2, 2)}, nil, ""},
-		{"a write whose revision has the end of an item", told(tells(5, 1), because("lease", tells(6, 0))),
-			calls{inserted, acked(put, 2, 2, 3, 6)}, nil, "it was to be: set/x is 2"},
-		{"a condition that did not hold", told(tells(5, 1), tells(6, 2), tells(7, 3)),
-			calls{inserted, acked(put, 2, 2, 3, 6), since(5, acked(put, 3, 2, 4, 7))}, nil, "to be refused with conflict"},
+		{"a write whose revision has only an expiry", reported(changeEvent(5, 1), because("lease", changeEvent(6, 0))),
+			calls{inserted, acked(put, 2, 2, 3, 6)}, nil, "want set/x is 2"},
+		{"a condition that did not hold", reported(changeEvent(5, 1), changeEvent(6, 2), changeEvent(7, 3)),
+			calls{inserted, acked(put, 2, 2, 3, 6), since(5, acked(put, 3, 2, 4, 7))}, nil, "want a rejection with conflict"},
 
-		{"a read of what was there", told(tells(5, 1)), calls{inserted, seen(2, 2, 3, 5, 1, 5)}, nil, ""},
-		{"a read of another number", told(tells(5, 1)), calls{inserted, seen(2, 2, 3, 5, 3, 5)}, nil, "a read shows 3"},
-		{"a read of another change", told(tells(5, 1)), calls{inserted, seen(2, 2, 3, 5, 1, 4)}, nil, "a read shows a change of revision 4"},
-		{"a read that misses the item", told(tells(5, 1)), calls{inserted, missed(2, 2, 3, 5)}, nil, "a read has found the item: false"},
-		{"a refusal that is true", told(tells(5, 1)), calls{inserted, refused(insert, 2, 2, 3, history.Exists, 5)}, nil, ""},
-		{"a refusal that is not true", told(tells(5, 1)), calls{inserted, refused(remove, 2, 2, 3, history.NotFound, 5)}, nil, "refused with not_found"},
+		{"a correct read", reported(changeEvent(5, 1)), calls{inserted, seen(2, 2, 3, 5, 1, 5)}, nil, ""},
+		{"a read of another number", reported(changeEvent(5, 1)), calls{inserted, seen(2, 2, 3, 5, 3, 5)}, nil, "wrong read: got 3"},
+		{"a read of another change", reported(changeEvent(5, 1)), calls{inserted, seen(2, 2, 3, 5, 1, 4)}, nil, "newest change is at revision 4"},
+		{"a read that misses the item", reported(changeEvent(5, 1)), calls{inserted, missed(2, 2, 3, 5)}, nil, "wrong read: found is false"},
+		{"a correct rejection", reported(changeEvent(5, 1)), calls{inserted, refused(insert, 2, 2, 3, history.Exists, 5)}, nil, ""},
+		{"a wrong rejection", reported(changeEvent(5, 1)), calls{inserted, refused(remove, 2, 2, 3, history.NotFound, 5)}, nil, "wrong rejection: got code not_found"},
 
-		{"a conflict with a change that no feed has told", []history.Feed{feed("a", begins(6, `{"set":{"x":2}}`))},
+		{"a conflict with a change that is in no feed", []history.Feed{feed("a", resetEvent(6, `{"set":{"x":2}}`))},
 			calls{since(5, refused(put, 3, 2, 4, history.Conflict, 6))}, nil, ""},
-		{"a conflict with no change, in a tree that a feed began with", []history.Feed{feed("a", begins(6, `{"set":{"x":2}}`))},
-			calls{since(6, refused(put, 3, 2, 4, history.Conflict, 6))}, nil, "refused with conflict"},
+		{"a conflict with no change, in a tree that a feed began with", []history.Feed{feed("a", resetEvent(6, `{"set":{"x":2}}`))},
+			calls{since(6, refused(put, 3, 2, 4, history.Conflict, 6))}, nil, "wrong rejection: got code conflict"},
 
-		{"two writes of one revision", told(tells(5, 1)), calls{inserted, acked(put, 2, 0, 3, 5)}, nil, "two writes are told to have it"},
-		{"an outcome with the revision of another write", told(tells(5, 1)), calls{unknown(put, 1, 0), inserted, asks(1, acked(put, 3, 4, 5, 5))}, nil,
-			"two writes are told to have it"},
-		{"an outcome with a revision from before the write was sent", told(tells(5, 1)), calls{missed(2, 0, 1, 5), unknown(put, 1, 2), asks(1, acked(put, 3, 4, 5, 5))}, nil,
-			"revision 5 was known before it was sent"},
-		{"two feeds that tell the same", append(told(tells(5, 1)), feed("b", begun, tells(5, 1))), calls{inserted}, nil, ""},
-		{"a fork", append(told(tells(5, 1)), feed("b", begun, tells(5, 2))), calls{inserted}, nil, "fork: revision 5"},
-		{"a feed that leaves out a change", append(told(tells(5, 1), tells(6, 0)), feed("b", begun, tells(6, 0))),
-			calls{inserted, acked(remove, 2, 2, 3, 6)}, nil, "the feed of b goes from revision 4 to 6 without a reset"},
-		{"a feed that repeats itself", told(tells(5, 1), tells(5, 1)), calls{inserted}, nil, "the feed of a goes from revision 5 to 5"},
-		{"a feed that goes back", told(tells(5, 1), begins(4, `{"set":{}}`)), calls{inserted}, nil, "goes back from revision 5 to 4"},
-		{"a feed that begins anew with what another one has told", append(told(tells(5, 1)), feed("b", begins(5, `{"set":{"x":1}}`))), calls{inserted}, nil, ""},
-		{"two feeds that begin with different trees", append(told(), feed("b", begins(4, `{"set":{"x":7}}`))), nil, nil, "fork: two feeds begin at revision 4"},
-		{"two feeds that begin with one tree in other words", append(told(), feed("b", begins(4, ` {"set": {}}`))), nil, nil, ""},
-		{"a feed that begins anew with what is no tree", told(begins(7, `{"set"`)), nil, nil, "revision 7: the feed tells a tree that is none"},
-		{"a feed that tells of something beneath a number", told(tells(5, 1), history.News{Node: "a", Revision: 6, Changes: []history.Change{{Path: "set.x.y", New: json.RawMessage("2")}}}),
-			calls{inserted}, nil, "the feed tells that set/x/y is 2, but no write"},
-		{"a feed that begins anew with another tree", append(told(tells(5, 1)), feed("b", begins(5, `{"set":{}}`))), calls{inserted}, nil, "begins anew with another tree"},
+		{"two writes of one revision", reported(changeEvent(5, 1)), calls{inserted, acked(put, 2, 0, 3, 5)}, nil, "two writes were acknowledged with this revision"},
+		{"an outcome with the revision of another write", reported(changeEvent(5, 1)), calls{unknown(put, 1, 0), inserted, lookupOf(1, acked(put, 3, 4, 5, 5))}, nil,
+			"two writes were acknowledged with this revision"},
+		{"an outcome with a revision from before the write was sent", reported(changeEvent(5, 1)), calls{missed(2, 0, 1, 5), unknown(put, 1, 2), lookupOf(1, acked(put, 3, 4, 5, 5))}, nil,
+			"want more than 5, which was returned before it was invoked"},
+		{"two feeds that agree", append(reported(changeEvent(5, 1)), feed("b", begun, changeEvent(5, 1))), calls{inserted}, nil, ""},
+		{"a fork", append(reported(changeEvent(5, 1)), feed("b", begun, changeEvent(5, 2))), calls{inserted}, nil, "fork: the changes of revision 5"},
+		{"a feed that leaves out a change", append(reported(changeEvent(5, 1), changeEvent(6, 0)), feed("b", begun, changeEvent(6, 0))),
+			calls{inserted, acked(remove, 2, 2, 3, 6)}, nil, "feed of b went from revision 4 to 6 without a reset"},
+		{"a feed that repeats itself", reported(changeEvent(5, 1), changeEvent(5, 1)), calls{inserted}, nil, "feed of a went from revision 5 to 5"},
+		{"a feed that goes back", reported(changeEvent(5, 1), resetEvent(4, `{"set":{}}`)), calls{inserted}, nil, "went back from revision 5 to 4"},
+		{"a feed that restarts with a tree that another feed confirms", append(reported(changeEvent(5, 1)), feed("b", resetEvent(5, `{"set":{"x":1}}`))), calls{inserted}, nil, ""},
+		{"two feeds that begin with different trees", append(reported(), feed("b", resetEvent(4, `{"set":{"x":7}}`))), nil, nil, "fork: two change feeds start at revision 4"},
+		{"two feeds that start with different JSON of one tree", append(reported(), feed("b", resetEvent(4, ` {"set": {}}`))), nil, nil, ""},
+		{"a feed that restarts with an invalid tree", reported(resetEvent(7, `{"set"`)), nil, nil, "revision 7: change feed sent an invalid tree"},
+		{"a feed that reports a child of a number", reported(changeEvent(5, 1), history.News{Node: "a", Revision: 6, Changes: []history.Change{{Path: "set.x.y", New: json.RawMessage("2")}}}),
+			calls{inserted}, nil, "the change feed reports set/x/y is 2, but no"},
+		{"a feed that restarts with another tree", append(reported(changeEvent(5, 1)), feed("b", resetEvent(5, `{"set":{}}`))), calls{inserted}, nil, "restarted with a tree that differs"},
 
-		{"an end that is not what was told", told(tells(5, 1)), calls{inserted}, root(5, `{"set":{}}`), "what node a holds at the end"},
-		{"an end that no feed has come to", told(tells(5, 1)), calls{inserted}, root(6, `{}`), "undecided: no feed has come to revision 6"},
-		{"an end after which an item ended by itself", told(tells(5, 1), because("lease", tells(6, 0))), calls{leased}, root(5, `{"set":{"x":1}}`), ""},
-		{"an end that was not the one, before an item ended", told(tells(5, 1), because("lease", tells(6, 0))), calls{leased}, root(5, `{"set":{}}`), "what node a holds at the end"},
-		{"a gap that is filled by another feed", append(told(begins(6, `{"set":{}}`)), feed("b", begun, tells(5, 1), tells(6, 0))),
+		{"a final tree that differs from the feed", reported(changeEvent(5, 1)), calls{inserted}, root(5, `{"set":{}}`), "the final tree of node a differs"},
+		{"a final revision that no feed reached", reported(changeEvent(5, 1)), calls{inserted}, root(6, `{}`), "undecided: cannot check the final state: no change feed reached revision 6"},
+		{"an expiry after the final dump", reported(changeEvent(5, 1), because("lease", changeEvent(6, 0))), calls{leased}, root(5, `{"set":{"x":1}}`), ""},
+		{"a wrong final dump before an expiry", reported(changeEvent(5, 1), because("lease", changeEvent(6, 0))), calls{leased}, root(5, `{"set":{}}`), "the final tree of node a differs"},
+		{"a gap that is filled by another feed", append(reported(resetEvent(6, `{"set":{}}`)), feed("b", begun, changeEvent(5, 1), changeEvent(6, 0))),
 			calls{inserted, acked(remove, 2, 2, 3, 6)}, nil, ""},
-		{"a gap in all feeds", told(begins(6, `{"set":{}}`), tells(7, 3)), calls{inserted, acked(insert, 3, 4, 5, 7)}, nil, "undecided: no feed has told 2 of 3 revisions"},
+		{"a gap in all feeds", reported(resetEvent(6, `{"set":{}}`), changeEvent(7, 3)), calls{inserted, acked(insert, 3, 4, 5, 7)}, nil, "undecided: cannot replay the history: 2 of 3 revisions"},
 		{"no feed at all", nil, calls{inserted}, root(5, `{}`), "undecided"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -158,8 +157,8 @@ func TestWitness(t *testing.T) {
 	}
 }
 
-func TestTheWitnessShowsTheWritesAround(t *testing.T) {
-	feeds := []history.Feed{feed("a", begins(4, `{}`), tells(5, 1), tells(6, 2), tells(7, 9), tells(8, 4))}
+func TestWitnessListsNeighboringWrites(t *testing.T) {
+	feeds := []history.Feed{feed("a", resetEvent(4, `{}`), changeEvent(5, 1), changeEvent(6, 2), changeEvent(7, 9), changeEvent(8, 4))}
 	var calls []history.Call
 	for i := range 4 {
 		calls = append(calls, acked(history.Put, int64(i+1), 2*i, 2*i+1, uint64(5+i)))
@@ -171,8 +170,8 @@ func TestTheWitnessShowsTheWritesAround(t *testing.T) {
 	}
 }
 
-func TestAnOutcomeThatIsToldCountsAsAnAnswer(t *testing.T) {
-	feeds := []history.Feed{feed("a", begins(4, `{}`), tells(5, 1))}
+func TestWitnessUsesResolvedOutcomes(t *testing.T) {
+	feeds := []history.Feed{feed("a", resetEvent(4, `{}`), changeEvent(5, 1))}
 	asked := acked(history.Outcome, 2, 2, 3, 5)
 	asked.Of = 1
 	given := refused(history.Outcome, 2, 2, 3, history.GivenUp, 0)
@@ -182,14 +181,14 @@ func TestAnOutcomeThatIsToldCountsAsAnAnswer(t *testing.T) {
 	expect(t, checker.Witness(feeds, []history.Call{lost, given}, nil), "witness", 1)
 }
 
-func TestAWriteOfUnknownEffectIsNotTakenForOneThatIsKnown(t *testing.T) {
-	// Since when the lock is there is not known: so is not what a write under it does.
-	begun := begins(4, `{"locks":{"l":1},"set":{"x":1}}`)
+func TestWitnessPrefersWriteWithKnownEffect(t *testing.T) {
+	// The lock's creation revision is unknown, so the effect of a fenced write is unknown too.
+	begun := resetEvent(4, `{"locks":{"l":1},"set":{"x":1}}`)
 	held := unknown(history.Put, 2, 0)
 	held.Held, held.Token = "locks/l", 3
 	plain := unknown(history.Put, 3, 1)
-	feeds := []history.Feed{feed("a", begun, tells(5, 3), tells(6, 2))}
+	feeds := []history.Feed{feed("a", begun, changeEvent(5, 3), changeEvent(6, 2))}
 	expect(t, checker.Witness(feeds, []history.Call{held, plain}, nil), "witness", 0)
-	feeds = []history.Feed{feed("a", begun, tells(5, 3), tells(6, 2), tells(7, 3))}
+	feeds = []history.Feed{feed("a", begun, changeEvent(5, 3), changeEvent(6, 2), changeEvent(7, 3))}
 	expect(t, checker.Witness(feeds, []history.Call{held, plain}, nil), "witness", 1)
 }

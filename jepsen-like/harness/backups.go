@@ -9,33 +9,31 @@ import (
 )
 
 const (
-	// backupsEach is how many backups are asked for while the faults go on. Each is kept in
-	// the history with all that it has.
+	// backupsEach is the number of backups taken during the faults. The history keeps the full
+	// content of each.
 	backupsEach = 8
-	// leastBackupPause leaves a short run time for other things.
+	// leastBackupPause keeps backups from dominating a short run.
 	leastBackupPause = time.Second
 	// backupWorkload names backups and their restore in the history.
 	backupWorkload = "backups"
-	// backupProcess is the first process number of those operations, beyond those of
+	// backupProcess is the first process number of those operations, above the range of
 	// livenessProcess.
 	backupProcess = livenessProcess + livenessProcess/2
 )
 
-// archive is a cluster that can tell what is in a backup.
+// archive is a cluster that can decode its backups.
 type archive interface {
-	// ReadBackup verifies a backup to its end, and returns its revision and the JSON of
-	// all that it has.
+	// ReadBackup verifies a whole backup, and returns its revision and its content as JSON.
 	ReadBackup(ctx context.Context, backup []byte) (revision uint64, root json.RawMessage, err error)
 }
 
-// backup is one that was taken, and what it has.
 type backup struct {
 	file []byte
 	root json.RawMessage
 }
 
-// takeBackups asks one node after the other for a backup, until ctx ends. The last one
-// of the first half of that time is what is restored later.
+// takeBackups takes backups from the nodes in turn until ctx is done. The last one from the first
+// half of the run is restored later.
 func (h *Harness) takeBackups(ctx context.Context) {
 	a, ok := h.cluster.(archive)
 	if !ok {
@@ -54,8 +52,8 @@ func (h *Harness) takeBackups(ctx context.Context) {
 	}
 }
 
-// takeBackup records a backup as a linearizable read of all there is. One that came to
-// its end, but is not whole, is no answer of a sound node.
+// takeBackup records a backup as a linearizable read of the whole tree. A backup that is fully
+// received but invalid violates the HTTP API.
 func (h *Harness) takeBackup(ctx context.Context, a archive, process int, node string) {
 	request := h.recorder.Invoke(process, history.Request{
 		Workload: backupWorkload, Function: history.Backup, Node: node, Linearizable: true,

@@ -6,43 +6,40 @@ import (
 	"time"
 )
 
-// Config is everything that decides a run.
+// Config holds all parameters of a run.
 type Config struct {
-	// Time is how long the faults go on at most.
+	// Time is the maximum duration of the fault phase.
 	Time time.Duration `json:"time_ns"`
-	// Quiet is how long the run rests after each busy minute: no operation begins
-	// then, and no fault. 0: it never rests.
+	// Quiet is the idle period after each busy minute, in which no operation or fault starts. If it
+	// is 0, the run is never idle.
 	Quiet time.Duration `json:"quiet_ns,omitempty"`
-	// Calm is how long the clients go on when the faults are over: what is promised
-	// of a cluster that nothing happens to shows only there. Some rules need longer
-	// than checker.StaleMax.
+	// Calm is how long the clients continue after the faults, to test the guarantees of a healthy
+	// cluster. Some rules need more than checker.StaleMax.
 	Calm time.Duration `json:"calm_ns"`
-	// Seed decides all that is drawn.
+	// Seed determines all random choices.
 	Seed uint64 `json:"seed"`
-	// Clients is their number. Client i asks node i mod the number of nodes.
+	// Clients is the number of clients. Client i uses node i modulo the number of nodes.
 	Clients int `json:"clients"`
-	// Writes ends the faults when so many writes were invoked. 0: Time does.
+	// Writes, if not 0, ends the fault phase after this many writes were invoked.
 	Writes int64 `json:"writes"`
-	// Rate is how many operations a second all clients together begin.
+	// Rate is the total number of operations per second.
 	Rate int `json:"rate"`
-	// General is how many steps a second the general workload begins beside the
-	// others. 0: it does not run.
+	// General is the number of steps per second of the general workload, or 0 to disable it.
 	General int `json:"general,omitempty"`
-	// Workloads and Nemeses are the names of what to draw from.
+	// Workloads and Nemeses name the workloads and faults to choose from.
 	Workloads []string `json:"workloads"`
 	Nemeses   []string `json:"nemeses"`
-	// Period is the time from one fault to the next.
+	// Period is the interval between faults.
 	Period time.Duration `json:"period_ns"`
-	// OlderRelease says that some nodes run an older release, which serves local reads
-	// before it has caught up.
+	// OlderRelease is set if some nodes run an older release, which serves local reads before it
+	// has caught up.
 	OlderRelease bool `json:"older_release,omitempty"`
-	// Command is what makes the same run again, for the person who reads the
-	// report.
+	// Command is the command line that repeats the run, for the report.
 	Command string `json:"command"`
 }
 
-// ClientOf returns which client a process number belongs to, and false if it is
-// that of an operation which the harness makes itself after the faults.
+// ClientOf returns the client that a process number belongs to, or false for one of the harness's
+// own operations.
 func (c Config) ClientOf(process int) (client int, ok bool) {
 	if process >= livenessProcess || c.Clients < 1 {
 		return 0, false
@@ -50,7 +47,7 @@ func (c Config) ClientOf(process int) (client int, ok bool) {
 	return process % c.Clients, true
 }
 
-// header is the first line of a run: what repeats it.
+// header returns the first line of output, with the parameters of the run.
 func (h *Harness) header() string {
 	c := h.config
 	until := c.Time.String()

@@ -12,50 +12,47 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// feedTimeout is how long the followers of the change feed may take to hear of
-// what the nodes hold at the end.
+// feedTimeout is how long the change feed readers may take to reach the final revision.
 const feedTimeout = 10 * time.Second
 
-// wholeTree asks a watch for every change of the tree.
+// wholeTree are the parameters of a watch of every change in the tree.
 var wholeTree = url.Values{"query": {`"$value"`}, "every": {"true"}, "only-changes": {"true"}}
 
-// feeds are the followers of the change feed: one for each node.
+// feeds runs one change feed reader per node.
 type feeds struct {
 	*Harness
-	start     time.Time
-	followers []*follower
-	// target is the revision with which the run ends: a follower that has come
-	// to it has heard all.
+	start   time.Time
+	readers []*feedReader
+	// target is the final revision, at which the readers stop.
 	target atomic.Uint64
 	stop   context.CancelFunc
 	done   sync.WaitGroup
 }
 
-// follower is one who listens, to its own node if it can.
-type follower struct {
+// feedReader reads the change feed, from its own node if possible.
+type feedReader struct {
 	feed history.Feed
-	// order are the nodes in the order in which it asks them.
+	// order lists the nodes in order of preference.
 	order []string
-	// seen is the newest revision that it has heard of.
+	// seen is the newest revision received.
 	seen uint64
 }
 
-// listen lets a follower for each node begin.
-func (h *Harness) listen(ctx context.Context) *feeds {
+// startFeeds starts a reader for each node.
+func (h *Harness) startFeeds(ctx context.Context) *feeds {
 	ctx, stop := context.WithCancel(ctx)
 	f := &feeds{Harness: h, start: time.Now(), stop: stop}
 	f.target.Store(math.MaxUint64)
 	ids := h.nodes()
 	for i, id := range ids {
-		one := &follower{feed: history.Feed{Name: id}, order: append(ids[i:len(ids):len(ids)], ids[:i]...)}
-		f.followers = append(f.followers, one)
+		one := &feedReader{feed: history.Feed{Name: id}, order: append(ids[i:len(ids):len(ids)], ids[:i]...)}
+		f.readers = append(f.readers, one)
 		f.done.Go(func() { f.follow(ctx, one) })
 	}
 	return f
 }
 
-// end lets the followers hear of all up to a revision, and returns what they have
-// heard. They do not wait for it for ever.
+// end waits up to feedTimeout for the readers to reach revision, and returns their feeds.
 func (f *feeds) end(revision uint64) []history.Feed {
 	f.target.Store(revision)
 	enough := time.AfterFunc(feedTimeout, f.stop)
@@ -63,20 +60,19 @@ func (f *feeds) end(revision uint64) []history.Feed {
 	enough.Stop()
 	f.stop()
 	var all []history.Feed
-	for _, one := range f.followers {
+	for _, one := range f.readers {
 		all = append(all, one.feed)
 	}
 	return all
 }
 
-// follow listens to one node after the other, from where it has come to, until it
-// has heard all. It asks its own node first whenever a stream has ended: so each
-// node is listened to after each of its faults, and what it has forgotten is
-// often known by another one.
-func (f *feeds) follow(ctx context.Context, one *follower) {
+// follow reads the feed until the target revision, resuming on another node when necessary. It
+// tries its own node first whenever a stream ends, so that each node is read after each of its
+// faults, while another node often has the changes that this one lost.
+func (f *feeds) follow(ctx context.Context, one *feedReader) {
 	for {
 		for _, node := range one.order {
-			if f.hear(ctx, one, node) {
+			if f.readFrom(ctx, one, node) {
 				break
 			}
 		}
@@ -86,40 +82,40 @@ func (f *feeds) follow(ctx context.Context, one *follower) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(askAgain):
+		case <-time.After(retryPause):
 		}
 	}
 }
 
-// hear listens to a node until the stream ends or all is heard. It reports whether
-// the node has said anything.
-func (f *feeds) hear(ctx context.Context, one *follower, node string) (told bool) {
+// readFrom reads from one node until the stream ends or reaches the target. It reports whether any
+// event arrived.
+func (f *feeds) readFrom(ctx context.Context, one *feedReader, node string) (received bool) {
 	stream, err := f.client.Watch(ctx, node, wholeTree, one.seen)
 	if err != nil {
 		return false
 	}
 	defer stream.Close()
-	// A stream that has told of nothing but the empty tree begins anew, too.
-	anew := one.seen == 0
+	// A stream that has seen only the empty tree also starts afresh.
+	fresh := one.seen == 0
 	for one.seen < f.target.Load() {
 		event, err := stream.Next()
 		if err != nil {
-			return told
+			return received
 		}
-		one.learn(event, node, anew, time.Since(f.start))
-		told, anew = true, false
+		one.learn(event, node, fresh, time.Since(f.start))
+		received, fresh = true, false
 	}
-	return told
+	return received
 }
 
-// learn takes note of an event. The first one of a stream that begins anew has all
-// that there is. What marks progress alone is no news.
-func (one *follower) learn(event client.Event, node string, anew bool, at time.Duration) {
+// learn records an event, unless it only marks progress. The first event of a fresh stream has the
+// whole tree.
+func (one *feedReader) learn(event client.Event, node string, fresh bool, at time.Duration) {
 	news := history.News{Time: at, Node: node, Revision: event.Revision}
 	switch {
 	case event.Name == client.ErrorEvent:
 		return
-	case event.Name == "" && (event.Reset || anew):
+	case event.Name == "" && (event.Reset || fresh):
 		news.Gap, news.Whole = true, event.Result
 		one.feed.News = append(one.feed.News, news)
 	case event.Name == "" && (len(event.Changes) > 0 || event.Revision != one.seen):

@@ -9,7 +9,7 @@ import (
 	"example.com/gstate/jepsen-like/nemesis"
 )
 
-func TestAFaultThatFillsTheRunIsMadeOnlyIfItIsNamed(t *testing.T) {
+func TestLongFaultRunsOnlyIfNamed(t *testing.T) {
 	for _, test := range []struct {
 		name    string
 		run     time.Duration
@@ -29,7 +29,7 @@ func TestAFaultThatFillsTheRunIsMadeOnlyIfItIsNamed(t *testing.T) {
 			}
 		})
 	}
-	cannot := []nemesis.Nemesis{nemesis.NewLongPause(rigid{fake.New([]string{"a"}, fake.None)})}
+	cannot := []nemesis.Nemesis{nemesis.NewLongPause(noPause{fake.New([]string{"a"}, fake.None)})}
 	if err := (Config{}).fit(cannot)[0].Available(); !errors.Is(err, errRigid) {
 		t.Errorf("got %v, want the fault's own reason", err)
 	}

@@ -25,7 +25,7 @@ func (h *Harness) newGeneral() *general.Workload {
 		return nil
 	}
 	config := general.Config{
-		Client: h.client, Recorder: h.recorder, Nodes: h.nodes(), Random: h.random(generalStream), Idle: h.rests,
+		Client: h.client, Recorder: h.recorder, Nodes: h.nodes(), Random: h.random(generalStream), Idle: h.idle,
 		OlderRelease: h.config.OlderRelease, KeepsHistory: h.config.keepsHistory(),
 		Rate: max(1, min(h.config.General, int(maxGeneralSteps/(h.config.busy().Seconds()+1)))),
 	}
@@ -50,7 +50,7 @@ func (c Config) keepsHistory() bool {
 	return !c.OlderRelease && !slices.ContainsFunc(c.Nemeses, func(name string) bool { return slices.Contains(historyFaults, name) })
 }
 
-// work runs the clients and the general workload until working ends.
+// work runs the clients and the general workload until working is done.
 func (h *Harness) work(ctx, working context.Context, stop context.CancelFunc, writes int64, calm bool) {
 	var beside sync.WaitGroup
 	if h.general != nil {

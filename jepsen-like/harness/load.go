@@ -14,37 +14,34 @@ import (
 	"example.com/gstate/jepsen-like/workload"
 )
 
-// DefaultRate leaves a machine with two cores time for elections, and spreads
-// 5,000 writes over a dozen faults.
+// DefaultRate leaves a two-core machine time for elections, and spreads 5,000 writes over a dozen
+// faults.
 const DefaultRate = 800
 
-// restAfterRefusal is the pause of a client whose node is down or knows no
-// leader, so that the operations of a run are not used up on that.
-const restAfterRefusal = 100 * time.Millisecond
+// backoff is a client's pause when its node is down or has no leader, so that such
+// failures do not use up the run's operations.
+const backoff = 100 * time.Millisecond
 
-// load is the clients' common part. They work in shifts: one while there are
-// faults, and one after.
+// load is the state that the clients share. They run once during the faults and again afterwards.
 type load struct {
 	*Harness
 	workers []*worker
-	// working ends when no new operation may begin. Those that have begun go on
-	// until they are answered.
+	// working is done when no new operation may start. Operations in flight run to completion.
 	working context.Context
 	stop    context.CancelFunc
-	// left is how many writes may still be invoked; without a limit it is far away.
+	// left is the number of writes that may still be invoked.
 	left atomic.Int64
 }
 
 // worker is one client.
 type worker struct {
 	node string
-	// process is its present number. Those of all clients differ in what is
-	// left when they are divided by the number of clients.
+	// process is the client's current process number. Modulo the number of clients, it identifies
+	// the client.
 	process int
 	random  *rand.Rand
 }
 
-// newLoad returns the clients of a run.
 func (h *Harness) newLoad() *load {
 	l := &load{Harness: h}
 	// The mirrors come first, so that they have clients even if there are few.
@@ -55,8 +52,8 @@ func (h *Harness) newLoad() *load {
 	return l
 }
 
-// work runs all clients until working ends, and waits for their last answers.
-// It calls stop when so many writes are invoked; 0: there is no limit.
+// work runs all clients until working is done, and waits for their last responses. If writes is not
+// 0, it calls stop after that many writes.
 func (l *load) work(ctx, working context.Context, stop context.CancelFunc, writes int64) {
 	l.working, l.stop = working, stop
 	l.left.Store(cmp.Or(writes, math.MaxInt64))
@@ -67,8 +64,7 @@ func (l *load) work(ctx, working context.Context, stop context.CancelFunc, write
 	clients.Wait()
 }
 
-// serve is one client: it performs one operation after the other, in its share
-// of the rate.
+// serve runs one client at its share of the rate.
 func (l *load) serve(ctx context.Context, w *worker) {
 	ticks := time.NewTicker(time.Second * time.Duration(l.config.Clients) / time.Duration(l.config.Rate))
 	defer ticks.Stop()
@@ -82,15 +78,15 @@ func (l *load) serve(ctx context.Context, w *worker) {
 			return
 		}
 		if !l.perform(ctx, w, task, request) {
-			l.wait(time.After(restAfterRefusal))
+			l.wait(time.After(backoff))
 		}
 	}
 }
 
-// next draws an operation. While the run rests there are only those that tidy up: any
-// node is asked, since the one that an item lives with may be down for long.
+// next chooses an operation. An idle period has only cleanup operations. They go to any node,
+// because an ephemeral item's node may be down for a long time.
 func (l *load) next(w *worker) (workload.Workload, history.Request, bool) {
-	if !l.rests() {
+	if !l.idle() {
 		task := workload.Draw(w.random, l.shares)
 		return task, task.Next(w.random, w.node), true
 	}
@@ -105,7 +101,7 @@ func (l *load) next(w *worker) (workload.Workload, history.Request, bool) {
 	return nil, history.Request{}, false
 }
 
-// wait returns true when the time has come, and false when the work is over.
+// wait returns true when until fires, or false when the work is over.
 func (l *load) wait(until <-chan time.Time) bool {
 	select {
 	case <-l.working.Done():
@@ -118,8 +114,8 @@ func (l *load) wait(until <-chan time.Time) bool {
 // take reports whether one more write may be invoked.
 func (l *load) take() bool { return l.left.Add(-1) >= 0 }
 
-// perform records and runs one operation. It reports whether the tree has
-// decided it, so that it is worth while to go on at once.
+// perform records and runs one operation. It returns false if the node was unavailable, so that the
+// client backs off.
 func (l *load) perform(ctx context.Context, w *worker, task workload.Workload, request history.Request) bool {
 	life := l.cluster.Starts(request.Node)
 	request = l.recorder.Invoke(w.process, request)

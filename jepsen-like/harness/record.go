@@ -8,49 +8,45 @@ import (
 	"example.com/gstate/jepsen-like/nodes"
 )
 
-// Record is all that is known of a run that is over. It is judged, reported and
-// saved; nothing else of the run is needed for that.
+// Record is everything known about a finished run. Checking, reporting and saving need nothing
+// else.
 type Record struct {
-	// Config is what decided the run, and Nodes are the ids of its nodes.
+	// Config holds the run's parameters, and Nodes the IDs of its nodes.
 	Config Config   `json:"config"`
 	Nodes  []string `json:"nodes"`
-	// Began is when the time of the run began, by the clock on the wall.
+	// Began is the wall clock time at which the run started.
 	Began time.Time `json:"began"`
-	// Versions names what was tested, by its parts, as far as that is known.
+	// Versions has the version of each tested component, where known.
 	Versions map[string]string `json:"versions,omitempty"`
-	// End is what was seen of the cluster after the faults, and Crashes are the
-	// nodes that have ended by themselves.
+	// End is the cluster's state after the faults.
 	End Ending `json:"end"`
-	// Back is what was seen when a backup was restored. nil: there was none.
+	// Back is the result of restoring a backup, or nil if none was restored.
 	Back    *Return       `json:"back,omitempty"`
 	Crashes []nodes.Crash `json:"crashes,omitempty"`
-	// Failure is what the nemesis could not do, which has ended the faults. Empty:
-	// nothing.
+	// Failure is the error of the nemesis that ended the fault phase, if any.
 	Failure string `json:"failure,omitempty"`
-	// Length is how many events the history has. 0: that was not noted.
+	// Length is the number of events in the history, or 0 if it was not recorded.
 	Length int `json:"events,omitempty"`
-	// Events is the history. Samples are what the nodes said of themselves
-	// meanwhile; no rule needs them.
+	// Events is the history. Samples are the nodes' statuses, which only the report uses.
 	Events  []history.Event `json:"-"`
 	Samples []Sample        `json:"-"`
-	// Feeds are what the change feeds have told.
+	// Feeds are the recorded change feeds.
 	Feeds []history.Feed `json:"-"`
 }
 
-// Ending is what is seen of the cluster after the faults.
+// Ending is the cluster's state after the faults.
 type Ending struct {
-	// Problem is why the nodes did not come together again. Empty: they did.
+	// Problem says why the nodes did not converge. It is empty if they did.
 	Problem string `json:"problem,omitempty"`
-	// Took is the time from the end of the last fault until they had. The last
-	// answers to the clients are waited for in between.
+	// Took is the time from the end of the last fault to convergence, including the wait for the
+	// clients' last responses.
 	Took time.Duration `json:"took_ns"`
-	// Statuses and Dumps are those of all nodes at the end, empty if there is
-	// a problem.
+	// Statuses and Dumps are the final states of all nodes. They are empty if there is a Problem.
 	Statuses []client.Status `json:"statuses,omitempty"`
 	Dumps    []history.Dump  `json:"dumps,omitempty"`
 }
 
-// revision is that of what the nodes held at the end, 0 if that is not known.
+// revision returns the final revision, or 0 if it is unknown.
 func (e Ending) revision() uint64 {
 	if len(e.Dumps) == 0 {
 		return 0
@@ -58,8 +54,7 @@ func (e Ending) revision() uint64 {
 	return e.Dumps[0].Revision
 }
 
-// Record returns what is known of the run. It is complete when Run has returned
-// a verdict.
+// Record returns the record of the run. It is complete once Run has returned a verdict.
 func (h *Harness) Record() Record {
 	r := Record{
 		Config:  h.config,

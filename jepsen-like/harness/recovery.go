@@ -14,30 +14,27 @@ import (
 )
 
 const (
-	// healTimeout is how long the nodes may take, once all faults are healed,
-	// until they all serve at one revision. An election takes one second, a
-	// snapshot less; longer means that something is stuck.
+	// healTimeout is how long the nodes may take to become ready at one revision after all faults
+	// are healed. An election takes 1 s and a snapshot less, so a node that needs longer is stuck.
 	healTimeout = 30 * time.Second
-	// askAgain is the pause after a node could not answer: it is starting, or
-	// the nodes are electing.
-	askAgain = 50 * time.Millisecond
-	// livenessEach is how many writes and how many linearizable reads each node
-	// must serve after the faults.
+	// retryPause is the pause after a node fails to respond because it is starting or there is an
+	// election.
+	retryPause = 50 * time.Millisecond
+	// livenessEach is the number of writes, and of linearizable reads, that each node must serve
+	// after the faults.
 	livenessEach = 10
 	// livenessWorkload names those operations in the history.
 	livenessWorkload = "liveness"
-	// livenessProcess is the process number of the first of those operations,
-	// and each has its own: no client comes that far, and none that still waits
-	// may be used again.
+	// livenessProcess is the first process number of those operations. No client reaches it. Each
+	// operation has its own number, because an indeterminate one keeps its process busy.
 	livenessProcess = 1 << 30
 )
 
-// errUnsettled is matched by what settle returns when the nodes are not ready,
-// or not at one revision.
-var errUnsettled = errors.New("the nodes have not come together")
+// errNotConverged is matched by settle's error if the nodes are not ready at one revision.
+var errNotConverged = errors.New("the nodes did not converge")
 
-// recover sees what the cluster is like after the faults. That it does not come
-// together again is what it may see, and no error.
+// recover returns the cluster's state after the faults. A failure to converge is a result, not an
+// error.
 func (h *Harness) recover(ctx context.Context, healed time.Time) Ending {
 	end, err := h.recoverAll(ctx, healed)
 	if err != nil {
@@ -46,8 +43,8 @@ func (h *Harness) recover(ctx context.Context, healed time.Time) Ending {
 	return end
 }
 
-// recoverAll waits until the nodes agree again, sees whether all of them serve, also
-// when the clients go on, and reads everything back from each.
+// recoverAll waits for the nodes to converge, runs the clients without faults, checks that every
+// node serves requests, and dumps each node's tree.
 func (h *Harness) recoverAll(ctx context.Context, healed time.Time) (end Ending, err error) {
 	if _, err = h.settleIn(ctx, healTimeout); err != nil {
 		return end, err
@@ -63,7 +60,7 @@ func (h *Harness) recoverAll(ctx context.Context, healed time.Time) (end Ending,
 	return end, err
 }
 
-// awaitVoters waits until each node knows all as voters, if faults have changed that.
+// awaitVoters waits until every node lists all nodes as voters, if the run has membership faults.
 func (h *Harness) awaitVoters(ctx context.Context) error {
 	if !slices.ContainsFunc(h.faults, func(fault nemesis.Nemesis) bool { return nemesis.ChangesMembers(fault.Name()) }) {
 		return nil
@@ -79,16 +76,15 @@ func (h *Harness) awaitVoters(ctx context.Context) error {
 			}
 			select {
 			case <-ctx.Done():
-				return fmt.Errorf("%w: node %s knows the voters %v, want %v: %w", errUnsettled, id, voters, ids, cmp.Or(err, ctx.Err()))
-			case <-time.After(askAgain):
+				return fmt.Errorf("%w: node %s lists the voters %v, want %v: %w", errNotConverged, id, voters, ids, cmp.Or(err, ctx.Err()))
+			case <-time.After(retryPause):
 			}
 		}
 	}
 	return nil
 }
 
-// readBack returns what all nodes hold at one revision. It waits until all has
-// ended that ends by itself.
+// readBack dumps all nodes at one revision. It retries until no item expires during the dump.
 func (h *Harness) readBack(ctx context.Context) ([]client.Status, []history.Dump, error) {
 	ctx, cancel := context.WithTimeout(ctx, healTimeout)
 	defer cancel()
@@ -104,29 +100,28 @@ func (h *Harness) readBack(ctx context.Context) ([]client.Status, []history.Dump
 		select {
 		case <-ctx.Done():
 			return nil, nil, err
-		case <-time.After(askAgain):
+		case <-time.After(retryPause):
 		}
 	}
 }
 
-// dump reads everything back from each node. The error is one also when a node
-// has another revision than it had, or than the others have.
+// dump reads each node's whole tree. It fails if a node's revision differs from its status.
 func (h *Harness) dump(ctx context.Context, statuses []client.Status) ([]history.Dump, error) {
 	var dumps []history.Dump
 	for _, status := range statuses {
 		dump, err := h.client.Dump(ctx, status.ID, status.Revision)
 		if err == nil && dump.Revision != status.Revision {
-			err = fmt.Errorf("%w: revision %d, was %d", errUnsettled, dump.Revision, status.Revision)
+			err = fmt.Errorf("%w: revision %d, was %d", errNotConverged, dump.Revision, status.Revision)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("reading node %s back: %w", status.ID, err)
+			return nil, fmt.Errorf("reading the tree of node %s: %w", status.ID, err)
 		}
 		dumps = append(dumps, dump)
 	}
 	return dumps, nil
 }
 
-// calm lets the clients work on without faults, and without a limit of their writes.
+// calm runs the clients without faults and without a write limit.
 func (h *Harness) calm(ctx context.Context) {
 	working, stop := context.WithTimeout(ctx, h.config.Calm)
 	h.work(ctx, working, stop, 0, true)
@@ -144,26 +139,25 @@ func (h *Harness) settleIn(ctx context.Context, timeout time.Duration) ([]client
 	return h.settle(ctx)
 }
 
-// settle waits until all nodes are ready and at one revision, and returns their
-// statuses. When ctx ends before, the error says what was missing last.
+// settle waits until all nodes are ready at one revision, and returns their statuses. If ctx is
+// done first, the error gives the last obstacle.
 func (h *Harness) settle(ctx context.Context) ([]client.Status, error) {
 	for {
-		statuses, err := h.meet(ctx)
+		statuses, err := h.checkConverged(ctx)
 		if err == nil {
 			return statuses, nil
 		}
 		select {
 		case <-ctx.Done():
-			return nil, fmt.Errorf("%w: %w", errUnsettled, err)
-		case <-time.After(askAgain):
+			return nil, fmt.Errorf("%w: %w", errNotConverged, err)
+		case <-time.After(retryPause):
 		}
 	}
 }
 
-// meet reads linearizably on one node and waits for that revision on all: the
-// nodes do the waiting. The statuses then show whether something is still
-// under way.
-func (h *Harness) meet(ctx context.Context) ([]client.Status, error) {
+// checkConverged does a linearizable read on one node and waits for that revision on all. The statuses then
+// show whether writes are still in progress.
+func (h *Harness) checkConverged(ctx context.Context) ([]client.Status, error) {
 	ids := h.nodes()
 	newest, err := h.client.Newest(ctx, ids[0])
 	if err != nil {
@@ -186,8 +180,7 @@ func (h *Harness) meet(ctx context.Context) ([]client.Status, error) {
 	return statuses, nil
 }
 
-// exercise lets each node serve writes and linearizable reads, and records how
-// they end.
+// exercise sends writes and linearizable reads to each node and records them.
 func (h *Harness) exercise(ctx context.Context) {
 	process := livenessProcess
 	for _, id := range h.nodes() {

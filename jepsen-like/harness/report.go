@@ -14,7 +14,7 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// reportEachSecond prints a line each second until ctx ends.
+// reportEachSecond prints a progress line every second until ctx is done.
 func (h *Harness) reportEachSecond(ctx context.Context) {
 	ticks := time.NewTicker(time.Second)
 	defer ticks.Stop()
@@ -33,23 +33,23 @@ func (h *Harness) reportEachSecond(ctx context.Context) {
 	}
 }
 
-// String describes what has happened in one line.
+// String formats the counts and faults in one line.
 func (t tally) String() string {
-	line := fmt.Sprintf("+%d, refused %d, unknown %d, reads %d", t.acknowledged, t.refused, t.unknown, t.reads)
+	line := fmt.Sprintf("+%d, rejected %d, unknown %d, reads %d", t.acknowledged, t.rejected, t.unknown, t.reads)
 	for _, fault := range t.faults {
 		line += strings.TrimRight(fmt.Sprintf(", %s %s %s", fault.Function, fault.Node, fault.Detail), " ")
 	}
 	return line
 }
 
-// summarize prints what the run was made of.
+// summarize prints the statistics of the run.
 func (r Record) summarize(out io.Writer) {
 	events := r.until()
 	total, calls, end := tallyOf(events), history.Calls(events), r.End
 	fmt.Fprintf(out, "faults: %s\n", total.listFaults())
-	fmt.Fprintf(out, "writes: %d invoked, %d acknowledged, %d refused, %d with unknown outcome; reads: %d\n",
-		total.invoked, total.acknowledged, total.refused, total.unknown, total.reads)
-	fmt.Fprintf(out, "refusals: %s\n", listRefusals(refusals(calls)))
+	fmt.Fprintf(out, "writes: %d invoked, %d acknowledged, %d rejected, %d with unknown outcome; reads: %d\n",
+		total.invoked, total.acknowledged, total.rejected, total.unknown, total.reads)
+	fmt.Fprintf(out, "rejections: %s\n", listRejections(rejections(calls)))
 	if taken := backupsOf(calls); taken != "" {
 		fmt.Fprintf(out, "backups: %s\n", taken)
 	}
@@ -62,15 +62,15 @@ func (r Record) summarize(out io.Writer) {
 			status.ID, status.Role, status.Revision, status.Digest, status.SnapshotIndex)
 	}
 	if settled, ok := history.SettledAt(events); ok {
-		fmt.Fprintf(out, "staleness: local reads after the faults were behind by %v at most\n",
+		fmt.Fprintf(out, "staleness: local reads after the faults lagged by at most %v\n",
 			checker.Stalest(calls, settled.Time).Round(time.Millisecond))
 	}
 	fmt.Fprintf(out, "resources: %s\n", usage(events))
-	fmt.Fprintf(out, "other revisions: %d, of %d writes with unknown outcome and of items that ended by themselves\n",
+	fmt.Fprintf(out, "other revisions: %d, from expiries, the general workload and %d writes with unknown outcome\n",
 		int(end.revision())-total.acknowledged, total.unknown)
 }
 
-// backupsOf says how many backups were asked for, empty if none were.
+// backupsOf summarizes the backups, or returns "" if none was requested.
 func backupsOf(calls []history.Call) string {
 	asked, whole := 0, 0
 	for _, call := range of(backupWorkload, calls) {
@@ -81,10 +81,10 @@ func backupsOf(calls []history.Call) string {
 	if asked == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%d of %d were given, and one was restored at the end", whole, asked)
+	return fmt.Sprintf("%d of %d succeeded, and one was restored at the end", whole, asked)
 }
 
-// usage says how much of the machine a node has taken at most.
+// usage describes the peak resource usage of any node.
 func usage(events []history.Event) string {
 	var most history.Usage
 	for _, event := range events {
@@ -94,13 +94,12 @@ func usage(events []history.Event) string {
 		most.Goroutines = max(most.Goroutines, event.Goroutines)
 	}
 	if most == (history.Usage{}) {
-		return "not to be seen here"
+		return "not measured"
 	}
-	return fmt.Sprintf("no node took more than %d MiB, %d files, %d threads and %d goroutines", most.Memory>>20, most.Files, most.Threads, most.Goroutines)
+	return fmt.Sprintf("at most %d MiB, %d files, %d threads and %d goroutines per node", most.Memory>>20, most.Files, most.Threads, most.Goroutines)
 }
 
-// listFaults names the faults, how often each was made, how often it had an
-// effect, and how often it hit a leader.
+// listFaults lists how often each fault was injected, had an effect, and hit a leader.
 func (t tally) listFaults() string {
 	var list []string
 	for _, name := range slices.Sorted(maps.Keys(t.made)) {
@@ -109,8 +108,8 @@ func (t tally) listFaults() string {
 	return strings.Join(list, ", ")
 }
 
-func listRefusals(met map[refusal]int) string {
-	order := func(a, b refusal) int {
+func listRejections(met map[rejection]int) string {
+	order := func(a, b rejection) int {
 		return cmp.Or(cmp.Compare(a.workload, b.workload), cmp.Compare(a.code, b.code))
 	}
 	var list []string

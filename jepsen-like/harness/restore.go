@@ -10,7 +10,7 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// restoreTime is how long the clients go on while a backup is restored, and after.
+// restoreTime is how long the clients run during and after a restore.
 const restoreTime = time.Second
 
 const (
@@ -21,20 +21,19 @@ const (
 	restoreLevel, leastRestoreJump = 3, 1 << 30
 )
 
-// Return is what was seen of the cluster when the run was over, and the state of a backup
-// was brought back while clients wrote.
+// Return is the result of restoring a backup under load at the end of a run.
 type Return struct {
-	// From is the index of the first event of that: rules that know nothing of a state
-	// that goes back look at those before.
+	// From is the index of the restore phase's first event. Checkers that do not model a restore
+	// see only the earlier events.
 	From int `json:"from"`
-	// Problem is why the state did not come back, or the nodes not together. Empty: they
-	// did.
+	// Problem says why the restore failed or the nodes did not converge afterwards. It is empty on
+	// success.
 	Problem string `json:"problem,omitempty"`
-	// Dumps are what all nodes held after it.
+	// Dumps are the nodes' trees after the restore.
 	Dumps []history.Dump `json:"dumps,omitempty"`
 }
 
-// restore brings the last backup back. It returns nil where there is none.
+// restore restores the chosen backup. It returns nil if there is none.
 func (h *Harness) restore(ctx context.Context) *Return {
 	if h.backup.file == nil {
 		return nil
@@ -54,19 +53,19 @@ func (h *Harness) restore(ctx context.Context) *Return {
 	h.recorder.Complete(backupProcess-1, request, kind, answer)
 	clients.Wait()
 	if kind != history.OK {
-		back.Problem = fmt.Sprintf("a backup was not restored through node %s: %s %s", request.Node, answer.Code, answer.Detail)
+		back.Problem = fmt.Sprintf("restoring a backup through node %s failed: %s %s", request.Node, answer.Code, answer.Detail)
 		return back
 	}
 	_, dumps, err := h.readBack(ctx)
 	if err != nil {
-		back.Problem = "after the restore of a backup: " + err.Error()
+		back.Problem = "after restoring a backup: " + err.Error()
 	}
 	back.Dumps = dumps
 	if token > 0 && len(dumps) > 0 {
 		if _, held := dumps[0].Items[restoreLock]; !held {
-			back.Problem = "the restore removed a lock that was held"
+			back.Problem = "the restore removed a held lock; want it kept"
 		} else if answer.Revision < token+leastRestoreJump {
-			back.Problem = fmt.Sprintf("the restore went from revision %d only to %d, which a lost cluster may have issued", token, answer.Revision)
+			back.Problem = fmt.Sprintf("the restore advanced the revision from %d only to %d; want it to skip any revision that a lost cluster may have issued", token, answer.Revision)
 		}
 	}
 	return back
@@ -89,7 +88,7 @@ func (h *Harness) lockForRestore(ctx context.Context, node string) uint64 {
 	return answer.Revision
 }
 
-// findings returns what is wrong with the nodes after the restore.
+// findings returns the violations after the restore.
 func (b *Return) findings() []checker.Finding {
 	if b.Problem != "" {
 		return []checker.Finding{{Rule: "restore", Text: b.Problem}}

@@ -8,7 +8,7 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-func TestABackupIsRestoredAtTheEnd(t *testing.T) {
+func TestRunRestoresBackup(t *testing.T) {
 	tier.Slow(t)
 	got := fakeRun{}.run(t)
 	if got.err != nil || got.verdict.Outcome() != Pass || got.record.Back == nil || !strings.Contains(got.printed, "one was restored") {

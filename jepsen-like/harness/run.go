@@ -19,23 +19,23 @@ import (
 	"example.com/gstate/jepsen-like/workload"
 )
 
-// formTimeout is how long a new cluster may take until it serves. It needs one
-// election; the rest is for a machine that is busy.
-const formTimeout = 20 * time.Second
+// bootstrapTimeout is how long a new cluster may take to become ready. It needs one election; the rest
+// allows for a busy machine.
+const bootstrapTimeout = 20 * time.Second
 
-// Cluster is what a run needs of the nodes: the processes, those of a
-// simulation, or a stand-in. It may also have the method Mirrors of nemesis.Mirrored.
+// Cluster is the set of nodes under test: real processes, simulated nodes or a fake. It may also
+// have the method Mirrors of nemesis.Mirrored.
 type Cluster interface {
 	nemesis.Nodes
-	// Addresses returns the base URL of each node, by id.
+	// Addresses returns the base URL of each node, by ID.
 	Addresses() map[string]string
-	// Starts returns how often a node was started so far, 0 while two of its lives overlap.
+	// Starts returns how often a node has been started, or 0 while two of its processes overlap.
 	Starts(id string) int
-	// Crashes returns the nodes that have ended without being killed.
+	// Crashes returns the unexpected exits of nodes.
 	Crashes() []nodes.Crash
 }
 
-// Harness is one run. Make one with New.
+// Harness is one run. Create one with New.
 type Harness struct {
 	config   Config
 	cluster  Cluster
@@ -46,24 +46,24 @@ type Harness struct {
 	load     *load
 	general  *general.Workload
 	out      io.Writer
-	// began is when the faults did.
+	// began is the start of the fault phase.
 	began time.Time
-	// missing says which faults were wanted, and why there are none of them.
+	// missing explains each requested fault that is unavailable.
 	missing []error
-	// samples, feeds, end and back are what Run leaves behind.
+	// samples, feeds, end and back are the results of Run.
 	samples []Sample
 	feeds   []history.Feed
 	end     Ending
 	back    *Return
-	// backup is the last one that was taken.
+	// backup is the backup that will be restored.
 	backup backup
-	// failure is what the nemesis could not do, nil if nothing.
+	// failure is the error of the nemesis, if any.
 	failure error
 }
 
-// New prepares a run on nodes that are not started yet. The faults are all that
-// can be made of them; the history goes to file, and what people read to out.
-// The error says which workload or fault of the configuration there is not.
+// New prepares a run on nodes that have not been started. faults are all faults that the cluster
+// supports. The history is written to file, and progress to out. New fails if config names an
+// unknown or unavailable workload or fault.
 func New(config Config, c Cluster, faults []nemesis.Nemesis, transport http.RoundTripper, file, out io.Writer) (*Harness, error) {
 	faults = config.fit(faults)
 	chosen, err := nemesis.Choose(faults, config.Nemeses)
@@ -92,9 +92,10 @@ func New(config Config, c Cluster, faults []nemesis.Nemesis, transport http.Roun
 	return h, nil
 }
 
-// Run is the whole procedure. The error says that the harness is broken or that
-// ctx has ended: there is no verdict then. A nemesis that fails ends the faults, and
-// what was seen until then is judged: the verdict says so.
+// Run runs the test and checks its history. When it returns, all faults are healed and all clients
+// have stopped. An error means that the harness failed or ctx is done, and there is no verdict. If
+// the nemesis fails, the fault phase ends early, the history is still checked, and the outcome is
+// Broken.
 func (h *Harness) Run(ctx context.Context) (Verdict, error) {
 	if err := h.Play(ctx); err != nil {
 		return Verdict{}, err
@@ -105,15 +106,15 @@ func (h *Harness) Run(ctx context.Context) (Verdict, error) {
 	return v, nil
 }
 
-// Play is Run without the judgement, which Record gives then: a simulation judges
-// outside of its virtual time.
+// Play is like Run but does not check the history, so that a simulation can check the Record
+// outside virtual time.
 func (h *Harness) Play(ctx context.Context) error {
 	fmt.Fprintln(h.out, h.header())
 	for _, reason := range h.missing {
 		fmt.Fprintln(h.out, "missing:", reason)
 	}
-	if err := h.form(ctx); err != nil {
-		return fmt.Errorf("the cluster does not form: %w", err)
+	if err := h.bootstrap(ctx); err != nil {
+		return fmt.Errorf("the cluster did not become ready: %w", err)
 	}
 	h.observe(ctx)
 	if err := h.recorder.Flush(); err != nil {
@@ -125,33 +126,32 @@ func (h *Harness) Play(ctx context.Context) error {
 	return nil
 }
 
-// observe is the part of the run that is recorded: faults, recovery, and what is
-// left. Meanwhile the nodes are sampled, their change feeds heard, and followers
-// read what they tell.
+// observe runs the recorded phases: faults, recovery and restore. Meanwhile it samples the nodes
+// and reads their change feeds and watches.
 func (h *Harness) observe(ctx context.Context) {
 	h.began = time.Now()
-	looking, stop := context.WithCancel(ctx)
-	var onlookers sync.WaitGroup
-	defer onlookers.Wait()
+	observing, stop := context.WithCancel(ctx)
+	var observers sync.WaitGroup
+	defer observers.Wait()
 	defer stop()
-	onlookers.Go(func() { h.watchNodes(looking) })
-	onlookers.Go(func() { h.takeBackups(looking) })
+	observers.Go(func() { h.watchNodes(observing) })
+	observers.Go(func() { h.takeBackups(observing) })
 	for i, follower := range h.followers() {
-		onlookers.Go(func() { follower.Follow(looking, h.random(followerStream+uint64(i)), h.client, h.recorder) })
+		observers.Go(func() { follower.Follow(observing, h.random(followerStream+uint64(i)), h.client, h.recorder) })
 	}
-	listening := h.listen(ctx)
+	listening := h.startFeeds(ctx)
 	defer func() { h.feeds = listening.end(h.revision()) }()
-	healed := h.disturb(ctx)
+	healed := h.runFaults(ctx)
 	h.end = h.recover(ctx, healed)
 	stop()
-	onlookers.Wait()
+	observers.Wait()
 	if h.end.Problem == "" {
 		h.catchUp(ctx)
 		h.back = h.restore(ctx)
 	}
 }
 
-// revision is that of what the nodes held last, 0 if that is not known.
+// revision returns the revision of the last dumps, or 0 if it is unknown.
 func (h *Harness) revision() uint64 {
 	if h.back != nil && len(h.back.Dumps) > 0 {
 		return h.back.Dumps[0].Revision
@@ -159,7 +159,7 @@ func (h *Harness) revision() uint64 {
 	return h.end.revision()
 }
 
-// followers are the workloads that have readers of their own.
+// followers returns the workloads that run their own watchers.
 func (h *Harness) followers() (followers []workload.Follower) {
 	for _, share := range h.shares {
 		if follower, ok := share.Workload.(workload.Follower); ok {
@@ -169,7 +169,7 @@ func (h *Harness) followers() (followers []workload.Follower) {
 	return followers
 }
 
-// catchUp lets all followers read what is left, now that nothing changes.
+// catchUp lets the watchers read their remaining events after the last change.
 func (h *Harness) catchUp(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, healTimeout)
 	defer cancel()
@@ -178,9 +178,9 @@ func (h *Harness) catchUp(ctx context.Context) {
 	}
 }
 
-// form starts all nodes and waits until they serve.
-func (h *Harness) form(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, formTimeout)
+// bootstrap starts all nodes and waits until they are ready.
+func (h *Harness) bootstrap(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, bootstrapTimeout)
 	defer cancel()
 	for _, id := range h.nodes() {
 		if err := h.cluster.Start(id); err != nil {
@@ -191,11 +191,10 @@ func (h *Harness) form(ctx context.Context) error {
 	return err
 }
 
-// disturb lets the clients work while the nemesis does, until the time is over, all
-// writes are invoked, or the nemesis has failed: without faults the rest would prove
-// nothing. It returns when the faults were healed; the last answers have come a
-// little later.
-func (h *Harness) disturb(ctx context.Context) (healed time.Time) {
+// runFaults runs the clients and the nemesis until the time or the write limit is reached, or the
+// nemesis fails. It returns the time at which the faults were healed, which is slightly before the
+// last responses.
+func (h *Harness) runFaults(ctx context.Context) (healed time.Time) {
 	working, stop := context.WithTimeout(ctx, h.config.Time)
 	defer stop()
 	var others sync.WaitGroup
@@ -218,7 +217,7 @@ func (h *Harness) schedule(ctx context.Context) nemesis.Schedule {
 		Nodes:       h.cluster.IDs(),
 		Mirrors:     mirrorsOf(h.cluster),
 		Period:      h.config.Period,
-		Rests:       h.rests,
+		Rests:       h.idle,
 		Interrupted: func() bool { return ctx.Err() != nil },
 		Random:      func(kind nemesis.Kind) *rand.Rand { return h.random(nemesisStream + uint64(kind[0])) },
 		FindLeader: func(ctx context.Context) string {
@@ -228,18 +227,18 @@ func (h *Harness) schedule(ctx context.Context) nemesis.Schedule {
 	}
 }
 
-// nemesisStream is the first random stream of the nemesis, which has one for
-// each kind of fault. Client i has stream i.
+// nemesisStream is the first random stream of the nemesis, which has one per kind of fault. Client
+// i uses stream i.
 const nemesisStream = 1 << 32
 
-// followerStream is the first random stream of the followers.
+// followerStream is the first random stream of the watchers.
 const followerStream = 1 << 33
 
-// restoreStream is the random stream that decides through which node a backup is restored.
+// restoreStream is the random stream that chooses the node for the restore.
 const restoreStream = 1 << 34
 
-// random returns a source that depends on the seed and on who draws from it:
-// how fast one client gets on does not change what another one draws.
+// random returns an independent random stream of the seed, so that one client's progress does not
+// affect another's choices.
 func (h *Harness) random(stream uint64) *rand.Rand {
 	return rand.New(rand.NewPCG(h.config.Seed, stream))
 }

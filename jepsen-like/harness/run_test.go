@@ -25,33 +25,31 @@ import (
 // fakeRun is a run on a fake cluster, in virtual time.
 type fakeRun struct {
 	bug fake.Bug
-	// change may change the configuration: 6 seconds and a calm one from seed 1.
+	// change may modify the default configuration: seed 1, 6 s of faults and 1 s of calm.
 	change func(*Config)
-	// nodes replaces those that the nemesis works on, if it is not nil.
+	// nodes, if not nil, replaces the nodes that the nemesis acts on.
 	nodes func(*fake.Cluster) nemesis.Nodes
 	// transport replaces the cluster's own, if it is not nil.
 	transport http.RoundTripper
-	// interrupt ends the run so long after its start. 0: nothing does.
+	// interrupt, if not 0, cancels the run after this time.
 	interrupt time.Duration
 }
 
-// outcome is what came of a run.
+// outcome is the result of a fakeRun.
 type outcome struct {
 	verdict Verdict
 	err     error
 	printed string
-	// took is how long the run took.
-	took   time.Duration
-	events []history.Event
+	took    time.Duration
+	events  []history.Event
 	// file is the history as it was written.
-	file string
-	// record is what is known of the run.
+	file   string
 	record Record
 }
 
 func (r fakeRun) run(t *testing.T) (got outcome) {
 	t.Helper()
-	// One processor: the race detector can crash when timers of one bubble fire
+	// One CPU: the race detector can crash when timers of one bubble fire
 	// on two at a time (golang/go#78156).
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	config := Config{
@@ -91,7 +89,7 @@ func (r fakeRun) run(t *testing.T) (got outcome) {
 	return got
 }
 
-func TestARunOnACorrectClusterPasses(t *testing.T) {
+func TestCorrectClusterPasses(t *testing.T) {
 	for _, names := range tier.Pick([]string{"kill,pause"}, []string{"kill", "pause", "kill,pause"}) {
 		t.Run("with "+names, func(t *testing.T) {
 			got := fakeRun{change: func(c *Config) { c.Nemeses = strings.Split(names, ",") }}.run(t)
@@ -105,9 +103,9 @@ func TestARunOnACorrectClusterPasses(t *testing.T) {
 	}
 }
 
-func TestARunFindsEveryBug(t *testing.T) {
+func TestRunDetectsEveryBug(t *testing.T) {
 	tier.Slow(t)
-	// These workloads find the bug alone. The rules must notice it, others may, too.
+	// These workloads alone detect the bug. The listed rules must report it, and others may.
 	expected := map[fake.Bug]struct {
 		workloads string
 		rules     []string
@@ -154,7 +152,7 @@ func TestARunFindsEveryBug(t *testing.T) {
 		fake.OldBackup:         {"inserts", []string{"revisions"}},
 		fake.MergingRestore:    {"inserts", []string{"witness"}},
 	}
-	// calm is for how long the clients must go on after the faults.
+	// calm is how long the clients must continue after the faults.
 	calm := map[fake.Bug]time.Duration{}
 	for _, bug := range []fake.Bug{fake.StuckNode, fake.EndlessLease, fake.Orphans, fake.LostSession} {
 		calm[bug] = checker.StaleMax + time.Second
@@ -173,50 +171,49 @@ func TestARunFindsEveryBug(t *testing.T) {
 				noticed = append(noticed, finding.Rule)
 			}
 			if len(want.rules) == 0 {
-				t.Fatal("no rule is expected to notice this bug")
+				t.Fatal("no rule is expected to detect this bug")
 			}
 			for _, rule := range want.rules {
 				if !slices.Contains(noticed, rule) {
-					t.Errorf("rule %s did not notice; those that did: %v", rule, slices.Compact(slices.Sorted(slices.Values(noticed))))
+					t.Errorf("rule %s did not report the bug; these did: %v", rule, slices.Compact(slices.Sorted(slices.Values(noticed))))
 				}
 			}
 		})
 	}
 }
 
-func TestARunEndsWhenAllWritesAreInvoked(t *testing.T) {
+func TestRunEndsAtWriteLimit(t *testing.T) {
 	tier.Slow(t)
 	got := fakeRun{change: func(c *Config) { c.Time, c.Writes = time.Hour, 3000 }}.run(t)
 	if got.err != nil || got.verdict.Outcome() != Pass {
 		t.Fatalf("verdict %v, error %v\n%s", got.verdict, got.err, got.printed)
 	}
 	settled, ok := history.SettledAt(got.events)
-	disturbed, calm := 0, 0
+	duringFaults, calm := 0, 0
 	for _, event := range got.events {
 		switch {
 		case event.Kind != history.Invoke || !event.Function.Writes() || event.Workload == livenessWorkload:
 		case event.Index < settled.Index:
-			disturbed++
+			duringFaults++
 		default:
 			calm++
 		}
 	}
-	if !ok || disturbed != 3000 || calm < DefaultRate/4 {
-		t.Errorf("%d writes were invoked during the faults, want 3000, and %d in the calm second after, want hundreds", disturbed, calm)
+	if !ok || duringFaults != 3000 || calm < DefaultRate/4 {
+		t.Errorf("%d writes were invoked during the faults, want 3000, and %d in the calm second after, want hundreds", duringFaults, calm)
 	}
 }
 
-func TestARunWithoutFaultsIsVoid(t *testing.T) {
+func TestRunWithoutFaultsIsVoid(t *testing.T) {
 	tier.Slow(t)
 	got := fakeRun{change: func(c *Config) { c.Period = time.Hour }}.run(t)
-	if got.err != nil || got.verdict.Outcome() != Void || !strings.Contains(got.printed, "void: no fault was made") {
+	if got.err != nil || got.verdict.Outcome() != Void || !strings.Contains(got.printed, "void: no fault was injected") {
 		t.Errorf("verdict %v, error %v\n%s", got.verdict, got.err, got.printed)
 	}
 }
 
-func TestAnInterruptedRunHasNoVerdictAndLeavesNoFault(t *testing.T) {
-	// In the first fault, which begins after a second and lasts a quarter of
-	// one at least.
+func TestInterruptedRunHealsFaults(t *testing.T) {
+	// Interrupt the first fault, which starts after 1 s and lasts at least 250 ms.
 	got := fakeRun{interrupt: 1200 * time.Millisecond}.run(t)
 	if !errors.Is(got.err, context.Canceled) {
 		t.Errorf("error %v, want %v\n%s", got.err, context.Canceled, got.printed)
@@ -227,36 +224,36 @@ func TestAnInterruptedRunHasNoVerdictAndLeavesNoFault(t *testing.T) {
 	}
 }
 
-// stubborn are nodes of which none can be paused, though they say so.
-type stubborn struct{ *fake.Cluster }
+// failingPause are nodes that offer Pause but always fail it.
+type failingPause struct{ *fake.Cluster }
 
 var errStubborn = errors.New("the signal is lost")
 
-func (stubborn) Pause(string) error { return errStubborn }
+func (failingPause) Pause(string) error { return errStubborn }
 
-func TestANemesisThatFailsEndsTheRun(t *testing.T) {
+func TestNemesisFailureEndsRun(t *testing.T) {
 	tier.Slow(t)
 	for _, bug := range []fake.Bug{fake.None, fake.LostWrite} {
 		got := fakeRun{
 			bug:    bug,
 			change: func(c *Config) { c.Time = time.Minute },
-			nodes:  func(c *fake.Cluster) nemesis.Nodes { return stubborn{c} },
+			nodes:  func(c *fake.Cluster) nemesis.Nodes { return failingPause{c} },
 		}.run(t)
 		if got.err != nil || got.verdict.Outcome() != Broken || !strings.Contains(got.verdict.Failure, errStubborn.Error()) {
-			t.Fatalf("verdict %v, error %v, want that it is broken, since %v\n%s", got.verdict, got.err, errStubborn, got.printed)
+			t.Fatalf("verdict %v, error %v, want Broken because of %v\n%s", got.verdict, got.err, errStubborn, got.printed)
 		}
 		if got.took > time.Minute/2 {
-			t.Errorf("the clients went on for %v", got.took)
+			t.Errorf("the clients continued for %v", got.took)
 		}
 		settled, ok := history.SettledAt(got.events)
 		if !ok || len(got.record.End.Dumps) != 3 || settled.Index == len(got.events)-1 {
-			t.Errorf("settled %v, read back from %d nodes: the run goes on to its end", ok, len(got.record.End.Dumps))
+			t.Errorf("settled %v, %d dumps; want the run to finish", ok, len(got.record.End.Dumps))
 		}
-		if noticed := strings.Contains(got.printed, "inserts: an acknowledged insert is lost"); noticed != (bug == fake.LostWrite) {
-			t.Errorf("%v: what the history says is printed: %v\n%s", bug, noticed, got.printed)
+		if noticed := strings.Contains(got.printed, "inserts: lost write"); noticed != (bug == fake.LostWrite) {
+			t.Errorf("%v: the violation is printed: %v\n%s", bug, noticed, got.printed)
 		}
 		if again, err := got.record.Judge(); err != nil || again.Outcome() != Broken {
-			t.Errorf("judged again it is %v, error %v", again.Outcome(), err)
+			t.Errorf("checking again gives %v, error %v", again.Outcome(), err)
 		}
 		if !strings.Contains(got.printed, "\nbroken: pause of ") || !strings.Contains(got.printed, "\nBROKEN: ") {
 			t.Errorf("it does not say what is broken:\n%s", got.printed)
@@ -264,14 +261,14 @@ func TestANemesisThatFailsEndsTheRun(t *testing.T) {
 	}
 }
 
-// rigid are nodes that cannot be paused.
-type rigid struct{ *fake.Cluster }
+// noPause are nodes that cannot be paused.
+type noPause struct{ *fake.Cluster }
 
 var errRigid = errors.New("nothing can be paused here")
 
-func (rigid) CanPause() error { return errRigid }
+func (noPause) CanPause() error { return errRigid }
 
-func TestARunSaysWhichFaultsAreMissing(t *testing.T) {
+func TestRunListsMissingFaults(t *testing.T) {
 	for _, test := range []struct {
 		names   string
 		missing bool
@@ -280,7 +277,7 @@ func TestARunSaysWhichFaultsAreMissing(t *testing.T) {
 		{nemesis.KillName, false},
 	} {
 		var out bytes.Buffer
-		c := rigid{fake.New([]string{"a", "b", "c"}, fake.None)}
+		c := noPause{fake.New([]string{"a", "b", "c"}, fake.None)}
 		config := Config{Clients: 3, Workloads: []string{workload.Every}, Nemeses: []string{test.names}}
 		h, err := New(config, c, nemesis.OfNodes(c), deadNetwork{}, &bytes.Buffer{}, &out)
 		if err != nil {
@@ -304,14 +301,14 @@ var errDead = errors.New("network is dead")
 
 func (deadNetwork) RoundTrip(*http.Request) (*http.Response, error) { return nil, errDead }
 
-func TestAClusterThatDoesNotFormIsABrokenHarness(t *testing.T) {
+func TestBootstrapFailureIsHarnessError(t *testing.T) {
 	got := fakeRun{transport: deadNetwork{}}.run(t)
-	if !errors.Is(got.err, errUnsettled) || !errors.Is(got.err, errDead) {
-		t.Errorf("error %v, want %v because of %v", got.err, errUnsettled, errDead)
+	if !errors.Is(got.err, errNotConverged) || !errors.Is(got.err, errDead) {
+		t.Errorf("error %v, want %v because of %v", got.err, errNotConverged, errDead)
 	}
 }
 
-func TestEveryProcessWaitsForItsAnswer(t *testing.T) {
+func TestProcessesAreSequential(t *testing.T) {
 	tier.Slow(t)
 	got := fakeRun{}.run(t)
 	waiting, over := map[int]bool{}, map[int]bool{}
@@ -320,7 +317,7 @@ func TestEveryProcessWaitsForItsAnswer(t *testing.T) {
 		switch {
 		case event.Process < 0:
 		case over[event.Process]:
-			t.Fatalf("process %d goes on after an unknown outcome: %+v", event.Process, event)
+			t.Fatalf("process %d continues after an unknown outcome: %+v", event.Process, event)
 		case (event.Kind == history.Invoke) == waiting[event.Process]:
 			t.Fatalf("process %d has two operations at a time: %+v", event.Process, event)
 		case event.Kind == history.Info:
@@ -334,7 +331,7 @@ func TestEveryProcessWaitsForItsAnswer(t *testing.T) {
 	}
 }
 
-func TestTheHistoryFileHoldsTheWholeRun(t *testing.T) {
+func TestHistoryFileIsComplete(t *testing.T) {
 	tier.Slow(t)
 	got := fakeRun{change: func(c *Config) { c.Time = 2 * time.Second }}.run(t)
 	lines := json.NewDecoder(strings.NewReader(got.file))
@@ -345,6 +342,6 @@ func TestTheHistoryFileHoldsTheWholeRun(t *testing.T) {
 		}
 	}
 	if lines.More() {
-		t.Error("the file goes on after the last event")
+		t.Error("the file continues after the last event")
 	}
 }

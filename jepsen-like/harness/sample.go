@@ -10,34 +10,31 @@ import (
 )
 
 const (
-	// samplePeriod is the time from one look at the nodes to the next: a third of
-	// what an election takes at least.
+	// samplePeriod is the interval between status samples: a third of the shortest election.
 	samplePeriod = 100 * time.Millisecond
-	// restingSample is one look in so many while the run rests.
-	restingSample = 50
-	// countingSample is one look in so many at which a node is asked for its goroutines.
-	countingSample = 10
-	// sampleTimeout is how long a node may take to answer: of what it says later,
-	// nobody knows from which moment it is.
+	// An idle run takes one sample in idleSampleStride.
+	idleSampleStride = 50
+	// Each node is asked for its goroutine count at one sample in goroutineSampleStride.
+	goroutineSampleStride = 10
+	// sampleTimeout limits a status request, so that the time of a sample is known.
 	sampleTimeout = samplePeriod / 2
 )
 
-// Sample is what the nodes said of themselves at one moment of the run. All are
-// asked at once, so that their revisions can be compared.
+// Sample is the status of all nodes at one moment. They are polled concurrently so that their
+// revisions can be compared.
 type Sample struct {
-	// Time is that of the question, as in history.Event.
+	// Time is when the requests were sent, as in history.Event.
 	Time time.Duration `json:"time_ns"`
-	// Statuses has no entry of a node that did not answer in time.
+	// Statuses omits the nodes that did not respond in time.
 	Statuses map[string]client.Status `json:"statuses"`
 }
 
-// measured is a cluster that can tell what its nodes take of the machine.
+// measured is a cluster that can measure its nodes' resource usage.
 type measured interface {
 	Usage(id string) history.Usage
 }
 
-// watchNodes takes samples until ctx ends. What the rules need of them goes into the
-// history.
+// watchNodes takes samples until ctx is done, and records what the checkers need in the history.
 func (h *Harness) watchNodes(ctx context.Context) {
 	ticks := time.NewTicker(samplePeriod)
 	defer ticks.Stop()
@@ -48,20 +45,20 @@ func (h *Harness) watchNodes(ctx context.Context) {
 			return
 		case <-ticks.C:
 		}
-		if h.rests() && n%restingSample > 0 {
+		if h.idle() && n%idleSampleStride > 0 {
 			continue
 		}
 		starts := h.starts()
 		sample := h.sample(ctx)
 		h.samples = append(h.samples, sample)
 		h.look(sample, starts, goroutines)
-		if _, ok := h.cluster.(measured); ok && n%countingSample < len(ids) {
-			h.count(ctx, ids[n%countingSample], goroutines)
+		if _, ok := h.cluster.(measured); ok && n%goroutineSampleStride < len(ids) {
+			h.count(ctx, ids[n%goroutineSampleStride], goroutines)
 		}
 	}
 }
 
-// count notes the goroutines of a node, if it tells them in time.
+// count updates a node's goroutine count if the node responds in time.
 func (h *Harness) count(ctx context.Context, id string, goroutines map[string]int) {
 	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()
@@ -70,7 +67,6 @@ func (h *Harness) count(ctx context.Context, id string, goroutines map[string]in
 	}
 }
 
-// starts returns how often each node was started so far.
 func (h *Harness) starts() map[string]int {
 	starts := map[string]int{}
 	for _, id := range h.nodes() {
@@ -79,7 +75,7 @@ func (h *Harness) starts() map[string]int {
 	return starts
 }
 
-// look records a sample of the nodes that were not started anew meanwhile.
+// look records the statuses of the nodes that did not restart during the sample.
 func (h *Harness) look(sample Sample, starts, goroutines map[string]int) {
 	for _, id := range h.nodes() {
 		status, answered := sample.Statuses[id]
@@ -95,7 +91,7 @@ func (h *Harness) look(sample Sample, starts, goroutines map[string]int) {
 	}
 }
 
-// sample asks all nodes for their status. It waits for sampleTimeout at most.
+// sample polls all nodes, waiting at most sampleTimeout.
 func (h *Harness) sample(ctx context.Context) Sample {
 	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()

@@ -15,8 +15,7 @@ import (
 	"example.com/gstate/jepsen-like/workload"
 )
 
-// The files of a saved run. Each may be compressed by gzip, with a name to which
-// ".gz" is added.
+// The files of a saved run. Each may be gzip-compressed, with ".gz" appended to its name.
 const (
 	// HistoryFile has a line for each event.
 	HistoryFile = "history.jsonl"
@@ -26,15 +25,13 @@ const (
 	RecordFile = "run.json"
 )
 
-// FeedFile has a line for each news of the change feed of a node.
+// FeedFile returns the name of the file that has one line per event of a node's change feed.
 func FeedFile(node string) string { return "feed-" + node + ".jsonl" }
 
-// ErrNoRecord is matched by the error of Load for a folder in which no run came
-// to its end.
+// ErrNoRecord is matched by Load's error for a directory without a finished run.
 var ErrNoRecord = errors.New("no finished run was saved here")
 
-// Save writes the record to a folder, in which the history is already: it is
-// written while the run goes on.
+// Save writes the record to dir, except for the history, which is written during the run.
 func (r Record) Save(dir string) error {
 	r.Length = len(r.Events)
 	text, err := json.Marshal(r)
@@ -55,8 +52,7 @@ func (r Record) Save(dir string) error {
 	return nil
 }
 
-// SaveHistory writes the history to a folder, for a run that was not recorded to a
-// file of it.
+// SaveHistory writes the history to dir, for a run that did not record it there.
 func (r Record) SaveHistory(dir string) error {
 	if err := writeLines(filepath.Join(dir, HistoryFile), r.Events); err != nil {
 		return fmt.Errorf("saving the history: %w", err)
@@ -80,9 +76,8 @@ func writeLines[T any](path string, values []T) (err error) {
 	return buffer.Flush()
 }
 
-// Load reads a saved run. A run that has a workload which there is no more cannot
-// be judged; the error says so. Samples may be missing: they prove nothing. Feeds may
-// be, too: what no feed has told is not decided.
+// Load reads a saved run. It fails if the run used a workload that no longer exists. Samples are
+// optional. So are feeds, but revisions without a feed are undecided.
 func Load(dir string) (Record, error) {
 	records, err := readAll[Record](dir, RecordFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -96,7 +91,7 @@ func Load(dir string) (Record, error) {
 	}
 	r := records[0]
 	if len(r.Nodes) == 0 || r.End.Problem == "" && len(r.End.Dumps) != len(r.Nodes) {
-		return r, fmt.Errorf("%w: %s has %d nodes, and what %d of them held at the end", ErrNoRecord, RecordFile, len(r.Nodes), len(r.End.Dumps))
+		return r, fmt.Errorf("%w: %s lists %d nodes but has %d final dumps", ErrNoRecord, RecordFile, len(r.Nodes), len(r.End.Dumps))
 	}
 	if _, err := workload.Choose(workload.All(r.Nodes), r.Config.Workloads); err != nil {
 		return r, fmt.Errorf("%s: %w", RecordFile, err)
@@ -108,7 +103,7 @@ func Load(dir string) (Record, error) {
 		return r, fmt.Errorf("%s: %w", HistoryFile, err)
 	}
 	if r.Length > 0 && len(r.Events) != r.Length {
-		return r, fmt.Errorf("%s: %w: it has %d events, the run had %d", HistoryFile, history.ErrInvalid, len(r.Events), r.Length)
+		return r, fmt.Errorf("%s: %w: it has %d events, want %d", HistoryFile, history.ErrInvalid, len(r.Events), r.Length)
 	}
 	if r.Samples, err = readAny[Sample](dir, SamplesFile); err != nil {
 		return r, err
@@ -125,7 +120,7 @@ func Load(dir string) (Record, error) {
 	return r, nil
 }
 
-// readAny is readAll for a file that need not be there.
+// readAny is like readAll, for an optional file.
 func readAny[T any](dir, name string) ([]T, error) {
 	values, err := readAll[T](dir, name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -175,7 +170,7 @@ func open(dir, name string) (io.ReadCloser, error) {
 	return unpacked{lines, packed}, nil
 }
 
-// unpacked is a compressed file that is read.
+// unpacked reads a compressed file.
 type unpacked struct {
 	*gzip.Reader
 	file io.Closer

@@ -17,7 +17,7 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// save writes a run to a folder, as it is kept.
+// save saves a run in a new directory.
 func save(t *testing.T, got outcome) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
@@ -35,7 +35,7 @@ func write(t *testing.T, path, text string) {
 	}
 }
 
-func TestASavedRunIsJudgedAsItWas(t *testing.T) {
+func TestSavedRunHasSameVerdict(t *testing.T) {
 	tier.Slow(t)
 	for _, bug := range []fake.Bug{
 		fake.None, fake.LostWrite, fake.StaleUpdate, fake.StaleValue, fake.ForkedFeed, fake.Diverged, fake.NeverReady, fake.Crashing,
@@ -57,7 +57,7 @@ func TestASavedRunIsJudgedAsItWas(t *testing.T) {
 				t.Fatal(err)
 			}
 			if !reflect.DeepEqual(undrawn(verdict), undrawn(got.verdict)) {
-				t.Errorf("judged again: %v\nthen: %v", verdict, got.verdict)
+				t.Errorf("checked again: %v\noriginally: %v", verdict, got.verdict)
 			}
 			var printed bytes.Buffer
 			loaded.Print(&printed, verdict)
@@ -68,8 +68,7 @@ func TestASavedRunIsJudgedAsItWas(t *testing.T) {
 	}
 }
 
-// undrawn is the verdict without the drawings of other tools, which are not alike
-// twice.
+// undrawn returns the verdict without its drawings, which are not deterministic.
 func undrawn(v Verdict) Verdict {
 	v.Violations = slices.Clone(v.Violations)
 	for i := range v.Violations {
@@ -78,7 +77,7 @@ func undrawn(v Verdict) Verdict {
 	return v
 }
 
-func TestACompressedHistoryIsLoaded(t *testing.T) {
+func TestLoadCompressedHistory(t *testing.T) {
 	tier.Slow(t)
 	got := fakeRun{change: func(c *Config) { c.Time = 2 * time.Second }}.run(t)
 	dir := save(t, got)
@@ -99,7 +98,7 @@ func TestACompressedHistoryIsLoaded(t *testing.T) {
 	}
 }
 
-func TestLoadSaysWhatIsWrong(t *testing.T) {
+func TestLoadErrors(t *testing.T) {
 	tier.Slow(t)
 	got := fakeRun{change: func(c *Config) { c.Time = 2 * time.Second }}.run(t)
 	for _, test := range []struct {
@@ -112,9 +111,9 @@ func TestLoadSaysWhatIsWrong(t *testing.T) {
 		{"half a record", func(dir string) error { return os.Truncate(filepath.Join(dir, RecordFile), 100) }, nil, RecordFile},
 		{"an empty record", func(dir string) error { return os.Truncate(filepath.Join(dir, RecordFile), 0) }, ErrNoRecord, "0 records"},
 		{"a record of nothing", func(dir string) error { return os.WriteFile(filepath.Join(dir, RecordFile), []byte("{}"), 0o600) }, ErrNoRecord, "0 nodes"},
-		{"a record without an end", func(dir string) error {
+		{"a record without dumps", func(dir string) error {
 			return os.WriteFile(filepath.Join(dir, RecordFile), []byte(`{"nodes":["a","b"],"config":{"workloads":["all"]}}`), 0o600)
-		}, ErrNoRecord, "has 2 nodes, and what 0 of them held"},
+		}, ErrNoRecord, "lists 2 nodes but has 0 final dumps"},
 		{"an unknown workload", func(dir string) error {
 			return os.WriteFile(filepath.Join(dir, RecordFile), []byte(`{"nodes":["a","b"],"config":{"workloads":["x"]},"end":{"problem":"stuck"}}`), 0o600)
 		}, nil, `unknown workload: "x"`},
@@ -123,11 +122,11 @@ func TestLoadSaysWhatIsWrong(t *testing.T) {
 		{"a line is missing", func(dir string) error {
 			_, rest, _ := strings.Cut(got.file, "\n")
 			return os.WriteFile(filepath.Join(dir, HistoryFile), []byte(rest), 0o600)
-		}, history.ErrInvalid, "event 1 stands in the place of event 0"},
+		}, history.ErrInvalid, "found event 1, want event 0"},
 		{"the last lines are missing", func(dir string) error {
 			return os.WriteFile(filepath.Join(dir, HistoryFile), []byte(strings.Join(strings.SplitAfter(got.file, "\n")[:9], "")), 0o600)
 		}, history.ErrInvalid, "it has 9 events"},
-		{"what is not compressed", func(dir string) error {
+		{"invalid gzip data", func(dir string) error {
 			path := filepath.Join(dir, HistoryFile)
 			return os.Rename(path, path+".gz")
 		}, gzip.ErrHeader, HistoryFile + ".gz"},
@@ -145,7 +144,7 @@ func TestLoadSaysWhatIsWrong(t *testing.T) {
 	}
 }
 
-func TestSamplesShowTheNodesAllThroughTheRun(t *testing.T) {
+func TestSamplesCoverWholeRun(t *testing.T) {
 	tier.Slow(t)
 	samples := fakeRun{}.run(t).record.Samples
 	leaders, answers, silent := 0, map[string]int{}, 0
@@ -165,6 +164,6 @@ func TestSamplesShowTheNodesAllThroughTheRun(t *testing.T) {
 		}
 	}
 	if leaders == 0 || len(answers) != 3 || silent == 0 {
-		t.Errorf("answers %v, %d of a leader, %d times a node was silent: want all three", answers, leaders, silent)
+		t.Errorf("responses %v, %d from a leader, %d missing; want some of each", answers, leaders, silent)
 	}
 }

@@ -7,21 +7,19 @@ import (
 	"example.com/gstate/jepsen-like/nemesis"
 )
 
-// tally counts what has happened in a part of a run.
+// tally counts the events in a part of a run.
 type tally struct {
-	// invoked counts the writes that were begun. acknowledged, refused and
-	// unknown count those that have ended, by their end.
-	invoked, acknowledged, refused, unknown int
+	// invoked counts the writes that started. The others count completed writes by outcome.
+	invoked, acknowledged, rejected, unknown int
 	// reads counts the reads that were served.
 	reads int
-	// made counts the faults by name, hits those that were seen to have an
-	// effect, and leaders those that hit a leader.
+	// made counts the faults by name, hits those with an observed effect, and leaders those that
+	// hit a leader.
 	made, hits, leaders map[string]int
 	// faults are all events of the nemesis.
 	faults []history.Event
 }
 
-// tallyOf counts the events.
 func tallyOf(events []history.Event) tally {
 	t := tally{made: map[string]int{}, hits: map[string]int{}, leaders: map[string]int{}}
 	for _, event := range events {
@@ -45,7 +43,7 @@ func (t *tally) addWrite(kind history.Kind) {
 	case history.OK:
 		t.acknowledged++
 	case history.Fail:
-		t.refused++
+		t.rejected++
 	case history.Info:
 		t.unknown++
 	}
@@ -68,7 +66,6 @@ func (t *tally) addFault(event history.Event) {
 	}
 }
 
-// sum returns how many faults there are of all names together.
 func sum(count map[string]int) int {
 	n := 0
 	for _, c := range count {
@@ -77,15 +74,15 @@ func sum(count map[string]int) int {
 	return n
 }
 
-// refusal is a code with which operations of a workload have ended.
-type refusal struct{ workload, code string }
+// rejection is an error code that a workload received.
+type rejection struct{ workload, code string }
 
-// refusals counts the codes of what was refused, or not decided.
-func refusals(calls []history.Call) map[refusal]int {
-	met := map[refusal]int{}
+// rejections counts the error codes of failed and indeterminate operations.
+func rejections(calls []history.Call) map[rejection]int {
+	met := map[rejection]int{}
 	for _, call := range calls {
 		if call.Kind != history.OK && call.Code != "" {
-			met[refusal{call.Workload, call.Code}]++
+			met[rejection{call.Workload, call.Code}]++
 		}
 	}
 	return met

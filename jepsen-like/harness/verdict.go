@@ -11,23 +11,24 @@ import (
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/general"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/internal/rules"
 	"example.com/gstate/jepsen-like/nemesis"
 	"example.com/gstate/jepsen-like/workload"
 )
 
-// Verdict is what a run says about the cluster.
+// Verdict is the result of checking a run.
 type Verdict struct {
-	// Violations are what the cluster must not do.
+	// Violations are the findings that show a violated guarantee.
 	Violations []checker.Finding
-	// Void are the reasons why the run proves nothing, empty if it does.
+	// Void lists the reasons why the run is inconclusive.
 	Void []string
-	// Failure is what the harness could not do, empty if it did its work.
+	// Failure is the harness's own error, if any.
 	Failure string
-	// General says how much the general workload checked. Empty: it did not run.
+	// General says how much the general workload checked. It is empty if that workload did not run.
 	General string
 }
 
-// Outcome is a verdict in a word.
+// Outcome is a verdict in one word.
 type Outcome string
 
 // The outcomes of a run.
@@ -38,8 +39,8 @@ const (
 	Broken    Outcome = "BROKEN"
 )
 
-// Outcome returns the verdict in a word. A violation counts also in a run that
-// has tested too little, but one of a harness that is broken may be its own.
+// Outcome returns the verdict in one word. Broken takes precedence, because a failure of the
+// harness can cause violations. A violation counts even in an inconclusive run.
 func (v Verdict) Outcome() Outcome {
 	switch {
 	case v.Failure != "":
@@ -52,8 +53,8 @@ func (v Verdict) Outcome() Outcome {
 	return Pass
 }
 
-// Judge checks a run that was saved, with the rules of today. The error says
-// which workload of the run there is no more.
+// Judge checks a saved run with the current checkers. It fails if the run used a workload that no
+// longer exists.
 func (r Record) Judge() (Verdict, error) {
 	shares, err := workload.Choose(workload.All(r.Nodes), r.Config.Workloads)
 	if err != nil {
@@ -62,16 +63,15 @@ func (r Record) Judge() (Verdict, error) {
 	return r.judge(shares), nil
 }
 
-// judge checks the whole run.
 func (r Record) judge(shares []workload.Share) Verdict {
 	v := Verdict{Failure: r.Failure}
-	// Last: of several rules that one call breaks, those of its workload say more
-	// clearly what it did.
-	modelled := general.Check(r.Events)
-	witnessed := r.witness(modelled.Foreign)
+	// These findings come last: if one call violates several rules, its workload's finding is the
+	// clearest.
+	modeled := general.Check(r.Events)
+	witnessed := r.witness(modeled.Foreign)
 	r.Events = r.until()
 	calls := history.Calls(r.Events)
-	for _, finding := range slices.Concat(r.findings(shares, calls, modelled.Foreign), modelled.Findings, checker.Availability(r.Events, r.Config.maxGap()), witnessed) {
+	for _, finding := range slices.Concat(r.findings(shares, calls, modeled.Foreign), modeled.Findings, checker.Availability(r.Events, r.Config.maxGap()), witnessed) {
 		if finding.Undecided {
 			v.Void = append(v.Void, finding.String())
 		} else {
@@ -79,18 +79,18 @@ func (r Record) judge(shares []workload.Share) Verdict {
 		}
 	}
 	slices.SortStableFunc(v.Violations, func(a, b checker.Finding) int { return cmp.Compare(a.Place(), b.Place()) })
-	v.Void = append(v.Void, r.premises(shares, tallyOf(r.Events), disturbed(r.Events, calls))...)
+	v.Void = append(v.Void, r.voidReasons(shares, tallyOf(r.Events), duringFaults(r.Events, calls))...)
 	if r.Config.General > 0 {
-		v.General = modelled.String()
-		if modelled.Writes == 0 {
+		v.General = modeled.String()
+		if modeled.Writes == 0 {
 			v.Void = append(v.Void, "the general workload made no write")
 		}
 	}
 	return v
 }
 
-// disturbed returns the calls that were invoked before the cluster had recovered.
-func disturbed(events []history.Event, calls []history.Call) []history.Call {
+// duringFaults returns the calls that were invoked before the cluster had recovered.
+func duringFaults(events []history.Event, calls []history.Call) []history.Call {
 	settled, ok := history.SettledAt(events)
 	if !ok {
 		return calls
@@ -98,8 +98,7 @@ func disturbed(events []history.Event, calls []history.Call) []history.Call {
 	return slices.DeleteFunc(slices.Clone(calls), func(call history.Call) bool { return call.Invoked > settled.Index })
 }
 
-// findings runs all checkers. If the nodes did not come together, those that
-// need the end go without it.
+// findings runs the checkers. If the nodes did not converge, the checkers get no dumps.
 func (r Record) findings(shares []workload.Share, calls []history.Call, foreign checker.Foreign) []checker.Finding {
 	var findings []checker.Finding
 	for _, crash := range r.Crashes {
@@ -143,7 +142,7 @@ func (r Record) until() []history.Event {
 	return r.Events[:r.Back.From]
 }
 
-// witness judges all calls, also those beside the restore of a backup and after it.
+// witness replays the whole history, including the restore phase.
 func (r Record) witness(foreign checker.Foreign) []checker.Finding {
 	dumps, findings := r.End.Dumps, []checker.Finding(nil)
 	if r.Back != nil {
@@ -153,16 +152,15 @@ func (r Record) witness(foreign checker.Foreign) []checker.Finding {
 }
 
 const (
-	// longestGap is how long the cluster may acknowledge nothing. A leader whose disk hangs
-	// stays in office for 20 seconds; the rest is for an election among other faults.
+	// longestGap is the longest allowed write outage. A leader with a hung disk keeps leading for
+	// 20 s; the rest allows for an election during other faults.
 	longestGap = 28 * time.Second
-	// orderlyGap is the same where nothing happens but what an operator does in order: a
-	// leader hands its office over, and if that fails there is one election. That takes a
-	// second; the rest is for a machine that is busy.
+	// orderlyGap is the limit if all faults are graceful operations. The leader transfers its
+	// leadership, or else there is one election of 1 s; the rest allows for a busy machine.
 	orderlyGap = 5 * time.Second
 )
 
-// maxGap returns how long the cluster may acknowledge nothing in such a run.
+// maxGap returns the longest allowed write outage for the configured faults.
 func (c Config) maxGap() time.Duration {
 	if slices.ContainsFunc(c.Nemeses, func(name string) bool { return !nemesis.IsOrderly(name) }) {
 		return longestGap
@@ -181,23 +179,27 @@ func of(name string, calls []history.Call) []history.Call {
 	return own
 }
 
-// shownFindings is how many violations of one rule are printed: one cause often
-// breaks a rule on every item.
+// shownFindings limits the printed violations per rule. One cause often violates a rule on every
+// item.
 const shownFindings = 3
 
-// Print tells what the run was made of, and what it says about the cluster.
+// Print prints the run's statistics, its findings and the verdict.
 func (r Record) Print(out io.Writer, v Verdict) {
 	r.summarize(out)
-	v.announce(out)
+	v.printVerdict(out)
 }
 
-func (v Verdict) announce(out io.Writer) {
+func (v Verdict) printVerdict(out io.Writer) {
 	if v.General != "" {
 		fmt.Fprintln(out, "general workload:", v.General)
 	}
 	count := map[string]int{}
 	for _, finding := range v.Violations {
-		if count[finding.Rule]++; count[finding.Rule] <= shownFindings {
+		count[finding.Rule]++
+		if guarantee := rules.Guarantee(finding.Rule); count[finding.Rule] == 1 && guarantee != "" {
+			fmt.Fprintf(out, "violated guarantee (%s): %s\n", finding.Rule, guarantee)
+		}
+		if count[finding.Rule] <= shownFindings {
 			fmt.Fprintln(out, finding)
 		}
 	}
@@ -210,11 +212,11 @@ func (v Verdict) announce(out io.Writer) {
 	switch v.Outcome() {
 	case Broken:
 		fmt.Fprintln(out, "broken:", v.Failure)
-		fmt.Fprintln(out, "BROKEN: the harness could not do its work, and what is wrong with the cluster may come of that")
+		fmt.Fprintln(out, "BROKEN: the harness failed, and any violation above may be a consequence")
 	case Violation:
-		fmt.Fprintln(out, "FAIL: the cluster has done what it must not do")
+		fmt.Fprintln(out, "FAIL: the cluster violated a guarantee")
 	case Void:
-		fmt.Fprintln(out, "VOID: the run has tested too little to say anything")
+		fmt.Fprintln(out, "VOID: inconclusive, because the run tested too little")
 	default:
 		fmt.Fprintln(out, "PASS")
 	}

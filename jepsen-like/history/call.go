@@ -5,33 +5,32 @@ import (
 	"time"
 )
 
-// Never is the Returned of a call that did not return: its outcome is unknown.
+// Never is the Returned index of a call whose outcome is unknown.
 const Never = math.MaxInt
 
-// NeverAnswered is the Answered of such a call. It differs from Never where int has 32 bits.
+// NeverAnswered is the Answered time of such a call. It differs from Never where int has 32 bits.
 const NeverAnswered time.Duration = math.MaxInt64
 
-// Call is one operation with its end.
+// Call is an invocation paired with its completion.
 type Call struct {
 	Request
 	Answer
 	// Kind is OK, Fail or Info.
 	Kind    Kind
 	Process int
-	// Invoked and Returned are the indices of the call's two events. Returned
-	// is Never for an Info: the write may still be applied.
+	// Invoked and Returned are the indexes of the call's two events. Returned is Never for an Info,
+	// because the write may still be applied.
 	Invoked, Returned int
-	// Sent and Answered are the times of the two events. Answered is NeverAnswered for an
-	// Info. They are for rules about time: others compare indices.
+	// Sent and Answered are the times of the two events. Answered is NeverAnswered for an Info.
+	// Only rules about time use them; the others compare indexes.
 	Sent, Answered time.Duration
 }
 
-// Before reports whether the call had returned when other was invoked.
+// Before reports whether c completed before other was invoked.
 func (c Call) Before(other Call) bool { return c.Returned < other.Invoked }
 
-// Calls returns the operations of a history in the order of their invocation.
-// One whose completion is missing, since the history ends before it, is an
-// Info. Faults and what onlookers saw are left out.
+// Calls returns the client operations of a history in invocation order. An operation without a
+// completion is an Info. Events of the nemesis and of observers are omitted.
 func Calls(events []Event) []Call {
 	var calls []Call
 	place := map[int64]int{}

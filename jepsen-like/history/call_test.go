@@ -8,7 +8,7 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-func TestCallsPairsTheEndsOfEachOperation(t *testing.T) {
+func TestCallsPairsEvents(t *testing.T) {
 	recorder := history.NewRecorder(new(bytes.Buffer))
 	first := recorder.Invoke(0, history.Request{Function: history.Insert, Item: "x"})
 	second := recorder.Invoke(1, history.Request{Function: history.Get, Item: "y"})
@@ -40,7 +40,7 @@ func TestCallsPairsTheEndsOfEachOperation(t *testing.T) {
 	}
 }
 
-func TestWritesAreToldFromReads(t *testing.T) {
+func TestFunctionWrites(t *testing.T) {
 	for _, function := range []history.Function{history.Insert, history.Update, history.Put, history.Remove} {
 		if !function.Writes() {
 			t.Errorf("%s writes", function)
@@ -53,7 +53,7 @@ func TestWritesAreToldFromReads(t *testing.T) {
 	}
 }
 
-func TestOnlyTheTreeDecides(t *testing.T) {
+func TestAnswerDecided(t *testing.T) {
 	for code, want := range map[string]bool{
 		history.NotFound: true, history.Exists: true, history.Conflict: true,
 		"no_leader": false, "busy": false, "": false,

@@ -11,12 +11,22 @@ import (
 	"strings"
 )
 
-// absent stands in EDN for an item that is not there. Knossos takes a read of
-// nil for one that knows nothing.
+// absent represents a missing item in EDN. Knossos treats a read of nil as unconstrained.
 const absent = ":absent"
 
-// WriteEDN writes a history in the form of Jepsen, one map a line: see the
-// package comment.
+// WriteEDN writes a history in Jepsen's format, one map per line:
+//
+//	{:index 7, :time 1203000, :type :invoke, :process 3, :f :cas, :value ["registers/r1" [4 9]], :node "a"}
+//	{:index 8, :time 1204000, :type :info, :process :nemesis, :f :kill, :value ["b" "leader"]}
+//
+// Items are independent registers with the model (cas-register :absent), so each value is a
+// jepsen.independent/tuple of the item and the operation's value. An insert is a :cas from :absent,
+// and a removal is a :write of :absent. A conditional write is a :cas from the item's value at the
+// condition's revision, or a weaker :write if no response shows that value. A :local-read may be
+// stale and must be filtered out.
+//
+// List transactions and their reads are :txn operations of Elle's list-append. Other operations
+// keep their own names, as do those on items that can expire or that transactions change.
 func WriteEDN(w io.Writer, events []Event) error {
 	out := bufio.NewWriter(w)
 	known := registersOf(events)
@@ -31,26 +41,25 @@ func WriteEDN(w io.Writer, events []Event) error {
 	return nil
 }
 
-// moment is an item at the revision of one of its changes.
-type moment struct {
+// version identifies one version of an item.
+type version struct {
 	item     string
 	revision uint64
 }
 
-// registers is what a history tells of its items.
+// registers is what a history shows about its items.
 type registers struct {
-	// values are what items held after their changes, as far as answers told it,
-	// in EDN.
-	values map[moment]string
-	// others are items that are no registers: they can end without a removal, or
-	// transactions change them.
+	// values holds the known value of each version, in EDN.
+	values map[version]string
+	// others are the items that are not registers, because they can expire or transactions change
+	// them.
 	others map[string]bool
-	// lists are those that transactions append to, and their parents.
+	// lists are the items that transactions append to, and their parents.
 	lists map[string]bool
 }
 
 func registersOf(events []Event) registers {
-	known := registers{map[moment]string{}, map[string]bool{}, map[string]bool{}}
+	known := registers{map[version]string{}, map[string]bool{}, map[string]bool{}}
 	for _, event := range events {
 		if event.Ends() || event.While != "" {
 			known.others[event.Item] = true
@@ -64,17 +73,16 @@ func registersOf(events []Event) registers {
 		switch {
 		case event.Kind != OK || event.Revision == 0 || event.Function == Transact:
 		case event.Function == Remove:
-			known.values[moment{event.Item, event.Revision}] = absent
+			known.values[version{event.Item, event.Revision}] = absent
 		case event.Function.Writes():
-			known.values[moment{event.Item, event.Revision}] = fmt.Sprint(event.Number)
+			known.values[version{event.Item, event.Revision}] = fmt.Sprint(event.Number)
 		case event.Function == Get && event.Found:
-			known.values[moment{event.Item, event.Modified}] = fmt.Sprint(event.Value)
+			known.values[version{event.Item, event.Modified}] = fmt.Sprint(event.Value)
 		}
 	}
 	return known
 }
 
-// line returns one event.
 func (r registers) line(event Event) string {
 	fields := []string{
 		fmt.Sprintf(":index %d", event.Index),
@@ -91,8 +99,8 @@ func (r registers) line(event Event) string {
 	return "{" + strings.Join(fields, ", ") + "}"
 }
 
-// outside returns the fields of an event that is no client's. Jepsen gives such
-// processes names.
+// outside returns the fields of an event that belongs to no client. Jepsen gives such processes
+// names.
 func outside(event Event) []string {
 	process := ":nemesis"
 	if event.Process != Nemesis {
@@ -102,7 +110,7 @@ func outside(event Event) []string {
 	return []string{":process " + process, ":f " + word(string(event.Function)), ":value " + value}
 }
 
-// problem returns the field that says why an operation failed, if it did.
+// problem returns the :error field of a failed operation.
 func problem(event Event) []string {
 	switch {
 	case event.Kind == Invoke || event.Kind == OK:
@@ -113,8 +121,8 @@ func problem(event Event) []string {
 	return []string{":error " + quote(event.Detail)}
 }
 
-// operation returns the function and the value by which Jepsen knows the
-// operation. One that it does not know keeps its name, with its item.
+// operation returns Jepsen's function and value for an event. An operation without an equivalent
+// keeps its name.
 func (r registers) operation(event Event) (f, value string) {
 	number := fmt.Sprint(event.Number)
 	switch {
@@ -131,7 +139,7 @@ func (r registers) operation(event Event) (f, value string) {
 	case Remove:
 		return ":write", tuple(event, absent)
 	case Put, Update:
-		if old, known := r.values[moment{event.Item, event.IfMatch}]; known {
+		if old, known := r.values[version{event.Item, event.IfMatch}]; known {
 			return ":cas", tuple(event, swap(old, number))
 		}
 		return ":write", tuple(event, number)
@@ -139,9 +147,8 @@ func (r registers) operation(event Event) (f, value string) {
 	return word(string(event.Function)), tuple(event, number)
 }
 
-// microOperations is the value of a transaction as Elle reads it: its appends, and its
-// reads with the lists that they have seen. A read of all lists tells of those that
-// it has found.
+// microOperations returns a transaction's appends and reads in Elle's format. A read of all lists
+// becomes one read per list that it found.
 func microOperations(event Event) string {
 	var list []string
 	for place, clause := range event.Then {
@@ -164,7 +171,7 @@ func microOperations(event Event) string {
 	return "[" + strings.Join(list, " ") + "]"
 }
 
-// vector returns a list of numbers in EDN, where commas are blanks.
+// vector converts a JSON array of numbers to EDN.
 func vector(list json.RawMessage) string {
 	if string(list) == "null" {
 		return "[]"
@@ -172,7 +179,7 @@ func vector(list json.RawMessage) string {
 	return strings.ReplaceAll(string(list), ",", " ")
 }
 
-// readName tells reads that may be old from those that Knossos can judge.
+// readName distinguishes the reads that Knossos can check from those that may be stale.
 func readName(event Event) string {
 	if event.Linearizable {
 		return ":read"
@@ -180,7 +187,7 @@ func readName(event Event) string {
 	return ":local-read"
 }
 
-// read returns what a read has seen: nil before, and if it was not served.
+// read returns the value of a read, or nil for an invocation or a failure.
 func read(event Event) string {
 	switch {
 	case event.Kind != OK:
@@ -209,8 +216,7 @@ func word(text string) string {
 	return quote(text)
 }
 
-// quote returns a string: EDN knows the escapes of JSON. A string always has a
-// JSON form.
+// quote returns an EDN string, which has the same escapes as JSON.
 func quote(text string) string {
 	quoted, _ := json.Marshal(text)
 	return string(quoted)

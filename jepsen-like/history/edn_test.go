@@ -37,11 +37,11 @@ func TestWriteEDN(t *testing.T) {
 			`:type :invoke, :process 3, :f :cas, :value ["users/u1" [:absent 1]], :node "a"}`},
 		{"a write", history.Event{Kind: history.OK, Process: 3, Request: request(2, history.Put), Answer: history.Answer{Revision: 5}},
 			`:type :ok, :process 3, :f :write, :value ["users/u1" 2], :node "a"}`},
-		{"a write on the condition of what is known", history.Event{Kind: history.Fail, Request: since(4, request(2, history.Put)), Answer: history.Answer{Code: history.Conflict}},
+		{"a write conditional on a known version", history.Event{Kind: history.Fail, Request: since(4, request(2, history.Put)), Answer: history.Answer{Code: history.Conflict}},
 			`:type :fail, :process 0, :f :cas, :value ["users/u1" [77 2]], :node "a", :error :conflict}`},
-		{"an update on the condition of a removal", history.Event{Kind: history.Invoke, Request: since(6, request(2, history.Update))},
+		{"an update conditional on a removal", history.Event{Kind: history.Invoke, Request: since(6, request(2, history.Update))},
 			`:f :cas, :value ["users/u1" [:absent 2]], :node "a"}`},
-		{"a write on the condition of what is not known", history.Event{Kind: history.Info, Request: since(3, request(2, history.Put)), Answer: history.Answer{Detail: `no "answer"`}},
+		{"a write conditional on an unknown version", history.Event{Kind: history.Info, Request: since(3, request(2, history.Put)), Answer: history.Answer{Detail: `no "answer"`}},
 			`:type :info, :process 0, :f :write, :value ["users/u1" 2], :node "a", :error "no \"answer\""}`},
 		{"a removal", history.Event{Kind: history.OK, Request: request(2, history.Remove), Answer: history.Answer{Revision: 8}},
 			`:f :write, :value ["users/u1" :absent], :node "a"}`},
@@ -51,17 +51,17 @@ func TestWriteEDN(t *testing.T) {
 			`:f :read, :value ["users/u1" 2], :node "a"}`},
 		{"a read that finds nothing", history.Event{Kind: history.OK, Request: linearizable},
 			`:f :read, :value ["users/u1" :absent], :node "a"}`},
-		{"a read that may be old", history.Event{Kind: history.OK, Request: request(9, history.Get)},
+		{"a local read", history.Event{Kind: history.OK, Request: request(9, history.Get)},
 			`:f :local-read, :value ["users/u1" :absent], :node "a"}`},
-		{"what Jepsen does not know", history.Event{Kind: history.Invoke, Request: request(9, "acquire the lock")},
+		{"a function without a Jepsen equivalent", history.Event{Kind: history.Invoke, Request: request(9, "acquire the lock")},
 			`:f "acquire the lock", :value ["users/u1" 9], :node "a"}`},
-		{"an item that ends by itself", history.Event{Kind: history.Invoke, Request: history.Request{Number: 9, Function: history.Put, Item: "leases/l1", Node: "a"}},
+		{"an expiring item", history.Event{Kind: history.Invoke, Request: history.Request{Number: 9, Function: history.Put, Item: "leases/l1", Node: "a"}},
 			`:f :put, :value ["leases/l1" 9], :node "a"}`},
-		{"an item that ends with another one", history.Event{Kind: history.OK, Request: history.Request{Number: 9, Function: history.Get, Item: "leases/l2", Node: "a"}},
+		{"a dependent item", history.Event{Kind: history.OK, Request: history.Request{Number: 9, Function: history.Get, Item: "leases/l2", Node: "a"}},
 			`:f :get, :value ["leases/l2" 9], :node "a"}`},
 		{"a transaction that is sent", history.Event{Kind: history.Invoke, Request: transaction},
 			`:f :txn, :value [[:append "lists1/k2" 12] [:r "lists1/k0" nil]], :node "a"}`},
-		{"a transaction that is made", history.Event{Kind: history.OK, Request: transaction, Answer: history.Answer{Results: []json.RawMessage{json.RawMessage("null"), json.RawMessage("[4,9]")}}},
+		{"a committed transaction", history.Event{Kind: history.OK, Request: transaction, Answer: history.Answer{Results: []json.RawMessage{json.RawMessage("null"), json.RawMessage("[4,9]")}}},
 			`:f :txn, :value [[:append "lists1/k2" 12] [:r "lists1/k0" [4 9]]], :node "a"}`},
 		{"a read of all lists", history.Event{Kind: history.OK, Request: history.Request{Function: history.Get, Item: "lists1", Node: "a"}, Answer: history.Answer{Whole: json.RawMessage(`{"k2":[12],"k0":[4,9]}`)}},
 			`:f :txn, :value [[:r "lists1/k0" [4 9]] [:r "lists1/k2" [12]]], :node "a"}`},
@@ -71,7 +71,7 @@ func TestWriteEDN(t *testing.T) {
 			`:f :get, :value ["set0" 9], :node "a"}`},
 		{"a fault", history.Event{Kind: history.Info, Process: history.Nemesis, Request: fault, Answer: history.Answer{Detail: "leader"}},
 			`:type :info, :process :nemesis, :f :kill, :value ["b" "leader"]}`},
-		{"what neither a client nor a fault has done", history.Event{Kind: history.Info, Process: -2, Request: history.Request{Function: "look", Node: "b"}},
+		{"an observer's event", history.Event{Kind: history.Info, Process: -2, Request: history.Request{Function: "look", Node: "b"}},
 			`:type :info, :process :onlooker, :f :look, :value ["b" ""]}`},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -96,7 +96,7 @@ func TestWriteEDN(t *testing.T) {
 	}
 }
 
-func TestWriteEDNTellsThatItCouldNot(t *testing.T) {
+func TestWriteEDNReturnsWriteError(t *testing.T) {
 	if err := history.WriteEDN(full{}, make([]history.Event, 1000)); !errors.Is(err, errFull) {
 		t.Errorf("got %v, want %v", err, errFull)
 	}

@@ -5,10 +5,13 @@ import (
 	"time"
 )
 
-// Kind says which of its two moments an event is, and how an operation ended.
+// Kind is the type of an event: an invocation or one of three completions.
 type Kind string
 
-// The kinds: see the package comment.
+// The kinds have Jepsen's meanings. OK means that the operation succeeded, and Fail that it
+// certainly had no effect, which includes every read that was not served. Info means that a write
+// may have been applied or may be applied later. After an Info, the client continues under a new
+// process number.
 const (
 	Invoke Kind = "invoke"
 	OK     Kind = "ok"
@@ -16,27 +19,26 @@ const (
 	Info   Kind = "info"
 )
 
-// Function is what an operation asks for.
+// Function is the type of an operation.
 type Function string
 
-// The functions of the workloads. Those of the nemesis are named by it.
+// The functions of the workloads. The nemesis defines its own.
 const (
-	// Insert makes an item where nothing may stand yet.
+	// Insert creates an item that must not exist.
 	Insert Function = "insert"
-	// Update changes an item that must be there.
+	// Update changes an item that must exist.
 	Update Function = "update"
-	// Put writes an item, whatever stands there.
+	// Put writes an item whether or not it exists.
 	Put Function = "put"
-	// Remove removes an item that must be there.
+	// Remove deletes an item that must exist.
 	Remove Function = "remove"
-	// Get reads an item, with all beneath it.
+	// Get reads an item with its descendants.
 	Get Function = "get"
-	// Transact decides the clauses of If and makes those of Then, all or none.
+	// Transact applies the clauses of Then atomically if those of If hold.
 	Transact Function = "transact"
-	// Outcome asks what has become of a write whose outcome is unknown.
+	// Outcome looks up the outcome of an indeterminate write.
 	Outcome Function = "outcome"
-	// Backup reads all that there is, as a file that can be restored, and Restore makes
-	// the tree what was in one.
+	// Backup reads the whole tree as a backup file, and Restore replaces the tree with one.
 	Backup  Function = "backup"
 	Restore Function = "restore"
 )
@@ -46,161 +48,153 @@ func (f Function) Writes() bool {
 	return f == Insert || f == Update || f == Put || f == Remove || f == Transact || f == Restore
 }
 
-// Codes of a refusal that was decided by the state of the tree. They are those
-// of the HTTP contract.
+// The HTTP API's codes for rejections that depend on the state of the tree.
 const (
 	NotFound = "not_found"
 	Exists   = "exists"
 	Conflict = "conflict"
 )
 
-// The codes of a write that ended without a decision.
+// The codes for indeterminate writes.
 const (
-	// OutcomeUnknown is the code of a write that ends without a decision, but
-	// with an id by which Outcome can ask for it.
+	// OutcomeUnknown marks an indeterminate write whose response has an ID for Outcome.
 	OutcomeUnknown = "outcome_unknown"
-	// GivenUp is the code of an outcome: the write was not made, and never will
-	// be.
+	// GivenUp is the result of an Outcome for a write that was not applied and never will be.
 	GivenUp = "given_up"
 )
 
-// Unexpected is the code of an answer that has none and makes no sense.
+// Unexpected is the code that the harness assigns to a malformed response.
 const Unexpected = "unexpected"
 
-// The process numbers of events that are no client's.
+// The process numbers of events that belong to no client.
 const (
-	// Nemesis makes faults.
+	// Nemesis injects faults.
 	Nemesis = -1
-	// Onlooker looks at the nodes from outside, and follows what they tell.
+	// Onlooker is the observer that samples the nodes and reads their watch streams.
 	Onlooker = -2
 )
 
 // Stepped is the function of a step of the general workload. Item names its episode.
 const Stepped Function = "step"
 
-// Request is one operation as it is sent.
+// Request is an operation as it is sent.
 type Request struct {
-	// Number is the operation's own: the recorder gives it, from 1. A write
-	// leaves it behind as the item's value. 0 marks a fault.
+	// Number identifies the operation. The recorder assigns it, starting at 1, and a write stores
+	// it as the item's value. It is 0 for a fault.
 	Number int64 `json:"number,omitempty"`
-	// Workload names whose operation it is.
+	// Workload is the name of the workload that sent the operation.
 	Workload string `json:"workload,omitempty"`
-	// Step counts from 1 where the workload plays a scenario, else it is 0.
+	// Step is the position in a scripted scenario, starting at 1, or else 0.
 	Step     int      `json:"step,omitempty"`
 	Function Function `json:"function"`
-	// Node is the id of the node that is asked, or that a fault hits.
+	// Node is the ID of the node that receives the request or the fault.
 	Node string `json:"node,omitempty"`
-	// Item is the item's path, its keys joined by slashes. No key has a slash.
+	// Item is the item's path, with its keys joined by slashes. No key contains a slash.
 	Item string `json:"item,omitempty"`
-	// Field is the key beneath the item that takes the number. Empty: the
-	// number is the item's own value.
+	// Field is the key under the item that stores the number. If it is empty, the item itself does.
 	Field string `json:"field,omitempty"`
-	// IfMatch is the revision since which the item must be unmodified. 0: no
-	// condition.
+	// IfMatch, if not 0, is the revision since which the item must be unmodified.
 	IfMatch uint64 `json:"if_match,omitempty"`
-	// AtLeast is the revision that a read waits for. 0: it does not wait.
+	// AtLeast, if not 0, is the revision that a read waits for.
 	AtLeast uint64 `json:"at_least,omitempty"`
-	// Linearizable asks a read for all that was acknowledged before it.
+	// Linearizable makes a read include every write that was acknowledged before it.
 	Linearizable bool `json:"linearizable,omitempty"`
-	// Timeout is how long the node may try. 0: as long as the client likes.
+	// Timeout is how long the node may try. If it is 0, the client's default applies.
 	Timeout time.Duration `json:"timeout_ns,omitempty"`
-	// TTL is the lease that a write gives to its item. 0: it gives none.
+	// TTL, if not 0, is the lease that a write gives its item.
 	TTL time.Duration `json:"ttl_ns,omitempty"`
-	// Ephemeral is for how long the node may be silent with which the item is to
-	// live. 0: it lives with none.
+	// Ephemeral, if not 0, ties the item to the node's session, and is how long the node may be
+	// unreachable.
 	Ephemeral time.Duration `json:"ephemeral_ns,omitempty"`
-	// While is the item with which this one is to live. Empty: none.
+	// While, if not empty, is the owner with which the item is deleted.
 	While string `json:"while,omitempty"`
-	// Held is an item that must be the one that revision Token created: a lock,
-	// under which the write is made. Empty: no condition.
+	// Held, if not empty, is a lock that fences the write: it must be the item that revision Token
+	// created.
 	Held  string `json:"held,omitempty"`
 	Token uint64 `json:"token,omitempty"`
 	// If and Then are the conditions and the operations of a transaction.
 	If   []Clause `json:"if,omitempty"`
 	Then []Clause `json:"then,omitempty"`
-	// Write is the id of the write that an Outcome asks for, and Of its number.
+	// Write is the ID of the write that an Outcome looks up, and Of is its number.
 	Write string `json:"write_id,omitempty"`
 	Of    int64  `json:"of,omitempty"`
 }
 
-// Ends reports whether the write gives its item an end that takes a revision of
-// its own, as no write does. What lives with another item ends in its revision.
+// Ends reports whether the write's item can expire in a revision of its own. A dependent item is
+// deleted in the same revision as its owner.
 func (r Request) Ends() bool { return r.TTL > 0 || r.Ephemeral > 0 }
 
-// Depends reports whether the write depends on another item than its own: a refusal
-// may tell of that one alone.
+// Depends reports whether the write depends on another item, which may then be the cause of a
+// rejection.
 func (r Request) Depends() bool { return r.Held != "" || r.While != "" }
 
-// Clause is a condition or an operation of a transaction. What a function means
-// and which fields it has is in the HTTP contract.
+// Clause is a condition or an operation of a transaction, as defined by the HTTP API.
 type Clause struct {
-	// Function is the contract's name, as in "unmodified" or "append".
+	// Function is the API's name, such as "unmodified" or "append".
 	Function Function `json:"function"`
-	// Item is a path as that of a Request.
+	// Item is a path as in Request.Item.
 	Item string `json:"item,omitempty"`
 	// Since is the revision of a condition.
 	Since uint64 `json:"since,omitempty"`
-	// Query is what a condition of "matches" asks at the item, and Result what
-	// it must give.
+	// Query is the query of a "matches" condition, and Result is its expected result.
 	Query  json.RawMessage `json:"query,omitempty"`
 	Result json.RawMessage `json:"result,omitempty"`
-	// Value is that of an operation, or of a condition of "equals".
+	// Value is the operand of an operation or of an "equals" condition.
 	Value json.RawMessage `json:"value,omitempty"`
 }
 
-// The functions of clauses that the workloads use, beside those of requests.
+// The clause functions that the workloads use in addition to those of requests.
 const (
 	Missing    Function = "missing"
 	Unmodified Function = "unmodified"
 	Matches    Function = "matches"
 	Set        Function = "set"
 	Add        Function = "add"
-	// Append appends a number, which nothing else appends, to a list.
+	// Append appends a unique number to a list.
 	Append Function = "append"
 )
 
-// Answer is what came back. An Invoke has none.
+// Answer is the response to a request. An Invoke has none.
 type Answer struct {
-	// Revision is that of the write, of the tree that was read, or of the tree
-	// that refused; in a conflict it is that of the newest change at or beneath
-	// the item, which stood in the way. 0: the answer had none.
+	// Revision is the revision of the write, or of the tree that was read or that rejected the
+	// write. For a conflict, it is the newest change at or under the item. It is 0 if the response
+	// had none.
 	Revision uint64 `json:"revision,omitempty"`
-	// Code is the refusal's, in the words of the HTTP contract. Empty: none.
+	// Code is the HTTP API's error code, or empty.
 	Code string `json:"code,omitempty"`
-	// Found says that a read found the item. The next two are its own.
+	// Found is set if a read found the item, which Value and Modified then describe.
 	Found bool `json:"found,omitempty"`
-	// Value is the number of the write that a read sees.
+	// Value is the number of the write that a read returned.
 	Value int64 `json:"value,omitempty"`
-	// Modified is the newest revision at or beneath the item that was read.
+	// Modified is the newest revision at or under the item that was read.
 	Modified uint64 `json:"modified,omitempty"`
-	// Life is which start of the node has answered, from 1. 0: that is not known,
-	// since the node was started meanwhile.
+	// Life identifies the node's process by its start count, from 1. It is 0 if the node restarted
+	// during the call.
 	Life int `json:"life,omitempty"`
-	// Whole is what a read has found that is not the number of a write.
+	// Whole is the result of a read that returned something other than a write's number.
 	Whole json.RawMessage `json:"whole,omitempty"`
-	// Results has what each operation of a transaction gave, by its place.
+	// Results has the result of each operation of a transaction.
 	Results []json.RawMessage `json:"results,omitempty"`
-	// WriteID is what Outcome takes, if the outcome is unknown.
+	// WriteID identifies an indeterminate write for Outcome.
 	WriteID string `json:"unknown_id,omitempty"`
-	// Detail is text for the person who reads the history.
+	// Detail is human-readable text.
 	Detail string `json:"detail,omitempty"`
 }
 
-// Decided reports whether the answer is a refusal that the state of the tree
-// decided. Other refusals, such as "no_leader", say nothing about the tree.
+// Decided reports whether the response is a rejection that depends on the state of the tree. Other
+// failures, such as "no_leader", say nothing about the tree.
 func (a Answer) Decided() bool {
 	return a.Code == NotFound || a.Code == Exists || a.Code == Conflict
 }
 
 // Event is one line of a history.
 type Event struct {
-	// Index is the event's place in the history, from 0.
+	// Index is the event's position in the history, from 0.
 	Index int `json:"index"`
-	// Time is how long after the start of the run, by the monotonic clock. It
-	// is for people: the checkers compare indices.
+	// Time is the monotonic time since the start of the run. The order of events is given by Index.
 	Time time.Duration `json:"time_ns"`
 	Kind Kind          `json:"type"`
-	// Process is the client's present number, Nemesis or Onlooker.
+	// Process is the client's current process number, Nemesis or Onlooker.
 	Process int `json:"process"`
 	Request
 	Answer

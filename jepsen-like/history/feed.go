@@ -5,36 +5,36 @@ import (
 	"time"
 )
 
-// Change is a part of the tree that a revision has changed.
+// Change is a part of the tree that a revision changed.
 type Change struct {
-	// Path is the text of the part's path, as in users.u7.write.
+	// Path is the path of the changed part, such as users.u7.write.
 	Path string `json:"path"`
-	// Old and New are what stood there and what does now. Empty: nothing.
+	// Old and New are the values before and after. They are empty for a missing item.
 	Old json.RawMessage `json:"old,omitempty"`
 	New json.RawMessage `json:"new,omitempty"`
 }
 
-// News is what a change feed tells at once.
+// News is one event of a change feed.
 type News struct {
-	// Time is how long after the start of the run it came, for people.
+	// Time is when the event arrived, since the start of the run.
 	Time time.Duration `json:"time_ns"`
-	// Node is the one that has told it.
+	// Node is the node that sent the event.
 	Node string `json:"node"`
-	// Revision is the one that the changes lead to.
+	// Revision is the revision after the changes.
 	Revision uint64 `json:"revision"`
-	// Gap says that what came between the news before and this may be missing, as
-	// it is of the first. Whole is then all that the tree holds.
+	// Gap is set on the first event, and if changes since the previous event may be missing. Whole
+	// is then the entire tree.
 	Gap   bool            `json:"gap,omitempty"`
 	Whole json.RawMessage `json:"whole,omitempty"`
-	// Changes are all that the revision has changed, unless there is a gap.
+	// Changes are all changes of the revision, unless Gap is set.
 	Changes []Change `json:"changes,omitempty"`
-	// Reasons say what has made the changes, as in "write" or "lease".
+	// Reasons are the causes of the changes, such as "write" or "lease".
 	Reasons []string `json:"reasons,omitempty"`
 }
 
-// Feed is what one follower of the change feed has heard, in that order.
+// Feed is the sequence of events that one reader of the change feed received.
 type Feed struct {
-	// Name is the id of the node that it prefers.
+	// Name is the ID of the reader's preferred node.
 	Name string
 	News []News
 }

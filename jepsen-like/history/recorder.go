@@ -10,24 +10,24 @@ import (
 	"time"
 )
 
-// Recorder gives events their place, keeps them, and writes them out. Make
-// one with NewRecorder.
+// Recorder orders events, keeps them in memory and writes them out. It is safe for concurrent use.
+// Create one with NewRecorder.
 type Recorder struct {
 	start time.Time
 	mu    struct {
 		sync.Mutex
 		events []Event
-		// number is the last one given to an operation.
+		// number is the last operation number assigned.
 		number int64
-		// lines writes to out, whose first error stays: what comes after it
-		// is kept in memory only, so that the run can still be judged.
+		// lines writes to out. After a write error, events are kept in memory only, so that the run
+		// can still be checked.
 		lines *json.Encoder
 		out   *bufio.Writer
 	}
 }
 
-// NewRecorder returns a recorder that writes each event to out as a line of
-// JSON. The time of the run begins now. The caller closes out, after Flush.
+// NewRecorder returns a recorder that writes each event to out as a line of JSON, and starts the
+// run's clock. The caller closes out after Flush.
 func NewRecorder(out io.Writer) *Recorder {
 	r := &Recorder{start: time.Now()}
 	r.mu.out = bufio.NewWriter(out)
@@ -35,8 +35,7 @@ func NewRecorder(out io.Writer) *Recorder {
 	return r
 }
 
-// Invoke records that the request is about to be sent, and returns it with its
-// number. It does not wait.
+// Invoke records that the request is about to be sent, and returns it with its number.
 func (r *Recorder) Invoke(process int, request Request) Request {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -46,14 +45,14 @@ func (r *Recorder) Invoke(process int, request Request) Request {
 	return request
 }
 
-// Complete records how a request that Invoke returned has ended.
+// Complete records the outcome of a request that Invoke returned.
 func (r *Recorder) Complete(process int, request Request, kind Kind, answer Answer) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.addLocked(Event{Kind: kind, Process: process, Request: request, Answer: answer})
 }
 
-// Fault records what the nemesis does to a node; detail may say more.
+// Fault records an action of the nemesis on a node. detail is optional.
 func (r *Recorder) Fault(function Function, node, detail string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -65,7 +64,7 @@ func (r *Recorder) Fault(function Function, node, detail string) {
 	})
 }
 
-// Look records what was seen of a node from outside.
+// Look records a status sample of a node.
 func (r *Recorder) Look(node string, sample Sample) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -84,8 +83,7 @@ func (r *Recorder) Settle() {
 	r.addLocked(Event{Kind: Info, Process: Onlooker, Request: Request{Function: Settled}})
 }
 
-// Open records that a stream is about to be opened on a node, to go on from a
-// revision.
+// Open records that a stream is about to be opened on a node, resuming from the revision since.
 func (r *Recorder) Open(node, stream string, since uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -97,7 +95,7 @@ func (r *Recorder) Open(node, stream string, since uint64) {
 	})
 }
 
-// Tell records what a node has told a stream, or was asked for it.
+// Tell records a watch event, or the result of the watch's final query.
 func (r *Recorder) Tell(function Function, node string, revision uint64, telling Telling) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -117,34 +115,33 @@ func (r *Recorder) Step(node, episode string, exchange json.RawMessage) {
 	r.addLocked(Event{Kind: Info, Process: Onlooker, Request: Request{Function: Stepped, Node: node, Item: episode}, Exchange: exchange})
 }
 
-// addLocked takes the time itself, so that times rise as indices do.
+// addLocked reads the clock under the lock, so that times increase with indexes.
 func (r *Recorder) addLocked(event Event) {
 	event.Index = len(r.mu.events)
 	event.Time = r.Elapsed()
 	r.mu.events = append(r.mu.events, event)
-	// Flush returns the error of the writer; an event always has a JSON form.
+	// Flush returns the writer's error, and encoding an event cannot fail.
 	_ = r.mu.lines.Encode(event)
 }
 
-// Began returns the moment from which the time of the run is counted.
+// Began returns the start time of the run.
 func (r *Recorder) Began() time.Time { return r.start }
 
-// Elapsed returns the time of the run: that of an event which happens now.
+// Elapsed returns the time since the start of the run.
 func (r *Recorder) Elapsed() time.Duration { return time.Since(r.start) }
 
-// Since returns the events from an index on, up to now. The slice is only to be
-// read: others may hold a part of it.
+// Since returns the events from index on. The slice is shared and must not be modified.
 func (r *Recorder) Since(index int) []Event {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clip(r.mu.events[index:])
 }
 
-// Events returns all events up to now, as Since does.
+// Events returns all events so far. The slice is shared and must not be modified.
 func (r *Recorder) Events() []Event { return r.Since(0) }
 
-// Flush writes out what is buffered. It returns the first error of any write
-// since the start: the file is incomplete then, the recorder is not.
+// Flush writes the buffered events and returns the first error of any write. After an error the
+// file is incomplete, but the events in memory are not.
 func (r *Recorder) Flush() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -26,7 +26,7 @@ func lines(t *testing.T, text string) []history.Event {
 	return events
 }
 
-func TestTheFileHoldsWhatTheRecorderHolds(t *testing.T) {
+func TestRecorderFileMatchesMemory(t *testing.T) {
 	var file bytes.Buffer
 	recorder := history.NewRecorder(&file)
 	request := recorder.Invoke(3, history.Request{
@@ -46,7 +46,7 @@ func TestTheFileHoldsWhatTheRecorderHolds(t *testing.T) {
 	}
 }
 
-func TestEventsOfManyProcessesGetOneOrder(t *testing.T) {
+func TestRecorderOrdersConcurrentEvents(t *testing.T) {
 	var file bytes.Buffer
 	recorder := history.NewRecorder(&file)
 	var processes sync.WaitGroup
@@ -78,7 +78,7 @@ func TestEventsOfManyProcessesGetOneOrder(t *testing.T) {
 	}
 }
 
-func TestSinceReturnsOnlyWhatIsNew(t *testing.T) {
+func TestSinceReturnsNewEvents(t *testing.T) {
 	recorder := history.NewRecorder(new(bytes.Buffer))
 	recorder.Fault("kill", "a", "")
 	recorder.Fault("kill", "b", "")
@@ -99,7 +99,7 @@ var errFull = errors.New("disk full")
 
 func (full) Write([]byte) (int, error) { return 0, errFull }
 
-func TestAFileThatCannotBeWrittenIsReportedAndTheRunGoesOn(t *testing.T) {
+func TestRecorderSurvivesWriteError(t *testing.T) {
 	recorder := history.NewRecorder(full{})
 	for range 1000 {
 		recorder.Fault("kill", "a", "")
@@ -112,7 +112,7 @@ func TestAFileThatCannotBeWrittenIsReportedAndTheRunGoesOn(t *testing.T) {
 	}
 }
 
-func TestWhatOnlookersSeeIsInTheFileAndIsNoCall(t *testing.T) {
+func TestObserverEventsAreNotCalls(t *testing.T) {
 	var file bytes.Buffer
 	recorder := history.NewRecorder(&file)
 	request := recorder.Invoke(0, history.Request{Function: history.Get})
@@ -120,7 +120,7 @@ func TestWhatOnlookersSeeIsInTheFileAndIsNoCall(t *testing.T) {
 	recorder.Open("a", "s", 8)
 	recorder.Tell(history.Told, "a", 9, history.Telling{Stream: "s", Result: "{}", Synced: true, Reset: true})
 	if _, settled := history.SettledAt(recorder.Events()); settled {
-		t.Error("the cluster has recovered before it was said")
+		t.Error("the history is settled before Settle")
 	}
 	recorder.Settle()
 	recorder.Complete(0, request, history.OK, history.Answer{Life: 1})

@@ -30,13 +30,13 @@ func TestValidate(t *testing.T) {
 		{"nothing", nil, ""},
 		{"an operation and faults", []history.Event{fault, invoke, fault, end, fault}, ""},
 		{"an operation that does not end", []history.Event{invoke}, ""},
-		{"an end alone", []history.Event{end}, "event 0 ends operation 1"},
+		{"a completion without an invocation", []history.Event{end}, "event 0 completes operation 1"},
 		{"a transaction with its results", []history.Event{transaction("7"), results(1)}, ""},
-		{"a transaction that was refused", []history.Event{transaction("7"), {Kind: history.Fail, Request: history.Request{Number: 1}}}, ""},
-		{"a transaction without a result", []history.Event{transaction("7"), end}, "event 1 has 0 results of 1 operations"},
-		{"a transaction with a result too many", []history.Event{transaction("7"), results(2)}, "event 1 has 2 results of 1 operations"},
+		{"a transaction that was rejected", []history.Event{transaction("7"), {Kind: history.Fail, Request: history.Request{Number: 1}}}, ""},
+		{"a transaction without a result", []history.Event{transaction("7"), end}, "event 1 has 0 results for 1 operations"},
+		{"a transaction with a result too many", []history.Event{transaction("7"), results(2)}, "event 1 has 2 results for 1 operations"},
 		{"an append of nothing", []history.Event{transaction("")}, `event 0 appends ""`},
-		{"two ends", []history.Event{invoke, end, end}, "event 2 ends operation 1"},
+		{"two completions", []history.Event{invoke, end, end}, "event 2 completes operation 1"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			for i := range test.events {
@@ -47,10 +47,10 @@ func TestValidate(t *testing.T) {
 	}
 	t.Run("time goes back", func(t *testing.T) {
 		events := []history.Event{{Process: history.Nemesis, Time: 2}, {Process: history.Nemesis, Time: 1, Index: 1}}
-		expectInvalid(t, history.Validate(events), "event 1 is of 1ns, that before it of 2ns")
+		expectInvalid(t, history.Validate(events), "event 1 is at 1ns, before its predecessor at 2ns")
 	})
 	t.Run("a line is missing", func(t *testing.T) {
-		expectInvalid(t, history.Validate([]history.Event{{Index: 1, Process: history.Nemesis}}), "event 1 stands in the place of event 0")
+		expectInvalid(t, history.Validate([]history.Event{{Index: 1, Process: history.Nemesis}}), "found event 1, want event 0")
 	})
 }
 

@@ -6,19 +6,17 @@ import (
 	"time"
 )
 
-// axis gives moments their places from left to right. It keeps their order, and
-// what overlaps overlaps on it too; but a long time in which nothing begins or
-// ends takes little more room than a short one, so that operations of a few
-// milliseconds can be seen beside one from half a minute ago.
+// axis maps times to horizontal positions. It preserves order and overlap but compresses long gaps,
+// so that operations of a few milliseconds are visible next to one from 30 s earlier.
 type axis struct {
 	moments []time.Duration
 	places  []float64
 }
 
-// margin is what an axis leaves free at both ends, in percent.
+// margin is the free space at each end of an axis, in percent.
 const margin = 2
 
-// newAxis returns an axis for what begins or ends at these moments.
+// newAxis returns an axis for intervals that start or end at the given moments.
 func newAxis(moments []time.Duration) axis {
 	moments = slices.Compact(slices.Sorted(slices.Values(moments)))
 	a := axis{moments: moments, places: make([]float64, len(moments))}
@@ -36,8 +34,7 @@ func newAxis(moments []time.Duration) axis {
 	return a
 }
 
-// place returns where a moment is, in percent of the width. What lies before the
-// first moment is at the left edge, what comes after the last at the right one.
+// place returns the position of t in percent of the width. Times outside the axis map to its edges.
 func (a axis) place(t time.Duration) float64 {
 	at, exact := slices.BinarySearch(a.moments, t)
 	switch {
@@ -52,24 +49,22 @@ func (a axis) place(t time.Duration) float64 {
 	return a.places[at-1] + part*(a.places[at]-a.places[at-1])
 }
 
-// apart is how far the labels of an axis stand from each other, in percent: far
-// enough for their text on a telephone.
-const apart = 18
+// labelGap is the least distance between labels, in percent. It leaves room for their text on a phone.
+const labelGap = 18
 
-// tick is a label of the axis.
 type tick struct {
 	Left float64
 	Text string
 }
 
-// ticks returns as many moments as there is room for.
+// ticks returns as many labels as fit.
 func (a axis) ticks() []tick {
 	var ticks []tick
 	next := 0.0
 	for i, moment := range a.moments {
-		if a.places[i] >= next && a.places[i] <= 100-apart/2 {
+		if a.places[i] >= next && a.places[i] <= 100-labelGap/2 {
 			ticks = append(ticks, tick{a.places[i], seconds(moment)})
-			next = a.places[i] + apart
+			next = a.places[i] + labelGap
 		}
 	}
 	return ticks

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestTheAxisKeepsTheOrder(t *testing.T) {
+func TestAxisKeepsOrder(t *testing.T) {
 	moments := []time.Duration{
 		30 * time.Second, 0, time.Microsecond, 2 * time.Microsecond, 8 * time.Millisecond,
 		time.Second, time.Second, 29 * time.Second, 30*time.Second + time.Millisecond,
@@ -29,14 +29,14 @@ func TestTheAxisKeepsTheOrder(t *testing.T) {
 	}
 }
 
-func TestAShortOperationIsSeenBesideALongPause(t *testing.T) {
+func TestAxisShowsShortOperationBesideLongPause(t *testing.T) {
 	x := newAxis([]time.Duration{0, 5 * time.Millisecond, time.Minute, time.Minute + 5*time.Millisecond})
 	if s := x.span(time.Minute, time.Minute+5*time.Millisecond); s.Width < 10 {
 		t.Errorf("5 ms beside a minute are %v %% wide", s.Width)
 	}
 }
 
-func TestLabelsOfTheAxisDoNotMeet(t *testing.T) {
+func TestAxisLabelsDoNotOverlap(t *testing.T) {
 	var moments []time.Duration
 	for i := range 100 {
 		moments = append(moments, time.Duration(i)*time.Millisecond)
@@ -46,7 +46,7 @@ func TestLabelsOfTheAxisDoNotMeet(t *testing.T) {
 		t.Errorf("got %v", ticks)
 	}
 	for i := 1; i < len(ticks); i++ {
-		if ticks[i].Left-ticks[i-1].Left < apart {
+		if ticks[i].Left-ticks[i-1].Left < labelGap {
 			t.Errorf("%v and %v are too close", ticks[i-1], ticks[i])
 		}
 	}

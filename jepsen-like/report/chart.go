@@ -11,16 +11,16 @@ import (
 )
 
 const (
-	// maxPoints is how many operations the page has one by one: a browser draws
-	// them in some ten milliseconds, and they take two megabytes.
+	// maxPoints limits the operations that are drawn individually. That many take about 10 ms to
+	// draw and 2 MB to store.
 	maxPoints = 100_000
 	// mostBuckets and shortestBucket bound the resolution of the rates.
 	mostBuckets    = 600
 	shortestBucket = 100 * time.Millisecond
 )
 
-// chart is what the script of the page draws. Times are in microseconds. No list
-// is nil: the script knows lists alone.
+// chart is the data for the page's script. Times are in microseconds. No slice is nil, because the
+// script does not handle null.
 type chart struct {
 	End     int64        `json:"end"`
 	Healed  int64        `json:"healed"`
@@ -36,7 +36,7 @@ type chart struct {
 	Marks   []mark       `json:"marks"`
 }
 
-// chartFault is a band. Row is its place in Rows, Name that in Names.
+// chartFault is a fault's bar. Row indexes Rows, and Name indexes Names.
 type chartFault struct {
 	Name  int    `json:"name"`
 	Row   int    `json:"row"`
@@ -45,30 +45,28 @@ type chartFault struct {
 	Text  string `json:"text"`
 }
 
-// band is a time.
+// band is a time interval.
 type band struct {
 	Start int64 `json:"start"`
 	End   int64 `json:"end"`
 }
 
-// points are operations, one field a list: that is the shortest form.
+// points holds operations in columns, which is the most compact JSON form.
 type points struct {
-	// Stride is how many operations there are to one that is shown, but around
-	// the findings, where all are.
+	// Stride is the sampling interval: one operation in Stride is shown, but all near a finding.
 	Stride int `json:"stride"`
-	// Start is counted from the start of the one before.
+	// Start is relative to the previous operation's start.
 	Start []int64 `json:"start"`
 	Took  []int64 `json:"took"`
 	Lane  []int   `json:"lane"`
-	// What is a place in Kinds; Place is the index of the event in the history,
-	// counted from that of the one before.
-	What  []int  `json:"what"`
-	Place []int  `json:"place"`
-	Kinds []what `json:"kinds"`
+	// What indexes Kinds. Place is the history index, relative to the previous operation's.
+	What  []int            `json:"what"`
+	Place []int            `json:"place"`
+	Kinds []operationClass `json:"kinds"`
 }
 
-// what is all that many operations have in common.
-type what struct {
+// operationClass holds the attributes that many operations share.
+type operationClass struct {
 	Workload string           `json:"workload"`
 	Function history.Function `json:"function"`
 	Node     string           `json:"node"`
@@ -76,26 +74,26 @@ type what struct {
 	Code     string           `json:"code,omitempty"`
 }
 
-// buckets count operations by the time of their end, in equal parts of the run.
+// buckets counts operations by completion time, in intervals of equal width.
 type buckets struct {
 	Width   int64 `json:"width"`
 	OK      []int `json:"ok"`
 	Refused []int `json:"refused"`
 	Unknown []int `json:"unknown"`
-	// P50 and P99 are of those that were done, 0 where there are none.
+	// P50 and P99 are the latencies of successful operations, or 0 if there are none.
 	P50 []int64 `json:"p50"`
 	P99 []int64 `json:"p99"`
 }
 
-// state is what a node said of itself from Start to End.
+// state is a node's status from Start to End.
 type state struct {
 	Start int64 `json:"start"`
 	End   int64 `json:"end"`
-	// Role is "silent" when it did not answer.
+	// Role is "silent" if the node did not respond.
 	Role  string `json:"role"`
 	Term  uint64 `json:"term"`
 	Ready bool   `json:"ready"`
-	// Behind is by how many revisions it was behind the others at most.
+	// Behind is the node's largest lag in revisions.
 	Behind uint64 `json:"behind"`
 }
 
@@ -106,24 +104,23 @@ type mark struct {
 	Text string `json:"text"`
 }
 
-// chartOf gathers what is to be drawn.
-func chartOf(r harness.Record, s Summary, operations []operation, drawings []drawing, colours map[string]int) chart {
+func chartOf(r harness.Record, s Summary, operations []operation, drawings []drawing, colors map[string]int) chart {
 	c := chart{
 		End:     s.Duration.Microseconds(),
 		Healed:  s.Healed.Microseconds(),
 		Nodes:   append([]string{}, r.Nodes...),
-		Names:   make([]string, len(colours)),
+		Names:   make([]string, len(colors)),
 		Faults:  []chartFault{},
 		Rows:    []string{},
 		Lanes:   []string{},
 		Marks:   []mark{},
 		Outages: []band{},
-		Points:  points{Start: []int64{}, Took: []int64{}, Lane: []int{}, What: []int{}, Place: []int{}, Kinds: []what{}},
+		Points:  points{Start: []int64{}, Took: []int64{}, Lane: []int{}, What: []int{}, Place: []int{}, Kinds: []operationClass{}},
 		Buckets: bucketsOf(operations, s.Duration),
 		States:  statesOf(r.Samples, r.Nodes),
 	}
-	for name, colour := range colours {
-		c.Names[colour] = name
+	for name, color := range colors {
+		c.Names[color] = name
 	}
 	var moments []time.Duration
 	for _, d := range drawings {
@@ -133,14 +130,13 @@ func chartOf(r harness.Record, s Summary, operations []operation, drawings []dra
 	for _, o := range s.Outages {
 		c.Outages = append(c.Outages, band{o.Start.Microseconds(), o.End.Microseconds()})
 	}
-	c.addFaults(s.Faults, colours)
+	c.addFaults(s.Faults, colors)
 	c.addPoints(r.Config, operations, moments)
 	return c
 }
 
-// addFaults gives each node a row, and another one to a fault that begins while
-// the row is taken.
-func (c *chart) addFaults(faults []Fault, colours map[string]int) {
+// addFaults gives each node a row, and adds rows for faults that overlap.
+func (c *chart) addFaults(faults []Fault, colors map[string]int) {
 	nodes := slices.Clone(c.Nodes)
 	for _, f := range faults {
 		if !slices.Contains(nodes, f.Node) {
@@ -163,19 +159,18 @@ func (c *chart) addFaults(faults []Fault, colours map[string]int) {
 			}
 			free[row] = f.End
 			text := fmt.Sprintf("%s, %s", f, length(f.End-f.Start))
-			c.Faults = append(c.Faults, chartFault{colours[f.Name], first + row, f.Start.Microseconds(), f.End.Microseconds(), text})
+			c.Faults = append(c.Faults, chartFault{colors[f.Name], first + row, f.Start.Microseconds(), f.End.Microseconds(), text})
 		}
 	}
 }
 
-// nearby is how close to a finding every operation is shown.
+// nearby is the distance from a finding within which every operation is shown.
 const nearby = 2 * time.Second
 
-// addPoints adds the operations, if there are very many only each so-and-so-many
-// of them, and all that are near one of the moments.
+// addPoints adds a sample of the operations, and all that are near one of the moments.
 func (c *chart) addPoints(config harness.Config, operations []operation, moments []time.Duration) {
 	c.Points.Stride = max(1, (len(operations)+maxPoints-1)/maxPoints)
-	kinds := map[what]int{}
+	kinds := map[operationClass]int{}
 	for client := range config.Clients {
 		c.Lanes = append(c.Lanes, fmt.Sprint(client))
 	}
@@ -192,13 +187,12 @@ func (c *chart) addPoints(config harness.Config, operations []operation, moments
 		p.Took = append(p.Took, o.took().Microseconds())
 		p.Place = append(p.Place, o.Invoked-place)
 		p.Lane = append(p.Lane, lane(config, o.Process))
-		p.What = append(p.What, p.kind(what{o.Workload, o.Function, o.Node, o.Kind, o.Code}, kinds))
+		p.What = append(p.What, p.kind(operationClass{o.Workload, o.Function, o.Node, o.Kind, o.Code}, kinds))
 		start, place = o.start, o.Invoked
 	}
 }
 
-// lane returns the place of a process among Lanes: that of its client, or the
-// last one for what is done after the faults.
+// lane returns a process's index in Lanes. The last lane is for the harness's own operations.
 func lane(config harness.Config, process int) int {
 	client, ok := config.ClientOf(process)
 	if !ok {
@@ -207,7 +201,7 @@ func lane(config harness.Config, process int) int {
 	return client
 }
 
-func (p *points) kind(w what, kinds map[what]int) int {
+func (p *points) kind(w operationClass, kinds map[operationClass]int) int {
 	at, known := kinds[w]
 	if !known {
 		at = len(p.Kinds)
@@ -246,11 +240,10 @@ func bucketsOf(operations []operation, end time.Duration) buckets {
 	return b
 }
 
-// silent is the role of a node that does not answer.
+// silent is the role of a node that does not respond.
 const silent = "silent"
 
-// statesOf returns the states of each node, in their order. A sample holds until
-// the next one.
+// statesOf returns each node's states in time order. A sample is valid until the next one.
 func statesOf(samples []harness.Sample, nodes []string) [][]state {
 	states := make([][]state, len(nodes))
 	for n := range states {
@@ -282,11 +275,10 @@ func newestOf(sample harness.Sample) uint64 {
 	return newest
 }
 
-// fewBehind is by how many revisions a node may seem behind because the answers
-// are not of the same moment.
+// fewBehind is the lag in revisions that can result from samples not being simultaneous.
 const fewBehind = 20
 
-// extend lets the last state go on if nothing has changed, and else adds another.
+// extend extends the last state if nothing changed, and otherwise appends now.
 func extend(states []state, now state) []state {
 	if len(states) > 0 {
 		last := &states[len(states)-1]
@@ -301,15 +293,15 @@ func extend(states []state, now state) []state {
 	return append(states, now)
 }
 
-// colours numbers the names of the faults: each has a colour of its own.
-func coloursOf(faults []Fault) map[string]int {
+// colorsOf assigns a color to each fault name.
+func colorsOf(faults []Fault) map[string]int {
 	names := map[string]bool{}
 	for _, f := range faults {
 		names[f.Name] = true
 	}
-	colours := map[string]int{}
+	colors := map[string]int{}
 	for i, name := range slices.Sorted(maps.Keys(names)) {
-		colours[name] = i
+		colors[name] = i
 	}
-	return colours
+	return colors
 }

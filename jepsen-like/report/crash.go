@@ -8,15 +8,14 @@ import (
 	"example.com/gstate/jepsen-like/nodes"
 )
 
-// shownLog is how many bytes of a log the page shows: the reason of a panic and
-// the first goroutines.
+// shownLog is the number of log bytes on the page: enough for a panic message and the first
+// goroutines.
 const shownLog = 4096
 
-// crash is a node that ended by itself, with the part of its log that says why.
+// crash is an unexpected exit, with the part of the node's log that explains it.
 type crash struct{ Text, Log string }
 
-// crashOf reads the log in the folder of the run, which may have been moved. Where
-// there is none, the page goes without it.
+// crashOf reads the node's log from the run directory, which may have moved. The log is optional.
 func crashOf(dir string, c nodes.Crash) crash {
 	log, err := os.ReadFile(filepath.Join(dir, filepath.Base(c.Log)))
 	if err != nil {
@@ -25,7 +24,7 @@ func crashOf(dir string, c nodes.Crash) crash {
 	return crash{c.String(), string(excerpt(log))}
 }
 
-// excerpt returns the log from the last panic on, or else its end.
+// excerpt returns the log from the last panic on, or else its tail.
 func excerpt(log []byte) []byte {
 	start := max(bytes.LastIndex(log, []byte("\npanic: ")), bytes.LastIndex(log, []byte("\nfatal error: ")))
 	if start < 0 {

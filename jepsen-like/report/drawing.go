@@ -10,71 +10,71 @@ import (
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/harness"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/internal/rules"
 )
 
 const (
-	// drawnPerRule is how many findings of one rule are drawn: one cause often
-	// breaks a rule on every item.
+	// drawnPerRule limits the drawn findings of one rule. One cause often violates a rule on every
+	// item.
 	drawnPerRule = 3
-	// drawnCalls is how many calls of a finding are drawn, the last ones.
+	// drawnCalls is the number of a finding's last calls that are drawn.
 	drawnCalls = 12
-	// before is how long before the decisive call faults are of interest.
+	// before is how long before the decisive call a fault is considered relevant.
 	before = 3 * time.Second
-	// beside is how much time before and after the calls is shown.
+	// beside is the time shown before and after the calls.
 	beside = 10 * time.Millisecond
-	// colours is how many the page has for faults.
-	colours = 8
+	// colors is the number of fault colors in the style sheet.
+	colors = 8
 )
 
-// drawing is a finding with its counter-example on a time axis of its own.
+// drawing is a finding with its counterexample on a separate time axis.
 type drawing struct {
-	ID      string
-	Finding checker.Finding
-	Promise string
-	// Again says that there is another one of the same rule before.
+	ID        string
+	Finding   checker.Finding
+	Guarantee string
+	// Again is set if an earlier drawing has the same rule.
 	Again bool
-	// At is when it shows, and When the same for people.
+	// At is the time of the violation, and When is that time as text.
 	At   time.Duration
 	When string
-	// Around says which faults went on then.
+	// Around describes the faults at that time.
 	Around string
-	// Earlier is how many calls are not drawn.
+	// Earlier is the number of calls that are not drawn.
 	Earlier int
 	Faults  []drawnFault
 	Calls   []drawnCall
 	Ticks   []tick
 }
 
-// span is a part of the axis, in percent of its width.
+// span is an interval of the axis, in percent of its width.
 type span struct{ Left, Width float64 }
 
 type drawnFault struct {
 	span
 	Fault Fault
-	// Colour is the number of the colour of its name.
-	Colour int
+	Color int
 }
 
 type drawnCall struct {
 	span
 	Who, Asked, Answered, When string
-	// Kind is that of the call, or "end" for what was read back after the run.
+	// Kind is the call's outcome, or "end" for a final read.
 	Kind history.Kind
-	// Decisive marks the one that cannot be explained.
+	// Decisive marks the call that cannot be explained.
 	Decisive bool
 }
 
-// artist draws the findings of one run.
-type artist struct {
+// drawer draws the findings of one run.
+type drawer struct {
 	record     harness.Record
 	operations map[int64]operation
 	faults     []Fault
-	colours    map[string]int
+	colors     map[string]int
 	end        time.Duration
 }
 
 // draw returns the drawings of the first findings of each rule.
-func (a artist) draw(findings []checker.Finding) []drawing {
+func (a drawer) draw(findings []checker.Finding) []drawing {
 	var drawings []drawing
 	count := map[string]int{}
 	for _, finding := range findings {
@@ -88,12 +88,12 @@ func (a artist) draw(findings []checker.Finding) []drawing {
 	return drawings
 }
 
-func (a artist) drawOne(finding checker.Finding) drawing {
+func (a drawer) drawOne(finding checker.Finding) drawing {
 	d := drawing{
-		Finding: finding,
-		Promise: promises[finding.Rule],
-		At:      a.moment(finding),
-		Earlier: max(0, len(finding.Calls)-drawnCalls),
+		Finding:   finding,
+		Guarantee: rules.Guarantee(finding.Rule),
+		At:        a.moment(finding),
+		Earlier:   max(0, len(finding.Calls)-drawnCalls),
 	}
 	d.When = "at the end of the run"
 	if d.At < a.end {
@@ -106,8 +106,8 @@ func (a artist) drawOne(finding checker.Finding) drawing {
 	return d
 }
 
-// moment is when a finding shows: when its decisive call was answered.
-func (a artist) moment(finding checker.Finding) time.Duration {
+// moment returns the time of a finding: by default, when its decisive call completed.
+func (a drawer) moment(finding checker.Finding) time.Duration {
 	switch {
 	case finding.At > 0:
 		return finding.At
@@ -117,17 +117,16 @@ func (a artist) moment(finding checker.Finding) time.Duration {
 	return a.times(finding.Calls[len(finding.Calls)-1]).end
 }
 
-// times adds its times to a call. What a checker has made up itself, such as a
-// read of what the nodes held at the end, is put there.
-func (a artist) times(call history.Call) operation {
+// times adds a call's times. Calls that a checker synthesized, such as final reads, are placed at
+// the end of the run.
+func (a drawer) times(call history.Call) operation {
 	if known, ok := a.operations[call.Number]; ok && call.Number > 0 {
 		return operation{call, known.start, known.end}
 	}
 	return operation{call, a.end, a.end}
 }
 
-// timed returns the calls with their times; the last one stays the last.
-func (a artist) timed(calls []history.Call) []operation {
+func (a drawer) timed(calls []history.Call) []operation {
 	var timed []operation
 	for _, call := range calls {
 		timed = append(timed, a.times(call))
@@ -136,7 +135,7 @@ func (a artist) timed(calls []history.Call) []operation {
 }
 
 // place puts the calls, and the faults around them, on one axis.
-func (a artist) place(d *drawing, shown []operation) {
+func (a drawer) place(d *drawing, shown []operation) {
 	first, last := shown[0].start, shown[0].end
 	var moments []time.Duration
 	for _, o := range shown {
@@ -150,7 +149,7 @@ func (a artist) place(d *drawing, shown []operation) {
 	x := newAxis(append(moments, first-beside, last+beside))
 	d.Ticks = x.ticks()
 	for _, f := range near {
-		d.Faults = append(d.Faults, drawnFault{x.span(f.Start, f.End), f, a.colours[f.Name] % colours})
+		d.Faults = append(d.Faults, drawnFault{x.span(f.Start, f.End), f, a.colors[f.Name] % colors})
 	}
 	for i, o := range shown {
 		d.Calls = append(d.Calls, a.drawCall(x, o, i == len(shown)-1))
@@ -158,9 +157,8 @@ func (a artist) place(d *drawing, shown []operation) {
 	slices.SortStableFunc(d.Calls, func(a, b drawnCall) int { return cmp.Compare(a.Left, b.Left) })
 }
 
-// near returns the faults that went on while one of the calls did, or shortly
-// before the decisive moment.
-func (a artist) near(shown []operation, decisive time.Duration) []Fault {
+// near returns the faults that overlap one of the calls or shortly precede the decisive time.
+func (a drawer) near(shown []operation, decisive time.Duration) []Fault {
 	var near []Fault
 	for _, f := range a.faults {
 		during := slices.ContainsFunc(shown, func(o operation) bool { return f.overlaps(o.start, o.end) })
@@ -171,12 +169,12 @@ func (a artist) near(shown []operation, decisive time.Duration) []Fault {
 	return near
 }
 
-func (a artist) drawCall(x axis, o operation, decisive bool) drawnCall {
+func (a drawer) drawCall(x axis, o operation, decisive bool) drawnCall {
 	drawn := drawnCall{
 		span:     x.span(o.start, o.end),
 		Who:      a.who(o.Call),
-		Asked:    asked(o.Call),
-		Answered: answered(o.Call),
+		Asked:    describeRequest(o.Call),
+		Answered: describeOutcome(o.Call),
 		When:     fmt.Sprintf("%s, took %s", seconds(o.start), length(o.took())),
 		Kind:     o.Kind,
 		Decisive: decisive,
@@ -186,13 +184,13 @@ func (a artist) drawCall(x axis, o operation, decisive bool) drawnCall {
 		drawn.Kind, drawn.When = "end", "after the run"
 	case o.Kind == history.Info:
 		drawn.Width = 100 - drawn.Left
-		drawn.When = fmt.Sprintf("%s, given up after %s", seconds(o.start), length(o.took()))
+		drawn.When = fmt.Sprintf("%s, outcome unknown after %s", seconds(o.start), length(o.took()))
 	}
 	return drawn
 }
 
 // who names the client and the node of a call.
-func (a artist) who(call history.Call) string {
+func (a drawer) who(call history.Call) string {
 	if call.Number == 0 {
 		return "node " + call.Node
 	}
@@ -203,13 +201,13 @@ func (a artist) who(call history.Call) string {
 	return fmt.Sprintf("client %d, node %s", client, call.Node)
 }
 
-// span returns the place of an interval, rounded to what can be seen.
+// span returns the position of an interval, rounded to 0.01%.
 func (a axis) span(from, to time.Duration) span {
 	left := math.Round(a.place(from)*100) / 100
 	return span{left, math.Round((a.place(to)-left)*100) / 100}
 }
 
-// around says which faults went on at a moment, or which one has ended last.
+// around describes the faults that were active at a time, or else the last one to end before it.
 func around(faults []Fault, at time.Duration) string {
 	var last *Fault
 	text := ""
@@ -219,7 +217,7 @@ func around(faults []Fault, at time.Duration) string {
 			if text != "" {
 				text += "; and "
 			}
-			text += fmt.Sprintf("during the %s, since %s", f, length(at-f.Start))
+			text += fmt.Sprintf("during the %s, which began %s earlier", f, length(at-f.Start))
 		case f.End < at && (last == nil || f.End > last.End):
 			last = &faults[i]
 		}

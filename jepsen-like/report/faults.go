@@ -11,24 +11,23 @@ import (
 // Fault is one fault of a run.
 type Fault struct {
 	Name string `json:"name"`
-	// Node is what it hit. Empty: it has no one node.
+	// Node is the fault's target, or empty if it has no single target.
 	Node string `json:"node,omitempty"`
-	// Detail is what was drawn, and Effect what the fault was seen to do. Empty:
-	// nothing came of it.
+	// Detail holds the fault's random parameters. Effect is its observed effect, or empty if it had
+	// none.
 	Detail string `json:"detail,omitempty"`
 	Effect string `json:"effect,omitempty"`
-	// Leader says that it hit the leader.
+	// Leader is set if the target was the leader.
 	Leader bool `json:"leader,omitempty"`
-	// Start and End are times of the run.
+	// Start and End are relative to the start of the run.
 	Start time.Duration `json:"start_ns"`
 	End   time.Duration `json:"end_ns"`
-	// Outage is the longest time without an acknowledged write that the fault
-	// had a part in: a piece of it passed during the fault.
+	// Outage is the longest period without an acknowledged write that overlaps the fault.
 	Outage time.Duration `json:"outage_ns"`
 }
 
-// faultsOf pairs the events of the nemesis. A fault without an end lasts until
-// all are healed.
+// faultsOf pairs the start and end events of the nemesis. A fault without an end event lasts until
+// the final heal.
 func faultsOf(events []history.Event) []Fault {
 	var faults []Fault
 	open := map[fault]int{}
@@ -54,7 +53,7 @@ func faultsOf(events []history.Event) []Fault {
 	return faults
 }
 
-// fault tells those apart that go on at the same time.
+// fault identifies an active fault.
 type fault struct{ name, node string }
 
 func begun(name string, event history.Event) Fault {
@@ -72,8 +71,7 @@ func closeAll(faults []Fault, open map[fault]int, now time.Duration) {
 	clear(open)
 }
 
-// healed is when the last fault was healed, or the end of a history that does
-// not come so far.
+// healed returns the time of the final heal, or the end of a history that has none.
 func healed(events []history.Event) time.Duration {
 	for _, event := range events {
 		if event.Process == history.Nemesis && event.Function == nemesis.HealName {
@@ -98,6 +96,5 @@ func (f Fault) String() string {
 	return text
 }
 
-// overlaps reports whether a part of the time from one moment to another passed
-// during the fault.
+// overlaps reports whether the fault was active at any time in [from, to].
 func (f Fault) overlaps(from, to time.Duration) bool { return f.Start <= to && f.End >= from }

@@ -11,10 +11,10 @@ import (
 	"example.com/gstate/jepsen-like/workload"
 )
 
-// FuzzAHistoryThatIsValidHasAReport: no line of a file makes the rules or the
-// report panic.
-func FuzzAHistoryThatIsValidHasAReport(f *testing.F) {
-	s := aRun()
+// FuzzValidHistoryHasReport checks that no line of a history makes the checkers or the report
+// panic.
+func FuzzValidHistoryHasReport(f *testing.F) {
+	s := sampleRun()
 	s.call(s.events[len(s.events)-1].Time, s.events[len(s.events)-1].Time+1, history.Request{Function: history.Get, Item: "set/s1"}, history.OK, history.Answer{Revision: 3, Found: true})
 	for count := range slices.Values([]int{1, 5, len(s.events)}) {
 		var lines bytes.Buffer
@@ -27,7 +27,7 @@ func FuzzAHistoryThatIsValidHasAReport(f *testing.F) {
 	}
 	f.Add([]byte(`{"index":0,"time_ns":9223372036854775807,"type":"invoke","process":7,"number":1}`), -1)
 	f.Fuzz(func(t *testing.T, lines []byte, clients int) {
-		r := new(story).record()
+		r := new(historyBuilder).record()
 		r.Config.Workloads, r.Config.Clients = []string{workload.Every}, clients
 		for decoder := json.NewDecoder(bytes.NewReader(lines)); ; {
 			var event history.Event

@@ -9,17 +9,14 @@ import (
 // operation is a call with its times.
 type operation struct {
 	history.Call
-	// start is when it was invoked, and end when its end was recorded: also that
-	// of an unknown outcome, when the client gave up. It is the end of the history
-	// for one that has no end there.
+	// start and end are the times of the invocation and the completion. For an unknown outcome, end
+	// is when the client gave up; without a completion, it is the end of the history.
 	start, end time.Duration
 }
 
-// took is how long the client waited.
 func (o operation) took() time.Duration { return o.end - o.start }
 
-// operationsOf returns the operations of a history, in the order of their
-// invocation.
+// operationsOf returns the operations of a history in invocation order.
 func operationsOf(events []history.Event) []operation {
 	ends := map[int64]time.Duration{}
 	for _, event := range events {

@@ -8,24 +8,23 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// shortestOutage is what counts as one: at the rate of the clients a hundred
-// writes are acknowledged in that time, and an election takes longer.
+// shortestOutage is the shortest gap that counts as an outage. The clients complete about 100
+// writes in that time, and an election takes longer.
 const shortestOutage = 250 * time.Millisecond
 
-// Outage is a time in which no write was acknowledged, though clients tried.
+// Outage is a period in which clients sent writes but none was acknowledged.
 type Outage struct {
 	Start time.Duration `json:"start_ns"`
 	End   time.Duration `json:"end_ns"`
-	// Faults are those that went on meanwhile, by their names and nodes.
+	// Faults describes the faults that overlap the outage.
 	Faults []string `json:"faults"`
 }
 
-// Length is how long it lasted.
+// Length returns the duration of the outage.
 func (o Outage) Length() time.Duration { return o.End - o.Start }
 
-// outagesOf returns the times between two acknowledged writes that are long
-// enough, the longest first. The faults get the longest one that they had a part
-// in. What comes after the last fault is not looked at: clients pause then.
+// outagesOf returns the outages, longest first, and sets each fault's Outage. It ignores the time
+// after last, when the clients pause.
 func outagesOf(operations []operation, faults []Fault, last time.Duration) []Outage {
 	var outages []Outage
 	for _, gap := range gaps(operations, last) {
@@ -43,8 +42,8 @@ func outagesOf(operations []operation, faults []Fault, last time.Duration) []Out
 	return outages
 }
 
-// gaps returns all times between one acknowledgement of a write and the next,
-// from the first operation on.
+// gaps returns the intervals between consecutive acknowledged writes, starting at the first
+// operation.
 func gaps(operations []operation, last time.Duration) []Outage {
 	var times []time.Duration
 	for _, o := range operations {

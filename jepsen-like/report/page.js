@@ -1,7 +1,7 @@
 "use strict";
 
-// The data is in columns; times are in microseconds. Sums of differences give
-// the operations their start and their place in the history.
+// The data is in columns, with times in microseconds. The start times and history
+// indexes of operations are delta-encoded.
 const data = JSON.parse(document.getElementById("data").textContent);
 const points = data.points;
 const sums = (list) => { let sum = 0; return list.map((d) => (sum += d)); };
@@ -10,7 +10,7 @@ points.place = sums(points.place);
 const longest = points.took.reduce((a, b) => Math.max(a, b), 0);
 const { marks, faults, rows, states, lanes } = data;
 const ends = ["ok", "fail", "info"];
-const words = { ok: "done", fail: "refused", info: "outcome unknown" };
+const words = { ok: "ok", fail: "rejected", info: "outcome unknown" };
 
 // view is the part of the run that is shown.
 const whole = { from: 0, to: Math.max(data.end, 1) };
@@ -26,8 +26,8 @@ const length = (t) => (t >= 1e6 ? (t / 1e6).toFixed(2) + " s" : (t / 1e3).toFixe
 const color = (name) => getComputedStyle(document.documentElement).getPropertyValue("--" + name).trim();
 const faultColor = (f) => color("c" + (f.name % 8));
 
-// Plot is a canvas with the common time axis: the height of what it shows is its
-// own, and draw paints it.
+// Plot is a canvas on the shared time axis. Each plot has its own height and draw
+// function.
 class Plot {
 	constructor(id, height, draw) {
 		this.canvas = document.getElementById(id);
@@ -59,7 +59,7 @@ class Plot {
 	}
 	x(t) { return gutter + ((t - view.from) / (view.to - view.from)) * (this.width - gutter - right); }
 	time(x) { return view.from + ((x - gutter) / (this.width - gutter - right)) * (view.to - view.from); }
-	// span returns the left edge and the width of an interval, one pixel at least.
+	// span returns the left edge and the width of an interval, at least one pixel wide.
 	span(from, to) {
 		const left = this.x(from);
 		return [left, Math.max(this.x(to) - left, 1)];
@@ -87,7 +87,7 @@ class Plot {
 		g.save();
 		this.clip();
 	}
-	// shades are the faults behind what is plotted.
+	// shades paints the faults as a background.
 	shades() {
 		const g = this.g;
 		g.globalAlpha = 0.13;
@@ -115,7 +115,7 @@ class Plot {
 	}
 }
 
-// niceStep returns the least of 1, 2, 5, 10 ... that is not less.
+// niceStep returns its argument rounded up to 1, 2, 5, 10 and so on.
 function niceStep(least) {
 	const power = 10 ** Math.floor(Math.log10(Math.max(least, 1)));
 	return [1, 2, 5, 10].map((n) => n * power).find((n) => n >= least);
@@ -144,7 +144,7 @@ const faultPlot = new Plot("faults", Math.max(1, rows.length) * faultRow, (plot,
 
 const stateRow = 18, behindRow = 22, nodeRow = stateRow + behindRow + 6;
 const mostBehind = states.flat().reduce((most, s) => Math.max(most, s.behind), 100);
-const roleText = (s) => (s.role === "silent" ? "does not answer in time" : `${s.role}, term ${s.term}` + (s.ready ? "" : ", not ready"));
+const roleText = (s) => (s.role === "silent" ? "status request timed out" : `${s.role}, term ${s.term}` + (s.ready ? "" : ", not ready"));
 const nodePlot = new Plot("nodes", Math.max(1, data.nodes.length) * nodeRow, (plot, g) => {
 	data.nodes.forEach((node, n) => {
 		const y = n * nodeRow;
@@ -157,7 +157,7 @@ const nodePlot = new Plot("nodes", Math.max(1, data.nodes.length) * nodeRow, (pl
 			g.fillRect(left, y + 1, width, stateRow - 2);
 			g.globalAlpha = 1;
 			g.fillStyle = color(s.role === "follower" ? "ink" : "paper");
-			fit(g, s.role === "silent" ? ["does not answer", "silent"] : [roleText(s), "term " + s.term], left, width, y + stateRow / 2);
+			fit(g, s.role === "silent" ? ["unreachable", "down"] : [roleText(s), "term " + s.term], left, width, y + stateRow / 2);
 		}
 		g.fillStyle = color("behind");
 		for (const s of states[n]) {
@@ -167,7 +167,7 @@ const nodePlot = new Plot("nodes", Math.max(1, data.nodes.length) * nodeRow, (pl
 	});
 });
 
-// joined puts states together that differ only in how far the node is behind.
+// joined merges states that differ only in the node's lag.
 function joined(list) {
 	const runs = [];
 	for (const s of list) {
@@ -223,7 +223,7 @@ const latencyPlot = new Plot("latency", 150, (plot, g) => {
 
 const latencyY = (plot, t) => plot.height * (1 - Math.log10(Math.max(t, fastest) / fastest) / decades);
 
-// curve draws one value a bucket, with gaps where there is none.
+// curve draws one value per bucket, with gaps where there is none.
 function curve(plot, g, values, stroke, width) {
 	g.strokeStyle = stroke;
 	g.lineWidth = width;
@@ -265,7 +265,7 @@ function bound(list, value) {
 	return low;
 }
 
-// eachEnd paints the operations in view, those of one end after those of another.
+// eachEnd paints the operations in view, grouped by outcome.
 function eachEnd(g, paint, alpha) {
 	const [first, last] = visible();
 	for (const end of ends) {
@@ -293,7 +293,7 @@ function repaint() {
 	requestAnimationFrame(() => { waiting = false; paint(); });
 }
 
-// show brings a part of the run into view, ten milliseconds of it at least.
+// show brings a part of the run into view, at least 10 ms wide.
 function show(from, to) {
 	const size = Math.min(Math.max(to - from, 1e4), whole.to);
 	from = Math.min(Math.max(from, 0), whole.to - size);
@@ -331,7 +331,7 @@ const actions = {
 };
 const keys = { "+": "in", "=": "in", "-": "out", ArrowLeft: "left", ArrowRight: "right", 0: "all", n: "next", p: "previous" };
 
-// describe says what is at a place of a plot.
+// describe returns the details of a position in a plot.
 function describe(plot, x, y) {
 	const t = plot.time(x), near = (view.to - view.from) / plot.width * 5;
 	const at = (s) => t >= s.start - near / 5 && t <= s.end + near / 5;
@@ -352,7 +352,7 @@ function describe(plot, x, y) {
 	return lines.join(" · ");
 }
 
-// operation describes the nearest one, if it is close.
+// operation describes the nearest operation, if it is close.
 function operation(plot, x, y) {
 	const [first, last] = visible();
 	let best = -1, least = 12;
@@ -378,7 +378,7 @@ function clientDistance(plot, i, x, y) {
 	return Math.max(left - x, x - left - width, 0);
 }
 
-// place puts the cursor over all plots, from one place to another.
+// place puts the cursor over all plots, between two positions.
 function place(from, to) {
 	cursor.hidden = false;
 	cursor.style.left = Math.min(from, to) + "px";

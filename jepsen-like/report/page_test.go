@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"html/template"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -17,12 +18,13 @@ import (
 	"example.com/gstate/jepsen-like/fake"
 	"example.com/gstate/jepsen-like/harness"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/internal/rules"
 	"example.com/gstate/jepsen-like/nodes"
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/jepsen-like/workload"
 )
 
-// written makes the report of a run and returns its page.
+// written writes the report of a run and returns its page.
 func written(t *testing.T, dir string, r harness.Record, v harness.Verdict) string {
 	t.Helper()
 	if err := Write(dir, r, v); err != nil {
@@ -35,20 +37,20 @@ func written(t *testing.T, dir string, r harness.Record, v harness.Verdict) stri
 	return string(html)
 }
 
-// inOrder fails unless the texts stand in the page one after the other.
+// inOrder fails unless the page contains the texts in order.
 func inOrder(t *testing.T, html string, texts ...string) {
 	t.Helper()
 	rest := html
 	for _, text := range texts {
 		_, after, found := strings.Cut(rest, text)
 		if !found {
-			t.Fatalf("the page does not have %q, or not in its place", text)
+			t.Fatalf("%q is missing from the page, or out of order", text)
 		}
 		rest = after
 	}
 }
 
-func TestThePageOfAViolationBeginsWithIt(t *testing.T) {
+func TestPageStartsWithViolation(t *testing.T) {
 	dir := t.TempDir()
 	r, v := keptRun(t, fake.StaleUpdate, dir, "inserts", "six-steps", "registers")
 	html := written(t, dir, r, v)
@@ -56,26 +58,26 @@ func TestThePageOfAViolationBeginsWithIt(t *testing.T) {
 	update := calls[len(calls)-1]
 	at := r.Events[update.Returned].Time
 	inOrder(t, html,
-		`<p class="badge">FAIL</p>`, "It broke", "It shows first <strong>at ", `href="#finding-1"`,
-		`<th scope="row">stale-updates</th>`, promises["stale-updates"], seconds(at),
-		`<span class="rule">stale-updates</span> an update was accepted after the removal of its item`,
-		"Shown <strong>at "+seconds(at)+"</strong>",
+		`<p class="badge">FAIL</p>`, "The cluster violated", "First violation <strong>at ", `href="#finding-1"`,
+		`<th scope="row">stale-updates</th>`, template.HTMLEscapeString(rules.Guarantee("stale-updates")), seconds(at),
+		`<span class="rule">stale-updates</span> an update was accepted after its item was deleted`,
+		"Observed <strong>at "+seconds(at)+"</strong>",
 		"remove "+update.Item, "accepted at revision",
-		"Here it shows", fmt.Sprintf("update %s as write #%d", update.Item, update.Number), "accepted at revision",
+		"Violation", fmt.Sprintf("update %s as write #%d", update.Item, update.Number), "accepted at revision",
 		"<h2>Timeline</h2>",
 		"<h2>Run it again</h2>", "go run ./jepsen-like -seed=1", "go run ./jepsen-like check "+dir,
 		"<h2>Files</h2>", `href="history.edn"`, `href="history.jsonl"`, `href="run.json"`, `href="samples.jsonl"`, `href="summary.json"`,
 	)
 }
 
-func TestThePageOfARunThatPassesSaysSo(t *testing.T) {
+func TestPageOfPassingRun(t *testing.T) {
 	tier.Slow(t)
 	dir := t.TempDir()
 	r, v := keptRun(t, fake.None, dir, "inserts", "six-steps", "watches")
 	html := written(t, dir, r, v)
-	inOrder(t, html, `<p class="badge">PASS</p>`, "No rule was broken", "<h2>Timeline</h2>", "All were ready at one revision")
+	inOrder(t, html, `<p class="badge">PASS</p>`, "No violation was found", "<h2>Timeline</h2>", "All nodes were ready at one revision")
 	if strings.Contains(html, "What went wrong") {
-		t.Error("nothing went wrong, and the page says something has")
+		t.Error("the page of a passing run lists violations")
 	}
 }
 
@@ -88,11 +90,11 @@ func TestEveryBugIsDrawn(t *testing.T) {
 			html := written(t, dir, r, v)
 			for rule, finding := range firsts(v) {
 				inOrder(t, html, `<span class="rule">`+rule+`</span>`)
-				if len(finding.Calls) > 0 && !strings.Contains(html, "Here it shows") {
+				if len(finding.Calls) > 0 && !strings.Contains(html, "Violation") {
 					t.Errorf("no operation of %s is marked", rule)
 				}
-				if promises[rule] == "" {
-					t.Errorf("nothing explains rule %s", rule)
+				if rules.Guarantee(rule) == "" {
+					t.Errorf("rule %s has no guarantee text", rule)
 				}
 			}
 		})
@@ -109,10 +111,10 @@ func firsts(v harness.Verdict) map[string]checker.Finding {
 	return first
 }
 
-// loads are the ways in which a page can ask for something from elsewhere.
+// loads matches the ways in which a page can load an external resource.
 var loads = regexp.MustCompile(`(?i)\s(?:src|srcset|action)=|href="?(?:[a-z]+:)?//|<link|@import|url\(|fetch\(|XMLHttpRequest|WebSocket|\bimport\(`)
 
-func TestThePageLoadsNothing(t *testing.T) {
+func TestPageIsSelfContained(t *testing.T) {
 	tier.Slow(t)
 	dir := t.TempDir()
 	r, v := keptRun(t, fake.LostWrite, dir, workload.Every)
@@ -121,9 +123,9 @@ func TestThePageLoadsNothing(t *testing.T) {
 	}
 }
 
-func TestWhatTheClusterSaysIsNoMarkup(t *testing.T) {
+func TestPageEscapesClusterText(t *testing.T) {
 	const evil = `</script><script>alert(1)</script>"'&`
-	s := new(story)
+	s := new(historyBuilder)
 	s.fault(0, history.Function(evil), evil, evil)
 	call := s.call(1, 2, history.Request{Workload: evil, Function: history.Function(evil), Node: evil, Item: evil}, history.Fail, history.Answer{Code: evil, Detail: evil})
 	r := s.record()
@@ -140,25 +142,25 @@ func TestWhatTheClusterSaysIsNoMarkup(t *testing.T) {
 	v := harness.Verdict{Void: []string{evil}, Violations: []checker.Finding{{Rule: evil, Text: evil, Calls: []history.Call{call}}}}
 	html := written(t, dir, r, v)
 	if strings.Contains(html, "<script>alert") || strings.Count(html, "<script") != 2 {
-		t.Error("the page runs what a node has said")
+		t.Error("the page contains a node's text as markup")
 	}
 }
 
-func TestAnyHistoryHasAReport(t *testing.T) {
+func TestUnusualHistoriesHaveReports(t *testing.T) {
 	lone := checker.Finding{Rule: "new-rule", Text: "something", Calls: []history.Call{{Kind: history.OK, Returned: history.Never}}}
-	strange := new(story)
+	strange := new(historyBuilder)
 	strange.call(1, 2, history.Request{Function: "acquire", Workload: "locks"}, history.OK, history.Answer{})
 	strange.fault(3, "freeze disk", "", "")
-	unfinished := new(story)
+	unfinished := new(historyBuilder)
 	unfinished.add(1, history.Event{Kind: history.Invoke, Request: history.Request{Number: 1, Function: history.Put}})
 	for _, test := range []struct {
 		name string
-		s    *story
+		s    *historyBuilder
 		v    harness.Verdict
 		want string
 	}{
-		{"no events", new(story), harness.Verdict{Void: []string{"no fault was made"}}, "no fault was made"},
-		{"a finding about nothing that is in the history", new(story), harness.Verdict{Violations: []checker.Finding{lone}}, "new-rule"},
+		{"no events", new(historyBuilder), harness.Verdict{Void: []string{"no fault was injected"}}, "no fault was injected"},
+		{"a finding about calls that are not in the history", new(historyBuilder), harness.Verdict{Violations: []checker.Finding{lone}}, "new-rule"},
 		{"functions, faults and rules that the report does not know", strange, harness.Verdict{Violations: []checker.Finding{lone}}, "freeze disk"},
 		{"an operation without an end", unfinished, harness.Verdict{}, "put"},
 	} {
@@ -166,35 +168,35 @@ func TestAnyHistoryHasAReport(t *testing.T) {
 			html := written(t, t.TempDir(), test.s.record(), test.v)
 			inOrder(t, html, test.want, "</html>")
 			if data, err := json.Marshal(chartIn(t, html)); err != nil || bytes.Contains(data, []byte("null")) {
-				t.Errorf("the script gets no list where it needs one: %s, %v", data, err)
+				t.Errorf("the script's data has null in place of a list: %s, %v", data, err)
 			}
 		})
 	}
 }
 
-func TestThePageOfABrokenHarnessBeginsWithWhy(t *testing.T) {
+func TestPageOfBrokenRunStartsWithFailure(t *testing.T) {
 	v := harness.Verdict{Failure: "pause of a: no such process", Violations: []checker.Finding{{Rule: "items", Text: "something"}}}
-	inOrder(t, written(t, t.TempDir(), new(story).record(), v),
-		"BROKEN", "The harness could not do its work", "pause of a: no such process", "It shows first", "What went wrong")
+	inOrder(t, written(t, t.TempDir(), new(historyBuilder).record(), v),
+		"BROKEN", "The harness failed", "pause of a: no such process", "First violation", "What went wrong")
 }
 
-func TestWhatARunHasNotTestedStandsAloneOrFoldedBehindAViolation(t *testing.T) {
-	void := harness.Verdict{Void: []string{"no fault was made"}}
-	if html := written(t, t.TempDir(), new(story).record(), void); strings.Contains(html, "<summary>Besides") {
-		t.Error("the reasons of a void run are folded away")
+func TestVoidReasonsCollapseOnlyAfterViolation(t *testing.T) {
+	void := harness.Verdict{Void: []string{"no fault was injected"}}
+	if html := written(t, t.TempDir(), new(historyBuilder).record(), void); strings.Contains(html, "<summary>Besides") {
+		t.Error("the reasons of a void run are collapsed")
 	}
 	void.Violations = []checker.Finding{{Rule: "items", Text: "something"}}
-	inOrder(t, written(t, t.TempDir(), new(story).record(), void),
-		"It shows first", "<details><summary>Besides, the run has tested too little</summary>", "no fault was made", "</details>", "What went wrong")
+	inOrder(t, written(t, t.TempDir(), new(historyBuilder).record(), void),
+		"First violation", "<details><summary>The run also tested too little</summary>", "no fault was injected", "</details>", "What went wrong")
 }
 
-func TestTheDrawingOfACheckerIsLinked(t *testing.T) {
+func TestPageLinksCheckerDrawing(t *testing.T) {
 	finding := func(text string) checker.Finding {
 		return checker.Finding{Rule: text, Text: text, Drawing: []byte(text)}
 	}
 	dir := t.TempDir()
-	written(t, dir, aRun().record(), harness.Verdict{Violations: []checker.Finding{finding("one"), finding("two")}})
-	html := written(t, dir, aRun().record(), harness.Verdict{Violations: []checker.Finding{{Rule: "none"}, finding("three")}})
+	written(t, dir, sampleRun().record(), harness.Verdict{Violations: []checker.Finding{finding("one"), finding("two")}})
+	html := written(t, dir, sampleRun().record(), harness.Verdict{Violations: []checker.Finding{{Rule: "none"}, finding("three")}})
 	inOrder(t, html, `href="finding-2.html"`, `<h2>Files</h2>`, `href="finding-2.html"`)
 	if text, err := os.ReadFile(filepath.Join(dir, "finding-2.html")); err != nil || string(text) != "three" {
 		t.Errorf("the drawing is %q, %v", text, err)
@@ -204,7 +206,7 @@ func TestTheDrawingOfACheckerIsLinked(t *testing.T) {
 	}
 }
 
-func TestACrashIsShownWithItsLog(t *testing.T) {
+func TestPageShowsCrashLog(t *testing.T) {
 	for _, test := range []struct{ name, log, want, hidden string }{
 		{"a panic", "started\nelected\npanic: the store is poisoned\n\ngoroutine 1\n", "panic: the store is poisoned", "elected"},
 		{"no panic", strings.Repeat("early\n", 2000) + "late\n", "late", strings.Repeat("early\n", 1000)},
@@ -214,7 +216,7 @@ func TestACrashIsShownWithItsLog(t *testing.T) {
 			if err := os.WriteFile(filepath.Join(dir, "b.log"), []byte(test.log), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			r := aRun().record()
+			r := sampleRun().record()
 			r.Crashes = []nodes.Crash{{Node: "b", Status: "exit status 2", Log: "/elsewhere/b.log"}}
 			html := written(t, dir, r, harness.Verdict{})
 			inOrder(t, html, "node b exited unexpectedly", test.want)
@@ -236,8 +238,8 @@ func chartIn(t *testing.T, html string) (c chart) {
 	return c
 }
 
-func TestTheChartHasTheWholeRun(t *testing.T) {
-	s := aRun()
+func TestChartCoversWholeRun(t *testing.T) {
+	s := sampleRun()
 	r := s.record()
 	r.Samples = []harness.Sample{
 		{Time: 0, Statuses: map[string]client.Status{"a": {Role: "leader", Term: 2, Ready: true, Revision: 100}, "b": {Role: "follower", Term: 2, Ready: true, Revision: 99}}},
@@ -268,7 +270,7 @@ func TestTheChartHasTheWholeRun(t *testing.T) {
 	}
 }
 
-func TestAVeryLongRunIsThinnedOutButNotAroundAFinding(t *testing.T) {
+func TestChartSamplesLongRunExceptNearFindings(t *testing.T) {
 	operations := make([]operation, 2*maxPoints)
 	for i := range operations {
 		at := time.Duration(i) * time.Millisecond

@@ -16,6 +16,7 @@ import (
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/harness"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/internal/rules"
 )
 
 // The files of a report.
@@ -25,7 +26,8 @@ const (
 	EDNFile     = "history.edn"
 )
 
-// Write makes the report of a run in its folder, and replaces one that is there.
+// Write writes the report of a run to dir, replacing any earlier one. Calls for one directory must
+// not overlap.
 func Write(dir string, r harness.Record, v harness.Verdict) error {
 	p := pageOf(r, v)
 	p.Dir = dir
@@ -64,8 +66,7 @@ func writeEDN(path string, events []history.Event) (err error) {
 	return history.WriteEDN(file, events)
 }
 
-// writeDrawings writes the pages that findings bring with them, and removes those
-// of an earlier report.
+// writeDrawings writes the checkers' own visualizations, and removes those of an earlier report.
 func writeDrawings(dir string, drawings []drawing) error {
 	old, err := filepath.Glob(filepath.Join(dir, "finding-*.html"))
 	if err != nil {
@@ -87,7 +88,7 @@ func writeDrawings(dir string, drawings []drawing) error {
 	return nil
 }
 
-// filesIn lists what else is in the folder, folders with a slash at the end.
+// filesIn lists the other entries of dir, with a trailing slash on directories.
 func filesIn(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	var names []string
@@ -103,25 +104,23 @@ func filesIn(dir string) ([]string, error) {
 	return names, err
 }
 
-// page is all that the page shows.
+// page is the data of the HTML template.
 type page struct {
 	Summary  Summary
 	Headline string
 	Drawings []drawing
 	Chart    chart
-	// Dir is the folder, and Files are those in it.
-	Dir   string
-	Files []string
-	// Crashes are the nodes that ended by themselves.
+	// Dir is the run directory, and Files are its entries.
+	Dir     string
+	Files   []string
 	Crashes []crash
-	// Count is how many operations there were, and Findings how many violations.
+	// Count is the number of operations, and Findings the number of violations.
 	Count, Findings int
 }
 
-// shownOutages is how many times without an acknowledged write the page shows.
 const shownOutages = 10
 
-// Outages returns the longest ones.
+// Outages returns the longest outages.
 func (p page) Outages() []Outage {
 	return p.Summary.Outages[:min(len(p.Summary.Outages), shownOutages)]
 }
@@ -136,7 +135,7 @@ func (p page) First() *drawing {
 
 func pageOf(r harness.Record, v harness.Verdict) page {
 	operations := operationsOf(r.Events)
-	a := artist{record: r, operations: map[int64]operation{}, end: duration(r.Events)}
+	a := drawer{record: r, operations: map[int64]operation{}, end: duration(r.Events)}
 	for _, o := range operations {
 		a.operations[o.Number] = o
 	}
@@ -144,27 +143,27 @@ func pageOf(r harness.Record, v harness.Verdict) page {
 		return cmp.Compare(a.moment(x), a.moment(y))
 	})
 	summary := summarize(r, v, operations, a.moment)
-	a.faults, a.colours = summary.Faults, coloursOf(summary.Faults)
+	a.faults, a.colors = summary.Faults, colorsOf(summary.Faults)
 	drawings := a.draw(v.Violations)
 	return page{
 		Summary:  summary,
 		Headline: headline(summary),
 		Drawings: drawings,
-		Chart:    chartOf(r, summary, operations, drawings, a.colours),
+		Chart:    chartOf(r, summary, operations, drawings, a.colors),
 		Count:    len(operations),
 		Findings: len(v.Violations),
 	}
 }
 
-// headline says in a sentence what the run has shown.
+// headline summarizes the verdict in a sentence.
 func headline(s Summary) string {
 	switch s.Verdict {
 	case harness.Broken:
-		return "The harness could not do its work. What is wrong with the cluster may come of that."
+		return "The harness failed. Any violation below may be a consequence of that failure."
 	case harness.Violation:
-		return fmt.Sprintf("The cluster has done what it must not do. It broke %s.", plural(len(s.Rules), "rule"))
+		return fmt.Sprintf("The cluster violated %s.", plural(len(s.Rules), "guarantee"))
 	case harness.Void:
-		return "Nothing wrong was seen, but the run has tested too little to say that nothing is."
+		return "Inconclusive: no violation was found, but the run tested too little."
 	}
 	acknowledged := 0
 	for _, o := range s.Operations {
@@ -172,7 +171,7 @@ func headline(s Summary) string {
 			acknowledged += o.OK
 		}
 	}
-	return fmt.Sprintf("No rule was broken: %s acknowledged, %s made, and every answer can be explained.",
+	return fmt.Sprintf("No violation was found: %s acknowledged, %s injected.",
 		plural(acknowledged, "write"), plural(len(s.Faults), "fault"))
 }
 
@@ -192,14 +191,13 @@ var (
 	scriptText string
 
 	pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
-		"promise": func(rule string) string { return promises[rule] },
-		"seconds": seconds,
-		"length":  length,
-		"plural":  plural,
-		"style":   func() template.CSS { return template.CSS(styleText) },
-		"script":  func() template.JS { return template.JS(scriptText) },
+		"guarantee": rules.Guarantee,
+		"seconds":   seconds,
+		"length":    length,
+		"plural":    plural,
+		"style":     func() template.CSS { return template.CSS(styleText) },
+		"script":    func() template.JS { return template.JS(scriptText) },
 	}).Parse(pageText))
 )
 
-// render writes the page.
 func (p page) render(w io.Writer) error { return pageTemplate.Execute(w, p) }

@@ -14,11 +14,10 @@ import (
 	"example.com/gstate/jepsen-like/nemesis"
 )
 
-// keptRun makes a run on a fake cluster with a bug, in virtual time, and keeps it
-// in a folder.
+// keptRun runs a fake cluster with a bug in virtual time, and saves the run in dir.
 func keptRun(t *testing.T, bug fake.Bug, dir string, workloads ...string) (record harness.Record, v harness.Verdict) {
 	t.Helper()
-	// One processor: the race detector can crash when timers of one bubble fire
+	// One CPU: the race detector can crash when timers of one bubble fire
 	// on two at a time (golang/go#78156).
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	var events bytes.Buffer

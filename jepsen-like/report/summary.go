@@ -13,79 +13,77 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// Schema is the version of Summary. Fields may be added to a version; none
-// changes its meaning or goes without a new one.
+// Schema is the version of Summary. Adding a field keeps the version; changing or removing one
+// needs a new version.
 const Schema = 1
 
-// listedPerRule is how many findings of one rule the summary has.
+// listedPerRule limits the summary's findings per rule.
 const listedPerRule = 20
 
-// Summary is what is in summary.json. All times are in nanoseconds, those with a
-// place in the run since its start.
+// Summary is the content of summary.json. Times are in nanoseconds, and points in time are relative
+// to the start of the run.
 type Summary struct {
 	Schema int `json:"schema"`
-	// Verdict is PASS, FAIL, VOID or BROKEN. Void has the reasons why the run proves
-	// nothing, and Failure is what the harness could not do.
+	// Verdict is PASS, FAIL, VOID or BROKEN. Void lists the reasons why the run is inconclusive,
+	// and Failure is the harness's own error.
 	Verdict harness.Outcome `json:"verdict"`
 	Void    []string        `json:"void,omitempty"`
 	Failure string          `json:"failure,omitempty"`
-	// Rules are those that were broken, in the order in which they first were.
+	// Rules lists the violated rules in the order of their first violation.
 	Rules    []Broken  `json:"rules,omitempty"`
 	Findings []Finding `json:"findings,omitempty"`
-	// Config has the seed, the workloads, the faults, and the command that makes
-	// the run again.
+	// Config has the seed, the workloads, the faults, and the command that repeats the run.
 	Config   harness.Config    `json:"config"`
 	Nodes    []string          `json:"nodes"`
 	Versions map[string]string `json:"versions,omitempty"`
 	Began    time.Time         `json:"began"`
-	// Duration is that of the whole run, and Healed is when the last fault ended.
-	// Recovery is how long the nodes then took to come together. 0: they did not.
+	// Duration is the length of the run, and Healed is when the last fault ended. Recovery is how
+	// long the nodes then took to converge, or 0 if they did not.
 	Duration time.Duration `json:"duration_ns"`
 	Healed   time.Duration `json:"healed_ns"`
 	Recovery time.Duration `json:"recovery_ns"`
 	// Operations are counted by workload and function.
 	Operations []Operations `json:"operations"`
-	// Kinds of faults are counted by name; Faults are all of them.
+	// Kinds counts the faults by name. Faults lists them all.
 	Kinds  []Kind  `json:"fault_kinds"`
 	Faults []Fault `json:"faults"`
-	// Outages are the times without an acknowledged write, the longest first.
+	// Outages are the periods without an acknowledged write, longest first.
 	Outages []Outage `json:"outages,omitempty"`
-	// Crashes and Problem tell of nodes that ended by themselves, or did not come
-	// together. Ends are the nodes' own words at the end.
+	// Crashes lists unexpected exits, and Problem says why the nodes did not converge. Ends are the
+	// nodes' final statuses.
 	Crashes []string        `json:"crashes,omitempty"`
 	Problem string          `json:"problem,omitempty"`
 	Ends    []client.Status `json:"ends,omitempty"`
 }
 
-// Broken is a rule that was broken.
+// Broken is a violated rule.
 type Broken struct {
 	Rule string `json:"rule"`
-	// Count is how often, and First when it showed first.
+	// Count is the number of violations, and First the time of the first.
 	Count int           `json:"count"`
 	First time.Duration `json:"first_ns"`
 }
 
-// Finding is a checker.Finding of the summary.
+// Finding is the summary's form of a checker.Finding.
 type Finding struct {
 	Rule string        `json:"rule"`
 	Text string        `json:"text"`
 	Time time.Duration `json:"time_ns"`
-	// Events are the indices in the history at which its calls were invoked, the
-	// decisive one last.
+	// Events are the history indexes of the calls' invocations, with the decisive call last.
 	Events []int `json:"events,omitempty"`
 }
 
-// Operations counts those of one function of one workload.
+// Operations counts the operations of one function in one workload.
 type Operations struct {
 	Workload string           `json:"workload"`
 	Function history.Function `json:"function"`
 	OK       int              `json:"ok"`
 	Refused  int              `json:"refused"`
 	Unknown  int              `json:"unknown"`
-	// Codes counts the refusals by their code. One without a code never reached
-	// a node, or is a read without an answer.
+	// Codes counts the failures by error code. A failure without a code never reached a node, or is
+	// a read without a response.
 	Codes map[string]int `json:"codes,omitempty"`
-	// P50, P99 and Max are how long those that were done took.
+	// P50, P99 and Max are the latencies of successful operations.
 	P50 time.Duration `json:"p50_ns"`
 	P99 time.Duration `json:"p99_ns"`
 	Max time.Duration `json:"max_ns"`
@@ -94,17 +92,15 @@ type Operations struct {
 // Kind counts the faults of one name.
 type Kind struct {
 	Name string `json:"name"`
-	// Made is how many there were, Effective how many had an effect, Leader how
-	// many hit a leader.
+	// Made counts the injected faults, Effective those that had an effect, and Leader those that
+	// hit a leader.
 	Made      int `json:"made"`
 	Effective int `json:"effective"`
 	Leader    int `json:"leader"`
-	// Outage is the longest time without an acknowledged write that one of them
-	// had a part in.
+	// Outage is the longest period without an acknowledged write that overlaps one of these faults.
 	Outage time.Duration `json:"outage_ns"`
 }
 
-// summarize counts what a run was made of.
 func summarize(r harness.Record, v harness.Verdict, operations []operation, at func(checker.Finding) time.Duration) Summary {
 	s := Summary{
 		Schema: Schema, Verdict: v.Outcome(), Void: v.Void, Failure: v.Failure,
@@ -123,7 +119,6 @@ func summarize(r harness.Record, v harness.Verdict, operations []operation, at f
 	return s
 }
 
-// list adds the findings.
 func (s *Summary) list(findings []checker.Finding, at func(checker.Finding) time.Duration) {
 	for _, finding := range findings {
 		place := slices.IndexFunc(s.Rules, func(b Broken) bool { return b.Rule == finding.Rule })
@@ -138,7 +133,7 @@ func (s *Summary) list(findings []checker.Finding, at func(checker.Finding) time
 		}
 		listed := Finding{Rule: finding.Rule, Text: finding.Text, Time: at(finding)}
 		for _, call := range finding.Calls {
-			if call.Invoked != history.Never { // as a read of what the nodes held at the end is
+			if call.Invoked != history.Never { // final reads have no index
 				listed.Events = append(listed.Events, call.Invoked)
 			}
 		}
@@ -147,7 +142,6 @@ func (s *Summary) list(findings []checker.Finding, at func(checker.Finding) time
 	slices.SortStableFunc(s.Rules, func(a, b Broken) int { return cmp.Compare(a.First, b.First) })
 }
 
-// group is what is counted together.
 type group struct {
 	workload string
 	function history.Function
@@ -190,7 +184,7 @@ func (c *Operations) add(o operation) {
 	}
 }
 
-// quantile returns that of sorted values, 0 if there are none.
+// quantile returns a quantile of sorted values, or 0 if there are none.
 func quantile(sorted []time.Duration, part float64) time.Duration {
 	if len(sorted) == 0 {
 		return 0
@@ -220,13 +214,13 @@ func countFaults(faults []Fault) []Kind {
 	return list
 }
 
-// Refusals lists the codes, for people.
+// Refusals formats the error codes and their counts.
 func (c Operations) Refusals() string {
 	text := ""
 	for _, code := range slices.Sorted(maps.Keys(c.Codes)) {
 		name := code
 		if name == "" {
-			name = "no answer"
+			name = "no response"
 		}
 		text += fmt.Sprintf("%s %d, ", name, c.Codes[code])
 	}

@@ -12,19 +12,19 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// story makes the events of a history by hand.
-type story struct {
+// historyBuilder builds the events of a test history.
+type historyBuilder struct {
 	events []history.Event
 	number int64
 }
 
-func (s *story) add(at time.Duration, event history.Event) {
+func (s *historyBuilder) add(at time.Duration, event history.Event) {
 	event.Index, event.Time = len(s.events), at
 	s.events = append(s.events, event)
 }
 
-// call adds an operation of client 0 and its end, and returns it.
-func (s *story) call(from, to time.Duration, request history.Request, kind history.Kind, answer history.Answer) history.Call {
+// call adds a completed operation of client 0 and returns it.
+func (s *historyBuilder) call(from, to time.Duration, request history.Request, kind history.Kind, answer history.Answer) history.Call {
 	s.number++
 	request.Number = s.number
 	s.add(from, history.Event{Kind: history.Invoke, Request: request})
@@ -33,31 +33,31 @@ func (s *story) call(from, to time.Duration, request history.Request, kind histo
 	return calls[len(calls)-1]
 }
 
-func (s *story) fault(at time.Duration, function history.Function, node, detail string) {
+func (s *historyBuilder) fault(at time.Duration, function history.Function, node, detail string) {
 	s.add(at, history.Event{
 		Kind: history.Info, Process: history.Nemesis,
 		Request: history.Request{Function: function, Node: node}, Answer: history.Answer{Detail: detail},
 	})
 }
 
-// write adds an insert that is acknowledged after a tenth of a second.
-func (s *story) write(at time.Duration) history.Call {
+// write adds an insert that is acknowledged after 100 ms.
+func (s *historyBuilder) write(at time.Duration) history.Call {
 	request := history.Request{Workload: "inserts", Function: history.Insert, Node: "a", Item: "set/s1"}
 	return s.call(at, at+100*time.Millisecond, request, history.OK, history.Answer{Revision: 1})
 }
 
-// record is the run of these events, on the nodes a and b.
-func (s *story) record() harness.Record {
+// record returns a run of these events on nodes a and b.
+func (s *historyBuilder) record() harness.Record {
 	return harness.Record{
 		Nodes: []string{"a", "b"}, Events: s.events,
 		Config: harness.Config{Clients: 2, Workloads: []string{"inserts"}, Command: "go run ./jepsen-like -seed=1"},
 	}
 }
 
-// aRun has a kill of the leader, during which nothing is acknowledged, and a
-// pause without an end.
-func aRun() *story {
-	s := new(story)
+// sampleRun returns a history with a leader kill that causes an outage, and a pause without an end
+// event.
+func sampleRun() *historyBuilder {
+	s := new(historyBuilder)
 	s.write(0)
 	s.fault(1*time.Second, "kill", "a", "leader ")
 	s.call(1*time.Second, 2*time.Second, history.Request{Workload: "inserts", Function: history.Insert}, history.Info, history.Answer{})
@@ -71,8 +71,8 @@ func aRun() *story {
 	return s
 }
 
-func TestTheSummaryCounts(t *testing.T) {
-	s := aRun()
+func TestSummaryCounts(t *testing.T) {
+	s := sampleRun()
 	s.number = 99
 	bad := s.write(6 * time.Second)
 	v := harness.Verdict{
@@ -108,17 +108,17 @@ func TestTheSummaryCounts(t *testing.T) {
 	}
 }
 
-func TestAllFindingsAreCountedButNotAllAreListed(t *testing.T) {
+func TestSummaryLimitsListedFindings(t *testing.T) {
 	finding := checker.Finding{Rule: "items", Text: "wrong"}
 	v := harness.Verdict{Violations: slices.Repeat([]checker.Finding{finding}, 1000)}
-	s := pageOf(aRun().record(), v).Summary
+	s := pageOf(sampleRun().record(), v).Summary
 	if len(s.Findings) != listedPerRule || s.Rules[0].Count != 1000 {
 		t.Errorf("%d are listed, %d counted", len(s.Findings), s.Rules[0].Count)
 	}
 }
 
-func TestFaultsThatOverlapAreToldApart(t *testing.T) {
-	s := new(story)
+func TestOverlappingFaultsStaySeparate(t *testing.T) {
+	s := new(historyBuilder)
 	s.fault(1, "kill", "a", "")
 	s.fault(2, "cut", "a", "")
 	s.fault(3, "kill", "b", "")

@@ -8,10 +8,10 @@ import (
 )
 
 // ErrUnknown is matched by the error of Check.
-var ErrUnknown = errors.New("no simulated run has it")
+var ErrUnknown = errors.New("not available in simulations")
 
-// Check reports what is given that runs of the kind given cannot have, or where no
-// kind is, runs of any.
+// Check returns an error if given names a kind, storage or fault that the menu lacks. If given has
+// no kind, its faults must be available in every kind.
 func (m Menu) Check(given Run) error {
 	kinds := m.Kinds
 	if given.Kind != "" {
@@ -26,14 +26,13 @@ func (m Menu) Check(given Run) error {
 	for _, name := range given.Nemeses {
 		for _, kind := range kinds {
 			if name != None && !slices.Contains(m.Faults[kind], name) {
-				return fmt.Errorf("of the kind %s: %w", kind, unknown("nemesis", name, m.Faults[kind]))
+				return fmt.Errorf("kind %s: %w", kind, unknown("nemesis", name, m.Faults[kind]))
 			}
 		}
 	}
 	return nil
 }
 
-// subset reports whether all names are among others.
 func subset(names, of []string) bool {
 	return !slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(of, name) })
 }

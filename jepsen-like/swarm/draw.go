@@ -6,27 +6,25 @@ import (
 	"time"
 )
 
-// Menu is what runs are drawn from.
+// Menu lists the choices for a run.
 type Menu struct {
-	// Kinds are the kinds of runs. A name may stand more than once, and is drawn
-	// the more often.
+	// Kinds are the kinds of runs. Repeating a name makes it more likely.
 	Kinds []string
-	// Workloads are those of the kind Service.
+	// Workloads are the workloads of the kind Service.
 	Workloads []string
-	// Faults are those of each kind.
+	// Faults lists the faults of each kind.
 	Faults map[string][]string
-	// OnFiles are those of them that need nodes with Files, and OfAll those that
-	// end all nodes at once.
+	// OnFiles are the faults that need the storage Files, and OfAll those that stop all nodes at
+	// once.
 	OnFiles, OfAll []string
-	// Named are those that a run has only if they are given: no seed draws them.
+	// Named are the faults that no seed chooses. They run only if a flag names them.
 	Named []string
-	// Longest is how long runs of a kind may be, where that is limited.
+	// Longest limits the duration of some kinds.
 	Longest map[string]time.Duration
 }
 
-// The sizes that are drawn. The small ones make rare states common: a snapshot
-// after every fifth entry sends one to whoever was down for a moment. The large ones
-// are those of a log that is read in no time when a node starts.
+// The sizes to choose from. Small ones make rare states common: with a snapshot every 5 entries,
+// any node that was briefly down needs one. The large ones still give a log that loads quickly.
 var (
 	nodes           = []int{3, 3, 5}
 	mirrors         = []int{NoMirrors, NoMirrors, NoMirrors, NoMirrors, 2, 3}
@@ -38,19 +36,17 @@ var (
 	trailingLogs    = []uint64{1, 1, 10, 50, 400}
 )
 
-// leastFaults and mostFaults are how many faults a run draws from the menu. With
-// all of them at once, none would go far.
+// leastFaults and mostFaults bound the number of fault types in a run.
 const (
 	leastFaults = 2
 	mostFaults  = 8
 )
 
-// leastPeriodOfAll lets nodes that have all ended start, elect a leader and serve
-// clients before they end again. A run in which they never do tells nothing.
+// leastPeriodOfAll gives a cluster that stopped entirely the time to restart, elect a leader and
+// serve clients before it stops again.
 const leastPeriodOfAll = 2 * time.Second
 
-// Draw returns the run that a seed stands for. If kind is not empty, it is of
-// that kind.
+// Draw returns the run of a seed. If kind is not empty, the run has that kind.
 func Draw(seed uint64, kind string, menu Menu) Run {
 	random := rand.New(rand.NewPCG(seed, 4))
 	run := Run{
@@ -84,24 +80,23 @@ func Draw(seed uint64, kind string, menu Menu) Run {
 }
 
 const (
-	// fullTime is how long all that is drawn is made at its full rate.
+	// fullTime is the longest run that keeps its full rate of operations and faults.
 	fullTime = time.Minute
-	// leastRate lets each fault of a long run meet some operations.
+	// leastRate ensures that each fault of a long run overlaps some operations.
 	leastRate = 8
-	// mostPeriod is the longest that is drawn: with longer ones faults last longer,
-	// and a majority is gone for longer than the rule of availability allows.
+	// mostPeriod limits the fault period. With longer faults, the quorum would be lost for longer
+	// than the availability rule allows.
 	mostPeriod = 4 * time.Second
-	// quiet is how long a run rests after each busy minute that is longer than both.
-	// What goes wrong only with time, as leases, snapshots and idle streams do, does so
-	// there, and no time costs less.
+	// quiet is the idle period after each busy minute of a long run. Idle time is cheap to
+	// simulate, and exercises leases, snapshots and idle streams.
 	quiet = 4 * time.Minute
-	// slowHeartbeat is that of runs that rest: nodes that are idle do little else.
+	// slowHeartbeat is the heartbeat timeout of runs with idle periods, whose cost is mostly
+	// heartbeats.
 	slowHeartbeat = 500 * time.Millisecond
 )
 
-// Lasting returns the drawn run with this length. A long one makes hardly more
-// operations than one of a minute, and fewer faults in each, and one of many minutes
-// rests for most of them: time in which little is done costs little.
+// Lasting returns the run with the given duration. To keep a long run cheap, it lowers the rates of
+// operations and faults, and adds idle periods beyond five minutes.
 func (r Run) Lasting(virtual time.Duration) Run {
 	r.Virtual = virtual
 	if virtual > fullTime {
@@ -115,7 +110,7 @@ func (r Run) Lasting(virtual time.Duration) Run {
 	return r
 }
 
-// Within returns the run with a length that its kind allows.
+// Within limits the run's duration to what its kind allows.
 func (m Menu) Within(run Run) Run {
 	if longest := m.Longest[run.Kind]; longest > 0 {
 		run.Virtual = min(run.Virtual, longest)
@@ -123,8 +118,8 @@ func (m Menu) Within(run Run) Run {
 	return run
 }
 
-// withMirrors returns the drawn run with this many mirrors, and enough clients for them. Mirrors
-// are often down, so one client per node would leave too few at work to conflict with each other.
+// withMirrors returns the run with count mirrors and enough clients for them. Mirrors are often
+// down, so one client per node would leave too few to conflict with each other.
 func (r Run) withMirrors(count int) Run {
 	if r.Mirrors = count; count > 0 {
 		r.Clients = max(r.Clients, 2*r.Nodes)
@@ -139,7 +134,7 @@ func (r Run) hasAny(faults []string) bool {
 
 func pick[T any](random *rand.Rand, from []T) T { return from[random.IntN(len(from))] }
 
-// some draws from least to most names, none twice, in the order of the menu.
+// some chooses between least and most distinct names, in menu order.
 func some(random *rand.Rand, from []string, least, most int) []string {
 	n := min(least+random.IntN(most-least+1), len(from))
 	places := random.Perm(len(from))[:n]

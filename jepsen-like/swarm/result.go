@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// Outcome is what came of a run, in a word.
+// Outcome is the result of a run in one word.
 type Outcome string
 
-// The outcomes. Begun is what a run says of itself before it has another one; if
-// that is the last word, its process has broken, which is a Crash.
+// The outcomes. A run reports Begun when it starts. If it reports nothing else, its process died,
+// which is a Crash.
 const (
 	Pass      Outcome = "PASS"
 	Violation Outcome = "FAIL"
@@ -20,23 +20,22 @@ const (
 	Begun     Outcome = "BEGUN"
 )
 
-// Result is what has come of a run.
+// Result is the result of a run.
 type Result struct {
 	Run     Run
 	Outcome Outcome
-	// Rules are the rules that were broken, each once, or why the run is void.
+	// Rules lists each violated rule once, or the reasons why the run is void.
 	Rules []string
-	// Findings say what is wrong, for people.
+	// Findings describe the violations.
 	Findings []string
-	// Virtual is the time that has passed in the run.
+	// Virtual is the virtual time that the run covered.
 	Virtual time.Duration
-	// Records is how much the run has recorded, and Trace is the hash of it all.
+	// Records is the length of the run's trace, and Trace is its hash.
 	Records int
 	Trace   string
 }
 
-// Failed reports whether something is wrong: with the cluster, or with the
-// process.
+// Failed reports whether the run found a violation or crashed.
 func (r Result) Failed() bool { return r.Outcome == Violation || r.Outcome == Crash }
 
 // Write stores the result in a file.

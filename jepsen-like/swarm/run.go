@@ -10,54 +10,53 @@ import (
 	"time"
 )
 
-// Service is the kind of the runs that real processes have, too.
+// Service is the kind of run that uses the same HTTP clients, faults and checkers as real
+// processes.
 const Service = "service"
 
-// What nodes can store on.
+// The storage types of simulated nodes.
 const (
 	Memory = "memory"
 	Files  = "files"
 )
 
-// None is the list of faults that has none.
+// None is the fault name that selects no faults.
 const None = "none"
 
-// NoMirrors is the value of Run.Mirrors for a run without mirrors, because zero is not decided.
+// NoMirrors is the value of Run.Mirrors for a run without mirrors, because zero means unset.
 const NoMirrors = -1
 
 // MaxMirrors is the largest number of mirrors in a run.
 const MaxMirrors = 16
 
-// Run is one simulated run. A field that is zero is not decided.
+// Run holds the parameters of one simulated run. A zero field is unset.
 type Run struct {
-	// Seed decides all that is drawn.
+	// Seed determines all random choices.
 	Seed uint64
-	// Kind is Service, or the name of a workload within the process.
+	// Kind is Service, or the name of a workload that calls the Go API.
 	Kind string
-	// Virtual is how long the faults go on at most, in virtual time.
+	// Virtual is the maximum duration of the fault phase, in virtual time.
 	Virtual time.Duration
-	// Quiet is how long a run of the kind Service rests after each busy minute.
+	// Quiet is the idle period after each busy minute of a Service run.
 	Quiet time.Duration
-	// Heartbeat is how long a node hears nothing before it calls an election.
+	// Heartbeat is the nodes' heartbeat timeout.
 	Heartbeat time.Duration
-	// Nodes and Clients are their numbers. Rate is how many operations a second
-	// all clients begin, and Period the time from one fault to the next: both
-	// are for the kind Service.
+	// Nodes and Clients are counts. Rate is the total number of operations per second, and Period
+	// is the interval between faults; both apply only to Service runs.
 	Nodes, Clients, Rate int
 	Period               time.Duration
 	// Mirrors is the number of mirrors beside the nodes, or NoMirrors.
 	Mirrors int
-	// Workloads are for the kind Service. Nemeses are the faults to draw from.
+	// Workloads apply only to Service runs. Nemeses are the faults to choose from.
 	Workloads, Nemeses []string
-	// Disks are what the nodes store on: Memory, or Files on a modelled disk, which
-	// loses what was not synced when a node is killed. They are for the kind
-	// Service.
+	// Disks is the storage of a Service run: Memory, or Files on a simulated disk that loses
+	// unsynced data when its node is killed.
 	Disks string
-	// SnapshotEntries and TrailingLogs are those of the nodes.
+	// SnapshotEntries and TrailingLogs configure the nodes.
 	SnapshotEntries, TrailingLogs uint64
 }
 
-// Over returns the drawn run with all that is given in its place.
+// Over returns drawn, overridden by the fields that are set in r.
 func (r Run) Over(drawn Run) Run {
 	drawn = drawn.withMirrors(cmp.Or(r.Mirrors, drawn.Mirrors))
 	return Run{
@@ -91,22 +90,22 @@ func (r Run) Faults() []string {
 	return slices.DeleteFunc(slices.Clone(r.Nemeses), func(name string) bool { return name == None })
 }
 
-// Bind defines the flags that decide the fields of a run, all but the seed.
+// Bind defines a flag for each field except Seed.
 func (r *Run) Bind(flags *flag.FlagSet) {
-	flags.StringVar(&r.Kind, "kind", r.Kind, "service (clients over HTTP, as with real processes), or a workload in the process")
-	flags.DurationVar(&r.Virtual, "virtual", r.Virtual, "how long the faults go on at most, in virtual time")
-	flags.DurationVar(&r.Quiet, "quiet", r.Quiet, "how long the run rests after each busy minute, without operations and faults")
-	flags.DurationVar(&r.Heartbeat, "heartbeat", r.Heartbeat, "how long a node hears nothing before it calls an election")
-	flags.IntVar(&r.Nodes, "nodes", r.Nodes, "how many nodes")
+	flags.StringVar(&r.Kind, "kind", r.Kind, "service (HTTP clients, as with real processes), or a workload that calls the Go API")
+	flags.DurationVar(&r.Virtual, "virtual", r.Virtual, "maximum duration of the fault phase, in virtual time")
+	flags.DurationVar(&r.Quiet, "quiet", r.Quiet, "idle period without operations or faults after each busy minute")
+	flags.DurationVar(&r.Heartbeat, "heartbeat", r.Heartbeat, "heartbeat timeout of the nodes")
+	flags.IntVar(&r.Nodes, "nodes", r.Nodes, "number of nodes")
 	flags.Func("mirrors", "the `number` of mirrors, which get clients and are restarted throughout; 0 means none", r.setMirrors)
-	flags.IntVar(&r.Clients, "clients", r.Clients, "how many clients")
-	flags.IntVar(&r.Rate, "rate", r.Rate, "how many operations a second, all clients together")
-	flags.DurationVar(&r.Period, "period", r.Period, "the time from one fault to the next")
-	flags.Var((*names)(&r.Workloads), "workload", "the workloads to draw from, or all")
-	flags.Var((*names)(&r.Nemeses), "nemesis", "the faults to draw from, or none; a name may stand more than once")
-	flags.StringVar(&r.Disks, "disks", r.Disks, "what nodes store on: memory, or files that a kill robs of what was not synced")
-	flags.Uint64Var(&r.SnapshotEntries, "snapshot-entries", r.SnapshotEntries, "how many entries there are to a snapshot")
-	flags.Uint64Var(&r.TrailingLogs, "trailing-logs", r.TrailingLogs, "how many entries stay in the log behind a snapshot")
+	flags.IntVar(&r.Clients, "clients", r.Clients, "number of clients")
+	flags.IntVar(&r.Rate, "rate", r.Rate, "operations per second, over all clients")
+	flags.DurationVar(&r.Period, "period", r.Period, "interval between faults")
+	flags.Var((*names)(&r.Workloads), "workload", "comma-separated workloads, or all")
+	flags.Var((*names)(&r.Nemeses), "nemesis", "comma-separated faults, or none; repeat a name to make it more frequent")
+	flags.StringVar(&r.Disks, "disks", r.Disks, "storage of the nodes: memory, or files, which lose unsynced data in a kill")
+	flags.Uint64Var(&r.SnapshotEntries, "snapshot-entries", r.SnapshotEntries, "number of log entries between snapshots")
+	flags.Uint64Var(&r.TrailingLogs, "trailing-logs", r.TrailingLogs, "number of log entries kept after a snapshot")
 }
 
 func (r *Run) setMirrors(text string) error {
@@ -118,7 +117,7 @@ func (r *Run) setMirrors(text string) error {
 	return nil
 }
 
-// Args returns the flags that decide all fields but the seed.
+// Args returns the flags that set all fields except Seed.
 func (r Run) Args() []string {
 	var args []string
 	add := func(name, value string) {
@@ -145,7 +144,7 @@ func (r Run) Args() []string {
 	return args
 }
 
-// Command returns the line that makes the run again.
+// Command returns the command line that repeats the run.
 func (r Run) Command() string {
 	return fmt.Sprintf("go run ./jepsen-like simulate -seeds %d %s", r.Seed, strings.Join(r.Args(), " "))
 }
@@ -162,13 +161,13 @@ func (r Run) String() string {
 	return text
 }
 
-// names is a flag with names that are joined by commas.
+// names is a flag with comma-separated names.
 type names []string
 
-// String returns the names as the flag takes them.
+// String implements flag.Value.
 func (n *names) String() string { return strings.Join(*n, ",") }
 
-// Set takes the names.
+// Set implements flag.Value.
 func (n *names) Set(text string) error {
 	*n = strings.Split(text, ",")
 	return nil

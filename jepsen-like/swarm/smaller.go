@@ -5,12 +5,11 @@ import (
 	"time"
 )
 
-// shortest is the length below which a run is not made shorter: it would be over
-// before its first faults are.
+// shortest is the minimum duration when shrinking. A shorter run would end before its first faults.
 const shortest = 2 * time.Second
 
-// Smaller returns runs that have a little less than this one, those first that
-// leave out most. Each is one change away.
+// Smaller returns the runs that are one shrinking step smaller than r, largest reduction first.
+// Repeated shrinking terminates.
 func (r Run) Smaller() []Run {
 	smaller := r.shorter()
 	for _, nemeses := range without(r.Nemeses) {
@@ -31,7 +30,7 @@ func (r Run) Smaller() []Run {
 	return append(smaller, r.fewer()...)
 }
 
-// shorter returns the run with half of its time, and with three quarters.
+// shorter returns the run with half and with three quarters of its duration.
 func (r Run) shorter() []Run {
 	var shorter []Run
 	for _, virtual := range []time.Duration{r.Virtual / 2, r.Virtual * 3 / 4} {
@@ -44,8 +43,8 @@ func (r Run) shorter() []Run {
 	return shorter
 }
 
-// fewer returns the run with fewer mirrors, with fewer nodes, and with fewer clients,
-// one for each node at least.
+// fewer returns the run with fewer mirrors, with fewer nodes, and with fewer clients, keeping one
+// client per node.
 func (r Run) fewer() []Run {
 	var fewer []Run
 	for _, count := range []int{NoMirrors, 1} {
@@ -68,8 +67,7 @@ func (r Run) fewer() []Run {
 	return fewer
 }
 
-// without returns the list without each of its names. The empty list and that of
-// None have nothing to leave out.
+// without returns each list that omits one name.
 func without(list []string) [][]string {
 	if slices.Equal(list, []string{None}) {
 		return nil

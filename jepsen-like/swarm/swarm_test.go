@@ -25,7 +25,7 @@ var menu = Menu{
 	Longest: map[string]time.Duration{"lists": time.Minute},
 }
 
-func TestASeedDrawsOneRun(t *testing.T) {
+func TestDrawIsDeterministic(t *testing.T) {
 	for seed := range uint64(100) {
 		if one, other := Draw(seed, "", menu), Draw(seed, "", menu); !reflect.DeepEqual(one, other) {
 			t.Fatalf("seed %d draws %v, and then %v", seed, one, other)
@@ -33,9 +33,8 @@ func TestASeedDrawsOneRun(t *testing.T) {
 	}
 }
 
-// TestSeedsDrawEverything wants each size, kind, workload and fault to be drawn,
-// and nothing that is not on the menu.
-func TestSeedsDrawEverything(t *testing.T) {
+// Every size, kind, workload and fault on the menu must be drawn, and nothing else.
+func TestSeedsCoverMenu(t *testing.T) {
 	drawn := map[any]int{}
 	for seed := range uint64(500) {
 		run := Draw(seed, "", menu)
@@ -49,10 +48,10 @@ func TestSeedsDrawEverything(t *testing.T) {
 			t.Fatalf("seed %d draws the faults %v from %v", seed, run.Nemeses, faults)
 		}
 		if slices.Contains(run.Nemeses, "full-disk") && run.Disks != Files {
-			t.Fatalf("seed %d draws the fault of a disk in memory", seed)
+			t.Fatalf("seed %d draws a disk fault with in-memory storage", seed)
 		}
 		if slices.Contains(run.Nemeses, "blackout") && run.Kind == Service && run.Period < leastPeriodOfAll {
-			t.Fatalf("seed %d ends all nodes every %v", seed, run.Period)
+			t.Fatalf("seed %d stops all nodes every %v", seed, run.Period)
 		}
 		if forced := (Run{Mirrors: 2}).Over(run); forced.Clients < 2*run.Nodes || run.Mirrors > 0 && run.Clients < 2*run.Nodes {
 			t.Fatalf("seed %d has %d clients, and %d if mirrors are given: too few for mirrors", seed, run.Clients, forced.Clients)
@@ -71,7 +70,7 @@ func TestSeedsDrawEverything(t *testing.T) {
 	}
 }
 
-func TestAKindThatIsGivenHasItsOwnFaults(t *testing.T) {
+func TestGivenKindSelectsItsFaults(t *testing.T) {
 	for seed := range uint64(50) {
 		if run := Draw(seed, "locks", menu); run.Kind != "locks" || !subset(run.Nemeses, menu.Faults["locks"]) {
 			t.Fatalf("seed %d draws %+v", seed, run)
@@ -79,7 +78,7 @@ func TestAKindThatIsGivenHasItsOwnFaults(t *testing.T) {
 	}
 }
 
-func TestAKindMayBeLimited(t *testing.T) {
+func TestKindLimitsDuration(t *testing.T) {
 	for kind, want := range map[string]time.Duration{"lists": time.Minute, "locks": time.Hour} {
 		if got := menu.Within(Run{Kind: kind, Virtual: time.Hour}).Virtual; got != want {
 			t.Errorf("%s lasts %v, want %v", kind, got, want)
@@ -87,7 +86,7 @@ func TestAKindMayBeLimited(t *testing.T) {
 	}
 }
 
-func TestALongRunMakesFewerOperationsAndFaultsASecond(t *testing.T) {
+func TestLongRunLowersRates(t *testing.T) {
 	for _, test := range []struct {
 		virtual time.Duration
 		rate    int
@@ -101,7 +100,7 @@ func TestALongRunMakesFewerOperationsAndFaultsASecond(t *testing.T) {
 	} {
 		got := (Run{Kind: Service, Rate: 160, Period: time.Second}).Lasting(test.virtual)
 		if got.Virtual != test.virtual || got.Rate != test.rate || got.Period != test.period || got.Quiet != test.quiet {
-			t.Errorf("%v: %v with %d operations a second, a fault each %v and rests of %v, want %d, %v and %v",
+			t.Errorf("%v: %v with %d operations per second, a fault every %v and idle periods of %v, want %d, %v and %v",
 				test.virtual, got.Virtual, got.Rate, got.Period, got.Quiet, test.rate, test.period, test.quiet)
 		}
 	}
@@ -110,7 +109,7 @@ func TestALongRunMakesFewerOperationsAndFaultsASecond(t *testing.T) {
 	}
 }
 
-func TestTheFlagsOfARunAreTheRun(t *testing.T) {
+func TestArgsRoundTrip(t *testing.T) {
 	for seed := range uint64(100) {
 		want := Draw(seed, "", menu)
 		want.Virtual, want.Quiet, want.Heartbeat = 90*time.Second, time.Minute, time.Second
@@ -127,7 +126,7 @@ func TestTheFlagsOfARunAreTheRun(t *testing.T) {
 	}
 }
 
-func TestWhatIsGivenReplacesWhatIsDrawn(t *testing.T) {
+func TestFlagsOverrideDraw(t *testing.T) {
 	drawn := Draw(7, Service, menu)
 	if got := (Run{}).Over(drawn); !reflect.DeepEqual(got, drawn) {
 		t.Errorf("nothing was given, and %+v became %+v", drawn, got)
@@ -144,9 +143,8 @@ func TestWhatIsGivenReplacesWhatIsDrawn(t *testing.T) {
 	}
 }
 
-// TestMakingARunSmallerEnds takes each time the smaller run that is asked for
-// last and the one that is asked for first.
-func TestMakingARunSmallerEnds(t *testing.T) {
+// The test always takes the first smaller run, and then always the last.
+func TestShrinkingTerminates(t *testing.T) {
 	for name, choose := range map[string]func([]Run) Run{
 		"first": func(from []Run) Run { return from[0] },
 		"last":  func(from []Run) Run { return from[len(from)-1] },
@@ -168,7 +166,7 @@ func TestMakingARunSmallerEnds(t *testing.T) {
 	}
 }
 
-func TestAResultComesBackFromItsFile(t *testing.T) {
+func TestResultRoundTrip(t *testing.T) {
 	want := Result{
 		Run: Draw(5, "", menu), Outcome: Violation, Rules: []string{"items"}, Findings: []string{"two\nlines"},
 		Virtual: time.Minute, Records: 12, Trace: "abc",
@@ -185,7 +183,7 @@ func TestAResultComesBackFromItsFile(t *testing.T) {
 	}
 }
 
-func TestWhatNoRunCanHaveIsRefused(t *testing.T) {
+func TestCheckRejectsUnknownNames(t *testing.T) {
 	for _, test := range []struct {
 		given Run
 		want  string
@@ -195,8 +193,8 @@ func TestWhatNoRunCanHaveIsRefused(t *testing.T) {
 		{Run{Nemeses: []string{None}}, ""},
 		{Run{Kind: "flood"}, `-kind is "flood", want one of lists, locks, service`},
 		{Run{Disks: "tape"}, `-disks is "tape"`},
-		{Run{Kind: "lists", Nemeses: []string{"hold"}}, `of the kind lists: no simulated run has it: -nemesis is "hold", want one of crash, heal`},
-		{Run{Nemeses: []string{"kill"}}, `of the kind lists`},
+		{Run{Kind: "lists", Nemeses: []string{"hold"}}, `kind lists: not available in simulations: -nemesis is "hold", want one of crash, heal`},
+		{Run{Nemeses: []string{"kill"}}, `kind lists`},
 	} {
 		err := menu.Check(test.given)
 		if got := fmt.Sprint(err); test.want == "" && err != nil || !strings.Contains(got, test.want) || (err != nil) != errors.Is(err, ErrUnknown) {
@@ -205,8 +203,8 @@ func TestWhatNoRunCanHaveIsRefused(t *testing.T) {
 	}
 }
 
-// TestNoSeedDrawsWhatMustBeNamed: all else is drawn as it would be otherwise.
-func TestNoSeedDrawsWhatMustBeNamed(t *testing.T) {
+// All other choices must be unchanged.
+func TestNamedFaultsAreNeverDrawn(t *testing.T) {
 	all := Menu{Kinds: []string{Service}, Workloads: []string{"w"}, Faults: map[string][]string{Service: {"a", "b", "c", "d"}}}
 	some := all
 	some.Named = []string{"c"}

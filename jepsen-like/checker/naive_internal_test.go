@@ -14,8 +14,8 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// Judging takes a time that grows little faster than the history. These are the obvious
-// forms of what compares many calls with many others.
+// The checkers run in nearly linear time. These tests compare them with obvious quadratic
+// implementations.
 
 func obviousBounds(counter itemCalls, dumps []history.Dump) (findings []Finding) {
 	additions, reads := split(counter, dumps)
@@ -31,7 +31,7 @@ func obviousBounds(counter itemCalls, dumps []history.Dump) (findings []Finding)
 		}
 		if read.Value < least || read.Value > most {
 			findings = append(findings, Finding{Rule: "counters", Text: fmt.Sprintf(
-				"counter %s shows %d, want %d to %d", counter.item, read.Value, least, most), Calls: []history.Call{read}})
+				"increment lost or applied twice: counter %s is %d, want %d to %d", counter.item, read.Value, least, most), Calls: []history.Call{read}})
 		}
 	}
 	return findings
@@ -39,7 +39,7 @@ func obviousBounds(counter itemCalls, dumps []history.Dump) (findings []Finding)
 
 func obviousLocks(events []history.Event, calls []history.Call) (findings []Finding) {
 	for _, item := range byItem(calls) {
-		l := lock{item: item.item, paces: pacesOf(events), under: map[uint64][]history.Call{}}
+		l := lock{item: item.item, paces: clockFaultsOf(events), under: map[uint64][]history.Call{}}
 		for _, call := range calls {
 			switch {
 			case call.Item == item.item && call.Function == history.Insert && call.Ends() && call.Kind == history.OK:
@@ -52,7 +52,7 @@ func obviousLocks(events []history.Event, calls []history.Call) (findings []Find
 		for i := range l.grants {
 			l.soonest = append(l.soonest, slices.MinFunc(l.grants[i:], func(a, b history.Call) int { return cmp.Compare(a.Returned, b.Returned) }))
 		}
-		findings = append(findings, l.judge()...)
+		findings = append(findings, l.check()...)
 	}
 	return findings
 }
@@ -72,8 +72,8 @@ func obviousWithout(signs []time.Duration, from, to time.Duration) (sum time.Dur
 	last := from
 	for _, sign := range append(slices.Clone(signs), to) {
 		if sign >= from && sign <= to {
-			if sign-last > quick {
-				sum += sign - last + quick
+			if sign-last > quickWrite {
+				sum += sign - last + quickWrite
 			}
 			last = sign
 		}
@@ -81,9 +81,8 @@ func obviousWithout(signs []time.Duration, from, to time.Duration) (sum time.Dur
 	return sum
 }
 
-// past makes histories of a few clients at random. One call in wrong says what is
-// untrue.
-type past struct {
+// historyGenerator generates random histories of a few clients. About one call in wrong returns a false result.
+type historyGenerator struct {
 	*rand.Rand
 	wrong int
 	calls []history.Call
@@ -91,11 +90,11 @@ type past struct {
 	index int
 }
 
-// errs is true now and then.
-func (p *past) errs() bool { return p.IntN(p.wrong) == 0 }
+// errs reports whether the next result should be false.
+func (p *historyGenerator) errs() bool { return p.IntN(p.wrong) == 0 }
 
-// begin adds a call that has not ended.
-func (p *past) begin(request history.Request) {
+// begin invokes a call.
+func (p *historyGenerator) begin(request history.Request) {
 	request.Number = int64(len(p.calls) + 1)
 	p.open = append(p.open, len(p.calls))
 	p.calls = append(p.calls, history.Call{
@@ -103,18 +102,18 @@ func (p *past) begin(request history.Request) {
 	})
 }
 
-func (p *past) tick() int {
+func (p *historyGenerator) tick() int {
 	p.index++
 	return p.index
 }
 
-func (p *past) now() time.Duration { return time.Duration(p.index) * time.Millisecond }
+func (p *historyGenerator) now() time.Duration { return time.Duration(p.index) * time.Millisecond }
 
-// busy reports whether one of the calls is to end before another begins.
-func (p *past) busy() bool { return len(p.open) > p.IntN(8) }
+// busy reports whether a call should complete before the next one is invoked.
+func (p *historyGenerator) busy() bool { return len(p.open) > p.IntN(8) }
 
-// end takes a call that is to end. Some never do.
-func (p *past) end() (call *history.Call, answered bool) {
+// end picks a call to complete. Some never get a response.
+func (p *historyGenerator) end() (call *history.Call, answered bool) {
 	place := p.IntN(len(p.open))
 	call = &p.calls[p.open[place]]
 	p.open = slices.Delete(p.open, place, place+1)
@@ -125,8 +124,8 @@ func (p *past) end() (call *history.Call, answered bool) {
 	return call, true
 }
 
-// counts are additions to three counters, reads of them, and questions for outcomes.
-func (p *past) counts(n int) []history.Call {
+// counts returns increments of three counters, reads, and outcome lookups.
+func (p *historyGenerator) counts(n int) []history.Call {
 	sums := map[string]int64{}
 	for len(p.calls) < n {
 		if !p.busy() {
@@ -154,7 +153,7 @@ func (p *past) counts(n int) []history.Call {
 	return p.calls
 }
 
-func (p *past) count() history.Request {
+func (p *historyGenerator) count() history.Request {
 	request := history.Request{Item: fmt.Sprint("c", p.IntN(3)), Function: history.Transact}
 	switch draw := p.IntN(100); {
 	case draw < 20:
@@ -168,8 +167,8 @@ func (p *past) count() history.Request {
 	return request
 }
 
-// holdings are grants of three locks, and writes under them.
-func (p *past) holdings(n int) []history.Call {
+// lockCalls returns grants of three locks, and fenced writes.
+func (p *historyGenerator) lockCalls(n int) []history.Call {
 	tokens, revision := map[string][]uint64{}, uint64(0)
 	for len(p.calls) < n {
 		if !p.busy() {
@@ -196,7 +195,7 @@ func (p *past) holdings(n int) []history.Call {
 	return p.calls
 }
 
-func (p *past) hold(tokens map[string][]uint64) history.Request {
+func (p *historyGenerator) hold(tokens map[string][]uint64) history.Request {
 	request := history.Request{Item: fmt.Sprint("l", p.IntN(3))}
 	held := tokens[request.Item]
 	draw := p.IntN(100)
@@ -216,11 +215,11 @@ func (p *past) hold(tokens map[string][]uint64) history.Request {
 	return request
 }
 
-func newPast(seed uint64, wrong int) *past {
-	return &past{Rand: rand.New(rand.NewPCG(seed, 1)), wrong: wrong}
+func newPast(seed uint64, wrong int) *historyGenerator {
+	return &historyGenerator{Rand: rand.New(rand.NewPCG(seed, 1)), wrong: wrong}
 }
 
-func TestBoundsOfCountersAreTheObviousOnes(t *testing.T) {
+func TestCounterBoundsMatchNaiveChecker(t *testing.T) {
 	found := 0
 	for seed := range uint64(200) {
 		calls := newPast(seed, 1+int(seed%20)).counts(int(seed))
@@ -238,10 +237,10 @@ func TestBoundsOfCountersAreTheObviousOnes(t *testing.T) {
 	}
 }
 
-func TestLocksAreJudgedInTheObviousWay(t *testing.T) {
+func TestLocksMatchNaiveChecker(t *testing.T) {
 	found := map[string]int{}
 	for seed := range uint64(200) {
-		calls := newPast(seed, 1+int(seed%20)).holdings(int(2 * seed))
+		calls := newPast(seed, 1+int(seed%20)).lockCalls(int(2 * seed))
 		got, want := Locks(nil, calls), obviousLocks(nil, calls)
 		if !reflect.DeepEqual(got, want) {
 			t.Fatalf("seed %d: got %v, want %v", seed, got, want)
@@ -255,9 +254,9 @@ func TestLocksAreJudgedInTheObviousWay(t *testing.T) {
 	}
 }
 
-func TestTimesWithoutALeaderAreTheObviousOnes(t *testing.T) {
+func TestLeaderlessTimeMatchesNaiveSum(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
-	moment := func() time.Duration { return time.Duration(random.IntN(100)) * quick / 4 }
+	moment := func() time.Duration { return time.Duration(random.IntN(100)) * quickWrite / 4 }
 	for range 2000 {
 		var moments []time.Duration
 		for range random.IntN(20) {
@@ -265,7 +264,7 @@ func TestTimesWithoutALeaderAreTheObviousOnes(t *testing.T) {
 		}
 		slices.Sort(moments)
 		from, to := moment(), moment()
-		r := reign{signs: moments, answers: map[string][]time.Duration{"a": moments}}
+		r := leadership{signs: moments, answers: map[string][]time.Duration{"a": moments}}
 		if got, want := r.silence("a", from, to), obviousSilence(moments, from, to); got != want {
 			t.Fatalf("silence of %v from %v to %v: got %v, want %v", moments, from, to, got, want)
 		}
@@ -275,18 +274,18 @@ func TestTimesWithoutALeaderAreTheObviousOnes(t *testing.T) {
 	}
 }
 
-// long is a history of hours.
+// long is the number of calls in a history of several hours.
 const long = 200_000
 
-func BenchmarkCountersOfALongHistory(b *testing.B) {
+func BenchmarkCountersLongHistory(b *testing.B) {
 	calls := newPast(1, long).counts(long)
 	for b.Loop() {
 		Counters(calls, nil)
 	}
 }
 
-func BenchmarkLocksOfALongHistory(b *testing.B) {
-	calls := newPast(1, long).holdings(long)
+func BenchmarkLocksLongHistory(b *testing.B) {
+	calls := newPast(1, long).lockCalls(long)
 	for b.Loop() {
 		Locks(nil, calls)
 	}

@@ -10,8 +10,7 @@ import (
 	"example.com/gstate/jepsen-like/workload"
 )
 
-// TestARunThatRestsBeginsNothingMeanwhile, and goes on afterwards.
-func TestARunThatRestsBeginsNothingMeanwhile(t *testing.T) {
+func TestNothingStartsWhileIdle(t *testing.T) {
 	tier.Slow(t)
 	const quiet = 8 * time.Second
 	got := fakeRun{change: func(c *Config) {
@@ -21,7 +20,7 @@ func TestARunThatRestsBeginsNothingMeanwhile(t *testing.T) {
 	if got.err != nil || got.verdict.Outcome() != Pass {
 		t.Fatalf("verdict %v, error %v\n%s", got.verdict, got.err, got.printed)
 	}
-	// The faults that have begun last into the rest.
+	// Active faults extend into the idle period.
 	const last = time.Second
 	operations, faults := map[string]int{}, map[string]int{}
 	for _, event := range got.events {
@@ -43,16 +42,16 @@ func TestARunThatRestsBeginsNothingMeanwhile(t *testing.T) {
 	}
 	for what, counts := range map[string]map[string]int{"operations": operations, "faults": faults} {
 		if counts["before"] < 50 || counts["rest"] > 0 || counts["after"] < 5 {
-			t.Errorf("%s of a run that rests: %v", what, counts)
+			t.Errorf("%s of a run with idle periods: %v", what, counts)
 		}
 	}
 }
 
-// TestAnyNodeIsAskedToTidyUp: the one that an item lives with may be down for long.
-func TestAnyNodeIsAskedToTidyUp(t *testing.T) {
+// An ephemeral item's own node may be down for a long time.
+func TestCleanupGoesToAnyNode(t *testing.T) {
 	leases, random := workload.NewLeases(), rand.New(rand.NewPCG(1, 2))
 	if request := leases.Next(random, "a"); request.Ephemeral == 0 {
-		t.Fatalf("the first item does not live with its node: %+v", request)
+		t.Fatalf("the first item is not ephemeral: %+v", request)
 	}
 	l := &load{
 		Harness: &Harness{config: Config{Time: time.Hour, Quiet: time.Hour}, began: time.Now().Add(-busyTime)},
@@ -63,7 +62,7 @@ func TestAnyNodeIsAskedToTidyUp(t *testing.T) {
 	for range 100 {
 		_, request, ok := l.next(l.workers[0])
 		if !ok || request.Function != history.Remove {
-			t.Fatalf("while the run rests: %+v, %v", request, ok)
+			t.Fatalf("while the run is idle: %+v, %v", request, ok)
 		}
 		asked[request.Node]++
 	}

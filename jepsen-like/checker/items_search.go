@@ -2,38 +2,36 @@ package checker
 
 import "example.com/gstate/jepsen-like/history"
 
-// story is the search for an order in which everything that is known of one
-// item is true.
-type story struct {
+// itemSearch looks for a sequential history that explains all calls on one item.
+type itemSearch struct {
 	// steps are the facts in their fixed order.
 	steps []step
-	// unknown are the writes that may be put between them, or left out.
+	// unknown are the indeterminate writes, which may be placed between the steps or omitted.
 	unknown []unknownWrite
-	// known holds the chapters that were tried without success.
-	known map[chapter]bool
-	// furthest is the last step that any attempt came to: the one that no
-	// attempt could explain.
+	// known holds the positions that have already failed.
+	known map[position]bool
+	// furthest is the last step that any attempt reached, which is the step that none could
+	// explain.
 	furthest int
 }
 
-// unknownWrite is a write that was applied at one revision above floor, or
-// was not applied.
+// unknownWrite is a write that was applied at some revision above floor, or not at all.
 type unknownWrite struct {
 	call  history.Call
 	floor uint64
 }
 
-// chapter is a place in the search: how far it came, which unknown writes it
-// has used, and the item's state there.
-type chapter struct {
+// position is a point in the search: the next step, the set of indeterminate writes used, and the
+// item's state.
+type position struct {
 	step int
 	used uint64
 	item state
 }
 
-// holds reports whether the rest of the story can be told from here. The
-// recursion is as deep as the item has steps and unknown writes.
-func (s *story) holds(at chapter) bool {
+// holds reports whether the remaining steps can be explained from at. The recursion depth is the
+// number of steps plus indeterminate writes.
+func (s *itemSearch) holds(at position) bool {
 	if at.step == len(s.steps) {
 		return true
 	}
@@ -43,15 +41,14 @@ func (s *story) holds(at chapter) bool {
 	s.known[at] = true
 	s.furthest = max(s.furthest, at.step)
 	fact := s.steps[at.step]
-	if next, ok := at.item.follow(fact); ok && s.holds(chapter{at.step + 1, at.used, next}) {
+	if next, ok := at.item.follow(fact); ok && s.holds(position{at.step + 1, at.used, next}) {
 		return true
 	}
 	return s.holdsAfterUnknown(at, fact)
 }
 
-// holdsAfterUnknown tries each unknown write that can have been applied just
-// before the fact.
-func (s *story) holdsAfterUnknown(at chapter, fact step) bool {
+// holdsAfterUnknown tries each indeterminate write that can have been applied just before the fact.
+func (s *itemSearch) holdsAfterUnknown(at position, fact step) bool {
 	last := fact.revision
 	if fact.write {
 		last--
@@ -62,28 +59,26 @@ func (s *story) holdsAfterUnknown(at chapter, fact step) bool {
 		}
 		first := max(write.floor, at.item.after) + 1
 		next, ok := at.item.apply(write.call.Request, first, last)
-		if ok && first <= last && s.holds(chapter{at.step, at.used | 1<<i, next}) {
+		if ok && first <= last && s.holds(position{at.step, at.used | 1<<i, next}) {
 			return true
 		}
 	}
 	return false
 }
 
-// state is what is known of an item at a place in its story.
+// state is what is known about an item at one point of its history.
 type state struct {
 	present bool
-	// value is the number of the write that the item shows, if present.
+	// value is the number of the write that the item holds, if it is present.
 	value int64
-	// low and high bound the item's newest revision, if present. They are
-	// equal unless the last write is one whose revision is unknown.
+	// low and high bound the item's newest revision, if it is present. They are equal unless the
+	// last write's revision is unknown.
 	low, high uint64
-	// after is the least revision that the last write can have: the next one
-	// has a greater one.
+	// after is a lower bound on the last write's revision. The next write's revision is greater.
 	after uint64
 }
 
-// follow returns the state after the fact, or false when the fact cannot be
-// true here.
+// follow returns the state after the fact, or false if the fact is impossible in s.
 func (s state) follow(fact step) (state, bool) {
 	switch {
 	case fact.write:
@@ -94,8 +89,8 @@ func (s state) follow(fact step) (state, bool) {
 	return s.show(fact.call.Answer)
 }
 
-// apply returns the state after a write at a revision from first to last, or
-// false when the write would be refused here.
+// apply returns the state after a write at a revision in [first, last], or false if s would reject
+// the write.
 func (s state) apply(write history.Request, first, last uint64) (state, bool) {
 	switch {
 	case write.Function == history.Insert && s.present,
@@ -110,9 +105,8 @@ func (s state) apply(write history.Request, first, last uint64) (state, bool) {
 	return state{present: true, value: write.Number, low: first, high: last, after: first}, true
 }
 
-// refuse returns what is known after a refusal, or false when the write would
-// not have been refused with this code. A conflict shows the newest revision
-// of the item, and so stands right after the change of that revision.
+// refuse returns the state after a rejection, or false if s would not reject the write with that
+// code. A conflict names the item's newest revision, so it is ordered right after that change.
 func (s state) refuse(call history.Call) (state, bool) {
 	switch {
 	case call.Code == history.NotFound:
@@ -123,8 +117,8 @@ func (s state) refuse(call history.Call) (state, bool) {
 	return s.narrow(call.Revision, call.Revision)
 }
 
-// show returns what is known after a read, or false when the read does not
-// show this state. An answer without Modified leaves the revision open.
+// show returns the state after a read, or false if the read contradicts s. A response without
+// Modified does not constrain the revision.
 func (s state) show(answer history.Answer) (state, bool) {
 	switch {
 	case !answer.Found || !s.present:
@@ -137,8 +131,7 @@ func (s state) show(answer history.Answer) (state, bool) {
 	return s.narrow(answer.Modified, answer.Modified)
 }
 
-// narrow returns the state with tighter bounds of the item's newest revision,
-// or false when no revision is left.
+// narrow tightens the bounds on the item's newest revision, and returns false if they become empty.
 func (s state) narrow(low, high uint64) (state, bool) {
 	s.low, s.high = max(s.low, low), min(s.high, high)
 	s.after = max(s.after, s.low)

@@ -8,7 +8,7 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// look is what was seen of a node.
+// look returns a status sample of a node.
 func look(node string, second int, change func(*history.Sample)) history.Event {
 	event := history.Event{Time: time.Duration(second) * time.Second, Kind: history.Info, Process: history.Onlooker}
 	event.Function, event.Node = history.Looked, node
@@ -57,20 +57,20 @@ func TestResources(t *testing.T) {
 		{"goroutines grow", func(second int, s *history.Sample) { s.Goroutines += 10 * second }, 1},
 		{"threads grow", func(second int, s *history.Sample) { s.Threads += second }, 1},
 		{"files grow while it warms up", func(second int, s *history.Sample) { s.Files += min(200, 20*second) }, 0},
-		{"files grow from life to life", func(second int, s *history.Sample) { s.Start, s.Files = 1+second/20, s.Files+2*second }, 0},
+		{"files grow across restarts", func(second int, s *history.Sample) { s.Start, s.Files = 1+second/20, s.Files+2*second }, 0},
 		{"too many files once", func(second int, s *history.Sample) {
 			if second == 30 {
 				s.Files = 1000
 			}
 		}, 1},
-		{"nothing is known", func(_ int, s *history.Sample) { s.Usage = history.Usage{} }, 0},
+		{"usage is not measured", func(_ int, s *history.Sample) { s.Usage = history.Usage{} }, 0},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			var looks []history.Event
+			var samples []history.Event
 			for second := range 60 {
-				looks = append(looks, look("a", second, func(s *history.Sample) { test.grow(second, s) }))
+				samples = append(samples, look("a", second, func(s *history.Sample) { test.grow(second, s) }))
 			}
-			expect(t, checker.Resources(looks), "resources", test.want)
+			expect(t, checker.Resources(samples), "resources", test.want)
 		})
 	}
 }

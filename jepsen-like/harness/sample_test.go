@@ -8,7 +8,7 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-func TestTheClientsGoOnWhenTheFaultsAreOver(t *testing.T) {
+func TestClientsContinueAfterFaults(t *testing.T) {
 	tier.Slow(t)
 	const calm = 3 * time.Second
 	got := fakeRun{change: func(c *Config) { c.Calm = calm }}.run(t)
@@ -30,7 +30,7 @@ func TestTheClientsGoOnWhenTheFaultsAreOver(t *testing.T) {
 	}
 }
 
-func TestTheNodesAreLookedAtAllTheWhile(t *testing.T) {
+func TestNodesAreSampledThroughout(t *testing.T) {
 	tier.Slow(t)
 	got := fakeRun{}.run(t)
 	looks, starts := map[string]int{}, map[string]map[int]bool{}
@@ -44,22 +44,22 @@ func TestTheNodesAreLookedAtAllTheWhile(t *testing.T) {
 		}
 		starts[event.Node][event.Start] = true
 		if event.Term != 1 || event.Memory == 0 || event.Digest == "" && event.TreeRevision > 0 {
-			t.Errorf("a look shows %+v", event.Sample)
+			t.Errorf("a sample shows %+v", event.Sample)
 		}
 	}
 	again := 0
 	for node, n := range looks {
 		if n < 5 {
-			t.Errorf("node %s was looked at %d times", node, n)
+			t.Errorf("node %s was sampled %d times", node, n)
 		}
 		again += len(starts[node]) - 1
 	}
 	if len(looks) != 3 || again == 0 {
-		t.Errorf("looks %v, starts %v", looks, starts)
+		t.Errorf("samples %v, starts %v", looks, starts)
 	}
 }
 
-func TestAnAnswerNamesTheLifeOfItsNode(t *testing.T) {
+func TestResponsesRecordStartCount(t *testing.T) {
 	tier.Slow(t)
 	known, unknown := 0, 0
 	for _, call := range history.Calls(fakeRun{}.run(t).events) {
@@ -72,6 +72,6 @@ func TestAnAnswerNamesTheLifeOfItsNode(t *testing.T) {
 		}
 	}
 	if known < 1000 || unknown > known/100 {
-		t.Errorf("%d answers name a life, %d do not", known, unknown)
+		t.Errorf("%d responses have a start count, %d do not", known, unknown)
 	}
 }

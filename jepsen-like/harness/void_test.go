@@ -14,7 +14,7 @@ import (
 	"example.com/gstate/jepsen-like/workload"
 )
 
-// writesOf returns as many calls of a workload as wanted, all of one end.
+// writesOf returns count writes of a workload with the same outcome.
 func writesOf(workload string, kind history.Kind, code string, count int) []history.Call {
 	call := history.Call{
 		Kind:    kind,
@@ -24,10 +24,10 @@ func writesOf(workload string, kind history.Kind, code string, count int) []hist
 	return slices.Repeat([]history.Call{call}, count)
 }
 
-// enough are the calls of a run that has tested enough in ten seconds.
+// enough returns the calls of a conclusive 10 s run.
 func enough() []history.Call {
 	calls := writesOf("inserts", history.OK, "", 10*DefaultRate/ratePerAcknowledged)
-	for _, met := range []refusal{
+	for _, met := range []rejection{
 		{"inserts", history.Exists}, {"registers", history.Conflict},
 		{"six-steps", history.NotFound}, {"six-steps", history.Conflict},
 		{"sessions", history.Exists}, {"leases", history.NotFound},
@@ -49,7 +49,7 @@ func reads(served, failed int) []history.Call {
 	return append(slices.Repeat([]history.Call{read}, served), slices.Repeat([]history.Call{unserved}, failed)...)
 }
 
-// faults is a tally of kills.
+// faults returns a tally of kills.
 func faults(made, hits, leaders int) tally {
 	of := func(n int) map[string]int {
 		if n == 0 {
@@ -60,7 +60,7 @@ func faults(made, hits, leaders int) tally {
 	return tally{made: of(made), hits: of(hits), leaders: of(leaders)}
 }
 
-func TestARunThatTestedTooLittleIsVoid(t *testing.T) {
+func TestVoidReasons(t *testing.T) {
 	for _, test := range []struct {
 		name   string
 		writes int64
@@ -70,22 +70,22 @@ func TestARunThatTestedTooLittleIsVoid(t *testing.T) {
 	}{
 		{"enough", 0, faults(9, 9, 1), enough(), ""},
 		{"few faults, none with an effect", 0, faults(2, 0, 1), enough(), ""},
-		{"many faults, none with an effect", 0, faults(3, 0, 1), enough(), "none of 3 faults of kill had an effect"},
+		{"many faults, none with an effect", 0, faults(3, 0, 1), enough(), "none of 3 kill faults had an effect"},
 		{"few faults, none of a leader", 0, faults(4, 4, 0), enough(), ""},
 		{"many faults, none of a leader", 0, faults(10, 10, 0), enough(), "none of 10 faults hit a leader"},
-		{"no fault", 0, faults(0, 0, 0), enough(), "no fault was made"},
-		{"few acknowledged writes", 0, faults(1, 1, 1), enough()[1:], "499 writes were acknowledged during the faults, want 500"},
+		{"no fault", 0, faults(0, 0, 0), enough(), "no fault was injected"},
+		{"few acknowledged writes", 0, faults(1, 1, 1), enough()[1:], "499 writes were acknowledged during the faults, want at least 500"},
 		{"writes of the liveness phase do not count", 0, faults(1, 1, 1),
 			append(enough()[1:], writesOf(livenessWorkload, history.OK, "", 5)...), "499 writes were acknowledged"},
-		{"writes that were asked for and made", 211, faults(1, 1, 1), enough(), ""},
-		{"writes that were asked for and not invoked", 516, faults(1, 1, 1), enough(), "515 of 516 writes were invoked"},
+		{"the requested writes succeeded", 211, faults(1, 1, 1), enough(), ""},
+		{"too few writes were invoked", 516, faults(1, 1, 1), enough(), "515 of 516 writes were invoked"},
 		{"writes that were invoked and not acknowledged", 1002, faults(1, 1, 1),
-			append(enough(), writesOf("inserts", history.Info, "", 498)...), "500 writes were acknowledged during the faults, want 501"},
+			append(enough(), writesOf("inserts", history.Info, "", 498)...), "500 writes were acknowledged during the faults, want at least 501"},
 		{"a tenth of the reads was served", 0, faults(1, 1, 1), append(enough(), reads(1, 9)...), ""},
 		{"less than a tenth of the reads was served", 0, faults(1, 1, 1), append(enough(), reads(1, 10)...), "1 of 11 reads were served"},
-		{"no backup was given", 0, faults(1, 1, 1), append(enough(), writesOf(backupWorkload, history.Fail, "", 2)...), "no node has given a backup, 2 times"},
-		{"no duplicate was refused", 0, faults(1, 1, 1), without(enough(), history.Exists), "no operation of inserts has ended with exists"},
-		{"no stale update was refused", 0, faults(1, 1, 1), without(enough(), history.NotFound), "no operation of six-steps has ended with not_found"},
+		{"no backup succeeded", 0, faults(1, 1, 1), append(enough(), writesOf(backupWorkload, history.Fail, "", 2)...), "none of 2 backup requests succeeded"},
+		{"no duplicate was rejected", 0, faults(1, 1, 1), without(enough(), history.Exists), "workload inserts never received the code exists"},
+		{"no stale update was rejected", 0, faults(1, 1, 1), without(enough(), history.NotFound), "workload six-steps never received the code not_found"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			config := Config{Time: 10 * time.Second, Rate: DefaultRate, Writes: test.writes, Workloads: []string{workload.Every}}
@@ -94,7 +94,7 @@ func TestARunThatTestedTooLittleIsVoid(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			got := strings.Join(h.Record().premises(h.shares, test.total, test.calls), "; ")
+			got := strings.Join(h.Record().voidReasons(h.shares, test.total, test.calls), "; ")
 			if test.want == "" && got != "" || !strings.Contains(got, test.want) {
 				t.Errorf("void because of %q, want %q", got, test.want)
 			}
@@ -102,14 +102,14 @@ func TestARunThatTestedTooLittleIsVoid(t *testing.T) {
 	}
 }
 
-func TestAShortRunWithoutAnAcknowledgedWriteIsVoid(t *testing.T) {
+func TestShortRunWithoutAcknowledgedWriteIsVoid(t *testing.T) {
 	r := Record{Config: Config{Time: 900 * time.Millisecond, Rate: DefaultRate}}
-	if got := r.amount(nil); len(got) != 1 || !strings.Contains(got[0], "0 writes were acknowledged during the faults, want 45") {
+	if got := r.amount(nil); len(got) != 1 || !strings.Contains(got[0], "only 0 writes were acknowledged during the faults, want at least 45") {
 		t.Errorf("void because of %q", got)
 	}
 }
 
-// without returns the calls but those refused with the code.
+// without returns the calls except those that failed with code.
 func without(calls []history.Call, code string) []history.Call {
 	var rest []history.Call
 	for _, call := range calls {
@@ -120,7 +120,7 @@ func without(calls []history.Call, code string) []history.Call {
 	return rest
 }
 
-func TestTheOutcomeTellsTheVerdict(t *testing.T) {
+func TestVerdictOutcome(t *testing.T) {
 	violation := []checker.Finding{{Rule: "items"}}
 	for _, test := range []struct {
 		name string
@@ -131,7 +131,7 @@ func TestTheOutcomeTellsTheVerdict(t *testing.T) {
 		{"a violation", Verdict{Violations: violation}, Violation},
 		{"void", Verdict{Void: []string{"no fault"}}, Void},
 		{"a violation in a void run", Verdict{Violations: violation, Void: []string{"no fault"}}, Violation},
-		{"a violation in a run of a harness that is broken", Verdict{Violations: violation, Failure: "no pause"}, Broken},
+		{"a violation in a broken run", Verdict{Violations: violation, Failure: "no pause"}, Broken},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			if got := test.v.Outcome(); got != test.want {
@@ -141,7 +141,7 @@ func TestTheOutcomeTellsTheVerdict(t *testing.T) {
 	}
 }
 
-func TestTheTallyCountsWhatHappened(t *testing.T) {
+func TestTally(t *testing.T) {
 	recorder := history.NewRecorder(new(bytes.Buffer))
 	end := func(function history.Function, kind history.Kind) {
 		recorder.Complete(0, recorder.Invoke(0, history.Request{Function: function}), kind, history.Answer{})
@@ -154,7 +154,7 @@ func TestTheTallyCountsWhatHappened(t *testing.T) {
 	recorder.Fault("kill", "a", "leader")
 	recorder.Fault("kill-end", "a", "ended")
 	recorder.Fault("pause", "b", "")
-	const want = "+1, refused 1, unknown 1, reads 1, kill a leader, kill-end a ended, pause b"
+	const want = "+1, rejected 1, unknown 1, reads 1, kill a leader, kill-end a ended, pause b"
 	total := tallyOf(recorder.Events())
 	if got := total.String(); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)

@@ -1,0 +1,42 @@
+// Package rules states the guarantee that each checker tests, for the harness's output and reports.
+package rules
+
+// Guarantee returns what must hold for the named rule, or "" if the rule is unknown.
+func Guarantee(rule string) string { return guarantees[rule] }
+
+var guarantees = map[string]string{
+	"agreement":    "All nodes end with the same tree.",
+	"availability": "Write outages are bounded.",
+	"bank":         "Every read of the accounts shows the same total and no overdraft.",
+	"contract":     "Every response follows the HTTP API, and none reports an internal error.",
+	"counters":     "Each increment is applied exactly once, and a reported outcome stays true.",
+	"crash":        "No node exits unexpectedly.",
+	"digests":      "Nodes at the same revision have the same digest (hash of the tree).",
+	"general":      "Every response to the general workload matches a sequential model of the tree.",
+	"inserts":      "Every acknowledged insert is on every node, and no rejected insert is on any.",
+	"items":        "Each write, rejection and read of an item is possible at its revision.",
+	"leases":       "No item expires early or much too late, and none comes back.",
+	"linearizable": "The history of each register is linearizable.",
+	"lists":        "Transactions are strictly serializable: their dependency graph has no cycle.",
+	"liveness":     "After the faults are healed, the nodes converge and every request succeeds.",
+	"locks": "Fencing tokens increase, a lock has one holder, " +
+		"and a former holder's writes are rejected.",
+	"lost-updates": "Of two writes conditional on the same revision, at most one is accepted.",
+	"on-call":      "Transactions allow no write skew: at least one doctor is always on call.",
+	"resources":    "Memory, file descriptors, threads and goroutines stay bounded.",
+	"restarts": "A restarted node's local reads include every write " +
+		"acknowledged before the restart.",
+	"restore": "A restore is one write that leaves the backup's content on every node, " +
+		"keeps held locks and skips revisions.",
+	"revisions": "Each write gets a unique revision (its position in the total order of writes). " +
+		"Revisions have no gaps and respect real-time order.",
+	"sessions": "A running node's local reads never go back, " +
+		"and include the writes acknowledged through it.",
+	"set":           "An element that was acknowledged or read appears in every later linearizable read.",
+	"stale-updates": "An update sent after its item's deletion was acknowledged is rejected.",
+	"staleness":     "Without faults, local reads lag by a bounded time.",
+	"watches": "Watch events are correct, ordered and not repeated. " +
+		"A gap is reported, and the last event matches the final state.",
+	"witness": "The change feeds of all nodes form one history. Replayed on a model, it contains each " +
+		"acknowledged write once and no rejected write, and explains every read, rejection and backup.",
+}
