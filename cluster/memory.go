@@ -1,6 +1,10 @@
 package cluster
 
-import "example.com/gstate/cluster/internal/memory"
+import (
+	"context"
+
+	"example.com/gstate/cluster/internal/memory"
+)
 
 // MinMemoryBudget is the smallest valid Config.MemoryBudget.
 const MinMemoryBudget = memory.MinBudget
@@ -26,6 +30,15 @@ func (m Memory) Share() float64 { return float64(m.State) / float64(m.Limit) }
 
 // Memory returns the size of this node's state and its limit. It does not block.
 func (n *Node) Memory() Memory { return Memory(n.memory.Usage()) }
+
+// BeginRequest returns a context for the calls that serve one request. A tree that [Node.TreeAt]
+// rebuilds under that context counts against the node's memory until end is called, instead of only
+// until TreeAt returns. Use it in a server that holds such trees while it responds to slow clients.
+// It does not block. The caller must call end, and should not share the context between requests.
+func (n *Node) BeginRequest(ctx context.Context) (_ context.Context, end func()) {
+	ctx, _, end = n.account.Join(ctx)
+	return ctx, end
+}
 
 // ProcessMemoryLimit returns the memory available to this process in bytes: the
 // smallest of its cgroup limit (version 1 or 2, including all ancestors), the Go

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/applied"
 	"example.com/gstate/cluster/internal/bootstrap"
 	"example.com/gstate/cluster/internal/datadir"
@@ -81,6 +82,7 @@ type Node struct {
 
 	// Reads and watches.
 	applied *applied.Publisher
+	account *account.Account
 	reads   *readindex.Reader
 	watches *watch.Registry
 	history *history.Reader

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/applied"
 	"example.com/gstate/cluster/internal/bootstrap"
 	"example.com/gstate/cluster/internal/commitnotice"
@@ -20,6 +21,7 @@ import (
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/logfile"
 	"example.com/gstate/cluster/internal/membership"
+	"example.com/gstate/cluster/internal/memory"
 	"example.com/gstate/cluster/internal/mirror"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/raftfsm"
@@ -58,6 +60,7 @@ func newOpener(cfg Config, known fsm.Level) *opener {
 	n.members = membership.NewView(cfg.addresses(), o.raftState)
 	o.machine = fsm.NewAt(known, n.publish)
 	n.applied = applied.NewPublisher(o.machine.State(), cfg.memoryShare(32, 4<<20, applied.HistoryBytes))
+	n.account = account.New(memory.WorkLimit(int64(cfg.MemoryBudget)))
 	n.watches = watch.NewRegistry(n.applied)
 	o.joiner = &join.Client{
 		Self: cfg.ID, Cluster: cfg.Cluster, Advertise: cfg.Advertise, JoinToken: cfg.JoinToken,

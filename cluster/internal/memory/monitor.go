@@ -41,6 +41,14 @@ const (
 	memoryCheck = 5 * time.Second
 )
 
+// StateLimit returns the size of the state that a budget allows.
+func StateLimit(budget int64) int64 {
+	return max((budget-memoryReserve)/stateCopies, budget/(2*stateCopies))
+}
+
+// WorkLimit returns the capacity of the account of a node with the given budget.
+func WorkLimit(budget int64) int64 { return StateLimit(budget) / 2 * 3 }
+
 // Usage is cluster.Memory.
 type Usage struct {
 	Budget, State, Limit int64
@@ -81,7 +89,7 @@ func (m *Monitor) Usage() Usage {
 	if id, budget := m.budgets.smallest(); id != "" && (budget < smallest || m.Mirror) {
 		u.LimitedBy, smallest = id, budget
 	}
-	u.Limit = max((smallest-memoryReserve)/stateCopies, smallest/(2*stateCopies))
+	u.Limit = StateLimit(smallest)
 	return u
 }
 

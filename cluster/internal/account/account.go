@@ -1,0 +1,223 @@
+// Package account is a node's one account of the memory that work holds beside the state.
+//
+// A [Job] is one request, watched query or transfer. It reserves memory before it allocates, in
+// one of three ways:
+//
+//   - Work that ends by itself calls [Job.Reserve], which waits its turn. Older jobs go first.
+//   - Watches stay until their clients leave, so waiting for their memory is futile. They call
+//     [Job.Retain], which fails at once beyond their share of the capacity.
+//   - Work that cannot wait, such as a committed restore, calls [Job.Record].
+//
+// Invariant: the reservations exceed the capacity by at most what one job, the overdrawn one, has
+// reserved. Without that job, half-served jobs could wait for each other forever, and a job
+// larger than the capacity could never run.
+//
+// Recorded work, and old trees that readers keep alive, can also push the total above the
+// capacity. [Account.Run] then sheds jobs that their clients can resume or repeat.
+package account
+
+import (
+	"cmp"
+	"container/list"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"example.com/gstate/cluster/internal/errs"
+)
+
+// Kind says what memory is used for.
+type Kind uint8
+
+const (
+	// Watches are the results of watched queries, views and indexes, and open streams.
+	Watches Kind = iota
+	// Queries are results that are being computed or sent.
+	Queries
+	// History is past trees that were rebuilt, and the changes read for them.
+	History
+	// OldTrees is what only the readers of earlier revisions keep alive; see [Job.Keep].
+	OldTrees
+	// Bodies are request bodies, and what is parsed from them.
+	Bodies
+	// Snapshots are snapshots and backups in transfer.
+	Snapshots
+
+	kinds
+)
+
+var kindNames = [kinds]string{"watches", "queries", "history", "old_trees", "bodies", "snapshots"}
+
+// String returns the name of the kind in metrics.
+func (k Kind) String() string { return kindNames[k] }
+
+// Usage is a number of bytes for each Kind.
+type Usage [kinds]int64
+
+// Total returns the sum over all kinds.
+func (u Usage) Total() (total int64) {
+	for _, bytes := range u {
+		total += bytes
+	}
+	return total
+}
+
+// SmallJob is the size up to which a job neither waits nor is rejected or shed, so that locks and
+// small requests work on a node that is short of memory. A connection costs about as much.
+const SmallJob = 32 << 10
+
+// Account tracks the memory of a node's jobs. A nil Account has no limit.
+type Account struct {
+	capacity int64
+	// begun counts the jobs, and so orders them.
+	begun atomic.Uint64
+	// wake tells Run that there is something to watch. It has capacity 1.
+	wake chan struct{}
+
+	mu struct {
+		sync.Mutex
+		used Usage
+		// jobs lists the jobs that hold memory, keep a tree or can be shed.
+		jobs list.List
+		// queue has the reservations that wait, ordered by the age of their jobs.
+		queue []*waiter
+		// overdrawn is the job that may exceed the capacity, or nil.
+		overdrawn *Job
+		// heapExcess is by how much the real heap is too large; see Options.Heap.
+		heapExcess int64
+		// rejected and shed count jobs.
+		rejected, shed uint64
+	}
+}
+
+// waiter is a call of Job.Reserve that waits.
+type waiter struct {
+	job   *Job
+	kind  Kind
+	bytes int64
+	since time.Time
+	// granted is closed when the memory is reserved.
+	granted chan struct{}
+}
+
+// New returns an account with the given capacity in bytes.
+func New(capacity int64) *Account { return &Account{capacity: capacity, wake: make(chan struct{}, 1)} }
+
+// Stats is the state of an account.
+type Stats struct {
+	Capacity int64
+	Used     Usage
+	// Waiting is the number of reservations that wait now.
+	Waiting int
+	// Rejected and Shed count the jobs that got no memory, and those that were ended to free it.
+	Rejected, Shed uint64
+}
+
+// Stats returns the current figures.
+func (a *Account) Stats() Stats {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return Stats{a.capacity, a.mu.used, len(a.mu.queue), a.mu.rejected, a.mu.shed}
+}
+
+// watchShare is the most that watches may retain. The rest is always left to requests.
+func (a *Account) watchShare() int64 { return a.capacity / 3 * 2 }
+
+func (a *Account) reserve(ctx context.Context, j *Job, kind Kind, bytes int64) error {
+	a.mu.Lock()
+	if j.held.Total()+bytes <= SmallJob || (len(a.mu.queue) == 0 || a.mu.overdrawn == j) && a.admit(j, bytes) {
+		a.add(j, kind, bytes)
+		a.mu.Unlock()
+		return nil
+	}
+	w := &waiter{job: j, kind: kind, bytes: bytes, since: time.Now(), granted: make(chan struct{})}
+	at, _ := slices.BinarySearchFunc(a.mu.queue, j.number, func(w *waiter, number uint64) int { return cmp.Compare(w.job.number, number) })
+	a.mu.queue = slices.Insert(a.mu.queue, at, w)
+	a.serveQueue()
+	a.wakeUp()
+	a.mu.Unlock()
+	select {
+	case <-w.granted:
+		return nil
+	case <-ctx.Done():
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if at = slices.Index(a.mu.queue, w); at < 0 {
+		return nil // granted meanwhile
+	}
+	a.mu.queue = slices.Delete(a.mu.queue, at, at+1)
+	a.serveQueue()
+	a.mu.rejected++
+	return fmt.Errorf("%w: this node had no memory free for the request in time (%d bytes for %v); nothing was changed; retry later: %w",
+		errs.ErrBusy, bytes, kind, context.Cause(ctx))
+}
+
+// admit reports whether j may reserve more bytes now, and makes it the overdrawn job if it needs to be.
+func (a *Account) admit(j *Job, bytes int64) bool {
+	switch {
+	case a.mu.overdrawn == j:
+		return true
+	case a.mu.heapExcess > 0:
+		return false
+	case a.mu.used.Total()+bytes <= a.capacity:
+		return true
+	case a.mu.overdrawn == nil:
+		a.mu.overdrawn = j
+		return true
+	}
+	return false
+}
+
+// serveQueue grants the waiting reservations in order, until one does not fit.
+func (a *Account) serveQueue() {
+	served := 0
+	for _, w := range a.mu.queue {
+		if !a.admit(w.job, w.bytes) {
+			break
+		}
+		a.add(w.job, w.kind, w.bytes)
+		close(w.granted)
+		served++
+	}
+	a.mu.queue = slices.Delete(a.mu.queue, 0, served)
+}
+
+// add changes what j holds by bytes, which may be negative.
+func (a *Account) add(j *Job, kind Kind, bytes int64) {
+	if j.ended {
+		return
+	}
+	a.list(j)
+	j.held[kind] += bytes
+	a.mu.used[kind] += bytes
+	if bytes < 0 {
+		a.released()
+	}
+}
+
+// released passes freed memory to the waiting reservations.
+func (a *Account) released() {
+	if j := a.mu.overdrawn; j != nil && (j.held.Total()-j.held[Watches] <= SmallJob || a.mu.used.Total() <= a.capacity) {
+		a.mu.overdrawn = nil
+	}
+	a.serveQueue()
+}
+
+// list adds j to the jobs that Run looks at.
+func (a *Account) list(j *Job) {
+	if j.element == nil && !j.ended {
+		j.element = a.mu.jobs.PushBack(j)
+		j.listed.Store(true)
+	}
+}
+
+func (a *Account) wakeUp() {
+	select {
+	case a.wake <- struct{}{}:
+	default:
+	}
+}
