@@ -48,6 +48,7 @@ func Unmodified(path tree.Path, since uint64) Condition {
 //
 // From feature level 3 on, values are compared as by [tree.Item.Equivalent]: 10.0
 // equals 10, timestamps are compared by instant, and a struct field equals its own Go value.
+// To match a nil []byte or [tree.Path] field, pass nil.
 func Equals(path tree.Path, value any) Condition {
 	converted, err := tree.ValueOf(value)
 	return Condition{condition: fsm.Condition{Kind: fsm.CondEquals, Path: slices.Clone(path), Value: converted}, err: err}

@@ -54,6 +54,7 @@ var allowed = map[string][]string{
 	// The program. Its subcommands (commands, demo, lock, server) share cli, proc and term.
 	"cmd/node":                     {"cmd/node/internal/app"},
 	"cmd/node/examples/flags":      {"cluster", "cmd/node/examples/local", "tree"},
+	"cmd/node/examples/hello":      {"cluster", "tree"},
 	"cmd/node/examples/jobs":       {"cluster", "cluster/recipe", "cmd/node/examples/local", "tree"},
 	"cmd/node/examples/local":      {"cluster"},
 	"cmd/node/examples/quickstart": {"cluster", "cluster/recipe", "tree"},
@@ -157,7 +158,7 @@ func TestPackagesImportOnlyWhatTheDesignAllows(t *testing.T) {
 		name := strings.TrimPrefix(p.ImportPath, module)
 		permitted, listed := allowed[name]
 		if !listed {
-			t.Errorf("%s is not listed; add it to this test and to docs/architecture.md", name)
+			t.Errorf("%s is not listed; add it to this test", name)
 			continue
 		}
 		seen++

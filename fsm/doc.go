@@ -42,5 +42,5 @@
 // goroutines.
 //
 // In the repository, docs/formats.md describes the encodings and feature levels,
-// and docs/data-model.md the limits.
+// and docs/limits.md the limits.
 package fsm

@@ -37,6 +37,6 @@
 // a time. Nothing in this package blocks, except on a reader, writer or [Workers]
 // that the caller supplies.
 //
-// In the repository, docs/data-model.md describes merge rules, links and limits,
+// In the repository, docs/data-model.md describes merge rules and links,
 // docs/queries-and-watches.md the query language, and docs/formats.md the encoding.
 package tree

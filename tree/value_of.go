@@ -22,6 +22,13 @@ import (
 //     special forms of [ParseJSON]. Inside any other type, a Path is an array of
 //     keys, and a []byte is a base64 string unless that would exceed
 //     [MaxValueBytes].
+//   - A time.Time whose zone offset has seconds is stored in UTC.
+//   - A *big.Int is an Int, and is rejected outside the int64 range.
+//
+// Decode gives back an equal value, unless the Go type does not say what to read. An
+// omitted or unexported field reads as its zero value, a pointer to a nil pointer, slice
+// or map as nil, and a nested value of type any as its JSON form. A type with marshal
+// methods gets what its unmarshal method makes of the normalized JSON.
 //
 // An error below the top level is a [*PathError] that names the field. The error
 // wraps [ErrInvalid] for what JSON cannot represent (such as NaN or a channel),

@@ -72,10 +72,10 @@ func TestAlertsAndDashboardNameMetricsThatExist(t *testing.T) {
 }
 
 // TestEveryAlertHasARunbook checks that the alerts and the runbook
-// sections of the operations page have the same names.
+// sections of the manual have the same names.
 func TestEveryAlertHasARunbook(t *testing.T) {
 	alarms := matched(`alert: (\w+)`, deployed(t)["alerts.yaml"])
-	explained := matched(`(?m)^### (Gstate\w+)$`, textOf(t, operationsPage))
+	explained := matched(`(?m)^### (Gstate\w+)$`, textOf(t, runbooksPage))
 	if len(alarms) == 0 || !slices.Equal(alarms, explained) {
 		t.Errorf("alarms %v, explained are %v", alarms, explained)
 	}

@@ -23,6 +23,6 @@
 // retry.
 //
 // Every command has --help. In the repository, docs/cli.md describes the
-// commands, exit statuses and configuration, and docs/operations.md describes
-// deployment, membership changes and recovery from a lost disk or a lost quorum.
+// commands, exit statuses and configuration, docs/operations.md deployment and
+// membership changes, and docs/runbooks.md recovery from a lost disk or a lost quorum.
 package main

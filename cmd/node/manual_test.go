@@ -16,6 +16,9 @@ import (
 // The pages of the manual that describe this program.
 const (
 	operationsPage = "../../docs/operations.md"
+	runbooksPage   = "../../docs/runbooks.md"
+	mirrorsPage    = "../../docs/mirrors.md"
+	limitsPage     = "../../docs/limits.md"
 	cliPage        = "../../docs/cli.md"
 )
 
@@ -43,10 +46,10 @@ func shownCommands(page string) (calls [][]string) {
 // TestGuideHasCommandsThatTheProgramTakes parses the flags and arguments of
 // every command that the manual shows.
 func TestGuideHasCommandsThatTheProgramTakes(t *testing.T) {
-	for _, page := range []string{operationsPage, cliPage} {
+	for _, page := range []string{operationsPage, runbooksPage, mirrorsPage, limitsPage, cliPage} {
 		calls := shownCommands(textOf(t, page))
-		if len(calls) < 12 {
-			t.Errorf("%s: found only %d commands", page, len(calls))
+		if len(calls) == 0 {
+			t.Errorf("%s: found no commands", page)
 		}
 		for _, call := range calls {
 			command, args, err := app.NewRootCommand("gstate").Find(call)

@@ -1,4 +1,4 @@
-# Prometheus alerting rules. docs/operations.md has a runbook section for each
+# Prometheus alerting rules. docs/runbooks.md has a section for each
 # alert, under the alert's name. The rules expect the nodes to be scraped as the
 # job "gstate", and mirrors preferably as "gstate-mirror". Rules about members or
 # the whole cluster exclude mirrors with "unless", which also keeps the nodes of a

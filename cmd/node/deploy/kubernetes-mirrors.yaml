@@ -1,5 +1,5 @@
 # Autoscaled mirrors of the cluster in kubernetes.yaml. Mirrors have no volume, peer
-# port or vote. Create the secret gstate-mirror-certs first: see docs/operations.md.
+# port or vote. Create the secret gstate-mirror-certs first: see docs/mirrors.md.
 # Requires Kubernetes 1.30 or later, and a metrics server for the autoscaler.
 #
 # The label differs from that of the members, so that their Services, disruption

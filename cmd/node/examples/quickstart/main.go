@@ -1,5 +1,5 @@
-// Quickstart is the program in the README. Without an argument it runs a single node in
-// memory. With a, b or c it runs that member of a three-node cluster on this machine.
+// Quickstart writes a job under a lock and watches all jobs. Without an argument it runs a single
+// node in memory. With a, b or c it runs that member of a three-node cluster on this machine.
 package main
 
 import (

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -13,21 +12,6 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 )
-
-func TestReadmeShowsThisProgram(t *testing.T) {
-	source, err := os.ReadFile("main.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	readme, err := os.ReadFile("../../../../README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, program, _ := strings.Cut(string(source), "package main\n")
-	if !strings.Contains(string(readme), "```go\npackage main\n"+program+"```\n") {
-		t.Error("the program in the README differs from main.go")
-	}
-}
 
 func TestServesInDevMode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

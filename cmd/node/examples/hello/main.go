@@ -1,0 +1,35 @@
+// Hello is the program in the README. It stores a value with a TTL and watches it until it expires.
+package main
+
+import (
+	"context"
+	"log"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/tree"
+)
+
+func main() {
+	ctx := context.Background()
+	node, err := cluster.Open(ctx, cluster.Config{Dev: true}) // one node in memory
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer node.Close()
+
+	session := cluster.NewRef[string](node, tree.Path{"sessions", "s1"})
+	if _, err := session.WithTTL(2*time.Second).Put(ctx, "anna"); err != nil {
+		log.Fatal(err)
+	}
+	for event, err := range session.Watch(ctx) { // the current value, then each change
+		if err != nil {
+			log.Fatal(err)
+		}
+		if !event.Exists {
+			log.Print("the session has expired")
+			return
+		}
+		log.Print("logged in: ", event.Value)
+	}
+}
