@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
@@ -11,7 +12,7 @@ import (
 	"example.com/gstate/jepsen-like/overlay/skew"
 )
 
-// The names of the faults of clocks.
+// The names of the clock faults.
 const (
 	ClockForwardName = "clock-jump-forward"
 	ClockBackName    = "clock-jump-back"
@@ -20,76 +21,73 @@ const (
 	ClockLeapName    = "clock-leap"
 )
 
-// Clocks is what faults of clocks are made of: each node has a wall clock and a
-// monotonic clock of its own.
+// Clocks is a cluster in which each node has its own wall clock and monotonic clock.
 type Clocks interface {
 	// IDs returns all nodes.
 	IDs() []string
-	// CanShift returns nil, or why clocks cannot be changed here.
+	// CanShift returns an error if clocks cannot be changed.
 	CanShift() error
-	// SetClock gives the clocks of a node this skew, until the next call. The zero
-	// Skew is sound.
+	// SetClock skews a node's clocks until the next call. The zero Skew is correct time.
 	SetClock(id string, skew skew.Skew) error
-	// Looks returns how often a node has looked at clocks that were not sound.
+	// Looks returns how often a node has read a skewed clock.
 	Looks(id string) uint64
 }
 
-// OfClocks returns every nemesis that needs nothing but clocks.
+// OfClocks returns the clock faults.
 func OfClocks(clocks Clocks) []Nemesis {
-	d := dial{clocks: clocks}
+	d := clockFault{clocks: clocks}
 	return []Nemesis{
-		&WrongClock{dial: d, name: ClockForwardName, draw: drawForward},
-		&WrongClock{dial: d, name: ClockBackName, draw: drawBack},
-		&Strobe{dial: d},
-		&WrongClock{dial: d, name: ClockDriftName, draw: drawDrift},
-		&WrongClock{dial: d, name: ClockLeapName, draw: drawLeap},
+		&WrongClock{clockFault: d, name: ClockForwardName, draw: drawForward},
+		&WrongClock{clockFault: d, name: ClockBackName, draw: drawBack},
+		&Strobe{clockFault: d},
+		&WrongClock{clockFault: d, name: ClockDriftName, draw: drawDrift},
+		&WrongClock{clockFault: d, name: ClockLeapName, draw: drawLeap},
 	}
 }
 
-// dial is the part that all faults of clocks have in common.
-type dial struct {
-	brief
+// clockFault is the base of all clock faults.
+type clockFault struct {
+	defaultDuration
 	clocks Clocks
-	// looks is what the node had looked when the fault began.
-	looks uint64
+	// reads is the node's count of skewed clock reads when the fault started.
+	reads uint64
 }
 
 // Kind returns Clock.
-func (d *dial) Kind() Kind { return Clock }
+func (d *clockFault) Kind() Kind { return Clock }
 
-// Available returns nil where clocks can be changed.
-func (d *dial) Available() error { return d.clocks.CanShift() }
+// Available returns nil if clocks can be changed.
+func (d *clockFault) Available() error { return d.clocks.CanShift() }
 
-// begin gives the clocks of a node a skew, at the start of a fault.
-func (d *dial) begin(id string, to skew.Skew) error {
-	d.looks = d.clocks.Looks(id)
+// begin skews a node's clocks at the start of a fault.
+func (d *clockFault) begin(id string, to skew.Skew) error {
+	d.reads = d.clocks.Looks(id)
 	return d.clocks.SetClock(id, to)
 }
 
-// Stop makes the clocks sound. The effect is how often the node has looked at them
-// while they were not.
-func (d *dial) Stop(target Target) (string, error) {
-	n := d.clocks.Looks(target.Node) - d.looks
-	return effectIf(n > 0, fmt.Sprintf("seen %d times", n)), d.sound(target.Node)
+// Stop corrects the clocks. The effect is how often the node read them while they were skewed.
+func (d *clockFault) Stop(target Target) (string, error) {
+	n := d.clocks.Looks(target.Node) - d.reads
+	return effectIf(n > 0, fmt.Sprintf("%d skewed clock reads", n)), d.repair(target.Node)
 }
 
-// Heal makes all clocks sound.
-func (d *dial) Heal() error { return each(d.clocks.IDs(), d.sound) }
+// Heal corrects all clocks.
+func (d *clockFault) Heal() error { return each(d.clocks.IDs(), d.repair) }
 
-func (d *dial) sound(id string) error { return d.clocks.SetClock(id, skew.Skew{}) }
+func (d *clockFault) repair(id string) error { return d.clocks.SetClock(id, skew.Skew{}) }
 
-// WrongClock makes the clocks of a node wrong in one way. A jump of the wall clock
-// must change nothing at all; by the monotonic clock a leader ends leases.
+// WrongClock skews a node's clocks in one way. A wall clock jump must have no effect, whereas a
+// leader expires leases by its monotonic clock.
 type WrongClock struct {
-	dial
+	clockFault
 	name string
 	draw func(*rand.Rand) (to skew.Skew, detail string)
 }
 
-// Name returns the name of what is wrong.
+// Name returns the name of the fault.
 func (w *WrongClock) Name() string { return w.name }
 
-// Start makes the clocks wrong.
+// Start skews the clocks.
 func (w *WrongClock) Start(target Target) (string, error) {
 	to, detail := w.draw(target.Random)
 	return detail, w.begin(target.Node, to)
@@ -105,10 +103,10 @@ func drawBack(random *rand.Rand) (skew.Skew, string) {
 	return skew.Skew{Wall: -by}, fmt.Sprint(by)
 }
 
-// drawJump draws from a second to two hours, each power of two alike.
+// drawJump returns a power of two from 1 s to about 2 h.
 func drawJump(random *rand.Rand) time.Duration { return time.Second << random.IntN(14) }
 
-// drawDrift goes up to clocks of which one goes twice as fast as the other.
+// drawDrift returns a clock rate between half and twice the real rate.
 func drawDrift(random *rand.Rand) (skew.Skew, string) {
 	rate := float64(5+random.IntN(96)) / 100
 	if random.IntN(2) == 0 {
@@ -117,14 +115,13 @@ func drawDrift(random *rand.Rand) (skew.Skew, string) {
 	return skew.Skew{Rate: rate}, fmt.Sprintf("%+.3f", rate)
 }
 
-// drawLeap draws from a third of an election to half a minute.
+// drawLeap returns a leap from 100 ms, a third of an election, to about 30 s.
 func drawLeap(random *rand.Rand) (skew.Skew, string) {
-	by := whole(random, 100, 1000) << random.IntN(6)
+	by := millis(random, 100, 1000) << random.IntN(6)
 	return skew.Skew{Leap: by}, fmt.Sprint(by)
 }
 
-// Leap returns how far the event says that the monotonic clock of its node was put
-// forward. It is false for all but the start of such a fault.
+// Leap returns the size of the leap if the event starts a leap of the monotonic clock.
 func Leap(event history.Event) (by time.Duration, ok bool) {
 	if event.Function != ClockLeapName {
 		return 0, false
@@ -133,8 +130,8 @@ func Leap(event history.Event) (by time.Duration, ok bool) {
 	return by, err == nil
 }
 
-// Drift returns how much faster the event says that the clocks of its node go from
-// then on. It is false for all but the start of such a fault.
+// Drift returns the relative drift if the event starts a clock drift. It is positive for a fast
+// clock.
 func Drift(event history.Event) (rate float64, ok bool) {
 	if event.Function != ClockDriftName {
 		return 0, false
@@ -143,7 +140,56 @@ func Drift(event history.Event) (rate float64, ok bool) {
 	return rate, err == nil
 }
 
-// drawn returns the last word of the detail.
+// drawn returns the last word of the event's detail.
 func drawn(event history.Event) string {
 	return event.Detail[strings.LastIndex(event.Detail, " ")+1:]
 }
+
+// The range of intervals between Strobe's changes. A node reads its clock a few times in each.
+const (
+	strobeLeast = 5 * time.Millisecond
+	strobeMost  = 100 * time.Millisecond
+)
+
+// Strobe repeatedly moves a node's wall clock forward and back.
+type Strobe struct {
+	clockFault
+	changes background
+}
+
+// Name returns ClockStrobeName.
+func (s *Strobe) Name() string { return ClockStrobeName }
+
+// Start moves the clock forward and starts strobing.
+func (s *Strobe) Start(target Target) (string, error) {
+	ahead, detail := drawForward(target.Random)
+	if err := s.begin(target.Node, ahead); err != nil {
+		return "", err
+	}
+	s.changes.begin(func(stopped <-chan struct{}) error {
+		return s.strobe(target.Node, ahead, target.Random, stopped)
+	})
+	return detail, nil
+}
+
+// strobe changes the clock until stopped is closed.
+func (s *Strobe) strobe(id string, ahead skew.Skew, random *rand.Rand, stopped <-chan struct{}) error {
+	for next := (skew.Skew{}); ; next.Wall = ahead.Wall - next.Wall {
+		if sleep(stopped, strobeLeast+time.Duration(random.Int64N(int64(strobeMost-strobeLeast)))) {
+			return nil
+		}
+		if err := s.clocks.SetClock(id, next); err != nil {
+			return fmt.Errorf("strobe: %w", err)
+		}
+	}
+}
+
+// Stop ends the strobing and corrects the clock.
+func (s *Strobe) Stop(target Target) (string, error) {
+	problem := s.changes.end()
+	effect, err := s.clockFault.Stop(target)
+	return effect, errors.Join(problem, err)
+}
+
+// Heal ends the strobing and corrects all clocks.
+func (s *Strobe) Heal() error { return errors.Join(s.changes.end(), s.clockFault.Heal()) }

@@ -10,10 +10,9 @@ import (
 	"example.com/gstate/jepsen-like/overlay/skew"
 )
 
-// TestFaultsOfClocksDrawWhatTheirNameSays, both small and large, and tell by how
-// much, where the checkers need it.
-func TestFaultsOfClocksDrawWhatTheirNameSays(t *testing.T) {
-	// Each is true for one half of what is drawn.
+// The faults must draw both small and large values, and report them where the checkers need them.
+func TestClockFaultsMatchTheirNames(t *testing.T) {
+	// Each predicate is true for half of the draws.
 	halves := map[string]func(skew.Skew) bool{
 		nemesis.ClockForwardName: func(s skew.Skew) bool { return s.Wall >= 2*time.Minute },
 		nemesis.ClockBackName:    func(s skew.Skew) bool { return s.Wall <= -2*time.Minute },
@@ -34,7 +33,7 @@ func TestFaultsOfClocksDrawWhatTheirNameSays(t *testing.T) {
 			leap, _ := nemesis.Leap(event)
 			rate, _ := nemesis.Drift(event)
 			if want := (skew.Skew{Wall: made.Wall, Leap: leap, Rate: rate}); made != want || made == (skew.Skew{}) {
-				t.Fatalf("%s makes the clocks so: %+v, and says %q", name, made, detail)
+				t.Fatalf("%s sets the skew %+v with the detail %q", name, made, detail)
 			}
 			if (name == nemesis.ClockForwardName) != (made.Wall > 0) || (name == nemesis.ClockBackName) != (made.Wall < 0) {
 				t.Fatalf("%s puts the wall clock forward by %v", name, made.Wall)
@@ -49,7 +48,7 @@ func TestFaultsOfClocksDrawWhatTheirNameSays(t *testing.T) {
 	}
 }
 
-func TestAStrobeThatCannotGoOnSaysSo(t *testing.T) {
+func TestStrobeReportsFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMachines()
 		strobe := named(t, m, nemesis.ClockStrobeName)
@@ -66,13 +65,13 @@ func TestAStrobeThatCannotGoOnSaysSo(t *testing.T) {
 		if _, err := strobe.Stop(seeded(1)); err == nil {
 			t.Error("a strobe that has failed ends without an error")
 		}
-		if m.hurt() > 0 {
+		if m.faulty() > 0 {
 			t.Error("the clock is not right when the strobe has ended")
 		}
 	})
 }
 
-func TestFaultsOfClocksAreAKindOfTheirOwn(t *testing.T) {
+func TestClockFaultsHaveKindClock(t *testing.T) {
 	for _, fault := range nemesis.OfClocks(newMachines()) {
 		if fault.Kind() != nemesis.Clock {
 			t.Errorf("%s is of the kind %s", fault.Name(), fault.Kind())
@@ -80,7 +79,7 @@ func TestFaultsOfClocksAreAKindOfTheirOwn(t *testing.T) {
 	}
 }
 
-func TestAFaultOfClocksSaysByHowMuch(t *testing.T) {
+func TestLeapAndDriftParseEvents(t *testing.T) {
 	for _, test := range []struct {
 		function history.Function
 		detail   string

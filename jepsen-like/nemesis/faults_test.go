@@ -10,37 +10,36 @@ import (
 	"example.com/gstate/jepsen-like/nemesis"
 )
 
-// TestWhatEachFaultDoes: each is made on node b, and undone after a quarter of a
-// second.
-func TestWhatEachFaultDoes(t *testing.T) {
+// Each fault hits node b and is undone after 250 ms.
+func TestFaultSteps(t *testing.T) {
 	type deed struct{ detail, steps, effect string }
 	const all = "dead a; dead b; dead c; kill a; kill b; kill c; sound a; start a; sound b; start b; sound c; start c"
 	wants := map[string]deed{
-		"kill":               {"", "kill b; start b", "ended"},
-		"kill-all":           {"", "kill a; kill b; kill c; start a; start b; start c", "ended"},
+		"kill":               {"", "kill b; start b", "killed"},
+		"kill-all":           {"", "kill a; kill b; kill c; start a; start b; start c", "killed"},
 		"pause":              {"", "pause b; resume b", "paused"},
 		"long-pause":         {"", "pause b; resume b", "paused"},
 		"starve":             {"", "pause b; resume b; pause b; resume b; pause b; resume b", "paused 3 times"},
 		"restart":            {"", "end b; start b", "shut down gracefully"},
 		"rolling-restart":    {"", "end a; open a; start a; end b; open b; start b; end c; open c; start c", "shut down gracefully"},
-		"succession":         {"", "succeed b; open b", "succeeded"},
+		"succession":         {"", "succeed b; open b", "processes overlapped"},
 		"upgrade":            {"", "end b; upgrade b; open b; start b", "shut down gracefully"},
-		"bit-flips":          {"79 in log", `kill b; log of b is ",\x11\xe9\x8d\x1b\xdcE\f"; b refuses; repair b; start b`, "refused to start"},
-		"torn-tail":          {"log to 5 of 8 bytes", `kill b; log of b is "abcde"; b refuses; repair b; start b`, "refused to start"},
+		"bit-flips":          {"79 bits in log", `kill b; log of b is ",\x11\xe9\x8d\x1b\xdcE\f"; b refuses; repair b; start b`, "refused to start"},
+		"torn-tail":          {"log truncated to 5 of 8 bytes", `kill b; log of b is "abcde"; b refuses; repair b; start b`, "refused to start"},
 		"lost-file":          {"log", "kill b; remove log of b; b refuses; repair b; start b", "refused to start"},
-		"power-cut":          {"", "dead b; kill b; sound b; start b", "ended"},
-		"power-cut-all":      {"", all, "ended"},
-		"dead-disk":          {"", "dead b; kill b; sound b; start b", "1 hindered"},
-		"full-disk":          {"", "full b; kill b; sound b; start b", "1 hindered"},
-		"failed-flushes":     {"on a,b,c", "failing a; failing b; failing c; " + all, "6 hindered"},
-		"slow-disk":          {"256ms", "slow b; sound b", "1 hindered"},
-		"hung-disk":          {"", "hung b; sound b", "1 hindered"},
-		"long-hung-disk":     {"", "hung b; sound b; kill b; start b", "1 hindered"},
-		"clock-jump-forward": {"17m4s", "{Wall:17m4s Leap:0s Rate:0} b; right b", "seen 1 times"},
-		"clock-jump-back":    {"17m4s", "{Wall:-17m4s Leap:0s Rate:0} b; right b", "seen 1 times"},
-		"clock-strobe":       {"17m4s", "{Wall:17m4s Leap:0s Rate:0} b; right b; {Wall:17m4s Leap:0s Rate:0} b; right b", "seen 2 times"},
-		"clock-drift":        {"-0.390", "{Wall:0s Leap:0s Rate:-0.39} b; right b", "seen 1 times"},
-		"clock-leap":         {"6.336s", "{Wall:0s Leap:6.336s Rate:0} b; right b", "seen 1 times"},
+		"power-cut":          {"", "dead b; kill b; sound b; start b", "killed"},
+		"power-cut-all":      {"", all, "killed"},
+		"dead-disk":          {"", "dead b; kill b; sound b; start b", "1 disk operations affected"},
+		"full-disk":          {"", "full b; kill b; sound b; start b", "1 disk operations affected"},
+		"failed-flushes":     {"on a,b,c", "failing a; failing b; failing c; " + all, "6 disk operations affected"},
+		"slow-disk":          {"256ms", "slow b; sound b", "1 disk operations affected"},
+		"hung-disk":          {"", "hung b; sound b", "1 disk operations affected"},
+		"long-hung-disk":     {"", "hung b; sound b; kill b; start b", "1 disk operations affected"},
+		"clock-jump-forward": {"17m4s", "{Wall:17m4s Leap:0s Rate:0} b; right b", "1 skewed clock reads"},
+		"clock-jump-back":    {"17m4s", "{Wall:-17m4s Leap:0s Rate:0} b; right b", "1 skewed clock reads"},
+		"clock-strobe":       {"17m4s", "{Wall:17m4s Leap:0s Rate:0} b; right b; {Wall:17m4s Leap:0s Rate:0} b; right b", "2 skewed clock reads"},
+		"clock-drift":        {"-0.390", "{Wall:0s Leap:0s Rate:-0.39} b; right b", "1 skewed clock reads"},
+		"clock-leap":         {"6.336s", "{Wall:0s Leap:6.336s Rate:0} b; right b", "1 skewed clock reads"},
 	}
 	for _, fault := range ofAll(newMachines()) {
 		t.Run(fault.Name(), func(t *testing.T) {
@@ -75,13 +74,12 @@ func named(t *testing.T, m *machines, name string) nemesis.Nemesis {
 	return faults[0]
 }
 
-// TestAFaultThatComesToNothingSaysSo: the node is down already, and the disks are
-// not asked for anything.
-func TestAFaultThatComesToNothingSaysSo(t *testing.T) {
+// The node is already down, and the disks are idle.
+func TestIneffectiveFaultReportsNoEffect(t *testing.T) {
 	for _, fault := range ofAll(newMachines()) {
 		switch fault.Name() {
 		case "bit-flips", "torn-tail", "lost-file":
-			continue // these start the node on the damage
+			continue // these faults start the node on the damaged files
 		}
 		t.Run(fault.Name(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -103,9 +101,8 @@ func TestAFaultThatComesToNothingSaysSo(t *testing.T) {
 	}
 }
 
-// TestARollingRestartStopsAtANodeThatDoesNotComeUp, and is no broken harness: what
-// keeps the node down is found by the checkers.
-func TestARollingRestartStopsAtANodeThatDoesNotComeUp(t *testing.T) {
+// That is not a harness error. The checkers report why the node is down.
+func TestRollingRestartStopsAtFailedNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMachines()
 		m.damaged["b"] = true
@@ -117,19 +114,19 @@ func TestARollingRestartStopsAtANodeThatDoesNotComeUp(t *testing.T) {
 	})
 }
 
-func TestANodeThatNeedsNoRoomBearsAFullDisk(t *testing.T) {
+func TestIdleNodeToleratesFullDisk(t *testing.T) {
 	m := newMachines()
 	m.idle.Store(true)
 	fault, target := named(t, m, "full-disk"), nemesis.Target{Node: "b"}
 	if _, err := fault.Start(target); err != nil {
 		t.Fatal(err)
 	}
-	if effect, err := fault.Stop(target); err != nil || effect != "borne" || m.hurt() > 0 {
-		t.Errorf("effect %q, error %v, %d nodes are hurt", effect, err, m.hurt())
+	if effect, err := fault.Stop(target); err != nil || effect != "tolerated" || m.faulty() > 0 {
+		t.Errorf("effect %q, error %v, %d nodes are faulty", effect, err, m.faulty())
 	}
 }
 
-func TestANodeThatBearsTheDamageKeepsIt(t *testing.T) {
+func TestToleratedDamageStays(t *testing.T) {
 	for _, name := range []string{"bit-flips", "torn-tail", "lost-file"} {
 		t.Run(name, func(t *testing.T) {
 			m := newMachines()
@@ -139,14 +136,14 @@ func TestANodeThatBearsTheDamageKeepsIt(t *testing.T) {
 			if _, err := fault.Start(target); err != nil {
 				t.Fatal(err)
 			}
-			if effect, err := fault.Stop(target); err != nil || effect != "borne" || m.hurt() > 0 {
-				t.Errorf("effect %q, error %v, %d nodes are hurt", effect, err, m.hurt())
+			if effect, err := fault.Stop(target); err != nil || effect != "tolerated" || m.faulty() > 0 {
+				t.Errorf("effect %q, error %v, %d nodes are faulty", effect, err, m.faulty())
 			}
 		})
 	}
 }
 
-func TestADamageThatChangesNothingHasNoEffect(t *testing.T) {
+func TestDamageToEmptyFileHasNoEffect(t *testing.T) {
 	for _, name := range []string{"bit-flips", "torn-tail"} {
 		t.Run(name, func(t *testing.T) {
 			m := newMachines()
@@ -163,7 +160,7 @@ func TestADamageThatChangesNothingHasNoEffect(t *testing.T) {
 	}
 }
 
-func TestNoFaultIsDrawnWhereItIsNotAvailable(t *testing.T) {
+func TestUnsupportedFaultsAreUnavailable(t *testing.T) {
 	m := newMachines()
 	m.unable = errBroken
 	for _, fault := range ofAll(m) {
@@ -181,14 +178,14 @@ func TestNoFaultIsDrawnWhereItIsNotAvailable(t *testing.T) {
 	}
 }
 
-func TestFaultsLastAsLongAsTheirSubjectNeeds(t *testing.T) {
+func TestFaultDurations(t *testing.T) {
 	for _, fault := range ofAll(newMachines()) {
 		least, most := fault.Lasts(time.Second)
 		if least < 0 || most < least || most > 40*time.Second {
 			t.Errorf("%s lasts from %v to %v", fault.Name(), least, most)
 		}
 	}
-	// A node waits for its disk for 20 seconds.
+	// A node's disk timeout is 20 s.
 	for _, period := range []time.Duration{time.Second, 8 * time.Second, time.Minute} {
 		if least, most := named(t, newMachines(), "hung-disk").Lasts(period); most >= 20*time.Second || least > most {
 			t.Errorf("with a fault each %v a disk hangs for %v to %v", period, least, most)
@@ -196,5 +193,56 @@ func TestFaultsLastAsLongAsTheirSubjectNeeds(t *testing.T) {
 	}
 	if least, _ := named(t, newMachines(), "long-hung-disk").Lasts(time.Second); least <= 20*time.Second {
 		t.Errorf("a disk hangs for %v", least)
+	}
+}
+
+func TestLoneRestartStartsTheTargetFirst(t *testing.T) {
+	m := newMachines()
+	fault, target := nemesis.NewLoneRestart(m), nemesis.Target{Node: "b"}
+	_, started := fault.Start(target)
+	if got, want := m.steps(), "kill a; kill b; kill c; start b"; got != want {
+		t.Errorf("steps %q, want %q", got, want)
+	}
+	_, stopped := fault.Stop(target)
+	if err := errors.Join(started, stopped); err != nil || !m.Running("a") || !m.Running("c") {
+		t.Errorf("after the fault: %q, %v", m.steps(), err)
+	}
+}
+
+func TestUpgradeSometimesDowngradesAndFinishesUpgraded(t *testing.T) {
+	m := newMachines()
+	upgrade := named(t, m, "upgrade")
+	details := map[string]int{}
+	for seed := range uint64(40) {
+		detail, err := upgrade.Start(nemesis.Target{Node: "b", Random: rand.New(rand.NewPCG(seed, 0))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if m.former["b"] != (detail == "downgrade") {
+			t.Fatalf("%q, and the node has the older program: %v", detail, m.former["b"])
+		}
+		details[detail]++
+	}
+	if details["downgrade"] < 4 || details[""] < 20 {
+		t.Errorf("details %v", details)
+	}
+	if err := upgrade.Heal(); err != nil || m.former["a"] || m.former["b"] || m.former["c"] {
+		t.Errorf("error %v, the older program is on %v", err, m.former)
+	}
+}
+
+func TestLastNodeIsUpgradedLate(t *testing.T) {
+	m := newMachines()
+	upgrade := named(t, m, "upgrade")
+	for hits, node := range []string{"a", "b", "c", "c", "c"} {
+		if !m.former[node] {
+			t.Fatalf("%s has the newer program after %d faults", node, hits)
+		}
+		if _, err := upgrade.Start(nemesis.Target{Node: node, Random: rand.New(rand.NewPCG(1, 0))}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if m.former["c"] {
+		t.Error("the last node keeps the older program for good")
 	}
 }

@@ -15,32 +15,30 @@ import (
 
 var errBroken = errors.New("broken")
 
-// machines are nodes with disks, files and clocks, in all the ways in which nemeses see
-// them. They note what is done to them.
+// machines is a fake cluster that implements all interfaces of the faults and logs each call.
 type machines struct {
 	ids []string
-	// mu guards what a fault changes on a goroutine of its own.
+	// mu guards what faults change from their own goroutines.
 	mu sync.Mutex
-	// down and paused hold the nodes that are so, and damaged those that do not
-	// open their folder.
+	// down and paused are sets of nodes. damaged holds those that refuse to start.
 	down, paused, damaged map[string]bool
-	// disks has those that are not sound.
+	// disks holds the faulty disks.
 	disks map[string]nemesis.Disk
-	// skews has the clocks that are not, and looks counts the looks at them.
+	// skews holds the skewed clocks, and reads counts how often they were read.
 	skews map[string]skew.Skew
-	looks map[string]uint64
-	// files is what each folder holds at first.
+	reads map[string]uint64
+	// files is the initial content of each data directory.
 	files map[string]string
-	// former has the nodes that run the older of two programs.
+	// former holds the nodes that run the older binary.
 	former map[string]bool
-	// removed has the nodes that are no members, and voteless those without a vote.
+	// removed holds the nodes that are not members, and voteless the non-voters.
 	removed, voteless map[string]bool
 	// log has a line for each change, with the time since the start.
 	log      []string
 	start    time.Time
 	hindered uint64
-	// broken makes each change fail. unable is why nothing can be done but to
-	// kill. idle nodes want nothing of their disks and clocks, and blind ones see no damage.
+	// broken makes every change fail. unable is the error for everything but kills. idle nodes use
+	// neither disks nor clocks, and blind ones detect no damage.
 	broken bool
 	unable error
 	idle   atomic.Bool
@@ -54,12 +52,12 @@ func newMachines() *machines {
 		down:  map[string]bool{}, paused: map[string]bool{}, damaged: map[string]bool{},
 		removed: map[string]bool{"d": true, "e": true}, voteless: map[string]bool{},
 		disks: map[string]nemesis.Disk{}, former: map[string]bool{"a": true, "b": true, "c": true},
-		skews: map[string]skew.Skew{}, looks: map[string]uint64{},
+		skews: map[string]skew.Skew{}, reads: map[string]uint64{},
 		files: map[string]string{"log": "abcdefgh", "snapshots/1/state": "ijklmnop"},
 	}
 }
 
-// ofAll returns all nemeses there are, but for those of members.
+// ofAll returns all faults except the membership faults.
 func ofAll(m *machines) []nemesis.Nemesis {
 	return slices.Concat(nemesis.OfNodes(m), nemesis.OfServices(m), nemesis.OfFiles(m), nemesis.OfDisks(m), nemesis.OfReleases(m), nemesis.OfClocks(m))
 }
@@ -207,7 +205,7 @@ func (m *machines) CanShift() error { return m.unable }
 func (m *machines) Looks(id string) uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.looks[id]
+	return m.reads[id]
 }
 
 func (m *machines) SetClock(id string, to skew.Skew) error {
@@ -223,7 +221,7 @@ func (m *machines) SetClock(id string, to skew.Skew) error {
 		return m.noteLocked("right " + id)
 	}
 	if !m.idle.Load() {
-		m.looks[id]++
+		m.reads[id]++
 	}
 	return m.noteLocked(fmt.Sprintf("%+v %s", to, id))
 }
@@ -242,8 +240,8 @@ func (m *machines) Damage(id, name string, change func([]byte) []byte) error {
 
 func (m *machines) Repair(id string) error { return m.change(m.damaged, "repair", id, false) }
 
-// hurt counts the nodes that are not well, and the spares that are members.
-func (m *machines) hurt() int {
+// faulty counts the faulty nodes and the spares that are members.
+func (m *machines) faulty() int {
 	n := 0
 	for _, id := range m.ids {
 		if !m.Running(id) || m.damaged[id] || m.removed[id] || m.voteless[id] || m.disks[id] != (nemesis.Disk{}) || m.skews[id] != (skew.Skew{}) {

@@ -12,21 +12,20 @@ import (
 	"example.com/gstate/jepsen-like/nemesis"
 )
 
-// TestWhatFaultsOfMembersDo: each is made on node b, and undone after a quarter of a
-// second. In an idle cluster no change is made until the end.
-func TestWhatFaultsOfMembersDo(t *testing.T) {
+// Each fault hits node b and is undone after 250 ms. An idle cluster makes no change until the end.
+func TestMembershipFaultSteps(t *testing.T) {
 	for _, test := range []struct {
 		name                string
 		idle                bool
 		steps, effect, last string
 	}{
-		{"transfers", false, "lead b; lead c; lead b; lead c; lead c; lead a", "6 made", ""},
+		{"transfers", false, "lead b; lead c; lead b; lead c; lead c; lead a", "6 transfers", ""},
 		{"transfers", true, "", "", ""},
-		{"demotion", false, "demote b; promote b", "had no vote", ""},
+		{"demotion", false, "demote b; promote b", "demoted", ""},
 		{"demotion", true, "", "", ""},
 		{"replacement", false, "dismiss b; remove b; join b; promote b", "replaced", ""},
 		{"replacement", true, "dismiss b", "", "; remove b; join b; promote b"},
-		{"growth", false, "join d; join e; promote d; promote e; dismiss d; remove d; kill d; dismiss e; remove e; kill e", "2 had a vote", ""},
+		{"growth", false, "join d; join e; promote d; promote e; dismiss d; remove d; kill d; dismiss e; remove e; kill e", "2 promoted", ""},
 		{"growth", true, "join d; join e; dismiss d; dismiss e", "", "; dismiss d; remove d; kill d; dismiss e; remove e; kill e"},
 		{"no-shows", false, "add y 127.0.0.1:1; add z 127.0.0.1:2; kill b; start b; remove y; remove z", "2 never started", ""},
 		{"no-shows", true, "kill b; start b", "", "; remove y; remove z"},
@@ -59,17 +58,16 @@ func TestWhatFaultsOfMembersDo(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				if m.steps() != test.steps+test.last || m.hurt() > 0 {
-					t.Errorf("%d nodes are hurt after %q, want %q", m.hurt(), m.steps(), test.steps+test.last)
+				if m.steps() != test.steps+test.last || m.faulty() > 0 {
+					t.Errorf("%d nodes are faulty after %q, want %q", m.faulty(), m.steps(), test.steps+test.last)
 				}
 			})
 		})
 	}
 }
 
-// TestAVoteThatWasNotGivenBackComesWithTheNextFaultOfMembers: a cluster with fewer voters
-// than nodes stood still in a run of half an hour, when the disk of one of them hung.
-func TestAVoteThatWasNotGivenBackComesWithTheNextFaultOfMembers(t *testing.T) {
+// A cluster with fewer voters than nodes would stall when one voter's disk hangs.
+func TestNextMembershipFaultPromotesLeftovers(t *testing.T) {
 	for _, next := range []string{"demotion", "replacement", "growth"} {
 		synctest.Test(t, func(t *testing.T) {
 			m := newMachines()
@@ -88,22 +86,21 @@ func TestAVoteThatWasNotGivenBackComesWithTheNextFaultOfMembers(t *testing.T) {
 				}
 				m.idle.Store(false)
 			}
-			if m.hurt() > 0 {
+			if m.faulty() > 0 {
 				t.Errorf("after %s: %q", next, m.steps())
 			}
 		})
 	}
 }
 
-// TestALongFaultFindsAllVotesGivenBack: the cluster has no majority when a demotion ends, and
-// has one again before the next fault.
-func TestALongFaultFindsAllVotesGivenBack(t *testing.T) {
+// The cluster has no quorum when a demotion ends, and regains it before the next fault.
+func TestLongFaultWaitsForPromotions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, hung := newMachines(), 0
 		schedule := schedule(t, m, 1, func(function history.Function, _, _ string) {
 			m.idle.Store(function == nemesis.DemotionName)
 			if function == nemesis.LongHungDiskName+nemesis.EndSuffix {
-				if hung++; m.hurt() > 0 {
+				if hung++; m.faulty() > 0 {
 					t.Errorf("a disk has hung after %q", m.steps())
 				}
 			}
@@ -117,9 +114,8 @@ func TestALongFaultFindsAllVotesGivenBack(t *testing.T) {
 	})
 }
 
-// TestMembersAreCompleteWhenARunEnds, also if the cluster has had no majority since the
-// first one lost its vote.
-func TestMembersAreCompleteWhenARunEnds(t *testing.T) {
+// This holds even if the cluster has had no quorum since the first demotion.
+func TestScheduleCompletesMembership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMachines()
 		schedule := schedule(t, m, 1, func(function history.Function, _, _ string) {
@@ -128,16 +124,16 @@ func TestMembersAreCompleteWhenARunEnds(t *testing.T) {
 			}
 		}, "kill")
 		schedule.Faults = nemesis.OfMembers(m)
-		schedule.Faults[0] = soundWhenHealed{schedule.Faults[0], m}
+		schedule.Faults[0] = restoresQuorum{schedule.Faults[0], m}
 		working, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if err := schedule.Run(working); err != nil || m.hurt() > 0 || !strings.Contains(m.steps(), "demote") {
-			t.Errorf("%d nodes are hurt, error %v: %v", m.hurt(), err, m.log)
+		if err := schedule.Run(working); err != nil || m.faulty() > 0 || !strings.Contains(m.steps(), "demote") {
+			t.Errorf("%d nodes are faulty, error %v: %v", m.faulty(), err, m.log)
 		}
 	})
 }
 
-func TestAnInterruptedRunDoesNotWaitForAMajority(t *testing.T) {
+func TestInterruptedScheduleDoesNotWaitForQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMachines()
 		m.idle.Store(true)
@@ -152,25 +148,25 @@ func TestAnInterruptedRunDoesNotWaitForAMajority(t *testing.T) {
 	})
 }
 
-// soundWhenHealed is a fault, without which the cluster has a majority again.
-type soundWhenHealed struct {
+// restoresQuorum is a fault whose healing restores the quorum.
+type restoresQuorum struct {
 	nemesis.Nemesis
 	m *machines
 }
 
-func (s soundWhenHealed) Heal() error {
+func (s restoresQuorum) Heal() error {
 	err := s.Nemesis.Heal()
 	s.m.idle.Store(false)
 	return err
 }
 
-// cuttable are machines whose victim stops when its files are cut.
+// cuttable are machines whose victim stops when its files are truncated.
 type cuttable struct{ *machines }
 
 func (c cuttable) Victim() string      { return "d" }
 func (c cuttable) Cut(id string) error { return c.Kill(id) }
 
-func TestReadErrorsHitAMemberThatNeverVotes(t *testing.T) {
+func TestReadErrorsHitNonVoter(t *testing.T) {
 	m := newMachines()
 	fault := nemesis.NewReadErrors(cuttable{m})
 	if _, err := fault.Start(nemesis.Target{Node: "b"}); err != nil {

@@ -6,16 +6,17 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
-// Kind is what a fault breaks. Faults of one kind follow each other, those of
-// different kinds overlap.
+// Kind is a group of faults. Faults of one kind run in sequence, and faults of different kinds
+// overlap.
 type Kind string
 
-// The kinds. What ends, stops or changes a node is of one kind with what happens
-// to its disk, since neither is possible while the other goes on. Other nodes may come and
-// go meanwhile: that is the kind Member. Faults of the kind Mirror hit only mirrors.
+// The kinds. Faults of a node's process, membership and disk are all of kind Node, because they
+// exclude each other. Member faults add and remove other nodes meanwhile. Mirror faults hit only
+// mirrors.
 const (
 	Node    Kind = "node"
 	Member  Kind = "member"
@@ -24,44 +25,42 @@ const (
 	Mirror  Kind = "mirror"
 )
 
-// Target is what one fault is aimed at.
+// Target is the target of one fault.
 type Target struct {
-	// Node is hit. Of a fault between nodes it is the one that suffers most.
+	// Node is the node to hit. For a network fault, it is the node most affected.
 	Node string
-	// Leads says that the node led when the fault was aimed.
+	// Leads is set if Node was the leader when it was chosen.
 	Leads bool
-	// Random decides what else is to be drawn. It is the fault's own.
+	// Random is the fault's own source for all further choices.
 	Random *rand.Rand
 }
 
-// Nemesis is one kind of fault. Its methods are called by one goroutine.
+// Nemesis is one type of fault. Its methods are called by one goroutine.
 type Nemesis interface {
 	// Name is the function of its events in the history.
 	Name() string
 	Kind() Kind
-	// Available returns nil, or why this fault cannot be made here.
+	// Available returns an error if this fault cannot be injected here.
 	Available() error
-	// Lasts returns how long a fault may last, when one is made each period.
+	// Lasts returns the range of a fault's duration when one is injected per period.
 	Lasts(period time.Duration) (least, most time.Duration)
-	// Start breaks something. The detail is for the history: what was drawn.
+	// Start injects the fault. detail describes its parameters for the history.
 	Start(target Target) (detail string, err error)
-	// Stop undoes what Start has done with the same target. The effect is for
-	// the history too: what the fault was seen to do, as in "31 packets dropped".
-	// It is empty when nothing has come of the fault.
+	// Stop undoes Start for the same target. effect describes what the fault was observed to do, as
+	// in "31 packets affected", and is empty if it did nothing.
 	Stop(target Target) (effect string, err error)
-	// Heal undoes all that Start may have done, on all nodes. It goes on when
-	// one node cannot be healed, and returns all errors.
+	// Heal undoes anything that Start may have done, on all nodes. It continues past errors and
+	// returns them all.
 	Heal() error
 }
 
-// ErrUnknown is matched by the error of Choose for a name that no nemesis has.
+// ErrUnknown is matched by the error for an unknown fault name.
 var ErrUnknown = errors.New("unknown nemesis")
 
-// Every is the name that Choose takes for all that are available.
+// Every is the name that selects all available faults.
 const Every = "all"
 
-// Know returns an error that matches ErrUnknown for the first of the names that none
-// of them has.
+// Know returns an error matching ErrUnknown for the first name that is not in all.
 func Know(all []Nemesis, names []string) error {
 	known := namesOf(all)
 	for _, name := range names {
@@ -72,9 +71,8 @@ func Know(all []Nemesis, names []string) error {
 	return nil
 }
 
-// Choose returns those with the given names, in that order. A name may stand
-// more than once: its faults are then more frequent. The error of one that is
-// not available is its own. Every stands for each that is available.
+// Choose returns the named faults in order. Repeating a name makes its fault more frequent, and
+// Every selects all available faults. Naming an unavailable fault is an error.
 func Choose(all []Nemesis, names []string) ([]Nemesis, error) {
 	if err := Know(all, names); err != nil {
 		return nil, err
@@ -94,7 +92,7 @@ func Choose(all []Nemesis, names []string) ([]Nemesis, error) {
 	return chosen, nil
 }
 
-// Missing returns why those are not available that are not.
+// Missing returns the reason for each unavailable fault.
 func Missing(all []Nemesis) []error {
 	var reasons []error
 	for _, n := range all {
@@ -130,11 +128,46 @@ func namesOf(all []Nemesis) []string {
 	return names
 }
 
-// brief is how long most faults last: from a quarter to three quarters of the
-// period. That is long enough for an election without the node, and short enough
-// that the cluster is whole for a part of each period.
-type brief struct{}
+// defaultDuration gives most faults their duration: a quarter to three quarters of the period. That is long
+// enough for an election, and leaves the cluster healthy for part of each period.
+type defaultDuration struct{}
 
-func (brief) Lasts(period time.Duration) (least, most time.Duration) {
+func (defaultDuration) Lasts(period time.Duration) (least, most time.Duration) {
 	return period / 4, period * 3 / 4
+}
+
+// background runs part of a fault on its own goroutine. The zero value is idle.
+type background struct {
+	// stop signals the goroutine, and done waits for it. stop is nil before the first begin.
+	stop func()
+	done sync.WaitGroup
+	// problem is the goroutine's error.
+	problem error
+}
+
+// begin runs action, which must return when stopped is closed.
+func (b *background) begin(action func(stopped <-chan struct{}) error) {
+	stopped := make(chan struct{})
+	b.stop = sync.OnceFunc(func() { close(stopped) })
+	b.problem = nil
+	b.done.Go(func() { b.problem = action(stopped) })
+}
+
+// end stops the goroutine, waits for it and returns its error.
+func (b *background) end() error {
+	if b.stop != nil {
+		b.stop()
+	}
+	b.done.Wait()
+	return b.problem
+}
+
+// sleep waits for d, and reports whether stopped was closed first.
+func sleep(stopped <-chan struct{}, d time.Duration) bool {
+	select {
+	case <-stopped:
+		return true
+	case <-time.After(d):
+		return false
+	}
 }

@@ -44,7 +44,7 @@ func TestHealUndoesAFaultOnEveryNode(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := newMachines()
 				for _, id := range m.ids {
-					// Each is one of its own: nothing is remembered from node to node.
+					// Each iteration is independent of the previous node's.
 					target := nemesis.Target{Node: id, Random: rand.New(rand.NewPCG(1, 2))}
 					fault := named(t, m, fault.Name())
 					if _, err := fault.Start(target); err != nil {
@@ -54,8 +54,8 @@ func TestHealUndoesAFaultOnEveryNode(t *testing.T) {
 						t.Fatal("nothing was done")
 					}
 					defer func() {
-						if err := fault.Heal(); err != nil || m.hurt() > 0 {
-							t.Errorf("%d nodes are hurt after the heal, error %v", m.hurt(), err)
+						if err := fault.Heal(); err != nil || m.faulty() > 0 {
+							t.Errorf("%d nodes are faulty after Heal, error %v", m.faulty(), err)
 						}
 					}()
 				}
@@ -64,7 +64,7 @@ func TestHealUndoesAFaultOnEveryNode(t *testing.T) {
 	}
 }
 
-func TestHealReportsWhatItCannotHeal(t *testing.T) {
+func TestHealReportsErrors(t *testing.T) {
 	m := newMachines()
 	m.broken = true
 	for _, fault := range ofAll(m) {

@@ -3,45 +3,47 @@ package nemesis
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
 	"time"
+
+	"example.com/gstate/jepsen-like/history"
 )
 
-// Links is what faults between nodes are made of. Everything is one way.
+// Links is a network whose one-way links between nodes can fail.
 type Links interface {
 	// IDs returns all nodes.
 	IDs() []string
-	// Supports returns nil, or why links cannot be made like this here.
+	// Supports returns an error if links cannot behave like link.
 	Supports(link Link) error
-	// SetLink gives the link from one node to another this behaviour, until
-	// the next call. The zero Link is sound.
+	// SetLink sets the behavior of the link from one node to another until the next call. The zero
+	// Link is healthy.
 	SetLink(from, to string, link Link) error
-	// Touched returns how many packets or messages faults have dropped, held
-	// up, doubled or changed so far.
+	// Touched returns how many packets or messages faults have dropped, delayed, duplicated or
+	// changed.
 	Touched() uint64
 }
 
-// Link is how what one node sends to another fares.
+// Link describes the faults of a one-way link.
 type Link struct {
-	// Cut lets nothing through, and says so to nobody. What is under way is
-	// stopped, too.
+	// Cut silently drops everything, including packets in flight.
 	Cut bool
-	// Delay holds up everything, and Jitter for up to so much longer. The order
-	// stays.
+	// Delay is added to every packet, and Jitter is the largest extra delay. Order is preserved.
 	Delay, Jitter time.Duration
-	// Each packet is lost, doubled, overtaken by later ones, or has a bit
-	// changed with these chances, from 0 to 1.
+	// The probabilities, from 0 to 1, that a packet is lost, duplicated, reordered or has a bit
+	// flipped.
 	Loss, Duplicate, Reorder, Corrupt float64
-	// Reset is the chance of a packet to end its connection: the receiver is
-	// told that there is none, and tells the sender when that goes on.
+	// Reset is the probability that a packet resets its connection. The receiver sees the reset
+	// first, and the sender when it next sends.
 	Reset float64
-	// BytesPerSecond is how much gets through. 0: no limit.
+	// BytesPerSecond limits the bandwidth. 0 means no limit.
 	BytesPerSecond int
 }
 
-// OfNetwork returns every nemesis that needs nothing but the links between
-// nodes.
+// OfNetwork returns the network faults.
 func OfNetwork(links Links) []Nemesis {
-	return append(partitions(links), weathers(links)...)
+	return append(partitions(links), degradations(links)...)
 }
 
 // route is one direction between two nodes.
@@ -60,23 +62,23 @@ func routes(ids []string) []route {
 	return all
 }
 
-// wires is the part that all faults of links have in common.
-type wires struct {
+// linkFault is the base of all network faults.
+type linkFault struct {
 	links Links
-	// touched is what the links had touched when the fault began.
+	// touched is the result of Touched when the fault started.
 	touched uint64
 }
 
 // Kind returns Network.
-func (w *wires) Kind() Kind { return Network }
+func (w *linkFault) Kind() Kind { return Network }
 
-// begin makes the links so, and remembers what was touched before.
-func (w *wires) begin(hit []route, link Link) error {
+// begin sets the links at the start of a fault.
+func (w *linkFault) begin(hit []route, link Link) error {
 	w.touched = w.links.Touched()
 	return w.set(hit, link)
 }
 
-func (w *wires) set(hit []route, link Link) error {
+func (w *linkFault) set(hit []route, link Link) error {
 	var problems []error
 	for _, r := range hit {
 		problems = append(problems, w.links.SetLink(r.from, r.to, link))
@@ -84,11 +86,330 @@ func (w *wires) set(hit []route, link Link) error {
 	return errors.Join(problems...)
 }
 
-// Stop makes all links sound. The effect is how many packets met the fault.
-func (w *wires) Stop(Target) (string, error) {
+// Stop repairs all links. The effect is the number of packets affected.
+func (w *linkFault) Stop(Target) (string, error) {
 	n := w.links.Touched() - w.touched
 	return effectIf(n > 0, fmt.Sprintf("%d packets affected", n)), w.Heal()
 }
 
-// Heal makes all links sound.
-func (w *wires) Heal() error { return w.set(routes(w.links.IDs()), Link{}) }
+// Heal repairs all links.
+func (w *linkFault) Heal() error { return w.set(routes(w.links.IDs()), Link{}) }
+
+// The names of the partitions.
+const (
+	PartitionOneName    = "partition-one"
+	PartitionHalvesName = "partition-halves"
+	PartitionRingName   = "partition-ring"
+	PartitionBridgeName = "partition-bridge"
+	PartitionOneWayName = "partition-one-way"
+)
+
+// The names of two faults that only simulations have. Both cut all links from a node.
+const (
+	DeceptionName   = "deception"
+	LostRepliesName = "lost-replies"
+)
+
+// Parts reports whether the event starts a network partition.
+func Parts(event history.Event) bool {
+	switch event.Function {
+	case PartitionOneName, PartitionHalvesName, PartitionRingName, PartitionBridgeName, PartitionOneWayName, PartitionFlappingName,
+		DeceptionName, LostRepliesName:
+		return true
+	}
+	return false
+}
+
+// ErrTooFewNodes is matched by the error for a partition shape that needs more nodes.
+var ErrTooFewNodes = errors.New("too few nodes")
+
+// minRing is the smallest ring with a cut link. Among three nodes, all are neighbors.
+const minRing = 4
+
+// shape chooses the routes that a partition cuts, and describes them. ids has the target first and
+// the other nodes in random order.
+type shape func(ids []string, random *rand.Rand) (cut []route, detail string)
+
+// Partition cuts links between nodes.
+type Partition struct {
+	linkFault
+	name  string
+	shape shape
+}
+
+// partitions returns the faults that only cut links.
+func partitions(links Links) []Nemesis {
+	var all []Nemesis
+	for _, p := range []struct {
+		name  string
+		shape shape
+	}{
+		{PartitionOneName, cutOne},
+		{PartitionHalvesName, cutHalves},
+		{PartitionRingName, cutRing},
+		{PartitionBridgeName, cutBridge},
+		{PartitionOneWayName, cutOneWay},
+	} {
+		all = append(all, &Partition{linkFault{links: links}, p.name, p.shape})
+	}
+	return append(all, newFlapping(links))
+}
+
+// Name returns the name of the partition's shape.
+func (p *Partition) Name() string { return p.name }
+
+// Available returns nil if links can be cut and there are enough nodes for the shape.
+func (p *Partition) Available() error {
+	if p.name == PartitionRingName && len(p.links.IDs()) < minRing {
+		return fmt.Errorf("%w: a ring needs %d", ErrTooFewNodes, minRing)
+	}
+	return p.links.Supports(Link{Cut: true})
+}
+
+// Lasts usually exceeds an election, so that the isolated nodes miss writes.
+func (p *Partition) Lasts(period time.Duration) (least, most time.Duration) {
+	return period / 2, period * 3 / 2
+}
+
+// Start cuts the links.
+func (p *Partition) Start(target Target) (string, error) {
+	cut, detail := p.shape(order(p.links.IDs(), target), target.Random)
+	return detail, p.begin(cut, Link{Cut: true})
+}
+
+// order returns the nodes with the target first, and the others shuffled.
+func order(ids []string, target Target) []string {
+	ordered := slices.Clone(ids)
+	target.Random.Shuffle(len(ordered), func(i, j int) { ordered[i], ordered[j] = ordered[j], ordered[i] })
+	at := slices.Index(ordered, target.Node)
+	ordered[0], ordered[at] = ordered[at], ordered[0]
+	return ordered
+}
+
+// cutOne isolates the first node.
+func cutOne(ids []string, _ *rand.Rand) ([]route, string) {
+	return between(ids[:1], ids[1:]), ""
+}
+
+// cutHalves leaves the first node on the smaller side.
+func cutHalves(ids []string, _ *rand.Rand) ([]route, string) {
+	few := (len(ids) - 1) / 2
+	return between(ids[:few], ids[few:]), sides(ids[:few], ids[few:])
+}
+
+// cutRing connects each node only to its neighbors in a ring, so that each sees a different
+// majority.
+func cutRing(ids []string, _ *rand.Rand) ([]route, string) {
+	size := len(ids)
+	// neighbors is the number of connected nodes on each side.
+	neighbors := (size/2 + 1) / 2
+	var cut []route
+	for i, from := range ids {
+		for step := neighbors + 1; step < size-neighbors; step++ {
+			cut = append(cut, route{from, ids[(i+step)%size]})
+		}
+	}
+	return cut, strings.Join(ids, "-")
+}
+
+// cutBridge makes the first node the only connection between two halves.
+func cutBridge(ids []string, _ *rand.Rand) ([]route, string) {
+	others := ids[1:]
+	half := len(others) / 2
+	return between(others[:half], others[half:]), sides(others[:half], others[half:])
+}
+
+// cutOneWay cuts all links to the first node, or all links from it.
+func cutOneWay(ids []string, random *rand.Rand) ([]route, string) {
+	if random.IntN(2) == 0 {
+		return oneWay(ids[1:], ids[:1]), "cannot receive"
+	}
+	return oneWay(ids[:1], ids[1:]), "cannot send"
+}
+
+// between returns both directions between two groups.
+func between(some, others []string) []route {
+	return append(oneWay(some, others), oneWay(others, some)...)
+}
+
+func oneWay(from, to []string) []route {
+	var all []route
+	for _, f := range from {
+		for _, t := range to {
+			all = append(all, route{f, t})
+		}
+	}
+	return all
+}
+
+// sides formats two groups for the history, as in "a | b c".
+func sides(some, others []string) string {
+	return fmt.Sprintf("%s | %s", strings.Join(some, " "), strings.Join(others, " "))
+}
+
+// PartitionFlappingName is the name of Flapping.
+const PartitionFlappingName = "partition-flapping"
+
+// The range of intervals between Flapping's changes. The heartbeat timeout is 300 to 600 ms, so
+// these intervals start elections that the next change disrupts.
+const (
+	flapLeast = 90 * time.Millisecond
+	flapMost  = 600 * time.Millisecond
+)
+
+// Flapping repeatedly isolates and reconnects a node.
+type Flapping struct {
+	linkFault
+	changes background
+}
+
+func newFlapping(links Links) *Flapping { return &Flapping{linkFault: linkFault{links: links}} }
+
+// Name returns PartitionFlappingName.
+func (f *Flapping) Name() string { return PartitionFlappingName }
+
+// Available returns nil if links can be cut.
+func (f *Flapping) Available() error { return f.links.Supports(Link{Cut: true}) }
+
+// Lasts allows for several changes.
+func (f *Flapping) Lasts(period time.Duration) (least, most time.Duration) {
+	return period, 2 * period
+}
+
+// Start isolates the node and starts flapping.
+func (f *Flapping) Start(target Target) (string, error) {
+	cut, _ := cutOne(order(f.links.IDs(), target), target.Random)
+	if err := f.begin(cut, Link{Cut: true}); err != nil {
+		return "", err
+	}
+	f.changes.begin(func(stopped <-chan struct{}) error { return f.flap(cut, target.Random, stopped) })
+	return "", nil
+}
+
+// flap changes the links until stopped is closed.
+func (f *Flapping) flap(hit []route, random *rand.Rand, stopped <-chan struct{}) error {
+	for isolated := false; ; isolated = !isolated {
+		if sleep(stopped, flapLeast+time.Duration(random.Int64N(int64(flapMost-flapLeast)))) {
+			return nil
+		}
+		if err := f.set(hit, Link{Cut: isolated}); err != nil {
+			return fmt.Errorf("flapping: %w", err)
+		}
+	}
+}
+
+// Stop ends the flapping and reconnects the node.
+func (f *Flapping) Stop(target Target) (string, error) {
+	problem := f.changes.end()
+	effect, err := f.linkFault.Stop(target)
+	return effect, errors.Join(problem, err)
+}
+
+// Heal ends the flapping and repairs all links.
+func (f *Flapping) Heal() error { return errors.Join(f.changes.end(), f.linkFault.Heal()) }
+
+// The names of the faults that degrade links.
+const (
+	LinkSlowName        = "link-slow"
+	LinkLossyName       = "link-lossy"
+	LinkDuplicatingName = "link-duplicating"
+	LinkReorderingName  = "link-reordering"
+	LinkCorruptingName  = "link-corrupting"
+	LinkResettingName   = "link-resetting"
+	LinkNarrowName      = "link-narrow"
+)
+
+// Weather degrades links without cutting them: those of one node, or all.
+type Weather struct {
+	defaultDuration
+	linkFault
+	name string
+	draw func(*rand.Rand) Link
+}
+
+// degradations returns the faults that degrade links.
+func degradations(links Links) []Nemesis {
+	var all []Nemesis
+	for _, w := range []struct {
+		name string
+		draw func(*rand.Rand) Link
+	}{
+		{LinkSlowName, drawSlow},
+		{LinkLossyName, drawLossy},
+		{LinkDuplicatingName, drawDuplicating},
+		{LinkReorderingName, drawReordering},
+		{LinkCorruptingName, drawCorrupting},
+		{LinkResettingName, drawResetting},
+		{LinkNarrowName, drawNarrow},
+	} {
+		all = append(all, &Weather{linkFault: linkFault{links: links}, name: w.name, draw: w.draw})
+	}
+	return all
+}
+
+// Name returns the name of the fault.
+func (w *Weather) Name() string { return w.name }
+
+// Available returns nil if the network supports the fault.
+func (w *Weather) Available() error { return w.links.Supports(w.draw(rand.New(rand.NewPCG(0, 0)))) }
+
+// Start degrades the links.
+func (w *Weather) Start(target Target) (string, error) {
+	ids := w.links.IDs()
+	hit, where := routes(ids), "on all links"
+	if target.Random.IntN(2) == 0 {
+		hit, _ = cutOne(order(ids, target), target.Random)
+		where = "on its links"
+	}
+	link := w.draw(target.Random)
+	return fmt.Sprintf("%v %s", link, where), w.begin(hit, link)
+}
+
+// drawSlow includes delays at which a leader loses its lease.
+func drawSlow(random *rand.Rand) Link {
+	return Link{Delay: millis(random, 5, 60), Jitter: millis(random, 5, 60)}
+}
+
+func millis(random *rand.Rand, least, most int) time.Duration {
+	return time.Duration(least+random.IntN(most-least)) * time.Millisecond
+}
+
+func drawLossy(random *rand.Rand) Link { return Link{Loss: chance(random, 10, 50)} }
+
+func drawDuplicating(random *rand.Rand) Link { return Link{Duplicate: chance(random, 30, 100)} }
+
+func drawReordering(random *rand.Rand) Link { return Link{Reorder: chance(random, 10, 60)} }
+
+func drawCorrupting(random *rand.Rand) Link { return Link{Corrupt: chance(random, 5, 40)} }
+
+func drawResetting(random *rand.Rand) Link { return Link{Reset: chance(random, 2, 20)} }
+
+// chance returns a probability in whole percent.
+func chance(random *rand.Rand, least, most int) float64 {
+	return float64(least+random.IntN(most-least)) / 100
+}
+
+// drawNarrow includes bandwidths at which a snapshot transfer outlasts the fault.
+func drawNarrow(random *rand.Rand) Link {
+	return Link{BytesPerSecond: (10 + random.IntN(190)) << 10}
+}
+
+// String describes the link's faults, as in "delay 20ms, jitter 5ms".
+func (l Link) String() string {
+	var wrong []string
+	say := func(is bool, format string, value any) {
+		if is {
+			wrong = append(wrong, fmt.Sprintf(format, value))
+		}
+	}
+	say(l.Cut, "%s", "cut")
+	say(l.Delay > 0, "delay %v", l.Delay)
+	say(l.Jitter > 0, "jitter %v", l.Jitter)
+	say(l.Loss > 0, "loss %.0f%%", 100*l.Loss)
+	say(l.Duplicate > 0, "duplicates %.0f%%", 100*l.Duplicate)
+	say(l.Reorder > 0, "reorders %.0f%%", 100*l.Reorder)
+	say(l.Corrupt > 0, "corrupts %.0f%%", 100*l.Corrupt)
+	say(l.Reset > 0, "resets %.0f%%", 100*l.Reset)
+	say(l.BytesPerSecond > 0, "%d bytes per second", l.BytesPerSecond)
+	return strings.Join(wrong, ", ")
+}

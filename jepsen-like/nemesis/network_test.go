@@ -14,36 +14,36 @@ import (
 	"example.com/gstate/jepsen-like/nemesis"
 )
 
-// wiring are links that remember how they are.
-type wiring struct {
+// fakeLinks is a fake network that records the state of its links.
+type fakeLinks struct {
 	ids []string
 	// rigid makes Supports and SetLink fail.
 	rigid   bool
 	touched uint64
 	mu      sync.Mutex
-	// bad has every link that is not sound, as in "a>b". Guarded by mu.
+	// bad holds each faulty link, with keys such as "a>b". Guarded by mu.
 	bad map[string]nemesis.Link
-	// changed has the time of each change of one of them. Guarded by mu.
+	// changed holds the times of each link's changes. Guarded by mu.
 	changed map[string][]time.Time
 }
 
-func newWiring(count int) *wiring {
-	return &wiring{
+func newWiring(count int) *fakeLinks {
+	return &fakeLinks{
 		ids: strings.Split("abcdefg", "")[:count], bad: map[string]nemesis.Link{}, changed: map[string][]time.Time{},
 	}
 }
 
-func (w *wiring) IDs() []string   { return w.ids }
-func (w *wiring) Touched() uint64 { return w.touched }
+func (w *fakeLinks) IDs() []string   { return w.ids }
+func (w *fakeLinks) Touched() uint64 { return w.touched }
 
-func (w *wiring) Supports(nemesis.Link) error {
+func (w *fakeLinks) Supports(nemesis.Link) error {
 	if w.rigid {
 		return errBroken
 	}
 	return nil
 }
 
-func (w *wiring) SetLink(from, to string, link nemesis.Link) error {
+func (w *fakeLinks) SetLink(from, to string, link nemesis.Link) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	name := from + ">" + to
@@ -57,15 +57,15 @@ func (w *wiring) SetLink(from, to string, link nemesis.Link) error {
 	return nil
 }
 
-// unsound returns how many links are not sound.
-func (w *wiring) unsound() int {
+// faultyLinks counts the faulty links.
+func (w *fakeLinks) faultyLinks() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return len(w.bad)
 }
 
-// heard returns those whom a node hears, itself included, as in "abc".
-func (w *wiring) heard(to string) string {
+// reachable returns the nodes that can reach to, including itself, as in "abc".
+func (w *fakeLinks) reachable(to string) string {
 	var all string
 	for _, from := range w.ids {
 		if !w.bad[from+">"+to].Cut {
@@ -75,13 +75,13 @@ func (w *wiring) heard(to string) string {
 	return all
 }
 
-// seeded is a target of node c.
+// seeded returns node c as a target.
 func seeded(seed uint64) nemesis.Target {
 	return nemesis.Target{Node: "c", Random: rand.New(rand.NewPCG(seed, 0))}
 }
 
-// named returns the nemesis with this name.
-func ofLinks(t *testing.T, w *wiring, name string) nemesis.Nemesis {
+// ofLinks returns the network fault with the given name.
+func ofLinks(t *testing.T, w *fakeLinks, name string) nemesis.Nemesis {
 	t.Helper()
 	chosen, err := nemesis.Choose(nemesis.OfNetwork(w), []string{name})
 	if err != nil {
@@ -90,7 +90,7 @@ func ofLinks(t *testing.T, w *wiring, name string) nemesis.Nemesis {
 	return chosen[0]
 }
 
-func TestEveryFaultOfLinksEndsWithSoundLinks(t *testing.T) {
+func TestNetworkFaultsRepairLinks(t *testing.T) {
 	ends := map[string]func(nemesis.Nemesis) error{
 		"stop": func(n nemesis.Nemesis) error { _, err := n.Stop(seeded(1)); return err },
 		"heal": nemesis.Nemesis.Heal,
@@ -103,18 +103,18 @@ func TestEveryFaultOfLinksEndsWithSoundLinks(t *testing.T) {
 				if n.Kind() != nemesis.Network {
 					t.Errorf("the kind is %s", n.Kind())
 				}
-				if _, err := n.Start(seeded(1)); err != nil || w.unsound() == 0 {
-					t.Fatalf("%d links are unsound, error %v", w.unsound(), err)
+				if _, err := n.Start(seeded(1)); err != nil || w.faultyLinks() == 0 {
+					t.Fatalf("%d links are faulty, error %v", w.faultyLinks(), err)
 				}
-				if err := call(n); err != nil || w.unsound() > 0 {
-					t.Errorf("%d links are unsound after the end, error %v", w.unsound(), err)
+				if err := call(n); err != nil || w.faultyLinks() > 0 {
+					t.Errorf("%d links are faulty after Stop, error %v", w.faultyLinks(), err)
 				}
 			})
 		}
 	}
 }
 
-func TestTheEffectOfAFaultOfLinksIsWhatItTouched(t *testing.T) {
+func TestNetworkFaultEffectCountsPackets(t *testing.T) {
 	for _, fault := range nemesis.OfNetwork(newWiring(5)) {
 		for touched, want := range map[uint64]string{0: "", 7: "7 packets affected"} {
 			w := newWiring(5)
@@ -131,7 +131,7 @@ func TestTheEffectOfAFaultOfLinksIsWhatItTouched(t *testing.T) {
 	}
 }
 
-func TestFaultsOfLinksReportLinksThatCannotBeMadeSo(t *testing.T) {
+func TestNetworkFaultsReportUnsupportedLinks(t *testing.T) {
 	w := newWiring(5)
 	w.rigid = true
 	for _, fault := range nemesis.OfNetwork(w) {
@@ -144,7 +144,7 @@ func TestFaultsOfLinksReportLinksThatCannotBeMadeSo(t *testing.T) {
 	}
 }
 
-func TestFaultsOfLinksDrawWhatTheirNameSays(t *testing.T) {
+func TestLinkFaultsMatchTheirNames(t *testing.T) {
 	has := map[string]func(nemesis.Link) bool{
 		nemesis.LinkSlowName:        func(l nemesis.Link) bool { return l.Delay > 0 && l.Jitter > 0 },
 		nemesis.LinkLossyName:       func(l nemesis.Link) bool { return l.Loss > 0 && l.Loss < 1 },
@@ -163,7 +163,7 @@ func TestFaultsOfLinksDrawWhatTheirNameSays(t *testing.T) {
 			}
 			for at, link := range w.bad {
 				if !holds(link) || link.Cut {
-					t.Fatalf("%s makes link %s so: %v", name, at, link)
+					t.Fatalf("%s sets link %s to %v", name, at, link)
 				}
 			}
 			reach[len(w.bad)] = true
@@ -175,7 +175,7 @@ func TestFaultsOfLinksDrawWhatTheirNameSays(t *testing.T) {
 	}
 }
 
-func TestTheDetailNamesEverythingThatIsWrongWithALink(t *testing.T) {
+func TestLinkString(t *testing.T) {
 	link := nemesis.Link{
 		Cut: true, Delay: 20 * time.Millisecond, Jitter: 5 * time.Millisecond,
 		Loss: 0.1, Duplicate: 0.2, Reorder: 0.3, Corrupt: 0.4, Reset: 0.5, BytesPerSecond: 500,

@@ -13,29 +13,28 @@ import (
 	"example.com/gstate/jepsen-like/nemesis"
 )
 
-// TestPartitions says whom each node hears when c is hit. Where it depends on
-// the seed, the shapes are given of all that are possible: how many hear how
-// many.
+// TestPartitions lists which nodes can reach each node when c is the target. Where that depends on
+// the seed, it lists the possible group sizes.
 func TestPartitions(t *testing.T) {
 	for _, test := range []struct {
 		name  string
 		nodes int
-		holds func(w *wiring) bool
+		holds func(w *fakeLinks) bool
 	}{
-		{nemesis.PartitionOneName, 3, func(w *wiring) bool { return hearing(w) == "ab ab c" }},
-		{nemesis.PartitionOneName, 5, func(w *wiring) bool { return hearing(w) == "abde abde c abde abde" }},
-		{nemesis.PartitionHalvesName, 3, func(w *wiring) bool { return hearing(w) == "ab ab c" }},
-		{nemesis.PartitionHalvesName, 5, func(w *wiring) bool { return sizes(w) == "2 2 3 3 3" && len(w.heard("c")) == 2 }},
-		{nemesis.PartitionHalvesName, 4, func(w *wiring) bool { return sizes(w) == "1 3 3 3" && len(w.heard("c")) == 1 }},
-		{nemesis.PartitionRingName, 4, func(w *wiring) bool { return sizes(w) == "3 3 3 3" && different(w) == 4 }},
-		{nemesis.PartitionRingName, 5, func(w *wiring) bool { return sizes(w) == "3 3 3 3 3" && different(w) == 5 }},
-		{nemesis.PartitionRingName, 7, func(w *wiring) bool { return sizes(w) == "5 5 5 5 5 5 5" && different(w) == 7 }},
-		{nemesis.PartitionBridgeName, 3, func(w *wiring) bool { return hearing(w) == "ac bc abc" }},
-		{nemesis.PartitionBridgeName, 5, func(w *wiring) bool { return sizes(w) == "3 3 3 3 5" && w.heard("c") == "abcde" }},
-		{nemesis.PartitionOneWayName, 3, func(w *wiring) bool {
-			return hearing(w) == "abc abc c" || hearing(w) == "ab ab abc"
+		{nemesis.PartitionOneName, 3, func(w *fakeLinks) bool { return reachability(w) == "ab ab c" }},
+		{nemesis.PartitionOneName, 5, func(w *fakeLinks) bool { return reachability(w) == "abde abde c abde abde" }},
+		{nemesis.PartitionHalvesName, 3, func(w *fakeLinks) bool { return reachability(w) == "ab ab c" }},
+		{nemesis.PartitionHalvesName, 5, func(w *fakeLinks) bool { return sizes(w) == "2 2 3 3 3" && len(w.reachable("c")) == 2 }},
+		{nemesis.PartitionHalvesName, 4, func(w *fakeLinks) bool { return sizes(w) == "1 3 3 3" && len(w.reachable("c")) == 1 }},
+		{nemesis.PartitionRingName, 4, func(w *fakeLinks) bool { return sizes(w) == "3 3 3 3" && different(w) == 4 }},
+		{nemesis.PartitionRingName, 5, func(w *fakeLinks) bool { return sizes(w) == "3 3 3 3 3" && different(w) == 5 }},
+		{nemesis.PartitionRingName, 7, func(w *fakeLinks) bool { return sizes(w) == "5 5 5 5 5 5 5" && different(w) == 7 }},
+		{nemesis.PartitionBridgeName, 3, func(w *fakeLinks) bool { return reachability(w) == "ac bc abc" }},
+		{nemesis.PartitionBridgeName, 5, func(w *fakeLinks) bool { return sizes(w) == "3 3 3 3 5" && w.reachable("c") == "abcde" }},
+		{nemesis.PartitionOneWayName, 3, func(w *fakeLinks) bool {
+			return reachability(w) == "abc abc c" || reachability(w) == "ab ab abc"
 		}},
-		{nemesis.PartitionFlappingName, 3, func(w *wiring) bool { return hearing(w) == "ab ab c" }},
+		{nemesis.PartitionFlappingName, 3, func(w *fakeLinks) bool { return reachability(w) == "ab ab c" }},
 	} {
 		for seed := range uint64(20) {
 			w := newWiring(test.nodes)
@@ -44,7 +43,7 @@ func TestPartitions(t *testing.T) {
 				t.Fatal(err)
 			}
 			if !test.holds(w) {
-				t.Errorf("%s of %d nodes, seed %d: they hear %s", test.name, test.nodes, seed, hearing(w))
+				t.Errorf("%s of %d nodes, seed %d: reachability is %s", test.name, test.nodes, seed, reachability(w))
 			}
 			if err := fault.Heal(); err != nil {
 				t.Fatal(err)
@@ -53,35 +52,35 @@ func TestPartitions(t *testing.T) {
 	}
 }
 
-// hearing returns whom each node hears.
-func hearing(w *wiring) string {
+// reachability returns the nodes that can reach each node.
+func reachability(w *fakeLinks) string {
 	var all []string
 	for _, id := range w.ids {
-		all = append(all, w.heard(id))
+		all = append(all, w.reachable(id))
 	}
 	return strings.Join(all, " ")
 }
 
-// sizes returns how many each node hears, in order of that.
-func sizes(w *wiring) string {
+// sizes returns the sorted sizes of those groups.
+func sizes(w *fakeLinks) string {
 	var all []string
 	for _, id := range w.ids {
-		all = append(all, string(rune('0'+len(w.heard(id)))))
+		all = append(all, string(rune('0'+len(w.reachable(id)))))
 	}
 	slices.Sort(all)
 	return strings.Join(all, " ")
 }
 
-// different returns how many groups are heard.
-func different(w *wiring) int {
+// different returns the number of distinct groups.
+func different(w *fakeLinks) int {
 	groups := map[string]bool{}
 	for _, id := range w.ids {
-		groups[w.heard(id)] = true
+		groups[w.reachable(id)] = true
 	}
 	return len(groups)
 }
 
-func TestARingNeedsFourNodes(t *testing.T) {
+func TestRingNeedsFourNodes(t *testing.T) {
 	for count, want := range map[int]error{3: nemesis.ErrTooFewNodes, 4: nil} {
 		_, err := nemesis.Choose(nemesis.OfNetwork(newWiring(count)), []string{nemesis.PartitionRingName})
 		if !errors.Is(err, want) {
@@ -90,7 +89,7 @@ func TestARingNeedsFourNodes(t *testing.T) {
 	}
 }
 
-func TestAOneWayPartitionMakesNodesDeafOrMute(t *testing.T) {
+func TestOneWayPartitionCutsOneDirection(t *testing.T) {
 	details := map[string]string{}
 	for seed := range uint64(20) {
 		w := newWiring(3)
@@ -98,15 +97,15 @@ func TestAOneWayPartitionMakesNodesDeafOrMute(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		details[detail] = hearing(w)
+		details[detail] = reachability(w)
 	}
-	want := map[string]string{"deaf": "abc abc c", "mute": "ab ab abc"}
+	want := map[string]string{"cannot receive": "abc abc c", "cannot send": "ab ab abc"}
 	if !maps.Equal(details, want) {
 		t.Errorf("got %v, want %v", details, want)
 	}
 }
 
-func TestFlappingChangesTheLinksAboutAsFastAsElectionsBegin(t *testing.T) {
+func TestFlappingMatchesElectionPace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWiring(3)
 		fault := ofLinks(t, w, nemesis.PartitionFlappingName)
@@ -114,8 +113,8 @@ func TestFlappingChangesTheLinksAboutAsFastAsElectionsBegin(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		if _, err := fault.Stop(seeded(1)); err != nil || w.unsound() > 0 {
-			t.Errorf("%d links are unsound, error %v", w.unsound(), err)
+		if _, err := fault.Stop(seeded(1)); err != nil || w.faultyLinks() > 0 {
+			t.Errorf("%d links are faulty, error %v", w.faultyLinks(), err)
 		}
 		changes := w.changed["a>c"]
 		// The last one is the end, which may come at any time.
@@ -130,22 +129,22 @@ func TestFlappingChangesTheLinksAboutAsFastAsElectionsBegin(t *testing.T) {
 	})
 }
 
-// brittle are links that cannot be changed any more after some changes.
-type brittle struct {
-	*wiring
+// failingLinks are links that fail after some changes.
+type failingLinks struct {
+	*fakeLinks
 	left int
 }
 
-func (b *brittle) SetLink(from, to string, link nemesis.Link) error {
+func (b *failingLinks) SetLink(from, to string, link nemesis.Link) error {
 	if b.left--; b.left == 0 {
 		return errBroken
 	}
-	return b.wiring.SetLink(from, to, link)
+	return b.fakeLinks.SetLink(from, to, link)
 }
 
-func TestFlappingTellsOfALinkThatCannotBeChanged(t *testing.T) {
+func TestFlappingReportsLinkErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		chosen, err := nemesis.Choose(nemesis.OfNetwork(&brittle{newWiring(3), 10}), []string{nemesis.PartitionFlappingName})
+		chosen, err := nemesis.Choose(nemesis.OfNetwork(&failingLinks{newWiring(3), 10}), []string{nemesis.PartitionFlappingName})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -159,8 +158,7 @@ func TestFlappingTellsOfALinkThatCannotBeChanged(t *testing.T) {
 	})
 }
 
-// TestPartitionsAreKnownByTheirEvents, each of them, and nothing else.
-func TestPartitionsAreKnownByTheirEvents(t *testing.T) {
+func TestPartsRecognizesOnlyPartitions(t *testing.T) {
 	parts := func(name string) bool {
 		return nemesis.Parts(history.Event{Request: history.Request{Function: history.Function(name)}})
 	}

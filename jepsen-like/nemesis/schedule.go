@@ -12,76 +12,75 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// Leader begins the detail of the event of a fault that hit the leader.
+// Leader is the prefix of the detail of a fault that hit the leader.
 const Leader = "leader"
 
 // HitLeader reports whether a fault with this detail hit the leader.
 func HitLeader(detail string) bool { return strings.HasPrefix(detail, Leader) }
 
-// EndSuffix is what the function of a fault's end has behind the fault's name.
+// EndSuffix is appended to a fault's name to form the function of its end event.
 const EndSuffix = "-end"
 
-// HealName is the function of the event that all faults are healed.
+// HealName is the function of the event that marks the healing of all faults.
 const HealName = "heal"
 
-// aimed is how many faults there are to one that is aimed at the leader. With
-// three nodes, half of all faults hit it then.
-const aimed = 4
+// One fault in leaderAimRatio is aimed at the leader. With three nodes, half of all faults then hit
+// it.
+const leaderAimRatio = 4
 
-// longFault is a time for which a cluster may not stand still. Before a fault that lasts longer,
-// those of its kind are completed: with a vote that was not given back it could cost the majority.
+// longFault is longer than the cluster may be unavailable. Before a fault that lasts longer, the
+// faults of its kind are completed, because with a voter still demoted it could cost the quorum.
 const longFault = 20 * time.Second
 
-// Schedule makes one fault of each kind each period. All fields must be set.
+// Schedule injects one fault of each kind per period. It does not wait for a node to recover, so
+// the cluster sometimes loses its quorum. All fields must be set.
 type Schedule struct {
-	// Faults are drawn with equal chance among those of their kind; Nodes are
-	// what they hit.
+	// Faults are chosen uniformly within their kind. Nodes are their targets.
 	Faults []Nemesis
 	Nodes  []string
-	// Mirrors are what faults of the kind Mirror hit instead.
+	// Mirrors are the targets of faults of the kind Mirror.
 	Mirrors []string
-	// Period is the time from the start of one fault to that of the next. If the
-	// first one lasts longer, the next one begins at the next full period.
+	// Period is the interval between the starts of faults. After a longer fault, the next one
+	// starts at the next multiple of Period.
 	Period time.Duration
-	// Rests reports whether no fault is to begin now. Those that last go on.
+	// Rests reports whether the run is idle. No fault starts then, but active ones continue.
 	Rests func() bool
-	// Interrupted reports whether nobody will look at the cluster any more. Faults are
-	// healed then, but not completed: without a majority that would take minutes.
+	// Interrupted reports whether the run was cancelled. Faults are then healed but not completed,
+	// which could take minutes without a quorum.
 	Interrupted func() bool
-	// Random returns the source that decides everything that is drawn for a
-	// kind: how long the faults of one take does not change those of another.
+	// Random returns the random source of a kind. Each kind has its own, so that the duration of
+	// one kind's faults does not affect another's choices.
 	Random func(Kind) *rand.Rand
-	// FindLeader returns the id of the leader, or nothing if it finds none. It
-	// may wait, for a small part of Period.
+	// FindLeader returns the leader's ID, or "" if it finds none. It may block for a small part of
+	// Period.
 	FindLeader func(ctx context.Context) string
 	// Record writes a fault's start or end to the history.
 	Record func(function history.Function, node, detail string)
 }
 
-// lane makes the faults of one kind, one after the other.
+// lane injects the faults of one kind in sequence.
 type lane struct {
 	Schedule
 	random *rand.Rand
 }
 
-// plan is one fault as the seed has drawn it.
+// plan is one fault as the seed chose it.
 type plan struct {
 	nemesis Nemesis
-	// atLeader aims the fault at the leader; the target's node is hit if there
-	// is none, or if the fault is not aimed.
+	// atLeader redirects the fault from its target to the leader, if there is one.
 	atLeader bool
 	target   Target
 	hold     time.Duration
 }
 
-// draw always takes the same number of values from the random source, so that
-// the plans of a seed do not depend on who leads, nor on what a fault draws.
+// draw always consumes the same number of random values, so that a seed's plans depend neither on
+// who leads nor on a fault's own choices.
 func (l lane) draw() plan {
 	fault := l.Faults[l.random.IntN(len(l.Faults))]
 	least, most := fault.Lasts(l.Period)
 	return plan{
 		nemesis:  fault,
-		atLeader: l.random.IntN(aimed) == 0,
+		atLeader: l.random.IntN(leaderAimRatio) == 0,
 		target: Target{
 			Node:   l.Nodes[l.random.IntN(len(l.Nodes))],
 			Random: rand.New(rand.NewPCG(l.random.Uint64(), 0)),
@@ -90,8 +89,8 @@ func (l lane) draw() plan {
 	}
 }
 
-// Run makes faults until ctx ends, and then heals them. It returns the errors
-// of faults that could not be made or undone, not that of ctx.
+// Run injects faults until ctx is done or a fault fails, and always heals all faults before it
+// returns. It returns the errors of the faults, not that of ctx.
 func (s Schedule) Run(ctx context.Context) error {
 	lanes := s.lanes()
 	problems := make([]error, len(lanes))
@@ -145,8 +144,8 @@ func (l lane) run(ctx context.Context) error {
 	return problem
 }
 
-// skip forgets the tick that has come during a fault that lasted longer than a
-// period: there is a time without a fault of the kind before the next one.
+// skip drops a tick that arrived during a long fault, so that the next fault does not start at
+// once.
 func skip(ticks <-chan time.Time) {
 	select {
 	case <-ticks:
@@ -154,13 +153,13 @@ func skip(ticks <-chan time.Time) {
 	}
 }
 
-// hit makes one fault and undoes it after its time, or when ctx ends.
+// hit injects one fault, and undoes it after its duration or when ctx is done.
 func (l lane) hit(ctx context.Context, p plan) error {
 	if p.hold > longFault {
 		if err := l.complete(); err != nil {
 			return fmt.Errorf("before %s: %w", p.nemesis.Name(), err)
 		}
-		if ctx.Err() != nil || l.Rests() { // that may have taken long
+		if ctx.Err() != nil || l.Rests() { // completing may have taken a long time
 			return nil
 		}
 	}
@@ -185,7 +184,7 @@ func (l lane) hit(ctx context.Context, p plan) error {
 	return nil
 }
 
-// describe says before the detail that the node led.
+// describe prefixes detail with Leader if the target was the leader.
 func (t Target) describe(detail string) string {
 	if !t.Leads {
 		return detail
@@ -193,7 +192,7 @@ func (t Target) describe(detail string) string {
 	return strings.TrimSpace(Leader + " " + detail)
 }
 
-// wait returns true when the time has come, and false when ctx ends before.
+// wait returns true when until fires, or false if ctx is done first.
 func wait(ctx context.Context, until <-chan time.Time) bool {
 	select {
 	case <-ctx.Done():
@@ -207,7 +206,7 @@ func (s Schedule) heal() error {
 	var problems []error
 	for _, fault := range s.Faults {
 		if err := fault.Heal(); err != nil {
-			problems = append(problems, fmt.Errorf("heal of %s: %w", fault.Name(), err))
+			problems = append(problems, fmt.Errorf("healing %s: %w", fault.Name(), err))
 		}
 	}
 	if len(problems) == 0 {
@@ -217,7 +216,7 @@ func (s Schedule) heal() error {
 	return errors.Join(problems...)
 }
 
-// complete ends what faults have left undone for want of a majority.
+// complete finishes undoing the faults that lacked a quorum.
 func (s Schedule) complete() error {
 	var problems []error
 	for _, fault := range s.Faults {

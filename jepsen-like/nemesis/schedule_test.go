@@ -13,7 +13,7 @@ import (
 	"example.com/gstate/jepsen-like/nemesis"
 )
 
-// schedule makes the named faults on m. Node b leads.
+// schedule injects the named faults into m. Node b is the leader.
 func schedule(t *testing.T, m *machines, seed uint64, record func(history.Function, string, string), names ...string) nemesis.Schedule {
 	t.Helper()
 	faults, err := nemesis.Choose(nemesis.OfNodes(m), names)
@@ -32,7 +32,7 @@ func schedule(t *testing.T, m *machines, seed uint64, record func(history.Functi
 
 func ignore(history.Function, string, string) {}
 
-func TestOneFaultIsMadeEachSecondAndEndsWithinIt(t *testing.T) {
+func TestOneFaultPerPeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMachines()
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Second+time.Millisecond)
@@ -42,8 +42,8 @@ func TestOneFaultIsMadeEachSecondAndEndsWithinIt(t *testing.T) {
 			since := time.Since(m.start)
 			switch function {
 			case nemesis.KillName, nemesis.PauseName:
-				if since%time.Second != 0 || m.hurt() != 1 {
-					t.Errorf("fault at %v with %d nodes hurt", since, m.hurt())
+				if since%time.Second != 0 || m.faulty() != 1 {
+					t.Errorf("fault at %v with %d faulty nodes", since, m.faulty())
 				}
 				kills[since.Truncate(time.Second)]++
 			case "kill-end", "pause-end":
@@ -64,7 +64,7 @@ func TestOneFaultIsMadeEachSecondAndEndsWithinIt(t *testing.T) {
 	})
 }
 
-func TestTheLeaderIsHitInHalfOfTheFaults(t *testing.T) {
+func TestHalfOfFaultsHitLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 1000*time.Second+time.Millisecond)
 		defer cancel()
@@ -86,7 +86,7 @@ func TestTheLeaderIsHitInHalfOfTheFaults(t *testing.T) {
 	})
 }
 
-func TestAllIsWholeWhenTheRunEnds(t *testing.T) {
+func TestScheduleHealsOnReturn(t *testing.T) {
 	for name, end := range map[string]time.Duration{
 		"before the first fault": 500 * time.Millisecond,
 		"in a fault":             3100 * time.Millisecond,
@@ -100,8 +100,8 @@ func TestAllIsWholeWhenTheRunEnds(t *testing.T) {
 				if err := schedule(t, m, 1, ignore, "kill", "pause").Run(ctx); err != nil {
 					t.Fatal(err)
 				}
-				if m.hurt() > 0 || time.Since(m.start) != end {
-					t.Errorf("%d nodes are hurt %v after the start: %v", m.hurt(), time.Since(m.start), m.log)
+				if m.faulty() > 0 || time.Since(m.start) != end {
+					t.Errorf("%d nodes are faulty %v after the start: %v", m.faulty(), time.Since(m.start), m.log)
 				}
 			})
 		})
@@ -113,15 +113,15 @@ type lasting struct{ *nemesis.Kill }
 
 func (lasting) Stop(nemesis.Target) (string, error) { return "", nil }
 
-func TestAFaultThatDoesNotStopIsHealedAtTheEnd(t *testing.T) {
+func TestHealUndoesFaultThatStopLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMachines()
 		ctx, cancel := context.WithTimeout(t.Context(), 10500*time.Millisecond)
 		defer cancel()
 		s := schedule(t, m, 1, ignore, "kill")
 		s.Faults = []nemesis.Nemesis{lasting{nemesis.NewKill(m)}}
-		if err := s.Run(ctx); err != nil || m.hurt() > 0 {
-			t.Errorf("%d nodes are hurt, error %v: %v", m.hurt(), err, m.log)
+		if err := s.Run(ctx); err != nil || m.faulty() > 0 {
+			t.Errorf("%d nodes are faulty, error %v: %v", m.faulty(), err, m.log)
 		}
 	})
 }
@@ -133,7 +133,7 @@ func (long) Lasts(period time.Duration) (least, most time.Duration) {
 	return period * 11 / 10, period * 19 / 10
 }
 
-func TestAfterALongFaultTheNextOneWaitsForAFullPeriod(t *testing.T) {
+func TestFaultAfterLongFaultWaitsForPeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMachines()
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Second)
@@ -153,12 +153,11 @@ func TestAfterALongFaultTheNextOneWaitsForAFullPeriod(t *testing.T) {
 	})
 }
 
-func TestTheSeedDecidesThePlan(t *testing.T) {
+func TestSeedDeterminesPlan(t *testing.T) {
 	play := func(seed uint64) (log []string) {
 		synctest.Test(t, func(t *testing.T) {
 			m := newMachines()
-			// Not at a full second: a fault that begins then may be made or
-			// not.
+			// Avoid a full second, at which a fault may or may not start.
 			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second+time.Millisecond)
 			defer cancel()
 			if err := schedule(t, m, seed, ignore, "kill", "pause").Run(ctx); err != nil {
@@ -176,12 +175,38 @@ func TestTheSeedDecidesThePlan(t *testing.T) {
 	}
 }
 
-func TestAFaultThatCannotBeMadeEndsTheRunWithItsError(t *testing.T) {
+func TestScheduleReturnsFaultError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMachines()
 		m.broken = true
 		if err := schedule(t, m, 1, ignore, "kill").Run(t.Context()); !errors.Is(err, errBroken) {
 			t.Errorf("got %v, want %v", err, errBroken)
+		}
+	})
+}
+
+// failingFault is a fault whose Stop does nothing and whose third Start fails.
+type failingFault struct {
+	lasting
+	made *int
+}
+
+func (u failingFault) Start(target nemesis.Target) (string, error) {
+	if *u.made++; *u.made == 3 {
+		return "", errBroken
+	}
+	return u.lasting.Start(target)
+}
+
+func TestScheduleHealsAfterFailedFault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, made := newMachines(), 0
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		s := schedule(t, m, 1, ignore, "kill")
+		s.Faults = []nemesis.Nemesis{failingFault{lasting{nemesis.NewKill(m)}, &made}}
+		if err := s.Run(ctx); !errors.Is(err, errBroken) || len(m.log) == 0 || m.faulty() > 0 {
+			t.Errorf("%d nodes are faulty, error %v: %v", m.faulty(), err, m.log)
 		}
 	})
 }

@@ -8,14 +8,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// attributes puts a node into its own process group, and has the kernel kill
-// it when the launcher's thread ends, however that comes about.
+// attributes gives a node its own process group, so that a terminal's interrupt does not reach it,
+// and makes the kernel kill it when the launcher's thread exits.
 func attributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }
 
-// awaitStop waits until all threads of a process that was sent SIGSTOP stand
-// still, or until it has ended. It leaves both for others to see.
+// awaitStop waits until all threads of a process have stopped after SIGSTOP, or the process has
+// exited. It does not reap the process.
 func awaitStop(p *os.Process) error {
 	for {
 		err := unix.Waitid(unix.P_PID, p.Pid, nil, unix.WSTOPPED|unix.WEXITED|unix.WNOWAIT, nil)

@@ -7,12 +7,11 @@ import (
 	"syscall"
 )
 
-// attributes asks for nothing: only Linux ties a child's life to its parent's.
+// attributes returns nil: only Linux can kill a child when its parent exits.
 func attributes() *syscall.SysProcAttr { return nil }
 
-// awaitStop waits for nothing: a process that was sent SIGSTOP stands still a
-// moment later.
+// awaitStop returns at once. A process stops shortly after SIGSTOP.
 func awaitStop(*os.Process) error { return nil }
 
-// detached asks for nothing: only Linux has the freezer that needs it.
+// detached returns nil: only the Linux freezer needs it.
 func detached() *syscall.SysProcAttr { return nil }

@@ -9,24 +9,24 @@ import (
 	"os/exec"
 )
 
-// ReadBackup lets the nodes' program verify a backup, and returns the revision of what it
-// has, and that as JSON. The error is what the program complains of, or that of ctx.
+// ReadBackup verifies a backup with the node binary, and returns its revision and its content as
+// JSON. The error includes the binary's error output.
 func (c *Cluster) ReadBackup(ctx context.Context, backup []byte) (revision uint64, root json.RawMessage, err error) {
-	told, err := c.tool(ctx, backup, "verify", "--json", "-")
+	printed, err := c.tool(ctx, backup, "verify", "--json", "-")
 	if err != nil {
 		return 0, nil, err
 	}
 	var about struct {
 		Revision uint64 `json:"revision"`
 	}
-	if err := json.Unmarshal(told, &about); err != nil {
-		return 0, nil, fmt.Errorf("unexpected output of node verify %q: %w", told, err)
+	if err := json.Unmarshal(printed, &about); err != nil {
+		return 0, nil, fmt.Errorf("unexpected output of node verify %q: %w", printed, err)
 	}
 	root, err = c.tool(ctx, backup, "export", "--include-temporary", "--from", "-", "-")
 	return about.Revision, root, err
 }
 
-// tool runs a command of the program on a file, and returns what it prints.
+// tool runs a command of the node binary with the given input, and returns its output.
 func (c *Cluster) tool(ctx context.Context, input []byte, arguments ...string) ([]byte, error) {
 	command := exec.CommandContext(ctx, c.config.Program.Path, arguments...)
 	command.Stdin = bytes.NewReader(input)

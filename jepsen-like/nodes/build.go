@@ -14,7 +14,6 @@ import (
 	"example.com/gstate/jepsen-like/overlay"
 )
 
-// nodePackage is the program that a node runs.
 const nodePackage = "example.com/gstate/cmd/node"
 
 // Program is a compiled node binary.
@@ -44,10 +43,9 @@ func Build(ctx context.Context, dir string, changes ...overlay.Set) (Program, er
 	return program, nil
 }
 
-// BuildCommit compiles the program of the nodes as it was at a commit, into dir, and
-// returns its path. It must be called with a working directory inside the repository. It
-// waits for git and the go command, or until ctx ends. The error says so where there is
-// no history that has the commit.
+// BuildCommit compiles cmd/node at a commit into dir, and returns the binary's path. The working
+// directory must be inside a git repository that has the commit. It blocks until git and the go
+// command exit or ctx is done.
 func BuildCommit(ctx context.Context, dir, commit string) (path string, err error) {
 	sources, packed := filepath.Join(dir, "other"), filepath.Join(dir, "other.zip")
 	root, err := output(ctx, "git", "rev-parse", "--show-toplevel")
@@ -69,7 +67,7 @@ func BuildCommit(ctx context.Context, dir, commit string) (path string, err erro
 	return path, errors.Join(err, os.RemoveAll(sources), os.Remove(packed))
 }
 
-// output returns what a command prints. The error has what it complains of.
+// output returns a command's output. The error includes its error output.
 func output(ctx context.Context, name string, arguments ...string) (string, error) {
 	printed, err := exec.CommandContext(ctx, name, arguments...).Output()
 	if ctx.Err() != nil {

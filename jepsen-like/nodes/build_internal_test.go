@@ -8,8 +8,8 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// TestAnotherVersionOfGoHasNoClocks, and the nodes are built all the same.
-func TestAnotherVersionOfGoHasNoClocks(t *testing.T) {
+// The nodes must still build.
+func TestUnknownGoVersionHasNoClocks(t *testing.T) {
 	tier.Slow(t)
 	if _, err := overlay.Make(t.Context(), t.TempDir(), overlay.Clocks()); errors.Is(err, overlay.ErrToolchain) {
 		t.Skip(err)

@@ -8,15 +8,14 @@ import (
 	"example.com/gstate/jepsen-like/overlay/skew"
 )
 
-// clockEnd is what the file of a node's clock has behind the node's id.
-const clockEnd = ".clock"
+// clockSuffix is appended to a node's ID to name its clock file.
+const clockSuffix = ".clock"
 
-// makeClocks gives each node a clock that can be shifted, if its program goes by
-// one and this machine has them.
+// makeClocks gives each node an adjustable clock, if the binary and the machine support it.
 func (c *Cluster) makeClocks() error {
 	c.noClocks = c.config.Program.NoClocks
 	if c.noClocks == nil && c.CanUpgrade() == nil {
-		c.noClocks = errItsClocks
+		c.noClocks = errOlderReleaseClocks
 	}
 	if c.noClocks != nil {
 		return nil
@@ -34,12 +33,12 @@ func (c *Cluster) makeClocks() error {
 	return c.noClocks
 }
 
-// clockFile stays where the node's disk is not.
+// clockFile returns the path of the node's clock file, which is not on the node's disk.
 func (n *node) clockFile() string {
-	return filepath.Join(filepath.Dir(n.log), n.id+clockEnd)
+	return filepath.Join(filepath.Dir(n.log), n.id+clockSuffix)
 }
 
-// clockVariables is what tells a node where its clock is.
+// clockVariables returns the environment variables that point a node to its clock.
 func (n *node) clockVariables() []string {
 	if n.zone != nil {
 		return n.zone.clockVariables()
@@ -50,11 +49,10 @@ func (n *node) clockVariables() []string {
 	return []string{skew.Variable + "=" + n.clockFile()}
 }
 
-// CanShift returns nil, or why the nodes go by the clocks of the system.
+// CanShift returns an error if the nodes use the system's clocks.
 func (c *Cluster) CanShift() error { return c.noClocks }
 
-// SetClock gives the clocks of a node this skew, until the next call. All processes
-// that the node has go by it.
+// SetClock skews a node's clocks until the next call, also across restarts.
 func (c *Cluster) SetClock(id string, to skew.Skew) error {
 	return c.with(id, func(n *node) error {
 		switch {
@@ -67,21 +65,21 @@ func (c *Cluster) SetClock(id string, to skew.Skew) error {
 	})
 }
 
-// Looks returns how often processes of the node have looked so far at clocks that
-// were ahead or behind. After a leap or a drift all are: nothing takes that back.
+// Looks returns how often the node has read a skewed clock. A leap or a drift skews the monotonic
+// clock permanently.
 func (c *Cluster) Looks(id string) uint64 {
-	var looks uint64
+	var reads uint64
 	// An unknown node has no clock.
 	_ = c.with(id, func(n *node) error {
 		if n.clock != nil {
-			looks = n.clock.Looks()
+			reads = n.clock.Looks()
 		}
 		return nil
 	})
-	return looks
+	return reads
 }
 
-// closeClocks takes the clocks away. No process may run any more.
+// closeClocks removes the clocks. All processes must have exited.
 func (c *Cluster) closeClocks() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

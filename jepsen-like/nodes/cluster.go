@@ -18,76 +18,72 @@ import (
 
 // Errors of a Cluster's methods.
 var (
-	// ErrUnknownNode: no node has this id.
+	// ErrUnknownNode means that no node has the given ID.
 	ErrUnknownNode = errors.New("unknown node")
-	// ErrClosed: the cluster was closed, and starts nothing any more.
+	// ErrClosed means that the cluster is closed.
 	ErrClosed = errors.New("cluster is closed")
-	// ErrUnsupported: this system has no such signal.
+	// ErrUnsupported means that this system lacks a required signal.
 	ErrUnsupported = errors.New("not supported on this system")
 )
 
-// Cluster is a set of nodes and their processes. Make one with New.
+// Cluster is a set of nodes and their processes. Create one with New. It is safe for concurrent
+// use, but calls that change one node's disk or files are serialized.
 type Cluster struct {
 	config Config
-	// nodes does not change after New; what is guarded says so.
+	// nodes does not change after New. The mutable fields of a node name their lock.
 	nodes     []*node
 	mirrors   []*node
 	network   network.Network
 	connected string
 	launcher  *launcher
-	// room is where the nodes' disks are mounted; nil if there are none. noDisks
-	// says then why not.
+	// room is the mount namespace of the nodes' disks. If it is nil, noDisks says why.
 	room    *disk.Room
 	noDisks error
-	// noClocks says why the nodes have no clocks that can be shifted.
+	// noClocks says why the nodes have no adjustable clocks.
 	noClocks error
 	// waiting counts the goroutines that wait for a process.
 	waiting sync.WaitGroup
 	mu      struct {
 		sync.Mutex
-		crashes []Crash
-		closed  bool
-		// hindered is what Hindered returns.
+		crashes  []Crash
+		closed   bool
 		hindered uint64
-		// risen says that all nodes were to run the newer program at one time.
-		risen bool
+		// allUpgraded is set once all nodes have had the newer binary installed at the same time.
+		allUpgraded bool
 		// sparesListed is set by ListSpares.
 		sparesListed bool
 	}
 }
 
-// node is one member: what stays when its process ends.
+// node is the state of a node that outlives its processes.
 type node struct {
 	id, log string
-	// dir is its folder while it runs. With a disk of its own that is there, and
-	// saved is where the folder is copied to in the end.
+	// dir is the data directory. If it is on the node's own disk, Close copies it to saved.
 	dir, saved string
 	storage    storage
-	// clock is nil if there is none, or none any more. Guarded by Cluster.mu.
+	// clock is nil if the node has no adjustable clock. Guarded by Cluster.mu.
 	clock *skew.Clock
-	// upgraded says that it runs the newer program from its next start on. Guarded by
-	// Cluster.mu.
+	// upgraded is set if the node's next start uses the newer binary. Guarded by Cluster.mu.
 	upgraded bool
 	// zone is the member whose clock a mirror shares. It is nil for all other nodes.
 	zone *node
 	// known has the addresses with which a mirror was last started. Guarded by Cluster.mu.
 	known []string
-	// spare says that it has not formed the cluster. It does not change.
+	// spare is set if the node is not an initial member. It does not change.
 	spare bool
-	// dismissed says that it is removed from the cluster, or may be at any time, and joins
-	// that it becomes a member by the others. Guarded by Cluster.mu.
+	// dismissed is set if the node has been or may be removed from the cluster, and joins if it
+	// starts with --join. Guarded by Cluster.mu.
 	dismissed, joins bool
-	// moved is where it listens since it has moved. Guarded by Cluster.mu.
+	// moved is the node's new address after Move. Guarded by Cluster.mu.
 	moved string
-	// process is nil while the node is stopped, and starts counts those that the
-	// node has had. predecessor is one that was asked to end when process was
-	// started, nil if there is none any more. All are guarded by Cluster.mu.
+	// process is nil while the node is stopped, and starts counts its processes. predecessor is a
+	// previous process that is still shutting down. All are guarded by Cluster.mu.
 	process, predecessor *process
 	starts               int
 }
 
-// New connects the nodes and makes their folders. It starts no node. The caller
-// ends the cluster with Close.
+// New creates the nodes' network and data directories, but starts no node. The caller must call
+// Close.
 func New(config Config) (*Cluster, error) {
 	if err := config.validate(); err != nil {
 		return nil, err
@@ -106,13 +102,13 @@ func New(config Config) (*Cluster, error) {
 		c.nodes = append(c.nodes, n)
 	}
 	c.addMirrors(dir)
-	if err := c.equip(); err != nil {
-		return nil, errors.Join(err, c.dismantle())
+	if err := c.setUp(); err != nil {
+		return nil, errors.Join(err, c.tearDown())
 	}
 	return c, nil
 }
 
-// Network is what connects the nodes, with the spares. The cluster closes it.
+// Network returns the network of all nodes, including the spares. The cluster closes it.
 func (c *Cluster) Network() network.Network { return c.network }
 
 // Links returns the links between the nodes of IDs. Those to the spares never fail.
@@ -124,11 +120,11 @@ func (c *Cluster) ZonedLinks() *nemesis.ZonedLinks {
 	return nemesis.NewZonedLinks(c.network, c.IDs(), c.Mirrors())
 }
 
-// Connected says in a line how the nodes are connected, and why so.
+// Connected describes the network mode and why it was chosen.
 func (c *Cluster) Connected() string { return c.connected }
 
-// equip gives the nodes what they are started with.
-func (c *Cluster) equip() (err error) {
+// setUp creates the network, disks, clocks and launcher.
+func (c *Cluster) setUp() (err error) {
 	way := cmp.Or(c.config.Network, network.Plain)
 	if c.network, c.connected, err = network.Open(way, append(ids(len(c.nodes)), c.Mirrors()...), c.config.Seed); err != nil {
 		return err
@@ -140,10 +136,10 @@ func (c *Cluster) equip() (err error) {
 	return err
 }
 
-// IDs returns the ids of all nodes but the spares and the mirrors, in order.
+// IDs returns the IDs of all nodes except the spares and the mirrors, in order.
 func (c *Cluster) IDs() []string { return ids(c.config.Count) }
 
-// Addresses returns the base URL of each node of IDs and Mirrors, by id. The map is the caller's.
+// Addresses returns a new map with the base URL of each node of IDs and Mirrors.
 func (c *Cluster) Addresses() map[string]string {
 	addresses := map[string]string{}
 	for _, id := range append(c.IDs(), c.Mirrors()...) {
@@ -162,8 +158,8 @@ func (c *Cluster) Running(id string) bool {
 	return running && err == nil
 }
 
-// Starts returns how often the node was started so far, which tells its lives apart. It is 0
-// while a predecessor still ends: either of the two may answer.
+// Starts returns how often the node has been started, which identifies its process. It returns 0
+// while a previous process is still shutting down, because either process may respond.
 func (c *Cluster) Starts(id string) int {
 	starts := 0
 	// An unknown node was never started.
@@ -176,8 +172,7 @@ func (c *Cluster) Starts(id string) int {
 	return starts
 }
 
-// Start gives the node a process, unless it has one. It does not wait until the
-// node is ready.
+// Start starts the node unless it has a process. It does not wait for the node to become ready.
 func (c *Cluster) Start(id string) error {
 	return c.with(id, func(n *node) error {
 		if n.process != nil {
@@ -187,9 +182,9 @@ func (c *Cluster) Start(id string) error {
 	})
 }
 
-// spawnLocked gives the node a new process. unsound says that it may find a folder
-// that it cannot use.
-func (c *Cluster) spawnLocked(n *node, unsound bool) error {
+// spawnLocked starts a new process. mayRefuse is set if its data directory may be damaged or
+// locked.
+func (c *Cluster) spawnLocked(n *node, mayRefuse bool) error {
 	if c.mu.closed {
 		return ErrClosed
 	}
@@ -197,42 +192,43 @@ func (c *Cluster) spawnLocked(n *node, unsound bool) error {
 	if err != nil {
 		return err
 	}
-	process.excuse = NewExcuse(unsound || n.dismissed || c.mu.sparesListed, n.storage.failing.Load())
+	process.excuse = NewExcuse(mayRefuse || n.dismissed || c.mu.sparesListed, n.storage.failing.Load())
 	n.process = process
 	n.starts++
 	c.waiting.Go(func() { c.watch(n, process) })
 	return nil
 }
 
-// watch waits for the end of the process and notes a crash if it is one.
+// watch waits for the process to exit, and records a crash if the exit was unexpected.
 func (c *Cluster) watch(n *node, p *process) {
 	defer close(p.ended)
-	// The error says no more than the state below.
+	// ProcessState has everything that the error says.
 	_ = p.command.Wait()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	_ = p.thaw() // of an error nothing follows for a process that is gone
+	_ = p.thaw() // the process is gone, so an error has no consequence
 	switch p {
 	case n.process:
 		n.process = nil
 	case n.predecessor:
 		n.predecessor = nil
 	}
-	if p.hasRefused() && !n.spare {
+	if p.exitedOnFault() && !n.spare {
 		c.mu.hindered++
 	}
 	switch {
 	case p.isOutdated() && n.process == nil:
 		c.installLocked(n, true)
-		// The error is that the cluster is closed, or else the next start has it, too.
+		// Either the cluster is closed, or the next start reports the same error.
 		_ = c.spawnLocked(n, false)
 	case !p.expected():
 		c.mu.crashes = append(c.mu.crashes, Crash{n.id, time.Now(), p.command.ProcessState.String(), n.log})
 	}
 }
 
-// Kill ends the node's process at once, if it has one, and waits for its end.
-// A paused process is killed too, and so is one that still ends.
+// Kill sends SIGKILL to the node's processes, including one that is paused or shutting down, and
+// waits for them to exit. A process that is blocked on a hung disk cannot exit, so call SetDisk
+// first.
 func (c *Cluster) Kill(id string) error {
 	var killed []*process
 	err := c.with(id, func(n *node) error {
@@ -252,7 +248,7 @@ func (c *Cluster) Kill(id string) error {
 	return err
 }
 
-// ignoreEnded returns nil for an error that says that the process has ended.
+// ignoreEnded drops the error for a process that has already exited.
 func ignoreEnded(err error) error {
 	if errors.Is(err, os.ErrProcessDone) {
 		return nil
@@ -260,11 +256,10 @@ func ignoreEnded(err error) error {
 	return err
 }
 
-// Pause stops the node's process where it is, until Resume. A node without a
-// process is left alone.
+// Pause suspends the node's process until Resume. It ignores a stopped node.
 func (c *Cluster) Pause(id string) error { return c.signal(id, pause, true) }
 
-// Resume lets a paused process go on. A node that is not paused is left alone.
+// Resume continues a paused process. It ignores a node that is not paused.
 func (c *Cluster) Resume(id string) error { return c.signal(id, resume, false) }
 
 func (c *Cluster) signal(id string, send func(*os.Process) error, paused bool) error {
@@ -283,8 +278,7 @@ func (c *Cluster) signal(id string, send func(*os.Process) error, paused bool) e
 	})
 }
 
-// with calls action with the node while the lock is held, and names the node
-// in its error.
+// with calls action on the node with the lock held, and adds the node's ID to its error.
 func (c *Cluster) with(id string, action func(*node) error) error {
 	n, err := c.node(id)
 	if err != nil {
@@ -298,7 +292,6 @@ func (c *Cluster) with(id string, action func(*node) error) error {
 	return nil
 }
 
-// node returns the node with this id.
 func (c *Cluster) node(id string) (*node, error) {
 	all := slices.Concat(c.nodes, c.mirrors)
 	at := slices.IndexFunc(all, func(n *node) bool { return n.id == id })
@@ -308,16 +301,15 @@ func (c *Cluster) node(id string) (*node, error) {
 	return all[at], nil
 }
 
-// Crashes returns the ends of processes that were not asked for, in the order
-// of their happening.
+// Crashes returns the unexpected exits in time order.
 func (c *Cluster) Crashes() []Crash {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.mu.crashes)
 }
 
-// Close kills all processes and waits for their end. It is idempotent; a Start
-// that comes later returns ErrClosed. The folders and logs stay.
+// Close kills all processes and waits for them to exit. It is idempotent, and Start then returns
+// ErrClosed. The data directories and logs remain.
 func (c *Cluster) Close() error {
 	c.mu.Lock()
 	closed := c.mu.closed
@@ -332,15 +324,15 @@ func (c *Cluster) Close() error {
 		problems = append(problems, c.Kill(n.id))
 	}
 	for _, n := range c.nodes {
-		// A process that waits for a disk cannot be killed.
+		// A process that is blocked on its disk cannot be killed.
 		problems = append(problems, c.SetDisk(n.id, nemesis.Disk{}), c.Kill(n.id))
 	}
 	c.waiting.Wait()
-	return errors.Join(append(problems, c.dismantle())...)
+	return errors.Join(append(problems, c.tearDown())...)
 }
 
-// dismantle takes away what equip has made, when no process runs any more.
-func (c *Cluster) dismantle() error {
+// tearDown undoes setUp. All processes must have exited.
+func (c *Cluster) tearDown() error {
 	if c.launcher != nil {
 		c.launcher.close()
 	}

@@ -14,12 +14,12 @@ import (
 )
 
 // running returns a cluster of nodes that have connected, by id.
-func running(t *testing.T, count int) (*nodes.Cluster, *house, map[string]*guest) {
+func running(t *testing.T, count int) (*nodes.Cluster, *testBed, map[string]*fakeNode) {
 	t.Helper()
 	return runningWith(t, nodes.Config{Count: count})
 }
 
-func runningWith(t *testing.T, config nodes.Config) (*nodes.Cluster, *house, map[string]*guest) {
+func runningWith(t *testing.T, config nodes.Config) (*nodes.Cluster, *testBed, map[string]*fakeNode) {
 	t.Helper()
 	h := newHouse(t)
 	config.Dir = h.dir
@@ -32,12 +32,12 @@ func runningWith(t *testing.T, config nodes.Config) (*nodes.Cluster, *house, map
 			t.Error(err)
 		}
 	})
-	guests := map[string]*guest{}
+	fakes := map[string]*fakeNode{}
 	for range config.Count {
 		g := h.next(t)
-		guests[g.id] = g
+		fakes[g.id] = g
 	}
-	return cluster, h, guests
+	return cluster, h, fakes
 }
 
 func must(t *testing.T, err error) {
@@ -47,9 +47,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// wantOnlyCrash lets a process end by itself, and wants that to be the one crash of the
-// cluster, which it closes.
-func wantOnlyCrash(t *testing.T, cluster *nodes.Cluster, last *guest, what string) {
+// wantOnlyCrash makes a process exit, closes the cluster, and checks that this was its only crash.
+func wantOnlyCrash(t *testing.T, cluster *nodes.Cluster, last *fakeNode, what string) {
 	t.Helper()
 	last.send("give up")
 	last.awaitEnd()
@@ -59,64 +58,64 @@ func wantOnlyCrash(t *testing.T, cluster *nodes.Cluster, last *guest, what strin
 	}
 }
 
-func TestKillEndsANodeAndStartBringsItBack(t *testing.T) {
-	cluster, h, guests := running(t, 3)
+func TestKillAndStart(t *testing.T) {
+	cluster, h, fakes := running(t, 3)
 	must(t, cluster.Kill("b"))
-	guests["b"].awaitEnd()
+	fakes["b"].awaitEnd()
 	must(t, cluster.Kill("b"))
 	must(t, cluster.Start("b"))
 	if again := h.next(t); again.id != "b" {
 		t.Errorf("node %s has started, want b", again.id)
 	}
 	for _, id := range []string{"a", "c"} {
-		guests[id].send("ping")
-		guests[id].awaitPong()
+		fakes[id].send("ping")
+		fakes[id].awaitPong()
 	}
 	if crashes := cluster.Crashes(); len(crashes) > 0 {
-		t.Errorf("a kill is taken for a crash: %v", crashes)
+		t.Errorf("a kill counts as a crash: %v", crashes)
 	}
 }
 
-func TestStartLeavesARunningNodeAlone(t *testing.T) {
-	cluster, _, guests := running(t, 1)
+func TestStartIgnoresRunningNode(t *testing.T) {
+	cluster, _, fakes := running(t, 1)
 	must(t, cluster.Start("a"))
-	guests["a"].send("ping")
-	guests["a"].awaitPong()
-	// This hangs if there is a second process, since then the first is lost.
+	fakes["a"].send("ping")
+	fakes["a"].awaitPong()
+	// This hangs if there is a second process, because the first is then lost.
 	must(t, cluster.Close())
 }
 
-func TestAPausedNodeAnswersWhenItIsResumed(t *testing.T) {
-	cluster, _, guests := running(t, 1)
+func TestPausedNodeRespondsAfterResume(t *testing.T) {
+	cluster, _, fakes := running(t, 1)
 	for range 2 {
 		must(t, cluster.Pause("a"))
 	}
-	answersWhenResumed(t, cluster, guests["a"])
+	answersWhenResumed(t, cluster, fakes["a"])
 }
 
-func TestAFrozenNodeIsResumedOrKilledAndLeavesNoControlGroup(t *testing.T) {
-	// Asked apart from Freeze, so that a broken one does not pass for a machine without.
+func TestFreezeLeavesNoCgroup(t *testing.T) {
+	// Probe independently of Freeze, so that a broken Freeze does not look like a missing freezer.
 	const probe = `root=$(findmnt -fnt cgroup2 -o TARGET) && group=$root$(sed -n 's/^0:://p' /proc/self/cgroup)/probe-$$ &&
 		mkdir "$group" && trap 'rmdir "$group"' EXIT && echo 0 >"$group/cgroup.freeze" && sh -c 'echo $$ >"$0/cgroup.procs"' "$group"`
 	if err := exec.Command("sh", "-c", probe).Run(); err != nil {
 		t.Skip("NOT RUN: this machine has no freezer that may be used: ", err)
 	}
-	cluster, _, guests := running(t, 1)
+	cluster, _, fakes := running(t, 1)
 	if !cluster.Freeze("a") {
 		t.Fatal("it was not frozen")
 	}
-	answersWhenResumed(t, cluster, guests["a"])
+	answersWhenResumed(t, cluster, fakes["a"])
 	if !cluster.Freeze("a") || cluster.Running("a") { // the group has the same name again
 		t.Error("it was not frozen a second time")
 	}
 	must(t, cluster.Kill("a"))
-	guests["a"].awaitEnd()
+	fakes["a"].awaitEnd()
 }
 
-func answersWhenResumed(t *testing.T, cluster *nodes.Cluster, a *guest) {
+func answersWhenResumed(t *testing.T, cluster *nodes.Cluster, a *fakeNode) {
 	t.Helper()
 	a.send("ping")
-	// This is the one place that has to wait to see that nothing happens.
+	// Showing that nothing happens needs a real wait.
 	must(t, a.connection.SetReadDeadline(time.Now().Add(100*time.Millisecond)))
 	if n, err := a.connection.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Fatalf("a paused node answers: %d bytes, %v", n, err)
@@ -128,11 +127,11 @@ func answersWhenResumed(t *testing.T, cluster *nodes.Cluster, a *guest) {
 	a.awaitPong()
 }
 
-func TestAPausedNodeCanBeKilledAndStarted(t *testing.T) {
-	cluster, h, guests := running(t, 1)
+func TestPausedNodeCanBeKilledAndStarted(t *testing.T) {
+	cluster, h, fakes := running(t, 1)
 	must(t, cluster.Pause("a"))
 	must(t, cluster.Kill("a"))
-	guests["a"].awaitEnd()
+	fakes["a"].awaitEnd()
 	must(t, cluster.Pause("a"))
 	must(t, cluster.Resume("a"))
 	must(t, cluster.Start("a"))
@@ -141,10 +140,10 @@ func TestAPausedNodeCanBeKilledAndStarted(t *testing.T) {
 	again.awaitPong()
 }
 
-func TestANodeThatEndsByItselfIsACrash(t *testing.T) {
-	cluster, h, guests := running(t, 2)
-	guests["b"].send("crash")
-	guests["b"].awaitEnd()
+func TestUnexpectedExitIsCrash(t *testing.T) {
+	cluster, h, fakes := running(t, 2)
+	fakes["b"].send("crash")
+	fakes["b"].awaitEnd()
 	must(t, cluster.Close())
 	crashes := cluster.Crashes()
 	if len(crashes) != 1 {
@@ -159,11 +158,11 @@ func TestANodeThatEndsByItselfIsACrash(t *testing.T) {
 	}
 }
 
-func TestCloseEndsAllNodes(t *testing.T) {
-	cluster, _, guests := running(t, 3)
+func TestCloseKillsAllNodes(t *testing.T) {
+	cluster, _, fakes := running(t, 3)
 	must(t, cluster.Pause("c"))
 	must(t, cluster.Close())
-	for _, g := range guests {
+	for _, g := range fakes {
 		g.awaitEnd()
 	}
 	must(t, cluster.Close())
@@ -171,11 +170,11 @@ func TestCloseEndsAllNodes(t *testing.T) {
 		t.Errorf("start after close: %v, want %v", err, nodes.ErrClosed)
 	}
 	if crashes := cluster.Crashes(); len(crashes) > 0 {
-		t.Errorf("close is taken for a crash: %v", crashes)
+		t.Errorf("Close counts as a crash: %v", crashes)
 	}
 }
 
-func TestANodesOutputIsKeptOverRestarts(t *testing.T) {
+func TestLogSurvivesRestarts(t *testing.T) {
 	cluster, h, _ := running(t, 1)
 	must(t, cluster.Kill("a"))
 	must(t, cluster.Start("a"))
@@ -184,11 +183,11 @@ func TestANodesOutputIsKeptOverRestarts(t *testing.T) {
 	log, err := os.ReadFile(filepath.Join(h.dir, "a.log"))
 	must(t, err)
 	if n := strings.Count(string(log), "node a is up"); n != 2 {
-		t.Errorf("the log tells of %d starts, want 2:\n%s", n, log)
+		t.Errorf("the log shows %d starts, want 2:\n%s", n, log)
 	}
 }
 
-func TestAnUnknownNodeIsRefused(t *testing.T) {
+func TestUnknownNodeIsRejected(t *testing.T) {
 	cluster, _, _ := running(t, 1)
 	for name, method := range map[string]func(string) error{
 		"start": cluster.Start, "kill": cluster.Kill, "pause": cluster.Pause, "resume": cluster.Resume,
@@ -199,7 +198,7 @@ func TestAnUnknownNodeIsRefused(t *testing.T) {
 	}
 }
 
-func TestAClusterOfTheWrongSizeIsRefused(t *testing.T) {
+func TestInvalidClusterSizeIsRejected(t *testing.T) {
 	for _, count := range []int{-1, 0, 27} {
 		if _, err := nodes.New(nodes.Config{Dir: t.TempDir(), Count: count}); err == nil {
 			t.Errorf("%d nodes are accepted", count)
@@ -207,7 +206,7 @@ func TestAClusterOfTheWrongSizeIsRefused(t *testing.T) {
 	}
 }
 
-func TestAProgramThatIsMissingIsReported(t *testing.T) {
+func TestMissingBinaryIsReported(t *testing.T) {
 	cluster, err := nodes.New(nodes.Config{Program: nodes.Program{Path: filepath.Join(t.TempDir(), "none")}, Dir: t.TempDir(), Count: 1})
 	must(t, err)
 	if err := cluster.Start("a"); !errors.Is(err, os.ErrNotExist) {
@@ -216,7 +215,7 @@ func TestAProgramThatIsMissingIsReported(t *testing.T) {
 	must(t, cluster.Close())
 }
 
-func TestEachNodeHasAddressesOfItsOwn(t *testing.T) {
+func TestNodesHaveDistinctAddresses(t *testing.T) {
 	cluster, err := nodes.New(nodes.Config{Dir: t.TempDir(), Count: 5})
 	must(t, err)
 	seen := map[string]bool{}

@@ -8,34 +8,31 @@ import (
 	"strings"
 )
 
-// maxNodes is how many nodes have a name of one letter, the spares among them.
+// maxNodes is the number of one-letter IDs. It includes the spares.
 const maxNodes = 26
 
-// Config says which nodes a cluster has.
+// Config describes a cluster.
 type Config struct {
-	// Program is what the nodes run. Make it with Build.
+	// Program is the node binary, from Build.
 	Program Program
-	// Former is the path of the program of another release, which all nodes run first,
-	// until Install. Empty: there is none.
+	// Former, if not empty, is the path of an older release's binary, which all nodes run until
+	// Install.
 	Former string
-	// Dir is the folder in which each node gets its folder and its log. It
-	// must exist.
+	// Dir is an existing directory for the nodes' data directories and logs.
 	Dir string
-	// Count is the number of nodes that form the cluster, and Spares that of those that can
-	// join it: from 1 to 26 together.
+	// Count is the number of initial members, and Spares the number of nodes that can join later.
+	// Their sum must be 1 to 26.
 	Count, Spares int
 	// Mirrors is the number of mirrors, which are named m1, m2 and so on. They exclude Former.
 	Mirrors int
-	// Network is the way to connect them, one of those of package network.
-	// Empty: network.Plain.
+	// Network is one of the modes of package network. The default is network.Plain.
 	Network string
-	// Storage is how the nodes keep their logs, as their flag names it. Empty: their
+	// Storage is the nodes' log store, as their --storage flag names it. Empty selects their
 	// default.
 	Storage string
-	// Seed decides what the network draws.
+	// Seed determines the network's random choices.
 	Seed uint64
-	// Disks gives each node a disk of its own, if this machine can: see
-	// NoDisks.
+	// Disks gives each node its own disk if the machine supports it. See NoDisks.
 	Disks bool
 	// Memory limits the data segment (RLIMIT_DATA) of each node, in bytes. It needs a
 	// POSIX shell. Zero means no limit.
@@ -45,7 +42,7 @@ type Config struct {
 	Defaults bool
 }
 
-// ids returns the names of so many nodes: a, b, c and so on.
+// ids returns count node IDs: a, b, c and so on.
 func ids(count int) []string {
 	var ids []string
 	for i := range count {
@@ -54,16 +51,14 @@ func ids(count int) []string {
 	return ids
 }
 
-// The settings of the nodes. They make a small cluster on one machine show in
-// a minute what else takes hours.
+// These settings make a small cluster reach states in a minute that would otherwise take hours.
 const (
-	// A follower misses the leader after 300 to 600 ms, and the election that
-	// follows is over in a few more. Shorter times make a busy machine with
-	// two cores depose leaders that are alive.
+	// A follower starts an election after 300 to 600 ms. With shorter timeouts, a busy two-core
+	// machine deposes healthy leaders.
 	heartbeat = "300ms"
 	election  = "300ms"
-	// A snapshot every few seconds under load, with little log kept behind it:
-	// a node that was down for a second often has to be sent a snapshot.
+	// Under load there is a snapshot every few seconds and a short log, so a node that was down for
+	// a second often needs a snapshot transfer.
 	snapshotEntries = "200"
 	trailingLogs    = "50"
 	// The nodes' own disks are smaller than the default of 256 MiB, below which a node drops
@@ -71,8 +66,8 @@ const (
 	diskLow = "50331648"
 )
 
-// arguments returns the command line of a node, and needs the lock: what each release knows. The rest is in
-// its environment, where a release does not mind what it does not know.
+// arguments returns a node's command line, and needs the lock. It uses only flags that every
+// release knows. Newer settings go in the environment, which older releases ignore.
 func (c *Cluster) arguments(n *node) []string {
 	if n.zone != nil {
 		return c.mirrorArguments(n)
@@ -94,7 +89,7 @@ func (c *Cluster) arguments(n *node) []string {
 // environment returns the settings of a node that not every release knows.
 func (c *Cluster) environment(n *node) []string {
 	common := []string{
-		// In namespaces the nodes have addresses of their own.
+		// In namespaces the nodes do not use loopback addresses.
 		"GSTATE_INSECURE_PLAINTEXT=true", "GSTATE_INSECURE_ANONYMOUS=true",
 	}
 	if n.zone != nil {
@@ -103,8 +98,7 @@ func (c *Cluster) environment(n *node) []string {
 	return append(common, "GSTATE_STORAGE="+c.config.Storage, "GSTATE_JOIN_TOKEN="+joinToken, "GSTATE_MIRROR_TOKEN="+mirrorToken)
 }
 
-// list is the form in which a node is given its peers, as in
-// a=127.0.0.1:7001,b=127.0.0.1:7002.
+// list formats peers for --peers, as in a=127.0.0.1:7001,b=127.0.0.1:7002.
 func list(peers map[string]string) string {
 	var pairs []string
 	for _, id := range slices.Sorted(maps.Keys(peers)) {
@@ -113,7 +107,6 @@ func list(peers map[string]string) string {
 	return strings.Join(pairs, ",")
 }
 
-// validate reports why there can be no such cluster, or nil.
 func (c Config) validate() error {
 	if c.Count < 1 || c.Count+c.Spares > maxNodes {
 		return fmt.Errorf("%d nodes: want 1 to %d", c.Count, maxNodes-c.Spares)

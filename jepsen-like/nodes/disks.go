@@ -13,33 +13,30 @@ import (
 	"example.com/gstate/jepsen-like/nemesis"
 )
 
-// errNotWanted is why there are no disks in a cluster whose Config wants none.
+// errNotWanted is the result of NoDisks if Config.Disks is not set.
 var errNotWanted = fmt.Errorf("%w: the nodes use plain directories", disk.ErrUnavailable)
 
-// storage is a node's disk and what is done to it.
+// storage is a node's disk and its current faults.
 type storage struct {
-	// failing says that the disk fails, and damaged that there are originals: each
-	// may be the reason why a process is right to end by itself.
+	// failing is set while the disk fails, and damaged while originals is not nil. Each allows the
+	// node to exit.
 	failing, damaged atomic.Bool
 
-	// mu lets one change happen at a time. It is taken before Cluster.mu.
+	// mu serializes changes. It is taken before Cluster.mu.
 	mu sync.Mutex
-	// disk is nil if the node has a plain folder.
+	// disk is nil if the node uses a plain directory.
 	disk *disk.Disk
-	// behaviour is what the disk was given last, and hindrance what makes its
-	// flushes slow or fail, nil if nothing does.
-	behaviour nemesis.Disk
-	hindrance *disk.Hindrance
-	// originals are the files as they were before they were damaged, nil if they
-	// are not.
+	// behavior holds the applied faults. fsyncFault, if not nil, delays or fails fsync.
+	behavior   nemesis.Disk
+	fsyncFault *disk.Hindrance
+	// originals are the files before they were damaged, or nil.
 	originals files.Contents
 }
 
-// NoDisks returns why the nodes have plain folders, or nil if each has a disk of
-// its own.
+// NoDisks returns why the nodes use plain directories, or nil if each has its own disk.
 func (c *Cluster) NoDisks() error { return c.noDisks }
 
-// makeDisks mounts a disk for each node, if they are wanted and can be had.
+// makeDisks mounts a disk for each node, if disks are requested and available.
 func (c *Cluster) makeDisks() error {
 	if c.noDisks = errNotWanted; !c.config.Disks {
 		return nil
@@ -55,7 +52,7 @@ func (c *Cluster) makeDisks() error {
 	return c.noDisks
 }
 
-// makeDisk moves the node's folder to a disk of its own.
+// makeDisk moves the node's data directory to its own disk.
 func (c *Cluster) makeDisk(n *node) error {
 	place := n.dir + ".disk"
 	if err := os.Mkdir(place, 0o755); err != nil {
@@ -70,7 +67,7 @@ func (c *Cluster) makeDisk(n *node) error {
 	return nil
 }
 
-// enter is for the thread from which nodes are started.
+// enter moves the calling thread, which starts the nodes, into the disks' mount namespace.
 func (c *Cluster) enter() error {
 	if c.room == nil {
 		return nil
@@ -78,16 +75,16 @@ func (c *Cluster) enter() error {
 	return c.room.Enter()
 }
 
-// inFolders calls action where the nodes' folders can be seen.
-func (c *Cluster) inFolders(action func() error) error {
+// inMounts calls action in the mount namespace that has the data directories.
+func (c *Cluster) inMounts(action func() error) error {
 	if c.room == nil {
 		return action()
 	}
 	return c.room.Do(action)
 }
 
-// closeDisks copies the nodes' folders from their disks, and takes the disks
-// away. No process may run any more.
+// closeDisks copies the data directories off the disks and removes the disks. All processes must
+// have exited.
 func (c *Cluster) closeDisks() error {
 	if c.room == nil {
 		return nil
@@ -107,7 +104,7 @@ func (c *Cluster) closeDisk(n *node) error {
 	copied := c.room.Do(func() error {
 		err := os.CopyFS(n.saved, os.DirFS(n.dir))
 		if errors.Is(err, os.ErrNotExist) {
-			return nil // it has never run
+			return nil // the node never ran
 		}
 		return err
 	})
@@ -118,36 +115,33 @@ func (c *Cluster) closeDisk(n *node) error {
 	return errors.Join(copied, closed, os.Remove(place))
 }
 
-// SupportsDisk returns nil, or why disks cannot be made like this here.
-func (c *Cluster) SupportsDisk(behaviour nemesis.Disk) error {
+// SupportsDisk returns an error if disks cannot have the given behavior on this machine.
+func (c *Cluster) SupportsDisk(behavior nemesis.Disk) error {
 	var problems []error
-	if behaviour.Dead || behaviour.Full || behaviour.Hung {
+	if behavior.Dead || behavior.Full || behavior.Hung {
 		problems = append(problems, c.noDisks)
 	}
-	if behaviour.Hung {
+	if behavior.Hung {
 		problems = append(problems, disk.CanFreeze())
 	}
-	if behaviour.FailedFlushes || behaviour.Delay > 0 {
+	if behavior.FailedFlushes || behavior.Delay > 0 {
 		problems = append(problems, disk.CanHinder())
 	}
 	return errors.Join(problems...)
 }
 
-// Hindered returns how many flushes were seen to fail or to be delayed, and how
-// many threads to wait for a hung disk; and how many processes have ended by
-// themselves for that.
+// Hindered counts the failed or delayed fsync calls, the threads seen blocked on a hung disk, and
+// the processes that exited because of a fault.
 func (c *Cluster) Hindered() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.mu.hindered
 }
 
-// SetDisk gives the disk of a node this behaviour, until the next call. The
-// process that the node has then may end by itself, with the exit status 1,
-// unless its disk is merely slow; so may those that are started until the disk is
-// sound again. All of them have a while for it then. A dead disk is made sound by
-// killing the node.
-func (c *Cluster) SetDisk(id string, behaviour nemesis.Disk) error {
+// SetDisk sets the behavior of a node's disk until the next call. While the disk fails, and for 20
+// s afterwards, the node's process may exit with status 1; a slow disk is not a failure. Reviving a
+// dead disk kills the node.
+func (c *Cluster) SetDisk(id string, behavior nemesis.Disk) error {
 	n, err := c.node(id)
 	if err != nil {
 		return err
@@ -155,104 +149,104 @@ func (c *Cluster) SetDisk(id string, behaviour nemesis.Disk) error {
 	s := &n.storage
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := c.setDisk(n, behaviour); err != nil {
+	if err := c.setDisk(n, behavior); err != nil {
 		return fmt.Errorf("disk of node %s: %w", id, err)
 	}
 	return nil
 }
 
-func (c *Cluster) setDisk(n *node, behaviour nemesis.Disk) error {
+func (c *Cluster) setDisk(n *node, behavior nemesis.Disk) error {
 	s := &n.storage
-	failing := behaviour.Dead || behaviour.Full || behaviour.Hung || behaviour.FailedFlushes
+	failing := behavior.Dead || behavior.Full || behavior.Hung || behavior.FailedFlushes
 	if failing {
 		c.noteFailing(n, true)
 	}
-	// A disk dies first: no flush that was to fail must succeed before.
-	if behaviour.Dead && !s.behaviour.Dead {
-		s.behaviour.Dead = true
+	// Fail the disk first, so that no fsync succeeds between two faults.
+	if behavior.Dead && !s.behavior.Dead {
+		s.behavior.Dead = true
 		if err := s.disk.ShutDown(); err != nil {
 			return err
 		}
 	}
-	if err := c.mend(n, behaviour.Dead); err != nil {
+	if err := c.undoFaults(n, behavior.Dead); err != nil {
 		return err
 	}
 	if !failing {
 		c.noteFailing(n, false)
 	}
-	return c.spoil(n, behaviour)
+	return c.applyFaults(n, behavior)
 }
 
-// spoil gives a disk a behaviour but for death. What was not done is not noted: it
-// need not be undone.
-func (c *Cluster) spoil(n *node, behaviour nemesis.Disk) error {
+// applyFaults applies all faults except Dead. It records only those that took effect and need to be
+// undone.
+func (c *Cluster) applyFaults(n *node, behavior nemesis.Disk) error {
 	s := &n.storage
 	var err error
-	if behaviour.FailedFlushes || behaviour.Delay > 0 {
-		err = c.hinder(n, disk.Flushes{Fail: behaviour.FailedFlushes, Delay: behaviour.Delay})
+	if behavior.FailedFlushes || behavior.Delay > 0 {
+		err = c.faultFsync(n, disk.Flushes{Fail: behavior.FailedFlushes, Delay: behavior.Delay})
 	}
-	if err == nil && behaviour.Full {
+	if err == nil && behavior.Full {
 		err = s.disk.Fill()
-		s.behaviour.Full = true
+		s.behavior.Full = true
 	}
-	if err == nil && behaviour.Hung {
+	if err == nil && behavior.Hung {
 		err = s.disk.Freeze()
-		s.behaviour.Hung = err == nil
+		s.behavior.Hung = err == nil
 	}
 	return err
 }
 
-// mend undoes what was done to the disk, except that a dead one may stay so. What
-// cannot be undone stays noted.
-func (c *Cluster) mend(n *node, staysDead bool) error {
+// undoFaults undoes the disk's faults, except Dead if staysDead is set. A fault that cannot be undone
+// stays recorded.
+func (c *Cluster) undoFaults(n *node, staysDead bool) error {
 	s := &n.storage
 	var problems []error
-	if s.hindrance != nil {
-		touched, err := s.hindrance.End()
-		s.hindrance = nil
+	if s.fsyncFault != nil {
+		touched, err := s.fsyncFault.End()
+		s.fsyncFault = nil
 		c.addHindered(touched)
 		problems = append(problems, err)
 	}
-	if s.behaviour.Hung {
+	if s.behavior.Hung {
 		problems = append(problems, c.thaw(n))
 	}
-	if s.behaviour.Full {
+	if s.behavior.Full {
 		problems = append(problems, s.disk.Free())
-		s.behaviour.Full = false
+		s.behavior.Full = false
 	}
-	if s.behaviour.Dead && !staysDead {
+	if s.behavior.Dead && !staysDead {
 		err := c.Kill(n.id)
 		if err == nil {
 			err = s.disk.Replug()
 		}
-		s.behaviour.Dead = err != nil
+		s.behavior.Dead = err != nil
 		problems = append(problems, err)
 	}
 	return errors.Join(problems...)
 }
 
-// hinder is for the process that the node has now.
-func (c *Cluster) hinder(n *node, flushes disk.Flushes) error {
+// faultFsync injects fsync faults into the node's current process.
+func (c *Cluster) faultFsync(n *node, flushes disk.Flushes) error {
 	pid := c.pid(n)
 	if pid == 0 {
 		return nil
 	}
-	hindrance, err := disk.Hinder(pid, flushes)
+	fsyncFault, err := disk.Hinder(pid, flushes)
 	if err != nil && c.pid(n) != pid {
-		return nil // it has ended meanwhile
+		return nil // the process has exited
 	}
-	n.storage.hindrance = hindrance
+	n.storage.fsyncFault = fsyncFault
 	return err
 }
 
-// thaw first counts who waits.
+// thaw counts the blocked threads and then unfreezes the disk.
 func (c *Cluster) thaw(n *node) error {
 	waiting := 0
 	if pid := c.pid(n); pid != 0 {
 		waiting = disk.Waiting(pid)
 	}
 	c.addHindered(waiting)
-	n.storage.behaviour.Hung = false
+	n.storage.behavior.Hung = false
 	return n.storage.disk.Thaw()
 }
 
@@ -262,7 +256,7 @@ func (c *Cluster) addHindered(count int) {
 	c.mu.hindered += uint64(count)
 }
 
-// noteFailing notes whether the node's disk fails: its process may end by itself.
+// noteFailing records whether the node's disk fails, which allows its process to exit.
 func (c *Cluster) noteFailing(n *node, failing bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -272,7 +266,7 @@ func (c *Cluster) noteFailing(n *node, failing bool) {
 	}
 }
 
-// pid returns the number of the node's process, 0 if it has none.
+// pid returns the node's process ID, or 0 if it is stopped.
 func (c *Cluster) pid(n *node) int {
 	present, _ := c.processes(n)
 	if present == nil {

@@ -13,23 +13,23 @@ import (
 	"example.com/gstate/jepsen-like/nodes"
 )
 
-// withDisks returns a cluster of nodes that have disks like this, or not where
-// there can be none: then the error has to say so.
-func withDisks(t *testing.T, count int, behaviour nemesis.Disk) (*nodes.Cluster, *house, map[string]*guest, bool) {
+// withDisks returns a cluster whose disks support the behavior. If the machine has no such disks,
+// the error must say so.
+func withDisks(t *testing.T, count int, behavior nemesis.Disk) (*nodes.Cluster, *testBed, map[string]*fakeNode, bool) {
 	t.Helper()
-	cluster, h, guests := runningWith(t, nodes.Config{Count: count, Disks: true})
-	err := cluster.SupportsDisk(behaviour)
+	cluster, h, fakes := runningWith(t, nodes.Config{Count: count, Disks: true})
+	err := cluster.SupportsDisk(behavior)
 	if err != nil && !errors.Is(err, disk.ErrUnavailable) {
 		t.Errorf("got %v, want %v", err, disk.ErrUnavailable)
 	}
-	return cluster, h, guests, err == nil
+	return cluster, h, fakes, err == nil
 }
 
-func TestPlainFoldersAreNoDisks(t *testing.T) {
+func TestPlainDirectoriesSupportNoDiskFaults(t *testing.T) {
 	cluster, _, _ := running(t, 1)
-	for _, behaviour := range []nemesis.Disk{{Dead: true}, {Full: true}, {Hung: true}} {
-		if err := cluster.SupportsDisk(behaviour); !errors.Is(err, disk.ErrUnavailable) {
-			t.Errorf("%+v: got %v, want %v", behaviour, err, disk.ErrUnavailable)
+	for _, behavior := range []nemesis.Disk{{Dead: true}, {Full: true}, {Hung: true}} {
+		if err := cluster.SupportsDisk(behavior); !errors.Is(err, disk.ErrUnavailable) {
+			t.Errorf("%+v: got %v, want %v", behavior, err, disk.ErrUnavailable)
 		}
 	}
 	if err := cluster.NoDisks(); !errors.Is(err, disk.ErrUnavailable) {
@@ -37,13 +37,13 @@ func TestPlainFoldersAreNoDisks(t *testing.T) {
 	}
 }
 
-func TestAPowerCutLosesWhatWasNotFlushed(t *testing.T) {
-	cluster, h, guests, can := withDisks(t, 2, nemesis.Disk{Dead: true})
+func TestPowerCutLosesUnsyncedData(t *testing.T) {
+	cluster, h, fakes, can := withDisks(t, 2, nemesis.Disk{Dead: true})
 	if !can {
 		return
 	}
-	guests["a"].do("flush")
-	guests["a"].do("write")
+	fakes["a"].do("flush")
+	fakes["a"].do("write")
 	must(t, cluster.SetDisk("a", nemesis.Disk{Dead: true}))
 	must(t, cluster.Kill("a"))
 	must(t, cluster.SetDisk("a", nemesis.Disk{}))
@@ -52,34 +52,34 @@ func TestAPowerCutLosesWhatWasNotFlushed(t *testing.T) {
 	}
 	must(t, cluster.Start("a"))
 	h.next(t).do("write")
-	guests["b"].do("write")
+	fakes["b"].do("write")
 	if crashes := cluster.Crashes(); len(crashes) > 0 {
-		t.Errorf("a power cut is taken for a crash: %v", crashes)
+		t.Errorf("a power cut counts as a crash: %v", crashes)
 	}
 }
 
-func TestANodeWhoseDiskFailsMayEndByItself(t *testing.T) {
+func TestDiskFailureAllowsExit(t *testing.T) {
 	for _, test := range []struct {
-		name      string
-		behaviour nemesis.Disk
-		order     string
-		crashes   int
+		name     string
+		behavior nemesis.Disk
+		order    string
+		crashes  int
 	}{
 		{"a full disk", nemesis.Disk{Full: true}, "give up", 0},
 		{"a dead disk", nemesis.Disk{Dead: true}, "flush", 0},
 		{"failing flushes", nemesis.Disk{FailedFlushes: true}, "flush", 0},
 		{"a full disk and a panic", nemesis.Disk{Full: true}, "crash", 1},
 		{"a slow disk", nemesis.Disk{Delay: time.Millisecond}, "give up", 1},
-		{"a sound disk", nemesis.Disk{}, "give up", 1},
+		{"a healthy disk", nemesis.Disk{}, "give up", 1},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			cluster, h, guests, can := withDisks(t, 1, test.behaviour)
+			cluster, h, fakes, can := withDisks(t, 1, test.behavior)
 			if !can {
 				return
 			}
-			must(t, cluster.SetDisk("a", test.behaviour))
-			guests["a"].send(test.order)
-			guests["a"].awaitEnd()
+			must(t, cluster.SetDisk("a", test.behavior))
+			fakes["a"].send(test.order)
+			fakes["a"].awaitEnd()
 			must(t, cluster.SetDisk("a", nemesis.Disk{}))
 			must(t, cluster.Kill("a"))
 			must(t, cluster.Start("a"))
@@ -92,84 +92,84 @@ func TestANodeWhoseDiskFailsMayEndByItself(t *testing.T) {
 	}
 }
 
-// TestADiskThatIsSoundAgainExcusesWhoHasMetItAndNoOther: the former may still be ending.
-func TestADiskThatIsSoundAgainExcusesWhoHasMetItAndNoOther(t *testing.T) {
-	cluster, h, guests, can := withDisks(t, 1, nemesis.Disk{Full: true})
+// A process that saw the fault may still be shutting down.
+func TestRepairedDiskExcusesOnlyAffectedProcess(t *testing.T) {
+	cluster, h, fakes, can := withDisks(t, 1, nemesis.Disk{Full: true})
 	if !can {
 		return
 	}
 	must(t, cluster.SetDisk("a", nemesis.Disk{Full: true}))
 	must(t, cluster.SetDisk("a", nemesis.Disk{}))
-	guests["a"].send("give up")
-	guests["a"].awaitEnd()
+	fakes["a"].send("give up")
+	fakes["a"].awaitEnd()
 	must(t, cluster.Kill("a"))
 	must(t, cluster.Start("a"))
-	wantOnlyCrash(t, cluster, h.next(t), "a process that has met no fault ends by itself")
+	wantOnlyCrash(t, cluster, h.next(t), "a process that saw no fault exits")
 }
 
-func TestHinderedFlushesAreCounted(t *testing.T) {
-	for name, behaviour := range map[string]nemesis.Disk{
+func TestAffectedFlushesAreCounted(t *testing.T) {
+	for name, behavior := range map[string]nemesis.Disk{
 		"slow": {Delay: 10 * time.Millisecond},
 		"late": {Delay: time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cluster, _, guests, can := withDisks(t, 1, behaviour)
+			cluster, _, fakes, can := withDisks(t, 1, behavior)
 			if !can {
 				return
 			}
-			must(t, cluster.SetDisk("a", behaviour))
+			must(t, cluster.SetDisk("a", behavior))
 			begin := time.Now()
-			guests["a"].do("flush")
-			if took := time.Since(begin); took < 4*behaviour.Delay {
+			fakes["a"].do("flush")
+			if took := time.Since(begin); took < 4*behavior.Delay {
 				t.Errorf("four flushes took %v", took)
 			}
 			must(t, cluster.SetDisk("a", nemesis.Disk{}))
 			if n := cluster.Hindered(); n != 4 {
 				t.Errorf("%d flushes are counted, want 4", n)
 			}
-			guests["a"].do("flush")
+			fakes["a"].do("flush")
 			if n := cluster.Hindered(); n != 4 {
-				t.Errorf("%d flushes are counted when the disk is sound again, want 4", n)
+				t.Errorf("%d flushes are counted after the repair, want 4", n)
 			}
 		})
 	}
 }
 
-func TestAHungDiskHoldsANodeUpAndLetsItGo(t *testing.T) {
-	cluster, _, guests, can := withDisks(t, 1, nemesis.Disk{Hung: true})
+func TestHungDiskBlocksAndReleasesNode(t *testing.T) {
+	cluster, _, fakes, can := withDisks(t, 1, nemesis.Disk{Hung: true})
 	if !can {
 		return
 	}
 	must(t, cluster.SetDisk("a", nemesis.Disk{Hung: true}))
-	guests["a"].send("write")
-	// This is the one place that has to wait to see that nothing happens.
-	must(t, guests["a"].connection.SetReadDeadline(time.Now().Add(100*time.Millisecond)))
-	if n, err := guests["a"].connection.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
+	fakes["a"].send("write")
+	// Showing that nothing happens needs a real wait.
+	must(t, fakes["a"].connection.SetReadDeadline(time.Now().Add(100*time.Millisecond)))
+	if n, err := fakes["a"].connection.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Fatalf("a node with a hung disk answers: %d bytes, %v", n, err)
 	}
-	must(t, guests["a"].connection.SetReadDeadline(time.Time{}))
+	must(t, fakes["a"].connection.SetReadDeadline(time.Time{}))
 	must(t, cluster.SetDisk("a", nemesis.Disk{}))
-	guests["a"].awaitPong()
+	fakes["a"].awaitPong()
 	if n := cluster.Hindered(); n != 1 {
 		t.Errorf("%d threads were seen to wait, want 1", n)
 	}
 }
 
-// TestCloseEndsANodeWhoseDiskHangs: it cannot be killed as long as it does.
-func TestCloseEndsANodeWhoseDiskHangs(t *testing.T) {
-	cluster, _, guests, can := withDisks(t, 1, nemesis.Disk{Hung: true})
+// The node cannot be killed while its disk hangs.
+func TestCloseKillsNodeWithHungDisk(t *testing.T) {
+	cluster, _, fakes, can := withDisks(t, 1, nemesis.Disk{Hung: true})
 	if !can {
 		return
 	}
 	must(t, cluster.SetDisk("a", nemesis.Disk{Hung: true}))
-	guests["a"].send("write")
+	fakes["a"].send("write")
 	must(t, cluster.Close())
-	guests["a"].awaitEnd()
+	fakes["a"].awaitEnd()
 }
 
-func TestCloseLeavesTheFoldersOfTheNodesAndNothingElse(t *testing.T) {
-	cluster, h, guests := runningWith(t, nodes.Config{Count: 1, Disks: true})
-	guests["a"].do("write")
+func TestCloseLeavesOnlyDataDirectories(t *testing.T) {
+	cluster, h, fakes := runningWith(t, nodes.Config{Count: 1, Disks: true})
+	fakes["a"].do("write")
 	must(t, cluster.Close())
 	if found, err := os.ReadFile(filepath.Join(h.dir, "a", "written")); err != nil || string(found) != content {
 		t.Errorf("the node's file holds %q, error %v", found, err)

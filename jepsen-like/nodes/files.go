@@ -14,29 +14,27 @@ import (
 	"example.com/gstate/jepsen-like/files"
 )
 
-// CanDamage returns nil: a node's files can be changed everywhere.
+// CanDamage returns nil, because files can be changed on every system.
 func (c *Cluster) CanDamage() error { return nil }
 
-// Files returns the names of a node's files, which are paths in its folder with
-// slashes, in order.
+// Files returns the sorted, slash-separated paths of the files in a node's data directory.
 func (c *Cluster) Files(id string) ([]string, error) {
 	n, err := c.node(id)
 	if err != nil {
 		return nil, err
 	}
 	var found files.Contents
-	err = c.inFolders(func() (err error) {
+	err = c.inMounts(func() (err error) {
 		found, err = files.Read(n.dir)
 		return err
 	})
 	return slices.Sorted(maps.Keys(found)), err
 }
 
-// Damage gives a file of a stopped node the content that change makes of it.
-// Without change, the file or folder is removed. Until Repair, or until the node
-// has opened the folder nevertheless, each process that is started may end by itself,
-// with the exit status 1: at once, or when it meets the damage later. Damage to the
-// history of changes is no reason to end, and is not repaired.
+// Damage replaces the content of a stopped node's file with the result of change. If change is nil,
+// it removes the file or directory. Until Repair, or until the node opens the directory anyway,
+// each new process may exit with status 1, at once or when it encounters the damage. Damage to the
+// history of changes allows no exit and is not repaired.
 func (c *Cluster) Damage(id, name string, change func([]byte) []byte) error {
 	n, err := c.node(id)
 	if err != nil {
@@ -45,7 +43,7 @@ func (c *Cluster) Damage(id, name string, change func([]byte) []byte) error {
 	s := &n.storage
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return c.inFolders(func() error {
+	return c.inMounts(func() error {
 		if s.originals == nil && !files.InHistory(name) {
 			if s.originals, err = files.Read(n.dir); err != nil {
 				return err
@@ -64,8 +62,8 @@ func (c *Cluster) Damage(id, name string, change func([]byte) []byte) error {
 	})
 }
 
-// Cut cuts all files of a running node down to two pages. Through a memory map that is what a
-// disk is which cannot read the rest. It fails unless the node answers within a second.
+// Cut truncates all files of a running node to two pages. Through a memory map, that looks like a
+// disk with read errors. It fails unless the node responds within 1 s.
 func (c *Cluster) Cut(id string) error {
 	n, err := c.node(id)
 	if err != nil {
@@ -73,14 +71,14 @@ func (c *Cluster) Cut(id string) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	if opened, err := c.awaitAnswer(ctx, n); !opened {
+	if opened, err := c.awaitResponse(ctx, n); !opened {
 		return errors.Join(err, fmt.Errorf("node %s did not open its data directory", id))
 	}
-	return c.inFolders(func() error { return filepath.WalkDir(n.dir, cutShort) })
+	return c.inMounts(func() error { return filepath.WalkDir(n.dir, truncate) })
 }
 
-// cutShort passes over what is gone meanwhile.
-func cutShort(path string, _ fs.DirEntry, _ error) error {
+// truncate truncates a file to two pages. It ignores files that have disappeared.
+func truncate(path string, _ fs.DirEntry, _ error) error {
 	left := int64(2 * os.Getpagesize())
 	file, err := os.Stat(path)
 	if err == nil && file.Mode().IsRegular() && file.Size() > left {
@@ -92,8 +90,8 @@ func cutShort(path string, _ fs.DirEntry, _ error) error {
 	return err
 }
 
-// Repair puts a stopped node's files back as they were before the first Damage.
-// If the node has opened its folder since, it does nothing.
+// Repair restores a stopped node's files to their state before the first Damage. It does nothing if
+// the node has opened its data directory since.
 func (c *Cluster) Repair(id string) error {
 	n, err := c.node(id)
 	if err != nil {
@@ -105,7 +103,7 @@ func (c *Cluster) Repair(id string) error {
 	if s.originals == nil {
 		return nil
 	}
-	err = c.inFolders(func() error {
+	err = c.inMounts(func() error {
 		return errors.Join(os.RemoveAll(n.dir), s.originals.Restore(n.dir))
 	})
 	if err == nil {
@@ -114,7 +112,7 @@ func (c *Cluster) Repair(id string) error {
 	return err
 }
 
-// acceptLocked notes that what was damaged is not to be put back.
+// acceptLocked discards the originals, so that the damage stays.
 func (s *storage) acceptLocked() {
 	if s.originals != nil {
 		s.originals = nil

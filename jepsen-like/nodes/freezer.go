@@ -9,9 +9,9 @@ import (
 	"strconv"
 )
 
-// freezeScript keeps the process $0 in a frozen control group until its input ends: when we
-// want that, and also when the harness was killed. It says when the process stands still.
-// Version 2 of control groups lets a frozen process be killed.
+// freezeScript keeps process $0 in a frozen cgroup until its input is closed, which also happens if
+// the harness is killed. It prints a line once the process is frozen. It needs cgroup v2, where a
+// frozen process can be killed.
 const freezeScript = `
 trap '' INT TERM HUP PIPE
 root=$(awk '$3 == "cgroup2" { print $2; exit }' /proc/mounts)
@@ -30,13 +30,13 @@ exit 1`
 
 var errNoFreezer = errors.New("no usable cgroup v2 freezer")
 
-// freezer is the child process that runs that script.
+// freezer is the child process that runs freezeScript.
 type freezer struct {
 	command *exec.Cmd
 	input   io.Closer
 }
 
-// freeze returns when the process stands still.
+// freeze returns once the process is frozen.
 func freeze(pid int) (*freezer, error) {
 	f := &freezer{command: exec.Command("sh", "-c", freezeScript, strconv.Itoa(pid))}
 	f.command.SysProcAttr = detached()
@@ -58,9 +58,9 @@ func freeze(pid int) (*freezer, error) {
 
 func (f *freezer) thaw() error { return errors.Join(f.input.Close(), f.command.Wait()) }
 
-// Freeze is Pause by the freezer of control groups, as a container is paused: the process
-// gets no signal, neither now nor at Resume. Where it is false nothing was done: the node
-// does not run, or this machine has no freezer.
+// Freeze is like Pause but uses the cgroup freezer, as pausing a container does, so the process
+// gets no signal. It returns false and does nothing if the node is not running or the machine has
+// no freezer.
 func (c *Cluster) Freeze(id string) bool {
 	return c.with(id, func(n *node) error {
 		if n.process == nil || n.process.paused {
@@ -74,7 +74,7 @@ func (c *Cluster) Freeze(id string) bool {
 	}) == nil
 }
 
-// thaw takes the process out of the freezer, if it is in it.
+// thaw unfreezes the process if it is frozen.
 func (p *process) thaw() error {
 	f := p.freezer
 	if f == nil {

@@ -6,11 +6,10 @@ import (
 	"testing"
 )
 
-// TestEachNodeIsInAProcessGroupOfItsOwn: a terminal interrupts the group of the
-// harness alone.
-func TestEachNodeIsInAProcessGroupOfItsOwn(t *testing.T) {
-	_, _, guests := running(t, 2)
-	for id, g := range guests {
+// A terminal's interrupt must reach only the harness's group.
+func TestNodesHaveOwnProcessGroups(t *testing.T) {
+	_, _, fakes := running(t, 2)
+	for id, g := range fakes {
 		pid := peerOf(t, g.connection)
 		group, err := syscall.Getpgid(pid)
 		must(t, err)
@@ -20,7 +19,7 @@ func TestEachNodeIsInAProcessGroupOfItsOwn(t *testing.T) {
 	}
 }
 
-// peerOf returns the number of the process at the other end.
+// peerOf returns the process ID of the connection's peer.
 func peerOf(t *testing.T, connection net.Conn) int {
 	t.Helper()
 	raw, err := connection.(*net.UnixConn).SyscallConn()

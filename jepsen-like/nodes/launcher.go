@@ -2,25 +2,23 @@ package nodes
 
 import "runtime"
 
-// launcher starts all processes from one thread. The kernel kills a child when
-// the thread that started it ends, not only when the whole parent does, so that
-// thread must live as long as any child: it is locked to the launcher's
-// goroutine.
+// launcher starts all processes from one locked thread. The kernel kills a child when the thread
+// that started it exits, so that thread must outlive all children.
 type launcher struct {
-	// launches takes what is to be started; it is closed by close.
+	// launches receives the requests. close closes it.
 	launches chan launch
-	// done is closed when the goroutine has ended.
+	// done is closed when the goroutine has exited.
 	done chan struct{}
 }
 
-// launch starts one command, and says where the error of that goes.
+// launch is a request to start a command.
 type launch struct {
 	start   func() error
 	started chan error
 }
 
-// newLauncher returns a launcher whose thread, and so all its children, see what
-// enter lets them see.
+// newLauncher returns a launcher whose thread calls enter first. Its children inherit the
+// namespaces that enter selects.
 func newLauncher(enter func() error) (*launcher, error) {
 	l := &launcher{launches: make(chan launch), done: make(chan struct{})}
 	entered := make(chan error)
@@ -30,7 +28,7 @@ func newLauncher(enter func() error) (*launcher, error) {
 
 func (l *launcher) run(enter func() error, entered chan<- error) {
 	defer close(l.done)
-	// Never unlocked: the thread ends with the goroutine.
+	// Never unlocked, so that the thread exits with the goroutine.
 	runtime.LockOSThread()
 	err := enter()
 	entered <- err
@@ -42,14 +40,14 @@ func (l *launcher) run(enter func() error, entered chan<- error) {
 	}
 }
 
-// start calls what starts a command, and returns the error of that.
+// start calls start on the launcher's thread.
 func (l *launcher) start(start func() error) error {
 	request := launch{start, make(chan error, 1)}
 	l.launches <- request
 	return <-request.started
 }
 
-// close ends the thread, and thereby what is left of its children.
+// close stops the thread, which kills its remaining children.
 func (l *launcher) close() {
 	close(l.launches)
 	<-l.done

@@ -12,10 +12,10 @@ import (
 // joinToken is the secret that lets nodes become members.
 const joinToken = "of-a-cluster-that-is-broken-for-a-living"
 
-// errManyAddresses is why there are no new members behind proxies, and none moves.
+// errManyAddresses is the reason why nodes cannot join or move behind proxies.
 var errManyAddresses = errors.New("behind proxies a node has a different address for each peer, but a joining or moving node can advertise only one")
 
-// CanJoin returns nil, or why no node can become a member, or be found elsewhere.
+// CanJoin returns an error if nodes cannot join or change their addresses.
 func (c *Cluster) CanJoin() error {
 	for _, n := range c.nodes {
 		for id, address := range c.network.Place(n.id).Peers {
@@ -27,8 +27,7 @@ func (c *Cluster) CanJoin() error {
 	return nil
 }
 
-// Dismiss says that a node is to be removed from the cluster: it may end by itself, with
-// the exit status 1, until Join.
+// Dismiss announces a node's removal from the cluster. Until Join, it may exit with status 1.
 func (c *Cluster) Dismiss(id string) error {
 	return c.with(id, func(n *node) error {
 		n.dismissed = true
@@ -39,7 +38,7 @@ func (c *Cluster) Dismiss(id string) error {
 	})
 }
 
-// Spares returns the ids of the nodes that are no members, and do not run, until Join.
+// Spares returns the IDs of the nodes that do not run and are not members until Join.
 func (c *Cluster) Spares() []string { return ids(len(c.nodes))[c.config.Count:] }
 
 // ListSpares selects whether nodes start with a --peers list that includes the spares.
@@ -51,13 +50,13 @@ func (c *Cluster) ListSpares(listed bool) {
 	c.mu.sparesListed = listed
 }
 
-// addressLocked returns where a node listens for the others.
+// addressLocked returns the address on which a node listens for its peers.
 func (c *Cluster) addressLocked(n *node) string {
 	return cmp.Or(n.moved, c.network.Place(n.id).Listen)
 }
 
-// Move gives a node another address to listen on from its next start on. Those that are
-// started later know of it.
+// Move changes a node's address from its next start on. Nodes that start later are given the new
+// address.
 func (c *Cluster) Move(id string) error {
 	err := c.with(id, func(n *node) (err error) {
 		n.moved, err = c.network.Elsewhere(c.addressLocked(n))
@@ -66,9 +65,8 @@ func (c *Cluster) Move(id string) error {
 	return errors.Join(err, c.redirectMirrors())
 }
 
-// Join kills a node that is no member, or not any more, and starts one in its place that has its
-// name and addresses and an empty folder. It becomes a member by the others, and has
-// Config.Program from then on: the former one may not know how to join.
+// Join kills a node that is not a member and restarts it with an empty data directory and --join.
+// From then on it runs Config.Program, because the older release may not support joining.
 func (c *Cluster) Join(id string) error {
 	n, err := c.node(id)
 	if err != nil {
@@ -78,7 +76,7 @@ func (c *Cluster) Join(id string) error {
 		return err
 	}
 	n.storage.mu.Lock()
-	err = c.inFolders(func() error { return errors.Join(os.RemoveAll(n.dir), os.MkdirAll(n.dir, 0o755)) })
+	err = c.inMounts(func() error { return errors.Join(os.RemoveAll(n.dir), os.MkdirAll(n.dir, 0o755)) })
 	n.storage.acceptLocked()
 	n.storage.mu.Unlock()
 	if err != nil {
@@ -91,7 +89,7 @@ func (c *Cluster) Join(id string) error {
 	})
 }
 
-// membership returns the flags that say where the other members are, and needs the lock.
+// membership returns the flags with the other members' addresses, and needs the lock.
 func (c *Cluster) membership(n *node) []string {
 	peers := maps.Clone(c.network.Place(n.id).Peers)
 	for _, mirror := range c.mirrors {

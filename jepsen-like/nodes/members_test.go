@@ -10,28 +10,27 @@ import (
 	"example.com/gstate/jepsen-like/nodes"
 )
 
-// TestANodeThatWasRemovedMayEndAndJoinsWithAnEmptyFolder.
-func TestANodeThatWasRemovedMayEndAndJoinsWithAnEmptyFolder(t *testing.T) {
-	cluster, h, guests := running(t, 2)
-	guests["b"].do("write")
+func TestRemovedNodeMayExitAndRejoinsEmpty(t *testing.T) {
+	cluster, h, fakes := running(t, 2)
+	fakes["b"].do("write")
 	must(t, cluster.Dismiss("b"))
-	guests["b"].send("give up")
-	guests["b"].awaitEnd()
+	fakes["b"].send("give up")
+	fakes["b"].awaitEnd()
 	must(t, cluster.Join("b"))
 	joined := h.next(t)
 	joined.do("ping")
 	files, err := cluster.Files("b")
 	if err != nil || len(files) != 1 {
-		t.Errorf("the folder has %v, error %v, want what a first start makes", files, err)
+		t.Errorf("the directory has %v, error %v, want what a first start makes", files, err)
 	}
 	if crashes := cluster.Crashes(); len(crashes) > 0 {
-		t.Errorf("the end of a removed node is a crash: %v", crashes)
+		t.Errorf("the exit of a removed node counts as a crash: %v", crashes)
 	}
 	wantOnlyCrash(t, cluster, joined, "it is a member again")
 }
 
-// TestNodesStartWithTheAddressesOfThatMoment: those that have moved, and a spare that joins.
-func TestNodesStartWithTheAddressesOfThatMoment(t *testing.T) {
+// This covers moved nodes and a spare that joins.
+func TestNodesStartWithCurrentAddresses(t *testing.T) {
 	cluster, h, _ := runningWith(t, nodes.Config{Count: 2, Spares: 1})
 	if !slices.Equal(cluster.IDs(), []string{"a", "b"}) || !slices.Equal(cluster.Spares(), []string{"c"}) {
 		t.Fatalf("nodes %q and spares %q", cluster.IDs(), cluster.Spares())
@@ -62,15 +61,15 @@ func TestNodesStartWithTheAddressesOfThatMoment(t *testing.T) {
 	}
 }
 
-// listensAt returns where the last process of a node was told to listen.
-func listensAt(t *testing.T, h *house, id string) string {
+// listensAt returns the listen address of a node's last process.
+func listensAt(t *testing.T, h *testBed, id string) string {
 	log := logOf(t, h, id)
 	_, flags, _ := strings.Cut(log[strings.LastIndex(log, "--listen"):], " ")
 	address, _, _ := strings.Cut(flags, " ")
 	return address
 }
 
-func logOf(t *testing.T, h *house, id string) string {
+func logOf(t *testing.T, h *testBed, id string) string {
 	t.Helper()
 	log, err := os.ReadFile(filepath.Join(h.dir, id+".log"))
 	must(t, err)

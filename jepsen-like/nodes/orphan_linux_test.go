@@ -11,10 +11,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestNothingOutlivesAHarnessThatIsKilled: neither its node, which cannot even be
-// killed as long as its disk hangs, nor its disk, nor its network.
-func TestNothingOutlivesAHarnessThatIsKilled(t *testing.T) {
-	// What the harness leaves behind becomes a child of ours.
+// Nothing may remain: not the disk, the network, or the node, which cannot be killed while its disk
+// hangs.
+func TestNothingOutlivesKilledHarness(t *testing.T) {
+	// Adopt the harness's orphans.
 	must(t, unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0))
 	defer func() { must(t, unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 0, 0, 0, 0)) }()
 	for disk := range disks {
@@ -29,7 +29,7 @@ func TestNothingOutlivesAHarnessThatIsKilled(t *testing.T) {
 			node.send("flush")
 			must(t, harness.Process.Kill())
 			_ = harness.Wait()
-			// This hangs if the node lives on, or any other process.
+			// This hangs if the node or any other process survives.
 			node.awaitEnd()
 			for err := error(nil); !errors.Is(err, unix.ECHILD); {
 				_, err = unix.Wait4(-1, nil, 0, nil)
@@ -44,14 +44,14 @@ func TestNothingOutlivesAHarnessThatIsKilled(t *testing.T) {
 	}
 }
 
-// imagesIn returns the files in a folder of which there are loop devices.
+// imagesIn returns the files in dir that back loop devices.
 func imagesIn(t *testing.T, dir string) []string {
 	t.Helper()
 	names, err := filepath.Glob("/sys/block/loop*/loop/backing_file")
 	must(t, err)
 	var images []string
 	for _, name := range names {
-		// A device may be given back meanwhile.
+		// A device may be released concurrently.
 		if image, err := os.ReadFile(name); err == nil && strings.HasPrefix(string(image), dir+"/") {
 			images = append(images, strings.TrimSpace(string(image)))
 		}
@@ -68,14 +68,14 @@ func namespaceOf(t *testing.T, pid string) string {
 	return name
 }
 
-// expectNoHolder fails the test if anything keeps a namespace: a process in it,
-// or a mount that gives it a name. Open files of the harness have ended with it.
+// expectNoHolder fails the test if a process or a mount keeps the namespace alive. The harness's
+// open files were closed when it died.
 func expectNoHolder(t *testing.T, namespace string) {
 	t.Helper()
 	processes, err := filepath.Glob("/proc/[0-9]*/task/[0-9]*/ns/net")
 	must(t, err)
 	for _, process := range processes {
-		// One that has ended meanwhile has no namespace.
+		// A process that has exited has no namespace.
 		if name, err := os.Readlink(process); err == nil && name == namespace {
 			t.Errorf("%s is still in the namespace", process)
 		}
@@ -87,17 +87,16 @@ func expectNoHolder(t *testing.T, namespace string) {
 	}
 }
 
-// TestEachNodeHasANetworkOfItsOwn: or all share the one of the harness, as
-// where there can be no others.
-func TestEachNodeHasANetworkOfItsOwn(t *testing.T) {
-	cluster, _, guests := running(t, 3)
+// Without namespaces, all nodes share the harness's network.
+func TestNodesHaveOwnNetworks(t *testing.T) {
+	cluster, _, fakes := running(t, 3)
 	seen := map[string]bool{namespaceOf(t, "self"): true}
-	for _, g := range guests {
+	for _, g := range fakes {
 		seen[namespaceOf(t, fmt.Sprint(peerOf(t, g.connection)))] = true
 	}
 	want := 1
 	if strings.HasPrefix(cluster.Connected(), "namespaces") {
-		want = 1 + len(guests)
+		want = 1 + len(fakes)
 	}
 	if len(seen) != want {
 		t.Errorf("%d networks with that of the harness, want %d: %s", len(seen), want, cluster.Connected())

@@ -8,25 +8,26 @@ import (
 	"time"
 )
 
-// process is one run of a node's program. Its flags are guarded by Cluster.mu.
+// process is one process of a node. Its flags are guarded by Cluster.mu.
 type process struct {
 	command *exec.Cmd
-	// killed is set before the process is killed, and asked before it is asked to
-	// end: its end is then no crash.
+	// killed is set before SIGKILL, and asked before SIGTERM. The exit is then expected.
 	killed, asked bool
-	// excuse is for an end by itself.
+	// excuse says whether a fault allows the process to exit.
 	excuse Excuse
 	// paused is set from Pause to Resume.
 	paused bool
-	// freezer is set as well where Freeze has paused it.
+	// freezer is set in addition if Freeze paused the process.
 	freezer *freezer
-	// outdated says that the others may have written what its release does not know.
+	// outdated is set if the cluster may use a feature level that the process's release does not
+	// know.
 	outdated bool
-	// ended is closed when the process has ended and its node knows it.
+	// ended is closed once the process has exited and its node is updated.
 	ended chan struct{}
 }
 
-// spawn, which needs the lock, starts the node's program in its place, with its log as the output.
+// spawn starts the node's binary in its network namespace, with its output going to the log. It
+// needs the lock.
 func (c *Cluster) spawn(n *node) (*process, error) {
 	output, err := os.OpenFile(n.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
@@ -40,8 +41,7 @@ func (c *Cluster) spawn(n *node) (*process, error) {
 		script := fmt.Sprintf(`ulimit -d %d && exec "$@"`, c.config.Memory/1024)
 		command = exec.Command("/bin/sh", append([]string{"-c", script, "sh"}, command.Args...)...)
 	}
-	// Nothing of the environment reaches a node but this: a panic must show
-	// all goroutines.
+	// The node inherits no environment. A panic must show all goroutines.
 	command.Env = slices.Concat(n.clockVariables(), c.environment(n), []string{"GOTRACEBACK=all"})
 	command.Stdout, command.Stderr = output, output
 	command.SysProcAttr = attributes()
@@ -49,37 +49,71 @@ func (c *Cluster) spawn(n *node) (*process, error) {
 	if err := c.launcher.start(enter); err != nil {
 		return nil, err
 	}
-	return &process{command: command, outdated: c.mu.risen && !n.upgraded, ended: make(chan struct{})}, nil
+	return &process{command: command, outdated: c.mu.allUpgraded && !n.upgraded, ended: make(chan struct{})}, nil
 }
 
-// refused is the exit status of a node that has ended because it cannot go on,
-// and has said why. A panic has another one.
-const refused = 1
+// errorStatus is the exit status of a node that cannot continue and has logged why. A panic has another
+// status.
+const errorStatus = 1
 
-// expected reports whether the process has ended as it should. The signal that
-// asks it to end may come before it has begun to listen to it.
+// expected reports whether the process exited as it should. SIGTERM may arrive before the process
+// has installed its handler.
 func (p *process) expected() bool {
 	state := p.command.ProcessState
-	return (p.killed || p.asked) && endedBySignal(state) || p.asked && state.Success() || p.hasRefused() || p.isOutdated()
+	return (p.killed || p.asked) && endedBySignal(state) || p.asked && state.Success() || p.exitedOnFault() || p.isOutdated()
 }
 
-// hasRefused reports whether the process has ended by itself with a reason.
-func (p *process) hasRefused() bool {
-	return p.excuse.Holds() && p.command.ProcessState.ExitCode() == refused
+// exitedOnFault reports whether the process exited with an error that a fault allows.
+func (p *process) exitedOnFault() bool {
+	return p.excuse.Holds() && p.command.ProcessState.ExitCode() == errorStatus
 }
 
-// Crash is the end of a process that nobody had asked for.
+// Crash is an unexpected exit of a node.
 type Crash struct {
 	Node string `json:"node"`
-	// At is when it ended.
+	// At is the time of the exit.
 	At time.Time `json:"at"`
-	// Status is how the process ended, as in "exit status 2".
+	// Status describes the exit, as in "exit status 2".
 	Status string `json:"status"`
-	// Log is the path of the node's log, whose end says more.
+	// Log is the path of the node's log.
 	Log string `json:"log"`
 }
 
 // String returns the crash in one line.
 func (c Crash) String() string {
 	return fmt.Sprintf("node %s exited unexpectedly: %s, see the end of %s", c.Node, c.Status, c.Log)
+}
+
+// exitGrace is how long after a disk is repaired a process may still exit because of the fault.
+// It is the longest time that any shutdown may take.
+const exitGrace = endTimeout
+
+// Excuse tracks whether a fault allows a process to exit with an error. The zero value allows no
+// exit.
+type Excuse struct {
+	// lasting is set if the data directory was damaged or locked when the process started.
+	lasting bool
+	// failing is set while the disk fails, and repaired is when it was last repaired.
+	failing  bool
+	repaired time.Time
+}
+
+// NewExcuse returns the excuse of a new process. A lasting excuse is for damage, which the process
+// may encounter at any time.
+func NewExcuse(lasting, failing bool) Excuse { return Excuse{lasting: lasting, failing: failing} }
+
+// Disk records whether the disk fails from now on.
+func (e *Excuse) Disk(failing bool) {
+	if e.failing && !failing {
+		e.repaired = time.Now()
+	}
+	e.failing = failing
+}
+
+// Opened records that the process has opened an undamaged data directory.
+func (e *Excuse) Opened() { e.lasting = false }
+
+// Holds reports whether the process may exit now.
+func (e Excuse) Holds() bool {
+	return e.lasting || e.failing || !e.repaired.IsZero() && time.Since(e.repaired) <= exitGrace
 }

@@ -7,22 +7,21 @@ import (
 	"slices"
 )
 
-// Errors of clusters by the programs that they have.
+// Errors that depend on whether there is an older release.
 var (
-	errOneProgram = errors.New("needs the binary of an older release (-other or -other-commit)")
-	errItsClocks  = errors.New("the binary of the older release does not support clock faults")
+	errNoOlderRelease     = errors.New("needs the binary of an older release (-other or -other-commit)")
+	errOlderReleaseClocks = errors.New("the binary of the older release does not support clock faults")
 )
 
-// CanUpgrade returns nil, or why all nodes run one program.
+// CanUpgrade returns an error if there is no older release.
 func (c *Cluster) CanUpgrade() error {
 	if c.config.Former == "" {
-		return errOneProgram
+		return errNoOlderRelease
 	}
 	return nil
 }
 
-// Upgraded reports whether a node runs Config.Program, from its next start on at the
-// latest, and not the former one.
+// Upgraded reports whether a node's next start uses Config.Program and not Config.Former.
 func (c *Cluster) Upgraded(id string) bool {
 	upgraded := false
 	err := c.with(id, func(n *node) error {
@@ -32,10 +31,10 @@ func (c *Cluster) Upgraded(id string) bool {
 	return upgraded && err == nil
 }
 
-// Install says which program a node runs from its next start on: Config.Program, or the
-// former one. Once all were to run the newer one, the former may refuse to go on in
-// this cluster: the node is given the newer one then, and started, as an operator does.
-// A node that did not stop cleanly keeps the newer one too, because the former may refuse its journal.
+// Install selects the binary for a node's next start: Config.Program if upgraded is set, and
+// otherwise Config.Former. Once all nodes have been upgraded at the same time, the older release
+// may refuse to run; the node is then upgraded and restarted, as an operator would do. A node that
+// did not stop cleanly is not downgraded, because the older release may reject its journal.
 func (c *Cluster) Install(id string, upgraded bool) error {
 	crashed := c.hasJournal(id)
 	return c.with(id, func(n *node) error {
@@ -51,7 +50,7 @@ func (c *Cluster) Install(id string, upgraded bool) error {
 func (c *Cluster) hasJournal(id string) bool {
 	n, err := c.node(id)
 	if err == nil {
-		err = c.inFolders(func() error {
+		err = c.inMounts(func() error {
 			_, err := os.Stat(filepath.Join(n.dir, "raft.journal"))
 			return err
 		})
@@ -61,10 +60,10 @@ func (c *Cluster) hasJournal(id string) bool {
 
 func (c *Cluster) installLocked(n *node, upgraded bool) {
 	n.upgraded = upgraded
-	c.mu.risen = c.mu.risen || !slices.ContainsFunc(c.nodes, func(n *node) bool { return !n.upgraded })
+	c.mu.allUpgraded = c.mu.allUpgraded || !slices.ContainsFunc(c.nodes, func(n *node) bool { return !n.upgraded })
 }
 
-// program returns the path of what the node runs.
+// program returns the path of the node's binary.
 func (c *Cluster) program(n *node) string {
 	if n.upgraded {
 		return c.config.Program.Path
@@ -72,8 +71,8 @@ func (c *Cluster) program(n *node) string {
 	return c.config.Former
 }
 
-// isOutdated reports whether the process has ended by itself, with a reason, since its
-// release is too old for what the others have written meanwhile.
+// isOutdated reports whether the process exited with an error because its release is too old for
+// the cluster.
 func (p *process) isOutdated() bool {
-	return p.outdated && !p.killed && !p.asked && p.command.ProcessState.ExitCode() == refused
+	return p.outdated && !p.killed && !p.asked && p.command.ProcessState.ExitCode() == errorStatus
 }

@@ -7,16 +7,16 @@ import (
 	"example.com/gstate/jepsen-like/nodes"
 )
 
-// onFormer returns two nodes that run the program of another release, which is the same.
-func onFormer(t *testing.T) (*nodes.Cluster, *house, map[string]*guest) {
+// onFormer returns two nodes that run the older release, which is the same binary here.
+func onFormer(t *testing.T) (*nodes.Cluster, *testBed, map[string]*fakeNode) {
 	t.Helper()
 	binary, err := os.Executable()
 	must(t, err)
 	return runningWith(t, nodes.Config{Count: 2, Former: binary})
 }
 
-// install gives a node another program.
-func install(t *testing.T, cluster *nodes.Cluster, h *house, id string, upgraded bool) *guest {
+// install changes a node's binary.
+func install(t *testing.T, cluster *nodes.Cluster, h *testBed, id string, upgraded bool) *fakeNode {
 	t.Helper()
 	must(t, cluster.Kill(id))
 	must(t, cluster.Install(id, upgraded))
@@ -24,7 +24,7 @@ func install(t *testing.T, cluster *nodes.Cluster, h *house, id string, upgraded
 	return h.next(t)
 }
 
-func TestAReleaseThatIsTooOldIsReplacedOnceAllHadTheNewerOne(t *testing.T) {
+func TestOutdatedReleaseIsUpgradedAfterFullUpgrade(t *testing.T) {
 	cluster, h, _ := onFormer(t)
 	install(t, cluster, h, "a", true)
 	install(t, cluster, h, "b", true)
@@ -35,24 +35,24 @@ func TestAReleaseThatIsTooOldIsReplacedOnceAllHadTheNewerOne(t *testing.T) {
 	}
 }
 
-func TestAReleaseThatGivesUpBeforeAllHadTheNewerOneHasCrashed(t *testing.T) {
-	cluster, h, guests := onFormer(t)
+func TestOlderReleaseExitBeforeFullUpgradeIsCrash(t *testing.T) {
+	cluster, h, fakes := onFormer(t)
 	install(t, cluster, h, "a", true)
-	wantOnlyCrash(t, cluster, guests["b"], "one of two was upgraded")
+	wantOnlyCrash(t, cluster, fakes["b"], "one of two was upgraded")
 	if cluster.Upgraded("b") {
 		t.Error("the node has another program")
 	}
 }
 
-func TestOneProgramCannotBeUpgraded(t *testing.T) {
+func TestUpgradeNeedsOlderRelease(t *testing.T) {
 	cluster, _, _ := running(t, 1)
 	if cluster.CanUpgrade() == nil || cluster.Install("a", false) == nil || !cluster.Upgraded("a") {
 		t.Error("there is a former program")
 	}
 }
 
-// TestANodeThatHasJoinedKeepsTheNewerProgram, since the former may not know how to join.
-func TestANodeThatHasJoinedKeepsTheNewerProgram(t *testing.T) {
+// The older release may not support joining.
+func TestJoinedNodeKeepsNewerBinary(t *testing.T) {
 	cluster, h, _ := onFormer(t)
 	must(t, cluster.Dismiss("a"))
 	must(t, cluster.Join("a"))

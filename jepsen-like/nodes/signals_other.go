@@ -4,15 +4,15 @@ package nodes
 
 import "os"
 
-func pause(*os.Process) error  { return ErrUnsupported }
-func resume(*os.Process) error { return ErrUnsupported }
-func askEnd(*os.Process) error { return ErrUnsupported }
+func pause(*os.Process) error    { return ErrUnsupported }
+func resume(*os.Process) error   { return ErrUnsupported }
+func sendTerm(*os.Process) error { return ErrUnsupported }
 
-// CanPause returns nil, or ErrUnsupported where there are no such signals.
+// CanPause returns ErrUnsupported.
 func (c *Cluster) CanPause() error { return ErrUnsupported }
 
-// endedBySignal returns true: a kill cannot be told from an exit here.
+// endedBySignal returns true, because this system cannot distinguish a kill from an exit.
 func endedBySignal(*os.ProcessState) bool { return true }
 
-// CanEnd returns nil, or ErrUnsupported where there are no such signals.
+// CanEnd returns ErrUnsupported.
 func (c *Cluster) CanEnd() error { return ErrUnsupported }

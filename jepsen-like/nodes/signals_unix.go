@@ -14,15 +14,15 @@ func pause(p *os.Process) error {
 	return awaitStop(p)
 }
 
-func resume(p *os.Process) error { return p.Signal(syscall.SIGCONT) }
-func askEnd(p *os.Process) error { return p.Signal(syscall.SIGTERM) }
+func resume(p *os.Process) error   { return p.Signal(syscall.SIGCONT) }
+func sendTerm(p *os.Process) error { return p.Signal(syscall.SIGTERM) }
 
-// CanPause returns nil, or ErrUnsupported where there are no such signals.
+// CanPause returns nil.
 func (c *Cluster) CanPause() error { return nil }
 
-// endedBySignal reports whether a process that was sent a signal has ended by
-// that. One that had ended itself a moment before has an exit status.
+// endedBySignal reports whether a signal terminated the process. One that exited just before the
+// signal has an exit status.
 func endedBySignal(state *os.ProcessState) bool { return !state.Exited() }
 
-// CanEnd returns nil, or ErrUnsupported where there are no such signals.
+// CanEnd returns nil.
 func (c *Cluster) CanEnd() error { return nil }

@@ -2,11 +2,11 @@ package nodes
 
 import "example.com/gstate/jepsen-like/history"
 
-// Usage returns what the node's process takes of the machine. It is empty for a
-// node without a process, and where the system does not tell.
+// Usage returns the resource usage of the node's process. It is zero if the node is stopped or the
+// system does not report it.
 func (c *Cluster) Usage(id string) history.Usage {
 	pid, start := 0, 0
-	// An unknown node takes nothing.
+	// An unknown node uses nothing.
 	_ = c.with(id, func(n *node) error {
 		if n.process != nil {
 			pid, start = n.process.command.Process.Pid, n.starts

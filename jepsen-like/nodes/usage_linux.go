@@ -9,8 +9,8 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// usageOf reads what the kernel says of a process. What cannot be read stays 0:
-// the process may have ended.
+// usageOf reads a process's usage from /proc. Unreadable values stay 0, because the process may
+// have exited.
 func usageOf(pid int) history.Usage {
 	var usage history.Usage
 	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))

@@ -6,7 +6,7 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-func TestUsageIsThatOfTheProcess(t *testing.T) {
+func TestUsageMatchesProcess(t *testing.T) {
 	cluster, h, _ := running(t, 1)
 	first := cluster.Usage("a")
 	if first.Start != 1 || first.Memory < 1<<20 || first.Files < 3 || first.Threads < 1 {

@@ -4,5 +4,5 @@ package nodes
 
 import "example.com/gstate/jepsen-like/history"
 
-// usageOf says nothing: each system tells it in another way.
+// usageOf is not implemented on this system.
 func usageOf(int) history.Usage { return history.Usage{} }

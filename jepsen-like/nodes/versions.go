@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Versions says what a program was built from: Go, the commit if the program was
-// built in a repository, and the engine and its store.
+// Versions returns the versions in a binary: Go, the commit if it was built in a repository, Raft
+// and bbolt.
 func Versions(binary string) (map[string]string, error) {
 	info, err := buildinfo.ReadFile(binary)
 	if err != nil {

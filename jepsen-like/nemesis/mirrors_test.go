@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// faultyRoutes records the links that are not sound.
+// faultyRoutes records the faulty links.
 type faultyRoutes struct {
 	Links
 	set map[route]Link
@@ -19,7 +19,7 @@ func (f faultyRoutes) SetLink(from, to string, link Link) error {
 	return nil
 }
 
-func TestAMirrorSharesTheLinksOfItsZone(t *testing.T) {
+func TestMirrorSharesLinksOfItsZone(t *testing.T) {
 	got := faultyRoutes{set: map[route]Link{}}
 	z := NewZonedLinks(got, []string{"a", "b", "c"}, []string{"m1", "m2"})
 	check := func(step string, err error, want map[route]Link) {

@@ -21,14 +21,14 @@ import (
 	"example.com/gstate/jepsen-like/overlay/skew"
 )
 
-// The test binary plays a node when it is started as one, and a harness when the
-// first of these variables names its folder. The second one says how its disks are.
+// The test binary acts as a node when it is started as one, and as a harness when the first
+// variable names its directory. The second variable selects its disk fault.
 const (
 	harnessDir  = "NODES_TEST_HARNESS_DIR"
 	harnessDisk = "NODES_TEST_HARNESS_DISK"
 )
 
-// disks are those of a harness.
+// disks are the disk faults that the fake harness can inject.
 var disks = map[string]nemesis.Disk{
 	"sound":   {},
 	"hung":    {Hung: true},
@@ -47,13 +47,12 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// socketName is a socket in the folder of a cluster. The test listens there,
-// and each node that starts connects to it. So the test knows without asking
-// again and again when a node runs, and when it has ended.
+// socketName is a socket in the cluster's directory. Each fake node connects to it, so the test
+// learns of starts and exits without polling.
 const socketName = "s"
 
-// playNode says its id, answers a ping, and ends when it is told a status, or
-// asked to. It answers over HTTP, too, and refuses a folder that is spoiled.
+// playNode is a fake node. It sends its ID, answers pings and HTTP requests, and exits on command
+// or on SIGTERM. It refuses to start on a damaged directory.
 func playNode(args []string) int {
 	after := func(flag string) string { return args[slices.Index(args, flag)+1] }
 	listener, err := net.Listen("tcp", after("--http"))
@@ -61,7 +60,7 @@ func playNode(args []string) int {
 		fmt.Println(err)
 		return 1
 	}
-	if err := openFolder(after("--data")); err != nil {
+	if err := openDir(after("--data")); err != nil {
 		fmt.Println(err)
 		return 1
 	}
@@ -73,14 +72,14 @@ func playNode(args []string) int {
 		os.Exit(0)
 	}()
 	fmt.Println(args)
-	return converse(after("--id"), after("--data"))
+	return serveCommands(after("--id"), after("--data"))
 }
 
-// content is what a file in the folder of a node holds.
+// content is the content of the fake node's data file.
 const content = "content"
 
-// openFolder makes a file in the folder, or sees that it is as it was.
-func openFolder(dir string) error {
+// openDir creates the data file, or checks that it is unchanged.
+func openDir(dir string) error {
 	path := filepath.Join(dir, "state", "file")
 	found, err := os.ReadFile(path)
 	switch {
@@ -90,13 +89,12 @@ func openFolder(dir string) error {
 		}
 		return write(path, true)
 	case err == nil && string(found) != content:
-		return fmt.Errorf("%s is spoiled: %q", path, found)
+		return fmt.Errorf("%s is damaged: %q", path, found)
 	}
 	return err
 }
 
-// write writes a file, and flushes it, its folder and that one's if that is
-// wanted.
+// write writes a file. If flush is set, it syncs the file and its two parent directories.
 func write(path string, flush bool) error {
 	if err := os.WriteFile(path, []byte(content), 0o600); err != nil || !flush {
 		return err
@@ -114,8 +112,7 @@ func write(path string, flush bool) error {
 	return nil
 }
 
-// socketAbove returns the socket in the folder of the cluster to which the folder
-// of a node belongs.
+// socketAbove returns the socket of the cluster that a data directory belongs to.
 func socketAbove(dir string) string {
 	socket := filepath.Join(dir, socketName)
 	if _, err := os.Stat(socket); err != nil && dir != filepath.Dir(dir) {
@@ -124,8 +121,8 @@ func socketAbove(dir string) string {
 	return socket
 }
 
-// converse is the conversation of a node with the test.
-func converse(id, dir string) int {
+// serveCommands executes the test's commands in a fake node.
+func serveCommands(id, dir string) int {
 	connection, err := net.Dial("unix", socketAbove(dir))
 	if err != nil {
 		fmt.Println(err)
@@ -156,7 +153,7 @@ func converse(id, dir string) int {
 	return 0
 }
 
-// look has the node look at its clock once.
+// look reads the node's clock once.
 func look() error {
 	clock, err := skew.Open(os.Getenv(skew.Variable))
 	if err != nil {
@@ -166,8 +163,8 @@ func look() error {
 	return clock.Close()
 }
 
-// playHarness starts a node, makes its disk as it is wanted if it can, says whether
-// it has one, and waits until it is killed.
+// playHarness starts a node, injects the disk fault if possible, prints whether the node has a
+// disk, and waits to be killed.
 func playHarness(dir string) int {
 	cluster, err := start(nodes.Config{Dir: dir, Count: 1, Disks: true})
 	if err == nil {
@@ -180,7 +177,7 @@ func playHarness(dir string) int {
 	select {}
 }
 
-// start makes a cluster of this binary and starts all its nodes.
+// start creates a cluster that runs this test binary, and starts all its nodes.
 func start(config nodes.Config) (*nodes.Cluster, error) {
 	binary, err := os.Executable()
 	if err != nil {
@@ -197,13 +194,13 @@ func start(config nodes.Config) (*nodes.Cluster, error) {
 	return cluster, err
 }
 
-// house is a folder with a socket to which nodes connect.
-type house struct {
+// testBed is a directory with a socket to which fake nodes connect.
+type testBed struct {
 	dir      string
 	listener net.Listener
 }
 
-func newHouse(t *testing.T) *house {
+func newHouse(t *testing.T) *testBed {
 	t.Helper()
 	// The path of a socket is at most 108 bytes long: too short for t.TempDir.
 	dir, err := os.MkdirTemp("", "nodes")
@@ -219,11 +216,11 @@ func newHouse(t *testing.T) *house {
 			t.Error(err)
 		}
 	})
-	return &house{dir, listener}
+	return &testBed{dir, listener}
 }
 
-// guest is a node that has connected.
-type guest struct {
+// fakeNode is the connection to a fake node.
+type fakeNode struct {
 	t          *testing.T
 	id         string
 	connection net.Conn
@@ -231,52 +228,52 @@ type guest struct {
 }
 
 // next waits for the next node to connect.
-func (h *house) next(t *testing.T) *guest {
+func (h *testBed) next(t *testing.T) *fakeNode {
 	t.Helper()
 	connection, err := h.listener.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = connection.Close() })
-	g := &guest{t: t, connection: connection, lines: bufio.NewScanner(connection)}
+	g := &fakeNode{t: t, connection: connection, lines: bufio.NewScanner(connection)}
 	if g.lines.Scan() {
 		g.id = g.lines.Text()
 	}
 	return g
 }
 
-// send gives the node an order.
-func (g *guest) send(order string) {
+// send sends a command to the node.
+func (g *fakeNode) send(order string) {
 	g.t.Helper()
 	if _, err := fmt.Fprintln(g.connection, order); err != nil {
 		g.t.Fatal(err)
 	}
 }
 
-// do gives the node an order and waits until it has done it.
-func (g *guest) do(order string) {
+// do sends a command and waits until the node has executed it.
+func (g *fakeNode) do(order string) {
 	g.t.Helper()
 	g.send(order)
 	g.awaitPong()
 }
 
-// awaitPong fails the test when the node ends before it answers.
-func (g *guest) awaitPong() {
+// awaitPong fails the test if the node exits before it responds.
+func (g *fakeNode) awaitPong() {
 	g.t.Helper()
 	if !g.lines.Scan() || g.lines.Text() != "pong" {
 		g.t.Fatalf("node %s does not answer: %q, %v", g.id, g.lines.Text(), g.lines.Err())
 	}
 }
 
-// awaitEnd waits until the node's process has ended.
-func (g *guest) awaitEnd() {
+// awaitEnd waits until the node's process has exited.
+func (g *fakeNode) awaitEnd() {
 	for g.lines.Scan() {
 	}
 }
 
-// harness runs this test binary as a harness on the house's folder, and returns
-// when its node runs. It tells whether that has a disk of its own.
-func (h *house) harness(t *testing.T, disk string) (command *exec.Cmd, hasDisks bool) {
+// harness runs this test binary as a harness in h's directory, and returns once its node runs. It
+// reports whether the node has its own disk.
+func (h *testBed) harness(t *testing.T, disk string) (command *exec.Cmd, hasDisks bool) {
 	t.Helper()
 	binary, err := os.Executable()
 	must(t, err)

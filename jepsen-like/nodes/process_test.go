@@ -8,9 +8,8 @@ import (
 	"example.com/gstate/jepsen-like/nodes"
 )
 
-// TestTheExcuseOfADiskEndsWithItsConsequences: a process that had borne a short fault
-// was excused for the rest of the run, whatever it ended of.
-func TestTheExcuseOfADiskEndsWithItsConsequences(t *testing.T) {
+// A short disk fault must not excuse an unrelated exit later in the run.
+func TestDiskExcuseExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var e nodes.Excuse
 		want := func(when string, holds bool) {
@@ -21,32 +20,32 @@ func TestTheExcuseOfADiskEndsWithItsConsequences(t *testing.T) {
 		}
 		want("at first", false)
 		e.Disk(false)
-		want("on a disk that was sound before", false)
+		want("on a disk that never failed", false)
 		for range 2 {
 			e.Disk(true)
 			time.Sleep(time.Hour)
 			want("while the disk fails", true)
 			e.Disk(false)
 			time.Sleep(19 * time.Second)
-			want("while the process may still be ending", true)
+			want("while the process may still be shutting down", true)
 			e.Disk(false)
 			time.Sleep(2 * time.Second)
-			want("when it must have ended", false)
+			want("when it must have exited", false)
 		}
 	})
 }
 
-func TestTheExcuseOfDamageLastsUntilASoundFolderIsOpened(t *testing.T) {
+func TestDamageExcuseLastsUntilOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := nodes.NewExcuse(true, true)
 		e.Disk(false)
 		time.Sleep(time.Hour)
 		if !e.Holds() {
-			t.Error("it has ended with that of the disk")
+			t.Error("it expired with the disk's excuse")
 		}
 		e.Opened()
 		if e.Holds() {
-			t.Error("it has not ended")
+			t.Error("it did not expire")
 		}
 	})
 }

@@ -7,8 +7,7 @@ import (
 	"example.com/gstate/jepsen-like/nodes"
 )
 
-// canEnd reports whether nodes can be asked to end here. Where they cannot, the
-// error has to say so.
+// canEnd reports whether nodes can shut down gracefully. If not, the error must say so.
 func canEnd(t *testing.T, cluster *nodes.Cluster) bool {
 	t.Helper()
 	err := cluster.CanEnd()
@@ -18,25 +17,25 @@ func canEnd(t *testing.T, cluster *nodes.Cluster) bool {
 	return err == nil
 }
 
-func TestANodeThatIsAskedToEndIsNoCrash(t *testing.T) {
-	cluster, h, guests := running(t, 2)
+func TestGracefulShutdownIsNotCrash(t *testing.T) {
+	cluster, h, fakes := running(t, 2)
 	if !canEnd(t, cluster) {
 		return
 	}
 	must(t, cluster.End("b"))
-	guests["b"].awaitEnd()
+	fakes["b"].awaitEnd()
 	must(t, cluster.End("b"))
 	must(t, cluster.Start("b"))
 	h.next(t).do("ping")
 	if crashes := cluster.Crashes(); len(crashes) > 0 {
-		t.Errorf("an end in order is taken for a crash: %v", crashes)
+		t.Errorf("a graceful shutdown counts as a crash: %v", crashes)
 	}
 }
 
-func TestOpenWaitsUntilTheNodeAnswers(t *testing.T) {
-	cluster, h, guests := running(t, 1)
+func TestOpenWaitsForResponse(t *testing.T) {
+	cluster, h, fakes := running(t, 1)
 	must(t, cluster.Kill("a"))
-	guests["a"].awaitEnd()
+	fakes["a"].awaitEnd()
 	for range 2 {
 		if opened, err := cluster.Open("a"); err != nil || !opened {
 			t.Errorf("opened %v, error %v", opened, err)
@@ -45,14 +44,14 @@ func TestOpenWaitsUntilTheNodeAnswers(t *testing.T) {
 	h.next(t).do("ping")
 }
 
-func TestASuccessorFindsTheAddressTakenOrFollows(t *testing.T) {
-	cluster, h, guests := running(t, 1)
+func TestSuccessorExitsOrTakesOver(t *testing.T) {
+	cluster, h, fakes := running(t, 1)
 	if !canEnd(t, cluster) {
 		return
 	}
 	must(t, cluster.Succeed("a"))
-	guests["a"].awaitEnd()
-	// The successor has given up, or it runs. In both cases a node runs in the end.
+	fakes["a"].awaitEnd()
+	// The successor has either exited or is running. Open must leave a running node in both cases.
 	if opened, err := cluster.Open("a"); err != nil || !opened {
 		opened, err = cluster.Open("a")
 		if err != nil || !opened {
@@ -65,46 +64,47 @@ func TestASuccessorFindsTheAddressTakenOrFollows(t *testing.T) {
 	}
 }
 
-func TestASuccessorThatHasOpenedItsFolderHasNoExcuse(t *testing.T) {
-	cluster, h, guests := running(t, 1)
+func TestSuccessorMayNotExitAfterOpen(t *testing.T) {
+	cluster, h, fakes := running(t, 1)
 	if !canEnd(t, cluster) {
 		return
 	}
 	must(t, cluster.Succeed("a"))
-	guests["a"].awaitEnd()
+	fakes["a"].awaitEnd()
 	for opened := false; !opened; {
 		var err error
 		if opened, err = cluster.Open("a"); err != nil {
 			t.Fatal(err)
 		}
 	}
-	wantOnlyCrash(t, cluster, h.next(t), "a successor ends by itself")
+	wantOnlyCrash(t, cluster, h.next(t), "a successor exits")
 }
 
-// TestAnswerOfAPredecessorIsNotTakenForOneOfItsSuccessor, which may begin at an older revision.
-func TestAnswerOfAPredecessorIsNotTakenForOneOfItsSuccessor(t *testing.T) {
+// The successor may start at an older revision, so the two processes' responses must not be
+// confused.
+func TestStartsIsZeroWhileProcessesOverlap(t *testing.T) {
 	cluster, _, _ := running(t, 1)
 	if !canEnd(t, cluster) {
 		return
 	}
-	must(t, cluster.Pause("a")) // so that it does not end yet
+	must(t, cluster.Pause("a")) // keeps the predecessor from exiting
 	must(t, cluster.Succeed("a"))
 	both := cluster.Starts("a")
 	must(t, cluster.Kill("a"))
 	if after := cluster.Starts("a"); both != 0 || after != 2 {
-		t.Errorf("life %d beside the predecessor, and %d after it", both, after)
+		t.Errorf("Starts is %d beside the predecessor, and %d after it", both, after)
 	}
 }
 
-func TestSucceedStartsANodeThatDoesNotRun(t *testing.T) {
-	cluster, h, guests := running(t, 1)
+func TestSucceedStartsStoppedNode(t *testing.T) {
+	cluster, h, fakes := running(t, 1)
 	must(t, cluster.Kill("a"))
-	guests["a"].awaitEnd()
+	fakes["a"].awaitEnd()
 	must(t, cluster.Succeed("a"))
 	h.next(t).do("ping")
 }
 
-func TestADamagedFolderIsRefusedAndPutBack(t *testing.T) {
+func TestDamagedDirectoryIsRejectedAndRepaired(t *testing.T) {
 	for name, damage := range map[string]func(*nodes.Cluster) error{
 		"other bytes": func(c *nodes.Cluster) error {
 			return c.Damage("a", "state/file", func(found []byte) []byte {
@@ -119,9 +119,9 @@ func TestADamagedFolderIsRefusedAndPutBack(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cluster, h, guests := runningWith(t, nodes.Config{Count: 1, Disks: true})
+			cluster, h, fakes := runningWith(t, nodes.Config{Count: 1, Disks: true})
 			must(t, cluster.Kill("a"))
-			guests["a"].awaitEnd()
+			fakes["a"].awaitEnd()
 			if files, err := cluster.Files("a"); err != nil || len(files) != 1 || files[0] != "state/file" {
 				t.Fatalf("files %v, error %v", files, err)
 			}
@@ -135,17 +135,17 @@ func TestADamagedFolderIsRefusedAndPutBack(t *testing.T) {
 			}
 			h.next(t).do("ping")
 			if crashes := cluster.Crashes(); len(crashes) > 0 {
-				t.Errorf("the refusal is taken for a crash: %v", crashes)
+				t.Errorf("the rejection to start counts as a crash: %v", crashes)
 			}
 		})
 	}
 }
 
-func TestWhatANodeHasOpenedIsNotPutBack(t *testing.T) {
-	cluster, h, guests := running(t, 1)
+func TestOpenedDirectoryIsNotRepaired(t *testing.T) {
+	cluster, h, fakes := running(t, 1)
 	must(t, cluster.Kill("a"))
-	guests["a"].awaitEnd()
-	// The node makes a folder anew that is gone.
+	fakes["a"].awaitEnd()
+	// The node recreates a missing directory.
 	must(t, cluster.Damage("a", "state", nil))
 	if opened, err := cluster.Open("a"); err != nil || !opened {
 		t.Fatalf("opened %v, error %v", opened, err)
@@ -157,5 +157,5 @@ func TestWhatANodeHasOpenedIsNotPutBack(t *testing.T) {
 		t.Errorf("files %v, error %v: what was written since is gone", files, err)
 	}
 	must(t, cluster.Start("a"))
-	wantOnlyCrash(t, cluster, h.next(t), "the folder is whole again, and a process ends by itself")
+	wantOnlyCrash(t, cluster, h.next(t), "a process exits after the directory is intact again")
 }
