@@ -33,7 +33,8 @@ type Level uint64
 //	        up to MaxSessionsAtLevel3 sessions;
 //	        queries compare timestamps chronologically;
 //	        the small steps of a query count in MaxQueryWork
-const KnownLevel Level = 3
+//	4       no changes yet
+const KnownLevel Level = 4
 
 // LevelError is the reason a replica stops when its release is too old for the
 // cluster's feature level. It wraps [tree.ErrVersion].
