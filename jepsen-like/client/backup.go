@@ -10,11 +10,10 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// backupTimeout bounds a backup, and its restore: both have all that there is.
+// backupTimeout limits a backup or a restore, each of which transfers the whole tree.
 const backupTimeout = 20 * time.Second
 
-// Backup asks a node for a backup with all that was acknowledged before. Without one the
-// answer says why.
+// Backup takes a linearizable backup from a node. If the result is nil, the answer says why.
 func (c *Client) Backup(ctx context.Context, node string) ([]byte, history.Answer) {
 	ctx, cancel := context.WithTimeout(ctx, backupTimeout)
 	defer cancel()
@@ -24,16 +23,16 @@ func (c *Client) Backup(ctx context.Context, node string) ([]byte, history.Answe
 	case err != nil:
 		return nil, history.Answer{Detail: err.Error()}
 	case status == http.StatusNotFound:
-		// A release before backups.
+		// The release does not support backups.
 		return nil, history.Answer{Detail: unexpected(status, body).Error()}
 	case status != http.StatusOK:
-		_, answer := refused(history.Request{}, status, body)
+		_, answer := failed(history.Request{}, status, body)
 		return nil, answer
 	}
 	return body, history.Answer{}
 }
 
-// Restore makes the state that of a backup, by one write through a node.
+// Restore restores a backup through a node.
 func (c *Client) Restore(ctx context.Context, node string, backup []byte) (history.Kind, history.Answer) {
 	ctx, cancel := context.WithTimeout(ctx, backupTimeout)
 	defer cancel()
@@ -49,7 +48,7 @@ func (c *Client) Restore(ctx context.Context, node string, backup []byte) (histo
 	case err != nil:
 		return history.Info, history.Answer{Detail: err.Error()}
 	case status != http.StatusOK:
-		return refused(request, status, body)
+		return failed(request, status, body)
 	}
 	return done(request, status, body)
 }

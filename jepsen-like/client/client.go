@@ -14,38 +14,40 @@ import (
 )
 
 const (
-	// callTimeout bounds one operation of a workload. It is longer than an
-	// election takes, so that a write usually outlives one.
+	// callTimeout limits one operation. It is longer than an election, so that a write usually
+	// survives one.
 	callTimeout = 2 * time.Second
-	// nodeTimeout is how long the node is asked to try: less than callTimeout,
-	// so that it can still say that it did not succeed.
+	// nodeTimeout is the timeout sent to the node. It is below callTimeout, so that the node can
+	// report its failure.
 	nodeTimeout = 1500 * time.Millisecond
-	// statusTimeout bounds the question for a node's status. A node that is
-	// paused does not answer, and the nemesis asks all nodes each second.
+	// statusTimeout limits a status request. A paused node does not respond, and the nemesis polls
+	// all nodes every second.
 	statusTimeout = 200 * time.Millisecond
-	// dialTimeout bounds the opening of a connection. On one machine that is
-	// a matter of microseconds, unless the listener's queue is full.
+	// dialTimeout limits connecting, which takes microseconds on one machine unless the listener's
+	// queue is full.
 	dialTimeout = 500 * time.Millisecond
-	// idleConnections is how many connections to one node are kept. With
-	// fewer than there are clients, each operation would open its own, and
-	// use up the machine's ports.
+	// idleConnections is the number of connections kept per node. With fewer than there are
+	// clients, each operation would open its own and exhaust the machine's ports.
 	idleConnections = 64
 )
 
-// ErrUnexpected is matched by the error of an answer that is not what was
-// asked for; the text has its status and its beginning.
-var ErrUnexpected = errors.New("unexpected answer")
+// ErrUnexpected is matched by the error for an unexpected response. The error's text has the status
+// and the start of the body.
+var ErrUnexpected = errors.New("unexpected response")
 
-// Client asks the nodes of one cluster. Make one with New.
+// Client sends requests to the nodes of one cluster. It is safe for concurrent use. Create one with
+// New.
 type Client struct {
 	addresses map[string]string
 	http      *http.Client
 }
 
-// New returns a client for the nodes at these base URLs, by node id. The map
-// is the client's from now on.
+// New returns a client for the given base URLs, by node ID, and takes ownership of the map.
+//
+// The transport must never send a write twice. An http.Transport qualifies: it retries only a GET
+// on a dead connection, and a request of which nothing was written.
 func New(addresses map[string]string, transport http.RoundTripper) *Client {
-	// A redirection would send a write once more.
+	// Following a redirect would send a write again.
 	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return &Client{addresses: addresses, http: &http.Client{Transport: transport, CheckRedirect: stay}}
 }
@@ -59,8 +61,8 @@ func Transport() *http.Transport {
 	}
 }
 
-// send sends one request and returns the status and the whole body. The error
-// is one of the connection or of ctx.
+// send sends one request and returns the status and the body. Errors come from the connection or
+// ctx.
 func (c *Client) send(ctx context.Context, method, node, path string, query url.Values, body []byte) (int, []byte, error) {
 	address := c.addresses[node] + path
 	if len(query) > 0 {
@@ -86,7 +88,7 @@ func (c *Client) roundTrip(request *http.Request, body []byte) (int, []byte, err
 	return response.StatusCode, answer, err
 }
 
-// get asks for a JSON document and stores it in the value at into.
+// get fetches a JSON document and decodes it.
 func (c *Client) get(ctx context.Context, node, path string, query url.Values, into any) error {
 	status, body, err := c.send(ctx, http.MethodGet, node, path, query, nil)
 	if err != nil {
@@ -95,7 +97,7 @@ func (c *Client) get(ctx context.Context, node, path string, query url.Values, i
 	return decode(status, body, into)
 }
 
-// decode stores the document of a 200 in the value at into.
+// decode decodes the body of a 200 response.
 func decode(status int, body []byte, into any) error {
 	if status != http.StatusOK {
 		return unexpected(status, body)
@@ -106,7 +108,7 @@ func decode(status int, body []byte, into any) error {
 	return nil
 }
 
-// unexpected quotes the beginning of an answer.
+// unexpected returns an error that quotes the start of a response.
 func unexpected(status int, body []byte) error {
 	const quoted = 300
 	return fmt.Errorf("%w: %d %s", ErrUnexpected, status, body[:min(len(body), quoted)])

@@ -15,7 +15,6 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// methods says which HTTP method asks for a function.
 var methods = map[history.Function]string{
 	history.Insert: http.MethodPost,
 	history.Update: http.MethodPatch,
@@ -27,15 +26,15 @@ var methods = map[history.Function]string{
 	history.Outcome:  http.MethodPost,
 }
 
-// refusals are the codes that say: certainly not done. Others do not.
-var refusals = []string{
+// definiteCodes are the codes that prove that a write was not applied.
+var definiteCodes = []string{
 	history.NotFound, history.Exists, history.Conflict,
 	"wrong_kind", "invalid", "too_large", "quota", "level", "no_leader", "not_ready", "busy", "closed", "timeout",
 	history.GivenUp,
 }
 
-// Do performs one operation and returns how it ended: see the package comment.
-// It waits for the answer, until ctx ends or callTimeout has passed.
+// Do performs one operation and classifies its outcome as the package comment describes. It waits
+// until ctx is done or for at most 2 s.
 func (c *Client) Do(ctx context.Context, request history.Request) (history.Kind, history.Answer) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -50,7 +49,7 @@ func (c *Client) Do(ctx context.Context, request history.Request) (history.Kind,
 	if status == http.StatusOK || status == http.StatusCreated {
 		return done(request, status, body)
 	}
-	return refused(request, status, body)
+	return failed(request, status, body)
 }
 
 // message builds the HTTP request.
@@ -66,7 +65,7 @@ func (c *Client) message(ctx context.Context, request history.Request) (*http.Re
 	return message, nil
 }
 
-// resource returns the URL path of what is asked.
+// resource returns the URL path of a request.
 func resource(request history.Request) string {
 	switch request.Function {
 	case history.Transact:
@@ -86,8 +85,7 @@ func itemPath(item string) string {
 	return "/v1/state/" + strings.Join(keys, "/")
 }
 
-// pathText returns an item as a path in a parameter. The keys of workloads are
-// plain words.
+// pathText formats an item as a path parameter. The workloads' keys need no quoting.
 func pathText(item string) string { return strings.ReplaceAll(item, "/", ".") }
 
 func options(request history.Request) url.Values {
@@ -113,9 +111,8 @@ func options(request history.Request) url.Values {
 	return query
 }
 
-// content returns the body: that of a transaction or of a question for an
-// outcome, else the operation's number, under its field if it has one. Removals
-// and reads have no body.
+// content returns the request body: a transaction, an outcome lookup, or the operation's number,
+// under its field if it has one. Removals and reads have no body.
 func content(request history.Request) []byte {
 	switch request.Function {
 	case history.Transact:
@@ -133,7 +130,7 @@ func content(request history.Request) []byte {
 	return fmt.Appendf(nil, "{%q:%s}", request.Field, number)
 }
 
-// lost says what an answer that did not come proves.
+// lost classifies a request that got no response.
 func lost(request history.Request, err error) (history.Kind, history.Answer) {
 	answer := history.Answer{Detail: err.Error()}
 	if Unsent(err) {
@@ -142,8 +139,8 @@ func lost(request history.Request, err error) (history.Kind, history.Answer) {
 	return unknown(request), answer
 }
 
-// unknown is the kind of an operation of which nothing is known. A read has no
-// effect that could be in doubt.
+// unknown returns the kind of an operation with an unknown result. A read has no effect, so it
+// simply failed.
 func unknown(request history.Request) history.Kind {
 	if request.Function.Writes() {
 		return history.Info
@@ -151,13 +148,12 @@ func unknown(request history.Request) history.Kind {
 	return history.Fail
 }
 
-// success is the answer to what was done.
+// success is the body of a successful response.
 type success struct {
-	Revision uint64          `json:"revision"`
-	Value    json.RawMessage `json:"value"`
-	Modified uint64          `json:"modified"`
-	// Results are those of a transaction's operations.
-	Results []json.RawMessage `json:"results"`
+	Revision uint64            `json:"revision"`
+	Value    json.RawMessage   `json:"value"`
+	Modified uint64            `json:"modified"`
+	Results  []json.RawMessage `json:"results"`
 }
 
 // fits reports whether there is a result for each operation of a transaction.
@@ -184,18 +180,18 @@ func done(request history.Request, status int, body []byte) (history.Kind, histo
 	return history.OK, answer
 }
 
-// problem is the answer to what was refused.
+// problem is the body of an error response.
 type problem struct {
 	Code     string `json:"code"`
 	Detail   string `json:"detail"`
 	Revision uint64 `json:"revision"`
-	// Write is the id of a write whose outcome is unknown.
+	// Write is the ID of a write whose outcome is unknown.
 	Write string `json:"write"`
 }
 
-func refused(request history.Request, status int, body []byte) (history.Kind, history.Answer) {
+func failed(request history.Request, status int, body []byte) (history.Kind, history.Answer) {
 	var got problem
-	if err := json.Unmarshal(body, &got); err != nil || !slices.Contains(refusals, got.Code) {
+	if err := json.Unmarshal(body, &got); err != nil || !slices.Contains(definiteCodes, got.Code) {
 		return unknown(request), history.Answer{Code: cmp.Or(got.Code, history.Unexpected), WriteID: got.Write, Detail: unexpected(status, body).Error()}
 	}
 	answer := history.Answer{Revision: got.Revision, Code: got.Code, Detail: got.Detail}

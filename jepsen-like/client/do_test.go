@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"reflect"
@@ -38,7 +39,7 @@ func request(function history.Function) history.Request {
 	return r
 }
 
-func TestEveryAnswerHasAKind(t *testing.T) {
+func TestDoClassifiesResponses(t *testing.T) {
 	const insert, get = history.Insert, history.Get
 	for _, test := range []struct {
 		name     string
@@ -48,8 +49,8 @@ func TestEveryAnswerHasAKind(t *testing.T) {
 		want     history.Kind
 		answer   history.Answer
 	}{
-		{"a write that was made", insert, 201, `{"revision":5}`, history.OK, history.Answer{Revision: 5}},
-		{"a write that was made, with 200", history.Put, 200, `{"revision":5}`, history.OK, history.Answer{Revision: 5}},
+		{"a successful write", insert, 201, `{"revision":5}`, history.OK, history.Answer{Revision: 5}},
+		{"a successful write with status 200", history.Put, 200, `{"revision":5}`, history.OK, history.Answer{Revision: 5}},
 		{"a read of a number", get, 200, `{"revision":9,"value":3,"modified":4}`, history.OK, history.Answer{Revision: 9, Found: true, Value: 3, Modified: 4}},
 		{"a read of a field", get, 200, `{"revision":9,"value":{"write":3},"modified":4}`, history.OK, history.Answer{Revision: 9, Found: true, Value: 3, Modified: 4}},
 		{"a read of nothing", get, 404, `{"code":"not_found","revision":9}`, history.OK, history.Answer{Revision: 9, Code: "not_found"}},
@@ -63,18 +64,18 @@ func TestEveryAnswerHasAKind(t *testing.T) {
 		{"a full queue", insert, 429, `{"code":"busy"}`, history.Fail, history.Answer{Code: "busy"}},
 		{"a node that stops", insert, 503, `{"code":"closed"}`, history.Fail, history.Answer{Code: "closed"}},
 		{"an unknown outcome", insert, 504, `{"code":"outcome_unknown"}`, history.Info, history.Answer{Code: "outcome_unknown"}},
-		{"a fault of the node", insert, 500, `{"code":"internal"}`, history.Info, history.Answer{Code: "internal"}},
-		{"a code that is new", insert, 418, `{"code":"teapot"}`, history.Info, history.Answer{Code: "teapot"}},
+		{"an internal error", insert, 500, `{"code":"internal"}`, history.Info, history.Answer{Code: "internal"}},
+		{"an unknown code", insert, 418, `{"code":"teapot"}`, history.Info, history.Answer{Code: "teapot"}},
 		{"an error that is no JSON", insert, 502, `bad gateway`, history.Info, history.Answer{Code: "unexpected"}},
 		{"a success that is no JSON", insert, 201, `done`, history.Info, history.Answer{Code: "unexpected"}},
 		{"a success without a revision", insert, 201, `{}`, history.Info, history.Answer{Code: "unexpected"}},
 		{"a read that took too long", get, 504, `{"code":"timeout"}`, history.Fail, history.Answer{Code: "timeout"}},
 		{"a read that is no JSON", get, 200, `done`, history.Fail, history.Answer{Code: "unexpected"}},
-		{"a read of what is no number", get, 200, `{"revision":9,"value":[1],"modified":4}`, history.OK, history.Answer{Revision: 9, Found: true, Modified: 4, Whole: json.RawMessage("[1]")}},
-		{"a transaction that was made", history.Transact, 200, `{"revision":5,"else":false,"results":[7,null]}`, history.OK,
+		{"a read of a value that is not a number", get, 200, `{"revision":9,"value":[1],"modified":4}`, history.OK, history.Answer{Revision: 9, Found: true, Modified: 4, Whole: json.RawMessage("[1]")}},
+		{"a committed transaction", history.Transact, 200, `{"revision":5,"else":false,"results":[7,null]}`, history.OK,
 			history.Answer{Revision: 5, Results: []json.RawMessage{json.RawMessage("7"), json.RawMessage("null")}}},
 		{"a transaction of which a result is missing", history.Transact, 200, `{"revision":5,"else":false,"results":[7]}`, history.Info, history.Answer{Code: "unexpected"}},
-		{"a transaction that can be asked for", history.Transact, 504, `{"code":"outcome_unknown","write":"4-2"}`, history.Info, history.Answer{Code: "outcome_unknown", WriteID: "4-2"}},
+		{"an indeterminate transaction with an ID", history.Transact, 504, `{"code":"outcome_unknown","write":"4-2"}`, history.Info, history.Answer{Code: "outcome_unknown", WriteID: "4-2"}},
 		{"an operation on another kind", history.Transact, 409, `{"code":"wrong_kind","revision":9}`, history.Fail, history.Answer{Revision: 9, Code: "wrong_kind"}},
 		{"an outcome that is known", history.Outcome, 200, `{"revision":5,"else":false,"results":[7]}`, history.OK,
 			history.Answer{Revision: 5, Results: []json.RawMessage{json.RawMessage("7")}}},
@@ -95,7 +96,7 @@ func TestEveryAnswerHasAKind(t *testing.T) {
 	}
 }
 
-func TestARequestIsWhatTheContractAsksFor(t *testing.T) {
+func TestDoEncodesRequests(t *testing.T) {
 	for _, test := range []struct {
 		name    string
 		request history.Request
@@ -108,8 +109,8 @@ func TestARequestIsWhatTheContractAsksFor(t *testing.T) {
 		{"linearizable read", history.Request{Function: history.Get, Node: "a", Item: "x", Linearizable: true}, "GET /v1/state/x?read=linearizable&timeout=1.5s  "},
 		{"read of at least a revision", history.Request{Function: history.Get, Node: "a", Item: "x", AtLeast: 8}, "GET /v1/state/x?revision=8&timeout=1.5s  "},
 		{"insert with a lease", history.Request{Number: 7, Function: history.Insert, Node: "a", Item: "x", TTL: 1500 * time.Millisecond}, "POST /v1/state/x?timeout=1.5s&ttl=1.5s  7"},
-		{"insert of what lives with the node", history.Request{Number: 7, Function: history.Insert, Node: "a", Item: "x", Ephemeral: 2 * time.Second}, "POST /v1/state/x?ephemeral=2s&timeout=1.5s  7"},
-		{"insert of what lives with another item", history.Request{Number: 7, Function: history.Insert, Node: "a", Item: "x", While: "y/z"}, "POST /v1/state/x?timeout=1.5s&while=y.z  7"},
+		{"insert of an ephemeral item", history.Request{Number: 7, Function: history.Insert, Node: "a", Item: "x", Ephemeral: 2 * time.Second}, "POST /v1/state/x?ephemeral=2s&timeout=1.5s  7"},
+		{"insert of a dependent item", history.Request{Number: 7, Function: history.Insert, Node: "a", Item: "x", While: "y/z"}, "POST /v1/state/x?timeout=1.5s&while=y.z  7"},
 		{"write under a lock", history.Request{Number: 7, Function: history.Put, Node: "a", Item: "x", Held: "y/z", Token: 17}, "PUT /v1/state/x?if-held=y.z%3A17&timeout=1.5s  7"},
 		{"transaction", history.Request{Function: history.Transact, Node: "a", Timeout: time.Millisecond,
 			If: []history.Clause{
@@ -139,7 +140,7 @@ func TestARequestIsWhatTheContractAsksFor(t *testing.T) {
 	}
 }
 
-func TestAConnectionThatCannotBeOpenedIsAFail(t *testing.T) {
+func TestDialErrorIsFail(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	nodes := client.New(map[string]string{"a": server.URL}, client.Transport())
 	server.Close()
@@ -148,7 +149,7 @@ func TestAConnectionThatCannotBeOpenedIsAFail(t *testing.T) {
 	}
 }
 
-func TestAConnectionThatBreaksLeavesAWriteUnknown(t *testing.T) {
+func TestBrokenConnectionIsIndeterminate(t *testing.T) {
 	breakUp := func(w http.ResponseWriter, _ *http.Request) { panic(http.ErrAbortHandler) }
 	cutShort := func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Length", "100")
@@ -170,9 +171,9 @@ func TestAConnectionThatBreaksLeavesAWriteUnknown(t *testing.T) {
 	}
 }
 
-func TestAWriteIsSentOnlyOnce(t *testing.T) {
-	// The second request meets a kept connection that breaks: a transport that
-	// repeats it on a fresh one would show here.
+func TestWriteIsSentOnce(t *testing.T) {
+	// The second request uses a pooled connection that breaks. A transport that retried it would
+	// show here.
 	var arrived atomic.Int64
 	nodes := serving(t, func(w http.ResponseWriter, _ *http.Request) {
 		if arrived.Add(1) > 1 {
@@ -187,7 +188,7 @@ func TestAWriteIsSentOnlyOnce(t *testing.T) {
 	}
 }
 
-func TestAnAnswerThatDoesNotComeLeavesAWriteUnknown(t *testing.T) {
+func TestTimeoutIsIndeterminate(t *testing.T) {
 	arrived := make(chan struct{})
 	nodes := serving(t, func(w http.ResponseWriter, r *http.Request) {
 		// The server notices that the client has gone once it has read the
@@ -205,6 +206,36 @@ func TestAnAnswerThatDoesNotComeLeavesAWriteUnknown(t *testing.T) {
 	}()
 	kind, answer := nodes.Do(ctx, request(history.Insert))
 	if kind != history.Info || !strings.Contains(answer.Detail, context.Canceled.Error()) {
+		t.Errorf("got %s %+v, want info", kind, answer)
+	}
+}
+
+func TestRedirectIsNotFollowed(t *testing.T) {
+	var arrived atomic.Int64
+	nodes := serving(t, func(w http.ResponseWriter, r *http.Request) {
+		arrived.Add(1)
+		http.Redirect(w, r, "/v1/state/elsewhere", http.StatusTemporaryRedirect)
+	})
+	kind, answer := nodes.Do(t.Context(), request(history.Insert))
+	if kind != history.Info || arrived.Load() != 1 {
+		t.Errorf("got %s %+v after %d arrivals, want info after 1", kind, answer, arrived.Load())
+	}
+}
+
+// Like a dial error, a reset is a network error, but the request may have arrived.
+func TestConnectionResetIsIndeterminate(t *testing.T) {
+	nodes := serving(t, func(w http.ResponseWriter, _ *http.Request) {
+		connection, _, err := http.NewResponseController(w).Hijack()
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		if err := connection.(*net.TCPConn).SetLinger(0); err != nil { // so that Close resets
+			t.Error(err)
+		}
+		connection.Close()
+	})
+	if kind, answer := nodes.Do(t.Context(), request(history.Insert)); kind != history.Info {
 		t.Errorf("got %s %+v, want info", kind, answer)
 	}
 }

@@ -11,38 +11,36 @@ import (
 )
 
 const (
-	// memberTimeout is how long a change of the members may take: one that gets a vote
-	// has to catch up first.
+	// memberTimeout limits a membership change. A node must catch up before it is promoted.
 	memberTimeout = 3 * time.Second
 	membersPath   = "/v1/members"
 )
 
-// Operator changes the members of a cluster. Each method says what is to be so, asks the
-// other nodes one after the other, and may be repeated: a change whose error is not nil
-// may yet be made.
+// Operator changes the membership of a cluster. Each method is idempotent and tries the other nodes
+// in turn. A change may still take effect after an error.
 type Operator struct {
 	client *Client
 	nodes  []string
 }
 
-// Operator returns one who asks these nodes.
+// Operator returns an operator that sends its requests to the given nodes.
 func (c *Client) Operator(nodes []string) *Operator { return &Operator{c, nodes} }
 
-// Lead makes a node the leader.
+// Lead transfers leadership to a node.
 func (o *Operator) Lead(id string) error { return o.change(http.MethodPatch, id, `{"leader":true}`) }
 
-// Add makes a node a member without a vote, whether it runs or not.
+// Add adds a non-voter, whether or not it is running.
 func (o *Operator) Add(id, address string) error {
 	return o.change(http.MethodPost, id, fmt.Sprintf(`{"id":%q,"address":%q}`, id, address))
 }
 
-// Promote gives a node a vote, and Demote takes it away.
+// Promote makes a node a voter.
 func (o *Operator) Promote(id string) error { return o.change(http.MethodPatch, id, `{"voter":true}`) }
 
-// Demote takes the vote of a node away.
+// Demote makes a node a non-voter.
 func (o *Operator) Demote(id string) error { return o.change(http.MethodPatch, id, `{"voter":false}`) }
 
-// Remove ends the membership of a node.
+// Remove removes a node from the cluster.
 func (o *Operator) Remove(id string) error { return o.change(http.MethodDelete, id, "") }
 
 func (o *Operator) change(method, id, body string) error {
@@ -70,7 +68,7 @@ func (o *Operator) change(method, id, body string) error {
 	return fmt.Errorf("%s of member %s: %w", method, id, errors.Join(problems...))
 }
 
-// Voters returns the ids of all members with a vote, in order, as a node knows them.
+// Voters returns the sorted IDs of the voters, as a node knows them.
 func (c *Client) Voters(ctx context.Context, node string) ([]string, error) {
 	var known struct {
 		Members []struct {

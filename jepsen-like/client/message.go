@@ -25,8 +25,8 @@ type Message struct {
 	StatusOnly bool
 }
 
-// Send sends a message to a node, and returns the status and the body. It waits until
-// the response is complete or ctx ends. The error is one of the connection or of ctx.
+// Send sends a message to a node, and returns the status and the body. It waits until the response
+// is complete or ctx is done. Errors come from the connection or ctx.
 func (c *Client) Send(ctx context.Context, node string, m Message) (status int, body []byte, err error) {
 	response, err := c.open(ctx, node, m)
 	if err != nil {

@@ -12,28 +12,28 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// Status is what a node says of itself; the fields that a run uses.
+// Status holds the fields of a node's status that the harness uses.
 type Status struct {
 	ID string `json:"id"`
 	// Role is "leader" for the leader.
 	Role string `json:"role"`
-	// Term is that of the leader's election.
+	// Term is the Raft term.
 	Term  uint64 `json:"term"`
 	Ready bool   `json:"ready"`
-	// Revision and Digest are those of the node's tree.
+	// Revision and Digest describe the node's tree.
 	Revision uint64 `json:"revision"`
 	Digest   string `json:"digest"`
 	// Level is the cluster's feature level.
 	Level uint64 `json:"level"`
-	// CommitIndex is the last entry of the log that the node knows as committed,
-	// AppliedIndex the last one that its tree has.
+	// CommitIndex is the last log entry that the node knows to be committed, and AppliedIndex the
+	// last one applied to its tree.
 	CommitIndex  uint64 `json:"commit_index"`
 	AppliedIndex uint64 `json:"applied_index"`
-	// SnapshotIndex is the last entry that a snapshot covers. 0: there is none.
+	// SnapshotIndex is the last entry in a snapshot, or 0 if there is none.
 	SnapshotIndex uint64 `json:"snapshot_index"`
 }
 
-// Status asks a node for its status. It waits statusTimeout at most.
+// Status returns a node's status. It waits for at most 200 ms.
 func (c *Client) Status(ctx context.Context, node string) (Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -42,8 +42,7 @@ func (c *Client) Status(ctx context.Context, node string) (Status, error) {
 	return status, err
 }
 
-// Leader asks the given nodes who leads, and returns the id of the one that
-// says so of itself in the newest term. It is empty when none does.
+// Leader returns the node that claims to lead in the highest term, or "" if none does.
 func (c *Client) Leader(ctx context.Context, nodes []string) string {
 	var leader Status
 	for _, node := range nodes {
@@ -55,20 +54,19 @@ func (c *Client) Leader(ctx context.Context, nodes []string) string {
 	return leader.ID
 }
 
-// Newest returns the revision of a linearizable read on a node. It waits until
-// the node can serve it, or ctx ends.
+// Newest returns the revision of a linearizable read on a node. It waits until the node can serve
+// it or ctx is done.
 func (c *Client) Newest(ctx context.Context, node string) (uint64, error) {
 	return c.revision(ctx, node, url.Values{"read": {"linearizable"}})
 }
 
-// Reach waits until the node's tree has at least the given revision, or ctx
-// ends, and returns the revision that it has.
+// Reach waits until a node has at least the given revision or ctx is done, and returns the node's
+// revision.
 func (c *Client) Reach(ctx context.Context, node string, revision uint64) (uint64, error) {
 	return c.revision(ctx, node, url.Values{"revision": {strconv.FormatUint(revision, 10)}})
 }
 
-// revision reads no more than the names of the root's leaves: the answer's
-// revision is what is wanted.
+// revision runs a minimal query to get the response's revision.
 func (c *Client) revision(ctx context.Context, node string, query url.Values) (uint64, error) {
 	status, body, err := c.send(ctx, http.MethodPost, node, "/v1/query", query, []byte(`{"query":1}`))
 	if err != nil {
@@ -79,7 +77,7 @@ func (c *Client) revision(ctx context.Context, node string, query url.Values) (u
 	return answer.Revision, err
 }
 
-// Dump returns all that a node holds, once it has at least the given revision.
+// Dump returns a node's whole tree once it has at least the given revision.
 func (c *Client) Dump(ctx context.Context, node string, revision uint64) (history.Dump, error) {
 	var root success
 	query := url.Values{"revision": {strconv.FormatUint(revision, 10)}}
@@ -100,12 +98,12 @@ func (c *Client) Dump(ctx context.Context, node string, revision uint64) (histor
 	return history.Dump{Node: node, Revision: root.Revision, Digest: status.Digest, Items: items, Root: root.Value}, nil
 }
 
-// itemsOf returns the numbers of all items that show one: they stand one level
-// beneath the collections, and those beneath the root.
+// itemsOf returns the write numbers of all items that hold one. Items are two levels below the
+// root.
 func itemsOf(root json.RawMessage) (map[string]int64, error) {
 	var collections map[string]map[string]json.RawMessage
 	if err := json.Unmarshal(root, &collections); err != nil {
-		return nil, fmt.Errorf("%w: the root is not made of collections: %w", ErrUnexpected, err)
+		return nil, fmt.Errorf("%w: the root is not an object of objects: %w", ErrUnexpected, err)
 	}
 	items := map[string]int64{}
 	for collection, members := range collections {
@@ -118,8 +116,7 @@ func itemsOf(root json.RawMessage) (map[string]int64, error) {
 	return items, nil
 }
 
-// numberOf returns the number that a write has left behind: the value itself,
-// or that of its one field.
+// numberOf returns the number that a write stored: the value itself, or its only field.
 func numberOf(value json.RawMessage) (int64, error) {
 	var number int64
 	if json.Unmarshal(value, &number) == nil {
@@ -135,7 +132,7 @@ func numberOf(value json.RawMessage) (int64, error) {
 	return number, nil
 }
 
-// Goroutines returns how many a node has, by its metrics. It waits until ctx ends.
+// Goroutines returns a node's goroutine count from its metrics. It waits until ctx is done.
 func (c *Client) Goroutines(ctx context.Context, node string) (count int, err error) {
 	_, metrics, err := c.send(ctx, http.MethodGet, node, "/metrics", nil, nil)
 	if err != nil {

@@ -25,7 +25,7 @@ func answering(answers map[string]string) http.HandlerFunc {
 	}
 }
 
-func TestADumpHoldsTheNumbersOfAllItems(t *testing.T) {
+func TestDumpListsItemNumbers(t *testing.T) {
 	nodes := serving(t, answering(map[string]string{
 		"/v1/state/": `{"revision":9,"modified":9,"value":{"set":{"s1":4,"s2":5},"users":{"u1":{"write":6}},"empty":{},"lists":{"k":[7]},"bank":{"a1":{"balance":8,"by":9}}}}`,
 		"/v1/status": `{"id":"a","role":"leader","ready":true,"revision":9,"digest":"d"}`,
@@ -43,13 +43,13 @@ func TestADumpHoldsTheNumbersOfAllItems(t *testing.T) {
 	}
 }
 
-func TestADumpIsRefusedThatMakesNoSense(t *testing.T) {
+func TestDumpRejectsMalformedResponses(t *testing.T) {
 	const status = `{"id":"a","revision":9,"digest":"d"}`
 	for name, answers := range map[string]map[string]string{
 		"no root":                       {"/v1/status": status},
 		"a root that is no object":      {"/v1/status": status, "/v1/state/": `{"revision":9,"value":[1]}`},
 		"a leaf at the root":            {"/v1/status": status, "/v1/state/": `{"revision":9,"value":{"set":1}}`},
-		"a revision that has gone on":   {"/v1/status": status, "/v1/state/": `{"revision":8,"value":{}}`},
+		"a revision that advanced":      {"/v1/status": status, "/v1/state/": `{"revision":8,"value":{}}`},
 		"a status that is not there":    {"/v1/state/": `{"revision":9,"value":{}}`},
 		"a root that is no JSON at all": {"/v1/status": status, "/v1/state/": `<html>`},
 	} {
@@ -62,7 +62,7 @@ func TestADumpIsRefusedThatMakesNoSense(t *testing.T) {
 	}
 }
 
-func TestTheLeaderIsTheOneOfTheNewestTerm(t *testing.T) {
+func TestLeaderHasHighestTerm(t *testing.T) {
 	terms := map[string]string{
 		"a": `{"id":"a","role":"leader","term":3}`,
 		"b": `{"id":"b","role":"leader","term":4}`,

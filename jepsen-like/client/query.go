@@ -7,8 +7,8 @@ import (
 	"net/url"
 )
 
-// Query asks a node for what a watch with the same query and path tells, as it is
-// now. It waits until the node answers, or ctx ends.
+// Query returns the current result of a watch's query and path. It waits until the node responds or
+// ctx is done.
 func (c *Client) Query(ctx context.Context, node string, parameters url.Values) (Event, error) {
 	body := map[string]any{}
 	if query := parameters.Get("query"); query != "" {

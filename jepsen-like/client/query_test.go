@@ -11,7 +11,7 @@ import (
 	"example.com/gstate/jepsen-like/client"
 )
 
-func TestAQueryAsksForWhatAWatchTells(t *testing.T) {
+func TestQueryMatchesWatchParameters(t *testing.T) {
 	for _, test := range []struct {
 		name       string
 		parameters url.Values
@@ -38,6 +38,6 @@ func TestAQueryAsksForWhatAWatchTells(t *testing.T) {
 	}
 	refuse := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }
 	if _, err := serving(t, refuse).Query(t.Context(), "a", nil); !errors.Is(err, client.ErrUnexpected) {
-		t.Errorf("a refusal gives %v", err)
+		t.Errorf("a rejection gives %v", err)
 	}
 }

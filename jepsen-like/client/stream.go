@@ -17,24 +17,23 @@ import (
 )
 
 const (
-	// streamProgress is how often a node that has nothing to tell is asked to
-	// say so.
+	// streamProgress is the interval at which an idle watch is asked to send progress events.
 	streamProgress = time.Second
-	// streamSilence is how long a stream may be silent. A node that says less
-	// than it was asked to is paused or cut off: another one knows more.
-	streamSilence = 3 * time.Second
+	// idleTimeout is how long a stream may be idle. A node that sends no progress events is
+	// paused or cut off.
+	idleTimeout = 3 * time.Second
 )
 
-// The names of the events without a result: see Event.
+// The names of the events that have no result.
 const (
 	SyncedEvent   = "synced"
 	ProgressEvent = "progress"
 	ErrorEvent    = "error"
 )
 
-// Event is one event of a watch. Its fields are those of the HTTP contract.
+// Event is one event of a watch, as the HTTP API defines it.
 type Event struct {
-	// Name is empty for an event with a result, or with the changes of one.
+	// Name is empty for an event with a result or with changes.
 	Name     string           `json:"-"`
 	Revision uint64           `json:"revision"`
 	Result   json.RawMessage  `json:"result"`
@@ -44,43 +43,43 @@ type Event struct {
 	Reasons  []string         `json:"reasons"`
 	Expelled []Expelled       `json:"expelled"`
 	Changes  []history.Change `json:"changes"`
-	// Code is that of the problem for which the node ends the stream.
+	// Code is the error code with which the node ends the stream.
 	Code string `json:"code"`
 }
 
-// Expelled is an item that was removed by no write to it.
+// Expelled is an item that was deleted automatically.
 type Expelled struct {
 	Path     string `json:"path"`
 	Revision uint64 `json:"revision"`
 	Reason   string `json:"reason"`
 }
 
-// Stream is an open watch. Make one with Watch, and close it.
+// Stream is an open watch. Create one with Watch, and close it. Only Close may be called
+// concurrently.
 type Stream struct {
 	body   io.ReadCloser
 	lines  *bufio.Reader
 	cancel context.CancelFunc
-	// silence ends the stream when nothing comes for too long. It may be nil.
-	silence *time.Timer
+	// idle ends an idle stream. It may be nil.
+	idle *time.Timer
 }
 
-// ErrForgotten: the node does not remember all that has followed the revision from
-// which the watch was to go on, and must leave nothing out. It can begin anew.
-var ErrForgotten = errors.New("the node does not remember what has followed")
+// ErrForgotten means that a watch that must skip no change cannot resume, because the node no
+// longer has the changes after its revision. The watch can start afresh.
+var ErrForgotten = errors.New("the node no longer has the changes to resume from")
 
-// errSilent is the cause of a stream's end when nothing has come for too long.
-var errSilent = errors.New("the stream is silent")
+// errIdle is the cause with which an idle stream ends.
+var errIdle = errors.New("the stream timed out")
 
-// Watch opens a watch on a node with these parameters, such as query and
-// every. since is the revision of the last event that the caller has seen of it,
-// on this node or on another; 0: none. It waits until the node answers, ctx
-// ends, or the node is silent for too long.
+// Watch opens a watch on a node with parameters such as query and every. since is the revision of
+// the last event that the caller received from any node, or 0. The stream ends when ctx is done or
+// nothing arrives for 3 s.
 func (c *Client) Watch(ctx context.Context, node string, parameters url.Values, since uint64) (*Stream, error) {
 	address := c.addresses[node] + "/v1/watch?" + parameters.Encode() + "&progress=" + streamProgress.String()
 	ctx, cancel := context.WithCancelCause(ctx)
 	s := &Stream{
-		cancel:  func() { cancel(nil) },
-		silence: time.AfterFunc(streamSilence, func() { cancel(errSilent) }),
+		cancel: func() { cancel(nil) },
+		idle:   time.AfterFunc(idleTimeout, func() { cancel(errIdle) }),
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
@@ -109,8 +108,7 @@ func (c *Client) Watch(ctx context.Context, node string, parameters url.Values, 
 
 func (s *Stream) read(body io.ReadCloser) { s.body, s.lines = body, bufio.NewReader(body) }
 
-// Next returns the next event. It waits until there is one, or the stream or the
-// context of Watch ends; io.EOF says that the node has ended it.
+// Next waits for the next event. It returns io.EOF if the node ended the stream.
 func (s *Stream) Next() (Event, error) {
 	name, data, err := s.NextRaw()
 	if err != nil {
@@ -135,8 +133,8 @@ func (s *Stream) NextRaw() (name string, data []byte, err error) {
 		if err != nil {
 			return "", nil, err
 		}
-		if s.silence != nil {
-			s.silence.Reset(streamSilence)
+		if s.idle != nil {
+			s.idle.Reset(idleTimeout)
 		}
 		field, value, _ := bytes.Cut(bytes.TrimSuffix(line, []byte("\n")), []byte(": "))
 		switch {
@@ -150,15 +148,15 @@ func (s *Stream) NextRaw() (name string, data []byte, err error) {
 	}
 }
 
-// Close ends the stream, also while Next waits.
+// Close ends the stream and unblocks Next.
 func (s *Stream) Close() {
 	s.end()
-	_ = s.body.Close() // what is left of a stream is of no use
+	_ = s.body.Close() // the rest of the stream is not needed
 }
 
 func (s *Stream) end() {
-	if s.silence != nil {
-		s.silence.Stop()
+	if s.idle != nil {
+		s.idle.Stop()
 	}
 	s.cancel()
 }

@@ -7,12 +7,14 @@ import (
 	"net/http"
 	"net/url"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"example.com/gstate/jepsen-like/client"
 )
 
-// telling returns a handler that streams a text and then ends the stream.
-func telling(t *testing.T, text string, asked *http.Request) http.HandlerFunc {
+// streaming returns a handler that streams a text and then ends the stream.
+func streaming(t *testing.T, text string, asked *http.Request) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		*asked = *r
 		w.Header().Set("Content-Type", "text/event-stream")
@@ -22,7 +24,7 @@ func telling(t *testing.T, text string, asked *http.Request) http.HandlerFunc {
 	}
 }
 
-func TestAStreamHasTheEventsOfTheContract(t *testing.T) {
+func TestStreamParsesEvents(t *testing.T) {
 	const text = `id: 7
 data: {"revision":7,"result":{"set":{"s1":4}},"exists":true,"synced":true}
 
@@ -40,7 +42,7 @@ data: {"code":"slow"}
 
 `
 	var asked http.Request
-	stream, err := serving(t, telling(t, text, &asked)).Watch(t.Context(), "a", url.Values{"query": {"null"}}, 6)
+	stream, err := serving(t, streaming(t, text, &asked)).Watch(t.Context(), "a", url.Values{"query": {"null"}}, 6)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,16 +76,16 @@ data: {"code":"slow"}
 	}
 }
 
-func TestAStreamThatIsRefusedOrSpoiltIsAnError(t *testing.T) {
+func TestStreamReportsErrors(t *testing.T) {
 	for status, forgotten := range map[int]bool{http.StatusTooManyRequests: false, http.StatusGone: true} {
 		refuse := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }
 		_, err := serving(t, refuse).Watch(t.Context(), "a", nil, 7)
 		if !errors.Is(err, client.ErrUnexpected) || errors.Is(err, client.ErrForgotten) != forgotten {
-			t.Errorf("a refusal with %d gives %v", status, err)
+			t.Errorf("a rejection with %d gives %v", status, err)
 		}
 	}
 	var asked http.Request
-	stream, err := serving(t, telling(t, "data: {\n\n", &asked)).Watch(t.Context(), "a", nil, 0)
+	stream, err := serving(t, streaming(t, "data: {\n\n", &asked)).Watch(t.Context(), "a", nil, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,4 +93,31 @@ func TestAStreamThatIsRefusedOrSpoiltIsAnError(t *testing.T) {
 	if event, err := stream.Next(); !errors.Is(err, client.ErrUnexpected) {
 		t.Errorf("half an event gives %+v, %v", event, err)
 	}
+}
+
+// silent is a transport whose streams open and then send nothing.
+type silent struct{}
+
+func (silent) RoundTrip(r *http.Request) (*http.Response, error) {
+	reader, writer := io.Pipe()
+	go func() {
+		<-r.Context().Done()
+		writer.CloseWithError(r.Context().Err())
+	}()
+	return &http.Response{StatusCode: http.StatusOK, Body: reader, Request: r}, nil
+}
+
+func TestIdleStreamTimesOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := client.New(map[string]string{"a": "http://a"}, silent{})
+		start := time.Now()
+		stream, err := nodes.Watch(t.Context(), "a", nil, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer stream.Close()
+		if event, err := stream.Next(); err == nil || time.Since(start) != 3*time.Second {
+			t.Errorf("got %+v, %v after %v, want an error after 3s", event, err, time.Since(start))
+		}
+	})
 }

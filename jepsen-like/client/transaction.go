@@ -20,8 +20,8 @@ func clauses(list []history.Clause) []json.RawMessage {
 	return forms
 }
 
-// form returns a clause in the form of the contract. A path is an array of keys:
-// its text would need quotes.
+// form returns a clause as the HTTP API encodes it. Paths are arrays of keys, which need no
+// quoting.
 func form(c history.Clause) json.RawMessage {
 	path := strings.Split(c.Item, "/")
 	switch c.Function {
@@ -35,11 +35,11 @@ func form(c history.Clause) json.RawMessage {
 	return object(map[string]any{string(c.Function): path, "value": c.Value})
 }
 
-// object returns the JSON of what always has such a form.
+// object returns the JSON of members, and panics if there is none.
 func object(members map[string]any) json.RawMessage {
 	text, err := json.Marshal(members)
 	if err != nil {
-		panic("client: a clause that is no JSON: " + err.Error())
+		panic("client: cannot encode a clause as JSON: " + err.Error())
 	}
 	return text
 }

@@ -5,11 +5,26 @@ import (
 	"strings"
 )
 
-// Name is the name of an anomaly. Those of cycles may end with -process or
-// -realtime.
+// Name is the name of an anomaly. A cycle's name may end in -process or -realtime.
 type Name string
 
-// The anomalies, as the package documentation explains them.
+// The anomalies, with the names of Adya and Elle. These are cycles:
+//
+//	G0        only ww edges: the writes of two transactions are interleaved
+//	G1c       ww and wr edges: circular information flow
+//	G-single  one rw edge: read skew or a lost update
+//	G2-item   several rw edges: write skew
+//
+// The others need no cycle:
+//
+//	G1a                 a read has an element of a failed transaction
+//	G1b                 a read ends between the appends of another transaction
+//	incompatible-order  two reads of one key, neither a prefix of the other
+//	duplicate           a read has an element twice
+//	lost-append         no read has an acknowledged append, although one started after it
+//	phantom             a read has an element that no transaction appended
+//	internal            a read contradicts its transaction's earlier operations
+//	malformed           the history appends one element twice, so nothing else is checked
 const (
 	G0                Name = "G0"
 	G1a               Name = "G1a"
@@ -25,20 +40,20 @@ const (
 	Malformed         Name = "malformed"
 )
 
-// ByProcess and ByRealtime end the name of a cycle that needs such an edge.
+// ByProcess and ByRealtime are the suffixes of a cycle that needs such an edge. A serial order then
+// exists, but contradicts what a client observed. A plain stale read is G-single-realtime.
 const (
 	ByProcess  Name = "-process"
 	ByRealtime Name = "-realtime"
 )
 
-// Anomaly is something that cannot be in a strictly serializable history.
+// Anomaly is a violation of strict serializability.
 type Anomaly struct {
 	Name Name
-	// Text says what is wrong. The transactions are named T0, T1 and so on, by
-	// their places in the history.
+	// Text describes the anomaly. Transactions are named T0, T1 and so on by their indexes in the
+	// history.
 	Text string
-	// Cycle are the edges of a cycle, each beginning where the former ends; it
-	// is empty for an anomaly that needs none.
+	// Cycle lists the edges of a cycle in order. It is empty for other anomalies.
 	Cycle []Edge
 }
 
@@ -48,7 +63,13 @@ func (a Anomaly) String() string { return fmt.Sprintf("%s: %s", a.Name, a.Text) 
 // Kind is the kind of an edge.
 type Kind int
 
-// The kinds of edges, as the package documentation explains them.
+// The kinds of edges from a transaction A to a transaction B:
+//
+//	ww        B's append directly follows A's
+//	wr        B read a list that ends with A's append
+//	rw        A read a list that does not have B's append yet
+//	process   the same process ran B after A
+//	realtime  B started after A had completed
 const (
 	WW Kind = iota
 	WR
@@ -62,15 +83,15 @@ var kindNames = [...]string{"ww", "wr", "rw", "process", "realtime"}
 // String returns the kind as text, such as "rw".
 func (k Kind) String() string { return kindNames[k] }
 
-// Edge says that a transaction comes before another one.
+// Edge says that one transaction must be ordered before another.
 type Edge struct {
 	From, To int
 	Kind     Kind
-	// Why names the elements that show it.
+	// Why names the elements that prove the edge.
 	Why string
 }
 
-// String returns the edge as text, such as "T3 -rw-> T5 (has not read x+7)".
+// String returns the edge as text, such as "T3 -rw-> T5 (did not read x+7)".
 func (e Edge) String() string {
 	text := fmt.Sprintf("T%d -%v-> T%d", e.From, e.Kind, e.To)
 	if e.Why != "" {
@@ -79,7 +100,7 @@ func (e Edge) String() string {
 	return text
 }
 
-// cycleAnomaly names a cycle by what it was found as and by what it needs.
+// cycleAnomaly describes a cycle, adding a suffix to name if the cycle needs one.
 func cycleAnomaly(name Name, cycle []Edge, history []Transaction) Anomaly {
 	most := WW
 	var text strings.Builder
@@ -97,5 +118,5 @@ func cycleAnomaly(name Name, cycle []Edge, history []Transaction) Anomaly {
 	case Realtime:
 		name += ByRealtime
 	}
-	return Anomaly{Name: name, Text: "each comes before the next one:" + text.String(), Cycle: cycle}
+	return Anomaly{Name: name, Text: "dependency cycle, want none:" + text.String(), Cycle: cycle}
 }

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Check returns all anomalies of the history, those of single transactions and
-// keys first, then the cycles.
+// Check returns all anomalies in a deterministic order: those of single transactions and keys
+// first, then the cycles.
 func Check(history []Transaction) []Anomaly {
 	a := &analysis{
 		history: history,
@@ -22,7 +22,7 @@ func Check(history []Transaction) []Anomaly {
 	a.checkInside()
 	a.findOrders()
 	a.checkLists()
-	a.findMade()
+	a.findCommitted()
 	a.checkLost()
 	g := a.graph()
 	return append(a.found, g.anomalies(history)...)
@@ -31,19 +31,19 @@ func Check(history []Transaction) []Anomaly {
 // analysis is what is known of a history.
 type analysis struct {
 	history []Transaction
-	// reads are those of all transactions that are OK, in their order.
+	// reads are the reads of all committed transactions, in order.
 	reads []read
-	// writers are the transactions that have tried to append.
+	// writers maps each element to the transaction that tried to append it.
 	writers map[element]int
 	// orders has the longest list of each key.
 	orders map[string][]int
-	// broken keys have lists that no order can be taken from.
+	// broken holds the keys whose reads imply no consistent order.
 	broken map[string]bool
-	// made says which transactions have certainly been made.
-	made []bool
-	// lost elements were acknowledged and are in no list.
+	// committed marks the transactions that certainly committed.
+	committed []bool
+	// lost holds the acknowledged elements that a later read lacks and no read has.
 	lost map[element]bool
-	// unread are the appends to each key that were made and are in no list.
+	// unread holds each key's committed appends that no read has.
 	unread map[string][]element
 	found  []Anomaly
 }
@@ -52,7 +52,7 @@ func (a *analysis) report(name Name, format string, args ...any) {
 	a.found = append(a.found, Anomaly{Name: name, Text: fmt.Sprintf(format, args...)})
 }
 
-// reportKey is report for what makes the key's lists useless.
+// reportKey is like report, and also marks the key as broken.
 func (a *analysis) reportKey(key string, name Name, format string, args ...any) {
 	a.broken[key] = true
 	a.report(name, format, args...)
@@ -81,8 +81,8 @@ func (a *analysis) indexAppend(by int, e element) {
 	a.writers[e] = by
 }
 
-// findOrders takes the longest list of each key for its order, and reports
-// lists that are no prefix of it.
+// findOrders takes the longest list of each key as its version order, and reports lists that are
+// not a prefix of it.
 func (a *analysis) findOrders() {
 	for _, r := range a.reads {
 		if len(r.list) > len(a.orders[r.key]) {
@@ -96,29 +96,28 @@ func (a *analysis) findOrders() {
 	}
 }
 
-// compare reports where a list leaves the order of its key.
+// compare reports where a list departs from its key's order.
 func (a *analysis) compare(r read, order []int) {
 	for i, value := range r.list {
 		if value != order[i] {
-			a.reportKey(r.key, IncompatibleOrder, "T%d has read %d at place %d of %s, and the longest list has %d there: %v and %v",
+			a.reportKey(r.key, IncompatibleOrder, "T%d read %d at index %d of %s, but the longest read has %d there: %v and %v",
 				r.by, value, i, r.key, order[i], Read(r.key, r.list[:i+1]...), Read(r.key, order[:i+1]...))
 			return
 		}
 	}
 }
 
-// findMade marks the transactions that are OK, and those of unknown outcome
-// that somebody has read from.
-func (a *analysis) findMade() {
-	a.made = make([]bool, len(a.history))
+// findCommitted marks the transactions that are OK, and the indeterminate ones whose appends were read.
+func (a *analysis) findCommitted() {
+	a.committed = make([]bool, len(a.history))
 	for i, tx := range a.history {
-		a.made[i] = tx.Outcome == OK
+		a.committed[i] = tx.Outcome == OK
 	}
 	for key, order := range a.orders {
 		for _, value := range order {
 			writer, known := a.writers[element{key, value}]
 			if known && a.history[writer].Outcome == Unknown {
-				a.made[writer] = true
+				a.committed[writer] = true
 			}
 		}
 	}

@@ -6,12 +6,12 @@ import (
 	"testing"
 )
 
-// at makes a transaction that is OK, of a process of its own.
+// at returns a committed transaction with its own process.
 func at(call, end int64, ops ...Op) Transaction {
 	return Transaction{Process: int(call), Call: call, Return: end, Ops: ops}
 }
 
-// together makes transactions of outcome OK that are all concurrent.
+// together returns committed transactions that are all concurrent.
 func together(lists ...[]Op) []Transaction {
 	var history []Transaction
 	for i, ops := range lists {
@@ -27,7 +27,7 @@ func by(process int, tx Transaction) Transaction { tx.Process = process; return 
 
 func ops(some ...Op) []Op { return some }
 
-// anomalous are histories, each with what is wrong in it.
+// anomalous holds histories with their expected anomalies.
 var anomalous = map[string]struct {
 	history []Transaction
 	want    []Name
@@ -122,7 +122,7 @@ var anomalous = map[string]struct {
 		[]Transaction{at(1, 2, Append("x", 1)), at(3, 4, Append("x", 2)), at(5, 6, Read("x", 2))},
 		[]Name{LostAppend},
 	},
-	"an element of nobody": {
+	"an element that was never appended": {
 		together(ops(Append("x", 1)), ops(Read("x", 1, 2))),
 		[]Name{Phantom},
 	},
@@ -136,14 +136,14 @@ var anomalous = map[string]struct {
 		together(ops(Append("x", 1)), ops(Append("x", 1))),
 		[]Name{Malformed},
 	},
-	"two that have nothing to do with each other": {
+	"two independent anomalies": {
 		together(ops(Append("x", 1), Read("y", 1)), ops(Append("y", 1), Read("x", 1)),
 			ops(Read("a"), Append("b", 1)), ops(Read("b"), Append("a", 1)), ops(Read("a", 1), Read("b", 1))),
 		[]Name{G1c, G2Item},
 	},
 }
 
-func TestAnomaliesAreNamed(t *testing.T) {
+func TestAnomalyNames(t *testing.T) {
 	for name, c := range anomalous {
 		t.Run(name, func(t *testing.T) {
 			found := Check(c.history)
@@ -154,7 +154,7 @@ func TestAnomaliesAreNamed(t *testing.T) {
 	}
 }
 
-func TestWhatLooksWrongAndIsNot(t *testing.T) {
+func TestCorrectHistoriesPass(t *testing.T) {
 	for name, history := range map[string][]Transaction{
 		"nothing":                              nil,
 		"a read of nothing":                    together(ops(Read("x"))),
@@ -162,7 +162,7 @@ func TestWhatLooksWrongAndIsNot(t *testing.T) {
 		"an unknown append is never seen":      {unknown(at(1, 2, Append("x", 1))), at(3, 4, Read("x"))},
 		"an unknown append is seen late":       {unknown(at(1, 2, Append("x", 1))), at(3, 4, Read("x")), at(5, 6, Read("x", 1))},
 		"an unknown append is half of another": {unknown(at(1, 2, Append("x", 1), Append("y", 1))), at(3, 4, Read("x")), at(5, 6, Read("y", 1))},
-		"an unknown one is made after the next of its process": {
+		"an unknown one commits after the next of its process": {
 			by(7, unknown(at(1, 2, Append("x", 1)))), by(7, at(3, 4, Read("x"))), at(5, 6, Read("x", 1))},
 		"what an unknown one has read does not count": {
 			unknown(at(3, 4, Read("x", 9), Append("y", 1))), at(1, 2, Append("x", 1)), at(5, 6, Read("x", 1), Read("y", 1))},
@@ -181,7 +181,7 @@ func TestWhatLooksWrongAndIsNot(t *testing.T) {
 		"updates that follow each other": together(
 			ops(Read("x"), Append("x", 1)), ops(Read("x", 1), Append("x", 2)), ops(Read("x", 1, 2))),
 		"skew that is in order": together(ops(Read("x"), Append("y", 1)), ops(Read("y", 1), Append("x", 1)), ops(Read("x", 1))),
-		"a long transaction begins first and is made last": {
+		"a long transaction starts first and commits last": {
 			at(1, 9, Read("x", 1, 2), Append("x", 3)), at(2, 3, Append("x", 1)), at(4, 5, Append("x", 2)), at(10, 11, Read("x", 1, 2, 3))},
 		"two unread appends in either order": {
 			at(1, 2, Read("x")), at(3, 6, Append("x", 1)), at(4, 5, Append("x", 2))},
@@ -194,7 +194,7 @@ func TestWhatLooksWrongAndIsNot(t *testing.T) {
 	}
 }
 
-func TestCycleIsTheShortestAndSaysWhy(t *testing.T) {
+func TestCycleIsShortestAndExplained(t *testing.T) {
 	found := Check([]Transaction{
 		at(1, 2, Append("x", 1)), at(3, 4, Append("x", 2)), at(5, 6, Append("x", 3)),
 		at(7, 8, Read("x", 1)), at(9, 10, Read("x", 1, 2, 3)),
@@ -202,11 +202,11 @@ func TestCycleIsTheShortestAndSaysWhy(t *testing.T) {
 	if len(found) != 1 || len(found[0].Cycle) != 2 {
 		t.Fatalf("found %v", found)
 	}
-	want := []Edge{{3, 1, RW, "has not read x+2"}, {1, 3, Realtime, ""}}
+	want := []Edge{{3, 1, RW, "did not read x+2"}, {1, 3, Realtime, ""}}
 	if !slices.Equal(found[0].Cycle, want) {
 		t.Errorf("the cycle is %v", found[0].Cycle)
 	}
-	for _, part := range []string{"T3 -rw-> T1 (has not read x+2)", "T3 [7-8] of process 7: [x=[1]]"} {
+	for _, part := range []string{"T3 -rw-> T1 (did not read x+2)", "T3 [7-8] of process 7: [x=[1]]"} {
 		if !strings.Contains(found[0].String(), part) {
 			t.Errorf("the text lacks %q: %v", part, found[0])
 		}

@@ -13,12 +13,12 @@ func of(some ...Kind) kinds {
 
 func (k kinds) has(kind Kind) bool { return k&(1<<kind) != 0 }
 
-// tarjan finds the strongly connected components: all cycles lie inside one.
+// tarjan finds the strongly connected components. Every cycle lies within one.
 type tarjan struct {
 	*graph
 	allowed kinds
-	// index is when a transaction was met, counted from 1; low the earliest
-	// one on the stack that can be reached from it.
+	// index is each transaction's visit number, from 1. low is the smallest index on the stack that
+	// it can reach.
 	index, low []int
 	onStack    []bool
 	stack      []int
@@ -26,8 +26,8 @@ type tarjan struct {
 	components [][]int
 }
 
-// components returns the components of more than one transaction, of the graph
-// that has only edges of the allowed kinds.
+// components returns the components of more than one transaction, using only edges of the allowed
+// kinds.
 func (g *graph) components(allowed kinds) [][]int {
 	n := len(g.out)
 	t := &tarjan{graph: g, allowed: allowed, index: make([]int, n), low: make([]int, n), onStack: make([]bool, n)}
@@ -58,7 +58,7 @@ func (t *tarjan) visit(i int) {
 	}
 }
 
-// pop takes the component off the stack that was entered at i.
+// pop pops the component whose root is i.
 func (t *tarjan) pop(i int) {
 	var component []int
 	for {

@@ -15,7 +15,7 @@ func (g *graph) add(from, to int, kind Kind, why string) {
 	}
 }
 
-// graph builds all edges between transactions that have certainly been made.
+// graph builds the edges between the transactions that certainly committed.
 func (a *analysis) graph() *graph {
 	g := &graph{out: make([][]Edge, len(a.history))}
 	a.findUnread()
@@ -32,13 +32,12 @@ func (a *analysis) graph() *graph {
 	return g
 }
 
-// addWrites adds the order of the appends to a key. Those that nobody has read
-// follow all that somebody has.
+// addWrites adds the ww edges of a key. Appends that were never read follow all that were.
 func (a *analysis) addWrites(g *graph, key string) {
 	var last *element
 	for _, value := range a.orders[key] {
 		e := element{key, value}
-		if !a.made[a.writers[e]] {
+		if !a.committed[a.writers[e]] {
 			continue
 		}
 		if last != nil {
@@ -54,8 +53,8 @@ func (a *analysis) addWrites(g *graph, key string) {
 	}
 }
 
-// findUnread finds the appends to each key that were made and are in no list. Lists
-// only grow, so that whoever did not read them comes before.
+// findUnread finds the committed appends that no read has. Lists only grow, so every read of the
+// key precedes them.
 func (a *analysis) findUnread() {
 	read := map[element]bool{}
 	for key, values := range a.orders {
@@ -65,7 +64,7 @@ func (a *analysis) findUnread() {
 	}
 	a.unread = map[string][]element{}
 	for e, writer := range a.writers {
-		if a.made[writer] && !read[e] && !a.lost[e] {
+		if a.committed[writer] && !read[e] && !a.lost[e] {
 			a.unread[e.key] = append(a.unread[e.key], e)
 		}
 	}
@@ -74,38 +73,38 @@ func (a *analysis) findUnread() {
 	}
 }
 
-// addRead adds who made the list that was read, and who changed it next.
+// addRead adds the wr edge from the list's last writer, and the rw edges to its next writers.
 func (a *analysis) addRead(g *graph, r read) {
 	list := r.outside()
 	if len(list) > 0 {
 		e := element{r.key, list[len(list)-1]}
-		if writer := a.writers[e]; a.made[writer] {
-			g.add(writer, r.by, WR, fmt.Sprintf("%v is the last that it has read", e))
+		if writer := a.writers[e]; a.committed[writer] {
+			g.add(writer, r.by, WR, fmt.Sprintf("read %v as the last element", e))
 		}
 	}
 	for _, e := range a.next(r.key, len(list)) {
-		g.add(r.by, a.writers[e], RW, fmt.Sprintf("has not read %v", e))
+		g.add(r.by, a.writers[e], RW, fmt.Sprintf("did not read %v", e))
 	}
 }
 
-// next returns what follows upon the first n elements of a key's list: one
-// element, or several of which it is not known which is the first.
+// next returns the element that follows the first n of a key's list, or several if their order is
+// unknown.
 func (a *analysis) next(key string, n int) []element {
 	for _, value := range a.orders[key][n:] {
-		if e := (element{key, value}); a.made[a.writers[e]] {
+		if e := (element{key, value}); a.committed[a.writers[e]] {
 			return []element{e}
 		}
 	}
 	return a.unread[key]
 }
 
-// addProcesses adds an edge from each transaction that is OK to the next one
-// of its process. One of unknown outcome may be made later than the next one.
+// addProcesses adds an edge from each OK transaction to the next one of its process. An
+// indeterminate transaction may commit after the next one.
 func (a *analysis) addProcesses(g *graph) {
 	former := map[int]int{}
 	for _, i := range a.byCall() {
 		process := a.history[i].Process
-		if from, ok := former[process]; ok && a.made[i] {
+		if from, ok := former[process]; ok && a.committed[i] {
 			g.add(from, i, Process, "")
 		}
 		if a.history[i].Outcome == OK {
@@ -114,7 +113,7 @@ func (a *analysis) addProcesses(g *graph) {
 	}
 }
 
-// byCall returns the transactions in the order in which they began.
+// byCall returns the transactions in invocation order.
 func (a *analysis) byCall() []int {
 	order := make([]int, len(a.history))
 	for i := range order {

@@ -16,9 +16,9 @@ func ExampleCheck() {
 		fmt.Println(anomaly)
 	}
 	// Output:
-	// G2-item: each comes before the next one:
-	// 	T0 -rw-> T1 (has not read x+1)
-	// 	T1 -rw-> T0 (has not read y+1)
+	// G2-item: dependency cycle, want none:
+	// 	T0 -rw-> T1 (did not read x+1)
+	// 	T1 -rw-> T0 (did not read y+1)
 	// 	T0 [1-4] of process 1: [x=[] y+1]
 	// 	T1 [2-3] of process 2: [y=[] x+1]
 }

@@ -6,33 +6,33 @@ import "fmt"
 type Outcome int
 
 const (
-	// OK says that the transaction was made.
+	// OK means that the transaction committed.
 	OK Outcome = iota
-	// Failed says that it was certainly not made, and never will be.
+	// Failed means that it did not commit and never will.
 	Failed
-	// Unknown says that it may have been made, or may be yet.
+	// Unknown means that it may have committed, or may still commit.
 	Unknown
 )
 
 // Transaction is one transaction as its client saw it.
 type Transaction struct {
-	// Process is who made it: one that makes one transaction at a time.
+	// Process identifies the client, which runs one transaction at a time.
 	Process int
-	// Call and Return are when it began and ended. Return does not count when
-	// the outcome is unknown.
+	// Call and Return are the start and end on a clock that all clients share, such as a counter.
+	// Equal instants are concurrent. Return is ignored if the outcome is unknown.
 	Call, Return int64
 	Outcome      Outcome
 	Ops          []Op
 }
 
-// Op is a micro-operation, made by Append or Read.
+// Op is a micro-operation, created by Append or Read.
 type Op struct {
 	Key string
-	// Reads tells a read from an append.
+	// Reads is set for a read.
 	Reads bool
 	// Element is what was appended.
 	Element int
-	// List is what was read.
+	// List is what was read, including the transaction's own earlier appends.
 	List []int
 }
 
@@ -46,8 +46,7 @@ func Read(key string, list ...int) Op {
 	return Op{Key: key, Reads: true, List: list}
 }
 
-// shownMax is how much of the end of a list is shown: what was appended last
-// is what anomalies are about.
+// shownMax limits the printed elements of a list. Anomalies concern the last ones.
 const shownMax = 8
 
 // String returns the operation as text, such as "x+3" or "x=[1 2]", and for a
@@ -71,15 +70,15 @@ type element struct {
 
 func (e element) String() string { return fmt.Sprintf("%s+%d", e.key, e.value) }
 
-// read is a read of a transaction that is OK.
+// read is a read of a committed transaction.
 type read struct {
 	by  int
 	key string
-	// list is all that was read, own the number of elements at its end that
-	// the transaction had appended before.
+	// list is the result, and own is the number of its last elements that the transaction itself
+	// appended.
 	list []int
 	own  int
 }
 
-// outside is what the read has seen of other transactions.
+// outside returns the elements that other transactions appended.
 func (r read) outside() []int { return r.list[:max(len(r.list)-r.own, 0)] }

@@ -13,7 +13,8 @@ func (a *analysis) checkInside() {
 }
 
 func (a *analysis) checkTransaction(i int, tx Transaction) {
-	// whole lists were read before, of others only the own end is known.
+	// whole marks the keys that were read before. For other keys, only the transaction's own
+	// appends are known.
 	whole, ends := map[string]bool{}, map[string][]int{}
 	for _, op := range tx.Ops {
 		expected := ends[op.Key]
@@ -23,15 +24,15 @@ func (a *analysis) checkTransaction(i int, tx Transaction) {
 		}
 		at := len(op.List) - len(expected)
 		if at < 0 || whole[op.Key] && at > 0 || !slices.Equal(op.List[at:], expected) {
-			a.reportKey(op.Key, Internal, "T%d has read %v, but had read and appended %v", i, op, Read(op.Key, expected...))
+			a.reportKey(op.Key, Internal, "T%d read %v, which contradicts its own earlier reads and appends %v", i, op, Read(op.Key, expected...))
 		}
 		whole[op.Key], ends[op.Key] = true, op.List
 	}
 }
 
-// checkLists looks at each list by itself.
+// checkLists checks each read in isolation.
 func (a *analysis) checkLists() {
-	// Each element is reported once: all later lists have it, too.
+	// Report each element once, because all later reads have it too.
 	reported := map[element]bool{}
 	for _, r := range a.reads {
 		a.checkElements(r, reported)
@@ -52,26 +53,25 @@ func (a *analysis) checkElements(r read, reported map[element]bool) {
 		if name != G1a {
 			a.broken[r.key] = true
 		}
-		a.report(name, "T%d has read %v: %s %v", r.by, Read(r.key, r.list...), what, e)
+		a.report(name, "T%d read %v: %s %v", r.by, Read(r.key, r.list...), what, e)
 	}
 }
 
-// wrong says what is wrong with an element of a list.
+// wrong describes what is wrong with an element of a read.
 func (a *analysis) wrong(e element, again bool) (Name, string) {
 	writer, known := a.writers[e]
 	switch {
 	case !known:
-		return Phantom, "nobody has appended"
+		return Phantom, "no transaction appended"
 	case again:
-		return Duplicate, "twice"
+		return Duplicate, "it has a duplicate of"
 	case a.history[writer].Outcome == Failed:
-		return G1a, "a failed transaction has appended"
+		return G1a, "a failed transaction appended"
 	}
 	return "", ""
 }
 
-// checkEnd reports a list that ends with an append of another transaction that
-// was not its last one to the key.
+// checkEnd reports a read that ends with an intermediate append of another transaction.
 func (a *analysis) checkEnd(r read) {
 	list := r.outside()
 	if len(list) == 0 {
@@ -83,7 +83,7 @@ func (a *analysis) checkEnd(r read) {
 		return
 	}
 	if last := a.lastAppend(writer, r.key); last != e.value {
-		a.report(G1b, "T%d has read %v: T%d appends %d after %d", r.by, Read(r.key, list...), writer, last, e.value)
+		a.report(G1b, "T%d read %v, but T%d appends %d after %d", r.by, Read(r.key, list...), writer, last, e.value)
 	}
 }
 
@@ -97,8 +97,8 @@ func (a *analysis) lastAppend(by int, key string) int {
 	return last
 }
 
-// checkLost reports acknowledged appends that are in no list, although a
-// transaction that has read the key began after they were made.
+// checkLost reports acknowledged appends that no read has, although a read of the key started after
+// they completed.
 func (a *analysis) checkLost() {
 	latest := a.latestReads()
 	for i, tx := range a.history {
@@ -112,13 +112,13 @@ func (a *analysis) checkLost() {
 			}
 			if !slices.Contains(a.orders[op.Key], op.Element) {
 				a.lost[element{op.Key, op.Element}] = true
-				a.report(LostAppend, "%v of T%d has returned at %d, T%d began at %d, and nobody has read it", op, i, tx.Return, reader, a.history[reader].Call)
+				a.report(LostAppend, "%v of T%d was acknowledged at %d, but no read has it, although T%d started at %d", op, i, tx.Return, reader, a.history[reader].Call)
 			}
 		}
 	}
 }
 
-// latestReads returns for each key which of the readers began last.
+// latestReads returns the reader of each key that started last.
 func (a *analysis) latestReads() map[string]int {
 	latest := map[string]int{}
 	for _, r := range a.reads {

@@ -5,19 +5,18 @@ import (
 	"slices"
 )
 
-// moment is when a transaction began or ended.
+// moment is the start or the end of a transaction.
 type moment struct {
 	at   int64
 	ends bool
 	of   int
 }
 
-// addRealtime adds edges from transactions that had ended to those that began
-// afterwards; not all of them, but so many that all others follow: whoever
-// began after T had ended also came after everybody who was before T.
+// addRealtime adds the transitive reduction of the real-time order: enough edges from completed
+// transactions to later ones that all others follow.
 func (a *analysis) addRealtime(g *graph) {
-	// latest are those that have ended and that nobody who has ended came
-	// after; before has what latest was when a transaction began.
+	// latest holds the completed transactions that no other completed one follows. before holds the
+	// value of latest at each transaction's start.
 	var latest []int
 	before := make(map[int][]int)
 	for _, m := range a.moments() {
@@ -40,13 +39,12 @@ func (a *analysis) addRealtime(g *graph) {
 	}
 }
 
-// moments returns when transactions that were made began and ended, in their
-// order. At the same instant the beginnings are first: these are concurrent.
-// One of unknown outcome never ends.
+// moments returns the starts and ends of committed transactions in order. At equal instants starts
+// come first, which makes the transactions concurrent. An indeterminate transaction never ends.
 func (a *analysis) moments() []moment {
 	var moments []moment
 	for i, tx := range a.history {
-		if a.made[i] {
+		if a.committed[i] {
 			moments = append(moments, moment{tx.Call, false, i})
 		}
 		if tx.Outcome == OK {

@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// TestSameHistoryGivesTheSameReport takes all anomalous histories for parts of
-// one, so that there is much to report, and in no order of its own.
-func TestSameHistoryGivesTheSameReport(t *testing.T) {
+// All anomalous histories are combined into one, so that there is much to report in no natural
+// order.
+func TestReportIsDeterministic(t *testing.T) {
 	var history []Transaction
 	names := make([]string, 0, len(anomalous))
 	for name, c := range anomalous {
@@ -27,8 +27,8 @@ func TestSameHistoryGivesTheSameReport(t *testing.T) {
 			history = append(history, tx)
 		}
 	}
-	// Two that have lost each other's updates in many lists: of which one the
-	// report tells is the question.
+	// Two transactions lost each other's updates in many lists. The report must always choose the
+	// same one.
 	var one, two, three []Op
 	for i := range 20 {
 		key := fmt.Sprint("both ", i)

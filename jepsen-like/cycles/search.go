@@ -2,17 +2,15 @@ package cycles
 
 import "slices"
 
-// pattern is a kind of cycle: which edges it may have, and whether exactly one
-// of them is rw.
+// pattern is a class of cycles: the edges that it allows, and whether exactly one of them is rw.
 type pattern struct {
 	name    Name
 	allowed kinds
 	single  bool
 }
 
-// patterns returns what to look for, the most telling first: a cycle that
-// needs neither processes nor real time says more, and so does one of fewer
-// kinds of edges.
+// patterns returns the classes to search for, most informative first: those without process or
+// real-time edges, and those with fewer kinds of edges.
 func patterns() []pattern {
 	var all []pattern
 	for _, more := range []kinds{0, of(Process), of(Process, Realtime)} {
@@ -25,15 +23,14 @@ func patterns() []pattern {
 	return all
 }
 
-// anomalies returns the cycles: of each component the shortest one of the
-// first pattern that it has.
+// anomalies returns, for each component, the shortest cycle of the first pattern that it contains.
 func (g *graph) anomalies(history []Transaction) []Anomaly {
 	var found []Anomaly
-	told := make([]bool, len(g.out))
+	reported := make([]bool, len(g.out))
 	for _, p := range patterns() {
 		for _, component := range g.components(p.allowed) {
-			// A component that holds a cycle already told is explained by it.
-			if slices.ContainsFunc(component, func(i int) bool { return told[i] }) {
+			// Skip a component that contains a cycle that is already reported.
+			if slices.ContainsFunc(component, func(i int) bool { return reported[i] }) {
 				continue
 			}
 			cycle := newSearch(g, component).shortest(p)
@@ -41,7 +38,7 @@ func (g *graph) anomalies(history []Transaction) []Anomaly {
 				cycle = shorten(cycle, history)
 			}
 			for _, edge := range cycle {
-				told[edge.From] = true
+				reported[edge.From] = true
 			}
 			if cycle != nil {
 				found = append(found, cycleAnomaly(p.name, cycle, history))
@@ -51,12 +48,12 @@ func (g *graph) anomalies(history []Transaction) []Anomaly {
 	return found
 }
 
-// search looks for paths inside of one component.
+// search finds paths within one component.
 type search struct {
 	*graph
 	component []int
 	inside    map[int]bool
-	// by has the edge that each transaction was first reached by.
+	// by holds the edge by which each transaction was first reached.
 	by map[int]Edge
 }
 
@@ -69,8 +66,8 @@ func newSearch(g *graph, component []int) *search {
 	return s
 }
 
-// shortest returns the shortest cycle of a pattern, or nil. It goes through
-// the first edges of all cycles, and looks for the way back.
+// shortest returns the shortest cycle of a pattern, or nil. It tries each possible first edge and
+// searches for a path back.
 func (s *search) shortest(p pattern) []Edge {
 	rest := p.allowed
 	if p.single {
@@ -94,8 +91,7 @@ func (s *search) shortest(p pattern) []Edge {
 	return best
 }
 
-// path returns the shortest path, or nil. With a positive limit it gives up on
-// paths that are not shorter.
+// path returns the shortest path, or nil. A positive limit bounds its length.
 func (s *search) path(from, to int, allowed kinds, limit int) []Edge {
 	clear(s.by)
 	s.by[from] = Edge{From: from, To: from}
@@ -113,7 +109,7 @@ func (s *search) path(from, to int, allowed kinds, limit int) []Edge {
 	return nil
 }
 
-// step adds to next what is reached from i for the first time.
+// step appends the transactions that are first reached from i to next.
 func (s *search) step(i int, allowed kinds, next []int) []int {
 	for _, edge := range s.out[i] {
 		if _, known := s.by[edge.To]; known || !allowed.has(edge.Kind) || !s.inside[edge.To] {
@@ -135,10 +131,9 @@ func (s *search) trace(from, to int) []Edge {
 	return path
 }
 
-// shorten replaces detours of a cycle by an edge of real time that was left
-// out of the graph because the detour implies it. The first edge stays: it may
-// be the only rw. The name stays true, since the shorter cycle would have been
-// found before under a name that comes before.
+// shorten replaces detours in a cycle with the real-time edges that they imply. It keeps the first
+// edge, which may be the only rw. The cycle's name stays valid: otherwise an earlier pattern would
+// have found the shorter cycle.
 func shorten(cycle []Edge, history []Transaction) []Edge {
 	for i := 1; i < len(cycle); i++ {
 		for j := len(cycle) - 1; j > i; j-- {

@@ -9,7 +9,7 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// serial makes histories as a store does that runs one transaction at a time.
+// serial generates the histories of a store that runs one transaction at a time.
 type serial struct {
 	random *rand.Rand
 	lists  map[string][]int
@@ -19,9 +19,8 @@ type serial struct {
 	keys  int
 }
 
-// serialHistory returns a history of n transactions in the order in which they
-// were made. The k-th was made at 100*k, and began and ended around that. The
-// last one has read everything.
+// serialHistory returns n transactions in commit order. The k-th commits at 100*k, between its call
+// and its return. The last one reads everything.
 func serialHistory(seed uint64, n, processes, keys int) []Transaction {
 	s := &serial{random: rand.New(rand.NewPCG(seed, 1)), lists: map[string][]int{}, calls: make([]int64, processes), keys: keys}
 	var history []Transaction
@@ -39,7 +38,7 @@ func serialHistory(seed uint64, n, processes, keys int) []Transaction {
 
 func (s *serial) key(k int) string { return fmt.Sprint("k", k) }
 
-// transaction makes one at this moment, unless its process is still busy.
+// transaction runs a transaction at now, unless its process is still busy.
 func (s *serial) transaction(now int64) (Transaction, bool) {
 	process := s.random.IntN(len(s.calls))
 	if s.calls[process] >= now {
@@ -94,22 +93,22 @@ func FuzzSerialHistoriesAreAccepted(f *testing.F) {
 	})
 }
 
-// TestPlantedCorruptionsAreFound breaks serial histories in ways that a broken
-// store would, and wants each to be found wherever it could be planted.
-func TestPlantedCorruptionsAreFound(t *testing.T) {
-	for name, plant := range map[string]func(*planting) bool{
-		"a read is stale":                       (*planting).staleRead,
-		"the last append is lost":               (*planting).loseAppend,
-		"a failed transaction was made":         (*planting).applyFailed,
-		"two elements change places":            (*planting).swap,
-		"an append is made twice":               (*planting).double,
-		"a transaction is made after its end":   (*planting).late,
-		"a transaction does not see its append": (*planting).forgetOwn,
+// TestInjectedCorruptionsAreFound corrupts serial histories as a faulty store would. Every injected
+// corruption must be detected.
+func TestInjectedCorruptionsAreFound(t *testing.T) {
+	for name, plant := range map[string]func(*corrupter) bool{
+		"a read is stale":                            (*corrupter).staleRead,
+		"the last append is lost":                    (*corrupter).loseAppend,
+		"a failed transaction is applied":            (*corrupter).applyFailed,
+		"two elements change places":                 (*corrupter).swap,
+		"an append is applied twice":                 (*corrupter).double,
+		"a transaction is applied after it returned": (*corrupter).late,
+		"a transaction does not see its append":      (*corrupter).forgetOwn,
 	} {
 		t.Run(name, func(t *testing.T) {
 			planted := 0
 			for seed := range uint64(tier.Pick(10, 200)) {
-				p := &planting{rand.New(rand.NewPCG(seed, 3)), serialHistory(seed, 120, 6, 3)}
+				p := &corrupter{rand.New(rand.NewPCG(seed, 3)), serialHistory(seed, 120, 6, 3)}
 				if !plant(p) {
 					continue
 				}
@@ -119,20 +118,20 @@ func TestPlantedCorruptionsAreFound(t *testing.T) {
 				}
 			}
 			if planted < tier.Pick(5, 100) {
-				t.Errorf("it was planted %d times only", planted)
+				t.Errorf("it was injected only %d times", planted)
 			}
 		})
 	}
 }
 
-type planting struct {
+type corrupter struct {
 	random  *rand.Rand
 	history []Transaction
 }
 
-// reads visits the reads of transactions that are OK, from a random one on,
-// until visit is content.
-func (p *planting) reads(visit func(tx *Transaction, op *Op) bool) bool {
+// reads visits the reads of committed transactions, starting at a random one, until visit returns
+// true.
+func (p *corrupter) reads(visit func(tx *Transaction, op *Op) bool) bool {
 	start := p.random.IntN(len(p.history))
 	for i := range p.history {
 		tx := &p.history[(start+i)%len(p.history)]
@@ -145,7 +144,7 @@ func (p *planting) reads(visit func(tx *Transaction, op *Op) bool) bool {
 	return false
 }
 
-func (p *planting) writer(key string, value int) Transaction {
+func (p *corrupter) writer(key string, value int) Transaction {
 	for _, tx := range p.history {
 		if slices.ContainsFunc(tx.Ops, func(o Op) bool { return !o.Reads && o.Key == key && o.Element == value }) {
 			return tx
@@ -154,8 +153,8 @@ func (p *planting) writer(key string, value int) Transaction {
 	return Transaction{}
 }
 
-// staleRead takes from a read the last element, which was acknowledged before.
-func (p *planting) staleRead() bool {
+// staleRead removes a read's last element, which was acknowledged before the read.
+func (p *corrupter) staleRead() bool {
 	return p.reads(func(tx *Transaction, op *Op) bool {
 		n := len(op.List)
 		if n == 0 {
@@ -170,8 +169,8 @@ func (p *planting) staleRead() bool {
 	})
 }
 
-// loseAppend takes an acknowledged element from all reads.
-func (p *planting) loseAppend() bool {
+// loseAppend removes an acknowledged element from all reads.
+func (p *corrupter) loseAppend() bool {
 	last := p.history[len(p.history)-1]
 	for _, op := range last.Ops {
 		for _, value := range op.List {
@@ -189,7 +188,7 @@ func (p *planting) loseAppend() bool {
 }
 
 // applyFailed turns a transaction whose appends were read into a failed one.
-func (p *planting) applyFailed() bool {
+func (p *corrupter) applyFailed() bool {
 	return p.reads(func(_ *Transaction, op *Op) bool {
 		if len(op.List) == 0 {
 			return false
@@ -205,7 +204,7 @@ func (p *planting) applyFailed() bool {
 }
 
 // swap exchanges two elements in one read, of several that have both.
-func (p *planting) swap() bool {
+func (p *corrupter) swap() bool {
 	return p.reads(func(_ *Transaction, op *Op) bool {
 		if len(op.List) < 3 {
 			return false
@@ -216,7 +215,7 @@ func (p *planting) swap() bool {
 	})
 }
 
-func (p *planting) double() bool {
+func (p *corrupter) double() bool {
 	return p.reads(func(_ *Transaction, op *Op) bool {
 		if len(op.List) == 0 {
 			return false
@@ -227,7 +226,7 @@ func (p *planting) double() bool {
 }
 
 // late moves the reader of an element to before its append began.
-func (p *planting) late() bool {
+func (p *corrupter) late() bool {
 	return p.reads(func(tx *Transaction, op *Op) bool {
 		if len(op.List) == 0 {
 			return false
@@ -241,7 +240,7 @@ func (p *planting) late() bool {
 	})
 }
 
-func (p *planting) forgetOwn() bool {
+func (p *corrupter) forgetOwn() bool {
 	return p.reads(func(tx *Transaction, op *Op) bool {
 		n := len(op.List)
 		if n == 0 {

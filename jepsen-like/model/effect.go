@@ -11,27 +11,27 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// ErrUnknown is matched by the error of a request that the model does not know.
-var ErrUnknown = errors.New("not known to the model")
+// ErrUnknown is matched by the error for a request whose result the model cannot compute.
+var ErrUnknown = errors.New("unknown to the model")
 
-// Effect is what a write makes of the items that it touches, by item.
+// Effect maps each item that a write touches to its new value.
 type Effect map[string]Value
 
-// Refusal is why a tree refuses a request, in the words of the HTTP contract.
+// Refusal is the rejection of a request, with the HTTP API's code.
 type Refusal struct {
-	// Code is empty if the tree does not refuse.
+	// Code is empty if the request is accepted.
 	Code     string
 	Revision uint64
 }
 
-// Effect returns what a write would make of the tree as it is, or why it would be
-// refused. The error matches ErrUnknown if the model cannot say.
+// Effect returns what a write would change, or why it would be rejected. The error matches
+// ErrUnknown if the model cannot tell.
 func (t *Tree) Effect(request history.Request) (Effect, Refusal, error) {
 	effect, refusal, _, err := t.Decide(request)
 	return effect, refusal, err
 }
 
-// Decide is Effect with what each operation of a transaction gives.
+// Decide is like Effect, and also returns the result of each operation of a transaction.
 func (t *Tree) Decide(request history.Request) (Effect, Refusal, []any, error) {
 	conditions, operations, err := clauses(request)
 	if err != nil {
@@ -56,7 +56,7 @@ func (t *Tree) Decide(request history.Request) (Effect, Refusal, []any, error) {
 	return effect, Refusal{}, results, nil
 }
 
-// clauses returns a write as the transaction that it is.
+// clauses converts a write to an equivalent transaction.
 func clauses(request history.Request) (conditions, operations []history.Clause, err error) {
 	switch request.Function {
 	case history.Transact:
@@ -75,8 +75,7 @@ func clauses(request history.Request) (conditions, operations []history.Clause, 
 	return conditions, []history.Clause{{Function: request.Function, Item: request.Item, Value: value}}, nil
 }
 
-// depends returns the refusal of a write whose keeper is not there, or whose lock is
-// not the one that its token was given for.
+// depends rejects a write whose owner is missing, or whose fencing token is not that of the lock.
 func (t *Tree) depends(request history.Request) (Refusal, error) {
 	if request.While != "" && !t.Has(request.While) {
 		return Refusal{history.NotFound, t.Revision}, nil
@@ -88,15 +87,15 @@ func (t *Tree) depends(request history.Request) (Refusal, error) {
 	case lock == nil:
 		return Refusal{history.NotFound, t.Revision}, nil
 	case lock.created == 0:
-		return Refusal{}, fmt.Errorf("%w: since when %s is there", ErrUnknown, request.Held)
+		return Refusal{}, fmt.Errorf("%w: the creation revision of %s", ErrUnknown, request.Held)
 	case lock.created != request.Token:
 		return Refusal{history.Conflict, lock.created}, nil
 	}
 	return Refusal{}, nil
 }
 
-// condition returns the refusal of a condition that does not hold. It names the
-// newest change at or beneath the item, where there is one.
+// condition returns the rejection for a condition that does not hold. It names the newest change at
+// or under the item, if there is one.
 func (t *Tree) condition(c history.Clause) (Refusal, error) {
 	v, modified := t.Get(c.Item)
 	code := ""
@@ -128,8 +127,8 @@ func (t *Tree) condition(c history.Clause) (Refusal, error) {
 	return Refusal{code, cmp.Or(modified, t.Revision)}, nil
 }
 
-// operation adds an operation to the effect of those before it, and returns what
-// it gives. A get, which the contract does not have, gives what is there.
+// operation adds an operation to effect and returns its result. A get, which the HTTP API lacks,
+// returns the current value.
 func (t *Tree) operation(effect Effect, c history.Clause) (any, Refusal, error) {
 	old, touched := effect[c.Item]
 	if !touched {
@@ -155,7 +154,7 @@ func (t *Tree) operation(effect Effect, c history.Clause) (any, Refusal, error) 
 	return result, Refusal{}, err
 }
 
-// change returns what an operation makes of a value, and what it gives.
+// change returns the new value and the result of an operation.
 func change(function history.Function, old Value, value any) (now, result any, err error) {
 	switch function {
 	case history.Insert, history.Update, history.Put, history.Set:
@@ -170,7 +169,7 @@ func change(function history.Function, old Value, value any) (now, result any, e
 	return nil, nil, fmt.Errorf("%w: operation %s", ErrUnknown, function)
 }
 
-// merge sets a value into what is there: an object into an object by its members.
+// merge merges value into old. Objects merge by member, and other values replace.
 func merge(old Value, value any) any {
 	members, ok := value.(map[string]any)
 	before, had := old.JSON.(map[string]any)
@@ -185,7 +184,7 @@ func merge(old Value, value any) any {
 	return merged
 }
 
-// integer returns an integer as it is in a tree. Nothing counts as zero.
+// integer converts a value to an integer. nil counts as 0.
 func integer(v any) (int64, error) {
 	switch v := v.(type) {
 	case nil:

@@ -10,8 +10,8 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// Leaves is what has become of leaves, by their items: the JSON of each, empty
-// for what is gone. Objects and arrays without children are not told.
+// Leaves maps each changed leaf to its new JSON, or to "" if it was deleted. Empty objects and
+// arrays are omitted.
 type Leaves map[string]string
 
 // Changed returns which leaves the effect changes.
@@ -24,7 +24,7 @@ func (t *Tree) Changed(effect Effect) Leaves {
 	return all
 }
 
-// Told returns which leaves the changes of a feed change, by their own word.
+// Told returns the leaves that a feed's changes claim to change.
 func Told(changes []history.Change) (Leaves, error) {
 	all := Leaves{}
 	for _, change := range changes {
@@ -47,7 +47,7 @@ func Told(changes []history.Change) (Leaves, error) {
 	return all, nil
 }
 
-// add adds in what the leaves of two values at an item differ.
+// add adds the leaves in which two values of an item differ.
 func (l Leaves) add(item string, was, is Value) {
 	before, after := Leaves{}, Leaves{}
 	before.gather(item, was)
@@ -83,7 +83,6 @@ func (l Leaves) gather(item string, v Value) {
 	}
 }
 
-// text returns the JSON of a value, which always has one.
 func text(v any) string {
 	text, err := json.Marshal(v)
 	if err != nil {

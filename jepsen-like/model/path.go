@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// ParsePath returns the keys of a path as changes have it: joined by dots, and
-// quoted as JSON strings where they must be.
+// ParsePath splits a path in the change feed's format: keys joined by dots, and quoted as JSON
+// strings where necessary.
 func ParsePath(text string) ([]string, error) {
 	var keys []string
 	for rest := text; rest != ""; {
@@ -23,7 +23,7 @@ func ParsePath(text string) ([]string, error) {
 	return keys, nil
 }
 
-// firstKey returns the first key of a path, and how long its text is.
+// firstKey returns the first key of a path and the length of its text.
 func firstKey(text string) (string, int, error) {
 	if !strings.HasPrefix(text, `"`) {
 		key, _, _ := strings.Cut(text, ".")
@@ -35,7 +35,7 @@ func firstKey(text string) (string, int, error) {
 	return key, int(decoder.InputOffset()), err
 }
 
-// keysOf returns the keys of an item as requests have it.
+// keysOf splits an item in the format of history.Request.
 func keysOf(item string) []string {
 	if item == "" {
 		return nil

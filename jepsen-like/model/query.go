@@ -9,15 +9,15 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// query is what the model knows of queries: how many children of an item fulfil
-// conditions, up to a limit.
+// query is the only query that the model knows: a count of the children that match conditions, up
+// to a limit.
 type query struct {
 	Form  string                     `json:"_"`
 	Where map[string]json.RawMessage `json:"where"`
 	Limit int                        `json:"limit"`
 }
 
-// matches reports whether a condition of this name holds.
+// matches evaluates a "matches" condition.
 func (t *Tree) matches(c history.Clause) (bool, error) {
 	var q query
 	if err := json.Unmarshal(c.Query, &q); err != nil || q.Form != "$count" {
@@ -43,7 +43,7 @@ func (t *Tree) matches(c history.Clause) (bool, error) {
 	return string(c.Result) == strconv.Itoa(count), nil
 }
 
-// chooses reports whether a child fulfils all conditions.
+// chooses reports whether a child matches all conditions.
 func (q query) chooses(key string, child *node) (bool, error) {
 	for field, condition := range q.Where {
 		wanted, err := parse(condition)
@@ -61,7 +61,7 @@ func (q query) chooses(key string, child *node) (bool, error) {
 	return true, nil
 }
 
-// field returns the value of a child, nil if there is none.
+// field returns the value of a child, or nil.
 func (n *node) field(key string) any {
 	if child := n.children[key]; child != nil {
 		return child.value()
@@ -69,7 +69,7 @@ func (n *node) field(key string) any {
 	return nil
 }
 
-// compare reports whether a value is the one wanted, or what an operator wants.
+// compare reports whether has equals wanted, or satisfies its operators.
 func compare(has, wanted any) (bool, error) {
 	operators, ok := wanted.(map[string]any)
 	if !ok {

@@ -10,29 +10,28 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// Tree is a state of the tree. Make one with New or Parse.
+// Tree is the state at one revision. Create one with New or Parse.
 type Tree struct {
-	// Revision is that of the newest change.
+	// Revision is the revision of the newest change.
 	Revision uint64
 	root     *node
-	// base is the revision with which it began: who has changed what until then
-	// is not known.
+	// base is the revision at which the tree was parsed. Earlier changes are unknown.
 	base uint64
 }
 
 // node is an item.
 type node struct {
-	// leaf is the value of one that is neither an object nor an array.
+	// leaf is the value of an item that is neither an object nor an array.
 	leaf any
-	// children are those of an object or an array, by key; nil for a leaf.
+	// children holds the members of an object or an array by key. It is nil for a leaf.
 	children map[string]*node
 	array    bool
-	// created is the revision that made it, and modified the newest one at or
-	// beneath it; 0 if that is not known.
+	// created is the revision that created the item, and modified the newest one at or under it.
+	// Each is 0 if it is unknown.
 	created, modified uint64
 }
 
-// Value is what stands at an item, if anything does.
+// Value is an item's value. Is is false for a missing item.
 type Value struct {
 	// JSON is a plain value with json.Number for numbers.
 	JSON any
@@ -42,8 +41,8 @@ type Value struct {
 // New returns an empty tree of revision 0.
 func New() *Tree { return &Tree{root: nodeOf(map[string]any{}, 0)} }
 
-// Parse returns the tree of a revision whose root has this JSON. It does not know
-// which revision has made or modified what, but that none is greater.
+// Parse returns the tree at a revision, given the JSON of its root. The revisions of its items are
+// unknown, except that none is greater.
 func Parse(revision uint64, text json.RawMessage) (*Tree, error) {
 	root, err := parse(text)
 	if err != nil {
@@ -52,7 +51,7 @@ func Parse(revision uint64, text json.RawMessage) (*Tree, error) {
 	return &Tree{Revision: revision, root: nodeOf(root, 0), base: revision}, nil
 }
 
-// parse reads a value as trees hold it.
+// parse decodes JSON with json.Number for numbers.
 func parse(text json.RawMessage) (any, error) {
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
@@ -63,7 +62,7 @@ func parse(text json.RawMessage) (any, error) {
 	return v, nil
 }
 
-// nodeOf returns the node of a value that a revision has made.
+// nodeOf returns the node of a value that was created at revision.
 func nodeOf(v any, revision uint64) *node {
 	n := &node{leaf: v, created: revision, modified: revision}
 	switch v := v.(type) {
@@ -113,8 +112,7 @@ func (t *Tree) find(path []string) *node {
 	return n
 }
 
-// Get returns what stands at an item, and the newest revision at or beneath it, 0 if
-// that is not known.
+// Get returns an item's value and the newest revision at or under it, which is 0 if it is unknown.
 func (t *Tree) Get(item string) (Value, uint64) {
 	n := t.find(keysOf(item))
 	if n == nil {
@@ -123,22 +121,22 @@ func (t *Tree) Get(item string) (Value, uint64) {
 	return Value{n.value(), true}, n.modified
 }
 
-// Has reports whether anything stands at an item.
+// Has reports whether an item exists.
 func (t *Tree) Has(item string) bool { return t.find(keysOf(item)) != nil }
 
-// Clone returns a tree that does not change with t.
+// Clone returns a deep copy.
 func (t *Tree) Clone() *Tree { return &Tree{t.Revision, t.root.clone(), t.base} }
 
 func (n *node) clone() *node {
-	twin := *n
-	twin.children = maps.Clone(n.children)
-	for key, child := range twin.children {
-		twin.children[key] = child.clone()
+	clone := *n
+	clone.children = maps.Clone(n.children)
+	for key, child := range clone.children {
+		clone.children[key] = child.clone()
 	}
-	return &twin
+	return &clone
 }
 
-// set lets a value stand at a path, or nothing, from a revision on.
+// set stores or deletes the value at a path.
 func (t *Tree) set(path []string, v Value, revision uint64) {
 	if len(path) == 0 {
 		t.root = nodeOf(v.JSON, revision)
@@ -162,29 +160,28 @@ func (t *Tree) set(path []string, v Value, revision uint64) {
 	n.open()
 	before := n.children[last]
 	n.children[last] = nodeOf(v.JSON, revision)
-	n.children[last].continues(before)
+	n.children[last].inheritCreated(before)
 }
 
-// open makes an object of a leaf that something is to stand beneath.
+// open turns a leaf into an object, so that it can have children.
 func (n *node) open() {
 	if n.children == nil {
 		n.leaf, n.children = nil, map[string]*node{}
 	}
 }
 
-// continues lets a node, and what stands beneath it, be as old as what stood in its
-// place.
-func (n *node) continues(before *node) {
+// inheritCreated gives a node and its descendants the creation revisions of the items that they replace.
+func (n *node) inheritCreated(before *node) {
 	if before == nil {
 		return
 	}
 	n.created = before.created
 	for key, child := range n.children {
-		child.continues(before.children[key])
+		child.inheritCreated(before.children[key])
 	}
 }
 
-// Make makes an effect, which gives the tree this revision.
+// Make applies an effect as the given revision.
 func (t *Tree) Make(effect Effect, revision uint64) {
 	for item, v := range effect {
 		t.set(keysOf(item), v, revision)
@@ -192,7 +189,7 @@ func (t *Tree) Make(effect Effect, revision uint64) {
 	t.Revision = revision
 }
 
-// Follow makes the changes that a feed tells of a revision.
+// Follow applies the changes that a feed reports for a revision.
 func (t *Tree) Follow(changes []history.Change, revision uint64) error {
 	for _, change := range changes {
 		path, err := ParsePath(change.Path)

@@ -53,7 +53,7 @@ func rich(than int) history.Clause {
 	return history.Clause{Function: history.Matches, Item: "bank", Query: raw(query), Result: raw("1")}
 }
 
-func TestEffectsAreThoseOfTheContract(t *testing.T) {
+func TestEffects(t *testing.T) {
 	for _, test := range []struct {
 		name    string
 		request history.Request
@@ -82,7 +82,7 @@ func TestEffectsAreThoseOfTheContract(t *testing.T) {
 			tree := sample(t)
 			effect, refusal, results, err := tree.Decide(test.request)
 			if err != nil || refusal.Code != "" {
-				t.Fatalf("refused: %v, %v", refusal, err)
+				t.Fatalf("rejected: %v, %v", refusal, err)
 			}
 			text, err := json.Marshal(results)
 			if got := tree.Changed(effect).String(); got != test.want || string(text) != test.results || err != nil {
@@ -92,7 +92,7 @@ func TestEffectsAreThoseOfTheContract(t *testing.T) {
 	}
 }
 
-func TestRefusalsAreThoseOfTheContract(t *testing.T) {
+func TestRejections(t *testing.T) {
 	for _, test := range []struct {
 		name    string
 		request history.Request
@@ -115,7 +115,7 @@ func TestRefusalsAreThoseOfTheContract(t *testing.T) {
 	}
 }
 
-func TestWhatTheModelDoesNotKnowIsAnError(t *testing.T) {
+func TestUnknownRequestIsError(t *testing.T) {
 	unknownQuery, unknownOperator := rich(1), rich(1)
 	unknownQuery.Query = raw(`{"_":"$key"}`)
 	unknownOperator.Query = raw(`{"_":"$count","where":{"balance":{"<":1}}}`)
@@ -133,8 +133,8 @@ func TestWhatTheModelDoesNotKnowIsAnError(t *testing.T) {
 	}
 }
 
-// TestWhatWasChangedBeforeATreeBeganIsNotKnown: only that it was no later.
-func TestWhatWasChangedBeforeATreeBeganIsNotKnown(t *testing.T) {
+// Only an upper bound on their revisions is known.
+func TestChangesBeforeParseAreUnknown(t *testing.T) {
 	tree, err := model.Parse(10, raw(`{"users":{"u1":{"write":2},"u2":{"write":3}}}`))
 	if err != nil {
 		t.Fatal(err)
@@ -159,7 +159,7 @@ func TestWhatWasChangedBeforeATreeBeganIsNotKnown(t *testing.T) {
 	}
 }
 
-func TestChangesLeadFromStateToState(t *testing.T) {
+func TestFollowAppliesChanges(t *testing.T) {
 	tree := sample(t)
 	err := tree.Follow([]history.Change{
 		{Path: `users."u.2"`, New: raw(`{"write":3}`)},
@@ -189,7 +189,7 @@ func TestChangesLeadFromStateToState(t *testing.T) {
 	}
 }
 
-func TestALeafBecomesAnObjectWhenSomethingStandsBeneathIt(t *testing.T) {
+func TestLeafBecomesObjectWithChild(t *testing.T) {
 	for _, test := range []struct{ whole, path, want string }{
 		{`{"a":1}`, "a.b", `{"a":{"b":2}}`},
 		{`{"a":1}`, "a.b.c", `{"a":{"b":{"c":2}}}`},
@@ -208,7 +208,7 @@ func TestALeafBecomesAnObjectWhenSomethingStandsBeneathIt(t *testing.T) {
 	}
 }
 
-// parsed returns the value of a text, as trees hold it.
+// parsed decodes JSON as the model does.
 func parsed(t *testing.T, text string) any {
 	t.Helper()
 	tree, err := model.Parse(0, raw(text))
@@ -219,27 +219,27 @@ func parsed(t *testing.T, text string) any {
 	return whole.JSON
 }
 
-func TestAnEffectThatIsMadeIsWhatAFeedTells(t *testing.T) {
+func TestEffectMatchesFeedChanges(t *testing.T) {
 	tree := sample(t)
-	twin := tree.Clone()
+	clone := tree.Clone()
 	effect, _, err := tree.Effect(then(history.Append, "lists/k1", "6"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	told, err := model.Told([]history.Change{{Path: "lists.k1.2", New: raw("6")}})
 	if err != nil || !reflect.DeepEqual(told, tree.Changed(effect)) {
-		t.Errorf("told %v, %v, made %v", told, err, tree.Changed(effect))
+		t.Errorf("feed %v, %v, effect %v", told, err, tree.Changed(effect))
 	}
 	tree.Make(effect, 10)
 	if now, _ := tree.Get("lists/k1"); len(now.JSON.([]any)) != 3 {
 		t.Errorf("made %v", now)
 	}
-	if was, _ := twin.Get("lists/k1"); len(was.JSON.([]any)) != 2 {
-		t.Errorf("the twin has changed, too: %v", was)
+	if was, _ := clone.Get("lists/k1"); len(was.JSON.([]any)) != 2 {
+		t.Errorf("the clone changed too: %v", was)
 	}
 }
 
-func TestPathsAreReadAsTheyAreWritten(t *testing.T) {
+func TestParsePath(t *testing.T) {
 	for text, want := range map[string][]string{
 		"":             nil,
 		"users.u1":     {"users", "u1"},

@@ -13,20 +13,18 @@ import (
 
 const (
 	bankItem = "bank"
-	// accounts is their number, and deposit what each begins with: so little that
-	// transfers are refused now and then.
+	// deposit is each account's opening balance. It is low, so that some transfers are rejected.
 	accounts = 8
 	deposit  = 20
-	// readsOfBankInTen is how many of ten operations read the whole bank.
+	// readsOfBankInTen is how many of ten operations read all accounts.
 	readsOfBankInTen = 4
 )
 
-// Bank moves money between accounts, each of which is an object. Make one with
-// NewBank.
+// Bank transfers money between accounts if the balance allows it. Create one with NewBank.
 type Bank struct {
 	mu struct {
 		sync.Mutex
-		// open says that the accounts are there.
+		// open is set once the accounts exist.
 		open bool
 	}
 }
@@ -37,10 +35,10 @@ func NewBank() *Bank { return new(Bank) }
 // Name returns "bank".
 func (w *Bank) Name() string { return "bank" }
 
-// Needs returns the refusal of a transfer of more than there is.
+// Needs returns the code for a transfer that exceeds the balance.
 func (w *Bank) Needs() []string { return []string{history.Conflict} }
 
-// Next draws a transfer or a read of all accounts. First it opens them.
+// Next returns a transfer or a read of all accounts, or the write that creates the accounts.
 func (w *Bank) Next(random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -61,7 +59,7 @@ func (w *Bank) Next(random *rand.Rand, node string) history.Request {
 
 func account(number int) string { return fmt.Sprint("a", number) }
 
-// opening is the bank with all accounts.
+// opening returns the initial value of all accounts.
 func opening() json.RawMessage {
 	all := map[string]map[string]int{}
 	for i := range accounts {
@@ -70,7 +68,7 @@ func opening() json.RawMessage {
 	return jsonOf(all)
 }
 
-// transfer moves an amount on the condition that it is there.
+// transfer returns a transaction that moves an amount if the balance covers it.
 func transfer(from, to, amount int) (conditions, operations []history.Clause) {
 	balance := func(number int) string { return fmt.Sprintf("%s/%s/balance", bankItem, account(number)) }
 	enough := count(map[string]any{"$key": account(from), "balance": map[string]int{">=": amount}})
@@ -81,22 +79,21 @@ func transfer(from, to, amount int) (conditions, operations []history.Clause) {
 		}
 }
 
-// count is the query that finds out whether there is a child that fulfils the
-// conditions: it gives 1 then, else 0.
+// count returns a query whose result is 1 if some child matches where, and otherwise 0.
 func count(where map[string]any) json.RawMessage {
 	return jsonOf(map[string]any{"_": "$count", "where": where, "limit": 1})
 }
 
-// jsonOf returns the JSON of a value that always has one.
+// jsonOf returns the JSON of v, and panics if it has none.
 func jsonOf(v any) json.RawMessage {
 	text, err := json.Marshal(v)
 	if err != nil {
-		panic("workload: a value without a JSON form: " + err.Error())
+		panic("workload: cannot encode a value as JSON: " + err.Error())
 	}
 	return text
 }
 
-// Run performs the operation and takes note that the accounts are there.
+// Run performs the operation and records when the accounts exist.
 func (w *Bank) Run(ctx context.Context, client Client, request history.Request) (history.Kind, history.Answer) {
 	kind, answer := client.Do(ctx, request)
 	if kind == history.OK || answer.Code == history.Exists {
@@ -107,7 +104,7 @@ func (w *Bank) Run(ctx context.Context, client Client, request history.Request) 
 	return kind, answer
 }
 
-// Check looks for reads in which money was made or lost, or an account overdrawn.
+// Check reports reads with a wrong total or an overdrawn account.
 func (w *Bank) Check(calls []history.Call, dumps []history.Dump) []checker.Finding {
 	return checker.Bank(bankItem, accounts*deposit, calls, dumps)
 }

@@ -13,26 +13,23 @@ import (
 )
 
 const (
-	// counters is their number: so few that all clients meet on them.
+	// counters is small, so that all clients contend.
 	counters = 3
-	// impatientEvery is how many additions there are to one whose node may not
-	// try long enough, and impatience how long that is. Its outcome is often
-	// unknown, though it is made.
-	impatientEvery = 5
-	impatience     = time.Millisecond
-	// countsInTen is how many of ten operations on a counter are reads.
+	// One increment in shortTimeoutEvery has the timeout shortTimeout. Its outcome is often unknown
+	// although it is applied.
+	shortTimeoutEvery = 5
+	shortTimeout      = time.Millisecond
+	// countsInTen is how many of ten operations are reads.
 	countsInTen = 2
-	// askedUnknown is how many outcomes wait to be asked for: the oldest of more
-	// are left open.
-	askedUnknown = 100
+	// maxLookups limits the queued outcome lookups. Further outcomes stay unknown.
+	maxLookups = 100
 )
 
-// Counters adds one to a few counters, and asks for unknown outcomes. Make one
-// with NewCounters.
+// Counters increments a few counters and looks up unknown outcomes. Create one with NewCounters.
 type Counters struct {
 	mu struct {
 		sync.Mutex
-		// open are the additions of unknown outcome that can be asked for.
+		// open are the queued lookups of indeterminate increments.
 		open []history.Request
 	}
 }
@@ -43,11 +40,10 @@ func NewCounters() *Counters { return new(Counters) }
 // Name returns "counters".
 func (w *Counters) Name() string { return "counters" }
 
-// Needs returns the code of an addition that can be asked for.
+// Needs returns the code of an increment whose outcome can be looked up.
 func (w *Counters) Needs() []string { return []string{history.OutcomeUnknown} }
 
-// Next draws the question for an unknown outcome, if there is one, else a read or
-// an addition.
+// Next returns a queued lookup if there is one, and otherwise a read or an increment.
 func (w *Counters) Next(random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -64,14 +60,14 @@ func (w *Counters) Next(random *rand.Rand, node string) history.Request {
 	}
 	request.Function = history.Transact
 	request.Then = []history.Clause{{Function: history.Add, Item: request.Item, Value: json.RawMessage("1")}}
-	if random.IntN(impatientEvery) == 0 {
-		request.Timeout = impatience
+	if random.IntN(shortTimeoutEvery) == 0 {
+		request.Timeout = shortTimeout
 	}
 	return request
 }
 
-// Run performs the operation. A question that was not answered is asked again, but
-// not one to which the answer is that the cluster knows of the write no more.
+// Run performs the operation. It retries a failed lookup, unless the cluster no longer knows the
+// write.
 func (w *Counters) Run(ctx context.Context, client Client, request history.Request) (history.Kind, history.Answer) {
 	kind, answer := client.Do(ctx, request)
 	switch {
@@ -83,15 +79,15 @@ func (w *Counters) Run(ctx context.Context, client Client, request history.Reque
 	return kind, answer
 }
 
-func (w *Counters) ask(question history.Request) {
+func (w *Counters) ask(lookup history.Request) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(w.mu.open) < askedUnknown {
-		w.mu.open = append(w.mu.open, question)
+	if len(w.mu.open) < maxLookups {
+		w.mu.open = append(w.mu.open, lookup)
 	}
 }
 
-// Check looks for additions that were lost, or made more than once.
+// Check reports increments that were lost or applied twice.
 func (w *Counters) Check(calls []history.Call, dumps []history.Dump) []checker.Finding {
 	return checker.Counters(calls, dumps)
 }

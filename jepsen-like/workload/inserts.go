@@ -12,25 +12,25 @@ import (
 )
 
 const (
-	// duplicateEvery is how many inserts there are to one deliberate duplicate.
+	// One insert in duplicateEvery is a deliberate duplicate.
 	duplicateEvery = 10
-	// rememberedInserts is how many acknowledged inserts are kept to be tried
-	// again: enough that a duplicate meets items from before several faults.
+	// rememberedInserts is the number of acknowledged inserts kept for duplicates. It is enough to
+	// reach back over several faults.
 	rememberedInserts = 1000
-	// setSize is how many items one set has, and readSetEvery how many operations
-	// there are to one read of the whole present set.
+	// setSize is the number of items per set. One operation in readSetEvery reads the whole current
+	// set.
 	setSize      = 300
 	readSetEvery = 40
 )
 
-// Inserts makes unique items from all nodes, and sometimes tries to insert one
-// that is there already. Make one with NewInserts.
+// Inserts inserts unique items through all nodes, and sometimes inserts an existing one again.
+// Create one with NewInserts.
 type Inserts struct {
 	mu struct {
 		sync.Mutex
-		// made counts the items drawn so far; it names the next one.
+		// made counts the items so far, and names the next one.
 		made int
-		// kept are the newest acknowledged items; acknowledged counts all.
+		// kept holds the newest acknowledged items, and acknowledged counts all.
 		kept         []string
 		acknowledged int
 	}
@@ -42,11 +42,10 @@ func NewInserts() *Inserts { return new(Inserts) }
 // Name returns "inserts".
 func (w *Inserts) Name() string { return "inserts" }
 
-// Needs returns the refusal of a duplicate.
+// Needs returns the code for a duplicate.
 func (w *Inserts) Needs() []string { return []string{history.Exists} }
 
-// Next draws a new item, or one that was acknowledged, or a read of all items that
-// stand beside the newest.
+// Next returns an insert of a new or an acknowledged item, or a read of the current set.
 func (w *Inserts) Next(random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -64,8 +63,7 @@ func (w *Inserts) Next(random *rand.Rand, node string) history.Request {
 	return request
 }
 
-// setLocked returns the set that new items go to. None is large, so that reads are
-// not either.
+// setLocked returns the set for new items. Sets are small to keep reads cheap.
 func (w *Inserts) setLocked() string { return fmt.Sprintf("set%d", w.mu.made/setSize) }
 
 // Run performs the insert and remembers the item if it was acknowledged.
@@ -77,7 +75,7 @@ func (w *Inserts) Run(ctx context.Context, client Client, request history.Reques
 	return kind, answer
 }
 
-// keep puts the item in the place of the oldest one once there are enough.
+// keep remembers the item, replacing the oldest one if necessary.
 func (w *Inserts) keep(item string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -89,8 +87,7 @@ func (w *Inserts) keep(item string) {
 	w.mu.acknowledged++
 }
 
-// Check looks for lost, doubled and unwanted items, and for reads of whole sets
-// that lack some.
+// Check reports lost, duplicated and unexpected items, and incomplete reads of sets.
 func (w *Inserts) Check(calls []history.Call, dumps []history.Dump) []checker.Finding {
 	_, findings := checker.Set(calls, dumps)
 	inserts := slices.DeleteFunc(slices.Clone(calls), func(c history.Call) bool { return c.Function != history.Insert })

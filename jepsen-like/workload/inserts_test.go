@@ -7,7 +7,7 @@ import (
 	"example.com/gstate/jepsen-like/workload"
 )
 
-func TestInsertsMakesEachItemOnceButForDuplicates(t *testing.T) {
+func TestInsertsAreUniqueExceptDuplicates(t *testing.T) {
 	w, source, client := workload.NewInserts(), random(), acknowledge()
 	made, duplicates := map[string]bool{}, 0
 	for range 5000 {
@@ -31,7 +31,7 @@ func TestInsertsMakesEachItemOnceButForDuplicates(t *testing.T) {
 	}
 }
 
-func TestInsertsTriesAgainOnlyWhatWasAcknowledged(t *testing.T) {
+func TestInsertsDuplicatesOnlyAcknowledgedItems(t *testing.T) {
 	w, source := workload.NewInserts(), random()
 	for i, client := range []answers{loseAnswer, refuse("no_leader", 0), refuse(history.Exists, 3)} {
 		made := map[string]bool{}

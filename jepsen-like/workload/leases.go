@@ -13,55 +13,52 @@ import (
 )
 
 const (
-	// leasedAtOnce is how many items are looked at at a time that have a lease or
-	// live with such an item: few, so that each is looked at while it ends. nodesOwn
-	// is how many there are beside that live with each node.
-	leasedAtOnce = 12
-	nodesOwn     = 2
-	// leaseStep and leaseSteps draw a lease: some are over before anybody looks,
-	// others last through an election.
+	// leasedAtOnce is the number of leased and dependent items in use. It is small, so that each is
+	// read around its expiry. ephemeralPerNode is the number of ephemeral items per node.
+	leasedAtOnce     = 12
+	ephemeralPerNode = 2
+	// A TTL is 1 to leaseSteps times leaseStep. Some expire before the first read, and others
+	// outlast an election.
 	leaseStep  = 200 * time.Millisecond
 	leaseSteps = 8
-	// One lease of longShare is a long one: only such a one shows that a leader whose
-	// clock leaps takes more of it than it may.
+	// One lease in longShare is long. Only a long lease can show that a clock leap shortened it by
+	// more than is allowed.
 	longLease = 2*checker.LeapMost + time.Second
 	longShare = 16
-	// silence is for how long a node may be silent before what lives with it
-	// ends: the least that the cluster takes.
-	silence = time.Second
-	// refreshes is how often the lease of an item is given again at most: then it
-	// has to end.
+	// sessionTimeout is how long a node may be unreachable before its ephemeral items expire. It is the
+	// cluster's minimum.
+	sessionTimeout = time.Second
+	// refreshes limits the renewals of a lease, so that it eventually expires.
 	refreshes = 4
-	// farewell is how often an item is looked at when it was missed.
-	farewell = 3
+	// maxMisses is how often an item is found missing before it is abandoned.
+	maxMisses = 3
 )
 
-// Leases makes items that end by themselves: with a lease, with the node that
-// made them, or with another item. Make one with NewLeases.
+// Leases creates leased, ephemeral and dependent items, and reads them before and after they
+// expire. Create one with NewLeases.
 type Leases struct {
 	mu struct {
 		sync.Mutex
-		// open are the items that are looked at; byItem finds that of an answer.
+		// open are the items in use, and byItem indexes them.
 		open   []*leased
 		byItem map[string]*leased
 		made   int
-		// living are the items that may live with a node, also those that were given up.
-		living []*leased
+		// ephemerals are the ephemeral items that may exist, including abandoned ones.
+		ephemerals []*leased
 	}
 }
 
 // leased is one item.
 type leased struct {
 	item string
-	// inserted says that its insert was acknowledged.
+	// inserted is set once the insert is acknowledged.
 	inserted bool
-	// leases says that it has a lease, and grants how often that may still be given
-	// again.
+	// leases is set if the item has a lease, and grants is the number of renewals left.
 	leases bool
 	grants int
-	// node is the one that it lives with, empty for none.
+	// node is the node of an ephemeral item, or empty.
 	node string
-	// missed counts the answers that did not find it.
+	// missed counts the responses that did not find the item.
 	missed int
 }
 
@@ -75,10 +72,10 @@ func NewLeases() *Leases {
 // Name returns "leases".
 func (w *Leases) Name() string { return "leases" }
 
-// Needs returns the refusal of an update of what has ended.
+// Needs returns the code for an update of an expired item.
 func (w *Leases) Needs() []string { return []string{history.NotFound} }
 
-// Next draws a new item, or a look at one, or a write to it.
+// Next returns the insert of a new item, or a read or write of an existing one.
 func (w *Leases) Next(random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -104,32 +101,32 @@ func (w *Leases) Next(random *rand.Rand, node string) history.Request {
 	return request
 }
 
-// wantedLocked draws the insert of an item, if there are too few of its kind.
+// wantedLocked turns request into an insert if there are too few items of some kind.
 func (w *Leases) wantedLocked(random *rand.Rand, request *history.Request) *leased {
 	x := &leased{item: fmt.Sprintf("leases/l%d", w.mu.made+1)}
-	switch keeper := w.keeperLocked(random); {
-	case w.countLocked(request.Node) < nodesOwn:
-		request.Ephemeral, x.node = silence, request.Node
+	switch owner := w.ownerLocked(random); {
+	case w.countLocked(request.Node) < ephemeralPerNode:
+		request.Ephemeral, x.node = sessionTimeout, request.Node
 	case w.countLocked("") >= leasedAtOnce:
 		return nil
-	case keeper != "" && random.IntN(3) == 0:
-		request.While = keeper
+	case owner != "" && random.IntN(3) == 0:
+		request.While = owner
 	default:
 		request.TTL, x.leases, x.grants = drawLease(random), true, random.IntN(1+refreshes)
 	}
 	if x.node != "" {
-		w.mu.living = append(w.mu.living, x)
+		w.mu.ephemerals = append(w.mu.ephemerals, x)
 	}
 	w.mu.made++
 	request.Function, request.Item = history.Insert, x.item
 	return x
 }
 
-// Tidy removes what lives with the node, which would go on to say that it is there.
+// Tidy removes an ephemeral item of the node, which would otherwise keep sending keep-alives.
 func (w *Leases) Tidy(node string) (history.Request, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, x := range w.mu.living {
+	for _, x := range w.mu.ephemerals {
 		if x.node == node {
 			return history.Request{Workload: w.Name(), Node: node, Item: x.item, Function: history.Remove}, true
 		}
@@ -137,7 +134,7 @@ func (w *Leases) Tidy(node string) (history.Request, bool) {
 	return history.Request{}, false
 }
 
-// countLocked returns how many items live with a node, or with none.
+// countLocked counts a node's ephemeral items, or the other items if node is empty.
 func (w *Leases) countLocked(node string) int {
 	n := 0
 	for _, x := range w.mu.open {
@@ -148,8 +145,8 @@ func (w *Leases) countLocked(node string) int {
 	return n
 }
 
-// keeperLocked draws an item that another one may live with, if there is any.
-func (w *Leases) keeperLocked(random *rand.Rand) string {
+// ownerLocked picks an owner for a dependent item, or returns "".
+func (w *Leases) ownerLocked(random *rand.Rand) string {
 	if len(w.mu.open) == 0 {
 		return ""
 	}
@@ -166,14 +163,13 @@ func drawLease(random *rand.Rand) time.Duration {
 	return leaseStep * time.Duration(1+random.IntN(leaseSteps))
 }
 
-// Run performs the operation, and gives an item up that has ended, or of which
-// nobody knows enough.
+// Run performs the operation, and abandons an item that has expired or whose state is unknown.
 func (w *Leases) Run(ctx context.Context, client Client, request history.Request) (history.Kind, history.Answer) {
 	kind, answer := client.Do(ctx, request)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if request.Function == history.Remove && kind == history.OK || answer.Code == history.NotFound {
-		w.mu.living = slices.DeleteFunc(w.mu.living, func(x *leased) bool { return x.item == request.Item })
+		w.mu.ephemerals = slices.DeleteFunc(w.mu.ephemerals, func(x *leased) bool { return x.item == request.Item })
 	}
 	x, ok := w.mu.byItem[request.Item]
 	if !ok {
@@ -185,23 +181,23 @@ func (w *Leases) Run(ctx context.Context, client Client, request history.Request
 	if x.inserted && answer.Code == history.NotFound {
 		x.missed++
 	}
-	if kind == history.Info || request.Function == history.Insert && !x.inserted || x.missed == farewell {
-		w.giveUpLocked(x)
+	if kind == history.Info || request.Function == history.Insert && !x.inserted || x.missed == maxMisses {
+		w.abandonLocked(x)
 	}
 	return kind, answer
 }
 
-func (w *Leases) giveUpLocked(x *leased) {
+func (w *Leases) abandonLocked(x *leased) {
 	delete(w.mu.byItem, x.item)
 	w.mu.open = slices.DeleteFunc(w.mu.open, func(other *leased) bool { return other == x })
 }
 
-// Check judges the items that were to stay as those of any other workload.
+// Check runs the item checker on the items that cannot expire.
 func (w *Leases) Check(calls []history.Call, dumps []history.Dump) []checker.Finding {
 	return checker.Items(checker.Lasting(calls), dumps)
 }
 
-// Judge judges when items have ended.
+// Judge checks when items expired.
 func (w *Leases) Judge(events []history.Event, all, own []history.Call) []checker.Finding {
 	return checker.Leases(events, all, own)
 }

@@ -8,7 +8,7 @@ import (
 	"example.com/gstate/jepsen-like/workload"
 )
 
-func TestLeasesMakesItemsOfEachKind(t *testing.T) {
+func TestLeasesCreatesEachKind(t *testing.T) {
 	w, source, client := workload.NewLeases(), random(), mortal(12)
 	leased, own, kept, refreshed, long := map[string]bool{}, 0, 0, map[string]int{}, 0
 	for i := range 3000 {
@@ -24,19 +24,19 @@ func TestLeasesMakesItemsOfEachKind(t *testing.T) {
 		case request.Function == history.Insert && leased[request.While]:
 			kept++
 		case request.Function == history.Insert:
-			t.Fatalf("%+v does not end by itself", request)
+			t.Fatalf("%+v has no lifetime", request)
 		case request.TTL > 0:
 			refreshed[request.Item]++
 		case request.Function == history.Remove && !leased[request.Item]:
-			t.Fatalf("%+v removes what is to be removed by something else", request)
+			t.Fatalf("%+v removes an item that should be deleted automatically", request)
 		}
 		w.Run(t.Context(), client, request)
 	}
 	if len(leased) < 100 || own < 6 || kept < 20 || len(refreshed) < 20 {
-		t.Errorf("%d items with a lease, %d that live with a node, %d with another item, %d refreshed", len(leased), own, kept, len(refreshed))
+		t.Errorf("%d leased items, %d ephemeral, %d dependent, %d renewed", len(leased), own, kept, len(refreshed))
 	}
 	if long < 10 {
-		t.Errorf("%d leases are longer than what a leap of a clock may take of them: no other shows that it took more", long)
+		t.Errorf("%d leases are longer than a clock leap may take from them; want some", long)
 	}
 	for item, n := range refreshed {
 		if n > 4 {
@@ -45,7 +45,7 @@ func TestLeasesMakesItemsOfEachKind(t *testing.T) {
 	}
 }
 
-// mortal is a client of items that are not found any more after so many answers.
+// mortal returns a client whose items disappear after answersEach responses.
 func mortal(answersEach int) answers {
 	asked, client := map[string]int{}, acknowledge()
 	return func(request history.Request) (history.Kind, history.Answer) {
@@ -56,7 +56,7 @@ func mortal(answersEach int) answers {
 	}
 }
 
-func TestLeasesGivesUpWhatIsGone(t *testing.T) {
+func TestLeasesAbandonsExpiredItems(t *testing.T) {
 	w, source, client := workload.NewLeases(), random(), mortal(1)
 	asked := map[string]int{}
 	for i := range 1000 {
@@ -68,26 +68,26 @@ func TestLeasesGivesUpWhatIsGone(t *testing.T) {
 	}
 }
 
-func TestLeasesGivesUpWhatIsUnknown(t *testing.T) {
+func TestLeasesAbandonsIndeterminateItems(t *testing.T) {
 	w, source, used := workload.NewLeases(), random(), map[string]bool{}
 	for range 50 {
 		request := w.Next(source, "a")
 		if used[request.Item] {
-			t.Fatalf("%s goes on after an unknown outcome", request.Item)
+			t.Fatalf("%s is used after an unknown outcome", request.Item)
 		}
 		used[request.Item] = true
 		w.Run(t.Context(), answers(loseAnswer), request)
 	}
 }
 
-// TestLeasesTidyUpWhatLivesWithANode: also what was given up, since it may be there.
-func TestLeasesTidyUpWhatLivesWithANode(t *testing.T) {
+// This includes abandoned items, which may exist.
+func TestLeasesTidyRemovesEphemeralItems(t *testing.T) {
 	w, source, client := workload.NewLeases(), random(), acknowledge()
-	living := map[string]string{}
+	ephemerals := map[string]string{}
 	for i := range 100 {
 		request := w.Next(source, nodes[i%3])
 		if request.Ephemeral > 0 {
-			living[request.Item] = request.Node
+			ephemerals[request.Item] = request.Node
 		}
 		if i%2 == 0 {
 			w.Run(t.Context(), answers(loseAnswer), request)
@@ -101,14 +101,14 @@ func TestLeasesTidyUpWhatLivesWithANode(t *testing.T) {
 			if !ok {
 				break
 			}
-			if request.Function != history.Remove || living[request.Item] != node {
-				t.Fatalf("%+v tidies up for node %s, with which live %v", request, node, living)
+			if request.Function != history.Remove || ephemerals[request.Item] != node {
+				t.Fatalf("%+v cleans up for node %s, whose ephemeral items are %v", request, node, ephemerals)
 			}
-			delete(living, request.Item)
+			delete(ephemerals, request.Item)
 			w.Run(t.Context(), client, request)
 		}
 	}
-	if len(living) > 0 {
-		t.Errorf("%v still live with their nodes", living)
+	if len(ephemerals) > 0 {
+		t.Errorf("the ephemeral items %v remain", ephemerals)
 	}
 }

@@ -13,20 +13,18 @@ import (
 )
 
 const (
-	// hotLists is how many lists are in use at a time, and listAppends how many
-	// appends they get together until fresh ones take their place.
+	// hotLists is the number of lists in use. They are replaced after listAppends appends in total.
 	hotLists    = 6
 	listAppends = 300
-	// microOperations is how many a transaction has at most.
+	// microOperations limits the operations of a transaction.
 	microOperations = 5
 )
 
-// Lists makes transactions that append to a few lists and read them. Make one
-// with NewLists.
+// Lists runs transactions that append to a few lists and read them. Create one with NewLists.
 type Lists struct {
 	mu struct {
 		sync.Mutex
-		// appends counts the elements drawn so far: none is drawn twice.
+		// appends counts the elements so far, which makes each unique.
 		appends int
 	}
 }
@@ -37,11 +35,10 @@ func NewLists() *Lists { return new(Lists) }
 // Name returns "lists".
 func (w *Lists) Name() string { return "lists" }
 
-// Needs returns the refusal of a transaction whose reads are not current.
+// Needs returns the code for a transaction whose reads are stale.
 func (w *Lists) Needs() []string { return []string{history.Conflict} }
 
-// Next draws a transaction: of appends, of reads, or of both. One of reads alone
-// is a linearizable read of all lists, any other appends once at least.
+// Next returns a transaction with at least one append, or a linearizable read of all lists.
 func (w *Lists) Next(random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -65,9 +62,9 @@ func (w *Lists) Next(random *rand.Rand, node string) history.Request {
 	return request
 }
 
-// Run performs the transaction. Its reads are made beforehand, of what the node
-// has applied, and become conditions: the transaction is only made if all that it
-// has read is as it was. The results have what the reads have seen.
+// Run performs the transaction optimistically. It reads the lists locally first, and sends the
+// appends on the condition that the lists it read are unchanged. The results contain what the reads
+// saw.
 func (w *Lists) Run(ctx context.Context, client Client, request history.Request) (history.Kind, history.Answer) {
 	transaction := request
 	transaction.Then = appends(request.Then)
@@ -89,7 +86,7 @@ func (w *Lists) Run(ctx context.Context, client Client, request history.Request)
 	return kind, answer
 }
 
-// appends returns the clauses but the reads.
+// appends returns the clauses that append.
 func appends(then []history.Clause) []history.Clause {
 	var list []history.Clause
 	for _, clause := range then {
@@ -100,7 +97,7 @@ func appends(then []history.Clause) []history.Clause {
 	return list
 }
 
-// conditions demands that each list that is read is as it was seen at a revision.
+// conditions requires each list that is read to be unchanged since revision.
 func conditions(then []history.Clause, lists map[string][]int, revision uint64) []history.Clause {
 	var list []history.Clause
 	for _, clause := range then {
@@ -116,9 +113,8 @@ func conditions(then []history.Clause, lists map[string][]int, revision uint64) 
 	return list
 }
 
-// results returns what each clause gives, by its place: for a read the list as it
-// was seen, with what the transaction itself has appended before, and for an
-// append its index, as far as that is known.
+// results returns the result of each clause. A read sees the list with the transaction's own
+// earlier appends, and an append returns null.
 func results(then []history.Clause, lists map[string][]int) []json.RawMessage {
 	var all []json.RawMessage
 	for _, clause := range then {
@@ -132,7 +128,7 @@ func results(then []history.Clause, lists map[string][]int) []json.RawMessage {
 	return all
 }
 
-// Check looks for transactions that no serial order explains.
+// Check reports transactions that are not strictly serializable.
 func (w *Lists) Check(calls []history.Call, dumps []history.Dump) []checker.Finding {
 	return checker.Lists(calls, dumps)
 }

@@ -12,46 +12,44 @@ import (
 )
 
 const (
-	// locksInUse are so few that there is always somebody who wants one.
+	// locksInUse is small, so that the locks are always contended.
 	locksInUse = 3
-	// ofInstances is how many of the locks, the last ones, live with the node through
-	// which they were taken, as what an elected instance holds does. The others have
-	// a lease.
-	ofInstances = 1
-	// lockTTL is the lease of a holder: some lose the lock before they give it
-	// back.
+	// The last ephemeralLocks locks are ephemeral, as in a leader election. The others have a
+	// lease.
+	ephemeralLocks = 1
+	// lockTTL is short, so that some holders lose the lock before they release it.
 	lockTTL = 400 * time.Millisecond
-	// formerHolders is how many of those who have lost a lock go on as if they had
-	// it, as a process does that was stopped and does not know for how long.
+	// formerHolders is the number of former holders that keep writing, like a process that was
+	// paused without noticing.
 	formerHolders = 3
-	// guardedCalls and guardedUnknown say when the item that a lock guards is given
-	// up for a fresh one: before its history is long, or ambiguous.
+	// A guarded item is replaced after guardedCalls operations or guardedUnknown unknown outcomes,
+	// before its history becomes long or ambiguous.
 	guardedCalls   = 200
 	guardedUnknown = 3
 )
 
-// Locks are items that stand for locks: who inserts one holds it, and writes
-// under it. Make one with NewLocks.
+// Locks acquires locks by inserting items, and sends fenced writes as current and former holders.
+// Create one with NewLocks.
 type Locks struct {
 	mu struct {
 		sync.Mutex
 		locks [locksInUse]*guard
-		// byItem finds the lock of an answer, by the item of the lock.
+		// byItem indexes the locks by their items.
 		byItem map[string]*guard
 	}
 }
 
-// guard is one lock with what it guards.
+// guard is a lock and the item that it guards.
 type guard struct {
 	lock string
-	// instance says that it lives with a node.
-	instance bool
-	// taken says that somebody may hold it.
+	// ephemeral is set if the lock is tied to a node's session.
+	ephemeral bool
+	// taken is set if a client may hold the lock.
 	taken bool
-	// tokens are those of the present holder and of former ones, the newest last.
+	// tokens are the tokens of the former holders and the current one, newest last.
 	tokens []uint64
-	// generation is in the name of the guarded item; calls counts its operations,
-	// and unknown those of unknown outcome.
+	// generation is part of the guarded item's name. calls counts its operations, and unknown those
+	// with an unknown outcome.
 	generation, calls, unknown int
 }
 
@@ -60,7 +58,7 @@ func NewLocks() *Locks {
 	w := new(Locks)
 	w.mu.byItem = map[string]*guard{}
 	for i := range w.mu.locks {
-		g := &guard{lock: fmt.Sprintf("locks/l%d", i), instance: i >= locksInUse-ofInstances}
+		g := &guard{lock: fmt.Sprintf("locks/l%d", i), ephemeral: i >= locksInUse-ephemeralLocks}
 		w.mu.locks[i], w.mu.byItem[g.lock] = g, g
 	}
 	return w
@@ -69,13 +67,13 @@ func NewLocks() *Locks {
 // Name returns "locks".
 func (w *Locks) Name() string { return "locks" }
 
-// Needs returns the refusals that one meets who has no lock: another has it, or
-// had it since, or nobody has it any more.
+// Needs returns the codes that a client without the lock gets: it is held, it changed hands, or it
+// is free.
 func (w *Locks) Needs() []string {
 	return []string{history.Exists, history.Conflict, history.NotFound}
 }
 
-// Next draws what a holder does, or somebody who wants to be one.
+// Next returns an attempt to acquire a lock, or an operation of a holder.
 func (w *Locks) Next(random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -105,22 +103,22 @@ func (w *Locks) Next(random *rand.Rand, node string) history.Request {
 	return request
 }
 
-// Tidy takes away what lives with a node, which would go on to say that it is there.
+// Tidy removes an ephemeral lock, whose node would otherwise keep sending keep-alives.
 func (w *Locks) Tidy(node string) (history.Request, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, g := range w.mu.locks {
-		if g.instance && g.taken {
+		if g.ephemeral && g.taken {
 			return history.Request{Workload: w.Name(), Node: node, Item: g.lock, Function: history.Remove}, true
 		}
 	}
 	return history.Request{}, false
 }
 
-// last says in a request how long the lock is to be held.
+// last sets the lock's lifetime in a request.
 func (g *guard) last(request *history.Request) {
-	if g.instance {
-		request.Ephemeral = silence
+	if g.ephemeral {
+		request.Ephemeral = sessionTimeout
 	} else {
 		request.TTL = lockTTL
 	}
@@ -136,7 +134,7 @@ func (g *guard) use() string {
 
 func (g *guard) guarded() string { return fmt.Sprintf("%s-guarded%d", g.lock, g.generation) }
 
-// Run performs the operation and notes who holds the lock.
+// Run performs the operation and tracks the lock's holder.
 func (w *Locks) Run(ctx context.Context, client Client, request history.Request) (history.Kind, history.Answer) {
 	kind, answer := client.Do(ctx, request)
 	w.mu.Lock()
@@ -152,7 +150,7 @@ func (w *Locks) Run(ctx context.Context, client Client, request history.Request)
 	case request.Function == history.Insert && kind == history.OK:
 		w.mu.byItem[request.Item].granted(answer.Revision)
 	case request.Function == history.Put && kind == history.Info:
-		w.mu.byItem[request.Held].doubt(request.Item)
+		w.mu.byItem[request.Held].countUnknown(request.Item)
 	}
 	return kind, answer
 }
@@ -164,19 +162,18 @@ func (g *guard) granted(token uint64) {
 	}
 }
 
-func (g *guard) doubt(item string) {
+func (g *guard) countUnknown(item string) {
 	if item == g.guarded() {
 		g.unknown++
 	}
 }
 
-// Check judges the items that were to stay as those of any other workload.
+// Check runs the item checker on the items that cannot expire.
 func (w *Locks) Check(calls []history.Call, dumps []history.Dump) []checker.Finding {
 	return checker.Items(checker.Lasting(calls), dumps)
 }
 
-// Judge looks for locks with two holders, and for writes that a lock should have
-// kept away.
+// Judge reports locks with two holders, and writes that fencing should have rejected.
 func (w *Locks) Judge(events []history.Event, _, own []history.Call) []checker.Finding {
 	return checker.Locks(events, own)
 }

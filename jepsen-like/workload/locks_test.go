@@ -7,7 +7,7 @@ import (
 	"example.com/gstate/jepsen-like/workload"
 )
 
-func TestLocksWriteWithTheTokensOfPresentAndFormerHolders(t *testing.T) {
+func TestLocksUseCurrentAndFormerTokens(t *testing.T) {
 	w, source, client := workload.NewLocks(), random(), acknowledge()
 	granted, newest := map[string]map[uint64]bool{}, map[string]uint64{}
 	present, former, refreshed, released, instances := 0, 0, 0, 0, 0
@@ -39,12 +39,12 @@ func TestLocksWriteWithTheTokensOfPresentAndFormerHolders(t *testing.T) {
 		}
 	}
 	if present < 500 || former < 100 || refreshed < 100 || released < 100 || instances < 100 {
-		t.Errorf("%d writes of holders, %d of former ones, %d refreshed, %d released, %d that live with a node",
+		t.Errorf("%d writes of holders, %d of former ones, %d renewed, %d released, %d ephemeral",
 			present, former, refreshed, released, instances)
 	}
 }
 
-func TestLocksGiveUpAnAmbiguousItem(t *testing.T) {
+func TestLocksAbandonAmbiguousItem(t *testing.T) {
 	w, source, client := workload.NewLocks(), random(), acknowledge()
 	doubts := map[string]int{}
 	for i := range 600 {
@@ -60,7 +60,7 @@ func TestLocksGiveUpAnAmbiguousItem(t *testing.T) {
 	}
 }
 
-func TestLocksTidyUpWhatLivesWithANode(t *testing.T) {
+func TestLocksTidyRemovesEphemeralLock(t *testing.T) {
 	w, source, client := workload.NewLocks(), random(), acknowledge()
 	lock := ""
 	for lock == "" {

@@ -12,19 +12,16 @@ import (
 
 const (
 	onCallItem = "oncall"
-	// doctors is their number: so few that the last two often leave at the same
-	// time.
+	// doctors is small, so that the last two often leave at the same time.
 	doctors = 3
 	// readsOfOnCallInTen is how many of ten operations read who is on call.
 	readsOfOnCallInTen = 3
 )
 
-// OnCall lets doctors go on and off call. One who leaves demands that another one
-// stays: a condition on what others may be changing at the same time. Make one
-// with NewOnCall.
+// OnCall tests for write skew. A doctor goes off call only if another one stays, which is a
+// condition on items that other clients are changing. Create one with NewOnCall.
 type OnCall struct {
-	// drawn counts the writes. Each leaves its number behind, so that it changes
-	// something.
+	// drawn counts the writes. Each stores its count, so that it changes the tree.
 	drawn atomic.Int64
 }
 
@@ -34,10 +31,10 @@ func NewOnCall() *OnCall { return new(OnCall) }
 // Name returns "on-call".
 func (w *OnCall) Name() string { return "on-call" }
 
-// Needs returns the refusal of the last one who would leave.
+// Needs returns the code for the last doctor's attempt to leave.
 func (w *OnCall) Needs() []string { return []string{history.Conflict} }
 
-// Next draws a doctor who comes or leaves, or a read of all.
+// Next returns a write that puts a doctor on or off call, or a read of all doctors.
 func (w *OnCall) Next(random *rand.Rand, node string) history.Request {
 	request := history.Request{Workload: w.Name(), Function: history.Transact, Node: node, Item: onCallItem}
 	doctor, leaves := fmt.Sprint("d", random.IntN(doctors)), random.IntN(3) > 0
@@ -59,7 +56,7 @@ func (w *OnCall) Run(ctx context.Context, client Client, request history.Request
 	return client.Do(ctx, request)
 }
 
-// Check looks for reads in which nobody was on call.
+// Check reports reads in which no doctor was on call.
 func (w *OnCall) Check(calls []history.Call, dumps []history.Dump) []checker.Finding {
 	return checker.OnCall(onCallItem, calls, dumps)
 }

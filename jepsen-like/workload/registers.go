@@ -12,24 +12,23 @@ import (
 )
 
 const (
-	// openRegisters is how many registers are in use at a time: few, so that
-	// clients meet on them.
+	// openRegisters is the number of registers in use. It is small, so that clients contend.
 	openRegisters = 4
-	// registerCalls and registerUnknown say when a register is given up for a
-	// fresh one: before its history is long, or ambiguous.
+	// A register is replaced after registerCalls operations or registerUnknown unknown outcomes,
+	// before its history becomes long or ambiguous.
 	registerCalls   = 200
 	registerUnknown = 3
 	// readsInTen is how many of ten operations on a register are reads.
 	readsInTen = 4
 )
 
-// Registers reads and conditionally overwrites a few items. Make one with
+// Registers reads a few items linearizably and overwrites them by compare-and-swap. Create one with
 // NewRegisters.
 type Registers struct {
 	mu struct {
 		sync.Mutex
 		open [openRegisters]*register
-		// byItem finds the register of an answer, those in open only.
+		// byItem indexes the open registers.
 		byItem map[string]*register
 		made   int
 	}
@@ -38,8 +37,7 @@ type Registers struct {
 // register is one item and what the clients have seen of it.
 type register struct {
 	item string
-	// seen is the newest revision that an answer showed of the item. 0: it is
-	// not there yet, as far as is known.
+	// seen is the item's newest revision in any response, or 0 if the item is not known to exist.
 	seen           uint64
 	calls, unknown int
 }
@@ -54,10 +52,10 @@ func NewRegisters() *Registers {
 // Name returns "registers".
 func (w *Registers) Name() string { return "registers" }
 
-// Needs returns the refusal of a write whose condition has become untrue.
+// Needs returns the code for a failed compare-and-swap.
 func (w *Registers) Needs() []string { return []string{history.Conflict} }
 
-// Next draws a read or a conditional write of a register, or makes it.
+// Next returns a read or a conditional write of a register, or the insert that creates it.
 func (w *Registers) Next(random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -75,8 +73,7 @@ func (w *Registers) Next(random *rand.Rand, node string) history.Request {
 	return request
 }
 
-// registerLocked returns the register in a place, a fresh one if the old one
-// has served.
+// registerLocked returns the register in a slot, replacing one that is used up.
 func (w *Registers) registerLocked(place int) *register {
 	old := w.mu.open[place]
 	if old != nil && old.calls < registerCalls && old.unknown < registerUnknown {
@@ -92,7 +89,7 @@ func (w *Registers) registerLocked(place int) *register {
 	return fresh
 }
 
-// Run performs the operation and notes the revision that the answer shows.
+// Run performs the operation and records the revision in the response.
 func (w *Registers) Run(ctx context.Context, client Client, request history.Request) (history.Kind, history.Answer) {
 	kind, answer := client.Do(ctx, request)
 	w.mu.Lock()
@@ -116,8 +113,7 @@ func (r *register) learn(request history.Request, kind history.Kind, answer hist
 	}
 }
 
-// Check looks for writes that overwrote what they had not seen, and for reads
-// that were not up to date.
+// Check reports lost updates and stale reads.
 func (w *Registers) Check(calls []history.Call, dumps []history.Dump) []checker.Finding {
 	return slices.Concat(checker.LostUpdates(calls), checker.Linearizable(calls), checker.Items(calls, dumps))
 }

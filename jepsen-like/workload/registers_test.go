@@ -7,7 +7,7 @@ import (
 	"example.com/gstate/jepsen-like/workload"
 )
 
-func TestRegistersConditionsOnWhatWasSeen(t *testing.T) {
+func TestRegistersUseLastSeenRevision(t *testing.T) {
 	w, source := workload.NewRegisters(), random()
 	client := acknowledge()
 	newest := map[string]uint64{}
@@ -31,7 +31,7 @@ func TestRegistersConditionsOnWhatWasSeen(t *testing.T) {
 	}
 }
 
-func TestRegistersLearnsFromAConflict(t *testing.T) {
+func TestRegistersLearnFromConflict(t *testing.T) {
 	w, source := workload.NewRegisters(), random()
 	item := ""
 	for {
@@ -51,7 +51,7 @@ func TestRegistersLearnsFromAConflict(t *testing.T) {
 	}
 }
 
-func TestRegistersGivesUpAnAmbiguousRegister(t *testing.T) {
+func TestRegistersAbandonAmbiguousRegister(t *testing.T) {
 	w, source := workload.NewRegisters(), random()
 	calls := map[string]int{}
 	for range 120 {

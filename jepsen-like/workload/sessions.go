@@ -12,35 +12,31 @@ import (
 )
 
 const (
-	// sessionsAtOnce is how many sessions there are at a time, on all nodes.
+	// sessionsAtOnce limits the idle sessions, over all nodes.
 	sessionsAtOnce = 12
-	// sessionCalls is how many operations a session has before another takes its
-	// place.
+	// sessionCalls is the number of operations after which a session is replaced.
 	sessionCalls = 200
-	// movesIn is how many operations there are to one with which a session goes on
-	// at another node.
-	movesIn = 16
+	// A session moves to another node with one operation in moveEvery.
+	moveEvery = 16
 )
 
-// Sessions are clients that write through a node and read what it has, without
-// asking the others. Now and then one moves to another node, and takes along the
-// revision that it has seen. Make one with NewSessions.
+// Sessions writes through a node and reads from it locally. Sometimes a session moves to another
+// node, taking along the last revision that it saw. Create one with NewSessions.
 type Sessions struct {
 	mu struct {
 		sync.Mutex
-		// free are the sessions that no client plays at the moment; byItem finds
-		// the one of an answer.
+		// free are the sessions that no client is using. byItem indexes all sessions.
 		free   []*session
 		byItem map[string]*session
 		made   int
 	}
 }
 
-// session has an item of its own.
+// session is a client session with its own item.
 type session struct {
 	item, node string
-	// seen is the newest revision that an answer has shown. moved says that it
-	// was on another node, and the next read has to wait for it.
+	// seen is the newest revision in any response. moved is set if the session changed nodes, so
+	// that its next read must wait for seen.
 	seen  uint64
 	moved bool
 	calls int
@@ -56,10 +52,10 @@ func NewSessions() *Sessions {
 // Name returns "sessions".
 func (w *Sessions) Name() string { return "sessions" }
 
-// Needs returns the refusal of an insert of the session's own item.
+// Needs returns the code for a second insert of a session's item.
 func (w *Sessions) Needs() []string { return []string{history.Exists} }
 
-// Next draws an operation of a session that stays with the node, or comes to it.
+// Next returns an operation of a session that is on the node or moves to it.
 func (w *Sessions) Next(random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -79,11 +75,10 @@ func (w *Sessions) Next(random *rand.Rand, node string) history.Request {
 	return request
 }
 
-// takeLocked returns a session that nobody plays: mostly one of the node, and a
-// new one while there are too few.
+// takeLocked returns an idle session, usually one of the node, or else a new one.
 func (w *Sessions) takeLocked(random *rand.Rand, node string) *session {
 	at := slices.IndexFunc(w.mu.free, func(s *session) bool { return s.node == node })
-	if n := len(w.mu.free); n > 0 && random.IntN(movesIn) == 0 {
+	if n := len(w.mu.free); n > 0 && random.IntN(moveEvery) == 0 {
 		at = random.IntN(n)
 	}
 	if at >= 0 {
@@ -97,7 +92,7 @@ func (w *Sessions) takeLocked(random *rand.Rand, node string) *session {
 	return s
 }
 
-// Run performs the operation and lets the session know the answer.
+// Run performs the operation and updates its session.
 func (w *Sessions) Run(ctx context.Context, client Client, request history.Request) (history.Kind, history.Answer) {
 	kind, answer := client.Do(ctx, request)
 	w.mu.Lock()
@@ -108,8 +103,7 @@ func (w *Sessions) Run(ctx context.Context, client Client, request history.Reque
 	return kind, answer
 }
 
-// learnLocked lets a session go on, or ends one that does not know what it has
-// written.
+// learnLocked updates a session, and ends it after an unknown outcome.
 func (w *Sessions) learnLocked(s *session, request history.Request, kind history.Kind, answer history.Answer) {
 	if kind == history.OK || answer.Decided() {
 		s.seen = max(s.seen, answer.Revision)
@@ -124,7 +118,7 @@ func (w *Sessions) learnLocked(s *session, request history.Request, kind history
 	w.mu.free = append(w.mu.free, s)
 }
 
-// Check looks for reads that do not show what was written.
+// Check reports reads that contradict the writes.
 func (w *Sessions) Check(calls []history.Call, dumps []history.Dump) []checker.Finding {
 	return checker.Items(calls, dumps)
 }

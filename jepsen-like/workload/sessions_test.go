@@ -7,7 +7,7 @@ import (
 	"example.com/gstate/jepsen-like/workload"
 )
 
-func TestSessionsReadOnTheNodeThatTheyWriteThrough(t *testing.T) {
+func TestSessionsReadWhereTheyWrite(t *testing.T) {
 	w, source, client := workload.NewSessions(), random(), acknowledge()
 	home, seen := map[string]string{}, map[string]uint64{}
 	kinds, moves := map[history.Function]int{}, 0
@@ -34,12 +34,12 @@ func TestSessionsReadOnTheNodeThatTheyWriteThrough(t *testing.T) {
 	}
 }
 
-func TestASessionEndsWithAnUnknownOutcome(t *testing.T) {
+func TestSessionEndsAfterUnknownOutcome(t *testing.T) {
 	w, source, used := workload.NewSessions(), random(), map[string]bool{}
 	for range 50 {
 		request := w.Next(source, "a")
 		if used[request.Item] {
-			t.Fatalf("%s goes on after an unknown outcome", request.Item)
+			t.Fatalf("%s is used after an unknown outcome", request.Item)
 		}
 		used[request.Item] = true
 		w.Run(t.Context(), answers(loseAnswer), request)

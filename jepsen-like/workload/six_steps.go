@@ -10,7 +10,7 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// The steps: see the package comment.
+// The steps, as SixSteps describes them.
 const (
 	stepInsert = iota + 1
 	stepSee
@@ -20,43 +20,49 @@ const (
 	stepUpdateABA
 )
 
-// The two ways in which a case is played. The steps of one stage are sent at
-// the same time, by the clients of two nodes; a stage begins when the one
-// before it is decided.
+// The two schedules of a case. The steps of one stage are sent concurrently through two nodes, and
+// a stage starts when the previous one is decided.
 var (
 	oneByOne = [][]int{{stepInsert}, {stepSee}, {stepRemove}, {stepUpdateStale}, {stepInsertAgain}, {stepUpdateABA}}
 	racing   = [][]int{{stepInsert}, {stepSee}, {stepRemove, stepUpdateStale}, {stepInsertAgain, stepUpdateABA}}
 )
 
-// SixSteps plays the stale update on many users at once. Make one with
-// NewSixSteps.
+// SixSteps tests that stale updates are rejected. It runs this scenario for many users at once:
+//  1. Node A inserts a user.
+//  2. Node B reads it.
+//  3. Node A removes it.
+//  4. Node B updates it, which must be rejected.
+//  5. Node A inserts it again.
+//  6. Node B updates it if it is unmodified since step 2, which must be rejected.
+//
+// In half of the cases, steps 3 and 4 run concurrently, and so do 5 and 6. An update may then
+// succeed if its revision precedes the removal's. Create one with NewSixSteps.
 type SixSteps struct {
 	nodes []string
 	mu    struct {
 		sync.Mutex
-		// ready are the steps that wait for a client of a node.
+		// ready holds the steps that wait for a client, by node.
 		ready map[string][]history.Request
-		// open are the cases that go on, by their item.
+		// open holds the active cases, by item.
 		open map[string]*userCase
 		made int
 	}
 }
 
-// userCase is one user and how far its six steps have come.
+// userCase is the progress of one user's six steps.
 type userCase struct {
 	item string
-	// owner inserts and removes, other sees and updates.
+	// owner is the node that inserts and removes, and other the node that reads and updates.
 	owner, other string
-	// stages are those still to come; pending counts the undecided steps of
-	// the present one.
+	// stages are the remaining stages. pending counts the undecided steps of the current one.
 	stages  [][]int
 	pending int
-	// seen is the newest revision of the user when the other node saw it;
-	// inserted is that of its insert.
+	// inserted is the revision of the insert, and seen the user's revision when the other node read
+	// it.
 	inserted, seen uint64
 }
 
-// NewSixSteps returns the workload. nodes are all ids, two at least.
+// NewSixSteps returns the workload for the given nodes, of which there must be at least two.
 func NewSixSteps(nodes []string) *SixSteps {
 	w := &SixSteps{nodes: nodes}
 	w.mu.ready = map[string][]history.Request{}
@@ -67,11 +73,10 @@ func NewSixSteps(nodes []string) *SixSteps {
 // Name returns "six-steps".
 func (w *SixSteps) Name() string { return "six-steps" }
 
-// Needs returns the refusals of steps 4 and 6.
+// Needs returns the codes of steps 4 and 6.
 func (w *SixSteps) Needs() []string { return []string{history.NotFound, history.Conflict} }
 
-// Next returns a step that waits for this node, or begins a case that the node
-// owns.
+// Next returns a step that waits for this node, or starts a case that the node owns.
 func (w *SixSteps) Next(random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -98,7 +103,7 @@ func (w *SixSteps) beginLocked(random *rand.Rand, owner string) {
 	w.nextStageLocked(c)
 }
 
-// otherThan returns the node at a place among those that are not owner.
+// otherThan returns the node at an index among the nodes other than owner.
 func (w *SixSteps) otherThan(owner string, place int) string {
 	for _, node := range w.nodes {
 		if node == owner {
@@ -109,10 +114,10 @@ func (w *SixSteps) otherThan(owner string, place int) string {
 		}
 		place--
 	}
-	panic("workload: a place beyond the other nodes")
+	panic("workload: node index out of range")
 }
 
-// nextStageLocked makes the steps of the next stage ready, or ends the case.
+// nextStageLocked queues the steps of the next stage, or ends the case.
 func (w *SixSteps) nextStageLocked(c *userCase) {
 	if len(c.stages) == 0 {
 		delete(w.mu.open, c.item)
@@ -145,11 +150,11 @@ func (c *userCase) request(step int) history.Request {
 	return r
 }
 
-// userField is the key beneath a user that takes the number: a user is an
-// object, so that removals and conditions have a subtree to concern.
+// userField is the key under a user that stores the number. A user is an object, so that removals
+// and conditions apply to a subtree.
 const userField = "write"
 
-// Run performs the step and lets its case go on.
+// Run performs the step and advances its case.
 func (w *SixSteps) Run(ctx context.Context, client Client, request history.Request) (history.Kind, history.Answer) {
 	kind, answer := client.Do(ctx, request)
 	w.mu.Lock()
@@ -160,8 +165,8 @@ func (w *SixSteps) Run(ctx context.Context, client Client, request history.Reque
 	return kind, answer
 }
 
-// learnLocked moves a case on. A step that was not tried is made ready again.
-// One whose outcome is unknown ends the case: what follows would prove little.
+// learnLocked advances a case. It retries a step that was not decided. An unknown outcome ends the
+// case, because its later steps would prove little.
 func (w *SixSteps) learnLocked(c *userCase, request history.Request, kind history.Kind, answer history.Answer) {
 	switch {
 	case kind == history.Info:
@@ -181,7 +186,7 @@ func (w *SixSteps) learnLocked(c *userCase, request history.Request, kind histor
 	}
 }
 
-// Check looks for updates that were accepted though they were stale.
+// Check reports stale updates that were accepted.
 func (w *SixSteps) Check(calls []history.Call, dumps []history.Dump) []checker.Finding {
 	return append(checker.StaleUpdates(calls), checker.Items(calls, dumps)...)
 }

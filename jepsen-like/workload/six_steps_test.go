@@ -11,8 +11,7 @@ import (
 	"example.com/gstate/jepsen-like/workload"
 )
 
-// play lets the clients of all nodes take turns, and returns what they asked,
-// by item.
+// play runs the clients of all nodes in turn, and returns their requests by item.
 func play(t *testing.T, w *workload.SixSteps, client workload.Client, turns int) map[string][]history.Request {
 	t.Helper()
 	source, cases := random(), map[string][]history.Request{}
@@ -24,7 +23,7 @@ func play(t *testing.T, w *workload.SixSteps, client workload.Client, turns int)
 	return cases
 }
 
-// stepsOf lists the steps of a case in the order in which they were made.
+// stepsOf lists the steps of a case in the order in which they were sent.
 func stepsOf(requests []history.Request) string {
 	var steps []string
 	for _, request := range requests {
@@ -33,7 +32,7 @@ func stepsOf(requests []history.Request) string {
 	return strings.Join(steps, "")
 }
 
-func TestSixStepsPlaysAllStepsInOrder(t *testing.T) {
+func TestSixStepsOrder(t *testing.T) {
 	met := map[string]int{}
 	for item, requests := range play(t, workload.NewSixSteps(nodes), acknowledge(), 2000) {
 		steps := stepsOf(requests)
@@ -47,7 +46,7 @@ func TestSixStepsPlaysAllStepsInOrder(t *testing.T) {
 	}
 }
 
-func TestSixStepsAsksTheRightNodes(t *testing.T) {
+func TestSixStepsNodes(t *testing.T) {
 	for _, requests := range play(t, workload.NewSixSteps(nodes), acknowledge(), 600) {
 		owner := requests[0].Node
 		for _, r := range requests {
@@ -59,7 +58,7 @@ func TestSixStepsAsksTheRightNodes(t *testing.T) {
 	}
 }
 
-func TestSixStepsUsesWhatTheOtherNodeSaw(t *testing.T) {
+func TestSixStepsConditions(t *testing.T) {
 	client := answers(func(r history.Request) (history.Kind, history.Answer) {
 		if r.Function == history.Get {
 			return history.OK, history.Answer{Revision: 50, Found: true, Modified: 40}
@@ -86,7 +85,7 @@ func TestSixStepsUsesWhatTheOtherNodeSaw(t *testing.T) {
 	}
 }
 
-func TestSixStepsTriesAgainWhatTheTreeDidNotDecide(t *testing.T) {
+func TestSixStepsRetriesUndecidedSteps(t *testing.T) {
 	w, source := workload.NewSixSteps(nodes), random()
 	first := w.Next(source, "a")
 	w.Run(t.Context(), refuse("no_leader", 0), first)
@@ -95,11 +94,11 @@ func TestSixStepsTriesAgainWhatTheTreeDidNotDecide(t *testing.T) {
 	}
 }
 
-func TestSixStepsEndsACaseWithUnknownOutcome(t *testing.T) {
+func TestSixStepsEndsCaseAfterUnknownOutcome(t *testing.T) {
 	cases := play(t, workload.NewSixSteps(nodes), answers(loseAnswer), 50)
 	for item, requests := range cases {
 		if len(requests) != 1 {
-			t.Errorf("%s goes on after an unknown outcome: %s", item, stepsOf(requests))
+			t.Errorf("%s continues after an unknown outcome: %s", item, stepsOf(requests))
 		}
 	}
 	if len(cases) != 50 {

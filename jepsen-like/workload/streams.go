@@ -16,44 +16,44 @@ import (
 
 // Nodes is what a Follower reads from.
 type Nodes interface {
-	// Watch opens a watch on a node, to go on from a revision, or anew from 0.
+	// Watch opens a watch on a node that resumes after the revision since, or starts afresh if it
+	// is 0.
 	Watch(ctx context.Context, node string, parameters url.Values, since uint64) (*client.Stream, error)
-	// Query asks a node for the result of now.
+	// Query returns the current result of a watch's query on a node.
 	Query(ctx context.Context, node string, parameters url.Values) (client.Event, error)
 }
 
-// Follower is a workload with readers of its own, beside the operations of the
-// clients. They record what they are told.
+// Follower is a workload with its own watchers, which run beside the clients and record their
+// events.
 type Follower interface {
-	// Follow reads until ctx ends.
+	// Follow reads until ctx is done.
 	Follow(ctx context.Context, random *rand.Rand, nodes Nodes, record *history.Recorder)
-	// CatchUp reads what is left when nothing changes any more. It waits until that
-	// is done, or ctx ends.
+	// CatchUp reads the remaining events after the last change. It blocks until it has finished or
+	// ctx is done.
 	CatchUp(ctx context.Context, nodes Nodes, record *history.Recorder)
 }
 
 const (
-	// stayLeast and stayMost bound how long a stream stays with a node.
+	// stayLeast and stayMost bound how long a stream stays on one node.
 	stayLeast, stayMost = 200 * time.Millisecond, 3 * time.Second
-	// slowness is the most that a slow reader waits before it reads on.
-	slowness = 100 * time.Millisecond
-	// watchAgain is the pause after a node did not serve a watch.
-	watchAgain = 50 * time.Millisecond
+	// maxReadDelay is a slow reader's longest pause between events.
+	maxReadDelay = 100 * time.Millisecond
+	// retryPause is the pause after a node failed to serve a watch.
+	retryPause = 50 * time.Millisecond
 )
 
-// stream is one follower of a query, on whatever nodes it reads.
+// stream is one watcher of a query, across all nodes that it connects to.
 type stream struct {
-	name string
-	// parameters are those of the watch.
+	name       string
 	parameters url.Values
 	slow       bool
 	watch      checker.Watch
-	// since is the revision of the last event; 0: the stream begins anew.
+	// since is the revision of the last event, or 0 for a fresh start.
 	since uint64
 }
 
-// newStreams returns the streams: of one item, of all of them, of those that meet a
-// condition, and of their number.
+// newStreams returns the streams: of one item, of all items, of those that match a filter, and of
+// their count.
 func newStreams() []*stream {
 	one := url.Values{"path": {watchedParent + ".w0-0"}}
 	all := url.Values{"path": {watchedParent}}
@@ -82,8 +82,8 @@ func newStream(name string, parameters url.Values, mode string, watch checker.Wa
 	return s
 }
 
-// The results of the queries, as the items are. Before the first item there is
-// nothing.
+// These functions compute the expected results of the queries. Before the first item there is no
+// result.
 
 func firstOf(items map[string]any) any { return items["w0-0"] }
 
@@ -114,7 +114,7 @@ func numberOf(items map[string]any) any {
 	return float64(len(items))
 }
 
-// Follow lets all streams read until ctx ends.
+// Follow runs all streams until ctx is done.
 func (w *Watches) Follow(ctx context.Context, random *rand.Rand, nodes Nodes, record *history.Recorder) {
 	var readers sync.WaitGroup
 	for _, s := range w.streams {
@@ -128,23 +128,23 @@ func (w *Watches) Follow(ctx context.Context, random *rand.Rand, nodes Nodes, re
 	readers.Wait()
 }
 
-// visit reads on a node for a while.
+// visit reads from one node for a random time.
 func (s *stream) visit(ctx context.Context, random *rand.Rand, node string, nodes Nodes, record *history.Recorder) {
 	staying, leave := context.WithTimeout(ctx, stayLeast+time.Duration(random.Int64N(int64(stayMost-stayLeast))))
 	defer leave()
 	served := s.read(staying, node, nodes, record, func(client.Event) bool {
 		if s.slow {
-			pause(staying, time.Duration(random.Int64N(int64(slowness))))
+			pause(staying, time.Duration(random.Int64N(int64(maxReadDelay))))
 		}
 		return true
 	})
 	if !served {
-		pause(ctx, watchAgain)
+		pause(ctx, retryPause)
 	}
 }
 
-// read opens the watch on a node, and records what it tells for as long as more
-// says, and ctx does not end. It reports whether the node served it.
+// read opens the watch on a node and records its events while more returns true and ctx is not
+// done. It reports whether the node served the watch.
 func (s *stream) read(ctx context.Context, node string, nodes Nodes, record *history.Recorder, more func(client.Event) bool) bool {
 	record.Open(node, s.name, s.since)
 	watch, err := nodes.Watch(ctx, node, s.parameters, s.since)
@@ -165,23 +165,23 @@ func (s *stream) read(ctx context.Context, node string, nodes Nodes, record *his
 			return true
 		}
 		s.since = event.Revision
-		record.Tell(history.Told, node, event.Revision, s.telling(event))
+		record.Tell(history.Told, node, event.Revision, s.recorded(event))
 		if !more(event) {
 			return true
 		}
 	}
 }
 
-// telling returns what an event says.
-func (s *stream) telling(event client.Event) history.Telling {
-	told := history.Telling{Stream: s.name, Synced: event.Synced || event.Name == client.SyncedEvent, Reset: event.Reset}
+// recorded converts an event for the history.
+func (s *stream) recorded(event client.Event) history.Telling {
+	result := history.Telling{Stream: s.name, Synced: event.Synced || event.Name == client.SyncedEvent, Reset: event.Reset}
 	if event.Name == "" {
-		told.Result, told.Nothing = string(event.Result), !event.Exists
+		result.Result, result.Nothing = string(event.Result), !event.Exists
 	}
-	return told
+	return result
 }
 
-// pause waits, but no longer than ctx.
+// pause sleeps until the time has passed or ctx is done.
 func pause(ctx context.Context, wait time.Duration) {
 	select {
 	case <-ctx.Done():
@@ -189,8 +189,7 @@ func pause(ctx context.Context, wait time.Duration) {
 	}
 }
 
-// CatchUp lets each stream read on one node until it has all, and asks another for
-// the result.
+// CatchUp syncs each stream on one node, and runs its query on another.
 func (w *Watches) CatchUp(ctx context.Context, nodes Nodes, record *history.Recorder) {
 	var readers sync.WaitGroup
 	for i, s := range w.streams {
@@ -202,16 +201,16 @@ func (w *Watches) CatchUp(ctx context.Context, nodes Nodes, record *history.Reco
 	readers.Wait()
 }
 
-// finish reads until all is told.
+// finish reads until the stream is synced.
 func (s *stream) finish(ctx context.Context, node string, nodes Nodes, record *history.Recorder) {
 	synced := false
 	for !synced && ctx.Err() == nil {
 		served := s.read(ctx, node, nodes, record, func(event client.Event) bool {
-			synced = s.telling(event).Synced
+			synced = s.recorded(event).Synced
 			return !synced
 		})
 		if !served {
-			pause(ctx, watchAgain)
+			pause(ctx, retryPause)
 		}
 	}
 }
@@ -222,5 +221,5 @@ func (s *stream) ask(ctx context.Context, node string, nodes Nodes, record *hist
 	if err != nil {
 		return
 	}
-	record.Tell(history.Asked, node, event.Revision, s.telling(event))
+	record.Tell(history.Asked, node, event.Revision, s.recorded(event))
 }

@@ -47,7 +47,7 @@ func playAlone(t *testing.T, w workload.Workload, client workload.Client, turns 
 	return calls
 }
 
-func TestTransactionsOfOneClientAreInOrder(t *testing.T) {
+func TestSingleClientTransactionsPass(t *testing.T) {
 	for _, w := range []workload.Workload{workload.NewLists(), workload.NewBank(), workload.NewOnCall()} {
 		t.Run(w.Name(), func(t *testing.T) {
 			calls := playAlone(t, w, onModel(t), 500)
@@ -58,15 +58,15 @@ func TestTransactionsOfOneClientAreInOrder(t *testing.T) {
 			for _, call := range calls {
 				ends[fmt.Sprint(call.Function, call.Kind, call.Code)]++
 			}
-			// A client that is alone has always read what is current.
+			// A single client's reads are never stale.
 			if refusals := ends["transactfailconflict"]; ends["transactok"] < 100 || ends["getok"] < 100 || (refusals == 0) != (w.Name() == "lists") {
-				t.Errorf("want transactions, reads and refusals: %v", ends)
+				t.Errorf("want transactions, reads and rejections: %v", ends)
 			}
 		})
 	}
 }
 
-func TestListsDemandsWhatItHasRead(t *testing.T) {
+func TestListsSendsReadsAsConditions(t *testing.T) {
 	var sent history.Request
 	client := answers(func(request history.Request) (history.Kind, history.Answer) {
 		if request.Function == history.Get {
@@ -93,13 +93,13 @@ func TestListsDemandsWhatItHasRead(t *testing.T) {
 	}
 }
 
-func TestCountersAsksUntilItIsTold(t *testing.T) {
+func TestCountersRetriesLookups(t *testing.T) {
 	for _, last := range []string{history.GivenUp, history.OutcomeUnknown} {
 		t.Run(last, func(t *testing.T) { asksUntil(t, last) })
 	}
 }
 
-// asksUntil fails unless the last of the answers, with this code, ends the questions.
+// asksUntil fails unless the lookups continue until a response has the code last.
 func asksUntil(t *testing.T, last string) {
 	w, source := workload.NewCounters(), random()
 	addition := w.Next(source, "a")
@@ -107,18 +107,18 @@ func asksUntil(t *testing.T, last string) {
 		addition = w.Next(source, "a")
 	}
 	addition.Number = 7
-	told := func(kind history.Kind, code, id string) answers {
+	result := func(kind history.Kind, code, id string) answers {
 		return func(history.Request) (history.Kind, history.Answer) {
 			return kind, history.Answer{Code: code, WriteID: id}
 		}
 	}
-	w.Run(t.Context(), told(history.Info, history.OutcomeUnknown, "4-2"), addition)
-	for _, answer := range []answers{told(history.Fail, "timeout", ""), told(history.Fail, last, "")} {
-		question := w.Next(source, "b")
-		if question.Function != history.Outcome || question.Write != "4-2" || question.Of != 7 || question.Node != "b" {
-			t.Fatalf("asks %+v, want for the outcome of 7", question)
+	w.Run(t.Context(), result(history.Info, history.OutcomeUnknown, "4-2"), addition)
+	for _, answer := range []answers{result(history.Fail, "timeout", ""), result(history.Fail, last, "")} {
+		lookup := w.Next(source, "b")
+		if lookup.Function != history.Outcome || lookup.Write != "4-2" || lookup.Of != 7 || lookup.Node != "b" {
+			t.Fatalf("asks %+v, want for the outcome of 7", lookup)
 		}
-		w.Run(t.Context(), answer, question)
+		w.Run(t.Context(), answer, lookup)
 	}
 	if next := w.Next(source, "b"); next.Function == history.Outcome {
 		t.Errorf("asks again: %+v", next)

@@ -11,37 +11,36 @@ import (
 )
 
 const (
-	// itemsWatched are so few that most writes concern most streams.
+	// itemsWatched is small, so that most writes affect most streams.
 	itemsWatched = 8
-	// watchedUnknown says when an item is given up for a fresh one: before its
-	// history is ambiguous.
+	// An item is replaced after watchedUnknown unknown outcomes, before its history becomes
+	// ambiguous.
 	watchedUnknown    = 3
 	watchedParent     = "watched"
 	fieldOn, fieldOff = "on", "off"
 )
 
-// Watches writes to a few items that are watched all the while, by streams that go
-// from node to node. Make one with NewWatches.
+// Watches writes to a few items while eight streams watch them and move between nodes. Create one
+// with NewWatches.
 type Watches struct {
 	nodes []string
 	mu    struct {
 		sync.Mutex
 		items [itemsWatched]watchedItem
-		// given are the items that were given up and not removed yet: each stays in
-		// every result that is told later.
-		given []string
+		// abandoned are the abandoned items that are not removed yet. Until then they are in every
+		// result.
+		abandoned []string
 	}
 	streams []*stream
 }
 
-// watchedItem is the item in one place.
+// watchedItem is the current item of one slot.
 type watchedItem struct {
-	// generation is in the item's name; unknown counts its writes of unknown
-	// outcome.
+	// generation is part of the item's name. unknown counts its writes with an unknown outcome.
 	generation, unknown int
 }
 
-// NewWatches returns the workload. nodes are all ids.
+// NewWatches returns the workload for the given nodes.
 func NewWatches(nodes []string) *Watches {
 	return &Watches{nodes: nodes, streams: newStreams()}
 }
@@ -49,17 +48,16 @@ func NewWatches(nodes []string) *Watches {
 // Name returns "watches".
 func (w *Watches) Name() string { return "watches" }
 
-// Needs returns the refusals of the writes that find an item, or none.
+// Needs returns the codes for writes to an existing and to a missing item.
 func (w *Watches) Needs() []string { return []string{history.Exists, history.NotFound} }
 
-// Next draws a write of one of the items, after the removal of those that were given
-// up.
+// Next returns the removal of an abandoned item if there is one, and otherwise a random write.
 func (w *Watches) Next(random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if last := len(w.mu.given) - 1; last >= 0 {
-		item := w.mu.given[last]
-		w.mu.given = w.mu.given[:last]
+	if last := len(w.mu.abandoned) - 1; last >= 0 {
+		item := w.mu.abandoned[last]
+		w.mu.abandoned = w.mu.abandoned[:last]
 		return history.Request{Workload: w.Name(), Node: node, Item: item, Function: history.Remove}
 	}
 	place := random.IntN(itemsWatched)
@@ -78,16 +76,16 @@ func (w *Watches) nameLocked(place int) string {
 	return fmt.Sprintf("%s/w%d-%d", watchedParent, place, w.mu.items[place].generation)
 }
 
-// Run performs the write, and gives the item up if too little is known of it.
+// Run performs the write, and abandons an item with too many unknown outcomes.
 func (w *Watches) Run(ctx context.Context, client Client, request history.Request) (history.Kind, history.Answer) {
 	kind, answer := client.Do(ctx, request)
 	if kind == history.Info {
-		w.doubt(request.Item)
+		w.countUnknown(request.Item)
 	}
 	return kind, answer
 }
 
-func (w *Watches) doubt(item string) {
+func (w *Watches) countUnknown(item string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for place := range w.mu.items {
@@ -96,19 +94,19 @@ func (w *Watches) doubt(item string) {
 			continue
 		}
 		if at.unknown++; at.unknown == watchedUnknown {
-			w.mu.given = append(w.mu.given, item)
+			w.mu.abandoned = append(w.mu.abandoned, item)
 			*at = watchedItem{generation: at.generation + 1}
 		}
 		return
 	}
 }
 
-// Check judges the items as those of any other workload.
+// Check runs the item checker.
 func (w *Watches) Check(calls []history.Call, dumps []history.Dump) []checker.Finding {
 	return checker.Items(calls, dumps)
 }
 
-// Judge judges what the streams were told.
+// Judge checks the streams' events.
 func (w *Watches) Judge(events []history.Event, _, own []history.Call) []checker.Finding {
 	watches := map[string]checker.Watch{}
 	for _, s := range w.streams {

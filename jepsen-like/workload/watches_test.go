@@ -14,7 +14,7 @@ import (
 	"example.com/gstate/jepsen-like/workload"
 )
 
-// forgetful are nodes that have forgotten what they have told.
+// forgetful are nodes that have lost their history.
 type forgetful struct{ workload.Nodes }
 
 func (f forgetful) Watch(ctx context.Context, node string, parameters url.Values, since uint64) (*client.Stream, error) {
@@ -24,9 +24,8 @@ func (f forgetful) Watch(ctx context.Context, node string, parameters url.Values
 	return f.Nodes.Watch(ctx, node, parameters, since)
 }
 
-// watching runs the workload's streams on a stand-in beside some writes, and
-// returns the history. The streams have come to their end, if need be on nodes that
-// have forgotten what was before.
+// watching runs the workload's streams and some writes on a fake cluster, and returns the history
+// after the streams have caught up. If forget is set, the nodes lose their history first.
 func watching(t *testing.T, forget bool) (*workload.Watches, []history.Event) {
 	t.Helper()
 	recorder := history.NewRecorder(new(bytes.Buffer))
@@ -61,10 +60,10 @@ func watching(t *testing.T, forget bool) (*workload.Watches, []history.Event) {
 	return w, recorder.Events()
 }
 
-func TestWatchesFollowFromNodeToNode(t *testing.T) {
+func TestWatchesMoveBetweenNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, events := watching(t, false)
-		opened, told, on := map[string]int{}, map[string]int{}, map[string]map[string]bool{}
+		opened, result, on := map[string]int{}, map[string]int{}, map[string]map[string]bool{}
 		for _, event := range events {
 			switch event.Function {
 			case history.Opened:
@@ -74,15 +73,15 @@ func TestWatchesFollowFromNodeToNode(t *testing.T) {
 				}
 				on[event.Stream][event.Node] = true
 			case history.Told:
-				told[event.Stream]++
+				result[event.Stream]++
 			}
 		}
 		if len(opened) != 8 {
 			t.Errorf("streams %v, want eight", opened)
 		}
 		for name, n := range opened {
-			if n < 3 || len(on[name]) < 2 || told[name] < 10 {
-				t.Errorf("stream %s was opened %d times on %d nodes, and was told %d times", name, n, len(on[name]), told[name])
+			if n < 3 || len(on[name]) < 2 || result[name] < 10 {
+				t.Errorf("stream %s was opened %d times on %d nodes, and got %d events", name, n, len(on[name]), result[name])
 			}
 		}
 		calls := history.Calls(events)
@@ -92,9 +91,8 @@ func TestWatchesFollowFromNodeToNode(t *testing.T) {
 	})
 }
 
-// TestWatchesBeginAnewWhereTheyAreForgotten: all nodes may have been started anew, so
-// that none remembers what a stream has not seen.
-func TestWatchesBeginAnewWhereTheyAreForgotten(t *testing.T) {
+// After all nodes restart, none may have the changes that a stream missed.
+func TestWatchesRestartWithoutHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, events := watching(t, true)
 		calls := history.Calls(events)
@@ -104,7 +102,7 @@ func TestWatchesBeginAnewWhereTheyAreForgotten(t *testing.T) {
 	})
 }
 
-func TestWatchesEndWithTheirContext(t *testing.T) {
+func TestWatchesStopWithContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := workload.NewWatches(nodes)
 		c := fake.New(nodes, fake.None)
@@ -121,8 +119,8 @@ func TestWatchesEndWithTheirContext(t *testing.T) {
 	})
 }
 
-// TestWatchesGiveUpAnAmbiguousItem, and remove it: what is watched does not grow.
-func TestWatchesGiveUpAnAmbiguousItem(t *testing.T) {
+// The item must also be removed, so that the watched set does not grow.
+func TestWatchesAbandonAmbiguousItem(t *testing.T) {
 	w, source, used, last := workload.NewWatches(nodes), random(), map[string]int{}, map[string]history.Function{}
 	for range 200 {
 		request := w.Next(source, "a")

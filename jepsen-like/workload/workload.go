@@ -12,52 +12,50 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// Client performs one operation on the request's node and says how it ended.
-// It waits for the answer, with a bound of its own.
+// Client performs one operation on the request's node and returns its outcome. It has its own
+// timeout.
 type Client interface {
 	Do(ctx context.Context, request history.Request) (history.Kind, history.Answer)
 }
 
-// Workload draws operations, performs them and judges what came of them.
+// Workload generates, performs and checks operations.
 type Workload interface {
 	// Name is the Workload of its requests.
 	Name() string
-	// Next draws an operation for a client of the given node. It does not wait.
+	// Next returns an operation for a client of the given node. It must not block.
 	Next(random *rand.Rand, node string) history.Request
-	// Run performs an operation that Next has drawn and the recorder has
-	// numbered. It waits as the client does.
+	// Run performs an operation from Next after the recorder has numbered it, and returns its
+	// outcome. It may first read what the operation depends on, but must send no other write.
 	Run(ctx context.Context, client Client, request history.Request) (history.Kind, history.Answer)
-	// Check judges the workload's calls. dumps is what the nodes hold at the
-	// end, and is empty if that is not known.
+	// Check checks the workload's calls. dumps are the nodes' final trees, and are empty if those
+	// are unknown.
 	Check(calls []history.Call, dumps []history.Dump) []checker.Finding
-	// Needs lists the refusals that a run must have met: without them it has
-	// not tested what the workload is for.
+	// Needs lists the error codes that a run must receive to have tested the workload's purpose.
 	Needs() []string
 }
 
-// Judge is a workload that is also judged by what was done to the nodes and seen of
-// them, beside its own calls.
+// Judge is a workload whose checker also needs the run's faults and samples.
 type Judge interface {
-	// Judge takes all events of the run, all its calls, and the workload's own.
+	// Judge checks the workload's own calls, given all events and all calls of the run.
 	Judge(events []history.Event, all, own []history.Call) []checker.Finding
 }
 
-// Tidier is a workload whose items give the cluster work for as long as they are there.
+// Tidier is a workload whose items keep the cluster busy as long as they exist.
 type Tidier interface {
-	// Tidy returns the removal of one of them for a client of the given node, and
-	// false if there is none. It is asked while the run rests.
+	// Tidy returns the removal of one such item for a client of the given node, or false if there
+	// is none. It is called while the run is idle.
 	Tidy(node string) (history.Request, bool)
 }
 
-// Share is a workload with its part of the operations.
+// Share is a workload with its share of the operations.
 type Share struct {
 	Workload Workload
 	// Weight is relative to the sum of all weights.
 	Weight int
 }
 
-// All returns the workloads of a run on these nodes. Inserts are the most,
-// since each tells of its own whether it was kept; registers cost reads.
+// All returns all workloads for the given nodes. Inserts have the largest share, because each one
+// shows by itself whether it was lost, whereas registers need reads.
 func All(nodes []string) []Share {
 	return []Share{
 		{NewInserts(), 5},
@@ -74,10 +72,10 @@ func All(nodes []string) []Share {
 	}
 }
 
-// ErrUnknown is matched by the error of Choose for a name that no workload has.
+// ErrUnknown is matched by the error for an unknown workload name.
 var ErrUnknown = errors.New("unknown workload")
 
-// Every is the name that Choose takes for all workloads.
+// Every is the name that selects all workloads.
 const Every = "all"
 
 // Choose returns the shares of the workloads with the given names.
@@ -109,5 +107,5 @@ func Draw(random *rand.Rand, shares []Share) Workload {
 			return share.Workload
 		}
 	}
-	panic("workload: a draw beyond the sum of the weights")
+	panic("workload: draw exceeds the sum of the weights")
 }

@@ -12,10 +12,10 @@ import (
 
 var nodes = []string{"a", "b", "c"}
 
-// random returns a source that draws the same in each run of a test.
+// random returns a source with a fixed seed.
 func random() *rand.Rand { return rand.New(rand.NewPCG(1, 1)) }
 
-// answers is a client that answers each request by a rule.
+// answers is a client that responds with a function.
 type answers func(history.Request) (history.Kind, history.Answer)
 
 func (a answers) Do(_ context.Context, request history.Request) (history.Kind, history.Answer) {
@@ -45,7 +45,7 @@ func loseAnswer(history.Request) (history.Kind, history.Answer) {
 	return history.Info, history.Answer{Detail: "timeout"}
 }
 
-func TestEveryWorkloadIsDrawnByItsWeight(t *testing.T) {
+func TestDrawFollowsWeights(t *testing.T) {
 	source, shares := random(), workload.All(nodes)
 	drawn, total := map[string]int{}, 0
 	for _, share := range shares {
@@ -62,7 +62,7 @@ func TestEveryWorkloadIsDrawnByItsWeight(t *testing.T) {
 	}
 }
 
-func TestTheSeedDecidesWhatIsDrawn(t *testing.T) {
+func TestSeedDeterminesRequests(t *testing.T) {
 	play := func() []history.Request {
 		source, shares, client := random(), workload.All(nodes), acknowledge()
 		var requests []history.Request
@@ -79,7 +79,7 @@ func TestTheSeedDecidesWhatIsDrawn(t *testing.T) {
 	}
 }
 
-func TestRequestsNameTheirWorkloadAndNode(t *testing.T) {
+func TestRequestsNameWorkloadAndNode(t *testing.T) {
 	source, client := random(), acknowledge()
 	for _, share := range workload.All(nodes) {
 		t.Run(share.Workload.Name(), func(t *testing.T) {
@@ -100,7 +100,7 @@ func TestRequestsNameTheirWorkloadAndNode(t *testing.T) {
 	}
 }
 
-// whole is a linearizable read that shows all beneath an item.
+// whole returns a linearizable read of an item with its descendants.
 func whole(item, json string) history.Call {
 	return history.Call{
 		Kind: history.OK, Invoked: 2, Returned: 3,
@@ -109,7 +109,7 @@ func whole(item, json string) history.Call {
 	}
 }
 
-func TestEveryWorkloadChecksItsOwnCalls(t *testing.T) {
+func TestEveryWorkloadDetectsViolation(t *testing.T) {
 	// An acknowledged insert that no node holds at the end.
 	lost := history.Call{
 		Kind: history.OK, Invoked: 0, Returned: 1,
@@ -138,14 +138,28 @@ func TestEveryWorkloadChecksItsOwnCalls(t *testing.T) {
 				calls = append(calls, appending)
 			}
 			if findings := share.Workload.Check(calls, []history.Dump{{Node: "a", Revision: 1}}); len(findings) == 0 {
-				t.Error("what is wrong is not found")
+				t.Error("the violation is not detected")
 			}
 			if findings := share.Workload.Check(nil, nil); len(findings) > 0 {
 				t.Errorf("an empty run is reported: %v", findings)
 			}
 			if len(share.Workload.Needs()) == 0 {
-				t.Error("a run need not meet anything")
+				t.Error("the workload needs no error code")
 			}
 		})
+	}
+}
+
+func TestWorkloadsShareNoItems(t *testing.T) {
+	source, client, owners := random(), acknowledge(), map[string]string{}
+	for _, share := range workload.All(nodes) {
+		for i := range 300 {
+			request := share.Workload.Next(source, nodes[i%3])
+			share.Workload.Run(t.Context(), client, request)
+			if owner, used := owners[request.Item]; used && owner != request.Workload {
+				t.Fatalf("%s is an item of %s and of %s", request.Item, owner, request.Workload)
+			}
+			owners[request.Item] = request.Workload
+		}
 	}
 }
