@@ -8,6 +8,7 @@ import (
 	"io"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -20,9 +21,43 @@ type hunt struct {
 	mutants.Hunt
 	// Only are the numbers of the bugs; empty: all.
 	Only []string
+	// Share selects a part of those bugs.
+	Share share
 	// Virtual and Time are how long the faults of one run go on, in virtual time
 	// and with real processes.
 	Virtual, Time time.Duration
+}
+
+// share selects every n-th mutant, starting with the k-th. The zero value selects all.
+type share struct{ k, n int }
+
+// parse reads "k/n".
+func (s *share) parse(text string) error {
+	first, second, _ := strings.Cut(text, "/")
+	k, errK := strconv.Atoi(first)
+	n, errN := strconv.Atoi(second)
+	if errK != nil || errN != nil || k < 1 || k > n {
+		return errors.New("expected k/n with 1 <= k <= n, such as 3/14")
+	}
+	*s = share{k, n}
+	return nil
+}
+
+// of returns the selected patches. An empty selection is an error, because it would pass.
+func (s share) of(patches []mutants.Patch) ([]mutants.Patch, error) {
+	if s.n == 0 {
+		return patches, nil
+	}
+	var selected []mutants.Patch
+	for i, patch := range patches {
+		if i%s.n == s.k-1 {
+			selected = append(selected, patch)
+		}
+	}
+	if len(selected) == 0 {
+		return nil, fmt.Errorf("-share %d/%d selects none of the %d mutants", s.k, s.n, len(patches))
+	}
+	return selected, nil
 }
 
 // runHunt is the command, without the process: it returns the exit status.
@@ -81,8 +116,11 @@ func (h hunt) run(ctx context.Context, out io.Writer) (mutants.Summary, error) {
 // patches returns the bugs that are to be hunted.
 func (h hunt) patches() ([]mutants.Patch, error) {
 	all, err := mutants.All()
-	if err != nil || len(h.Only) == 0 {
-		return all, err
+	if err != nil {
+		return nil, err
+	}
+	if len(h.Only) == 0 {
+		return h.Share.of(all)
 	}
 	var chosen []mutants.Patch
 	for _, number := range h.Only {
@@ -92,7 +130,7 @@ func (h hunt) patches() ([]mutants.Patch, error) {
 		}
 		chosen = append(chosen, all[i])
 	}
-	return chosen, nil
+	return h.Share.of(chosen)
 }
 
 // parseHunt reads the command line. It prints what is wrong, or the help, to
@@ -108,6 +146,7 @@ func parseHunt(args []string, out io.Writer) (hunt, error) {
 		h.Only = strings.Split(text, ",")
 		return nil
 	})
+	flags.Func("share", "run only part `k/n` of the mutants: every n-th one, starting with the k-th", h.Share.parse)
 	flags.IntVar(&h.Tries, "tries", h.Tries, "how often each bug is looked for, each time with other seeds")
 	flags.Uint64Var(&h.First, "seed", h.First, "the first seed")
 	flags.DurationVar(&h.Budget, "budget", h.Budget, "how long one try may take, in real time (0: as the bug says)")

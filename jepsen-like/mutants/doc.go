@@ -77,6 +77,7 @@
 //
 //	go run ./jepsen-like mutants                  # all, three tries each
 //	go run ./jepsen-like mutants -only 3,14b -tries 1 -budget 2m
+//	go run ./jepsen-like mutants -share 3/14      # the 3rd, 17th, 31st and so on
 //
 // A new bug is a patch file. Make the change, take git diff, undo the change, and
 // write the header.
