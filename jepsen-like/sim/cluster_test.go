@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/internal/raftcheck"
 	"example.com/gstate/jepsen-like/swarm"
 	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
@@ -48,6 +49,8 @@ type world struct {
 	instant atomic.Int64
 	// recovered is set once all nodes work again after the faults.
 	recovered bool
+	// safety checks Raft's invariants on the members that start while it is not nil.
+	safety *raftcheck.Checker
 
 	mu struct {
 		sync.Mutex
@@ -88,8 +91,16 @@ func newWorld(t *testing.T, run swarm.Run, b bug, tune func(*cluster.Config)) *w
 	run.Heartbeat = cmp.Or(run.Heartbeat, heartbeat)
 	w := &world{
 		t: t, run: run, random: rand.New(rand.NewPCG(run.Seed, 1)), bug: b, tune: tune,
-		net: memnet.New(),
+		net: memnet.New(), safety: new(raftcheck.Checker),
 	}
+	t.Cleanup(func() {
+		if w.safety == nil {
+			return
+		}
+		for _, violation := range w.safety.TakeViolations() {
+			t.Error(violation)
+		}
+	})
 	if *showLog {
 		w.log = t.Output()
 	}
@@ -172,6 +183,9 @@ func (w *world) open(ctx context.Context, id string) (*cluster.Node, error) {
 			// The longest lease that the engine takes, so that leaders that
 			// were replaced believe in themselves for long.
 			e.Config.LeaderLeaseTimeout = w.run.Heartbeat
+			if w.safety != nil {
+				w.safety.Observe(id, e.Config)
+			}
 		},
 	}
 	if w.tune != nil {

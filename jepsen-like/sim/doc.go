@@ -60,6 +60,12 @@
 // a fraction of a millisecond early, and a lock holder that counts its lease from
 // the response.
 //
+// # Raft's invariants
+//
+// In every run but the soak test, package raftcheck observes each member's log, role
+// and commit index. It checks that a term has at most one leader, that logs match,
+// that a committed entry never changes, and that a leader has every committed entry.
+//
 // # Service runs
 //
 // TestSimulate runs whatever package swarm draws for a seed: one of the workloads

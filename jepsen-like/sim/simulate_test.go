@@ -212,6 +212,7 @@ func (s *simulation) playKind(t *testing.T, k runKind) {
 		w := newWorld(t, s.run, plantedBugs[s.bug].inside, tuning(load))
 		w.log = s.trace
 		findings = w.through(load)
+		s.addRaftViolations(w)
 	})
 	judged, done := load.judge()
 	fmt.Fprintln(s.trace, findings, judged, done)
@@ -232,9 +233,10 @@ func (s *simulation) playService(t *testing.T) {
 		f.plant = plantedBugs[s.bug].service
 		record, err = s.serve(t.Context(), f)
 		err = errors.Join(err, f.close())
+		s.addRaftViolations(w)
 	})
 	if err != nil {
-		t.Fatalf("the harness is broken: %v", err)
+		t.Fatalf("the harness is broken: %v\n%s", err, strings.Join(s.result.Findings, "\n"))
 	}
 	verdict, err := record.Judge()
 	if err != nil {
@@ -242,7 +244,7 @@ func (s *simulation) playService(t *testing.T) {
 	}
 	record.Print(s.trace, verdict)
 	if verdict.Outcome() == harness.Broken {
-		t.Fatalf("the harness is broken: %s", verdict.Failure)
+		t.Fatalf("the harness is broken: %s\n%s", verdict.Failure, strings.Join(s.result.Findings, "\n"))
 	}
 	for _, finding := range verdict.Violations {
 		s.add(finding.Rule, finding.String())
@@ -302,6 +304,17 @@ func (s *simulation) possible(all []nemesis.Nemesis) []string {
 		at := slices.IndexFunc(all, func(fault nemesis.Nemesis) bool { return fault.Name() == name })
 		return at >= 0 && all[at].Available() != nil
 	})
+}
+
+// addRaftViolations adds the violations of Raft's invariants to the result. They precede the other
+// findings, which they may have caused.
+func (s *simulation) addRaftViolations(w *world) {
+	for _, violation := range w.safety.TakeViolations() {
+		fmt.Fprintln(s.trace, violation)
+		s.add(string(violation.Rule), violation.String())
+	}
+	elections, commits := w.safety.Observed()
+	fmt.Fprintf(s.trace, "checked Raft's invariants on %d elections and %d committed entries\n", elections, commits)
 }
 
 // add notes that a rule was broken.

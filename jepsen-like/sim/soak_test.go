@@ -21,7 +21,9 @@ var soakTime = flag.Duration("soak", 10*time.Minute, "for how long, in virtual t
 func TestSoakLeavesNothingBehind(t *testing.T) {
 	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
-		w := openWorld(t, shortRun(1), none, soakConfig)
+		w := newWorld(t, shortRun(1), none, soakConfig)
+		w.safety = nil // its record of every entry would look like a leak
+		w.startAll()
 		defer w.stopAll()
 		s := &soak{world: w}
 		began := time.Now()

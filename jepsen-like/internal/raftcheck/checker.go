@@ -1,0 +1,261 @@
+// Package raftcheck checks the safety properties of Raft (figure 3 of the Raft paper) while a
+// simulated cluster runs. The other checkers see only what clients see, and so miss a violation
+// whose effect no client happens to read.
+//
+// A Checker keeps a copy of each node's log, with checksums in place of the data. It ignores the
+// entries that a node's snapshot covers, because the log may legitimately hold stale ones there.
+// The comparison of the nodes' digests checks the snapshots.
+package raftcheck
+
+import (
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"sync"
+
+	"github.com/hashicorp/raft"
+)
+
+// Rule names a safety property. A mutant's Checker field uses these names.
+type Rule string
+
+// The rules that a Checker checks.
+const (
+	ElectionSafety     Rule = "election-safety"
+	LogMatching        Rule = "log-matching"
+	CommittedEntries   Rule = "committed-entries"
+	LeaderCompleteness Rule = "leader-completeness"
+)
+
+var guarantees = map[Rule]string{
+	ElectionSafety:     "a term has at most one leader",
+	LogMatching:        "logs that share an entry's index and term are identical up to that entry",
+	CommittedEntries:   "a committed entry never changes",
+	LeaderCompleteness: "a leader has every committed entry",
+}
+
+// Violation is a broken rule. Detail says what was seen and what was expected.
+type Violation struct {
+	Rule   Rule
+	Detail string
+}
+
+// String returns the rule, its guarantee and the detail.
+func (v Violation) String() string {
+	return fmt.Sprintf("%s: violated the guarantee that %s: %s", v.Rule, guarantees[v.Rule], v.Detail)
+}
+
+// Checker checks the nodes of one cluster. The zero value is ready to use, and is safe for
+// concurrent use. Its memory grows with the number of entries.
+type Checker struct {
+	// mu guards the fields below, and those of each process.
+	mu sync.Mutex
+	// processes holds the newest process of each node.
+	processes []*process
+	leaders   map[uint64]string
+	// stored holds the first copy of each entry that any node has stored.
+	stored map[position]storedEntry
+	// committed is keyed by index, and lastCommitted is its highest key.
+	committed     map[uint64]committedEntry
+	lastCommitted uint64
+	violations    []Violation
+}
+
+type position struct{ index, term uint64 }
+
+// entry identifies the log entry at a known index.
+type entry struct {
+	term     uint64
+	kind     raft.LogType
+	checksum uint32
+}
+
+func (e entry) String() string {
+	if e.term == 0 {
+		return "no entry"
+	}
+	return fmt.Sprintf("a %v of term %d with checksum %08x", e.kind, e.term, e.checksum)
+}
+
+type storedEntry struct {
+	entry
+	node string
+	// previousTerm is the term of the preceding entry, or 0 if a snapshot covered that entry.
+	previousTerm uint64
+}
+
+type committedEntry struct {
+	entry
+	node string
+	// byTerm is the lowest term in which a node knew of the commit. A delayed leader of an earlier
+	// term may lack the entry, and may overwrite it on a minority (figure 8 of the Raft paper).
+	byTerm uint64
+}
+
+// progress is a node's current term, commit index and snapshot index.
+type progress struct{ term, commit, snapshot uint64 }
+
+// process is one node from its start to its exit.
+type process struct {
+	checker *Checker
+	node    string
+	// poll returns the node's progress. It must not block.
+	poll func() progress
+	seen progress
+	// log holds the entries after seen.snapshot.
+	log map[uint64]entry
+	// leaderTerm is the term in which the process leads, or 0.
+	leaderTerm uint64
+}
+
+// start registers a node's new process, which has an empty log until stored is called.
+func (c *Checker) start(node string, poll func() progress) *process {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.leaders == nil {
+		c.leaders, c.stored, c.committed = map[uint64]string{}, map[position]storedEntry{}, map[uint64]committedEntry{}
+	}
+	c.refreshAll()
+	p := &process{checker: c, node: node, poll: poll, seen: progress{snapshot: poll().snapshot}, log: map[uint64]entry{}}
+	c.processes = append(slices.DeleteFunc(c.processes, func(old *process) bool { return old.node == node }), p)
+	return p
+}
+
+// TakeViolations returns the first violation of each rule since the previous call, oldest first.
+// Later violations are usually consequences of the first.
+func (c *Checker) TakeViolations() []Violation {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.refreshAll()
+	violations := c.violations
+	c.violations = nil
+	return violations
+}
+
+// Observed returns how many elections and committed entries the checker has seen.
+func (c *Checker) Observed() (elections, commits int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.leaders), len(c.committed)
+}
+
+func (c *Checker) report(rule Rule, format string, args ...any) {
+	if !slices.ContainsFunc(c.violations, func(v Violation) bool { return v.Rule == rule }) {
+		c.violations = append(c.violations, Violation{rule, fmt.Sprintf(format, args...)})
+	}
+}
+
+func (c *Checker) refreshAll() {
+	for _, p := range c.processes {
+		p.refresh()
+	}
+}
+
+// update calls change under the checker's lock, after it has recorded the node's progress.
+func (p *process) update(change func(*Checker)) {
+	p.checker.mu.Lock()
+	defer p.checker.mu.Unlock()
+	p.refresh()
+	change(p.checker)
+}
+
+// refresh forgets the entries that a new snapshot covers, and records newly committed entries.
+func (p *process) refresh() {
+	now := p.poll()
+	p.seen.term = now.term
+	for p.seen.snapshot < now.snapshot {
+		p.seen.snapshot++
+		delete(p.log, p.seen.snapshot)
+	}
+	for p.seen.commit = max(p.seen.commit, p.seen.snapshot); p.seen.commit < now.commit; {
+		p.seen.commit++
+		if e, ok := p.log[p.seen.commit]; ok {
+			p.checker.commit(p.seen.commit, committedEntry{e, p.node, now.term})
+		}
+	}
+}
+
+func (c *Checker) commit(index uint64, e committedEntry) {
+	switch first, known := c.committed[index]; {
+	case known && first.entry != e.entry:
+		c.report(CommittedEntries, "node %s committed %v at index %d; expected %v, which node %s committed",
+			e.node, e.entry, index, first.entry, first.node)
+	case !known || e.byTerm < first.byTerm:
+		c.committed[index], c.lastCommitted = e, max(c.lastCommitted, index)
+		for _, p := range c.processes {
+			p.checkLeaderHas(index)
+		}
+	}
+}
+
+func (p *process) checkLeaderHas(index uint64) {
+	want, known := p.checker.committed[index]
+	if known && p.leaderTerm >= want.byTerm && index > p.seen.snapshot && p.log[index] != want.entry {
+		p.checker.report(LeaderCompleteness, "node %s, the leader of term %d, has %v at index %d; expected %v, which node %s had committed by term %d",
+			p.node, p.leaderTerm, p.log[index], index, want.entry, want.node, want.byTerm)
+	}
+}
+
+// elected records that the process has become the leader of its current term.
+func (p *process) elected() {
+	p.update(func(c *Checker) {
+		c.refreshAll()
+		p.leaderTerm = p.seen.term
+		if first, known := c.leaders[p.leaderTerm]; known {
+			c.report(ElectionSafety, "node %s was elected in term %d; expected no election after that of node %s", p.node, p.leaderTerm, first)
+		}
+		c.leaders[p.leaderTerm] = p.node
+		for index := p.seen.snapshot + 1; index <= c.lastCommitted; index++ {
+			p.checkLeaderHas(index)
+		}
+	})
+}
+
+// notLeading records that the process has become a follower or a candidate.
+func (p *process) notLeading() { p.update(func(*Checker) { p.leaderTerm = 0 }) }
+
+// stored records entries that the node has written to its log, or has found there at its start.
+// If all copies of each entry have the same content and the same previous term, then the logs
+// match by induction.
+func (p *process) stored(logs []*raft.Log) {
+	p.update(func(c *Checker) {
+		for _, log := range logs {
+			if log.Index <= p.seen.snapshot {
+				continue
+			}
+			e := storedEntry{entry{log.Term, log.Type, crc32.ChecksumIEEE(log.Data)}, p.node, p.log[log.Index-1].term}
+			if p.log[log.Index] != e.entry {
+				p.remove(log.Index)
+			}
+			p.log[log.Index] = e.entry
+			at := position{log.Index, log.Term}
+			switch first, known := c.stored[at]; {
+			case known && first.entry != e.entry:
+				c.report(LogMatching, "node %s stored %v at index %d; expected %v, which node %s stored",
+					p.node, e.entry, log.Index, first.entry, first.node)
+			case first.previousTerm == 0:
+				c.stored[at] = e
+			case e.previousTerm != 0 && e.previousTerm != first.previousTerm:
+				c.report(LogMatching, "node %s stored entry %d of term %d after an entry of term %d; expected one of term %d, as on node %s",
+					p.node, log.Index, log.Term, e.previousTerm, first.previousTerm, first.node)
+			}
+		}
+	})
+}
+
+// deleted records that the node deletes the entries from first to last.
+func (p *process) deleted(first, last uint64) {
+	p.update(func(*Checker) {
+		for index := max(first, p.seen.snapshot+1); index <= last; index++ {
+			p.remove(index)
+		}
+	})
+}
+
+func (p *process) remove(index uint64) {
+	if want, known := p.checker.committed[index]; known && p.log[index] == want.entry && p.seen.term >= want.byTerm {
+		p.checker.report(CommittedEntries, "node %s removed %v from index %d in term %d; expected it to stay, because node %s had committed it by term %d",
+			p.node, want.entry, index, p.seen.term, want.node, want.byTerm)
+	}
+	delete(p.log, index)
+}
