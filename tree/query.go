@@ -21,6 +21,7 @@ type shape struct {
 	fields    []field    // formFields: sorted by key
 	selection *selection // formKeys, formEach, formCount: the selected children
 	width     int        // an upper bound on the steps for one item
+	order     *Order     // for a page: the shared source, or nil
 }
 
 // shapeForm is the type of a shape.
@@ -99,6 +100,8 @@ type evaluation struct {
 
 	indexes  []Index
 	followed *[]Path // if not nil, collects the targets of followed links
+	// pathBytes is the size of the keys that patterns have made for the result.
+	pathBytes int64
 }
 
 // anchorResult is the cached result of a shape under "#", with the work that it cost.
@@ -178,6 +181,7 @@ func (e *evaluation) keys(r *record, which *selection) Value {
 		}
 		if e.target(child) != nil && e.weigh(child.key, Value{}) && e.reserve(1) {
 			keys = append(keys, StringValue(child.key))
+			e.countPath(which, child)
 		}
 	}
 	return arrayOf(keys)
@@ -205,9 +209,17 @@ func (e *evaluation) each(r *record, s *shape) Value {
 		}
 		if v, exists := e.shape(child, s.each); exists && e.weigh(child.key, Value{}) && e.reserve(1) {
 			members = append(members, member{child.key, v})
+			e.countPath(s.selection, child)
 		}
 	}
 	return s.selection.valueOf(members)
+}
+
+// countPath records the key of a selected child, if a pattern has made that key.
+func (e *evaluation) countPath(which *selection, child *record) {
+	if which != nil && which.match != nil {
+		e.pathBytes += allocated(len(child.key), 1)
+	}
 }
 
 // fields returns an object of the results for the named children of r.

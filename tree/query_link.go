@@ -1,5 +1,7 @@
 package tree
 
+import "slices"
+
 // Shapes and operands follow links, but paths do not: the path of a query or link is resolved as by
 // Tree.Get. A link's resolution therefore depends only on the records at the paths in its chain.
 
@@ -19,7 +21,10 @@ func (e *evaluation) follow(r *record) *record {
 		}
 		at := r.value.target()
 		if e.followed != nil {
-			*e.followed = append(*e.followed, at)
+			// Links can be followed far more often than there are links.
+			if *e.followed = append(*e.followed, at); len(*e.followed) > maxFollowed(e.root) {
+				*e.followed = distinctPaths(*e.followed)
+			}
 		}
 		if !e.step(pathSteps(at)) {
 			return nil
@@ -27,6 +32,15 @@ func (e *evaluation) follow(r *record) *record {
 		r = e.root.descend(at)
 	}
 	return r
+}
+
+// maxFollowed returns the length up to which a list of followed links may have duplicates.
+func maxFollowed(root *record) int { return 2*int(root.children.links) + 256 }
+
+// distinctPaths sorts paths and removes duplicates, in place.
+func distinctPaths(paths []Path) []Path {
+	slices.SortFunc(paths, comparePaths)
+	return slices.CompactFunc(paths, Path.Equal)
 }
 
 // operandValue is the value of an operand for one child.

@@ -23,6 +23,13 @@ func (s *selection) items(e *evaluation, r *record) iter.Seq2[Path, *record] {
 	}
 }
 
+// from is like selection.items without a pattern, but skips the first n children.
+func (c *children) from(e *evaluation, n int) iter.Seq2[Path, *record] {
+	return func(yield func(Path, *record) bool) {
+		c.root.walkFrom(n, func(child *record) bool { return e.spend(1) && yield(nil, child) })
+	}
+}
+
 // patternWalker is a traversal of the items that match a pattern. Its methods return false to stop.
 type patternWalker struct {
 	e       *evaluation

@@ -67,6 +67,10 @@ func (s *selection) of(e *evaluation, r *record) iter.Seq[*record] {
 			return
 		}
 		position := -s.offset // of the child in the result, counted from 1
+		if skipped, selected := s.skippable(e, r); skipped > 0 {
+			e.spend(skipped)
+			items, position = r.children.from(e, skipped), position+selected
+		}
 		for path, item := range items {
 			if _, selected := s.selects(e, path, item); !selected {
 				continue
@@ -76,6 +80,23 @@ func (s *selection) of(e *evaluation, r *record) iter.Seq[*record] {
 			}
 		}
 	}
+}
+
+// skippable returns a number of children at the start of r that precede the window and need no
+// visit, and how many of those count towards the offset. It returns 0 for the evaluations of the
+// state machine, whose work depends on the length of each key before a cursor.
+func (s *selection) skippable(e *evaluation, r *record) (skipped, selected int) {
+	if s.match != nil || s.where != nil || s.ordered() || s.limit == 0 || r.children.links > 0 || e.limited && !e.capped {
+		return 0, 0
+	}
+	first := 0
+	if s.after != nil {
+		if first = (Item{r}).Position(s.last.record.key); r.child(s.last.record.key) != nil {
+			first++
+		}
+	}
+	skipped = first + min(s.offset, r.children.length-first) - 1
+	return skipped, max(skipped-first, 0)
 }
 
 // selects reports whether an item satisfies the condition and follows the cursor.

@@ -36,6 +36,7 @@ type fullResult struct {
 	// followed lists the targets of the followed links, sorted and without duplicates.
 	followed []Path
 	err      error
+	memory   int64 // see Result.Memory
 }
 
 // newFullResult evaluates q in full, within MaxAfreshWork.
@@ -43,8 +44,8 @@ func newFullResult(q Query, root *record) *fullResult {
 	var r fullResult
 	e := evaluation{root: root, meter: limit(MaxAfreshWork), followed: &r.followed}
 	r.value, r.exists, r.err = e.limitedQuery(q)
-	slices.SortFunc(r.followed, comparePaths)
-	r.followed = slices.CompactFunc(r.followed, Path.Equal)
+	r.followed = slices.Clone(distinctPaths(r.followed))
+	r.memory = r.value.containerMemory() + e.pathBytes + int64(len(r.followed))*followedMemory
 	return &r
 }
 
@@ -54,7 +55,7 @@ func newFullResult(q Query, root *record) *fullResult {
 // incremental is evaluated in full; check [Result.Err].
 func (q Query) Result(t *Tree) *Result {
 	at := t.root.descend(q.at)
-	if q.shape.anchored() || q.shape.overlaps(false) || q.shape.linked(at) || q.shape.tooWide(at) {
+	if !q.shape.incremental(at) {
 		return &Result{query: q, full: newFullResult(q, t.root)}
 	}
 	return &Result{query: q, root: newPart(q.shape, at)}
@@ -118,7 +119,7 @@ func (r *Result) Value() (Value, bool) {
 	case r.root == nil:
 		return Value{}, false
 	}
-	return r.root.valueOf(r.query.shape), true
+	return r.root.valueOf(r.query.shape, cached), true
 }
 
 // Item returns the item whose whole value is the result of a [Subtree] query, for
@@ -145,6 +146,11 @@ func (r *Result) Equal(other *Result) bool {
 	value, exists := r.Value()
 	otherValue, otherExists := other.Value()
 	return exists == otherExists && value.Equal(otherValue) && (r.Err() == nil) == (other.Err() == nil)
+}
+
+// incremental reports whether the result of s for r can be updated incrementally.
+func (s *shape) incremental(r *record) bool {
+	return !s.anchored() && !s.overlaps(false) && !s.linked(r) && !s.tooWide(r)
 }
 
 // anchored reports whether s reads the root of the tree.

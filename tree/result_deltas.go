@@ -75,9 +75,9 @@ func (d *deltaList) parts(s *shape, at Path, p, q *part) {
 	case p == nil && d.all && q.hasChildren(s):
 		d.parts(s, at, q.emptied(), q)
 	case p == nil:
-		d.add(at, Value{}, q.valueOf(s), false, true)
+		d.add(at, Value{}, q.valueOf(s, uncached), false, true)
 	case q == nil:
-		d.add(at, p.valueOf(s), Value{}, true, false)
+		d.add(at, p.valueOf(s, uncached), Value{}, true, false)
 	case p.fields != nil && q.fields != nil:
 		for i, f := range s.fields {
 			d.parts(f.shape, append(at, f.key), p.fields[i], q.fields[i])
@@ -87,7 +87,7 @@ func (d *deltaList) parts(s *shape, at Path, p, q *part) {
 	case p.record != nil && q.record != nil:
 		d.plain(s, at, p.record, q.record)
 	default:
-		d.addChanged(at, p.valueOf(s), q.valueOf(s))
+		d.addChanged(at, p.valueOf(s, uncached), q.valueOf(s, uncached))
 	}
 }
 
@@ -188,24 +188,24 @@ func (d *deltaList) maps(s *shape, at Path, p, q *mapState) {
 		d.counts(at, to-from, nowTo-nowFrom)
 		return
 	}
-	deleted, inserted := p.compare(s, q, func(x, y *listEntry) { d.addChanged(y.at(at), x.valueOf(s), y.valueOf(s)) })
+	deleted, inserted := p.compare(s, q, func(x, y *listEntry) { d.addChanged(y.at(at), x.valueOf(s, uncached), y.valueOf(s, uncached)) })
 	for _, y := range inserted {
 		at := y.at(at)
 		if x, moved := deleted[y.record.key]; moved {
 			delete(deleted, y.record.key)
 			d.moved(s, at, x, y)
 		} else {
-			d.add(at, Value{}, y.valueOf(s), false, true)
+			d.add(at, Value{}, y.valueOf(s, uncached), false, true)
 		}
 	}
 	for _, x := range deleted {
-		d.add(x.at(at), x.valueOf(s), Value{}, true, false)
+		d.add(x.at(at), x.valueOf(s, uncached), Value{}, true, false)
 	}
 }
 
 // moved adds a child whose sort position changed. In a keyed result, a move alone is not a change.
 func (d *deltaList) moved(s *shape, at Path, x, y *listEntry) {
-	if was, is := x.valueOf(s), y.valueOf(s); !s.selection.isKeyed() || !was.Equal(is) {
+	if was, is := x.valueOf(s, uncached), y.valueOf(s, uncached); !s.selection.isKeyed() || !was.Equal(is) {
 		d.add(at, was, is, true, true)
 	}
 }

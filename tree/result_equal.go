@@ -12,10 +12,14 @@ func sameParts(s *shape, p, q *part) bool {
 	case p.mapState != nil && q.mapState != nil:
 		return p.mapState.same(s, q.mapState)
 	case p.record != nil && q.record != nil:
-		return samePlain(s, p.record, q.record)
+		same := samePlain(s, p.record, q.record)
+		if same {
+			p.adoptValue(q)
+		}
+		return same
 	}
 	// One is a leaf and the other is not. They can still be equal if the shape is a count.
-	return p.valueOf(s).Equal(q.valueOf(s))
+	return s.form == formCount && p.valueOf(s, uncached).Equal(q.valueOf(s, uncached))
 }
 
 func sameFieldParts(s *shape, p, q *part) bool {
@@ -37,7 +41,7 @@ func (c *mapState) same(s *shape, other *mapState) bool {
 	if s.selection.isKeyed() {
 		return c.sameByKey(s, other)
 	}
-	left, right := s.selection.windowOf(c.list), s.selection.windowOf(other.list)
+	left, right := c.list.all(), other.list.all()
 	return left.remaining == right.remaining && sameEntries(s, left, right)
 }
 
@@ -69,14 +73,14 @@ func sameEntries(s *shape, left, right listWindow) bool {
 // same reports whether two entries have equal values in the map s. Their keys may differ.
 func (one *listEntry) same(s *shape, other *listEntry) bool {
 	switch {
-	case one == other:
+	case one.record == other.record:
 		return true
 	case s.form == formKeys:
 		return one.record.key == other.record.key
 	case s.each.plain():
 		return samePlain(s.each, one.record, other.record)
 	}
-	return sameParts(s.each, one.partOf(s), other.partOf(s))
+	return sameParts(s.each, one.part, other.part)
 }
 
 // samePlain reports whether the plain shape s has equal results for a and b. Either may be nil, and

@@ -6,11 +6,11 @@ import (
 	"sync/atomic"
 )
 
-// listEntry is one selected child. It is immutable except for its lazily built result:
-// a value if the inner shape is plain, and a part otherwise.
+// listEntry is one selected child. Its result is a lazily built value if the inner shape is
+// plain, and a part otherwise. It is immutable except for that value.
 type listEntry struct {
 	candidate
-	part  atomic.Pointer[part]
+	part  *part
 	value atomic.Pointer[Value]
 }
 
@@ -274,6 +274,9 @@ type listWindow struct {
 	remaining int
 }
 
+// all returns the window of the whole list.
+func (l entryList) all() listWindow { return listWindow{l.cursor(0), l.length()} }
+
 // entry returns the entry at the cursor, or nil at the end of the window.
 func (w *listWindow) entry() *listEntry {
 	if w.remaining <= 0 {
@@ -292,12 +295,12 @@ type windowPair struct {
 	left, right listWindow
 }
 
-// next returns the next pair of entries, skipping those that the lists share. If one entry sorts
+// next returns the next pair of entries, skipping those with the same record. If one entry sorts
 // first, it is returned alone. Both are nil at the end of both windows.
 func (w *windowPair) next(s *selection) (x, y *listEntry) {
 	for {
 		n := min(w.left.cursor.shared(&w.right.cursor), w.left.remaining, w.right.remaining)
-		if n <= 0 && w.left.entry() != nil && w.left.entry() == w.right.entry() {
+		if x, y = w.left.entry(), w.right.entry(); n <= 0 && x != nil && y != nil && x.record == y.record {
 			n = 1
 		}
 		if n <= 0 {
@@ -306,7 +309,6 @@ func (w *windowPair) next(s *selection) (x, y *listEntry) {
 		w.left.skip(n)
 		w.right.skip(n)
 	}
-	x, y = w.left.entry(), w.right.entry()
 	if x != nil && y != nil {
 		switch order := s.compareEntries(x, y); {
 		case order < 0:

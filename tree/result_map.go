@@ -5,32 +5,54 @@ import (
 	"slices"
 )
 
-// mapState is the incremental state of a map with a selection: the sorted children
-// that pass its condition and follow its cursor. Offset and limit select a window
-// of them.
+// mapState is the incremental state of a map with a selection.
 type mapState struct {
-	list  entryList
-	count int // used instead of list for formCount
+	list  entryList // the children in the result, in order
+	size  footprint // of list
+	count int       // used instead of list for formCount: the selected children, ignoring offset and limit
+	// source is set only for a page; see sourceToKeep.
+	source *mapState
 }
 
 // newMapState evaluates the selection of the map s on r.
 func newMapState(s *shape, r *record) *mapState {
+	if s.isPage() {
+		return newPage(s, r)
+	}
 	c := new(mapState)
 	var entries []*listEntry
 	for path, child := range s.selection.items(nil, r) {
-		if one := s.entryFor(path, child); one != nil {
+		switch one := s.entryFor(path, child); {
+		case one == nil:
+		case s.form == formCount:
 			c.count++
-			entries = append(entries, one)
+		default:
+			entries = append(entries, c.admit(s, one, nil))
 		}
-	}
-	if s.form == formCount {
-		return c
 	}
 	if s.selection.ordered() {
 		slices.SortFunc(entries, s.selection.compareEntries)
 	}
 	c.list = newEntryList(entries)
 	return c
+}
+
+// admit completes a new entry of the map s, adds it to the size of c and returns it. It derives
+// the entry's result from was, the same child's previous entry, unless that is nil.
+func (c *mapState) admit(s *shape, one, was *listEntry) *listEntry {
+	switch {
+	case was == nil && !s.each.plain():
+		one.part = newPart(s.each, one.record)
+	case was == nil:
+	case was.part != nil:
+		one.part = was.part.next(s.each, was.record, one.record)
+	default:
+		if v := was.value.Load(); v != nil {
+			one.value.Store(new(patch(s.each, *v, was.record, one.record)))
+		}
+	}
+	c.size = c.size.plus(one.footprint(s))
+	return one
 }
 
 // ordered reports whether s has sort fields.
@@ -65,114 +87,84 @@ func (s *shape) entryFor(path Path, child *record) *listEntry {
 // next returns the state of the map s for b, given its state c for a. It returns c itself if no
 // selected child differs.
 func (c *mapState) next(s *shape, a, b *record) *mapState {
-	edit, count, touched := c.list.edit(s.selection.compareEntries), c.count, false
+	if s.isPage() {
+		return c.nextPage(s, a, b)
+	}
+	next, edit, touched := *c, c.list.edit(s.selection.compareEntries), false
 	s.selection.pairs(a, b, func(path Path, x, y *record) {
 		was, is := s.entryFor(path, x), s.entryFor(path, y)
 		touched = touched || was != nil || is != nil
-		if was != nil {
-			count--
-		}
-		if is != nil {
-			count++
-		}
-		if s.form != formCount {
-			edit.swap(s, was, is)
+		if s.form == formCount {
+			next.count += boolOrder(is != nil) - boolOrder(was != nil)
+		} else {
+			next.swap(s, edit, was, is)
 		}
 	})
 	if !touched {
 		return c
 	}
-	return &mapState{list: edit.list(), count: count}
+	next.list = edit.list()
+	return new(next)
 }
 
 // swap replaces the entry that compares equal to the old entry with the new one. Either may be nil.
-func (e *listEdit) swap(s *shape, was, is *listEntry) {
+func (c *mapState) swap(s *shape, e *listEdit, was, is *listEntry) {
 	if was != nil {
 		was = e.find(was)
-	}
-	if was != nil && is != nil {
-		is.inheritResult(s, was)
+		c.size = c.size.minus(was.footprint(s))
 	}
 	if was != nil && (is == nil || e.compare(was, is) != 0) {
 		e.remove(was)
 	}
 	if is != nil {
-		e.put(is)
-	}
-}
-
-// inheritResult derives the entry's cached result from that of the same child's previous entry.
-func (one *listEntry) inheritResult(s *shape, was *listEntry) {
-	if p := was.part.Load(); p != nil {
-		one.part.Store(p.next(s.each, was.record, one.record))
-	} else if v := was.value.Load(); v != nil {
-		next := patch(s.each, *v, was.record, one.record)
-		one.value.Store(&next)
+		e.put(c.admit(s, is, was))
 	}
 }
 
 // valueOf builds the result of the map s.
-func (c *mapState) valueOf(s *shape) Value {
+func (c *mapState) valueOf(s *shape, mode caching) Value {
 	if s.form == formCount {
 		from, to := s.selection.window(c.count)
 		return IntValue(int64(to - from))
 	}
-	var members []member
-	for one := range c.window(s) {
-		members = append(members, member{one.record.key, one.valueOf(s)})
+	members := make([]member, 0, c.list.length())
+	for one := range c.entries() {
+		members = append(members, member{one.record.key, one.valueOf(s, mode)})
 	}
 	return s.selection.valueOf(members)
 }
 
-// window iterates over the entries in the result of the map s.
-func (c *mapState) window(s *shape) iter.Seq[*listEntry] {
-	w := s.selection.windowOf(c.list)
+// entries iterates over the entries in the result.
+func (c *mapState) entries() iter.Seq[*listEntry] {
 	return func(yield func(*listEntry) bool) {
-		for one := w.entry(); one != nil; one = w.entry() {
-			if w.skip(1); !yield(one) {
-				return
-			}
+		for w := c.list.all(); w.entry() != nil && yield(w.entry()); w.skip(1) {
 		}
 	}
 }
 
-// valueOf returns the child's value in the result of the map s, building it on first use.
-func (one *listEntry) valueOf(s *shape) Value {
+// valueOf returns the child's value in the result of the map s.
+func (one *listEntry) valueOf(s *shape, mode caching) Value {
 	switch {
 	case s.form == formKeys:
 		return StringValue(one.record.key)
-	case !s.each.plain():
-		return one.partOf(s).valueOf(s.each)
+	case one.part != nil:
+		return one.part.valueOf(s.each, mode)
 	}
 	if v := one.value.Load(); v != nil {
 		return *v
 	}
 	v := evalShape(s.each, one.record)
-	one.value.Store(&v)
+	if mode == cached {
+		one.value.Store(new(v))
+	}
 	return v
 }
 
-// partOf returns the child's incremental result in the map s, building it on first use.
-func (one *listEntry) partOf(s *shape) *part {
-	if p := one.part.Load(); p != nil {
-		return p
-	}
-	p := newPart(s.each, one.record)
-	one.part.Store(p)
-	return p
-}
-
-// windowOf returns the range of l that offset and limit select.
-func (s *selection) windowOf(l entryList) listWindow {
-	from, to := s.window(l.length())
-	return listWindow{l.cursor(from), to - from}
-}
-
-// compare merges the windows of c and other, skipping shared entries. It calls both for each pair
+// compare merges the lists of c and other, skipping shared entries. It calls both for each pair
 // with the same sort position. It returns the entries only in c, by key, and those only in other.
 func (c *mapState) compare(s *shape, other *mapState, both func(x, y *listEntry)) (deleted map[string]*listEntry, inserted []*listEntry) {
 	deleted = make(map[string]*listEntry)
-	w := windowPair{s.selection.windowOf(c.list), s.selection.windowOf(other.list)}
+	w := windowPair{c.list.all(), other.list.all()}
 	for {
 		x, y := w.next(s.selection)
 		switch {

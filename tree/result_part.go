@@ -87,7 +87,7 @@ func (p *part) next(s *shape, a, b *record) *part {
 		return p.nextMap(s, a, b)
 	}
 	next := &part{record: b}
-	next.basis.Store(p.nextBasis())
+	next.basis.Store(p.nextBasis(b))
 	return next
 }
 
@@ -113,34 +113,54 @@ func (p *part) nextMap(s *shape, a, b *record) *part {
 	return p
 }
 
-// nextBasis returns the basis for the successor of p, or nil if there is none.
-func (p *part) nextBasis() *basis {
+// nextBasis returns the basis for the successor of p, whose record is r, or nil if there is none.
+// A basis keeps its items alive, so it is dropped once most of them are gone.
+func (p *part) nextBasis(r *record) *basis {
+	var next basis
 	if v := p.value.Load(); v != nil {
-		return &basis{record: p.record, value: *v}
+		next = basis{record: p.record, value: *v}
+	} else if b := p.basis.Load(); b != nil && b.age < basisAge {
+		next = basis{record: b.record, value: b.value, age: b.age + 1}
 	}
-	if b := p.basis.Load(); b != nil && b.age < basisAge {
-		return &basis{record: b.record, value: b.value, age: b.age + 1}
+	if next.record == nil || (Item{next.record}).Memory() > 2*(Item{r}).Memory() {
+		return nil
 	}
-	return nil
+	return new(next)
 }
 
-// valueOf returns the value of p, whose shape is s, building it on first use.
-func (p *part) valueOf(s *shape) Value {
+// adoptValue gives p the built value of an equal part. Nobody asks for the value of a result that
+// has not changed, so its basis would otherwise keep replaced items alive.
+func (p *part) adoptValue(equal *part) {
+	if v := equal.value.Load(); v != nil && p.value.CompareAndSwap(nil, v) {
+		p.basis.Store(nil)
+	}
+}
+
+// caching says whether a result keeps the values that it builds. Only Result.Value makes it do so,
+// which Result.Memory relies on.
+type caching bool
+
+const cached, uncached caching = true, false
+
+// valueOf returns the value of p, whose shape is s.
+func (p *part) valueOf(s *shape, mode caching) Value {
 	if v := p.value.Load(); v != nil {
 		return *v
 	}
-	v := p.makeValue(s)
-	p.value.Store(&v)
-	p.basis.Store(nil)
+	v := p.makeValue(s, mode)
+	if mode == cached {
+		p.value.Store(new(v))
+		p.basis.Store(nil)
+	}
 	return v
 }
 
-func (p *part) makeValue(s *shape) Value {
+func (p *part) makeValue(s *shape, mode caching) Value {
 	switch {
 	case p.fields != nil:
-		return p.valueOfFields(s)
+		return p.valueOfFields(s, mode)
 	case p.mapState != nil:
-		return p.mapState.valueOf(s)
+		return p.mapState.valueOf(s, mode)
 	}
 	if b := p.basis.Load(); b != nil {
 		return patch(s, b.value, b.record, p.record)
@@ -148,11 +168,11 @@ func (p *part) makeValue(s *shape) Value {
 	return evalShape(s, p.record)
 }
 
-func (p *part) valueOfFields(s *shape) Value {
+func (p *part) valueOfFields(s *shape, mode caching) Value {
 	var members []member
 	for i, f := range s.fields {
 		if p.fields[i] != nil {
-			members = append(members, member{f.key, p.fields[i].valueOf(f.shape)})
+			members = append(members, member{f.key, p.fields[i].valueOf(f.shape, mode)})
 		}
 	}
 	return objectOf(members)

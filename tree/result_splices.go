@@ -77,7 +77,7 @@ func (one *listEntry) piece(s *shape) piece {
 	case s.each.plain():
 		return childPiece(s, one.record)
 	}
-	p := pieceOf(s.each, one.partOf(s))
+	p := pieceOf(s.each, one.part)
 	p.items = one.record.size()
 	return p
 }
@@ -102,7 +102,7 @@ func (p piece) container() Kind {
 func (p piece) value() Value {
 	switch {
 	case p.part != nil:
-		return p.part.valueOf(p.shape)
+		return p.part.valueOf(p.shape, uncached)
 	case p.record != nil:
 		return evalShape(p.shape, p.record)
 	}
@@ -143,7 +143,7 @@ func childPairs(a, b piece) (list []piecePair) {
 		}
 		w.children(a.record, b.record)
 	default:
-		w := windowPair{s.selection.windowOf(a.part.mapState.list), s.selection.windowOf(b.part.mapState.list)}
+		w := windowPair{a.part.mapState.list.all(), b.part.mapState.list.all()}
 		length := w.left.remaining
 		for x, y := w.next(s.selection); x != nil || y != nil; x, y = w.next(s.selection) {
 			pair := piecePair{old: x.piece(s), new: y.piece(s), index: length - w.left.remaining}

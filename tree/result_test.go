@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -193,6 +194,27 @@ type trackedQuery struct {
 	since       *Result
 	sinceValue  Value
 	sinceExists bool
+	orders      []*Order
+}
+
+// share returns the query, half of the time with orders. Those are often empty or out of date.
+func (k *trackedQuery) share(w resultGenerator, now *Tree) Query {
+	if w.IntN(2) == 0 {
+		return k.query
+	}
+	defer k.updateOrders(w, now)
+	return k.query.Share(func(o *Order) *Order {
+		k.orders = append(k.orders, o)
+		return o
+	})
+}
+
+func (k *trackedQuery) updateOrders(w resultGenerator, now *Tree) {
+	for _, o := range k.orders {
+		if w.IntN(3) > 0 {
+			o.Update(now)
+		}
+	}
 }
 
 // TestIncrementalResultsMatchReevaluation checks incremental results against full evaluation, for random trees,
@@ -221,7 +243,7 @@ func keepResults(t *testing.T, w resultGenerator, steps int) {
 			queries = nil
 			for range 10 {
 				k := &trackedQuery{query: w.query(), shadow: before}
-				k.result = k.query.Result(before)
+				k.result = k.share(w, before).Result(before)
 				k.match = matcher.Add(k.result, k)
 				k.was, k.exists = k.query.Eval(before)
 				k.since, k.sinceValue, k.sinceExists = k.result, k.was, k.exists
@@ -265,7 +287,17 @@ func (k *trackedQuery) check(t *testing.T, w resultGenerator, before, now *Tree)
 		t.Fatalf("%v\nfrom %v\nto   %v\n%s", k.query, before.Root().Value(), now.Root().Value(), fmt.Sprintf(text, args...))
 	}
 	value, exists := k.query.Eval(now)
+	k.updateOrders(w, now)
 	next := k.result.Next(before, now)
+	if work := k.query.MaxWork(now); work < math.MaxInt {
+		if _, _, err := k.query.EvalWithin(now, work); err != nil {
+			fail("MaxWork is too low: %v", err)
+		}
+	}
+	structure, built := next.Memory()
+	if wantStructure, wantBuilt := k.query.Result(now).Memory(); k.orders == nil && (structure != wantStructure || built != wantBuilt) {
+		fail("memory %d and %d, afresh %d and %d", structure, built, wantStructure, wantBuilt)
+	}
 	if w.IntN(3) > 0 {
 		if got, ok := next.Value(); ok != exists || !got.Equal(value) {
 			fail("kept %v (%v), afresh %v (%v)", got, ok, value, exists)
@@ -307,22 +339,13 @@ func checkDeltas(fail func(string, ...any), q Query, deltas []Delta, was, is Val
 	}
 	for i, d := range deltas {
 		beneath := i > 0 && d.Path.HasPrefix(deltas[i-1].Path)
-		if !d.Was && !d.Is || beneath && !matches(q.shape) || i > 0 && d.Path.Equal(deltas[i-1].Path) {
+		if !d.Was && !d.Is || beneath && !q.shape.hasPattern() || i > 0 && d.Path.Equal(deltas[i-1].Path) {
 			fail("deltas %v", deltas)
 		}
 	}
 	if q.shape == nil && len(q.at) > 0 {
 		checkReplay(fail, q, deltas, was, is)
 	}
-}
-
-// matches reports whether any map in s has a pattern.
-func matches(s *shape) bool {
-	if s == nil {
-		return false
-	}
-	return s.selection != nil && s.selection.match != nil || matches(s.each) ||
-		slices.ContainsFunc(s.fields, func(f field) bool { return matches(f.shape) })
 }
 
 // checkReplay applies the deltas of a whole value to the earlier value, and expects the later one.

@@ -40,7 +40,7 @@ func (w *jsonWriter) piece(e *evaluation, p piece) {
 
 // mapState writes what c.valueOf would return.
 func (w *jsonWriter) mapState(e *evaluation, s *shape, c *mapState) {
-	entries := c.window(s)
+	entries := c.entries()
 	if s.selection.resorted() {
 		entries = slices.Values(slices.SortedFunc(entries, func(a, b *listEntry) int { return CompareKeys(a.record.key, b.record.key) }))
 	}

@@ -1,0 +1,127 @@
+package tree
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"weak"
+)
+
+// Order is the children of one item that pass a filter, sorted. The results of queries that
+// differ only in their offset, limit, cursor or selected fields can share an Order, and then cost
+// only what they return, in memory and in time per change. See [Query.Share].
+//
+// An Order is empty until its first [Order.Update]. It never changes a query's result. It is safe
+// for concurrent use.
+type Order struct {
+	query Query
+	// current is nil if the item has no children, or if the results are not incremental.
+	current atomic.Pointer[orderVersion]
+
+	// mu guards derived, the last version made for another tree. Readers of the same past tree
+	// share that version until the garbage collector frees it.
+	mu      sync.Mutex
+	derived weak.Pointer[orderVersion]
+}
+
+// orderVersion is the content of an Order for one version of its item.
+type orderVersion struct {
+	record *record
+	source *mapState
+}
+
+// Share returns a query equal to q whose results use shared orders. It calls choose with a new
+// Order for each map in q that has an offset, a limit or a cursor and is not inside another map.
+// choose returns that Order, or an earlier one with an equal [Order.Query].
+//
+// A result is cheapest for the tree of the order's last update. For another tree, it also costs
+// the differences between the two trees.
+func (q Query) Share(choose func(*Order) *Order) Query {
+	q.shape = q.shape.share(q.at, choose)
+	return q
+}
+
+// share implements Query.Share for the item at p. It returns s itself if s has no page.
+func (s *shape) share(p Path, choose func(*Order) *Order) *shape {
+	if s == nil || s.form != formFields && !s.isPage() {
+		return s
+	}
+	shared := *s
+	if s.isPage() {
+		shared.order = choose(&Order{query: Query{at: p, shape: s.sourceShape()}})
+		return &shared
+	}
+	result := s
+	for i, f := range s.fields {
+		if f.key == anchorKey || f.shape.plain() {
+			continue
+		}
+		if inner := f.shape.share(p.Child(f.key), choose); inner != f.shape {
+			if result == s {
+				result, shared.fields = &shared, slices.Clone(s.fields)
+			}
+			shared.fields[i].shape = inner
+		}
+	}
+	return result
+}
+
+// Query returns the query that lists the keys in o. Its [Query.ResultMemory] bounds the memory of
+// an update.
+func (o *Order) Query() Query { return o.query }
+
+// Update makes o hold the children in t, in time proportional to the changes since the last update.
+func (o *Order) Update(t *Tree) {
+	r, s, was := t.root.descend(o.query.at), o.query.shape, o.current.Load()
+	switch {
+	case r == nil || r.isLeaf() || s.linked(r) || s.tooWide(r):
+		o.current.Store(nil)
+	case was == nil:
+		o.current.Store(&orderVersion{r, newMapState(s, r)})
+	case was.record != r:
+		o.current.Store(&orderVersion{r, was.source.next(s, was.record, r)})
+	}
+}
+
+// Memory returns the estimated heap size of o in bytes, without the items. It takes constant time.
+func (o *Order) Memory() int64 {
+	if v := o.current.Load(); v != nil {
+		return v.source.size.structure
+	}
+	return 0
+}
+
+// currentAt returns the content of o if r is the item of its last update, and otherwise nil. The
+// receiver may be nil.
+func (o *Order) currentAt(r *record) *mapState {
+	if v := o.version(); v != nil && v.record == r {
+		return v.source
+	}
+	return nil
+}
+
+func (o *Order) version() *orderVersion {
+	if o == nil {
+		return nil
+	}
+	return o.current.Load()
+}
+
+// sourceAt returns the content that o would have for r, or nil if o is nil or empty.
+func (o *Order) sourceAt(r *record) *mapState {
+	current := o.version()
+	switch {
+	case current == nil:
+		return nil
+	case current.record == r:
+		return current.source
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	v := o.derived.Value()
+	if v == nil || v.record != r {
+		v = &orderVersion{r, current.source.next(o.query.shape, current.record, r)}
+		o.derived = weak.Make(v)
+	}
+	return v.source
+}

@@ -1,0 +1,114 @@
+package tree
+
+// A page is the state of a map with an offset, a limit or a cursor. Its list has only the
+// children in that window. It copies them from its source: the state of the same map without
+// the window, which has no cached values and can therefore be shared; see Order.
+
+// largePage is the length beyond which a page keeps a shared source. Comparing two versions of
+// the source skips the chunks that they share, whereas a page without one reads its whole window.
+const largePage = 256
+
+// isPage reports whether the state of the map s is a page.
+func (s *shape) isPage() bool {
+	which := s.selection
+	return which != nil && s.form != formCount && (which.offset > 0 || which.limit != noLimit || which.after != nil)
+}
+
+// sourceShape returns the shape of the source of the page s.
+func (s *shape) sourceShape() *shape {
+	all := s.selection
+	return setWidth(&shape{form: formKeys, selection: &selection{
+		match: all.match, where: all.where, order: all.order, sortBy: all.sortBy, limit: noLimit,
+	}})
+}
+
+// windowOf returns the range of a source's list that the cursor, offset and limit select.
+func (s *selection) windowOf(l entryList) listWindow {
+	first := 0
+	if s.after != nil {
+		first = l.search(func(one *listEntry) bool { return s.isAfter(one.candidate, chronological) })
+	}
+	from, to := s.window(l.length() - first)
+	return listWindow{l.cursor(first + from), to - from}
+}
+
+// newPage evaluates the page s on r.
+func newPage(s *shape, r *record) *mapState {
+	source := s.order.sourceAt(r)
+	if source == nil {
+		source = newMapState(s.sourceShape(), r)
+	}
+	c, w := new(mapState), s.selection.windowOf(source.list)
+	entries := make([]*listEntry, 0, w.remaining)
+	for ; w.entry() != nil; w.skip(1) {
+		entries = append(entries, c.admit(s, &listEntry{candidate: w.entry().candidate}, nil))
+	}
+	c.list = newEntryList(entries)
+	c.source = c.sourceToKeep(s, source, r)
+	return c
+}
+
+// sourceToKeep returns the source of the page c for r, or nil if the page can get it from its
+// order. A reader that holds on to such a page then retains nothing but the page.
+func (c *mapState) sourceToKeep(s *shape, source *mapState, r *record) *mapState {
+	if c.list.length() <= largePage && source == s.order.currentAt(r) {
+		return nil
+	}
+	return source
+}
+
+// nextPage implements next for a page.
+func (c *mapState) nextPage(s *shape, a, b *record) *mapState {
+	source := s.order.currentAt(b)
+	switch {
+	case source != nil:
+	case c.source != nil:
+		source = c.source.next(s.sourceShape(), a, b)
+	default:
+		if source = s.order.sourceAt(b); source == nil {
+			return newPage(s, b)
+		}
+	}
+	if source == c.source {
+		return c
+	}
+	w := windowPair{c.list.all(), s.selection.windowOf(source.list)}
+	if c.source != nil && c.list.length() > largePage {
+		w.left = s.selection.windowOf(c.source.list)
+	}
+	next := c.withChanges(s, w)
+	if keep := next.sourceToKeep(s, source, b); next != c {
+		next.source = keep
+	} else if keep != c.source {
+		next = &mapState{list: c.list, size: c.size, source: keep}
+	}
+	return next
+}
+
+// withChanges returns the page whose window is the right side of w, or c itself if that has not
+// changed. The left side is the window of c.
+func (c *mapState) withChanges(s *shape, w windowPair) *mapState {
+	x, y := w.next(s.selection)
+	if x == nil && y == nil {
+		return c
+	}
+	next, edit := &mapState{size: c.size}, c.list.edit(s.selection.compareEntries)
+	var added []*listEntry
+	removed := make(map[string]*listEntry)
+	for ; x != nil || y != nil; x, y = w.next(s.selection) {
+		if x != nil {
+			x = edit.find(x)
+			removed[x.record.key], next.size = x, next.size.minus(x.footprint(s))
+		}
+		if y != nil {
+			added = append(added, y) // later, because a child that has moved may be removed later
+		} else {
+			edit.remove(x)
+		}
+	}
+	for _, y := range added {
+		edit.put(next.admit(s, &listEntry{candidate: y.candidate}, removed[y.record.key]))
+	}
+	next.list = edit.list()
+	return next
+}
