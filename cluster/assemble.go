@@ -73,6 +73,7 @@ func (o *opener) assembleWritePath(notices *commitnotice.Receiver) {
 	o.proposer = propose.New(o.raft, o.raftTransport.QuorumRoundTrip)
 	o.assembleLimits()
 	limiter := memory.NewLimiter(o.memory.Usage, o.applied, o.leaders, o.proposer.Propose)
+	limiter.RestoreLimit = o.memory.RestoreLimit
 	o.router = forward.NewRouter(forward.Options{
 		Self: cfg.ID, Applied: o.applied, Leaders: o.leaders, Peers: o.peers, OnCommit: notices.Offer,
 		Propose: func(ctx context.Context, commands [][]byte) (propose.Result, error) {
@@ -91,7 +92,7 @@ func (o *opener) assembleLimits() {
 	})
 	o.levels = featurelevel.New(featurelevel.Options{
 		Self: o.memberID(), Known: o.known, Applied: o.applied, Members: o.members, Leaders: o.leaders, Peers: o.peers,
-		Propose: o.proposer.Propose, LeaderWait: cfg.LeaderWait, Tasks: o.tasks, Log: o.log,
+		Check: o.memory.CheckUpgrade, Propose: o.proposer.Propose, LeaderWait: cfg.LeaderWait, Tasks: o.tasks, Log: o.log,
 	})
 }
 

@@ -71,8 +71,7 @@ func ReadBackup(r io.Reader) (Backup, error) { return backupOf(fsm.DecodeBackup(
 // backup is too large for [Node.Restore] on this cluster, before it has exhausted this
 // node's memory. The error then matches [ErrQuota].
 func (n *Node) ReadBackup(r io.Reader) (Backup, error) {
-	m := n.memory.Usage()
-	return backupOf(fsm.DecodeBackupWithin(r, m.Limit+m.Headroom()))
+	return backupOf(fsm.DecodeBackupWithin(r, n.memory.RestoreLimit()))
 }
 
 func backupOf(read fsm.Backup, err error) (Backup, error) {

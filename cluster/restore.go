@@ -51,8 +51,9 @@ const (
 // writes wait while the members apply the backup, which takes seconds per million
 // items.
 //
-// A backup that exceeds the memory limit (see [Node.Memory]) is rejected with
-// [ErrQuota] before it is uploaded.
+// A backup that, together with the items that stay, exceeds the memory limit (see
+// [Node.Memory]) is rejected with [ErrQuota] before it is uploaded. If the state has been above
+// the limit since this node started, as after an upgrade, a backup of that size is accepted.
 //
 // Restore blocks until it finishes or ctx is done, and fails as [Node.Apply] does:
 // unless the error matches [ErrOutcomeUnknown], nothing has changed. It also fails
@@ -96,13 +97,15 @@ func (n *Node) Restore(ctx context.Context, b Backup, progress func(arrived, tot
 	return result.Revision, err
 }
 
-// checkFits returns an error if the state in b exceeds the memory limit.
+// checkFits returns an error if the state after restoring b would exceed the memory limit. The leased
+// items that a restore keeps have a headroom of their own, so that locks do not prevent it.
 func (n *Node) checkFits(b Backup) error {
-	m, needs := n.memory.Usage(), fsm.Backup{Tree: b.Tree, Lives: b.lifetimes}.Memory()
-	if needs <= m.Limit+m.Headroom() {
+	m, limit, backup := n.memory.Usage(), n.memory.RestoreLimit(), fsm.Backup{Tree: b.Tree, Lives: b.lifetimes}
+	needs := n.applied.State().RestoredMemory(backup, limit+m.Headroom())
+	if needs <= limit || needs <= limit+m.Headroom() && backup.Memory() <= limit {
 		return nil
 	}
-	return fmt.Errorf("the backup needs %d bytes of memory, too much for member %s: %w",
+	return fmt.Errorf("the backup and the leased items that a restore keeps need at least %d bytes of memory, too much for member %s: %w",
 		needs, m.LimitedBy, &QuotaError{What: fsm.QuotaMemory, Would: uint64(needs), Limit: uint64(m.Limit)})
 }
 

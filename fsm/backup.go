@@ -87,8 +87,11 @@ func readBackup(source io.Reader, limit int64) (b Backup, err error) {
 	if b.Tree, err = tree.DecodeWithin(source, limit); err != nil {
 		return b, err
 	}
-	if b.Lives, err = readLifetimes(source, limit-b.Memory()); err != nil {
+	if b.Lives, err = readLifetimes(source, limit-b.Tree.Root().Memory()); err != nil {
 		return b, fmt.Errorf("item lifetimes: %w", err)
+	}
+	if limit < math.MaxInt64 && restoredMemory(b, nil, noSettings, limit) > limit {
+		return b, tree.ErrMemory
 	}
 	if err := expectEnd(source); err != nil {
 		return b, fmt.Errorf("end of file: %w", err)
@@ -117,7 +120,7 @@ func readLifetimes(source io.Reader, limit int64) ([]Operation, error) {
 	if err != nil {
 		return nil, err
 	}
-	if count, _ := binary.Uvarint(section); count <= uint64(len(section)) && int64(count) > limit/restoredLifetimeMemory {
+	if limit < math.MaxInt64/2 && leastMemory(section) > limit {
 		return nil, tree.ErrMemory
 	}
 	d := decoder{rest: section}
@@ -135,6 +138,27 @@ func readLifetimes(source io.Reader, limit int64) ([]Operation, error) {
 		}
 	}
 	return operations, nil
+}
+
+// leastMemory returns a low estimate of the memory that a backup's encoded operations took in the state
+// that they came from. It also bounds the memory for decoding them, and builds no values.
+func leastMemory(section []byte) (memory int64) {
+	e := estimator{decoder: decoder{rest: section}}
+	for n := e.uvarint(); n > 0 && len(e.rest) > 0; n-- {
+		memory += 2 * tree.EstimateMemory(1, 64) // the two entries that link an item to an owner
+		kind := OperationKind(e.byte())
+		e.skipPath()
+		switch {
+		case kind.CarriesValue():
+			items, _ := e.skipValue()
+			memory += items * decodedItemBytes
+		case kind == OpKeepWhile:
+			e.skipPath()
+		case kind == OpOnLeave:
+			memory += e.onLeaveMemory()
+		}
+	}
+	return memory
 }
 
 // appendChecksummed appends section to dst, preceded by its length and CRC-32C.

@@ -34,8 +34,8 @@ func (b *batch) run(logs []*raft.Log, responses []any) (n int, err error) {
 	for ; n < len(logs) && b.draft.journal.bytes < publishedJournalBytes && !b.draft.restored; n++ {
 		responses[n] = b.entry(logs[n])
 	}
-	b.state.Tree, b.state.Lives, b.state.Changes = b.draft.Tree(), b.draft.lifetimes.edit.Tree(), b.draft.Changes()
-	b.state.Settings, b.state.rules = b.draft.settings, b.draft.rules
+	b.state = b.state.with(b.draft)
+	b.state.Changes = b.draft.Changes()
 	return n, nil
 }
 

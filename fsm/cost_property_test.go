@@ -143,8 +143,7 @@ func (a *adversary) conditions(kind ConditionKind, state *tree.Tree) []Condition
 // meter stayed within its budgets and accounted for the memory that was allocated.
 func measure(t *testing.T, d *driver, name string, transaction Transaction) {
 	state := d.State()
-	b := &batch{known: KnownLevel, state: state, draft: newDraft(state.Tree, state.Lives), sessions: d.sessions}
-	b.draft.settings, b.draft.rules, b.draft.cost.enforced = state.Settings, state.rules, true
+	b := &batch{known: KnownLevel, state: state, draft: state.draft(), sessions: d.sessions}
 	b.draft.edit.KeepJournal()
 	command := d.encode(transaction)
 	var before, after runtime.MemStats

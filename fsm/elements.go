@@ -51,10 +51,14 @@ func (d *Draft) replaceTail(path tree.Path, array tree.Item, from int, tail []tr
 	if err := d.cost.spend(int64(d.lifetimes.countBeneath(path)) * checkCost); err != nil {
 		return err
 	}
-	if array.Kind() != tree.Array {
-		return d.edit.Set(path, tree.ArrayValue(tail...))
+	elements := tree.ArrayValue(tail...)
+	if d.tracksRemovals() {
+		d.noteReplaced(slices.Clip(path), array, from, elements)
 	}
-	return d.edit.Splice(path, from, tree.ArrayValue(tail...))
+	if array.Kind() != tree.Array {
+		return d.edit.Set(path, elements)
+	}
+	return d.edit.Splice(path, from, elements)
 }
 
 func (d *Draft) union(o Operation, array tree.Item) error {

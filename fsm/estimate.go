@@ -14,9 +14,12 @@ type Growth struct {
 	// registers and the backup part that it stages. It is 0 for a command that only
 	// removes items or elements, manages leases and owners, or changes settings.
 	Values int
-	// Lifetimes covers new records of leases, owners and on-leave operations. Renewing
-	// an existing lease counts too, although it adds nothing.
+	// Lifetimes covers new records of leases, owners, on-leave operations, quotas and
+	// cursors. Renewing an existing lease counts too, although it adds nothing.
 	Lifetimes int
+	// Shifts reports that the command may move array elements to lower indexes. That adds
+	// nothing, but it changes what a concurrent write overwrites. See [MemoryDelta].
+	Shifts bool
 }
 
 // CommandGrowth estimates the growth of the state by a command that
@@ -79,6 +82,51 @@ func onLeaveCost(encoded []byte) int64 {
 	return e.cost + int64(len(encoded))*byteCost
 }
 
+// onLeaveMemory returns the most that encoded on-leave operations can add to State.Memory when they
+// run, whatever the state is then. It builds no values.
+func onLeaveMemory(encoded []byte) int64 {
+	if len(encoded) == 0 {
+		return 0
+	}
+	e := estimator{decoder: decoder{rest: encoded}}
+	return e.onLeaveMemory()
+}
+
+// The sizes of a decoded Operation, and of a value or path key in it.
+const decodedOperationBytes, decodedItemBytes = 128, 24
+
+// onLeaveMemory scans a list of on-leave operations. An operation that builds nothing counts with its
+// decoded size.
+func (e *estimator) onLeaveMemory() (memory int64) {
+	written := 0 // the encoded size of the last path, to which an empty path may refer
+	for n := e.count(); n > 0; n-- {
+		before := len(e.rest)
+		kind := OperationKind(e.byte())
+		items := e.skipPath()
+		if items > 0 {
+			written = before - len(e.rest)
+		}
+		if kind.CarriesValue() {
+			valueItems, _ := e.skipValue()
+			items += valueItems
+		}
+		// An item may exceed its encoding by the size of a number or a link, and by its index.
+		size, extra := before-len(e.rest), 32
+		if kind == OpUnion {
+			extra += maxIndexBytes
+		}
+		switch {
+		case kind == OpExpire:
+			memory += recordMemory(written+createdKeyBytes) + leaseMemory
+		case kind.grows() && kind != OpDifference:
+			memory += items*tree.EstimateMemory(1, extra) + tree.EstimateMemory(0, size+createdKeyBytes)
+		default:
+			memory += decodedOperationBytes + items*decodedItemBytes
+		}
+	}
+	return memory
+}
+
 // estimator scans a command in the same order as commandDecoder. It accepts every input that the
 // decoder accepts, so it never stops earlier than the decoder.
 type estimator struct {
@@ -123,10 +171,16 @@ func (e *estimator) condition() {
 // operations scans a list of operations. onLeave is true for on-leave operations, which have
 // no owner path or nested operations.
 func (e *estimator) operations(onLeave bool) {
+	written := 0 // the encoded size of the last path, to which an empty path may refer
 	for n := e.count(); n > 0; n-- {
 		before := len(e.rest)
 		kind := OperationKind(e.byte())
 		keys := e.skipPath()
+		if keys > 0 {
+			written = before - len(e.rest)
+		} else {
+			before += written
+		}
 		items, built := keys+1, (keys+1)*(itemCost+parentCost) // every key may become an item
 		if kind.CarriesValue() {
 			valueItems, cost := e.skipValue()
@@ -144,11 +198,15 @@ func (e *estimator) operations(onLeave bool) {
 				keys = tree.MaxDepth // the path is that of the previous operation
 			}
 			addGrowth(&e.growth.Lifetimes, 2*recordCost+(keys+1)*indexCost+encoded)
-		case kind == OpExpire || kind == OpEphemeral:
+		case kind == OpQuota:
+			addGrowth(&e.growth.Lifetimes, recordCost+keys*indexCost+2*encoded)
+		case kind == OpDifference || kind == OpRemoveAt:
+			e.growth.Shifts = true
+		case kind == OpExpire || kind == OpEphemeral || kind == OpHoldHistory:
 			addGrowth(&e.growth.Lifetimes, 2*recordCost+encoded)
 		case kind == OpDeleteWhenEmpty:
 			addGrowth(&e.growth.Lifetimes, (1+maxMarkedParents)*(recordCost+encoded))
-		case kind.grows() && kind != OpDifference:
+		case kind.grows():
 			addGrowth(&e.growth.Values, built+items*itemCost/4+encoded)
 		}
 		if kind == OpOnLeave && !onLeave {

@@ -58,30 +58,39 @@ func (d *Draft) holdHistory(path tree.Path) error {
 	key := tree.Path{settingCursors, itemKey(path)}
 	list, _ := d.settings.Get(key[:1])
 	if _, registered := list.Child(key[1]); !registered && list.Len() >= MaxCursors {
-		if err := d.dropMissingCursors(list); err != nil {
+		if err := d.cost.spend(MaxCursors*itemCost + int64(list.Bytes())); err != nil {
 			return err
+		}
+		if !d.dropMissingCursors() {
+			return fmt.Errorf("%w: no room for another cursor", tree.ErrTooLarge)
 		}
 	}
 	d.writeSetting(key, tree.BytesValue(tree.AppendPath(nil, path)))
 	return nil
 }
 
-// dropMissingCursors makes room in a full list, by dropping the cursors whose items are gone.
-func (d *Draft) dropMissingCursors(list tree.Item) error {
-	if err := d.cost.spend(MaxCursors*itemCost + int64(list.Bytes())); err != nil {
-		return err
-	}
+// keptCursorBytes is the size of the list of cursors up to which a registration outlasts its item.
+// In a larger list, removing the item must free the memory of the registration too.
+const keptCursorBytes = 16 << 10
+
+// manyCursors reports whether the list of cursors exceeds keptCursorBytes.
+func (d *Draft) manyCursors() bool {
+	list, _ := d.settings.Get(tree.Path{settingCursors})
+	return list.Bytes() > keptCursorBytes
+}
+
+// dropMissingCursors drops the cursors whose items are gone, and reports whether there were any.
+func (d *Draft) dropMissingCursors() bool {
+	list, _ := d.settings.Get(tree.Path{settingCursors})
 	edit := d.settings.Edit()
 	for key, registered := range list.Children() {
 		if _, exists := d.edit.Get(cursorPath(registered)); !exists {
 			d.lifetimes.must(edit.Remove(tree.Path{settingCursors, key}))
 		}
 	}
-	if _, dropped := edit.Commit(); !dropped {
-		return fmt.Errorf("%w: no room for another cursor", tree.ErrTooLarge)
-	}
+	_, dropped := edit.Commit()
 	d.settings = edit.Tree()
-	return nil
+	return dropped
 }
 
 func (d *Draft) compactHistory(revision uint64) error {

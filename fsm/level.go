@@ -33,7 +33,8 @@ type Level uint64
 //	        up to MaxSessionsAtLevel3 sessions;
 //	        queries compare timestamps chronologically;
 //	        the small steps of a query count in MaxQueryWork
-//	4       no changes yet
+//	4       a removal frees the lifetime records of the removed items, and their
+//	        cursors if there are many
 const KnownLevel Level = 4
 
 // LevelError is the reason a replica stops when its release is too old for the

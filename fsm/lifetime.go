@@ -40,6 +40,7 @@ import (
 //	last              the last N used
 //	sweep             the record count that triggers the next garbage collection
 //	sweep-from        the KEY at which an unfinished collection continues
+//	sweep-again       null: another collection must follow the unfinished one
 //
 // KEY is the hash of a path, which may be too long for a key, or "s" and a session
 // ID.
@@ -52,7 +53,7 @@ type lifetimeIndex struct {
 const (
 	indexRecords, indexNew, indexNext, indexDue = "of", "new", "next", "due"
 	indexBeneath, indexEnded                    = "beneath", "ended"
-	indexLast, indexSweep                       = "last", "sweep"
+	indexLast, indexSweep, indexSweepAgain      = "last", "sweep", "sweep-again"
 	fieldPath, fieldCreated, fieldTTL, fieldDue = "path", "created", "ttl", "due"
 	fieldOwners, fieldDependents, fieldOnLeave  = "keepers", "keeps", "leave"
 	endKey, endReason                           = "key", "reason"
@@ -63,12 +64,11 @@ const (
 // them.
 var atRecords, atBeneath, atEnded = tree.Path{indexRecords}, tree.Path{indexBeneath}, tree.Path{indexEnded}
 
-var atSweepFrom = tree.Path{indexSweepFrom}
+var atSweepFrom, atSweepAgain = tree.Path{indexSweepFrom}, tree.Path{indexSweepAgain}
 
-// minSweepRecords is the number of records below which stale ones are not collected.
-// Above it, a sweep runs whenever the count has doubled since the last one. The
-// amortized cost per record is thus constant, and memory stays proportional to the
-// live records.
+// minSweepRecords is the number of records from which a sweep runs whenever the count
+// has doubled since the last one, at a constant amortized cost per record. Below
+// removalLevel, that is how most stale records are collected.
 const minSweepRecords = 1024
 
 // lifetime is a decoded lifetime record.

@@ -17,6 +17,7 @@ type Expelled struct {
 // automatic.
 func (d *Draft) autoRemove(path tree.Path, reason Reason) {
 	d.reasons = d.reasons.With(reason)
+	d.noteRemovedBy(Operation{Kind: OpRemove, Path: path})
 	d.lifetimes.must(d.edit.Remove(path))
 	d.expelled = append(d.expelled, Expelled{Path: path, Revision: d.edit.Revision() + 1, Reason: reason})
 	d.endRemovedBeneath(path)

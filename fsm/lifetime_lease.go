@@ -142,6 +142,9 @@ func (s State) NextTick() (wait uint64, ok bool) {
 			return 0, true
 		}
 	}
+	if _, sweeping := s.Lives.Get(atSweepFrom); sweeping {
+		return 0, true
+	}
 	all, _ := s.Lives.Get(tree.Path{indexDue})
 	for due := range dueLists(all) {
 		return due - min(due, s.Clock), true

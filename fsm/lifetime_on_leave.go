@@ -27,9 +27,13 @@ func (d *Draft) setOnLeave(o Operation) error {
 		return err
 	}
 	at := tree.Path{indexRecords, target.key, fieldOnLeave}
+	replaced, _ := d.lifetimes.edit.Get(at)
+	d.implied.onLeave -= onLeaveMemory(replaced.Value().Bytes())
 	d.lifetimes.remove(at)
 	if len(o.Leave) > 0 {
-		d.lifetimes.set(at, tree.BytesValue(appendOperations(nil, o.Leave)))
+		encoded := appendOperations(nil, o.Leave)
+		d.implied.onLeave += onLeaveMemory(encoded)
+		d.lifetimes.set(at, tree.BytesValue(encoded))
 		if !target.hasCascade {
 			d.lifetimes.addToBeneath(target)
 		}

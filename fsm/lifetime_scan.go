@@ -82,6 +82,10 @@ func (d *Draft) sweep() {
 	all, _ := d.lifetimes.edit.Get(atRecords)
 	d.lifetimes.remove(atSweepFrom)
 	d.lifetimes.set(tree.Path{indexSweep}, tree.IntValue(int64(2*all.Len())))
+	if _, again := d.lifetimes.edit.Get(atSweepAgain); again {
+		d.lifetimes.remove(atSweepAgain)
+		d.requestSweep()
+	}
 }
 
 // maxImmediateDetach is the most owners that an item is detached from immediately. With more, the work

@@ -26,6 +26,8 @@ type State struct {
 	Level Level
 	// rules caches the parsed form of Settings.
 	rules rules
+	// implied is the part of Memory that the sizes of the trees do not show.
+	implied impliedMemory
 	// Checkpoint is the last checkpoint that this replica recorded. Snapshots do not
 	// include it.
 	Checkpoint Checkpoint
@@ -123,10 +125,8 @@ func (m *Machine) ApplyBatch(logs []*raft.Log) []any {
 func (m *Machine) applySome(logs []*raft.Log, responses []any) int {
 	before := m.State()
 	before.Changes = nil
-	batch := &batch{known: m.known, state: before, draft: newDraft(before.Tree, before.Lives), sessions: m.sessions}
-	batch.draft.settings, batch.draft.rules = before.Settings, before.rules
+	batch := &batch{known: m.known, state: before, draft: before.draft(), sessions: m.sessions}
 	batch.draft.edit.KeepJournal()
-	batch.draft.cost.enforced = before.Level >= costLevel
 	n, err := batch.run(logs, responses)
 	if err != nil {
 		before.Err, n = err, len(logs)

@@ -1,186 +1,169 @@
 package fsm
 
 import (
+	"math"
 	"slices"
 
 	"example.com/gstate/tree"
 )
 
-// The estimates in this file let a leader reject a command before proposing it. They
-// play no part in applying commands, so they can change without a new feature level.
+// The estimates in this file and in memory_delta.go let a leader reject a command before proposing
+// it. They play no part in applying commands, so they can change without a new feature level.
 
-// Memory returns the approximate heap size in bytes of the items and their
-// lifetimes, by [tree.EstimateMemory]. It excludes staged backup parts (see
-// [State.Staged]), takes constant time, and is the same on every replica.
+// Memory returns the approximate heap size in bytes of the items, their lifetimes, the quotas and the
+// cursors, by [tree.EstimateMemory]. On-leave operations count with what they will build, so the
+// result does not grow when they run, or when a lease starts. Memory excludes sessions and staged
+// backup parts (see [State.Staged]), takes constant time, and is the same on every replica.
 func (s State) Memory() int64 {
-	staged, _ := s.Lives.Get(atStaged)
-	return s.Tree.Root().Memory() + s.Lives.Root().Memory() - staged.Memory()
+	return s.Tree.Root().Memory() + indexMemory(s.Lives.Root()) + rulesMemory(s.Settings) + s.implied.onLeave + s.implied.quotas
 }
 
-// MemoryDelta estimates how much a transaction adds to [State.Memory], in bytes. Unlike
-// [Growth], it takes into account what the state already contains.
-type MemoryDelta struct {
-	// Gross is the size of everything that the transaction writes. It holds even if the
-	// items that the transaction overwrites are removed first.
-	Gross int64
-	// Net is Gross less the items that the transaction overwrites.
-	Net int64
-	// Freed is the size of the items that the transaction removes or replaces.
-	Freed int64
-	// Leases reports whether the transaction sets a lifetime.
-	Leases bool
+// impliedMemory is the part of State.Memory that the sizes of the trees do not show. It is derived
+// from their content, so snapshots and checkpoints do not include it.
+type impliedMemory struct {
+	// onLeave is the sum of onLeaveMemory over the records and the queue of cascades.
+	onLeave int64
+	// quotas is the sum of parsedQuotaMemory.
+	quotas int64
 }
 
-// MemoryDelta estimates the effect of t on s without applying it, in time proportional to
-// the size of t. It assumes the worse of the two branches.
-func (s State) MemoryDelta(t Transaction) MemoryDelta {
-	g := s.branchGrowth(t.Operations)
-	if len(t.Else) > 0 {
-		e := s.branchGrowth(t.Else)
-		g = MemoryDelta{max(g.Gross, e.Gross), max(g.Net, e.Net), min(g.Freed, e.Freed), g.Leases || e.Leases}
-	}
-	return g
-}
-
-func (s State) branchGrowth(operations []Operation) (g MemoryDelta) {
-	var written tree.Path
-	var freed []tree.Path
-	for _, o := range operations {
-		var gross, net int64
-		switch {
-		case o.Kind == OpRemove || o.Kind == OpDelete:
-			freed = append(freed, o.Path)
-		case operationKinds[o.Kind].lifetime:
-			if o.OfWritten() {
-				o.Path = written
-			}
-			gross, net = s.lifetimeGrowth(o)
-			g.Leases = g.Leases || gross > 0
-		case o.Kind.grows() && o.Kind != OpDifference:
-			written = o.valuePath()
-			gross, net = s.writeGrowth(o)
-			if o.Kind == OpReplace || o.Kind == OpPut {
-				freed = append(freed, o.Path)
-			}
+// measureImplied computes what a Draft maintains incrementally.
+func (s State) measureImplied() (m impliedMemory) {
+	for _, at := range []tree.Path{atRecords, atEnded} {
+		list, _ := s.Lives.Get(at)
+		for _, entry := range list.Children() {
+			onLeave, _ := entry.Child(fieldOnLeave)
+			m.onLeave += onLeaveMemory(onLeave.Value().Bytes())
 		}
-		g.Gross, g.Net = g.Gross+gross, g.Net+max(net, 0)
 	}
-	g.Freed = s.memoryAt(freed)
-	return g
+	for _, quota := range s.Quotas() {
+		m.quotas += parsedQuotaMemory(quota.Path)
+	}
+	return m
 }
 
-// memoryAt returns the size of the subtrees at paths, counting each item once.
-func (s State) memoryAt(paths []tree.Path) (memory int64) {
-	slices.SortFunc(paths, slices.Compare)
-	var outer tree.Path
-	for _, path := range paths {
-		if outer == nil || !path.HasPrefix(outer) {
-			item, _ := s.Tree.Get(path)
-			outer, memory = path, memory+item.Memory()
+// The most bytes of a generated key and of an array index.
+const createdKeyBytes, maxIndexBytes = 22, 19
+
+// Upper bounds of the memory of entries in the lifetime index.
+var (
+	// keyedEntryMemory is for an entry whose key is a record key, and fieldMemory for any other.
+	keyedEntryMemory, fieldMemory = tree.EstimateMemory(1, 80), tree.EstimateMemory(1, 24)
+	// dueFieldMemory is exact, for the field that a record gets when its lease starts.
+	dueFieldMemory = tree.EstimateMemory(1, len(fieldDue)+8)
+	// scheduleMemory is for a lease's entry in "due", with a list of its own.
+	scheduleMemory = keyedEntryMemory + fieldMemory
+	// leaseMemory is all that a lease adds to a record.
+	leaseMemory = 2*fieldMemory + scheduleMemory
+)
+
+// recordMemory returns the memory of an empty lifetime record whose encoded path has the given size.
+func recordMemory(pathBytes int) int64 {
+	return keyedEntryMemory + 2*fieldMemory + tree.EstimateMemory(0, pathBytes)
+}
+
+// encodedPathBytes returns an upper bound of the size of path, as tree.AppendPath encodes it.
+func encodedPathBytes(path tree.Path) int {
+	bytes := 1
+	for _, key := range path {
+		bytes += 2 + len(key)
+	}
+	return bytes
+}
+
+// indexMemory returns the memory of the lifetime index, given its root. A lease counts the same
+// before and after it starts, and whether or not it shares its expiry time.
+func indexMemory(root tree.Item) (memory int64) {
+	for name, list := range root.Children() {
+		switch name {
+		case indexStaged:
+		case indexNew, indexNext:
+			memory += int64(list.Len()) * (dueFieldMemory + scheduleMemory)
+		case indexDue:
+			memory += int64(list.Count()-list.Len()) * scheduleMemory
+		default:
+			memory += list.Memory()
 		}
 	}
 	return memory
 }
 
-// writeGrowth returns the gross and net growth of an operation that stores its value.
-func (s State) writeGrowth(o Operation) (gross, net int64) {
-	path := o.valuePath()
-	item, key, parents := s.Tree.Root(), "", int64(0)
-	for i := range path {
-		if !item.Exists() {
-			parents += tree.EstimateMemory(1, len(key))
-		}
-		key = path[i]
-		item, _ = item.Child(key)
+// rulesMemory returns the memory of the quotas and cursors in a settings tree, which may be nil.
+func rulesMemory(settings *tree.Tree) int64 {
+	if settings == nil {
+		return 0
 	}
-	gross = parents + o.Value.MemoryAt(key)
-	switch o.Kind {
-	case OpAppend, OpCreate:
-		return gross, gross
-	case OpUnion:
-		// The new elements may get longer keys than they have in the operand.
-		gross += tree.EstimateMemory(0, 8*o.Value.Len())
-		return gross, gross
-	case OpSet, OpUpdate:
-		if len(path) == 0 && o.Value.Kind() == tree.Array { // an array is merged into the root
-			return gross, gross
-		}
-		return gross, parents + mergeGrowth(item, key, o.Value)
-	}
-	return gross, gross - item.Memory()
+	quotas, _ := settings.Root().Child(settingQuotas)
+	cursors, _ := settings.Root().Child(settingCursors)
+	return quotas.Memory() + cursors.Memory()
 }
 
-// mergeGrowth returns the net growth from merging v into item, which may be missing.
-func mergeGrowth(item tree.Item, key string, v tree.Value) (net int64) {
-	if v.Kind() != tree.Object || !item.Exists() || item.IsLeaf() {
-		return v.MemoryAt(key) - item.Memory()
-	}
-	for key, member := range v.Members() {
-		child, _ := item.Child(key)
-		net += mergeGrowth(child, key, member)
-	}
-	return net
+// parsedQuotaMemory returns the memory of a quota in the trie of quotaNode, which has a map for each
+// key of the path.
+func parsedQuotaMemory(path tree.Path) int64 {
+	return tree.EstimateMemory(2*len(path), encodedPathBytes(path))
 }
 
-// lifetimeGrowth returns the gross and net growth of the lifetime index. Renewing or
-// repeating an existing lifetime adds nothing.
-func (s State) lifetimeGrowth(o Operation) (gross, net int64) {
-	record, _ := s.Lives.Get(tree.Path{indexRecords, itemKey(o.Path)})
-	owners, _ := record.Child(fieldOwners)
-	var repeated bool
-	switch o.Kind {
-	case OpExpire:
-		_, repeated = record.Child(fieldTTL)
-		gross = lifetimeMemory(8, o.Path)
-	case OpEphemeral:
-		repeated = owners.Len() > 0
-		gross = lifetimeMemory(14, o.Path)
-	case OpKeepWhile:
-		_, repeated = owners.Child(itemKey(o.Keeper))
-		gross = lifetimeMemory(6, o.Path) + lifetimeMemory(6+2*len(o.Keeper), o.Keeper)
-	case OpDeleteWhenEmpty:
-		_, repeated = record.Child(fieldEmpty)
-		gross = lifetimeMemory(4, o.Path)
-		// Parents are marked only if the same write creates them.
-		for n := len(o.Path) - 1; n > 0 && n >= len(o.Path)-maxMarkedParents; n-- {
-			if _, exists := s.Tree.Get(o.Path[:n]); exists {
-				break
+// garbageSample is the number of records that State.Garbage examines. Their keys are hashes, so the
+// first ones are a random sample.
+const garbageSample = 8192
+
+// Garbage estimates the part of [State.Memory] that belongs to the lifetimes of removed items. From
+// feature level 4 on it is freed within a few ticks. It takes a bounded time.
+func (s State) Garbage() int64 {
+	all, _ := s.Lives.Get(atRecords)
+	sampled, stale := int64(0), int64(0)
+	for _, item := range all.Children() {
+		if record := decodeLifetime(item); !record.isSession() && !s.alive(record) {
+			owners, _ := item.Child(fieldOwners) // each has a matching entry for the item
+			stale += item.Memory() + owners.Memory()
+			if record.ttl > 0 {
+				stale += scheduleMemory
 			}
-			gross += lifetimeMemory(4, o.Path[:n])
 		}
-	case OpOnLeave:
-		if len(o.Leave) == 0 {
-			return 0, 0
+		if sampled++; sampled == garbageSample {
+			break
 		}
-		size := len(appendOperations(nil, o.Leave))
-		onLeave, _ := record.Child(fieldOnLeave)
-		repeated = size <= onLeave.Value().Len()
-		gross = lifetimeMemory(6+2*len(o.Path), o.Path) + tree.EstimateMemory(0, size)
 	}
-	if repeated {
-		return gross, 0
-	}
-	return gross, gross
+	return stale * int64(all.Len()) / max(sampled, 1)
 }
 
-// lifetimeMemory returns the size of the given number of items in the lifetime
-// index, one of which holds path.
-func lifetimeMemory(items int, path tree.Path) int64 {
-	const keyAndValue = 24
-	bytes := items * keyAndValue
-	for _, key := range path {
-		bytes += len(key) + 1
+// Memory estimates what [State.Memory] will be after b is restored into an empty cluster. It builds
+// the backup's lifetimes, so it takes time and memory in proportion to them.
+func (b Backup) Memory() int64 { return restoredMemory(b, nil, noSettings, math.MaxInt64) }
+
+// RestoredMemory is like [Backup.Memory], but includes what a restore keeps of s: its quotas and
+// cursors and, from feature level 3 on, its leased and ephemeral items. It may stop early with any
+// result above limit.
+func (s State) RestoredMemory(b Backup, limit int64) int64 {
+	var held []portableLifetime
+	if s.Level >= KindRestoreAt.Level() {
+		b.Lives = slices.Clone(b.Lives)
+		b, held = s.preserveInto(b)
 	}
-	return tree.EstimateMemory(items, bytes)
+	return restoredMemory(b, held, s.Settings, limit)
 }
 
-// restoredLifetimeMemory is a low estimate of what one operation in a backup adds to
-// the lifetime index, so that a backup of a state that fits also fits.
-const restoredLifetimeMemory = 768
-
-// Memory estimates what [State.Memory] will be after b is restored.
-func (b Backup) Memory() int64 {
-	return b.Tree.Root().Memory() + int64(len(b.Lives))*restoredLifetimeMemory
+// restoredMemory builds the lifetimes of a restored state and returns its memory, or any result above
+// limit. It neither removes ephemeral items nor runs on-leave operations, which can only free memory.
+func restoredMemory(b Backup, held []portableLifetime, settings *tree.Tree, limit int64) int64 {
+	s := State{Tree: b.Tree, Lives: tree.New(), Settings: settings, Level: KnownLevel}
+	s.implied = s.measureImplied()
+	d := s.draft()
+	d.reapplyLifetimes(held)
+	memory := func() int64 {
+		index, _ := d.lifetimes.edit.Get(nil)
+		return b.Tree.Root().Memory() + indexMemory(index) + rulesMemory(d.settings) + d.implied.onLeave + d.implied.quotas
+	}
+	for _, o := range b.Lives {
+		if o.Kind == OpDelete {
+			continue
+		}
+		if _, _ = d.operate(o); memory() > limit { // a restore ignores errors too
+			break
+		}
+	}
+	return memory()
 }
 
 // MemoryFull returns the result for a command that the leader rejected because the resulting state

@@ -194,6 +194,7 @@ func (d *Draft) replaceState(b Backup, c Command, now uint64) {
 	for _, branch := range []string{indexRecords, indexNew, indexNext, indexDue, indexBeneath, indexEnded} {
 		d.lifetimes.remove(tree.Path{branch})
 	}
+	d.implied.onLeave = 0
 	if c.Kind == KindRestoreAt {
 		d.edit.RestoreAt(b.Tree, c.Point.Floor, c.Point.Foreign)
 	} else {
@@ -206,5 +207,8 @@ func (d *Draft) replaceState(b Backup, c Command, now uint64) {
 		_, _ = d.operate(o)
 	}
 	d.cascade()
+	if d.removed.tracked && d.manyCursors() {
+		d.dropMissingCursors()
+	}
 	d.finishChange()
 }

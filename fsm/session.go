@@ -188,6 +188,7 @@ func (s *session) advanceFloor(floor uint64) {
 	}
 	drop := min(floor-s.floor, uint64(len(s.answers)))
 	if rest := s.answers[drop:]; uint64(len(rest)) > drop {
+		clear(s.answers[:drop]) // the array would keep their results alive
 		s.answers = rest
 	} else {
 		s.answers = slices.Delete(s.answers, 0, int(drop)) // moves few slots and reuses the capacity

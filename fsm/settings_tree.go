@@ -64,7 +64,12 @@ func levelIn(settings *tree.Tree) Level {
 func (b *batch) raise(level Level) {
 	if level > b.state.Level {
 		b.draft.writeSetting(tree.Path{settingLevel}, tree.IntValue(int64(level)))
-		b.state.Level, b.draft.cost.enforced = level, level >= costLevel
+		if b.state.Level < removalLevel && level >= removalLevel {
+			b.draft.requestSweep() // earlier levels leave the records of removed items behind
+			b.draft.lifetimes.edit.Commit()
+		}
+		b.state.Level = level
+		b.draft.setLevel(level)
 	}
 }
 
@@ -86,17 +91,21 @@ func (d *Draft) writeSetting(path tree.Path, value tree.Value) {
 // setQuota sets the quota of a path, or removes it.
 func (d *Draft) setQuota(o Operation) error {
 	key := tree.Path{settingQuotas, itemKey(o.Path)}
+	_, exists := d.settings.Get(key)
+	if list, _ := d.settings.Get(key[:1]); o.Value.Len() > 0 && !exists && list.Len() >= MaxQuotas {
+		return fmt.Errorf("%w: the cluster already has the maximum of %d quotas", tree.ErrTooLarge, MaxQuotas)
+	}
+	if exists {
+		d.implied.quotas -= parsedQuotaMemory(o.Path)
+	}
 	if o.Value.Len() == 0 {
 		d.writeSetting(key, tree.NullValue())
-	} else {
-		list, _ := d.settings.Get(key[:1])
-		if _, exists := d.settings.Get(key); !exists && list.Len() >= MaxQuotas {
-			return fmt.Errorf("%w: the cluster already has the maximum of %d quotas", tree.ErrTooLarge, MaxQuotas)
-		}
-		d.writeSetting(key, tree.ObjectValue(map[string]tree.Value{
-			quotaPath:   tree.BytesValue(tree.AppendPath(nil, o.Path)),
-			quotaLimits: o.Value,
-		}))
+		return nil
 	}
+	d.implied.quotas += parsedQuotaMemory(o.Path)
+	d.writeSetting(key, tree.ObjectValue(map[string]tree.Value{
+		quotaPath:   tree.BytesValue(tree.AppendPath(nil, o.Path)),
+		quotaLimits: o.Value,
+	}))
 	return nil
 }

@@ -176,6 +176,7 @@ func readSnapshot(source io.Reader, workers tree.Workers) (State, *sessionTable,
 	if err := expectEnd(source); err != nil {
 		return State{}, nil, fmt.Errorf("snapshot: end of file: %w", err)
 	}
+	state.implied = state.measureImplied()
 	return state, sessions, nil
 }
 

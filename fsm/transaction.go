@@ -23,6 +23,10 @@ type Draft struct {
 	newRecords []lifetime
 	// emptied lists the objects that the current change has left without children.
 	emptied []tree.Path
+	// removed tracks the items that the current change has removed.
+	removed removedItems
+	// implied is the part of State.Memory that the sizes of the trees do not show.
+	implied impliedMemory
 	// view disables cascades. See NewView.
 	view bool
 	// expelled lists the automatically removed items. The field reasons belongs to the
@@ -50,7 +54,8 @@ type Draft struct {
 // It applies operations by the rules of [KnownLevel].
 func NewDraft(t *tree.Tree) *Draft {
 	draft := newDraft(t, tree.New())
-	draft.cost.enforced, draft.queryLevel = true, KnownLevel
+	draft.setLevel(KnownLevel)
+	draft.queryLevel = KnownLevel
 	return draft
 }
 
@@ -70,6 +75,26 @@ func newDraft(t, held *tree.Tree) *Draft {
 	d := &Draft{edit: t.Edit(), settings: noSettings}
 	d.lifetimes = lifetimeIndex{held.Edit(), &d.cost}
 	return d
+}
+
+// draft returns a draft that continues s by the rules of its feature level.
+func (s State) draft() *Draft {
+	d := newDraft(s.Tree, s.Lives)
+	d.settings, d.rules, d.implied = s.Settings, s.rules, s.implied
+	d.setLevel(s.Level)
+	return d
+}
+
+// setLevel selects the rules of a feature level.
+func (d *Draft) setLevel(level Level) {
+	d.cost.enforced, d.removed.tracked = level >= costLevel, level >= removalLevel
+}
+
+// with returns s with the content of d, which remains usable.
+func (s State) with(d *Draft) State {
+	s.Tree, s.Lives = d.Tree(), d.lifetimes.edit.Tree()
+	s.Settings, s.rules, s.implied = d.settings, d.rules, d.implied
+	return s
 }
 
 // Get returns the item at path and reports whether it exists. The Item is valid
@@ -116,6 +141,7 @@ func (d *Draft) Apply(t Transaction) Answer {
 func (d *Draft) apply(t Transaction) Answer {
 	answer := d.evalAndApply(t)
 	answer.Revision = d.edit.Revision()
+	d.removed.reset() // a rejected command must not affect the next one in the same draft
 	return answer
 }
 
@@ -191,18 +217,19 @@ func (d *Draft) operateAll(operations []Operation, first int, answer Answer) Ans
 func (d *Draft) savepoint() (undo func(), present tree.Mark) {
 	mark, held := d.edit.Mark(), d.lifetimes.edit.Mark()
 	newRecords, expelled := len(d.newRecords), len(d.expelled)
-	settings, emptied := d.settings, len(d.emptied)
+	settings, emptied, implied := d.settings, len(d.emptied), d.implied
 	return func() {
 		d.edit.Rollback(mark)
 		d.lifetimes.edit.Rollback(held)
 		d.newRecords, d.expelled = d.newRecords[:newRecords], d.expelled[:expelled]
-		d.settings, d.emptied = settings, d.emptied[:emptied]
+		d.settings, d.emptied, d.implied = settings, d.emptied[:emptied], implied
 	}, mark
 }
 
 // finishChange finishes the current change, which gets the next revision if it modified the tree.
 func (d *Draft) finishChange() {
 	d.deleteEmptied()
+	d.collectRemoved()
 	if d.lifetimes.sweepDue() {
 		d.sweep()
 	}
@@ -303,6 +330,7 @@ func (d *Draft) operate(o Operation) (result tree.Value, err error) {
 		}
 	}
 	length := d.arrayLength(o)
+	d.noteRemovedBy(o)
 	if result, err = d.dispatch(o); err != nil {
 		return tree.Value{}, err
 	}

@@ -12,13 +12,13 @@ type children struct {
 	array  bool   // written as an array; see isArray
 }
 
-// totals are sums over a subtree. The link count shows in constant time that a query cannot reach a
+// totals are sums over a subtree. A link weight of 0 shows in constant time that a query cannot reach a
 // link. Counts are 32 bits wide (2 billion items would take 200 GB), which keeps children in the
 // 48-byte size class.
 type totals struct {
-	bytes int   // size of keys and content; see Item.Bytes
-	count int32 // items
-	links int32 // items that are links
+	bytes int    // size of keys and content; see Item.Bytes
+	count int32  // items
+	links uint32 // sum of Value.linkWeight
 }
 
 // add updates t for a subtree whose totals changed from before to after.

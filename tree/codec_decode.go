@@ -121,7 +121,7 @@ func (d *decoder) record(before *record) (*record, error) {
 			return nil, s.err
 		}
 		d.digestLater(r)
-		return r, d.count(r.totals().bytes)
+		return r, d.count(r.totals().content())
 	}
 	n := s.uvarint()
 	if n > 0 && len(d.path) == MaxDepth {

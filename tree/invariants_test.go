@@ -53,7 +53,7 @@ func checkChildren(t testing.TB, r *record, p Path) (sum digestSum) {
 			all.links += child.children.links
 			all.bytes += child.children.bytes
 		case child.value.Kind() == Link:
-			all.links++
+			all.links += child.value.linkWeight()
 			all.bytes += 8
 		case child.value.Kind() == String:
 			all.bytes += len(child.value.Str())

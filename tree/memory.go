@@ -19,8 +19,29 @@ func EstimateMemory(items, bytes int) int64 {
 }
 
 // Memory returns [EstimateMemory] of the item and its descendants in constant time,
-// or 0 if the item does not exist.
-func (i Item) Memory() int64 { return EstimateMemory(i.rec.size(), i.Bytes()) }
+// or 0 if the item does not exist. Unlike [Item.Bytes], it includes the targets of links.
+func (i Item) Memory() int64 { return EstimateMemory(i.rec.size(), i.rec.totals().content()) }
+
+// linkUnit is the number of bytes that one unit of link weight stands for. It lets the weight of
+// 64 GiB of links fit in 32 bits.
+const linkUnit = 16
+
+// linkWeight returns the size of a link's target in units of linkUnit, which is at least 1, or 0 if v
+// is not a link.
+func (v Value) linkWeight() uint32 {
+	if _, link := v.ref.(linkData); !link {
+		return 0
+	}
+	const stringHeader = 16
+	bytes := 0
+	for _, key := range v.target() {
+		bytes += stringHeader + len(key)
+	}
+	return uint32(1 + bytes/linkUnit)
+}
+
+// content returns the size of the keys, values and link targets.
+func (t totals) content() int { return t.bytes + int(t.links)*linkUnit }
 
 // MemoryAt returns what [Item.Memory] would be for an item with the given key and
 // the value v. It takes time proportional to the number of values in v.
@@ -49,7 +70,7 @@ func (v Value) extent() (items, bytes int) {
 			add(len(m.key), m.value)
 		}
 	default:
-		bytes = v.leafBytes()
+		bytes = v.leafBytes() + int(v.linkWeight())*linkUnit
 	}
 	return items + 1, bytes
 }

@@ -124,7 +124,7 @@ func (r *record) totals() totals {
 	case r.children != nil:
 		return totals{len(r.key) + r.children.bytes, 1 + r.children.count, r.children.links}
 	case r.isLink():
-		return totals{len(r.key) + scalarBytes, 1, 1}
+		return totals{len(r.key) + scalarBytes, 1, r.value.linkWeight()}
 	default:
 		return totals{bytes: len(r.key) + r.value.leafBytes(), count: 1}
 	}

@@ -31,7 +31,9 @@ type Options struct {
 	// Known is the highest level that this node supports.
 	Known fsm.Level
 	// Mirrors, if not nil, returns the highest level that all of this node's mirrors support.
-	Mirrors    func() fsm.Level
+	Mirrors func() fsm.Level
+	// Check, if not nil, returns a reason to keep the level although all members support a higher one.
+	Check      func(context.Context) error
 	Applied    *applied.Publisher
 	Members    *membership.View
 	Leaders    *leadership.Tracker
@@ -55,15 +57,25 @@ func New(opt Options) *Raiser { return &Raiser{Options: opt, tried: make(chan st
 // levelPollInterval is the interval at which the leader polls the members' feature levels.
 const levelPollInterval = time.Second
 
+// heldPollInterval replaces levelPollInterval while only Options.Check holds the level back. After data is
+// removed, writes may have to wait for the raise, which frees the garbage of lower levels.
+const heldPollInterval = levelPollInterval / 2
+
 // Run raises the level while this node is the leader, until ctx is done.
 func (r *Raiser) Run(ctx context.Context) {
 	tried := sync.OnceFunc(func() { close(r.tried) })
 	defer tried()
 	r.Leaders.WhileLeading(ctx, func(ctx context.Context) {
 		defer tried()
-		for ; ctx.Err() == nil && r.Applied.State().Level < r.Known; lifecycle.Sleep(ctx, levelPollInterval) {
-			r.raiseLevel(ctx)
-			tried()
+		for warned := false; ctx.Err() == nil && r.Applied.State().Level < r.Known; {
+			wait, err := levelPollInterval, r.raiseLevel(ctx)
+			if tried(); err != nil {
+				if !warned {
+					r.Log.Warn("feature level not raised, so the members can still return to the previous release", "level", uint64(r.Applied.State().Level), "reason", err)
+				}
+				warned, wait = true, heldPollInterval
+			}
+			lifecycle.Sleep(ctx, wait)
 		}
 	})
 }
@@ -83,26 +95,38 @@ func (r *Raiser) AwaitFirstRaise(ctx context.Context) {
 	}
 }
 
-// raiseLevel proposes the highest level that all members support, if that is an increase.
-func (r *Raiser) raiseLevel(ctx context.Context) {
+// raiseLevel proposes the highest level that all members support, if that is an increase. It returns
+// only the error of Options.Check.
+func (r *Raiser) raiseLevel(ctx context.Context) error {
 	members, err := r.pollLevels(ctx)
 	if err != nil {
-		return
+		return nil
 	}
 	for level := r.Known; level > r.Applied.State().Level; level-- {
 		if checkLevelSupport(members, level) != nil {
 			continue
 		}
+		if err := r.check(ctx); err != nil {
+			return err
+		}
 		if _, err := r.Propose(ctx, [][]byte{fsm.EncodeRaise(level)}); err == nil {
 			r.Log.Info("feature level raised", "level", uint64(level))
 		}
-		return
+		break
 	}
+	return nil
+}
+
+func (r *Raiser) check(ctx context.Context) error {
+	if r.Check == nil {
+		return nil
+	}
+	return r.Check(ctx)
 }
 
 // Await waits until the cluster has the feature level that a write needs. It
-// fails with ErrLevel immediately if a member does not support the level, or after
-// Config.LeaderWait if a member is unreachable.
+// fails with ErrLevel immediately if a member does not support the level or Options.Check
+// fails, or after Config.LeaderWait if a member is unreachable.
 func (r *Raiser) Await(ctx context.Context, level fsm.Level) error {
 	if r.Applied.State().Level >= level {
 		return nil
@@ -112,6 +136,11 @@ func (r *Raiser) Await(ctx context.Context, level fsm.Level) error {
 	members, err := r.pollLevels(ctx)
 	if err == nil {
 		err = checkLevelSupport(members, level)
+	}
+	if err == nil {
+		if err := r.check(ctx); err != nil && r.Applied.State().Level < level {
+			return fmt.Errorf("%w: the cluster stays at feature level %d instead of %d, so that its members can return to the previous release: %w", errs.ErrLevel, r.Applied.State().Level, level, err)
+		}
 	}
 	if err == nil || errors.Is(err, errUnreachable) {
 		_, ended := r.Applied.Await(ctx, func(s fsm.State) bool { return s.Level >= level })

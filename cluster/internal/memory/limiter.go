@@ -2,6 +2,7 @@ package memory
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 
@@ -20,6 +21,8 @@ type Limiter struct {
 	applied *applied.Publisher
 	leaders *leadership.Tracker
 	propose propose.Func
+	// RestoreLimit, if not nil, raises the limit of staged backup parts. See Monitor.RestoreLimit.
+	RestoreLimit func() int64
 	// turn has capacity 1. Its holder is the only one that admits commands.
 	turn chan struct{}
 
@@ -35,8 +38,13 @@ func NewLimiter(usage func() Usage, applied *applied.Publisher, leaders *leaders
 	return &Limiter{usage: usage, applied: applied, leaders: leaders, propose: next, turn: make(chan struct{}, 1)}
 }
 
-// admitted is the decision about a batch of commands.
+// admitted is the decision about the first commands of a batch.
 type admitted struct {
+	// count is the number of those commands. The others depend on their outcome.
+	count int
+	// alone reports that the only command fits by fsm.MemoryDelta.Alone. It keeps Limiter.turn until
+	// it has its result.
+	alone bool
 	// reserved is the batch's contribution to Limiter.inFlight.
 	reserved int64
 	// rejected lists the commands that do not fit, in order.
@@ -57,11 +65,28 @@ type rejection struct {
 // an earlier attempt may still arrive. It is therefore replaced by fsm.KindResolve,
 // which either returns the stored result or cancels the command for good.
 func (l *Limiter) Propose(ctx context.Context, commands [][]byte) (propose.Result, error) {
+	result, err := l.proposeFirst(ctx, commands)
+	for err == nil && len(result.Answers) < len(commands) {
+		earlier := result.Answers
+		if result, err = l.proposeFirst(ctx, commands[len(earlier):]); propose.WasNotProposed(err) {
+			err = fmt.Errorf("only part of the batch was proposed: %v", err) // must not count as not proposed
+		}
+		result.Answers = slices.Concat(earlier, result.Answers)
+	}
+	return result, err
+}
+
+// proposeFirst is like Propose for as many commands as can be decided together, at least one.
+func (l *Limiter) proposeFirst(ctx context.Context, commands [][]byte) (propose.Result, error) {
 	decision, err := l.admitGrowth(ctx, commands)
 	if err != nil {
 		return propose.Result{}, propose.NotProposed(err)
 	}
+	if decision.alone {
+		defer func() { <-l.turn }()
+	}
 	defer l.reserve(-decision.reserved)
+	commands = commands[:decision.count]
 	if len(decision.rejected) == 0 {
 		return l.propose(ctx, commands)
 	}
@@ -94,13 +119,13 @@ func advancingFloor(resolved fsm.Header) []byte {
 
 // admitGrowth decides which commands fit, and reserves memory for them. It waits if
 // the decision depends on commands in flight.
-func (l *Limiter) admitGrowth(ctx context.Context, commands [][]byte) (admitted, error) {
+func (l *Limiter) admitGrowth(ctx context.Context, commands [][]byte) (decision admitted, _ error) {
 	bound := int64(0)
 	for _, command := range commands {
 		bound += growthBound(command)
 	}
 	if bound == 0 {
-		return admitted{}, nil
+		return admitted{count: len(commands)}, nil
 	}
 	// A new leader has yet to apply the tail of its log, or after a restart possibly all of it.
 	if l.applied.IsBehind() || bound > l.usage().Headroom() {
@@ -110,20 +135,23 @@ func (l *Limiter) admitGrowth(ctx context.Context, commands [][]byte) (admitted,
 	}
 	select {
 	case l.turn <- struct{}{}:
-		defer func() { <-l.turn }()
+		defer func() {
+			if !decision.alone {
+				<-l.turn
+			}
+		}()
 	case <-ctx.Done():
 		return admitted{}, context.Cause(ctx)
 	}
 	inFlight, released := l.load()
 	if u := l.usage(); u.State+inFlight+bound <= u.Limit/2 {
 		l.reserve(bound) // far from the limit, there is no need to decode
-		return admitted{reserved: bound}, nil
+		return admitted{count: len(commands), reserved: bound}, nil
 	}
 	for ; ; inFlight, released = l.load() {
+		// The state must not be older than the usage, or an item could be credited after its removal was.
 		u, state := l.usage(), l.applied.State()
-		demands := demandsOf(commands, state)
-		decision := decideGrowth(demands, u, int64(state.Staged()), inFlight)
-		if len(decision.rejected) == 0 || len(decision.rejected) <= len(decideGrowth(demands, u, int64(state.Staged()), 0).rejected) {
+		if decision = l.decideGrowth(commands, u, state, inFlight); decision.count > 0 {
 			l.reserve(decision.reserved)
 			return decision, nil
 		}
@@ -139,7 +167,11 @@ func (l *Limiter) admitGrowth(ctx context.Context, commands [][]byte) (admitted,
 // The factor covers the differences between the two estimates.
 func growthBound(command []byte) int64 {
 	growth := fsm.CommandGrowth(command)
-	return 2 * (int64(growth.Values) + int64(growth.Lifetimes))
+	bound := 2 * (int64(growth.Values) + int64(growth.Lifetimes))
+	if growth.Shifts {
+		bound++ // the command must not overtake one that was admitted alone
+	}
+	return bound
 }
 
 // memoryDemand is the memory that one command needs.
@@ -150,50 +182,53 @@ type memoryDemand struct {
 	part *fsm.Part
 }
 
-// demandsOf returns the demand of each command. A malformed command has none, because
-// the state machine rejects it.
-func demandsOf(commands [][]byte, state fsm.State) []memoryDemand {
-	demands := make([]memoryDemand, len(commands))
-	for i, encoded := range commands {
-		if growthBound(encoded) == 0 {
-			continue
-		}
-		switch command, err := fsm.DecodeCommand(encoded); {
-		case err != nil:
-		case command.Kind == fsm.KindStage:
-			part := command.Part
-			demands[i] = memoryDemand{MemoryDelta: fsm.MemoryDelta{Gross: int64(len(part.Bytes))}, header: command.Header, part: &part}
-		default:
-			demands[i] = memoryDemand{MemoryDelta: state.MemoryDelta(command.Transaction), header: command.Header}
-		}
+// demandOf returns the demand of a command. A malformed command has none, because the state machine
+// rejects it.
+func demandOf(encoded []byte, state fsm.State) memoryDemand {
+	if growthBound(encoded) == 0 {
+		return memoryDemand{}
 	}
-	return demands
+	switch command, err := fsm.DecodeCommand(encoded); {
+	case err != nil:
+		return memoryDemand{}
+	case command.Kind == fsm.KindStage:
+		part, size := command.Part, int64(len(command.Part.Bytes))
+		return memoryDemand{MemoryDelta: fsm.MemoryDelta{Gross: size, Net: size, Alone: size}, header: command.Header, part: &part}
+	default:
+		return memoryDemand{MemoryDelta: state.MemoryDelta(command.Transaction), header: command.Header}
+	}
 }
 
-// decideGrowth admits commands in order while they fit. Staged parts have a limit of
+// decideGrowth admits the commands that fit and rejects those that cannot, in order. It stops at a
+// command that fits only once nothing else is in flight. Staged parts have a limit of
 // their own, so that a full cluster can be restored, and an abandoned restore blocks
 // no writes.
-func decideGrowth(demands []memoryDemand, u Usage, staged, inFlight int64) (decision admitted) {
-	for i, d := range demands {
-		pending := inFlight + decision.reserved
-		used, needs, limit := u.State, d.Net, u.Limit
-		switch {
-		case d.part != nil && d.part.Number == 0: // the first part discards any staged parts
-			used, needs = 0, d.Gross
-		case d.part != nil:
-			used, needs = staged, d.Gross
-		case pending <= u.Headroom():
-			// Commands in flight may free the same items, so this credit is limited.
-			needs = min(needs, d.Gross-d.Freed)
-		}
+func (l *Limiter) decideGrowth(commands [][]byte, u Usage, state fsm.State, inFlight int64) (decision admitted) {
+	for i, encoded := range commands {
+		d := demandOf(encoded, state)
+		used, limit := u.State, u.Limit
 		if d.Leases || d.part != nil {
 			limit += u.Headroom()
 		}
-		if needs > 0 && used+pending+needs > limit {
-			decision.rejected = append(decision.rejected, rejection{i, d.header, fsm.MemoryFull(used+pending+needs, u.Limit)})
-			continue
+		if d.part != nil {
+			if used = int64(state.Staged()); d.part.Number == 0 {
+				used = 0 // the first part discards any staged parts
+			}
+			if l.RestoreLimit != nil {
+				limit = max(limit, l.RestoreLimit())
+			}
 		}
-		decision.reserved += d.Gross
+		switch pending := inFlight + decision.reserved; {
+		case d.Net <= 0 || used+pending+d.Net <= limit:
+			decision.reserved += max(d.Gross, 1) // even a command that adds nothing is in flight
+		case d.Alone > 0 && used+d.Alone > limit:
+			decision.rejected = append(decision.rejected, rejection{i, d.header, fsm.MemoryFull(used+d.Alone, u.Limit)})
+		case i > 0 || pending > 0:
+			return decision
+		default:
+			return admitted{count: 1, alone: true, reserved: d.Gross}
+		}
+		decision.count++
 	}
 	return decision
 }

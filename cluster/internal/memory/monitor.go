@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -77,6 +78,8 @@ type Options struct {
 type Monitor struct {
 	Options
 	budgets budgets
+	// excess is the largest state that this node has held above the limit and its headroom.
+	excess atomic.Int64
 }
 
 // NewMonitor returns a monitor that knows only this node's budget.
@@ -90,7 +93,32 @@ func (m *Monitor) Usage() Usage {
 		u.LimitedBy, smallest = id, budget
 	}
 	u.Limit = StateLimit(smallest)
+	if u.State > u.Limit+u.Headroom() && u.State > m.excess.Load() {
+		m.excess.Store(u.State) // a concurrent call may store a slightly older size
+	}
 	return u
+}
+
+// RestoreLimit returns the size of the largest backup that may be restored. That is the limit with its
+// headroom, unless an upgrade or a lower budget has left a larger state: its backup must fit too.
+func (m *Monitor) RestoreLimit() int64 {
+	u := m.Usage()
+	return max(u.Limit+u.Headroom(), m.excess.Load())
+}
+
+// CheckUpgrade returns an error if the state exceeds the limit, in which case the operator may want to
+// return to an earlier release. It does not count garbage, which only a higher feature level frees. A
+// leader first asks for the budgets, because members that were just upgraded may not have reported one.
+func (m *Monitor) CheckUpgrade(ctx context.Context) error {
+	if leader, _, _ := m.Leaders.Current(); leader == m.Self && m.Usage().State > StateLimit(MinBudget) {
+		m.pollBudgets(ctx)
+	}
+	u := m.Usage()
+	if u.State <= u.Limit || u.State-m.Applied.State().Garbage() <= u.Limit {
+		return nil
+	}
+	return fmt.Errorf("the state takes %d bytes of memory, above the limit of %d that the budget of member %s allows; remove data or raise the memory budget",
+		u.State, u.Limit, u.LimitedBy)
 }
 
 // budgets holds the memory budgets that the voters last reported. The leader sends
@@ -131,7 +159,7 @@ func (b *budgets) smallest() (id string, budget int64) {
 func (m *Monitor) Run(ctx context.Context) {
 	ticker := time.NewTicker(memoryCheck)
 	defer ticker.Stop()
-	for warned := false; ; {
+	for warned, exceeded := false, false; ; {
 		leader, _, elected := m.Leaders.Current()
 		_, _, reconfigured := m.Members.Committed()
 		if leader == m.Self && m.pollBudgets(ctx) {
@@ -144,7 +172,12 @@ func (m *Monitor) Run(ctx context.Context) {
 		} else if warned && !low {
 			m.Log.Info("memory has recovered", "state_bytes", u.State, "limit", u.Limit)
 		}
-		warned = low
+		above := u.State > u.Limit+u.Headroom()
+		if above && !exceeded {
+			m.Log.Warn("the state exceeds the memory limit; writes that grow it are rejected until you remove data or raise the memory budget",
+				"state_bytes", u.State, "limit", u.Limit, "limited_by", u.LimitedBy)
+		}
+		warned, exceeded = low, above
 		select {
 		case <-ticker.C:
 		case <-elected:

@@ -1,0 +1,175 @@
+package fsm
+
+import (
+	"slices"
+	"strconv"
+
+	"example.com/gstate/tree"
+)
+
+// Removing an item must also free its lifetime record, or a full cluster would stay full after its
+// data is gone. Records are keyed by the hash of their path, so those of a subtree cannot be listed.
+// Instead, each operation looks up the items that it is about to remove, and the change ends their
+// records when it finishes. If there are too many such items, the change starts a sweep over all
+// records, which ticks continue.
+
+// removalLevel is the feature level from which a removal frees the records of the removed items.
+const removalLevel Level = 4
+
+// fewRemoved is the size up to which a removed subtree is looked up even if a sweep has fewer records
+// to visit, because a sweep also writes to the index.
+const fewRemoved = 64
+
+// removedItems tracks the items that the current change removes. It may include items that still
+// exist, because an operation can fail or be rolled back.
+type removedItems struct {
+	// tracked is false below removalLevel.
+	tracked bool
+	// keys lists the items that have a lifetime record or are cursors.
+	keys []string
+	// cost is what the lookups have cost. They have a budget of their own, so that they never
+	// delay a cascade.
+	cost int64
+	// untracked reports that keys is incomplete.
+	untracked bool
+}
+
+func (r *removedItems) reset() { *r = removedItems{tracked: r.tracked} }
+
+// spend charges for one lookup, and reports whether the tracking continues.
+func (r *removedItems) spend(cost int64) bool {
+	r.cost += cost
+	r.untracked = r.untracked || r.cost > maxCleanup
+	return !r.untracked
+}
+
+// tracksRemovals reports whether a removed item could leave anything behind that no sweep will collect.
+func (d *Draft) tracksRemovals() bool {
+	if !d.removed.tracked || d.removed.untracked {
+		return false
+	}
+	records, _ := d.lifetimes.edit.Get(atRecords)
+	return records.Len() > 0 || d.manyCursors()
+}
+
+// noteRemovedBy tracks the items that o is about to remove. Draft.replaceTail does that for array
+// operations.
+func (d *Draft) noteRemovedBy(o Operation) {
+	if !d.tracksRemovals() {
+		return
+	}
+	item, exists := d.edit.Get(o.Path)
+	switch path := slices.Clip(o.Path); {
+	case !exists:
+	case o.Kind == OpRemove || o.Kind == OpDelete:
+		d.noteRemoved(path, item)
+	case o.Kind == OpReplace || o.Kind == OpPut:
+		d.noteReplaced(path, item, 0, o.Value)
+	case o.Kind == OpSet && len(path) == 0 && o.Value.Kind() == tree.Array: // the root is merged by index
+		for i, element := range o.Value.Elements() {
+			key := strconv.Itoa(i)
+			child, _ := item.Child(key)
+			d.noteMerged(tree.Path{key}, child, element)
+		}
+	case o.Kind == OpSet || o.Kind == OpUpdate:
+		d.noteMerged(path, item, o.Value)
+	}
+}
+
+// noteMerged tracks the descendants of item that merging v into it removes. Like the following
+// methods, it may write to the spare capacity of path.
+func (d *Draft) noteMerged(path tree.Path, item tree.Item, v tree.Value) {
+	if v.Kind() != tree.Object {
+		d.noteReplaced(path, item, 0, v)
+		return
+	}
+	for key, member := range v.Members() {
+		if child, _ := item.Child(key); child.Len() > 0 {
+			d.noteMerged(append(path, key), child, member)
+		}
+	}
+}
+
+// noteReplaced tracks the descendants of item that replacing its content with v removes. If from is
+// not 0, both are arrays, and v replaces the elements from that index on.
+func (d *Draft) noteReplaced(path tree.Path, item tree.Item, from int, v tree.Value) {
+	for key, child := range item.ChildrenFrom(from) {
+		if !d.removed.spend(lookupCost) {
+			return
+		}
+		name := key
+		if from > 0 {
+			index, _ := strconv.Atoi(key) // an array without gaps
+			name = strconv.Itoa(index - from)
+		}
+		if member, kept := v.Get(name); !kept {
+			d.noteRemoved(append(path, key), child)
+		} else if child.Len() > 0 {
+			d.noteReplaced(append(path, key), child, 0, member)
+		}
+	}
+}
+
+// noteRemoved tracks item and its descendants.
+func (d *Draft) noteRemoved(path tree.Path, item tree.Item) {
+	records, _ := d.lifetimes.edit.Get(atRecords)
+	cursors, _ := d.settings.Get(tree.Path{settingCursors})
+	if item.Count() > max(records.Len()+cursors.Len(), fewRemoved) {
+		d.removed.untracked = true
+	}
+	if !d.removed.spend(checkCost + pathCost(path)) {
+		return
+	}
+	key := itemKey(path)
+	_, hasRecord := records.Child(key)
+	if _, isCursor := cursors.Child(key); hasRecord || isCursor {
+		d.removed.keys = append(d.removed.keys, key)
+	}
+	for name, child := range item.Children() {
+		if d.noteRemoved(append(path, name), child); d.removed.untracked {
+			return
+		}
+	}
+}
+
+// collectRemoved ends the records of the items that the current change has removed, and leaves to a
+// sweep what exceeds one cleanup budget.
+func (d *Draft) collectRemoved() {
+	if len(d.removed.keys) > 0 {
+		d.cost.phase()
+	}
+	manyCursors := d.removed.tracked && d.manyCursors()
+	for _, key := range d.removed.keys {
+		if d.removed.untracked = d.removed.untracked || d.cost.paused(); d.removed.untracked {
+			break
+		}
+		// A record with a cascade is ended in the order of the queue, by a scan.
+		record, ok := d.lifetimes.get(key)
+		if d.cost.charge(checkCost + pathCost(record.path)); ok && !record.hasCascade && !d.alive(record) {
+			d.lifetimes.end(record, ReasonKeeper)
+		}
+		at := tree.Path{settingCursors, key}
+		if cursor, registered := d.settings.Get(at); registered && manyCursors {
+			if _, exists := d.edit.Get(cursorPath(cursor)); !exists {
+				d.writeSetting(at, tree.NullValue())
+			}
+		}
+	}
+	if d.removed.untracked {
+		d.requestSweep()
+	}
+	d.removed.reset()
+}
+
+// requestSweep starts a sweep, and drops the cursors of removed items if there are many. An
+// unfinished sweep is not restarted, because it might then never reach the last records.
+func (d *Draft) requestSweep() {
+	if d.manyCursors() {
+		d.dropMissingCursors()
+	}
+	if _, unfinished := d.lifetimes.edit.Get(atSweepFrom); unfinished {
+		d.lifetimes.set(atSweepAgain, tree.NullValue())
+	} else if records, _ := d.lifetimes.edit.Get(atRecords); records.Len() > 0 {
+		d.lifetimes.set(atSweepFrom, tree.StringValue(""))
+	}
+}

@@ -1,0 +1,319 @@
+package fsm
+
+import (
+	"slices"
+	"strconv"
+
+	"example.com/gstate/tree"
+)
+
+// MemoryDelta estimates how much a transaction adds to [State.Memory], in bytes. Unlike
+// [Growth], it takes into account what the state already contains.
+//
+// Other commands may be applied between the estimate and the transaction, so there are three bounds,
+// with Alone <= Net <= Gross. A lower one takes more credit for what the state contains, and holds
+// under fewer circumstances.
+type MemoryDelta struct {
+	// Gross is the size of everything that the transaction writes, including the parents of its
+	// paths. It holds in any state.
+	Gross int64
+	// Net is Gross less what the transaction overwrites in place: each item is credited only to the
+	// item that takes its path. The sum of Net holds for any number of transactions in any order,
+	// because at most one item remains at each path. The elements of an array are not credited
+	// separately, because another command may shift them.
+	Net int64
+	// Alone also credits what the transaction frees at one path to what it writes at another. It
+	// holds only if no other transaction that takes any credit, or that shifts an array, is applied
+	// in between.
+	Alone int64
+	// Freed is the size of the items that the transaction removes or replaces.
+	Freed int64
+	// Leases reports whether the transaction sets a lifetime, a quota or a cursor.
+	Leases bool
+}
+
+// MemoryDelta estimates the effect of t on s without applying it, in time proportional to
+// the size of t. It assumes the worse of the two branches.
+func (s State) MemoryDelta(t Transaction) MemoryDelta {
+	g := s.branchGrowth(t.Operations)
+	if len(t.Else) > 0 {
+		e := s.branchGrowth(t.Else)
+		g = MemoryDelta{max(g.Gross, e.Gross), max(g.Net, e.Net), max(g.Alone, e.Alone), min(g.Freed, e.Freed), g.Leases || e.Leases}
+	}
+	return g
+}
+
+func (s State) branchGrowth(operations []Operation) MemoryDelta {
+	first := growthPass{state: s, root: s.Tree.Root()}
+	first.writes = slices.ContainsFunc(operations, func(o Operation) bool { return o.Kind.grows() })
+	gross, net := first.add(operations)
+	freed := outermost(first.freed)
+	g := MemoryDelta{Gross: gross, Net: net, Alone: net, Leases: first.leases}
+	for _, path := range freed {
+		item, _ := s.Tree.Get(path)
+		g.Freed += item.Memory()
+	}
+	if net > 0 && (g.Freed > 0 || first.creditsAlone) {
+		g.Alone = min(net, first.alone(operations, freed))
+	}
+	return g
+}
+
+// outermost returns the paths that are not below another one, each once. It reuses the slice.
+func outermost(paths []tree.Path) []tree.Path {
+	slices.SortFunc(paths, slices.Compare)
+	outer := paths[:0]
+	for _, path := range paths {
+		if len(outer) == 0 || !path.HasPrefix(outer[len(outer)-1]) {
+			outer = append(outer, path)
+		}
+	}
+	return outer
+}
+
+// growthPass adds up the growth of the operations of one branch.
+type growthPass struct {
+	state State
+	// root is the tree whose items are credited.
+	root tree.Item
+	// exclusive is set in the pass that computes MemoryDelta.Alone.
+	exclusive bool
+	// writes reports that the branch may create items.
+	writes bool
+
+	// freed lists the paths of the items that the branch removes or replaces, and shifted those of
+	// the arrays from which it removes elements.
+	freed, shifted []tree.Path
+	// creditsAlone reports that the pass has withheld credit that an exclusive one gives.
+	creditsAlone bool
+	leases       bool
+}
+
+// alone returns MemoryDelta.Alone. It repeats the pass on a tree without the freed items, so that no
+// item is credited both as freed and as overwritten.
+func (p *growthPass) alone(operations []Operation, freed []tree.Path) int64 {
+	edit := p.state.Tree.Edit()
+	// A shifted array is hidden without credit: its paths no longer tell what will be overwritten.
+	for _, path := range p.shifted {
+		_ = edit.Delete(path) // the path is valid and not the root
+	}
+	credit := int64(0)
+	for _, path := range freed {
+		item, _ := edit.Get(path)
+		credit += item.Memory()
+		_ = edit.Delete(path)
+	}
+	second := growthPass{state: p.state, exclusive: true, writes: p.writes}
+	second.root, _ = edit.Get(nil)
+	_, net := second.add(operations)
+	return net - credit
+}
+
+// add returns the gross and net growth of operations.
+func (p *growthPass) add(operations []Operation) (gross, net int64) {
+	var written tree.Path
+	generated := false // written ends in a key that the branch generates
+	for _, o := range operations {
+		if o.OfWritten() {
+			o.Path = written
+		} else if written, generated = o.Path, o.Kind == OpCreate; generated {
+			written = o.valuePath()
+		}
+		var g, n int64
+		switch {
+		case o.Kind == OpRemove || o.Kind == OpDelete:
+			p.freed = append(p.freed, o.Path)
+		case o.Kind == OpRemoveAt || o.Kind == OpDifference:
+			p.shifted = append(p.shifted, o.Path)
+		case o.Kind.grows():
+			g, n = p.write(o)
+		default:
+			if g, n = p.rule(o); generated {
+				n = g
+			}
+			p.leases = p.leases || g > 0
+		}
+		gross, net = gross+g, net+min(n, g)
+	}
+	return gross, net
+}
+
+// write returns the gross and net growth of an operation that stores its value.
+func (p *growthPass) write(o Operation) (gross, net int64) {
+	path := o.valuePath()
+	item, key := p.root, ""
+	for i := range path {
+		if i > 0 {
+			parent := tree.EstimateMemory(1, len(key))
+			if gross += parent; !item.Exists() {
+				net += parent
+			}
+		}
+		key = path[i]
+		item = p.child(item, key)
+	}
+	value := o.Value.MemoryAt(key)
+	switch o.Kind {
+	case OpAppend, OpCreate:
+		return gross + value, net + value
+	case OpInsert:
+		return gross + value, net + replaceGrowth(item, key, o.Value)
+	case OpUnion:
+		// The new elements may get longer keys than they have in the operand.
+		value += tree.EstimateMemory(0, maxIndexBytes*o.Value.Len())
+		return gross + value, net + value
+	case OpAdd, OpMin, OpMax:
+		if !item.IsLeaf() {
+			net += value
+		}
+		return gross + value, net
+	case OpReplace, OpPut:
+		p.freed = append(p.freed, path)
+		return gross + value, net + replaceGrowth(item, key, o.Value)
+	}
+	if len(path) == 0 && o.Value.Kind() == tree.Array { // an array is merged into the root
+		return value, value
+	}
+	return gross + value, net + p.merge(slices.Clip(path), item, key, o.Value)
+}
+
+// child returns the child of parent that a write may be credited with, or the zero Item.
+func (p *growthPass) child(parent tree.Item, key string) tree.Item {
+	child, exists := parent.Child(key)
+	if exists && !p.exclusive {
+		if _, isArray := parent.NextIndex(); isArray {
+			p.creditsAlone = true
+			return tree.Item{}
+		}
+	}
+	return child
+}
+
+// merge returns the net growth from merging v into the item at path, which may be missing. It may
+// write to the spare capacity of path.
+func (p *growthPass) merge(path tree.Path, item tree.Item, key string, v tree.Value) (net int64) {
+	if v.Kind() != tree.Object || item.Len() == 0 {
+		// Only an item that frees some of its memory is worth a second pass.
+		if net = replaceGrowth(item, key, v); len(path) > 0 && item.Exists() && v.MemoryAt(key)-item.Memory() < net {
+			p.freed = append(p.freed, slices.Clone(path))
+		}
+		return net
+	}
+	for key, member := range v.Members() {
+		net += p.merge(append(path, key), p.child(item, key), key, member)
+	}
+	return net
+}
+
+// replaceGrowth returns the net growth from replacing item, which may be missing, with v.
+func replaceGrowth(item tree.Item, key string, v tree.Value) (net int64) {
+	switch {
+	case !item.Exists():
+		return v.MemoryAt(key)
+	case item.IsLeaf() && v.Kind() < tree.Array:
+		return max(v.MemoryAt(key)-item.Memory(), 0)
+	case v.Kind() == tree.Object:
+		for key, member := range v.Members() {
+			child, _ := item.Child(key)
+			net += replaceGrowth(child, key, member)
+		}
+	case v.Kind() == tree.Array:
+		for i, element := range v.Elements() {
+			key := strconv.Itoa(i)
+			child, _ := item.Child(key)
+			net += replaceGrowth(child, key, element)
+		}
+	default:
+		net = v.MemoryAt(key) - tree.EstimateMemory(1, len(key))
+	}
+	return net
+}
+
+// ruleGrowth adds up the parts of a lifetime, a quota or a cursor.
+type ruleGrowth struct{ gross, net int64 }
+
+// part adds a part with the given memory, which takes no more if it is already present.
+func (g *ruleGrowth) part(memory int64, present bool) {
+	if g.gross += memory; !present {
+		g.net += memory
+	}
+}
+
+// record adds the lifetime record of the item at path, and returns the present one. If cascade is
+// true, it also adds the record's entries in the "beneath" index.
+func (g *ruleGrowth) record(s State, path tree.Path, cascade bool) tree.Item {
+	record, exists := s.Lives.Get(tree.Path{indexRecords, itemKey(path)})
+	g.part(recordMemory(encodedPathBytes(path)), exists)
+	if cascade {
+		g.part(2*int64(len(path)+1)*keyedEntryMemory, has(record, fieldDependents) || has(record, fieldOnLeave))
+	}
+	return record
+}
+
+func has(item tree.Item, key string) bool {
+	_, ok := item.Child(key)
+	return ok
+}
+
+// rule returns the gross and net growth of an operation on lifetimes or settings. Renewing or repeating
+// an existing rule adds nothing.
+func (p *growthPass) rule(o Operation) (gross, net int64) {
+	var g ruleGrowth
+	s, link := p.state, fieldMemory+keyedEntryMemory
+	switch o.Kind {
+	case OpExpire:
+		g.part(leaseMemory, has(g.record(s, o.Path, false), fieldTTL))
+	case OpEphemeral:
+		owners, _ := g.record(s, o.Path, false).Child(fieldOwners)
+		// Session keys sort after all item keys. The session may need a record and a lease too.
+		g.part(2*link+keyedEntryMemory+fieldMemory+leaseMemory, owners.Position(sessionPrefix) < owners.Len())
+	case OpKeepWhile:
+		owners, _ := g.record(s, o.Path, false).Child(fieldOwners)
+		dependents, _ := g.record(s, o.Keeper, true).Child(fieldDependents)
+		g.part(2*link, has(owners, itemKey(o.Keeper)) && has(dependents, itemKey(o.Path)))
+	case OpDeleteWhenEmpty:
+		g.part(fieldMemory, has(g.record(s, o.Path, false), fieldEmpty))
+		for n := len(o.Path) - 1; n > 0 && n >= len(o.Path)-maxMarkedParents; n-- {
+			before := g.net
+			g.part(fieldMemory, has(g.record(s, o.Path[:n], false), fieldEmpty))
+			// A parent is marked only if the same change creates it, possibly after removing it.
+			if _, exists := s.Tree.Get(o.Path[:n]); exists && len(p.freed)+len(p.shifted) == 0 {
+				g.net = before
+			}
+		}
+	case OpOnLeave:
+		if len(o.Leave) > 0 {
+			p.onLeave(&g, o)
+		}
+	case OpQuota:
+		if o.Value.Len() > 0 {
+			quota, exists := s.Settings.Get(tree.Path{settingQuotas, itemKey(o.Path)})
+			limits, _ := quota.Child(quotaLimits)
+			g.part(recordMemory(encodedPathBytes(o.Path))+parsedQuotaMemory(o.Path), exists)
+			g.part(int64(o.Value.Len())*fieldMemory, limits.Len() >= o.Value.Len())
+		}
+	case OpHoldHistory:
+		_, exists := s.Settings.Get(tree.Path{settingCursors, itemKey(o.Path)})
+		g.part(keyedEntryMemory+tree.EstimateMemory(0, encodedPathBytes(o.Path)), exists)
+	}
+	return g.gross, g.net
+}
+
+// onLeave adds the growth of registering on-leave operations. Those that they replace are credited
+// only if the item is certain to be the same: had it been removed and written again, they would
+// have run as well.
+func (p *growthPass) onLeave(g *ruleGrowth, o Operation) {
+	memory := func(encoded []byte) int64 {
+		return fieldMemory + tree.EstimateMemory(0, len(encoded)) + onLeaveMemory(encoded)
+	}
+	record := g.record(p.state, o.Path, true)
+	replaced, exists := record.Child(fieldOnLeave)
+	added := memory(appendOperations(nil, o.Leave))
+	g.part(added, false)
+	if !exists || p.writes || !p.state.alive(decodeLifetime(record)) {
+		return
+	}
+	if p.creditsAlone = true; p.exclusive {
+		g.net -= min(added, memory(replaced.Value().Bytes()))
+	}
+}
