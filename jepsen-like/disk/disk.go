@@ -9,37 +9,36 @@ import (
 )
 
 const (
-	// imageBytes is the size of a disk. A node of a run needs a tenth of it.
+	// imageBytes is the size of a disk. A node uses about a tenth of it.
 	imageBytes = 128 << 20
-	// unmountTimeout bounds the wait until the last process that used a disk has
-	// let go of it. The kernel does that a moment after the process has ended.
+	// unmountTimeout limits the wait for the kernel to release a disk, shortly after its last
+	// process has exited.
 	unmountTimeout = 10 * time.Second
-	// askAgain is the pause before a disk that is in use is unmounted again.
-	askAgain = 2 * time.Millisecond
+	// retryPause is the pause between attempts to unmount a busy disk.
+	retryPause = 2 * time.Millisecond
 	// filler is the file that fills a disk.
 	filler = "filler"
 )
 
-// ErrInUse: a disk cannot be unmounted, since somebody uses it.
+// ErrInUse is matched by the error for a disk that cannot be unmounted because it is in use.
 var ErrInUse = errors.New("disk is in use")
 
-// Disk is a file system of its own in a file. Make one with Room.Make. Its
-// methods are for one goroutine at a time.
+// Disk is an ext4 file system in a file. Create one with Room.Make. It is not safe for concurrent
+// use.
 type Disk struct {
 	room *Room
-	// image is what the disk keeps. It has no name: it is gone with the last
-	// who has it open.
+	// image is the backing file. It is unlinked, so it disappears with its last user.
 	image *os.File
-	// dir is where the disk is mounted, and device what it is mounted from.
+	// dir is the mount point, and device the loop device.
 	dir, device string
-	// mounted is false from a Replug that could not mount it again to the next.
+	// mounted is false after a Replug that failed to mount.
 	mounted bool
-	// thawer ends the present freeze, nil without one.
-	thawer *thawer
+	// unfreezer ends the current freeze. It is nil if the disk is not frozen.
+	unfreezer *unfreezer
 }
 
-// Make makes a disk and mounts it at dir, an empty folder. The error matches
-// ErrUnavailable where that is not possible.
+// Make creates a disk and mounts it at dir, an empty directory. The error matches ErrUnavailable if
+// the machine does not allow it.
 func (r *Room) Make(dir string) (*Disk, error) {
 	image, err := format(dir)
 	if err != nil {
@@ -57,7 +56,7 @@ func (d *Disk) mount() error {
 	if err != nil {
 		return err
 	}
-	// From then on the mount alone holds the device.
+	// After this, only the mount holds the device.
 	defer device.Close()
 	if err := mount(device, d.dir); err != nil {
 		return err
@@ -66,12 +65,12 @@ func (d *Disk) mount() error {
 	return nil
 }
 
-// ShutDown makes each further write fail, as that of a disk that is gone. What
-// was written and not flushed is lost: Replug does not find it again.
+// ShutDown fails all further writes, as if the disk were unplugged. Unsynced content, sizes and
+// names are lost. A power cut is ShutDown, the exit of all processes that use the disk, and Replug.
 func (d *Disk) ShutDown() error { return d.room.Do(func() error { return shutDown(d.dir) }) }
 
-// Replug unmounts the disk and mounts it again: it has what it had kept, and
-// works. Nobody may use it meanwhile: else the error matches ErrInUse.
+// Replug remounts the disk with the data that it kept. The error matches ErrInUse if a process
+// still uses it.
 func (d *Disk) Replug() error {
 	return d.room.Do(func() error {
 		if err := d.unmount(); err != nil {
@@ -81,9 +80,8 @@ func (d *Disk) Replug() error {
 	})
 }
 
-// unmount waits until nobody uses the disk any more, and the device has let go of
-// the image. Were another one made of it before, then two file systems would write
-// to it.
+// unmount waits until the disk is unused and the device has released the image. Otherwise two file
+// systems could write to one image.
 func (d *Disk) unmount() error {
 	deadline := time.Now().Add(unmountTimeout)
 	for d.mounted {
@@ -92,7 +90,7 @@ func (d *Disk) unmount() error {
 		if err != nil && (!isBusy(err) || time.Now().After(deadline)) {
 			return fmt.Errorf("%w: %s: %w", ErrInUse, d.dir, err)
 		}
-		time.Sleep(askAgain)
+		time.Sleep(retryPause)
 	}
 	for {
 		attached, err := isAttached(d.device, d.image)
@@ -102,26 +100,25 @@ func (d *Disk) unmount() error {
 		if time.Now().After(deadline) {
 			return fmt.Errorf("%w: %s is mounted elsewhere, too", ErrInUse, d.device)
 		}
-		time.Sleep(askAgain)
+		time.Sleep(retryPause)
 	}
 }
 
-// Fill takes all the room that is left, and Free gives it back. Neither is undone
-// by a power cut.
+// Fill allocates all free space until Free. Both survive a power cut.
 func (d *Disk) Fill() error {
 	return d.room.Do(func() error {
 		return errors.Join(takeAll(filepath.Join(d.dir, filler)), d.flush())
 	})
 }
 
-// Free makes room again.
+// Free releases the space that Fill allocated.
 func (d *Disk) Free() error {
 	return d.room.Do(func() error {
 		return errors.Join(os.Remove(filepath.Join(d.dir, filler)), d.flush())
 	})
 }
 
-// flush puts on the disk which files there are.
+// flush syncs the root directory.
 func (d *Disk) flush() error {
 	root, err := os.Open(d.dir)
 	if err != nil {
@@ -130,32 +127,31 @@ func (d *Disk) flush() error {
 	return errors.Join(root.Sync(), root.Close())
 }
 
-// Freeze lets no write end until Thaw. Who writes cannot even be killed. If this
-// process ends before, however that comes about, the disk is thawed.
+// Freeze blocks all writes until Thaw. A blocked process cannot even be killed. The disk is also
+// thawed if this process exits or is killed.
 func (d *Disk) Freeze() error {
-	thawer, err := d.room.newThawer(d.dir)
+	unfreezer, err := d.room.newUnfreezer(d.dir)
 	if err != nil {
 		return err
 	}
 	if err := d.room.Do(func() error { return freeze(d.dir) }); err != nil {
-		return errors.Join(err, thawer.dismiss())
+		return errors.Join(err, unfreezer.dismiss())
 	}
-	d.thawer = thawer
+	d.unfreezer = unfreezer
 	return nil
 }
 
-// Thaw lets the writes go on. A disk that is not frozen is left alone.
+// Thaw unblocks writes. It does nothing if the disk is not frozen.
 func (d *Disk) Thaw() error {
-	if d.thawer == nil {
+	if d.unfreezer == nil {
 		return nil
 	}
-	thawer := d.thawer
-	d.thawer = nil
-	return thawer.thaw()
+	unfreezer := d.unfreezer
+	d.unfreezer = nil
+	return unfreezer.thaw()
 }
 
-// Close thaws and unmounts the disk. All that it held is gone. Nobody may use it
-// any more.
+// Close thaws and unmounts the disk, and discards its content. No process may still use it.
 func (d *Disk) Close() error {
 	return errors.Join(d.Thaw(), d.room.Do(d.unmount), d.image.Close())
 }

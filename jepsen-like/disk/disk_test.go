@@ -20,7 +20,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// place is a disk in a room of its own.
+// place is a disk in its own mount namespace.
 type place struct {
 	t    *testing.T
 	room *disk.Room
@@ -28,7 +28,7 @@ type place struct {
 	dir  string
 }
 
-// newPlace ends the test where there can be no disk.
+// newPlace skips the test if disks are unavailable.
 func newPlace(t *testing.T) *place {
 	t.Helper()
 	room, err := disk.NewRoom()
@@ -48,8 +48,8 @@ func newPlace(t *testing.T) *place {
 	return p
 }
 
-// write writes a file, and flushes it and its name if that is wanted. It returns
-// the error: the disk may be broken.
+// write writes a file and, if flush is set, syncs it and its directory. It returns the error,
+// because the disk may be faulty.
 func (p *place) write(name string, flush bool) error {
 	return p.room.Do(func() error {
 		file, err := os.Create(filepath.Join(p.dir, name))
@@ -81,7 +81,7 @@ func (p *place) has(name string) bool {
 	return found
 }
 
-func TestADiskThatWasShutDownHasWhatWasFlushedAndNothingElse(t *testing.T) {
+func TestShutDownKeepsOnlySyncedData(t *testing.T) {
 	p := newPlace(t)
 	must(t, p.write("flushed", true))
 	must(t, p.write("written", false))
@@ -98,7 +98,7 @@ func TestADiskThatWasShutDownHasWhatWasFlushedAndNothingElse(t *testing.T) {
 	must(t, p.write("anew", true))
 }
 
-func TestADiskThatIsPluggedInAnewWithoutAShutDownHasAllThatWasWritten(t *testing.T) {
+func TestReplugWithoutShutDownKeepsAllData(t *testing.T) {
 	p := newPlace(t)
 	must(t, p.write("written", false))
 	must(t, p.disk.Replug())
@@ -107,7 +107,7 @@ func TestADiskThatIsPluggedInAnewWithoutAShutDownHasAllThatWasWritten(t *testing
 	}
 }
 
-func TestAFullDiskTakesNothingUntilItIsFreed(t *testing.T) {
+func TestFullDiskRejectsWritesUntilFreed(t *testing.T) {
 	p := newPlace(t)
 	must(t, p.disk.Fill())
 	if err := p.write("more", true); err == nil || !strings.Contains(err.Error(), "no space left") {
@@ -117,7 +117,7 @@ func TestAFullDiskTakesNothingUntilItIsFreed(t *testing.T) {
 	must(t, p.write("again", true))
 }
 
-func TestAPowerCutMakesNoRoomAndTakesNone(t *testing.T) {
+func TestPowerCutPreservesFreeSpace(t *testing.T) {
 	p := newPlace(t)
 	cut := func() {
 		must(t, p.disk.ShutDown())
@@ -135,15 +135,15 @@ func TestAPowerCutMakesNoRoomAndTakesNone(t *testing.T) {
 	must(t, p.disk.Free())
 }
 
-func TestNobodyElseSeesTheDisks(t *testing.T) {
+func TestDisksAreInvisibleOutsideNamespace(t *testing.T) {
 	p := newPlace(t)
 	must(t, p.write("file", true))
 	if entries, err := os.ReadDir(p.dir); err != nil || len(entries) > 0 {
-		t.Errorf("outside of the room the disk is seen: %v, %v", entries, err)
+		t.Errorf("the disk is visible outside its namespace: %v, %v", entries, err)
 	}
 }
 
-func TestAFrozenDiskHoldsWritesUpUntilItIsThawed(t *testing.T) {
+func TestFrozenDiskBlocksWritesUntilThawed(t *testing.T) {
 	p := newPlace(t)
 	if err := disk.CanFreeze(); err != nil {
 		if err := p.disk.Freeze(); !errors.Is(err, disk.ErrUnavailable) {
@@ -154,7 +154,7 @@ func TestAFrozenDiskHoldsWritesUpUntilItIsThawed(t *testing.T) {
 	must(t, p.disk.Freeze())
 	written := make(chan error)
 	go func() { written <- p.write("held", true) }()
-	// This is the one place that has to wait to see that nothing happens.
+	// Showing that nothing happens needs a real wait.
 	select {
 	case err := <-written:
 		t.Errorf("a frozen disk takes a write: %v", err)
@@ -165,7 +165,7 @@ func TestAFrozenDiskHoldsWritesUpUntilItIsThawed(t *testing.T) {
 	must(t, p.disk.Thaw())
 }
 
-func TestAnotherFreezeFollowsAThaw(t *testing.T) {
+func TestFreezeAfterThaw(t *testing.T) {
 	p := newPlace(t)
 	if disk.CanFreeze() != nil {
 		return
@@ -179,7 +179,7 @@ func TestAnotherFreezeFollowsAThaw(t *testing.T) {
 	// Close thaws.
 }
 
-func TestTheContentOfADiskOutlivesManyPowerCuts(t *testing.T) {
+func TestContentSurvivesManyPowerCuts(t *testing.T) {
 	p := newPlace(t)
 	for i := range 20 {
 		must(t, p.write(fmt.Sprint("flushed", i), true))
@@ -195,7 +195,7 @@ func TestTheContentOfADiskOutlivesManyPowerCuts(t *testing.T) {
 	}
 }
 
-func TestADeadDiskFailsReadsToo(t *testing.T) {
+func TestDeadDiskFailsReads(t *testing.T) {
 	p := newPlace(t)
 	must(t, p.write("file", true))
 	must(t, p.disk.ShutDown())

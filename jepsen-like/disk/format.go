@@ -7,8 +7,7 @@ import (
 	"path/filepath"
 )
 
-// format returns an image with an empty file system. Its file is made beside
-// dir, and has no name any more.
+// format returns an unlinked image, created beside dir, with an empty file system.
 func format(dir string) (image *os.File, err error) {
 	tool, err := findTool("mkfs.ext4")
 	if err != nil {
@@ -27,7 +26,7 @@ func format(dir string) (image *os.File, err error) {
 	if err := image.Truncate(imageBytes); err != nil {
 		return nil, err
 	}
-	// No block is kept for root: the nodes may be root's.
+	// Reserve no blocks for root, because the nodes may run as root.
 	output, err := exec.Command(tool, "-q", "-F", "-m", "0", image.Name()).CombinedOutput()
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w\n%s", tool, err, output)
@@ -35,8 +34,7 @@ func format(dir string) (image *os.File, err error) {
 	return image, nil
 }
 
-// findTool looks for a program also where those of administrators are: they are
-// in the path of root alone, and not always.
+// findTool looks for a program in PATH and in the sbin directories, which PATH often lacks.
 func findTool(name string) (string, error) {
 	path, err := exec.LookPath(name)
 	if err == nil {

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// attach makes a loop device of the image, which ends when nobody has it open or
-// mounted any more.
+// attach creates a loop device for the image. The device is released when it is neither open nor
+// mounted.
 func attach(image *os.File) (*os.File, error) {
 	control, err := os.OpenFile("/dev/loop-control", os.O_RDWR, 0)
 	if err != nil {
@@ -26,14 +26,14 @@ func attach(image *os.File) (*os.File, error) {
 		if err = unix.IoctlLoopConfigure(int(device.Fd()), &config); err == nil {
 			return device, nil
 		}
-		// Another process was faster, and has taken the device.
+		// EBUSY means that another process took the device first.
 		if err = errors.Join(err, device.Close()); !errors.Is(err, unix.EBUSY) {
 			return nil, os.NewSyscallError("ioctl LOOP_CONFIGURE", err)
 		}
 	}
 }
 
-// freeDevice opens a loop device that nobody uses, or did not a moment ago.
+// freeDevice opens a loop device that was free a moment ago.
 func freeDevice(control *os.File) (*os.File, error) {
 	number, err := unix.IoctlRetInt(int(control.Fd()), unix.LOOP_CTL_GET_FREE)
 	if err != nil {
@@ -57,8 +57,8 @@ func originOf(device *os.File) (origin, bool, error) {
 	return origin{info.Device, info.Inode}, true, nil
 }
 
-// isAttached reports whether the device still has the image. It has as long as
-// anybody, in whatever namespace, has it mounted; then it may get another one.
+// isAttached reports whether the device is still backed by the image, which it is while any
+// namespace has it mounted. Afterwards it may back another file.
 func isAttached(device string, image *os.File) (bool, error) {
 	file, err := os.Open(device)
 	if err != nil {

@@ -10,8 +10,7 @@ import (
 // namespace is a mount namespace.
 type namespace struct{ file *os.File }
 
-// newNamespace puts the calling thread into a new namespace, from which no mount
-// spreads to others.
+// newNamespace moves the calling thread into a new namespace whose mounts do not propagate.
 func newNamespace() (*namespace, error) {
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 		return nil, os.NewSyscallError("unshare", err)
@@ -36,7 +35,7 @@ func (n *namespace) enter() error {
 	if err := unix.Setns(int(n.file.Fd()), unix.CLONE_NEWNS); err != nil {
 		return os.NewSyscallError("setns", err)
 	}
-	// Not os.Chdir: that is for the whole process.
+	// os.Chdir would affect the whole process.
 	return os.NewSyscallError("chdir", unix.Chdir(dir))
 }
 
@@ -45,8 +44,8 @@ func (n *namespace) close() error { return n.file.Close() }
 // ownGroup puts a child into its own process group.
 func ownGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
-// boundToThread does so, too, and has the kernel kill the child when the thread
-// ends that has started it, however that comes about.
+// boundToThread is like ownGroup, and also makes the kernel kill the child when the starting thread
+// exits.
 func boundToThread() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }

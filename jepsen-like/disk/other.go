@@ -10,7 +10,7 @@ import (
 
 var errNotLinux = errors.New("this needs Linux")
 
-// namespace is never made here, and so nothing of what follows is ever called.
+// namespace cannot be created on this system, so the functions below are never called.
 type namespace struct{}
 
 func newNamespace() (*namespace, error)         { return nil, errNotLinux }

@@ -11,23 +11,23 @@ import (
 	"example.com/gstate/jepsen-like/model"
 )
 
-// saved is a backup: a state, and how its items end.
+// saved is a backup: a tree and its items' lifetimes.
 type saved struct {
-	tree  *model.Tree
-	lives map[string]life
+	tree      *model.Tree
+	lifetimes map[string]life
 }
 
-// backupLocked answers with the number of a backup, which the cluster keeps itself.
+// backupLocked responds with the number of a backup that the cluster keeps in memory.
 func (c *Cluster) backupLocked() (int, any, error) {
 	tree := c.mu.tree
 	if c.bug == OldBackup {
 		tree = c.mu.old
 	}
-	c.mu.backups = append(c.mu.backups, saved{tree.Clone(), maps.Clone(c.mu.lives)})
+	c.mu.backups = append(c.mu.backups, saved{tree.Clone(), maps.Clone(c.mu.lifetimes)})
 	return http.StatusOK, len(c.mu.backups), nil
 }
 
-// ReadBackup returns the revision of a backup, and the JSON of what it has.
+// ReadBackup returns a backup's revision and its content as JSON.
 func (c *Cluster) ReadBackup(_ context.Context, backup []byte) (revision uint64, root json.RawMessage, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -47,7 +47,7 @@ func (c *Cluster) savedLocked(backup []byte) (saved, error) {
 	return c.mu.backups[number-1], nil
 }
 
-// restoreLocked makes the state that of a backup.
+// restoreLocked replaces the state with a backup.
 func (c *Cluster) restoreLocked(request *http.Request) (int, any, error) {
 	body, err := io.ReadAll(request.Body)
 	if err != nil {
@@ -58,7 +58,7 @@ func (c *Cluster) restoreLocked(request *http.Request) (int, any, error) {
 		return invalid(err)
 	}
 	if !c.ledLocked() {
-		return refuse("no_leader", 0)
+		return reject("no_leader", 0)
 	}
 	whole, _ := s.tree.Get("")
 	if now, _ := c.mu.tree.Get(""); c.bug == MergingRestore {
@@ -66,7 +66,7 @@ func (c *Cluster) restoreLocked(request *http.Request) (int, any, error) {
 		maps.Copy(members, whole.JSON.(map[string]any))
 		whole.JSON = members
 	}
-	c.makeLocked(model.Effect{"": whole}, byWrite)
-	c.mu.lives = maps.Clone(s.lives)
+	c.applyLocked(model.Effect{"": whole}, byWrite)
+	c.mu.lifetimes = maps.Clone(s.lifetimes)
 	return http.StatusOK, map[string]any{"revision": c.mu.tree.Revision}, nil
 }

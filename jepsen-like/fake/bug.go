@@ -1,93 +1,92 @@
 package fake
 
-// Bug is something that a correct cluster does not do.
+// Bug is a defect that the fake cluster can simulate.
 type Bug string
 
-// The bugs. Each names what goes wrong; None is a correct cluster.
+// The bugs. None is a correct cluster.
 const (
 	None Bug = ""
-	// LostWrite: now and then a write is acknowledged but not made.
+	// LostWrite: some writes are acknowledged but not applied.
 	LostWrite Bug = "lost write"
-	// LateLoss: now and then an item vanishes that no write has removed.
+	// LateLoss: some items vanish without a removal.
 	LateLoss Bug = "late loss"
-	// DoubleInsert: an insert where an item stands is accepted.
+	// DoubleInsert: an insert of an existing item is accepted.
 	DoubleInsert Bug = "double insert"
-	// StaleUpdate: an update of a removed item is accepted and makes it anew.
+	// StaleUpdate: an update of a removed item is accepted and recreates it.
 	StaleUpdate Bug = "stale update"
-	// IgnoredCondition: If-Match is not looked at.
+	// IgnoredCondition: If-Match is ignored.
 	IgnoredCondition Bug = "ignored condition"
-	// RefusedButMade: now and then a write is refused as busy, and made.
+	// RefusedButMade: some writes are rejected as busy, but applied.
 	RefusedButMade Bug = "refused but made"
-	// AppliedTwice: now and then a write takes two revisions.
+	// AppliedTwice: some writes take two revisions.
 	AppliedTwice Bug = "applied twice"
-	// SharedRevision: now and then a write takes the last one's revision.
+	// SharedRevision: some writes get the previous write's revision.
 	SharedRevision Bug = "shared revision"
-	// StaleRead: linearizable reads show the tree as it was a while ago.
+	// StaleRead: linearizable reads return an old tree.
 	StaleRead Bug = "stale read"
-	// StaleRefusal: refusals name a revision of a while ago.
+	// StaleRefusal: rejections name an old revision.
 	StaleRefusal Bug = "stale refusal"
-	// StaleValue: linearizable reads show an item as it was a while ago, but name
-	// the present revision.
+	// StaleValue: linearizable reads return an old value with the current revision.
 	StaleValue Bug = "stale value"
-	// MissingMember: reads of a whole set lack the element that was written first.
+	// MissingMember: reads of a set lack its oldest element.
 	MissingMember Bug = "missing member"
-	// AddedTwice: now and then an addition is made twice.
+	// AddedTwice: some increments are applied twice.
 	AddedTwice Bug = "added twice"
-	// FalseOutcome: a write of unknown outcome that was made is told to be given up.
+	// FalseOutcome: an indeterminate write that was applied is reported as given up.
 	FalseOutcome Bug = "false outcome"
-	// UncheckedReads: transactions are made though what they have read has changed.
+	// UncheckedReads: transactions commit although their reads are stale.
 	UncheckedReads Bug = "unchecked reads"
-	// HalfTransaction: now and then the second of two operations is not made.
+	// HalfTransaction: some transactions lose the second of their two operations.
 	HalfTransaction Bug = "half transaction"
-	// OldPhantom: what a transaction's query gives is taken from a while ago.
+	// OldPhantom: a transaction's query is evaluated on an old tree.
 	OldPhantom Bug = "old phantom"
-	// ForkedFeed: now and then the feed of one node tells of another change.
+	// ForkedFeed: one node's change feed reports some wrong changes.
 	ForkedFeed Bug = "forked feed"
-	// SkippingFeed: now and then the feed of one node leaves out a change.
+	// SkippingFeed: one node's change feed skips some changes.
 	SkippingFeed Bug = "skipping feed"
-	// Diverged: one node shows another digest than the others.
+	// Diverged: one node reports a different digest.
 	Diverged Bug = "diverged"
-	// Nonsense: now and then an answer to a read is a fault of the node.
+	// Nonsense: some reads fail with an internal error.
 	Nonsense Bug = "nonsense"
-	// Deaf: a node that was killed once serves no writes any more.
+	// Deaf: a node serves no writes after its first kill.
 	Deaf Bug = "deaf"
-	// NeverReady: a node that was killed once does not become ready again.
+	// NeverReady: a node never becomes ready after its first kill.
 	NeverReady Bug = "never ready"
-	// Crashing: a node ends by itself.
+	// Crashing: a node exits unexpectedly.
 	Crashing Bug = "crashing"
-	// DivergedForAWhile: one node shows another digest, and later the right one.
+	// DivergedForAWhile: one node reports a different digest, and later the right one.
 	DivergedForAWhile Bug = "diverged for a while"
-	// BackwardRead: local reads show the tree as it was a while ago.
+	// BackwardRead: local reads return an old tree.
 	BackwardRead Bug = "backward read"
-	// IgnoredRevision: reads of at least a revision do not wait for it.
+	// IgnoredRevision: reads do not wait for the revision that they ask for.
 	IgnoredRevision Bug = "ignored revision"
-	// StuckNode: the local reads of one node show one old tree for ever.
+	// StuckNode: one node's local reads return the same old tree forever.
 	StuckNode Bug = "stuck node"
-	// EarlyLease: a lease lasts half of its time.
+	// EarlyLease: leases expire after half their TTL.
 	EarlyLease Bug = "early lease"
-	// EndlessLease: a lease does not end.
+	// EndlessLease: leases never expire.
 	EndlessLease Bug = "endless lease"
-	// Orphans: what lives with a node stays when it is killed.
+	// Orphans: ephemeral items survive their node's kill.
 	Orphans Bug = "orphans"
-	// LostSession: what lives with a node ends while the node runs.
+	// LostSession: ephemeral items expire while their node runs.
 	LostSession Bug = "lost session"
-	// LeftBehind: what lives with another item stays when that ends.
+	// LeftBehind: dependent items survive their owner.
 	LeftBehind Bug = "left behind"
-	// IgnoredLock: a write under a lock is made, whoever has the lock.
+	// IgnoredLock: fenced writes are applied whoever holds the lock.
 	IgnoredLock Bug = "ignored lock"
-	// Leaking: a node takes a descriptor for each request.
+	// Leaking: a node leaks a file descriptor per request.
 	Leaking Bug = "leaking"
-	// WatchGap: now and then a watch of every change leaves one out.
+	// WatchGap: a watch of every change skips some.
 	WatchGap Bug = "watch with a gap"
-	// WatchTwice: a watch that goes on tells the last event again.
+	// WatchTwice: a resumed watch repeats the last event.
 	WatchTwice Bug = "watch tells twice"
-	// WatchForgets: a watch that goes on does not tell what came meanwhile.
+	// WatchForgets: a resumed watch skips the changes that it missed.
 	WatchForgets Bug = "watch forgets"
-	// WatchUnrelated: now and then a watch tells what has not changed.
+	// WatchUnrelated: a watch sends some events without a change.
 	WatchUnrelated Bug = "unrelated watch"
-	// OldBackup: a backup has the state of a while ago.
+	// OldBackup: a backup contains an old tree.
 	OldBackup Bug = "old backup"
-	// MergingRestore: a restore leaves there what the backup does not have.
+	// MergingRestore: a restore keeps items that the backup lacks.
 	MergingRestore Bug = "merging restore"
 )
 
@@ -102,8 +101,8 @@ func Bugs() []Bug {
 	}
 }
 
-// nowAndThen is how many writes there are to one that a bug hits.
-const nowAndThen = 40
+// An intermittent bug hits one write in bugEvery.
+const bugEvery = 40
 
-// often is the same for the bugs of transactions, which are few among all writes.
-const often = 3
+// transactionBugEvery is the same for bugs of transactions, which are a small share of all writes.
+const transactionBugEvery = 3

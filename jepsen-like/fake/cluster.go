@@ -11,20 +11,21 @@ import (
 )
 
 const (
-	// latency is how long a request, and how long an answer is under way: so
-	// long that a kill usually finds some of them there.
+	// latency is the transit time of a request and of a response. It is long enough that a kill
+	// usually hits some in flight.
 	latency = 4 * time.Millisecond
-	// electionTime is how long the nodes are without a leader when it is gone.
+	// electionTime is how long the cluster has no leader after losing one.
 	electionTime = 300 * time.Millisecond
-	// memory is how far behind the state is that a stale answer comes from.
-	memory = time.Second
-	// stuckAt is a revision that a run comes to after a second.
+	// staleness is the largest age of the tree that stale responses use.
+	staleness = time.Second
+	// stuckAt is a revision that a run reaches after about 1 s.
 	stuckAt = 500
-	// divergedUntil is a revision that a run of six seconds leaves behind.
+	// divergedUntil is a revision that a 6 s run passes.
 	divergedUntil = 1500
 )
 
-// Cluster is the nodes and their tree. Make one with New.
+// Cluster is a set of fake nodes that share one tree. It is safe for concurrent use. Create one
+// with New.
 type Cluster struct {
 	ids []string
 	bug Bug
@@ -32,37 +33,35 @@ type Cluster struct {
 		sync.Mutex
 		nodes map[string]*node
 		tree  *model.Tree
-		// old is a state from the past, taken at oldTime, for stale answers.
+		// old is the tree at oldTime, for stale responses.
 		old     *model.Tree
 		oldTime time.Time
 		// stuck is the state before revision stuckAt.
 		stuck *model.Tree
-		// lives are those of the items that end by themselves.
-		lives map[string]life
+		// lifetimes holds the lifetimes of the items that can expire.
+		lifetimes map[string]life
 		// log has all changes, in order.
 		log []change
-		// leader is the id of the leader, from the time elected on; before,
-		// the nodes have none. It may be down.
+		// leader leads from the time elected on, and before that there is no leader. It may be
+		// down.
 		leader  string
 		elected time.Time
-		// news is closed, and replaced, when the tree has changed.
-		news chan struct{}
-		// made counts writes, for the bugs that come now and then.
+		// changed is closed and replaced when the tree changes.
+		changed chan struct{}
+		// made counts writes, for intermittent bugs.
 		made    int
 		crashes []nodes.Crash
-		// outcomes are those of writes that were unknown to their clients, by id.
+		// outcomes holds the outcomes of indeterminate writes, by ID.
 		outcomes map[string]outcome
 		backups  []saved
 	}
 }
 
-// node is one member.
 type node struct {
 	up bool
-	// kills counts how often the node was killed: an answer of an earlier life
-	// is lost.
+	// kills counts the node's kills. A response from before a kill is lost.
 	kills int
-	// starts counts how often it was started, served its requests.
+	// starts counts the node's starts, and served its requests.
 	starts, served int
 	// resumed is closed when a pause ends; it is nil when the node is not
 	// paused.
@@ -71,7 +70,7 @@ type node struct {
 	ended chan struct{}
 }
 
-// New returns a cluster of nodes that are down, with the given bug.
+// New returns a cluster with the given bug. Its nodes are stopped.
 func New(ids []string, bug Bug) *Cluster {
 	c := &Cluster{ids: ids, bug: bug}
 	c.mu.nodes = map[string]*node{}
@@ -80,15 +79,15 @@ func New(ids []string, bug Bug) *Cluster {
 	}
 	c.mu.tree = model.New()
 	c.mu.old = c.mu.tree.Clone()
-	c.mu.lives, c.mu.outcomes = map[string]life{}, map[string]outcome{}
-	c.mu.leader, c.mu.news = ids[0], make(chan struct{})
+	c.mu.lifetimes, c.mu.outcomes = map[string]life{}, map[string]outcome{}
+	c.mu.leader, c.mu.changed = ids[0], make(chan struct{})
 	return c
 }
 
-// IDs returns the ids of all nodes.
+// IDs returns the IDs of all nodes.
 func (c *Cluster) IDs() []string { return c.ids }
 
-// Addresses returns the base URL of each node, by id.
+// Addresses returns the base URL of each node, by ID.
 func (c *Cluster) Addresses() map[string]string {
 	addresses := map[string]string{}
 	for _, id := range c.ids {
@@ -123,7 +122,7 @@ func (c *Cluster) Starts(id string) int {
 	return c.mu.nodes[id].starts
 }
 
-// Kill ends a node, paused or not. Its callers lose their connections.
+// Kill stops a node, even a paused one, and resets its connections.
 func (c *Cluster) Kill(id string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -136,7 +135,7 @@ func (c *Cluster) Kill(id string) error {
 	close(n.ended)
 	n.endPause()
 	c.deposeLocked(id)
-	c.silenceLocked(id)
+	c.endSessionLocked(id)
 	if c.bug == Crashing {
 		c.mu.crashes = append(c.mu.crashes, nodes.Crash{Node: id, At: time.Now(), Status: "exit status 2", Log: "none"})
 	}
@@ -146,7 +145,7 @@ func (c *Cluster) Kill(id string) error {
 // CanPause returns nil.
 func (c *Cluster) CanPause() error { return nil }
 
-// Pause lets the callers of a node wait.
+// Pause blocks a node's requests until Resume.
 func (c *Cluster) Pause(id string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -172,8 +171,7 @@ func (n *node) endPause() {
 	}
 }
 
-// deposeLocked makes the next node the leader, after an election, if this one
-// is it.
+// deposeLocked starts an election of the next node if id is the leader.
 func (c *Cluster) deposeLocked(id string) {
 	if c.mu.leader != id {
 		return
@@ -186,14 +184,14 @@ func (c *Cluster) deposeLocked(id string) {
 // ledLocked reports whether the nodes have a leader.
 func (c *Cluster) ledLocked() bool { return !time.Now().Before(c.mu.elected) }
 
-// Crashes returns the nodes that have ended by themselves.
+// Crashes returns the unexpected exits.
 func (c *Cluster) Crashes() []nodes.Crash {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.mu.crashes)
 }
 
-// Usage returns what a process of a node might take.
+// Usage returns a plausible resource usage.
 func (c *Cluster) Usage(id string) history.Usage {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,8 +13,7 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// in makes a cluster whose nodes are up, in virtual time, and gives it and a
-// client to the test.
+// in runs a test in virtual time with a started cluster and a client.
 func in(t *testing.T, test func(*testing.T, *fake.Cluster, *client.Client)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -33,7 +32,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// ask performs an operation on an item and describes the answer.
+// ask performs an operation on an item and describes the response.
 func ask(t *testing.T, nodes *client.Client, node string, function history.Function, change func(*history.Request)) string {
 	t.Helper()
 	request := history.Request{Number: 1, Function: function, Node: node, Item: "set/x"}
@@ -44,7 +43,7 @@ func ask(t *testing.T, nodes *client.Client, node string, function history.Funct
 	return fmt.Sprintf("%s %s @%d value %d modified %d", kind, answer.Code, answer.Revision, answer.Value, answer.Modified)
 }
 
-func TestTheTreeKeepsTheContract(t *testing.T) {
+func TestTreeFollowsHTTPAPI(t *testing.T) {
 	in(t, func(t *testing.T, _ *fake.Cluster, nodes *client.Client) {
 		since := func(revision uint64) func(*history.Request) {
 			return func(r *history.Request) { r.IfMatch = revision }
@@ -74,7 +73,7 @@ func TestTheTreeKeepsTheContract(t *testing.T) {
 	})
 }
 
-func TestAKilledNodeRefusesConnectionsUntilItIsStarted(t *testing.T) {
+func TestKilledNodeRefusesConnections(t *testing.T) {
 	in(t, func(t *testing.T, c *fake.Cluster, nodes *client.Client) {
 		must(t, c.Kill("c"))
 		if got := ask(t, nodes, "c", history.Insert, nil); got != "fail  @0 value 0 modified 0" {
@@ -87,20 +86,20 @@ func TestAKilledNodeRefusesConnectionsUntilItIsStarted(t *testing.T) {
 	})
 }
 
-func TestAKillLosesTheAnswerThatIsUnderWay(t *testing.T) {
+func TestKillLosesResponseInFlight(t *testing.T) {
 	in(t, func(t *testing.T, c *fake.Cluster, nodes *client.Client) {
-		// The write is made after 4 ms, and its answer is there after 8.
+		// The write is applied after 4 ms, and its response arrives after 8 ms.
 		time.AfterFunc(6*time.Millisecond, func() { must(t, c.Kill("c")) })
 		if got := ask(t, nodes, "c", history.Insert, nil); got != "info  @0 value 0 modified 0" {
 			t.Errorf("got %q, want an unknown outcome", got)
 		}
 		if got := ask(t, nodes, "a", history.Get, nil); got != "ok  @1 value 1 modified 1" {
-			t.Errorf("the write was not made: %q", got)
+			t.Errorf("the write was not applied: %q", got)
 		}
 	})
 }
 
-func TestWithoutALeaderNothingIsWritten(t *testing.T) {
+func TestNoWritesWithoutLeader(t *testing.T) {
 	for name, hurt := range map[string]func(*fake.Cluster, string) error{
 		"killed": (*fake.Cluster).Kill,
 		"paused": (*fake.Cluster).Pause,
@@ -125,7 +124,7 @@ func TestWithoutALeaderNothingIsWritten(t *testing.T) {
 	}
 }
 
-func TestAPausedNodeKeepsItsCallersWaiting(t *testing.T) {
+func TestPausedNodeBlocksCallers(t *testing.T) {
 	in(t, func(t *testing.T, c *fake.Cluster, nodes *client.Client) {
 		must(t, c.Pause("c"))
 		start := time.Now()
@@ -143,7 +142,7 @@ func TestAPausedNodeKeepsItsCallersWaiting(t *testing.T) {
 	})
 }
 
-func TestItemsEndByThemselves(t *testing.T) {
+func TestItemsExpire(t *testing.T) {
 	in(t, func(t *testing.T, c *fake.Cluster, nodes *client.Client) {
 		insert := func(item string, change func(*history.Request)) {
 			t.Helper()
@@ -168,18 +167,18 @@ func TestItemsEndByThemselves(t *testing.T) {
 			}
 		}
 		time.Sleep(900 * time.Millisecond)
-		expect("before the lease ends", map[string]bool{"set/leased": true, "set/kept": true, "set/own": true})
+		expect("before the lease expires", map[string]bool{"set/leased": true, "set/kept": true, "set/own": true})
 		time.Sleep(time.Minute)
-		expect("when the lease has ended", map[string]bool{"set/leased": false, "set/kept": false, "set/own": true})
+		expect("after the lease has expired", map[string]bool{"set/leased": false, "set/kept": false, "set/own": true})
 		must(t, c.Kill("c"))
 		time.Sleep(900 * time.Millisecond)
-		expect("when the node is silent", map[string]bool{"set/own": true})
+		expect("while the node is down", map[string]bool{"set/own": true})
 		time.Sleep(200 * time.Millisecond)
-		expect("when the node was silent for too long", map[string]bool{"set/own": false})
+		expect("after the session has timed out", map[string]bool{"set/own": false})
 	})
 }
 
-func TestAWriteUnderALockNeedsIt(t *testing.T) {
+func TestFencedWriteNeedsLock(t *testing.T) {
 	in(t, func(t *testing.T, _ *fake.Cluster, nodes *client.Client) {
 		lock := func(r *history.Request) { r.Item = "locks/l" }
 		under := func(token uint64) func(*history.Request) {
@@ -206,7 +205,7 @@ func TestAWriteUnderALockNeedsIt(t *testing.T) {
 	})
 }
 
-func TestAWatchTellsOnFromARevision(t *testing.T) {
+func TestWatchResumes(t *testing.T) {
 	in(t, func(t *testing.T, c *fake.Cluster, nodes *client.Client) {
 		every := url.Values{"path": {"set"}, "every": {"true"}}
 		stream, err := nodes.Watch(t.Context(), "c", every, 0)
@@ -235,8 +234,8 @@ func TestAWatchTellsOnFromARevision(t *testing.T) {
 	})
 }
 
-// TestAWatchOfOnlyChangesHasNoLaterResult: the change feed is read so.
-func TestAWatchOfOnlyChangesHasNoLaterResult(t *testing.T) {
+// The harness reads the change feed this way.
+func TestOnlyChangesOmitsLaterResults(t *testing.T) {
 	in(t, func(t *testing.T, _ *fake.Cluster, nodes *client.Client) {
 		stream, err := nodes.Watch(t.Context(), "c", url.Values{"every": {"true"}, "only-changes": {"true"}}, 0)
 		must(t, err)

@@ -13,7 +13,6 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// functions are those of the methods.
 var functions = map[string]history.Function{
 	http.MethodPost:   history.Insert,
 	http.MethodPatch:  history.Update,
@@ -21,14 +20,13 @@ var functions = map[string]history.Function{
 	http.MethodDelete: history.Remove,
 }
 
-// parseWrite reads what a request wants to change: the item, or by a transaction
-// what is in its body.
+// parseWrite decodes a write to an item, or a transaction.
 func parseWrite(request *http.Request, item string) (w history.Request, err error) {
 	query := request.URL.Query()
 	if w.Timeout, err = duration(query.Get("timeout")); err != nil {
 		return w, err
 	}
-	if err = parseLife(query, &w); err != nil {
+	if err = parseLifetime(query, &w); err != nil {
 		return w, err
 	}
 	if item == request.URL.Path {
@@ -46,8 +44,8 @@ func parseWrite(request *http.Request, item string) (w history.Request, err erro
 	return w, parseNumber(request, &w)
 }
 
-// parseLife reads how long the item is to live, and the lock of the write.
-func parseLife(query url.Values, w *history.Request) (err error) {
+// parseLifetime decodes a write's lifetime and fencing token.
+func parseLifetime(query url.Values, w *history.Request) (err error) {
 	if w.TTL, err = duration(query.Get("ttl")); err != nil {
 		return err
 	}
@@ -69,10 +67,10 @@ func duration(text string) (time.Duration, error) {
 	return time.ParseDuration(text)
 }
 
-// slashed returns a path of a parameter as items are named here.
+// slashed converts a path parameter to an item name.
 func slashed(path string) string { return strings.ReplaceAll(path, ".", "/") }
 
-// parseNumber reads a body that is a number, or an object with one field of it.
+// parseNumber decodes a body that is a number, or an object with one numeric field.
 func parseNumber(request *http.Request, w *history.Request) error {
 	var body json.RawMessage
 	if err := json.NewDecoder(request.Body).Decode(&body); err != nil {
@@ -112,7 +110,7 @@ func parseTransaction(request *http.Request, w *history.Request) error {
 	return nil
 }
 
-// parseClause reads a clause of one of the functions, or one of matches.
+// parseClause decodes a "matches" clause or one of the known functions.
 func parseClause(form map[string]json.RawMessage, known ...history.Function) (history.Clause, error) {
 	clause := history.Clause{Value: form["value"], Result: form["result"]}
 	path := form["path"]

@@ -11,8 +11,8 @@ import (
 	"example.com/gstate/jepsen-like/model"
 )
 
-// refusals maps the codes of the contract to the status of their answers.
-var refusals = map[string]int{
+// errorStatuses maps the HTTP API's error codes to their statuses.
+var errorStatuses = map[string]int{
 	"not_found": http.StatusNotFound,
 	"exists":    http.StatusConflict,
 	"conflict":  http.StatusPreconditionFailed,
@@ -21,17 +21,17 @@ var refusals = map[string]int{
 	"internal":  http.StatusInternalServerError,
 }
 
-// invalid returns the answer to a request that is not understood.
+// invalid returns the response to a malformed request.
 func invalid(err error) (int, any, error) {
 	return http.StatusBadRequest, map[string]any{"code": "invalid", "detail": err.Error()}, nil
 }
 
-// refuse returns the answer that refuses a request at a revision.
-func refuse(code string, revision uint64) (int, any, error) {
-	return refusals[code], map[string]any{"code": code, "revision": revision, "detail": code}, nil
+// reject returns a rejection at a revision.
+func reject(code string, revision uint64) (int, any, error) {
+	return errorStatuses[code], map[string]any{"code": code, "revision": revision, "detail": code}, nil
 }
 
-// serve answers a request that has arrived at a node.
+// serve handles a request that has arrived at a node.
 func (c *Cluster) serve(request *http.Request, id string) (int, any, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -42,7 +42,7 @@ func (c *Cluster) serve(request *http.Request, id string) (int, any, error) {
 	linearizable := request.URL.Query().Get("read") == "linearizable"
 	switch {
 	case linearizable && !c.ledLocked():
-		return refuse("no_leader", 0)
+		return reject("no_leader", 0)
 	case request.URL.Path == "/v1/status":
 		return http.StatusOK, c.statusLocked(id), nil
 	case request.URL.Path == "/v1/query":
@@ -56,7 +56,7 @@ func (c *Cluster) serve(request *http.Request, id string) (int, any, error) {
 	case isState && request.Method == http.MethodGet:
 		return c.readLocked(c.seenLocked(id, request.URL.Query()), item, linearizable)
 	case !isState && request.URL.Path != "/v1/transaction":
-		return refuse("not_found", 0)
+		return reject("not_found", 0)
 	}
 	w, err := parseWrite(request, item)
 	if err != nil {
@@ -65,7 +65,7 @@ func (c *Cluster) serve(request *http.Request, id string) (int, any, error) {
 	return c.writeLocked(w, id)
 }
 
-// queryLocked answers a query in one of the forms that watches know.
+// queryLocked handles a query of a form that view supports.
 func (c *Cluster) queryLocked(request *http.Request) (int, any, error) {
 	var body struct {
 		Query json.RawMessage `json:"query"`
@@ -79,7 +79,7 @@ func (c *Cluster) queryLocked(request *http.Request) (int, any, error) {
 	return http.StatusOK, map[string]any{"revision": c.mu.tree.Revision, "result": v.value(), "exists": v.exists()}, nil
 }
 
-// seenLocked returns the tree that a read with these parameters shows on a node.
+// seenLocked returns the tree that a read with these parameters sees on a node.
 func (c *Cluster) seenLocked(id string, query url.Values) *model.Tree {
 	linearizable, waits := query.Get("read") == "linearizable", query.Has("revision")
 	switch {
@@ -93,12 +93,12 @@ func (c *Cluster) seenLocked(id string, query url.Values) *model.Tree {
 	return c.mu.tree
 }
 
-// rememberLocked keeps a state from the past for the bugs that need one.
+// rememberLocked keeps old trees for the bugs that need them.
 func (c *Cluster) rememberLocked() {
 	if c.bug == StuckNode && c.mu.tree.Revision < stuckAt {
 		c.mu.stuck = c.mu.tree.Clone()
 	}
-	if time.Since(c.mu.oldTime) > memory {
+	if time.Since(c.mu.oldTime) > staleness {
 		c.mu.old, c.mu.oldTime = c.mu.tree.Clone(), time.Now()
 	}
 }
@@ -123,17 +123,17 @@ func (c *Cluster) statusLocked(id string) map[string]any {
 	return status
 }
 
-// readLocked returns an item of a tree with all beneath it, with the cluster's bug.
+// readLocked returns an item with its descendants, subject to the cluster's bug.
 func (c *Cluster) readLocked(tree *model.Tree, item string, linearizable bool) (int, any, error) {
 	v, modified := tree.Get(item)
 	if old, _ := c.mu.old.Get(item); linearizable && c.bug == StaleValue && old.Is {
 		v = old
 	}
-	if c.bug == Nonsense && tree.Revision%nowAndThen == 1 {
-		return refuse("internal", 0)
+	if c.bug == Nonsense && tree.Revision%bugEvery == 1 {
+		return reject("internal", 0)
 	}
 	if !v.Is {
-		return refuse("not_found", tree.Revision)
+		return reject("not_found", tree.Revision)
 	}
 	if members, ok := v.JSON.(map[string]any); ok && c.bug == MissingMember {
 		delete(members, strings.TrimPrefix(c.oldestLocked(item), item+"/"))

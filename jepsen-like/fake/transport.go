@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// The errors of a connection. They are told apart as those of the network are:
-// a connection that cannot be opened is a net.OpError of a dial.
+// Connection errors. As on a real network, a failure to connect is a net.OpError with the Op
+// "dial".
 var (
 	errRefused = &net.OpError{Op: "dial", Net: "tcp", Err: errors.New("connection refused")}
 	errReset   = &net.OpError{Op: "read", Net: "tcp", Err: errors.New("connection reset by peer")}
@@ -49,7 +49,7 @@ func (c *Cluster) RoundTrip(request *http.Request) (*http.Response, error) {
 	return respond(request, status, body)
 }
 
-// life tells the lives of a node apart.
+// life identifies a node's current process by its number of kills.
 func (c *Cluster) life(id string) (kills int, up bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -8,15 +8,14 @@ import (
 	"example.com/gstate/jepsen-like/model"
 )
 
-// decided is what the tree makes of a write.
+// decided is the model's decision on a write.
 type decided struct {
 	effect  model.Effect
 	refusal model.Refusal
-	// results are what the operations of a transaction give.
 	results []any
 }
 
-// decideLocked decides a write, with the cluster's bug.
+// decideLocked decides a write, subject to the cluster's bug.
 func (c *Cluster) decideLocked(request history.Request) (decided, error) {
 	var d decided
 	var err error
@@ -24,14 +23,14 @@ func (c *Cluster) decideLocked(request history.Request) (decided, error) {
 	return d, err
 }
 
-// misreadLocked returns the request as a cluster with the bug takes it.
+// misreadLocked returns the request as the cluster's bug misinterprets it.
 func (c *Cluster) misreadLocked(request history.Request) history.Request {
-	stands := c.mu.tree.Has(request.Item)
+	exists := c.mu.tree.Has(request.Item)
 	switch {
 	case c.bug == DoubleInsert && request.Function == history.Insert,
-		c.bug == StaleUpdate && request.Function == history.Update && !stands:
+		c.bug == StaleUpdate && request.Function == history.Update && !exists:
 		request.Function, request.IfMatch = history.Put, 0
-	case c.bug == IgnoredCondition && stands:
+	case c.bug == IgnoredCondition && exists:
 		request.IfMatch = 0
 	case c.bug == IgnoredLock:
 		request.Held = ""
@@ -43,13 +42,13 @@ func (c *Cluster) misreadLocked(request history.Request) history.Request {
 	return request
 }
 
-// heldBefore reports whether the conditions held in the state from the past.
+// heldBefore reports whether the conditions held in the old tree.
 func (c *Cluster) heldBefore(request history.Request) bool {
 	_, refusal, _, err := c.mu.old.Decide(request)
 	return err == nil && refusal.Code == ""
 }
 
-// without returns the conditions but those of a function.
+// without returns the conditions except those of one function.
 func without(conditions []history.Clause, function history.Function) []history.Clause {
 	var rest []history.Clause
 	for _, clause := range conditions {
@@ -60,28 +59,28 @@ func without(conditions []history.Clause, function history.Function) []history.C
 	return rest
 }
 
-// makeLocked makes an effect at the next revision, for a reason, with the end of all
-// that lives with what it removes, and tells the watches.
-func (c *Cluster) makeLocked(effect model.Effect, reason string) {
+// applyLocked applies an effect at the next revision, deletes the dependents of what it removes, and
+// wakes the watches.
+func (c *Cluster) applyLocked(effect model.Effect, reason string) {
 	reasons := []string{reason}
-	if c.endWithKeepersLocked(effect) {
+	if c.deleteDependentsLocked(effect) {
 		reasons = append(reasons, byKeeper)
 	}
 	made := change{c.mu.tree.Revision + 1, c.partsLocked(effect), reasons}
 	c.mu.tree.Make(effect, made.revision)
 	c.mu.log = append(c.mu.log, made)
-	close(c.mu.news)
-	c.mu.news = make(chan struct{})
+	close(c.mu.changed)
+	c.mu.changed = make(chan struct{})
 }
 
-// change is what a revision has changed.
+// change is the set of changes of one revision.
 type change struct {
 	revision uint64
 	parts    []history.Change
 	reasons  []string
 }
 
-// partsLocked returns an effect as watches tell it.
+// partsLocked converts an effect to the changes that watches report.
 func (c *Cluster) partsLocked(effect model.Effect) []history.Change {
 	var parts []history.Change
 	for item, now := range effect {
@@ -91,20 +90,19 @@ func (c *Cluster) partsLocked(effect model.Effect) []history.Change {
 	return parts
 }
 
-// jsonOf returns the JSON of a value, nothing for none.
+// jsonOf returns the JSON of a value, or nil if it is missing.
 func jsonOf(v model.Value) json.RawMessage {
 	if !v.Is {
 		return nil
 	}
 	text, err := json.Marshal(v.JSON)
 	if err != nil {
-		panic("fake: a value of the tree without a JSON form: " + err.Error())
+		panic("fake: cannot encode a value as JSON: " + err.Error())
 	}
 	return text
 }
 
-// oldestLocked returns the item of a set that was written first, nothing if there is
-// none.
+// oldestLocked returns the oldest item of a set, or "".
 func (c *Cluster) oldestLocked(set string) (oldest string) {
 	v, _ := c.mu.tree.Get(set)
 	members, _ := v.JSON.(map[string]any)

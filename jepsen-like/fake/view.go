@@ -9,24 +9,23 @@ import (
 	"example.com/gstate/jepsen-like/model"
 )
 
-// view is what a query sees: one item, the items of a collection, or all.
+// view is the part of the tree that a query covers.
 type view struct {
 	path  string
 	count bool
 	field string
-	// tree has what is at and beneath the path.
+	// tree holds the items at and under path.
 	tree *model.Tree
 }
 
-// newView reads the parameters of a query. Of the forms of the contract those are
-// known that the workloads use.
+// newView parses a query. It supports only the forms that the workloads use.
 func newView(query url.Values) view {
 	v := view{path: slashed(query.Get("path")), tree: model.New()}
 	var form struct {
 		Children json.RawMessage            `json:"_"`
 		Where    map[string]json.RawMessage `json:"where"`
 	}
-	// What is no object is a query of the whole.
+	// A query that is not an object selects the whole value.
 	_ = json.Unmarshal([]byte(query.Get("query")), &form)
 	v.count = string(form.Children) == `"$count"`
 	for field := range form.Where {
@@ -37,7 +36,7 @@ func newView(query url.Values) view {
 
 func (v *view) isRoot() bool { return v.path == "" }
 
-// follow takes changes into account, and reports whether any is in the view.
+// follow applies changes, and reports whether any is in the view.
 func (v *view) follow(changes []change) (touched bool) {
 	for _, c := range changes {
 		var within []history.Change
@@ -47,7 +46,7 @@ func (v *view) follow(changes []change) (touched bool) {
 			}
 		}
 		if err := v.tree.Follow(within, c.revision); err != nil {
-			panic("fake: a change that is none: " + err.Error())
+			panic("fake: invalid change: " + err.Error())
 		}
 		touched = touched || v.isRoot() || len(within) > 0
 	}
@@ -65,7 +64,7 @@ func (v *view) exists() bool { return v.tree.Has(v.path) }
 func (v *view) result() []byte {
 	text, err := json.Marshal(v.value())
 	if err != nil {
-		panic("fake: a result without a JSON form: " + err.Error())
+		panic("fake: cannot encode a result as JSON: " + err.Error())
 	}
 	return text
 }

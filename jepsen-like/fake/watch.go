@@ -13,28 +13,28 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
-// watch is one open watch. Its goroutine ends with the request, or with the node.
+// watch is one open watch. Its goroutine exits when the request is cancelled or the node is killed.
 type watch struct {
 	cluster *Cluster
 	node    string
-	// life and ended are those of the node when the watch was opened.
+	// life and ended identify the process on which the watch was opened.
 	life  int
 	ended <-chan struct{}
 	ctx   context.Context
 	out   *io.PipeWriter
-	// every, changes and onlyChanges are the parameters of the contract; progress is how
-	// long the stream may be silent.
+	// every, changes and onlyChanges are parameters of the HTTP API. progress is the interval of
+	// progress events.
 	every, changes, onlyChanges bool
 	progress                    time.Duration
 	view                        view
-	// told is the JSON of the last result, bare whether one was told at all.
-	told []byte
+	// sent is the JSON of the last result. bare is set until a result has been sent.
+	sent []byte
 	bare bool
-	// made counts the events, for the bugs that come now and then.
+	// made counts events, for intermittent bugs.
 	made int
 }
 
-// openWatch answers with a stream of events.
+// openWatch responds with a stream of events.
 func (c *Cluster) openWatch(request *http.Request, id string) (*http.Response, error) {
 	query := request.URL.Query()
 	progress, err := duration(query.Get("progress"))
@@ -61,7 +61,7 @@ func (c *Cluster) openWatch(request *http.Request, id string) (*http.Response, e
 	}, nil
 }
 
-// seenBy returns the revision that a watch goes on from, 0 for none.
+// seenBy returns the revision from which a watch resumes, or 0.
 func seenBy(request *http.Request) (uint64, error) {
 	text := request.Header.Get("Last-Event-ID")
 	if text == "" {
@@ -70,19 +70,19 @@ func seenBy(request *http.Request) (uint64, error) {
 	return strconv.ParseUint(text, 10, 64)
 }
 
-// run tells what there is, and then what comes.
+// run sends the current result and then each change.
 func (w *watch) run(since uint64) error {
 	if err := w.begin(since); err != nil {
 		return err
 	}
 	for {
-		changes, news := w.cluster.changesSince(w.view.tree.Revision)
-		if err := w.tell(changes, false); err != nil {
+		changes, changed := w.cluster.changesSince(w.view.tree.Revision)
+		if err := w.sendChanges(changes, false); err != nil {
 			return err
 		}
 		silent := time.NewTimer(w.progress)
 		select {
-		case <-news:
+		case <-changed:
 		case <-silent.C:
 			if err := w.send("progress", map[string]any{"revision": w.view.tree.Revision}); err != nil {
 				return err
@@ -99,7 +99,7 @@ func (w *watch) run(since uint64) error {
 	}
 }
 
-// begin tells the present result, or what has changed since a revision.
+// begin sends the current result, or the changes since a revision.
 func (w *watch) begin(since uint64) error {
 	all, _ := w.cluster.changesSince(0)
 	if since == 0 {
@@ -119,16 +119,16 @@ func (w *watch) begin(since uint64) error {
 	}
 	w.view.follow(all[:seen])
 	w.view.tree.Revision = at
-	w.told, w.bare = w.view.result(), false
-	if err := w.tell(all[seen:], true); err != nil {
+	w.sent, w.bare = w.view.result(), false
+	if err := w.sendChanges(all[seen:], true); err != nil {
 		return err
 	}
 	return nil
 }
 
-// tell tells of changes: of each revision, or of the last of them alone. The last
-// event before all is told is synced if that is asked for.
-func (w *watch) tell(changes []change, sync bool) error {
+// sendChanges sends an event for each revision, or only for the last. If sync is set, the last event is
+// marked as synced.
+func (w *watch) sendChanges(changes []change, sync bool) error {
 	synced := false
 	for len(changes) > 0 {
 		now := changes
@@ -151,25 +151,24 @@ func (w *watch) tell(changes []change, sync bool) error {
 	return nil
 }
 
-// same reports whether the result is the one that was told last. All that there is
-// changes with each revision.
+// same reports whether the result equals the last one sent. The root changes with every revision.
 func (w *watch) same() bool {
-	return !w.view.isRoot() && !w.bare && bytes.Equal(w.told, w.view.result())
+	return !w.view.isRoot() && !w.bare && bytes.Equal(w.sent, w.view.result())
 }
 
-// unrelated is a bug: now and then what has not changed is told.
+// unrelated reports whether the bug WatchUnrelated sends an event without a change.
 func (w *watch) unrelated() bool {
 	w.made++
-	return w.cluster.bug == WatchUnrelated && w.made%nowAndThen == 0
+	return w.cluster.bug == WatchUnrelated && w.made%bugEvery == 0
 }
 
-// event tells a result, and what has led to it.
+// event sends a result with its changes.
 func (w *watch) event(changes []change, synced bool) error {
 	w.made++
 	data := map[string]any{"revision": w.view.tree.Revision, "exists": w.view.exists()}
 	if !w.onlyChanges || w.bare {
-		w.told = w.view.result()
-		data["result"] = json.RawMessage(w.told)
+		w.sent = w.view.result()
+		data["result"] = json.RawMessage(w.sent)
 	}
 	w.bare = false
 	if synced {
@@ -184,7 +183,7 @@ func (w *watch) event(changes []change, synced bool) error {
 	return w.send("", data)
 }
 
-// parts returns what the changes consist of, and their reasons.
+// parts returns the changed parts and their reasons.
 func (w *watch) parts(changes []change) (parts []history.Change, reasons []string) {
 	for _, c := range changes {
 		parts = append(parts, c.parts...)
@@ -196,15 +195,15 @@ func (w *watch) parts(changes []change) (parts []history.Change, reasons []strin
 	return parts, reasons
 }
 
-// hides reports whether a bug leaves out this event.
+// hides reports whether a bug drops this event.
 func (w *watch) hides() bool {
 	return w.isFaultyFeed(SkippingFeed) ||
-		w.cluster.bug == WatchGap && w.every && !w.view.isRoot() && w.made%nowAndThen == 0
+		w.cluster.bug == WatchGap && w.every && !w.view.isRoot() && w.made%bugEvery == 0
 }
 
-// isFaultyFeed reports whether a bug hits this event of the change feed of a node.
+// isFaultyFeed reports whether the given bug hits this event of a change feed.
 func (w *watch) isFaultyFeed(bug Bug) bool {
-	return w.cluster.bug == bug && w.view.isRoot() && w.node == w.cluster.ids[0] && w.made%nowAndThen == 0
+	return w.cluster.bug == bug && w.view.isRoot() && w.node == w.cluster.ids[0] && w.made%bugEvery == 0
 }
 
 // send writes one event.
@@ -220,8 +219,7 @@ func (w *watch) send(name string, data map[string]any) error {
 	return err
 }
 
-// changesSince returns the changes after a revision, and a channel that is closed
-// when there is another one.
+// changesSince returns the changes after a revision, and a channel that is closed at the next one.
 func (c *Cluster) changesSince(revision uint64) ([]change, <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -230,7 +228,7 @@ func (c *Cluster) changesSince(revision uint64) ([]change, <-chan struct{}) {
 	for at > 0 && log[at-1].revision > revision {
 		at--
 	}
-	return log[at:len(log):len(log)], c.mu.news
+	return log[at:len(log):len(log)], c.mu.changed
 }
 
 func (c *Cluster) revision() uint64 {

@@ -10,11 +10,11 @@ import (
 	"example.com/gstate/jepsen-like/model"
 )
 
-// writeLocked decides and makes a write through a node, with the cluster's bug.
+// writeLocked decides and applies a write, subject to the cluster's bug.
 func (c *Cluster) writeLocked(request history.Request, id string) (int, any, error) {
 	deaf := c.bug == Deaf && c.mu.nodes[id].kills > 0
 	if deaf || !c.ledLocked() {
-		return refuse("no_leader", 0)
+		return reject("no_leader", 0)
 	}
 	d, err := c.decideLocked(request)
 	if err != nil {
@@ -24,31 +24,31 @@ func (c *Cluster) writeLocked(request history.Request, id string) (int, any, err
 		if c.bug == StaleRefusal {
 			d.refusal.Revision = min(d.refusal.Revision, c.mu.old.Revision)
 		}
-		return refuse(d.refusal.Code, d.refusal.Revision)
+		return reject(d.refusal.Code, d.refusal.Revision)
 	}
 	c.mu.made++
 	if request.Timeout > 0 && request.Timeout < latency {
 		return c.loseTrackLocked(request, d, id)
 	}
-	if c.mu.made%nowAndThen == 0 {
+	if c.mu.made%bugEvery == 0 {
 		return c.misbehaveLocked(request, d, id)
 	}
-	if c.mu.made%often == 0 {
-		c.spoil(request, d.effect)
+	if c.mu.made%transactionBugEvery == 0 {
+		c.corrupt(request, d.effect)
 	}
 	c.doLocked(request, d.effect, id)
 	return c.acknowledgeLocked(request, d)
 }
 
-// doLocked makes what a write through a node does.
+// doLocked applies a write that was sent through a node.
 func (c *Cluster) doLocked(request history.Request, effect model.Effect, id string) {
 	if request.Function == history.Transact {
-		c.makeLocked(effect, byTransaction)
+		c.applyLocked(effect, byTransaction)
 		return
 	}
-	c.makeLocked(effect, byWrite)
+	c.applyLocked(effect, byWrite)
 	if effect[request.Item].Is {
-		c.liveLocked(request, id)
+		c.setLifetimeLocked(request, id)
 	}
 }
 
@@ -64,8 +64,7 @@ func (c *Cluster) acknowledgeLocked(request history.Request, d decided) (int, an
 	return status, body, nil
 }
 
-// loseTrackLocked lets the outcome of a write be unknown to its client. Half of
-// these writes are made.
+// loseTrackLocked responds to a write with an unknown outcome, and applies half of such writes.
 func (c *Cluster) loseTrackLocked(request history.Request, d decided, node string) (int, any, error) {
 	id := fmt.Sprintf("1-%d", c.mu.made)
 	outcome := outcome{status: http.StatusGone, body: map[string]any{"code": "given_up", "detail": "given up"}}
@@ -76,16 +75,16 @@ func (c *Cluster) loseTrackLocked(request history.Request, d decided, node strin
 		}
 	}
 	c.mu.outcomes[id] = outcome
-	return http.StatusGatewayTimeout, map[string]any{"code": "outcome_unknown", "detail": "no answer in time", "write": id}, nil
+	return http.StatusGatewayTimeout, map[string]any{"code": "outcome_unknown", "detail": "timed out", "write": id}, nil
 }
 
-// outcome is the answer to a question for an outcome.
+// outcome is the response to an outcome lookup.
 type outcome struct {
 	status int
 	body   any
 }
 
-// outcomeLocked answers what has become of a write.
+// outcomeLocked handles an outcome lookup.
 func (c *Cluster) outcomeLocked(request *http.Request) (int, any, error) {
 	var asked struct{ Write string }
 	if err := json.NewDecoder(request.Body).Decode(&asked); err != nil {
@@ -98,8 +97,7 @@ func (c *Cluster) outcomeLocked(request *http.Request) (int, any, error) {
 	return known.status, known.body, nil
 }
 
-// misbehaveLocked makes a write in the way of the bug, or as it should be if
-// the bug is of another kind.
+// misbehaveLocked applies a write with the cluster's intermittent bug, or correctly if it has none.
 func (c *Cluster) misbehaveLocked(request history.Request, d decided, id string) (int, any, error) {
 	switch c.bug {
 	case LostWrite:
@@ -110,7 +108,7 @@ func (c *Cluster) misbehaveLocked(request history.Request, d decided, id string)
 		}
 	case RefusedButMade:
 		c.doLocked(request, d.effect, id)
-		return refuse("busy", 0)
+		return reject("busy", 0)
 	}
 	c.doLocked(request, d.effect, id)
 	switch c.bug {
@@ -122,8 +120,8 @@ func (c *Cluster) misbehaveLocked(request history.Request, d decided, id string)
 	return c.acknowledgeLocked(request, d)
 }
 
-// spoil changes the effect of a transaction in the way of the bug.
-func (c *Cluster) spoil(request history.Request, effect model.Effect) {
+// corrupt corrupts a transaction's effect according to the cluster's bug.
+func (c *Cluster) corrupt(request history.Request, effect model.Effect) {
 	switch {
 	case c.bug == HalfTransaction && len(request.Then) == 2:
 		delete(effect, request.Then[1].Item)

@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// Contents are files by their names, which are paths in a folder with slashes.
+// Contents maps the slash-separated paths of a directory's files to their content.
 type Contents map[string][]byte
 
-// Read reads a whole folder.
+// Read reads all files under dir.
 func Read(dir string) (Contents, error) {
 	contents := Contents{}
 	root := os.DirFS(dir)
@@ -25,8 +25,8 @@ func Read(dir string) (Contents, error) {
 	return contents, err
 }
 
-// Restore writes all files to a folder, which is made if it is not there, and flushes
-// them.
+// Restore writes and syncs all files under dir, creating directories as needed. It does not remove
+// other files.
 func (c Contents) Restore(dir string) error {
 	dirs := map[string]bool{filepath.Dir(dir): true, dir: true}
 	for name, content := range c {
@@ -48,7 +48,7 @@ func (c Contents) Restore(dir string) error {
 	return errors.Join(problems...)
 }
 
-// Write writes a file, and flushes it with its name.
+// Write writes a file, and syncs it and its directory.
 func Write(path string, content []byte) error {
 	if err := os.WriteFile(path, content, 0o600); err != nil {
 		return err
@@ -56,7 +56,7 @@ func Write(path string, content []byte) error {
 	return errors.Join(Flush(path), Flush(filepath.Dir(path)))
 }
 
-// Flush puts a file or folder on the disk.
+// Flush syncs a file or directory.
 func Flush(path string) error {
 	file, err := os.Open(path)
 	if err != nil {

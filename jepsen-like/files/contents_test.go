@@ -9,7 +9,7 @@ import (
 	"example.com/gstate/jepsen-like/files"
 )
 
-func TestAFolderIsRestored(t *testing.T) {
+func TestRestore(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	want := files.Contents{"log": []byte("entries"), "snapshots/7/state": []byte("a tree"), "empty": {}}
 	if err := want.Restore(dir); err != nil {
@@ -26,7 +26,7 @@ func TestAFolderIsRestored(t *testing.T) {
 		t.Fatal(err)
 	}
 	if damaged, err := files.Read(dir); err != nil || len(damaged) != 2 || string(damaged["log"]) != "ent" {
-		t.Fatalf("the damaged folder has %v, %v", damaged, err)
+		t.Fatalf("the damaged directory has %v, %v", damaged, err)
 	}
 	if err := before.Restore(dir); err != nil {
 		t.Fatal(err)
@@ -36,7 +36,7 @@ func TestAFolderIsRestored(t *testing.T) {
 	}
 }
 
-func TestAFolderThatIsNotThereIsAnError(t *testing.T) {
+func TestMissingDirectoryIsError(t *testing.T) {
 	missing := filepath.Join(t.TempDir(), "missing")
 	if got, err := files.Read(missing); err == nil {
 		t.Errorf("it has %v", got)

@@ -15,9 +15,9 @@ const (
 	loopback   = "lo"
 )
 
-// furnish makes the device in the calling thread's namespace, and brings it and
-// the loopback interface up. The device is gone when it is closed.
-func furnish(address netip.Prefix) (*os.File, error) {
+// createDevice creates the TUN device in the calling thread's namespace, and brings it and the loopback
+// interface up. Closing the device removes it.
+func createDevice(address netip.Prefix) (*os.File, error) {
 	device, err := openTUN()
 	if err != nil {
 		return nil, err
@@ -28,9 +28,8 @@ func furnish(address netip.Prefix) (*os.File, error) {
 	return device, nil
 }
 
-// openTUN makes a device of IP packets with nothing around them. The descriptor
-// does not block, and belongs to a device before the runtime's poller sees it:
-// so a read waits, and Close ends it.
+// openTUN creates a device for raw IP packets. The descriptor is non-blocking and is attached
+// before the runtime's poller sees it, so that a read waits and Close interrupts it.
 func openTUN() (*os.File, error) {
 	fd, err := unix.Open(tunPath, unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	if err != nil {
@@ -42,18 +41,17 @@ func openTUN() (*os.File, error) {
 		err = unix.IoctlIfreq(fd, unix.TUNSETIFF, request)
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("a device of %s: %w", tunPath, err), unix.Close(fd))
+		return nil, errors.Join(fmt.Errorf("creating a device with %s: %w", tunPath, err), unix.Close(fd))
 	}
 	return os.NewFile(uintptr(fd), tunPath), nil
 }
 
-// bringUp gives the device its address and a route to the whole prefix, which
-// comes with the mask.
+// bringUp gives the device its address. The mask adds a route to the whole prefix.
 func bringUp(address netip.Prefix) (err error) {
-	// Any socket is a handle of its namespace's interfaces.
+	// Any socket gives access to its namespace's interfaces.
 	control, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
-		return fmt.Errorf("a socket for interfaces: %w", err)
+		return fmt.Errorf("opening a control socket: %w", err)
 	}
 	defer func() { err = errors.Join(err, unix.Close(control)) }()
 	return errors.Join(

@@ -8,12 +8,11 @@ import (
 )
 
 const (
-	// longestQueue is how long a packet waits at most to get into a narrow
-	// line. What would wait longer is lost, as a router with a full buffer
-	// would lose it.
+	// longestQueue is the longest wait for a bandwidth-limited line. Later packets are dropped, as
+	// by a router with a full buffer.
 	longestQueue = time.Second
-	// leastOvertaken and mostOvertaken are how long a reordered packet is held
-	// back. In that time a node that writes has sent several more.
+	// leastOvertaken and mostOvertaken bound the delay of a reordered packet. A busy node sends
+	// several more packets in that time.
 	leastOvertaken = 2 * time.Millisecond
 	mostOvertaken  = 20 * time.Millisecond
 )
@@ -22,25 +21,23 @@ const (
 type line struct {
 	link   nemesis.Link
 	random *rand.Rand
-	// free is when a narrow line will have taken in what was sent so far, and
-	// latest when the last of it arrives.
+	// free is when a bandwidth-limited line will have transmitted its queue, and latest when the
+	// last packet arrives.
 	free, latest time.Time
 }
 
-// fate is what becomes of a packet.
+// fate is what happens to a packet.
 type fate struct {
 	// arrivals has the time at which each copy arrives; a lost packet has none.
 	arrivals []time.Time
-	// flip says which bit of the packet is changed, counted around the packet.
-	// It is negative where none is.
+	// flip is the bit to flip, modulo the packet's length, or negative for none.
 	flip int
-	// reset turns the packet into the end of its connection.
+	// reset turns the packet into a TCP reset.
 	reset bool
 }
 
-// send decides what becomes of a packet, and whether a fault has touched it. It
-// draws the same number of values for each, so that what befalls one does not
-// depend on what befell the others.
+// send decides a packet's fate, and reports whether a fault affected it. It always consumes the
+// same number of random values, so that one packet's fate does not depend on the others'.
 func (l *line) send(now time.Time, bytes int) (f fate, touched bool) {
 	lost, doubled := l.happens(l.link.Loss), l.happens(l.link.Duplicate)
 	overtaken, changed := l.happens(l.link.Reorder), l.happens(l.link.Corrupt)
@@ -64,13 +61,12 @@ func (l *line) send(now time.Time, bytes int) (f fate, touched bool) {
 	return f, doubled || overtaken || changed || reset || l.slow()
 }
 
-// full reports whether the line is narrow and has too much before it.
+// full reports whether the line's queue is full.
 func (l *line) full(now time.Time) bool {
 	return l.link.BytesPerSecond > 0 && l.free.Sub(now) > longestQueue
 }
 
-// arrive returns when something that is sent now arrives if it stays in order.
-// The part of the jitter is from 0 to 1.
+// arrive returns the in-order arrival time of data sent now. jitter is a fraction from 0 to 1.
 func (l *line) arrive(now time.Time, bytes int, jitter float64) time.Time {
 	taken := now
 	if rate := l.link.BytesPerSecond; rate > 0 {
@@ -80,7 +76,7 @@ func (l *line) arrive(now time.Time, bytes int, jitter float64) time.Time {
 	return later(taken.Add(l.link.Delay+time.Duration(jitter*float64(l.link.Jitter))), l.latest)
 }
 
-// slow reports whether the line holds everything up.
+// slow reports whether the line delays every packet.
 func (l *line) slow() bool {
 	return l.link.Delay > 0 || l.link.Jitter > 0 || l.link.BytesPerSecond > 0
 }

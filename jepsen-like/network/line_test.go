@@ -17,7 +17,7 @@ func newLine(link nemesis.Link) *line {
 	return &line{link: link, random: rand.New(rand.NewPCG(1, 0))}
 }
 
-// sendMany sends packets of 1000 bytes, one a millisecond.
+// sendMany sends one packet of 1,000 bytes per millisecond.
 func sendMany(l *line, count int) (fates []fate, touched int) {
 	for i := range count {
 		f, t := l.send(noon.Add(time.Duration(i)*time.Millisecond), 1000)
@@ -28,7 +28,7 @@ func sendMany(l *line, count int) (fates []fate, touched int) {
 	return fates, touched
 }
 
-func TestASoundLineLeavesPacketsAlone(t *testing.T) {
+func TestHealthyLineLeavesPacketsAlone(t *testing.T) {
 	fates, touched := sendMany(newLine(nemesis.Link{}), 100)
 	for i, f := range fates {
 		if len(f.arrivals) != 1 || f.arrivals[0] != noon.Add(time.Duration(i)*time.Millisecond) || f.flip >= 0 {
@@ -40,7 +40,7 @@ func TestASoundLineLeavesPacketsAlone(t *testing.T) {
 	}
 }
 
-func TestChancesAreThoseOfTheLink(t *testing.T) {
+func TestFaultRatesMatchLink(t *testing.T) {
 	for name, test := range map[string]struct {
 		link nemesis.Link
 		hit  func(fate) bool
@@ -62,7 +62,7 @@ func TestChancesAreThoseOfTheLink(t *testing.T) {
 	}
 }
 
-func TestJitterIsWithinItsBoundsAndKeepsTheOrder(t *testing.T) {
+func TestJitterIsBoundedAndKeepsOrder(t *testing.T) {
 	const delay, jitter = 50 * time.Millisecond, 20 * time.Millisecond
 	fates, touched := sendMany(newLine(nemesis.Link{Delay: delay, Jitter: jitter}), 1000)
 	seen := map[time.Duration]bool{}
@@ -81,7 +81,7 @@ func TestJitterIsWithinItsBoundsAndKeepsTheOrder(t *testing.T) {
 	}
 }
 
-func TestAReorderedPacketIsOvertaken(t *testing.T) {
+func TestReorderedPacketIsOvertaken(t *testing.T) {
 	fates, touched := sendMany(newLine(nemesis.Link{Reorder: 0.2}), 1000)
 	overtaken := 0
 	for i, f := range fates[:len(fates)-1] {
@@ -94,9 +94,9 @@ func TestAReorderedPacketIsOvertaken(t *testing.T) {
 	}
 }
 
-// TestANarrowLine: 1000 bytes take 100 ms. Ten packets fill the queue of a
-// second, the eleventh still gets in, and what comes then is lost.
-func TestANarrowLine(t *testing.T) {
+// 1,000 bytes take 100 ms. Ten packets fill the 1 s queue, the eleventh still gets in, and later
+// ones are dropped.
+func TestBandwidthLimit(t *testing.T) {
 	l := newLine(nemesis.Link{BytesPerSecond: 10_000})
 	for i := range 15 {
 		f, touched := l.send(noon, 1000)
@@ -113,13 +113,13 @@ func TestANarrowLine(t *testing.T) {
 			t.Errorf("packet %d arrives at %v, want %v", i, f.arrivals, want)
 		}
 	}
-	// When the queue is empty again, the next one has the line for itself.
+	// Once the queue has drained, a packet does not wait.
 	if f, _ := l.send(noon.Add(5*time.Second), 1000); f.arrivals[0] != noon.Add(5100*time.Millisecond) {
 		t.Errorf("a packet on an empty line arrives at %v", f.arrivals[0])
 	}
 }
 
-func TestTheSeedDecidesWhatBefallsEachPacket(t *testing.T) {
+func TestSeedDeterminesPacketFates(t *testing.T) {
 	link := nemesis.Link{Loss: 0.2, Duplicate: 0.2, Reorder: 0.2, Corrupt: 0.2, Jitter: time.Millisecond}
 	play := func(seed uint64, link nemesis.Link) []fate {
 		fates, _ := sendMany(&line{link: link, random: rand.New(rand.NewPCG(seed, 0))}, 100)
@@ -133,7 +133,7 @@ func TestTheSeedDecidesWhatBefallsEachPacket(t *testing.T) {
 	}
 }
 
-func TestWhatBefallsOnePacketDoesNotDependOnTheOthers(t *testing.T) {
+func TestPacketFatesAreIndependent(t *testing.T) {
 	lost := func(before nemesis.Link) (lost []bool) {
 		l := newLine(before)
 		sendMany(l, 50)
@@ -146,12 +146,12 @@ func TestWhatBefallsOnePacketDoesNotDependOnTheOthers(t *testing.T) {
 	}
 	for _, before := range []nemesis.Link{{Cut: true}, {Loss: 0.5}, {BytesPerSecond: 1}, {Reorder: 1, Corrupt: 1}} {
 		if !slices.Equal(lost(before), lost(nemesis.Link{})) {
-			t.Errorf("after packets on a line with %v others are lost than after a sound line", before)
+			t.Errorf("after a line with %v, other packets are lost than after a healthy line", before)
 		}
 	}
 }
 
-func TestEachDirectionDrawsForItself(t *testing.T) {
+func TestDirectionsAreIndependent(t *testing.T) {
 	l := newLines([]string{"a", "b"}, 1)
 	there, back := l.all[route{"a", "b"}], l.all[route{"b", "a"}]
 	there.link = nemesis.Link{Loss: 0.5}
@@ -159,6 +159,6 @@ func TestEachDirectionDrawsForItself(t *testing.T) {
 	first, _ := sendMany(there, 100)
 	second, _ := sendMany(back, 100)
 	if reflect.DeepEqual(first, second) {
-		t.Error("the same befalls both directions")
+		t.Error("both directions have the same fates")
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"example.com/gstate/jepsen-like/nemesis"
 )
 
-// ErrUnknownNode: no node has this id.
+// ErrUnknownNode means that no node has the given ID.
 var ErrUnknownNode = errors.New("unknown node")
 
 // route is one direction between two nodes.
@@ -20,13 +20,12 @@ type route struct{ from, to string }
 type lines struct {
 	ids []string
 	mu  sync.Mutex
-	// all holds every direction, and touched counts what faults have touched.
-	// Both are guarded by mu.
+	// all holds every direction, and touched counts the affected packets. Both are guarded by mu.
 	all     map[route]*line
 	touched uint64
 }
 
-// newLines returns sound lines. Each draws from a source of its own.
+// newLines returns healthy lines, each with its own random source.
 func newLines(ids []string, seed uint64) *lines {
 	l := &lines{ids: ids, all: map[route]*line{}}
 	for _, from := range ids {
@@ -39,18 +38,17 @@ func newLines(ids []string, seed uint64) *lines {
 	return l
 }
 
-// IDs returns all nodes. The slice is the caller's.
+// IDs returns a new slice of all node IDs.
 func (l *lines) IDs() []string { return slices.Clone(l.ids) }
 
-// Touched returns how many packets faults have dropped, held up, doubled or
-// changed so far.
+// Touched returns how many packets faults have dropped, delayed, duplicated or changed.
 func (l *lines) Touched() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.touched
 }
 
-// SetLink gives a direction this behaviour from now on. Its queue is empty then.
+// SetLink sets the behavior of a direction and resets its queue.
 func (l *lines) SetLink(from, to string, link nemesis.Link) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -62,7 +60,7 @@ func (l *lines) SetLink(from, to string, link nemesis.Link) error {
 	return nil
 }
 
-// note counts something if a fault has touched it. The caller holds mu.
+// note counts an affected packet. The caller holds mu.
 func (l *lines) note(touched bool) {
 	if touched {
 		l.touched++

@@ -10,26 +10,24 @@ import (
 	"example.com/gstate/jepsen-like/nemesis"
 )
 
-// The ports of each node, which has the network for itself. peerPort is the first of those
-// on which it listens for the others.
+// Each node has its own network, so all use the same ports. peerPort is the first port for peers.
 const (
 	httpPort = 7000
 	peerPort = 7001
 )
 
-// nodesNet are the addresses of the nodes. Only they know of them.
+// nodesNet is the nodes' subnet. It exists only in their namespaces.
 var nodesNet = netip.MustParsePrefix("10.0.0.0/24")
 
-// namespaces gives each node a network namespace with one device, at whose other
-// end is the switch.
+// namespaces gives each node a network namespace with one device that leads to the switch.
 type namespaces struct {
 	*packetSwitch
 	spaces map[string]*space
 	places map[string]Place
 }
 
-// openNamespaces makes the namespaces and the switch. The error matches
-// ErrUnavailable where that is not possible.
+// openNamespaces creates the namespaces and the switch. The error matches ErrUnavailable if the
+// machine does not allow it.
 func openNamespaces(ids []string, seed uint64) (Network, error) {
 	n := &namespaces{spaces: map[string]*space{}, places: map[string]Place{}}
 	var ports []port
@@ -50,7 +48,7 @@ func openNamespaces(ids []string, seed uint64) (Network, error) {
 	return n, nil
 }
 
-// leave gives back what there is when not all namespaces can be made.
+// leave releases the ports and namespaces after a partial setup.
 func (n *namespaces) leave(ports []port) error {
 	var problems []error
 	for _, p := range ports {
@@ -67,7 +65,7 @@ func (n *namespaces) closeSpaces() error {
 	return errors.Join(problems...)
 }
 
-// Supports returns nil: a switch can do everything to a packet.
+// Supports returns nil, because the switch supports every fault.
 func (n *namespaces) Supports(nemesis.Link) error { return nil }
 
 // Place implements Network.
@@ -88,8 +86,8 @@ func (n *namespaces) Enter(id string, start func() error) error {
 	return own.visit(start)
 }
 
-// Dial implements Network. The connection begins inside the node's namespace,
-// and so it never meets the switch.
+// Dial implements Network. The connection starts inside the node's namespace and bypasses the
+// switch.
 func (n *namespaces) Dial(dial Dial) Dial {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		for id, place := range n.places {

@@ -4,7 +4,7 @@ package network
 
 import "fmt"
 
-// openNamespaces says that there are none.
+// openNamespaces fails, because namespaces need Linux.
 func openNamespaces([]string, uint64) (Network, error) {
 	return nil, fmt.Errorf("namespaces: %w: they need Linux", ErrUnavailable)
 }

@@ -10,66 +10,59 @@ import (
 	"example.com/gstate/jepsen-like/nemesis"
 )
 
-// The ways to connect nodes, for Open.
+// The network modes, for Open.
 const (
 	// Auto is Namespaces if they are available, else Proxies.
 	Auto = "auto"
-	// Namespaces gives each node a network of its own, and carries every packet
-	// between them.
+	// Namespaces gives each node its own network, and forwards every packet between them.
 	Namespaces = "namespaces"
-	// Proxies lets the nodes share the loopback interface, and carries every
-	// connection between them.
+	// Proxies puts the nodes on the loopback interface, and relays every connection between them.
 	Proxies = "proxies"
-	// Plain lets the nodes share the loopback interface. There are no faults.
+	// Plain puts the nodes on the loopback interface, without faults.
 	Plain = "plain"
 )
 
 var (
-	// ErrUnknownWay: there is no such way to connect nodes.
+	// ErrUnknownWay is matched by the error for an unknown mode.
 	ErrUnknownWay = errors.New("unknown network mode")
-	// ErrUnavailable: this way is not possible here. The text says why.
+	// ErrUnavailable is matched by the error for a mode that this machine does not support.
 	ErrUnavailable = errors.New("not available here")
-	// ErrUnsupported is what Supports returns for a link that this way cannot
-	// make.
+	// ErrUnsupported is matched by the error for a fault that the mode does not support.
 	ErrUnsupported = errors.New("not supported in this network mode")
 )
 
-// Network connects nodes, and lets the links between them fail.
+// Network connects nodes and injects faults into the links between them. It is safe for concurrent
+// use.
 type Network interface {
 	nemesis.Links
-	// Place returns where a node listens and where it finds the others.
+	// Place returns a node's own addresses and those of its peers.
 	Place(id string) Place
-	// Elsewhere returns another address on which a node can listen that has listened on
-	// this one, and where all others find it; or why there is none.
+	// Elsewhere returns a new address, reachable by all peers, for a node that listened on listen.
 	Elsewhere(listen string) (string, error)
-	// Enter calls start, and what processes it starts are on the node's network.
-	// The calling goroutine must be locked to its thread.
+	// Enter calls start so that the processes it starts are on the node's network. The calling
+	// goroutine must be locked to its thread.
 	Enter(id string, start func() error) error
-	// Dial returns a way for the harness to dial nodes, by the one that it
-	// would use without this network. No fault between nodes disturbs it.
+	// Dial wraps a dialer for the harness's connections to nodes, which no fault affects.
 	Dial(dial Dial) Dial
-	// Close ends all goroutines and undoes all that was made. The nodes must
-	// have ended.
+	// Close stops all goroutines and releases all resources. The nodes must have exited.
 	Close() error
 }
 
 // Dial opens connections, as net.Dialer.DialContext does.
 type Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
-// Place is a node's part of the network.
+// Place holds a node's addresses.
 type Place struct {
-	// Listen is the address that it listens on for other nodes, and HTTP for
-	// clients.
+	// Listen is the node's address for peers, and HTTP its address for clients.
 	Listen, HTTP string
-	// Peers are the addresses of all nodes, by id, as this one has to dial
-	// them. Its own is Listen.
+	// Peers has the address at which this node reaches each node, by ID. Its own entry is Listen.
 	Peers map[string]string
 }
 
-// Open connects nodes in the way with this name. The seed decides what faults
-// are drawn for each packet. The text says which way it is, and why.
-func Open(way string, ids []string, seed uint64) (Network, string, error) {
-	switch way {
+// Open connects nodes in the named mode. The seed determines each packet's fate. The text says
+// which mode was chosen and why.
+func Open(mode string, ids []string, seed uint64) (Network, string, error) {
+	switch mode {
 	case Plain:
 		network, err := openPlain(ids)
 		return network, "plain (requested): the nodes share the loopback interface, so there are no network faults", err
@@ -82,13 +75,13 @@ func Open(way string, ids []string, seed uint64) (Network, string, error) {
 	case Auto:
 		return openBest(ids, seed)
 	}
-	return nil, "", fmt.Errorf("%w: %q, want %s", ErrUnknownWay, way, strings.Join(Ways(), ", "))
+	return nil, "", fmt.Errorf("%w: %q, want %s", ErrUnknownWay, mode, strings.Join(Ways(), ", "))
 }
 
-// Ways returns the names that Open takes.
+// Ways returns the names of the modes.
 func Ways() []string { return []string{Auto, Namespaces, Proxies, Plain} }
 
-// openBest takes proxies where there can be no namespaces.
+// openBest uses namespaces if possible, and otherwise proxies.
 func openBest(ids []string, seed uint64) (Network, string, error) {
 	best, err := openNamespaces(ids, seed)
 	if err == nil {

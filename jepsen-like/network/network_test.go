@@ -20,13 +20,13 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// eachWay runs a test in both ways that have faults. Where there can be no
-// namespaces, their error must say so instead.
-func eachWay(t *testing.T, test func(t *testing.T, n Network)) {
-	for _, way := range []string{Namespaces, Proxies} {
-		t.Run(way, func(t *testing.T) {
-			n, _, err := Open(way, []string{"a", "b", "c"}, 1)
-			if way == Namespaces && err != nil {
+// eachMode runs a test in both modes that have faults. If namespaces are unavailable, their error
+// must say so.
+func eachMode(t *testing.T, test func(t *testing.T, n Network)) {
+	for _, mode := range []string{Namespaces, Proxies} {
+		t.Run(mode, func(t *testing.T) {
+			n, _, err := Open(mode, []string{"a", "b", "c"}, 1)
+			if mode == Namespaces && err != nil {
 				if !errors.Is(err, ErrUnavailable) || !strings.HasPrefix(err.Error(), "namespaces: not available here: ") {
 					t.Errorf("the error of what is not available is %v", err)
 				}
@@ -35,7 +35,7 @@ func eachWay(t *testing.T, test func(t *testing.T, n Network)) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			// It comes after the connections are closed.
+			// This runs after the connections are closed.
 			t.Cleanup(func() {
 				if err := n.Close(); err != nil {
 					t.Error(err)
@@ -46,7 +46,7 @@ func eachWay(t *testing.T, test func(t *testing.T, n Network)) {
 	}
 }
 
-// in calls action as a process in the place of a node would.
+// in calls action on a node's network.
 func in(n Network, id string, action func() error) error {
 	done := make(chan error)
 	go func() {
@@ -56,7 +56,7 @@ func in(n Network, id string, action func() error) error {
 	return <-done
 }
 
-// at is in, for what must not fail.
+// at is like in, and fails the test on an error.
 func at(t *testing.T, n Network, id string, action func() error) {
 	t.Helper()
 	if err := in(n, id, action); err != nil {
@@ -64,7 +64,7 @@ func at(t *testing.T, n Network, id string, action func() error) {
 	}
 }
 
-// listen listens in the place of a node.
+// listen listens on a node's network.
 func listen(t *testing.T, n Network, id, address string) (l net.Listener) {
 	t.Helper()
 	at(t, n, id, func() (err error) { l, err = net.Listen("tcp", address); return err })
@@ -72,7 +72,7 @@ func listen(t *testing.T, n Network, id, address string) (l net.Listener) {
 	return l
 }
 
-// connection is one between two nodes, seen from both ends.
+// connection holds both ends of a connection between two nodes.
 type connection struct {
 	near, far net.Conn
 }
@@ -80,9 +80,9 @@ type connection struct {
 // connect lets one node dial another.
 func connect(t *testing.T, n Network, from, to string) (c connection) {
 	t.Helper()
-	door := listen(t, n, to, n.Place(to).Listen)
+	listener := listen(t, n, to, n.Place(to).Listen)
 	at(t, n, from, func() (err error) { c.near, err = net.Dial("tcp", n.Place(from).Peers[to]); return err })
-	far, err := door.Accept()
+	far, err := listener.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,25 +91,25 @@ func connect(t *testing.T, n Network, from, to string) (c connection) {
 	return c
 }
 
-// say sends a line.
-func say(t *testing.T, on net.Conn, line string) {
+// sendLine sends a line.
+func sendLine(t *testing.T, on net.Conn, line string) {
 	t.Helper()
 	if _, err := fmt.Fprintln(on, line); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// hear waits for a line.
-func hear(t *testing.T, on net.Conn, want string) {
+// expectLine waits for a line.
+func expectLine(t *testing.T, on net.Conn, want string) {
 	t.Helper()
 	got := make([]byte, len(want)+1)
 	if _, err := io.ReadFull(on, got); err != nil || string(got) != want+"\n" {
-		t.Errorf("heard %q, %v, want %q", got, err, want)
+		t.Errorf("got %q, %v, want %q", got, err, want)
 	}
 }
 
-// silent sees that nothing comes. It has to wait for that.
-func silent(t *testing.T, on net.Conn) {
+// expectSilence waits briefly and checks that nothing arrives.
+func expectSilence(t *testing.T, on net.Conn) {
 	t.Helper()
 	if err := on.SetReadDeadline(time.Now().Add(50 * time.Millisecond)); err != nil {
 		t.Fatal(err)
@@ -130,42 +130,42 @@ func link(t *testing.T, n Network, from, to string, link nemesis.Link) {
 }
 
 func TestNodesReachEachOther(t *testing.T) {
-	eachWay(t, func(t *testing.T, n Network) {
+	eachMode(t, func(t *testing.T, n Network) {
 		c := connect(t, n, "a", "b")
-		say(t, c.near, "ping")
-		hear(t, c.far, "ping")
-		say(t, c.far, "pong")
-		hear(t, c.near, "pong")
+		sendLine(t, c.near, "ping")
+		expectLine(t, c.far, "ping")
+		sendLine(t, c.far, "pong")
+		expectLine(t, c.near, "pong")
 		if n.Touched() > 0 || !slices.Equal(n.IDs(), []string{"a", "b", "c"}) {
 			t.Errorf("nodes %v, %d packets touched", n.IDs(), n.Touched())
 		}
 	})
 }
 
-func TestACutIsSilentAndOneWay(t *testing.T) {
-	eachWay(t, func(t *testing.T, n Network) {
+func TestCutIsSilentAndOneWay(t *testing.T) {
+	eachMode(t, func(t *testing.T, n Network) {
 		c := connect(t, n, "a", "b")
 		link(t, n, "a", "b", nemesis.Link{Cut: true})
-		say(t, c.near, "held up")
-		silent(t, c.far)
-		say(t, c.far, "passes")
-		hear(t, c.near, "passes")
+		sendLine(t, c.near, "held up")
+		expectSilence(t, c.far)
+		sendLine(t, c.far, "passes")
+		expectLine(t, c.near, "passes")
 		link(t, n, "a", "b", nemesis.Link{})
-		hear(t, c.far, "held up")
+		expectLine(t, c.far, "held up")
 		if n.Touched() == 0 {
 			t.Error("nothing was touched")
 		}
 	})
 }
 
-func TestTheEndOfAConnectionArrivesNoEarlierThanTheCutEnds(t *testing.T) {
-	eachWay(t, func(t *testing.T, n Network) {
+func TestCutHoldsBackClose(t *testing.T) {
+	eachMode(t, func(t *testing.T, n Network) {
 		c := connect(t, n, "a", "b")
 		link(t, n, "a", "b", nemesis.Link{Cut: true})
 		if err := c.near.Close(); err != nil {
 			t.Fatal(err)
 		}
-		silent(t, c.far)
+		expectSilence(t, c.far)
 		link(t, n, "a", "b", nemesis.Link{})
 		if _, err := c.far.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 			t.Errorf("the connection ends with %v, want %v", err, io.EOF)
@@ -173,39 +173,39 @@ func TestTheEndOfAConnectionArrivesNoEarlierThanTheCutEnds(t *testing.T) {
 	})
 }
 
-func TestADelayHoldsUpEachDirectionAlone(t *testing.T) {
+func TestDelayAppliesToOneDirection(t *testing.T) {
 	const delay = 60 * time.Millisecond
-	eachWay(t, func(t *testing.T, n Network) {
+	eachMode(t, func(t *testing.T, n Network) {
 		c := connect(t, n, "a", "b")
 		link(t, n, "b", "a", nemesis.Link{Delay: delay})
 		start := time.Now()
-		say(t, c.near, "ping")
-		hear(t, c.far, "ping")
-		say(t, c.far, "pong")
-		hear(t, c.near, "pong")
+		sendLine(t, c.near, "ping")
+		expectLine(t, c.far, "ping")
+		sendLine(t, c.far, "pong")
+		expectLine(t, c.near, "pong")
 		if took := time.Since(start); took < delay {
 			t.Errorf("there and back took %v, want %v at least", took, delay)
 		}
 	})
 }
 
-func TestWhatIsUnderWayArrivesWhenItsLinkIsHealed(t *testing.T) {
-	eachWay(t, func(t *testing.T, n Network) {
+func TestHealingDeliversBytesInFlight(t *testing.T) {
+	eachMode(t, func(t *testing.T, n Network) {
 		c := connect(t, n, "a", "b")
 		link(t, n, "a", "b", nemesis.Link{Delay: time.Hour})
-		say(t, c.near, "late")
-		silent(t, c.far)
+		sendLine(t, c.near, "late")
+		expectSilence(t, c.far)
 		link(t, n, "a", "b", nemesis.Link{})
-		hear(t, c.far, "late")
+		expectLine(t, c.far, "late")
 	})
 }
 
-func TestADialMeetsACutInEitherDirection(t *testing.T) {
+func TestCutInEitherDirectionBlocksDial(t *testing.T) {
 	tier.Slow(t)
 	for _, cut := range [][2]string{{"a", "b"}, {"b", "a"}} {
-		eachWay(t, func(t *testing.T, n Network) {
+		eachMode(t, func(t *testing.T, n Network) {
 			link(t, n, cut[0], cut[1], nemesis.Link{Cut: true})
-			door := listen(t, n, "b", n.Place("b").Listen).(*net.TCPListener)
+			listener := listen(t, n, "b", n.Place("b").Listen).(*net.TCPListener)
 			var dialling sync.WaitGroup
 			defer dialling.Wait()
 			dialling.Go(func() {
@@ -220,33 +220,33 @@ func TestADialMeetsACutInEitherDirection(t *testing.T) {
 					t.Error(err)
 				}
 			})
-			if err := door.SetDeadline(time.Now().Add(50 * time.Millisecond)); err != nil {
+			if err := listener.SetDeadline(time.Now().Add(50 * time.Millisecond)); err != nil {
 				t.Error(err)
 			}
-			if _, err := door.Accept(); !errors.Is(err, os.ErrDeadlineExceeded) {
+			if _, err := listener.Accept(); !errors.Is(err, os.ErrDeadlineExceeded) {
 				t.Errorf("a connection is opened through a cut from %s to %s: %v", cut[0], cut[1], err)
 			}
 			link(t, n, cut[0], cut[1], nemesis.Link{})
-			far := accept(t, door)
+			far := accept(t, listener)
 			_ = far.Close()
 		})
 	}
 }
 
 // accept waits for a connection.
-func accept(t *testing.T, door *net.TCPListener) net.Conn {
+func accept(t *testing.T, listener *net.TCPListener) net.Conn {
 	t.Helper()
-	if err := door.SetDeadline(time.Time{}); err != nil {
+	if err := listener.SetDeadline(time.Time{}); err != nil {
 		t.Fatal(err)
 	}
-	c, err := door.Accept()
+	c, err := listener.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
 	return c
 }
 
-func TestManyBytesArriveWhole(t *testing.T) {
+func TestLargeTransferIsIntact(t *testing.T) {
 	for name, bad := range map[string]nemesis.Link{
 		"sound":      {},
 		"narrow":     {BytesPerSecond: 8 << 20},
@@ -257,7 +257,7 @@ func TestManyBytesArriveWhole(t *testing.T) {
 		"lossy":      {Loss: 0.02},
 	} {
 		t.Run(name, func(t *testing.T) {
-			eachWay(t, func(t *testing.T, n Network) {
+			eachMode(t, func(t *testing.T, n Network) {
 				if errors.Is(n.Supports(bad), ErrUnsupported) {
 					if err := n.SetLink("a", "b", bad); !errors.Is(err, ErrUnsupported) {
 						t.Errorf("got %v, want %v", err, ErrUnsupported)
@@ -275,7 +275,7 @@ func TestManyBytesArriveWhole(t *testing.T) {
 	}
 }
 
-// carryMany sends numbers and sees whether the same ones come.
+// carryMany sends numbers and checks that they all arrive.
 func carryMany(t *testing.T, c connection) {
 	t.Helper()
 	const count = 20_000
@@ -294,9 +294,9 @@ func carryMany(t *testing.T, c connection) {
 	}
 }
 
-func TestNoFaultBetweenNodesDisturbsTheHarness(t *testing.T) {
-	eachWay(t, func(t *testing.T, n Network) {
-		door := listen(t, n, "a", n.Place("a").HTTP)
+func TestFaultsDoNotAffectHarness(t *testing.T) {
+	eachMode(t, func(t *testing.T, n Network) {
+		listener := listen(t, n, "a", n.Place("a").HTTP)
 		for _, other := range []string{"b", "c"} {
 			link(t, n, "a", other, nemesis.Link{Cut: true})
 			link(t, n, other, "a", nemesis.Link{Cut: true})
@@ -306,18 +306,18 @@ func TestNoFaultBetweenNodesDisturbsTheHarness(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer near.Close()
-		far, err := door.Accept()
+		far, err := listener.Accept()
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer far.Close()
-		say(t, near, "request")
-		hear(t, far, "request")
+		sendLine(t, near, "request")
+		expectLine(t, far, "request")
 	})
 }
 
-func TestANodeThatDoesNotRunEndsADial(t *testing.T) {
-	eachWay(t, func(t *testing.T, n Network) {
+func TestDialToStoppedNodeFails(t *testing.T) {
+	eachMode(t, func(t *testing.T, n Network) {
 		at(t, n, "a", func() error {
 			c, err := net.Dial("tcp", n.Place("a").Peers["b"])
 			if err != nil {
@@ -332,13 +332,12 @@ func TestANodeThatDoesNotRunEndsADial(t *testing.T) {
 	})
 }
 
-// TestCloseEndsConnectionsThatAreCut: a proxy must not wait for a link that
-// nobody heals any more.
-func TestCloseEndsConnectionsThatAreCut(t *testing.T) {
-	eachWay(t, func(t *testing.T, n Network) {
+// A proxy must not wait for a link that will never be healed.
+func TestCloseEndsCutConnections(t *testing.T) {
+	eachMode(t, func(t *testing.T, n Network) {
 		c := connect(t, n, "a", "b")
 		link(t, n, "a", "b", nemesis.Link{Cut: true})
-		say(t, c.near, "for ever")
+		sendLine(t, c.near, "for ever")
 	})
 }
 
@@ -356,11 +355,11 @@ func TestPlainHasNoFaults(t *testing.T) {
 		t.Errorf("%q, %v", why, err)
 	}
 	c := connect(t, n, "a", "b")
-	say(t, c.near, "ping")
-	hear(t, c.far, "ping")
+	sendLine(t, c.near, "ping")
+	expectLine(t, c.far, "ping")
 }
 
-func TestTheBestWayIsTakenAndExplained(t *testing.T) {
+func TestAutoChoosesAndExplainsMode(t *testing.T) {
 	first, _, problem := Open(Namespaces, []string{"a", "b"}, 1)
 	if problem == nil {
 		problem = first.Close()
@@ -380,14 +379,14 @@ func TestTheBestWayIsTakenAndExplained(t *testing.T) {
 	}
 }
 
-func TestAnUnknownWayIsRefused(t *testing.T) {
+func TestUnknownModeIsRejected(t *testing.T) {
 	if _, _, err := Open("pigeons", []string{"a"}, 1); !errors.Is(err, ErrUnknownWay) {
 		t.Errorf("got %v, want %v", err, ErrUnknownWay)
 	}
 }
 
-func TestADialThatIsNotForANodeIsLeftAlone(t *testing.T) {
-	eachWay(t, func(t *testing.T, n Network) {
+func TestDialPassesOtherAddressesThrough(t *testing.T) {
+	eachMode(t, func(t *testing.T, n Network) {
 		called := false
 		dial := n.Dial(func(context.Context, string, string) (net.Conn, error) { called = true; return nil, io.EOF })
 		if _, err := dial(t.Context(), "tcp", "192.0.2.1:80"); !called || !errors.Is(err, io.EOF) {
@@ -396,13 +395,13 @@ func TestADialThatIsNotForANodeIsLeftAlone(t *testing.T) {
 	})
 }
 
-func TestAResetEndsAConnectionAtBothEnds(t *testing.T) {
-	eachWay(t, func(t *testing.T, n Network) {
+func TestResetReachesBothEnds(t *testing.T) {
+	eachMode(t, func(t *testing.T, n Network) {
 		c := connect(t, n, "a", "b")
 		link(t, n, "a", "b", nemesis.Link{Reset: 1})
-		say(t, c.near, "not to be heard")
+		sendLine(t, c.near, "not to be heard")
 		broken(t, c.far)
-		// The near end is told when it goes on.
+		// The near end sees the reset when it next sends.
 		link(t, n, "a", "b", nemesis.Link{})
 		broken(t, c.near)
 		if n.Touched() == 0 {

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 )
 
-// The parts of an IPv4 header that a switch looks at or changes.
+// The fields of an IPv4 header that the switch reads or changes.
 const (
 	headerBytes       = 20
 	lengthOffset      = 2
@@ -16,7 +16,7 @@ const (
 	protocolTCP       = 6
 )
 
-// The parts of a TCP header, which comes after that, for reset.
+// The fields of a TCP header that reset changes.
 const (
 	tcpBytes       = 20
 	tcpSizeOffset  = 12
@@ -27,8 +27,8 @@ const (
 	flagACK        = 0x10
 )
 
-// destination returns where an IPv4 packet goes. It is the zero address for
-// anything else: a node's kernel also sends some IPv6, which nobody listens to.
+// destination returns an IPv4 packet's destination, or the zero address for anything else, such as
+// the IPv6 packets that a kernel sends.
 func destination(packet []byte) netip.Addr {
 	if len(packet) < headerBytes || packet[0]>>4 != 4 {
 		return netip.Addr{}
@@ -36,11 +36,11 @@ func destination(packet []byte) netip.Addr {
 	return netip.AddrFrom4([4]byte(packet[destinationOffset:]))
 }
 
-// headerOf returns how long the IPv4 header of a packet is.
+// headerOf returns the length of a packet's IPv4 header.
 func headerOf(packet []byte) int { return int(packet[0]&0xf) * 4 }
 
-// flip changes one bit behind the header: that of the packet's own protocol,
-// whose checksum covers it. A packet without anything there stays as it is.
+// flip flips one bit after the IP header, where the transport checksum covers it. A packet without
+// a payload is unchanged.
 func flip(packet []byte, bit int) {
 	if headerOf(packet) >= len(packet) {
 		return
@@ -50,9 +50,8 @@ func flip(packet []byte, bit int) {
 	body[bit/8] ^= 1 << (bit % 8)
 }
 
-// reset turns a TCP packet into one that ends its connection: it has the
-// packet's own sequence number, which the receiver waits for, and nothing else.
-// Packets that open a connection and those of other protocols stay as they are.
+// reset turns a TCP packet into a reset with the same sequence number, so that the receiver accepts
+// it. SYN packets and other protocols are unchanged.
 func reset(packet []byte) []byte {
 	header := headerOf(packet)
 	if packet[protocolOffset] != protocolTCP || len(packet) < header+tcpBytes {
@@ -72,8 +71,7 @@ func reset(packet []byte) []byte {
 	return packet
 }
 
-// setSum writes the Internet checksum of the bytes, and of what else is summed
-// up already, at the offset.
+// setSum writes the Internet checksum of bytes plus the partial sum other at offset.
 func setSum(bytes []byte, offset int, other uint32) {
 	field := bytes[offset:]
 	binary.BigEndian.PutUint16(field, 0)

@@ -6,7 +6,7 @@ import (
 	"example.com/gstate/jepsen-like/nemesis"
 )
 
-// plain is the loopback interface.
+// plain is the mode Plain.
 type plain struct {
 	*lines
 	places map[string]Place
@@ -27,7 +27,7 @@ func openPlain(ids []string) (*plain, error) {
 	return p, nil
 }
 
-// Supports returns nil for a sound link alone.
+// Supports returns nil only for a healthy link.
 func (p *plain) Supports(link nemesis.Link) error {
 	if link != (nemesis.Link{}) {
 		return fmt.Errorf("%w: the nodes share the loopback interface", ErrUnsupported)
@@ -35,7 +35,7 @@ func (p *plain) Supports(link nemesis.Link) error {
 	return nil
 }
 
-// SetLink refuses a link that is not sound.
+// SetLink rejects any faulty link.
 func (p *plain) SetLink(from, to string, link nemesis.Link) error {
 	if err := p.Supports(link); err != nil {
 		return err
@@ -55,7 +55,7 @@ func (p *plain) Elsewhere(string) (string, error) {
 	return free[0], nil
 }
 
-// Enter implements Network: all processes of this machine are there.
+// Enter implements Network. All processes share the loopback interface.
 func (p *plain) Enter(_ string, start func() error) error { return start() }
 
 // Dial implements Network.

@@ -7,21 +7,17 @@ import (
 	"net"
 )
 
-// The ports that nodes are given. They lie below the range from which systems
-// take the local ports of outgoing connections: otherwise a client's connection
-// could take the port of a node that is down for a second, which could then
-// not come back.
+// The nodes' ports are below the ephemeral range. Otherwise a client connection could take the port
+// of a stopped node, which then could not restart.
 const (
 	firstPort = 15000
 	lastPort  = 30000
 )
 
-// errNoPorts is returned when the machine is full of listeners.
 var errNoPorts = errors.New("no free ports")
 
-// freeAddresses returns loopback addresses on which nobody listens. They begin
-// at a random place, so that two harnesses on one machine seldom meet. Nothing
-// reserves them: who is unlucky gets a node that cannot start.
+// freeAddresses returns unused loopback addresses. It starts at a random port, so that two
+// harnesses seldom collide. The ports are not reserved, so a collision makes a node fail to start.
 func freeAddresses(count int) ([]string, error) {
 	var addresses []string
 	ports := lastPort - firstPort

@@ -12,25 +12,22 @@ import (
 	"example.com/gstate/jepsen-like/nemesis"
 )
 
-// proxies carries what one node sends to another through this process, for each
-// pair of nodes at an address of its own: so it knows who dials. The two directions
-// of a connection are those of two lines.
+// proxies relays the connections between nodes. Each ordered pair of nodes has its own listener,
+// which identifies the caller. The two directions of a connection use two lines.
 type proxies struct {
 	*lines
-	places map[string]Place
-	doors  []net.Listener
-	// ctx ends when the proxies are closed.
+	places    map[string]Place
+	listeners []net.Listener
+	// ctx is cancelled by Close.
 	ctx context.Context
 	end context.CancelFunc
-	// running waits for the goroutines: one for each door, and five for each
-	// connection.
+	// running waits for the goroutines: one per listener and five per connection.
 	running sync.WaitGroup
-	// changed is closed and replaced when a line is given another behaviour.
-	// Guarded by lines.mu.
+	// changed is closed and replaced when a line's behavior changes. Guarded by lines.mu.
 	changed chan struct{}
 }
 
-// openProxies opens a door for each pair of nodes.
+// openProxies opens a listener for each ordered pair of nodes.
 func openProxies(ids []string, seed uint64) (Network, error) {
 	direct, err := openPlain(ids)
 	if err != nil {
@@ -54,28 +51,27 @@ func openProxies(ids []string, seed uint64) (Network, error) {
 	return p, nil
 }
 
-// open opens a door to a node for another one, and returns its address.
+// open opens the listener for a route and returns its address.
 func (p *proxies) open(r route, target string) (string, error) {
-	door, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return "", err
 	}
-	p.doors = append(p.doors, door)
+	p.listeners = append(p.listeners, listener)
 	p.running.Go(func() {
 		for {
-			near, err := door.Accept()
+			near, err := listener.Accept()
 			if err != nil {
 				return
 			}
 			p.running.Go(func() { p.connect(r, near, target) })
 		}
 	})
-	return door.Addr().String(), nil
+	return listener.Addr().String(), nil
 }
 
-// connect carries one connection until either end closes it. A node that cannot
-// be reached is reported by the end of the connection, and one that is cut off
-// by silence.
+// connect relays one connection until either end closes it. If the target is down, the connection
+// is closed; if the link is cut, it stalls.
 func (p *proxies) connect(r route, near net.Conn, target string) {
 	defer near.Close()
 	ctx, end := context.WithCancel(p.ctx)
@@ -89,21 +85,21 @@ func (p *proxies) connect(r route, near net.Conn, target string) {
 		return
 	}
 	defer far.Close()
-	// What is blocked in a read or a write returns when one direction has ended.
+	// Unblock reads and writes when either direction ends.
 	stop := context.AfterFunc(ctx, func() { _, _ = near.Close(), far.Close() })
 	defer stop()
-	var ways sync.WaitGroup
+	var directions sync.WaitGroup
 	for _, s := range []stream{
-		{p, r, near, far, make(chan chunk, chunksUnderWay), ctx, end},
-		{p, back, far, near, make(chan chunk, chunksUnderWay), ctx, end},
+		{p, r, near, far, make(chan chunk, maxChunks), ctx, end},
+		{p, back, far, near, make(chan chunk, maxChunks), ctx, end},
 	} {
-		ways.Go(s.read)
-		ways.Go(s.write)
+		directions.Go(s.read)
+		directions.Go(s.write)
 	}
-	ways.Wait()
+	directions.Wait()
 }
 
-// pass waits while a direction is cut. It reports whether ctx goes on.
+// pass waits while a direction is cut. It returns false if ctx is done.
 func (p *proxies) pass(ctx context.Context, r route) bool {
 	for waited := false; ; waited = true {
 		p.mu.Lock()
@@ -121,7 +117,7 @@ func (p *proxies) pass(ctx context.Context, r route) bool {
 	}
 }
 
-// send decides what becomes of something that is sent now.
+// send decides the fate of bytes sent now.
 func (p *proxies) send(r route, bytes []byte) chunk {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -132,7 +128,7 @@ func (p *proxies) send(r route, bytes []byte) chunk {
 	return chunk{bytes: bytes, at: l.latest, reset: reset, changed: p.changed}
 }
 
-// Supports returns nil for what can be done to a stream whose bytes all arrive.
+// Supports returns nil for the faults that apply to a reliable stream.
 func (p *proxies) Supports(link nemesis.Link) error {
 	if link.Loss > 0 || link.Duplicate > 0 || link.Reorder > 0 || link.Corrupt > 0 {
 		return fmt.Errorf("%w: proxies carry streams, not packets: %v", ErrUnsupported, link)
@@ -158,23 +154,23 @@ func (p *proxies) SetLink(from, to string, link nemesis.Link) error {
 // Place implements Network.
 func (p *proxies) Place(id string) Place { return p.places[id] }
 
-// Elsewhere implements Network: the doors stay where they are.
+// Elsewhere implements Network. It fails, because the proxies' targets are fixed.
 func (p *proxies) Elsewhere(string) (string, error) {
 	return "", fmt.Errorf("%w: a node behind proxies cannot move", ErrUnsupported)
 }
 
-// Enter implements Network: all processes of this machine are there.
+// Enter implements Network. All processes share the loopback interface.
 func (p *proxies) Enter(_ string, start func() error) error { return start() }
 
-// Dial implements Network: the harness goes past the proxies.
+// Dial implements Network. The harness bypasses the proxies.
 func (p *proxies) Dial(dial Dial) Dial { return dial }
 
 // Close implements Network.
 func (p *proxies) Close() error {
 	p.end()
 	var problems []error
-	for _, door := range p.doors {
-		problems = append(problems, door.Close())
+	for _, listener := range p.listeners {
+		problems = append(problems, listener.Close())
 	}
 	p.running.Wait()
 	return errors.Join(problems...)

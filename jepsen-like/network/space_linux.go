@@ -15,24 +15,22 @@ import (
 // threadNamespace is the network namespace of the thread that opens it.
 const threadNamespace = "/proc/thread-self/ns/net"
 
-// space is a network namespace without a name: it is gone when nobody has it
-// open and no process is in it.
+// space is an anonymous network namespace. It exists while it is open or has a process.
 type space struct{ handle *os.File }
 
-// newSpace makes a namespace, whose loopback interface is up, and in it a device
-// with this address. What the namespace sends to others of the prefix is read
-// from the device, a packet at a time, and what is written to the device it
-// receives.
+// newSpace creates a namespace with a loopback interface and a device with the given address.
+// Reading the device yields the packets that the namespace sends to its subnet, and writing it
+// delivers packets.
 func newSpace(address netip.Prefix) (own *space, device *os.File, err error) {
 	err = onOwnThread(func() error {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-			return fmt.Errorf("a new network namespace: %w", err)
+			return fmt.Errorf("creating a network namespace: %w", err)
 		}
 		handle, err := os.Open(threadNamespace)
 		if err != nil {
 			return err
 		}
-		if device, err = furnish(address); err != nil {
+		if device, err = createDevice(address); err != nil {
 			return errors.Join(err, handle.Close())
 		}
 		own = &space{handle}
@@ -41,20 +39,19 @@ func newSpace(address netip.Prefix) (own *space, device *os.File, err error) {
 	return own, device, err
 }
 
-// onOwnThread calls action on a thread that ends with it: nothing else can come
-// to run in a namespace by chance.
+// onOwnThread calls action on a thread that exits afterwards, so that no other goroutine runs in
+// the namespace.
 func onOwnThread(action func() error) error {
 	done := make(chan error)
 	go func() {
-		// Never unlocked: the thread ends with the goroutine.
+		// Never unlocked, so that the thread exits with the goroutine.
 		runtime.LockOSThread()
 		done <- action()
 	}()
 	return <-done
 }
 
-// enter moves the calling thread, to which the goroutine must be locked, into
-// the namespace.
+// enter moves the calling thread into the namespace. The goroutine must be locked to it.
 func (s *space) enter() error {
 	if err := unix.Setns(int(s.handle.Fd()), unix.CLONE_NEWNET); err != nil {
 		return fmt.Errorf("entering a network namespace: %w", err)
@@ -62,8 +59,7 @@ func (s *space) enter() error {
 	return nil
 }
 
-// visit calls action with the calling thread in the namespace, and returns with
-// it where it was.
+// visit calls action with the calling thread in the namespace, and then moves the thread back.
 func (s *space) visit(action func() error) (err error) {
 	handle, err := os.Open(threadNamespace)
 	if err != nil {
@@ -78,9 +74,9 @@ func (s *space) visit(action func() error) (err error) {
 	return errors.Join(err, home.enter())
 }
 
-// dial opens a connection that begins in the namespace. A socket stays where it
-// was made, whoever uses it later. The dialler makes it on the calling thread
-// because the address is a literal, with nothing to look up or to try besides.
+// dial opens a connection from within the namespace. A socket stays in the namespace where it was
+// created. The dialer creates it on the calling thread because the address is a literal, which
+// needs no lookup or fallback.
 func (s *space) dial(ctx context.Context, dial Dial, network, address string) (connection net.Conn, err error) {
 	err = onOwnThread(func() error {
 		if err := s.enter(); err != nil {

@@ -7,10 +7,9 @@ import (
 	"testing"
 )
 
-// TestEnterReturnsWithTheThreadWhereItWas: the launcher of the nodes enters
-// one place after another.
-func TestEnterReturnsWithTheThreadWhereItWas(t *testing.T) {
-	eachWay(t, func(t *testing.T, n Network) {
+// The nodes' launcher enters one namespace after another.
+func TestEnterRestoresNamespace(t *testing.T) {
+	eachMode(t, func(t *testing.T, n Network) {
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		var problem error
@@ -33,8 +32,8 @@ func TestEnterReturnsWithTheThreadWhereItWas(t *testing.T) {
 	})
 }
 
-func TestEnterReturnsTheErrorOfTheStart(t *testing.T) {
-	eachWay(t, func(t *testing.T, n Network) {
+func TestEnterReturnsStartError(t *testing.T) {
+	eachMode(t, func(t *testing.T, n Network) {
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		if err := n.Enter("a", func() error { return os.ErrNotExist }); !errors.Is(err, os.ErrNotExist) {

@@ -7,20 +7,19 @@ import (
 )
 
 const (
-	// chunkBytes is how much is read at once, and chunksUnderWay how many such
-	// pieces a direction holds before the sender has to wait.
-	chunkBytes     = 16 << 10
-	chunksUnderWay = 64
+	// chunkBytes is the size of one read, and maxChunks is how many a direction buffers before the
+	// sender blocks.
+	chunkBytes = 16 << 10
+	maxChunks  = 64
 )
 
-// chunk is a piece of a stream and when it arrives.
+// chunk is a piece of a stream with its arrival time.
 type chunk struct {
 	bytes []byte
 	at    time.Time
-	// reset ends the connection in place of the bytes.
+	// reset resets the connection instead of delivering the bytes.
 	reset bool
-	// changed is closed when a line is given another behaviour: what is under
-	// way arrives at once then.
+	// changed is closed when a line's behavior changes, which delivers the chunk at once.
 	changed <-chan struct{}
 }
 
@@ -29,23 +28,23 @@ type stream struct {
 	*proxies
 	route    route
 	from, to net.Conn
-	// underWay has what is read and not yet written. It is closed at the end of
-	// the stream.
-	underWay chan chunk
-	// ctx is that of the connection. Whoever cannot go on ends it.
+	// inFlight holds the chunks that are read but not yet written. It is closed at the end of the
+	// stream.
+	inFlight chan chunk
+	// ctx belongs to the connection. Either direction cancels it when it stops.
 	ctx context.Context
 	end context.CancelFunc
 }
 
-// read takes in what is sent, until the connection ends.
+// read queues the incoming bytes until the connection ends.
 func (s stream) read() {
-	defer close(s.underWay)
+	defer close(s.inFlight)
 	for {
 		buffer := make([]byte, chunkBytes)
 		n, err := s.from.Read(buffer)
 		if n > 0 {
 			select {
-			case s.underWay <- s.send(s.route, buffer[:n]):
+			case s.inFlight <- s.send(s.route, buffer[:n]):
 			case <-s.ctx.Done():
 				return
 			}
@@ -56,11 +55,10 @@ func (s stream) read() {
 	}
 }
 
-// write delivers each chunk when it is due. The end of the stream, too, arrives
-// only when the line is not cut.
+// write delivers each chunk when it is due. A cut also holds back the end of the stream.
 func (s stream) write() {
 	defer s.end()
-	for c := range s.underWay {
+	for c := range s.inFlight {
 		if !s.hold(c) || !s.pass(s.ctx, s.route) {
 			return
 		}
@@ -76,7 +74,7 @@ func (s stream) write() {
 	s.pass(s.ctx, s.route)
 }
 
-// hold waits until the chunk is due. It reports whether the connection goes on.
+// hold waits until the chunk is due. It returns false if the connection has ended.
 func (s stream) hold(c chunk) bool {
 	due := time.NewTimer(time.Until(c.at))
 	defer due.Stop()
@@ -88,6 +86,5 @@ func (s stream) hold(c chunk) bool {
 	return s.ctx.Err() == nil
 }
 
-// abort lets the end of a connection be a reset: nothing is waited for. An
-// error means that it has ended already.
+// abort makes Close reset the connection. An error means that it is already closed.
 func abort(c net.Conn) { _ = c.(*net.TCPConn).SetLinger(0) }

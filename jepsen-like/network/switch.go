@@ -12,39 +12,35 @@ import (
 	"example.com/gstate/jepsen-like/nemesis"
 )
 
-// largestPacket is the most that a TUN device gives at once: its own limit is
-// smaller.
+// largestPacket exceeds the MTU of a TUN device.
 const largestPacket = 64 << 10
 
-// port is where the packets of one node go in and out, one at a call. After
-// Close its calls return.
+// port is a node's connection to the switch. Each call reads or writes one packet, and Close
+// unblocks them.
 type port struct {
 	id      string
 	address netip.Addr
 	io.ReadWriteCloser
 }
 
-// packetSwitch carries IP packets between ports. It ends with close.
+// packetSwitch forwards IP packets between ports until it is closed.
 type packetSwitch struct {
 	*lines
 	ports []port
-	// underWay holds the packets that have not arrived. Guarded by lines.mu.
-	underWay parcels
-	// sent counts the packets, to keep those in order that arrive at one time.
-	// Guarded by lines.mu.
+	// inFlight holds the packets that have not arrived. Guarded by lines.mu.
+	inFlight transitHeap
+	// sent numbers the packets, to order those with equal arrival times. Guarded by lines.mu.
 	sent uint64
-	// news tells the goroutine that delivers to look again what is next.
-	news   chan struct{}
+	// wake wakes the delivery goroutine.
+	wake   chan struct{}
 	closed chan struct{}
-	// running waits for the goroutines: one for each port, and one that
-	// delivers.
+	// running waits for the goroutines: one per port, and one for delivery.
 	running sync.WaitGroup
 }
 
-// newSwitch begins to carry packets between the ports, which it closes at its
-// end.
+// newSwitch starts a switch, which takes ownership of the ports.
 func newSwitch(lines *lines, ports []port) *packetSwitch {
-	s := &packetSwitch{lines: lines, ports: ports, news: make(chan struct{}, 1), closed: make(chan struct{})}
+	s := &packetSwitch{lines: lines, ports: ports, wake: make(chan struct{}, 1), closed: make(chan struct{})}
 	for _, p := range ports {
 		s.running.Go(func() { s.read(p) })
 	}
@@ -52,7 +48,7 @@ func newSwitch(lines *lines, ports []port) *packetSwitch {
 	return s
 }
 
-// read takes in what a node sends, until its port is closed.
+// read forwards a node's packets until its port is closed.
 func (s *packetSwitch) read(from port) {
 	buffer := make([]byte, largestPacket)
 	for {
@@ -76,7 +72,7 @@ func (s *packetSwitch) portOf(address netip.Addr) *port {
 	return &s.ports[at]
 }
 
-// forward decides what becomes of a packet, and delivers all that is due.
+// forward decides a packet's fate and delivers all packets that are due.
 func (s *packetSwitch) forward(r route, to *port, packet []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -85,23 +81,23 @@ func (s *packetSwitch) forward(r route, to *port, packet []byte) {
 	s.note(touched)
 	for _, at := range fate.arrivals {
 		s.sent++
-		p := parcel{at: at, number: s.sent, route: r, to: to, packet: slices.Clone(packet)}
+		p := transit{at: at, number: s.sent, route: r, to: to, packet: slices.Clone(packet)}
 		if fate.reset {
 			p.packet = reset(p.packet)
 		}
 		if fate.flip >= 0 {
 			flip(p.packet, fate.flip)
 		}
-		heap.Push(&s.underWay, p)
+		heap.Push(&s.inFlight, p)
 	}
 	s.flush(now)
-	if len(s.underWay) > 0 {
-		s.hurry()
+	if len(s.inFlight) > 0 {
+		s.wakeDeliver()
 	}
 }
 
-// SetLink implements nemesis.Links. What waits in the line's queue goes on at
-// once, in the order in which it was sent, or is lost in a cut.
+// SetLink implements nemesis.Links. The line's queued packets are delivered at once and in order,
+// or dropped if it is now cut.
 func (s *packetSwitch) SetLink(from, to string, link nemesis.Link) error {
 	if err := s.lines.SetLink(from, to, link); err != nil {
 		return err
@@ -109,30 +105,29 @@ func (s *packetSwitch) SetLink(from, to string, link nemesis.Link) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	for i := range s.underWay {
-		if s.underWay[i].route == (route{from, to}) {
-			s.underWay[i].at = now
+	for i := range s.inFlight {
+		if s.inFlight[i].route == (route{from, to}) {
+			s.inFlight[i].at = now
 		}
 	}
-	heap.Init(&s.underWay)
+	heap.Init(&s.inFlight)
 	s.flush(now)
 	return nil
 }
 
-// hurry makes deliver look again. It does not wait: one piece of news is enough
-// for any number of packets.
-func (s *packetSwitch) hurry() {
+// wakeDeliver wakes deliver without blocking. One signal covers any number of packets.
+func (s *packetSwitch) wakeDeliver() {
 	select {
-	case s.news <- struct{}{}:
+	case s.wake <- struct{}{}:
 	default:
 	}
 }
 
-// flush delivers what is due. A packet that cannot be written is lost, as
-// packets are. The caller holds mu, which keeps the order.
+// flush delivers the packets that are due, and drops any that cannot be written. The caller holds
+// mu, which preserves the order.
 func (s *packetSwitch) flush(now time.Time) {
-	for len(s.underWay) > 0 && !s.underWay[0].at.After(now) {
-		p := heap.Pop(&s.underWay).(parcel)
+	for len(s.inFlight) > 0 && !s.inFlight[0].at.After(now) {
+		p := heap.Pop(&s.inFlight).(transit)
 		cut := s.all[p.route].link.Cut
 		s.note(cut)
 		if !cut {
@@ -150,7 +145,7 @@ func (s *packetSwitch) deliver() {
 			s.mu.Lock()
 			s.flush(time.Now())
 			s.mu.Unlock()
-		case <-s.news:
+		case <-s.wake:
 		case <-s.closed:
 			next.Stop()
 			return
@@ -159,20 +154,19 @@ func (s *packetSwitch) deliver() {
 	}
 }
 
-// idle is how long deliver waits when there is nothing to deliver: it is told
-// of what comes.
+// idle is how long deliver sleeps on an empty queue. A new packet wakes it.
 const idle = time.Hour
 
 func (s *packetSwitch) untilNext() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.underWay) == 0 {
+	if len(s.inFlight) == 0 {
 		return idle
 	}
-	return time.Until(s.underWay[0].at)
+	return time.Until(s.inFlight[0].at)
 }
 
-// close closes the ports, and loses what is under way.
+// close closes the ports and drops the packets in flight.
 func (s *packetSwitch) close() error {
 	close(s.closed)
 	var problems []error
@@ -181,4 +175,37 @@ func (s *packetSwitch) close() error {
 	}
 	s.running.Wait()
 	return errors.Join(problems...)
+}
+
+// transit is a packet in flight.
+type transit struct {
+	at     time.Time
+	number uint64
+	route  route
+	to     *port
+	packet []byte
+}
+
+// transitHeap is a heap of packets, ordered by arrival time and then by send order.
+type transitHeap []transit
+
+func (p transitHeap) Len() int      { return len(p) }
+func (p transitHeap) Swap(i, j int) { p[i], p[j] = p[j], p[i] }
+func (p transitHeap) Less(i, j int) bool {
+	if p[i].at.Equal(p[j].at) {
+		return p[i].number < p[j].number
+	}
+	return p[i].at.Before(p[j].at)
+}
+
+// Push implements heap.Interface.
+func (p *transitHeap) Push(x any) { *p = append(*p, x.(transit)) }
+
+// Pop implements heap.Interface.
+func (p *transitHeap) Pop() any {
+	last := len(*p) - 1
+	x := (*p)[last]
+	(*p)[last] = transit{}
+	*p = (*p)[:last]
+	return x
 }

@@ -14,7 +14,7 @@ import (
 	"example.com/gstate/jepsen-like/nemesis"
 )
 
-// socket is the end of a port at which a test plays the node.
+// socket is the node's side of a port.
 type socket struct {
 	address netip.Addr
 	out     chan []byte
@@ -32,7 +32,7 @@ func (s *socket) Read(buffer []byte) (int, error) {
 	return copy(buffer, packet), nil
 }
 
-// Write takes what comes for the node.
+// Write records a packet for the node.
 func (s *socket) Write(packet []byte) (int, error) {
 	s.got = append(s.got, fmt.Sprintf("%v %s", time.Since(s.start), packet[headerBytes:]))
 	return len(packet), nil
@@ -57,7 +57,7 @@ func ipv4(to netip.Addr, text string) []byte {
 	return append(header, text...)
 }
 
-// onSwitch plays a test with three nodes on a switch, in virtual time.
+// onSwitch runs a test with three nodes on a switch, in virtual time.
 func onSwitch(t *testing.T, play func(t *testing.T, s *packetSwitch, a, b, c *socket)) {
 	synctest.Test(t, func(t *testing.T) {
 		var ports []port
@@ -71,7 +71,7 @@ func onSwitch(t *testing.T, play func(t *testing.T, s *packetSwitch, a, b, c *so
 		}
 		s := newSwitch(newLines(ids, 1), ports)
 		play(t, s, sockets[0], sockets[1], sockets[2])
-		// The bubble fails the test if a goroutine of the switch goes on.
+		// The bubble fails the test if a goroutine of the switch leaks.
 		if err := s.close(); err != nil {
 			t.Error(err)
 		}
@@ -91,7 +91,7 @@ func set(t *testing.T, s *packetSwitch, from, to string, link nemesis.Link) {
 	}
 }
 
-// expect compares what has come for a node.
+// expect checks the packets that a node received.
 func expect(t *testing.T, s *socket, want ...string) {
 	t.Helper()
 	if !slices.Equal(s.got, want) {
@@ -99,7 +99,7 @@ func expect(t *testing.T, s *socket, want ...string) {
 	}
 }
 
-func TestAPacketGoesToItsAddressAlone(t *testing.T) {
+func TestPacketReachesOnlyItsDestination(t *testing.T) {
 	onSwitch(t, func(t *testing.T, s *packetSwitch, a, b, c *socket) {
 		a.send(b, "hello")
 		b.send(a, "hi")
@@ -109,7 +109,7 @@ func TestAPacketGoesToItsAddressAlone(t *testing.T) {
 	})
 }
 
-func TestWhatIsForNoNodeIsDropped(t *testing.T) {
+func TestPacketForUnknownAddressIsDropped(t *testing.T) {
 	onSwitch(t, func(t *testing.T, s *packetSwitch, a, b, c *socket) {
 		six := ipv4(b.address, "version 6")
 		six[0] = 0x60
@@ -120,12 +120,12 @@ func TestWhatIsForNoNodeIsDropped(t *testing.T) {
 		expect(t, a)
 		expect(t, b, "0s hello")
 		if s.Touched() > 0 {
-			t.Errorf("%d packets are taken for touched by faults", s.Touched())
+			t.Errorf("%d packets count as affected by faults", s.Touched())
 		}
 	})
 }
 
-func TestACutIsOneWay(t *testing.T) {
+func TestCutIsOneWay(t *testing.T) {
 	onSwitch(t, func(t *testing.T, s *packetSwitch, a, b, c *socket) {
 		set(t, s, "a", "b", nemesis.Link{Cut: true})
 		a.send(b, "lost")
@@ -157,7 +157,7 @@ func TestDelayedPacketsArriveInTimeAndInOrder(t *testing.T) {
 	})
 }
 
-func TestACutLosesWhatIsUnderWay(t *testing.T) {
+func TestCutDropsPacketsInFlight(t *testing.T) {
 	onSwitch(t, func(t *testing.T, s *packetSwitch, a, b, c *socket) {
 		set(t, s, "a", "b", nemesis.Link{Delay: 100 * time.Millisecond})
 		set(t, s, "c", "b", nemesis.Link{Delay: 100 * time.Millisecond})
@@ -172,7 +172,7 @@ func TestACutLosesWhatIsUnderWay(t *testing.T) {
 	})
 }
 
-func TestAHealedLineDeliversAtOnceWhatWasUnderWay(t *testing.T) {
+func TestHealedLineDeliversAtOnce(t *testing.T) {
 	onSwitch(t, func(t *testing.T, s *packetSwitch, a, b, c *socket) {
 		set(t, s, "a", "b", nemesis.Link{Delay: time.Hour})
 		a.send(b, "one")
@@ -185,7 +185,7 @@ func TestAHealedLineDeliversAtOnceWhatWasUnderWay(t *testing.T) {
 	})
 }
 
-func TestADoubledPacketArrivesTwice(t *testing.T) {
+func TestDuplicatedPacketArrivesTwice(t *testing.T) {
 	onSwitch(t, func(t *testing.T, s *packetSwitch, a, b, c *socket) {
 		set(t, s, "a", "b", nemesis.Link{Duplicate: 1})
 		a.send(b, "again")
@@ -193,7 +193,7 @@ func TestADoubledPacketArrivesTwice(t *testing.T) {
 	})
 }
 
-func TestAReorderedPacketArrivesAfterTheNext(t *testing.T) {
+func TestReorderedPacketArrivesAfterNext(t *testing.T) {
 	onSwitch(t, func(t *testing.T, s *packetSwitch, a, b, c *socket) {
 		set(t, s, "a", "b", nemesis.Link{Reorder: 1})
 		set(t, s, "c", "b", nemesis.Link{Delay: time.Millisecond})
@@ -206,7 +206,7 @@ func TestAReorderedPacketArrivesAfterTheNext(t *testing.T) {
 	})
 }
 
-func TestACorruptedPacketHasOneOtherBitBehindItsHeader(t *testing.T) {
+func TestCorruptionFlipsOnePayloadBit(t *testing.T) {
 	onSwitch(t, func(t *testing.T, s *packetSwitch, a, b, c *socket) {
 		set(t, s, "a", "b", nemesis.Link{Corrupt: 1})
 		seen := map[string]bool{}
@@ -234,7 +234,7 @@ func onesOf(bytes []byte) int {
 	return n
 }
 
-func TestAPacketWithoutABodyIsNotCorrupted(t *testing.T) {
+func TestEmptyPacketIsNotCorrupted(t *testing.T) {
 	packet := ipv4(netip.MustParseAddr("10.0.0.1"), "")
 	before := bytes.Clone(packet)
 	if flip(packet, 7); !bytes.Equal(packet, before) {
@@ -242,7 +242,7 @@ func TestAPacketWithoutABodyIsNotCorrupted(t *testing.T) {
 	}
 }
 
-func TestALinkOfAnUnknownNodeIsRefused(t *testing.T) {
+func TestLinkOfUnknownNodeIsRejected(t *testing.T) {
 	onSwitch(t, func(t *testing.T, s *packetSwitch, _, _, _ *socket) {
 		for _, names := range [][2]string{{"a", "z"}, {"z", "a"}, {"a", "a"}} {
 			if err := s.SetLink(names[0], names[1], nemesis.Link{Cut: true}); !errors.Is(err, ErrUnknownNode) {

@@ -4,5 +4,5 @@ package scratch
 
 import "syscall"
 
-// apart changes nothing here.
+// apart returns nil on this system.
 func apart() *syscall.SysProcAttr { return nil }

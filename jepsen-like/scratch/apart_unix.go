@@ -4,6 +4,5 @@ package scratch
 
 import "syscall"
 
-// apart puts a process into a group of its own: neither an interrupt from a
-// terminal nor a kill of the program's group reaches it.
+// apart gives a process its own group, so that signals to the program's group do not reach it.
 func apart() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }

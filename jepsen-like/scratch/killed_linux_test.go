@@ -10,10 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestAFolderIsRemovedWhenItsProgramIsKilled kills all that is in the program's
-// group, as a terminal or a supervisor does.
-func TestAFolderIsRemovedWhenItsProgramIsKilled(t *testing.T) {
-	// The shell becomes a child of ours, whose end can be waited for.
+// The test kills the program's whole process group, as a terminal or a supervisor does.
+func TestDirectoryIsRemovedAfterKill(t *testing.T) {
+	// Adopt the shell, so that the test can wait for it.
 	must(t, unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0))
 	defer func() { must(t, unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 0, 0, 0, 0)) }()
 	parent := t.TempDir()
@@ -32,11 +31,11 @@ func TestAFolderIsRemovedWhenItsProgramIsKilled(t *testing.T) {
 	_, err = fmt.Sscan(line, &sweeper)
 	must(t, err)
 	if made, err := os.ReadDir(parent); err != nil || len(made) != 1 {
-		t.Fatalf("%d folders, error %v", len(made), err)
+		t.Fatalf("%d directories, error %v", len(made), err)
 	}
 	must(t, unix.Kill(-program.Process.Pid, unix.SIGKILL))
 	if err := program.Wait(); err == nil || err.Error() != "signal: killed" {
-		t.Fatalf("the program has ended by itself: %v", err)
+		t.Fatalf("the program exited by itself: %v", err)
 	}
 	_, err = unix.Wait4(sweeper, nil, 0, nil)
 	must(t, err)

@@ -13,8 +13,7 @@ import (
 	"example.com/gstate/jepsen-like/disk"
 )
 
-// flusherFile names the file that this test binary flushes, again and again, when
-// it is set.
+// flusherFile, if set, names a file that this test binary syncs repeatedly.
 const flusherFile = "DISK_TEST_FLUSHER_FILE"
 
 func TestMain(m *testing.M) {
@@ -24,8 +23,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// playFlusher flushes the file for each line of its input, and says how that went
-// and how long it took.
+// playFlusher syncs the file once per input line, and prints the result and the duration.
 func playFlusher(path string) int {
 	file, err := os.Create(path)
 	if err != nil {
@@ -39,7 +37,7 @@ func playFlusher(path string) int {
 	return 0
 }
 
-// flusher is such a process.
+// flusher is a process that runs playFlusher.
 type flusher struct {
 	t       *testing.T
 	command *exec.Cmd
@@ -77,8 +75,7 @@ func (f *flusher) flush() (ok bool, took time.Duration) {
 	return ok, time.Duration(micros) * time.Microsecond
 }
 
-// canHinder reports whether flushes can be hindered here. Where they cannot, the
-// error has to say so.
+// canHinder reports whether fsync faults are available. If not, the error must say so.
 func canHinder(t *testing.T) bool {
 	t.Helper()
 	err := disk.CanHinder()
@@ -88,7 +85,7 @@ func canHinder(t *testing.T) bool {
 	return err == nil
 }
 
-func TestHinderedFlushesFailOrLastLongerAndAreCounted(t *testing.T) {
+func TestHinderFailsDelaysAndCountsFlushes(t *testing.T) {
 	if !canHinder(t) {
 		return
 	}
@@ -110,14 +107,14 @@ func TestHinderedFlushesFailOrLastLongerAndAreCounted(t *testing.T) {
 				t.Errorf("%d flushes are counted, want 3; error %v", touched, err)
 			}
 			if ok, _ := f.flush(); !ok {
-				t.Error("flushes still fail when it has ended")
+				t.Error("flushes still fail after End")
 			}
 		})
 	}
 }
 
-// TestAHindranceEndsWithItsProcess, also one that ends at the same moment.
-func TestAHindranceEndsWithItsProcess(t *testing.T) {
+// The process may also exit concurrently with End.
+func TestHindranceEndsWithItsProcess(t *testing.T) {
 	if !canHinder(t) {
 		return
 	}
@@ -133,7 +130,7 @@ func TestAHindranceEndsWithItsProcess(t *testing.T) {
 	}
 }
 
-func TestAProcessThatHasEndedCannotBeHindered(t *testing.T) {
+func TestHinderFailsForExitedProcess(t *testing.T) {
 	if !canHinder(t) {
 		return
 	}
@@ -145,7 +142,7 @@ func TestAProcessThatHasEndedCannotBeHindered(t *testing.T) {
 	}
 }
 
-func TestNobodyWaitsForADiskThatIsSound(t *testing.T) {
+func TestNoThreadWaitsForHealthyDisk(t *testing.T) {
 	f := newFlusher(t)
 	if n := disk.Waiting(f.command.Process.Pid); n != 0 {
 		t.Errorf("%d threads wait", n)

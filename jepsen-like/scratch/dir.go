@@ -10,26 +10,25 @@ import (
 	"path/filepath"
 )
 
-// sweep waits for a line, and without one removes the folder: the program has
-// ended. Processes that die with it may still write for a moment.
+// sweep removes the directory if its input is closed without a line, which means that the program
+// has exited. It retries because dying children may still write.
 const sweep = `read -r line && exit
 tries=30
 until rm -rf -- "$1" || [ $((tries -= 1)) -eq 0 ]; do
 	sleep 1
 done`
 
-// Folder is one folder.
+// Folder is a temporary directory. It is not safe for concurrent use.
 type Folder struct {
 	path string
-	// sweeper is the shell, nil where there is none, or when the folder is not to be
-	// swept any more; line is its input.
+	// sweeper is the shell, or nil if there is none or the directory is kept. line is its input.
 	sweeper *exec.Cmd
 	line    io.WriteCloser
 }
 
-// Make makes a folder in a parent, or without one in the folder for temporary
-// files. Its name begins with the prefix and is always as long: that decides what
-// lies where in the memory of a program in it, and so whether this repeats itself.
+// Make creates a directory in parent, or in the temporary directory if parent is empty. Its name is
+// the prefix and a suffix of fixed length, because the length of paths affects a simulation's
+// memory layout and thus its determinism.
 func Make(parent, prefix string) (*Folder, error) {
 	if parent == "" {
 		parent = os.TempDir()
@@ -40,7 +39,7 @@ func Make(parent, prefix string) (*Folder, error) {
 	}
 	f := &Folder{path: path}
 	if err := f.watch(); err != nil {
-		return nil, errors.Join(fmt.Errorf("watching over %s: %w", path, err), os.RemoveAll(path))
+		return nil, errors.Join(fmt.Errorf("starting the cleanup process for %s: %w", path, err), os.RemoveAll(path))
 	}
 	return f, nil
 }
@@ -64,11 +63,10 @@ func (f *Folder) watch() error {
 	return nil
 }
 
-// Path returns where the folder is.
+// Path returns the directory's path.
 func (f *Folder) Path() string { return f.path }
 
-// Keep makes the folder one like all others. It waits until nothing watches over
-// it any more, which takes no time. Further calls do nothing.
+// Keep cancels the automatic removal. It is idempotent.
 func (f *Folder) Keep() error {
 	if f.sweeper == nil {
 		return nil
@@ -77,13 +75,12 @@ func (f *Folder) Keep() error {
 	err = errors.Join(err, f.line.Close(), f.sweeper.Wait())
 	f.sweeper = nil
 	if err != nil {
-		return fmt.Errorf("ending the watch over %s: %w", f.path, err)
+		return fmt.Errorf("stopping the cleanup process for %s: %w", f.path, err)
 	}
 	return nil
 }
 
-// Remove removes the folder with all that is in it, and waits for that. A folder
-// that was kept is removed too.
+// Remove removes the directory with its content, even if it was kept.
 func (f *Folder) Remove() error {
 	return errors.Join(os.RemoveAll(f.path), f.Keep())
 }

@@ -13,26 +13,24 @@ import (
 	"time"
 )
 
-// Flushes is how a process fares that flushes what it has written (fsync,
-// fdatasync).
+// Flushes describes the faults of a process's fsync and fdatasync calls.
 type Flushes struct {
-	// Delay is how much longer each flush takes.
+	// Delay is added to each call.
 	Delay time.Duration
-	// Fail makes each fail with an I/O error, without flushing anything.
+	// Fail makes each call return EIO without syncing.
 	Fail bool
 }
 
-// Hindrance is in the way of a process. Make one with Hinder.
+// Hindrance is an active injection of fsync faults. Create one with Hinder.
 type Hindrance struct {
 	tracer *exec.Cmd
-	// touched is how many flushes were hindered. It may be read when done is
-	// closed: the tracer has ended then.
+	// touched counts the affected calls. It may be read once done is closed.
 	touched int
 	done    chan struct{}
 }
 
-// Hinder makes the flushes of a running process go like this until End, or until
-// the process ends. It does so as a debugger: with strace.
+// Hinder attaches strace to a process and injects the faults until End is called or the process
+// exits.
 func Hinder(pid int, flushes Flushes) (*Hindrance, error) {
 	tool, err := findTool("strace")
 	if err != nil {
@@ -55,8 +53,8 @@ func Hinder(pid int, flushes Flushes) (*Hindrance, error) {
 	return h, nil
 }
 
-// run starts the tracer and reads its output until it ends. The kernel kills the
-// tracer with the thread that has started it, so this one stays as long.
+// run starts the tracer and reads its output. The kernel kills the tracer when the starting thread
+// exits, so run keeps that thread.
 func (h *Hindrance) run(lines *bufio.Scanner, attached chan<- error) {
 	defer close(h.done)
 	runtime.LockOSThread()
@@ -65,7 +63,7 @@ func (h *Hindrance) run(lines *bufio.Scanner, attached chan<- error) {
 		attached <- err
 		return
 	}
-	// The first line says that all threads are held, or why they are not.
+	// The first line confirms that all threads are attached, or gives the error.
 	if lines.Scan() && strings.Contains(lines.Text(), " attached") {
 		attached <- nil
 	} else {
@@ -77,11 +75,11 @@ func (h *Hindrance) run(lines *bufio.Scanner, attached chan<- error) {
 			h.touched++
 		}
 	}
-	// The status is that of a kill, or of a process that has ended.
+	// The tracer was killed, or its process exited.
 	_ = h.tracer.Wait()
 }
 
-// injection is the injection in the words of strace.
+// injection returns the argument of strace's --inject.
 func (f Flushes) injection() string {
 	text := "fsync,fdatasync"
 	if f.Delay > 0 {
@@ -93,9 +91,8 @@ func (f Flushes) injection() string {
 	return text
 }
 
-// End lets the flushes go well again, and returns how many were hindered. The
-// tracer is killed: when it is asked to end, it waits for ever for a process that
-// is just ending. The kernel lets go of whom it held.
+// End stops the injection and returns the number of affected calls. It kills the tracer, which on
+// SIGTERM would wait forever for an exiting process. The kernel then detaches the process.
 func (h *Hindrance) End() (touched int, err error) {
 	err = h.tracer.Process.Kill()
 	<-h.done
@@ -105,10 +102,9 @@ func (h *Hindrance) End() (touched int, err error) {
 	return h.touched, err
 }
 
-// CanHinder returns nil, or an error that matches ErrUnavailable: there is no
-// strace, or it is not allowed to do that.
+// CanHinder returns an error matching ErrUnavailable if strace is missing or may not trace.
 var CanHinder = sync.OnceValue(func() error {
-	// It is tried on a process that waits for its input.
+	// Try it on a process that waits for input.
 	victim := exec.Command("cat")
 	input, err := victim.StdinPipe()
 	if err == nil {

@@ -10,8 +10,7 @@ import (
 	"testing"
 )
 
-// parentVariable tells a process of this program that it is the one that makes a
-// folder and waits for its end, and where.
+// parentVariable, if set, makes this test binary create a directory there and wait to be killed.
 const parentVariable = "SCRATCH_TEST_PARENT"
 
 func TestMain(m *testing.M) {
@@ -21,9 +20,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// makeAndWait makes a folder with something in it, prints the process that
-// watches over it, and waits until it is killed, or nobody is left to do that.
-// It returns the exit status.
+// makeAndWait creates a directory with a file, prints its sweeper's process ID, and waits until it
+// is killed or orphaned. It returns the exit status.
 func makeAndWait(parent string) int {
 	f, err := Make(parent, "run-")
 	if err == nil {
@@ -45,31 +43,31 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func TestRemovedFoldersAreGone(t *testing.T) {
+func TestRemove(t *testing.T) {
 	f, err := Make(t.TempDir(), "run-")
 	must(t, err)
 	must(t, os.WriteFile(filepath.Join(f.Path(), "file"), []byte("x"), 0o600))
 	must(t, f.Remove())
 	if _, err := os.Stat(f.Path()); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("the folder is there, error %v", err)
+		t.Errorf("the directory is there, error %v", err)
 	}
 }
 
-func TestKeptFoldersStay(t *testing.T) {
+func TestKeep(t *testing.T) {
 	f, err := Make(t.TempDir(), "run-")
 	must(t, err)
-	must(t, f.Keep()) // the shell has ended, and has not removed it
+	must(t, f.Keep()) // the shell has exited without removing it
 	if _, err := os.Stat(f.Path()); err != nil {
 		t.Error(err)
 	}
 	must(t, f.Keep())
 	must(t, f.Remove())
 	if _, err := os.Stat(f.Path()); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("the folder is there after its removal, error %v", err)
+		t.Errorf("the directory is there after its removal, error %v", err)
 	}
 }
 
-func TestAFolderThatCannotBeMade(t *testing.T) {
+func TestMakeError(t *testing.T) {
 	if _, err := Make(filepath.Join(t.TempDir(), "none"), "run-"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("error %v", err)
 	}
