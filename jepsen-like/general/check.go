@@ -15,7 +15,7 @@ import (
 type Report struct {
 	// Findings has the first violation of each episode.
 	Findings []checker.Finding
-	// Foreign tells the other checkers which revisions the workload accounts for.
+	// Foreign reports to the other checkers which revisions the workload accounts for.
 	Foreign checker.Foreign
 	// The counts say how much was checked. Abandoned episodes are checked up to their
 	// last known revision.
@@ -74,10 +74,10 @@ func (r *Report) checkEpisode(name string, events []*history.Event) (*history.Ev
 		}
 	}
 	horizon := uint64(math.MaxUint64)
-	if t.doubts > 0 || t.expiring() != nil {
+	if t.indeterminate > 0 || t.expiring() != nil {
 		r.Abandoned++
-		// Each doubtful write may take a revision, and so may the expiry of a lease.
-		horizon, r.Foreign.Most = t.known, r.Foreign.Most+uint64(t.doubts)+1
+		// Each indeterminate write may take a revision, and so may the expiry of a lease.
+		horizon, r.Foreign.Most = t.known, r.Foreign.Most+uint64(t.indeterminate)+1
 	}
 	for _, c := range t.changes {
 		// Leases that expire together share a revision.
@@ -106,13 +106,13 @@ func (r *Report) checkStep(t *timeline, step Step) error {
 		return errors.New(step.Mismatch)
 	case step.Discard:
 		r.Foreign.Most++
-		t.doubts++
+		t.indeterminate++
 	case step.Read != nil:
 		r.Reads++
 		return t.read(*step.Read)
 	case step.Probe != nil:
 		if got := step.Probe.Reply; got.code() != step.Probe.Want || got.Status != statuses[step.Probe.Want] {
-			return fmt.Errorf("the request %s has status %d %s, want %s", step.Probe.Name, got.Status, got.code(), step.Probe.Want)
+			return fmt.Errorf("the request %s returned status %d %s, want %s", step.Probe.Name, got.Status, got.code(), step.Probe.Want)
 		}
 	default:
 		r.Writes += len(step.Writes)

@@ -41,7 +41,7 @@ func check(steps string) Report {
 	return Check(events)
 }
 
-func TestCheckAcceptsACorrectHistory(t *testing.T) {
+func TestCheckAcceptsCorrectHistory(t *testing.T) {
 	report := check(correct)
 	if len(report.Findings) > 0 {
 		t.Fatal(report.Findings)
@@ -77,7 +77,7 @@ func TestCheckRejectsWrongHistories(t *testing.T) {
 		{"wrong reason", `"reasons":["transaction"]`, `"reasons":["write"]`, "the reasons are"},
 		{"wrong change", `"old":1,"new":3`, `"old":2,"new":3`, "changes[0].old is 2"},
 		{"expulsion not reported", `"expelled":`, `"other":`, "does not report"},
-		{"expulsion invented", `"data":{"revision":4}`, `"data":{"revision":4,"expelled":[{"path":"general.e.d.k","revision":4,"reason":"lease"}]}`, "which is not so"},
+		{"expulsion invented", `"data":{"revision":4}`, `"data":{"revision":4,"expelled":[{"path":"general.e.d.k","revision":4,"reason":"lease"}]}`, "which has not happened"},
 		{"wrong patch", `"path":"/a/x","value":3`, `"path":"/k","value":3`, "patched"},
 		{"mismatch in the Go API", `{"probe":`, `{"mismatch":"a view is stale","probe":`, "a view is stale"},
 	} {
@@ -128,7 +128,7 @@ func TestCheckOfPutAndRemoveAt(t *testing.T) {
 	}
 }
 
-func TestCheckRejectsAWatchThatStalls(t *testing.T) {
+func TestCheckRejectsStalledWatch(t *testing.T) {
 	lines := strings.Split(strings.TrimSpace(correct), "\n")
 	findings := check(strings.Join(append(lines[:4:4], `{"watch":{"watcher":0,"stalled":true}}`), "\n")).Findings
 	if len(findings) != 1 || !strings.Contains(findings[0].Text, "stayed at revision 1") {
@@ -136,7 +136,7 @@ func TestCheckRejectsAWatchThatStalls(t *testing.T) {
 	}
 }
 
-func TestCheckRejectsAGapInRetainedHistory(t *testing.T) {
+func TestCheckRejectsGapInRetainedHistory(t *testing.T) {
 	for _, gap := range []struct{ delivery, event string }{
 		{"every", `"data":{"revision":4,"result":{"a":{"x":3},"k":0},"exists":true,"synced":true,"reset":true}`},
 		{"end-when-slow", `"name":"error","data":{"code":"slow"}`},

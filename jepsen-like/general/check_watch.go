@@ -28,11 +28,11 @@ type watcherModel struct {
 	results map[int]result
 
 	options Options
-	// seen is the revision of the last event, and told that of the last one other
-	// than a progress mark. Both start at options.Since.
-	seen, told    uint64
-	first, synced bool
-	beyond        bool
+	// seen is the revision of the last event, and delivered that of the last one other than a
+	// progress mark. Both start at options.Since.
+	seen, delivered uint64
+	first, synced   bool
+	beyond          bool
 }
 
 func (w *watcherModel) resultAfter(n int) result {
@@ -53,12 +53,12 @@ func (w *watcherModel) changed(n int) bool {
 
 func (w *watcherModel) check(entry Watch) error {
 	if entry.Open != nil {
-		w.options, w.seen, w.told = *entry.Open, entry.Open.Since, entry.Open.Since
+		w.options, w.seen, w.delivered = *entry.Open, entry.Open.Since, entry.Open.Since
 		w.first, w.synced, w.beyond = true, false, w.seen > w.horizon
 		return nil
 	}
 	if entry.Stalled {
-		if w.synced && !w.beyond && w.doubts == 0 && !oracle.Equal(w.resultAt(w.seen), w.resultAt(w.known)) {
+		if w.synced && !w.beyond && w.indeterminate == 0 && !oracle.Equal(w.resultAt(w.seen), w.resultAt(w.known)) {
 			return fmt.Errorf("a watch stayed at revision %d for %v without faults, but its result has changed", w.seen, stallTimeout)
 		}
 		return nil
@@ -69,7 +69,7 @@ func (w *watcherModel) check(entry Watch) error {
 	}
 	e.Name = entry.Name
 	if entry.Retained && (e.Reset || e.Code == "slow") {
-		return fmt.Errorf("a watch reports a gap after revision %d, but a member has the changes", w.seen)
+		return fmt.Errorf("a watch reported a gap after revision %d, although a member retains the changes", w.seen)
 	}
 	if e.Name == client.ErrorEvent {
 		if (Reply{Body: oracle.Value{V: map[string]any{"code": e.Code}}}).unserved() || e.Code == "slow" && w.options.Delivery == "end-when-slow" {
@@ -85,7 +85,7 @@ func (w *watcherModel) check(entry Watch) error {
 	}
 	w.seen, w.first, w.synced = e.Revision, false, w.synced || e.Synced
 	if e.Name != client.ProgressEvent {
-		w.told = e.Revision
+		w.delivered = e.Revision
 	}
 	return nil
 }
@@ -262,7 +262,7 @@ func (w *watcherModel) checkReasons(e event) error {
 	var possible []string
 	exact := w.fresh(e) || e.Synced || e.Name != "" || w.every()
 	if last := w.index(e.Revision); !w.fresh(e) && !e.Synced && e.Name == "" && last > 0 {
-		from := min(w.index(w.told), last)
+		from := min(w.index(w.delivered), last)
 		if w.every() {
 			from = last - 1
 		}
@@ -298,14 +298,14 @@ func (w *watcherModel) checkExpelled(e event) error {
 			}
 			want := client.Expelled{Path: gone.Path.String(), Revision: c.revision, Reason: gone.Reason}
 			if !reported[want] && !gone.Optional && w.every() && c.revision == e.Revision && e.Name == "" && !e.Synced && !e.Reset {
-				return fmt.Errorf("the event does not report that %v was expelled", want)
+				return fmt.Errorf("the event does not report that %v was deleted automatically", want)
 			}
 			delete(reported, want)
 		}
 	}
 	for _, gone := range e.Expelled {
 		if reported[gone] {
-			return fmt.Errorf("the event reports that %v was expelled, which is not so since revision %d", gone, w.seen)
+			return fmt.Errorf("the event reports that %v was deleted automatically, which has not happened since revision %d", gone, w.seen)
 		}
 	}
 	return nil

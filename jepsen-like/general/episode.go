@@ -15,9 +15,9 @@ import (
 const (
 	readTimeout  = 300 * time.Millisecond
 	writeTimeout = time.Second
-	// hastyTimeout often ends a write before its outcome is known.
-	hastyTimeout = 3 * time.Millisecond
-	// attempts bounds the questions for an outcome, and the tries to delete a subtree.
+	// shortTimeout often ends a write before its outcome is known.
+	shortTimeout = 3 * time.Millisecond
+	// attempts bounds the lookups of an outcome, and the attempts to delete a subtree.
 	attempts = 5
 	// expiryPolls bounds the reads that wait for a short lease to expire.
 	expiryPolls = 40
@@ -89,7 +89,7 @@ func (e *episode) playSteps(ctx, working context.Context) {
 
 // certain reports whether the model knows the present state.
 func (e *episode) certain() bool {
-	return !e.broken && e.model.doubts == 0 && e.model.expiring() == nil
+	return !e.broken && e.model.indeterminate == 0 && e.model.expiring() == nil
 }
 
 func (e *episode) step(ctx context.Context) {
@@ -141,7 +141,7 @@ func (e *episode) write(ctx context.Context, writes ...Write) {
 		writes[i].Level = e.draw.level
 		m, timeout := e.draw.writeRequest(w), writeTimeout
 		if e.draw.oneIn(25) {
-			timeout = hastyTimeout
+			timeout = shortTimeout
 		}
 		sending.Go(func() { writes[i].Reply = e.send(ctx, e.node, m, timeout) })
 	}
@@ -160,7 +160,7 @@ func (e *episode) write(ctx context.Context, writes ...Write) {
 	e.broken = e.model.write(writes) != nil
 }
 
-// resolve returns the outcome of a write, or unknown if no node can tell it.
+// resolve returns the outcome of a write, or unknown if no node can report it.
 func (e *episode) resolve(ctx context.Context, id string, unknown Reply) Reply {
 	for range attempts {
 		m := client.Message{Method: http.MethodPost, Path: "/v1/outcome", Query: url.Values{}, Body: []byte(oracle.Text(map[string]any{"write": id}))}
@@ -175,7 +175,7 @@ func (e *episode) resolve(ctx context.Context, id string, unknown Reply) Reply {
 
 // awaitExpiry reads until a short lease has expired, if one is running.
 func (e *episode) awaitExpiry(ctx context.Context) {
-	for polls := expiryPolls; polls > 0 && !e.broken && e.model.doubts == 0 && e.model.expiring() != nil && sleep(ctx, shortLease); polls-- {
+	for polls := expiryPolls; polls > 0 && !e.broken && e.model.indeterminate == 0 && e.model.expiring() != nil && sleep(ctx, shortLease); polls-- {
 		if !e.read(ctx, Read{Path: e.model.root}) || polls%8 == 0 {
 			e.node = pick(e.draw, e.Nodes...)
 			polls -= 4
@@ -205,18 +205,18 @@ func (e *episode) finish(ctx context.Context) {
 	}
 	if !e.certain() || e.model.state.Get(e.model.root) != nil {
 		for _, path := range []oracle.Path{e.draw.data(), e.model.root} {
-			e.insist(ctx, unconditional(clause("delete", path, nil)))
+			e.cleanUp(ctx, unconditional(clause("delete", path, nil)))
 		}
 	}
 	if e.draw.quotas {
 		for _, path := range e.draw.quotaPaths() {
-			e.insist(ctx, quotaWrite(path, oracle.Usage{}))
+			e.cleanUp(ctx, quotaWrite(path, oracle.Usage{}))
 		}
 	}
 }
 
-// insist tries a clean-up write on one node after another, without checking it.
-func (e *episode) insist(ctx context.Context, w Write) {
+// cleanUp tries a clean-up write on one node after another, without checking it.
+func (e *episode) cleanUp(ctx context.Context, w Write) {
 	at := slices.Index(e.Nodes, e.node)
 	for i := range attempts {
 		e.node = e.Nodes[(at+i)%len(e.Nodes)]

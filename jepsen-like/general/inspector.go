@@ -19,8 +19,8 @@ type Inspection struct {
 	State    oracle.State
 	// Root is the episode's subtree, and Data the child of it that the writes change.
 	Root, Data oracle.Path
-	// Queries are drawn anew for each inspection. Some suit an index of the children of
-	// Data by "a" or by the children themselves.
+	// Queries are drawn for each inspection. Some suit an index of the children of Data by "a" or
+	// by the children themselves.
 	Queries []oracle.Query
 }
 

@@ -21,8 +21,8 @@ type timeline struct {
 	changes []change
 	// known is the newest revision that a response has shown.
 	known uint64
-	// doubts counts the writes whose outcome stayed unknown.
-	doubts int
+	// indeterminate counts the writes whose outcome stayed unknown.
+	indeterminate int
 	// linked caches the result of links.
 	linked *bool
 }
@@ -62,7 +62,7 @@ func (t *timeline) advance(outcome oracle.Outcome, revision uint64) {
 // in the order of their revisions. A rejection must fit one of the states on the way.
 func (t *timeline) write(writes []Write) error {
 	if slices.ContainsFunc(writes, func(w Write) bool { return w.Reply.unknown() }) {
-		t.doubts += len(writes)
+		t.indeterminate += len(writes)
 		return nil
 	}
 	writes = slices.SortedStableFunc(slices.Values(writes), func(a, b Write) int { return cmp.Compare(a.Reply.revision(), b.Reply.revision()) })
@@ -150,8 +150,8 @@ func checkRejection(w Write, want oracle.Outcome, floor uint64) error {
 	return nil
 }
 
-// observe takes note of a served read. While a short lease runs, the workload only
-// gets the episode's root, whose "modified" reveals the revision of the expiry.
+// observe records a served read. While a short lease runs, the workload only gets the episode's
+// root, whose "modified" reveals the revision of the expiry.
 func (t *timeline) observe(r Read) {
 	modified, _ := r.Reply.field("modified").(int64)
 	if path := t.expiring(); path != nil && uint64(modified) > t.changes[len(t.changes)-1].revision {
@@ -189,7 +189,7 @@ func (t *timeline) read(r Read) error {
 	case want != nil && !r.Reply.succeeded():
 		return fmt.Errorf("a read failed with %d %s", r.Reply.Status, r.Reply.code())
 	case revision < floor:
-		return fmt.Errorf("a read shows revision %d, want at least %d", revision, floor)
+		return fmt.Errorf("stale read: got revision %d, want at least %d", revision, floor)
 	case want == nil:
 		return nil
 	}

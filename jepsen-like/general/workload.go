@@ -21,9 +21,9 @@ const clients = 4
 type Config struct {
 	Client   *client.Client
 	Recorder *history.Recorder
-	// Nodes are the ids of the nodes.
+	// Nodes are the IDs of the nodes.
 	Nodes []string
-	// Rate is how many steps a second all episodes together begin. It must be positive.
+	// Rate is the number of steps per second, over all episodes. It must be positive.
 	Rate int
 	// Random seeds the episodes.
 	Random *rand.Rand
@@ -37,7 +37,7 @@ type Config struct {
 	NewInspector func() Inspector
 }
 
-// Workload plays episodes. Make one with New.
+// Workload runs episodes. Create one with New.
 type Workload struct {
 	Config
 	lanes []*lane
@@ -61,9 +61,9 @@ func New(config Config) *Workload {
 	return w
 }
 
-// Run plays episodes until working ends, and then waits for them to finish, which
-// takes a few seconds at most. When ctx ends, requests in flight are cancelled. calm
-// says that there are no faults. Run may be called again after it has returned.
+// Run runs episodes until working is done, and then waits for them to finish, which takes a few
+// seconds at most. When ctx is done, requests in flight are cancelled. calm says that there are no
+// faults. Run may be called again after it has returned.
 func (w *Workload) Run(ctx, working context.Context, calm bool) {
 	var running sync.WaitGroup
 	for _, l := range w.lanes {
@@ -117,7 +117,7 @@ func (w *Workload) send(ctx context.Context, node string, m client.Message, time
 func (w *Workload) record(node string, step Step) {
 	text, err := json.Marshal(step)
 	if err != nil {
-		panic("general: a step without a JSON form: " + err.Error())
+		panic("general: cannot encode a step as JSON: " + err.Error())
 	}
 	w.Recorder.Step(node, step.Episode, text)
 }

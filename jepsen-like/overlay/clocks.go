@@ -23,8 +23,9 @@ var runtimeLocal string
 //go:embed _source/skew_hook.go
 var skewHook string
 
-// Clocks lets the clocks of a node's process go by a file that package skew
-// writes: what package time tells, and how long its timers take.
+// Clocks makes cmd/node read its clocks from a file that package skew writes. time.Now, time.Since
+// and time.Until are offset, and timers and tickers use the rate in effect when they are set. The
+// environment variable skew.Variable names the file; without it, the process uses the system clock.
 func Clocks() Set {
 	return Set{
 		Name: "clocks",
@@ -33,14 +34,19 @@ func Clocks() Set {
 			{"time", "skew_process.go", timeProcess},
 			{"example.com/gstate/cmd/node", "skew.go", nodeSkew},
 		},
-		Edits:    looks,
+		Edits:    clockReads,
 		Versions: supported(),
 	}
 }
 
-// LocalClocks lets each goroutine go by clocks of its own, which package skew gives
-// it, and which the goroutines that it starts inherit: so nodes of one process
-// differ in their clocks.
+// LocalClocks is like [Clocks], but per goroutine, so that the nodes of one process can have
+// different clocks. A goroutine that has entered a clock of package skew passes it on to the
+// goroutines that it starts and to its timer functions. time.Sleep, disks, transport/memnet and the
+// values sent on timer channels use the system clock.
+//
+// A bubble normally has no monotonic clock, but a local clock adds one, so that a jump of the wall
+// clock leaves durations unchanged. Times from different local clocks are not comparable: code
+// shared by nodes must use skew.SystemNow.
 func LocalClocks() Set {
 	return Set{
 		Name: "local clocks",
@@ -50,13 +56,13 @@ func LocalClocks() Set {
 			{"runtime", "skew.go", runtimeLocal},
 			{"example.com/gstate/jepsen-like/overlay/skew", "hook.go", skewHook},
 		},
-		Edits:    slices.Concat(looks, origin, inheritance, between),
+		Edits:    slices.Concat(clockReads, origin, inheritance, networkClock),
 		Versions: supported(),
 	}
 }
 
-// looks lets package time ask a skew where it asks the system.
-var looks = []Edit{
+// clockReads makes package time apply the skew wherever it reads the system clock.
+var clockReads = []Edit{
 	{
 		"time", "time.go",
 		"func Now() Time {\n	sec, nsec, mono := runtimeNow()\n",
@@ -89,8 +95,7 @@ var looks = []Edit{
 	},
 }
 
-// origin lets readings of a bubble's monotonic clock be the same in each process, also
-// where a time is printed.
+// origin makes a bubble's monotonic clock read the same in every process, also in printed times.
 var origin = []Edit{
 	{
 		"time", "time.go",
@@ -99,7 +104,7 @@ var origin = []Edit{
 	},
 }
 
-// inheritance gives a goroutine the skew of the one that has started it.
+// inheritance gives a goroutine the skew of its parent.
 var inheritance = []Edit{
 	{
 		"runtime", "runtime2.go",
@@ -123,13 +128,12 @@ var inheritance = []Edit{
 	},
 }
 
-// memnet is the network that lies between nodes.
+// memnet is the network between simulated nodes.
 const memnet = "example.com/gstate/transport/memnet"
 
-// between lets the network go by the clocks of the system, whatever those of the
-// node show that uses it. A deadline is given by the clock of the node, and lies as
-// far ahead by that of the system.
-var between = []Edit{
+// networkClock makes the network use the system clock, whatever the calling node's clock shows. A
+// deadline is converted to the same distance on the system clock.
+var networkClock = []Edit{
 	{
 		memnet, "flow.go",
 		"func (f *flow) send(s segment) {\n",

@@ -18,45 +18,45 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// watchmaker is a process that tells what its clocks show whenever it is asked.
-type watchmaker struct {
+// clockProcess is a process that prints its clocks on request.
+type clockProcess struct {
 	t       *testing.T
 	clock   *skew.Clock
 	ask     io.Writer
 	answers *bufio.Reader
 }
 
-// buildWatchmaker makes the node's program so that it does only this.
-func buildWatchmaker(t *testing.T) (binary string) {
+// buildClockProcess builds cmd/node so that it only prints its clocks.
+func buildClockProcess(t *testing.T) (binary string) {
 	t.Helper()
 	dir := t.TempDir()
-	source, err := os.ReadFile("testdata/clocks/watchmaker.go")
+	source, err := os.ReadFile("testdata/clocks/printclocks.go")
 	if err != nil {
 		t.Fatal(err)
 	}
 	const program = "example.com/gstate/cmd/node"
 	changed := newOverlay(t, overlay.Clocks(), overlay.Set{
-		Name:  "watchmaker",
-		Files: []overlay.File{{Package: program, Name: "watchmaker.go", Content: string(source)}},
-		Edits: []overlay.Edit{{Package: program, File: "main.go", Anchor: "func main() {\n", New: "func main() {\n	tellClocks()\n"}},
+		Name:  "printclocks",
+		Files: []overlay.File{{Package: program, Name: "printclocks.go", Content: string(source)}},
+		Edits: []overlay.Edit{{Package: program, File: "main.go", Anchor: "func main() {\n", New: "func main() {\n	printClocks()\n"}},
 	})
-	binary = filepath.Join(dir, "watchmaker")
+	binary = filepath.Join(dir, "printclocks")
 	if err := changed.Go(t.Context(), "build", "-o", binary, program); err != nil {
 		t.Fatal(err)
 	}
 	return binary
 }
 
-// startWatchmaker starts a process with a clock of its own.
-func startWatchmaker(t *testing.T) watchmaker {
+// startClockProcess starts a process with a clock of its own.
+func startClockProcess(t *testing.T) clockProcess {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "clock")
 	clock, err := skew.Create(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	// It ends with its input.
-	command := exec.Command(buildWatchmaker(t))
+	// It exits when its input is closed.
+	command := exec.Command(buildClockProcess(t))
 	command.Env = []string{skew.Variable + "=" + path}
 	command.Stderr = os.Stderr
 	ask, err := command.StdinPipe()
@@ -79,12 +79,11 @@ func startWatchmaker(t *testing.T) watchmaker {
 			t.Error(err)
 		}
 	})
-	return watchmaker{t, clock, ask, bufio.NewReader(answers)}
+	return clockProcess{t, clock, ask, bufio.NewReader(answers)}
 }
 
-// look returns how far the wall clock is ahead of ours, and how much has passed on
-// the monotonic clock since the process was started.
-func (w watchmaker) look(skew skew.Skew) (wall, monotonic time.Duration) {
+// look returns the offset of the process's wall clock, and its monotonic time since it started.
+func (w clockProcess) look(skew skew.Skew) (wall, monotonic time.Duration) {
 	w.t.Helper()
 	if err := w.clock.Set(skew); err != nil {
 		w.t.Fatal(err)
@@ -94,7 +93,7 @@ func (w watchmaker) look(skew skew.Skew) (wall, monotonic time.Duration) {
 	return time.Duration(shown - time.Now().UnixNano()), monotonic
 }
 
-func (w watchmaker) order(order string, answers ...any) {
+func (w clockProcess) order(order string, answers ...any) {
 	w.t.Helper()
 	if _, err := fmt.Fprintln(w.ask, order); err != nil {
 		w.t.Fatal(err)
@@ -104,12 +103,12 @@ func (w watchmaker) order(order string, answers ...any) {
 	}
 }
 
-// about is wide enough for any machine.
+// about compares with a tolerance that suits any machine.
 func about(got, want time.Duration) bool { return (got - want).Abs() < time.Minute }
 
-func TestAProcessGoesByItsClock(t *testing.T) {
+func TestProcessUsesItsClock(t *testing.T) {
 	tier.Slow(t)
-	w := startWatchmaker(t)
+	w := startClockProcess(t)
 	for _, test := range []struct {
 		name            string
 		skew            skew.Skew
@@ -119,22 +118,21 @@ func TestAProcessGoesByItsClock(t *testing.T) {
 		{"ahead", skew.Skew{Wall: time.Hour}, time.Hour, 0},
 		{"behind", skew.Skew{Wall: -time.Hour}, -time.Hour, 0},
 		{"leap", skew.Skew{Leap: 2 * time.Hour}, 0, 2 * time.Hour},
-		{"sound again", skew.Skew{}, 0, 2 * time.Hour},
+		{"correct again", skew.Skew{}, 0, 2 * time.Hour},
 	} {
 		if wall, monotonic := w.look(test.skew); !about(wall, test.wall) || !about(monotonic, test.monotonic) {
 			t.Errorf("%s: wall clock %v, monotonic %v, want about %v and %v", test.name, wall, monotonic, test.wall, test.monotonic)
 		}
 	}
 	if w.clock.Looks() == 0 {
-		t.Error("no look was counted")
+		t.Error("no clock read was counted")
 	}
 }
 
-// TestTimersGoByTheRate: on clocks that go twice and half as fast, a timer and a
-// ticker take their time as those clocks tell it.
-func TestTimersGoByTheRate(t *testing.T) {
+// Timers and tickers must follow clocks that run at twice and at half the real speed.
+func TestTimersFollowRate(t *testing.T) {
 	tier.Slow(t)
-	w := startWatchmaker(t)
+	w := startClockProcess(t)
 	for _, rate := range []float64{1, -0.5} {
 		if err := w.clock.Set(skew.Skew{Rate: rate}); err != nil {
 			t.Fatal(err)
@@ -146,9 +144,9 @@ func TestTimersGoByTheRate(t *testing.T) {
 	}
 }
 
-func TestAProcessWithoutAClockGoesByTheSystem(t *testing.T) {
+func TestProcessWithoutClockUsesSystemClock(t *testing.T) {
 	tier.Slow(t)
-	binary := buildWatchmaker(t)
+	binary := buildClockProcess(t)
 	for name, test := range map[string]struct {
 		environment []string
 		wants       bool

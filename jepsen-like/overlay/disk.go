@@ -14,9 +14,8 @@ var syscallDisk string
 //go:embed _source/disk_hook.go
 var diskHook string
 
-// Disks lets package disk decide over what happens to files beneath the folders
-// that it is given: what package os writes, syncs, renames and removes, and the
-// file of a bbolt store.
+// Disks makes package os consult package disk before it opens, writes, truncates, syncs, renames or
+// removes a file in a modeled directory. So does syscall.Fdatasync, which bbolt uses.
 func Disks() Set {
 	return Set{
 		Name:     "disks",
@@ -27,9 +26,8 @@ func Disks() Set {
 			{"example.com/gstate/jepsen-like/overlay/disk", "hook.go", diskHook},
 		},
 		Edits: []Edit{
-			// A goroutine that waits for a mutex is blocked as durably as the one
-			// that has it: without this, no virtual time passes while that one waits
-			// for a sync.
+			// A goroutine that waits for a mutex counts as durably blocked. Otherwise virtual time
+			// would stop while the mutex's holder waits for a slow disk.
 			{
 				"runtime", "runtime2.go",
 				"	waitReasonSyncCondWait:          true,\n",
@@ -75,7 +73,7 @@ func Disks() Set {
 				"	for len(b) > 0 {\n		m, e := f.pwrite(b, off)\n",
 				"	allowed, refused := f.allowed(b, off)\n	if refused != nil {\n		err = f.wrapErr(\"write\", refused)\n	}\n	b = b[:allowed]\n	for len(b) > 0 {\n		m, e := f.pwrite(b, off)\n",
 			},
-			// Copying within the kernel would pass by.
+			// A copy within the kernel would bypass the model.
 			{
 				"os", "file.go",
 				"	n, handled, e := f.readFrom(r)\n",
@@ -91,7 +89,7 @@ func Disks() Set {
 				"	if e := f.pfd.Fsync(); e != nil {\n",
 				"	if e := f.sync(); e != nil {\n",
 			},
-			// This is how bbolt syncs. Files of a module's cache cannot be replaced.
+			// bbolt syncs this way, and its own files in the module cache cannot be replaced.
 			{
 				"syscall", "zsyscall_linux_" + runtime.GOARCH + ".go",
 				"func Fdatasync(fd int) (err error) {\n",

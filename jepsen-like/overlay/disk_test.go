@@ -8,9 +8,8 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// TestAStoreOutlivesPowerCuts that come between a write and its sync; and one
-// that leaves the sync out does not.
-func TestAStoreOutlivesPowerCuts(t *testing.T) {
+// The power is cut between writes and their syncs. A store that skips the sync must lose data.
+func TestStoreSurvivesPowerCuts(t *testing.T) {
 	tier.Slow(t)
 	binary := build(t, "./testdata/store")
 	if output, err := exec.CommandContext(t.Context(), binary).CombinedOutput(); err != nil {

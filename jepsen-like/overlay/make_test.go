@@ -13,7 +13,7 @@ import (
 
 const own = "example.com/gstate/jepsen-like/overlay"
 
-// replaced returns what an overlay puts in the place of a file of this package.
+// replaced returns the overlay's replacement for a file of this package.
 func replaced(t *testing.T, jsonPath, name string) string {
 	t.Helper()
 	encoded, err := os.ReadFile(jsonPath)
@@ -39,7 +39,7 @@ func edit(anchor, text string) overlay.Set {
 	return overlay.Set{Name: "edit", Edits: []overlay.Edit{{Package: own, File: "doc.go", Anchor: anchor, New: text}}}
 }
 
-func TestALaterSetFindsWhatAnEarlierOneHasMade(t *testing.T) {
+func TestLaterSetSeesEarlierEdits(t *testing.T) {
 	path, err := overlay.Make(t.Context(), t.TempDir(),
 		edit("\npackage overlay\n", "\npackage first\n"),
 		edit("\npackage first\n", "\npackage second\n"))
@@ -56,7 +56,7 @@ func TestALaterSetFindsWhatAnEarlierOneHasMade(t *testing.T) {
 	}
 }
 
-func TestAnAnchorThatDoesNotFitIsNamed(t *testing.T) {
+func TestAnchorErrorNamesFileAndText(t *testing.T) {
 	for name, anchor := range map[string]string{"missing": "no such text\n", "twice": "//\n"} {
 		_, err := overlay.Make(t.Context(), t.TempDir(), edit(anchor, ""))
 		if !errors.Is(err, overlay.ErrAnchor) || !strings.Contains(err.Error(), "doc.go") || !strings.Contains(err.Error(), anchor) {
@@ -69,7 +69,7 @@ func TestAnAnchorThatDoesNotFitIsNamed(t *testing.T) {
 	}
 }
 
-func TestAFileMayComeFromElsewhere(t *testing.T) {
+func TestWholeFileReplacement(t *testing.T) {
 	whole := overlay.Set{Name: "whole", Files: []overlay.File{{Package: own, Name: "doc.go", Content: "package whole\n"}}}
 	path, err := overlay.Make(t.Context(), t.TempDir(), whole, edit("package whole\n", "package edited\n"))
 	if err != nil {
@@ -83,7 +83,7 @@ func TestAFileMayComeFromElsewhere(t *testing.T) {
 	}
 }
 
-func TestAnUnknownPackageIsNamed(t *testing.T) {
+func TestUnknownPackageIsNamed(t *testing.T) {
 	unknown := overlay.Set{Edits: []overlay.Edit{{Package: own + "/unknown", File: "doc.go", Anchor: "x"}}}
 	if _, err := overlay.Make(t.Context(), t.TempDir(), unknown); err == nil || !strings.Contains(err.Error(), own+"/unknown") {
 		t.Errorf("a package that is not there: error %v, want one that names it", err)

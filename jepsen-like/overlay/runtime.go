@@ -17,8 +17,22 @@ var sysrandSeeded string
 //go:embed _source/seeded_bubble.go
 var seededBubble string
 
-// Seeded makes all that a testing/synctest bubble draws, and the order in which
-// its goroutines run, follow from a seed: package seeded gives it.
+// Seeded makes a testing/synctest bubble deterministic once it has called seeded.Bubble. The seed
+// decides map order, select, the order of simultaneous timers, math/rand and crypto/rand. Mutex
+// starvation is measured in virtual time. In a process with one P, no goroutine is preempted, a
+// system call does not yield the P, and the runtime's own goroutines do not affect the run queue's
+// order.
+//
+// The limits are:
+//   - A run repeats in the same binary, but not under the race detector, which shuffles goroutines
+//     itself. Printed pointers repeat only with the same binary and arguments.
+//   - Package variables keep what earlier bubbles left. Repeat a seed in its own process, or after
+//     the same earlier seeds.
+//   - Addresses vary, so a map with pointer or channel keys, also inside interfaces, iterates in
+//     insertion order. It is searched linearly and holds at most 7,000 keys. The order of array or
+//     struct keys with pointers may vary.
+//   - A blocked system call blocks the process, so goroutines must not wait for each other through
+//     a pipe or socket.
 func Seeded() Set {
 	return Set{
 		Name: "seeded",
@@ -65,7 +79,7 @@ var (
 	}
 )
 
-// bubbles lets a bubble have a seed, and count as one that has.
+// bubbles adds a seed to each bubble, and counts the seeded ones.
 var bubbles = []Edit{
 	{
 		"runtime", "synctest.go",
@@ -79,9 +93,9 @@ var bubbles = []Edit{
 	},
 }
 
-// draws lets what is drawn follow from the seed, or be the same in each process.
+// draws derives the runtime's random values from the seed, or makes them constant.
 var draws = []Edit{
-	// Hashes have a key of the process.
+	// The key of the process's hash functions.
 	{
 		"runtime", "rand.go",
 		"	globalRand.state.Init(*seed)\n",
@@ -98,7 +112,7 @@ var draws = []Edit{
 		"		j := cheaprandn(uint32(norder + 1))\n",
 		"		j := orderRandn(uint32(norder + 1))\n",
 	},
-	// Timers of the same instant.
+	// The order of simultaneous timers.
 	{
 		"runtime", "time.go",
 		"			t.rand = cheaprand()\n",
@@ -116,7 +130,7 @@ var draws = []Edit{
 	},
 }
 
-// queues lets the order of goroutines be no matter of how long anything has taken.
+// queues makes the scheduling order independent of real time.
 var queues = []Edit{
 	// How long a goroutine has waited for a mutex.
 	{
@@ -129,9 +143,8 @@ var queues = []Edit{
 		"func retake(now int64) uint32 {\n",
 		"func retake(now int64) uint32 {\n	if gomaxprocs == 1 {\n		return 0\n	}\n",
 	},
-	// Goroutines that wait in the queue of all processors come before those of
-	// the own one now and then. What counts the time from one to the next must
-	// not count what the runtime does for itself.
+	// The scheduler periodically prefers the global run queue to the local one. Its tick count must
+	// ignore the runtime's own goroutines.
 	{
 		"runtime", "proc.go",
 		"		mp.p.ptr().schedtick++\n",
@@ -142,8 +155,8 @@ var queues = []Edit{
 		"	if pp.schedtick%61 == 0 && !sched.runq.empty() {\n",
 		"	if fairTick(pp)%61 == 0 && !sched.runq.empty() {\n",
 	},
-	// Two goroutines that wake each other by turns share one slice of time, at the
-	// end of which they would be preempted: here they would go on for ever.
+	// Two goroutines that wake each other share one time slice. Without preemption they would run
+	// forever.
 	{
 		"runtime", "proc.go",
 		"	if !haveSysmon && next {\n",
@@ -151,18 +164,16 @@ var queues = []Edit{
 	},
 }
 
-// addresses lets nothing depend on where something lies in memory.
+// addresses makes behavior independent of memory addresses.
 var addresses = []Edit{
-	// All keys that are addresses have one hash: the table must not split,
-	// since that would part no two of them.
+	// All pointer keys have the same hash, so splitting the table would not separate them.
 	{
 		"internal/runtime/maps", "table.go",
 		"const maxTableCapacity = 1024\n",
 		"const maxTableCapacity = 1 << 13\n",
 	},
-	// The main goroutine keeps no thread for itself while packages are
-	// initialized: how many other threads that takes, and with them where
-	// all that is allocated later comes to lie, is a matter of moments.
+	// The main goroutine does not lock its thread during package initialization. That would start a
+	// timing-dependent number of threads, which shifts all later allocations.
 	{
 		"runtime", "proc.go",
 		"	lockOSThread()\n\n	if mp != &m0 {\n",
@@ -180,8 +191,7 @@ var addresses = []Edit{
 	},
 }
 
-// collections lets the collection of garbage stop everything, and end before
-// anything else goes on.
+// collections makes garbage collection stop the world until it has finished.
 var collections = []Edit{
 	{
 		"runtime", "mgc.go",

@@ -39,10 +39,10 @@ func build(t *testing.T, pkg string) (binary string) {
 	return binary
 }
 
-// TestABubbleRepeatsFromItsSeed compares all that the runtime draws: the orders
-// of maps, selects, timers and waiting goroutines, and random numbers. It is the
-// same whatever the process has done before, and whether garbage is collected.
-func TestABubbleRepeatsFromItsSeed(t *testing.T) {
+// TestBubbleIsDeterministic compares all of the runtime's random choices: the order of maps,
+// selects, timers and waiting goroutines, and random numbers. They must not depend on what the
+// process did before, or on garbage collection.
+func TestBubbleIsDeterministic(t *testing.T) {
 	tier.Slow(t)
 	binary := build(t, "./testdata/draws")
 	draws := func(arguments ...string) map[string]string {
@@ -78,9 +78,8 @@ func bySource(output string) map[string]string {
 	return bySource
 }
 
-// TestASeededBubbleWantsItsEnvironment: with another one a run would repeat
-// mostly, which is worse than never.
-func TestASeededBubbleWantsItsEnvironment(t *testing.T) {
+// With another environment a run would usually repeat, which is worse than never.
+func TestSeededBubbleNeedsItsEnvironment(t *testing.T) {
 	tier.Slow(t)
 	command := exec.CommandContext(t.Context(), build(t, "./testdata/draws"))
 	command.Env = append(append(os.Environ(), seeded.Environment()...), "GOMAXPROCS=2")

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestASetSupportsOnlyTheVersionsItLists(t *testing.T) {
+func TestSetSupportsOnlyListedVersions(t *testing.T) {
 	set := Set{
 		Edits:    []Edit{{Anchor: "common"}},
 		Versions: map[string]Set{"go1.26": {}, "go1.27": {Edits: []Edit{{Anchor: "extra"}}}},
@@ -42,7 +42,7 @@ func TestAnchorsMatchThisToolchain(t *testing.T) {
 	}
 }
 
-func TestADownloadedToolchainIsLinkedAtAStablePath(t *testing.T) {
+func TestDownloadedToolchainHasStableLink(t *testing.T) {
 	modules, home := t.TempDir(), t.TempDir()
 	for _, name := range []string{"XDG_CACHE_HOME", "HOME", "LocalAppData"} {
 		t.Setenv(name, home)

@@ -20,7 +20,7 @@ func init() {
 	}
 }
 
-// hooked returns nil: the files beneath the folders are asked about.
+// hooked returns nil, because package os consults the model.
 func hooked() error { return nil }
 
 // onDisk is what package os calls.

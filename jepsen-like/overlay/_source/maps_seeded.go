@@ -5,9 +5,8 @@ import (
 	"unsafe"
 )
 
-// hashOf returns the hash of a key. Where things lie varies, and with the
-// hashes of addresses the order of a map would: so those have all one hash, and
-// are kept in the order in which they come.
+// hashOf returns the hash of a key. Addresses vary between runs, so all pointer keys get the same
+// hash and stay in insertion order.
 func hashOf(typ *abi.MapType, key unsafe.Pointer, seed uintptr) uintptr {
 	if isAddress(dynamicType(typ.Key, key)) {
 		return 0
@@ -23,8 +22,7 @@ func isAddress(t *abi.Type) bool {
 	return kind == abi.Pointer || kind == abi.Chan || kind == abi.UnsafePointer
 }
 
-// dynamicType returns the type of what is in the key if that is an interface,
-// nil if nothing is.
+// dynamicType returns the dynamic type of an interface key, or nil for a nil interface.
 func dynamicType(t *abi.Type, key unsafe.Pointer) *abi.Type {
 	if t.Kind() != abi.Interface {
 		return t

@@ -8,8 +8,7 @@ import (
 	"example.com/gstate/jepsen-like/overlay/skew"
 )
 
-// init lets the clocks of this process go by the file that the environment names,
-// if it names one.
+// init makes this process use the clock file that the environment names, if any.
 func init() {
 	path := os.Getenv(skew.Variable)
 	if path == "" {

@@ -1,8 +1,8 @@
 package os
 
-// Disk does what would be done to names beneath a folder.
+// Disk performs the operations on the names under a directory.
 type Disk interface {
-	// Open opens a file with open, and returns who is asked about it then.
+	// Open opens a file with open, and returns the DiskFile that controls it.
 	Open(name string, flag int, open func() (*File, error)) (*File, DiskFile, error)
 	Mkdir(name string, perm FileMode) error
 	Rename(from, to string) error
@@ -10,17 +10,17 @@ type Disk interface {
 	RemoveAll(name string) error
 }
 
-// DiskFile is asked before a file on a Disk changes.
+// DiskFile is consulted before a file on a Disk changes.
 type DiskFile interface {
-	// Write returns how many bytes may be written, and why not the others. At
-	// is -1 for the place where the file is at.
+	// Write returns how many bytes may be written, and the error for the rest. at is -1 for the
+	// file's current offset.
 	Write(length int, at int64) (allowed int, err error)
 	Truncate(size int64) error
-	// Sync does all that there is to do.
+	// Sync replaces fsync.
 	Sync() error
 }
 
-// DiskOf returns the disk on which a name is, or nil for that of the system.
+// DiskOf returns the disk that has a name, or nil for the real disk.
 var DiskOf = func(name string) Disk { return nil }
 
 func openOnDisk(disk Disk, name string, flag int, perm FileMode) (*File, error) {
@@ -35,7 +35,7 @@ func openOnDisk(disk Disk, name string, flag int, perm FileMode) (*File, error) 
 	return f, nil
 }
 
-// allowed returns how many of the bytes may be written, and why not the others.
+// allowed returns how many bytes may be written, and the error for the rest.
 func (f *File) allowed(b []byte, at int64) (int, error) {
 	if f.disk == nil {
 		return len(b), nil

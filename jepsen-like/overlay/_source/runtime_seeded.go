@@ -5,13 +5,12 @@ import (
 	_ "unsafe" // for linkname
 )
 
-// seededBubbles counts the bubbles that are seeded and not over. While there
-// is one, nothing is preempted, and no thread that waits in a system call loses
-// its P: both would come at a moment of the real time.
+// seededBubbles counts the active seeded bubbles. While there is one, nothing is preempted and no
+// thread loses its P in a system call, because both depend on real time.
 var seededBubbles atomic.Int32
 
-// SeedBubble makes all that the runtime draws for the goroutines of this bubble
-// follow from the seed. It must be called in a bubble, once.
+// SeedBubble derives all random values of this bubble's goroutines from the seed. It must be called
+// once, in a bubble.
 func SeedBubble(seed uint64) {
 	bubble := getg().bubble
 	if bubble == nil || bubble.seeded {
@@ -70,8 +69,8 @@ func sysrand_seededRead(b []byte) bool {
 	return true
 }
 
-// seededTicks counts how often the goroutines of seeded bubbles have come to run.
-// Only the one P of the process counts.
+// seededTicks counts how often goroutines of seeded bubbles were scheduled. The process has only
+// one P.
 var seededTicks uint32
 
 func (bubble *synctestBubble) tick() {
@@ -80,8 +79,8 @@ func (bubble *synctestBubble) tick() {
 	}
 }
 
-// fairTick counts as schedtick of the P does, but while a bubble is seeded only
-// what its goroutines do: the others come at moments of the real time.
+// fairTick returns the P's schedtick, or seededTicks while a bubble is seeded, because other
+// goroutines run at moments of real time.
 func fairTick(pp *p) uint32 {
 	if seededBubbles.Load() > 0 {
 		return seededTicks
@@ -89,12 +88,10 @@ func fairTick(pp *p) uint32 {
 	return pp.schedtick
 }
 
-// muchGarbage is how much there must be before it is collected: this, and as much
-// as was in use after the last time.
+// A collection starts when the heap exceeds twice the live heap by muchGarbage.
 const muchGarbage = 256 << 20
 
-// CollectSeeded collects garbage if there is much. How often goroutines run
-// meanwhile does not count.
+// CollectSeeded collects garbage if there is much, without advancing seededTicks.
 func CollectSeeded() {
 	if gcController.heapLive.Load() < 2*gcController.heapMarked+muchGarbage {
 		return

@@ -18,8 +18,8 @@ func bubble(seed uint64) error {
 
 func collect() { runtime.CollectSeeded() }
 
-// checkEnvironment returns an error unless the process was started with the
-// Environment. A variable may have more than what is wanted, after a comma.
+// checkEnvironment returns an error unless the process was started with Environment. A variable may
+// have additional comma-separated values.
 func checkEnvironment() error {
 	for _, want := range Environment() {
 		name, value, _ := strings.Cut(want, "=")

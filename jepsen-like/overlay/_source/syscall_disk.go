@@ -1,5 +1,4 @@
 package syscall
 
-// FdatasyncOf returns what Fdatasync does with a descriptor, or nil for what
-// the system does.
+// FdatasyncOf returns the replacement for Fdatasync on a descriptor, or nil for the system call.
 var FdatasyncOf = func(fd int) func() error { return nil }

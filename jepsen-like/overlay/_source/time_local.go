@@ -2,8 +2,7 @@ package time
 
 import "unsafe"
 
-// ownSkew returns what was set in this goroutine, or in the one that has started
-// it: a *Skew, or nil while its clocks are those of the system.
+// ownSkew returns the *Skew that this goroutine set or inherited, or nil for the system clocks.
 //
 //go:linkname ownSkew
 func ownSkew() unsafe.Pointer
@@ -18,15 +17,15 @@ func currentSkew() Skew {
 	return nil
 }
 
-// EnterSkew has the clocks of this goroutine go by a skew until leave is called in it,
-// and for ever those of the goroutines that it starts meanwhile.
+// EnterSkew skews this goroutine's clocks until it calls leave. Goroutines that it starts meanwhile
+// keep the skew.
 func EnterSkew(s Skew) (leave func()) {
 	former := ownSkew()
 	setOwnSkew(unsafe.Pointer(&s))
 	return func() { setOwnSkew(former) }
 }
 
-// EnterSystem is EnterSkew for the clocks of the system.
+// EnterSystem is like EnterSkew, but selects the system clocks.
 func EnterSystem() (leave func()) {
 	former := ownSkew()
 	if former == nil {
@@ -36,17 +35,17 @@ func EnterSystem() (leave func()) {
 	return func() { setOwnSkew(former) }
 }
 
-// SystemNow is Now by the clocks of the system.
+// SystemNow is like Now, but reads the system clocks.
 func SystemNow() Time {
 	defer EnterSystem()()
 	return Now()
 }
 
-// SystemNano returns what the system's monotonic clock shows, as Skew.At is told.
+// SystemNano returns the system's monotonic clock, as passed to Skew.At.
 func SystemNano() int64 { return runtimeNano() }
 
-// inheriting returns f for a goroutine that a timer starts: it goes by the clocks of
-// the one that has set the timer.
+// inheriting wraps a timer's function so that it uses the clocks of the goroutine that set the
+// timer.
 func inheriting(f func()) func() {
 	own := ownSkew()
 	if own == nil {

@@ -2,10 +2,10 @@ package time
 
 import "sync/atomic"
 
-// skew is that of the whole process; nil while its clocks are those of the system.
+// skew applies to the whole process. It is nil for the system clocks.
 var skew atomic.Pointer[Skew]
 
-// UseSkew has the clocks of the process go by a skew from now on.
+// UseSkew skews the process's clocks from now on.
 func UseSkew(s Skew) { skew.Store(&s) }
 
 func currentSkew() Skew {

@@ -1,11 +1,11 @@
 package time
 
-// Skew says how far clocks are from those of the system.
+// Skew is the offset of a set of clocks from the system's.
 type Skew interface {
-	// At returns how far the wall clock and the monotonic clock are ahead, in
-	// nanoseconds, when that of the system shows mono.
+	// At returns how far the wall clock and the monotonic clock are ahead, in nanoseconds, at the
+	// system's monotonic time mono.
 	At(mono int64) (wall, monotonic int64)
-	// Span returns how long it takes until so much has passed on these clocks.
+	// Span returns the system time in which d passes on these clocks.
 	Span(d int64) int64
 }
 
@@ -15,7 +15,7 @@ func skewedNow() (sec int64, nsec int32, mono int64) {
 	if s == nil {
 		return sec, nsec, mono
 	}
-	if mono == 0 { // a testing/synctest bubble tells none
+	if mono == 0 { // a testing/synctest bubble has no monotonic clock
 		mono = runtimeNano()
 	}
 	wall, monotonic := s.At(mono)
@@ -40,7 +40,7 @@ func skewedNano() int64 {
 	return mono + monotonic
 }
 
-// skewedSpan is for timers, which go by the clock of the system.
+// skewedSpan converts a timer's duration to system time.
 func skewedSpan(d int64) int64 {
 	s := currentSkew()
 	if s == nil {

@@ -11,25 +11,25 @@ import (
 	"sync"
 )
 
-// ErrNotBuilt: the binary was built without the overlay.
+// ErrNotBuilt means that the binary was built without the overlay.
 var ErrNotBuilt = errors.New("built without the overlay that models disks")
 
-// Disk is a folder whose files are on a modelled disk. Make one with Open.
+// Disk is a directory whose files are on a simulated disk. It is safe for concurrent use. Create
+// one with Open.
 type Disk struct {
-	folder string
-	// aside is beside the folder and on the same file system. It keeps what
-	// would be lost: files that were removed or replaced, and second names of
-	// those that have changed.
+	root string
+	// aside is a sibling directory on the same file system. It keeps removed and replaced files,
+	// and hard links to changed ones.
 	aside string
 
 	mu struct {
 		sync.Mutex
 		random *rand.Rand
 		faults faults
-		// hindered counts what has failed or was kept waiting.
-		hindered uint64
-		// off is true from Cut to Restore. Handles of earlier generations are
-		// those of a process that the power cut has ended.
+		// affected counts the operations that failed or were delayed.
+		affected uint64
+		// off is true from Cut to Restore. Handles of earlier generations belong to a process that
+		// lost power.
 		off        bool
 		generation int
 		open       []*file
@@ -40,29 +40,29 @@ type Disk struct {
 	}
 }
 
-// disks are those that are open. Names are looked up in them.
+// disks are the open disks.
 var disks struct {
 	sync.Mutex
 	open []*Disk
 }
 
-// Open models the disk beneath a folder, which must be there, until Close. What
-// is in the folder counts as synced. What a power cut takes follows from the
-// seed. Only binaries that are built with the overlay can: others get
+// Open simulates the disk under an existing directory until Close. The directory must not be the
+// working directory, and its name plus ".aside" must be unused. Its present content counts as
+// synced, and the seed decides what a power cut loses. Without the overlay, Open returns
 // ErrNotBuilt.
-func Open(folder string, seed uint64) (*Disk, error) {
+func Open(root string, seed uint64) (*Disk, error) {
 	if err := hooked(); err != nil {
 		return nil, err
 	}
-	return open(folder, seed)
+	return open(root, seed)
 }
 
-func open(folder string, seed uint64) (*Disk, error) {
-	folder, err := filepath.Abs(folder)
+func open(root string, seed uint64) (*Disk, error) {
+	root, err := filepath.Abs(root)
 	if err != nil {
 		return nil, err
 	}
-	d := &Disk{folder: folder, aside: folder + ".aside"}
+	d := &Disk{root: root, aside: root + ".aside"}
 	d.mu.random = rand.New(rand.NewPCG(seed, 0))
 	if err := os.Mkdir(d.aside, 0o700); err != nil {
 		return nil, fmt.Errorf("disk: %w", err)
@@ -73,7 +73,7 @@ func open(folder string, seed uint64) (*Disk, error) {
 	return d, nil
 }
 
-// Close ends the model, and leaves the files as they are.
+// Close ends the simulation and leaves the files as they are.
 func (d *Disk) Close() error {
 	disks.Lock()
 	disks.open = slices.DeleteFunc(disks.open, func(other *Disk) bool { return other == d })
@@ -88,7 +88,7 @@ func (d *Disk) Close() error {
 	return errors.Join(append(problems, os.RemoveAll(d.aside))...)
 }
 
-// find returns the disk that a name is on, or nil.
+// find returns the disk that has a name, or nil.
 func find(name string) *Disk {
 	disks.Lock()
 	defer disks.Unlock()
@@ -100,7 +100,7 @@ func find(name string) *Disk {
 		return nil
 	}
 	for _, d := range disks.open {
-		if path == d.folder || strings.HasPrefix(path, d.folder+string(filepath.Separator)) {
+		if path == d.root || strings.HasPrefix(path, d.root+string(filepath.Separator)) {
 			return d
 		}
 	}
@@ -130,7 +130,7 @@ func (d *Disk) openFile(descriptor uintptr) *file {
 	return nil
 }
 
-// nextAside returns a name beside the folder that is not taken. d.mu is held.
+// nextAside returns an unused name in d.aside. d.mu is held.
 func (d *Disk) nextAside() string {
 	d.mu.asides++
 	return filepath.Join(d.aside, fmt.Sprint(d.mu.asides))

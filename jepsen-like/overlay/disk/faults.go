@@ -5,30 +5,29 @@ import (
 	"time"
 )
 
-// Op is what can be made to fail.
+// Op is a class of operations that can fail.
 type Op int
 
 const (
-	// Write is writing to a file, and making it longer or shorter.
+	// Write is writing to a file or changing its size.
 	Write Op = iota
 	// Sync is fsync and fdatasync.
 	Sync
-	// Names is making, renaming and removing files and folders.
+	// Names is creating, renaming and removing files and directories.
 	Names
 	ops
 )
 
-// Always is how often a fault that lasts until Heal comes.
+// Always is the count for a fault that lasts until Heal.
 const Always = -1
 
-// faults is what is wrong with a disk. The zero value is a sound one, which
-// takes no time.
+// faults holds a disk's faults. The zero value is a healthy disk without latency.
 type faults struct {
 	failing [ops]failure
 	least   time.Duration
 	most    time.Duration
 	delay   time.Duration
-	// stalled is closed when the disk goes on; nil while it does.
+	// stalled is closed when a stall ends. It is nil without a stall.
 	stalled chan struct{}
 }
 
@@ -37,38 +36,37 @@ type failure struct {
 	left int
 }
 
-// Fail makes the next operations of a kind fail, so many times, or Always. A
-// write that fails with ENOSPC may have written its first sectors. What a failed sync had
-// to write down is lost to later ones, too, as on Linux.
+// Fail makes the next operations of a class fail, the given number of times or Always. A write that
+// fails with ENOSPC may have written its first sectors. As on Linux, later syncs do not write what
+// a failed sync should have.
 func (d *Disk) Fail(op Op, err syscall.Errno, times int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.mu.faults.failing[op] = failure{err, times}
 }
 
-// Latency makes each sync take a time that is drawn between the two.
+// Latency makes each sync take a random time between least and most.
 func (d *Disk) Latency(least, most time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.mu.faults.least, d.mu.faults.most = least, most
 }
 
-// Delay makes each sync last so much longer.
+// Delay adds a fixed time to each sync.
 func (d *Disk) Delay(more time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.mu.faults.delay = more
 }
 
-// Hindered returns how many operations have failed so far, or were kept waiting
-// by Stall or Delay.
+// Hindered returns how many operations have failed, or were delayed by Stall or Delay.
 func (d *Disk) Hindered() uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.mu.hindered
+	return d.mu.affected
 }
 
-// Stall makes all that changes the disk wait until Heal, or until a power cut.
+// Stall blocks all changes to the disk until Heal or a power cut.
 func (d *Disk) Stall() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -77,39 +75,38 @@ func (d *Disk) Stall() {
 	}
 }
 
-// Heal ends what Fail, Latency, Delay and Stall have begun.
+// Heal undoes Fail, Latency, Delay and Stall.
 func (d *Disk) Heal() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.goOn()
+	d.endStall()
 	d.mu.faults = faults{}
 }
 
-// goOn ends a stall. d.mu is held.
-func (d *Disk) goOn() {
+// endStall ends a stall. d.mu is held.
+func (d *Disk) endStall() {
 	if d.mu.faults.stalled != nil {
 		close(d.mu.faults.stalled)
 		d.mu.faults.stalled = nil
 	}
 }
 
-// enter waits as long as the disk stalls or takes for the operation, and
-// returns the error that it has, with d.mu locked. The caller unlocks it.
-// Generation is that of the process that calls.
+// enter waits out the operation's stall and latency, and returns its error with d.mu locked. The
+// caller unlocks it. generation identifies the calling process.
 func (d *Disk) enter(op Op, generation int) error {
 	d.mu.Lock()
 	waits := d.mu.faults.stalled != nil || op == Sync && d.mu.faults.delay > 0
 	if waits {
-		d.mu.hindered++
+		d.mu.affected++
 	}
 	err := d.pass(op, generation)
 	if err != nil && !waits {
-		d.mu.hindered++
+		d.mu.affected++
 	}
 	return err
 }
 
-// pass is enter with d.mu locked before, too.
+// pass is like enter, but d.mu is already locked.
 func (d *Disk) pass(op Op, generation int) error {
 	for d.mu.faults.stalled != nil && d.alive(generation) {
 		stalled := d.mu.faults.stalled
@@ -128,7 +125,7 @@ func (d *Disk) pass(op Op, generation int) error {
 	return d.failure(op)
 }
 
-// alive reports whether there is power, and has been since a file was opened.
+// alive reports whether the disk has had power throughout the generation.
 func (d *Disk) alive(generation int) bool {
 	return !d.mu.off && generation == d.mu.generation
 }

@@ -10,17 +10,17 @@ import (
 	"syscall"
 )
 
-// file is an open file or folder on a disk.
+// file is an open file or directory on a disk.
 type file struct {
 	disk       *Disk
 	generation int
 	handle     *os.File
-	// inode is nil for a folder, and path that of the folder.
+	// inode is nil for a directory, which path then names.
 	inode *inode
 	path  string
 }
 
-// open opens a file with open. A new name is a change of names.
+// open opens a file with open. Creating it is a change of names.
 func (d *Disk) open(name string, flag int, open func() (*os.File, error)) (*os.File, *file, error) {
 	path, err := filepath.Abs(name)
 	if err != nil {
@@ -40,7 +40,7 @@ func (d *Disk) open(name string, flag int, open func() (*os.File, error)) (*os.F
 	if err := f.identify(made); err != nil {
 		return nil, nil, errors.Join(err, handle.Close())
 	}
-	// Others may have been closed since.
+	// Drop the files that have been closed.
 	d.mu.open = slices.DeleteFunc(d.mu.open, (*file).closed)
 	d.mu.open = append(d.mu.open, f)
 	return handle, f, nil
@@ -48,8 +48,8 @@ func (d *Disk) open(name string, flag int, open func() (*os.File, error)) (*os.F
 
 func (f *file) closed() bool { return f.handle.Fd() == ^uintptr(0) }
 
-// prepare enters the disk, and saves what opening the file with the flag
-// changes. Made says that it makes the file. d.mu is locked when it returns.
+// prepare saves what opening the file with flag will change, and reports whether that creates the
+// file. It returns with d.mu locked.
 func (d *Disk) prepare(path string, flag, generation int) (made bool, err error) {
 	_, err = os.Stat(path)
 	made = flag&os.O_CREATE != 0 && errors.Is(err, fs.ErrNotExist)
@@ -70,7 +70,7 @@ func (d *Disk) prepare(path string, flag, generation int) (made bool, err error)
 	return false, in.truncated(0)
 }
 
-// identify finds out what file it is. d.mu is held.
+// identify finds the file's inode. d.mu is held.
 func (f *file) identify(made bool) error {
 	info, err := f.handle.Stat()
 	if err != nil || info.IsDir() {
@@ -79,14 +79,14 @@ func (f *file) identify(made bool) error {
 	f.inode, err = f.disk.inode(f.path)
 	if err == nil && made {
 		f.inode.named = f.disk.note(change{
-			folders: []string{filepath.Dir(f.path)},
-			undo:    func() error { return syscall.Unlink(f.path) },
+			dirs: []string{filepath.Dir(f.path)},
+			undo: func() error { return syscall.Unlink(f.path) },
 		})
 	}
 	return err
 }
 
-// inode returns what is known of the file at a path. d.mu is held.
+// inode returns the model of the file at a path. d.mu is held.
 func (d *Disk) inode(path string) (*inode, error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -103,14 +103,14 @@ func (d *Disk) inode(path string) (*inode, error) {
 	return in, err
 }
 
-// write saves what a write of so many bytes changes. It returns how many may be
-// written. A full disk takes a part.
+// write saves the old content before a write, and returns how many bytes may be written. A full
+// disk takes a prefix.
 func (f *file) write(length int, at int64) (allowed int, err error) {
-	refused := f.disk.enter(Write, f.generation)
+	fault := f.disk.enter(Write, f.generation)
 	defer f.disk.mu.Unlock()
-	full := errors.Is(refused, syscall.ENOSPC)
-	if refused != nil && !full {
-		return 0, refused
+	full := errors.Is(fault, syscall.ENOSPC)
+	if fault != nil && !full {
+		return 0, fault
 	}
 	if at < 0 {
 		if at, err = f.handle.Seek(0, io.SeekCurrent); err != nil {
@@ -121,22 +121,22 @@ func (f *file) write(length int, at int64) (allowed int, err error) {
 		allowed = f.disk.part(length, at)
 	}
 	if f.inode == nil || f.inode.gone {
-		return allowed, refused
+		return allowed, fault
 	}
 	if err := f.inode.save(at, at+int64(allowed)); err != nil {
 		return 0, err
 	}
-	return allowed, refused
+	return allowed, fault
 }
 
-// part draws how much of a write fits on a full disk. There was room for whole
-// sectors or for none: no sector is left half written. d.mu is held.
+// part chooses how much of a write fits on a full disk. No sector is left half written. d.mu is
+// held.
 func (d *Disk) part(length int, at int64) int {
 	end := at + int64(d.mu.random.IntN(length+1))
 	return int(max(end-end%sectorSize-at, 0))
 }
 
-// truncate saves what the change of the size takes away.
+// truncate saves the content that a truncation removes.
 func (f *file) truncate(size int64) error {
 	err := f.disk.enter(Write, f.generation)
 	defer f.disk.mu.Unlock()
@@ -146,15 +146,14 @@ func (f *file) truncate(size int64) error {
 	return f.inode.truncated(size)
 }
 
-// sync makes last what is in the file, with its name. For a folder these are
-// the names in it.
+// sync makes a file's content and name durable, or the names in a directory.
 func (f *file) sync() error {
 	err := f.disk.enter(Sync, f.generation)
 	defer f.disk.mu.Unlock()
 	switch {
 	case f.inode == nil:
 		if err == nil {
-			f.disk.commitFolder(f.path)
+			f.disk.commitDir(f.path)
 		}
 		return err
 	case f.inode.gone:

@@ -1,5 +1,4 @@
 package disk
 
-// hooked returns nil in binaries that are built with the overlay: this whole
-// file is replaced.
+// hooked returns ErrNotBuilt. The overlay replaces this file.
 func hooked() error { return ErrNotBuilt }

@@ -8,29 +8,29 @@ import (
 	"slices"
 )
 
-// sectorSize is what a disk writes as a whole.
+// sectorSize is the unit that a disk writes atomically.
 const sectorSize = 512
 
-// inode is a file, whatever its names are, with what is on the disk of it.
+// inode is a file, independent of its names, with its durable state.
 type inode struct {
-	// own is a handle under a name of its own, beside the folder.
+	// own is a handle on a hard link in the aside directory.
 	own  *os.File
 	info os.FileInfo
-	// size is what it was at the last sync.
+	// size is the size at the last sync.
 	size int64
-	// old has the content of the sectors that have changed since the last
-	// sync, as it was then. Beyond the end it is zeros.
+	// old has the synced content of the sectors that changed since the last sync. Beyond the end it
+	// is zeros.
 	old map[int64][]byte
-	// abandoned are those of them that a sync has failed to write. They are
-	// in memory, and no later sync writes them.
+	// abandoned marks the sectors that a sync failed to write. They stay in memory, and no later
+	// sync writes them.
 	abandoned map[int64]bool
-	// named is the number of the change that gave the file its name.
+	// named is the number of the change that created the file's name.
 	named int
-	// gone says that all names of the file are removed for good.
+	// gone is set once the removal of all its names is durable.
 	gone bool
 }
 
-// newInode adds a second name to the file at path, and opens it.
+// newInode creates a hard link to the file at path, and opens it.
 func newInode(path, aside string) (*inode, error) {
 	if err := os.Link(path, aside); err != nil {
 		return nil, err
@@ -50,16 +50,16 @@ func (in *inode) close() error {
 	return errors.Join(in.own.Close(), os.Remove(in.own.Name()))
 }
 
-// drop closes the file that has no name any more. It returns true.
+// drop closes a file that has no name any more, and returns true.
 func (in *inode) drop() bool {
 	in.gone = true
-	// It is a second name of a file that nobody misses.
+	// Only the model's own link is left.
 	_ = in.close()
 	return true
 }
 
-// save keeps what is there from one offset up to another, before it changes. It
-// reads all at once: most writes are of whole pages of a store.
+// save keeps the content in [from, to) before it changes. It reads the range at once, because most
+// writes are whole pages.
 func (in *inode) save(from, to int64) error {
 	first, end := from/sectorSize, (to+sectorSize-1)/sectorSize
 	var content []byte
@@ -89,7 +89,7 @@ func (in *inode) current() (int64, error) {
 	return info.Size(), nil
 }
 
-// truncated keeps what a change of the size takes away.
+// truncated saves the content that a truncation removes.
 func (in *inode) truncated(size int64) error {
 	current, err := in.current()
 	if err != nil {
@@ -98,7 +98,7 @@ func (in *inode) truncated(size int64) error {
 	return in.save(size, current)
 }
 
-// synced forgets what has changed: it is on the disk now.
+// synced discards the old content, because the changes are durable.
 func (in *inode) synced() error {
 	size, err := in.current()
 	if err != nil {
@@ -109,15 +109,15 @@ func (in *inode) synced() error {
 	return nil
 }
 
-// syncFailed leaves what has changed in memory alone.
+// syncFailed marks the changed sectors as never to be written.
 func (in *inode) syncFailed() {
 	for sector := range in.old {
 		in.abandoned[sector] = true
 	}
 }
 
-// revert puts back what was there at the last sync, but for those sectors of
-// which keep says so. What a shorter size has taken away is back with the size.
+// revert restores the content of the last sync, except for the sectors for which keep returns true.
+// Undoing a truncation restores the truncated content.
 func (in *inode) revert(keep func() bool) (lost Lost, err error) {
 	current, err := in.current()
 	if err != nil {

@@ -12,15 +12,15 @@ import (
 	"time"
 )
 
-// The model is tested here by what the overlay lets package os call.
+// These tests call the model as the overlay makes package os call it.
 
 func model(t *testing.T, seed uint64) *Disk {
 	t.Helper()
-	folder := filepath.Join(t.TempDir(), "disk")
-	if err := os.Mkdir(folder, 0o700); err != nil {
+	root := filepath.Join(t.TempDir(), "disk")
+	if err := os.Mkdir(root, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	d, err := open(folder, seed)
+	d, err := open(root, seed)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +32,7 @@ func model(t *testing.T, seed uint64) *Disk {
 	return d
 }
 
-func (d *Disk) path(name string) string { return filepath.Join(d.folder, name) }
+func (d *Disk) path(name string) string { return filepath.Join(d.root, name) }
 
 // make opens a file of the model, and closes it when the test ends.
 func (d *Disk) make(t *testing.T, name string, flag int) *file {
@@ -76,9 +76,8 @@ func check(t *testing.T, errs ...error) {
 	}
 }
 
-// TestSyncedContentIsKeptAndTheRestIsDrawnBySector: over many seeds each of two
-// sectors is seen old and new, alone and with the other one.
-func TestSyncedContentIsKeptAndTheRestIsDrawnBySector(t *testing.T) {
+// Over many seeds, two sectors must survive in every combination of old and new.
+func TestPowerCutKeepsSyncedDataAndTearsSectors(t *testing.T) {
 	before, after := bytes.Repeat([]byte{1}, 3*sectorSize), bytes.Repeat([]byte{2}, 2*sectorSize)
 	seen := map[string]int{}
 	for seed := range uint64(100) {
@@ -98,9 +97,8 @@ func TestSyncedContentIsKeptAndTheRestIsDrawnBySector(t *testing.T) {
 	}
 }
 
-// TestWhatASyncFailedToWriteIsLostToLaterOnes: the next sync succeeds, and says
-// nothing of it.
-func TestWhatASyncFailedToWriteIsLostToLaterOnes(t *testing.T) {
+// The next sync succeeds without writing it.
+func TestFailedSyncLosesItsData(t *testing.T) {
 	d := model(t, 1)
 	f := d.make(t, "file", create)
 	check(t, f.put([]byte("old"), 0), f.sync(), f.put([]byte("new"), 0))
@@ -114,7 +112,7 @@ func TestWhatASyncFailedToWriteIsLostToLaterOnes(t *testing.T) {
 	}
 }
 
-func TestATruncatedFileComesBack(t *testing.T) {
+func TestUnsyncedTruncationMayBeUndone(t *testing.T) {
 	kept, lost := 0, 0
 	for seed := range uint64(50) {
 		d := model(t, seed)
@@ -134,9 +132,8 @@ func TestATruncatedFileComesBack(t *testing.T) {
 	}
 }
 
-// TestNamesAreLostFromTheEnd: what is there is what was there after one of the
-// changes, and over many seeds after each of them.
-func TestNamesAreLostFromTheEnd(t *testing.T) {
+// The surviving names are those after some change, and over many seeds after each.
+func TestPowerCutLosesNewestNames(t *testing.T) {
 	states := [][]string{{}, {"folder"}, {"folder", "folder/a"}, {"folder", "folder/b"}, {"folder"}, {}}
 	seen := map[int]bool{}
 	for seed := range uint64(100) {
@@ -159,12 +156,12 @@ func TestNamesAreLostFromTheEnd(t *testing.T) {
 	}
 }
 
-// list returns all names beneath the folder.
+// list returns all names under the directory.
 func (d *Disk) list(t *testing.T) []string {
 	t.Helper()
 	names := []string{}
-	check(t, filepath.WalkDir(d.folder, func(path string, _ os.DirEntry, err error) error {
-		if name, _ := filepath.Rel(d.folder, path); name != "." {
+	check(t, filepath.WalkDir(d.root, func(path string, _ os.DirEntry, err error) error {
+		if name, _ := filepath.Rel(d.root, path); name != "." {
 			names = append(names, filepath.ToSlash(name))
 		}
 		return err
@@ -172,9 +169,8 @@ func (d *Disk) list(t *testing.T) []string {
 	return names
 }
 
-// TestSyncingTheFolderKeepsANewName, and that of the file itself does too, but
-// not one that it was given later.
-func TestSyncingTheFolderKeepsANewName(t *testing.T) {
+// Syncing the file itself also keeps its first name, but not a later one.
+func TestDirectorySyncKeepsNewName(t *testing.T) {
 	late := 0
 	for seed := range uint64(50) {
 		d := model(t, seed)
@@ -187,7 +183,7 @@ func TestSyncingTheFolderKeepsANewName(t *testing.T) {
 		}
 		content := string(d.cut(t, "file"))
 		if seed%2 == 0 && content != "new" {
-			t.Fatalf("seed %d: the folder was synced, and the file has %q", seed, content)
+			t.Fatalf("seed %d: the directory was synced, and the file has %q", seed, content)
 		}
 		if content == "old" {
 			late++
@@ -196,11 +192,11 @@ func TestSyncingTheFolderKeepsANewName(t *testing.T) {
 		}
 	}
 	if late == 0 {
-		t.Error("no rename was lost without a sync of the folder")
+		t.Error("no rename was lost without a sync of the directory")
 	}
 }
 
-func TestAPowerCutEndsWhatIsOpenForEver(t *testing.T) {
+func TestPowerCutInvalidatesOpenFiles(t *testing.T) {
 	d := model(t, 1)
 	f := d.make(t, "file", create)
 	check(t, f.sync())
@@ -213,10 +209,9 @@ func TestAPowerCutEndsWhatIsOpenForEver(t *testing.T) {
 	}
 }
 
-// TestAFullDiskTakesAPartOfWholeSectors: what is there of a write that did not fit
-// ends with a sector, wherever the write began. The head of a sector with the tail
-// of its former content is what no disk leaves, and no store has to outlive.
-func TestAFullDiskTakesAPartOfWholeSectors(t *testing.T) {
+// A partial write ends at a sector boundary, wherever it began. No real disk leaves half a sector,
+// so no store has to survive that.
+func TestFullDiskWritesWholeSectors(t *testing.T) {
 	const begin, length = 100, 3 * sectorSize
 	seen := map[int]int{}
 	for seed := range uint64(60) {
@@ -246,8 +241,8 @@ func TestAFullDiskTakesAPartOfWholeSectors(t *testing.T) {
 	}
 }
 
-// TestAStallEndsWithAPowerCut, and with it the wait of whoever wanted to write.
-func TestAStallEndsWithAPowerCut(t *testing.T) {
+// The blocked writers must return too.
+func TestPowerCutEndsStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := model(t, 1)
 		f := d.make(t, "file", create)
@@ -267,7 +262,7 @@ func TestAStallEndsWithAPowerCut(t *testing.T) {
 	})
 }
 
-func TestASyncTakesItsLatency(t *testing.T) {
+func TestSyncLatency(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := model(t, 1)
 		f := d.make(t, "file", create)
@@ -280,14 +275,14 @@ func TestASyncTakesItsLatency(t *testing.T) {
 	})
 }
 
-func TestWhatADiskHindersIsCounted(t *testing.T) {
+func TestHinderedCountsAffectedOperations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := model(t, 1)
 		f := d.make(t, "file", create)
 		counts := func(want uint64) {
 			t.Helper()
 			if got := d.Hindered(); got != want {
-				t.Errorf("%d operations were hindered, want %d", got, want)
+				t.Errorf("%d operations were affected, want %d", got, want)
 			}
 		}
 		d.Latency(time.Second, time.Second)
@@ -317,22 +312,21 @@ func TestWhatADiskHindersIsCounted(t *testing.T) {
 	})
 }
 
-func TestABinaryWithoutTheOverlaySaysSo(t *testing.T) {
+func TestOpenFailsWithoutOverlay(t *testing.T) {
 	if _, err := Open(t.TempDir(), 1); !errors.Is(err, ErrNotBuilt) {
 		t.Errorf("a model without the overlay: %v, want %v", err, ErrNotBuilt)
 	}
 }
 
-// TestOnlyWhatIsBeneathTheFolderIsOnTheDisk, while the disk is open.
-func TestOnlyWhatIsBeneathTheFolderIsOnTheDisk(t *testing.T) {
+func TestOpenDiskCoversOnlyItsDirectory(t *testing.T) {
 	d := model(t, 1)
 	f := d.make(t, "file", create)
 	for name, want := range map[string]*Disk{
-		d.folder:                  d,
-		d.path("file"):            d,
-		d.path("none/../other"):   d,
-		d.path("../elsewhere"):    nil,
-		d.folder + ".aside/other": nil,
+		d.root:                  d,
+		d.path("file"):          d,
+		d.path("none/../other"): d,
+		d.path("../elsewhere"):  nil,
+		d.root + ".aside/other": nil,
 	} {
 		if got := find(name); got != want {
 			t.Errorf("%s is on the disk: %t, want %t", name, got != nil, want != nil)
@@ -342,7 +336,7 @@ func TestOnlyWhatIsBeneathTheFolderIsOnTheDisk(t *testing.T) {
 		t.Errorf("the descriptor of an open file leads to %v", found)
 	}
 	check(t, d.Close())
-	if find(d.folder) != nil || findOpen(f.handle.Fd()) != nil {
+	if find(d.root) != nil || findOpen(f.handle.Fd()) != nil {
 		t.Error("a closed disk is still there")
 	}
 }

@@ -7,20 +7,19 @@ import (
 	"slices"
 )
 
-// names is the journal of changes of names, as a file system keeps one: what is
-// synced is a beginning of it.
+// names is the journal of name changes. A prefix of it is durable.
 type names struct {
-	// synced is how many changes are on the disk; the others follow.
+	// synced counts the durable changes, and unsynced lists the rest.
 	synced   int
 	unsynced []change
 }
 
 // change is one change of names.
 type change struct {
-	// folders are those whose content has changed.
-	folders []string
-	undo    func() error
-	// aside, if not empty, is what undo would bring back.
+	// dirs are the directories whose entries changed.
+	dirs []string
+	undo func() error
+	// aside, if not empty, is what undo would restore.
 	aside string
 }
 
@@ -30,7 +29,7 @@ func (d *Disk) note(c change) int {
 	return d.mu.names.synced + len(d.mu.names.unsynced)
 }
 
-// commit makes the changes up to a number last. d.mu is held.
+// commit makes the changes up to number durable. d.mu is held.
 func (d *Disk) commit(number int) {
 	for d.mu.names.synced < number && len(d.mu.names.unsynced) > 0 {
 		if aside := d.mu.names.unsynced[0].aside; aside != "" {
@@ -41,17 +40,17 @@ func (d *Disk) commit(number int) {
 	}
 }
 
-// commitFolder makes the changes of one folder last, with all before them.
-func (d *Disk) commitFolder(folder string) {
+// commitDir makes a directory's changes, and all before them, durable.
+func (d *Disk) commitDir(root string) {
 	for i := len(d.mu.names.unsynced) - 1; i >= 0; i-- {
-		if slices.Contains(d.mu.names.unsynced[i].folders, folder) {
+		if slices.Contains(d.mu.names.unsynced[i].dirs, root) {
 			d.commit(d.mu.names.synced + i + 1)
 			return
 		}
 	}
 }
 
-// forget removes for good what was put aside, and what is known of the files.
+// forget deletes what was moved aside, and its inodes.
 func (d *Disk) forget(aside string) {
 	_ = filepath.WalkDir(aside, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
@@ -66,6 +65,6 @@ func (d *Disk) forget(aside string) {
 		})
 		return nil
 	})
-	// It is beside the folder, and nobody misses it.
+	// It is outside the modeled directory, so a leftover does no harm.
 	_ = os.RemoveAll(aside)
 }

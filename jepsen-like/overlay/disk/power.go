@@ -2,17 +2,15 @@ package disk
 
 import "errors"
 
-// Lost counts what power cuts have taken.
+// Lost counts what a power cut lost.
 type Lost struct {
-	// Sectors were written and not synced. Names were made, changed or
-	// removed, and that was not synced. Sizes of files changed in the same way.
+	// The numbers of unsynced sectors, name changes and size changes that were lost.
 	Sectors, Names, Sizes int
 }
 
-// Cut is the moment of a power cut: from now on nothing comes onto the disk.
-// All calls fail, and those on files that are open now do for ever. The files
-// themselves still look as they did, so that a process that has them mapped can
-// be ended in order: then call Restore.
+// Cut cuts the power. All calls fail until Restore, and those on files that are now open fail
+// forever. The files still look unchanged, so that a process that has mapped them can be stopped
+// before Restore.
 func (d *Disk) Cut() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -21,13 +19,12 @@ func (d *Disk) Cut() {
 	}
 	d.mu.off = true
 	d.mu.generation++
-	d.goOn()
+	d.endStall()
 }
 
-// Restore is the return of the power after a Cut. What was not synced when it
-// was cut is gone, but for a drawn part: of each file some sectors are new and
-// others old, and of the names the newest are gone. Nobody may have the files
-// open or mapped. It returns what was lost this time.
+// Restore restores the power after Cut and returns what was lost. A random part of the unsynced
+// changes survives: any sectors of each file, and the oldest name changes. No process may have the
+// files open or mapped, because changing a mapped file crashes its readers.
 func (d *Disk) Restore() (Lost, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -45,8 +42,8 @@ func (d *Disk) Restore() (Lost, error) {
 	return d.mu.lost, errors.Join(problems...)
 }
 
-// revert takes from a file what was not synced, but for a drawn part of it, and
-// forgets the file. How large the part is, is drawn for each file.
+// revert undoes a random share of a file's unsynced changes, and forgets the file. The share is
+// chosen per file.
 func (d *Disk) revert(in *inode) error {
 	kept := d.mu.random.Float64()
 	lost, err := in.revert(func() bool { return d.mu.random.Float64() < kept })
@@ -55,9 +52,8 @@ func (d *Disk) revert(in *inode) error {
 	return errors.Join(err, in.close())
 }
 
-// forgetNames undoes the newest changes of names, a drawn number of those that
-// were not synced. What came before them stays: file systems write names down in
-// order.
+// forgetNames undoes a random number of the newest unsynced name changes. File systems write those
+// in order.
 func (d *Disk) forgetNames() error {
 	unsynced := d.mu.names.unsynced
 	kept := d.mu.random.IntN(len(unsynced) + 1)

@@ -1,7 +1,6 @@
 package seeded
 
-// bubble and collect are others in binaries that are built with the overlay: this
-// whole file is replaced.
+// The overlay replaces this file with real versions of bubble and collect.
 func bubble(uint64) error { return ErrNotBuilt }
 
 func collect() {}

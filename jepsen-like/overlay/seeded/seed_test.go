@@ -8,8 +8,8 @@ import (
 	"example.com/gstate/jepsen-like/overlay/seeded"
 )
 
-// TestABinaryWithoutTheOverlaySaysSo: what calls Bubble goes on unseeded there.
-func TestABinaryWithoutTheOverlaySaysSo(t *testing.T) {
+// The caller of Bubble continues unseeded.
+func TestBubbleFailsWithoutOverlay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		if err := seeded.Bubble(1); !errors.Is(err, seeded.ErrNotBuilt) {
 			t.Errorf("seeding without the overlay: %v, want %v", err, seeded.ErrNotBuilt)

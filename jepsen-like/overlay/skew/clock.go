@@ -13,56 +13,55 @@ import (
 const Variable = "JEPSEN_CLOCK"
 
 var (
-	// ErrUnsupported: this system has no clock that two processes share.
+	// ErrUnsupported means that this system has no clock that two processes can share.
 	ErrUnsupported = errors.New("clocks cannot be shifted on this system")
-	// ErrSkew: no clock can go like this.
+	// ErrSkew is matched by the error for a skew that is out of range.
 	ErrSkew = errors.New("skew out of range")
 )
 
-// Skew is how a clock differs from that of the system. The zero Skew is sound.
+// Skew is how a clock differs from the system's. The zero Skew is correct time.
 type Skew struct {
 	// Wall is how far the wall clock is ahead; it may be negative.
 	Wall time.Duration
-	// Leap is how far the monotonic clock is put forward, once.
+	// Leap is a one-time forward jump of the monotonic clock.
 	Leap time.Duration
-	// Rate is how much faster both clocks go: 0.1 is a tenth.
+	// Rate is how much faster both clocks run: 0.1 is 10%.
 	Rate float64
 }
 
-// fastest is the greatest rate: with it two seconds pass in one. A clock may go at
-// most so much slower that it takes two seconds for one.
+// The range of Rate: from twice the real speed to half of it.
 const (
 	fastest = 1
 	slowest = -0.5
 )
 
-// face is what lies in the file.
-type face struct {
-	// changes is odd while the others are changed.
+// state is the content of a clock's file.
+type state struct {
+	// changes is a sequence lock, which is odd during an update.
 	changes atomic.Uint64
-	// since is when they were, on the system's monotonic clock.
+	// since is the time of the last update, on the system's monotonic clock.
 	since atomic.Int64
-	// wall and monotonic are how far the clocks were ahead then, and rate is the
-	// bits of how much faster they have gone since.
+	// wall and monotonic are the offsets at that time, and rate holds the bits of the drift since.
 	wall, monotonic atomic.Int64
 	rate            atomic.Uint64
-	// looks counts the looks at a clock that was not sound.
-	looks atomic.Uint64
+	// reads counts the reads of a skewed clock.
+	reads atomic.Uint64
 }
 
-const size = int(unsafe.Sizeof(face{}))
+const size = int(unsafe.Sizeof(state{}))
 
-// Clock is the clock of a node. Make one with Create, and find it with Open. Local
-// makes one for a node that shares its process with others.
+// Clock is the clock of a node, which outlives its processes. Create makes one in a file, and Open
+// attaches to it. Local makes one for a node that shares its process with others.
 type Clock struct {
-	face *face
-	// memory is what the face lies in, if that is a file.
+	state *state
+	// memory is the mapping that holds state, if the clock is in a file.
 	memory []byte
-	// now returns what the system's monotonic clock shows.
+	// now reads the system's monotonic clock.
 	now func() (int64, error)
 }
 
-// Set gives the clock a skew from now on, in the place of the one it had.
+// Set replaces the clock's skew. The wall clock is corrected at once, but the monotonic clock keeps
+// what it has gained and never goes back. Calls of Set must not overlap.
 func (c *Clock) Set(skew Skew) error {
 	if skew.Leap < 0 || skew.Rate < slowest || skew.Rate > fastest {
 		return fmt.Errorf("%w: leap %v, rate %v", ErrSkew, skew.Leap, skew.Rate)
@@ -72,47 +71,46 @@ func (c *Clock) Set(skew Skew) error {
 		return err
 	}
 	_, gained := c.ahead(now)
-	c.face.changes.Add(1)
-	c.face.since.Store(now)
-	c.face.wall.Store(int64(skew.Wall))
-	c.face.monotonic.Store(gained + int64(skew.Leap))
-	c.face.rate.Store(math.Float64bits(skew.Rate))
-	c.face.changes.Add(1)
+	c.state.changes.Add(1)
+	c.state.since.Store(now)
+	c.state.wall.Store(int64(skew.Wall))
+	c.state.monotonic.Store(gained + int64(skew.Leap))
+	c.state.rate.Store(math.Float64bits(skew.Rate))
+	c.state.changes.Add(1)
 	return nil
 }
 
-// At returns how far the clocks are ahead, in nanoseconds, when the system's
-// monotonic clock shows mono.
+// At returns how far the clocks are ahead, in nanoseconds, at the system's monotonic time mono.
 func (c *Clock) At(mono int64) (wall, monotonic int64) {
 	wall, monotonic = c.ahead(mono)
 	if wall != 0 || monotonic != 0 {
-		c.face.looks.Add(1)
+		c.state.reads.Add(1)
 	}
 	return wall, monotonic
 }
 
-// ahead is At, and is not counted as a look.
+// ahead is like At, but is not counted as a read.
 func (c *Clock) ahead(mono int64) (wall, monotonic int64) {
 	for {
-		changes := c.face.changes.Load()
-		rate := math.Float64frombits(c.face.rate.Load())
-		// A look may have begun before the change that it sees.
-		drifted := int64(rate * float64(max(0, mono-c.face.since.Load())))
-		wall, monotonic = c.face.wall.Load()+drifted, c.face.monotonic.Load()+drifted
-		if changes%2 == 0 && c.face.changes.Load() == changes {
+		changes := c.state.changes.Load()
+		rate := math.Float64frombits(c.state.rate.Load())
+		// A read may have started before the update that it sees.
+		drifted := int64(rate * float64(max(0, mono-c.state.since.Load())))
+		wall, monotonic = c.state.wall.Load()+drifted, c.state.monotonic.Load()+drifted
+		if changes%2 == 0 && c.state.changes.Load() == changes {
 			return wall, monotonic
 		}
 	}
 }
 
-// Span returns how long it takes until so much has passed on the clock.
+// Span returns the system time in which d passes on the clock.
 func (c *Clock) Span(d int64) int64 {
-	rate := math.Float64frombits(c.face.rate.Load())
+	rate := math.Float64frombits(c.state.rate.Load())
 	if rate == 0 {
 		return d
 	}
 	return int64(float64(d) / (1 + rate))
 }
 
-// Looks returns how often a process has looked at the clock while it was not sound.
-func (c *Clock) Looks() uint64 { return c.face.looks.Load() }
+// Looks returns how often the clock was read while it was skewed.
+func (c *Clock) Looks() uint64 { return c.state.reads.Load() }

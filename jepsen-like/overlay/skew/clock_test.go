@@ -13,7 +13,7 @@ import (
 	"example.com/gstate/jepsen-like/overlay/skew"
 )
 
-// pair returns a clock as both sides have it.
+// pair returns the two sides of one clock file.
 func pair(t *testing.T) (own, other *skew.Clock) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "clock")
@@ -43,7 +43,7 @@ func set(t *testing.T, clock *skew.Clock, s skew.Skew) {
 // later is a moment at which the clocks have drifted for long.
 const later = math.MaxInt64 / 4
 
-func TestTheMonotonicClockNeverGoesBack(t *testing.T) {
+func TestMonotonicClockNeverGoesBack(t *testing.T) {
 	own, other := pair(t)
 	last := int64(0)
 	for _, s := range []skew.Skew{{Leap: time.Hour}, {}, {Wall: -time.Hour}, {Leap: time.Second}, {}} {
@@ -62,7 +62,7 @@ func TestTheMonotonicClockNeverGoesBack(t *testing.T) {
 	}
 }
 
-func TestADriftAddsUp(t *testing.T) {
+func TestDriftAccumulates(t *testing.T) {
 	own, other := pair(t)
 	set(t, own, skew.Skew{Rate: 0.5})
 	first, _ := other.At(later)
@@ -75,8 +75,8 @@ func TestADriftAddsUp(t *testing.T) {
 	}
 }
 
-// TestALookSeesAWholeChange: both clocks are ahead by as much, or none is.
-func TestALookSeesAWholeChange(t *testing.T) {
+// Both clocks must have the same offset.
+func TestUpdateIsAtomic(t *testing.T) {
 	own, other := pair(t)
 	var setting sync.WaitGroup
 	setting.Go(func() {
@@ -93,15 +93,15 @@ func TestALookSeesAWholeChange(t *testing.T) {
 	setting.Wait()
 }
 
-func TestOnlyLooksAtAShiftedClockAreCounted(t *testing.T) {
+func TestOnlySkewedReadsAreCounted(t *testing.T) {
 	own, other := pair(t)
 	other.At(0)
 	if got := own.Looks(); got != 0 {
-		t.Errorf("%d looks at a sound clock were counted", got)
+		t.Errorf("%d reads of a correct clock were counted", got)
 	}
 	set(t, own, skew.Skew{Wall: time.Hour})
 	other.At(0)
 	if got := own.Looks(); got != 1 {
-		t.Errorf("%d looks were counted, want 1", got)
+		t.Errorf("%d reads were counted, want 1", got)
 	}
 }

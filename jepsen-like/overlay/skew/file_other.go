@@ -8,5 +8,5 @@ func Create(string) (*Clock, error) { return nil, ErrUnsupported }
 // Open returns ErrUnsupported.
 func Open(string) (*Clock, error) { return nil, ErrUnsupported }
 
-// Close does nothing: there is no such clock.
+// Close does nothing.
 func (c *Clock) Close() error { return nil }

@@ -2,8 +2,7 @@ package skew
 
 import "time"
 
-// hooked, enter and systemNow are others in binaries that are built with the
-// overlay: this whole file is replaced.
+// The overlay replaces this file with real versions of hooked, enter and systemNow.
 func hooked() (monotonic func() (int64, error), err error) { return nil, ErrNotBuilt }
 
 func enter(*Clock) (leave func()) { return func() {} }

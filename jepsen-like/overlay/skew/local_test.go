@@ -8,13 +8,13 @@ import (
 	"example.com/gstate/jepsen-like/overlay/skew"
 )
 
-// TestABinaryWithoutTheOverlayHasNoLocalClocks, and tells the time all the same.
-func TestABinaryWithoutTheOverlayHasNoLocalClocks(t *testing.T) {
+// SystemNow must still work.
+func TestLocalFailsWithoutOverlay(t *testing.T) {
 	if clock, err := skew.Local(); clock != nil || !errors.Is(err, skew.ErrNotBuilt) {
 		t.Errorf("got %v and %v, want %v", clock, err, skew.ErrNotBuilt)
 	}
 	before := time.Now()
 	if now := skew.SystemNow(); now.Before(before) || now.After(time.Now()) {
-		t.Errorf("the system tells %v, and has told %v", now, before)
+		t.Errorf("the system clock shows %v, and showed %v before", now, before)
 	}
 }

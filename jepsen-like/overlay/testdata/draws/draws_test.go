@@ -21,7 +21,7 @@ var (
 	litter = flag.Int("litter", 0, "how many megabytes of garbage there are")
 )
 
-// TestDraws prints one line for each source of chance.
+// TestDraws prints one line for each source of randomness.
 func TestDraws(t *testing.T) {
 	happen(*before)
 	synctest.Test(t, func(t *testing.T) {
@@ -56,7 +56,7 @@ func drop(megabytes int) {
 	}
 }
 
-// happen moves the addresses of what is made later, and lets goroutines run.
+// happen shifts the addresses of later allocations, and lets goroutines run.
 func happen(times int) {
 	for range times {
 		kept = append(kept, new([3]int))
@@ -86,7 +86,7 @@ func pointerOrder() (order []int) {
 	return order
 }
 
-// TestMapsOfManyKeysGrow: those whose keys are no addresses have no limit.
+// Maps whose keys are not pointers have no size limit.
 func TestMapsOfManyKeysGrow(t *testing.T) {
 	const many = 50_000
 	values, pairs := map[any]int{nil: 1}, map[[2]*int]bool{}
@@ -119,7 +119,7 @@ func selected() (order []int) {
 	return order
 }
 
-// timers returns in which order timers of one instant fire.
+// timers returns the order in which simultaneous timers fire.
 func timers() (order []int) {
 	var mu sync.Mutex
 	var all sync.WaitGroup
@@ -135,8 +135,8 @@ func timers() (order []int) {
 	return order
 }
 
-// holders returns in which order goroutines get a mutex that each keeps for
-// some real time, in which the others run, find it locked and wait.
+// holders returns the order in which goroutines get a mutex. Each holds it for
+// some real time, during which the others block on it.
 func holders() (order []int) {
 	var mu sync.Mutex
 	var all sync.WaitGroup
@@ -155,8 +155,8 @@ func holders() (order []int) {
 	return order
 }
 
-// yields returns the order of goroutines that wait in two queues: that of their
-// processor and, when they have yielded, that of all processors.
+// yields returns the order of goroutines that wait in the local run queue and,
+// after yielding, in the global one.
 func yields() (order []int) {
 	var all sync.WaitGroup
 	for i := range 20 {

@@ -1,5 +1,4 @@
-// Package local looks at clocks that goroutines of one process have each for
-// themselves.
+// Package local tests per-goroutine clocks.
 package local
 
 import (
@@ -15,7 +14,7 @@ import (
 	"example.com/gstate/transport/memnet"
 )
 
-// clock returns one that goes like this.
+// clock returns a local clock with the given skew.
 func clock(t *testing.T, to skew.Skew) *skew.Clock {
 	t.Helper()
 	c, err := skew.Local()
@@ -38,9 +37,8 @@ func ahead() time.Duration {
 	return time.Now().Round(0).Sub(skew.SystemNow().Round(0)).Round(time.Minute)
 }
 
-// TestAClockIsInherited by goroutines and timers, whether in a bubble or not, and by
-// nobody else.
-func TestAClockIsInherited(t *testing.T) {
+// Only child goroutines and timers inherit a clock, inside or outside a bubble.
+func TestClockIsInherited(t *testing.T) {
 	t.Run("bubble", func(t *testing.T) { synctest.Test(t, inherit) })
 	t.Run("process", inherit)
 }
@@ -92,9 +90,8 @@ func inherit(t *testing.T) {
 	}
 }
 
-// TestAJumpOfTheWallClockTakesNoTime: what is measured goes by the monotonic clock,
-// which bubbles have none of otherwise.
-func TestAJumpOfTheWallClockTakesNoTime(t *testing.T) {
+// Durations use the monotonic clock, which a bubble otherwise lacks.
+func TestWallClockJumpKeepsDurations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clock(t, skew.Skew{})
 		defer c.Enter()()
@@ -123,9 +120,8 @@ func TestAJumpOfTheWallClockTakesNoTime(t *testing.T) {
 	})
 }
 
-// TestTimersGoByTheRateThatTheyWereSetAt measures how long they take on the clock of
-// the bubble.
-func TestTimersGoByTheRateThatTheyWereSetAt(t *testing.T) {
+// The timers are measured on the bubble's clock.
+func TestTimersKeepTheirInitialRate(t *testing.T) {
 	for rate, want := range map[float64]time.Duration{1: 5 * time.Second, 0: 10 * time.Second, -0.5: 20 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			c, began := clock(t, skew.Skew{Rate: rate}), time.Now()
@@ -155,9 +151,9 @@ func TestTimersGoByTheRateThatTheyWereSetAt(t *testing.T) {
 	}
 }
 
-// TestTheNetworkGoesByTheSystem: how long something is under way is no matter of the
-// clocks at its ends, and a deadline comes after as long as it was set for.
-func TestTheNetworkGoesByTheSystem(t *testing.T) {
+// Transit times do not depend on the endpoints' clocks, and a deadline expires after the
+// duration that it was set for.
+func TestNetworkUsesSystemClock(t *testing.T) {
 	for name, at := range map[string]skew.Skew{
 		"ahead": {Wall: time.Hour}, "leap": {Leap: time.Minute}, "fast": {Rate: 1}, "slow": {Rate: -0.5},
 	} {
@@ -167,8 +163,8 @@ func TestTheNetworkGoesByTheSystem(t *testing.T) {
 	}
 }
 
-// overNetwork uses a connection by a clock whose skew is set anew, which may put it
-// forward, while something is under way.
+// overNetwork uses a connection while data is in flight and its clock's skew is set again,
+// which may make the clock jump.
 func overNetwork(t *testing.T, c *skew.Clock, at skew.Skew) {
 	const late = 3 * time.Second
 	net := memnet.New()

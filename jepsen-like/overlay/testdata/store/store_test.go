@@ -23,8 +23,8 @@ var noSync = flag.Bool("nosync", false, "whether the store leaves out the sync")
 
 const cuts = 60
 
-// TestStoreOutlivesPowerCuts writes until the power is cut, in the middle of a
-// write as often as not, and wants what was acknowledged to be there.
+// TestStoreOutlivesPowerCuts writes until the power is cut, often in the middle of a
+// write, and checks that every acknowledged write survives.
 func TestStoreOutlivesPowerCuts(t *testing.T) {
 	for seed := range uint64(cuts) {
 		synctest.Test(t, func(t *testing.T) { outlive(t, seed) })

@@ -8,16 +8,15 @@ import (
 	"syscall"
 )
 
-// now returns the number of the present generation.
+// now returns the current generation.
 func (d *Disk) now() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.mu.generation
 }
 
-// change makes a change of names that do makes, unless the disk refuses. The
-// functions of package syscall do the work: those of package os would ask the
-// disk again.
+// change performs a change of names with do, unless the disk fails it. do must use package syscall,
+// because package os would consult the disk again.
 func (d *Disk) change(op, name string, do func(path string) (change, error)) error {
 	path, err := filepath.Abs(name)
 	if err != nil {
@@ -38,13 +37,13 @@ func (d *Disk) change(op, name string, do func(path string) (change, error)) err
 func (d *Disk) mkdir(name string, perm os.FileMode) error {
 	return d.change("mkdir", name, func(path string) (change, error) {
 		return change{
-			folders: []string{filepath.Dir(path)},
-			undo:    func() error { return syscall.Rmdir(path) },
+			dirs: []string{filepath.Dir(path)},
+			undo: func() error { return syscall.Rmdir(path) },
 		}, syscall.Mkdir(path, uint32(perm.Perm()))
 	})
 }
 
-// rename keeps the file whose name is taken over, for its return.
+// rename keeps any file that it replaces, so that a power cut can restore it.
 func (d *Disk) rename(from, to string) error {
 	to, err := filepath.Abs(to)
 	if err != nil {
@@ -64,8 +63,8 @@ func (d *Disk) rename(from, to string) error {
 			}
 			return syscall.Rename(replaced, to)
 		}
-		folders := []string{filepath.Dir(path), filepath.Dir(to)}
-		return change{folders, undo, replaced}, syscall.Rename(path, to)
+		dirs := []string{filepath.Dir(path), filepath.Dir(to)}
+		return change{dirs, undo, replaced}, syscall.Rename(path, to)
 	})
 }
 
@@ -77,15 +76,15 @@ func (d *Disk) remove(name string) error {
 		}
 		if info.IsDir() {
 			return change{
-				folders: []string{filepath.Dir(path)},
-				undo:    func() error { return syscall.Mkdir(path, uint32(info.Mode().Perm())) },
+				dirs: []string{filepath.Dir(path)},
+				undo: func() error { return syscall.Mkdir(path, uint32(info.Mode().Perm())) },
 			}, syscall.Rmdir(path)
 		}
 		return d.putAside(path)
 	})
 }
 
-// removeAll moves the folder away as a whole.
+// removeAll moves the whole directory aside.
 func (d *Disk) removeAll(name string) error {
 	err := d.change("removeall", name, d.putAside)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -94,12 +93,12 @@ func (d *Disk) removeAll(name string) error {
 	return err
 }
 
-// putAside takes the name of a file or folder away, for its return.
+// putAside moves a file or directory aside, so that a power cut can restore it.
 func (d *Disk) putAside(path string) (change, error) {
 	aside := d.nextAside()
 	return change{
-		folders: []string{filepath.Dir(path)},
-		undo:    func() error { return syscall.Rename(aside, path) },
-		aside:   aside,
+		dirs:  []string{filepath.Dir(path)},
+		undo:  func() error { return syscall.Rename(aside, path) },
+		aside: aside,
 	}, syscall.Rename(path, aside)
 }

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// tellClocks is all that the program does: it tells what its clocks show, or how
-// long its timers take on them, whenever it is asked.
-func tellClocks() {
+// printClocks is the whole program. On request it prints its clocks, or how long its timers take on
+// them.
+func printClocks() {
 	start := time.Now()
 	for orders := bufio.NewScanner(os.Stdin); orders.Scan(); {
 		switch now := time.Now(); orders.Text() {
@@ -22,8 +22,8 @@ func tellClocks() {
 	os.Exit(0)
 }
 
-// shortest returns what is the least of a timer of 100 ms, two turns of a ticker,
-// and two of one that was set anew.
+// shortest returns the shortest of a 100 ms timer, two ticks of a ticker, and two ticks of a ticker
+// after Reset.
 func shortest() time.Duration {
 	const turn = 50 * time.Millisecond
 	start := time.Now()
