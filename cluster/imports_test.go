@@ -36,6 +36,8 @@ var allowed = map[string][]string{
 	"jepsen-like/network": {"golang.org/x/sys/unix"},
 	// An independent linearizability checker.
 	"jepsen-like/checker": {"github.com/anishathalye/porcupine"},
+
+	"jepsen-like/internal/raftcheck": {"github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"},
 	// Injected bugs are patch files.
 	"jepsen-like/mutants":      {"github.com/bluekeyes/go-gitdiff/gitdiff"},
 	"jepsen-like/disk":         {"golang.org/x/sys/unix"},
@@ -105,7 +107,7 @@ var components = []string{
 // harness lists the packages below jepsen-like. They may import each other.
 var harness = []string{
 	"checker", "client", "cycles", "disk", "fake", "fakehttp", "files", "general", "harness", "history",
-	"internal/rules", "model",
+	"internal/raftcheck", "internal/rules", "model",
 	"mutants", "mutation", "nemesis", "network", "nodes", "oracle", "overlay", "overlay/disk", "overlay/seeded",
 	"overlay/skew", "overload", "release", "report", "scratch", "sim", "simulate", "swarm", "tier", "workload",
 }
