@@ -115,8 +115,8 @@ func (s State) Garbage() int64 {
 	sampled, stale := int64(0), int64(0)
 	for _, item := range all.Children() {
 		if record := decodeLifetime(item); !record.isSession() && !s.alive(record) {
-			owners, _ := item.Child(fieldOwners) // each has a matching entry for the item
-			stale += item.Memory() + owners.Memory()
+			owners, _ := item.Child(fieldOwners)
+			stale += item.Memory() + int64(owners.Len())*tree.EstimateMemory(1, len(record.key)) // in their lists
 			if record.ttl > 0 {
 				stale += scheduleMemory
 			}

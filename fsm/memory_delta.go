@@ -54,7 +54,7 @@ func (s State) branchGrowth(operations []Operation) MemoryDelta {
 		g.Freed += item.Memory()
 	}
 	if net > 0 && (g.Freed > 0 || first.creditsAlone) {
-		g.Alone = min(net, first.alone(operations, freed))
+		g.Alone = min(net, max(first.alone(operations, freed), 0)) // a branch that fails frees nothing
 	}
 	return g
 }

@@ -3,95 +3,222 @@ package fsm
 import (
 	"bytes"
 	"errors"
-	"math/rand/v2"
+	"math"
+	"runtime"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
 	"example.com/gstate/tree"
 )
 
-func growthPath(r *rand.Rand) (path tree.Path) {
-	for range 1 + r.IntN(3) {
-		path = append(path, string(rune('a'+r.IntN(3))))
-	}
-	return path
+func onLeave(path tree.Path, operations ...Operation) Operation {
+	return Operation{Kind: OpOnLeave, Path: path, Leave: operations}
 }
 
-func growthValue(r *rand.Rand, depth int) tree.Value {
-	switch r.IntN(2 + 2*min(depth, 1)) {
-	case 0:
-		return tree.IntValue(r.Int64N(5))
-	case 1:
-		return tree.StringValue(strings.Repeat("x", r.IntN(500)))
-	case 2:
-		elements := make([]tree.Value, r.IntN(12))
-		for i := range elements {
-			elements[i] = growthValue(r, depth-1)
-		}
-		return tree.ArrayValue(elements...)
+func day(path ...string) Operation { return write(OpExpire, tree.IntValue(24*3600_000), path...) }
+
+func text(bytes int) tree.Value { return tree.StringValue(strings.Repeat("x", bytes)) }
+
+func deletion(path ...string) Operation { return Operation{Kind: OpDelete, Path: path} }
+
+func TestRunningOnLeaveOperationsDoesNotGrowTheState(t *testing.T) {
+	d := newDriver(t, KnownLevel)
+	for i := range 30 {
+		key := strconv.Itoa(i)
+		d.must(write(OpSet, tree.Value{}, "items", key), onLeave(nil, write(OpSet, nulls(1000), "built", key)))
 	}
-	return tree.ObjectValue(map[string]tree.Value{growthPath(r)[0]: growthValue(r, depth-1), growthPath(r)[0]: growthValue(r, depth-1)})
+	before := d.State().Memory()
+	if replica := restored(t, persist(t, d.Machine)).State().Memory(); replica != before {
+		t.Errorf("the state has %d bytes, and %d after a snapshot", before, replica)
+	}
+	d.must(deletion("items"))
+	d.drain()
+	if after := d.State().Memory(); d.item("built").Len() != 30 || after > before || after < before*8/10 {
+		t.Errorf("the state went from %d to %d bytes, with %d arrays", before, after, d.item("built").Len())
+	}
 }
 
-func TestMemoryDeltaBoundsWhatEachOperationAdds(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 2))
-	state, applied := New(nil).State(), map[OperationKind]bool{}
-	for range 4000 {
-		o := Operation{Kind: OpSet + OperationKind(r.IntN(int(OpOnLeave))), Path: growthPath(r), Value: growthValue(r, 2)}
-		if r.IntN(20) == 0 {
-			o.Kind = OpDeleteWhenEmpty
-		}
-		switch o.Kind {
-		case OpExpire, OpEphemeral:
-			o.Value = tree.IntValue(60_000)
-		case OpKeepWhile:
-			o.Keeper = growthPath(r)
-		case OpOnLeave:
-			o.Leave = []Operation{{Kind: OpDelete, Path: growthPath(r)}}
-		}
-		transaction := Transaction{Operations: []Operation{o}}
-		body, err := EncodeBody(transaction)
-		if err != nil {
-			continue
-		}
-		g, before := state.MemoryDelta(transaction), state.Memory()
-		draft := newDraft(state.Tree, state.Lives)
-		draft.session = 1
-		if draft.Apply(transaction).Code == CodeOK {
-			applied[o.Kind] = true
-		}
-		state.Tree, state.Lives = draft.Tree(), draft.lifetimes.edit.Tree()
-		// The lifetime index creates its top-level keys on demand, and sizes are rounded.
-		slack := int64(16)
-		if g.Leases {
-			slack = tree.EstimateMemory(4, 100)
-		}
-		if grown := state.Memory() - before; grown > min(g.Net, g.Gross-g.Freed)+slack && grown > 0 || g.Gross > 2*int64(BodyGrowth(body).Values+BodyGrowth(body).Lifetimes) {
-			t.Fatalf("%v at %v with %d bytes added %d, estimated %+v", o.Kind, o.Path, len(body), grown, g)
+func TestNoCreditIsGivenTwice(t *testing.T) {
+	const size = 100_000
+	big, object := text(size), func(key string) tree.Value { return tree.ObjectValue(map[string]tree.Value{key: text(size)}) }
+	x, pair := tree.Path{"x"}, func(a, b int) tree.Value { return tree.ObjectValue(map[string]tree.Value{"a": text(a), "b": text(b)}) }
+	armed := onLeave(x, write(OpCreate, nulls(600), "log"))
+	for name, c := range map[string]struct {
+		setup []Operation
+		Transaction
+		// net and alone report whether the transaction is free by that measure.
+		net, alone bool
+	}{
+		"overwrite":          {[]Operation{write(OpSet, big, "x")}, Transaction{Operations: []Operation{write(OpSet, big, "x")}}, true, true},
+		"put":                {[]Operation{write(OpSet, object("a"), "x")}, Transaction{Operations: []Operation{write(OpPut, object("a"), "x")}}, true, true},
+		"renewal":            {[]Operation{write(OpSet, big, "x"), day()}, Transaction{Operations: []Operation{write(OpSet, big, "x"), day()}}, true, true},
+		"put of other keys":  {[]Operation{write(OpSet, object("a"), "x")}, Transaction{Operations: []Operation{write(OpPut, object("b"), "x")}}, false, true},
+		"merge of same size": {[]Operation{write(OpSet, pair(size, 0), "x")}, Transaction{Operations: []Operation{write(OpSet, pair(0, size), "x")}}, false, true},
+		"element":            {[]Operation{write(OpAppend, big, "x")}, Transaction{Operations: []Operation{write(OpSet, big, "x", "0")}}, false, true},
+		"move":               {[]Operation{write(OpSet, big, "p", "x")}, Transaction{Operations: []Operation{deletion("p", "x"), write(OpSet, big, "p", "y")}}, false, true},
+		"same on-leave":      {[]Operation{write(OpSet, big, "x"), armed}, Transaction{Operations: []Operation{armed}}, false, true},
+		"move and overwrite": {[]Operation{write(OpSet, big, "x")}, Transaction{Operations: []Operation{deletion("x"), write(OpSet, big, "y"), write(OpSet, big, "x")}}, false, false},
+		"put and overwrite":  {[]Operation{write(OpSet, object("a"), "x")}, Transaction{Operations: []Operation{write(OpPut, object("b"), "x"), write(OpSet, big, "x", "a")}}, false, false},
+		"two merges":         {[]Operation{write(OpSet, big, "x")}, Transaction{Operations: []Operation{write(OpSet, object("a"), "x"), write(OpSet, object("b"), "x")}}, false, false},
+		"shift and overwrite": {[]Operation{write(OpSet, tree.ArrayValue(text(0), big), "x")},
+			Transaction{Operations: []Operation{write(OpRemoveAt, tree.IntValue(0), "x"), write(OpSet, big, "x", "1")}}, false, false},
+		"removal in the other branch": {[]Operation{write(OpSet, big, "x")},
+			Transaction{Operations: []Operation{deletion("x")}, Else: []Operation{write(OpSet, big, "y")}, HasElse: true}, false, false},
+		"on-leave with a shorter encoding": {[]Operation{write(OpSet, big, "x"), onLeave(x, write(OpSet, text(5000), "y"))},
+			Transaction{Operations: []Operation{onLeave(x, write(OpSet, nulls(4000), "y"))}}, false, false},
+		"on-leave of a new item at the same path": {[]Operation{write(OpSet, text(1), "x"), armed},
+			Transaction{Operations: []Operation{deletion("x"), write(OpSet, text(1), "x"), armed}}, false, false},
+		"lease under the key of a create": {[]Operation{write(OpSet, big, "q", createdKey(0, 0)), day(), write(OpSet, text(30), "x")},
+			Transaction{Operations: []Operation{deletion("x"), write(OpCreate, text(1), "q"), day()}}, false, false},
+	} {
+		d := newDriver(t, KnownLevel)
+		d.must(c.setup...)
+		if g := d.State().MemoryDelta(c.Transaction); (g.Net <= 0) != c.net || (g.Alone <= 0) != c.alone {
+			t.Errorf("%s: %+v", name, g)
 		}
 	}
-	if len(applied) != int(OpOnLeave)+1 {
-		t.Errorf("only these kinds were applied: %v", applied)
+}
+
+// lifetimeKinds gives the item at a path each kind of record that has no cascade.
+func lifetimeKinds(path tree.Path) map[string][]Operation {
+	item := write(OpSet, tree.ObjectValue(map[string]tree.Value{"a": {}}), path...)
+	return map[string][]Operation{
+		"lease":             {item, day()},
+		"keep-while":        {item, {Kind: OpKeepWhile, Keeper: tree.Path{"owner"}}},
+		"ephemeral":         {item, write(OpEphemeral, tree.IntValue(60_000))},
+		"delete-when-empty": {item, {Kind: OpDeleteWhenEmpty}},
+	}
+}
+
+func TestRemovalFreesLifetimes(t *testing.T) {
+	const n = 100
+	each := func(o func(key string) Operation) []Operation {
+		return series(n, func(i int) Operation { return o(strconv.Itoa(n - 1 - i)) })
+	}
+	for name, removal := range map[string][]Operation{
+		"each item":       each(func(key string) Operation { return deletion("p", "items", key) }),
+		"each element":    each(func(key string) Operation { return write(OpRemoveAt, tree.IntValue(0), "p", "items") }),
+		"parent":          {deletion("p")},
+		"put":             {write(OpPut, tree.ObjectValue(nil), "p")},
+		"set of a leaf":   {write(OpSet, tree.Value{}, "p", "items")},
+		"nested array":    {write(OpSet, tree.ObjectValue(map[string]tree.Value{"items": nulls(0)}), "p")},
+		"set of the root": {write(OpSet, tree.ObjectValue(map[string]tree.Value{"p": {}}))},
+		"expiry":          {write(OpExpire, tree.IntValue(1), "p")},
+		"on-leave":        {onLeave(tree.Path{"trigger"}, deletion("p")), deletion("trigger")},
+	} {
+		for kind := range lifetimeKinds(nil) {
+			d := newDriver(t, KnownLevel)
+			d.must(write(OpSet, tree.Value{}, "owner"), write(OpSet, tree.Value{}, "trigger"), write(OpSet, nulls(n), "p", "items"))
+			for i := range n {
+				d.must(lifetimeKinds(tree.Path{"p", "items", strconv.Itoa(i)})[kind]...)
+			}
+			d.must(removal...)
+			d.drain()
+			d.send(EncodeTick(5))
+			d.drain()
+			if records, _ := d.State().Lives.Get(atRecords); records.Len() > 0 || d.State().Memory() > 4000 {
+				t.Errorf("%s, %s: %d records and %d bytes are left", kind, name, records.Len(), d.State().Memory())
+			}
+		}
+	}
+}
+
+// longPath returns a path whose record is costly, so that a few exceed a cleanup budget.
+func longPath(top string, i int) tree.Path {
+	return append(slices.Insert(slices.Repeat(tree.Path{strings.Repeat("k", tree.MaxKeyBytes)}, 30), 0, top), strconv.Itoa(i))
+}
+
+func TestTicksFinishTheSweepsOfLargeRemovals(t *testing.T) {
+	d := newDriver(t, KnownLevel)
+	d.must(write(OpSet, tree.Value{}, "owner"))
+	for i := range 300 {
+		d.must(lifetimeKinds(longPath("a", i))["keep-while"]...)
+		d.must(lifetimeKinds(longPath("b", i))["keep-while"]...)
+	}
+	d.must(deletion("a"))
+	d.must(deletion("b")) // the sweep has already passed some of these
+	if wait, needed := d.State().NextTick(); !needed || wait > 0 {
+		t.Fatal("no sweep is pending")
+	}
+	d.Machine = restored(t, persist(t, d.Machine))
+	if d.drain(); d.State().Memory() > 4000 {
+		t.Errorf("%d bytes are left", d.State().Memory())
+	}
+}
+
+func TestRaiseFreesTheGarbageOfEarlierLevels(t *testing.T) {
+	for kind := range lifetimeKinds(nil) {
+		d := newDriver(t, removalLevel-1)
+		d.must(write(OpSet, tree.Value{}, "owner"))
+		for i := range 200 {
+			d.must(lifetimeKinds(tree.Path{"items", strconv.Itoa(i)})[kind]...)
+		}
+		d.must(deletion("items"))
+		if s := d.State(); s.Memory() < 100_000 || s.Garbage() > s.Memory() || s.Garbage() < s.Memory()*8/10 {
+			t.Errorf("%s: %d of %d bytes count as garbage", kind, s.Garbage(), s.Memory())
+		}
+		d.send(EncodeRaise(removalLevel))
+		if d.drain(); d.State().Memory() > 4000 || d.State().Garbage() > 0 {
+			t.Errorf("%s: %d bytes are left", kind, d.State().Memory())
+		}
+	}
+}
+
+func TestRemovalFreesCursorsOnlyIfThereAreMany(t *testing.T) {
+	for _, removal := range [][]Operation{{deletion("c")}, series(20, func(i int) Operation { return deletion(longPath("c", i)...) })} {
+		d := newDriver(t, KnownLevel)
+		register := func(path tree.Path) {
+			d.must(write(OpSet, tree.IntValue(1), path...), Operation{Kind: OpHoldHistory, Path: path})
+		}
+		register(tree.Path{"kept"})
+		d.must(deletion("kept"))
+		d.must(write(OpSet, tree.IntValue(1), "kept"))
+		for i := range 20 {
+			register(longPath("c", i))
+		}
+		full := d.State().Memory()
+		d.must(removal...)
+		if s := d.State(); full < 600_000 || s.Memory() > 50_000 || len(s.Cursors()) != 1 {
+			t.Errorf("%d of %d bytes and %d cursors are left", s.Memory(), full, len(s.Cursors()))
+		}
 	}
 }
 
 func TestReadingABackupStopsAtTheMemoryLimit(t *testing.T) {
-	edit := tree.New().Edit()
-	if err := edit.Set(tree.Path{"a"}, tree.ArrayValue(make([]tree.Value, 30_000)...)); err != nil {
-		t.Fatal(err)
-	}
-	backup := Backup{Tree: edit.Tree(), Lives: []Operation{{Kind: OpExpire, Path: tree.Path{"a"}, Value: tree.IntValue(1000)}}}
-	var encoded bytes.Buffer
-	if err := backup.Encode(&encoded); err != nil {
-		t.Fatal(err)
-	}
-	for limit, want := range map[int64]error{backup.Memory(): nil, backup.Memory() - 1: ErrQuota, 1 << 20: ErrQuota} {
-		source := bytes.NewReader(encoded.Bytes())
-		if _, err := DecodeBackupWithin(source, limit); !errors.Is(err, want) {
-			t.Errorf("limit %d: got %v, want %v", limit, err, want)
+	a, deep := tree.Path{"a"}, slices.Repeat(tree.Path{"d"}, tree.MaxDepth)
+	for name, c := range map[string]struct {
+		value tree.Value
+		lives []Operation
+		least int64
+	}{
+		"items":      {nulls(30_000), []Operation{day("a")}, 5 << 20},
+		"links":      {tree.ArrayValue(slices.Repeat([]tree.Value{tree.LinkValue(longPath("a", 0))}, 200)...), nil, 5 << 20},
+		"on-leave":   {tree.Value{}, []Operation{onLeave(a, write(OpSet, nulls(500_000), "b"))}, 90 << 20},
+		"keep-while": {tree.Value{}, []Operation{{Kind: OpKeepWhile, Path: a, Keeper: deep}}, 40_000},
+	} {
+		edit := tree.New().Edit()
+		if err := errors.Join(edit.Set(a, c.value), edit.Set(deep, tree.Value{})); err != nil {
+			t.Fatal(err)
 		}
-		if limit == 1<<20 && source.Len() < encoded.Len()/2 {
-			t.Errorf("only %d of %d bytes were left unread", source.Len(), encoded.Len())
+		backup := Backup{Tree: edit.Tree(), Lives: c.lives}
+		var encoded bytes.Buffer
+		if err := backup.Encode(&encoded); err != nil {
+			t.Fatal(err)
+		}
+		memory := backup.Memory()
+		if memory < c.least {
+			t.Errorf("%s: the backup counts as %d bytes", name, memory)
+		}
+		for limit, want := range map[int64]error{math.MaxInt64: nil, memory: nil, memory - 1: ErrQuota, c.least / 5: ErrQuota} {
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			_, err := DecodeBackupWithin(bytes.NewReader(encoded.Bytes()), limit)
+			runtime.ReadMemStats(&after)
+			if allocated := after.TotalAlloc - before.TotalAlloc; !errors.Is(err, want) || limit == c.least/5 && allocated > 4<<20 {
+				t.Errorf("%s, limit %d: got %v after allocating %d bytes, want %v", name, limit, err, allocated, want)
+			}
 		}
 	}
 }

@@ -1,0 +1,285 @@
+package fsm
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/tree"
+)
+
+// memoryWorkload draws transactions whose paths collide often.
+type memoryWorkload struct{ *rand.Rand }
+
+func (w memoryWorkload) key() string {
+	return []string{"a", "b", "0", "1", strings.Repeat("k", 700)}[w.IntN(5)]
+}
+
+func (w memoryWorkload) path() tree.Path {
+	return series(1+w.IntN(3), func(int) string { return w.key() })
+}
+
+func (w memoryWorkload) value(depth int) tree.Value {
+	switch w.IntN(4 + 3*min(depth, 1)) {
+	case 0:
+		return tree.IntValue(w.Int64N(2))
+	case 1:
+		return text(w.IntN(3) * 2000)
+	case 2:
+		return tree.LinkValue(w.path()[1:])
+	case 3:
+		return tree.Value{}
+	case 4, 5:
+		return tree.ArrayValue(series(w.IntN(12), func(int) tree.Value { return w.value(depth - 1) })...)
+	}
+	return tree.ObjectValue(map[string]tree.Value{w.key(): w.value(depth - 1), w.key(): w.value(depth - 1)})
+}
+
+func (w memoryWorkload) operation(nested bool) Operation {
+	for {
+		o := Operation{Kind: OpSet + OperationKind(w.IntN(int(OpHoldHistory))), Path: w.path(), Value: w.value(2)}
+		if o.Kind == OpSettings || nested && !o.Kind.allowedOnLeave() {
+			continue
+		}
+		switch o.Kind {
+		case OpExpire, OpEphemeral:
+			o.Value = tree.IntValue(1 + w.Int64N(100))
+		case OpRemoveAt:
+			o.Value = tree.IntValue(w.Int64N(2))
+		case OpQuota:
+			o.Value = Quota{Items: w.Uint64N(2) << 30, Bytes: w.Uint64N(2) << 30}.Value()
+		case OpKeepWhile:
+			o.Keeper = w.path()[:1]
+		case OpOnLeave:
+			o.Leave = w.operations(true)
+		}
+		if o.Validate() == nil {
+			return o
+		}
+	}
+}
+
+func (w memoryWorkload) operations(nested bool) []Operation {
+	operations := series(1+w.IntN(3), func(int) Operation { return w.operation(nested) })
+	for i := 1; i < len(operations); i++ {
+		if o := &operations[i]; operationKinds[o.Kind].lifetime && w.IntN(3) > 0 {
+			o.Path = nil
+		}
+	}
+	return operations
+}
+
+func (w memoryWorkload) transaction() Transaction {
+	t := Transaction{Operations: w.operations(false)}
+	if w.IntN(4) == 0 {
+		t.Conditions, t.Else, t.HasElse = []Condition{{Kind: CondMissing, Path: w.path()}}, w.operations(false), true
+	}
+	return t
+}
+
+// uncharged returns the memory that admission ignores: the top-level keys of the internal trees.
+func uncharged(s State) int64 {
+	return int64(s.Lives.Root().Len()+s.Settings.Root().Len()) * fieldMemory
+}
+
+// Transactions are estimated in groups against one state, as those in flight are, and then applied in
+// another order between ticks. Sizes are rounded, which the comparisons allow for.
+func TestAdmissionNeverChargesLessThanTheGrowth(t *testing.T) {
+	const rounding = 32
+	succeeded := map[OperationKind]bool{}
+	for seed := range uint64(tier.Pick(6, 200)) {
+		w, d := memoryWorkload{rand.New(rand.NewPCG(seed, 1))}, newDriver(t, 3+Level(seed%2))
+		apply := func(command []byte) (Answer, int64) {
+			before := d.State()
+			d.index++
+			answer := applied(t, d.Machine, commandLog(d.index, command))[0]
+			return answer, d.State().Memory() - before.Memory() - (uncharged(d.State()) - uncharged(before))
+		}
+		for round := range 400 {
+			group := series(1+w.IntN(3), func(int) Transaction { return w.transaction() })
+			deltas := series(len(group), func(i int) MemoryDelta { return d.State().MemoryDelta(group[i]) })
+			net, total := int64(0), int64(0)
+			for n, i := range w.Perm(len(group)) {
+				g, command := deltas[i], d.encode(group[i])
+				answer, grown := apply(command)
+				net, total = net+g.Net+rounding, total+grown
+				bound := CommandGrowth(command)
+				if g.Alone > g.Net || g.Net > g.Gross || grown > g.Gross+rounding || total > net || n == 0 && grown > g.Alone+rounding ||
+					grown > 2*int64(bound.Values+bound.Lifetimes)+rounding {
+					t.Fatalf("seed %d, round %d: transaction %d added %d bytes, and the group %d; estimated %+v, %+v and %d for the group\n%.3000v",
+						seed, round, n, grown, total, g, bound, net, strings.ReplaceAll(fmt.Sprint(group[i]), strings.Repeat("k", 700), "K"))
+				}
+				for _, o := range group[i].Operations {
+					succeeded[o.Kind] = succeeded[o.Kind] || answer.Code == CodeOK && !answer.Else
+				}
+				if w.IntN(2) == 0 {
+					if _, grown = apply(EncodeTick(w.Uint64N(10))); grown > rounding {
+						t.Fatalf("seed %d, round %d: a tick added %d bytes", seed, round, grown)
+					}
+					total += grown
+				}
+			}
+			if s := d.State(); s.implied != s.measureImplied() || s.Level >= removalLevel && s.Garbage() > 0 {
+				t.Fatalf("seed %d, round %d: counted %+v, measured %+v; %d bytes of garbage", seed, round, s.implied, s.measureImplied(), s.Garbage())
+			}
+			if round%40 == 0 {
+				checkCopies(t, d)
+			}
+		}
+	}
+	for kind := OpSet; kind <= OpHoldHistory; kind++ {
+		if !succeeded[kind] && kind != OpSettings {
+			t.Errorf("no %v was applied", kind)
+		}
+	}
+}
+
+// checkCopies checks the memory of the state after a snapshot, and after restoring a backup of it.
+func checkCopies(t *testing.T, d *driver) {
+	t.Helper()
+	s := d.State()
+	replica := &driver{Machine: restored(t, persist(t, d.Machine)), t: t, index: d.index, session: d.session, sequence: d.sequence}
+	backup := Backup{Tree: s.Tree, Lives: s.Lasting()}
+	if replica.State().Memory() != s.Memory() || backup.Memory() > s.Memory()+fieldMemory {
+		t.Fatalf("the state has %d bytes, its snapshot %d and its backup %d", s.Memory(), replica.State().Memory(), backup.Memory())
+	}
+	for _, b := range []Backup{backup, {Tree: tree.New()}} {
+		var encoded strings.Builder
+		if err := b.Encode(&encoded); err != nil {
+			t.Fatal(err)
+		}
+		estimate, parts := replica.State().RestoredMemory(b, math.MaxInt64), Parts{Restore: 1}
+		send := func(kind Kind, body []byte) {
+			replica.sequence++
+			if answer, _ := replica.send(AppendCommand(nil, kind, Header{replica.session, replica.sequence, replica.sequence}, body)); answer.Code != CodeOK {
+				t.Fatal(answer.Code.Err())
+			}
+		}
+		for part := range slices.Chunk([]byte(encoded.String()), MaxPartBytes) {
+			body, _ := EncodePart(Part{Restore: 1, Number: parts.Count, Bytes: part})
+			send(KindStage, body)
+			parts.Count++
+		}
+		body, _ := EncodeRestoreAt(parts, RestorePoint{}, nil)
+		send(KindRestoreAt, body)
+		if after := replica.State(); after.Memory() > estimate+uncharged(after) || after.implied != after.measureImplied() {
+			t.Fatalf("restored %d bytes, estimated %d; counted %+v, measured %+v", after.Memory(), estimate, after.implied, after.measureImplied())
+		}
+	}
+}
+
+// Replicas group entries differently, and a rejected command must leave nothing in the draft.
+func TestRemovalsDoNotDependOnBatching(t *testing.T) {
+	w := memoryWorkload{rand.New(rand.NewPCG(1, 2))}
+	single, batched := newDriver(t, 3), newDriver(t, 3)
+	for round := range 100 {
+		commands := series(20, func(int) []byte { return single.encode(w.transaction()) })
+		if commands = append(commands, EncodeTick(5)); round == 20 {
+			commands = slices.Insert(commands, 10, EncodeRaise(KnownLevel))
+		}
+		for _, command := range commands {
+			single.index++
+			applied(t, single.Machine, commandLog(single.index, command))
+		}
+		applied(t, batched.Machine, commandLog(single.index, commands...))
+		if a, b := single.State(), batched.State(); a.Lives.Digest() != b.Lives.Digest() || a.Settings.Digest() != b.Settings.Digest() || a.Memory() != b.Memory() {
+			t.Fatalf("the replicas differ after round %d", round)
+		}
+	}
+}
+
+func liveHeap() int64 {
+	runtime.GC()
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return int64(stats.HeapAlloc)
+}
+
+// shapes returns, for each kind of data, the operations that store one more piece at path.
+func (w memoryWorkload) shapes() []func(path tree.Path) []Operation {
+	set := func(value func() tree.Value, more ...Operation) func(tree.Path) []Operation {
+		return func(path tree.Path) []Operation { return append([]Operation{write(OpSet, value(), path...)}, more...) }
+	}
+	small := func() tree.Value { return text(w.IntN(40)) }
+	deep := func(path tree.Path) tree.Path { return append(path, slices.Repeat(tree.Path{"d"}, w.IntN(60))...) }
+	return []func(tree.Path) []Operation{
+		set(small),
+		set(func() tree.Value { return text(w.IntN(70_000)) }),
+		set(func() tree.Value { return nulls(w.IntN(500)) }),
+		set(func() tree.Value { return w.value(3) }),
+		set(func() tree.Value { return tree.LinkValue(deep(nil)) }),
+		set(func() tree.Value { return tree.LinkValue(longPath("a", 0)[:w.IntN(30)]) }),
+		set(small, day()),
+		set(small, write(OpEphemeral, tree.IntValue(MaxLease))),
+		set(small, Operation{Kind: OpKeepWhile, Keeper: tree.Path{"owner"}}),
+		func(path tree.Path) []Operation { return set(small)(deep(path)) },
+		func(path tree.Path) []Operation {
+			return []Operation{write(OpSet, tree.ObjectValue(map[string]tree.Value{"a": {}}), deep(path)...), {Kind: OpDeleteWhenEmpty}}
+		},
+		func(path tree.Path) []Operation {
+			return set(small, onLeave(nil, write(OpSet, nulls(w.IntN(500)), "built", path[1], path[2])))(path)
+		},
+		func(path tree.Path) []Operation {
+			return set(small, onLeave(nil, write(OpCreate, w.value(2), "built")))(deep(path))
+		},
+		func(path tree.Path) []Operation {
+			return []Operation{write(OpQuota, Quota{Items: 1 << 30}.Value(), append(deep(path[1:]), "q")...)}
+		},
+		func(path tree.Path) []Operation {
+			path = append(longPath("items", 0), path[2])
+			return []Operation{write(OpSet, tree.IntValue(1), path...), {Kind: OpHoldHistory, Path: path}}
+		},
+	}
+}
+
+// The first seeds store one kind of data each, and the others a random mix. An estimate that is too low
+// endangers the node. One that is too high only wastes memory, and is expected while on-leave operations
+// have yet to run.
+func TestEstimateFollowsTheHeap(t *testing.T) {
+	const noise = 128 << 10
+	kinds, target := len(memoryWorkload{}.shapes()), tier.Pick[int64](2<<20, 16<<20)
+	for seed := range kinds + tier.Pick(2, 30) {
+		w := memoryWorkload{rand.New(rand.NewPCG(uint64(seed), 3))}
+		shapes := w.shapes()
+		if seed < kinds {
+			shapes = shapes[seed : seed+1]
+		} else {
+			shapes = series(4, func(int) func(tree.Path) []Operation { return shapes[w.IntN(kinds)] })
+		}
+		base, d := liveHeap(), newDriver(t, KnownLevel)
+		check := func(stage string) {
+			d.drain()
+			d.must(deletion("missing")) // the last state retains its changes
+			s := d.State()
+			heap := liveHeap() - base
+			t.Logf("seed %d, %s: heap %d, estimate %d, ratio %.2f", seed, stage, heap, s.Memory(), float64(heap)/float64(s.Memory()))
+			if heap > s.Memory()*3/2+noise || s.Memory()-s.implied.onLeave > 2*heap+noise {
+				t.Errorf("seed %d, %s: the heap has %d bytes, the estimate is %d", seed, stage, heap, s.Memory())
+			}
+		}
+		d.must(write(OpSet, tree.Value{}, "owner"))
+		for i := 0; d.State().Memory() < target && d.State().implied.quotas < 8<<20; {
+			var operations []Operation
+			for end := i + 10; i < end; i++ {
+				operations = append(operations, shapes[w.IntN(len(shapes))](tree.Path{"items", strconv.Itoa(i % 2), strconv.Itoa(i)})...)
+			}
+			d.index++
+			if answer := applied(t, d.Machine, commandLog(d.index, d.encode(Transaction{Operations: operations})))[0]; answer.Code != CodeOK {
+				t.Fatal(answer.Explain(Transaction{Operations: operations}))
+			}
+		}
+		check("filled")
+		d.Machine = restored(t, persist(t, d.Machine))
+		check("restarted")
+		d.must(deletion("items", "0"))
+		check("half removed")
+		d.must(deletion("items"))
+		check("removed")
+	}
+}
