@@ -15,14 +15,15 @@ import (
 	"example.com/gstate/jepsen-like/scratch"
 )
 
-// runOverload sends expensive requests to three real nodes that have a memory limit.
+// runOverload loads three real members and a mirror that have a memory limit.
 func runOverload(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags := flag.NewFlagSet("jepsen-like overload", flag.ContinueOnError)
 	flags.SetOutput(stderr)
 	memory := flags.Int64("memory", 300, "the memory limit (RLIMIT_DATA) of each node in `MB`; 0 is none")
 	duration := flags.Duration("time", time.Minute, "how long to send expensive requests")
 	maxWait := flags.Duration("max-wait", time.Second, "how long a small write may wait beside them")
-	seed := flags.Uint64("seed", 1, "the seed that orders the requests")
+	maxResume := flags.Duration("max-resume", 2*time.Second, "how long a drained cluster may take to accept a write")
+	seed := flags.Uint64("seed", 1, "the seed that draws the requests")
 	if err := flags.Parse(args); err != nil {
 		return flagStatus(err)
 	}
@@ -34,11 +35,21 @@ func runOverload(ctx context.Context, args []string, stdout, stderr io.Writer) i
 	for _, name := range slices.Sorted(maps.Keys(result.Statuses)) {
 		fmt.Fprintf(stdout, "%s: responses by status %v\n", name, result.Statuses[name])
 	}
-	fmt.Fprintf(stdout, "small writes: responses by status %v, longest wait %v during %q\n",
-		result.SmallWrites, result.LongestWait.Round(time.Millisecond), result.During)
-	if result.LongestWait > *maxWait {
-		result.Violations = append(result.Violations, fmt.Sprint("a small write waited longer than ", *maxWait))
+	fmt.Fprintf(stdout, "small writes: responses by status %v, longest wait %v\n", result.SmallWrites, result.LongestWait.Round(time.Millisecond))
+	for _, name := range slices.Sorted(maps.Keys(result.Limits)) {
+		fmt.Fprintf(stdout, "cycles at the limit (%s): %d\n", name, result.Limits[name])
 	}
+	for _, id := range slices.Sorted(maps.Keys(result.PeakRSS)) {
+		fmt.Fprintf(stdout, "node %s: peak RSS %d MB\n", id, result.PeakRSS[id]/1e6)
+	}
+	atMost := func(guarantee string, seen, limit time.Duration, running string) {
+		if seen > limit {
+			result.Violations = append(result.Violations, fmt.Sprintf("guarantee: %s\n  seen: a delay of %v; want at most %v\n  running: %s",
+				guarantee, seen.Round(time.Millisecond), limit, running))
+		}
+	}
+	atMost("a small write does not wait long (-max-wait)", result.LongestWait, *maxWait, result.During)
+	atMost("writes resume once data is removed (-max-resume)", result.LongestResume, *maxResume, result.ResumeDuring)
 	for _, violation := range result.Violations {
 		fmt.Fprintln(stdout, "VIOLATION:", violation)
 	}
@@ -67,7 +78,7 @@ func overloadNodes(ctx context.Context, memory int64, seed uint64, duration time
 	if err != nil {
 		return result, err
 	}
-	cluster, err := nodes.New(nodes.Config{Program: program, Dir: dir.Path(), Count: 3, Memory: memory, Defaults: true})
+	cluster, err := nodes.New(nodes.Config{Program: program, Dir: dir.Path(), Count: 3, Mirrors: 1, Couch: true, Memory: memory, Defaults: true})
 	if err != nil {
 		return result, err
 	}

@@ -58,6 +58,8 @@ type Cluster struct {
 // node is the state of a node that outlives its processes.
 type node struct {
 	id, log string
+	// couch is the address of the CouchDB API, or empty. It does not change after New.
+	couch string
 	// dir is the data directory. If it is on the node's own disk, Close copies it to saved.
 	dir, saved string
 	storage    storage
@@ -129,7 +131,7 @@ func (c *Cluster) setUp() (err error) {
 	if c.network, c.connected, err = network.Open(way, append(ids(len(c.nodes)), c.Mirrors()...), c.config.Seed); err != nil {
 		return err
 	}
-	if err := errors.Join(c.makeDisks(), c.makeClocks()); err != nil {
+	if err := errors.Join(c.makeDisks(), c.makeClocks(), c.chooseCouchPorts()); err != nil {
 		return err
 	}
 	c.launcher, err = newLauncher(c.enter)

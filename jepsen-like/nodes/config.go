@@ -40,6 +40,9 @@ type Config struct {
 	// Defaults leaves the election timeouts and snapshot thresholds at their defaults.
 	// Otherwise they are lowered, so that a short run sees many of both.
 	Defaults bool
+	// Couch makes each node serve the CouchDB API: see [Cluster.CouchAddresses].
+	// It needs network.Plain.
+	Couch bool
 }
 
 // ids returns count node IDs: a, b, c and so on.
@@ -91,6 +94,9 @@ func (c *Cluster) environment(n *node) []string {
 	common := []string{
 		// In namespaces the nodes do not use loopback addresses.
 		"GSTATE_INSECURE_PLAINTEXT=true", "GSTATE_INSECURE_ANONYMOUS=true",
+	}
+	if n.couch != "" {
+		common = append(common, "GSTATE_COUCH="+n.couch)
 	}
 	if n.zone != nil {
 		return common

@@ -1,192 +1,246 @@
-// Package overload sends the most expensive valid requests it knows to real nodes
-// that have a memory limit. A node may reject such a request, but it must not die,
-// and a small write beside them must not wait long. At the end, all nodes are killed
-// and must restart with the last acknowledged small write.
+// Package overload checks that no client can kill a node that has a memory limit, and
+// that a full cluster can be drained. Many clients, some of them slow, draw expensive
+// valid requests at random. Meanwhile the run repeatedly fills the cluster to a limit,
+// uses a lock and a queue there, and drains the cluster. At the end, all nodes are
+// killed and must restart with the last acknowledged small write.
 package overload
 
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
-	"math/rand/v2"
+	"maps"
 	"net/http"
-	"strconv"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"example.com/gstate/jepsen-like/history"
 	"example.com/gstate/jepsen-like/nodes"
 )
 
-// readyTimeout is how long the nodes may take to start and replay their logs.
-const readyTimeout = 2 * time.Minute
+// serveTimeout is how long a node may take to start, or to serve a client that retries.
+const serveTimeout = 2 * time.Minute
 
 // Result is what a run has observed.
 type Result struct {
-	// Statuses counts the responses to each kind of expensive request by HTTP status.
-	// Status 0 stands for no response.
+	// Statuses counts the responses to each load by HTTP status. Status 0 stands for no response.
 	Statuses map[string]map[int]int
 	// SmallWrites counts the responses to the small writes in the same way.
 	SmallWrites map[int]int
 	// LongestWait is the longest time that a small write has waited for its response,
-	// and During names the expensive requests that were running when it got it.
+	// and During names the loads that were running when it got it.
 	LongestWait time.Duration
 	During      string
-	// Violations lists crashes and lost writes.
+	// Limits counts how often the run reached each limit.
+	Limits map[string]int
+	// LongestResume is the longest time from the removal of all data to the next
+	// accepted write, and ResumeDuring names the loads that were running at its end.
+	LongestResume time.Duration
+	ResumeDuring  string
+	// PeakRSS is each node's largest resident set in bytes, sampled every 100 ms.
+	// It is 0 on systems other than Linux.
+	PeakRSS map[string]int64
+	// Violations describes the broken guarantees. The caller judges the two durations.
 	Violations []string
 }
 
-type run struct {
-	cluster *nodes.Cluster
-	client  *http.Client
-
-	mu     sync.Mutex
-	result Result
-	// running is the name of the current load.
-	running string
-	// acknowledged is the value of the last acknowledged small write.
-	acknowledged int
+// processes is the part of [nodes.Cluster] that a run uses.
+type processes interface {
+	Addresses() map[string]string
+	CouchAddresses() map[string]string
+	Start(id string) error
+	Kill(id string) error
+	Crashes() []nodes.Crash
+	Usage(id string) history.Usage
 }
 
-// Run starts the nodes of cluster, loads them for the given time, then kills and
-// restarts them. It blocks until that is done. An error means that the run could not
-// be made; what the nodes did wrong is in the result.
+type run struct {
+	cluster   processes
+	transport http.RoundTripper
+	loads     []load
+	seed      uint64
+	// ids lists the members and mirrors.
+	ids []string
+	// revision is the revision of the last acknowledged small write.
+	revision atomic.Int64
+	// crashes is the number of crashes that monitor has reported.
+	crashes int
+
+	mu     sync.Mutex // guards the fields below
+	result Result
+	// running maps the description of each current or recent load to its end, or to zero.
+	running map[*string]time.Time
+	// rejected holds each load's last request that got a retryable error.
+	rejected map[string]request
+	// acknowledged is the last value of the small writes' counter that no restore can
+	// undo. A restore may undo the writes that were sent before restoredBy.
+	acknowledged int
+	restoredBy   time.Time
+}
+
+// Run starts the members and mirrors of cluster, loads them for the given time or until
+// one dies, then kills and restarts them. It blocks until that is done. An error means
+// that the run could not be made; what the nodes did wrong is in the result.
 func Run(ctx context.Context, cluster *nodes.Cluster, seed uint64, duration time.Duration) (Result, error) {
-	r := &run{cluster: cluster, client: &http.Client{Transport: &http.Transport{}, Timeout: time.Minute}}
-	defer r.client.CloseIdleConnections()
-	r.result = Result{Statuses: map[string]map[int]int{}, SmallWrites: map[int]int{}}
-	if err := r.start(ctx); err != nil {
-		return Result{}, err
+	transport := &http.Transport{MaxIdleConnsPerHost: 32}
+	defer transport.CloseIdleConnections()
+	r := &run{cluster: cluster, transport: transport, loads: newLoads(), seed: seed}
+	return r.execute(ctx, duration)
+}
+
+func (r *run) execute(ctx context.Context, duration time.Duration) (_ Result, err error) {
+	r.ids = slices.Sorted(maps.Keys(r.cluster.Addresses()))
+	r.running, r.rejected = map[*string]time.Time{}, map[string]request{}
+	r.result = Result{Statuses: map[string]map[int]int{}, Limits: map[string]int{}, PeakRSS: map[string]int64{}}
+	if r.monitor(ctx, func(ctx context.Context) { err = r.start(ctx) }); err != nil {
+		return r.result, err
 	}
-	for _, req := range setup() {
-		if status := r.send(ctx, 0, req, io.Discard); status != http.StatusOK {
-			return Result{}, fmt.Errorf("setup: %s %s got status %d", req.method, req.target, status)
+	r.monitor(ctx, func(ctx context.Context) {
+		r.runCycles(ctx, duration)
+		var clients sync.WaitGroup
+		for name, req := range maps.Clone(r.rejected) {
+			clients.Go(func() { r.retry(ctx, name+", retried after the load", req) })
+		}
+		clients.Wait()
+	})
+	for _, id := range r.ids {
+		if err := r.cluster.Kill(id); err != nil {
+			return r.result, err
 		}
 	}
-	loading, stop := context.WithTimeout(ctx, duration)
-	defer stop()
-	var clients sync.WaitGroup
-	clients.Go(func() { r.writeSmall(loading) })
-	clients.Go(func() { r.sendLoads(loading, rand.New(rand.NewPCG(seed, 0))) })
-	clients.Wait()
-	if err := r.restart(ctx); err != nil {
-		r.result.Violations = append(r.result.Violations, "after a restart of all nodes: "+err.Error())
-	}
-	for _, crash := range cluster.Crashes() {
-		r.result.Violations = append(r.result.Violations, crash.String())
-	}
+	// Nodes compare their digests themselves, and one that differs exits.
+	r.monitor(ctx, func(ctx context.Context) {
+		if err := r.start(ctx); err != nil {
+			r.violate("every node restarts", "%v; want status 200 from /readyz", err)
+			return
+		}
+		r.readSmall(ctx)
+		r.drain(ctx, r.ids[0], limits[0])
+	})
+	r.result.SmallWrites = r.result.Statuses[smallWrites]
+	delete(r.result.Statuses, smallWrites)
 	return r.result, ctx.Err()
-}
-
-// send sends a request to the node with the given number, and returns the status.
-func (r *run) send(ctx context.Context, node int, req request, body io.Writer) int {
-	ids := r.cluster.IDs()
-	target := r.cluster.Addresses()[ids[node%len(ids)]] + req.target
-	built, err := http.NewRequestWithContext(ctx, req.method, target, strings.NewReader(req.body))
-	if err != nil {
-		return 0
-	}
-	response, err := r.client.Do(built)
-	if err != nil {
-		return 0
-	}
-	defer response.Body.Close()
-	if _, err := io.Copy(body, response.Body); err != nil {
-		return 0
-	}
-	return response.StatusCode
 }
 
 // start starts all nodes and waits until each is ready.
 func (r *run) start(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, serveTimeout)
 	defer cancel()
-	for _, id := range r.cluster.IDs() {
+	for _, id := range r.ids {
 		if err := r.cluster.Start(id); err != nil {
 			return err
 		}
 	}
-	for i, id := range r.cluster.IDs() {
-		for r.send(ctx, i, request{"GET", "/readyz", ""}, io.Discard) != http.StatusOK {
-			if ctx.Err() != nil || !r.cluster.Running(id) {
-				return fmt.Errorf("node %s did not become ready", id)
+	for _, id := range r.ids {
+		for r.exchange(ctx, get("/readyz").to(id)).status != http.StatusOK {
+			if !sleep(ctx, 50*time.Millisecond) {
+				return fmt.Errorf("node %s did not become ready: %w", id, context.Cause(ctx))
 			}
-			time.Sleep(50 * time.Millisecond)
 		}
 	}
 	return nil
 }
 
-// sendLoads runs all loads in random order, again and again.
-func (r *run) sendLoads(ctx context.Context, random *rand.Rand) {
-	for ctx.Err() == nil {
-		for _, i := range random.Perm(len(loads)) {
-			a, node := loads[i], random.IntN(len(r.cluster.IDs()))
-			r.mu.Lock()
-			r.running = a.name
-			r.mu.Unlock()
-			var sending sync.WaitGroup
-			for _, req := range a.requests(random) {
-				sending.Go(func() { r.count(ctx, a.name, r.send(ctx, node, req, io.Discard)) })
-				if !a.concurrent {
-					sending.Wait()
-				}
-			}
-			sending.Wait()
+// monitor samples the nodes' memory while phase runs. It cancels phase when a node dies,
+// because later findings would only be consequences.
+func (r *run) monitor(ctx context.Context, phase func(context.Context)) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var done sync.WaitGroup
+	defer done.Wait()
+	done.Go(func() { phase(ctx); cancel(nil) })
+	for active := true; active; {
+		active = sleep(ctx, 100*time.Millisecond)
+		for _, id := range r.ids {
+			r.result.PeakRSS[id] = max(r.result.PeakRSS[id], r.cluster.Usage(id).Memory)
+		}
+		for _, crash := range r.cluster.Crashes()[r.crashes:] {
+			r.crashes++
+			r.violate("no node dies", "%v", crash)
+			cancel(fmt.Errorf("node %s died", crash.Node))
 		}
 	}
 }
 
-func (r *run) count(ctx context.Context, name string, status int) {
-	if ctx.Err() != nil {
-		return // the end of the run has cancelled the request
-	}
+// violate records a broken guarantee, unless it already has three examples.
+func (r *run) violate(guarantee, format string, args ...any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.result.Statuses[name] == nil {
-		r.result.Statuses[name] = map[int]int{}
+	prefix := "guarantee: " + guarantee + "\n"
+	if strings.Count(strings.Join(r.result.Violations, ""), prefix) < 3 {
+		r.result.Violations = append(r.result.Violations,
+			prefix+"  seen: "+fmt.Sprintf(format, args...)+"\n  running: "+r.runningLocked())
 	}
-	r.result.Statuses[name][status]++
 }
 
-// writeSmall overwrites one number, on each node in turn, and measures the latency.
-func (r *run) writeSmall(ctx context.Context) {
-	for n := 1; ctx.Err() == nil; n++ {
-		began := time.Now()
-		status := r.send(context.WithoutCancel(ctx), n, put("small", strconv.Itoa(n)), io.Discard)
-		waited := time.Since(began)
+// begin lists a load as running until the caller calls end.
+func (r *run) begin(description string) (end func()) {
+	set := func(ended time.Time) {
 		r.mu.Lock()
-		r.result.SmallWrites[status]++
-		if status == http.StatusOK {
-			r.acknowledged = n
+		defer r.mu.Unlock()
+		r.running[&description] = ended
+	}
+	set(time.Time{})
+	return func() { set(time.Now()) }
+}
+
+// runningLocked names the running loads. It includes those that have just ended,
+// because a load that kills a node ends before monitor notices the crash.
+func (r *run) runningLocked() string {
+	var names []string
+	for description, ended := range r.running {
+		if ended.IsZero() || time.Since(ended) < 500*time.Millisecond {
+			names = append(names, *description)
+		} else {
+			delete(r.running, description)
 		}
-		if waited > r.result.LongestWait {
-			r.result.LongestWait, r.result.During = waited, r.running
+	}
+	if slices.Sort(names); len(names) == 0 {
+		return "no load"
+	}
+	return strings.Join(slices.Compact(names), "; ")
+}
+
+const (
+	smallWrites = "small writes"
+	durability  = "an acknowledged write is never lost"
+)
+
+// writeSmall increments a counter through each node in turn, and measures the latency.
+func (r *run) writeSmall(ctx context.Context) {
+	increment := transaction(`{"add":"small","value":1}`)
+	for n := 0; sleep(ctx, 20*time.Millisecond); n++ {
+		id, began := r.ids[n%len(r.ids)], time.Now()
+		got := r.send(ctx, smallWrites, increment.to(id))
+		var sum struct{ Results [1]int }
+		acknowledged := got.status == http.StatusOK && json.Unmarshal(got.body, &sum) == nil
+		r.mu.Lock()
+		previous := r.acknowledged
+		if acknowledged && (began.After(r.restoredBy) || sum.Results[0] <= previous) {
+			r.acknowledged = sum.Results[0]
+		}
+		if waited := time.Since(began); waited > r.result.LongestWait {
+			r.result.LongestWait, r.result.During = waited, r.runningLocked()
 		}
 		r.mu.Unlock()
-		time.Sleep(20 * time.Millisecond)
+		if acknowledged {
+			r.revision.Store(got.revision())
+			if sum.Results[0] <= previous {
+				r.violate(durability, "an increment through node %s returned %d; want more than %d", id, sum.Results[0], previous)
+			}
+		}
 	}
 }
 
-// restart kills and starts all nodes, and checks that none has lost the last small write.
-// Nodes compare their digests themselves, and one that differs exits.
-func (r *run) restart(ctx context.Context) error {
-	var errs []error
-	for _, id := range r.cluster.IDs() {
-		errs = append(errs, r.cluster.Kill(id))
-	}
-	if err := errors.Join(append(errs, r.start(ctx))...); err != nil {
-		return err
-	}
-	for i, id := range r.cluster.IDs() {
-		var body strings.Builder
+// readSmall checks that no node has lost the last small write.
+func (r *run) readSmall(ctx context.Context) {
+	for _, id := range r.ids {
 		var read struct{ Value int }
-		status := r.send(ctx, i, request{"GET", "/v1/state/small?read=linearizable&timeout=1m", ""}, &body)
-		if err := json.Unmarshal([]byte(body.String()), &read); err != nil || read.Value < max(r.acknowledged, 1) {
-			return fmt.Errorf("node %s responded with %d %s, but the write of %d was acknowledged", id, status, body.String(), r.acknowledged)
+		got := r.retry(ctx, "reads after the restart", get("/v1/state/small?read=linearizable").to(id))
+		if !got.retryable() && (json.Unmarshal(got.body, &read) != nil || read.Value < r.acknowledged) {
+			r.violate(durability, "after the restart, node %s responded with %v; want a value of at least %d", id, got, r.acknowledged)
 		}
 	}
-	return nil
 }
