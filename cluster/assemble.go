@@ -54,7 +54,7 @@ func (o *opener) assemble() {
 	}).Run)
 	for _, run := range []func(context.Context){
 		n.raftTransport.Run, n.leaders.Run, n.proposer.Run, notices.Run, n.watches.Run,
-		n.levels.Run, n.memory.Run, n.keepalive.Run, checker.Run, detector.Run,
+		n.levels.Run, n.memory.Run, n.runAccount, n.keepalive.Run, checker.Run, detector.Run,
 		n.joins.WatchRemoval, n.joins.RunAdvertiser, n.starter.WatchRival, n.reconfig.RunAutopilot, n.watchQuotas, n.watchDisk,
 		(&clock.Ticker{Applied: n.applied, Leaders: n.leaders, Propose: n.proposer.Propose}).Run,
 		func(ctx context.Context) { n.outbox.Run(ctx, n.tasks.Go) },

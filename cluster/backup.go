@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -36,7 +37,7 @@ type Backup struct {
 //
 // On a node that has not caught up since it started (see [Node.ReadLocal]), Backup
 // waits up to [Config].LeaderWait. It then fails with [ErrNotReady] and writes
-// nothing.
+// nothing. It waits as long for memory (see [Node.WorkMemory]), and then fails with [ErrBusy].
 //
 // Any other error is [ErrClosed], that of w or the cause of ctx, not an [*Error].
 // After an error the output is incomplete, and [ReadBackup] rejects it.
@@ -46,11 +47,25 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (Backup, error) {
 	if err := n.awaitServing(waiting); err != nil {
 		return Backup{}, err
 	}
+	_, job, done := n.account.Join(ctx)
+	defer done()
+	// The lifetimes are listed, and then encoded, in memory. The tree is streamed.
 	state := n.applied.State()
+	needs := backupBufferBytes + (state.Memory()-state.Tree.Root().Memory())/2
+	if err := job.Reserve(waiting, account.Snapshots, needs); err != nil {
+		return Backup{}, err
+	}
+	defer job.Release(account.Snapshots, needs)
+	state = n.applied.State()
+	job.Keep(state.Tree)
+	defer job.Drop(state.Tree)
 	b := Backup{Cluster: n.cfg.Cluster, Time: time.Now(), Tree: state.Tree, lifetimes: state.Lasting()}
 	_, err := b.WriteTo(contextWriter{ctx, w})
 	return b, err
 }
+
+// backupBufferBytes is the memory for encoding a tree.
+const backupBufferBytes = 256 << 10
 
 // WriteTo implements [io.WriterTo]. It writes the backup in the format that
 // [ReadBackup] reads, and returns the number of bytes written and any error from w.
@@ -71,7 +86,7 @@ func ReadBackup(r io.Reader) (Backup, error) { return backupOf(fsm.DecodeBackup(
 // backup is too large for [Node.Restore] on this cluster, before it has exhausted this
 // node's memory. The error then matches [ErrQuota].
 func (n *Node) ReadBackup(r io.Reader) (Backup, error) {
-	return backupOf(fsm.DecodeBackupWithin(r, n.memory.RestoreLimit()))
+	return backupOf(fsm.DecodeBackupWithin(r, n.memory.ReadLimit()))
 }
 
 func backupOf(read fsm.Backup, err error) (Backup, error) {

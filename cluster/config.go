@@ -186,6 +186,11 @@ type Config struct {
 	// garbage collector's settings, so set GOMEMLIMIT as well. The minimum is
 	// MinMemoryBudget, and the default is ProcessMemoryLimit().
 	MemoryBudget uint64
+	// HeapLimit, if not 0, makes the node also watch the live heap of the whole process,
+	// because its own figures are estimates. As the heap nears this many bytes, the node admits
+	// less work, and ends the watches and HTTP requests that clients can repeat with ErrBusy.
+	// Set it somewhat below GOMEMLIMIT, unless the service's own heap varies widely.
+	HeapLimit uint64
 	// HistoryAge and HistoryBytes limit the history of changes, from which watches resume
 	// and Node.TreeAt reads. The node drops changes that exceed either limit, unless a
 	// cursor holds them (see HoldHistory). It also drops them to keep DiskLow free. The

@@ -27,7 +27,7 @@ var allowed = map[string][]string{
 		"github.com/hashicorp/raft-wal/segment", "github.com/hashicorp/raft-wal/types",
 		"go.etcd.io/bbolt", "go.etcd.io/bbolt/errors",
 	},
-	"cluster/internal/intake": {"cluster", "tree"},
+	"cluster/internal/intake": {"cluster", "cluster/internal/account", "tree"},
 	"cluster/clustertest": {
 		"cluster", "tree", "transport/memnet",
 		"github.com/hashicorp/go-hclog", "github.com/hashicorp/raft",
@@ -47,11 +47,11 @@ var allowed = map[string][]string{
 	// The HTTP API. Its client must import neither cluster nor Raft.
 	"cluster/internal/strictjson": {},
 	"cluster/web/api":             {"tree"},
-	"cluster/web":                 {"cluster", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web/api", "tree"},
+	"cluster/web":                 {"cluster", "cluster/internal/account", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web/api", "tree"},
 	"cluster/web/client":          {"cluster/web/api", "tree"},
 	"cluster/web/page":            {"cluster/web", "tree"},
 	"cluster/web/policy":          {"cluster/internal/strictjson", "cluster/web", "transport/certs", "tree"},
-	"cluster/couch":               {"cluster", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web", "cluster/web/api", "tree"},
+	"cluster/couch":               {"cluster", "cluster/internal/account", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web", "cluster/web/api", "tree"},
 
 	// The program. Its subcommands (commands, demo, lock, server) share cli, proc and term.
 	"cmd/node":                     {"cmd/node/internal/app"},

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/histogram"
 	"example.com/gstate/cluster/internal/mirror"
 	"example.com/gstate/cluster/internal/storage"
@@ -94,11 +95,20 @@ func (n *Node) stateMetrics() []Metric {
 }
 
 func (n *Node) memoryMetrics() []Metric {
-	m := n.Memory()
+	m, work := n.Memory(), n.account.Stats()
+	used := Metric{Name: "gstate_memory_work_bytes", Kind: Gauge, Label: "kind", Help: "Estimated memory held beside the state, by kind of work."}
+	for kind, bytes := range work.Used {
+		used.Samples = append(used.Samples, Sample{Label: account.Kind(kind).String(), Value: float64(bytes)})
+	}
 	return []Metric{
 		gauge("gstate_memory_budget_bytes", "Memory budget of this node.", m.Budget),
 		gauge("gstate_memory_state_bytes", "Estimated memory taken by the items and their lifetimes.", m.State),
 		gauge("gstate_memory_limit_bytes", "Size of the state in memory at which writes that grow it are rejected.", m.Limit),
+		used,
+		gauge("gstate_memory_work_limit_bytes", "Memory beside the state beyond which work waits or is rejected.", work.Capacity),
+		gauge("gstate_memory_waiting_requests", "Requests that are waiting for memory.", work.Waiting),
+		counter("gstate_memory_rejected_total", "Requests and watches that got no memory.", work.Rejected),
+		counter("gstate_memory_shed_total", "Requests and watches that were ended to free memory.", work.Shed),
 	}
 }
 

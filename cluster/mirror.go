@@ -135,6 +135,7 @@ func (o *opener) openMirror(ctx context.Context) (err error) {
 	o.leaders = leadership.NewTracker(leadership.Options{ElectionTimeout: cfg.ElectionTimeout, LeaderWait: cfg.LeaderWait, Tasks: o.tasks, Log: o.log})
 	o.follower = mirror.NewFollower(mirror.FollowerOptions{
 		Transport: o.link, Addresses: o.joiner.FindAddresses, Machine: o.machine, Known: o.known, Members: o.members, Leaders: o.leaders,
+		Account: o.account, Limits: func(budgets map[string]int64) (own, cluster int64) { return o.memory.Limits(budgets) },
 		SetBudgets: func(budgets map[string]int64) { o.memory.SetBudgets(budgets) }, ElectionTimeout: cfg.ElectionTimeout, Tasks: o.tasks, Log: o.log,
 	})
 	o.peers = peer.NewClient(peer.Options{Caller: o.follower, Timeout: cfg.ElectionTimeout, Tasks: o.tasks})
@@ -150,6 +151,8 @@ func (o *opener) openMirror(ctx context.Context) (err error) {
 	o.identity = datadir.NewIdentityStore(cfg.identity().WithMembers(o.follower.State().InitialMembers), "", nil)
 	n := o.Node
 	n.tasks.Go(n.watches.Run)
+	n.tasks.Go(n.runAccount)
+	n.tasks.Go(n.memory.Run)
 	n.tasks.Go(func(ctx context.Context) {
 		// The keeper wakes for every entry, which a mirror that never writes need not pay for.
 		select {
@@ -166,7 +169,7 @@ func (o *opener) openMirror(ctx context.Context) (err error) {
 func (o *opener) serveMirrors() {
 	n, cfg := o.Node, o.cfg
 	n.mirrors = mirror.NewServer(mirror.ServerOptions{
-		Feed: o.feed, Applied: n.applied, Logs: n.stores.Logs(), Freeze: n.applier.Freeze, SharedBytes: cfg.memoryShare(64, 1<<20, 64<<20),
+		Feed: o.feed, Account: n.account, Applied: n.applied, Logs: n.stores.Logs(), Freeze: n.applier.Freeze, SharedBytes: cfg.memoryShare(64, 1<<20, 64<<20),
 		Status: n.statusForMirrors, Heartbeat: cfg.HeartbeatTimeout, Members: n.members, Leaders: n.leaders,
 		Router: n.router, Reads: n.reads, Peers: n.peers, Log: n.log,
 	})

@@ -103,8 +103,8 @@ func TestMirrorHasTheStateAndTheAPIOfAMember(t *testing.T) {
 		if list := member.Mirrors(ctx); len(list) != 1 || list[0].Member != m.Status().Upstream || list[0].Revision != orders[4]+1 || list[0].Behind > 0 {
 			t.Errorf("mirrors %+v", list)
 		}
-		if m.Memory().Limit != member.Memory().Limit {
-			t.Errorf("the mirror's own budget limits the state: %+v", m.Memory())
+		if m.Memory().Limit >= member.Memory().Limit {
+			t.Errorf("the small mirror reports %+v, and the member %+v", m.Memory(), member.Memory())
 		}
 		if m.Settings() != member.Settings() || len(m.Metrics()) != len(member.Metrics()) {
 			t.Errorf("settings %+v, and %d metrics", m.Settings(), len(m.Metrics()))

@@ -60,7 +60,7 @@ func newOpener(cfg Config, known fsm.Level) *opener {
 	n.members = membership.NewView(cfg.addresses(), o.raftState)
 	o.machine = fsm.NewAt(known, n.publish)
 	n.applied = applied.NewPublisher(o.machine.State(), cfg.memoryShare(32, 4<<20, applied.HistoryBytes))
-	n.account = account.New(memory.WorkLimit(int64(cfg.MemoryBudget)))
+	n.account = account.New(memory.WorkLimit(int64(cfg.MemoryBudget)), n.applied)
 	n.watches = watch.NewRegistry(n.applied)
 	o.joiner = &join.Client{
 		Self: cfg.ID, Cluster: cfg.Cluster, Advertise: cfg.Advertise, JoinToken: cfg.JoinToken,
@@ -279,7 +279,7 @@ func (o *opener) startRaft(cfg *raft.Config, admission *reconfig.Result) error {
 		HeartbeatTimeout: o.cfg.HeartbeatTimeout, Tasks: o.tasks, Log: o.log,
 	})
 	o.applier = raftfsm.New(o.machine, o.stores, o.members, o.notifier.Notify)
-	o.applier.History, o.applier.Feed = o.recorded, o.feed
+	o.applier.History, o.applier.Feed, o.applier.Account = o.recorded, o.feed, o.account
 	err = logfile.CatchFaults(func() (err error) {
 		o.raft, err = raft.NewRaft(cfg, o.applier, o.members.ObserveStartup(o.stores.Logs()), o.stores.Stable(), o.stores.Snapshots(), o.raftTransport)
 		return err

@@ -32,7 +32,7 @@ func (h *handler) allDocs(c *call) error {
 	if err != nil {
 		return err
 	}
-	x := h.indexes.get(c.db, t)
+	x := h.indexes.get(c.db, t, c.memory.Account())
 	selected, offset := s.from(c.db, x)
 	skip := min(s.skip, selected.len)
 	c.list(fmt.Sprintf(`{"total_rows":%d,"offset":%d,"rows":`, x.byID.len(), offset+skip), func(yield func(any, error) bool) {

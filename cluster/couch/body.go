@@ -66,7 +66,7 @@ func (c *call) readText() ([]byte, error) {
 	default:
 		return nil, &couchError{http.StatusUnsupportedMediaType, "bad_content_type", fmt.Sprintf("Content-Encoding %.40q is not gzip or identity.", encoding)}
 	}
-	text, err := c.memory.Read(c.ctx, body, length)
+	text, err := c.memory.ReadBody(c.ctx, body, length)
 	return text, readError(err)
 }
 
@@ -275,13 +275,14 @@ const chunkBytes = 32 << 10
 // list streams an object whose last field is an array, one element at a time, so that the encoded list is
 // never held in memory. An error aborts the response, which the client detects.
 func (c *call) list(head string, elements iter.Seq2[any, error]) {
+	c.memory.Repeatable()
 	c.w.Header().Set("Content-Type", "application/json")
 	out := bufio.NewWriterSize(c, chunkBytes) // write errors are sticky
 	out.WriteString(head + "[")
 	separator := "\n"
 	for element, err := range elements {
 		text, unfit := marshal(element)
-		if err != nil || unfit != nil {
+		if err != nil || unfit != nil || c.r.Context().Err() != nil {
 			panic(http.ErrAbortHandler)
 		}
 		out.WriteString(separator)

@@ -65,7 +65,7 @@ func (h *handler) changes(c *call) error {
 	if err != nil {
 		return err
 	}
-	x := h.indexes.get(c.db, t)
+	x := h.indexes.get(c.db, t, c.memory.Account())
 	t = x.tree
 	if options.now {
 		options.since = c.db.last(t)
@@ -165,15 +165,17 @@ func (c *call) parseFeedFilter(a *feedOptions) error {
 	var err error
 	if c.r.Method == http.MethodPost {
 		err = c.readBody(&body)
-		c.memory.Release() // a feed may stay open indefinitely
+		c.memory.ReleaseBody() // a feed may stay open indefinitely
+		c.memory.Repeatable()
 	} else {
 		err = decode([]byte(c.query.Get("doc_ids")), &body.IDs)
 	}
 	a.ids = make(map[string]bool)
+	bytes := 0
 	for _, id := range body.IDs {
-		a.ids[id] = true
+		a.ids[id], bytes = true, bytes+len(id)+idBytes
 	}
-	return err
+	return cmp.Or(err, c.memory.Retain(int64(bytes)))
 }
 
 // change is one row of a changes feed.

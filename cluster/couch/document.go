@@ -30,8 +30,10 @@ const (
 
 // database is a subtree that is served as a CouchDB database.
 type database struct {
-	name string
-	path tree.Path
+	// reserve waits for the memory to build one document or index.
+	reserve func(bytes int64)
+	name    string
+	path    tree.Path
 }
 
 // at returns the path of a document. A document's ID is its dotted path relative to the database.
@@ -125,6 +127,7 @@ func (d database) get(t *tree.Tree, id string) document {
 		found.closed = was
 	}
 	if !found.recorded {
+		d.reserve(found.memory())
 		found.history = found.history.next(found.content(), false)
 	}
 	return found
@@ -206,8 +209,13 @@ func (d document) content() tree.Value {
 	return tree.ObjectValue(members)
 }
 
+// memory returns what it takes to build the document's content and its JSON. The text is copied as it
+// grows and again into its row.
+func (d document) memory() int64 { return d.item.Memory() + 4*int64(d.item.Bytes()) }
+
 // body returns the document's JSON. It includes _revisions if revisions is set.
 func (d document) body(db database, revisions bool) (json.RawMessage, error) {
+	db.reserve(d.memory())
 	head := reservedFields{ID: d.id, Rev: d.history.revision(), Deleted: d.deleted()}
 	if revisions {
 		head.Revisions = &revisionList{d.history.generation, d.history.ids}

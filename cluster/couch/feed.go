@@ -82,6 +82,9 @@ var errFeedComplete = errors.New("feed is complete")
 // send more than one non-empty listing.
 func (f *feed) send(changed listing) error {
 	for n := range changed.len {
+		if err := context.Cause(f.call.r.Context()); err != nil {
+			return err
+		}
 		found := changed.at(n)
 		line, err := f.line(found)
 		if err != nil {
@@ -130,6 +133,8 @@ func (f *feed) flush() error {
 		err = flushErr
 	}
 	_ = control.SetWriteDeadline(time.Time{})
+	f.call.memory.Idle()
+	f.call.memory.Keep(f.current) // the next changes are found by comparing with it
 	return err
 }
 
@@ -159,6 +164,7 @@ func (f *feed) follow(first listing) error {
 		return err
 	}
 	defer f.finish()
+	f.call.memory.Stream()
 	if f.send(first) != nil || f.flush() != nil {
 		return nil
 	}
@@ -205,7 +211,9 @@ func (f *feed) advance(ctx context.Context, revision uint64) error {
 func (f *feed) changedIn(t *tree.Tree) (changed []document, gone []update) {
 	db, before := f.call.db, f.current
 	f.current = t
-	for id := range db.touched(before, t) {
+	touched := db.touched(before, t)
+	db.reserve(int64(len(touched)) * documentBytes)
+	for id := range touched {
 		was, is := db.get(before, id), db.get(t, id)
 		_, stands := t.Get(db.at(id)) // the path may now be part of another document
 		if was.item.Exists() && !stands && is.changed <= before.Revision() {

@@ -22,7 +22,7 @@ func FuzzDocument(f *testing.F) {
 	} {
 		f.Add([]byte(seed))
 	}
-	db := database{"db", tree.Path{"db"}}
+	db := database{name: "db", path: tree.Path{"db"}, reserve: func(int64) {}}
 	f.Fuzz(func(t *testing.T, text []byte) {
 		doc, err := db.parseDocument(text)
 		if err != nil || db.checkID(doc.id) != nil {

@@ -62,10 +62,10 @@ type Config struct {
 //
 // The handler is safe for concurrent use and does not need to be closed. No
 // goroutine outlives its request. The handler keeps an index of each database in
-// memory until the database has not been listed for 5 minutes, so create one
+// memory until the database has not been listed for 5 minutes or memory is short, so create one
 // handler and reuse it.
 func Handler(node Node, cfg Config) http.Handler {
-	return &handler{node: node, cfg: cfg, bodies: intake.NewPool(node), feeds: make(chan struct{}, cmp.Or(max(cfg.MaxFeeds, 0), DefaultMaxFeeds))}
+	return &handler{node: node, cfg: cfg, gate: intake.NewGate(node), feeds: make(chan struct{}, cmp.Or(max(cfg.MaxFeeds, 0), DefaultMaxFeeds))}
 }
 
 // handler implements the CouchDB protocol.
@@ -74,8 +74,8 @@ type handler struct {
 	cfg  Config
 	// feeds is a semaphore with one token for each feed that is waiting for changes.
 	feeds chan struct{}
-	// bodies bounds the memory of request bodies.
-	bodies *intake.Pool
+	// gate charges the requests to the node's memory account.
+	gate *intake.Gate
 	// indexes serves listings and document counts.
 	indexes indexCache
 }
@@ -91,8 +91,8 @@ type call struct {
 	id     string
 	query  url.Values
 	rights web.Rights
-	// memory is reserved for the request body until the request ends.
-	memory intake.Body
+	// memory is what the request holds of the node's memory.
+	memory *intake.Request
 }
 
 // crossOrigin rejects cross-origin writes from browsers.
@@ -102,13 +102,24 @@ var crossOrigin = http.NewCrossOriginProtection()
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "must-revalidate")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
+	memory, r := h.gate.Begin(w, r)
+	defer memory.End()
+	if r.Method == http.MethodGet || r.Method == http.MethodHead {
+		memory.Repeatable()
+	}
 	ctx, cancel := context.WithTimeout(r.Context(), Timeout)
 	defer cancel()
-	c := &call{w: w, r: r, ctx: ctx, query: r.URL.Query()}
-	c.memory.Pool = h.bodies
-	defer c.memory.Release()
+	c := &call{w: w, r: r, ctx: ctx, query: r.URL.Query(), memory: memory}
 	if err := h.serve(c); err != nil {
 		c.writeError(err)
+	}
+}
+
+// reserve waits until the request has memory for building one document or index. It aborts the
+// response if the client leaves or the request is shed, since nothing could be sent then.
+func (c *call) reserve(bytes int64) {
+	if c.memory.Buffer(c.r.Context(), bytes) != nil {
+		panic(http.ErrAbortHandler)
 	}
 }
 
@@ -208,7 +219,7 @@ func (h *handler) locate(c *call) (resource, error) {
 	if segments[0] == "" {
 		return server, nil
 	}
-	c.db = database{segments[0], h.cfg.Root.Child(segments[0])}
+	c.db = database{name: segments[0], path: h.cfg.Root.Child(segments[0]), reserve: c.reserve}
 	if err := c.db.path.Validate(); err != nil || strings.HasPrefix(c.db.name, "_") {
 		return nil, badRequest("Name: %.60q is not a valid database name.", c.db.name)
 	}
@@ -245,7 +256,7 @@ func (h *handler) info(c *call) error {
 	if err != nil {
 		return err
 	}
-	x := h.indexes.get(c.db, t)
+	x := h.indexes.get(c.db, t, c.memory.Account())
 	return c.respond(http.StatusOK, map[string]any{
 		"db_name": c.db.name, "doc_count": x.byID.len(), "doc_del_count": x.byChange.len() - x.byID.len(), "update_seq": c.db.last(x.tree).String(),
 		"instance_start_time": "0", "compact_running": false, "purge_seq": 0,

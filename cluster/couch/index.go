@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/tree"
 )
 
@@ -30,6 +31,13 @@ func (d database) entry(t *tree.Tree, id string) (at position, listed, exists bo
 	_, err := parseHistory(tombstone.Value().Str())
 	return position{tombstone.Newest(), id}, err == nil, false
 }
+
+const (
+	// idBytes is the memory of one document ID in a set or an index, beside its text.
+	idBytes = 80
+	// documentBytes is the memory of one document while an index or a list of changes is built.
+	documentBytes = 512
+)
 
 // buildIndex scans the database in t.
 func (d database) buildIndex(t *tree.Tree) index {
@@ -95,17 +103,25 @@ type indexCache struct {
 
 type indexSlot struct {
 	expiry *time.Timer
+	// job holds the memory of the index. If it is shed, the slot expires.
+	job *account.Job
 	// mu guards index. It is held during an update, so that concurrent requests share the work.
 	mu    sync.Mutex
 	index index
 }
 
 // get returns an index of the database in t or in a later tree.
-func (c *indexCache) get(d database, t *tree.Tree) index {
-	if _, exists := t.Get(d.path); !exists {
+func (c *indexCache) get(d database, t *tree.Tree, memory *account.Account) index {
+	root, exists := t.Get(d.path)
+	if !exists {
 		return index{tree: t} // requests for arbitrary names must not fill the cache
 	}
-	slot := c.slot(d.name)
+	slot := c.slot(d.name, memory)
+	if slot.isStale(t) {
+		// Waiting for memory with the slot locked could block the request that has the memory.
+		buried, _ := root.Child(tombstones)
+		d.reserve(int64(root.Len()+buried.Len()) * documentBytes)
+	}
 	slot.mu.Lock()
 	defer slot.mu.Unlock()
 	if slot.index.tree == nil {
@@ -113,28 +129,38 @@ func (c *indexCache) get(d database, t *tree.Tree) index {
 	} else if slot.index.tree.Revision() < t.Revision() {
 		slot.index = d.advanceIndex(slot.index, t)
 	}
+	slot.job.Record(account.Watches, int64(slot.index.byID.len()+slot.index.byChange.len())*idBytes)
+	slot.job.Keep(slot.index.tree)
 	return slot.index
 }
 
+// isStale reports whether the slot's index must be built or advanced for t.
+func (s *indexSlot) isStale(t *tree.Tree) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.index.tree == nil || s.index.tree.Revision() < t.Revision()
+}
+
 // slot returns the slot of a database and postpones its expiry.
-func (c *indexCache) slot(name string) *indexSlot {
+func (c *indexCache) slot(name string, memory *account.Account) *indexSlot {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if slot, ok := c.slots[name]; ok {
+	if slot, ok := c.slots[name]; ok && slot.expiry.Stop() {
 		slot.expiry.Reset(indexIdleTime)
 		return slot
 	}
 	if c.slots == nil {
 		c.slots = make(map[string]*indexSlot)
 	}
-	slot := &indexSlot{}
+	slot := &indexSlot{job: memory.Begin()}
 	slot.expiry = time.AfterFunc(indexIdleTime, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if c.slots[name] == slot {
+		if slot.job.End(); c.slots[name] == slot {
 			delete(c.slots, name)
 		}
 	})
+	slot.job.OnShed(func(error) { slot.expiry.Reset(0) })
 	c.slots[name] = slot
 	return slot
 }

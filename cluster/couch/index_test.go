@@ -35,7 +35,7 @@ func filledServer(t testing.TB, n int) *treeServer {
 
 // TestUpdatedIndexEqualsAScan makes writes that also turn containers into documents and back.
 func TestUpdatedIndexEqualsAScan(t *testing.T) {
-	db := database{"db", tree.Path{"db"}}
+	db := database{name: "db", path: tree.Path{"db"}, reserve: func(int64) {}}
 	for seed := range uint64(5) {
 		s, random := filledServer(t, 100), rand.New(rand.NewPCG(seed, 0))
 		x := db.buildIndex(s.tree)

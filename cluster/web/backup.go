@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/web/api"
 )
 
@@ -73,7 +74,7 @@ func (h *handler) restore(waiting context.Context, c *call) error {
 	case <-waiting.Done():
 		return fmt.Errorf("%w: another restore is in progress on this node", cluster.ErrBusy)
 	}
-	backup, err := c.readBackup(h.node)
+	backup, err := c.readBackup(waiting, h.node)
 	if err != nil {
 		return err
 	}
@@ -111,7 +112,7 @@ type backupReader interface {
 var _ backupReader = (*cluster.Node)(nil)
 
 // readBackup reads and verifies the body, within the node's memory limit if it has one.
-func (c *call) readBackup(node Node) (cluster.Backup, error) {
+func (c *call) readBackup(waiting context.Context, node Node) (cluster.Backup, error) {
 	if encoding := c.r.Header.Get("Content-Encoding"); encoding != "" && encoding != "identity" {
 		return cluster.Backup{}, invalid("Content-Encoding %.40q is not supported: send the body uncompressed", encoding)
 	}
@@ -119,13 +120,27 @@ func (c *call) readBackup(node Node) (cluster.Backup, error) {
 		return cluster.Backup{}, fmt.Errorf("%w: backup has %d bytes, the limit is %d", cluster.ErrTooLarge, c.r.ContentLength, int64(MaxBackupBytes))
 	}
 	body := &deadlineReader{
-		r: http.MaxBytesReader(c.w, c.r.Body, MaxBackupBytes), control: http.NewResponseController(c.w), timeout: c.timeout,
+		ctx: c.r.Context(), r: http.MaxBytesReader(c.w, c.r.Body, MaxBackupBytes), control: http.NewResponseController(c.w), timeout: c.timeout,
 	}
 	read := cluster.ReadBackup
 	if limited, ok := node.(backupReader); ok {
 		read = limited.ReadBackup
 	}
-	backup, err := read(body)
+	// A backup is decoded as it arrives, so its memory is reserved first.
+	if limited, ok := node.(memoryReporter); ok {
+		needs := limited.Memory().Limit
+		if c.r.ContentLength >= 0 {
+			needs = min(needs, c.r.ContentLength*account.RestoreGrowth)
+		}
+		if err := c.memory.Reserve(waiting, account.Snapshots, needs); err != nil {
+			return cluster.Backup{}, err
+		}
+	}
+	var backup cluster.Backup
+	err := c.memory.Receive(c.r.Context(), func() (err error) {
+		backup, err = read(body)
+		return err
+	})
 	switch {
 	case errors.Is(err, cluster.ErrQuota):
 		// A client that is still sending would see a connection reset instead of the error.
@@ -136,6 +151,7 @@ func (c *call) readBackup(node Node) (cluster.Backup, error) {
 	case err != nil:
 		return backup, bodyError(err)
 	}
+	c.memory.Record(account.Snapshots, backup.Tree.Root().Memory())
 	// The server keeps reading to detect a disconnect, and would mistake a timeout for one.
 	_ = body.control.SetReadDeadline(time.Time{})
 	return backup, nil
@@ -143,6 +159,7 @@ func (c *call) readBackup(node Node) (cluster.Backup, error) {
 
 // deadlineReader sets a new read deadline for each chunk.
 type deadlineReader struct {
+	ctx     context.Context
 	r       io.Reader
 	control *http.ResponseController
 	timeout time.Duration
@@ -150,5 +167,8 @@ type deadlineReader struct {
 
 func (p *deadlineReader) Read(piece []byte) (int, error) {
 	_ = p.control.SetReadDeadline(time.Now().Add(p.timeout))
+	if p.ctx.Err() != nil { // the new deadline may have replaced the one that shed the request
+		return 0, context.Cause(p.ctx)
+	}
 	return p.r.Read(piece)
 }

@@ -29,7 +29,7 @@ func (c *call) readBody(ctx context.Context) ([]byte, error) {
 	// while it discards the rest of the body.
 	deadline, _ := ctx.Deadline()
 	_ = http.NewResponseController(c.w).SetReadDeadline(deadline)
-	body, err := c.memory.Read(ctx, http.MaxBytesReader(c.w, c.r.Body, MaxBodyBytes), c.r.ContentLength)
+	body, err := c.memory.ReadBody(ctx, http.MaxBytesReader(c.w, c.r.Body, MaxBodyBytes), c.r.ContentLength)
 	if err != nil {
 		return nil, bodyError(err)
 	}

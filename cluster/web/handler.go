@@ -22,9 +22,10 @@ import (
 // behave like the [cluster.Node] method of the same name and be safe for concurrent
 // use.
 //
-// The handler also uses the methods Lease, Mirrors, TreeAt, History and CompactHistory
-// if the value has them. Without Lease, responses have no TTLs, and without Mirrors,
-// no mirrors. Without the other three, requests for the past get status 400.
+// The handler also uses the methods Lease, Mirrors, BeginRequest, TreeAt, History and
+// CompactHistory if the value has them. Without Lease, responses have no TTLs, and without
+// Mirrors, no mirrors. Without BeginRequest, requests share 256 MiB instead of the node's
+// memory account. Without the other three, requests for the past get status 400.
 type Node interface {
 	// Decide commits a transaction: its Then branch if all conditions hold,
 	// otherwise its Else branch, if it has one.
@@ -158,7 +159,7 @@ func Handler(node Node, cfg Config) http.Handler {
 		watches:   make(chan struct{}, cfg.MaxWatches),
 		framing:   make(semaphore, max(runtime.GOMAXPROCS(0)/2, 1)),
 		pastReads: make(semaphore, maxPastReads),
-		bodies:    intake.NewPool(node),
+		gate:      intake.NewGate(node),
 		restoring: make(chan struct{}, 1),
 
 		description: sync.OnceValue(describeAPI),
@@ -175,9 +176,9 @@ type handler struct {
 	framing semaphore
 	// pastReads bounds the memory of the requests that read the history.
 	pastReads semaphore
-	// bodies bounds the memory of request bodies.
-	bodies *intake.Pool
-	// restoring holds a token while a backup is in memory.
+	// gate charges the requests to the node's memory account.
+	gate *intake.Gate
+	// restoring holds a token during a restore, which a second one would supersede.
 	restoring chan struct{}
 	// description returns the OpenAPI description, which is built on first use.
 	description func() openAPIDocument
@@ -195,8 +196,8 @@ type call struct {
 	path tree.Path
 	// rights are the caller's permissions.
 	rights Rights
-	// memory is reserved for the request body until the request ends.
-	memory intake.Body
+	// memory is what the request holds of the node's memory.
+	memory *intake.Request
 	// readsPast reports that the request holds a token of handler.pastReads.
 	readsPast bool
 }
@@ -240,11 +241,14 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if c.options, err = parseOptions(r.URL.RawQuery, endpoint.takes); err != nil {
 		return err
 	}
+	c.memory, c.r = h.gate.Begin(w, r)
+	defer c.memory.End()
+	if c.head || r.Method == http.MethodGet {
+		c.memory.Repeatable()
+	}
 	late := fmt.Errorf("request timed out after %v: %w", c.timeout, context.DeadlineExceeded)
-	ctx, cancel := context.WithTimeoutCause(r.Context(), c.timeout, late)
+	ctx, cancel := context.WithTimeoutCause(c.r.Context(), c.timeout, late)
 	defer cancel()
-	c.memory.Pool = h.bodies
-	defer c.memory.Release()
 	defer h.endPastRead(c)
 	if (c.head || r.Method == http.MethodGet) && !endpoint.tagged {
 		return h.serveUntagged(ctx, c, endpoint)

@@ -15,6 +15,7 @@ func (h *handler) query(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
+	c.memory.Repeatable()
 	query, err := parseQueryRequest(body)
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/tree"
 )
 
@@ -51,11 +52,16 @@ func respondStreamed(ctx context.Context, w http.ResponseWriter, body content) e
 	if err := line.writeTo(&size); err != nil {
 		return err
 	}
-	writeHeader(w, http.StatusOK, jsonType, size.length)
 	if size.length == len(size.kept) {
+		writeHeader(w, http.StatusOK, jsonType, size.length)
 		_, _ = w.Write(size.kept)
 		return nil
 	}
+	// This buffer, and that of the value's encoder, last as long as the client takes.
+	if err := account.JobOf(ctx).Reserve(ctx, account.Queries, 2*bufferBytes); err != nil {
+		return err
+	}
+	writeHeader(w, http.StatusOK, jsonType, size.length)
 	// Only the connection can fail now, and the client detects that by the length.
 	if out := bufio.NewWriterSize(w, bufferBytes); line.writeTo(out) == nil {
 		_ = out.Flush()

@@ -19,7 +19,15 @@ type memoryReporter interface {
 	Memory() cluster.Memory
 }
 
-var _ memoryReporter = (*cluster.Node)(nil)
+// workReporter is the optional part of Node that reports the memory beside the state.
+type workReporter interface {
+	WorkMemory() cluster.WorkMemory
+}
+
+var (
+	_ memoryReporter = (*cluster.Node)(nil)
+	_ workReporter   = (*cluster.Node)(nil)
+)
 
 // status serves the local node's status, even if the node has stopped.
 func (h *handler) status(_ context.Context, c *call) error {
@@ -50,6 +58,9 @@ func (h *handler) status(_ context.Context, c *call) error {
 	}
 	if node, ok := h.node.(memoryReporter); ok {
 		body.Memory = api.Memory(node.Memory())
+	}
+	if node, ok := h.node.(workReporter); ok {
+		body.WorkMemory = api.WorkMemory(node.WorkMemory())
 	}
 	if _, ok := h.node.(mirrorReporter); ok {
 		body.Mirrors = h.ownMirrors(s.ID)

@@ -114,7 +114,10 @@ func (h *handler) follow(c *call, query tree.Query, since *uint64) error {
 		denied = h.authorizeWatch(c, query, reads)
 		return denied
 	})
+	c.memory.Stream()
+	c.memory.Idle()
 	for event, err := range h.node.Watch(ctx, query, append(c.options.watchOptions(since), guard)...) {
+		c.memory.Busy()
 		if err = cmp.Or(denied, err); err == nil {
 			err = h.authorizeWatch(c, query, event.Reads())
 		}
@@ -129,6 +132,7 @@ func (h *handler) follow(c *call, query tree.Query, since *uint64) error {
 		if err != nil {
 			return out.end(err)
 		}
+		c.memory.Idle()
 		c.waitPace(ctx)
 	}
 	return nil

@@ -9,7 +9,7 @@
 //   - Work that cannot wait, such as a committed restore, calls [Job.Record].
 //
 // Invariant: the reservations exceed the capacity by at most what one job, the overdrawn one, has
-// reserved. Without that job, half-served jobs could wait for each other forever, and a job
+// reserved, and by [SmallJob] for each other job. Without the overdrawn job, half-served jobs could wait for each other forever, and a job
 // larger than the capacity could never run.
 //
 // Recorded work, and old trees that readers keep alive, can also push the total above the
@@ -26,6 +26,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/gstate/cluster/internal/applied"
 	"example.com/gstate/cluster/internal/errs"
 )
 
@@ -71,7 +72,8 @@ const SmallJob = 32 << 10
 
 // Account tracks the memory of a node's jobs. A nil Account has no limit.
 type Account struct {
-	capacity int64
+	fullCapacity int64
+	states       *applied.Publisher
 	// begun counts the jobs, and so orders them.
 	begun atomic.Uint64
 	// wake tells Run that there is something to watch. It has capacity 1.
@@ -79,15 +81,15 @@ type Account struct {
 
 	mu struct {
 		sync.Mutex
-		used Usage
+		// capacity is fullCapacity, less what an oversized state or the real heap takes from it.
+		capacity int64
+		used     Usage
 		// jobs lists the jobs that hold memory, keep a tree or can be shed.
 		jobs list.List
 		// queue has the reservations that wait, ordered by the age of their jobs.
 		queue []*waiter
 		// overdrawn is the job that may exceed the capacity, or nil.
 		overdrawn *Job
-		// heapExcess is by how much the real heap is too large; see Options.Heap.
-		heapExcess int64
 		// rejected and shed count jobs.
 		rejected, shed uint64
 	}
@@ -103,8 +105,12 @@ type waiter struct {
 	granted chan struct{}
 }
 
-// New returns an account with the given capacity in bytes.
-func New(capacity int64) *Account { return &Account{capacity: capacity, wake: make(chan struct{}, 1)} }
+// New returns an account with the given capacity in bytes. states may be nil if Run is not called.
+func New(capacity int64, states *applied.Publisher) *Account {
+	a := &Account{fullCapacity: capacity, states: states, wake: make(chan struct{}, 1)}
+	a.mu.capacity = capacity
+	return a
+}
 
 // Stats is the state of an account.
 type Stats struct {
@@ -120,15 +126,15 @@ type Stats struct {
 func (a *Account) Stats() Stats {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return Stats{a.capacity, a.mu.used, len(a.mu.queue), a.mu.rejected, a.mu.shed}
+	return Stats{a.mu.capacity, a.mu.used, len(a.mu.queue), a.mu.rejected, a.mu.shed}
 }
 
 // watchShare is the most that watches may retain. The rest is always left to requests.
-func (a *Account) watchShare() int64 { return a.capacity / 3 * 2 }
+func (a *Account) watchShare() int64 { return a.mu.capacity / 3 * 2 }
 
 func (a *Account) reserve(ctx context.Context, j *Job, kind Kind, bytes int64) error {
 	a.mu.Lock()
-	if j.held.Total()+bytes <= SmallJob || (len(a.mu.queue) == 0 || a.mu.overdrawn == j) && a.admit(j, bytes) {
+	if j.reserved()+bytes <= SmallJob || (len(a.mu.queue) == 0 || a.mu.overdrawn == j) && a.admit(j, bytes) {
 		a.add(j, kind, bytes)
 		a.mu.Unlock()
 		return nil
@@ -159,11 +165,9 @@ func (a *Account) reserve(ctx context.Context, j *Job, kind Kind, bytes int64) e
 // admit reports whether j may reserve more bytes now, and makes it the overdrawn job if it needs to be.
 func (a *Account) admit(j *Job, bytes int64) bool {
 	switch {
-	case a.mu.overdrawn == j:
+	case a.mu.overdrawn == j || j.ended:
 		return true
-	case a.mu.heapExcess > 0:
-		return false
-	case a.mu.used.Total()+bytes <= a.capacity:
+	case a.mu.used.Total()+bytes <= a.mu.capacity:
 		return true
 	case a.mu.overdrawn == nil:
 		a.mu.overdrawn = j
@@ -196,12 +200,14 @@ func (a *Account) add(j *Job, kind Kind, bytes int64) {
 	a.mu.used[kind] += bytes
 	if bytes < 0 {
 		a.released()
+	} else if j.reserved() > SmallJob {
+		j.reservedAt = time.Now()
 	}
 }
 
 // released passes freed memory to the waiting reservations.
 func (a *Account) released() {
-	if j := a.mu.overdrawn; j != nil && (j.held.Total()-j.held[Watches] <= SmallJob || a.mu.used.Total() <= a.capacity) {
+	if j := a.mu.overdrawn; j != nil && (j.reserved() <= SmallJob || a.mu.used.Total() <= a.mu.capacity) {
 		a.mu.overdrawn = nil
 	}
 	a.serveQueue()

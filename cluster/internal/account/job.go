@@ -5,8 +5,10 @@ import (
 	"context"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"example.com/gstate/cluster/internal/errs"
+	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
 
@@ -23,8 +25,30 @@ type Job struct {
 	held    Usage
 	element *list.Element
 	shed    func(cause error)
-	// dying reports that the job was shed, and has yet to end.
-	dying, ended bool
+	// reservedAt is when the job last grew, and shedAt is when it was shed.
+	reservedAt, shedAt time.Time
+	ended              bool
+}
+
+// reserved returns what the job holds for work that ends by itself.
+func (j *Job) reserved() int64 { return j.held.Total() - j.held[Watches] }
+
+// Held returns what the job holds of a kind.
+func (j *Job) Held(kind Kind) int64 {
+	if j == nil {
+		return 0
+	}
+	j.account.mu.Lock()
+	defer j.account.mu.Unlock()
+	return j.held[kind]
+}
+
+// Account returns the job's account.
+func (j *Job) Account() *Account {
+	if j == nil {
+		return nil
+	}
+	return j.account
 }
 
 // Begin starts a job that holds nothing yet. The caller must call [Job.End].
@@ -33,6 +57,14 @@ func (a *Account) Begin() *Job {
 		return nil
 	}
 	return &Job{account: a, number: a.begun.Add(1)}
+}
+
+// BeginInstall starts the job of installing a snapshot. The new state takes the old one's place in the
+// budget, so the job holds the old state.
+func (a *Account) BeginInstall(old fsm.State) *Job {
+	j := a.Begin()
+	j.Record(Snapshots, old.Memory())
+	return j
 }
 
 type jobKey struct{}
@@ -88,7 +120,7 @@ func (j *Job) Retain(total int64) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	more := total - j.held[Watches]
-	if more > 0 && total > SmallJob && (a.mu.used[Watches]+more > a.watchShare() || a.mu.heapExcess > 0) {
+	if more > 0 && total > SmallJob && a.mu.used[Watches]+more > a.watchShare() {
 		a.mu.rejected++
 		return fmt.Errorf("%w: the watch needs %d bytes of memory, and this node's watches use %d of %d; retry later, use another node or watch less",
 			errs.ErrBusy, total, a.mu.used[Watches], a.watchShare())
@@ -105,7 +137,8 @@ func (j *Job) Record(kind Kind, total int64) {
 	a := j.account
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.add(j, kind, total-j.held[kind]); a.mu.used.Total() > a.capacity {
+	if more := total - j.held[kind]; more != 0 {
+		a.add(j, kind, more)
 		a.wakeUp()
 	}
 }
@@ -124,6 +157,23 @@ func (j *Job) Keep(t *tree.Tree) {
 	}
 }
 
+// KeepCurrent keeps the node's current tree and returns it. It returns nil if the job keeps a tree already.
+func (j *Job) KeepCurrent() *tree.Tree {
+	if j == nil || j.account.states == nil || j.kept.Load() != nil {
+		return nil
+	}
+	t := j.account.states.Tree()
+	j.Keep(t)
+	return t
+}
+
+// Drop stops keeping t, unless another tree has replaced it.
+func (j *Job) Drop(t *tree.Tree) {
+	if j != nil {
+		j.kept.CompareAndSwap(t, nil)
+	}
+}
+
 // OnShed lets the account end the job to free its memory, by calling shed at most once with an
 // error that matches ErrBusy. shed must make the job end soon. It runs under the account's lock, so
 // it must not block or use the account, and never runs after End has returned. Nil withdraws it.
@@ -139,7 +189,7 @@ func (j *Job) OnShed(shed func(cause error)) {
 
 // End releases all that the job holds. It is idempotent. Later calls of other methods hold nothing.
 func (j *Job) End() {
-	if j == nil || !j.listed.Load() {
+	if j == nil {
 		return
 	}
 	a := j.account
@@ -151,7 +201,9 @@ func (j *Job) End() {
 	for kind, bytes := range j.held {
 		a.mu.used[kind] -= bytes
 	}
-	a.mu.jobs.Remove(j.element)
+	if j.element != nil {
+		a.mu.jobs.Remove(j.element)
+	}
 	j.held, j.ended = Usage{}, true
 	j.kept.Store(nil)
 	a.released()

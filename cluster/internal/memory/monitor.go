@@ -63,7 +63,7 @@ func (u Usage) Headroom() int64 { return u.Limit / 16 }
 // Options configures a Monitor.
 type Options struct {
 	Self string
-	// Mirror reports that this node's own budget does not limit the state.
+	// Mirror reports that this node's budget limits only its own copy of the state.
 	Mirror bool
 	// Budget is Config.MemoryBudget.
 	Budget  uint64
@@ -85,7 +85,7 @@ type Monitor struct {
 // NewMonitor returns a monitor that knows only this node's budget.
 func NewMonitor(opt Options) *Monitor { return &Monitor{Options: opt} }
 
-// Usage returns the size of the state and its limit. It does not block.
+// Usage returns the size of the state and the limit that the cluster enforces. It does not block.
 func (m *Monitor) Usage() Usage {
 	u := Usage{Budget: int64(m.Budget), State: m.Applied.State().Memory(), LimitedBy: m.Self}
 	smallest := u.Budget
@@ -119,6 +119,33 @@ func (m *Monitor) CheckUpgrade(ctx context.Context) error {
 	}
 	return fmt.Errorf("the state takes %d bytes of memory, above the limit of %d that the budget of member %s allows; remove data or raise the memory budget",
 		u.State, u.Limit, u.LimitedBy)
+}
+
+// ReadLimit returns the size of the largest backup that this node may decode.
+func (m *Monitor) ReadLimit() int64 {
+	if u := m.OwnUsage(); m.Mirror && u.Limit < m.Usage().Limit {
+		return u.Limit
+	}
+	return m.RestoreLimit()
+}
+
+// OwnUsage is like Usage, but on a mirror with less memory than the members it has the mirror's limit.
+func (m *Monitor) OwnUsage() Usage {
+	u := m.Usage()
+	if own := StateLimit(u.Budget); own < u.Limit {
+		u.Limit, u.LimitedBy = own, m.Self
+	}
+	return u
+}
+
+// Limits returns the size of the state that this node's budget allows, and that which the given
+// budgets of the voters allow.
+func (m *Monitor) Limits(budgets map[string]int64) (own, cluster int64) {
+	smallest := int64(Unlimited)
+	for _, budget := range budgets {
+		smallest = min(smallest, budget)
+	}
+	return StateLimit(int64(m.Budget)), StateLimit(smallest)
 }
 
 // budgets holds the memory budgets that the voters last reported. The leader sends
@@ -159,13 +186,18 @@ func (b *budgets) smallest() (id string, budget int64) {
 func (m *Monitor) Run(ctx context.Context) {
 	ticker := time.NewTicker(memoryCheck)
 	defer ticker.Stop()
-	for warned, exceeded := false, false; ; {
+	for warned, exceeded, warnedOfBudget := false, false, false; ; {
 		leader, _, elected := m.Leaders.Current()
 		_, _, reconfigured := m.Members.Committed()
-		if leader == m.Self && m.pollBudgets(ctx) {
+		if !m.Mirror && leader == m.Self && m.pollBudgets(ctx) {
 			m.pollBudgets(ctx) // sends the updated budgets to the members
 		}
 		u := m.Usage()
+		if id, budget := m.budgets.smallest(); m.Mirror && u.Budget < budget && !warnedOfBudget {
+			warnedOfBudget = true
+			m.Log.Warn("this mirror has less memory than the members; it stops following if the state exceeds twice its limit",
+				"budget", u.Budget, "limit", StateLimit(u.Budget), "member", id, "member_budget", budget)
+		}
 		low := float64(u.State) >= memoryWarning*float64(u.Limit)
 		if low && !warned {
 			m.Log.Warn("memory is low; writes that grow the state are rejected at the limit", "state_bytes", u.State, "limit", u.Limit, "limited_by", u.LimitedBy)
@@ -233,7 +265,7 @@ func (m *Monitor) Serve(_ context.Context, from string, body []byte) ([]byte, er
 // Budgets returns the voters' budgets by ID. The caller must not modify the map.
 func (m *Monitor) Budgets() map[string]int64 { return m.budgets.load() }
 
-// SetBudgets replaces the voters' budgets. A mirror calls it instead of Run.
+// SetBudgets replaces the voters' budgets. A mirror calls it, because the leader does not poll mirrors.
 func (m *Monitor) SetBudgets(budgets map[string]int64) {
 	m.budgets.update(func(byID map[string]int64) {
 		clear(byID)

@@ -25,16 +25,19 @@ func cgroupMemoryLimit(root fs.FS) uint64 {
 		if len(fields) < 3 {
 			continue
 		}
-		fsType, file := "cgroup2", "memory.max"
+		// Above memory.high the kernel throttles the process, which is as bad for a member as being killed.
+		fsType, files := "cgroup2", []string{"memory.max", "memory.high"}
 		if slices.Contains(strings.Split(fields[1], ","), "memory") {
-			fsType, file = "cgroup", "memory.limit_in_bytes"
+			fsType, files = "cgroup", []string{"memory.limit_in_bytes"}
 		} else if fields[1] != "" {
 			continue
 		}
 		for _, dir := range cgroupDirectories(string(mounts), fsType, fields[2]) {
-			text, _ := fs.ReadFile(root, path.Join(".", dir, file))
-			if bytes, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64); err == nil { // else "max"
-				limit = min(limit, bytes)
+			for _, file := range files {
+				text, _ := fs.ReadFile(root, path.Join(".", dir, file))
+				if bytes, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64); err == nil { // else "max"
+					limit = min(limit, bytes)
+				}
 			}
 		}
 	}

@@ -15,6 +15,7 @@ func TestCgroupMemoryLimit(t *testing.T) {
 	}{
 		"none":      {"", "", nil, math.MaxUint64},
 		"unlimited": {"0::/a\n", v2, map[string]string{"a/memory.max": "max\n"}, math.MaxUint64},
+		"high":      {"0::/a/b\n", v2, map[string]string{"a/memory.high": "250\n", "a/b/memory.high": "max\n", "a/b/memory.max": "500\n"}, 250},
 		"namespace": {"0::/\n", v2, map[string]string{"memory.max": "300\n"}, 300},
 		"ancestor":  {"0::/a/b/c\n", v2, map[string]string{"a/memory.max": "200\n", "a/b/memory.max": "max\n", "a/b/c/memory.max": "500\n", "x/memory.max": "1\n"}, 200},
 		"version 1": {"5:cpu:/x\n4:memory:/a/b\n0::/\n", "1 0 0:1 / /sys/fs/cgroup/memory rw - cgroup cgroup rw,memory\n",

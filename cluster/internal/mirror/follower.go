@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -9,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/histogram"
 	"example.com/gstate/cluster/internal/leadership"
 	"example.com/gstate/cluster/internal/lifecycle"
@@ -25,9 +27,12 @@ type FollowerOptions struct {
 	Machine   *fsm.Machine
 	Known     fsm.Level
 	// Members and Leaders are kept up to date from the member's status, and SetBudgets is called with it.
-	Members         *membership.View
-	Leaders         *leadership.Tracker
-	SetBudgets      func(map[string]int64)
+	Members    *membership.View
+	Leaders    *leadership.Tracker
+	SetBudgets func(map[string]int64)
+	// Limits returns the size of the state for which this mirror has memory, and that which the members allow.
+	Limits          func(budgets map[string]int64) (own, cluster int64)
+	Account         *account.Account
 	ElectionTimeout time.Duration
 	Tasks           *lifecycle.Group
 	Log             hclog.Logger
@@ -55,6 +60,8 @@ type Follower struct {
 		committed uint64
 		current   time.Time
 		moves     uint64
+		// outgrown is set while the cluster's state is too large for this mirror; see memory.go.
+		outgrown error
 	}
 }
 
@@ -85,7 +92,7 @@ func (f *Follower) State() State {
 	defer f.mu.Unlock()
 	s := State{Status: f.mu.status, Connected: f.mu.upstream != nil, Committed: max(f.mu.committed, f.Machine.State().Index), Moves: max(f.mu.moves, 1) - 1}
 	if s.Problem = s.problem(); !s.Connected {
-		s.Problem = errNoUpstream // without the addresses, because a readiness probe shows it to anyone
+		s.Problem = cmp.Or(f.mu.outgrown, errNoUpstream) // without the addresses, because a readiness probe shows it to anyone
 	}
 	if since := time.Since(f.mu.current); s.Problem != nil || since > 2*s.Heartbeat {
 		s.Staleness = since
@@ -112,7 +119,7 @@ func (f *Follower) setStatus(up *upstream, status Status) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.mu.upstream != up {
-		f.mu.moves++
+		f.mu.moves, f.mu.outgrown = f.mu.moves+1, nil
 	}
 	f.mu.upstream, f.mu.status, f.mu.updates = up, status, f.mu.updates+1
 	var configuration raft.Configuration

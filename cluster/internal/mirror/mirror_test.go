@@ -45,9 +45,9 @@ func newMember(t *testing.T, sharedBytes int) *member {
 	m.Server = NewServer(ServerOptions{
 		Feed: new(Feed), Applied: published, Logs: m.logs, SharedBytes: sharedBytes, Members: members, Log: hclog.NewNullLogger(),
 		Status: func() Status { return Status{ID: "a", Leader: "a"} }, Heartbeat: time.Hour,
-		Freeze: func() (raft.FSMSnapshot, uint64, error) {
+		Freeze: func() (raft.FSMSnapshot, fsm.State, error) {
 			frozen, err := m.machine.Snapshot()
-			return frozen, m.machine.State().Index, err
+			return frozen, m.machine.State(), err
 		},
 	})
 	m.commit(fsm.EncodeRaise(fsm.KnownLevel))
@@ -84,6 +84,7 @@ func (m *member) subscribe() (f *Follower, start func()) {
 	var served sync.WaitGroup
 	served.Go(func() { m.ServeFeed(m.t.Context(), "mirror", other) })
 	f = NewFollower(FollowerOptions{
+		Limits:  func(map[string]int64) (own, cluster int64) { return 1, 1 },
 		Machine: fsm.New(nil), Members: membership.NewView(nil, new(raftstate.Ref)), SetBudgets: func(map[string]int64) {},
 		Leaders: leadership.NewTracker(leadership.Options{Log: hclog.NewNullLogger()}), Tasks: lifecycle.NewGroup(hclog.NewNullLogger(), nil), Log: hclog.NewNullLogger(),
 	})

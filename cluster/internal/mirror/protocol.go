@@ -62,6 +62,8 @@ type Status struct {
 	Members        []Member         `json:"members"`
 	InitialMembers []string         `json:"initial_members"`
 	Budgets        map[string]int64 `json:"budgets,omitempty"`
+	// State is set only in the first status of a feed. Members of release c75bdd97 omit it.
+	State stateSize `json:"state,omitzero"`
 	// Heartbeat is the interval between heartbeats.
 	Heartbeat time.Duration `json:"heartbeat_ns"`
 }
@@ -85,6 +87,8 @@ type Member struct {
 
 // subscription describes a mirror and the state that it has. Index is 0 for a new mirror.
 type subscription struct {
+	// Reload asks for a snapshot instead of the entries after Index.
+	Reload     bool      `json:"reload,omitempty"`
 	ClusterID  string    `json:"cluster_id"`
 	Index      uint64    `json:"index"`
 	Term       uint64    `json:"term"`

@@ -202,10 +202,14 @@ func (f *Follower) subscribe(ctx context.Context, address, clusterID string, out
 	}
 	state := f.Machine.State()
 	var verdict []byte
+	reload := f.isOutgrown() && state.Index > 0
 	if up.status.NotReady != "" {
 		err = up.status.problem()
+	} else if err = f.checkFits(up.status.Budgets, up.status.State, reload); err != nil {
+		outcome.hope = true
 	} else if err = up.wire.send(encodeJSON(msgSubscribe, subscription{
 		ClusterID: clusterID, Index: state.Index, Term: state.Term, Revision: state.Tree.Revision(), KnownLevel: f.Known, Version: peer.ModuleVersion(),
+		Reload: reload,
 	})); err == nil {
 		verdict, err = up.wire.expect(msgVerdict)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/applied"
 	"example.com/gstate/cluster/internal/forward"
 	"example.com/gstate/cluster/internal/leadership"
@@ -19,6 +20,7 @@ import (
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/readindex"
+	"example.com/gstate/fsm"
 )
 
 // ServerOptions configures a Server.
@@ -26,8 +28,9 @@ type ServerOptions struct {
 	Feed    *Feed
 	Applied *applied.Publisher
 	Logs    raft.LogStore
-	// Freeze returns a snapshot of the applied state, and its index.
-	Freeze func() (raft.FSMSnapshot, uint64, error)
+	// Freeze returns a snapshot of the applied state, and that state.
+	Freeze  func() (raft.FSMSnapshot, fsm.State, error)
+	Account *account.Account
 	// SharedBytes is the size up to which a snapshot is encoded once for all mirrors that need it.
 	SharedBytes int
 	// Status returns this member's status. The server fills in the heartbeat interval.
@@ -111,8 +114,10 @@ func (s *Server) beat() {
 func (s *Server) ServeFeed(ctx context.Context, id string, conn net.Conn) {
 	w := newWire(conn, maxReplyBytes, 256, 8<<10)
 	w.silence = subscribeTimeout
-	status, greeting := s.status()
-	if w.send(greeting) != nil {
+	status, _ := s.status()
+	greeting := status
+	greeting.State = sizeOf(s.Applied.State())
+	if w.send(encodeJSON(msgStatus, greeting)) != nil {
 		return
 	}
 	sub, err := expectJSON[subscription](w, msgSubscribe)
@@ -135,6 +140,9 @@ func (s *Server) ServeFeed(ctx context.Context, id string, conn net.Conn) {
 	w.silence = 0
 	acks.Go(func() { cancel(s.readAcks(w, mirror)) })
 	at := position{index: sub.Index, beats: s.Feed.last().beats}
+	if sub.Reload && sub.Index < s.Applied.State().Index {
+		at.index = 0
+	}
 	_, at.status = s.status() // it may have changed before Run knew of this mirror
 	if err = w.send(encode(msgVerdict), at.status); err == nil {
 		err = s.stream(ctx, w, mirror, at)

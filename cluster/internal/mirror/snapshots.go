@@ -11,7 +11,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/tree"
 )
 
 // A mirror gets a snapshot of the applied state, not the one on disk, which may be an hour old. The
@@ -39,8 +41,11 @@ type snapshots struct {
 // snapshot is a frozen state. Its fields are immutable.
 type snapshot struct {
 	frozen raft.FSMSnapshot
+	tree   *tree.Tree
 	index  uint64
-	taken  time.Time
+	// bytes is the size of the messages.
+	bytes int
+	taken time.Time
 	// messages returns the encoded snapshot. It is nil if the snapshot is too large for that.
 	messages func() ([][]byte, error)
 }
@@ -57,12 +62,13 @@ func (s *Server) snapshotAfter(index uint64) (*snapshot, error) {
 	if old := s.snapshots.newest; old != nil && old.index > index && time.Since(old.taken) < snapshotReuse {
 		return old, nil
 	}
-	frozen, at, err := s.Freeze()
+	frozen, state, err := s.Freeze()
 	if err != nil {
 		return nil, err
 	}
-	next := &snapshot{frozen: frozen, index: at, taken: time.Now()}
-	if state := s.Applied.State(); state.Tree.Root().Bytes()+state.Lives.Root().Bytes()+itemBytes*(state.Tree.Len()+state.Lives.Len()) <= s.SharedBytes {
+	next := &snapshot{frozen: frozen, tree: state.Tree, index: state.Index, taken: time.Now()}
+	if bytes := state.Tree.Root().Bytes() + state.Lives.Root().Bytes() + itemBytes*(state.Tree.Len()+state.Lives.Len()); bytes <= s.SharedBytes {
+		next.bytes = bytes
 		next.messages = sync.OnceValues(func() (messages [][]byte, err error) {
 			err = s.encodeSnapshot(frozen, func(message []byte) error {
 				messages = append(messages, message)
@@ -100,6 +106,15 @@ func (s *Server) sendSnapshot(ctx context.Context, w *wire, index uint64) (uint6
 		lifecycle.Sleep(ctx, minHeartbeat)
 		return index, nil
 	}
+	// A transfer that waited for memory would hold up the mirror's heartbeats.
+	job := s.Account.Begin()
+	defer job.End()
+	job.Record(account.Snapshots, int64(max(snap.bytes, 2*partBytes)))
+	job.Keep(snap.tree)
+	ctx, shed := context.WithCancelCause(ctx)
+	defer shed(nil)
+	defer context.AfterFunc(ctx, func() { _ = w.conn.Close() })()
+	job.OnShed(shed)
 	s.snapshots.sent.Add(1)
 	if err = w.send(encode(msgSnapshot)); err != nil {
 		return 0, err

@@ -55,7 +55,7 @@ func (f *Follower) follow(up *upstream) {
 	f.Log.Info("following member", "member", up.status.ID, "address", up.address)
 	started := f.Tasks.Go(func(ctx context.Context) {
 		defer end()
-		err := (&receiver{Follower: f, up: up}).run()
+		err := (&receiver{Follower: f, up: up, budgets: up.status.Budgets}).run()
 		_ = up.wire.conn.Close()
 		if !up.leaving.Load() && ctx.Err() == nil {
 			f.Log.Warn("lost the followed member", "member", up.status.ID, "error", err)
@@ -75,6 +75,10 @@ type receiver struct {
 	// batch has the received entries that are not applied yet, and bytes is their size.
 	batch []*raft.Log
 	bytes int
+	// growth is the most that the batch can add to the state. It is computed only on a small mirror.
+	growth stateSize
+	// budgets are those of the voters, from the last status.
+	budgets map[string]int64
 }
 
 // run applies the feed until it fails or the state machine stops.
@@ -114,6 +118,7 @@ func (r *receiver) handle(typ messageType, payload []byte) error {
 		if err := json.Unmarshal(payload, &status); err != nil {
 			return err
 		}
+		r.budgets = status.Budgets
 		r.setStatus(r.up, status)
 	}
 	return nil
@@ -133,6 +138,9 @@ func (r *receiver) add(payload []byte) error {
 	case previous != last:
 		return fmt.Errorf("%w: entry %d follows entry %d, but the mirror is at %d", tree.ErrCorrupt, entry.Index, previous, last)
 	}
+	if err := r.checkEntry(entry); err != nil {
+		return err
+	}
 	r.batch, r.bytes = append(r.batch, entry), r.bytes+len(payload)
 	return nil
 }
@@ -145,13 +153,14 @@ func (r *receiver) apply() {
 	r.Machine.ApplyBatch(r.batch)
 	r.Applies.ObserveDuration(time.Since(began), 1)
 	clear(r.batch)
-	r.batch, r.bytes = r.batch[:0], 0
+	r.batch, r.bytes, r.growth = r.batch[:0], 0, stateSize{}
 }
 
 // load replaces the state with a snapshot, unless the state is newer.
 func (r *receiver) load() error {
 	began := time.Now()
 	r.up.wire.silence = snapshotSilence
+	defer r.Account.BeginInstall(r.Machine.State()).End()
 	verified, err := fsm.VerifySnapshot(&snapshotReader{wire: r.up.wire}, new(sync.WaitGroup))
 	if errors.Is(err, tree.ErrVersion) {
 		r.Tasks.Fail(err)

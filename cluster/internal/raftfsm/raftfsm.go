@@ -9,11 +9,13 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/histogram"
 	"example.com/gstate/cluster/internal/history"
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
 )
 
 // FSM wraps the state machine for Raft. It reports restored snapshots to the stores, and committed
@@ -27,6 +29,8 @@ type FSM struct {
 	History *history.Store
 	// Feed, if not nil, gets the committed entries for mirrors.
 	Feed Feed
+	// Account, if not nil, is charged for the snapshots that are written and installed.
+	Account *account.Account
 	// machine serializes the use of Machine, so that any goroutine can take a snapshot.
 	machine sync.Mutex
 	// Applies records the time to apply each batch.
@@ -73,35 +77,40 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 
 // Snapshot implements raft.FSM.
 func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
-	frozen, _, err := f.Freeze()
+	frozen, state, err := f.Freeze()
 	if err != nil {
 		return nil, err
 	}
-	return snapshot{frozen, f.History}, nil
+	return snapshot{frozen, state.Tree, f}, nil
 }
 
-// Freeze returns a snapshot of the applied state, and its index. It is safe for concurrent use.
-func (f *FSM) Freeze() (frozen raft.FSMSnapshot, index uint64, err error) {
+// Freeze returns a snapshot of the applied state, and that state. It is safe for concurrent use.
+func (f *FSM) Freeze() (frozen raft.FSMSnapshot, state fsm.State, err error) {
 	f.machine.Lock()
 	defer f.machine.Unlock()
 	frozen, err = f.Machine.Snapshot()
-	return frozen, f.Machine.State().Index, err
+	return frozen, f.Machine.State(), err
 }
 
 // snapshot syncs the history first, because a restart replays only the changes after the snapshot.
 type snapshot struct {
 	raft.FSMSnapshot
-	history *history.Store
+	tree *tree.Tree
+	fsm  *FSM
 }
 
 // Persist implements raft.FSMSnapshot.
 func (s snapshot) Persist(sink raft.SnapshotSink) error {
-	s.history.Sync()
+	job := s.fsm.Account.Begin()
+	defer job.End()
+	job.Keep(s.tree)
+	s.fsm.History.Sync()
 	return s.FSMSnapshot.Persist(sink)
 }
 
 // Restore implements raft.FSM.
 func (f *FSM) Restore(source io.ReadCloser) error {
+	defer f.Account.BeginInstall(f.Machine.State()).End()
 	return f.stores.Restore(source, func(meta *raft.SnapshotMeta, state fsm.Verified) error {
 		f.machine.Lock()
 		err := f.Machine.Take(state)

@@ -35,6 +35,8 @@ type Status struct {
 	NotReady string `json:"not_ready,omitempty"`
 	// Memory is zero for a node of the first release.
 	Memory Memory `json:"memory,omitzero"`
+	// WorkMemory is zero for a node of the first two releases.
+	WorkMemory WorkMemory `json:"work_memory,omitzero"`
 	// Upstream is the ID of the member that a mirror follows, or empty while it is cut off.
 	Upstream string `json:"upstream,omitempty"`
 	// Staleness is the number of seconds since a mirror last had all changes of a ready
@@ -54,6 +56,24 @@ type Memory struct {
 	Limit int64 `json:"limit"`
 	// LimitedBy is the ID of the member whose budget sets Limit.
 	LimitedBy string `json:"limited_by"`
+}
+
+// WorkMemory is the memory that a node's work holds beside the state, in bytes.
+type WorkMemory struct {
+	// Used is the sum of the six kinds below. Work waits or gets [CodeBusy] beyond Limit.
+	Used  int64 `json:"used"`
+	Limit int64 `json:"limit"`
+	// Watches covers watches, views and indexes. Queries covers results that are being computed or sent.
+	Watches int64 `json:"watches"`
+	Queries int64 `json:"queries"`
+	// History covers rebuilt past trees, and OldTrees the old revisions that slow readers keep alive.
+	History  int64 `json:"history"`
+	OldTrees int64 `json:"old_trees"`
+	// Bodies covers request bodies, and Snapshots the snapshots and backups in transfer.
+	Bodies    int64 `json:"bodies"`
+	Snapshots int64 `json:"snapshots"`
+	// Waiting is the number of requests that wait for memory.
+	Waiting int `json:"waiting"`
 }
 
 // Members is the response to GET /v1/members and to every membership change.

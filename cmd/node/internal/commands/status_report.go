@@ -36,7 +36,7 @@ func printReports(out io.Writer, reports []report, asJSON bool) error {
 // printNotes lists the members without a report, why nodes have stopped or are not ready, the lag of
 // mirrors, how far back the history reaches, and the memory of the node that is closest to its limit.
 func printNotes(out io.Writer, reports []report) error {
-	var notes strings.Builder
+	var notes, work strings.Builder
 	ids, failed := unreportedMembers(reports)
 	if len(ids) > 0 {
 		fmt.Fprintf(&notes, "no status from %s", strings.Join(ids, ", "))
@@ -58,16 +58,44 @@ func printNotes(out io.Writer, reports []report) error {
 		if note := mirrorNote(s); note != "" {
 			notes.WriteString(note + "\n")
 		}
-		if m := s.Memory; m.Limit > 0 && (fullest.Limit == 0 || cluster.Memory(m).Share() > cluster.Memory(fullest).Share()) {
+		work.WriteString(workText(s))
+		if m := s.Memory; s.Role == mirrorRole && m.LimitedBy == s.ID {
+			fmt.Fprintf(&notes, "%s has less memory than the members: the state uses %s, and the mirror stops following at %s\n",
+				s.ID, term.ByteSize(m.State), term.ByteSize(2*m.Limit))
+		} else if m.Limit > 0 && (fullest.Limit == 0 || cluster.Memory(m).Share() > cluster.Memory(fullest).Share()) {
 			fullest = m
 		}
 	}
 	if unready {
 		notes.WriteString("until a restarted node has caught up, it shows an older state than it has on disk\n")
 	}
-	notes.WriteString(oldestText(reports) + memoryText(fullest))
+	notes.WriteString(oldestText(reports) + memoryText(fullest) + work.String())
 	_, err := io.WriteString(out, notes.String())
 	return err
+}
+
+// workText returns a line with a node's memory beside the state by kind, or "" if it uses none.
+func workText(s api.Status) string {
+	w := s.WorkMemory
+	var parts []string
+	for _, kind := range []struct {
+		name  string
+		bytes int64
+	}{
+		{"watches", w.Watches}, {"queries", w.Queries}, {"history", w.History},
+		{"old trees", w.OldTrees}, {"request bodies", w.Bodies}, {"snapshots", w.Snapshots},
+	} {
+		if kind.bytes > 0 {
+			parts = append(parts, kind.name+" "+term.ByteSize(kind.bytes))
+		}
+	}
+	if w.Waiting > 0 {
+		parts = append(parts, fmt.Sprint("waiting requests ", w.Waiting))
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("memory: work on %s uses %s of %s: %s\n", term.EscapeUnprintable(s.ID), term.ByteSize(w.Used), term.ByteSize(w.Limit), strings.Join(parts, ", "))
 }
 
 // oldestText returns a line with the oldest revision that each node retains, or "" if no node reports one.

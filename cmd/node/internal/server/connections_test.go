@@ -102,7 +102,7 @@ func sendRaw(t *testing.T, handler http.HandlerFunc, head string) (answer []byte
 		if failed != nil {
 			t.Fatal(failed)
 		}
-		server := newServer(handler, securityConfig{}, hclog.NewNullLogger())
+		server := newServer(handler, securityConfig{}, maxConnections, hclog.NewNullLogger())
 		go server.Serve(listener)
 		defer time.Sleep(time.Second) // a server lingers on connections that it has closed
 		defer server.Close()

@@ -22,8 +22,20 @@ var initialMemoryLimit = sync.OnceValue(cluster.ProcessMemoryLimit)
 func (c *runConfig) limitMemory() {
 	available := max(initialMemoryLimit(), cluster.MinMemoryBudget)
 	c.node.MemoryBudget = cmp.Or(c.node.MemoryBudget, available)
+	// The heap limit guards against running out of memory, so a smaller budget does not lower it.
+	c.node.HeapLimit = uint64(softLimit(available)) / 8 * 7
 	if os.Getenv("GOMEMLIMIT") == "" {
-		budget := int64(min(available, c.node.MemoryBudget))
-		debug.SetMemoryLimit(max(budget/4*3-burstBytes, budget/2))
+		debug.SetMemoryLimit(softLimit(min(available, c.node.MemoryBudget)))
 	}
+}
+
+func softLimit(memory uint64) int64 { return max(int64(memory)/4*3-burstBytes, int64(memory)/2) }
+
+// connectionBytes is the budget for each HTTP connection. One takes up to half of that, with a small
+// request, which the node's account admits without limit.
+const connectionBytes = 128 << 10
+
+// connectionLimit returns the connection limit of an HTTP server.
+func (c *runConfig) connectionLimit() int {
+	return int(min(max(c.node.MemoryBudget/connectionBytes, minConnections), maxConnections))
 }

@@ -153,9 +153,9 @@ func serve(ctx context.Context, config *runConfig, out, logs io.Writer) error {
 		logger.Warn("dev mode: all data is in memory and is lost at exit; set --data to keep it")
 	}
 	api, couchAPI := newStartupHandler(false, config.node.Mirror), newStartupHandler(true, config.node.Mirror)
-	ports[0].server = newServer(api, security, logger.Named("http"))
+	ports[0].server = newServer(api, security, config.connectionLimit(), logger.Named("http"))
 	if config.couch != "" {
-		ports[1].server = newServer(couchAPI, security, logger.Named("couch"))
+		ports[1].server = newServer(couchAPI, security, config.connectionLimit(), logger.Named("couch"))
 	}
 	m := &nodeServer{url: "http://" + ports[0].Addr().String(), ports: ports, logger: logger}
 	if security.https != nil {
@@ -174,7 +174,7 @@ func serve(ctx context.Context, config *runConfig, out, logs io.Writer) error {
 
 // newServer returns an HTTP server for a node. It has no write timeout, because watches are
 // unbounded. Handlers set their own deadlines.
-func newServer(handler http.Handler, security securityConfig, logger hclog.Logger) *http.Server {
+func newServer(handler http.Handler, security securityConfig, connections int, logger hclog.Logger) *http.Server {
 	server := &http.Server{
 		Handler:           handler,
 		TLSConfig:         security.https,
@@ -184,7 +184,7 @@ func newServer(handler http.Handler, security securityConfig, logger hclog.Logge
 		MaxHeaderBytes:    maxHeaderBytes,
 		ErrorLog:          serverLog(logger),
 	}
-	limitConnections(server, maxConnections)
+	limitConnections(server, connections)
 	return server
 }
 

@@ -3,6 +3,7 @@ package intake
 import (
 	"context"
 	"errors"
+	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
@@ -10,11 +11,20 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/account"
 )
 
 type nodeWithBudget int64
 
 func (n nodeWithBudget) Memory() cluster.Memory { return cluster.Memory{Budget: int64(n)} }
+
+// smallGate returns a gate with 1 MiB.
+func smallGate() *Gate { return &Gate{nodeWithBudget(16 << 20), account.New(1<<20, nil)} }
+
+func begin(g *Gate) *Request {
+	q, _ := g.Begin(httptest.NewRecorder(), httptest.NewRequest("PUT", "/", nil))
+	return q
+}
 
 func TestCountValues(t *testing.T) {
 	for text, want := range map[string]int64{
@@ -31,9 +41,9 @@ func TestCountValues(t *testing.T) {
 }
 
 func TestBodyWithTooManyValuesIsRejectedBeforeParsing(t *testing.T) {
-	body := Body{Pool: NewPool(nodeWithBudget(16 << 20))}
-	defer body.Release()
-	_, err := body.Read(t.Context(), strings.NewReader("["+strings.Repeat("{},", 30_000)+"{}]"), -1)
+	body := begin(smallGate())
+	defer body.End()
+	_, err := body.ReadBody(t.Context(), strings.NewReader("["+strings.Repeat("{},", 30_000)+"{}]"), -1)
 	if !errors.Is(err, cluster.ErrTooLarge) {
 		t.Errorf("got %v, want ErrTooLarge", err)
 	}
@@ -41,37 +51,35 @@ func TestBodyWithTooManyValuesIsRejectedBeforeParsing(t *testing.T) {
 
 func TestConcurrentBodiesStayWithinTheCapacityAndAllFinish(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		pool, text := NewPool(nodeWithBudget(16<<20)), strings.Repeat("1", 100<<10)
+		gate, text := smallGate(), strings.Repeat("1", 100<<10)
 		var wg sync.WaitGroup
 		for range 40 {
 			wg.Go(func() {
-				body := Body{Pool: pool}
-				defer body.Release()
-				if got, err := body.Read(t.Context(), strings.NewReader(text), int64(len(text))); err != nil || string(got) != text {
+				body := begin(gate)
+				defer body.End()
+				if got, err := body.ReadBody(t.Context(), strings.NewReader(text), int64(len(text))); err != nil || string(got) != text {
 					t.Errorf("read %d bytes, error %v", len(got), err)
 				}
-				pool.mu.Lock()
-				if pool.used > pool.capacity+body.held {
-					t.Errorf("%d bytes are reserved, the capacity is %d", pool.used, pool.capacity)
+				if s := gate.fallback.Stats(); s.Used.Total() > s.Capacity+body.body+40*account.SmallJob {
+					t.Errorf("%d bytes are reserved, the capacity is %d", s.Used.Total(), s.Capacity)
 				}
-				pool.mu.Unlock()
 				time.Sleep(time.Second)
 			})
 		}
 		wg.Wait()
-		if pool.used != 0 || pool.overdrawn != nil {
-			t.Errorf("%d bytes are still reserved", pool.used)
+		if used := gate.fallback.Stats().Used.Total(); used != 0 {
+			t.Errorf("%d bytes are still reserved", used)
 		}
 	})
 }
 
-func TestFullPoolAdmitsSmallBodiesAndTimesOutLargeOnes(t *testing.T) {
+func TestFullAccountAdmitsSmallBodiesAndTimesOutLargeOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		pool := NewPool(nodeWithBudget(16 << 20))
+		gate := smallGate()
 		read := func(size int) error {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
-			_, err := (&Body{Pool: pool}).Read(ctx, strings.NewReader(strings.Repeat("1", size)), -1)
+			_, err := begin(gate).ReadBody(ctx, strings.NewReader(strings.Repeat("1", size)), -1)
 			return err
 		}
 		if err := errors.Join(read(1<<20), read(1000)); err != nil {

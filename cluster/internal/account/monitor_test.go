@@ -1,0 +1,171 @@
+package account
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"runtime"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"example.com/gstate/cluster/internal/appliedtest"
+	"example.com/gstate/cluster/internal/errs"
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+// monitored runs a test with an account whose monitor is running.
+func monitored(t *testing.T, capacity, stateLimit int64, test func(t *testing.T, a *Account, log *appliedtest.Log)) {
+	synctest.Test(t, func(t *testing.T) {
+		log := appliedtest.NewLog(t)
+		a := New(capacity, log.Applied)
+		go a.Run(t.Context(), MonitorOptions{StateLimit: stateLimit, Log: hclog.NewNullLogger()})
+		test(t, a, log)
+	})
+}
+
+// sheddable returns a context that is cancelled when j is shed, which also ends j.
+func sheddable(j *Job) context.Context {
+	ctx, cancel := context.WithCancelCause(context.Background())
+	j.OnShed(cancel)
+	context.AfterFunc(ctx, j.End)
+	return ctx
+}
+
+func overwrite(log *appliedtest.Log, round, bytes int) {
+	log.Operate(fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"text"}, Value: tree.StringValue(strings.Repeat(strconv.Itoa(round%10), bytes))})
+}
+
+func TestReadersOfOldTreesAreChargedOnceAndShed(t *testing.T) {
+	monitored(t, 3*mib, 2*mib, func(t *testing.T, a *Account, log *appliedtest.Log) {
+		var readers []context.Context
+		for round := range 10 {
+			overwrite(log, round, mib/2)
+			for range 5 {
+				j := a.Begin()
+				j.KeepCurrent()
+				readers = append(readers, sheddable(j))
+			}
+			time.Sleep(10 * time.Second)
+			s, one := a.Stats(), tree.EstimateMemory(0, mib/2)
+			if round <= 5 && (s.Used[OldTrees]/one != int64(round) || s.Shed > 0) || s.Used.Total() > s.Capacity*9/8 {
+				t.Fatalf("with %d old trees: %+v", round, s)
+			}
+		}
+		if newest := readers[len(readers)-1]; a.Stats().Shed == 0 || newest.Err() != nil {
+			t.Errorf("%d readers were shed; the reader of the current tree: %v", a.Stats().Shed, newest.Err())
+		}
+	})
+}
+
+func TestSlowJobLosesItsTurnOnlyIfOthersWait(t *testing.T) {
+	monitored(t, mib, mib, func(t *testing.T, a *Account, _ *appliedtest.Log) {
+		slow := sheddable(mustReserve(t, a.Begin(), 2*mib))
+		if time.Sleep(time.Hour); slow.Err() != nil {
+			t.Fatal("the only job was shed")
+		}
+		if mustReserve(t, a.Begin(), mib); !errors.Is(context.Cause(slow), errs.ErrBusy) {
+			t.Errorf("the slow job: %v", context.Cause(slow))
+		}
+	})
+}
+
+func TestRecordedWorkShedsRequestsBeforeWatches(t *testing.T) {
+	monitored(t, 6*mib, mib, func(t *testing.T, a *Account, _ *appliedtest.Log) {
+		large, small, install := a.Begin(), a.Begin(), a.Begin()
+		if err := errors.Join(large.Retain(3*mib), small.Retain(SmallJob)); err != nil {
+			t.Fatal(err)
+		}
+		request, watch, lock := sheddable(mustReserve(t, a.Begin(), 2*mib)), sheddable(large), sheddable(small)
+		install.Record(Snapshots, 3*mib)
+		if time.Sleep(time.Minute); request.Err() == nil || watch.Err() != nil {
+			t.Errorf("the request: %v; the watch: %v", request.Err(), watch.Err())
+		}
+		install.Record(Snapshots, 8*mib)
+		if time.Sleep(time.Minute); watch.Err() == nil || lock.Err() != nil {
+			t.Errorf("the watch: %v; the small watch: %v", watch.Err(), lock.Err())
+		}
+	})
+}
+
+func TestOversizedStateReducesTheCapacity(t *testing.T) {
+	monitored(t, mib/2, mib/4, func(t *testing.T, a *Account, log *appliedtest.Log) {
+		for round, want := range []func() int64{
+			func() int64 { return mib/2 + mib/4 - log.Applied.State().Memory() },
+			func() int64 { return mib / 2 / 8 },
+		} {
+			overwrite(log, round, mib/4<<(2*round))
+			if time.Sleep(time.Second); a.Stats().Capacity != want() {
+				t.Errorf("the capacity is %d, want %d", a.Stats().Capacity, want())
+			}
+		}
+	})
+}
+
+func TestHeapBeyondTheEstimatesShedsWork(t *testing.T) {
+	log := appliedtest.NewLog(t)
+	a, live, collections := New(80*mib, log.Applied), int64(0), uint64(0)
+	m := &monitor{Account: a, MonitorOptions: MonitorOptions{StateLimit: mib, HeapLimit: 100 * mib, Log: hclog.NewNullLogger()}}
+	m.heap.read = func() (int64, uint64) { return live, collections }
+	request := sheddable(mustReserve(t, a.Begin(), 40*mib))
+	for _, step := range []struct {
+		live, capacity int64
+		shed           bool
+	}{{50 * mib, 80 * mib, false}, {90 * mib, 50 * mib, false}, {120 * mib, 20 * mib, true}, {10 * mib, 80 * mib, true}} {
+		live, collections = step.live, collections+1
+		if m.check(log.Applied.State()); a.Stats().Capacity != step.capacity || (request.Err() != nil) != step.shed {
+			t.Errorf("with a heap of %d: the capacity is %d, and the request has %v", live, a.Stats().Capacity, request.Err())
+		}
+	}
+}
+
+// TestOldTreesMatchTheMeasuredHeap keeps trees between random bursts of writes, and then drops them.
+func TestOldTreesMatchTheMeasuredHeap(t *testing.T) {
+	liveHeap := func() int64 {
+		runtime.GC()
+		live, _ := readHeap()
+		return live
+	}
+	for seed := range uint64(8) {
+		random, edit := rand.New(rand.NewPCG(seed, 0)), tree.New().Edit()
+		groups, keys, textBytes := 1+random.IntN(20), 1+random.IntN(20_000), 1<<random.IntN(9)
+		var kept []*tree.Tree
+		for _, writes := range []int{10_000, random.IntN(10_000), 2000, random.IntN(100), 2000} {
+			for range writes {
+				at := tree.Path{strconv.Itoa(random.IntN(groups)), strconv.Itoa(random.IntN(keys))}
+				value := tree.StringValue(strings.Repeat("x", 2+random.IntN(textBytes)))
+				if seed%2 == 0 {
+					at = at.Child("field")
+				}
+				if random.IntN(5000) == 0 {
+					_ = edit.Remove(at[:1]) // the group may be missing
+				} else if err := edit.Set(at, value); err != nil {
+					t.Fatal(err)
+				}
+			}
+			edit.Commit()
+			kept = append(kept, edit.Tree())
+		}
+		current, estimate := kept[len(kept)-1], int64(0)
+		var old oldTrees
+		old.measure(kept, current)
+		old.next = time.Time{}
+		costs, _ := old.measure(kept, current)
+		for _, cost := range costs {
+			estimate += cost
+		}
+		clear(costs)
+		with := liveHeap()
+		clear(kept)
+		measured := with - liveHeap()
+		if t.Logf("seed %d: estimated %d, measured %d", seed, estimate, measured); estimate < measured*3/4-SmallJob || estimate > 3*measured+SmallJob {
+			t.Fail()
+		}
+		runtime.KeepAlive(current)
+	}
+}
