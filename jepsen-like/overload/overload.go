@@ -11,6 +11,8 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -144,6 +146,9 @@ func (r *run) start(ctx context.Context) error {
 	return nil
 }
 
+// cause matches the line of a log that says why the node died. Stack traces follow it.
+var cause = regexp.MustCompile(`(?m)^(fatal error|panic|node): .*`)
+
 // monitor samples the nodes' memory while phase runs. It cancels phase when a node dies,
 // because later findings would only be consequences.
 func (r *run) monitor(ctx context.Context, phase func(context.Context)) {
@@ -158,7 +163,8 @@ func (r *run) monitor(ctx context.Context, phase func(context.Context)) {
 		}
 		for _, crash := range r.cluster.Crashes()[r.crashes:] {
 			r.crashes++
-			r.violate("no node dies", "%v", crash)
+			log, _ := os.ReadFile(crash.Log) // without a log, the crash has no known cause
+			r.violate("no node dies", "%v\n  cause: %s", crash, cause.Find(log))
 			cancel(fmt.Errorf("node %s died", crash.Node))
 		}
 	}
