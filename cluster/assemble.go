@@ -6,6 +6,7 @@ import (
 	"example.com/gstate/cluster/internal/checkpoint"
 	"example.com/gstate/cluster/internal/clock"
 	"example.com/gstate/cluster/internal/commitnotice"
+	"example.com/gstate/cluster/internal/diskquorum"
 	"example.com/gstate/cluster/internal/failover"
 	"example.com/gstate/cluster/internal/featurelevel"
 	"example.com/gstate/cluster/internal/forward"
@@ -50,7 +51,7 @@ func (o *opener) assemble() {
 	n.tasks.GoOnRaft(func(context.Context) { n.proposer.Collect() })
 	n.tasks.GoOnRaft(snapshotter.New(snapshotter.Options{
 		SnapshotEntries: cfg.SnapshotEntries, SnapshotBytes: cfg.SnapshotBytes, SnapshotAge: cfg.SnapshotAge, TrailingBytes: cfg.TrailingBytes,
-		Raft: n.raft, Applied: n.applied, Stores: n.stores, CheckDisk: n.disk.Err, Log: n.log,
+		Raft: n.raft, Applied: n.applied, Stores: n.stores, CheckDisk: n.disk.Err, DiskFull: n.disk.Full, Log: n.log,
 	}).Run)
 	for _, run := range []func(context.Context){
 		n.raftTransport.Run, n.leaders.Run, n.proposer.Run, notices.Run, n.watches.Run,
@@ -74,6 +75,10 @@ func (o *opener) assembleWritePath(notices *commitnotice.Receiver) {
 	o.assembleLimits()
 	limiter := memory.NewLimiter(o.memory.Usage, o.applied, o.leaders, o.proposer.Propose)
 	limiter.RestoreLimit = o.memory.RestoreLimit
+	o.diskQuorum = &diskquorum.Tracker{
+		Self: cfg.ID, Full: o.disk.Full, Members: o.members, Leaders: o.leaders, Peers: o.peers, LastContact: o.raftTransport.LastContact, ElectionTimeout: cfg.ElectionTimeout,
+	}
+	limiter.DiskFull = o.diskQuorum.Lost
 	o.router = forward.NewRouter(forward.Options{
 		Self: cfg.ID, Applied: o.applied, Leaders: o.leaders, Peers: o.peers, OnCommit: notices.Offer,
 		Propose: func(ctx context.Context, commands [][]byte) (propose.Result, error) {
@@ -146,6 +151,7 @@ func (o *opener) handleRPCs(notices *commitnotice.Receiver, detector *failover.D
 		peer.KindReport:       only(o.serveReport),
 		peer.KindVersion:      only(o.serveVersion),
 		peer.KindMemory:       only(o.memory.Serve),
+		peer.KindDiskFull:     only(o.diskQuorum.Serve),
 		peer.KindHistory:      only(o.history.Serve),
 		peer.KindMirrors:      only(o.mirrors.ServeReports),
 		peer.KindTerm:         o.reads.ServeTerm,

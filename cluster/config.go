@@ -47,8 +47,8 @@ const (
 	// DefaultDiskLow leaves space for several snapshots of a small state, and so
 	// gives an operator time to react.
 	DefaultDiskLow = 256 << 20
-	// DefaultDiskFull covers the log's growth in the second between two checks of
-	// free space, at tens of thousands of writes per second.
+	// DefaultDiskFull is large enough that half of it covers the log's growth between
+	// two checks of low free space, at tens of thousands of writes per second.
 	DefaultDiskFull = 32 << 20
 	// DefaultHistoryAge lets a consumer be away overnight.
 	DefaultHistoryAge = 24 * time.Hour
@@ -170,18 +170,22 @@ type Config struct {
 	// DiskLow is the free space in Dir, in bytes, below which the node logs a
 	// warning and sets Status.DiskLow. The default is DefaultDiskLow.
 	DiskLow uint64
-	// DiskFull is the free space in Dir, in bytes, below which the node stops
-	// storing entries, like etcd's NOSPACE alarm. The node then transfers
-	// leadership, reports that it is not ready and rejects writes with ErrBusy; its
-	// watches and linearizable reads stall on newer writes. It resumes automatically
-	// when space is freed. A snapshot that would cross this threshold is abandoned.
+	// DiskFull is the free space in Dir, in bytes, below which the disk counts as full.
+	// Unless a quorum of voters has more, writes fail with ErrBusy, like after etcd's
+	// NOSPACE alarm. Removals, lease renewals and the coordination of package recipe
+	// continue down to half of DiskFull. Below that, the node stops storing entries,
+	// transfers leadership, reports that it is not ready and rejects all writes with
+	// ErrBusy; its watches and linearizable reads stall on newer writes. It resumes
+	// automatically when space is freed. A snapshot that would leave less than three
+	// quarters of DiskFull is abandoned.
 	// The default is the smaller of DefaultDiskFull and DiskLow.
 	DiskFull uint64
 	// MemoryBudget is the memory, in bytes, that the node may use. A service that needs
 	// much of its heap for itself should set it. The state may take about a quarter of
 	// the smallest voter's budget (see Node.Memory): at 80% of that the nodes log a
 	// warning, and at 100% writes that grow the state fail with ErrQuota. Reads,
-	// removals, overwrites and lease renewals continue. Below 4 GiB, the budget also
+	// removals, overwrites, lease renewals and the coordination of package recipe continue.
+	// Below 4 GiB, the budget also
 	// shrinks the node's queues, caches and recent changes. The node does not change the
 	// garbage collector's settings, so set GOMEMLIMIT as well. The minimum is
 	// MinMemoryBudget, and the default is ProcessMemoryLimit().

@@ -7,26 +7,42 @@ import (
 	"example.com/gstate/cluster/internal/lifecycle"
 )
 
-// diskCheckInterval is how often free disk space is checked.
-const diskCheckInterval = time.Second
+// diskCheckInterval is how often free disk space is checked, and lowDiskCheckInterval how often while
+// it is low.
+const diskCheckInterval, lowDiskCheckInterval = time.Second, 250 * time.Millisecond
 
 // watchDisk checks the disk periodically until ctx is done.
 func (n *Node) watchDisk(ctx context.Context) {
-	for ; ctx.Err() == nil; lifecycle.Sleep(ctx, diskCheckInterval) {
-		if n.disk.Refresh() != nil {
+	for ctx.Err() == nil {
+		if n.checkDisk() != nil {
 			n.suspendWrites(ctx)
 		}
+		interval := diskCheckInterval
+		if _, low := n.disk.Free(); low {
+			interval = lowDiskCheckInterval
+		}
+		lifecycle.Sleep(ctx, interval)
 	}
+}
+
+// checkDisk examines the disk, and tells the leader if it is full. It returns the reason that this
+// node cannot store entries, or nil.
+func (n *Node) checkDisk() error {
+	err := n.disk.Refresh()
+	if n.disk.Full() {
+		n.tasks.Go(n.diskQuorum.Report)
+	}
+	return err
 }
 
 // suspendWrites blocks proposals and tries to transfer leadership for as long as this
 // node cannot store entries.
 func (n *Node) suspendWrites(ctx context.Context) {
 	n.log.Error("member stopped accepting writes", "error", n.disk.Err(),
-		"folder", n.cfg.Dir, "free_bytes", n.Status().DiskFree, "limit", n.cfg.DiskFull)
+		"folder", n.cfg.Dir, "free_bytes", n.Status().DiskFree, "limit", n.disk.Floor())
 	release := n.proposer.Hold(ctx, 0)
 	defer release()
-	for n.disk.Refresh() != nil {
+	for n.checkDisk() != nil {
 		// The transfer fails if this node is not the leader, or no other voter can take over.
 		_ = n.reconfig.TryStepDown(ctx)
 		if lifecycle.Sleep(ctx, diskCheckInterval); ctx.Err() != nil {

@@ -13,13 +13,13 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// fillable simulates full disks on the members that fills selects, while the flag is set.
+// fillable simulates disks below the floor on the members that fills selects, while the flag is set.
 func fillable(fills func(id string) bool) (tune func(*cluster.Config), full *atomic.Bool) {
 	full = new(atomic.Bool)
 	return func(cfg *cluster.Config) {
 		cfg.MeasureDiskBy(func() uint64 {
 			if full.Load() && fills(cfg.ID) {
-				return cluster.DefaultDiskFull - 1
+				return cluster.DefaultDiskFull/2 - 1
 			}
 			return 1 << 40
 		})
@@ -131,7 +131,7 @@ func TestDeletedDataDirsStopWritesButAllowABackup(t *testing.T) {
 func TestSnapshotLeavesDiskSpaceForTheLog(t *testing.T) {
 	folders, dir := onDisk(t)
 	var free atomic.Uint64
-	free.Store(cluster.DefaultDiskFull + 1<<20)
+	free.Store(1 << 40)
 	tune := func(cfg *cluster.Config) {
 		folders(cfg)
 		cfg.SnapshotAge = 10 * time.Second
@@ -143,14 +143,72 @@ func TestSnapshotLeavesDiskSpaceForTheLog(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		free.Store(cluster.DefaultDiskFull*3/4 + 1<<20)
 		time.Sleep(12500 * time.Millisecond)
 		if left, _ := filepath.Glob(filepath.Join(dir("a"), "snapshots", "*")); len(left) > 0 {
 			t.Errorf("with room for a third of one there are %q", left)
 		}
-		v.set("a", 1)
+		if _, err := v.nodes["a"].Remove(within(t, time.Minute), path("x")); err != nil {
+			t.Error(err)
+		}
 		free.Store(1 << 40)
 		if time.Sleep(2 * time.Second); v.nodes["a"].Status().SnapshotIndex == 0 {
 			t.Error("with room none is taken")
+		}
+	})
+}
+
+func TestProducersNeedAQuorumWithDiskSpace(t *testing.T) {
+	for _, c := range []struct {
+		full, down string
+		want       error
+	}{
+		{"a", "", nil}, {"b", "", nil}, {"ab", "", cluster.ErrBusy}, {"bc", "", cluster.ErrBusy}, {"b", "c", cluster.ErrBusy}, {"", "c", nil},
+	} {
+		var full atomic.Bool
+		tune := func(cfg *cluster.Config) {
+			cfg.MeasureDiskBy(func() uint64 {
+				if full.Load() && strings.Contains(c.full, cfg.ID) {
+					return cluster.DefaultDiskFull - 1
+				}
+				return cluster.DefaultDiskFull
+			})
+		}
+		inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
+			v.leadBy("a")
+			v.set("a", 1)
+			if c.down != "" {
+				v.stop(c.down)
+			}
+			full.Store(true)
+			time.Sleep(3 * time.Second)
+			b, ctx := v.nodes["b"], within(t, time.Minute)
+			if _, err := b.Set(ctx, path("n", "1"), 2); !errors.Is(err, c.want) || errors.Is(err, cluster.ErrQuota) {
+				t.Errorf("%+v: a write got %v", c, err)
+			}
+			if _, err := b.Remove(ctx, path("n")); err != nil || !b.Status().Ready {
+				t.Errorf("%+v: a removal got %v, with the status %+v", c, err, b.Status())
+			}
+			full.Store(false)
+			time.Sleep(2 * time.Second)
+			v.set("b", 3)
+		})
+	}
+}
+
+func TestRemovalOnAFullDiskCausesASnapshot(t *testing.T) {
+	var free atomic.Uint64
+	free.Store(1 << 40)
+	inVirtualTime(t, 1, func(cfg *cluster.Config) { cfg.MeasureDiskBy(free.Load) }, func(t *testing.T, v *virtual) {
+		a, ctx := v.nodes["a"], within(t, time.Minute)
+		_, err := a.Set(ctx, path("large"), []string{strings.Repeat("x", 1<<20), strings.Repeat("y", 1<<20)})
+		free.Store(cluster.DefaultDiskFull - 1)
+		if time.Sleep(5 * time.Second); err != nil || a.Status().SnapshotIndex != 0 {
+			t.Fatalf("before the removal: error %v, status %+v", err, a.Status())
+		}
+		_, err = a.Remove(ctx, path("large"))
+		if time.Sleep(1500 * time.Millisecond); err != nil || a.Status().SnapshotIndex == 0 {
+			t.Errorf("after the removal: error %v, status %+v", err, a.Status())
 		}
 	})
 }

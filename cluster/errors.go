@@ -43,8 +43,9 @@ var (
 	// names the member.
 	ErrLevel = errs.ErrLevel
 	// ErrBusy means that this node cannot accept writes: 65,536 writes or 64 MiB (less
-	// with a small Config.MemoryBudget) are already queued, its disk is full, or its
-	// Raft log was deleted. Retry later or on another node.
+	// with a small Config.MemoryBudget) are already queued, its disk or those of too
+	// many voters are full (see Config.DiskFull), or its Raft log was deleted. Retry
+	// later or on another node.
 	ErrBusy = errs.ErrBusy
 	// ErrNoLeader means that no leader is known, because a quorum is unreachable or
 	// an election is in progress. Retry later.

@@ -101,7 +101,7 @@ var components = []string{
 	"raftstate", "datadir", "journal", "logfile", "storage", "storagetest",
 	"peer", "history", "watch", "membership", "leadership", "pipeline", "raftnet", "raftfsm", "commitnotice", "readindex",
 	"propose", "peertest", "memory", "featurelevel", "forward", "outbox", "keepalive", "clock", "checkpoint", "snapshotter",
-	"reconfig", "join", "bootstrap", "failover", "mirror",
+	"diskquorum", "reconfig", "join", "bootstrap", "failover", "mirror",
 }
 
 // harness lists the packages below jepsen-like. They may import each other.

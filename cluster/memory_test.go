@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"bytes"
+	"crypto/rand"
 	"errors"
 	"strconv"
 	"strings"
@@ -71,7 +72,8 @@ func TestFullClusterRejectsOnlyGrowth(t *testing.T) {
 		}
 		must("overwrite", cluster.Set(path("n"), 2))
 		must("move", cluster.Remove(path("task")), cluster.Set(path("done"), text))
-		must("new lease", cluster.Set(path("lock"), 1), cluster.Expire(path("lock"), time.Hour))
+		entry := path("lock", rand.Text())
+		must("lock", cluster.Insert(entry, true), cluster.Expire(entry, time.Hour))
 		must("renewal", cluster.Expire(path("held"), time.Hour))
 
 		v.stop("c") // the next leader still respects its budget

@@ -13,6 +13,7 @@ import (
 	"example.com/gstate/cluster/internal/applied"
 	"example.com/gstate/cluster/internal/bootstrap"
 	"example.com/gstate/cluster/internal/datadir"
+	"example.com/gstate/cluster/internal/diskquorum"
 	"example.com/gstate/cluster/internal/featurelevel"
 	"example.com/gstate/cluster/internal/forward"
 	"example.com/gstate/cluster/internal/history"
@@ -77,6 +78,7 @@ type Node struct {
 	outbox     *outbox.Outbox
 	router     *forward.Router
 	memory     *memory.Monitor
+	diskQuorum *diskquorum.Tracker
 	proposer   *propose.Proposer
 	keepalive  *keepalive.Keeper
 

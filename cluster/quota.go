@@ -42,7 +42,8 @@ func (q QuotaUse) Share() float64 { return q.Quota.Share(q.Usage) }
 // A write that would exceed a quota fails with [ErrQuota]. Only the final state of
 // a transaction counts. A write that does not increase usage, such as a deletion or
 // a lease operation, succeeds even if the quota is already exceeded. The leader
-// logs a warning when a quota is 80% full.
+// logs a warning when a quota is 80% full. The locks, claims and other coordination of
+// package recipe may exceed a quota by a bounded amount; see [fsm.Quota].
 //
 // [OnLeave] operations and restores are exempt. A restore brings back the backup's
 // quotas, and keeps those of other paths.

@@ -221,7 +221,7 @@ func (s *stager) send(body []byte, size int64) {
 		err = stagingError(answer)
 	}
 	if err == nil {
-		err = errors.Unwrap(answer.Explain(fsm.Transaction{}))
+		err = errors.Unwrap(busyIfDiskFull(answer.Explain(fsm.Transaction{})))
 	}
 	if err != nil {
 		s.cancel(err)

@@ -150,7 +150,7 @@ func (n *Node) role() Role {
 func (n *Node) unready(s Status) error {
 	switch disk, mismatch := n.disk.Err(), n.starter.Mismatch(); {
 	case errors.Is(disk, datadir.ErrDiskFull):
-		return fmt.Errorf("%w: %w (%d bytes free, %d required)", ErrNotReady, disk, s.DiskFree, n.cfg.DiskFull)
+		return fmt.Errorf("%w: %w (%d bytes free, %d required)", ErrNotReady, disk, s.DiskFree, n.disk.Floor())
 	case disk != nil:
 		return fmt.Errorf("%w: %w", ErrNotReady, disk)
 	case mismatch != nil:

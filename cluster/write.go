@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"example.com/gstate/cluster/internal/mirror"
@@ -161,9 +162,20 @@ func (n *Node) admit(ctx context.Context, command fsm.Transaction) error {
 // resultOf converts a state machine response to a Result or an error.
 func resultOf(answer fsm.Answer, command fsm.Transaction) (Result, error) {
 	if err := answer.Explain(command); err != nil {
-		return Result{}, err
+		return Result{}, busyIfDiskFull(err)
 	}
 	return Result{Revision: answer.Revision, Else: answer.Else, values: answer.Results}, nil
+}
+
+// busyIfDiskFull turns the leader's rejection for full disks into ErrBusy, the error of a write on a
+// node whose own disk is full. The rejection travels as a quota, which every release can decode.
+func busyIfDiskFull(err error) error {
+	if failed, ok := errors.AsType[*Error](err); ok {
+		if quota, ok := errors.AsType[*QuotaError](err); ok && quota.What == fsm.QuotaDisk {
+			failed.Err = fmt.Errorf("%w: %v", ErrBusy, quota)
+		}
+	}
+	return err
 }
 
 // writeError returns the error for a write that got no response from the state

@@ -34,7 +34,8 @@ type Level uint64
 //	        queries compare timestamps chronologically;
 //	        the small steps of a query count in MaxQueryWork
 //	4       a removal frees the lifetime records of the removed items, and their
-//	        cursors if there are many
+//	        cursors if there are many;
+//	        coordination may exceed a quota by a bounded room
 const KnownLevel Level = 4
 
 // LevelError is the reason a replica stops when its release is too old for the

@@ -68,7 +68,7 @@ func (d *Draft) runOnLeave(encoded []byte, cost int64) int {
 			return len(operations)
 		}
 	}
-	if d.cost.enforced && d.overQuota(operations, before, Quota.forOnLeave) != nil {
+	if d.cost.enforced && d.overQuota(operations, before, d.onLeaveExcuse) != nil {
 		undo()
 	}
 	return len(operations)

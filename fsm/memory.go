@@ -166,6 +166,10 @@ func restoredMemory(b Backup, held []portableLifetime, settings *tree.Tree, limi
 	return memory()
 }
 
+// DiskFull returns the result for a command that the leader rejected because too few voters have
+// disk space.
+func DiskFull() Answer { return (&QuotaError{What: QuotaDisk}).answer(nil, 0, false) }
+
 // MemoryFull returns the result for a command that the leader rejected because the resulting state
 // would exceed the memory limit. Both sizes are in bytes.
 func MemoryFull(would, limit int64) Answer {

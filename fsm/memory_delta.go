@@ -29,6 +29,8 @@ type MemoryDelta struct {
 	// Freed is the size of the items that the transaction removes or replaces.
 	Freed int64
 	// Leases reports whether the transaction sets a lifetime, a quota or a cursor.
+	//
+	// Deprecated: That no longer gives a write more room. See [State.Coordination].
 	Leases bool
 }
 

@@ -12,8 +12,8 @@ import (
 // A quota limits the size of the subtree at a path. It is set by OpQuota and
 // belongs to the path, not to an item. A command that would leave the subtree over
 // a limit is rejected unless it does not increase that measure. Shrinking writes,
-// removals and lifetime operations therefore always pass. On-leave operations have
-// wider limits; see Quota.forOnLeave.
+// removals and lifetime operations therefore always pass. On-leave operations and
+// coordination have wider limits; see Quota.forOnLeave and quota_room.go.
 
 // ErrQuota means that a write would exceed a quota. See [QuotaError].
 var ErrQuota = errors.New("over quota")
@@ -34,7 +34,9 @@ type Usage struct {
 // Quota limits the [Usage] at a path. A zero field is unlimited. A write that would
 // exceed a limit is rejected, unless it does not increase that measure. Removals
 // are never rejected by a quota. On-leave operations may exceed one, up to twice its
-// limits plus 1,024 items and 64 KiB; beyond that they are dropped.
+// limits plus 1,024 items and 64 KiB; beyond that they are dropped. From feature
+// level 4 on, [Coordination] may exceed one by 2,048 items or children and 512 KiB, plus
+// a sixteenth of its limits.
 type Quota Usage
 
 // PathQuota is a quota together with its path.

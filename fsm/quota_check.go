@@ -120,19 +120,17 @@ func (q Quota) exceeded(usage Usage, growth uint64) bool {
 }
 
 // overQuota returns the first quota that is now exceeded in a measure that the operations
-// increased, or nil. If widen is not nil, it adjusts each quota before the check.
-func (d *Draft) overQuota(operations []Operation, before tree.Mark, widen func(Quota) Quota) *QuotaError {
+// increased, or nil. It skips the quotas that excused accepts, unless that is nil.
+func (d *Draft) overQuota(operations []Operation, before tree.Mark, excused excuse) *QuotaError {
 	for quota := range d.affectedQuotas(operations) {
-		if widen != nil {
-			quota.Quota = widen(quota.Quota)
-		}
 		d.cost.charge(pathCost(quota.Path))
 		item, _ := d.edit.Get(quota.Path)
 		if !quota.exceeded(UsageOf(item), 0) {
 			continue
 		}
 		previous, _ := before.Get(quota.Path)
-		if over := quota.violated(UsageOf(item), UsageOf(previous)); over != nil {
+		over := quota.violated(UsageOf(item), UsageOf(previous))
+		if over != nil && (excused == nil || !excused(quota, UsageOf(previous), UsageOf(item))) {
 			return over
 		}
 	}

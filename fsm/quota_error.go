@@ -10,7 +10,7 @@ import (
 type QuotaError struct {
 	// Path is the path of the quota.
 	Path tree.Path
-	// What is the exceeded limit: "items", "bytes", "children" or [QuotaMemory].
+	// What is the exceeded limit: "items", "bytes", "children", [QuotaMemory] or [QuotaDisk].
 	What string
 	// Would is the usage that the write would have caused, and Limit is the maximum
 	// allowed. For a large value that was rejected before it was built, Would is a
@@ -22,8 +22,14 @@ type QuotaError struct {
 // members have for it. Would and Limit are then in bytes.
 const QuotaMemory = "memory"
 
+// QuotaDisk is [QuotaError].What if too few voters have disk space. Would and Limit are then 0.
+const QuotaDisk = "disk"
+
 // Error returns a message with the path, the resulting usage and the limit.
 func (e *QuotaError) Error() string {
+	if e.What == QuotaDisk {
+		return "the disk is full on too many voters; only removals and coordination are accepted until space is freed"
+	}
 	if e.What == QuotaMemory {
 		return fmt.Sprintf("%v: the state would exceed its memory limit of %d bytes, which the smallest member's memory budget sets; remove data or give the members more memory", ErrQuota, e.Limit)
 	}

@@ -201,6 +201,7 @@ func (d *Draft) replaceState(b Backup, c Command, now uint64) {
 		d.edit.Restore(b.Tree)
 	}
 	d.restored, d.created, d.reasons = true, 0, 0
+	d.forgetQuotaBases(tree.Path{settingQuotaBases})
 	orphans := d.reapplyLifetimes(held)
 	for _, o := range slices.Concat(b.Lives, orphans) {
 		// Operations from State.Lasting do not fail, and any others may be ignored.

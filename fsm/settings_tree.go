@@ -11,6 +11,7 @@ import (
 //
 //	level       the feature level; absent at level 0
 //	quotas.KEY  {"path", "limits"}: a quota, keyed by the hash of its path
+//	bases.KEY   {"items", "bytes", "children"}: where a quota's room for coordination starts
 //	chosen      the configured settings, as Settings.Value encodes them
 //	cursors.KEY the path of a cursor, keyed by its hash
 //	compacted   the revision before which the history is discarded
@@ -19,6 +20,7 @@ import (
 const (
 	settingLevel, settingQuotas, settingConfigured = "level", "quotas", "chosen"
 	settingCursors, settingCompacted               = "cursors", "compacted"
+	settingQuotaBases                              = "bases"
 	quotaPath, quotaLimits                         = "path", "limits"
 )
 
@@ -97,6 +99,9 @@ func (d *Draft) setQuota(o Operation) error {
 	}
 	if exists {
 		d.implied.quotas -= parsedQuotaMemory(o.Path)
+	}
+	if limits, _ := d.settings.Get(key.Child(quotaLimits)); !limits.Value().Equal(o.Value) {
+		d.forgetQuotaBases(quotaBaseKey(o.Path))
 	}
 	if o.Value.Len() == 0 {
 		d.writeSetting(key, tree.NullValue())

@@ -156,7 +156,7 @@ func (d *Draft) evalAndApply(t Transaction) Answer {
 		}
 		operations, answer.Code, answer.Else = t.Else, CodeOK, true
 	}
-	return d.operateAll(operations, len(t.Conditions), answer)
+	return d.operateAll(t, operations, answer)
 }
 
 // evalConditions returns CodeOK if all conditions hold, and otherwise the position, code
@@ -171,15 +171,19 @@ func (d *Draft) evalConditions(conditions []Condition) (at uint32, code Code, de
 	return 0, CodeOK, 0
 }
 
-// operateAll applies the operations and their cascade atomically and completes
-// answer. The argument first is the number of conditions, by which Answer.At is
-// offset.
-func (d *Draft) operateAll(operations []Operation, first int, answer Answer) Answer {
+// operateAll applies the operations, which are a branch of t, and their cascade atomically and
+// completes answer.
+func (d *Draft) operateAll(t Transaction, operations []Operation, answer Answer) Answer {
+	first := len(t.Conditions) // the offset of the operations in Answer.At
 	d.created, d.written = 0, nil
 	d.reasons = Reasons(0).With(reasonOf(len(operations)))
 	backlog := d.hasBacklog()
 	limited := d.nearQuota(operations)
+	var excused excuse
 	if limited {
+		excused = d.coordinationExcuse(t)
+	}
+	if limited && excused == nil {
 		if over := d.certainlyOverQuota(operations); over != nil {
 			return over.answer(operations, first, answer.Else)
 		}
@@ -200,7 +204,7 @@ func (d *Draft) operateAll(operations []Operation, first int, answer Answer) Ans
 		answer.addResult(i, result)
 	}
 	if limited {
-		if over := d.overQuota(operations, before, nil); over != nil {
+		if over := d.overQuota(operations, before, excused); over != nil {
 			undo()
 			return over.answer(operations, first, answer.Else)
 		}

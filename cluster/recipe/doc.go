@@ -32,6 +32,10 @@
 // guard writes to the tree with [Held.Condition] and external writes with
 // [Held.Token].
 //
+// A full cluster can be drained. At the memory limit, at a quota and on full disks, all
+// recipes keep working within a bounded room, except for [Queue.Put] and [Counter.Add].
+// The operations that you add to [Task.Ack] count as an ordinary write.
+//
 // Errors wrap [ErrLost], [ErrLocked], [ErrReplaced] or an error of package cluster;
 // test them with [errors.Is]. See docs/recipes.md for each recipe's guarantees,
 // limits and layout in the tree.

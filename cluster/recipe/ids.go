@@ -2,6 +2,7 @@ package recipe
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"math"
 	"slices"
@@ -56,7 +57,9 @@ func (s *IDs) Next(ctx context.Context) (int64, error) {
 	}
 	defer func() { s.left <- b }()
 	if b.next > b.last {
-		result, err := s.node.Apply(ctx, cluster.Add(s.path, s.size))
+		// The condition always holds. It tells this write from an ordinary increment, which a full
+		// cluster rejects; see fsm.Coordination.
+		result, err := s.node.Apply(ctx, cluster.Add(s.path, s.size).If(cluster.Missing(tree.Path{rand.Text()})))
 		if err != nil {
 			return 0, wrap("next id", s.path, err)
 		}

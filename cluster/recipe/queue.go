@@ -2,6 +2,7 @@ package recipe
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -95,7 +96,8 @@ func (q *Queue) Put(ctx context.Context, value any, ops ...cluster.Op) (key stri
 // [Task.Nack] within the queue's TTL.
 //
 // When Take finds a task that has used up its deliveries, it moves that task to the
-// dead letters and continues.
+// dead letters and continues. If a limit leaves no room for the dead letter, Take skips
+// the task, and returns [cluster.ErrQuota] only if no other task is available.
 func (q *Queue) Take(ctx context.Context) (*Task, error) {
 	for {
 		task, err := q.takeAny(ctx)
@@ -109,7 +111,7 @@ func (q *Queue) Take(ctx context.Context) (*Task, error) {
 			if err != nil {
 				return nil, wrap("take", q.path, err)
 			}
-			if len(q.free(1)) > 0 {
+			if len(q.free(1, false)) > 0 {
 				break
 			}
 		}
@@ -122,25 +124,35 @@ const spread = 16
 
 // takeAny claims an available task. It returns nil if there is none.
 func (q *Queue) takeAny(ctx context.Context) (*Task, error) {
+	var deadFull error // why the dead letters take no more tasks
 	for among := 1; ; among = spread {
-		free := q.free(among)
+		free := q.free(among, deadFull != nil)
 		if len(free) == 0 {
-			return nil, nil
+			return nil, deadFull
 		}
-		task, err := q.take(ctx, free[rand.IntN(len(free))])
-		if task != nil || err != nil && !rejected(err) {
+		item := free[rand.IntN(len(free))]
+		switch task, err := q.take(ctx, item); {
+		case errors.Is(err, cluster.ErrQuota) && q.exhausted(item):
+			deadFull = err
+		case task != nil || err != nil && !rejected(err):
 			return task, err
 		}
 	}
 }
 
+// exhausted reports whether a task has used up its deliveries.
+func (q *Queue) exhausted(task tree.Item) bool {
+	deliveries, _ := task.Child("deliveries")
+	return deliveries.Value().Int() >= q.deliveries
+}
+
 // free returns the first unclaimed tasks in the local tree, up to limit.
-func (q *Queue) free(limit int) (free []tree.Item) {
+func (q *Queue) free(limit int, skipExhausted bool) (free []tree.Item) {
 	now := q.node.Tree()
 	tasks, _ := now.Get(q.tasks)
 	taken, _ := now.Get(q.taken)
 	for key, task := range tasks.Children() {
-		if _, has := taken.Child(key); !has {
+		if _, has := taken.Child(key); !has && (!skipExhausted || !q.exhausted(task)) {
 			free = append(free, task)
 		}
 		if len(free) == limit {
@@ -157,7 +169,7 @@ func (q *Queue) take(ctx context.Context, item tree.Item) (*Task, error) {
 	counter := q.tasks.Child(task.key).Child("deliveries")
 	// Every claim increments the counter, so an unchanged counter means no claim in between.
 	same := cluster.Equals(counter, task.deliveries)
-	if task.deliveries >= q.deliveries {
+	if q.exhausted(item) {
 		_, err := q.node.Apply(ctx, cluster.Insert(q.dead.Child(task.key), item.Value()),
 			cluster.Remove(q.tasks.Child(task.key)).If(same))
 		return nil, err

@@ -12,10 +12,12 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// A failed disk write is fatal, because the state on disk is then unknown. Two
+// A failed disk write is fatal, because the state on disk is then unknown. Three
 // free-space thresholds prevent it. Below Config.DiskLow the node logs a warning.
-// Below Config.DiskFull it transfers leadership and rejects writes, entries and
-// snapshots until space is freed. It still votes and serves local reads.
+// Below Config.DiskFull it no longer counts toward the quorum that producers need, but
+// still stores entries, so that a full cluster can be drained. Below the floor, half of
+// DiskFull, it transfers leadership and rejects writes, entries and snapshots until
+// space is freed. It still votes and serves local reads.
 //
 // The node does the same if its log is deleted, because writes to the open file
 // would succeed but be lost at the next start. It does not stop, because its memory
@@ -45,8 +47,8 @@ type Space struct {
 	// journal is the path of the log's journal, if it has one.
 	journal string
 	// free is in bytes, or 0 if unknown.
-	free               atomic.Uint64
-	low, full, logGone atomic.Bool
+	free                           atomic.Uint64
+	low, full, belowFloor, logGone atomic.Bool
 }
 
 // NewSpace returns a Space that reports no problem until Refresh is called.
@@ -69,6 +71,12 @@ func isMissing(path string) bool {
 // Free returns the free space in bytes, or 0 if it is unknown, and whether it is low.
 func (s *Space) Free() (bytes uint64, low bool) { return s.free.Load(), s.low.Load() }
 
+// Full reports whether the free space is below Config.DiskFull.
+func (s *Space) Full() bool { return s.full.Load() }
+
+// Floor returns the free space below which this member stores nothing.
+func (s *Space) Floor() uint64 { return s.opt.Full / 2 }
+
 // Shortage measures by how many bytes the free space is below the low threshold, or returns 0.
 func (s *Space) Shortage() int64 {
 	if free, ok := s.opt.Measure(s.opt.Dir); ok && free < s.opt.Low {
@@ -82,7 +90,7 @@ func (s *Space) Err() error {
 	switch {
 	case s.logGone.Load():
 		return errLogRemoved
-	case s.full.Load():
+	case s.belowFloor.Load():
 		return ErrDiskFull
 	}
 	return nil
@@ -100,7 +108,10 @@ func (s *Space) Refresh() error {
 	}
 	low := free < s.opt.Low
 	s.free.Store(free)
-	s.full.Store(free < s.opt.Full)
+	s.belowFloor.Store(free < s.Floor())
+	if full := free < s.opt.Full; s.full.Swap(full) != full && full {
+		s.opt.Log.Warn("disk is full; unless a quorum has space, only removals and coordination are accepted", "folder", s.opt.Dir, "free_bytes", free, "limit", s.opt.Full, "floor", s.Floor())
+	}
 	switch was := s.low.Swap(low); {
 	case low && !was:
 		s.opt.Log.Warn("disk space is low; this member drops its history, and will reject writes when the disk is full", "folder", s.opt.Dir, "free_bytes", free, "limit", s.opt.Low)
@@ -111,10 +122,12 @@ func (s *Space) Refresh() error {
 }
 
 // CheckSnapshot returns an error if a snapshot that grows by the given bytes would use the space
-// reserved for the log.
+// reserved for the log. A snapshot may use half of the space between DiskFull and the floor, because
+// only a snapshot turns removals into free space.
 func (s *Space) CheckSnapshot(bytes uint64) error {
-	if free, ok := s.opt.Measure(s.opt.Dir); ok && free < s.opt.Full+bytes {
-		return fmt.Errorf("not enough disk space for the snapshot: %d bytes are free, and %d are reserved for the log", free, s.opt.Full)
+	reserved := s.opt.Full - s.Floor()/2
+	if free, ok := s.opt.Measure(s.opt.Dir); ok && free < reserved+bytes {
+		return fmt.Errorf("not enough disk space for the snapshot: %d bytes are free, and %d are reserved for the log", free, reserved)
 	}
 	return nil
 }

@@ -52,7 +52,7 @@ func TestLimiterRejectsOnlyTheCommandsThatDoNotFit(t *testing.T) {
 		{"batch", 2, [][]fsm.Operation{{set("a", 30)}, {set("b", 30)}, {set("c", 1)}}, []fsm.Code{ok, full, ok}},
 		{"overwrite", 2, [][]fsm.Operation{{set("old", 90)}}, []fsm.Code{ok}},
 		{"just over the limit", 2, [][]fsm.Operation{{set("a", 41)}}, []fsm.Code{full}},
-		{"a lease may use the headroom", 2, [][]fsm.Operation{{set("a", 41), lease}}, []fsm.Code{ok}},
+		{"a lease gives no room", 2, [][]fsm.Operation{{set("a", 41), lease}}, []fsm.Code{full}},
 		{"retry of a committed write", 1, [][]fsm.Operation{{set("a", 60)}}, []fsm.Code{ok}},
 	} {
 		synctest.Test(t, func(t *testing.T) {

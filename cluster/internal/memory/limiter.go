@@ -16,6 +16,8 @@ import (
 // Limiter is the leader's admission control for the memory limit (monitor.go).
 // It admits a command if the applied state, the commands in flight and the command
 // itself fit. Replicas apply whatever is committed, so they need not agree on the limit.
+// Coordination gets more room (room.go). While the disks are full, the Limiter also
+// rejects every command that neither coordinates nor removes.
 type Limiter struct {
 	usage   func() Usage
 	applied *applied.Publisher
@@ -23,8 +25,12 @@ type Limiter struct {
 	propose propose.Func
 	// RestoreLimit, if not nil, raises the limit of staged backup parts. See Monitor.RestoreLimit.
 	RestoreLimit func() int64
+	// DiskFull, if not nil, reports that too few voters have disk space.
+	DiskFull func() bool
 	// turn has capacity 1. Its holder is the only one that admits commands.
 	turn chan struct{}
+	// room belongs to the holder of turn.
+	room room
 
 	mu sync.Mutex
 	// inFlight is the most that the admitted commands without a result can add.
@@ -144,14 +150,15 @@ func (l *Limiter) admitGrowth(ctx context.Context, commands [][]byte) (decision 
 		return admitted{}, context.Cause(ctx)
 	}
 	inFlight, released := l.load()
-	if u := l.usage(); u.State+inFlight+bound <= u.Limit/2 {
+	diskFull := l.DiskFull != nil && l.DiskFull()
+	if u := l.usage(); u.State+inFlight+bound <= u.Limit/2 && !diskFull {
 		l.reserve(bound) // far from the limit, there is no need to decode
 		return admitted{count: len(commands), reserved: bound}, nil
 	}
 	for ; ; inFlight, released = l.load() {
 		// The state must not be older than the usage, or an item could be credited after its removal was.
 		u, state := l.usage(), l.applied.State()
-		if decision = l.decideGrowth(commands, u, state, inFlight); decision.count > 0 {
+		if decision = l.decideGrowth(commands, u, state, inFlight, diskFull); decision.count > 0 {
 			l.reserve(decision.reserved)
 			return decision, nil
 		}
@@ -180,6 +187,10 @@ type memoryDemand struct {
 	header fsm.Header
 	// part is the backup part that the command stages, or nil.
 	part *fsm.Part
+	// coordination is nil unless the command coordinates.
+	coordination *fsm.Coordination
+	// produces reports that the command stores something, and does not remove more than that.
+	produces bool
 }
 
 // demandOf returns the demand of a command. A malformed command has none, because the state machine
@@ -193,9 +204,14 @@ func demandOf(encoded []byte, state fsm.State) memoryDemand {
 		return memoryDemand{}
 	case command.Kind == fsm.KindStage:
 		part, size := command.Part, int64(len(command.Part.Bytes))
-		return memoryDemand{MemoryDelta: fsm.MemoryDelta{Gross: size, Net: size, Alone: size}, header: command.Header, part: &part}
+		return memoryDemand{MemoryDelta: fsm.MemoryDelta{Gross: size, Net: size, Alone: size}, header: command.Header, part: &part, produces: true}
 	default:
-		return memoryDemand{MemoryDelta: state.MemoryDelta(command.Transaction), header: command.Header}
+		d := memoryDemand{MemoryDelta: state.MemoryDelta(command.Transaction), header: command.Header}
+		d.produces = d.Gross >= d.Freed && (d.Net > 0 || fsm.CommandGrowth(encoded).Values > 0)
+		if coordination, ok := state.Coordination(command.Transaction); ok {
+			d.coordination = &coordination
+		}
+		return d
 	}
 }
 
@@ -203,14 +219,13 @@ func demandOf(encoded []byte, state fsm.State) memoryDemand {
 // command that fits only once nothing else is in flight. Staged parts have a limit of
 // their own, so that a full cluster can be restored, and an abandoned restore blocks
 // no writes.
-func (l *Limiter) decideGrowth(commands [][]byte, u Usage, state fsm.State, inFlight int64) (decision admitted) {
+func (l *Limiter) decideGrowth(commands [][]byte, u Usage, state fsm.State, inFlight int64, diskFull bool) (decision admitted) {
+	l.room.follow(state, u)
 	for i, encoded := range commands {
 		d := demandOf(encoded, state)
 		used, limit := u.State, u.Limit
-		if d.Leases || d.part != nil {
-			limit += u.Headroom()
-		}
 		if d.part != nil {
+			limit += u.Headroom()
 			if used = int64(state.Staged()); d.part.Number == 0 {
 				used = 0 // the first part discards any staged parts
 			}
@@ -218,10 +233,21 @@ func (l *Limiter) decideGrowth(commands [][]byte, u Usage, state fsm.State, inFl
 				limit = max(limit, l.RestoreLimit())
 			}
 		}
-		switch pending := inFlight + decision.reserved; {
-		case d.Net <= 0 || used+pending+d.Net <= limit:
+		pending := inFlight + decision.reserved
+		coordinates := d.coordination != nil && d.coordination.Memory < u.Room()/2
+		fits := func(needs int64) bool {
+			// The pending commands may all add to the same container.
+			return needs <= 0 || used+pending+needs <= limit ||
+				coordinates && d.coordination.Memory+pending < u.Room()/2 && l.room.take(state, u, pending, needs)
+		}
+		switch {
+		case diskFull && d.produces && !coordinates:
+			decision.rejected = append(decision.rejected, rejection{i, d.header, fsm.DiskFull()})
+		case fits(d.Net):
 			decision.reserved += max(d.Gross, 1) // even a command that adds nothing is in flight
-		case d.Alone > 0 && used+d.Alone > limit:
+		case coordinates && pending > 0:
+			return decision // the pending commands may leave room
+		case d.Alone > 0 && used+d.Alone > limit && !(coordinates && fits(d.Alone)):
 			decision.rejected = append(decision.rejected, rejection{i, d.header, fsm.MemoryFull(used+d.Alone, u.Limit)})
 		case i > 0 || pending > 0:
 			return decision

@@ -56,8 +56,7 @@ type Usage struct {
 	LimitedBy            string
 }
 
-// Headroom is how far new leases may exceed Limit, so that locks and elections work in a full
-// cluster. Restores may too, so that a full cluster's backup fits.
+// Headroom is how far a restore may exceed Limit, so that a full cluster's backup fits.
 func (u Usage) Headroom() int64 { return u.Limit / 16 }
 
 // Options configures a Monitor.

@@ -37,6 +37,7 @@ import (
 //	KindHistory       revision, offset, size     whether the receiver has that change, its oldest revision,
 //	                                             the size of the change's segment, then a part of it
 //	KindMirrors       empty                      the receiver's mirrors (mirror.Report), as JSON
+//	KindDiskFull      empty (its disk is full)   empty
 //
 // cluster/assemble.go assigns each kind its handler.
 const (
@@ -61,6 +62,7 @@ const (
 	KindVersion      transport.Kind = 28
 	KindHistory      transport.Kind = 29
 	KindMirrors      transport.Kind = 30
+	KindDiskFull     transport.Kind = 31
 )
 
 // EncodeNumbers encodes the numbers as consecutive uvarints.

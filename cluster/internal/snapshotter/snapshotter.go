@@ -16,6 +16,9 @@ import (
 // SnapshotCheck is how often the snapshot thresholds are checked.
 const SnapshotCheck = time.Second
 
+// minRemoved keeps the locks of a small state from causing a snapshot at every check of a full disk.
+const minRemoved = 1 << 20
+
 // Raft is the part of *raft.Raft that a Snapshotter uses.
 type Raft interface {
 	Snapshot() raft.SnapshotFuture
@@ -32,7 +35,9 @@ type Options struct {
 	Stores                                        *storage.Stores
 	// CheckDisk returns the reason that this node cannot store entries, or nil.
 	CheckDisk func() error
-	Log       hclog.Logger
+	// DiskFull reports that the disk is so full that producers are stopped.
+	DiskFull func() bool
+	Log      hclog.Logger
 }
 
 // Snapshotter takes a snapshot when the log since the last one exceeds a threshold of entries,
@@ -42,6 +47,8 @@ type Snapshotter struct {
 	// index, bytes and at describe the last snapshot.
 	index, bytes uint64
 	at           time.Time
+	// peak is the largest size of the state since the last snapshot.
+	peak int64
 	// trailing is the most entries to keep in the log after a snapshot, however small they are.
 	trailing uint64
 	// retryAt is the earliest time to retry a failed snapshot.
@@ -77,6 +84,7 @@ func (s *Snapshotter) due() bool {
 		s.bytes, s.at = 0, time.Now()
 	}
 	s.index = max(s.index, s.Stores.SnapshotIndex())
+	s.peak = max(s.peak, state.Memory())
 	switch {
 	case state.Err != nil || s.CheckDisk() != nil || time.Now().Before(s.retryAt):
 		return false
@@ -84,6 +92,8 @@ func (s *Snapshotter) due() bool {
 		return true
 	case state.Index <= s.index:
 		return false
+	case s.peak >= 2*state.Memory()+minRemoved && s.DiskFull():
+		return true // removed items take disk space until a snapshot replaces an older one
 	}
 	return state.Index-s.index >= s.SnapshotEntries ||
 		// Staged parts of a restore are temporary, so they do not count toward the threshold.
@@ -107,7 +117,7 @@ func (s *Snapshotter) take() {
 		s.Log.Error("failed to take snapshot", "entry", state.Index, "error", err)
 		return
 	}
-	s.index, s.bytes, s.at = state.Index, state.Bytes, began
+	s.index, s.bytes, s.at, s.peak = state.Index, state.Bytes, began, state.Memory()
 	s.Log.Info("snapshot taken", "entry", state.Index, "revision", state.Tree.Revision(), "took", time.Since(began))
 }
 

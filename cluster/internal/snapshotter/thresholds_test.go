@@ -61,7 +61,7 @@ func TestSnapshotThresholds(t *testing.T) {
 			defer cancel()
 			snapshotter.New(snapshotter.Options{
 				SnapshotEntries: 100, SnapshotBytes: 1000, SnapshotAge: 10 * time.Second, Raft: r, Applied: applied.NewPublisher(state, 0),
-				Stores: storagetest.Open(t, storage.Options{}), CheckDisk: func() error { return c.disk }, Log: hclog.NewNullLogger(),
+				Stores: storagetest.Open(t, storage.Options{}), CheckDisk: func() error { return c.disk }, DiskFull: func() bool { return false }, Log: hclog.NewNullLogger(),
 			}).Run(ctx)
 			if !slices.Equal(r.at, c.want) {
 				t.Errorf("%s: snapshots at %v s, want %v", c.name, r.at, c.want)

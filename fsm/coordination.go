@@ -1,0 +1,196 @@
+package fsm
+
+import (
+	"slices"
+
+	"example.com/gstate/tree"
+)
+
+// A limit stops producers, never consumers. A consumer has to write before it can remove
+// anything: it claims a task, or takes a lock. This file is the one rule that recognizes such
+// writes. Quotas (quota_room.go) and the leader's limits on memory and disk space each give them a
+// bounded room beyond the limit. A write that adds nothing needs no room.
+//
+// The rule looks at the shape of a write instead of a marker. Instances and `gstate lock` binaries
+// of earlier releases send no marker, and they must keep their locks during an upgrade, when a new
+// kind of operation cannot even be logged. A marker would also have to be public, because package
+// recipe uses only the public API, and every producer that wants to get past a limit would set it.
+// The shapes are the layouts that the recipes have had in every release. They are narrow, so that
+// a TTL, a fencing condition or an increment does not make a write coordination.
+//
+// Quotas apply the rule from roomLevel on, so changing it needs a new feature level.
+
+const (
+	// maxEntryItems and maxEntryBytes bound the value of an entry, such as a member's data.
+	maxEntryItems, maxEntryBytes = 256, 16 << 10
+	// minTokenLength is the length of a result of crypto/rand.Text, which a later Go may increase.
+	minTokenLength, maxTokenLength = 26, 64
+)
+
+// coordination reports whether t is a write of a recipe, other than Queue.Put and Counter.Add, or
+// only sets a quota. If t adds entries, container is the path of their parent.
+//
+// Such a write has a step that recipeStep recognizes. Besides, it may only remove items, set
+// lifetimes, and write one integer: a task's deliveries or a semaphore's limit.
+func (t Transaction) coordination() (container tree.Path, ok bool) {
+	if t.HasElse {
+		return nil, false
+	}
+	integers := 0
+	for i, o := range t.Operations {
+		switch step, entry := t.recipeStep(i); {
+		case entry:
+			parent := o.Path[:len(o.Path)-1]
+			if container != nil && !container.Equal(parent) {
+				return nil, false
+			}
+			container, ok = parent, true
+		case step:
+			ok = true
+		case o.Kind == OpRemove, o.Kind == OpDelete, o.Kind == OpExpire, o.Kind == OpKeepWhile, o.Kind == OpDeleteWhenEmpty:
+		case o.Kind.grows() && o.Value.Kind() == tree.Int && integers == 0:
+			integers++
+		default:
+			return nil, false
+		}
+	}
+	return container, ok
+}
+
+// recipeStep reports whether operation i is characteristic of a recipe, and whether it adds an entry.
+func (t Transaction) recipeStep(i int) (step, entry bool) {
+	o, next := t.Operations[i], Operation{}
+	if i+1 < len(t.Operations) {
+		next = t.Operations[i+1]
+	}
+	requires := func(kind ConditionKind, match func(Condition) bool) bool {
+		return slices.ContainsFunc(t.Conditions, func(c Condition) bool { return c.Kind == kind && match(c) })
+	}
+	switch key := keyAbove(o.Path, 0); {
+	case o.Kind == OpInsert && next.Kind == OpExpire:
+		owner, _ := o.Value.Get("owner")
+		last := t.Operations[len(t.Operations)-1]
+		plain := o.Value.Bool() && last.Kind == OpDeleteWhenEmpty && len(last.Path) == len(o.Path)-1 && o.Path.HasPrefix(last.Path)
+		entry = (next.OfWritten() || next.Path.Equal(o.Path)) && isEntry(o.Path, owner, plain) && fitsEntry(o.Value)
+		return entry, entry
+	case o.Kind == OpInsert && next.Kind == OpRemove: // a task becomes a dead letter
+		step = keyAbove(next.Path, 0) == key && keyAbove(next.Path, 1) == "tasks" &&
+			requires(CondEquals, func(c Condition) bool { return c.Path.Equal(next.Path.Child("deliveries")) })
+	case o.Kind == OpReplace && key == "data": // a member refreshes its entry
+		step = requires(CondEquals, func(c Condition) bool { return keyAbove(c.Path, 0) == "owner" && isToken(c.Value.Str()) }) && fitsEntry(o.Value)
+	case o.Kind == OpSet && key == "cursor" && o.Value.Kind() == tree.Int: // a reaction's active instance stores its progress
+		step = requires(CondHeld, func(c Condition) bool { return keyAbove(c.Path, 1) == "line" && isToken(keyAbove(c.Path, 0)) })
+	case o.Kind == OpAdd && len(t.Operations) == 1: // an ID generator reserves a block
+		step = requires(CondMissing, func(c Condition) bool { return len(c.Path) == 1 && isToken(c.Path[0]) })
+	case o.Kind == OpHoldHistory, o.Kind == OpQuota: // a consumer registers its cursor, or an operator stops a producer
+		step = len(t.Operations) == 1
+	}
+	return step, false
+}
+
+// isEntry reports whether a leased item at path, with the given field "owner", is an entry of a recipe: a
+// place in the wait queue of a lock or barrier, a member's registration, or the claim of a task. plain
+// reports that its value is true and its parent is deleted when empty. That is the lock which the manual
+// describes for HTTP clients, whose keys have no fixed form.
+func isEntry(path tree.Path, owner tree.Value, plain bool) bool {
+	key := keyAbove(path, 0)
+	return len(path) > 1 && (plain || isToken(key) || isToken(owner.Str()) || keyAbove(path, 1) == "taken" && isCreatedKey(key))
+}
+
+func fitsEntry(v tree.Value) bool {
+	size := v.Size()
+	return size.Items <= maxEntryItems && size.Bytes+size.LinkBytes <= maxEntryBytes
+}
+
+// keyAbove returns the key that is the given number of levels above the end of path, or "".
+func keyAbove(path tree.Path, levels int) string {
+	if levels >= len(path) {
+		return ""
+	}
+	return path[len(path)-1-levels]
+}
+
+// isToken reports whether text can be a result of crypto/rand.Text.
+func isToken(text string) bool {
+	if len(text) < minTokenLength || len(text) > maxTokenLength {
+		return false
+	}
+	for _, c := range []byte(text) {
+		if (c < 'A' || c > 'Z') && (c < '2' || c > '7') {
+			return false
+		}
+	}
+	return true
+}
+
+// isCreatedKey reports whether key has the length and the separator of a key that OpCreate generates.
+func isCreatedKey(key string) bool {
+	const revisionDigits, counterDigits = 16, 4
+	return len(key) == revisionDigits+1+counterDigits && key[revisionDigits] == '-'
+}
+
+// Coordination describes a write by which a recipe coordinates or consumes, such as taking a lock
+// or claiming a task. Every limit leaves some room for such writes.
+type Coordination struct {
+	// Container is the item to which the write adds leased entries, or nil if it adds none.
+	Container tree.Path
+	// Memory is the approximate size in bytes of the entries that Container already has.
+	Memory int64
+}
+
+// Coordination reports whether t coordinates or consumes, in time proportional to the size of t.
+func (s State) Coordination(t Transaction) (c Coordination, ok bool) {
+	if c.Container, ok = t.coordination(); c.Container != nil {
+		container, _ := s.Tree.Get(c.Container)
+		c.Memory = container.Memory() + int64(container.Len())*entryLeaseMemory(c.Container)
+	}
+	return c, ok
+}
+
+// CoordinationMemory returns the approximate part of [State.Memory] that the leased entries of
+// recipes take. It omits the containers whose [Coordination].Memory exceeds perContainer, which hold
+// data that only looks like entries. It takes time proportional to the number of lifetimes.
+func (s State) CoordinationMemory(perContainer int64) (memory int64) {
+	records, _ := s.Lives.Get(atRecords)
+	for _, item := range records.Children() {
+		record := decodeLifetime(item)
+		if record.ttl == 0 || len(record.path) < 2 {
+			continue
+		}
+		parent := record.path[:len(record.path)-1]
+		container, _ := s.Tree.Get(parent)
+		lease := entryLeaseMemory(parent)
+		if container.Memory()+int64(container.Len())*lease > perContainer {
+			continue
+		}
+		entry, exists := container.Child(keyAbove(record.path, 0))
+		if !exists || entry.Created() != record.created {
+			continue
+		}
+		owner, _ := entry.Child("owner")
+		if !isEntry(record.path, leafValue(owner), leafValue(entry).Bool() && s.deletedWhenEmpty(parent)) {
+			continue
+		}
+		// The entries share the cost of the container, which has a record too.
+		memory += entry.Memory() + lease + lease/int64(container.Len())
+	}
+	return memory
+}
+
+// leafValue returns the value of a leaf, and null for any other item.
+func leafValue(item tree.Item) tree.Value {
+	if !item.IsLeaf() {
+		return tree.Value{}
+	}
+	return item.Value()
+}
+
+func (s State) deletedWhenEmpty(path tree.Path) bool {
+	mark, _ := s.Lives.Get(tree.Path{indexRecords, itemKey(path), fieldEmpty})
+	return emptyMark(mark.Value().Int()) == markedObject
+}
+
+// entryLeaseMemory returns the size of the record and the lease of one entry in container.
+func entryLeaseMemory(container tree.Path) int64 {
+	return recordMemory(encodedPathBytes(container)+minTokenLength) + leaseMemory
+}

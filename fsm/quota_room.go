@@ -1,0 +1,93 @@
+package fsm
+
+import "example.com/gstate/tree"
+
+// Coordination (coordination.go) may exceed a quota by a fixed room. The room starts at the quota's
+// base: its limit, or the usage that it had for another reason, because the quota was lowered, a backup
+// was restored or on-leave operations ran. The settings tree records the base when coordination first
+// needs the room, since the usage alone does not say how much of the room is taken. The base then
+// follows the usage down to the limit.
+
+// roomLevel is the feature level from which quotas leave room for coordination.
+const roomLevel Level = 4
+
+// quotaRoom is the room in each measure of a quota, besides a sixteenth of its limit. One container
+// may have half of it, which is enough for the largest barrier.
+var quotaRoom = Usage{Items: 2048, Bytes: 512 << 10, Children: 2048}
+
+// excuse decides whether a write may raise the usage from previous to now, which violates quota.
+type excuse func(quota PathQuota, previous, now Usage) bool
+
+// coordinationExcuse returns the excuse of t, or nil if t gets no room. It must be called before t is applied.
+func (d *Draft) coordinationExcuse(t Transaction) excuse {
+	path, ok := t.coordination()
+	if !ok || levelIn(d.settings) < roomLevel {
+		return nil
+	}
+	var entries Usage
+	if path != nil {
+		container, _ := d.edit.Get(path)
+		entries = UsageOf(container)
+	}
+	return func(quota PathQuota, previous, now Usage) bool {
+		base, recorded := d.quotaBase(quota.Path)
+		updated := base
+		for i, limit := range Usage(quota.Quota).fields() {
+			if limit == 0 {
+				continue
+			}
+			room, was := quotaRoom.fields()[i]+limit/16, previous.fields()[i]
+			// The base moves in steps, so that most writes leave the settings alone.
+			if least := max(limit, was); !recorded || least+room/16 < base[i] {
+				updated[i] = least
+			}
+			if usage := now.fields()[i]; usage > max(limit, was) && (usage > updated[i]+room || entries.fields()[i] >= room/2) {
+				return false
+			}
+		}
+		if updated != base {
+			d.setQuotaBase(quota.Path, updated)
+		}
+		return true
+	}
+}
+
+// onLeaveExcuse is the excuse of on-leave operations. It raises a recorded base, so that they do
+// not take the room of coordination.
+func (d *Draft) onLeaveExcuse(quota PathQuota, previous, now Usage) bool {
+	if (PathQuota{Quota: quota.forOnLeave()}).violated(now, previous) != nil {
+		return false
+	}
+	if base, recorded := d.quotaBase(quota.Path); recorded {
+		for i, usage := range now.fields() {
+			if was := previous.fields()[i]; usage > was && base[i] > 0 {
+				base[i] = max(base[i], min(usage, base[i]+usage-was))
+			}
+		}
+		d.setQuotaBase(quota.Path, base)
+	}
+	return true
+}
+
+func quotaBaseKey(path tree.Path) tree.Path { return tree.Path{settingQuotaBases, itemKey(path)} }
+
+// quotaBase returns the base of the quota at path, in the order of quotaFields.
+func (d *Draft) quotaBase(path tree.Path) (base [3]uint64, recorded bool) {
+	item, recorded := d.settings.Get(quotaBaseKey(path))
+	for i, name := range quotaFields {
+		field, _ := item.Child(name)
+		base[i] = uint64(field.Value().Int())
+	}
+	return base, recorded
+}
+
+func (d *Draft) setQuotaBase(path tree.Path, base [3]uint64) {
+	d.writeSetting(quotaBaseKey(path), Quota{base[0], base[1], base[2]}.Value())
+}
+
+// forgetQuotaBases removes the recorded bases at or below key in the settings tree.
+func (d *Draft) forgetQuotaBases(key tree.Path) {
+	if _, recorded := d.settings.Get(key); recorded {
+		d.writeSetting(key, tree.NullValue())
+	}
+}
