@@ -1,6 +1,9 @@
 package cluster
 
 import (
+	"context"
+	"time"
+
 	"example.com/gstate/tree"
 )
 
@@ -16,14 +19,23 @@ import (
 // remove, which is idempotent, to drop it.
 //
 // The error matches [ErrInvalid] or [ErrTooLarge] if path or field is not a valid
-// path.
+// path, and [ErrBusy] if the node has no memory for the index, for which AddIndex waits up
+// to 10 s. An existing index may grow without limit, and leaves less memory for watches.
 func (n *Node) AddIndex(path tree.Path, field string) (remove func(), err error) {
 	query, err := tree.IndexQuery(path, field)
+	if err == nil {
+		ctx, cancel := context.WithTimeout(context.Background(), indexTimeout)
+		defer cancel()
+		remove, err = n.watches.AddIndex(ctx, query)
+	}
 	if err != nil {
 		return nil, &Error{Operation: "add index", Path: path, Err: err}
 	}
-	return n.watches.AddIndex(query), nil
+	return remove, nil
 }
+
+// indexTimeout is how long AddIndex waits for the memory to build an index.
+const indexTimeout = 10 * time.Second
 
 // Eval evaluates query on this node's current state, like query.Eval(n.Tree()), but
 // uses the indexes from [Node.AddIndex]. exists is false if the query finds

@@ -61,7 +61,7 @@ func newOpener(cfg Config, known fsm.Level) *opener {
 	o.machine = fsm.NewAt(known, n.publish)
 	n.applied = applied.NewPublisher(o.machine.State(), cfg.memoryShare(32, 4<<20, applied.HistoryBytes))
 	n.account = account.New(memory.WorkLimit(int64(cfg.MemoryBudget)), n.applied)
-	n.watches = watch.NewRegistry(n.applied)
+	n.watches = watch.NewRegistry(n.applied, n.account)
 	o.joiner = &join.Client{
 		Self: cfg.ID, Cluster: cfg.Cluster, Advertise: cfg.Advertise, JoinToken: cfg.JoinToken,
 		Addresses: cfg.Join, Discover: cfg.Discover, Network: cfg.Network, Log: n.log,

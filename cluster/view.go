@@ -49,18 +49,24 @@ type View[S any] struct {
 // The event also has the whole result in Event.Value, which costs a shallow copy of
 // every array and object that contains a change. For a large result, use
 // [NewChangeView].
+//
+// The result counts against the node's memory, and leaves less for watches, but a view is
+// never refused. Between two calls of Get, the view keeps the items of its last result alive.
 func NewView[S any](node *Node, query tree.Query, reduce func(state S, e Event) S) *View[S] {
-	v := &View[S]{node: node, reduce: reduce, subscriber: node.watches.Subscribe(query, false)}
-	v.open, v.close = context.WithCancel(context.Background())
-	return v
+	return newView(node, query, reduce, false)
 }
 
 // NewChangeView is like [NewView], but omits Event.Value, as [OnlyChanges] does for a
 // watch. An update then costs in proportion to the change, however large the result.
 func NewChangeView[S any](node *Node, query tree.Query, reduce func(state S, e Event) S) *View[S] {
-	view := NewView(node, query, reduce)
-	view.onlyChanges = true
-	return view
+	return newView(node, query, reduce, true)
+}
+
+func newView[S any](node *Node, query tree.Query, reduce func(S, Event) S, onlyChanges bool) *View[S] {
+	v := &View[S]{node: node, reduce: reduce, onlyChanges: onlyChanges}
+	v.open, v.close = context.WithCancel(context.Background())
+	v.subscriber, _ = node.watches.Subscribe(v.open, query, watch.Options{Role: watch.View, Values: !onlyChanges}) // a view is never refused
+	return v
 }
 
 // Get brings the view up to date with this node's local tree, and returns the state
@@ -81,7 +87,7 @@ func (v *View[S]) Get() (state S, revision uint64) {
 	if v.subscriber == nil {
 		return v.mu.state, v.mu.revision
 	}
-	result, current, update := v.node.watches.Take(v.subscriber)
+	result, current, update, _ := v.node.watches.Take(v.subscriber) // a view never ends
 	v.mu.unreported.Add(update.Causes)
 	if result.Load().Err() != nil {
 		return v.mu.state, v.mu.revision
@@ -89,6 +95,9 @@ func (v *View[S]) Get() (state S, revision uint64) {
 	switch {
 	case v.mu.result == nil || !result.Load().Equal(v.mu.result.Load()):
 		v.mu.state = v.reduce(v.mu.state, v.event(result.Load(), current.Revision()))
+		if len(v.mu.unreported.Expelled) > 0 {
+			v.node.watches.Reported(v.subscriber)
+		}
 		v.mu.result, v.mu.unreported = result, watch.Causes{}
 	case len(result.Load().Deltas(v.mu.result.Load())) == 0:
 		v.mu.result = result // releases the old tree

@@ -164,7 +164,13 @@ func GuardLinks(allowed func(reads []tree.Path) error) WatchOption {
 // [GuardLinks], or [ErrTooLarge] if the query visits more than [tree.MaxAfreshWork]
 // items. A partition does not end it unless [RequireLeader] is set.
 //
-// Watches of the same query share one result, which is updated incrementally. All
+// Results count against the node's memory (see [Config].MemoryBudget). A watch of a new
+// query waits its turn to be evaluated. A watch ends with [ErrBusy] if its result does not
+// fit, at its start or later; retry with [Since] after a delay. That does not happen to a
+// watch that takes less than 32 KiB, such as one of a [tree.Subtree] with [OnlyChanges].
+//
+// Watches of the same query share one result, which is updated incrementally. Pages with
+// the same path, filter and order share one sorted list. All
 // queries are updated sequentially, so one that follows links over a large part of
 // the tree, and is re-evaluated on each change there, delays the events of the
 // others.
@@ -215,7 +221,9 @@ func (w *watchLoop) run(ctx context.Context) error {
 			return fmt.Errorf("waiting for revision %d: %w", w.options.since, err)
 		}
 	}
-	w.subscriber = w.node.watches.Subscribe(w.query, w.options.every)
+	if err := w.subscribe(ctx); err != nil {
+		return err
+	}
 	defer w.node.watches.Unsubscribe(w.subscriber)
 	defer context.AfterFunc(ctx, w.subscriber.WakeUp)()
 	if err := w.begin(ctx); err != nil {
@@ -238,21 +246,31 @@ func (w *watchLoop) run(ctx context.Context) error {
 	}
 }
 
+// subscribe registers the query, and replaces it with the form that shares sorted lists.
+func (w *watchLoop) subscribe(ctx context.Context) (err error) {
+	w.subscriber, err = w.node.watches.Subscribe(ctx, w.query, watch.Options{Every: w.options.every, Values: !w.options.onlyChanges})
+	if err == nil {
+		w.query = w.subscriber.Query()
+	}
+	return err
+}
+
 // begin yields the initial events, up to and including the Synced one.
 func (w *watchLoop) begin(ctx context.Context) error {
-	result, current, _ := w.node.watches.Take(w.subscriber)
+	result, current, _, err := w.node.watches.Take(w.subscriber)
+	if err != nil {
+		return err
+	}
 	first := Event{Synced: true}
 	if !w.options.resume {
 		return w.emit(first, result, current.Revision())
 	}
-	err := w.resume(ctx, current)
+	err = w.resume(ctx, current)
 	switch {
 	case errors.Is(err, ErrCompacted):
 		return w.reset(first, err)
 	case err != nil:
 		return err
-	case w.options.every:
-		result = w.result
 	}
 	return w.emit(first, result, current.Revision())
 }
@@ -316,7 +334,10 @@ func (w *watchLoop) poll(ctx context.Context) error {
 
 // latest yields the current result if it has changed.
 func (w *watchLoop) latest() error {
-	result, current, update := w.node.watches.Take(w.subscriber)
+	result, current, update, err := w.node.watches.Take(w.subscriber)
+	if err != nil {
+		return err
+	}
 	if err := w.authorize(result.Load()); err != nil {
 		return err
 	}
@@ -368,6 +389,9 @@ func (w *watchLoop) emit(e Event, result *watch.LastResult, revision uint64) err
 	w.result, w.revision, w.lastSent = result, revision, result
 	if !w.yield(e, nil) {
 		return errStopped
+	}
+	if len(e.Expelled) > 0 {
+		w.node.watches.Reported(w.subscriber)
 	}
 	if w.options.progress > 0 {
 		w.lastSentAt = time.Now()

@@ -15,7 +15,10 @@ import (
 
 // each yields every change since the last call.
 func (w *watchLoop) each(ctx context.Context) error {
-	_, current, update := w.node.watches.Take(w.subscriber)
+	shared, current, update, err := w.node.watches.Take(w.subscriber)
+	if err != nil {
+		return err
+	}
 	after := max(w.revision, update.UnchangedUntil)
 	if after >= current.Revision() {
 		w.revision = after
@@ -28,6 +31,10 @@ func (w *watchLoop) each(ctx context.Context) error {
 	if errors.Is(err, ErrCompacted) {
 		w.unreported.Add(update.Causes)
 		return w.reset(Event{}, err)
+	}
+	// The replayed result would drift apart from the shared one, into a copy that nothing accounts for.
+	if err == nil && shared.Load().Equal(w.result.Load()) {
+		w.advance(shared, w.revision)
 	}
 	return err
 }
@@ -61,7 +68,10 @@ func (w *watchLoop) reset(e Event, compacted error) error {
 	if w.options.endWhenSlow {
 		return fmt.Errorf("%w: %w", ErrSlow, compacted)
 	}
-	result, current, update := w.node.watches.Take(w.subscriber)
+	result, current, update, err := w.node.watches.Take(w.subscriber)
+	if err != nil {
+		return err
+	}
 	if e.Reset = true; !e.Synced {
 		w.unreported.Add(update.Causes)
 	}

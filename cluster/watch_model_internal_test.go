@@ -60,6 +60,7 @@ func (m *watchModel) operation() fsm.Operation {
 
 // modelWatch is one watch whose events are compared with the model.
 type modelWatch struct {
+	query    tree.Query // without shared orders
 	m        *watchModel
 	watch    *watchLoop
 	ctx      context.Context
@@ -69,7 +70,7 @@ type modelWatch struct {
 
 func (m *watchModel) watch(query tree.Query, options ...WatchOption) *modelWatch {
 	present := uint64(len(m.trees) - 1)
-	mw := &modelWatch{m: m, ctx: m.tb.Context(), reported: present, pending: true}
+	mw := &modelWatch{m: m, query: query, ctx: m.tb.Context(), reported: present, pending: true}
 	mw.watch = &watchLoop{node: m.node, query: query, yield: mw.yield}
 	for _, option := range options {
 		option(&mw.watch.options)
@@ -77,12 +78,14 @@ func (m *watchModel) watch(query tree.Query, options ...WatchOption) *modelWatch
 	if mw.watch.options.resume {
 		mw.reported = mw.watch.options.since
 	}
-	mw.watch.subscriber = m.registry.Subscribe(query, mw.watch.options.every)
+	if err := mw.watch.subscribe(mw.ctx); err != nil {
+		m.tb.Fatal(err)
+	}
 	return mw
 }
 
 func (mw *modelWatch) result(revision uint64) *tree.Result {
-	return mw.watch.query.Result(mw.m.trees[revision])
+	return mw.query.Result(mw.m.trees[revision])
 }
 
 // yield checks an event. Its value and changes must match its revision, and an EveryChange watch
@@ -192,7 +195,10 @@ func TestWatchesFollowTheModel(t *testing.T) {
 
 // begin starts a watch.
 func (m *watchModel) begin(t *testing.T) *modelWatch {
-	texts := []string{`{"a":1}`, `{"a":{"_":"$key"}}`, `{"a":{"_":"$count"}}`, `{"a":{"b":1},"c":{"a":{"_":{"a":1}}}}`, `{"b":{"_":{"#":{"a":1}}}}`, `{"a":{"_":{"a":1},"where":{"b":{"exists":true}}}}`}
+	texts := []string{
+		`{"a":{"_":1,"order":"","limit":1}}`, `{"a":{"_":"$key","order":"","offset":1}}`, `{"b":1,"a":{"_":{"a":1},"order":"","offset":1,"limit":1}}`,
+		`{"a":1}`, `{"a":{"_":"$key"}}`, `{"a":{"_":"$count"}}`, `{"a":{"b":1},"c":{"a":{"_":{"a":1}}}}`, `{"b":{"_":{"#":{"a":1}}}}`, `{"a":{"_":{"a":1},"where":{"b":{"exists":true}}}}`,
+	}
 	query := tree.Subtree(m.path()[:m.random.IntN(2)])
 	if n := m.random.IntN(len(texts) + 1); n < len(texts) {
 		var err error

@@ -10,8 +10,9 @@ type mapState struct {
 	list  entryList // the children in the result, in order
 	size  footprint // of list
 	count int       // used instead of list for formCount: the selected children, ignoring offset and limit
-	// source is set only for a page; see sourceToKeep.
-	source *mapState
+	// source and sourceOf are set only for a page; see keep.
+	source   *mapState
+	sourceOf *record
 }
 
 // newMapState evaluates the selection of the map s on r.

@@ -9,7 +9,7 @@ const (
 	keyMemory    = 16 // a string in a path
 	recordMemory = 96
 	partMemory   = 64
-	mapMemory    = 48 + 64 // a mapState and its first chunk
+	mapMemory    = 64 + 64 // a mapState and its first chunk
 	entryMemory  = 96 + 16 // a listEntry and its share of the chunks
 	// followedMemory includes what a Matcher keeps for the target of a link.
 	followedMemory = 512
@@ -83,9 +83,11 @@ func (p *part) footprint(s *shape) footprint {
 // footprint returns the size of an entry of the map s. It must not change while the entry is in a
 // list, because the list's total is maintained by differences.
 func (one *listEntry) footprint(s *shape) footprint {
-	size := footprint{s.selection.entryMemory(), valueMemory * 9 / 8}
-	if one.path != nil {
-		size.structure += matchMemory(len(one.path), len(one.record.key))
+	size := footprint{entryMemory, valueMemory * 9 / 8}
+	if !s.isPage() { // otherwise these belong to the source
+		if size.structure = s.selection.entryMemory(); one.path != nil {
+			size.structure += matchMemory(len(one.path), len(one.record.key))
+		}
 	}
 	if s.selection.isKeyed() {
 		size.value = memberMemory * 9 / 8

@@ -37,7 +37,9 @@ type orderVersion struct {
 // A result is cheapest for the tree of the order's last update. For another tree, it also costs
 // the differences between the two trees.
 func (q Query) Share(choose func(*Order) *Order) Query {
-	q.shape = q.shape.share(q.at, choose)
+	if !q.shape.plain() && q.shape.incremental(nil) {
+		q.shape = q.shape.share(q.at, choose)
+	}
 	return q
 }
 
@@ -53,7 +55,7 @@ func (s *shape) share(p Path, choose func(*Order) *Order) *shape {
 	}
 	result := s
 	for i, f := range s.fields {
-		if f.key == anchorKey || f.shape.plain() {
+		if f.shape.plain() {
 			continue
 		}
 		if inner := f.shape.share(p.Child(f.key), choose); inner != f.shape {

@@ -1,5 +1,7 @@
 package tree
 
+import "cmp"
+
 // A page is the state of a map with an offset, a limit or a cursor. Its list has only the
 // children in that window. It copies them from its source: the state of the same map without
 // the window, which has no cached values and can therefore be shared; see Order.
@@ -44,17 +46,24 @@ func newPage(s *shape, r *record) *mapState {
 		entries = append(entries, c.admit(s, &listEntry{candidate: w.entry().candidate}, nil))
 	}
 	c.list = newEntryList(entries)
-	c.source = c.sourceToKeep(s, source, r)
+	c.source, c.sourceOf = c.keep(s, source, r)
 	return c
 }
 
-// sourceToKeep returns the source of the page c for r, or nil if the page can get it from its
-// order. A reader that holds on to such a page then retains nothing but the page.
-func (c *mapState) sourceToKeep(s *shape, source *mapState, r *record) *mapState {
-	if c.list.length() <= largePage && source == s.order.currentAt(r) {
-		return nil
+// keep returns what the page c keeps of its source for r.
+//
+// A short page keeps nothing if its order has that source, so a reader that holds on to the page
+// retains only the page. Such a page is also the result for every later tree in which its window
+// is the same. To make that true of an equal page that does keep a source, the source comes with
+// its record.
+func (c *mapState) keep(s *shape, source *mapState, r *record) (*mapState, *record) {
+	switch {
+	case s.order == nil || c.list.length() > largePage:
+		return source, nil
+	case source == s.order.currentAt(r):
+		return nil, nil
 	}
-	return source
+	return source, r
 }
 
 // nextPage implements next for a page.
@@ -63,25 +72,28 @@ func (c *mapState) nextPage(s *shape, a, b *record) *mapState {
 	switch {
 	case source != nil:
 	case c.source != nil:
-		source = c.source.next(s.sourceShape(), a, b)
+		source = c.source.next(s.sourceShape(), cmp.Or(c.sourceOf, a), b)
 	default:
 		if source = s.order.sourceAt(b); source == nil {
 			return newPage(s, b)
 		}
 	}
-	if source == c.source {
-		return c
+	next := c
+	if source != c.source {
+		w := windowPair{c.list.all(), s.selection.windowOf(source.list)}
+		if c.source != nil && c.list.length() > largePage {
+			w.left = s.selection.windowOf(c.source.list)
+		}
+		next = c.withChanges(s, w)
 	}
-	w := windowPair{c.list.all(), s.selection.windowOf(source.list)}
-	if c.source != nil && c.list.length() > largePage {
-		w.left = s.selection.windowOf(c.source.list)
+	source, of := next.keep(s, source, b)
+	if next == c {
+		if source == c.source && of == c.sourceOf {
+			return c
+		}
+		next = &mapState{list: c.list, size: c.size}
 	}
-	next := c.withChanges(s, w)
-	if keep := next.sourceToKeep(s, source, b); next != c {
-		next.source = keep
-	} else if keep != c.source {
-		next = &mapState{list: c.list, size: c.size, source: keep}
-	}
+	next.source, next.sourceOf = source, of
 	return next
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/applied"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
@@ -15,19 +16,28 @@ import (
 
 // Registry keeps the results of all watched queries current, and wakes their watchers. A
 // change costs work only for the queries that it can affect, and watches of the
-// same query share one result. The registry never waits for a watcher, and the apply
-// goroutine never waits for the registry.
+// same query share one result. Pages of the same sorted list share that list. The registry
+// never waits for a watcher, and the apply goroutine never waits for the registry.
+//
+// Each result and each shared list is a job in the node's account.
 type Registry struct {
-	states *applied.Publisher
-	// watchAdded wakes Run when a watch is added.
-	watchAdded chan struct{}
+	states  *applied.Publisher
+	account *account.Account
+	// watchAdded and shedding wake Run when a watch is added, and when the account sheds a job.
+	watchAdded, shedding chan struct{}
+	// running is done once Run has ended.
+	running context.Context
+	stop    context.CancelCauseFunc
 
 	mu struct {
 		sync.Mutex
 		// tree is the tree that the results reflect, or nil if nothing is watched.
 		tree    *tree.Tree
 		queries map[queryKey]*watchedQuery
+		orders  map[queryKey]*sharedOrder
+		flights map[flightKey]*flight
 		matcher tree.Matcher[*watchedQuery]
+		pass    uint64 // counts the updates of tree
 		watches int
 		indexes []*Subscriber // subscriptions made by AddIndex
 	}
@@ -35,20 +45,32 @@ type Registry struct {
 
 // watchedQuery is one watched query. The registry's mutex guards it.
 type watchedQuery struct {
-	query       tree.Query
+	holding
+	query       tree.Query // reads orders
+	orders      []*sharedOrder
 	key         queryKey
 	match       *tree.Match[*watchedQuery]
 	last        *LastResult
 	subscribers map[*Subscriber]struct{}
 	// touched is the revision of the last change in the current pass that may affect the query, or
-	// 0. causes accumulates the causes of those changes.
+	// 0. changes counts those changes, and causes accumulates their causes.
 	touched uint64
+	changes int
 	causes  Causes
+	// memory is the size of the parsed query, and expelled the sum over the subscribers.
+	memory   int64
+	expelled int
+	// values reports that a subscriber has built values, which later results then maintain.
+	values bool
+	// err is why the query's watches have ended. The query is then no longer registered.
+	err error
 }
 
 // queryKey identifies equal queries. The path is a separate field because the JSON text can be the
 // same for two different paths that are not valid UTF-8.
 type queryKey struct{ path, text string }
+
+func keyOf(query tree.Query) queryKey { return queryKey{query.Path().String(), query.String()} }
 
 // LastResult is a result that watchers have seen. An identical newer result replaces it
 // in place, so that an idle watcher does not keep an old tree alive.
@@ -63,13 +85,18 @@ func NewLastResult(result *tree.Result) *LastResult {
 
 // Subscriber is one watch of a query. The registry's mutex guards its pending update.
 type Subscriber struct {
-	query *watchedQuery
-	// every requests a wakeup for each change that may affect the query, not only for new results.
-	every bool
+	query   *watchedQuery
+	options Options
 	// Wake receives a value when an update is pending or the watch ends.
 	Wake    chan struct{}
 	pending pendingUpdate
+	// expelled bounds the automatic deletions that are pending, or taken and not yet reported.
+	expelled int
 }
+
+// Query returns the subscriber's query in the form that reads the shared orders. Its result for
+// a past tree then costs only the changes since.
+func (s *Subscriber) Query() tree.Query { return s.query.query }
 
 // pendingUpdate is a subscriber's pending update.
 type pendingUpdate struct {
@@ -98,10 +125,12 @@ func (c *Causes) Add(more Causes) {
 	}
 }
 
-// NewRegistry returns a registry that follows the states of p once Run is called.
-func NewRegistry(p *applied.Publisher) *Registry {
-	r := &Registry{states: p, watchAdded: make(chan struct{}, 1)}
-	r.mu.queries = make(map[queryKey]*watchedQuery)
+// NewRegistry returns a registry that follows the states of p once Run is called, and charges its
+// memory to a, which may be nil.
+func NewRegistry(p *applied.Publisher, a *account.Account) *Registry {
+	r := &Registry{states: p, account: a, watchAdded: make(chan struct{}, 1), shedding: make(chan struct{}, 1)}
+	r.running, r.stop = context.WithCancelCause(context.Background())
+	r.mu.queries, r.mu.orders, r.mu.flights = make(map[queryKey]*watchedQuery), make(map[queryKey]*sharedOrder), make(map[flightKey]*flight)
 	return r
 }
 
@@ -115,9 +144,12 @@ func (r *Registry) Run(ctx context.Context) {
 		}
 		select {
 		case <-changed:
+		case <-r.shedding:
+			r.endShed()
 		case <-ctx.Done():
 		}
 	}
+	r.stop(context.Cause(ctx))
 }
 
 func (r *Registry) wakeAll() {
@@ -141,13 +173,15 @@ func (r *Registry) Advance() bool {
 	return true
 }
 
-func (r *Registry) advanceLocked() {
+// advanceLocked updates all results to the current tree, and returns that tree.
+func (r *Registry) advanceLocked() *tree.Tree {
 	old := r.mu.tree
 	if r.states.Tree() == old {
-		return // skip the publisher's lock, on which all woken subscribers would contend
+		return old // skip the publisher's lock, on which all woken subscribers would contend
 	}
 	state, segments, known := r.states.Since(old.Revision())
 	r.mu.tree = state.Tree
+	r.mu.pass++
 	var touched []*watchedQuery
 	if known {
 		touched = r.affected(segments, old.Revision())
@@ -157,10 +191,11 @@ func (r *Registry) advanceLocked() {
 		}
 	}
 	for _, q := range touched {
-		before := q.last.Load()
-		q.advance(old, state.Tree)
-		r.mu.matcher.Follow(q.match, before, q.last.Load())
+		if err := r.advance(q, old, state.Tree); err != nil {
+			r.fail(q, err)
+		}
 	}
+	return state.Tree
 }
 
 // affected returns the queries that the changes after the given revision may affect, and records
@@ -187,7 +222,7 @@ func (r *Registry) affectedBy(change fsm.Change, touched []*watchedQuery) []*wat
 			if q.touched == 0 {
 				touched = append(touched, q)
 			}
-			q.touched = change.Revision
+			q.touched, q.changes = change.Revision, q.changes+1
 			q.causes.Add(Causes{change.Reasons, ExpelledAt(q.query.Path(), change.Expelled)})
 		})
 	}
@@ -205,32 +240,75 @@ func ExpelledAt(path tree.Path, expelled []fsm.Expelled) []fsm.Expelled {
 	return at
 }
 
-// advance updates the query's result from tree old to tree new, and notifies its subscribers.
-func (q *watchedQuery) advance(old, new *tree.Tree) {
+// advance updates the result of q from tree old to tree new, and notifies its subscribers. It fails
+// if the result no longer fits.
+func (r *Registry) advance(q *watchedQuery, old, new *tree.Tree) error {
+	for _, o := range q.orders {
+		if r.advanceOrder(o, old, new); o.err != nil && q.owned == 0 {
+			return o.err
+		}
+	}
+	if err := checkGrowth(&q.holding, q.query, old, new); err != nil {
+		return err
+	}
 	before := q.last.Load()
 	next := before.Next(old, new)
 	changed := !next.Equal(before)
-	if changed || len(next.Deltas(before)) > 0 {
+	if changed || next != before && len(next.Deltas(before)) > 0 {
 		q.last = NewLastResult(next)
 	} else {
 		q.last.Store(next)
 	}
+	r.mu.matcher.Follow(q.match, before, next)
 	relinked := next.Follows() && !slices.EqualFunc(next.Reads(), before.Reads(), tree.Path.Equal)
+	// Of several changes, one may have reverted another. A single one that the result cannot see
+	// need not be replayed.
+	unseen := next == before && q.changes == 1 && len(q.causes.Expelled) == 0
 	for s := range q.subscribers {
-		s.notify(q, changed, relinked, old.Revision())
+		s.notify(q, changed, relinked || s.options.Every && !unseen, old.Revision())
 	}
-	q.touched, q.causes = 0, Causes{}
+	q.touched, q.changes, q.causes = 0, 0, Causes{}
+	return r.chargeQuery(q, q.owned > 0)
 }
 
-// notify adds the query's changes after revision since to the pending update, and wakes the
-// subscriber if needed. relinked reports that links now resolve to other paths, for GuardLinks.
-func (s *Subscriber) notify(q *watchedQuery, changed, relinked bool, since uint64) {
+// advanceOrder updates o once in each pass, and sets its error if it no longer fits.
+func (r *Registry) advanceOrder(o *sharedOrder, old, new *tree.Tree) {
+	if o.pass == r.mu.pass {
+		return
+	}
+	o.pass = r.mu.pass
+	err := checkGrowth(&o.holding, o.Query(), old, new)
+	if err == nil {
+		o.Update(new)
+		err = r.chargeOrder(o, o.owned > 0)
+	}
+	if o.err = err; err != nil && r.mu.orders[o.key] == o {
+		delete(r.mu.orders, o.key) // its queries end in this pass
+	}
+}
+
+// bulkGrowth is the number of new items from which an update is bounded before it is made.
+const bulkGrowth = 1024
+
+// checkGrowth fails if an update is too large to attempt. Most results grow by a fraction of the
+// new items and are charged afterwards, but one with a pattern can grow by a large multiple.
+func checkGrowth(h *holding, query tree.Query, old, new *tree.Tree) error {
+	if h.owned > 0 || new.Len()-old.Len() < bulkGrowth {
+		return nil
+	}
+	return h.job.CheckBound(query.ResultMemory(new))
+}
+
+// notify adds the query's changes after revision since to the pending update. It wakes the
+// subscriber if the result has changed or wake is set.
+func (s *Subscriber) notify(q *watchedQuery, changed, wake bool, since uint64) {
 	causes := q.causes
 	if !changed {
 		causes.Reasons = 0 // these changes did not affect the result
 	}
 	s.pending.Causes.Add(causes)
-	if !changed && !relinked && !s.every {
+	s.countExpelled(min(s.expelled+len(causes.Expelled), 2*maxExpelled))
+	if !changed && !wake {
 		return
 	}
 	if !s.pending.woken {
@@ -239,99 +317,53 @@ func (s *Subscriber) notify(q *watchedQuery, changed, relinked bool, since uint6
 	s.WakeUp()
 }
 
+func (s *Subscriber) countExpelled(n int) {
+	s.query.expelled += n - s.expelled
+	s.expelled = n
+}
+
+// Reported records that the consumer no longer holds the automatic deletions that it has taken.
+func (r *Registry) Reported(s *Subscriber) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if q := s.query; q.err == nil {
+		s.countExpelled(len(s.pending.Causes.Expelled))
+		_ = r.chargeQuery(q, q.owned > 0) // it shrinks
+	}
+}
+
 // WakeUp wakes the subscriber. It does not block.
-func (s *Subscriber) WakeUp() {
+func (s *Subscriber) WakeUp() { signal(s.Wake) }
+
+// signal sends on a channel of capacity 1, unless a value is waiting there.
+func signal(c chan<- struct{}) {
 	select {
-	case s.Wake <- struct{}{}:
+	case c <- struct{}{}:
 	default:
-	}
-}
-
-// Subscribe subscribes to query. The first result includes everything that this node had applied before
-// the call.
-func (r *Registry) Subscribe(query tree.Query, every bool) *Subscriber {
-	key := queryKey{query.Path().String(), query.String()}
-	s := &Subscriber{every: every, Wake: make(chan struct{}, 1)}
-	for {
-		before, result := r.prepare(query, key)
-		if r.register(s, query, key, before, result) {
-			return s
-		}
-	}
-}
-
-// prepare evaluates query without holding the registry's lock. It returns nil if the query is already
-// watched.
-func (r *Registry) prepare(query tree.Query, key queryKey) (*tree.Tree, *tree.Result) {
-	r.mu.Lock()
-	_, watched := r.mu.queries[key]
-	r.mu.Unlock()
-	if watched {
-		return nil, nil
-	}
-	current := r.states.Tree()
-	return current, query.Result(current)
-}
-
-// register adds a subscriber to its query. It returns false if the query must be evaluated first.
-func (r *Registry) register(s *Subscriber, query tree.Query, key queryKey, before *tree.Tree, result *tree.Result) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	q := r.mu.queries[key]
-	switch {
-	case q == nil && result == nil:
-		return false // the query was removed after prepare
-	case len(r.mu.queries) == 0:
-		r.mu.tree = before
-	}
-	r.advanceLocked()
-	if q == nil {
-		q = &watchedQuery{query: query, key: key, last: NewLastResult(result.Next(before, r.mu.tree)), subscribers: make(map[*Subscriber]struct{})}
-		q.match = r.mu.matcher.Add(q.last.Load(), q)
-		r.mu.queries[key] = q
-	}
-	s.query = q
-	q.subscribers[s] = struct{}{}
-	r.mu.watches++
-	select {
-	case r.watchAdded <- struct{}{}:
-	default:
-	}
-	return true
-}
-
-// Unsubscribe removes a subscriber.
-func (r *Registry) Unsubscribe(s *Subscriber) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	delete(s.query.subscribers, s)
-	r.mu.watches--
-	if len(s.query.subscribers) > 0 {
-		return
-	}
-	r.mu.matcher.Remove(s.query.match)
-	if delete(r.mu.queries, s.query.key); len(r.mu.queries) == 0 {
-		r.mu.tree = nil                                 // release the old tree
-		r.mu.queries = make(map[queryKey]*watchedQuery) // release the map's capacity
 	}
 }
 
 // Take returns the subscriber's current result and the tree that it reflects, and removes and
-// returns the pending update.
-func (r *Registry) Take(s *Subscriber) (*LastResult, *tree.Tree, pendingUpdate) {
+// returns the pending update. It fails once a Watch has ended for lack of memory.
+func (r *Registry) Take(s *Subscriber) (*LastResult, *tree.Tree, pendingUpdate, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.advanceLocked() // include the writes that have already returned to the caller
+	if s.query.err == nil {
+		r.advanceLocked() // include the writes that have already returned to the caller
+	}
+	if err := s.query.err; err != nil {
+		return nil, nil, pendingUpdate{}, err
+	}
 	taken := s.pending
 	s.pending = pendingUpdate{}
 	if !taken.woken {
 		taken.UnchangedUntil = r.mu.tree.Revision()
 	}
 	result := s.query.last
-	if s.every {
+	if s.options.Every {
 		result = NewLastResult(result.Load()) // a private copy, which is not replaced in place
 	}
-	return result, r.mu.tree, taken
+	return result, r.mu.tree, taken, nil
 }
 
 // Counts returns the number of watches and of distinct queries.
@@ -339,22 +371,6 @@ func (r *Registry) Counts() (watches, queries int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.mu.watches, len(r.mu.queries)
-}
-
-// AddIndex maintains the result of an index query until remove is called.
-func (r *Registry) AddIndex(query tree.Query) (remove func()) {
-	s := r.Subscribe(query, false)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.mu.indexes = append(r.mu.indexes, s)
-	return sync.OnceFunc(func() { r.removeIndex(s) })
-}
-
-func (r *Registry) removeIndex(s *Subscriber) {
-	r.mu.Lock()
-	r.mu.indexes = slices.DeleteFunc(r.mu.indexes, func(other *Subscriber) bool { return other == s })
-	r.mu.Unlock()
-	r.Unsubscribe(s)
 }
 
 // Indexed returns the current tree and its indexes, or nil if there are no indexes.

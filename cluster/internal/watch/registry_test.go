@@ -1,11 +1,13 @@
 package watch
 
 import (
+	"context"
 	"fmt"
 	"runtime"
 	"sync"
 	"testing"
 
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/applied"
 	"example.com/gstate/cluster/internal/appliedtest"
 	"example.com/gstate/fsm"
@@ -17,7 +19,7 @@ import (
 func (h *fixture) watchEach(n int) []*Subscriber {
 	readers := make([]*Subscriber, n)
 	for i := range readers {
-		readers[i] = h.registry.Subscribe(tree.Subtree(tree.Path{"items", fmt.Sprint("item-", i)}), false)
+		readers[i] = h.subscribe(tree.Subtree(tree.Path{"items", fmt.Sprint("item-", i)}), Options{})
 	}
 	return readers
 }
@@ -27,7 +29,7 @@ func TestStoppedWatchesLeakNothing(t *testing.T) {
 	h := newFixture(t)
 	h.Set(tree.Path{"items", "item-1", "a"}, 1)
 	readers := h.watchEach(10)
-	readers = append(readers, h.registry.Subscribe(tree.Subtree(tree.Path{"items", "item-1"}), true))
+	readers = append(readers, h.subscribe(tree.Subtree(tree.Path{"items", "item-1"}), Options{Every: true}))
 	h.Set(tree.Path{"items", "item-1", "a"}, 2)
 	if !h.registry.Advance() {
 		t.Fatal("nothing is watched")
@@ -69,7 +71,7 @@ func BenchmarkJoinAndLeave(b *testing.B) {
 			h.watchEach(n)
 			query := tree.Subtree(tree.Path{"items", "another"})
 			for b.Loop() {
-				h.registry.Unsubscribe(h.registry.Subscribe(query, false))
+				h.registry.Unsubscribe(h.subscribe(query, Options{}))
 			}
 		})
 	}
@@ -89,10 +91,10 @@ func BenchmarkWake(b *testing.B) {
 				h := newFixture(b)
 				var delivered sync.WaitGroup
 				for i := range n {
-					r := h.registry.Subscribe(tree.Subtree(form.path(i)), false)
+					r := h.subscribe(tree.Subtree(form.path(i)), Options{})
 					go func() {
 						for range r.Wake {
-							result, _, _ := h.registry.Take(r)
+							result, _, _, _ := h.registry.Take(r)
 							result.Load().Value()
 							delivered.Done()
 						}
@@ -126,7 +128,7 @@ func BenchmarkIdleWatch(b *testing.B) {
 				before := heapBytes()
 				readers := make([]*Subscriber, watches)
 				for i := range readers {
-					readers[i] = h.registry.Subscribe(tree.Subtree(form.path(i)), false)
+					readers[i] = h.subscribe(tree.Subtree(form.path(i)), Options{})
 				}
 				b.ReportMetric(float64(heapBytes()-before)/watches, "bytes/watch")
 				runtime.KeepAlive(readers)
@@ -168,10 +170,23 @@ func TestHistoryBoundsMemoryOfSmallCommands(t *testing.T) {
 // fixture connects a state machine directly to a registry, without Raft.
 type fixture struct {
 	*appliedtest.Log
+	tb       testing.TB
+	account  *account.Account
 	registry *Registry
 }
 
-func newFixture(tb testing.TB) *fixture {
+func newFixture(tb testing.TB) *fixture { return newFixtureWithin(tb, 1<<30) }
+
+func newFixtureWithin(tb testing.TB, capacity int64) *fixture {
 	log := appliedtest.NewLog(tb)
-	return &fixture{log, NewRegistry(log.Applied)}
+	a := account.New(capacity, log.Applied)
+	return &fixture{log, tb, a, NewRegistry(log.Applied, a)}
+}
+
+func (h *fixture) subscribe(query tree.Query, options Options) *Subscriber {
+	s, err := h.registry.Subscribe(context.Background(), query, options)
+	if err != nil {
+		h.tb.Fatal(err)
+	}
+	return s
 }
