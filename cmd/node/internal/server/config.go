@@ -90,7 +90,7 @@ func (c *runConfig) register(cmd *cobra.Command) (settings []string) {
 		"`size` of the retained changes; a reaction that is behind can hold up to four times as much")
 	flags.BoolVar(&c.node.NoHistory, "no-history", false, "keep only recent changes in memory, and delete the stored history")
 	flags.Uint64Var(&c.node.DiskLow, "disk-low", cluster.DefaultDiskLow, "log a warning and drop history when free disk space falls below this `size`")
-	flags.Uint64Var(&c.node.DiskFull, "disk-full", cluster.DefaultDiskFull, "stop storing writes while free disk space is below this `size`")
+	flags.Uint64Var(&c.node.DiskFull, "disk-full", cluster.DefaultDiskFull, "accept only removals and coordination below this `size` of free disk space, and nothing below half of it")
 	flags.Uint64Var(&c.node.MemoryBudget, "memory-budget", 0,
 		"`size` of the memory that the node may use, such as 512MiB; the state may take a quarter (default: the least of the cgroup limit, GOMEMLIMIT, RLIMIT_DATA and RAM)")
 	flags.StringVar(&c.logLevel, "log-level", "info",
