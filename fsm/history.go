@@ -71,7 +71,7 @@ func (d *Draft) holdHistory(path tree.Path) error {
 
 // keptCursorBytes is the size of the list of cursors up to which a registration outlasts its item.
 // In a larger list, removing the item must free the memory of the registration too.
-const keptCursorBytes = 16 << 10
+const keptCursorBytes = 64 << 10
 
 // manyCursors reports whether the list of cursors exceeds keptCursorBytes.
 func (d *Draft) manyCursors() bool {

@@ -180,7 +180,7 @@ func TestRemovalFreesCursorsOnlyIfThereAreMany(t *testing.T) {
 		}
 		full := d.State().Memory()
 		d.must(removal...)
-		if s := d.State(); full < 600_000 || s.Memory() > 50_000 || len(s.Cursors()) != 1 {
+		if s := d.State(); full < 600_000 || s.Memory() > 80_000 || len(s.Cursors()) != 1 {
 			t.Errorf("%d of %d bytes and %d cursors are left", s.Memory(), full, len(s.Cursors()))
 		}
 	}
