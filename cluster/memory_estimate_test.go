@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -230,6 +231,24 @@ func TestRestoreCountsTheLeasedItemsThatItKeeps(t *testing.T) {
 		}
 		v.mustApply("a", cluster.Remove(path("permanent")), cluster.Set(path("leased"), large), cluster.Expire(path("leased"), time.Hour))
 		_, err = a.Restore(ctx, backup, nil)
+		mustBeFull(t, err)
+	})
+}
+
+func TestQuotasAndCursorsCountButCanBeSetInAFullCluster(t *testing.T) {
+	inVirtualTime(t, 3, smallC, func(t *testing.T, v *virtual) {
+		v.leadBy("a")
+		b, ctx := v.nodes["b"], within(t, time.Hour)
+		v.mustApply("b", cluster.Set(path("cursor"), 1))
+		fillMemory(t, v)
+		v.mustApply("b", cluster.HoldHistory(path("cursor")))
+		if err := b.SetQuota(ctx, path("fill"), cluster.Quota{Items: 10}); err != nil {
+			t.Error(err)
+		}
+		var err error
+		for i := 0; i < 100 && err == nil; i++ {
+			err = b.SetQuota(ctx, slices.Repeat(path(strconv.Itoa(i)), tree.MaxDepth), cluster.Quota{Items: 1})
+		}
 		mustBeFull(t, err)
 	})
 }

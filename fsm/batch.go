@@ -133,11 +133,13 @@ func (b *batch) command(data []byte, index uint64) Answer {
 	if code != CodeOK {
 		return b.answer(Answer{Code: code})
 	}
-	if !claimed.answered {
-		b.draft.session, b.draft.size = command.Header.Session, len(data)
-		*claimed = slot{answered: true, answer: b.execute(command)}
+	if claimed.answered {
+		return claimed.result()
 	}
-	return claimed.answer
+	b.draft.session, b.draft.size = command.Header.Session, len(data)
+	answer := b.execute(command)
+	*claimed = slotOf(answer)
+	return answer
 }
 
 // decode decodes a command. If the encoding alone exceeds the budget, decode reads only the header,
@@ -192,9 +194,9 @@ func (b *batch) resolve(header Header) Answer {
 		return b.answer(Answer{Code: code})
 	}
 	if !found.answered {
-		*found = slot{answered: true, answer: b.answer(Answer{Code: CodeGivenUp})}
+		*found = slotOf(b.answer(Answer{Code: CodeGivenUp}))
 	}
-	return found.answer
+	return found.result()
 }
 
 // refresh renews a session's lease.

@@ -28,7 +28,7 @@ type MemoryDelta struct {
 	Alone int64
 	// Freed is the size of the items that the transaction removes or replaces.
 	Freed int64
-	// Leases reports whether the transaction sets a lifetime, a quota or a cursor.
+	// Leases reports whether the transaction sets a lifetime.
 	//
 	// Deprecated: That no longer gives a write more room. See [State.Coordination].
 	Leases bool
@@ -133,7 +133,7 @@ func (p *growthPass) add(operations []Operation) (gross, net int64) {
 			if g, n = p.rule(o); generated {
 				n = g
 			}
-			p.leases = p.leases || g > 0
+			p.leases = p.leases || g > 0 && operationKinds[o.Kind].lifetime
 		}
 		gross, net = gross+g, net+min(n, g)
 	}

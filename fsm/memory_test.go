@@ -222,3 +222,23 @@ func TestReadingABackupStopsAtTheMemoryLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestStoredResultsAreNoLargerThanTheirCommands(t *testing.T) {
+	d := newDriver(t, KnownLevel)
+	operations := append(slices.Repeat([]Operation{deletion("a")}, MaxOperations-1), write(OpAdd, tree.IntValue(1), "n"))
+	command := func(sequence uint64) []byte { return applyCommand(Header{d.session, sequence, 1}, nil, operations) }
+	const commands = 50
+	base := liveHeap()
+	for sequence := range uint64(commands) {
+		d.send(command(sequence + 1))
+	}
+	if held, sent := liveHeap()-base, int64(commands*len(command(1))); held > sent {
+		t.Errorf("the results of %d bytes of commands take %d", sent, held)
+	}
+	for _, m := range []*Machine{d.Machine, restored(t, persist(t, d.Machine))} {
+		d.Machine = m
+		if retry, _ := d.send(command(7)); len(retry.Results) != MaxOperations || retry.Results[MaxOperations-1].Int() != 7 || retry.Revision != 7 {
+			t.Errorf("a retry got %d results at revision %d", len(retry.Results), retry.Revision)
+		}
+	}
+}

@@ -53,6 +53,29 @@ type session struct {
 type slot struct {
 	answered bool
 	answer   Answer
+	// packed replaces answer if it has many results: it is the encoded answer. As values, the results
+	// can take eight times the size of their command, and the limit on the commands in flight
+	// would not bound them well.
+	packed string
+}
+
+// unpackedResults is the most results that a slot holds as values.
+const unpackedResults = 16
+
+// slotOf returns a slot that holds a.
+func slotOf(a Answer) slot {
+	if len(a.Results) <= unpackedResults {
+		return slot{answered: true, answer: a}
+	}
+	return slot{answered: true, packed: string(appendAnswer(nil, a))}
+}
+
+// result returns the answer that s holds.
+func (s slot) result() Answer {
+	if s.packed == "" {
+		return s.answer
+	}
+	return decodeAnswer(&decoder{rest: []byte(s.packed)})
 }
 
 // sessionTable holds all sessions. Only the apply goroutine uses it; freeze
@@ -250,6 +273,9 @@ func appendSlot(dst []byte, s slot) []byte {
 	if !s.answered {
 		return dst
 	}
+	if s.packed != "" {
+		return append(dst, s.packed...)
+	}
 	return appendAnswer(dst, s.answer)
 }
 
@@ -257,7 +283,7 @@ func decodeSlot(d *decoder) slot {
 	if !d.flag() {
 		return slot{}
 	}
-	return slot{answered: true, answer: decodeAnswer(d)}
+	return slotOf(decodeAnswer(d))
 }
 
 func decodeSession(d *decoder) *session {
