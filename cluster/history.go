@@ -126,7 +126,7 @@ func (n *Node) listChanges(ctx context.Context, path tree.Path, revision uint64,
 //
 // The operation is idempotent and does not change the revision. It fails with [ErrNotFound] if the
 // item does not exist, with [ErrTooLarge] beyond [fsm.MaxCursors], and with [ErrLevel] below
-// feature level 3. Backups do not include the registration.
+// feature level 3. Backups do not include the registration, and it may end when the item is removed.
 func HoldHistory(path tree.Path) Op { return bareOp(fsm.OpHoldHistory, path) }
 
 // CompactHistory discards the history before the given revision on all members, including those
