@@ -117,7 +117,7 @@ func (o *opener) assembleOutbox() {
 // assembleHistory builds the reader of the history, and starts the store if the node has one.
 func (o *opener) assembleHistory() {
 	n := o.Node
-	n.history = history.NewReader(history.ReaderOptions{Applied: n.applied, Store: n.recorded, Peers: n.peers, Others: n.historySources})
+	n.history = history.NewReader(history.ReaderOptions{Applied: n.applied, Account: n.account, Store: n.recorded, Peers: n.peers, Others: n.historySources})
 	if n.recorded != nil {
 		// Like Raft, these can block on a hung disk, for which Close waits only so long.
 		n.tasks.GoOnRaft(n.recorded.Run)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
@@ -98,3 +99,16 @@ func (n *Node) Route(ctx context.Context, leader string, command []byte) (fsm.An
 	}
 	return result.Answers[0], nil
 }
+
+// AccountStats returns the state of the node's memory account.
+func (n *Node) AccountStats() account.Stats { return n.account.Stats() }
+
+// OccupyAccount leaves only the given bytes of the memory account free, until free is called.
+func (n *Node) OccupyAccount(left int64) (free func()) {
+	job, stats := n.account.Begin(), n.account.Stats()
+	job.Record(account.Snapshots, max(stats.Capacity-stats.Used.Total()-left, 0))
+	return job.End
+}
+
+// HistoryReserved returns what the readers of the history hold of the memory account.
+func (n *Node) HistoryReserved() int64 { return n.account.Stats().Used[account.History] }

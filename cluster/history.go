@@ -33,11 +33,13 @@ type MemoryHistory struct{ files history.Memory }
 //	old, err := node.TreeAt(ctx, revision, tree.Subtree(path))
 //
 // TreeAt takes time proportional to the revisions since, and memory proportional to what has
-// changed. Neither depends on the size of the tree. It first blocks as [Node.ReadAt] does, and
-// then while it fetches changes that this node lacks from another member.
+// changed where the queries read. Neither depends on the size of the tree. It first blocks as
+// [Node.ReadAt] does, and then while it fetches changes that this node lacks from another member, or
+// waits its turn for the node's memory; see [Node.BeginRequest].
 //
 // The error matches [ErrCompacted] if no member retains the revision; see [Config].HistoryAge.
-// Otherwise it matches the cause of ctx or [ErrClosed], or comes from the operating system.
+// Otherwise it matches the cause of ctx or [ErrClosed], or comes from the operating system. If ctx
+// ended during a wait for memory, the error also matches [ErrBusy].
 func (n *Node) TreeAt(ctx context.Context, revision uint64, queries ...tree.Query) (*tree.Tree, error) {
 	if _, err := n.ReadAt(ctx, revision); err != nil {
 		return nil, err
@@ -46,29 +48,22 @@ func (n *Node) TreeAt(ctx context.Context, revision uint64, queries ...tree.Quer
 	for _, query := range queries {
 		scope = append(scope, query.Reads(tree.New(), tree.MaxAfreshWork)...)
 	}
-	past, err := n.rewind(ctx, revision, scope)
-	if err == nil && slices.ContainsFunc(queries, func(q tree.Query) bool { return q.MayFollowLinks(past) }) {
-		past, err = n.rewind(ctx, revision, nil)
-	}
-	if err != nil {
+	ctx, session := n.history.Begin(ctx)
+	defer session.End()
+	if err := session.CheckFloor(revision); err != nil {
 		return nil, &Error{Operation: "read", Err: err}
 	}
-	return past, nil
-}
-
-// rewind returns the items within scope at a revision that this node has applied.
-func (n *Node) rewind(ctx context.Context, revision uint64, scope history.Scope) (*tree.Tree, error) {
-	if err := n.history.CheckFloor(revision); err != nil {
-		return nil, err
+	for ; ; scope = nil {
+		draft, err := session.Rewind(ctx, revision, scope, nil)
+		if err != nil {
+			return nil, &Error{Operation: "read", Err: err}
+		}
+		past := draft.Extract(revision)
+		if scope == nil || !slices.ContainsFunc(queries, func(q tree.Query) bool { return q.MayFollowLinks(past) }) {
+			return past, nil // the draft stays reserved until the job ends
+		}
+		draft.Close()
 	}
-	edit, _, err := n.history.Rewind(ctx, revision, revision, scope, scope.Includes)
-	switch {
-	case err != nil:
-		return nil, err
-	case scope == nil:
-		return edit.Tree(), nil
-	}
-	return edit.Tree().Extract(revision, scope...), nil
 }
 
 // ItemChange is one past change of an item or its descendants; see [Node.History].
@@ -93,6 +88,9 @@ func (c ItemChange) Changes() []tree.Delta { return c.after.Deltas(c.before) }
 // with the last change before the revision before, or with the last change of all if before is 0
 // or in the future. It ends without an error at the oldest retained revision.
 //
+// To list in pages, stop the iterator, and pass the last change's revision as before. Within a few
+// seconds, that costs no more than not having stopped.
+//
 // The iterator blocks and fails as [Node.TreeAt] does, except that it never fails with
 // [ErrCompacted]. After an error it ends.
 func (n *Node) History(ctx context.Context, path tree.Path, before uint64) iter.Seq2[ItemChange, error] {
@@ -109,7 +107,9 @@ func (n *Node) listChanges(ctx context.Context, path tree.Path, revision uint64,
 		return err
 	}
 	query := tree.Subtree(path)
-	return n.history.Backward(ctx, revision, history.Scope{path}, func(step history.Step) bool {
+	ctx, session := n.history.Begin(ctx)
+	defer session.End()
+	return session.Backward(ctx, revision, history.Scope{path}, func(step history.Step) bool {
 		change := ItemChange{Revision: step.Revision, Reasons: step.Reasons, before: query.Result(step.Before)}
 		change.after = change.before.Next(step.Before, step.After)
 		change.Old, _ = step.Before.Get(path)

@@ -171,7 +171,7 @@ func (o *opener) serveMirrors() {
 	n.mirrors = mirror.NewServer(mirror.ServerOptions{
 		Feed: o.feed, Account: n.account, Applied: n.applied, Logs: n.stores.Logs(), Freeze: n.applier.Freeze, SharedBytes: cfg.memoryShare(64, 1<<20, 64<<20),
 		Status: n.statusForMirrors, Heartbeat: cfg.HeartbeatTimeout, Members: n.members, Leaders: n.leaders,
-		Router: n.router, Reads: n.reads, Peers: n.peers, Log: n.log,
+		Router: n.router, Reads: n.reads, Peers: n.history.Relay(), Log: n.log,
 	})
 	n.levels.Mirrors = n.mirrors.KnownLevel
 	n.transport.ServeMirrors(transport.MirrorService{

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"time"
 
+	"example.com/gstate/cluster/internal/history"
 	"example.com/gstate/cluster/internal/watch"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
@@ -123,7 +124,8 @@ func EndWhenSlow() WatchOption {
 //
 // Resuming takes time proportional to the revisions since, but little for those that do
 // not affect the query. A node that lacks a part of the history fetches it from
-// another member, and waits while it can reach none.
+// another member, and waits while it can reach none. If many watches resume at once, they
+// wait their turn for the node's memory.
 func Since(revision uint64) WatchOption {
 	return func(o *watchOptions) { o.resume, o.since = true, revision }
 }
@@ -200,6 +202,8 @@ type watchLoop struct {
 	options    watchOptions
 	yield      func(Event, error) bool
 	subscriber *watch.Subscriber
+	// past is set if the watch reads the history.
+	past *history.Session
 	// result is the query's latest result, as of revision.
 	result   *watch.LastResult
 	revision uint64
@@ -220,6 +224,10 @@ func (w *watchLoop) run(ctx context.Context) error {
 		if _, err := w.node.applied.Await(ctx, reached); err != nil {
 			return fmt.Errorf("waiting for revision %d: %w", w.options.since, err)
 		}
+	}
+	if w.options.resume || w.options.every {
+		ctx, w.past = w.node.history.Begin(ctx)
+		defer w.past.End()
 	}
 	if err := w.subscribe(ctx); err != nil {
 		return err
@@ -258,38 +266,13 @@ func (w *watchLoop) subscribe(ctx context.Context) (err error) {
 // begin yields the initial events, up to and including the Synced one.
 func (w *watchLoop) begin(ctx context.Context) error {
 	result, current, _, err := w.node.watches.Take(w.subscriber)
-	if err != nil {
-		return err
-	}
-	first := Event{Synced: true}
-	if !w.options.resume {
-		return w.emit(first, result, current.Revision())
-	}
-	err = w.resume(ctx, current)
 	switch {
-	case errors.Is(err, ErrCompacted):
-		return w.reset(first, err)
 	case err != nil:
 		return err
+	case w.options.resume:
+		return w.resume(ctx, result, current)
 	}
-	return w.emit(first, result, current.Revision())
-}
-
-// resume starts from the result at the revision of Since. With EveryChange, it yields the changes
-// from there up to current.
-func (w *watchLoop) resume(ctx context.Context, current *tree.Tree) error {
-	replayer, err := watch.Resume(ctx, w.node.history, w.query, w.options.since, current)
-	if err != nil {
-		return err
-	}
-	if err := w.authorize(replayer.Result()); err != nil {
-		return err
-	}
-	if w.lastSent = watch.NewLastResult(replayer.Result()); !w.options.every {
-		return nil
-	}
-	w.result = watch.NewLastResult(replayer.Result())
-	return w.replay(ctx, replayer, current)
+	return w.emit(Event{Synced: true}, result, current.Revision())
 }
 
 // await waits for an update, or until a progress event is due, which it reports. Cancellation of

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/watch"
 	"example.com/gstate/tree"
 )
@@ -13,39 +14,72 @@ import (
 // time, from the node's history. It therefore sees every state of the query, even
 // within one applied batch.
 
+// resume yields the initial events of a watch with Since. latest is the result for current.
+func (w *watchLoop) resume(ctx context.Context, latest *watch.LastResult, current *tree.Tree) error {
+	synced, revision, job := Event{Synced: true}, current.Revision(), account.JobOf(ctx)
+	job.Keep(current) // the watch may wait long for its turn
+	defer job.Drop(current)
+	replayer, err := watch.Resume(ctx, w.past, w.query, w.options.since)
+	if errors.Is(err, ErrCompacted) {
+		return w.reset(synced, err)
+	} else if err != nil {
+		return err
+	}
+	defer replayer.Close()
+	if err := w.authorize(replayer.Result()); err != nil {
+		return err
+	}
+	if w.lastSent = watch.NewLastResult(replayer.Result()); !w.options.every {
+		if err := replayer.Skip(ctx, latest.Load(), current); err != nil {
+			return err
+		}
+		return replayer.Await(func() error { return w.emit(synced, latest, revision) })
+	}
+	w.result = watch.NewLastResult(replayer.Result())
+	if err := w.replay(ctx, replayer, latest, revision); errors.Is(err, ErrCompacted) {
+		return replayer.Await(func() error { return w.reset(synced, err) })
+	} else if err != nil {
+		return err
+	}
+	replayer.Close()
+	return w.emit(synced, latest, revision)
+}
+
 // each yields every change since the last call.
 func (w *watchLoop) each(ctx context.Context) error {
-	shared, current, update, err := w.node.watches.Take(w.subscriber)
+	latest, current, update, err := w.node.watches.Take(w.subscriber)
 	if err != nil {
 		return err
 	}
-	after := max(w.revision, update.UnchangedUntil)
-	if after >= current.Revision() {
+	after, revision := max(w.revision, update.UnchangedUntil), current.Revision()
+	if after >= revision {
 		w.revision = after
 		return nil
 	}
-	replayer, err := watch.Continue(ctx, w.node.history, w.result.Load(), after, current)
+	w.past.Live = true
+	replayer, err := watch.Continue(ctx, w.past, w.result.Load(), after)
 	if err == nil {
-		err = w.replay(ctx, replayer, current)
+		err = w.replay(ctx, replayer, latest, revision)
+		replayer.Close()
 	}
 	if errors.Is(err, ErrCompacted) {
 		w.unreported.Add(update.Causes)
 		return w.reset(Event{}, err)
 	}
-	// The replayed result would drift apart from the shared one, into a copy that nothing accounts for.
-	if err == nil && shared.Load().Equal(w.result.Load()) {
-		w.advance(shared, w.revision)
-	}
 	return err
 }
 
-// replay yields the changes of replayer, which end with the tree current.
-func (w *watchLoop) replay(ctx context.Context, replayer *watch.Replayer, current *tree.Tree) error {
-	err := replayer.Replay(ctx, w.change)
-	if err == nil {
-		w.revision = current.Revision()
+// replay yields the changes of replayer up to revision, at which the result is latest.
+func (w *watchLoop) replay(ctx context.Context, replayer *watch.Replayer, latest *watch.LastResult, revision uint64) error {
+	goal := watch.Goal{Revision: revision, Result: latest.Load(), Values: !w.options.onlyChanges}
+	if err := replayer.Replay(ctx, goal, w.change); err != nil {
+		return err
 	}
-	return err
+	// The replay may have skipped the last change, and ended with a result of a past tree.
+	if w.revision = revision; goal.Result.Equal(w.result.Load()) {
+		w.advance(latest, revision)
+	}
+	return nil
 }
 
 // change yields an event if a replayed change alters the result.

@@ -78,6 +78,7 @@ func (m *watchModel) watch(query tree.Query, options ...WatchOption) *modelWatch
 	if mw.watch.options.resume {
 		mw.reported = mw.watch.options.since
 	}
+	mw.ctx, mw.watch.past = m.node.history.Begin(mw.ctx)
 	if err := mw.watch.subscribe(mw.ctx); err != nil {
 		m.tb.Fatal(err)
 	}

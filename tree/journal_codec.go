@@ -75,8 +75,8 @@ func (w EncodedWrite) Decode(revision uint64) (Write, error) {
 		return Write{}, err
 	}
 	s := scanner{src: body}
-	write := Write{Revision: revision, Path: p, form: writeForm(s.byte()), existingDepth: int(int8(s.byte()))}
-	write.from, write.Value = int(min(s.uvarint(), math.MaxInt32)), s.value(0)
+	write := s.writeHeader(p)
+	write.Revision, write.Value = revision, s.value(0)
 	switch {
 	case write.form > formSplice, write.form == formSplice && write.Value.Kind() != Array:
 		s.failf("invalid form %d of a write", write.form)
@@ -86,10 +86,15 @@ func (w EncodedWrite) Decode(revision uint64) (Write, error) {
 	return write, s.err
 }
 
+// writeHeader reads what precedes the value of a write to p.
+func (s *scanner) writeHeader(p Path) Write {
+	return Write{Path: p, form: writeForm(s.byte()), existingDepth: int(int8(s.byte())), from: int(min(s.uvarint(), math.MaxInt32))}
+}
+
 // Undo reverts a write of the change with the given revision, and sets the draft's revision
 // to the one before. Undoing all writes in reverse order reproduces every earlier tree, with
-// its metadata and digest. Undoing only those for which [EncodedWrite.Overlaps] a path
-// reproduces the item at that path.
+// its metadata and digest. To reproduce one item, undo what [EncodedWrite.AppendNarrowed]
+// leaves of them.
 //
 // The draft must not keep a journal. The error wraps [ErrCorrupt], and the draft must then be
 // discarded.

@@ -126,18 +126,17 @@ func (u *undoer) root(old *record) *record {
 		u.steps.failf("the undo steps do not begin at the root")
 	}
 	u.steps.bytes(0, "key of the root")
-	return u.parent(old, false, 0)
+	return u.parent(old, "", false, 0)
 }
 
-// parent reverts old and its children, and returns its replacement. If only some writes are undone,
-// old may be missing or a leaf. Its steps are then applied to a record that is thrown away.
-func (u *undoer) parent(old *record, array bool, depth int) *record {
+// parent reverts old, the record for key, and its children, and returns its replacement. If only some
+// writes are undone, or narrowed ones, old may be missing or a leaf.
+func (u *undoer) parent(old *record, key string, array bool, depth int) *record {
 	if depth > MaxDepth {
 		u.steps.fail(errTooDeep)
 	}
 	if old == nil || old.isLeaf() {
-		u.parent(&record{owner: u.owner, children: new(children)}, array, depth)
-		return old
+		old = &record{owner: u.owner, key: key, children: new(children)}
 	}
 	r := old.own(u.owner)
 	r.children.array = array
@@ -154,11 +153,10 @@ func (u *undoer) parent(old *record, array bool, depth int) *record {
 func (u *undoer) child(c *children, step byte, depth int) {
 	switch step {
 	case undoObject, undoArray:
-		child := c.get(u.steps.key())
+		key := u.steps.key()
+		child := c.get(key)
 		before := child.totals()
-		if next := u.parent(child, step == undoArray, depth); next != nil {
-			u.put(c, before, next)
-		}
+		u.put(c, before, u.parent(child, key, step == undoArray, depth))
 	case undoRemove:
 		if child := c.get(u.steps.key()); child != nil {
 			c.add(child.totals(), totals{})

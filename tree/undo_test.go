@@ -89,20 +89,111 @@ func TestUndoReproducesEveryEarlierTree(t *testing.T) {
 	}
 }
 
-func TestUndoOfOverlappingWritesReproducesTheItem(t *testing.T) {
-	for seed := range uint64(200) {
+// narrowingPaths are above, at and below the items that randomPast writes.
+var narrowingPaths = []Path{{"a"}, {"a", "a"}, {"a", "k7"}, {"b", "0"}, {"b", "1"}, {"b", "3", "a"}, {"a", "b", "c"}, {"a", "a", "0"}, {"a", "b", "a", "b"}}
+
+// narrowed returns what is left of the writes of a change for the item at p.
+func (c pastChange) narrowed(t *testing.T, p Path) (writes []EncodedWrite) {
+	for _, write := range c.writes {
+		narrow, err := write.AppendNarrowed(nil, p)
+		if must(t, err); len(narrow) > 0 {
+			writes = append(writes, narrow)
+		}
+	}
+	return writes
+}
+
+func wantSameItem(t *testing.T, what string, got, want *Tree, p Path) {
+	t.Helper()
+	if got, want := got.Extract(0, p), want.Extract(0, p); got.Digest() != want.Digest() {
+		t.Fatalf("%s: %v is %v, want %v", what, p, got.Root().Value(), want.Root().Value())
+	}
+}
+
+func TestUndoOfNarrowedWritesReproducesTheItem(t *testing.T) {
+	replaced := 0
+	for seed := range uint64(150) {
 		changes, last := randomPast(t, seed)
-		for _, path := range []Path{{"a"}, {"a", "a"}, {"a", "k7"}, {"b", "1"}, {"a", "b", "c"}} {
-			edit := last.Edit()
+		for _, path := range narrowingPaths {
+			edit := last.Extract(last.Revision(), path).Edit()
 			for _, change := range slices.Backward(changes) {
-				for _, write := range slices.Backward(change.writes) {
-					if write.Overlaps(path) {
-						must(t, edit.Undo(write, change.revision))
+				what, empty, complete := fmt.Sprint("seed ", seed, ", before revision ", change.revision), New().Edit(), false
+				for _, write := range slices.Backward(change.narrowed(t, path)) {
+					must(t, errors.Join(edit.Undo(write, change.revision), empty.Undo(write, change.revision)))
+					complete = complete || write.Replaces(path)
+				}
+				if wantSameItem(t, what, edit.Tree(), change.before, path); complete {
+					wantSameItem(t, what+", from an empty tree", empty.Tree(), change.before, path)
+					replaced++
+				}
+			}
+		}
+	}
+	if replaced < 1000 {
+		t.Errorf("only %d changes replace an item", replaced)
+	}
+}
+
+func TestRedoOfNarrowedWritesReproducesTheItem(t *testing.T) {
+	for seed := range uint64(150) {
+		changes, _ := randomPast(t, seed)
+		for _, path := range narrowingPaths {
+			encodedFirst, decodedFirst := New().Edit(), New().Edit()
+			for _, change := range changes {
+				what := fmt.Sprint("seed ", seed, ", before revision ", change.revision)
+				wantSameItem(t, what, encodedFirst.Tree(), change.before, path)
+				wantSameItem(t, what, decodedFirst.Tree(), change.before, path)
+				for _, encoded := range change.narrowed(t, path) {
+					write, err := encoded.Decode(change.revision)
+					must(t, err)
+					encodedFirst.Redo(write)
+				}
+				for _, encoded := range change.writes {
+					write, _ := encoded.Decode(change.revision)
+					if write, affects := write.Narrow(path); affects {
+						decodedFirst.Redo(write)
 					}
 				}
-				got, want := edit.Tree().Extract(change.revision-1, path), change.before.Extract(change.revision-1, path)
-				if got.Digest() != want.Digest() {
-					t.Fatalf("seed %d: %v before revision %d is %v, want %v", seed, path, change.revision, got.Root().Value(), want.Root().Value())
+			}
+		}
+	}
+}
+
+// TestItemIsRestoredAfterASiblingRecreatedItsParent covers the replacement of a large object, which
+// records the dropped children as one step.
+func TestItemIsRestoredAfterASiblingRecreatedItsParent(t *testing.T) {
+	edit, item := New().Edit(), Path{"a", "b", "c"}
+	for i := range 200 {
+		must(t, edit.Set(Path{"a", fmt.Sprint(i)}, IntValue(1)))
+	}
+	must(t, edit.Set(item, IntValue(2)))
+	before := edit.Tree()
+	edit.KeepJournal()
+	must(t, errors.Join(edit.Replace(Path{"a"}, ObjectValue(nil)), edit.Set(Path{"a", "b", "sibling"}, IntValue(3))))
+	undone, change := edit.Tree().Edit(), pastChange{}
+	for _, write := range edit.Journal() {
+		encoded, _ := AppendWrite(nil, write, math.MaxInt)
+		change.writes = append(change.writes, encoded)
+	}
+	for _, write := range slices.Backward(change.narrowed(t, item)) {
+		must(t, undone.Undo(write, 2))
+	}
+	wantSameItem(t, "undone", undone.Tree(), before, item)
+}
+
+func TestDiffValuesEqualsTheDeltasOfASubtree(t *testing.T) {
+	for seed := range uint64(50) {
+		changes, last := randomPast(t, seed)
+		for _, change := range changes {
+			for _, path := range append(narrowingPaths[:4:4], nil) {
+				old, _ := change.before.Get(path)
+				now, _ := last.Get(path)
+				same := func(c Change, d Delta) bool {
+					return c.Path.Equal(d.Path) && c.Old.Exists() == d.Was && c.New.Exists() == d.Is && c.Old.Value().Equal(d.Old) && c.New.Value().Equal(d.New)
+				}
+				got, want := slices.Collect(DiffValues(old, now, path)), Subtree(path).Result(last).Deltas(Subtree(path).Result(change.before))
+				if !slices.EqualFunc(got, want, same) {
+					t.Fatalf("seed %d, revision %d, %v: got %v, want %v", seed, change.revision, path, got, want)
 				}
 			}
 		}
@@ -149,7 +240,12 @@ func FuzzEncodedWrite(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		write := EncodedWrite(data)
-		write.Overlaps(Path{"a", "b"})
+		if narrow, err := write.AppendNarrowed(nil, Path{"a", "b"}); err == nil && len(data)%2 == 0 && len(narrow) > 0 {
+			write = narrow
+		}
+		write.Replaces(Path{"a", "b"})
+		write.DecodeMemory()
+		last.Edit().UndoMemory(write)
 		decoded, err := write.Decode(100)
 		if err == nil {
 			last.Edit().Redo(decoded)

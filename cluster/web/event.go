@@ -107,7 +107,9 @@ func (t *eventEncoder) includesResult(e cluster.Event) bool {
 
 // isOnlySynced reports whether e only signals that a resumed watch has caught up.
 func isOnlySynced(e cluster.Event) bool {
-	return e.Synced && !e.Reset && len(e.Changes()) == 0
+	current, previous := e.Results()
+	// Equal stops at the first difference, whereas Changes builds them all.
+	return e.Synced && !e.Reset && (previous == nil || current.Equal(previous) && len(e.Changes()) == 0)
 }
 
 // expiriesOf returns e.Expelled in its JSON form.

@@ -158,7 +158,6 @@ func Handler(node Node, cfg Config) http.Handler {
 		cfg:       cfg,
 		watches:   make(chan struct{}, cfg.MaxWatches),
 		framing:   make(semaphore, max(runtime.GOMAXPROCS(0)/2, 1)),
-		pastReads: make(semaphore, maxPastReads),
 		gate:      intake.NewGate(node),
 		restoring: make(chan struct{}, 1),
 
@@ -174,8 +173,6 @@ type handler struct {
 	watches chan struct{}
 	// framing limits the concurrent encoding of large events to half of the CPUs.
 	framing semaphore
-	// pastReads bounds the memory of the requests that read the history.
-	pastReads semaphore
 	// gate charges the requests to the node's memory account.
 	gate *intake.Gate
 	// restoring holds a token during a restore, which a second one would supersede.
@@ -198,8 +195,6 @@ type call struct {
 	rights Rights
 	// memory is what the request holds of the node's memory.
 	memory *intake.Request
-	// readsPast reports that the request holds a token of handler.pastReads.
-	readsPast bool
 }
 
 // ServeHTTP implements http.Handler.
@@ -249,7 +244,6 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	late := fmt.Errorf("request timed out after %v: %w", c.timeout, context.DeadlineExceeded)
 	ctx, cancel := context.WithTimeoutCause(c.r.Context(), c.timeout, late)
 	defer cancel()
-	defer h.endPastRead(c)
 	if (c.head || r.Method == http.MethodGet) && !endpoint.tagged {
 		return h.serveUntagged(ctx, c, endpoint)
 	}

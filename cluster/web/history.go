@@ -5,11 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/tree"
 )
 
 // Limits of a page of history, in bytes of JSON.
@@ -19,6 +20,8 @@ const (
 	maxHistoryPageBytes   = 1 << 20  // the page ends with the revision that exceeds this
 	// changeOverheadBytes covers the field names and punctuation of one difference.
 	changeOverheadBytes = len(`{"path":"","old":,"new":},`)
+	// pageGrowth is the memory of a page and its encoding, as a multiple of that size.
+	pageGrowth = 6
 )
 
 // history serves one page of an item's changes, newest first. As in a get, links are not followed,
@@ -38,12 +41,15 @@ func (h *handler) history(ctx context.Context, c *call) error {
 	if _, err := h.read(ctx, c.options); err != nil {
 		return err
 	}
-	node, err := h.admitPastRead(ctx, c)
+	node, err := h.keeper()
 	if err != nil {
 		return err
 	}
-	page, size := api.History{Changes: []api.ItemChange{}}, 0
+	page, size, reserved := api.History{Changes: []api.ItemChange{}}, 0, 0
 	for change, err := range node.History(ctx, path, c.before) {
+		if more := size*pageGrowth - reserved; err == nil && more >= account.SmallJob {
+			err, reserved = account.JobOf(ctx).Reserve(ctx, account.History, int64(more)), reserved+more
+		}
 		if len(page.Changes) > 0 && errors.Is(err, context.DeadlineExceeded) {
 			// The search for an older change can be long, and must not withhold the newer ones.
 			page.Next = page.Changes[len(page.Changes)-1].Revision
@@ -51,7 +57,7 @@ func (h *handler) history(ctx context.Context, c *call) error {
 		} else if err != nil {
 			return err
 		}
-		entry, bytes := itemChangeOf(change)
+		entry, bytes := itemChangeOf(path, change)
 		page.Changes = append(page.Changes, entry)
 		if size += bytes; len(page.Changes) == c.limit || size > maxHistoryPageBytes {
 			page.Next = change.Revision
@@ -66,14 +72,18 @@ func (h *handler) history(ctx context.Context, c *call) error {
 }
 
 // itemChangeOf returns the JSON form of a change, and its approximate size.
-func itemChangeOf(change cluster.ItemChange) (entry api.ItemChange, size int) {
+func itemChangeOf(item tree.Path, change cluster.ItemChange) (entry api.ItemChange, size int) {
 	entry = api.ItemChange{Revision: change.Revision, Reasons: append([]string{}, change.Reasons.List()...), Changes: []api.Change{}}
-	for _, delta := range change.Changes() {
+	for delta := range tree.DiffValues(change.Old, change.New, item) {
+		if size+changeOverheadBytes >= maxHistoryChangeBytes {
+			entry.Omitted++
+			continue
+		}
 		path := delta.Path.String()
 		overhead := changeOverheadBytes + len(path)
 		left := maxHistoryChangeBytes - size - overhead
-		before, beforeFits := jsonWithin(delta.Old, delta.Was, left)
-		after, afterFits := jsonWithin(delta.New, delta.Is, left-len(before))
+		before, beforeFits := jsonWithin(delta.Old, left)
+		after, afterFits := jsonWithin(delta.New, left-len(before))
 		if !beforeFits || !afterFits {
 			entry.Omitted++
 			continue
@@ -81,22 +91,22 @@ func itemChangeOf(change cluster.ItemChange) (entry api.ItemChange, size int) {
 		entry.Changes = append(entry.Changes, api.Change{Path: path, Old: before, New: after})
 		size += overhead + len(before) + len(after)
 	}
-	before, beforeFits := jsonWithin(change.Old, change.Old.Exists(), maxHistoryValueBytes)
-	after, afterFits := jsonWithin(change.New, change.New.Exists(), maxHistoryValueBytes)
+	before, beforeFits := jsonWithin(change.Old, maxHistoryValueBytes)
+	after, afterFits := jsonWithin(change.New, maxHistoryValueBytes)
 	if entry.Large = !beforeFits || !afterFits; !entry.Large {
 		entry.Old, entry.New = before, after
 	}
 	return entry, size + len(entry.Old) + len(entry.New)
 }
 
-// jsonWithin returns the JSON of v, unless it has more than limit bytes. A value that does not
+// jsonWithin returns the JSON of an item, unless it has more than limit bytes. An item that does not
 // exist has no JSON, and fits.
-func jsonWithin(v io.WriterTo, exists bool, limit int) (text json.RawMessage, ok bool) {
-	if !exists {
-		return nil, true
+func jsonWithin(item tree.Item, limit int) (text json.RawMessage, ok bool) {
+	if !item.Exists() || limit <= 0 {
+		return nil, !item.Exists()
 	}
 	size := measure{ctx: context.Background(), limit: limit, keep: limit}
-	if _, err := v.WriteTo(&size); err != nil {
+	if _, err := item.WriteTo(&size); err != nil {
 		return nil, false
 	}
 	return size.kept, true

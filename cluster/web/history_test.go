@@ -170,30 +170,20 @@ func (s stalledHistory) History(ctx context.Context, path tree.Path, before uint
 	}
 }
 
-func TestConcurrentPastReadsAreLimited(t *testing.T) {
+func TestStalledPastReadsTimeOutAndDelayNoOthers(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		handler := web.Handler(stalledHistory{node.(*cluster.Node)}, web.Config{})
 		var running sync.WaitGroup
-		start := func(request string) {
-			for range 4 {
-				running.Go(func() { exchange{name: request, request: request, status: 504, code: "timeout"}.check(t, handler) })
-			}
-			synctest.Wait()
+		for _, request := range slices.Repeat([]string{"GET /v1/state/?rev=99", "GET /v1/state/?rev=1"}, 8) {
+			running.Go(func() { exchange{name: request, request: request, status: 504, code: "timeout"}.check(t, handler) })
 		}
+		synctest.Wait()
 		// A page that times out still has the changes that were found.
-		partial := exchange{
+		exchange{
 			request: "GET /v1/history?path=none&timeout=1s", status: 200,
 			want: `{"changes":[{"revision":3,"reasons":["write"],"new":null,"changes":[{"path":"none","new":null}]}],"next":3,"oldest":0}`,
-		}
-		start("GET /v1/state/?rev=99")
-		partial.check(t, handler)
-		start("GET /v1/state/?rev=1")
-		for _, request := range []string{"GET /v1/state/?rev=1&timeout=1s", partial.request} {
-			exchange{name: request, request: request, status: 429, code: "busy"}.check(t, handler)
-		}
-		exchange{request: "GET /v1/state/none", status: 200, want: `{"revision":3,"value":null,"modified":3,"version":1}`}.check(t, handler)
+		}.check(t, handler)
 		running.Wait()
-		partial.check(t, handler)
 	})
 }
 

@@ -2,7 +2,6 @@ package web
 
 import (
 	"context"
-	"fmt"
 	"iter"
 
 	"example.com/gstate/cluster"
@@ -17,10 +16,6 @@ type historyKeeper interface {
 }
 
 var _ historyKeeper = (*cluster.Node)(nil)
-
-// maxPastReads limits the requests that read the past at one time. Each holds its own copy of the
-// items that have changed since, whereas reads of the present share one tree.
-const maxPastReads = 4
 
 // keeper returns the node's history methods, or an error if the node has none.
 func (h *handler) keeper() (historyKeeper, error) {
@@ -41,30 +36,9 @@ func (h *handler) readFor(ctx context.Context, c *call, query tree.Query) (*tree
 	if err != nil || !c.exact || t.Revision() == c.revision {
 		return t, err
 	}
-	node, err := h.admitPastRead(ctx, c)
-	if err != nil {
-		return nil, err
-	}
-	return node.TreeAt(ctx, c.revision, query)
-}
-
-// admitPastRead waits for a token, which the request holds until it has sent its response. The
-// caller first waits for the node to catch up, so that a future revision occupies no token.
-func (h *handler) admitPastRead(ctx context.Context, c *call) (historyKeeper, error) {
 	node, err := h.keeper()
 	if err != nil {
 		return nil, err
 	}
-	if err := h.pastReads.acquire(ctx); err != nil {
-		return nil, fmt.Errorf("%w: %d other requests are reading the history: %v", cluster.ErrBusy, maxPastReads, err)
-	}
-	c.readsPast = true
-	return node, nil
-}
-
-// endPastRead releases the request's token, if it has one.
-func (h *handler) endPastRead(c *call) {
-	if c.readsPast {
-		h.pastReads.release()
-	}
+	return node.TreeAt(ctx, c.revision, query)
 }

@@ -47,12 +47,15 @@ type history struct {
 
 func (h *history) limit() int { return cmp.Or(h.maxBytes, HistoryBytes) }
 
-// Segment is a tree and a run of consecutive changes applied to it.
+// Segment is a run of consecutive changes, with the trees before and after them.
 type Segment struct {
-	Before  *tree.Tree
-	Changes []fsm.Change
-	bytes   int
+	Before, After *tree.Tree
+	Changes       []fsm.Change
+	bytes         int
 }
+
+// Bytes estimates the memory that the segment retains.
+func (s Segment) Bytes() int { return s.bytes }
 
 // memoryOf estimates the memory that the changes retain.
 func memoryOf(changes []fsm.Change) int {
@@ -73,7 +76,7 @@ func (h *history) add(state fsm.State, bytes int) {
 			h.barrier = state.Tree.Revision()
 		}
 	case len(state.Changes) > 0:
-		h.segments = append(h.segments, Segment{h.tree, state.Changes, bytes})
+		h.segments = append(h.segments, Segment{h.tree, state.Tree, state.Changes, bytes})
 		h.changes += len(state.Changes)
 		h.bytes, h.tree = h.bytes+bytes, state.Tree
 		for h.shouldMerge() {
@@ -99,7 +102,7 @@ func (h *history) merge() {
 	}
 	before, old := &h.segments[i-1], h.segments[i]
 	before.Changes = append(before.Changes, old.Changes...) // safe: readers hold shorter slices
-	before.bytes += old.bytes
+	before.After, before.bytes = old.After, before.bytes+old.bytes
 	h.segments = slices.Delete(h.segments, i, i+1)
 }
 

@@ -4,7 +4,6 @@ package applied
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -90,11 +89,11 @@ func (p *Publisher) OldestRevision() uint64 {
 	return p.mu.history.oldest().Revision()
 }
 
-// Recent returns the tree at OldestRevision, and segments with all changes since.
-func (p *Publisher) Recent() (oldest *tree.Tree, segments []Segment) {
+// OldestTree returns the tree at OldestRevision.
+func (p *Publisher) OldestTree() *tree.Tree {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.mu.history.oldest(), slices.Clone(p.mu.history.segments)
+	return p.mu.history.oldest()
 }
 
 // Floor returns the revision before which no node serves the history, because it was compacted or

@@ -19,48 +19,102 @@ type Step struct {
 
 // Backward calls yield with the changes within scope up to revision, newest first, until that
 // returns false. It ends with a *CompactedError unless the history reaches back to revision 0.
-func (r *Reader) Backward(ctx context.Context, revision uint64, scope Scope, yield func(Step) bool) error {
-	oldest, recent := r.Applied.Recent()
-	for _, segment := range slices.Backward(recent) {
-		for _, step := range slices.Backward(recentSteps(segment, revision, scope)) {
-			if err := r.CheckFloor(step.Revision - 1); err != nil || !yield(step) {
+// Continuing soon after the last step, with another call, costs no more than not having stopped.
+func (s *Session) Backward(ctx context.Context, revision uint64, scope Scope, yield func(Step) bool) error {
+	d := s.newDraft(scope)
+	defer d.Close()
+	emit := func(step Step) (more bool, err error) {
+		if err = s.CheckFloor(step.Revision - 1); err == nil {
+			d.Await(func() { more = yield(step) })
+		}
+		return more, err
+	}
+	for revision = min(revision, s.Applied.Tree().Revision()); revision > 0; {
+		_, recent, _ := s.Applied.Since(revision - 1)
+		if len(recent) == 0 {
+			d.Close()
+			return d.storedSteps(ctx, revision, emit)
+		}
+		segment := recent[0]
+		steps, err := d.recentSteps(ctx, segment, revision)
+		if err != nil {
+			return err
+		}
+		revision = segment.Before.Revision()
+		for _, step := range slices.Backward(steps) {
+			if more, err := emit(step); !more {
 				return err
 			}
 		}
 	}
-	revision = min(revision, oldest.Revision())
-	edit, err := r.undoTo(ctx, oldest, revision, scope)
-	for err == nil && revision > 0 {
-		var p page
-		p, err = r.read(ctx, revision, scope)
+	return nil
+}
+
+// storedSteps implements Backward for the changes that are not in memory.
+func (d *Draft) storedSteps(ctx context.Context, revision uint64, emit func(Step) (bool, error)) error {
+	if err := d.undoTo(ctx, revision); err != nil {
+		return err
+	}
+	var last Step
+	defer func() {
+		if last.Revision > 1 {
+			d.session.bookmarks.keep(d.session.Account, d.share(last.Before, 0))
+		}
+	}()
+	for w := window(0); revision > 0; {
+		p, err := d.read(ctx, revision, revision-w.next(revision), revision)
+		if err != nil {
+			return err
+		}
 		for _, change := range slices.Backward(p.changes) {
-			if change.revision > revision {
-				continue
+			after := d.Tree()
+			if err := cmp.Or(context.Cause(ctx), d.undo(ctx, change)); err != nil {
+				return err
 			}
-			after := edit.Tree()
-			err := cmp.Or(r.CheckFloor(change.revision-1), change.undo(edit, scope))
-			if err != nil || !yield(Step{change.revision, change.reasons(), edit.Tree(), after}) {
+			last = Step{Revision: change.revision, Before: d.Tree()}
+			if more, err := emit(Step{change.revision, change.reasons(), last.Before, after}); !more {
 				return err
 			}
 		}
 		revision = p.after
 	}
-	return err
+	last = Step{}
+	return nil
 }
 
-// recentSteps returns the changes of a segment in memory that are within scope, up to revision.
-func recentSteps(segment applied.Segment, revision uint64, scope Scope) (steps []Step) {
-	edit := segment.Before.Edit()
+// recentSteps returns the changes of a segment in memory that are within the scope, up to revision.
+// They stay reserved until the next call.
+func (d *Draft) recentSteps(ctx context.Context, segment applied.Segment, revision uint64) (steps []Step, err error) {
+	d.Adopt(segment.Before)
+	d.memory.Shrink(0)
+	var before *tree.Tree
+	var bytes int64 // of all trees, which the steps retain
 	for change := range applied.ChangesUpTo([]applied.Segment{segment}, revision) {
-		before := edit.Tree()
-		for _, write := range change.Writes {
-			if scope.Includes(write) {
-				edit.Redo(write)
-			}
+		if !slices.ContainsFunc(change.Writes, func(w tree.Write) bool { return d.scope.overlaps(w.Path) }) {
+			continue
 		}
-		if after := edit.Tree(); after != before {
-			steps = append(steps, Step{change.Revision, change.Reasons, before, after})
+		if before == nil {
+			d.start(segment.Before)
+			before = d.edit.Tree()
+		}
+		after := segment.After
+		if change.Revision < after.Revision() {
+			for _, write := range change.Writes {
+				for _, p := range d.scope {
+					if narrowed, affects := write.Narrow(p); affects {
+						bytes += d.edit.RedoMemory(narrowed)
+						if err := d.memory.Grow(ctx, bytes); err != nil {
+							return nil, err
+						}
+						d.edit.Redo(narrowed)
+					}
+				}
+			}
+			after = d.edit.Tree()
+		}
+		if after != before {
+			steps, before = append(steps, Step{change.Revision, change.Reasons, before, after}), after
 		}
 	}
-	return steps
+	return steps, nil
 }

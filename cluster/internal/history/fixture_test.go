@@ -129,22 +129,27 @@ func (s *source) write(changes int) {
 
 func (s *source) revision() uint64 { return uint64(len(s.states) - 1) }
 
-func (n *node) treeAt(revision uint64) (*tree.Tree, error) {
-	edit, _, err := n.Rewind(n.t.Context(), revision, revision, nil, nil)
+func (n *node) treeAt(revision uint64, scope ...tree.Path) (*tree.Tree, error) {
+	ctx, session := n.Begin(n.t.Context())
+	defer session.End()
+	draft, err := session.Rewind(ctx, revision, scope, nil)
 	if err != nil {
 		return nil, err
 	}
-	return edit.Tree(), nil
+	return draft.Extract(revision), nil
 }
 
 // has checks that the node can rewind to revision, and replay from there to the present.
 func (n *node) has(s *source, revision uint64) {
 	n.t.Helper()
-	edit, changes, err := n.Rewind(n.t.Context(), revision, s.revision(), nil, nil)
-	if err != nil || edit.Tree().Digest() != s.states[revision].Tree.Digest() {
+	ctx, session := n.Begin(n.t.Context())
+	defer session.End()
+	draft, err := session.Rewind(ctx, revision, nil, nil)
+	if err != nil || draft.Tree().Digest() != s.states[revision].Tree.Digest() {
 		n.t.Fatalf("revision %d of %d is wrong or missing: %v", revision, s.revision(), err)
 	}
-	for change, err := range changes {
+	edit := draft.Tree().Edit()
+	for change, err := range draft.Changes(ctx, revision, s.revision()) {
 		if revision++; err != nil || change.Revision != revision {
 			n.t.Fatalf("got revision %d, want %d: %v", change.Revision, revision, err)
 		}

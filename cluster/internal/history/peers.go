@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/transport"
@@ -17,7 +18,9 @@ import (
 
 const (
 	// chunkBytes limits one response. Only a segment with a very large change needs several.
-	chunkBytes = 4 << 20
+	chunkBytes = bufferBytes
+	// smallChunkBytes replaces it while memory is short. It costs no more than a connection.
+	smallChunkBytes = account.SmallJob / 2
 	// chunkTimeout allows for a slow link.
 	chunkTimeout = 30 * time.Second
 	// repairPause separates the segments that repair reads or fetches, which limits it to
@@ -34,12 +37,43 @@ func (r *Reader) Serve(_ context.Context, _ string, body []byte) ([]byte, error)
 	if r.Applied.Tree().Revision() < revision {
 		return nil, fmt.Errorf("this member has not applied revision %d yet", revision)
 	}
-	data, total, found, err := r.Store.chunk(revision, int64(min(offset, maxSegmentBytes)), int64(min(size, chunkBytes)))
+	job := r.Account.Begin()
+	defer job.End()
+	data, total, found, err := r.Store.chunk(revision, int64(min(offset, maxSegmentBytes)), reserveChunk(job, size))
 	found = found && revision > r.Applied.Floor()
 	if !found {
 		data = nil
 	}
 	return append(peer.EncodeNumbers(peer.Flag(found), r.Oldest(), uint64(total)), data...), err
+}
+
+// Relay returns the caller with which a member passes on the requests of its mirrors. It reserves
+// the responses to peer.KindHistory.
+func (r *Reader) Relay() peer.Caller { return relay{r} }
+
+type relay struct{ *Reader }
+
+func (r relay) Call(ctx context.Context, id string, kind transport.Kind, body []byte) ([]byte, error) {
+	if kind != peer.KindHistory {
+		return r.Peers.Call(ctx, id, kind, body)
+	}
+	var revision, offset, size uint64
+	if err := peer.DecodeNumbers(body, &revision, &offset, &size); err != nil {
+		return nil, err
+	}
+	job := r.Account.Begin()
+	defer job.End()
+	return r.Peers.Call(ctx, id, peer.KindHistory, peer.EncodeNumbers(revision, offset, uint64(reserveChunk(job, size))))
+}
+
+// reserveChunk returns how much of the requested size to send. It never waits for memory, which two
+// nodes that fetch from each other could do forever. Every release accepts a short chunk.
+func reserveChunk(job *account.Job, requested uint64) int64 {
+	size := int64(min(requested, chunkBytes))
+	if size > smallChunkBytes && !job.TryReserve(account.History, 2*size) { // the chunk, and its copy in the response
+		return smallChunkBytes
+	}
+	return size
 }
 
 // reply is a response to peer.KindHistory.
@@ -74,10 +108,14 @@ type search struct {
 	oldest uint64
 }
 
-var errLacking = errors.New("the member does not have the change")
+var (
+	errLacking = errors.New("the member does not have the change")
+	errChanged = errors.New("the member's segment has changed between two chunks")
+)
 
 // searchPeers asks all other members for the segment with a change, and loads it from the first that has it.
-func (r *Reader) searchPeers(ctx context.Context, revision uint64) search {
+// It reserves the segment in memory.
+func (r *Reader) searchPeers(ctx context.Context, revision uint64, memory *Reservation) search {
 	result := search{oldest: math.MaxUint64}
 	for members := r.Others(); len(members) > 0; {
 		id, lacking, oldest := r.probe(ctx, members, revision)
@@ -85,10 +123,13 @@ func (r *Reader) searchPeers(ctx context.Context, revision uint64) search {
 			result.lacking, result.silent = result.lacking+lacking, result.silent+len(members)-lacking
 			break
 		}
-		seg, err := r.download(ctx, id, revision)
+		seg, err := r.download(ctx, id, revision, memory)
+		memory.Shrink(int64(cap(seg.body)))
 		switch {
 		case err == nil:
 			return search{segment: seg, found: true}
+		case errors.Is(err, errChanged):
+			continue
 		case errors.Is(err, errLacking), errors.Is(err, tree.ErrCorrupt):
 			result.lacking++
 		default:
@@ -121,25 +162,35 @@ func (r *Reader) probe(ctx context.Context, members []string, revision uint64) (
 }
 
 // download loads and verifies a member's segment.
-func (r *Reader) download(ctx context.Context, id string, revision uint64) (segment, error) {
+func (r *Reader) download(ctx context.Context, id string, revision uint64, memory *Reservation) (segment, error) {
 	var content []byte
-	for {
+	for total := int64(0); total == 0 || int64(len(content)) < total; {
+		if err := memory.Grow(ctx, total+chunkBytes); err != nil {
+			return segment{}, err
+		}
 		timed, cancel := context.WithTimeout(ctx, chunkTimeout)
 		got, err := r.ask(timed, id, revision, len(content), chunkBytes)
 		cancel()
 		switch {
 		case err != nil:
 			return segment{}, err
-		case !got.found || len(got.data) == 0 || got.total > maxSegmentBytes:
+		case !got.found || len(got.data) == 0 || got.total == 0 || got.total > maxSegmentBytes:
 			return segment{}, errLacking
+		case total > 0 && total != int64(got.total):
+			return segment{}, errChanged
 		}
-		if content = append(content, got.data...); uint64(len(content)) >= got.total {
+		if total = int64(got.total); content == nil && int64(len(got.data)) >= total {
+			content = got.data
 			break
 		}
+		if err := memory.Grow(ctx, total+chunkBytes); err != nil {
+			return segment{}, err
+		}
+		content = append(slices.Grow(content, int(total)-len(content)), got.data...)
 	}
 	seg, err := decodeSegment(content)
 	if err == nil && !seg.has(revision) {
-		err = errLacking
+		return segment{}, errLacking
 	}
 	return seg, err
 }
@@ -150,11 +201,12 @@ const patienceRounds = 3
 // fetch returns the segment with a change from another member, or a *CompactedError. If some
 // members do not respond, it waits a while for them. If none does, this node may be the one that is
 // cut off, so it waits until ctx is done.
-func (r *Reader) fetch(ctx context.Context, revision uint64) (segment, error) {
+func (s *Session) fetch(ctx context.Context, revision uint64, memory *Reservation) (segment, error) {
+	r := s.Reader
 	ctx, cancel := r.Peers.Tasks.Bind(ctx)
 	defer cancel()
 	for began := time.Now(); ; lifecycle.Sleep(ctx, r.Peers.Timeout/10) {
-		result := r.searchPeers(ctx, revision)
+		result := r.searchPeers(ctx, revision, memory)
 		switch {
 		case result.found:
 			return result.segment, nil
@@ -164,6 +216,7 @@ func (r *Reader) fetch(ctx context.Context, revision uint64) (segment, error) {
 			result.lacking > 0 && time.Since(began) >= patienceRounds*r.Peers.Timeout:
 			return segment{}, &CompactedError{Revision: revision - 1, Oldest: max(revision, min(result.oldest, r.Oldest()))}
 		}
+		s.job.Forfeit() // a partition may last
 	}
 }
 
@@ -172,7 +225,9 @@ func (r *Reader) fetch(ctx context.Context, revision uint64) (segment, error) {
 // lost when all members are replaced.
 func (r *Reader) Repair(ctx context.Context) {
 	for after, more := uint64(0), true; more && ctx.Err() == nil; lifecycle.Sleep(ctx, repairPause) {
-		after, more = r.Store.verify(after)
+		if after, more = r.Store.nextFile(after); more {
+			r.verify(ctx, after)
+		}
 	}
 	for ctx.Err() == nil {
 		if r.fillGap(ctx) {
@@ -183,13 +238,24 @@ func (r *Reader) Repair(ctx context.Context) {
 	}
 }
 
+// verify reads the file that has a change, which removes the file if it is damaged.
+func (r *Reader) verify(ctx context.Context, revision uint64) {
+	ctx, s := r.Begin(ctx)
+	defer s.End()
+	memory := s.NewReservation()
+	_, _, _ = s.load(ctx, revision, &memory) // the next reader gets an error of the environment too
+}
+
 // fillGap fetches the segment before the store's oldest revision, and reports whether it got one.
 func (r *Reader) fillGap(ctx context.Context) bool {
 	stats := r.Store.Stats()
 	if stats.Oldest <= max(stats.Floor, r.Applied.Floor()) || r.Applied.IsBehind() {
 		return false
 	}
-	result := r.searchPeers(ctx, stats.Oldest)
+	ctx, s := r.Begin(ctx)
+	defer s.End()
+	memory := s.NewReservation()
+	result := r.searchPeers(ctx, stats.Oldest, &memory)
 	if !result.found && result.silent == 0 {
 		r.Store.giveUp(stats.Oldest)
 	}

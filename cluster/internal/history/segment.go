@@ -178,31 +178,29 @@ func (c storedChange) malformed() error {
 	return fmt.Errorf("%w: malformed change at revision %d of the history", tree.ErrCorrupt, c.revision)
 }
 
-// undo reverts the writes within scope.
-func (c storedChange) undo(edit *tree.Edit, scope Scope) error {
-	writes, _, err := c.split(nil)
-	for i := len(writes) - 1; i >= 0 && err == nil; i-- {
-		if scope.overlaps(writes[i]) {
-			err = edit.Undo(writes[i], c.revision)
-		}
-	}
-	return err
-}
-
 // reasons may be called only after split has succeeded.
 func (c storedChange) reasons() fsm.Reasons { return fsm.Reasons(c.data[0]) }
 
-// decode returns the change with only the writes within scope.
-func (c storedChange) decode(scope Scope) (fsm.Change, error) {
+// decodedMemory estimates the memory of the result of decode.
+func (c storedChange) decodedMemory() (bytes int64) {
+	// An automatic removal has at least 4 bytes, and each of its keys at least 2.
+	const expelledGrowth = 16
+	var few [4]tree.EncodedWrite
+	writes, expelled, _ := c.split(few[:0])
+	for _, write := range writes {
+		bytes += write.DecodeMemory()
+	}
+	return bytes + int64(len(expelled))*expelledGrowth
+}
+
+// decode returns the change, which shares no memory with c.
+func (c storedChange) decode() (fsm.Change, error) {
 	writes, expelled, err := c.split(nil)
 	if err != nil {
 		return fsm.Change{}, err
 	}
-	change := fsm.Change{Revision: c.revision, Reasons: c.reasons()}
+	change := fsm.Change{Revision: c.revision, Reasons: c.reasons(), Writes: make([]tree.Write, 0, len(writes))}
 	for _, encoded := range writes {
-		if !scope.overlaps(encoded) {
-			continue
-		}
 		write, err := encoded.Decode(c.revision)
 		if err != nil {
 			return fsm.Change{}, err

@@ -205,6 +205,21 @@ func (s *Store) locate(revision uint64) (f file, open segment, found bool) {
 	return file{}, s.mu.open, s.mu.open.has(revision)
 }
 
+// size returns the encoded size of the segment that has a change.
+func (s *Store) size(revision uint64) (bytes int64, found bool) {
+	if s == nil {
+		return 0, false
+	}
+	f, open, found := s.locate(revision)
+	switch {
+	case !found:
+		return 0, false
+	case f.last == 0:
+		return int64(headerBytes + len(open.body) + checksumBytes), true
+	}
+	return min(f.size, maxSegmentBytes), true
+}
+
 // load returns the segment that has a change, possibly in buffer. A damaged file is removed and counts
 // as not found. The error is about the environment, and says nothing about the history.
 func (s *Store) load(revision uint64, buffer []byte) (seg segment, found bool, err error) {
@@ -241,9 +256,14 @@ func (s *Store) chunk(revision uint64, offset, size int64) (data []byte, total i
 	switch {
 	case !found || size == 0:
 		return nil, 0, found, nil
-	case f.last == 0:
+	case f.last == 0 && size >= int64(headerBytes+len(open.body)+checksumBytes):
 		content := open.encode()
 		return chunkOf(content, offset, size), int64(len(content)), true, nil
+	case f.last == 0: // the open segment would change between its chunks
+		s.mu.Lock()
+		s.seal()
+		s.unlock()
+		return s.chunk(revision, offset, size)
 	}
 	data, err = s.opt.Files.Read(f.name(), offset, make([]byte, min(size, max(f.size-offset, 0))))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -289,16 +309,12 @@ func (s *Store) Sync() {
 	}
 }
 
-// verify reads the first file that ends after the given revision, which removes it if it is
-// damaged. It returns the file's last revision, or false if there is no such file.
-func (s *Store) verify(after uint64) (last uint64, ok bool) {
+// nextFile returns the last revision of the first file that ends after the given one, or false.
+func (s *Store) nextFile(after uint64) (last uint64, ok bool) {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	if i := s.search(after + 1); i < len(s.mu.files) {
-		last, ok = s.mu.files[i].last, true
+		return s.mu.files[i].last, true
 	}
-	s.mu.Unlock()
-	if ok {
-		_, _, _ = s.load(last, nil) // the next reader gets an error of the environment too
-	}
-	return last, ok
+	return 0, false
 }

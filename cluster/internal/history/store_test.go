@@ -101,7 +101,7 @@ func TestDamageShortensTheHistory(t *testing.T) {
 			if err := damage(dir.path(victim.name())); err != nil {
 				t.Fatal(err)
 			}
-			n.store.verify(victim.after)
+			n.verify(t.Context(), victim.last)
 			n.beginsAt(s, victim.last)
 			if n.store.Stats().Damaged == 0 || n.Oldest() != victim.last {
 				t.Errorf("%+v", n.store.Stats())
@@ -290,7 +290,9 @@ func TestReaderWaitsForAPeerThatMayHaveTheChanges(t *testing.T) {
 		empty.down.Store(true)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if _, _, err := n.Rewind(ctx, 0, 0, nil, nil); !errors.Is(err, context.DeadlineExceeded) {
+		ctx, session := n.Begin(ctx)
+		defer session.End()
+		if _, err := session.Rewind(ctx, 0, nil, nil); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("cut off: %v", err)
 		}
 
@@ -311,13 +313,17 @@ func FuzzSegment(f *testing.F) {
 	f.Add(seg.body)
 	f.Fuzz(func(t *testing.T, body []byte) {
 		seg, err := decodeSegment(segment{span{last: 1}, body}.encode())
-		var p page
-		if err == nil {
-			p, err = pageOf(seg, nil)
-		}
-		for _, change := range p.changes {
-			if _, err = change.decode(nil); err == nil {
-				err = change.undo(tree.New().Edit(), nil)
+		ctx, session := NewReader(ReaderOptions{}).Begin(t.Context())
+		for _, scope := range []Scope{nil, {{"a", "b", "c"}}} {
+			draft, p := session.newDraft(scope), page{}
+			if draft.Adopt(noTree); err == nil {
+				p, err = draft.pageOf(ctx, seg, 0, 1, &scanSlot{scans: make(chan struct{}, 2)})
+			}
+			for _, change := range p.changes {
+				if _, err = change.decode(); err == nil && change.decodedMemory() > 0 {
+					draft.replacedBy(change)
+					err = draft.undo(ctx, change)
+				}
 			}
 		}
 		if err != nil && !errors.Is(err, tree.ErrCorrupt) {
