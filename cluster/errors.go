@@ -44,7 +44,8 @@ var (
 	ErrLevel = errs.ErrLevel
 	// ErrBusy means that this node cannot accept writes: 65,536 writes or 64 MiB (less
 	// with a small Config.MemoryBudget) are already queued, its disk or those of too
-	// many voters are full (see Config.DiskFull), or its Raft log was deleted. Retry
+	// many voters are full (see Config.DiskFull), or its Raft log was deleted. It
+	// also means that the node has no memory for a request, a watch or an index. Retry
 	// later or on another node.
 	ErrBusy = errs.ErrBusy
 	// ErrNoLeader means that no leader is known, because a quorum is unreachable or

@@ -4,8 +4,11 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
+	"unsafe"
 	"weak"
 
 	"example.com/gstate/cluster"
@@ -110,6 +113,38 @@ func TestIdleWatchKeepsNoOldResult(t *testing.T) {
 		runtime.GC()
 		if first.Value() != nil {
 			t.Error("the result of the first event is kept, with the items that it was made of")
+		}
+	})
+}
+
+// TestIdleWatchKeepsNoDeletedItem deletes an item that the queries visit, but do not return.
+func TestIdleWatchKeepsNoDeletedItem(t *testing.T) {
+	tier.Slow(t)
+	inEachMode(t, func(t *testing.T, node *cluster.Node, options []cluster.WatchOption) {
+		photo := path("users", "b", "photo")
+		mustApply(t, node, cluster.Set(path("users", "a", "score"), 1), cluster.Set(path("users", "b", "score"), 2))
+		since := mustApply(t, node, cluster.Set(photo, strings.Repeat("x", 1000))).Revision
+		item, _ := node.Tree().Get(photo)
+		deleted := weak.Make(unsafe.StringData(item.Value().Str()))
+		mustApply(t, node, cluster.Set(path("users", "a", "score"), 0))
+		for _, text := range []string{`users[] $key`, `users[] {score}`, `users[order score] {score}`, `users[order score limit 1]`, `users[order score offset 1] {score}`} {
+			query, err := tree.ParseQueryText(text)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, more := range [][]cluster.WatchOption{nil, {cluster.Since(since)}} {
+				go func() {
+					for range node.Watch(t.Context(), query, slices.Concat(options, more)...) {
+					}
+				}()
+			}
+		}
+		synctest.Wait()
+		mustApply(t, node, cluster.Delete(photo))
+		overflow(t, node, applied.HistoryBytes)
+		synctest.Wait()
+		if runtime.GC(); deleted.Value() != nil {
+			t.Error("the deleted item is kept")
 		}
 	})
 }

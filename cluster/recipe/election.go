@@ -5,6 +5,7 @@ import (
 	"iter"
 	"time"
 
+	"example.com/gstate/cluster"
 	"example.com/gstate/tree"
 )
 
@@ -92,7 +93,7 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
 		var last Leader
 		first := true
-		for _, err := range e.queue.node.Watch(ctx, e.queue.watchAll()) {
+		for _, err := range e.queue.node.Watch(ctx, e.queue.watchAll(), cluster.OnlyChanges()) {
 			if err != nil {
 				yield(Leader{}, wrap("observe", e.queue.path, err))
 				return

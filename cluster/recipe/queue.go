@@ -107,7 +107,11 @@ func (q *Queue) Take(ctx context.Context) (*Task, error) {
 		if task != nil || err != nil {
 			return task, wrap("take", q.path, err)
 		}
-		for _, err := range q.node.Watch(ctx, q.changes) {
+		// Without values the watch is small however long the queue is, so the node does not refuse it.
+		for _, err := range q.node.Watch(ctx, q.changes, cluster.OnlyChanges()) {
+			if shouldRetry(ctx, q.ttl, &err) {
+				break
+			}
 			if err != nil {
 				return nil, wrap("take", q.path, err)
 			}

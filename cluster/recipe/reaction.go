@@ -103,7 +103,7 @@ func (r *Reaction) log(change Change, err error) {
 
 // OnLeader blocks until this instance is the active one, then calls react for each
 // change after the cursor, one at a time and in order. If the instance loses its
-// lease, OnLeader waits to become active again. It always returns an error: the
+// lease, or its node has no memory for the watch, OnLeader waits to become active again. It always returns an error: the
 // cause of ctx, [cluster.ErrClosed], or a failure such as [cluster.ErrWrongKind]
 // when the reaction's path holds other data. When ctx is done, the next instance
 // takes over as soon as react has returned.
@@ -136,7 +136,7 @@ func (r *Reaction) OnLeader(ctx context.Context, react func(ctx context.Context,
 		err = s.run(ctx)
 		if ctx.Err() != nil {
 			err = context.Cause(ctx)
-		} else if errors.Is(err, ErrLost) {
+		} else if errors.Is(err, ErrLost) || shouldRetry(ctx, r.election.queue.ttl, &err) {
 			continue
 		}
 		return wrap("react", r.path, err)

@@ -94,7 +94,7 @@ func (l waitQueue) await(ctx context.Context, held *Held, admit admitFunc) error
 
 // awaitChange blocks until admit accepts the entry or returns a different query to watch.
 func (l waitQueue) awaitChange(ctx context.Context, watch tree.Query, token uint64, admit admitFunc) error {
-	for _, err := range l.node.Watch(ctx, watch) {
+	for _, err := range l.node.Watch(ctx, watch, cluster.OnlyChanges()) {
 		if err != nil {
 			return err
 		}

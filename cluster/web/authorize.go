@@ -152,6 +152,9 @@ func (h *handler) evaluate(ctx context.Context, c *call, query tree.Query, t *tr
 	if err := c.require(Read, query.Path()); err != nil {
 		return nil, err
 	}
+	if err := h.reserveEvaluation(ctx, c, query, t); err != nil {
+		return nil, err
+	}
 	result := query.Evaluate(ctx, t, h.cfg.MaxQueryWork)
 	if !c.rights(Read, nil) {
 		if err := c.requireReads(result.Reads()); err != nil {

@@ -31,12 +31,19 @@ type eventEncoder struct {
 	// existed and value are Exists and Value of the previous event.
 	existed bool
 	value   tree.Value
+	// held is the memory that the last frame holds, in bytes.
+	held int64
+}
+
+// compares reports whether frame compares the result of e with the previous one.
+func (t *eventEncoder) compares(e cluster.Event) bool {
+	return !e.Progress && (t.deltas || t.changes || t.onlyChanges || t.resumed && e.Synced)
 }
 
 // frame returns the frame of the next event.
 func (t *eventEncoder) frame(e cluster.Event) content {
 	existed, before := t.existed, t.value
-	t.existed, t.value = e.Exists, e.Value
+	t.existed, t.value, t.held = e.Exists, e.Value, 0
 	switch {
 	case e.Progress:
 		return frameOf(eventField(api.EventProgress)+idField(e.Revision), api.Mark{Revision: e.Revision, Expired: expiriesOf(e)})
@@ -44,10 +51,12 @@ func (t *eventEncoder) frame(e cluster.Event) content {
 		return frameOf(eventField(api.EventSynced)+idField(e.Revision), api.Mark{Revision: e.Revision, Synced: true, Expired: expiriesOf(e)})
 	}
 	var result content
+	var steps []step
 	switch {
 	case t.onlyRevisions || !t.includesResult(e):
 	case t.deltas && !e.Reset && existed && e.Exists:
-		t.sentResult, result = true, shorter(stepsTo(e, before), resultOf(e))
+		steps = stepsTo(e, before)
+		t.sentResult, result = true, shorter(steps, resultOf(e))
 	default:
 		t.sentResult, result = true, resultField(resultOf(e))
 	}
@@ -55,6 +64,7 @@ func (t *eventEncoder) frame(e cluster.Event) content {
 	if t.changes || t.onlyChanges {
 		changes = e.Changes()
 	}
+	t.held = changesMemory(changes, steps)
 	return eventFrame(e, result, changes)
 }
 

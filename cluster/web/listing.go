@@ -44,6 +44,9 @@ func (h *handler) children(ctx context.Context, c *call) error {
 		return err
 	}
 	item, exists := t.Get(path)
+	if err := c.memory.Buffer(ctx, listingMemory(item, c.limit, c.depth)); err != nil {
+		return err
+	}
 	offset := min(c.offset, item.Len())
 	if c.from != nil {
 		offset = min(item.Position(*c.from)+offset, item.Len())

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/tree"
 )
 
@@ -16,6 +17,9 @@ func (h *handler) query(ctx context.Context, c *call) error {
 		return err
 	}
 	c.memory.Repeatable()
+	if err := c.memory.Reserve(ctx, account.Queries, parsedMemory(body)); err != nil {
+		return err
+	}
 	query, err := parseQueryRequest(body)
 	if err != nil {
 		return err

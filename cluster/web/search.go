@@ -20,6 +20,9 @@ func (h *handler) search(ctx context.Context, c *call) error {
 	s := searcher{ctx: ctx, text: strings.ToLower(c.text), limit: c.limit, path: slices.Clone(path)}
 	s.work, s.checked = h.cfg.MaxQueryWork, h.cfg.MaxQueryWork
 	item, _ := t.Get(path)
+	if err := c.memory.Buffer(ctx, searchMemory(item, c.limit)); err != nil {
+		return err
+	}
 	complete := s.visit(item)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)

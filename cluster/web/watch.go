@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/tree"
 )
 
@@ -14,6 +16,10 @@ var errWatches = errors.New("busy: too many watches are open")
 
 // watch streams the results of the query in the URL.
 func (h *handler) watch(ctx context.Context, c *call) error {
+	// The stream holds the parsed query until it ends.
+	if err := c.memory.Retain(parsedMemory(c.options.query) + parsedMemory([]byte(c.text))); err != nil {
+		return err
+	}
 	query, err := c.watched()
 	if err != nil {
 		return err
@@ -91,7 +97,9 @@ func (h *handler) checkQuery(ctx context.Context, c *call, query tree.Query) err
 	if err != nil {
 		return err
 	}
-	if c.onlyRevisions { // the query has no shape, and events carry no data
+	// With onlyRevisions the query has no shape, and events carry no data. A query with a bound on
+	// its work reads only its own path, and a page of it need not sort all children to prove that.
+	if c.onlyRevisions || query.MaxWork(t) <= min(h.cfg.MaxQueryWork, math.MaxInt-1) {
 		return c.require(Read, query.Path())
 	}
 	_, err = h.evaluate(ctx, c, query, t)
@@ -124,7 +132,7 @@ func (h *handler) follow(c *call, query tree.Query, since *uint64) error {
 		var frame content
 		if err == nil {
 			out.open(ctx, cancel)
-			frame, err = h.frame(ctx, encoder, event)
+			frame, err = h.frame(ctx, c, encoder, event)
 		}
 		if err == nil {
 			err = out.send(ctx, frame)
@@ -138,14 +146,42 @@ func (h *handler) follow(c *call, query tree.Query, since *uint64) error {
 	return nil
 }
 
-// frame returns the frame of an event. Comparing two large results can take long, so it
-// waits for a token first, and fails if ctx ends meanwhile.
-func (h *handler) frame(ctx context.Context, encoder *eventEncoder, event cluster.Event) (content, error) {
-	if (encoder.deltas || encoder.changes) && encoder.includesResult(event) && !fits(resultOf(event), bufferBytes) {
+// frame returns the frame of an event. The size of its differences is known only once they are
+// computed. If they are large, it drops them, waits for their memory and computes them again.
+func (h *handler) frame(ctx context.Context, c *call, encoder *eventEncoder, event cluster.Event) (content, error) {
+	before := *encoder
+	frame, err := h.encode(ctx, encoder, event)
+	if err != nil || encoder.held <= account.SmallJob {
+		return frame, err
+	}
+	if err := c.memory.Buffer(ctx, encoder.held); err != nil {
+		return nil, err
+	}
+	*encoder = before
+	return h.encode(ctx, encoder, event)
+}
+
+// encode calls encoder. Comparing two large results can take much time and memory, so it waits for
+// a token first, and fails if ctx ends meanwhile.
+func (h *handler) encode(ctx context.Context, encoder *eventEncoder, event cluster.Event) (content, error) {
+	if encoder.compares(event) && isLarge(event) {
 		if err := h.framing.acquire(ctx); err != nil {
 			return nil, err
 		}
 		defer h.framing.release()
 	}
 	return encoder.frame(event), nil
+}
+
+// isLarge reports whether the result of an event, or the previous one, is larger than a buffer.
+func isLarge(e cluster.Event) bool {
+	now, previous := e.Results()
+	if now == nil { // see resultOf
+		return !fits(e.Value, bufferBytes)
+	}
+	large := func(r *tree.Result) bool {
+		structure, value := r.Memory()
+		return structure+value > bufferBytes
+	}
+	return large(now) || previous != nil && large(previous)
 }

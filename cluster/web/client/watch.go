@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -26,6 +27,8 @@ const (
 	everyProgress = "10s"
 	// reconnectDelay avoids a busy loop if streams break right after they open.
 	reconnectDelay = 200 * time.Millisecond
+	// maxBusyDelay is the longest pause before asking busy nodes again.
+	maxBusyDelay = 5 * time.Second
 )
 
 // Watch yields the current value at path, and then each new one. It skips intermediate
@@ -35,8 +38,9 @@ const (
 // If the stream breaks or the node loses its leader, the watch resumes at the next
 // address, and never yields an older or duplicate result. Otherwise the sequence ends with
 // one error: the cause of ctx, a rejection, or the failures of a full round of addresses.
-// Nodes that only lack a leader are retried for the timeout. To continue after an error,
-// pass the last revision to [Since].
+// Nodes that only lack a leader are retried for the timeout. So are busy nodes, with a
+// growing delay, once the watch has received an event: a node that is short of memory ends
+// watches. To continue after an error, pass the last revision to [Since].
 func (c *Client) Watch(ctx context.Context, path tree.Path, options ...Option) iter.Seq2[api.Event, error] {
 	r := request{caller: "Watch", query: url.Values{"path": {path.String()}}}
 	r.checkPath(path)
@@ -67,8 +71,8 @@ func (c *Client) watch(ctx context.Context, r request, options []Option) iter.Se
 		}
 		at, order, giveUp := position{every: every}, c.order(), time.Now().Add(c.timeout)
 		var failed unreachableError
-		for n := 0; len(failed) < len(order); n++ {
-			received := false
+		for n, backoff := 0, reconnectDelay; len(failed) < len(order); n++ {
+			received, delay := false, reconnectDelay
 			err := c.stream(ctx, c.bases[order[n%len(order)]], at.resume(r), func(e event) bool {
 				received = true
 				return !at.advance(e) || yield(e.Event, nil)
@@ -80,15 +84,21 @@ func (c *Client) watch(ctx context.Context, r request, options []Option) iter.Se
 				yield(api.Event{}, cmp.Or(context.Cause(ctx), err))
 				return
 			case received:
-				failed, giveUp = nil, time.Now().Add(c.timeout)
+				failed, giveUp, backoff = nil, time.Now().Add(c.timeout), reconnectDelay
 			default:
 				failed = append(failed, err)
 			}
-			if len(failed) == len(order) && errors.Is(failed, ErrNoLeader) && time.Now().Before(giveUp) {
+			switch {
+			case len(failed) < len(order) || !time.Now().Before(giveUp):
+			case at.since != nil && errors.Is(failed, ErrBusy):
+				// The jitter spreads out the watches that a node has ended together.
+				backoff = min(2*backoff, maxBusyDelay)
+				failed, delay = nil, backoff/2+rand.N(backoff/2)
+			case errors.Is(failed, ErrNoLeader):
 				failed = nil
 			}
 			select {
-			case <-time.After(reconnectDelay):
+			case <-time.After(delay):
 			case <-ctx.Done():
 			}
 		}

@@ -160,6 +160,42 @@ func TestWatchSurvivesStreamsThatBreak(t *testing.T) {
 	}
 }
 
+func TestEndedWatchRetriesBusyNodesWithBackoff(t *testing.T) {
+	for _, test := range []struct {
+		busyFor time.Duration
+		want    []uint64
+	}{{8 * time.Second, []uint64{3, 9}}, {time.Hour, []uint64{3}}} {
+		synctest.Test(t, func(t *testing.T) {
+			start, requests := time.Now(), 0
+			nodes := &Client{bases: []string{"http://a"}, route: &route{probed: true}, timeout: 20 * time.Second}
+			nodes.http = &http.Client{Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
+				status, body := http.StatusOK, resultEvent(3, "1")
+				if requests++; requests > 1 && r.Header.Get("Last-Event-ID") != "3" {
+					t.Errorf("request %d resumes from %q", requests, r.Header.Get("Last-Event-ID"))
+				} else if time.Since(start) > test.busyFor {
+					body = resultEvent(9, "2")
+				} else if requests > 1 {
+					status, body = http.StatusTooManyRequests, `{"code":"busy","error":"no memory"}`
+				}
+				return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(body))}, nil
+			})}
+			var got []uint64
+			for event, err := range nodes.Watch(t.Context(), nil) {
+				if err != nil {
+					if !errors.Is(err, ErrBusy) {
+						t.Error(err)
+					}
+				} else if got = append(got, event.Revision); len(got) == 2 {
+					break
+				}
+			}
+			if !slices.Equal(got, test.want) || requests > 15 {
+				t.Errorf("revisions %v after %d requests, want %v", got, requests, test.want)
+			}
+		})
+	}
+}
+
 func TestEventsAreReadAsTheStandardSays(t *testing.T) {
 	tests := []struct {
 		name, text string

@@ -1,0 +1,77 @@
+package web
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/tree"
+)
+
+// Upper bounds on heap sizes, in bytes.
+const (
+	// tokenMemory is one token of a query while it is parsed.
+	tokenMemory = 384
+	// listedMemory is an entry of a listing, without its value.
+	listedMemory = 320
+	// escapedBytes is the longest JSON form of one byte.
+	escapedBytes = 6
+	// changeMemory is a tree.Delta or a step in a growing slice, and builtMemory one item of its values.
+	changeMemory, builtMemory = 192, 64
+)
+
+// parsedMemory bounds the memory of parsing a query in either form. A query with too many tokens is
+// not parsed.
+func parsedMemory(query []byte) int64 {
+	tokens := countTokens(query)
+	if tokens > MaxQueryTokens {
+		return 0
+	}
+	return int64(tokens)*tokenMemory + 2*int64(len(query))
+}
+
+// reserveEvaluation waits for the memory to evaluate query on t and to send its result.
+func (h *handler) reserveEvaluation(ctx context.Context, c *call, query tree.Query, t *tree.Tree) error {
+	bound := query.EvaluateMemory(t, h.cfg.MaxQueryWork)
+	err := c.memory.CheckBound(bound)
+	if err == nil {
+		err = c.memory.Buffer(ctx, bound)
+	}
+	// The bound can depend on the size of the whole tree.
+	switch {
+	case err == nil || c.rights(Read, nil):
+		return err
+	case errors.Is(err, cluster.ErrBusy):
+		return fmt.Errorf("%w: this node had no memory free for the query in time; retry later", cluster.ErrBusy)
+	}
+	return fmt.Errorf("%w: the query may need more memory than this node has; select less", cluster.ErrTooLarge)
+}
+
+// listingMemory bounds the memory of a listing of item with at most limit entries on each of its levels.
+func listingMemory(item tree.Item, limit, depth int) int64 {
+	entries := min(item.Len(), limit)
+	if depth > 1 {
+		entries = min(item.Count(), api.MaxListed)
+	}
+	return int64(entries)*listedMemory + escapedBytes*int64(min(entries*maxListedValueBytes, item.Bytes()))
+}
+
+// searchMemory bounds the memory of a search of item: the paths of the hits, and one value in lower case.
+func searchMemory(item tree.Item, limit int) int64 {
+	return int64(min(item.Count()+1, limit))*(64+16*tree.MaxDepth) + 2*int64(min(item.Bytes(), tree.MaxValueBytes))
+}
+
+// changesMemory returns the size of the differences that the frame of an event holds.
+func changesMemory(changes []tree.Delta, steps []step) (bytes int64) {
+	for _, d := range changes {
+		bytes += changeMemory + 16*int64(len(d.Path)) + builtMemory*int64(d.Old.Size().Items+d.New.Size().Items-2)
+	}
+	for _, s := range steps {
+		if bytes += changeMemory + int64(len(s.Path)); s.Value != nil {
+			bytes += builtMemory * int64(s.Value.Size().Items)
+		}
+	}
+	return bytes
+}
