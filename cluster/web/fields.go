@@ -82,7 +82,7 @@ func (f fields) ttl(name string) (time.Duration, error) {
 // onLeaveOps parses the named field as a list of operations that run when an item is deleted.
 func (f fields) onLeaveOps(name string) (ops []cluster.Op, err error) {
 	r := newFieldReader(f[name])
-	if err := readClauses(r, name, onLeaveForms, &ops); err != nil {
+	if err := readClauses(r, name, onLeaveForms, nil, &ops); err != nil {
 		return nil, err
 	}
 	return ops, r.End("object")

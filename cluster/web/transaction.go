@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web/api"
 )
@@ -23,7 +24,7 @@ func (h *handler) transact(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	transaction, err := parseTransaction(body)
+	transaction, err := parseTransaction(ctx, body)
 	if err != nil {
 		return fmt.Errorf("body: %w", err)
 	}
@@ -49,16 +50,25 @@ func respondResult(w http.ResponseWriter, result cluster.Result, n int) error {
 
 // parseTransaction parses the body of a transaction. Any unrecognized input is an error, because ignoring
 // a condition would allow the write that it was meant to prevent.
-func parseTransaction(body []byte) (transaction cluster.Transaction, err error) {
-	r := newBodyReader(body)
+func parseTransaction(ctx context.Context, body []byte) (transaction cluster.Transaction, err error) {
+	r, queryTokens := newBodyReader(body), 0
+	// A parsed query takes more memory than the body has reserved for its values.
+	admitQuery := func(clause fields) error {
+		query := clause["matches"].text
+		queryTokens += countTokens(query)
+		if err := checkQueryTokens(queryTokens); err != nil {
+			return err
+		}
+		return account.JobOf(ctx).Reserve(ctx, account.Queries, parsedMemory(query))
+	}
 	err = r.object([]string{"if", "then", "else"}, func(name string) error {
 		switch name {
 		case "if":
-			return readClauses(r, "condition", conditionForms, &transaction.If)
+			return readClauses(r, "condition", conditionForms, admitQuery, &transaction.If)
 		case "then":
-			return readClauses(r, "operation", operationForms, &transaction.Then)
+			return readClauses(r, "operation", operationForms, nil, &transaction.Then)
 		}
-		return readClauses(r, "else operation", operationForms, &transaction.Else)
+		return readClauses(r, "else operation", operationForms, nil, &transaction.Else)
 	})
 	if err == nil {
 		err = r.End("object")
@@ -70,18 +80,18 @@ func parseTransaction(body []byte) (transaction cluster.Transaction, err error) 
 }
 
 // readClauses parses a list of clauses. It leaves *into non-nil, to distinguish an empty list from an
-// absent one. As in package fsm, errors identify a clause by what and its 1-based position.
-func readClauses[T any](r bodyReader, what string, known forms[T], into *[]T) error {
+// absent one. As in package fsm, errors identify a clause by what and its 1-based position. admit, if not nil,
+// may reject a clause before it is parsed.
+func readClauses[T any](r bodyReader, what string, known forms[T], admit func(fields) error, into *[]T) error {
 	*into = []T{}
-	names, queryTokens := known.names(), 0
+	names := known.names()
 	return r.Array(func() error {
 		if len(*into) == maxClauses {
 			return fmt.Errorf("%w: more than %d %ss", cluster.ErrTooLarge, maxClauses, what)
 		}
 		clause, err := r.fields(names)
-		if err == nil {
-			queryTokens += countTokens(clause["matches"].text)
-			err = checkQueryTokens(queryTokens)
+		if err == nil && admit != nil {
+			err = admit(clause)
 		}
 		var made T
 		if err == nil {
