@@ -57,6 +57,8 @@ type meter struct {
 	// counter while the flag below is set.
 	spent, cleanup int64
 	cleaning       bool
+	// finished is the cost of the command's earlier cleanup phases. No limit depends on it.
+	finished int64
 }
 
 // begin starts a command whose estimate has the given cost.
@@ -89,7 +91,7 @@ func (m *meter) enterCleanup() (was bool) {
 func (m *meter) restoreMode(was bool) { m.cleaning = was }
 
 // phase starts a cleanup phase with a full budget.
-func (m *meter) phase() { m.cleanup, m.cleaning = 0, true }
+func (m *meter) phase() { m.finished, m.cleanup, m.cleaning = m.finished+m.cleanup, 0, true }
 
 // paused reports whether the current cleanup phase must leave its remaining work to
 // a later command.

@@ -160,7 +160,7 @@ func measure(t *testing.T, d *driver, name string, transaction Transaction) {
 		t.Errorf("%s: the command is invalid", report)
 	case answer.Code == CodeOK && cost.spent > MaxCost+MaxCost/16, cost.cleanup > MaxCost+2*maxCleanup:
 		t.Errorf("%s: over budget", report)
-	case int64(allocated) > 4*min(cost.spent+cost.cleanup, MaxCost)+1<<20:
+	case int64(allocated) > 4*min(cost.spent+cost.finished+cost.cleanup, MaxCost)+1<<20:
 		t.Errorf("%s: work was not charged", report)
 	}
 }

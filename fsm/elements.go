@@ -53,7 +53,7 @@ func (d *Draft) replaceTail(path tree.Path, array tree.Item, from int, tail []tr
 	}
 	elements := tree.ArrayValue(tail...)
 	if d.tracksRemovals() {
-		d.noteReplaced(slices.Clip(path), array, from, elements)
+		d.noteReplaced(d.removed.extensible(path), array, from, elements)
 	}
 	if array.Kind() != tree.Array {
 		return d.edit.Set(path, elements)

@@ -192,7 +192,8 @@ func (e *estimator) operations(onLeave bool) {
 			e.cost += keys * lookupCost
 		}
 		encoded := int64(before-len(e.rest)) * 5 / 4 // allocations are rounded up
-		if onLeave {                                 // it is stored, even if it builds nothing
+		// An on-leave operation is stored even if it builds nothing.
+		if onLeave {
 			addGrowth(&e.growth.Lifetimes, decodedOperationBytes+items*decodedItemBytes+encoded)
 		}
 		switch {

@@ -87,8 +87,11 @@ type lifetime struct {
 }
 
 // itemKey returns the record key for the item at path.
-func itemKey(path tree.Path) string {
-	sum := sha256.Sum256(tree.AppendPath(nil, path))
+func itemKey(path tree.Path) string { return encodedItemKey(tree.AppendPath(nil, path)) }
+
+// encodedItemKey is itemKey for a path that tree.AppendPath has encoded.
+func encodedItemKey(path []byte) string {
+	sum := sha256.Sum256(path)
 	return hex.EncodeToString(sum[:])
 }
 

@@ -32,9 +32,18 @@ type removedItems struct {
 	cost int64
 	// untracked reports that keys is incomplete.
 	untracked bool
+	// path and encoded are buffers, so that a lookup does not copy a path, which may have 64 KiB.
+	path    tree.Path
+	encoded []byte
 }
 
-func (r *removedItems) reset() { *r = removedItems{tracked: r.tracked} }
+func (r *removedItems) reset() { r.keys, r.cost, r.untracked = nil, 0, false }
+
+// extensible returns a copy of path with capacity for any descendant. It is valid until the next call.
+func (r *removedItems) extensible(path tree.Path) tree.Path {
+	r.path = append(slices.Grow(r.path[:0], tree.MaxDepth), path...)
+	return r.path
+}
 
 // spend charges for one lookup, and reports whether the tracking continues.
 func (r *removedItems) spend(cost int64) bool {
@@ -59,9 +68,12 @@ func (d *Draft) noteRemovedBy(o Operation) {
 		return
 	}
 	item, exists := d.edit.Get(o.Path)
-	switch path := slices.Clip(o.Path); {
-	case !exists:
-	case o.Kind == OpRemove || o.Kind == OpDelete:
+	removal := o.Kind == OpRemove || o.Kind == OpDelete
+	if !exists || !removal && item.Len() == 0 {
+		return
+	}
+	switch path := d.removed.extensible(o.Path); {
+	case removal:
 		d.noteRemoved(path, item)
 	case o.Kind == OpReplace || o.Kind == OpPut:
 		d.noteReplaced(path, item, 0, o.Value)
@@ -69,7 +81,7 @@ func (d *Draft) noteRemovedBy(o Operation) {
 		for i, element := range o.Value.Elements() {
 			key := strconv.Itoa(i)
 			child, _ := item.Child(key)
-			d.noteMerged(tree.Path{key}, child, element)
+			d.noteMerged(append(path, key), child, element)
 		}
 	case o.Kind == OpSet || o.Kind == OpUpdate:
 		d.noteMerged(path, item, o.Value)
@@ -120,7 +132,8 @@ func (d *Draft) noteRemoved(path tree.Path, item tree.Item) {
 	if !d.removed.spend(checkCost + pathCost(path)) {
 		return
 	}
-	key := itemKey(path)
+	d.removed.encoded = tree.AppendPath(d.removed.encoded[:0], path)
+	key := encodedItemKey(d.removed.encoded)
 	_, hasRecord := records.Child(key)
 	if _, isCursor := cursors.Child(key); hasRecord || isCursor {
 		d.removed.keys = append(d.removed.keys, key)

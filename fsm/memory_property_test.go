@@ -196,6 +196,7 @@ func TestRemovalsDoNotDependOnBatching(t *testing.T) {
 
 func liveHeap() int64 {
 	runtime.GC()
+	runtime.GC() // a sync.Pool keeps its content for one more cycle
 	var stats runtime.MemStats
 	runtime.ReadMemStats(&stats)
 	return int64(stats.HeapAlloc)
@@ -257,7 +258,7 @@ func TestEstimateFollowsTheHeap(t *testing.T) {
 			d.drain()
 			d.must(deletion("missing")) // the last state retains its changes
 			s := d.State()
-			heap := liveHeap() - base
+			heap := max(liveHeap()-base, 0)
 			t.Logf("seed %d, %s: heap %d, estimate %d, ratio %.2f", seed, stage, heap, s.Memory(), float64(heap)/float64(s.Memory()))
 			if heap > s.Memory()*3/2+noise || s.Memory()-s.implied.onLeave > 2*heap+noise {
 				t.Errorf("seed %d, %s: the heap has %d bytes, the estimate is %d", seed, stage, heap, s.Memory())
