@@ -59,6 +59,7 @@ func newOpener(cfg Config, known fsm.Level) *opener {
 	n.raftLogger = raftlog.New(n.log.Named("raft"))
 	n.members = membership.NewView(cfg.addresses(), o.raftState)
 	o.machine = fsm.NewAt(known, n.publish)
+	o.machine.LimitChanges(int64(cfg.memoryShare(16, 8<<20, history.MaxChangeBytes)))
 	n.applied = applied.NewPublisher(o.machine.State(), cfg.memoryShare(32, 4<<20, applied.HistoryBytes))
 	n.account = account.New(memory.WorkLimit(int64(cfg.MemoryBudget)), n.applied)
 	n.watches = watch.NewRegistry(n.applied, n.account)

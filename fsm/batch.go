@@ -21,7 +21,7 @@ type batch struct {
 	decoder  commandDecoder
 }
 
-// run applies entries until the journal reaches publishedJournalBytes or a restore invalidates it,
+// run applies entries until the journal is large or a restore invalidates it,
 // stores the new trees in b.state and returns the number of entries applied. It converts a panic into an error, because a
 // bug here must not crash the embedding process. After an error the draft may be inconsistent and
 // must not be published.
@@ -31,7 +31,7 @@ func (b *batch) run(logs []*raft.Log, responses []any) (n int, err error) {
 			err = fmt.Errorf("applying entries %d to %d: panic: %v\n%s", logs[0].Index, logs[len(logs)-1].Index, cause, debug.Stack())
 		}
 	}()
-	for ; n < len(logs) && b.draft.journal.bytes < publishedJournalBytes && !b.draft.restored; n++ {
+	for ; n < len(logs) && b.draft.edit.JournalBytes() < b.draft.journalLimit/journalPublishShare && !b.draft.restored; n++ {
 		responses[n] = b.entry(logs[n])
 	}
 	b.state = b.state.with(b.draft)

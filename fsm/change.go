@@ -114,35 +114,26 @@ func (d *Draft) reserve(commands int) {
 
 // The journal retains the values of all changes until the state is published, so a large batch is
 // published early, between entries. The commands of one entry can still write far more than their
-// encoded size, so the draft drops the journal at maxJournalBytes. Watches then diff the trees, as
+// encoded size, so the draft drops the journal at its limit. Watches then diff the trees, as
 // they do after a snapshot.
 const (
-	publishedJournalBytes = 16 << 20
-	maxJournalBytes       = 64 << 20
-	// journalItemBytes is the memory of one item of a value, or one key of a path.
-	journalItemBytes = 32
+	defaultJournalLimit = 64 << 20
+	// journalPublishShare is the limit divided by the size at which a batch is published.
+	journalPublishShare = 4
 )
 
-// journalSize counts the journal writes measured so far and the bytes that they retain.
-type journalSize struct{ writes, bytes int }
-
-func (j *journalSize) add(journal []tree.Write) {
-	for _, write := range journal[min(j.writes, len(journal)):] {
-		size := write.Value.Size()
-		j.bytes += (size.Items+len(write.Path))*journalItemBytes + size.Bytes + size.LinkBytes
-		for _, key := range write.Path {
-			j.bytes += len(key)
-		}
-	}
-	j.writes = len(journal)
+// keepJournal makes the draft record its changes, up to about limit bytes.
+func (d *Draft) keepJournal(limit int64) {
+	d.journalLimit = limit
+	d.edit.KeepJournal()
+	d.edit.LimitJournal(limit)
 }
 
-func (j *journalSize) overflowed() bool { return j.bytes > maxJournalBytes }
+func (d *Draft) journalOverflowed() bool { return d.edit.JournalBytes() > d.journalLimit }
 
 // noteChange records the change that was just committed.
 func (d *Draft) noteChange(revision uint64) {
-	if d.journal.add(d.edit.Journal()); d.journal.overflowed() {
-		d.edit.DropJournal()
+	if d.journalOverflowed() {
 		d.changes, d.expelled = nil, nil
 		return
 	}
@@ -153,7 +144,7 @@ func (d *Draft) noteChange(revision uint64) {
 // backup was restored on it or the changes were too large to keep. Change.Writes is
 // filled only in the drafts that a [Machine] uses.
 func (d *Draft) Changes() []Change {
-	if d.restored || d.journal.overflowed() {
+	if d.restored || d.journalOverflowed() {
 		return nil
 	}
 	changes := make([]Change, 0, len(d.changes))

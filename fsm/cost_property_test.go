@@ -144,7 +144,7 @@ func (a *adversary) conditions(kind ConditionKind, state *tree.Tree) []Condition
 func measure(t *testing.T, d *driver, name string, transaction Transaction) {
 	state := d.State()
 	b := &batch{known: KnownLevel, state: state, draft: state.draft(), sessions: d.sessions}
-	b.draft.edit.KeepJournal()
+	b.draft.keepJournal(defaultJournalLimit)
 	command := d.encode(transaction)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

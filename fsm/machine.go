@@ -37,7 +37,7 @@ type State struct {
 	Compared, unchanged bool
 	// Changes lists the changes since the previously published state, with consecutive
 	// revisions. It is nil after a snapshot or backup is restored, and after an entry
-	// whose changes would take more than 64 MiB.
+	// whose changes would take too much memory; see [Machine.LimitChanges].
 	Changes []Change
 	// Index and Term identify the last command or configuration entry applied. Raft
 	// does not pass its no-op entries to the state machine. Both are 0 before the first
@@ -77,6 +77,8 @@ type Machine struct {
 	publish func(State)
 	// known is the highest feature level that this replica supports.
 	known Level
+	// journalLimit is set by LimitChanges.
+	journalLimit int64
 }
 
 var _ raft.BatchingFSM = (*Machine)(nil)
@@ -92,10 +94,14 @@ func NewAt(known Level, publish func(State)) *Machine {
 	if publish == nil {
 		publish = func(State) {}
 	}
-	m := &Machine{sessions: newSessionTable(), publish: publish, known: known}
+	m := &Machine{sessions: newSessionTable(), publish: publish, known: known, journalLimit: defaultJournalLimit}
 	m.state.Store(&State{Tree: tree.New(), Lives: tree.New(), Settings: tree.New()})
 	return m
 }
+
+// LimitChanges sets the memory that [State].Changes may take, by default 64 MiB. A batch is published
+// early at a quarter of that. The limit does not affect the state, so replicas may differ in it.
+func (m *Machine) LimitChanges(bytes int64) { m.journalLimit = max(bytes, journalPublishShare) }
 
 // State returns the most recently published state. It never blocks and is safe for
 // concurrent use.
@@ -107,7 +113,7 @@ func (m *Machine) Apply(log *raft.Log) any { return m.ApplyBatch([]*raft.Log{log
 
 // ApplyBatch implements raft.BatchingFSM. It applies the entries in order,
 // publishes the state, and returns one [Applied] per entry. It also publishes
-// between entries that have written more than 16 MiB, and after a restore.
+// between entries that have written much (see [Machine.LimitChanges]), and after a restore.
 //
 // An entry that is corrupt or contains an unknown command kind or version stops the
 // machine (see [State].Err), because skipping it would make this replica diverge. A
@@ -126,7 +132,7 @@ func (m *Machine) applySome(logs []*raft.Log, responses []any) int {
 	before := m.State()
 	before.Changes = nil
 	batch := &batch{known: m.known, state: before, draft: before.draft(), sessions: m.sessions}
-	batch.draft.edit.KeepJournal()
+	batch.draft.keepJournal(m.journalLimit)
 	n, err := batch.run(logs, responses)
 	if err != nil {
 		before.Err, n = err, len(logs)

@@ -46,8 +46,8 @@ type Draft struct {
 	cost       meter
 	// queryLevel is the lowest feature level by whose rules result conditions are evaluated.
 	queryLevel Level
-	// journal tracks the memory that the edit's journal retains.
-	journal journalSize
+	// journalLimit is 0 unless the edit keeps a journal.
+	journalLimit int64
 }
 
 // NewDraft returns a draft based on t, with no item lifetimes, quotas or settings.

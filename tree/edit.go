@@ -29,8 +29,10 @@ type Edit struct {
 	created    int // items on the current operation's path that were created or had been leaves
 	removed    int // items that the current operation replaced or removed
 	journaling bool
-	journal    []Write // all operations since the draft began, if journaling
-	undo       undoLog // of the current operation, if journaling
+	// journalBytes is what JournalBytes returns, and journalLimit its limit, or 0.
+	journalBytes, journalLimit int64
+	journal                    []Write // all operations since the draft began, if journaling
+	undo                       undoLog // of the current operation, if journaling
 }
 
 // Set merges v into the item at p, creating the item if necessary. Missing
@@ -157,17 +159,19 @@ func (e *Edit) Eval(q Query) (Value, bool) { return q.eval(e.root) }
 
 // Mark is a savepoint of an [Edit]. See [Edit.Mark] and [Edit.Rollback].
 type Mark struct {
-	root     *record
-	revision uint64
-	changed  bool
-	journal  []Write
+	journaling   bool
+	journalBytes int64
+	root         *record
+	revision     uint64
+	changed      bool
+	journal      []Write
 }
 
 // Mark returns a savepoint for the draft's current state. It takes constant time,
 // but items written before the mark are copied when they are next modified.
 func (e *Edit) Mark() Mark {
 	e.owner = new(owner)
-	return Mark{root: e.root, revision: e.revision, changed: e.changed, journal: e.journal}
+	return Mark{root: e.root, revision: e.revision, changed: e.changed, journal: e.journal, journaling: e.journaling, journalBytes: e.journalBytes}
 }
 
 // Get returns the item that was at p when the mark was set, and reports whether it
@@ -182,7 +186,7 @@ func (m Mark) Get(p Path) (Item, bool) {
 // of times and in any order.
 func (e *Edit) Rollback(m Mark) {
 	e.root, e.revision, e.changed = m.root, m.revision, m.changed
-	e.rollbackJournal(m.journal)
+	e.rollbackJournal(m)
 }
 
 // Tree commits any pending operations and returns the draft's state as an immutable
@@ -208,7 +212,7 @@ func (e *Edit) write(p Path, v Value, exact bool) {
 		if exact {
 			form = formExact
 		}
-		e.appendJournal(p, v, form)
+		e.appendJournal(p, v, form, 0)
 	}
 }
 
@@ -220,7 +224,7 @@ func (e *Edit) mergeRoot(v Value) {
 	saved.end(changed)
 	e.root, e.changed = root, e.changed || changed
 	if changed {
-		e.appendJournal(nil, v, formMerge)
+		e.appendJournal(nil, v, formMerge, 0)
 	}
 }
 
@@ -230,7 +234,7 @@ func (e *Edit) remove(p Path) bool {
 		return false
 	}
 	e.root, e.changed = e.writer(false).remove(e.root, p), true
-	e.appendJournal(p, Value{}, formRemoval)
+	e.appendJournal(p, Value{}, formRemoval, 0)
 	return true
 }
 

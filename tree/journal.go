@@ -87,6 +87,14 @@ func (e *Edit) KeepJournal() { e.journaling = true }
 // be used afterwards.
 func (e *Edit) DropJournal() { e.journaling, e.journal = false, nil }
 
+// LimitJournal makes the draft discard its journal and stop recording as soon as
+// [Edit.JournalBytes] exceeds limit. A rollback to an earlier mark undoes that too.
+func (e *Edit) LimitJournal(limit int64) { e.journalLimit = limit }
+
+// JournalBytes estimates the memory that the journal adds to that of the trees before and after
+// it: the values written, and the intermediate states of items that were written repeatedly.
+func (e *Edit) JournalBytes() int64 { return e.journalBytes }
+
 // GrowJournal preallocates journal capacity for n more operations. It does nothing
 // unless [Edit.KeepJournal] was called.
 func (e *Edit) GrowJournal(n int) {
@@ -121,16 +129,30 @@ func (e *Edit) Redo(w Write) {
 }
 
 // appendJournal appends the operation just applied to the journal.
-func (e *Edit) appendJournal(p Path, v Value, form writeForm) {
-	if e.journaling {
-		e.journal = append(e.journal, Write{e.revision + 1, p, v, form, len(p) - e.created, e.removed, 0, e.undo})
+func (e *Edit) appendJournal(p Path, v Value, form writeForm, from int) {
+	if !e.journaling {
+		return
 	}
+	// itemBytes is one item of a value, or one key of a path.
+	const itemBytes = 32
+	size := v.Size()
+	e.journalBytes += int64(size.Items+len(p))*itemBytes + int64(size.Bytes+size.LinkBytes+len(e.undo.steps))
+	e.journalBytes += int64(len(e.undo.old))*8 + int64(e.undo.copies)*recordMemory
+	for _, key := range p {
+		e.journalBytes += int64(len(key))
+	}
+	if e.journalLimit > 0 && e.journalBytes > e.journalLimit {
+		e.journaling, e.journal, e.undo = false, nil, undoLog{}
+		return
+	}
+	e.journal = append(e.journal, Write{e.revision + 1, p, v, form, len(p) - e.created, e.removed, from, e.undo})
 }
 
-// rollbackJournal restores the journal saved in a mark. It clips the slice so that later appends do
-// not overwrite the undone entries, which other marks may still reference.
-func (e *Edit) rollbackJournal(was []Write) {
-	if len(was) != len(e.journal) || len(was) > 0 && &was[0] != &e.journal[0] {
-		e.journal = slices.Clip(was)
+// rollbackJournal restores the journal saved in a mark. It leaves the old buffers, because other marks
+// may still reference the undone entries, and later entries must not keep those alive.
+func (e *Edit) rollbackJournal(m Mark) {
+	if was := m.journal; m.journalBytes != e.journalBytes || len(was) != len(e.journal) || len(was) > 0 && &was[0] != &e.journal[0] {
+		e.journal, e.undo = slices.Clone(was), undoLog{}
 	}
+	e.journaling, e.journalBytes = m.journaling, m.journalBytes
 }

@@ -25,9 +25,8 @@ func (e *Edit) splice(p Path, from int, tail Value) {
 	w.splicing, w.from = true, from
 	root, changed := w.write(e.root, "", p, tail)
 	e.root, e.changed = root, e.changed || changed
-	if changed && e.journaling {
-		e.appendJournal(p, tail, formSplice)
-		e.journal[len(e.journal)-1].from = from
+	if changed {
+		e.appendJournal(p, tail, formSplice, from)
 	}
 }
 
@@ -100,7 +99,7 @@ func (e *Edit) Move(from, to Path) error {
 	e.root = e.writer(true).attach(e.root, to, moved)
 	if e.journaling {
 		e.created = 1
-		e.appendJournal(to, moved.content(), formExact)
+		e.appendJournal(to, moved.content(), formExact, 0)
 	}
 	return nil
 }

@@ -13,6 +13,8 @@ type undoLog struct {
 	steps []byte
 	// old has one record for each undoRestore and undoRefill step.
 	old []*record
+	// copies counts the records in old that no tree has, because the draft wrote them itself.
+	copies int
 }
 
 // The steps of an undoLog. They are part of the encoding of a write: never change or reuse one.
@@ -34,7 +36,7 @@ const (
 
 // begin prepares the log for the next write. Consecutive writes share their allocations.
 func (u *undoLog) begin() {
-	u.steps, u.old = u.steps[len(u.steps):], u.old[len(u.old):]
+	u.steps, u.old, u.copies = u.steps[len(u.steps):], u.old[len(u.old):], 0
 	if cap(u.steps) < undoStepBytes {
 		u.reserve(2)
 	}
@@ -56,7 +58,7 @@ func (u *undoLog) keep(step byte, r *record, o *owner) {
 	}
 	if o != nil && r.owner == o {
 		copied := *r
-		r = &copied
+		r, u.copies = &copied, u.copies+1
 	}
 	u.steps, u.old = append(u.steps, step), append(u.old, r)
 }

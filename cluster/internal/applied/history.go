@@ -110,12 +110,13 @@ func (h *history) full(s Segment) bool {
 	return len(s.Changes) >= segmentChanges || s.bytes >= h.limit()/segmentShare
 }
 
-// shrink drops the oldest segments, as long as the remainder still reaches one of the limits.
+// shrink drops the oldest segments, as long as the remainder still reaches one of the limits. A very large
+// segment is dropped as soon as there is a newer one.
 func (h *history) shrink() {
 	surplus := 0
-	for _, s := range h.segments {
+	for _, s := range h.segments[:len(h.segments)-1] {
 		changes, bytes := h.changes-len(s.Changes), h.bytes-s.bytes
-		if changes < historyChanges && bytes < h.limit() {
+		if changes < historyChanges && bytes < h.limit() && h.bytes <= 2*h.limit() {
 			break
 		}
 		h.changes, h.bytes = changes, bytes
