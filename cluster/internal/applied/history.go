@@ -19,6 +19,9 @@ const (
 	// changeBytes estimates how much of the previous tree any change retains: the path to the
 	// changed item.
 	changeBytes = 1 << 10
+	// bulkItems is the number of written items from which that is measured instead. Scattered over a
+	// large map, they leave the two trees with no page in common.
+	bulkItems = 32
 	// segmentChanges is the number of changes between two retained trees; the trees in between are
 	// rebuilt by replay. Retaining more would be costly, because scattered writes leave even
 	// neighboring trees with few shared pages, and the garbage collector scans them all.
@@ -57,13 +60,25 @@ type Segment struct {
 // Bytes estimates the memory that the segment retains.
 func (s Segment) Bytes() int { return s.bytes }
 
-// memoryOf estimates the memory that the changes retain.
-func memoryOf(changes []fsm.Change) int {
-	bytes := 0
-	for _, change := range changes {
-		bytes += changeBytes + change.Bytes()
+// memoryOf estimates the memory that the changes of a state retain, together with the tree before them.
+func memoryOf(before *tree.Tree, state fsm.State) (bytes int) {
+	bulk := false
+	for _, change := range state.Changes {
+		size := change.Bytes()
+		bytes, bulk = bytes+changeBytes+size, bulk || size > changeBytes && isBulk(change)
+	}
+	if bulk && before != nil {
+		bytes = max(bytes, int(min(before.MemoryNotIn(state.Tree), 1<<30)))
 	}
 	return bytes
+}
+
+func isBulk(change fsm.Change) bool {
+	items := 0
+	for _, write := range change.Writes {
+		items += write.Value.Size().Items
+	}
+	return items >= bulkItems
 }
 
 // add records a new state, whose changes retain the given bytes. If those changes do not lead from

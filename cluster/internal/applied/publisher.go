@@ -54,7 +54,11 @@ func (p *Publisher) State() fsm.State { return *p.state.Load() }
 
 // Publish is called by the state machine after each batch of entries.
 func (p *Publisher) Publish(state fsm.State) {
-	bytes := memoryOf(state.Changes)
+	var before *tree.Tree
+	if previous := p.state.Load(); previous != nil {
+		before = previous.Tree
+	}
+	bytes := memoryOf(before, state)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.state.Store(&state)

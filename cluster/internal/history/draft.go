@@ -24,7 +24,7 @@ type Draft struct {
 	// recent has the next changes, if Rewind has found them in memory.
 	recent []applied.Segment
 	// estimate bounds the memory of edit and given beyond base. It counts every write anew, so it is
-	// replaced by a measurement whenever it has doubled since the last one, measured.
+	// replaced by a measurement whenever it has grown by a quarter since the last one, measured.
 	estimate, measured int64
 	memory, page       Reservation
 }
@@ -156,7 +156,7 @@ func (d *Draft) grow(ctx context.Context, bytes int64) error {
 
 // correct measures the draft if the estimate may be far too high, and releases the surplus.
 func (d *Draft) correct() {
-	if d.estimate > 2*d.measured+maxSlack {
+	if d.estimate > d.measured+d.measured/4+maxSlack {
 		d.measured = d.scope.memory(d.edit, d.base)
 		if d.given != nil && d.given != d.base {
 			d.measured += min(d.scope.memory(d.given, d.base), d.scope.memory(d.given, d.edit))
