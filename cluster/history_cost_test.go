@@ -222,7 +222,6 @@ func TestOldLeafCostsLittleAfterItsParentWasReloaded(t *testing.T) {
 			}{
 				{fmt.Sprint("/v1/state/users/u7?rev=", old), `"value":0`, oneTree},
 				{"/v1/history?path=users.u7", `{"path":"users.u7","old":0}`, oneTree * 3 / 2},
-				{"/v1/history?path=users&timeout=1m", `"large":true,"changes":[],"omitted":1}`, 1 << 62},
 			} {
 				free := node.OccupyAccount(2 * oneTree)
 				var clients sync.WaitGroup
@@ -246,6 +245,35 @@ func TestOldLeafCostsLittleAfterItsParentWasReloaded(t *testing.T) {
 				wantNoHistoryReserved(f.t, node)
 			}
 		}
+	})
+}
+
+func TestListingsOfAHugeItemStayWithinTheAccount(t *testing.T) {
+	withPast(t, tier.Pick(10_000, 300_000), func(f *pastFixture) {
+		f.setUsers(0, 3)
+		f.apply(cluster.Remove(usersPath))
+		last := f.setUsers(1, 3)
+		f.leaveMemory()
+		oneTree := tree.EstimateMemory(f.users, 16*f.users)
+		defer f.node.OccupyAccount(2 * oneTree)()
+		var clients sync.WaitGroup
+		for range 8 {
+			clients.Go(func() {
+				listed := uint64(0)
+				for change, err := range f.node.History(f.t.Context(), usersPath, 0) {
+					// The client holds the removed items. One job may exceed the capacity.
+					reserved, removal := f.node.HistoryReserved(), !change.New.Exists()
+					if listed++; err != nil || reserved > 5*oneTree || removal && reserved < change.Old.Memory() {
+						f.t.Errorf("revision %d: %d bytes are reserved, for a subtree of %d: %v", change.Revision, reserved, oneTree, err)
+					}
+				}
+				if listed != last {
+					f.t.Errorf("listed %d of %d changes", listed, last)
+				}
+			})
+		}
+		clients.Wait()
+		wantNoHistoryReserved(f.t, f.node)
 	})
 }
 
