@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"example.com/gstate/fsm"
@@ -99,7 +100,7 @@ func (mw *modelWatch) yield(e Event, err error) bool {
 		mw.m.tb.Fatalf("%v: revision %d after %d, reset %v: %v", mw.watch.query, e.Revision, mw.reported, e.Reset, err)
 	case e.Exists != exists || !e.Value.Equal(want):
 		mw.m.tb.Fatalf("%v: %v at revision %d, want %v", mw.watch.query, e.Value, e.Revision, want)
-	case e.before != nil && !mw.sameChanges(e.Changes(), before, now):
+	case e.before != nil && !mw.sameChanges(e.Changes(), before, now, e.Revision):
 		mw.m.tb.Fatalf("%v: changes %v from %d to %d, want %v", mw.watch.query, e.Changes(), mw.reported, e.Revision, now.Deltas(before))
 	case !e.Synced && now.Equal(before):
 		mw.m.tb.Fatalf("%v: revision %d is the same as %d: %v", mw.watch.query, e.Revision, mw.reported, want)
@@ -112,8 +113,9 @@ func (mw *modelWatch) yield(e Event, err error) bool {
 }
 
 // sameChanges reports whether changes is the difference between two results. If links are followed,
-// one side may report the whole result and the other its parts.
-func (mw *modelWatch) sameChanges(changes []tree.Delta, before, now *tree.Result) bool {
+// one side may report the whole result and the other its parts. Such a result also has no sort
+// values, so the sides may disagree on the children that have only moved.
+func (mw *modelWatch) sameChanges(changes []tree.Delta, before, now *tree.Result, revision uint64) bool {
 	isWhole := func(deltas []tree.Delta) bool {
 		if len(deltas) != 1 || !deltas[0].Path.Equal(mw.watch.query.Path()) {
 			return false
@@ -123,7 +125,14 @@ func (mw *modelWatch) sameChanges(changes []tree.Delta, before, now *tree.Result
 		return deltas[0].Was == had && deltas[0].Is == has && deltas[0].Old.Equal(was) && deltas[0].New.Equal(is)
 	}
 	want := now.Deltas(before)
-	return fmt.Sprint(changes) == fmt.Sprint(want) || isWhole(changes) || isWhole(want)
+	if isWhole(changes) || isWhole(want) {
+		return true
+	}
+	if slices.ContainsFunc(mw.m.trees[mw.reported:revision+1], mw.query.MayFollowLinks) {
+		onlyMoved := func(d tree.Delta) bool { return d.Was && d.Is && d.Old.Equal(d.New) }
+		changes, want = slices.DeleteFunc(changes, onlyMoved), slices.DeleteFunc(want, onlyMoved)
+	}
+	return fmt.Sprint(changes) == fmt.Sprint(want)
 }
 
 // quiet fails the test if a change up to revision upTo was not reported.
