@@ -15,16 +15,12 @@ import (
 	"example.com/gstate/jepsen-like/mutants"
 )
 
-// hunt is everything that the hunt can be told. The flags say what each field
-// means.
+// hunt holds the flags of the mutants command. parseHunt describes each field.
 type hunt struct {
 	mutants.Hunt
-	// Only are the numbers of the bugs; empty: all.
 	Only []string
 	// Share selects a part of those bugs.
-	Share share
-	// Virtual and Time are how long the faults of one run go on, in virtual time
-	// and with real processes.
+	Share         share
 	Virtual, Time time.Duration
 }
 
@@ -60,7 +56,7 @@ func (s share) of(patches []mutants.Patch) ([]mutants.Patch, error) {
 	return selected, nil
 }
 
-// runHunt is the command, without the process: it returns the exit status.
+// runHunt runs the mutants command and returns the exit status.
 func runHunt(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	h, err := parseHunt(args, stderr)
 	if err != nil {
@@ -77,11 +73,11 @@ func runHunt(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return exitPass
 }
 
-// simulatedLimit is how long one simulated run may take in real time. A sound
-// one takes a tenth of that on a machine with nothing else to do.
+// simulatedLimit is the real-time limit of one simulated run. On an idle machine, a correct run
+// takes a tenth of it.
 const simulatedLimit = time.Minute
 
-// run hunts for the bugs, and prints a line as each is done, then the table.
+// run tests the mutants, and prints each result as it arrives, followed by the table.
 func (h hunt) run(ctx context.Context, out io.Writer) (mutants.Summary, error) {
 	patches, err := h.patches()
 	if err != nil {
@@ -113,7 +109,7 @@ func (h hunt) run(ctx context.Context, out io.Writer) (mutants.Summary, error) {
 	return sum, err
 }
 
-// patches returns the bugs that are to be hunted.
+// patches returns the selected mutants.
 func (h hunt) patches() ([]mutants.Patch, error) {
 	all, err := mutants.All()
 	if err != nil {
@@ -126,15 +122,15 @@ func (h hunt) patches() ([]mutants.Patch, error) {
 	for _, number := range h.Only {
 		i := slices.IndexFunc(all, func(p mutants.Patch) bool { return p.Number == number })
 		if i < 0 {
-			return nil, fmt.Errorf("there is no planted bug %s", number)
+			return nil, fmt.Errorf("there is no mutant %s", number)
 		}
 		chosen = append(chosen, all[i])
 	}
 	return h.Share.of(chosen)
 }
 
-// parseHunt reads the command line. It prints what is wrong, or the help, to
-// out; the error is flag.ErrHelp for the latter.
+// parseHunt parses the command line, and prints errors or the help to out. After the help it
+// returns flag.ErrHelp.
 func parseHunt(args []string, out io.Writer) (hunt, error) {
 	h := hunt{
 		Hunt:    mutants.Hunt{Tries: 3, First: 1, Processes: runtime.NumCPU()},
@@ -142,17 +138,17 @@ func parseHunt(args []string, out io.Writer) (hunt, error) {
 	}
 	flags := flag.NewFlagSet("jepsen-like mutants", flag.ContinueOnError)
 	flags.SetOutput(out)
-	flags.Func("only", "the numbers of the bugs to hunt for, as in 3,14b (default all)", func(text string) error {
+	flags.Func("only", "comma-separated numbers of the mutants to test, as in 3,14b (default all)", func(text string) error {
 		h.Only = strings.Split(text, ",")
 		return nil
 	})
 	flags.Func("share", "run only part `k/n` of the mutants: every n-th one, starting with the k-th", h.Share.parse)
-	flags.IntVar(&h.Tries, "tries", h.Tries, "how often each bug is looked for, each time with other seeds")
+	flags.IntVar(&h.Tries, "tries", h.Tries, "number of searches for each bug, each with different seeds")
 	flags.Uint64Var(&h.First, "seed", h.First, "the first seed")
-	flags.DurationVar(&h.Budget, "budget", h.Budget, "how long one try may take, in real time (0: as the bug says)")
-	flags.IntVar(&h.Processes, "processes", h.Processes, "how many bugs are hunted at a time")
-	flags.DurationVar(&h.Virtual, "virtual", h.Virtual, "how long the faults of a simulated run go on")
-	flags.DurationVar(&h.Time, "time", h.Time, "how long the faults of a run of real processes go on")
+	flags.DurationVar(&h.Budget, "budget", h.Budget, "time limit of one try, in real time (0: the patch's own budget)")
+	flags.IntVar(&h.Processes, "processes", h.Processes, "number of mutants tested in parallel")
+	flags.DurationVar(&h.Virtual, "virtual", h.Virtual, "duration of the fault phase of a simulated run")
+	flags.DurationVar(&h.Time, "time", h.Time, "duration of the fault phase of a run on real processes")
 	if err := flags.Parse(args); err != nil {
 		return hunt{}, err
 	}
@@ -163,20 +159,20 @@ func parseHunt(args []string, out io.Writer) (hunt, error) {
 	return h, nil
 }
 
-// validate reports everything that is wrong at once.
+// validate reports all invalid flags at once.
 func (h hunt) validate(rest []string) error {
 	var problems []error
 	if len(rest) > 0 {
 		problems = append(problems, fmt.Errorf("unexpected argument %q", rest[0]))
 	}
 	if h.Tries < 1 || h.Processes < 1 || h.First < 1 {
-		problems = append(problems, errors.New("-tries, -processes and -seed are 1 or more"))
+		problems = append(problems, errors.New("-tries, -processes and -seed must be at least 1"))
 	}
 	if h.Budget < 0 {
 		problems = append(problems, fmt.Errorf("-budget is %v, want 0 or more", h.Budget))
 	}
 	if h.Virtual < time.Second || h.Time < time.Second {
-		problems = append(problems, errors.New("-virtual and -time are a second or more"))
+		problems = append(problems, errors.New("-virtual and -time must be at least 1s"))
 	}
 	return errors.Join(problems...)
 }

@@ -18,20 +18,20 @@ import (
 	"example.com/gstate/jepsen-like/overlay"
 )
 
-// errFailed is matched by the error of a run in which the nemesis has failed: what it
-// finds says nothing of the bug.
-var errFailed = errors.New("the harness is broken")
+// errFailed is matched by the error of a run whose nemesis failed, so that its findings prove
+// nothing.
+var errFailed = errors.New("the harness failed")
 
-// realRuns builds systems that are hunted by runs of real processes.
+// realRuns builds programs for runs on real processes.
 type realRuns struct {
-	// time is how long the faults of a run go on.
+	// time is the duration of the fault phase.
 	time time.Duration
 }
 
-// Build makes the program of the nodes.
+// Build compiles the node binary.
 func (r realRuns) Build(ctx context.Context, dir string, changes ...overlay.Set) (mutants.Program, error) {
 	program, err := nodes.Build(ctx, dir, changes...)
-	return realProgram{realRuns: r, dir: dir, program: program, others: new(others), sound: len(changes) == 0}, err
+	return realProgram{realRuns: r, dir: dir, program: program, others: new(others), unmodified: len(changes) == 0}, err
 }
 
 type realProgram struct {
@@ -39,17 +39,17 @@ type realProgram struct {
 	dir     string
 	program nodes.Program
 	others  *others
-	// sound says that no bug is planted.
-	sound bool
+	// unmodified is set if no bug is injected.
+	unmodified bool
 }
 
-// others are the programs of former releases, by their commit.
+// others caches the binaries of older releases by commit.
 type others struct {
 	sync.Mutex
 	paths map[string]string
 }
 
-// build returns the program of a commit, and none for none. It is built once.
+// build returns the binary of a commit, building it on first use. An empty commit has none.
 func (o *others) build(ctx context.Context, dir, commit string) (path string, err error) {
 	o.Lock()
 	defer o.Unlock()
@@ -62,7 +62,7 @@ func (o *others) build(ctx context.Context, dir, commit string) (path string, er
 	return path, err
 }
 
-// Run makes a run. It leaves nothing behind, unless it finds something in the sound system.
+// Run performs a run. It keeps the run directory only after a false alarm.
 func (p realProgram) Run(ctx context.Context, patch mutants.Patch, seed uint64) (run mutants.Run, err error) {
 	dir, err := os.MkdirTemp(p.dir, fmt.Sprintf("seed-%d-", seed))
 	if err != nil {
@@ -90,8 +90,8 @@ func (p realProgram) Run(ctx context.Context, patch mutants.Patch, seed uint64) 
 		run.Command += " -other-commit " + patch.Other
 	}
 	run.Rules, run.Finding = broken(verdict)
-	if p.sound && len(run.Rules) > 0 {
-		// A run of real processes does not repeat itself: this may be the only trace of a bug.
+	if p.unmodified && len(run.Rules) > 0 {
+		// Real runs are not deterministic, so this may be the only evidence of a bug.
 		kept := filepath.Join(os.TempDir(), "jepsen-like-alarm-"+filepath.Base(dir))
 		run.Finding = fmt.Sprintf("kept in %s: %s", kept, run.Finding)
 		return run, os.Rename(dir, kept)
@@ -99,7 +99,7 @@ func (p realProgram) Run(ctx context.Context, patch mutants.Patch, seed uint64) 
 	return run, nil
 }
 
-// broken returns the rules that were broken, each once, and the first finding.
+// broken returns each violated rule once, and the first finding.
 func broken(verdict harness.Verdict) (rules []string, finding string) {
 	for _, violation := range verdict.Violations {
 		if !slices.Contains(rules, violation.Rule) {

@@ -14,9 +14,8 @@ import (
 	"example.com/gstate/jepsen-like/workload"
 )
 
-// TestPlantedBugsOfProcessesNameWhatThereIs: the workloads and faults of the bugs
-// that are hunted by runs of real processes.
-func TestPlantedBugsOfProcessesNameWhatThereIs(t *testing.T) {
+// The workloads and faults that mutants of real processes name must exist.
+func TestRealMutantsNameKnownWorkloadsAndFaults(t *testing.T) {
 	all, err := mutants.All()
 	if err != nil {
 		t.Fatal(err)
@@ -43,7 +42,7 @@ func TestPlantedBugsOfProcessesNameWhatThereIs(t *testing.T) {
 	}
 }
 
-func TestHuntTakesItsFlags(t *testing.T) {
+func TestMutantsFlags(t *testing.T) {
 	h, err := parseHunt([]string{"-only", "14b,3", "-tries", "2", "-budget", "5s", "-seed", "9", "-virtual", "30s"}, io.Discard)
 	if err != nil {
 		t.Fatal(err)
@@ -57,11 +56,11 @@ func TestHuntTakesItsFlags(t *testing.T) {
 	}
 	h.Only = []string{"99"}
 	if _, err := h.patches(); err == nil || !strings.Contains(err.Error(), "99") {
-		t.Errorf("a bug that there is not: %v", err)
+		t.Errorf("an unknown mutant: %v", err)
 	}
 }
 
-func TestHuntRefusesFlagsThatCannotBe(t *testing.T) {
+func TestMutantsRejectsInvalidFlags(t *testing.T) {
 	for _, args := range [][]string{{"-tries", "0"}, {"-processes", "0"}, {"-virtual", "1ms"}, {"-budget", "-1s"}, {"3"}} {
 		var said strings.Builder
 		if _, err := parseHunt(args, &said); err == nil || said.Len() == 0 {
@@ -70,7 +69,7 @@ func TestHuntRefusesFlagsThatCannotBe(t *testing.T) {
 	}
 }
 
-func TestBrokenRulesAreNamedOnce(t *testing.T) {
+func TestViolatedRulesAreListedOnce(t *testing.T) {
 	rules, finding := broken(harness.Verdict{Violations: []checker.Finding{
 		{Rule: "inserts", Text: "one is lost"}, {Rule: "items"}, {Rule: "inserts", Text: "another"},
 	}})

@@ -9,8 +9,7 @@ import (
 	"time"
 )
 
-// readHeader reads the lines before the diff. A line that is indented goes on
-// with the one before.
+// readHeader parses the lines before the diff. An indented line continues the previous one.
 func (p *Patch) readHeader(text string) error {
 	fields, err := fieldsOf(text)
 	if err != nil {
@@ -29,7 +28,7 @@ func (p *Patch) readHeader(text string) error {
 	var problems []error
 	for _, name := range slices.Sorted(maps.Keys(needed)) {
 		if fields[name] == "" {
-			problems = append(problems, fmt.Errorf("it has no %s", name))
+			problems = append(problems, fmt.Errorf("missing field %s", name))
 		}
 	}
 	maps.Copy(optional, needed)
@@ -38,14 +37,14 @@ func (p *Patch) readHeader(text string) error {
 		delete(fields, name)
 	}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		problems = append(problems, fmt.Errorf("there is no field %s", name))
+		problems = append(problems, fmt.Errorf("unknown field %s", name))
 	}
 	p.Sizes = strings.Fields(sizes)
 	if p.Budget, err = time.ParseDuration(budget); err != nil && p.Mode != Test {
 		problems = append(problems, err)
 	}
 	if p.Mode != Sim && p.Mode != Real && p.Mode != Test {
-		problems = append(problems, fmt.Errorf("its mode is %q, want %s, %s or %s", p.Mode, Sim, Real, Test))
+		problems = append(problems, fmt.Errorf("Mode is %q, want %s, %s or %s", p.Mode, Sim, Real, Test))
 	}
 	return errors.Join(problems...)
 }
@@ -62,9 +61,9 @@ func fieldsOf(text string) (map[string]string, error) {
 		case strings.HasPrefix(line, " ") && last != "":
 			fields[last] += " " + strings.TrimSpace(line)
 		case !ok:
-			return nil, fmt.Errorf("line %q of the header has no name", line)
+			return nil, fmt.Errorf("header line %q has no field name", line)
 		case fields[name] != "":
-			return nil, fmt.Errorf("it has two fields %s", name)
+			return nil, fmt.Errorf("duplicate field %s", name)
 		default:
 			last, fields[name] = name, value
 		}

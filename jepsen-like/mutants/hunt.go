@@ -13,36 +13,34 @@ import (
 	"example.com/gstate/jepsen-like/scratch"
 )
 
-// Hunt looks for planted bugs.
+// Hunt tests whether the harness detects mutants.
 type Hunt struct {
-	// Builders are those of each mode.
+	// Builders has the builder of each mode.
 	Builders map[Mode]Builder
 	// OwnTest reports whether the test that a patch names fails with the patch.
 	OwnTest func(ctx context.Context, dir string, patch Patch) (bool, error)
-	// Tries is how often each bug is looked for, each time with other seeds, from
-	// First on.
+	// Tries is the number of searches for each bug. Each uses different seeds, starting at First.
 	Tries int
 	First uint64
-	// Budget, unless zero, is in the place of those of the patches.
+	// Budget, if not zero, overrides the budgets of the patches.
 	Budget time.Duration
-	// Processes is how many bugs are hunted at a time.
+	// Processes is the number of mutants tested in parallel.
 	Processes int
 }
 
-// seedsOfTry is how many seeds there are from one try to the next.
+// seedsOfTry is the distance between the first seeds of two tries.
 const seedsOfTry = 1000
 
-// All hunts for all bugs, and hands over each score as it is there, one at a
-// time. The error says that a program or a run could not be made, or that ctx
-// has ended.
-func (h Hunt) All(ctx context.Context, all []Patch, told func(Score)) (err error) {
-	folder, err := scratch.Make("", "jepsen-like-mutants-")
+// All tests all mutants, and calls report with each score, one call at a time. An error means that
+// a build failed, a run could not be started, or ctx is done.
+func (h Hunt) All(ctx context.Context, all []Patch, report func(Score)) (err error) {
+	temp, err := scratch.Make("", "jepsen-like-mutants-")
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, folder.Remove()) }()
-	dir := folder.Path()
-	sound, err := h.buildSound(ctx, dir, all)
+	defer func() { err = errors.Join(err, temp.Remove()) }()
+	dir := temp.Path()
+	baseline, err := h.buildBaseline(ctx, dir, all)
 	if err != nil {
 		return err
 	}
@@ -54,18 +52,18 @@ func (h Hunt) All(ctx context.Context, all []Patch, told func(Score)) (err error
 	}
 	close(queue)
 	var workers sync.WaitGroup
-	var telling sync.Mutex
+	var reporting sync.Mutex
 	for range h.Processes {
 		workers.Go(func() {
 			for patch := range queue {
-				score, err := h.one(ctx, dir, patch, sound[patch.Mode])
+				score, err := h.one(ctx, dir, patch, baseline[patch.Mode])
 				if err != nil {
-					stop(fmt.Errorf("planted bug %s: %w", patch.Number, err))
+					stop(fmt.Errorf("mutant %s: %w", patch.Number, err))
 					return
 				}
-				telling.Lock()
-				told(score)
-				telling.Unlock()
+				reporting.Lock()
+				report(score)
+				reporting.Unlock()
 			}
 		})
 	}
@@ -73,23 +71,23 @@ func (h Hunt) All(ctx context.Context, all []Patch, told func(Score)) (err error
 	return context.Cause(ctx)
 }
 
-// buildSound makes the sound system for each mode that is needed.
-func (h Hunt) buildSound(ctx context.Context, dir string, all []Patch) (map[Mode]Program, error) {
-	sound := map[Mode]Program{}
+// buildBaseline builds the unmodified code for each mode that is needed.
+func (h Hunt) buildBaseline(ctx context.Context, dir string, all []Patch) (map[Mode]Program, error) {
+	baseline := map[Mode]Program{}
 	for _, patch := range all {
-		if patch.Mode == Test || sound[patch.Mode] != nil {
+		if patch.Mode == Test || baseline[patch.Mode] != nil {
 			continue
 		}
 		program, err := h.build(ctx, dir, patch.Mode)
 		if err != nil {
-			return nil, fmt.Errorf("sound system: %w", err)
+			return nil, fmt.Errorf("unmodified build: %w", err)
 		}
-		sound[patch.Mode] = program
+		baseline[patch.Mode] = program
 	}
-	return sound, nil
+	return baseline, nil
 }
 
-// build makes a program in a folder of its own.
+// build builds a program in its own directory.
 func (h Hunt) build(ctx context.Context, dir string, mode Mode, changes ...overlay.Set) (Program, error) {
 	own, err := os.MkdirTemp(dir, string(mode)+"-")
 	if err != nil {
@@ -98,8 +96,8 @@ func (h Hunt) build(ctx context.Context, dir string, mode Mode, changes ...overl
 	return h.Builders[mode].Build(ctx, own, changes...)
 }
 
-// one hunts for one bug, and then for as long in the sound system.
-func (h Hunt) one(ctx context.Context, dir string, patch Patch, sound Program) (Score, error) {
+// one searches for one bug, and then runs the same seeds on the unmodified build.
+func (h Hunt) one(ctx context.Context, dir string, patch Patch, baseline Program) (Score, error) {
 	score := Score{Patch: patch}
 	if patch.Test != "" {
 		fails, err := h.ownTestFails(ctx, dir, patch)
@@ -123,11 +121,11 @@ func (h Hunt) one(ctx context.Context, dir string, patch Patch, sound Program) (
 		score.Tries = append(score.Tries, try)
 		score.Took += try.Took
 	}
-	score.Sound, err = h.watch(ctx, sound, patch, score.Tries)
+	score.Sound, err = h.runBaseline(ctx, baseline, patch, score.Tries)
 	return score, err
 }
 
-// ownTestFails runs the test of the library in a folder of its own.
+// ownTestFails runs the library's test in its own directory.
 func (h Hunt) ownTestFails(ctx context.Context, dir string, patch Patch) (bool, error) {
 	own, err := os.MkdirTemp(dir, "own-")
 	if err != nil {
@@ -139,8 +137,7 @@ func (h Hunt) ownTestFails(ctx context.Context, dir string, patch Patch) (bool, 
 // seedOf returns the first seed of a try.
 func (h Hunt) seedOf(try int) uint64 { return h.First + uint64(try)*seedsOfTry }
 
-// try makes runs until the expected checker has found the bug, or the budget is
-// used up.
+// try runs seeds until the expected checker finds the bug or the budget is spent.
 func (h Hunt) try(ctx context.Context, program Program, patch Patch, seed uint64) (Try, error) {
 	var try Try
 	for began := time.Now(); try.Found == nil && try.Took < cmp.Or(h.Budget, patch.Budget); seed++ {
@@ -154,14 +151,14 @@ func (h Hunt) try(ctx context.Context, program Program, patch Patch, seed uint64
 	return try, nil
 }
 
-// watch makes the runs of the tries once more in the sound system.
-func (h Hunt) watch(ctx context.Context, sound Program, patch Patch, tries []Try) (Sound, error) {
+// runBaseline repeats the seeds of the tries on the unmodified build.
+func (h Hunt) runBaseline(ctx context.Context, baseline Program, patch Patch, tries []Try) (Sound, error) {
 	var s Sound
 	began := time.Now()
 	for n, try := range tries {
 		for i := range uint64(try.Runs) {
 			seed := h.seedOf(n) + i
-			run, err := sound.Run(ctx, patch, seed)
+			run, err := baseline.Run(ctx, patch, seed)
 			if err != nil {
 				return s, err
 			}

@@ -14,18 +14,18 @@ import (
 	"example.com/gstate/jepsen-like/overlay"
 )
 
-// lab builds programs whose runs take a second of virtual time.
+// lab builds fake programs whose runs take 1 s of virtual time.
 type lab struct {
-	// bug says what rules the run of a seed breaks in a system with a bug, and
-	// sound in the sound one. nil: none.
+	// bug and sound return the rules that a seed violates in a mutant and in the unmodified build.
+	// nil means none.
 	bug, sound func(seed uint64) []string
 	fail       error
 
 	mu sync.Mutex
-	// built are the names of what was changed in each program, and soundRuns the
-	// seeds of the runs of the sound system.
-	built     []string
-	soundRuns []uint64
+	// built lists the changes of each program, and baselineRuns the seeds run on the unmodified
+	// build.
+	built        []string
+	baselineRuns []uint64
 }
 
 func (l *lab) Build(_ context.Context, dir string, changes ...overlay.Set) (Program, error) {
@@ -51,7 +51,7 @@ func (p labProgram) Run(_ context.Context, _ Patch, seed uint64) (Run, error) {
 	rules := p.lab.bug
 	if p.sound {
 		p.lab.mu.Lock()
-		p.lab.soundRuns = append(p.lab.soundRuns, seed)
+		p.lab.baselineRuns = append(p.lab.baselineRuns, seed)
 		p.lab.mu.Unlock()
 		rules = p.lab.sound
 	}
@@ -62,7 +62,7 @@ func (p labProgram) Run(_ context.Context, _ Patch, seed uint64) (Run, error) {
 	return run, p.lab.fail
 }
 
-// from returns a bug that runs find from a seed of each try on.
+// from returns a bug that each try finds from the given seed on.
 func from(first uint64, rules ...string) func(uint64) []string {
 	return func(seed uint64) []string {
 		if seed%seedsOfTry < first {
@@ -79,7 +79,7 @@ func planted(number string) Patch {
 	}
 }
 
-// hunted hunts for bugs with two tries, and returns the scores.
+// hunted tests mutants with two tries, and returns the scores.
 func hunted(t *testing.T, l *lab, change func(*Hunt), patches ...Patch) (scores []Score, err error) {
 	t.Helper()
 	t.Setenv("TMPDIR", t.TempDir())
@@ -96,7 +96,7 @@ func hunted(t *testing.T, l *lab, change func(*Hunt), patches ...Patch) (scores 
 	return scores, err
 }
 
-func TestABugIsFoundByTheExpectedCheckerInEachTry(t *testing.T) {
+func TestExpectedCheckerMustFindBugInEachTry(t *testing.T) {
 	scores, err := hunted(t, &lab{bug: from(3, "liveness", "counter")}, nil, planted("1"), planted("2"))
 	if err != nil || len(scores) != 2 {
 		t.Fatalf("%d scores, %v", len(scores), err)
@@ -114,7 +114,7 @@ func TestABugIsFoundByTheExpectedCheckerInEachTry(t *testing.T) {
 	}
 }
 
-func TestABugThatAnotherCheckerFindsIsNotFound(t *testing.T) {
+func TestOtherCheckerDoesNotCount(t *testing.T) {
 	scores, err := hunted(t, &lab{bug: from(1, "liveness")}, nil, planted("1"))
 	if err != nil {
 		t.Fatal(err)
@@ -126,12 +126,12 @@ func TestABugThatAnotherCheckerFindsIsNotFound(t *testing.T) {
 	if sum := Sum(scores); sum.Good() || sum.Found != 0 {
 		t.Errorf("the sum is %+v", sum)
 	}
-	if text := score.String(); !strings.Contains(text, "NOT FOUND in 10 runs") || !strings.Contains(text, "found by others: liveness") {
-		t.Errorf("it is told as\n%s", text)
+	if text := score.String(); !strings.Contains(text, "NOT FOUND in 10 runs") || !strings.Contains(text, "found by other checkers: liveness") {
+		t.Errorf("the score prints as\n%s", text)
 	}
 }
 
-func TestABugThatIsFoundInSomeTriesIsNotFound(t *testing.T) {
+func TestSomeTriesDoNotCount(t *testing.T) {
 	bug := func(seed uint64) []string {
 		if seed > seedsOfTry {
 			return nil
@@ -144,28 +144,28 @@ func TestABugThatIsFoundInSomeTriesIsNotFound(t *testing.T) {
 	}
 }
 
-func TestTheSoundSystemMakesTheSameRuns(t *testing.T) {
+func TestUnmodifiedBuildRunsSameSeeds(t *testing.T) {
 	l := &lab{bug: from(2, "counter"), sound: from(2, "watches")}
 	scores, err := hunted(t, l, nil, planted("1"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := []uint64{1, 2, 1001, 1002}; !slices.Equal(l.soundRuns, want) {
-		t.Errorf("the runs were of seeds %d, want %d", l.soundRuns, want)
+	if want := []uint64{1, 2, 1001, 1002}; !slices.Equal(l.baselineRuns, want) {
+		t.Errorf("the runs were of seeds %d, want %d", l.baselineRuns, want)
 	}
 	sound := scores[0].Sound
 	if sound.Runs != 4 || len(sound.Alarms) != 2 || sound.Alarms[0].Seed != 2 || sound.Virtual != 4*time.Minute {
-		t.Errorf("in the sound system: %+v", sound)
+		t.Errorf("the unmodified build: %+v", sound)
 	}
 	if sum := Sum(scores); sum.Good() || sum.Alarms != 2 || sum.Runs != 4 {
 		t.Errorf("the sum is %+v", sum)
 	}
-	if text := scores[0].String(); !strings.Contains(text, "FALSE ALARM: seed 2 breaks watches") {
-		t.Errorf("it is told as\n%s", text)
+	if text := scores[0].String(); !strings.Contains(text, "FALSE ALARM: seed 2 violates watches") {
+		t.Errorf("the score prints as\n%s", text)
 	}
 }
 
-func TestABudgetThatIsGivenIsInThePlaceOfThatOfTheBug(t *testing.T) {
+func TestBudgetOverridesPatch(t *testing.T) {
 	scores, err := hunted(t, &lab{}, func(h *Hunt) { h.Budget = 3 * time.Second }, planted("1"))
 	if err != nil || scores[0].Tries[0].Runs != 3 {
 		t.Errorf("the score is %+v, %v", scores, err)
@@ -188,9 +188,8 @@ func TestOwnTestsMustFail(t *testing.T) {
 	}
 }
 
-// TestABugForATestAloneIsNotHunted: there are no runs, and the score is that of the
-// library's own test.
-func TestABugForATestAloneIsNotHunted(t *testing.T) {
+// There are no runs, and the library's test decides the score.
+func TestTestModeRunsNoSeeds(t *testing.T) {
 	for _, fails := range []bool{true, false} {
 		l := &lab{}
 		scores, err := hunted(t, l, func(h *Hunt) {
@@ -202,14 +201,14 @@ func TestABugForATestAloneIsNotHunted(t *testing.T) {
 	}
 }
 
-func TestARunThatCannotBeMadeEndsTheHunt(t *testing.T) {
+func TestRunErrorStopsHunt(t *testing.T) {
 	broken := errors.New("no such machine")
-	if _, err := hunted(t, &lab{fail: broken}, nil, planted("1"), planted("2")); !errors.Is(err, broken) || !strings.Contains(err.Error(), "planted bug") {
+	if _, err := hunted(t, &lab{fail: broken}, nil, planted("1"), planted("2")); !errors.Is(err, broken) || !strings.Contains(err.Error(), "mutant ") {
 		t.Errorf("the error is %v", err)
 	}
 }
 
-func TestTableHasALineForEachBug(t *testing.T) {
+func TestTableHasOneLinePerMutant(t *testing.T) {
 	scores, err := hunted(t, &lab{bug: from(2, "counter")}, nil, planted("1"))
 	if err != nil {
 		t.Fatal(err)

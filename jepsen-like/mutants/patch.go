@@ -15,59 +15,56 @@ import (
 	"example.com/gstate/jepsen-like/overlay"
 )
 
-// Mode is how a planted bug is hunted.
+// Mode is how a mutant must be detected.
 type Mode string
 
 // The modes.
 const (
-	// Sim is by simulated runs.
+	// Sim uses simulated runs.
 	Sim Mode = "sim"
-	// Real is by runs of real processes.
+	// Real uses real processes.
 	Real Mode = "real"
-	// Test is by a test of the library alone.
+	// Test uses only a test of the library.
 	Test Mode = "test"
 )
 
-// Any stands for faults that the seed draws.
+// Any lets the seed choose the faults.
 const Any = "any"
 
-// Patch is one planted bug, and what must find it.
+// Patch is a mutant: an injected bug, and what must detect it.
 type Patch struct {
-	// File is the name of the patch, Number that in the list of planted bugs, and
-	// Name a few words.
+	// File is the patch's file name, Number the mutant's identifier, and Name a short description.
 	File, Number, Name string
-	// Plants says what is wrong in the patched system.
+	// Plants describes the bug.
 	Plants string
 	Mode   Mode
-	// Workload, Faults and Checker are those that must find it: the names that the
-	// harness has for them. Faults are Any, or joined by commas. The mode Test has
-	// none of them, and no budget.
+	// Workload, Faults and Checker name what must detect the bug. Faults is Any or a
+	// comma-separated list. The mode Test has none of these, and no Budget.
 	Workload, Faults, Checker string
-	// Budget is how long that may take, in real time.
+	// Budget limits one try, in real time.
 	Budget time.Duration
-	// Sizes are further flags of simulate, such as -snapshot-entries 5: where a
-	// state that the bug needs is rare otherwise.
+	// Sizes are additional flags of simulate, such as -snapshot-entries 5, for a bug that needs a
+	// rare state.
 	Sizes []string
-	// Other is the commit of the release with which the nodes of a real run begin. Empty:
-	// there is none.
+	// Other, if not empty, is the commit of the release that the nodes of a real run start with.
 	Other string
-	// Test is that of the library which fails with the bug, such as
-	// cluster.TestStorageErrorIsSticky: of a bug that takes a guard around
-	// the engine away. Else it may be empty.
+	// Test names a library test that must fail with the bug, such as
+	// cluster.TestStorageErrorIsSticky. It is set for a bug that removes a guard around Raft, and
+	// is otherwise optional.
 	Test string
-	// Note says where the bug is not quite the one of the list, and why.
+	// Note holds optional remarks.
 	Note string
-	// Set is what the patch changes.
+	// Set holds the patch's changes.
 	Set overlay.Set
 }
 
-// ErrPatch: a patch is not as it should be.
+// ErrPatch is matched by the error for a malformed patch.
 var ErrPatch = errors.New("malformed patch")
 
 //go:embed patches/*.patch
 var patches embed.FS
 
-// All returns all planted bugs, in the order of their numbers.
+// All returns all mutants, ordered by number.
 func All() ([]Patch, error) {
 	names, err := fs.Glob(patches, "patches/*.patch")
 	if err != nil {
@@ -103,16 +100,16 @@ func Parse(file string, text []byte) (Patch, error) {
 		p.Set.Edits = append(p.Set.Edits, edits(f)...)
 	}
 	if len(p.Set.Edits) == 0 {
-		return Patch{}, fmt.Errorf("%w: %s: it changes nothing", ErrPatch, file)
+		return Patch{}, fmt.Errorf("%w: %s: the diff is empty", ErrPatch, file)
 	}
 	return p, nil
 }
 
-// module is the path before the folders that patches name.
+// module is the import path prefix of the directories that patches name.
 const module = "example.com/gstate/"
 
-// edits are the places that a patch changes in a file. A place is known by its
-// text, and not by its line: what is added elsewhere does not move it.
+// edits converts a file's hunks to edits. Hunks are located by their text and not by line numbers,
+// so unrelated changes do not break them.
 func edits(f *gitdiff.File) []overlay.Edit {
 	var all []overlay.Edit
 	for _, fragment := range f.TextFragments {

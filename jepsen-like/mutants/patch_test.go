@@ -22,7 +22,7 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// root is the folder of the module.
+// root is the module's directory.
 const root = "../.."
 
 func allPatches(t *testing.T) []Patch {
@@ -34,9 +34,8 @@ func allPatches(t *testing.T) []Patch {
 	return all
 }
 
-// TestAllBugsOfTheListArePlanted: twenty of them, and what is beyond that has a
-// number of its own.
-func TestAllBugsOfTheListArePlanted(t *testing.T) {
+// The numbers are unique, and include 1 to 20.
+func TestMutantNumbers(t *testing.T) {
 	there := map[string]bool{}
 	for _, patch := range allPatches(t) {
 		if there[patch.Number] {
@@ -49,7 +48,7 @@ func TestAllBugsOfTheListArePlanted(t *testing.T) {
 	}
 	for n := 1; n <= 20; n++ {
 		if !there[strconv.Itoa(n)] {
-			t.Errorf("bug %d is not planted", n)
+			t.Errorf("mutant %d is missing", n)
 		}
 	}
 }
@@ -83,13 +82,13 @@ func TestEachPatchCompiles(t *testing.T) {
 	}
 }
 
-// folderOf returns the folder of a package of the module.
-func folderOf(path string) string { return filepath.Join(root, strings.TrimPrefix(path, module)) }
+// dirOf returns the directory of a package of the module.
+func dirOf(path string) string { return filepath.Join(root, strings.TrimPrefix(path, module)) }
 
-// apply makes an edit in the contents of files, by their paths.
+// apply applies an edit to file contents, which are keyed by path.
 func apply(t *testing.T, changed map[string]string, edit overlay.Edit) {
 	t.Helper()
-	path := filepath.Join(folderOf(edit.Package), edit.File)
+	path := filepath.Join(dirOf(edit.Package), edit.File)
 	if _, ok := changed[path]; !ok {
 		content, err := os.ReadFile(path)
 		if err != nil {
@@ -103,8 +102,7 @@ func apply(t *testing.T, changed map[string]string, edit overlay.Edit) {
 	changed[path] = strings.Replace(changed[path], edit.Anchor, edit.New, 1)
 }
 
-// exportData returns the files in which the compiler has stored what packages
-// export, by import path, of all that the module needs.
+// exportData returns the compiler's export data file of each dependency, by import path.
 func exportData(t *testing.T) map[string]string {
 	t.Helper()
 	output, err := exec.CommandContext(t.Context(), "go", "list", "-export", "-deps", "-json=ImportPath,Export",
@@ -124,17 +122,17 @@ func exportData(t *testing.T) map[string]string {
 	}
 }
 
-// compile checks the types of a package of which some files are changed.
+// compile type-checks a package with changed files.
 func compile(t *testing.T, path string, changed, exports map[string]string) {
 	t.Helper()
-	folder, err := build.ImportDir(folderOf(path), 0) // the files for this system alone
+	pkg, err := build.ImportDir(dirOf(path), 0) // only the files for this system
 	if err != nil {
 		t.Fatal(err)
 	}
 	set := token.NewFileSet()
 	var files []*ast.File
-	for _, name := range folder.GoFiles {
-		name = filepath.Join(folder.Dir, name)
+	for _, name := range pkg.GoFiles {
+		name = filepath.Join(pkg.Dir, name)
 		var source any
 		if content, ok := changed[name]; ok {
 			source = content
@@ -152,23 +150,22 @@ func compile(t *testing.T, path string, changed, exports map[string]string) {
 	}
 }
 
-// TestGuardsNameTestsThatExist: a bug that takes a guard away names the test that
-// fails without it.
+// A mutant that removes a guard names the test that fails without it.
 func TestGuardsNameTestsThatExist(t *testing.T) {
 	for _, patch := range allPatches(t) {
 		if patch.Test == "" {
 			continue
 		}
-		folder, name, _ := strings.Cut(patch.Test, ".")
-		if !hasTest(t, filepath.Join(root, folder), name) {
+		pkg, name, _ := strings.Cut(patch.Test, ".")
+		if !hasTest(t, filepath.Join(root, pkg), name) {
 			t.Errorf("%s: there is no %s", patch.File, patch.Test)
 		}
 	}
 }
 
-func hasTest(t *testing.T, folder, name string) bool {
+func hasTest(t *testing.T, pkg, name string) bool {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(folder, "*_test.go"))
+	files, err := filepath.Glob(filepath.Join(pkg, "*_test.go"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -207,7 +204,7 @@ const diff = `diff --git a/fsm/a.go b/fsm/a.go
  four
 `
 
-func TestPatchIsItsHeaderAndItsEdits(t *testing.T) {
+func TestParseHeaderAndEdits(t *testing.T) {
 	patch, err := Parse("07-a-bug.patch", []byte(header+diff))
 	if err != nil {
 		t.Fatal(err)
@@ -221,16 +218,16 @@ func TestPatchIsItsHeaderAndItsEdits(t *testing.T) {
 	}
 }
 
-func TestMalformedPatchesAreRefused(t *testing.T) {
+func TestMalformedPatchesAreRejected(t *testing.T) {
 	for name, c := range map[string]struct{ text, says string }{
-		"no checker":     {strings.Replace(header, "Checker: counter\n", "", 1) + diff, "it has no Checker"},
-		"unknown field":  {"Author: me\n" + header + diff, "there is no field Author"},
-		"field twice":    {"Mode: sim\n" + header + diff, "two fields Mode"},
-		"unknown mode":   {strings.Replace(header, "sim", "dream", 1) + diff, `its mode is "dream"`},
-		"bad budget":     {strings.Replace(header, "10s", "soon", 1) + diff, "soon"},
-		"line of no use": {"hello\n" + header + diff, `line "hello"`},
-		"no diff":        {header, "it changes nothing"},
-		"broken diff":    {header + strings.Replace(diff, "+1,3", "+1,9", 1), "broken.patch"},
+		"no checker":          {strings.Replace(header, "Checker: counter\n", "", 1) + diff, "missing field Checker"},
+		"unknown field":       {"Author: me\n" + header + diff, "unknown field Author"},
+		"field twice":         {"Mode: sim\n" + header + diff, "duplicate field Mode"},
+		"unknown mode":        {strings.Replace(header, "sim", "dream", 1) + diff, `Mode is "dream"`},
+		"bad budget":          {strings.Replace(header, "10s", "soon", 1) + diff, "soon"},
+		"line without a name": {"hello\n" + header + diff, `line "hello"`},
+		"no diff":             {header, "the diff is empty"},
+		"broken diff":         {header + strings.Replace(diff, "+1,3", "+1,9", 1), "broken.patch"},
 	} {
 		_, err := Parse("broken.patch", []byte(c.text))
 		if !errors.Is(err, ErrPatch) || !strings.Contains(err.Error(), c.says) {

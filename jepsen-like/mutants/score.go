@@ -8,70 +8,68 @@ import (
 	"example.com/gstate/jepsen-like/overlay"
 )
 
-// Builder makes programs that are hunted in one mode.
+// Builder builds the programs of one mode.
 type Builder interface {
-	// Build makes the system with the changes. dir is for what that leaves behind.
+	// Build compiles the system with the changes into dir.
 	Build(ctx context.Context, dir string, changes ...overlay.Set) (Program, error)
 }
 
-// Program is the system, sound or with a bug.
+// Program is a build of the system, with or without a bug. It is safe for concurrent use.
 type Program interface {
-	// Run makes the run of a seed with the workload and the faults of the patch.
-	// The error says that there was none.
+	// Run runs a seed with the patch's workload and faults. An error means that there is no result.
 	Run(ctx context.Context, patch Patch, seed uint64) (Run, error)
 }
 
-// Run is what came of one run.
+// Run is the result of one run.
 type Run struct {
-	// Rules are those that were broken: none in a run that has passed.
+	// Rules are the violated rules.
 	Rules []string
-	// Finding is the first of what was found, and Command makes the run again.
+	// Finding is the first violation, and Command repeats the run.
 	Finding, Command string
-	// Virtual is the time that passed in it.
+	// Virtual is the run's virtual time.
 	Virtual time.Duration
 }
 
-// Score is what has come of the hunt for one bug.
+// Score is the result for one mutant.
 type Score struct {
 	Patch Patch
-	// OwnTestFails says that the test of the library that the patch names fails
-	// with it, as it must. It is false where the patch names none.
+	// OwnTestFails is set if the library test that the patch names fails with it. It is false if
+	// the patch names none.
 	OwnTestFails bool
 	Tries        []Try
 	// Took is the real time of all tries.
 	Took time.Duration
-	// Sound is what came of the same runs in the sound system.
+	// Sound is the result of the same seeds on the unmodified build.
 	Sound Sound
 }
 
-// Sound is what came of runs that no bug was planted in.
+// Sound is the result of runs on the unmodified build.
 type Sound struct {
 	Runs          int
 	Virtual, Took time.Duration
-	// Alarms are the false ones.
+	// Alarms are the false alarms.
 	Alarms []Alarm
 }
 
-// Try is one of the tries to find a bug.
+// Try is one search for a bug.
 type Try struct {
-	// Found is the first run that broke a rule of the expected checker.
+	// Found is the first run that violated the expected rule.
 	Found *Alarm
-	// Others are the rules of other checkers that were broken, each once.
+	// Others lists each other violated rule once.
 	Others []string
-	// Runs, Virtual and Took are how many runs it took and how long, up to the one
-	// that found the bug.
+	// Runs, Virtual and Took measure the search, up to the run that found the bug.
 	Runs          int
 	Virtual, Took time.Duration
 }
 
-// Alarm is a run that broke a rule.
+// Alarm is a run that violated a rule.
 type Alarm struct {
 	Seed uint64
 	Run
 }
 
-// Found reports whether the expected checker has found the bug in each try, or
-// the test of the library where nothing else looks for it.
+// Found reports whether the expected checker found the bug in every try or, in the mode Test,
+// whether the library's test failed.
 func (s Score) Found() bool {
 	if s.Patch.Mode == Test {
 		return s.OwnTestFails
@@ -79,7 +77,7 @@ func (s Score) Found() bool {
 	return len(s.Tries) > 0 && s.Hits() == len(s.Tries)
 }
 
-// Hits returns in how many tries the expected checker has found the bug.
+// Hits returns the number of tries in which the expected checker found the bug.
 func (s Score) Hits() int {
 	hits := 0
 	for _, try := range s.Tries {
@@ -90,7 +88,7 @@ func (s Score) Hits() int {
 	return hits
 }
 
-// add notes a run.
+// add records a run.
 func (t *Try) add(run Run, seed uint64, expected string) {
 	t.Runs++
 	t.Virtual += run.Virtual

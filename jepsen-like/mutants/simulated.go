@@ -12,14 +12,14 @@ import (
 	"example.com/gstate/jepsen-like/swarm"
 )
 
-// Simulated builds systems that are hunted by simulated runs.
+// Simulated builds programs for simulated runs.
 type Simulated struct {
-	// Virtual is how long the faults of a run go on, and Limit how long it may
-	// take in real time: a run that takes longer is ended, and was a livelock.
+	// Virtual is the duration of a run's fault phase. Limit is its timeout in real time, after
+	// which it counts as a livelock.
 	Virtual, Limit time.Duration
 }
 
-// Build makes the program of the simulated runs.
+// Build compiles the simulation.
 func (s Simulated) Build(ctx context.Context, dir string, changes ...overlay.Set) (Program, error) {
 	program, err := simulate.Build(ctx, dir, changes...)
 	program.Limit = s.Limit
@@ -31,7 +31,7 @@ type simulated struct {
 	program simulate.Program
 }
 
-// Run makes a simulated run.
+// Run performs a simulated run.
 func (s simulated) Run(ctx context.Context, patch Patch, seed uint64) (Run, error) {
 	given, err := patch.simulated()
 	if err != nil {
@@ -49,7 +49,7 @@ func (s simulated) Run(ctx context.Context, patch Patch, seed uint64) (Run, erro
 	return run, nil
 }
 
-// simulated returns what all runs with a patch have in common.
+// simulated returns the parameters that all runs of a patch share.
 func (p Patch) simulated() (swarm.Run, error) {
 	run := swarm.Run{Kind: p.Workload, Mirrors: swarm.NoMirrors}
 	if p.Faults != Any {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Table writes what came of the hunt for each bug, and of all in the end.
+// Table writes one row per mutant.
 func Table(out io.Writer, scores []Score) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "bug\tworkload\tfaults\tchecker\tscore\tseeds\truns\tvirtual\treal\tby others\tfalse alarms")
@@ -19,7 +19,7 @@ func Table(out io.Writer, scores []Score) error {
 	return w.Flush()
 }
 
-// String tells in a few lines what came of the hunt for a bug.
+// String describes the result for a mutant in a few lines.
 func (s Score) String() string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "%s %s: %s, %d false alarms\n", s.Patch.Number, s.Patch.Name, s.hits(), len(s.Sound.Alarms))
@@ -35,22 +35,22 @@ func (s Score) String() string {
 	return text.String()
 }
 
-// String tells it in a few lines.
+// String describes the result in a few lines.
 func (t Try) String() string {
 	if t.Found != nil {
 		return fmt.Sprintf("after %d runs, %v of virtual time in %v: %s", t.Runs, t.Virtual.Round(time.Second), t.Took.Round(time.Second/10), t.Found)
 	}
-	return fmt.Sprintf("NOT FOUND in %d runs, %v of virtual time in %v; found by others: %s",
+	return fmt.Sprintf("NOT FOUND in %d runs, %v of virtual time in %v; found by other checkers: %s",
 		t.Runs, t.Virtual.Round(time.Second), t.Took.Round(time.Second/10), orNone(distinct(t.Others)))
 }
 
-// String tells it in a few lines.
+// String describes the result in a few lines.
 func (a Alarm) String() string {
 	first, _, _ := strings.Cut(a.Finding, "\n")
-	return fmt.Sprintf("seed %d breaks %s: %s\n        %s", a.Seed, strings.Join(a.Rules, ", "), first, a.Command)
+	return fmt.Sprintf("seed %d violates %s: %s\n        %s", a.Seed, strings.Join(a.Rules, ", "), first, a.Command)
 }
 
-// row is the line of a bug.
+// row returns a mutant's row of the table.
 func (s Score) row() []string {
 	var seeds, others []string
 	var virtual time.Duration
@@ -82,7 +82,7 @@ func (s Score) hits() string {
 	return "NOT found by its test"
 }
 
-// distinct sorts the names and leaves out what is there twice.
+// distinct returns the names sorted and without duplicates.
 func distinct(names []string) []string {
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -96,17 +96,16 @@ func orNone(names []string) string {
 	return strings.Join(names, ",")
 }
 
-// Summary is what came of all hunts.
+// Summary is the result for all mutants.
 type Summary struct {
-	// Bugs is how many there were, and Found how many the expected checker has
-	// found in each try.
+	// Bugs is the number of mutants, and Found the number that were detected in every try.
 	Bugs, Found int
-	// OwnTests is how many of them have a test of the library, and Failed how many
-	// of those tests fail with their bug.
+	// OwnTests is the number of mutants that name a library test, and Failed the number of those
+	// tests that fail with their bug.
 	OwnTests, Failed int
-	// Alarms is how many runs of the sound system broke a rule, of Runs.
+	// Alarms is the number of false alarms among the Runs of the unmodified build.
 	Alarms, Runs int
-	// Virtual and Took are the time of those runs, and Hunted that of the tries.
+	// Virtual and Took are the times of those runs, and Hunted is the real time of the tries.
 	Virtual, Took, Hunted time.Duration
 }
 
@@ -133,16 +132,15 @@ func Sum(scores []Score) Summary {
 	return sum
 }
 
-// Good reports whether all was found that had to be, and nothing else.
+// Good reports whether every mutant was detected without a false alarm.
 func (s Summary) Good() bool {
 	return s.Found == s.Bugs && s.Failed == s.OwnTests && s.Alarms == 0
 }
 
-// String tells it in three lines.
+// String formats the summary in three lines.
 func (s Summary) String() string {
-	return fmt.Sprintf("%d of %d planted bugs found in each try, in %v\n"+
-		"%d of %d own tests of the library fail with their bug\n"+
-		"%d false alarms in %d runs of the sound system, %v of virtual time in %v",
+	return fmt.Sprintf("%d of %d mutants found in every try, in %v\n%d of %d library tests fail with their mutant\n%d "+
+		"false alarms in %d runs of the unmodified build, %v of virtual time in %v",
 		s.Found, s.Bugs, s.Hunted.Round(time.Second), s.Failed, s.OwnTests,
 		s.Alarms, s.Runs, s.Virtual.Round(time.Second), s.Took.Round(time.Second))
 }

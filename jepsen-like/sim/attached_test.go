@@ -10,11 +10,11 @@ import (
 )
 
 var (
-	attached = flag.String("attached", "", "the folder that is removed when whoever has started this process is gone: its input ends then")
-	memory   = flag.Int64("memory", 0, "how many bytes of memory this process may take, where that can be limited")
+	attached = flag.String("attached", "", "exit and remove this directory when standard input is closed, which means that the parent has exited")
+	memory   = flag.Int64("memory", 0, "memory limit of this process in bytes, where supported")
 )
 
-// exitOrphaned is the status of a process whose parent is gone.
+// exitOrphaned is the exit status of a process whose parent has exited.
 const exitOrphaned = 3
 
 func TestMain(m *testing.M) {
@@ -32,20 +32,19 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// endWithParent ends the process when its input does, and removes the folder that
-// nobody else will.
+// endWithParent waits for the end of input, removes dir on behalf of the parent, and exits.
 func endWithParent(input io.Reader, dir string) {
 	_, _ = io.Copy(io.Discard, input)
 	_ = os.RemoveAll(dir)
 	os.Exit(exitOrphaned)
 }
 
-func TestAProcessWhoseParentIsGoneEndsAndCleansUp(t *testing.T) {
+func TestOrphanedProcessCleansUp(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "common")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	// The longest run there is: it ends by nothing else.
+	// The run is too long to end by itself.
 	command := exec.Command(os.Args[0], "-test.run", "^TestSimulate$", "-test.timeout", "0", "-attached", dir,
 		"-seeds", "1", "-virtual", "100h", "-kind", "service")
 	pipe, err := command.StdinPipe()
@@ -56,11 +55,11 @@ func TestAProcessWhoseParentIsGoneEndsAndCleansUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	pipe.Close()
-	_ = command.Wait() // the status says it
+	_ = command.Wait() // the exit status is checked below
 	if status := command.ProcessState.ExitCode(); status != exitOrphaned {
 		t.Errorf("the process ended with %v", command.ProcessState)
 	}
 	if _, err := os.Stat(dir); !os.IsNotExist(err) {
-		t.Errorf("its folder: %v, want it gone", err)
+		t.Errorf("its directory: %v, want it gone", err)
 	}
 }

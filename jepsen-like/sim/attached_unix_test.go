@@ -8,9 +8,8 @@ import (
 	"syscall"
 )
 
-// waitingInput returns the standard input as one that the runtime waits for. A
-// read that waited in a system call would hold up all others in a process whose
-// runtime is seeded.
+// waitingInput returns standard input in non-blocking mode. In a seeded runtime, a read that
+// blocked in a system call would block all goroutines.
 func waitingInput() (io.Reader, error) {
 	if err := syscall.SetNonblock(syscall.Stdin, true); err != nil {
 		return nil, err

@@ -8,7 +8,7 @@ import (
 	"example.com/gstate/cluster"
 )
 
-// ReadBackup verifies a backup, and returns its revision and the JSON of what it has.
+// ReadBackup verifies a backup, and returns its revision and its content as JSON.
 func (f *fleet) ReadBackup(_ context.Context, backup []byte) (revision uint64, root json.RawMessage, err error) {
 	read, err := cluster.ReadBackup(bytes.NewReader(backup))
 	if err != nil {

@@ -15,17 +15,15 @@ func TestRoomsAreNotOverbooked(t *testing.T) {
 	holds(t, "bookings")
 }
 
-// Rooms are so few, and have so few places, that the last one is always wanted by
-// several at once.
+// Rooms and places are few, so that several clients always compete for the last place.
 const (
 	rooms  = 3
 	places = 2
 )
 
-// bookings is the workload of transactions that decide by what is not there: a
-// guest takes a place where the list of guests is short enough, and each under a
-// key of its own. Of two that see the same list, nothing but the list is changed
-// by the other.
+// bookings tests transactions for phantoms. A guest books a place under a unique key if the room's
+// list is short enough. Two transactions that see the same list conflict only through the list
+// itself.
 type bookings struct {
 	mu           sync.Mutex
 	guests, done int
@@ -36,7 +34,7 @@ func roomPath(room int) tree.Path { return tree.Path{"rooms", fmt.Sprint(room)} 
 
 func (b *bookings) step(c *client, n node) {
 	room := c.random.IntN(rooms)
-	ctx, cancel := c.patience()
+	ctx, cancel := c.timeout()
 	defer cancel()
 	if c.random.IntN(4) == 0 {
 		b.look(ctx, c, n)
@@ -47,12 +45,11 @@ func (b *bookings) step(c *client, n node) {
 	if err == nil {
 		b.made()
 	} else if !expected(err) {
-		c.find("a booking ends with %v", err)
+		c.find("a booking failed unexpectedly: %v", err)
 	}
 }
 
-// book takes a place in the room for a guest, or lets another one leave if there
-// is none.
+// book adds the guest to the room, or removes another guest if the room is full.
 func book(v view, room int, guest string, byQuery bool) error {
 	path := roomPath(room)
 	there := v.Keys(path, byQuery)
@@ -80,7 +77,7 @@ func (b *bookings) look(ctx context.Context, c *client, n node) {
 	state, err := n.Read(ctx)
 	if err != nil {
 		if !expected(err) {
-			c.find("a read ends with %v", err)
+			c.find("a read failed unexpectedly: %v", err)
 		}
 		return
 	}
@@ -93,11 +90,11 @@ func (b *bookings) count(on string, state *tree.Tree) {
 	b.done++
 	for room := range rooms {
 		if item, _ := state.Get(roomPath(room)); item.Len() > places {
-			b.findings = append(b.findings, fmt.Sprintf("on %s, room %d has %d guests at revision %d, and %d places", on, room, item.Len(), state.Revision(), places))
+			b.findings = append(b.findings, fmt.Sprintf("on %s, room %d is overbooked: it has %d guests at revision %d, want at most %d", on, room, item.Len(), state.Revision(), places))
 		}
 	}
 }
 
 func (b *bookings) readBack(c *client, n node) { b.count(c.home, n.Tree()) }
 
-func (b *bookings) judge() (findings []string, done int) { return b.findings, b.done }
+func (b *bookings) check() (findings []string, done int) { return b.findings, b.done }

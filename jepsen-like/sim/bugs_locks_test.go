@@ -11,19 +11,19 @@ import (
 func unguard(n node) node { return unguarded{n} }
 
 func seeNobody(n node) node {
-	return recipesOn{n, func(by recipe.Node) recipe.Node { return lonely{by} }}
+	return recipesOn{n, func(by recipe.Node) recipe.Node { return emptyTree{by} }}
 }
 
 func neverRefresh(n node) node {
-	return recipesOn{n, func(by recipe.Node) recipe.Node { return tired{by} }}
+	return recipesOn{n, func(by recipe.Node) recipe.Node { return recipeDropper{by} }}
 }
 
-// unguarded makes writes without the condition that their lock is held.
+// unguarded sends fenced writes without their lock's condition.
 type unguarded struct{ node }
 
 func (n unguarded) Guard(op cluster.Op, _ *recipe.Held) cluster.Op { return op }
 
-// recipesOn gives recipes another node.
+// recipesOn wraps the node that recipes use.
 type recipesOn struct {
 	node
 	wrap func(recipe.Node) recipe.Node
@@ -31,15 +31,15 @@ type recipesOn struct {
 
 func (n recipesOn) Recipes() recipe.Node { return n.wrap(n.node.Recipes()) }
 
-// lonely shows an empty tree: whoever stands in line sees nobody before.
-type lonely struct{ recipe.Node }
+// emptyTree returns an empty tree, so that a waiter sees nobody ahead in the queue.
+type emptyTree struct{ recipe.Node }
 
-func (n lonely) Tree() *tree.Tree { return tree.New() }
+func (n emptyTree) Tree() *tree.Tree { return tree.New() }
 
-// tired is dropper for recipes.
-type tired struct{ recipe.Node }
+// recipeDropper is like dropper, for recipes.
+type recipeDropper struct{ recipe.Node }
 
-func (n tired) Apply(ctx context.Context, ops ...cluster.Op) (cluster.Result, error) {
+func (n recipeDropper) Apply(ctx context.Context, ops ...cluster.Op) (cluster.Result, error) {
 	if len(ops) == 1 {
 		return cluster.Result{}, nil
 	}

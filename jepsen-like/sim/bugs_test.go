@@ -13,19 +13,18 @@ import (
 	"example.com/gstate/tree"
 )
 
-// bug plants a bug into a node, as clients see it.
+// bug wraps a node with a faulty implementation.
 type bug func(node) node
 
 func none(n node) node { return n }
 
-// seedsForBug is how many seeds may pass before a planted bug is found. Most are
-// found by the first one. What is to be seen when a node has forgotten what a watch
-// stands at is found by about one in four, so that 50 pass once in a million times:
-// runs of package tests do not repeat.
+// seedsForBug limits the seeds tried per injected bug. The first seed finds most. Bugs in resuming
+// watches are found by about one seed in four, so 50 seeds miss them once in a million runs; plain
+// go test is not deterministic.
 const seedsForBug = 50
 
-// TestPlantedBugsAreFound shows that the checkers are not blind.
-func TestPlantedBugsAreFound(t *testing.T) {
+// TestInjectedBugsAreFound shows that the checkers detect violations.
+func TestInjectedBugsAreFound(t *testing.T) {
 	tier.Slow(t)
 	newLists := func() workload { return &lists{} }
 	newLooseLists := func() workload { return &lists{once: true} }
@@ -40,40 +39,40 @@ func TestPlantedBugsAreFound(t *testing.T) {
 		bug  bug
 		want string
 	}{
-		"transactions ignore conflicts":            {newLooseLists, forgetConditions, "G-single"},
-		"transactions overwrite lists":             {newLists, overwrite, "incompatible-order"},
-		"transactions read stale trees":            {newLists, readStale, "G-single-"},
-		"transactions take unknown for refused":    {newLists, takeFor(errRefused), "G1a"},
-		"transactions take unknown for made":       {newLists, takeFor(nil), "lost-append"},
-		"bookings ignore conflicts":                {newBookings, forgetConditions, "guests at revision"},
-		"registers are read from stale trees":      {newRegisters, readStale, "Illegal"},
-		"registers ignore conflicts":               {newRegisters, forgetConditions, "Illegal"},
-		"registers take unknown for refused":       {newRegisters, takeFor(errRefused), "Illegal"},
-		"registers take unknown for made":          {newRegisters, takeFor(nil), "Illegal"},
-		"counter sends unknown writes anew":        {newCounter, resend, "was made 2 times"},
-		"counter takes unknown for refused":        {newCounter, takeFor(errRefused), "although it was refused"},
-		"counter takes unknown for made":           {newCounter, takeFor(nil), "and was made 0 times"},
-		"counter's outcomes are guessed, made":     {newCounter, guess(nil), "it was made 0 times"},
-		"counter's outcomes are guessed, not made": {newCounter, guess(cluster.ErrGivenUp), "says that it was not made"},
-		"leases are granted shorter":               {newLeases, shorten, "and had a lease until"},
-		"leases are granted longer":                {newLeases, lengthen, "should have been gone"},
-		"leases are not granted":                   {newLeases, persist, "should have been gone"},
-		"refreshes are dropped":                    {newLeases, dropAlone, "and had a lease until"},
-		"locks do not guard writes":                {newLocks, unguard, "although another had the lock"},
-		"locks do not guard writes, in order":      {newLocks, unguard, "after the lock was granted"},
-		"locks are granted to all":                 {newLocks, seeNobody, "has two holders"},
-		"locks are not refreshed":                  {newLocks, neverRefresh, "has two holders"},
-		"locks are lost while they are held":       {newLocks, neverRefresh, "a write under it was refused"},
-		"watches skip changes":                     {newLoad, skipEvents, "is missing"},
-		"watches tell changes twice":               {newLoad, repeatEvents, "it tells nothing new"},
-		"watches hide resets":                      {newLoad, hideResets, "is missing"},
-		"watches are reset to old results":         {newLoad, resetToOld, "reset after"},
-		"watches mark progress too far":            {newLoad, runAhead, "the result is"},
-		"watches forget who was expelled":          {newLoad, forgetExpelled, "were expelled since"},
-		"watches are synced twice":                 {newLoad, syncTwice, "it is synced again"},
-		"watches go on too late":                   {newLoad, resumeLate, "is missing"},
-		"watches go on too early":                  {newLoad, resumeEarly, "it tells nothing new"},
-		"leases of stale trees":                    {newLeases, readStale, "should have been gone"},
+		"transactions ignore conflicts":           {newLooseLists, forgetConditions, "G-single"},
+		"transactions overwrite lists":            {newLists, overwrite, "incompatible-order"},
+		"transactions read stale trees":           {newLists, readStale, "G-single-"},
+		"transactions report unknown as rejected": {newLists, takeFor(errRejected), "G1a"},
+		"transactions report unknown as applied":  {newLists, takeFor(nil), "lost-append"},
+		"bookings ignore conflicts":               {newBookings, forgetConditions, "guests at revision"},
+		"registers are read from stale trees":     {newRegisters, readStale, "Illegal"},
+		"registers ignore conflicts":              {newRegisters, forgetConditions, "Illegal"},
+		"registers report unknown as rejected":    {newRegisters, takeFor(errRejected), "Illegal"},
+		"registers report unknown as applied":     {newRegisters, takeFor(nil), "Illegal"},
+		"counter resends unknown writes":          {newCounter, resend, "was applied 2 times"},
+		"counter reports unknown as rejected":     {newCounter, takeFor(errRejected), "although it was rejected"},
+		"counter reports unknown as applied":      {newCounter, takeFor(nil), "but was applied 0 times"},
+		"counter guesses outcomes as applied":     {newCounter, guess(nil), "but it was applied 0 times"},
+		"counter guesses outcomes as not applied": {newCounter, guess(cluster.ErrGivenUp), "reports it as not applied"},
+		"leases are granted shorter":              {newLeases, shorten, "expired early"},
+		"leases are granted longer":               {newLeases, lengthen, "expired late"},
+		"leases are not granted":                  {newLeases, persist, "expired late"},
+		"refreshes are dropped":                   {newLeases, dropAlone, "expired early"},
+		"locks do not guard writes":               {newLocks, unguard, "although another client held the lock"},
+		"locks do not guard writes, in order":     {newLocks, unguard, "after the lock was granted"},
+		"locks are granted to all":                {newLocks, seeNobody, "has two holders"},
+		"locks are not refreshed":                 {newLocks, neverRefresh, "has two holders"},
+		"locks are lost while they are held":      {newLocks, neverRefresh, "a write under it was rejected"},
+		"watches skip changes":                    {newLoad, skipEvents, "skipped event"},
+		"watches repeat events":                   {newLoad, repeatEvents, "duplicate event: the result did not change"},
+		"watches hide resets":                     {newLoad, hideResets, "skipped event"},
+		"watches are reset to old results":        {newLoad, resetToOld, "reset after"},
+		"watches mark progress too far":           {newLoad, runAhead, "wrong result"},
+		"watches omit automatic deletions":        {newLoad, forgetExpelled, "want the automatic deletions"},
+		"watches are synced twice":                {newLoad, syncTwice, "second synced event on one connection"},
+		"watches resume too late":                 {newLoad, resumeLate, "skipped event"},
+		"watches resume too early":                {newLoad, resumeEarly, "duplicate event: the result did not change"},
+		"leases of stale trees":                   {newLeases, readStale, "expired late"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -86,7 +85,7 @@ func TestPlantedBugsAreFound(t *testing.T) {
 					}
 				}
 			}
-			t.Errorf("%d seeds have found no %q", seedsForBug, c.want)
+			t.Errorf("%d seeds gave no finding with %q", seedsForBug, c.want)
 		})
 	}
 }
@@ -98,14 +97,13 @@ func resend(n node) node           { return resender{n} }
 func takeFor(hope error) bug       { return func(n node) node { return optimist{n, hope} } }
 func guess(err error) bug          { return func(n node) node { return guesser{n, err} } }
 
-// staleReader says that what this node has is what the cluster has.
+// staleReader serves linearizable reads from the local tree.
 type staleReader struct{ node }
 
 func (n staleReader) Read(context.Context) (*tree.Tree, error) { return n.Tree(), nil }
 
-// conflictBlind makes transactions without the proof that what they have read
-// is still so, and takes a conflict for success. Lists that were read and set
-// it overwrites, or appends to them what is new.
+// conflictBlind commits transactions without validating their reads, and reports conflicts as
+// success. It either overwrites a list that was read and set, or appends the new element.
 type conflictBlind struct {
 	node
 	overwrites bool
@@ -130,7 +128,7 @@ func (n conflictBlind) Apply(ctx context.Context, ops ...cluster.Op) (cluster.Re
 	return result, err
 }
 
-// blindView collects operations, and shows lists as they would be then.
+// blindView collects operations, and shows lists as they would be after them.
 type blindView struct {
 	base       *tree.Tree
 	lists      map[string][]int
@@ -180,10 +178,10 @@ func (v *blindView) Remove(path tree.Path) error {
 	return nil
 }
 
-// errRefused is an error of a write that was certainly not made.
-var errRefused = &cluster.Error{Operation: "apply", Err: cluster.ErrBusy}
+// errRejected is the error of a write that was certainly not applied.
+var errRejected = &cluster.Error{Operation: "apply", Err: cluster.ErrBusy}
 
-// optimist turns unknown outcomes into what it hopes for.
+// optimist replaces unknown outcomes with a fixed result.
 type optimist struct {
 	node
 	hope error
@@ -206,7 +204,7 @@ func (n optimist) turn(err error) error {
 	return err
 }
 
-// resender makes a write of unknown outcome again, under a new number.
+// resender resends an indeterminate write as a new write.
 type resender struct{ node }
 
 func (n resender) Apply(ctx context.Context, ops ...cluster.Op) (cluster.Result, error) {
@@ -219,7 +217,7 @@ func (n resender) Apply(ctx context.Context, ops ...cluster.Op) (cluster.Result,
 	return result, err
 }
 
-// guesser does not ask for an outcome.
+// guesser returns a fixed result instead of looking up an outcome.
 type guesser struct {
 	node
 	guess error

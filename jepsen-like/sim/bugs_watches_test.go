@@ -9,23 +9,23 @@ import (
 )
 
 func skipEvents(n node) node {
-	return teller{n, func(yield tell) tell {
-		told := 0
+	return eventFilter{n, func(yield yielder) yielder {
+		received := 0
 		return func(e cluster.Event) bool {
-			told++
-			return told%10 == 9 || yield(e)
+			received++
+			return received%10 == 9 || yield(e)
 		}
 	}}
 }
 
 func repeatEvents(n node) node {
-	return teller{n, func(yield tell) tell {
+	return eventFilter{n, func(yield yielder) yielder {
 		return func(e cluster.Event) bool { return yield(e) && (e.Synced || e.Progress || yield(e)) }
 	}}
 }
 
 func hideResets(n node) node {
-	return teller{n, func(yield tell) tell {
+	return eventFilter{n, func(yield yielder) yielder {
 		return func(e cluster.Event) bool {
 			e.Reset = false
 			return yield(e)
@@ -33,9 +33,9 @@ func hideResets(n node) node {
 	}}
 }
 
-// resetToOld gives resets within a watch the result that was there before.
+// resetToOld gives a reset event the previous event's result.
 func resetToOld(n node) node {
-	return teller{n, func(yield tell) tell {
+	return eventFilter{n, func(yield yielder) yielder {
 		var last cluster.Event
 		return func(e cluster.Event) bool {
 			if e.Reset && last.Revision > 0 {
@@ -47,9 +47,9 @@ func resetToOld(n node) node {
 	}}
 }
 
-// runAhead marks progress up to a revision that may not be there yet.
+// runAhead reports progress up to a revision that may not exist yet.
 func runAhead(n node) node {
-	return teller{n, func(yield tell) tell {
+	return eventFilter{n, func(yield yielder) yielder {
 		return func(e cluster.Event) bool {
 			if e.Progress {
 				e.Revision++
@@ -60,7 +60,7 @@ func runAhead(n node) node {
 }
 
 func forgetExpelled(n node) node {
-	return teller{n, func(yield tell) tell {
+	return eventFilter{n, func(yield yielder) yielder {
 		return func(e cluster.Event) bool {
 			e.Expelled = nil
 			return yield(e)
@@ -69,7 +69,7 @@ func forgetExpelled(n node) node {
 }
 
 func syncTwice(n node) node {
-	return teller{n, func(yield tell) tell {
+	return eventFilter{n, func(yield yielder) yielder {
 		return func(e cluster.Event) bool {
 			e.Synced = true
 			return yield(e)
@@ -80,31 +80,31 @@ func syncTwice(n node) node {
 func resumeLate(n node) node  { return resumer{n, +1} }
 func resumeEarly(n node) node { return resumer{n, -1} }
 
-// tell is what yields the events of a watch.
-type tell func(cluster.Event) bool
+// yielder yields the events of a watch.
+type yielder func(cluster.Event) bool
 
-// teller tells the events of watches in another way.
-type teller struct {
+// eventFilter filters the events of watches.
+type eventFilter struct {
 	node
-	wrap func(tell) tell
+	wrap func(yielder) yielder
 }
 
-func (n teller) Watch(ctx context.Context, query tree.Query, options ...cluster.WatchOption) iter.Seq2[cluster.Event, error] {
+func (n eventFilter) Watch(ctx context.Context, query tree.Query, options ...cluster.WatchOption) iter.Seq2[cluster.Event, error] {
 	return func(yield func(cluster.Event, error) bool) {
-		tell := n.wrap(func(e cluster.Event) bool { return yield(e, nil) })
+		yielder := n.wrap(func(e cluster.Event) bool { return yield(e, nil) })
 		for event, err := range n.node.Watch(ctx, query, options...) {
 			if err != nil {
 				yield(event, err)
 				return
 			}
-			if !tell(event) {
+			if !yielder(event) {
 				return
 			}
 		}
 	}
 }
 
-// resumer goes on from another revision.
+// resumer resumes watches from the wrong revision.
 type resumer struct {
 	node
 	shift int64

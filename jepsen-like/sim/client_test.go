@@ -12,7 +12,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// node is what clients use of a cluster.Node. Bugs are planted by wrapping it.
+// node is the part of cluster.Node that clients use. Bugs are injected by wrapping it.
 type node interface {
 	Transact(ctx context.Context, run func(view) error) (cluster.Result, error)
 	Apply(ctx context.Context, ops ...cluster.Op) (cluster.Result, error)
@@ -23,67 +23,66 @@ type node interface {
 	Watch(ctx context.Context, query tree.Query, options ...cluster.WatchOption) iter.Seq2[cluster.Event, error]
 	TreeAt(ctx context.Context, revision uint64, queries ...tree.Query) (*tree.Tree, error)
 	History(ctx context.Context, path tree.Path, before uint64) iter.Seq2[cluster.ItemChange, error]
-	// Since makes the option of the same name.
+	// Since wraps cluster.Since.
 	Since(revision uint64) cluster.WatchOption
-	// Expire makes the operation of the same name.
+	// Expire wraps cluster.Expire.
 	Expire(path tree.Path, ttl time.Duration) cluster.Op
-	// Guard puts an operation under a lock.
+	// Guard fences an operation with a lock.
 	Guard(op cluster.Op, held *recipe.Held) cluster.Op
-	// Recipes returns what recipes are made with.
+	// Recipes returns the node for recipes.
 	Recipes() recipe.Node
 }
 
-// view is what transactions see and do.
+// view is the interface of a transaction.
 type view interface {
 	List(path tree.Path) []int
 	Append(path tree.Path, element int) error
 	Set(path tree.Path, list []int) error
-	// Keys returns the keys of an item's children, perhaps as a query gives them.
+	// Keys returns the keys of an item's children, using a query if byQuery is set.
 	Keys(path tree.Path, byQuery bool) []string
-	// Insert and Remove make the operations of the same names.
 	Insert(path tree.Path) error
 	Remove(path tree.Path) error
 }
 
-// sound is a node without a planted bug.
-type sound struct{ *cluster.Node }
+// correct is a node without an injected bug.
+type correct struct{ *cluster.Node }
 
-func (s sound) Transact(ctx context.Context, run func(view) error) (cluster.Result, error) {
-	return s.Node.Transact(ctx, func(tx *cluster.Tx) error { return run(soundView{tx}) })
+func (s correct) Transact(ctx context.Context, run func(view) error) (cluster.Result, error) {
+	return s.Node.Transact(ctx, func(tx *cluster.Tx) error { return run(correctView{tx}) })
 }
 
-func (s sound) Expire(path tree.Path, ttl time.Duration) cluster.Op {
+func (s correct) Expire(path tree.Path, ttl time.Duration) cluster.Op {
 	return cluster.Expire(path, ttl)
 }
 
-func (s sound) Since(revision uint64) cluster.WatchOption { return cluster.Since(revision) }
+func (s correct) Since(revision uint64) cluster.WatchOption { return cluster.Since(revision) }
 
-func (s sound) Guard(op cluster.Op, held *recipe.Held) cluster.Op { return op.If(held.Condition()) }
+func (s correct) Guard(op cluster.Op, held *recipe.Held) cluster.Op { return op.If(held.Condition()) }
 
-func (s sound) Recipes() recipe.Node { return s.Node }
+func (s correct) Recipes() recipe.Node { return s.Node }
 
-type soundView struct{ tx *cluster.Tx }
+type correctView struct{ tx *cluster.Tx }
 
-func (v soundView) List(path tree.Path) []int {
+func (v correctView) List(path tree.Path) []int {
 	value, _ := v.tx.Get(path)
 	return elements(value)
 }
 
-func (v soundView) Append(path tree.Path, element int) error {
+func (v correctView) Append(path tree.Path, element int) error {
 	return v.tx.Do(cluster.Append(path, element))
 }
 
-func (v soundView) Set(path tree.Path, list []int) error {
+func (v correctView) Set(path tree.Path, list []int) error {
 	return v.tx.Do(cluster.Set(path, list))
 }
 
-func (v soundView) Keys(path tree.Path, byQuery bool) []string {
+func (v correctView) Keys(path tree.Path, byQuery bool) []string {
 	if !byQuery {
 		return v.tx.Keys(path)
 	}
 	query, err := tree.Subtree(path).Select(tree.Keys())
 	if err != nil {
-		panic(err) // it is a constant
+		panic(err) // the query is constant
 	}
 	var keys []string
 	found, _ := v.tx.Query(query)
@@ -93,9 +92,9 @@ func (v soundView) Keys(path tree.Path, byQuery bool) []string {
 	return keys
 }
 
-func (v soundView) Insert(path tree.Path) error { return v.tx.Do(cluster.Insert(path, true)) }
+func (v correctView) Insert(path tree.Path) error { return v.tx.Do(cluster.Insert(path, true)) }
 
-func (v soundView) Remove(path tree.Path) error { return v.tx.Do(cluster.Remove(path)) }
+func (v correctView) Remove(path tree.Path) error { return v.tx.Do(cluster.Remove(path)) }
 
 func elements(value tree.Value) []int {
 	list := make([]int, 0, value.Len())
@@ -105,17 +104,16 @@ func elements(value tree.Value) []int {
 	return list
 }
 
-// client makes one operation after the other.
+// client runs operations sequentially.
 type client struct {
 	*world
-	// process is the client's number in the history, another one after each
-	// operation of unknown outcome.
+	// process is the client's number in the history. It changes after each unknown outcome.
 	process int
 	home    string
 	random  *rand.Rand
 }
 
-// run makes operations of the workload until ctx ends.
+// run runs the workload's operations until ctx is done.
 func (c *client) run(ctx context.Context, load workload) {
 	for ctx.Err() == nil {
 		time.Sleep(time.Duration(c.random.IntN(25)) * time.Millisecond)
@@ -125,8 +123,7 @@ func (c *client) run(ctx context.Context, load workload) {
 	}
 }
 
-// anyNode returns the client's own node or any other, or nil when that one is
-// down.
+// anyNode returns the client's home node or a random one, or nil if that node is down.
 func (c *client) anyNode() node {
 	id := c.home
 	if c.random.IntN(2) == 0 {
@@ -135,26 +132,25 @@ func (c *client) anyNode() node {
 	}
 	c.checkTrees()
 	if n := c.node(id); n != nil {
-		return c.bug(sound{n})
+		return c.bug(correct{n})
 	}
 	return nil
 }
 
-// patience returns a context that ends soon, or late, or when it is too late
-// for anybody to care.
-func (c *client) patience() (context.Context, context.CancelFunc) {
+// timeout returns a context with a random timeout of up to 12 ms, 150 ms or 3 s.
+func (c *client) timeout() (context.Context, context.CancelFunc) {
 	limit := []time.Duration{12 * time.Millisecond, 150 * time.Millisecond, 3 * time.Second, 3 * time.Second}[c.random.IntN(4)]
 	return context.WithTimeout(context.Background(), time.Duration(c.random.Int64N(int64(limit))))
 }
 
-// now returns the next instant: no two are equal.
+// now returns a unique logical timestamp.
 func (c *client) now() int64 { return c.instant.Add(1) }
 
-// next gives the client another number.
+// next gives the client a new process number.
 func (c *client) next() { c.process += 1000 }
 
-// expected reports whether a fault explains the error. It is none that the
-// state of the tree gives.
+// expected reports whether a fault can explain the error. Rejections by the state machine do not
+// count.
 func expected(err error) bool {
 	for _, target := range []error{
 		cluster.ErrOutcomeUnknown, cluster.ErrNoLeader, cluster.ErrBusy, cluster.ErrClosed,

@@ -11,8 +11,8 @@ import (
 	"example.com/gstate/jepsen-like/overlay/skew"
 )
 
-// makeClocks gives each node clocks of its own, in binaries that have them. A mirror uses
-// those of its zone.
+// makeClocks gives each node its own clocks, if the binary supports that. A mirror uses those of
+// its zone.
 func (f *fleet) makeClocks() {
 	f.clocks = map[string]*skew.Clock{}
 	for _, id := range slices.Concat(f.IDs(), f.Spares()) {
@@ -28,8 +28,7 @@ func (f *fleet) makeClocks() {
 	}
 }
 
-// enter has this goroutine be one of a node until it calls leave: it goes by the
-// clocks of the node, and so does whatever it starts.
+// enter makes this goroutine, and those that it starts, use a node's clocks until it calls leave.
 func (f *fleet) enter(id string) (leave func()) {
 	if f.noClocks != nil {
 		return func() {}
@@ -37,10 +36,10 @@ func (f *fleet) enter(id string) (leave func()) {
 	return f.clocks[id].Enter()
 }
 
-// CanShift returns nil, or why all nodes have one clock.
+// CanShift returns an error if all nodes share one clock.
 func (f *fleet) CanShift() error { return f.noClocks }
 
-// SetClock gives the clocks of a node this skew, until the next call.
+// SetClock skews a node's clocks until the next call.
 func (f *fleet) SetClock(id string, to skew.Skew) error {
 	if f.noClocks != nil {
 		return f.noClocks
@@ -48,7 +47,7 @@ func (f *fleet) SetClock(id string, to skew.Skew) error {
 	return f.clocks[id].Set(to)
 }
 
-// Looks returns how often a node has looked at clocks that were ahead or behind.
+// Looks returns how often a node has read a skewed clock.
 func (f *fleet) Looks(id string) uint64 {
 	if f.noClocks != nil {
 		return 0
@@ -56,7 +55,7 @@ func (f *fleet) Looks(id string) uint64 {
 	return f.clocks[id].Looks()
 }
 
-// wallClock returns what the wall clock of a node shows, as its answers tell.
+// wallClock returns a node's wall clock from the Date header of a response.
 func wallClock(t *testing.T, clients *http.Client, id string) time.Time {
 	t.Helper()
 	response, err := clients.Get("http://" + id + "/v1/status")
@@ -71,9 +70,8 @@ func wallClock(t *testing.T, clients *http.Client, id string) time.Time {
 	return shown
 }
 
-// TestANodeHasItsOwnClocks in all its lives. In binaries without them faults of
-// clocks have to say so.
-func TestANodeHasItsOwnClocks(t *testing.T) {
+// The skew must survive restarts. Without the overlay, clock faults must return an error.
+func TestNodeHasOwnClocks(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet, clients *http.Client) {
 		if why := f.CanShift(); why != nil {
 			if err := f.SetClock("a", skew.Skew{}); !errors.Is(why, skew.ErrNotBuilt) || !errors.Is(err, why) || f.Looks("a") != 0 {
@@ -98,7 +96,7 @@ func TestANodeHasItsOwnClocks(t *testing.T) {
 			}
 		}
 		if a, b := f.Looks("a"), f.Looks("b"); a == 0 || b != 0 {
-			t.Errorf("a has looked %d times at a wrong clock, and b %d times", a, b)
+			t.Errorf("a read a skewed clock %d times, and b %d times", a, b)
 		}
 		if err := f.SetClock("a", skew.Skew{Leap: -1}); !errors.Is(err, skew.ErrSkew) {
 			t.Errorf("a leap back: %v, want %v", err, skew.ErrSkew)

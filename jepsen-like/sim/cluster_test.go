@@ -21,31 +21,29 @@ import (
 	"example.com/gstate/tree"
 )
 
-// heartbeat is short unless the run says otherwise, so that one of some virtual
-// seconds has many elections: the real time that a run takes goes with the virtual one.
+// heartbeat is the default heartbeat timeout. It is short, so that a few virtual seconds, which
+// cost real time, contain many elections.
 const heartbeat = 200 * time.Millisecond
 
-// world is a cluster in virtual time, on an in-memory network. Its disks
-// outlive its nodes, so that a node can be started again.
+// world is a cluster in virtual time on an in-memory network. Its disks outlive its nodes, so that
+// nodes can restart.
 type world struct {
 	t      *testing.T
 	run    swarm.Run
 	random *rand.Rand
-	// folders are where nodes store their files. Nodes that have none store in
-	// memory.
-	folders map[string]string
-	// log takes the log of the nodes; nil: nobody reads it.
+	// dirs holds the data directories. Nodes without one store in memory.
+	dirs map[string]string
+	// log, if not nil, receives the nodes' logs.
 	log io.Writer
 	bug bug
-	// tune, if not nil, has the last word on how nodes are opened.
+	// tune, if not nil, adjusts each node's configuration last.
 	tune  func(*cluster.Config)
 	net   *memnet.Network
 	peers []cluster.Peer
 	// mirrors are the IDs and host names of the mirrors.
 	mirrors []string
 	began   time.Time
-	// instant counts the calls and returns of all clients. They share it, so
-	// it is real time as no clock could tell it.
+	// instant is a logical clock that orders the calls and returns of all clients.
 	instant atomic.Int64
 	// recovered is set once all nodes work again after the faults.
 	recovered bool
@@ -61,16 +59,16 @@ type world struct {
 	}
 }
 
-// disk is what a node leaves behind when it ends.
+// disk is a node's in-memory storage, which survives restarts.
 type disk struct {
 	logs      *raft.InmemStore
 	snapshots raft.SnapshotStore
 	history   *cluster.MemoryHistory
 }
 
-// shortRun is the run that a test of one workload makes with a seed: three nodes
-// or with some seeds five, which take snapshots all the time, and leave nothing
-// in the log for those that are behind. One seed in four takes none.
+// shortRun returns the run that a workload's test uses for a seed. It has three or five nodes,
+// which take snapshots constantly and keep almost no trailing log. One seed in four takes no
+// snapshots.
 func shortRun(seed uint64) swarm.Run {
 	run := swarm.Run{
 		Seed: seed, Virtual: 7 * time.Second, Nodes: 3, Nemeses: allFaults(),
@@ -118,7 +116,7 @@ func newWorld(t *testing.T, run swarm.Run, b bug, tune func(*cluster.Config)) *w
 	return w
 }
 
-// renew gives a node a disk that is empty.
+// renew gives a node an empty disk.
 func (w *world) renew(id string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -138,8 +136,8 @@ func openWorld(t *testing.T, run swarm.Run, b bug, tune func(*cluster.Config)) *
 	return w
 }
 
-// calm ends all faults of the network. Links keep a latency of their own:
-// without one everything would happen in the same instant.
+// calm heals all network faults. Each link keeps its own latency, or everything would happen in one
+// instant.
 func (w *world) calm() {
 	w.net.HealAll()
 	latency := rand.New(rand.NewPCG(w.run.Seed, 2))
@@ -158,14 +156,13 @@ func (w *world) calm() {
 	}
 }
 
-// drawLatency draws the latency of a link.
 func drawLatency(random *rand.Rand) time.Duration {
 	return time.Duration(200+random.IntN(2000)) * time.Microsecond
 }
 
 func (w *world) start(id string) {
 	if _, err := w.open(w.t.Context(), id); err != nil {
-		w.t.Fatalf("%s does not open: %v", id, err)
+		w.t.Fatalf("%s failed to open: %v", id, err)
 	}
 }
 
@@ -175,13 +172,13 @@ func (w *world) open(ctx context.Context, id string) (*cluster.Node, error) {
 		ID: id, Peers: w.peers, Network: w.net.Host(id),
 		HeartbeatTimeout: w.run.Heartbeat, ElectionTimeout: w.run.Heartbeat,
 		SnapshotEntries: w.run.SnapshotEntries, TrailingLogs: w.run.TrailingLogs,
-		MirrorToken: mirrorToken, LeaderWait: time.Second, Dir: w.folders[id],
+		MirrorToken: mirrorToken, LeaderWait: time.Second, Dir: w.dirs[id],
 		Tune: func(e *cluster.Engine) {
-			if disk := w.disk(id); w.folders[id] == "" {
+			if disk := w.disk(id); w.dirs[id] == "" {
 				e.Logs, e.Stable, e.Snapshots, e.History = disk.logs, disk.logs, disk.snapshots, disk.history
 			}
-			// The longest lease that the engine takes, so that leaders that
-			// were replaced believe in themselves for long.
+			// The longest lease that Raft allows, so that a deposed leader stays unaware for as
+			// long as possible.
 			e.Config.LeaderLeaseTimeout = w.run.Heartbeat
 			if w.safety != nil {
 				w.safety.Observe(id, e.Config)
@@ -207,19 +204,18 @@ func (w *world) open(ctx context.Context, id string) (*cluster.Node, error) {
 	return node, nil
 }
 
-// logger returns what a node writes its log with.
 func (w *world) logger(id string) hclog.Logger {
 	return hclog.New(&hclog.LoggerOptions{Name: id, Output: w.log, Level: hclog.Info})
 }
 
-// stop ends a node; its disk remains.
+// stop closes a node and keeps its disk.
 func (w *world) stop(id string) {
 	node := w.take(id)
 	if node == nil {
 		return
 	}
 	if err := node.Err(); err != nil {
-		w.find("%s has stopped by itself: %v", id, err)
+		w.find("node %s stopped unexpectedly: %v", id, err)
 	}
 	node.Close()
 }
@@ -239,8 +235,7 @@ func (w *world) startAll() {
 	}
 }
 
-// take returns the node with this id, which is down for all others now. It is
-// nil when it was so before.
+// take marks a node as down and returns it, or nil if it was already down.
 func (w *world) take(id string) *cluster.Node {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -255,14 +250,14 @@ func (w *world) stopAll() {
 	}
 }
 
-// node returns the node with this id, or nil while it is down.
+// node returns a node, or nil while it is down.
 func (w *world) node(id string) *cluster.Node {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.mu.nodes[id]
 }
 
-// awaitLeader waits until all that run know one leader, and returns it.
+// awaitLeader waits until all nodes are ready, and returns the leader.
 func (w *world) awaitLeader() (leader string) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -275,10 +270,10 @@ func (w *world) awaitLeader() (leader string) {
 	return cmp.Or(leader, w.peers[0].ID)
 }
 
-// clock returns the time since the run began: the one clock that all have.
+// clock returns the virtual time since the start of the run.
 func (w *world) clock() time.Duration { return time.Since(w.began) }
 
-// find notes what is wrong.
+// find records a violation.
 func (w *world) find(format string, args ...any) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -291,8 +286,7 @@ func (w *world) findings() []string {
 	return w.mu.findings
 }
 
-// recover demands, after all faults, that each node takes a write, and that
-// all come to one tree.
+// recover requires, after all faults, that each node accepts a write and that all converge.
 func (w *world) recover() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -300,7 +294,7 @@ func (w *world) recover() {
 	for _, id := range w.nodeIDs() {
 		revision, err := w.node(id).Set(ctx, tree.Path{"healed", id}, 1)
 		if err != nil {
-			w.find("%s takes no write when all is healed: %v", id, err)
+			w.find("node %s accepts no write after the faults were healed: %v", id, err)
 		}
 		newest = max(newest, revision)
 	}
@@ -308,9 +302,8 @@ func (w *world) recover() {
 	w.recovered = true
 }
 
-// compare demands that all nodes reach a revision, and that they have one tree
-// then. Items whose leases end may still come between: a tree is compared with
-// others of its revision alone.
+// compare requires that all nodes reach a revision and then have the same tree. Leases may still
+// expire, so it retries until the revisions are equal.
 func (w *world) compare(ctx context.Context, newest uint64) {
 	for {
 		digests, revisions := map[tree.Digest]string{}, map[uint64]bool{}
@@ -318,7 +311,7 @@ func (w *world) compare(ctx context.Context, newest uint64) {
 		for _, id := range w.nodeIDs() {
 			t, err := w.node(id).ReadAt(ctx, reached)
 			if err != nil {
-				w.find("%s does not reach revision %d: %v", id, reached, err)
+				w.find("node %s did not reach revision %d: %v", id, reached, err)
 				return
 			}
 			digests[t.Digest()] += fmt.Sprintf(" %s@%d", id, t.Revision())
@@ -329,7 +322,7 @@ func (w *world) compare(ctx context.Context, newest uint64) {
 			continue
 		}
 		if len(digests) != 1 {
-			w.find("the nodes differ: %v", digests)
+			w.find("replicas diverged: the digests are %v", digests)
 		}
 		return
 	}

@@ -18,29 +18,28 @@ func TestCountersAreExact(t *testing.T) {
 	holds(t, "counter")
 }
 
-// counter is the workload of one counter that everybody adds to. Each write
-// adds to a mark of its own as well: the marks say of each write whether it was
-// made, and how often.
+// counter is the workload in which all clients increment one counter. Each write also increments
+// its own mark, which shows how often it was applied.
 type counter struct {
 	mu   sync.Mutex
 	adds []*add
-	// ends are what each node had at the end.
+	// ends are the nodes' final trees.
 	ends []end
 }
 
-// add is one write, and what was said of it.
+// add is one increment and its reported outcome.
 type add struct {
 	number int
-	// doomed says that its last operation is refused: then none may be made.
+	// doomed is set if the write's last operation must fail, so that none may be applied.
 	doomed bool
 	ok     bool
-	// revision is the one that its answer named.
+	// revision is the revision in the response.
 	revision uint64
-	// refused is the error of a write that was certainly not made.
-	refused error
-	// unknown is what the outcome can be asked for with, when it is unknown.
+	// rejected is the error of a write that was certainly not applied.
+	rejected error
+	// unknown identifies an indeterminate write for Node.Outcome.
 	unknown *cluster.UnknownOutcome
-	// answers are those of Node.Outcome.
+	// answers are the results of Node.Outcome.
 	answers []answer
 }
 
@@ -50,7 +49,7 @@ type answer struct {
 	err      error
 }
 
-// end is the tree of a node when all was over.
+// end is a node's final tree.
 type end struct {
 	of    string
 	state *tree.Tree
@@ -62,7 +61,7 @@ func (a *add) path() tree.Path { return tree.Path{"counter", "marks", fmt.Sprint
 
 func (k *counter) step(c *client, n node) {
 	a := k.begin(c.random.IntN(10) == 0)
-	ctx, cancel := c.patience()
+	ctx, cancel := c.timeout()
 	ops := []cluster.Op{cluster.Add(totalPath(), 1), cluster.Add(a.path(), 1)}
 	if a.doomed {
 		ops = append(ops, cluster.Remove(tree.Path{"counter", "nothing"}))
@@ -75,16 +74,16 @@ func (k *counter) step(c *client, n node) {
 		a.ok, a.revision = true, result.Revision
 	case isUnknown:
 		a.unknown = unknown
-		// While it is on its way there is most to say wrongly about it.
+		// A lookup is most likely to be wrong while the write is still in flight.
 		if other := c.anyNode(); other != nil && c.random.IntN(4) > 0 {
-			ctx, cancel := c.patience()
+			ctx, cancel := c.timeout()
 			a.ask(ctx, "a client", other)
 			cancel()
 		}
 	default:
-		a.refused = err
+		a.rejected = err
 		if doomed := a.doomed && errors.Is(err, cluster.ErrNotFound); !doomed && !expected(err) {
-			c.find("an add ends with %v", err)
+			c.find("an increment failed unexpectedly: %v", err)
 		}
 	}
 }
@@ -97,7 +96,7 @@ func (k *counter) begin(doomed bool) *add {
 	return a
 }
 
-// ask asks for the outcome. An answer that the context has cut off is none.
+// ask looks up the outcome. It ignores a lookup that a fault or a timeout interrupted.
 func (a *add) ask(ctx context.Context, from string, n node) {
 	result, err := n.Outcome(ctx, a.unknown.ID)
 	if err == nil || !expected(err) {
@@ -115,21 +114,21 @@ func (k *counter) readBack(c *client, n node) {
 	}
 	state, err := n.Read(ctx)
 	if err != nil {
-		c.find("%s serves no read when all is healed: %v", c.home, err)
+		c.find("node %s serves no read after the faults were healed: %v", c.home, err)
 		return
 	}
 	k.ends = append(k.ends, end{c.home, state})
 }
 
-func (k *counter) judge() (findings []string, done int) {
+func (k *counter) check() (findings []string, done int) {
 	for _, end := range k.ends {
 		sum, answered, unanswered := int64(0), 0, 0
 		for _, a := range k.adds {
 			item, _ := end.state.Get(a.path())
 			made := item.Value().Int()
 			sum += made
-			if problem := a.judge(made, item.Created()); problem != "" {
-				findings = append(findings, fmt.Sprintf("on %s, add %d: %s", end.of, a.number, problem))
+			if problem := a.check(made, item.Created()); problem != "" {
+				findings = append(findings, fmt.Sprintf("on %s, increment %d: %s", end.of, a.number, problem))
 			}
 			if a.ok {
 				done++
@@ -138,11 +137,11 @@ func (k *counter) judge() (findings []string, done int) {
 		}
 		item, _ := end.state.Get(totalPath())
 		if total := item.Value().Int(); total != sum {
-			findings = append(findings, fmt.Sprintf("on %s the total is %d, and %d were made", end.of, total, sum))
+			findings = append(findings, fmt.Sprintf("on %s the total is %d, want %d, the number of applied increments", end.of, total, sum))
 		}
-		// The cluster forgets writes, those of a busy node soon.
+		// The cluster forgets outcomes, and those of a busy node soon.
 		if unanswered > 4*answered {
-			findings = append(findings, fmt.Sprintf("of %d outcomes were answered, of %d not: the run says nothing", answered, unanswered))
+			findings = append(findings, fmt.Sprintf("inconclusive: only %d unknown outcomes were resolved, and %d were not", answered, unanswered))
 		}
 	}
 	return findings, done / max(len(k.ends), 1)
@@ -159,34 +158,33 @@ func (a *add) count(answered, unanswered int) (int, int) {
 	return answered, unanswered
 }
 
-// judge says what is wrong with a write that was made so many times, first at
-// the revision created.
-func (a *add) judge(made int64, created uint64) string {
+// check checks a write that was applied made times, first at the revision created.
+func (a *add) check(made int64, created uint64) string {
 	switch {
 	case made > 1 || made < 0:
-		return fmt.Sprintf("was made %d times", made)
+		return fmt.Sprintf("was applied %d times, want at most once", made)
 	case a.ok && (made != 1 || created != a.revision):
-		return fmt.Sprintf("was acknowledged at revision %d, and was made %d times, at %d", a.revision, made, created)
-	case a.refused != nil && made != 0:
-		return fmt.Sprintf("was made, although it was refused: %v", a.refused)
+		return fmt.Sprintf("was acknowledged at revision %d, but was applied %d times, at revision %d", a.revision, made, created)
+	case a.rejected != nil && made != 0:
+		return fmt.Sprintf("was applied although it was rejected: %v", a.rejected)
 	}
 	for _, answer := range a.answers {
-		if problem := answer.judge(a.doomed, made, created); problem != "" {
+		if problem := answer.check(a.doomed, made, created); problem != "" {
 			return fmt.Sprintf("%v: %s", a.unknown, problem)
 		}
 	}
 	return ""
 }
 
-func (a answer) judge(doomed bool, made int64, created uint64) string {
-	refused := errors.Is(a.err, cluster.ErrGivenUp) || doomed && errors.Is(a.err, cluster.ErrNotFound)
+func (a answer) check(doomed bool, made int64, created uint64) string {
+	rejected := errors.Is(a.err, cluster.ErrGivenUp) || doomed && errors.Is(a.err, cluster.ErrNotFound)
 	switch {
 	case a.err == nil && (made != 1 || created != a.revision):
-		return fmt.Sprintf("%s says that it was made at revision %d, it was made %d times, at %d", a.from, a.revision, made, created)
-	case refused && made != 0:
-		return fmt.Sprintf("%s says that it was not made, it was at revision %d", a.from, created)
-	case a.err != nil && !refused:
-		return fmt.Sprintf("%s answers with %v", a.from, a.err)
+		return fmt.Sprintf("%s reports it as applied at revision %d, but it was applied %d times, at revision %d", a.from, a.revision, made, created)
+	case rejected && made != 0:
+		return fmt.Sprintf("%s reports it as not applied, but it was applied at revision %d", a.from, created)
+	case a.err != nil && !rejected:
+		return fmt.Sprintf("the lookup by %s failed unexpectedly: %v", a.from, a.err)
 	}
 	return ""
 }

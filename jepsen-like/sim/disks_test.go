@@ -9,17 +9,16 @@ import (
 	disks "example.com/gstate/jepsen-like/overlay/disk"
 )
 
-// errInMemory is why the disks of some runs have no faults.
+// errInMemory is the reason why some runs have no disk faults.
 var errInMemory = errors.New("the nodes store in memory")
 
-// The time that a sync takes on a sound disk.
+// The latency of a sync on a healthy disk.
 const (
 	leastSync = 100 * time.Microsecond
 	mostSync  = 5 * time.Millisecond
 )
 
-// SupportsDisk returns nil if the nodes have disks: those can all that is asked
-// for.
+// SupportsDisk returns nil if the nodes have simulated disks, which support every fault.
 func (f *fleet) SupportsDisk(nemesis.Disk) error {
 	if f.stores == nil {
 		return errInMemory
@@ -27,12 +26,11 @@ func (f *fleet) SupportsDisk(nemesis.Disk) error {
 	return nil
 }
 
-// SetDisk gives the disk of a node this behaviour. A dead one is made sound by
-// the end of the node.
+// SetDisk sets the behavior of a node's disk. Reviving a dead disk kills the node.
 func (f *fleet) SetDisk(id string, disk nemesis.Disk) error {
 	store := f.stores[id]
 	if store == nil {
-		return nil // it is as sound as memory
+		return nil // memory has no faults
 	}
 	former := f.note(id, disk)
 	if disk.Dead {
@@ -44,30 +42,30 @@ func (f *fleet) SetDisk(id string, disk nemesis.Disk) error {
 		_, lost := store.Restore()
 		err = errors.Join(f.Kill(id), lost)
 	}
-	spoil(store, disk)
+	setFaults(store, disk)
 	return err
 }
 
-// note keeps what the disk of a node is to be like, and returns what it was. If
-// it fails, the node may end by itself.
+// note records a disk's behavior and returns the previous one. While the disk fails, the node may
+// stop.
 func (f *fleet) note(id string, disk nemesis.Disk) (former nemesis.Disk) {
-	f.fate.Lock()
-	defer f.fate.Unlock()
-	former = f.fate.disks[id]
-	f.fate.disks[id] = disk
-	excuse := f.fate.excuses[id]
+	f.state.Lock()
+	defer f.state.Unlock()
+	former = f.state.disks[id]
+	f.state.disks[id] = disk
+	excuse := f.state.excuses[id]
 	excuse.Disk(fails(disk))
-	f.fate.excuses[id] = excuse
+	f.state.excuses[id] = excuse
 	return former
 }
 
-// fails reports whether a node may end by itself on such a disk.
+// fails reports whether a node may stop on such a disk.
 func fails(disk nemesis.Disk) bool {
 	return disk.Dead || disk.Full || disk.Hung || disk.FailedFlushes
 }
 
-// spoil makes a disk that has power behave so.
-func spoil(store *disks.Disk, disk nemesis.Disk) {
+// setFaults sets the faults of a disk that has power.
+func setFaults(store *disks.Disk, disk nemesis.Disk) {
 	store.Heal()
 	store.Latency(leastSync, mostSync)
 	store.Delay(disk.Delay)
@@ -83,14 +81,14 @@ func spoil(store *disks.Disk, disk nemesis.Disk) {
 	}
 }
 
-// Hindered returns how much the disks have refused or delayed, and how many nodes
-// have ended by themselves for that.
+// Hindered counts the failed or delayed disk operations, and the nodes that stopped because of a
+// fault.
 func (f *fleet) Hindered() uint64 {
-	f.fate.Lock()
-	hindered := f.fate.gaveUp
-	f.fate.Unlock()
+	f.state.Lock()
+	affected := f.state.gaveUp
+	f.state.Unlock()
 	for _, store := range f.stores {
-		hindered += store.Hindered()
+		affected += store.Hindered()
 	}
-	return hindered
+	return affected
 }

@@ -8,16 +8,16 @@ import (
 	"example.com/gstate/jepsen-like/nemesis"
 )
 
-// ownFaults are those that only simulated nodes can have, or that need virtual
-// time to hit their moment.
+// ownFaults returns the faults that only simulated nodes can have, or that need the precise timing
+// of virtual time.
 func ownFaults(f *fleet, l *links) []nemesis.Nemesis {
 	return []nemesis.Nemesis{&blackout{fleet: f}, &lostReplies{links: l}, &deception{fleet: f, links: l}}
 }
 
-// blackout ends all nodes at once, and starts them again.
+// blackout kills all nodes at once and restarts them.
 type blackout struct {
 	fleet *fleet
-	// ended is how many nodes ran.
+	// ended counts the nodes that were running.
 	ended int
 }
 
@@ -42,7 +42,7 @@ func (b *blackout) Start(nemesis.Target) (string, error) {
 }
 
 func (b *blackout) Stop(nemesis.Target) (string, error) {
-	return fmt.Sprintf("%d nodes ended", b.ended), b.Heal()
+	return fmt.Sprintf("%d nodes killed", b.ended), b.Heal()
 }
 
 func (b *blackout) Heal() error {
@@ -53,12 +53,11 @@ func (b *blackout) Heal() error {
 	return errors.Join(problems...)
 }
 
-// lostReplies lets what others send to a node arrive, and its answers never:
-// they are kept back until the connections break. So the others must send again
-// what was done already.
+// lostReplies delivers messages to a node but holds its responses until the connections are reset.
+// Its peers must then resend work that is already done.
 type lostReplies struct {
 	links *links
-	// before is what faults had touched when this one began.
+	// before is the result of Touched when the fault started.
 	before uint64
 }
 
@@ -84,10 +83,9 @@ func (r *lostReplies) Stop(target nemesis.Target) (string, error) {
 
 func (r *lostReplies) Heal() error { return r.links.healAll() }
 
-// deception makes a leader believe that it leads after it has been replaced.
-// What it hears comes later and later, so slowly that its lease never runs out;
-// then it is cut off from the others, and goes on hearing of how they followed
-// it. A read that trusts in the lease is stale now.
+// deception hides from a leader that it was deposed. Its incoming messages are delayed more and
+// more, slowly enough that its lease never expires. Then it is cut off, and keeps receiving old
+// acknowledgements. A read that trusts the lease is now stale.
 type deception struct {
 	fleet  *fleet
 	links  *links
@@ -117,13 +115,12 @@ func (d *deception) Start(target nemesis.Target) (string, error) {
 
 func (d *deception) Stop(target nemesis.Target) (string, error) {
 	err := errors.Join(d.links.setTo(target.Node, nemesis.Link{}), d.links.setFrom(target.Node, nemesis.Link{}))
-	return touchedSince(d.links, d.before, "held up"), err
+	return touchedSince(d.links, d.before, "delayed"), err
 }
 
 func (d *deception) Heal() error { return d.links.healAll() }
 
-// touchedSince says how many messages were touched since then, and nothing if
-// there were none.
+// touchedSince describes how many messages were affected since before, or returns "" if none was.
 func touchedSince(l *links, before uint64, how string) string {
 	if n := l.Touched() - before; n > 0 {
 		return fmt.Sprintf("%d messages %s", n, how)

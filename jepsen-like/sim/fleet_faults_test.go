@@ -39,7 +39,7 @@ func inFleet(t *testing.T, test func(t *testing.T, f *fleet, clients *http.Clien
 	})
 }
 
-// watchOn opens a watch that has told its first result.
+// watchOn opens a watch and reads its first event.
 func watchOn(t *testing.T, clients *http.Client, id string) *bufio.Reader {
 	t.Helper()
 	query := url.Values{"query": {`{"_": "$key"}`}}
@@ -83,7 +83,7 @@ func insert(ctx context.Context, clients *http.Client, id, item string) error {
 	return nil
 }
 
-func TestAKilledNodeResetsItsConnections(t *testing.T) {
+func TestKilledNodeResetsConnections(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet, clients *http.Client) {
 		events := watchOn(t, clients, "a")
 		if err := f.Kill("a"); err != nil || f.Running("a") {
@@ -103,12 +103,12 @@ func TestAKilledNodeResetsItsConnections(t *testing.T) {
 			t.Errorf("after its start: %v", err)
 		}
 		if crashes := f.Crashes(); len(crashes) > 0 {
-			t.Errorf("a kill is no crash: %v", crashes)
+			t.Errorf("a kill counts as a crash: %v", crashes)
 		}
 	})
 }
 
-func TestAPausedNodeStandsStill(t *testing.T) {
+func TestPausedNodeMakesNoProgress(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet, clients *http.Client) {
 		events := watchOn(t, clients, "a")
 		if err := f.Pause("a"); err != nil || f.Running("a") {
@@ -126,7 +126,7 @@ func TestAPausedNodeStandsStill(t *testing.T) {
 		}
 		nextEvent(t, events)
 		if took := time.Since(began); took < 10*time.Second || took > 11*time.Second {
-			t.Errorf("the watch goes on after %v", took)
+			t.Errorf("the watch continued after %v", took)
 		}
 		if err := insert(t.Context(), clients, "a", "z"); err != nil || !f.Running("a") {
 			t.Errorf("when it is resumed: %v, running %v", err, f.Running("a"))
@@ -134,7 +134,7 @@ func TestAPausedNodeStandsStill(t *testing.T) {
 	})
 }
 
-func TestAPausedNodeCanBeKilled(t *testing.T) {
+func TestPausedNodeCanBeKilled(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet, clients *http.Client) {
 		for _, change := range []func(string) error{f.Pause, f.Kill, f.Resume, f.Pause, f.Start} {
 			if err := change("a"); err != nil {
@@ -147,12 +147,12 @@ func TestAPausedNodeCanBeKilled(t *testing.T) {
 	})
 }
 
-func TestANodeThatDoesNotOpenHasCrashed(t *testing.T) {
+func TestOpenFailureIsCrash(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet, _ *http.Client) {
 		if err := f.Kill("a"); err != nil {
 			t.Fatal(err)
 		}
-		f.folders = map[string]string{"a": os.Args[0]}
+		f.dirs = map[string]string{"a": os.Args[0]}
 		if err := f.Start("a"); err != nil || f.Running("a") {
 			t.Errorf("running %v, %v", f.Running("a"), err)
 		}
@@ -162,8 +162,7 @@ func TestANodeThatDoesNotOpenHasCrashed(t *testing.T) {
 	})
 }
 
-// TestLinks measures how long it takes until what one node has sent reaches
-// another, over each kind of link.
+// TestLinks measures the transit time over each kind of link.
 func TestLinks(t *testing.T) {
 	for _, test := range []struct {
 		name        string
@@ -221,10 +220,10 @@ func TestLinks(t *testing.T) {
 	}
 }
 
-func TestLinksRefuseWhatConnectionsHide(t *testing.T) {
+func TestLinksRejectPacketFaults(t *testing.T) {
 	l := &wires{}
 	for _, link := range []nemesis.Link{{Duplicate: 0.1}, {Reorder: 0.1}, {Corrupt: 0.1}} {
-		if err := l.SetLink("a", "b", link); !errors.Is(err, errHidden) {
+		if err := l.SetLink("a", "b", link); !errors.Is(err, errPacketFault) {
 			t.Errorf("%+v: %v", link, err)
 		}
 	}

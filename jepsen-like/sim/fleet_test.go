@@ -21,40 +21,38 @@ import (
 	"example.com/gstate/jepsen-like/overlay/skew"
 )
 
-// clientsHost is where all clients are.
+// clientsHost is the host of all clients.
 const clientsHost = "clients"
 
-// fleet is a world as the harness sees it: nodes that are started, killed and
-// paused, and that serve HTTP. It is a harness.Cluster.
+// fleet adapts a world to harness.Cluster: its nodes serve HTTP and can be started, killed and
+// paused.
 //
-// Clients reach the nodes through the same network as the nodes reach each
-// other, with the HTTP server and client that real processes have. So a killed
-// node resets its connections, and one that is paused leaves them open.
+// Clients use the same network as the nodes, with the real HTTP server and client. A killed node
+// therefore resets its connections, and a paused one leaves them open.
 type fleet struct {
 	*world
-	// plant puts a bug into a node as its clients see it.
+	// plant wraps a node with an injected bug.
 	plant func(*cluster.Node) web.Node
-	// stores are the disks beneath the nodes' folders; nil when they store in
-	// memory.
+	// stores are the simulated disks. It is nil if the nodes store in memory.
 	stores map[string]*disks.Disk
-	// clocks are those of the nodes, unless noClocks says why all have one.
+	// clocks are the nodes' own clocks, unless noClocks says why they share one.
 	clocks   map[string]*skew.Clock
 	noClocks error
 	// serving counts the goroutines of all nodes.
 	serving sync.WaitGroup
-	fate    struct {
+	state   struct {
 		sync.Mutex
 		servers map[string]*http.Server
 		paused  map[string]bool
 		starts  map[string]int
 		crashes []nodes.Crash
-		// disks are what the disks behave like. Nodes that have an excuse may end by
-		// themselves, and gaveUp counts those that did.
+		// disks holds each disk's behavior. Nodes with an excuse may stop, and gaveUp counts those
+		// that did.
 		disks   map[string]nemesis.Disk
 		excuses map[string]nodes.Excuse
 		gaveUp  uint64
 		members membership
-		// originals are the files of nodes as they were before they were damaged.
+		// originals are the nodes' files from before they were damaged.
 		originals map[string]files.Contents
 	}
 }
@@ -62,12 +60,12 @@ type fleet struct {
 // newFleet returns the nodes of a world, which are down.
 func newFleet(w *world) *fleet {
 	f := &fleet{world: w, plant: func(n *cluster.Node) web.Node { return n }}
-	f.fate.servers, f.fate.paused = map[string]*http.Server{}, map[string]bool{}
-	f.fate.starts, f.fate.members = map[string]int{}, newMembership()
-	f.fate.originals = map[string]files.Contents{}
-	w.tune = f.tell
+	f.state.servers, f.state.paused = map[string]*http.Server{}, map[string]bool{}
+	f.state.starts, f.state.members = map[string]int{}, newMembership()
+	f.state.originals = map[string]files.Contents{}
+	w.tune = f.configurePeers
 	f.makeClocks()
-	f.fate.disks, f.fate.excuses = map[string]nemesis.Disk{}, map[string]nodes.Excuse{}
+	f.state.disks, f.state.excuses = map[string]nemesis.Disk{}, map[string]nodes.Excuse{}
 	latency := rand.New(rand.NewPCG(w.run.Seed, 5))
 	for _, id := range f.nodeIDs() {
 		w.net.Delay(clientsHost, id, drawLatency(latency))
@@ -84,7 +82,7 @@ func newFleet(w *world) *fleet {
 	return f
 }
 
-// IDs returns the ids of all nodes but the spares and the mirrors.
+// IDs returns the IDs of all nodes except the spares and the mirrors.
 func (f *fleet) IDs() []string {
 	var ids []string
 	for _, peer := range f.peers {
@@ -96,7 +94,7 @@ func (f *fleet) IDs() []string {
 // Mirrors returns the IDs of the mirrors.
 func (f *fleet) Mirrors() []string { return f.mirrors }
 
-// Addresses returns the base URL of each node, by id.
+// Addresses returns the base URL of each node, by ID.
 func (f *fleet) Addresses() map[string]string {
 	addresses := map[string]string{}
 	for _, id := range f.nodeIDs() {
@@ -105,7 +103,7 @@ func (f *fleet) Addresses() map[string]string {
 	return addresses
 }
 
-// transport returns what the clients of the fleet send their requests with.
+// transport returns the clients' HTTP transport.
 func (f *fleet) transport() *http.Transport {
 	return &http.Transport{
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
@@ -118,40 +116,39 @@ func (f *fleet) transport() *http.Transport {
 
 // Running reports whether a node runs and is not paused.
 func (f *fleet) Running(id string) bool {
-	f.fate.Lock()
-	defer f.fate.Unlock()
-	return f.fate.servers[id] != nil && !f.fate.paused[id]
+	f.state.Lock()
+	defer f.state.Unlock()
+	return f.state.servers[id] != nil && !f.state.paused[id]
 }
 
 // Starts returns how often a node was started so far.
 func (f *fleet) Starts(id string) int {
-	f.fate.Lock()
-	defer f.fate.Unlock()
-	return f.fate.starts[id]
+	f.state.Lock()
+	defer f.state.Unlock()
+	return f.state.starts[id]
 }
 
-// Start starts a node that is down on what it had stored. One that cannot be
-// opened has crashed, as its process would.
+// Start starts a stopped node from its stored data. A failure to open counts as a crash.
 func (f *fleet) Start(id string) error {
 	if f.node(id) != nil || f.isJoining(id) {
 		return nil
 	}
-	f.fate.Lock()
-	joins := f.fate.members.joins[id]
-	f.fate.excuses[id] = nodes.NewExcuse(f.fate.originals[id] != nil || f.fate.members.dismissed[id], fails(f.fate.disks[id]))
-	f.fate.Unlock()
+	f.state.Lock()
+	joins := f.state.members.joins[id]
+	f.state.excuses[id] = nodes.NewExcuse(f.state.originals[id] != nil || f.state.members.dismissed[id], fails(f.state.disks[id]))
+	f.state.Unlock()
 	if joins || f.isMirror(id) {
 		return f.admit(id)
 	}
 	return f.begin(f.t.Context(), id)
 }
 
-// begin opens a node, and lets it serve.
+// begin opens a node and starts its HTTP server.
 func (f *fleet) begin(ctx context.Context, id string) error {
 	defer f.enter(id)()
 	node, err := f.open(ctx, id)
 	if err != nil {
-		if ctx.Err() == nil { // nobody has killed it
+		if ctx.Err() == nil { // the node was not killed
 			f.crashed(id, err)
 		}
 		return nil
@@ -161,40 +158,40 @@ func (f *fleet) begin(ctx context.Context, id string) error {
 		return err
 	}
 	server := &http.Server{Handler: web.Handler(f.plant(node), web.Config{})}
-	f.fate.Lock()
-	f.fate.servers[id] = server
-	f.fate.starts[id]++
-	f.fate.Unlock()
-	// Serve returns when the server is closed, and says nothing but that.
+	f.state.Lock()
+	f.state.servers[id] = server
+	f.state.starts[id]++
+	f.state.Unlock()
+	// Serve's error only says that the server was closed.
 	f.serving.Go(func() { _ = server.Serve(listener) })
-	f.serving.Go(func() { f.attend(id, node, server) })
+	f.serving.Go(func() { f.awaitStop(id, node, server) })
 	return nil
 }
 
-// attend waits for the end of a node, and notes it if nobody has asked for it.
-func (f *fleet) attend(id string, node *cluster.Node, server *http.Server) {
+// awaitStop waits for a node to stop, and records an unexpected stop.
+func (f *fleet) awaitStop(id string, node *cluster.Node, server *http.Server) {
 	<-node.Done()
-	f.fate.Lock()
-	alone := f.fate.servers[id] == server
-	f.fate.Unlock()
+	f.state.Lock()
+	alone := f.state.servers[id] == server
+	f.state.Unlock()
 	if alone {
 		f.crashed(id, node.Err())
 		_ = f.Kill(id)
 	}
 }
 
-// crashed notes that a node has ended by itself.
+// crashed records that a node stopped by itself.
 func (f *fleet) crashed(id string, err error) {
-	f.fate.Lock()
-	defer f.fate.Unlock()
-	if f.fate.excuses[id].Holds() {
-		f.fate.gaveUp++
+	f.state.Lock()
+	defer f.state.Unlock()
+	if f.state.excuses[id].Holds() {
+		f.state.gaveUp++
 		return
 	}
-	f.fate.crashes = append(f.fate.crashes, nodes.Crash{Node: id, Status: fmt.Sprint("stopped by itself: ", err), Log: "none"})
+	f.state.crashes = append(f.state.crashes, nodes.Crash{Node: id, Status: fmt.Sprint("stopped with the error: ", err), Log: "none"})
 }
 
-// Kill ends a node as the death of its process does.
+// Kill stops a node as if its process died.
 func (f *fleet) Kill(id string) error {
 	f.endJoining(id)
 	server, node := f.release(id)
@@ -207,7 +204,7 @@ func (f *fleet) Kill(id string) error {
 		disk.Cut()
 	}
 	err := f.Resume(id)
-	_ = server.Close() // its listener is gone, which is what the error says
+	_ = server.Close() // the error only says that the listener is gone
 	node.Close()
 	if disk := f.stores[id]; disk != nil {
 		_, lost := disk.Restore()
@@ -216,26 +213,26 @@ func (f *fleet) Kill(id string) error {
 	return err
 }
 
-// release returns a node that runs, with its server, and takes both for down from
-// now on. It returns nothing when the node is down already.
+// release marks a running node as down, and returns it with its server. It returns nil if the node
+// is already down.
 func (f *fleet) release(id string) (*http.Server, *cluster.Node) {
-	f.fate.Lock()
-	defer f.fate.Unlock()
-	server := f.fate.servers[id]
+	f.state.Lock()
+	defer f.state.Unlock()
+	server := f.state.servers[id]
 	if server == nil {
 		return nil, nil
 	}
-	delete(f.fate.servers, id)
+	delete(f.state.servers, id)
 	return server, f.take(id)
 }
 
-// storeIn lets the nodes store in files beneath a folder, on modelled disks. The
-// error is disk.ErrNotBuilt in binaries that have none.
-func (f *fleet) storeIn(folder string) error {
-	f.stores, f.folders = map[string]*disks.Disk{}, map[string]string{}
+// storeIn makes the nodes store their files under dir, on simulated disks. Without the overlay, the
+// error is disk.ErrNotBuilt.
+func (f *fleet) storeIn(dataDir string) error {
+	f.stores, f.dirs = map[string]*disks.Disk{}, map[string]string{}
 	stored := slices.Concat(f.IDs(), f.Spares())
 	for i, id := range stored {
-		own := filepath.Join(folder, id)
+		own := filepath.Join(dataDir, id)
 		if err := os.MkdirAll(own, 0o700); err != nil {
 			return err
 		}
@@ -243,8 +240,8 @@ func (f *fleet) storeIn(folder string) error {
 		if err != nil {
 			return err
 		}
-		spoil(store, nemesis.Disk{})
-		f.stores[id], f.folders[id] = store, own
+		setFaults(store, nemesis.Disk{})
+		f.stores[id], f.dirs[id] = store, own
 	}
 	return nil
 }
@@ -252,8 +249,7 @@ func (f *fleet) storeIn(folder string) error {
 // CanPause returns nil.
 func (f *fleet) CanPause() error { return nil }
 
-// Pause lets nothing come to a node and nothing from it, until Resume. Its
-// connections stay.
+// Pause holds all traffic to and from a node until Resume. Its connections stay open.
 func (f *fleet) Pause(id string) error {
 	if !f.Running(id) {
 		return nil
@@ -262,19 +258,19 @@ func (f *fleet) Pause(id string) error {
 	return nil
 }
 
-// Resume lets a paused node go on: what has come meanwhile arrives.
+// Resume delivers the held traffic.
 func (f *fleet) Resume(id string) error {
 	f.pause(id, false, f.net.Release)
 	return nil
 }
 
 func (f *fleet) pause(id string, paused bool, change func(from, to string)) {
-	f.fate.Lock()
-	defer f.fate.Unlock()
-	if f.fate.paused[id] == paused {
+	f.state.Lock()
+	defer f.state.Unlock()
+	if f.state.paused[id] == paused {
 		return
 	}
-	f.fate.paused[id] = paused
+	f.state.paused[id] = paused
 	for _, other := range append(f.everyone(), clientsHost) {
 		if other != id {
 			change(id, other)
@@ -283,14 +279,14 @@ func (f *fleet) pause(id string, paused bool, change func(from, to string)) {
 	}
 }
 
-// Crashes returns the nodes that have ended by themselves.
+// Crashes returns the unexpected stops of nodes.
 func (f *fleet) Crashes() []nodes.Crash {
-	f.fate.Lock()
-	defer f.fate.Unlock()
-	return slices.Clone(f.fate.crashes)
+	f.state.Lock()
+	defer f.state.Unlock()
+	return slices.Clone(f.state.crashes)
 }
 
-// close ends all nodes, and waits until nothing of them is left.
+// close kills all nodes and waits for their goroutines.
 func (f *fleet) close() error {
 	var problems []error
 	for _, id := range f.everyone() {

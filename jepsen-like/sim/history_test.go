@@ -34,7 +34,7 @@ func TestHistoryIsExact(t *testing.T) {
 	checkAbsence(t, shortRun(0).Virtual, tier.Pick(shortAbsence, usualAbsence), seedCount())
 }
 
-func TestAConsumerResumesAfterALongAbsence(t *testing.T) {
+func TestConsumerResumesAfterLongAbsence(t *testing.T) {
 	tier.Slow(t)
 	checkAbsence(t, 30*time.Second, longAbsence, cmp.Or(*seeds, 1))
 }
@@ -104,7 +104,7 @@ type listing struct {
 func newPast(absence uint64) *past {
 	p := &past{watches: newWatches(), absence: absence}
 	for query := range watchedQueries {
-		a := &absentee{stream: stream{query: query, manner: []manner{every, strict}[query%2]}}
+		a := &absentee{stream: stream{query: query, delivery: []delivery{every, strict}[query%2]}}
 		p.absentees, p.streams = append(p.absentees, a), append(p.streams, &a.stream)
 	}
 	return p
@@ -122,7 +122,7 @@ func (p *past) step(c *client, n node) {
 	due := min(goal, uint64(float64(goal)*1.5*c.clock().Seconds()/c.world.run.Virtual.Seconds()))
 	switch draw := c.random.IntN(16); {
 	case draw == 0:
-		ctx, cancel := c.patience()
+		ctx, cancel := c.timeout()
 		defer cancel()
 		p.readPast(ctx, c, n)
 	case draw < 3:
@@ -150,13 +150,13 @@ func (p *past) visit(c *client, n node, a *absentee) {
 		return
 	}
 	defer p.setBusy(a, false)
-	if len(a.told) > 0 && (n.Tree().Revision() < a.told[0].Revision+p.absence || n.Status().ID == a.told[0].on) {
+	if len(a.received) > 0 && (n.Tree().Revision() < a.received[0].Revision+p.absence || n.Status().ID == a.received[0].on) {
 		return
 	}
-	ctx, cancel := c.patience()
+	ctx, cancel := c.timeout()
 	defer cancel()
-	a.follow(ctx, c, n, func(e told) bool {
-		a.returned = a.returned || e.Synced && !e.anew
+	a.follow(ctx, c, n, func(e received) bool {
+		a.returned = a.returned || e.Synced && !e.fresh
 		return !e.Synced
 	})
 }
@@ -195,7 +195,7 @@ func (p *past) readTree(ctx context.Context, c *client, n node, revision uint64,
 	case errors.Is(err, cluster.ErrCompacted):
 		p.gaps = append(p.gaps, c.gapSince(asked, fmt.Sprintf("a read of revision %d on %s", revision, on)))
 	case c.recovered || !expected(err):
-		c.find("a read of revision %d on %s fails with %v", revision, on, err)
+		c.find("a read of revision %d on %s failed unexpectedly: %v", revision, on, err)
 	}
 }
 
@@ -203,7 +203,7 @@ func (p *past) list(ctx context.Context, c *client, n node, path tree.Path, befo
 	l, asked, complete := listing{on: n.Status().ID, path: path, before: before}, c.clock(), true
 	for change, err := range n.History(ctx, path, before) {
 		if err != nil && (c.recovered || !expected(err)) {
-			c.find("the history of %v on %s fails with %v", path, l.on, err)
+			c.find("the history of %v on %s failed unexpectedly: %v", path, l.on, err)
 		}
 		if complete = err == nil && len(l.changes) < listedChanges; !complete {
 			break
@@ -224,7 +224,7 @@ func (p *past) readBack(c *client, n node) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
 	for _, a := range p.absentees {
-		for len(a.told) > 0 && n.Tree().Revision() < a.told[0].Revision+p.absence && ctx.Err() == nil {
+		for len(a.received) > 0 && n.Tree().Revision() < a.received[0].Revision+p.absence && ctx.Err() == nil {
 			p.burst(c, n)
 		}
 	}

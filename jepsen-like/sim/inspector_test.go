@@ -238,7 +238,7 @@ func (i *inspector) checkMap(in general.Inspection) error {
 		}
 	}
 	if want := entriesOf(in.State.Get(in.Data)); !oracle.Equal(entries, want) {
-		return fmt.Errorf("the changes of a typed map give %.400s, want %.400s", fmt.Sprint(entries), fmt.Sprint(want))
+		return fmt.Errorf("applying a typed map's changes gives %.400s, want %.400s", fmt.Sprint(entries), fmt.Sprint(want))
 	}
 	return nil
 }

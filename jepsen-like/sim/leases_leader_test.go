@@ -12,10 +12,10 @@ import (
 	"example.com/gstate/tree"
 )
 
-// TestLeasesLoseASecondWithALeader holds cluster.Expire to what it says of one
-// change of leader: beside the time without one, the clock loses what the old
-// leader had not told yet. The changes come at all times between two ticks.
-func TestLeasesLoseASecondWithALeader(t *testing.T) {
+// TestLeaderChangeDelaysLeaseByOneSecond checks the bound that cluster.Expire gives for one leader
+// change. In addition to the time without a leader, the clock loses the time since the old leader's
+// last tick. The changes happen at all offsets between two ticks.
+func TestLeaderChangeDelaysLeaseByOneSecond(t *testing.T) {
 	tier.Slow(t)
 	for name, change := range map[string]func(w *world, leader string){
 		"cut off": func(w *world, leader string) { w.net.Isolate(leader) },
@@ -31,7 +31,7 @@ func TestLeasesLoseASecondWithALeader(t *testing.T) {
 				for i := range 3 * seedCount() {
 					late := w.leaseAcross(t, i, func(leader string) { change(w, leader) })
 					if most = max(most, late); late > time.Second+lateMax {
-						t.Errorf("change %d: the lease ended %v late", i, late)
+						t.Errorf("change %d: the lease expired %v late", i, late)
 					}
 				}
 				t.Logf("at most %v late", most)
@@ -43,8 +43,8 @@ func TestLeasesLoseASecondWithALeader(t *testing.T) {
 	}
 }
 
-// leaseAcross grants a lease, changes the leader and returns how late the lease
-// ends, beside the time without a leader.
+// leaseAcross grants a lease, changes the leader, and returns how late the lease expires, not
+// counting the time without a leader.
 func (w *world) leaseAcross(t *testing.T, i int, change func(leader string)) time.Duration {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
@@ -74,7 +74,7 @@ func (w *world) leaseAcross(t *testing.T, i int, change func(leader string)) tim
 	}
 	gone := time.Now()
 	if gone.Sub(called) < ttl {
-		t.Errorf("change %d: the lease ended after %v", i, gone.Sub(called))
+		t.Errorf("change %d: the lease expired after only %v", i, gone.Sub(called))
 	}
 	<-done
 	return gone.Sub(granted) - ttl - without

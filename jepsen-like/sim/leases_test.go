@@ -13,37 +13,35 @@ import (
 	"example.com/gstate/tree"
 )
 
-func TestLeasesEndInTime(t *testing.T) {
+func TestLeasesExpireOnTime(t *testing.T) {
 	tier.Slow(t)
 	holds(t, "leases")
 }
 
 const (
-	// leaseSlots are the paths at which items come and go. They are so few that
-	// most are looked at while they change.
+	// leaseSlots is the number of paths for items. It is small, so that most are read while they
+	// change.
 	leaseSlots = 30
-	// leasesAtEnd are granted by each node when all is healed, at other paths.
+	// leasesAtEnd is the number of leases that each node grants after healing, at other paths.
 	leasesAtEnd = 5
-	// leaseMax is the longest lease that ends: the time for which a run goes on
-	// when all is healed.
+	// leaseMax is the longest finite TTL, for which a run continues after healing.
 	leaseMax = 2 * time.Second
-	// forever is the lease of an item that has none.
+	// forever is the TTL of an item without a lease.
 	forever = 1000 * time.Hour
 )
 
-// leases is the workload of items that live for a time. What is written to one
-// names it by its number, so that an item that stands at a path later is not
-// taken for it.
+// leases is the workload that grants, renews, clears, deletes and replaces leases. Each write names
+// its item's number, so that a later item at the same path is not mistaken for it.
 type leases struct {
-	reigns reigns
-	mu     sync.Mutex
-	// slots have the items that may be there now.
-	slots     [leaseSlots + leasesAtEnd]*leased
-	items     []*leased
-	sightings []sighting
-	// doubts are the writes of unknown outcome.
-	doubts []cluster.WriteID
-	// healed is when all faults were over, and nothing was on its way any more.
+	leaders leaders
+	mu      sync.Mutex
+	// slots holds the items that may exist now.
+	slots        [leaseSlots + leasesAtEnd]*leased
+	items        []*leased
+	observations []observation
+	// indeterminate are the writes with an unknown outcome.
+	indeterminate []cluster.WriteID
+	// healed is when all faults were over and no write was in flight.
 	healed time.Duration
 }
 
@@ -51,18 +49,17 @@ type leases struct {
 type leased struct {
 	number int
 	slot   int
-	// created is the revision that its insert was answered with, 0 without one.
+	// created is the revision of the insert's response, or 0.
 	created uint64
-	// grants are the writes that gave it a lease or ended that, its insert first.
+	// grants are the writes that set or cleared the lease, starting with the insert.
 	grants []grant
-	// removals are when the writes were called that may have removed it.
+	// removals are the invocation times of the writes that may have removed the item.
 	removals []time.Duration
-	// missed are when writes were answered that did not find it any more.
+	// missed are the response times of the writes that no longer found it.
 	missed []time.Duration
 }
 
-// grant is a write that was made, or of which nobody knows. Then it has no end:
-// it may be made whenever.
+// grant is a write that set a lease. If its outcome is unknown, its end is never.
 type grant struct {
 	ttl       time.Duration
 	call, end time.Duration
@@ -76,12 +73,12 @@ func (g grant) String() string {
 	return fmt.Sprintf("%v at %v-%v", g.ttl, g.call, g.end)
 }
 
-// never is the end of a call that has none.
+// never is the end of a call that may take effect at any time.
 const never = 1 << 62
 
-// sighting is a tree that somebody had.
-type sighting struct {
-	// call is when a linearizable read was called, and -1 if it was none.
+// observation is a tree that a client observed.
+type observation struct {
+	// call is the invocation time of a linearizable read, or -1 for a local one.
 	call, end time.Duration
 	state     *tree.Tree
 }
@@ -90,7 +87,7 @@ func slotPath(slot int) tree.Path { return tree.Path{"leases", fmt.Sprint("s", s
 
 func (x *leased) path() tree.Path { return slotPath(x.slot) }
 
-// isThis demands that the item is the one that stands at its path.
+// isThis requires that the item at the path is this one.
 func (x *leased) isThis() cluster.Condition {
 	return cluster.Equals(x.path().Child("number"), x.number)
 }
@@ -102,10 +99,10 @@ func (x *leased) in(state *tree.Tree) bool {
 }
 
 func (l *leases) step(c *client, n node) {
-	l.reigns.look(c.world)
-	defer l.reigns.look(c.world)
+	l.leaders.look(c.world)
+	defer l.leaders.look(c.world)
 	slot := c.random.IntN(leaseSlots)
-	ctx, cancel := c.patience()
+	ctx, cancel := c.timeout()
 	defer cancel()
 	x, draw := l.at(slot), c.random.IntN(100)
 	switch {
@@ -128,7 +125,7 @@ func (l *leases) step(c *client, n node) {
 	}
 }
 
-// ttl draws a short lease, or one that elections fall into.
+// ttl draws a short TTL, or one that spans elections.
 func (l *leases) ttl(c *client) time.Duration {
 	limit := []time.Duration{50 * time.Millisecond, 400 * time.Millisecond, leaseMax}[c.random.IntN(3)]
 	return time.Duration(1+c.random.IntN(int(limit.Milliseconds()))) * time.Millisecond
@@ -148,7 +145,7 @@ func (l *leases) newItem(slot int) *leased {
 	return x
 }
 
-// write makes a write, and notes in the item what has come of it.
+// write performs a write and records its outcome in the item.
 func (l *leases) write(ctx context.Context, c *client, n node, x *leased, note func(x *leased, call, end time.Duration), ops ...cluster.Op) (cluster.Result, result) {
 	call := c.clock()
 	got, err := n.Apply(ctx, ops...)
@@ -156,25 +153,25 @@ func (l *leases) write(ctx context.Context, c *client, n node, x *leased, note f
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch outcome {
-	case fine:
-		l.reigns.made(call, end)
+	case applied:
+		l.leaders.made(call, end)
 		note(x, call, end)
-	case unclear:
+	case unknownOutcome:
 		note(x, call, never)
 		unknown, _ := errors.AsType[*cluster.UnknownOutcome](err)
-		l.doubts = append(l.doubts, unknown.ID)
+		l.indeterminate = append(l.indeterminate, unknown.ID)
 	case missing, conflict:
 		l.missLocked(x, call, end)
-	case absent:
+	case notApplied:
 		if !expected(err) {
-			c.find("a write of item %d ends with %v", x.number, err)
+			c.find("a write of item %d failed unexpectedly: %v", x.number, err)
 		}
 	}
 	return got, outcome
 }
 
-// missLocked notes that the item is not there. One whose insert has not been
-// answered before the call may come only now.
+// missLocked records that the item is missing. That proves nothing if its insert had no response
+// before the call.
 func (l *leases) missLocked(x *leased, call, end time.Duration) {
 	if x.created != 0 && x.grants[0].end < call {
 		x.missed = append(x.missed, end)
@@ -184,7 +181,7 @@ func (l *leases) missLocked(x *leased, call, end time.Duration) {
 	}
 }
 
-// granted notes a lease.
+// granted records a grant.
 func granted(ttl time.Duration) func(x *leased, call, end time.Duration) {
 	return func(x *leased, call, end time.Duration) { x.grants = append(x.grants, grant{ttl, call, end}) }
 }
@@ -196,21 +193,21 @@ func nothing(*leased, time.Duration, time.Duration) {}
 func (l *leases) insert(ctx context.Context, c *client, n node, slot int, ttl time.Duration) {
 	x := l.newItem(slot)
 	got, outcome := l.write(ctx, c, n, x, granted(ttl), x.inserting(), n.Expire(x.path(), ttl))
-	l.stand(x, got, outcome)
+	l.place(x, got, outcome)
 }
 
 func (x *leased) inserting() cluster.Op {
 	return cluster.Insert(x.path(), map[string]any{"number": x.number})
 }
 
-// stand notes that the item stands at its path, or that it may.
-func (l *leases) stand(x *leased, got cluster.Result, outcome result) {
+// place records that the item exists, or may exist.
+func (l *leases) place(x *leased, got cluster.Result, outcome result) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if outcome == fine {
+	if outcome == applied {
 		x.created = got.Revision
 	}
-	if outcome == fine || outcome == unclear {
+	if outcome == applied || outcome == unknownOutcome {
 		l.slots[x.slot] = x
 	}
 }
@@ -232,8 +229,8 @@ func (l *leases) remove(ctx context.Context, c *client, n node, x *leased) {
 	l.write(ctx, c, n, x, removed, cluster.Remove(x.path()).If(x.isThis()))
 }
 
-// replace puts another item in the place of one, with a lease of its own or
-// with none: that of the old one must not hold for it.
+// replace replaces an item with another one, with or without a lease. The old lease must not apply
+// to it.
 func (l *leases) replace(ctx context.Context, c *client, n node, x *leased) {
 	y, ttl := l.newItem(x.slot), l.ttl(c)
 	ops := []cluster.Op{cluster.Remove(x.path()).If(x.isThis()), y.inserting(), n.Expire(x.path(), ttl)}
@@ -244,34 +241,34 @@ func (l *leases) replace(ctx context.Context, c *client, n node, x *leased) {
 		removed(x, call, end)
 		granted(ttl)(y, call, end)
 	}, ops...)
-	l.stand(y, got, outcome)
+	l.place(y, got, outcome)
 }
 
-// read notes a linearizable read.
+// read records a linearizable read.
 func (l *leases) read(ctx context.Context, c *client, n node) bool {
 	call := c.clock()
 	state, err := n.Read(ctx)
 	if err != nil {
 		if !expected(err) {
-			c.find("a read ends with %v", err)
+			c.find("a read failed unexpectedly: %v", err)
 		}
 		return false
 	}
-	l.add(sighting{call, c.clock(), state})
+	l.add(observation{call, c.clock(), state})
 	return true
 }
 
-// look notes what a node has, which may be behind.
+// look records a node's local tree, which may be stale.
 func (l *leases) look(c *client, n node) {
 	state := n.Tree()
-	l.add(sighting{-1, c.clock(), state})
+	l.add(observation{-1, c.clock(), state})
 }
 
-// add notes a sighting, and frees the slots of items that are gone in it.
-func (l *leases) add(r sighting) {
+// add records an observation, and frees the slots of the items that are gone in it.
+func (l *leases) add(r observation) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.sightings = append(l.sightings, r)
+	l.observations = append(l.observations, r)
 	for slot, x := range l.slots {
 		if x != nil && x.created != 0 && x.created <= r.state.Revision() && !x.in(r.state) {
 			l.slots[slot] = nil
@@ -279,8 +276,7 @@ func (l *leases) add(r sighting) {
 	}
 }
 
-// readBack grants some more leases on each node, now that all is well, and
-// looks on until all leases must have ended.
+// readBack grants more leases through a node after healing, and reads until all must have expired.
 func (l *leases) readBack(c *client, n node) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -292,20 +288,20 @@ func (l *leases) readBack(c *client, n node) {
 	}
 	for until := c.clock() + leaseMax + 2*lateMax; c.clock() < until; time.Sleep(7 * time.Millisecond) {
 		if !l.read(ctx, c, n) {
-			c.find("%s serves no read when all is healed", c.home)
+			c.find("node %s serves no read after the faults were healed", c.home)
 			return
 		}
 	}
 }
 
-// settle asks for the outcomes of all writes, so that none of them is made
-// later: from then on all that is promised of a cluster with a leader holds.
+// settle resolves all unknown outcomes, so that no write takes effect later. After that, the
+// guarantees of a healthy cluster hold.
 func (l *leases) settle(ctx context.Context, c *client, n node) {
-	for _, id := range l.doubts {
+	for _, id := range l.indeterminate {
 		if _, err := n.Outcome(ctx, id); ctx.Err() != nil {
-			c.find("%s has no outcome of %v when all is healed: %v", c.home, id, err)
+			c.find("node %s cannot resolve the outcome of %v after the faults were healed: %v", c.home, id, err)
 		}
 	}
-	l.reigns.look(c.world)
+	l.leaders.look(c.world)
 	l.healed = c.clock()
 }

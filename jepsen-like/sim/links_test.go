@@ -11,14 +11,13 @@ import (
 	"example.com/gstate/transport/memnet"
 )
 
-// errHidden is why links of a simulation have not all faults.
-var errHidden = errors.New("simulated nodes are joined by connections, which show no doubled, reordered or damaged packets, and are not reset by chance")
+// errPacketFault is the reason why simulated links lack some faults.
+var errPacketFault = errors.New("the simulated network carries streams, so it cannot duplicate, reorder, corrupt or randomly reset packets")
 
 const (
-	// resendTime is how long a lost packet is not missed, as in TCP at least. If
-	// it is lost again, it takes twice as long.
+	// resendTime is TCP's minimum retransmission timeout. It doubles with each further loss.
 	resendTime = 200 * time.Millisecond
-	// mostResends lets what is lost again and again arrive at last.
+	// mostResends limits retransmissions, so that every message eventually arrives.
 	mostResends = 6
 )
 
@@ -33,17 +32,17 @@ type links struct {
 type wires struct {
 	net *memnet.Network
 	ids []string
-	// sound has the latency of each link when nothing is wrong with it.
-	sound map[[2]string]time.Duration
+	// correct holds each link's latency without faults.
+	correct map[[2]string]time.Duration
 	// random is used with the lock of the network held.
 	random  *rand.Rand
 	touched atomic.Uint64
 }
 
-// newLinks returns the network of a fleet, and makes all links sound.
+// newLinks returns a fleet's network with healthy links.
 func newLinks(f *fleet) (*links, error) {
 	w := &wires{
-		net: f.net, ids: f.nodeIDs(), sound: map[[2]string]time.Duration{},
+		net: f.net, ids: f.nodeIDs(), correct: map[[2]string]time.Duration{},
 		random: rand.New(rand.NewPCG(f.run.Seed, 6)),
 	}
 	for _, from := range w.ids {
@@ -51,7 +50,7 @@ func newLinks(f *fleet) (*links, error) {
 			if from == to {
 				continue
 			}
-			w.sound[[2]string{from, to}] = drawLatency(w.random)
+			w.correct[[2]string{from, to}] = drawLatency(w.random)
 			if err := w.SetLink(from, to, nemesis.Link{}); err != nil {
 				return nil, err
 			}
@@ -65,24 +64,24 @@ func (l *wires) between(members, mirrors []string) *links {
 	return &links{nemesis.NewZonedLinks(l, members, mirrors), l.net, members}
 }
 
-// IDs returns the ids of all nodes.
+// IDs returns the IDs of all nodes.
 func (l *wires) IDs() []string { return l.ids }
 
-// Supports returns nil, or that connections hide such faults.
+// Supports returns an error for faults of single packets.
 func (l *wires) Supports(link nemesis.Link) error {
 	if link.Duplicate > 0 || link.Reorder > 0 || link.Corrupt > 0 || link.Reset > 0 {
-		return errHidden
+		return errPacketFault
 	}
 	return nil
 }
 
-// SetLink gives the way from one node to another this behaviour. What is lost
-// comes late, since it is sent again; what is cut comes when the cut is over.
+// SetLink sets the behavior of a link. Lost data is retransmitted and arrives late, and data on a
+// cut link arrives when the cut ends.
 func (l *wires) SetLink(from, to string, link nemesis.Link) error {
 	if err := l.Supports(link); err != nil {
 		return err
 	}
-	l.net.Latency(from, to, l.latency(l.sound[[2]string{from, to}], link))
+	l.net.Latency(from, to, l.latency(l.correct[[2]string{from, to}], link))
 	if link.Cut {
 		l.net.Cut(from, to)
 	} else {
@@ -91,18 +90,18 @@ func (l *wires) SetLink(from, to string, link nemesis.Link) error {
 	return nil
 }
 
-// Touched returns how many messages faults have held up so far.
+// Touched returns how many messages faults have delayed.
 func (l *wires) Touched() uint64 { return l.touched.Load() }
 
-// latency returns how long what is sent on a link is under way.
-func (l *wires) latency(sound time.Duration, link nemesis.Link) func(size int) time.Duration {
+// latency returns the function that computes a message's transit time on a link.
+func (l *wires) latency(correct time.Duration, link nemesis.Link) func(size int) time.Duration {
 	if link == (nemesis.Link{}) {
-		return func(int) time.Duration { return sound }
+		return func(int) time.Duration { return correct }
 	}
-	var free time.Time // when the line has sent all before
+	var free time.Time // when the link has sent its queue
 	return func(size int) time.Duration {
 		l.touched.Add(1)
-		late := sound + link.Delay + time.Duration(float64(link.Jitter)*l.random.Float64())
+		late := correct + link.Delay + time.Duration(float64(link.Jitter)*l.random.Float64())
 		for try := 0; try < mostResends && link.Loss > 0 && l.random.Float64() < link.Loss; try++ {
 			late += resendTime << try
 		}

@@ -17,28 +17,28 @@ func TestTransactionsAreStrictlySerializable(t *testing.T) {
 	holds(t, "lists")
 }
 
-// hotKeys are so few that transactions meet all the time.
+// hotKeys is small, so that transactions conflict all the time.
 const hotKeys = 10
 
-// lists is the workload of transactions that append to lists and read them.
+// lists is the workload of list-append transactions, which package cycles checks.
 type lists struct {
 	mu      sync.Mutex
 	history []cycles.Transaction
-	// last is the element that was appended last, anywhere.
+	// last is the last element appended to any list.
 	last int
 	// once says that no transaction uses a key twice.
 	once bool
 }
 
-// errAborted is the error of a function that changes its mind.
+// errAborted is the error with which a transaction's function aborts.
 var errAborted = errors.New("the transaction was aborted by its function")
 
-// micro is a micro-operation as it was drawn.
+// micro is a planned micro-operation.
 type micro struct {
 	key string
 	// element is 0 for a read.
 	element int
-	// whole appends by reading the list and setting it anew.
+	// whole makes an append read the list and set it.
 	whole bool
 }
 
@@ -52,7 +52,7 @@ func (l *lists) step(c *client, n node) {
 	micros, abort := l.draw(c), c.random.IntN(10) == 0
 	var made []cycles.Op
 	tx := cycles.Transaction{Process: c.process, Call: c.now()}
-	ctx, cancel := c.patience()
+	ctx, cancel := c.timeout()
 	_, err := n.Transact(ctx, func(v view) error {
 		made = made[:0]
 		for _, m := range micros {
@@ -94,7 +94,7 @@ func (l *lists) draw(c *client) []micro {
 	return micros
 }
 
-// make makes the operation on the view, and returns it as it went.
+// make runs the micro-operation on the view, and returns what it did.
 func (m micro) make(v view) ([]cycles.Op, error) {
 	path := listPath(m.key)
 	appended := cycles.Append(m.key, m.element)
@@ -123,14 +123,14 @@ func (l *lists) record(c *client, tx cycles.Transaction, made []cycles.Op, err e
 	default:
 		tx.Outcome = cycles.Failed
 		if !expected(err) {
-			c.find("a transaction of %v ends with %v", tx.Ops, err)
+			c.find("the transaction %v failed unexpectedly: %v", tx.Ops, err)
 		}
 	}
 	l.add(tx)
 }
 
-// readsBefore returns what an aborted transaction has read of others, which
-// has proved to be current: a transaction of its own.
+// readsBefore returns an aborted transaction's reads of other transactions' data as a transaction
+// of their own, because they were validated.
 func readsBefore(tx cycles.Transaction) cycles.Transaction {
 	own, ops := map[string]bool{}, tx.Ops
 	tx.Ops = nil
@@ -149,16 +149,16 @@ func (l *lists) add(tx cycles.Transaction) {
 	l.history = append(l.history, tx)
 }
 
-// snapshot reads all lists with one linearizable read: a transaction, too.
+// snapshot records one linearizable read of all lists as a transaction.
 func (l *lists) snapshot(c *client, n node) {
 	tx := cycles.Transaction{Process: c.process, Call: c.now()}
-	ctx, cancel := c.patience()
+	ctx, cancel := c.timeout()
 	defer cancel()
 	state, err := n.Read(ctx)
 	tx.Return = c.now()
 	if err != nil {
 		if !expected(err) {
-			c.find("a read ends with %v", err)
+			c.find("a read failed unexpectedly: %v", err)
 		}
 		return
 	}
@@ -176,11 +176,11 @@ func (l *lists) readBack(c *client, n node) {
 		l.snapshot(c, n)
 	}
 	if len(l.history) == before {
-		c.find("%s serves no read when all is healed", c.home)
+		c.find("node %s serves no read after the faults were healed", c.home)
 	}
 }
 
-func (l *lists) judge() (findings []string, done int) {
+func (l *lists) check() (findings []string, done int) {
 	for _, anomaly := range cycles.Check(l.history) {
 		findings = append(findings, anomaly.String())
 	}

@@ -20,47 +20,44 @@ func TestLocksHaveOneHolder(t *testing.T) {
 }
 
 const (
-	// locksInUse are so few that there are always some who wait.
+	// locksInUse is small, so that some clients always wait.
 	locksInUse = 5
-	// elections is how many of them are won by a campaign: the same rules hold for a leader.
+	// elections is how many of the locks are taken by a campaign. The same rules hold for an
+	// election's leader.
 	elections = 2
-	// lockTTL is as short as can be.
+	// lockTTL is the shortest TTL allowed.
 	lockTTL = recipe.MinTTL
 )
 
-// locks is the workload of locks whose holders write under them: some for a
-// short time, some for longer than a lease, and some stand still meanwhile, as
-// a paused process does, and go on as if nothing had happened.
+// locks is the workload of recipe.Mutex. Some holders write briefly, some for longer than a lease,
+// and some stall like a paused process and then write as if nothing had happened.
 type locks struct {
 	mu sync.Mutex
-	// holds are those that each lock has had, in the order in which they were
-	// granted.
+	// holds are each lock's grants, in order.
 	holds  [locksInUse][]*hold
 	writes []*guarded
-	// end is the tree when all was over.
+	// end is the final tree.
 	end *tree.Tree
 }
 
-// hold is one lock that somebody has been granted.
+// hold is one grant of a lock.
 type hold struct {
 	*recipe.Held
 	lock int
 	by   int
 	at   time.Duration
-	// revision is that of the holder's tree then: what was held before is gone
-	// in it.
+	// revision is the holder's revision at the grant, at which the previous grant is gone.
 	revision uint64
 }
 
-// guarded is one write under a lock.
+// guarded is one fenced write.
 type guarded struct {
 	number int
 	hold   *hold
 	result result
-	// revision is the one that its answer named.
+	// revision is the revision in the response.
 	revision uint64
-	// late says that when it was called another had the lock, and that somebody
-	// had been told so.
+	// late is set if another client had been granted the lock when the write was invoked.
 	late bool
 }
 
@@ -78,7 +75,7 @@ func (l *locks) step(c *client, n node) {
 	gate := &gate{Node: n.Recipes()}
 	mutex, err := recipe.NewMutex(gate, lockPath(lock), lockTTL)
 	if err != nil {
-		c.find("no lock: %v", err)
+		c.find("creating a mutex: %v", err)
 		return
 	}
 	take := mutex.Lock
@@ -87,12 +84,12 @@ func (l *locks) step(c *client, n node) {
 	} else if tries {
 		take = mutex.TryLock
 	}
-	ctx, cancel := c.patience()
+	ctx, cancel := c.timeout()
 	defer cancel()
 	held, err := take(ctx)
 	if err != nil {
 		if !expected(err) && !errors.Is(err, recipe.ErrLocked) {
-			c.find("a lock ends with %v", err)
+			c.find("acquiring a lock failed unexpectedly: %v", err)
 		}
 		return
 	}
@@ -112,7 +109,7 @@ func campaign(ctx context.Context, c *client, by recipe.Node, lock int) (*recipe
 	return leadership.Held, nil
 }
 
-// use works under a lock, and gives it back.
+// use works under a lock and releases it.
 func (l *locks) use(c *client, n node, gate *gate, h *hold) {
 	switch c.random.IntN(10) {
 	case 0, 1, 2, 3:
@@ -125,8 +122,7 @@ func (l *locks) use(c *client, n node, gate *gate, h *hold) {
 	l.unlock(c, h)
 }
 
-// granted notes that a lock was granted, and that all who have had it before
-// know that they have it no more.
+// granted records a grant, and checks that all previous holders know that they lost the lock.
 func (l *locks) granted(c *client, n node, lock int, held *recipe.Held) *hold {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -140,7 +136,7 @@ func (l *locks) granted(c *client, n node, lock int, held *recipe.Held) *hold {
 	return h
 }
 
-// ended reports whether the holder was told that it is none any more.
+// ended reports whether the holder was notified that it lost the lock.
 func (h *hold) ended() bool {
 	select {
 	case <-h.Context().Done():
@@ -150,7 +146,7 @@ func (h *hold) ended() bool {
 	}
 }
 
-// work makes writes for a time, as long as the lock is held.
+// work writes for a while, as long as the lock is held.
 func (l *locks) work(c *client, n node, h *hold, lasts time.Duration) {
 	for end := c.clock() + lasts; c.clock() < end && !h.ended(); {
 		l.try(c, n, h)
@@ -158,12 +154,11 @@ func (l *locks) work(c *client, n node, h *hold, lasts time.Duration) {
 	}
 }
 
-// pauseMax is for how long a process stands still, unless another has got its
-// lock before.
+// pauseMax is the longest stall. A stall ends earlier if another client gets the lock.
 const pauseMax = 4 * time.Second
 
-// pause stands still until another has the lock, and then makes a write under
-// it, since it does not look at the context.
+// pause stalls until another client has the lock, and then writes without checking the lock's
+// context.
 func (l *locks) pause(c *client, n node, gate *gate, h *hold) {
 	gate.close()
 	for end := c.clock() + pauseMax; c.clock() < end && !l.superseded(h); {
@@ -173,7 +168,7 @@ func (l *locks) pause(c *client, n node, gate *gate, h *hold) {
 	gate.open()
 }
 
-// superseded reports whether another has got the lock since.
+// superseded reports whether another client has been granted the lock since.
 func (l *locks) superseded(h *hold) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -181,9 +176,9 @@ func (l *locks) superseded(h *hold) bool {
 	return all[len(all)-1] != h
 }
 
-// try makes a write under the lock, and waits for it as long as it has patience.
+// try sends a fenced write with a random timeout.
 func (l *locks) try(c *client, n node, h *hold) {
-	ctx, cancel := c.patience()
+	ctx, cancel := c.timeout()
 	defer cancel()
 	l.write(ctx, c, n, h)
 }
@@ -194,9 +189,9 @@ func (l *locks) write(ctx context.Context, c *client, n node, h *hold) {
 	w.result, w.revision = resultOf(err), got.Revision
 	switch {
 	case (w.result == missing || w.result == conflict) && !h.ended():
-		c.find("lock %d is held, and a write under it was refused: %v, at %v", h.lock, h, c.clock())
-	case w.result == exists, w.result == absent && !expected(err):
-		c.find("a write under a lock ends with %v", err)
+		c.find("lock %d is held, but a write under it was rejected: %v, at %v", h.lock, h, c.clock())
+	case w.result == exists, w.result == notApplied && !expected(err):
+		c.find("a fenced write failed unexpectedly: %v", err)
 	}
 }
 
@@ -209,25 +204,24 @@ func (l *locks) begin(h *hold) *guarded {
 	return w
 }
 
-// unlock gives the lock back. One that is held when that is called cannot be
-// lost before the part of its lease is over on which holders do not rely: later
-// it may be, when the write was long on its way.
+// unlock releases the lock. A lock that is held at the call cannot be lost within the lease's
+// safety margin. It may be lost later if the write is slow.
 func (l *locks) unlock(c *client, h *hold) {
 	held, called := !h.ended(), c.clock()
-	ctx, cancel := c.patience()
+	ctx, cancel := c.timeout()
 	defer cancel()
 	err := h.Unlock(ctx)
 	lost := errors.Is(err, recipe.ErrLost)
 	if lost && held && c.clock() < called+lockTTL/5 {
-		c.find("lock %d was held when it was unlocked, and lost: %v: %v", h.lock, h, err)
+		c.find("lock %d was held when Unlock was called, but was reported as lost: %v: %v", h.lock, h, err)
 	}
 	if err != nil && !lost && !expected(err) {
-		c.find("an unlock ends with %v", err)
+		c.find("an unlock failed unexpectedly: %v", err)
 	}
 }
 
-// readBack lets a holder stand still on each node, waits until whatever else
-// was left must have ended, and looks whether all have left the lines.
+// readBack stalls a holder on the node, waits until all leases must have expired, and checks that
+// the wait queues are empty.
 func (l *locks) readBack(c *client, n node) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -235,19 +229,19 @@ func (l *locks) readBack(c *client, n node) {
 	time.Sleep(2 * lockTTL)
 	state, err := n.Read(ctx)
 	if err != nil {
-		c.find("%s serves no read when all is healed: %v", c.home, err)
+		c.find("node %s serves no read after the faults were healed: %v", c.home, err)
 		return
 	}
 	for lock := range locksInUse {
 		if line, _ := state.Get(lockPath(lock)); line.Len() > 0 {
-			c.find("%d stand in the line of lock %d when all have left it", line.Len(), lock)
+			c.find("%d entries remain in the wait queue of lock %d, want none", line.Len(), lock)
 		}
 	}
 	l.end = state
 }
 
-// takeOver takes a lock twice: with a gate that stays closed until the lock was
-// granted again, since its lease has ended, and was not refreshed.
+// takeOver acquires a lock twice. The first holder stays paused, and cannot renew its lease, until
+// the second has the lock.
 func (l *locks) takeOver(ctx context.Context, c *client, n node) {
 	gate := &gate{Node: n.Recipes()}
 	lock, called := c.random.IntN(locksInUse), c.clock()
@@ -262,14 +256,14 @@ func (l *locks) takeOver(ctx context.Context, c *client, n node) {
 		return
 	}
 	if least, most := called+lockTTL, first.at+lockTTL+lateMax; second.at < least || second.at > most {
-		c.find("lock %d was granted to %v, and then to %v, not within %v to %v", lock, first, second, least, most)
+		c.find("lock %d was granted to %v and then to %v, want the second grant between %v and %v", lock, first, second, least, most)
 	}
 	l.write(ctx, c, n, first)
 	l.write(ctx, c, n, second)
 	l.unlock(c, second)
 }
 
-// take waits for a lock when all is healed.
+// take acquires a lock after healing.
 func (l *locks) take(ctx context.Context, c *client, n node, by recipe.Node, lock int) (*hold, error) {
 	mutex, err := recipe.NewMutex(by, lockPath(lock), lockTTL)
 	if err != nil {
@@ -277,18 +271,17 @@ func (l *locks) take(ctx context.Context, c *client, n node, by recipe.Node, loc
 	}
 	held, err := mutex.Lock(ctx)
 	if err != nil {
-		c.find("%s does not get lock %d when all is healed: %v", c.home, lock, err)
+		c.find("node %s cannot acquire lock %d after the faults were healed: %v", c.home, lock, err)
 		return nil, err
 	}
 	return l.granted(c, n, lock, held), nil
 }
 
-// gate is a node as a process sees it that can be paused: what it sends while
-// it is, is sent when it goes on.
+// gate is a node as a pausable process sees it. Writes sent during a pause are held until it ends.
 type gate struct {
 	recipe.Node
 	mu sync.Mutex
-	// closed ends a pause, nil while there is none.
+	// closed is closed at the end of a pause. It is nil without one.
 	closed chan struct{}
 }
 
@@ -314,8 +307,7 @@ func (g *gate) pass() {
 	}
 }
 
-// Apply makes the write after the pause. That it was called before is no
-// reason to make it, or not to: its context may have ended meanwhile.
+// Apply sends the write after the pause. Its context may have expired meanwhile.
 func (g *gate) Apply(ctx context.Context, ops ...cluster.Op) (cluster.Result, error) {
 	g.pass()
 	return g.Node.Apply(ctx, ops...)

@@ -16,13 +16,13 @@ import (
 	"example.com/gstate/jepsen-like/nodes"
 )
 
-// spares is how many nodes can join those that form a cluster.
+// spares is the number of nodes that can join the initial members.
 const spares = 2
 
 // joinToken lets nodes join.
 const joinToken = "simulated"
 
-// memberFaults are those of who is a member and where, has a vote, and leads.
+// memberFaults returns the faults that change membership, addresses and leadership.
 func memberFaults(f *fleet, operator *outside.Operator) []nemesis.Nemesis {
 	return nemesis.OfMembers(struct {
 		*fleet
@@ -30,18 +30,18 @@ func memberFaults(f *fleet, operator *outside.Operator) []nemesis.Nemesis {
 	}{f, operator})
 }
 
-// operator returns who changes the members over HTTP.
+// operator returns the client that changes the membership over HTTP.
 func (f *fleet) operator(transport http.RoundTripper) *outside.Operator {
 	return outside.New(f.Addresses(), transport).Operator(f.IDs())
 }
 
-// membership is what the nodes of a fleet have been told of the members.
+// membership is the membership configuration of a fleet's nodes.
 type membership struct {
-	// moves is how often each has moved. joins are those that become members by the
-	// others, and dismissed those that are removed, or may be at any time.
+	// moves counts each node's moves. joins holds the nodes that start by joining, and dismissed
+	// those that have been or may be removed.
 	moves            map[string]int
 	joins, dismissed map[string]bool
-	// joining are those whose start still waits for the cluster.
+	// joining holds the nodes whose start is waiting for the cluster.
 	joining map[string]*joining
 }
 
@@ -49,7 +49,7 @@ func newMembership() membership {
 	return membership{map[string]int{}, map[string]bool{}, map[string]bool{}, map[string]*joining{}}
 }
 
-// Spares returns the ids of the nodes that are no members until Join.
+// Spares returns the IDs of the nodes that are not members until Join.
 func (f *fleet) Spares() []string {
 	var ids []string
 	for i := range spares {
@@ -58,35 +58,35 @@ func (f *fleet) Spares() []string {
 	return ids
 }
 
-// everyone returns the ids of all nodes, the spares and mirrors among them.
+// everyone returns the IDs of all nodes, including spares and mirrors.
 func (f *fleet) everyone() []string { return slices.Concat(f.IDs(), f.Spares(), f.mirrors) }
 
 // CanJoin returns nil.
 func (f *fleet) CanJoin() error { return nil }
 
-// addressLocked returns where the others find a node.
+// addressLocked returns a node's address.
 func (f *fleet) addressLocked(id string) string {
-	return fmt.Sprintf("%s:%d", id, 7000+f.fate.members.moves[id])
+	return fmt.Sprintf("%s:%d", id, 7000+f.state.members.moves[id])
 }
 
 // Move gives a node another port from its next start on.
 func (f *fleet) Move(id string) error {
-	f.fate.Lock()
-	defer f.fate.Unlock()
-	f.fate.members.moves[id]++
+	f.state.Lock()
+	defer f.state.Unlock()
+	f.state.members.moves[id]++
 	return nil
 }
 
-// Dismiss says that a node may end by itself until Join.
+// Dismiss allows a node to stop by itself until Join.
 func (f *fleet) Dismiss(id string) error {
-	f.fate.Lock()
-	defer f.fate.Unlock()
-	f.fate.members.dismissed[id] = true
-	f.fate.excuses[id] = nodes.NewExcuse(true, fails(f.fate.disks[id]))
+	f.state.Lock()
+	defer f.state.Unlock()
+	f.state.members.dismissed[id] = true
+	f.state.excuses[id] = nodes.NewExcuse(true, fails(f.state.disks[id]))
 	return nil
 }
 
-// Join kills a node, and starts one with its name that has stored nothing.
+// Join kills a node and restarts it with empty storage.
 func (f *fleet) Join(id string) error {
 	if err := f.Kill(id); err != nil {
 		return err
@@ -95,37 +95,37 @@ func (f *fleet) Join(id string) error {
 	if err := f.empty(id); err != nil {
 		return err
 	}
-	f.fate.Lock()
-	f.fate.members.joins[id], f.fate.members.dismissed[id] = true, false
-	f.fate.Unlock()
+	f.state.Lock()
+	f.state.members.joins[id], f.state.members.dismissed[id] = true, false
+	f.state.Unlock()
 	return f.Start(id)
 }
 
-// empty takes away what a node has stored.
+// empty deletes a node's stored data.
 func (f *fleet) empty(id string) error {
 	f.renew(id)
 	if f.stores == nil {
 		return nil
 	}
-	stored, err := os.ReadDir(f.folders[id])
+	stored, err := os.ReadDir(f.dirs[id])
 	problems := []error{err}
 	for _, entry := range stored {
-		problems = append(problems, os.RemoveAll(filepath.Join(f.folders[id], entry.Name())))
+		problems = append(problems, os.RemoveAll(filepath.Join(f.dirs[id], entry.Name())))
 	}
-	return errors.Join(append(problems, files.Flush(f.folders[id]))...)
+	return errors.Join(append(problems, files.Flush(f.dirs[id]))...)
 }
 
-// tell is how a node learns of the others, as they are at its start.
-func (f *fleet) tell(cfg *cluster.Config) {
+// configurePeers configures a starting node with the current addresses of the others.
+func (f *fleet) configurePeers(cfg *cluster.Config) {
 	if f.isMirror(cfg.ID) {
 		cfg.Discover = f.discover
 		return
 	}
-	f.fate.Lock()
-	defer f.fate.Unlock()
+	f.state.Lock()
+	defer f.state.Unlock()
 	cfg.JoinToken, cfg.Advertise, cfg.Peers = joinToken, f.addressLocked(cfg.ID), nil
 	for _, id := range f.IDs() {
-		if !f.fate.members.joins[cfg.ID] {
+		if !f.state.members.joins[cfg.ID] {
 			cfg.Peers = append(cfg.Peers, cluster.Peer{ID: id, Address: f.addressLocked(id)})
 		} else if id != cfg.ID {
 			cfg.Join = append(cfg.Join, f.addressLocked(id))
@@ -136,8 +136,8 @@ func (f *fleet) tell(cfg *cluster.Config) {
 // discover returns the current addresses of the members, as DNS would. A mirror needs it when
 // all members have moved.
 func (f *fleet) discover(context.Context) (addresses []string, err error) {
-	f.fate.Lock()
-	defer f.fate.Unlock()
+	f.state.Lock()
+	defer f.state.Unlock()
 	for _, id := range f.IDs() {
 		addresses = append(addresses, f.addressLocked(id))
 	}

@@ -2,8 +2,8 @@ package sim
 
 import "syscall"
 
-// limitMemory bounds what this process may write to, if the limit is not 0. Go
-// ends a process that gets no more.
+// limitMemory limits the data segment of this process, unless bytes is 0. The Go runtime exits when
+// it reaches the limit.
 func limitMemory(bytes int64) error {
 	if bytes == 0 {
 		return nil

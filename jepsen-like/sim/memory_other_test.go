@@ -2,5 +2,5 @@
 
 package sim
 
-// limitMemory does nothing: this system has no limit that would be met first.
+// limitMemory does nothing, because this system has no suitable limit.
 func limitMemory(int64) error { return nil }

@@ -83,7 +83,7 @@ func (w *world) hitMirror(ctx, opening context.Context, id string, random *rand.
 		w.stop(id)
 		pause(ctx, lasts/2)
 		if _, err := w.open(opening, id); err != nil {
-			w.find("mirror %s does not open: %v", id, err)
+			w.find("mirror %s failed to open: %v", id, err)
 		}
 		return
 	}
@@ -161,13 +161,13 @@ func (l *treeLog) add(id string, node *cluster.Node) error {
 	}
 	l.newest[id] = now
 	if last.node == node && now.revision < last.revision {
-		return fmt.Errorf("%s went back from revision %d to %d", id, last.revision, now.revision)
+		return fmt.Errorf("node %s went back from revision %d to %d", id, last.revision, now.revision)
 	}
 	first, seen := l.digests[now.revision]
 	if !seen {
 		l.digests[now.revision] = nodeDigest{id, state.Digest()}
 	} else if first.digest != state.Digest() {
-		return fmt.Errorf("%s has another tree at revision %d than %s had", id, now.revision, first.id)
+		return fmt.Errorf("replicas diverged: the tree of %s at revision %d differs from that of %s", id, now.revision, first.id)
 	}
 	return nil
 }

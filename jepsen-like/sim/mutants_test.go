@@ -9,9 +9,8 @@ import (
 	"example.com/gstate/jepsen-like/swarm"
 )
 
-// TestPlantedBugsNameWhatThereIs: the workloads and faults of the bugs that are
-// hunted by simulated runs.
-func TestPlantedBugsNameWhatThereIs(t *testing.T) {
+// The workloads and faults that simulated mutants name must exist.
+func TestMutantsNameKnownWorkloadsAndFaults(t *testing.T) {
 	all, err := mutants.All()
 	if err != nil {
 		t.Fatal(err)

@@ -10,16 +10,15 @@ import (
 	"example.com/gstate/jepsen-like/swarm"
 )
 
-// fault is one step of the nemesis: it waits, and then does something to a
-// node, or to the way from it to another one.
+// fault is one step of the nemesis: it waits, and then hits a node or the link from it to another.
 type fault struct {
 	wait time.Duration
 	name string
-	// victim and other are numbers of nodes; leader says that the victim is
-	// whoever leads at that moment, if that is known.
+	// victim and other are node indexes. leader redirects the fault to the current leader, if one
+	// is known.
 	victim, other int
 	leader        bool
-	// lasts is how long a node is down or a reply is late.
+	// lasts is how long a node is down or a reply is delayed.
 	lasts time.Duration
 }
 
@@ -32,8 +31,8 @@ func (f fault) String() string {
 	return fmt.Sprintf("+%v %s %s,%d for %v", f.wait, f.name, victim, f.other, f.lasts)
 }
 
-// faults are all that there are. The healing is among them three times, so
-// that most of the time a majority can talk.
+// faults are the faults of the Go API kinds. faultNames lists healing three times, so that a quorum
+// is connected most of the time.
 var faults = map[string]func(w *world, victim, other string, lasts time.Duration){
 	"isolate": func(w *world, victim, _ string, _ time.Duration) { w.net.Isolate(victim) },
 	"cut":     func(w *world, victim, other string, _ time.Duration) { w.net.Cut(victim, other) },
@@ -55,16 +54,16 @@ var faultNames = []string{
 	"lose-replies", "crash", "crash", "close", "blackout", "deceive", "deceive", healing, healing, healing,
 }
 
-// healing is the fault that ends those of the network. Every run has it.
+// healing is the step that ends all network faults. Every run has it.
 const healing = "heal"
 
-// allFaults returns the names of all others, each once.
+// allFaults returns the names of all faults except healing.
 func allFaults() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(faults)), func(name string) bool { return name == healing })
 }
 
-// plan draws the faults of a run. One that the run does not have leaves a gap,
-// so that the others stay where they are.
+// plan draws the faults of a run. A disabled fault leaves a gap, so that the others keep their
+// times.
 func plan(run swarm.Run) []fault {
 	random := rand.New(rand.NewPCG(run.Seed, 3))
 	var plan []fault
@@ -88,8 +87,7 @@ func plan(run swarm.Run) []fault {
 	}
 }
 
-// breakAll makes the faults of the plan, as far as the time reaches since they
-// last, too, and then heals everything.
+// breakAll injects the planned faults until the run's time is over, and then heals everything.
 func (w *world) breakAll(plan []fault) {
 	for _, f := range plan {
 		if w.clock() > w.run.Virtual {
@@ -110,7 +108,7 @@ func (w *world) breakAll(plan []fault) {
 	w.calm()
 }
 
-// leader returns who leads, as the first node that knows says.
+// leader returns the leader according to the first node that knows one.
 func (w *world) leader() (id string, ok bool) {
 	for _, peer := range w.peers {
 		if node := w.node(peer.ID); node != nil {
@@ -122,9 +120,8 @@ func (w *world) leader() (id string, ok bool) {
 	return "", false
 }
 
-// loseReplies lets what the other sends arrive, and the answers never: they
-// are held until the connections break. So the other must send again what was
-// done already.
+// loseReplies delivers the other node's messages but holds the victim's responses until the
+// connections are reset. The other node must then resend work that is already done.
 func (w *world) loseReplies(victim, other string, lasts time.Duration) {
 	w.net.Hold(victim, other)
 	time.Sleep(lasts / 8)
@@ -132,11 +129,10 @@ func (w *world) loseReplies(victim, other string, lasts time.Duration) {
 	w.net.Release(victim, other)
 }
 
-// deceive makes a leader believe that it leads after it has been replaced. What
-// it hears comes later and later, so slowly that its lease never runs out, and
-// from every other node twice as late; then it is cut off from the others, and
-// goes on hearing of how they followed it. A read that trusts in the lease is
-// stale now, and so is one that takes a late answer for a new one.
+// deceive hides from a leader that it was deposed. Its incoming messages are delayed more and more,
+// twice as much from every second node, but slowly enough that its lease never expires. Then it is
+// cut off, and keeps receiving old acknowledgements. A read that trusts the lease, or mistakes a
+// late response for a new one, is now stale.
 func (w *world) deceive(victim, _ string, _ time.Duration) {
 	if leader, ok := w.leader(); ok {
 		victim = leader
@@ -165,7 +161,7 @@ func (w *world) others(id string) []string {
 	return others
 }
 
-// crash ends a node as the death of its process does.
+// crash stops a node as if its process died.
 func (w *world) crash(victim, _ string, lasts time.Duration) {
 	w.net.Crash(victim)
 	w.stop(victim)
@@ -173,7 +169,7 @@ func (w *world) crash(victim, _ string, lasts time.Duration) {
 	w.start(victim)
 }
 
-// restart ends a node in order.
+// restart closes and reopens a node.
 func (w *world) restart(victim, _ string, lasts time.Duration) {
 	w.stop(victim)
 	time.Sleep(lasts)

@@ -27,29 +27,28 @@ const (
 
 var kindNames = []string{"read", "set", "insert", "update", "remove", "unmodified", "equals"}
 
-// input is an operation on a register. The last two kinds set the value if it
-// is the old one.
+// input is an operation on a register. The last two kinds set the value if it equals old.
 type input struct {
 	name       string
 	kind       kind
 	value, old int
 }
 
-// result is how an operation has ended.
+// result is the outcome of an operation.
 type result int
 
 const (
-	fine result = iota
+	applied result = iota
 	conflict
 	missing
 	exists
-	// unclear is an unknown outcome.
-	unclear
-	// absent says that the write was never decided, and never will be.
-	absent
+	// unknownOutcome is an unknown outcome.
+	unknownOutcome
+	// notApplied means that the write was not applied and never will be.
+	notApplied
 )
 
-var resultNames = []string{"ok", "conflict", "not found", "exists", "unknown", "not made"}
+var resultNames = []string{"ok", "conflict", "not found", "exists", "unknown", "not applied"}
 
 // output is the result, and for a read the value.
 type output struct {
@@ -57,66 +56,65 @@ type output struct {
 	value  int
 }
 
-// apply says what an operation must give where the register has this value,
-// which is 0 for none, and what its value is then.
+// apply returns the expected result of an operation on a register with the given value (0 for
+// none), and the next value.
 func (in input) apply(value int) (result, int) {
 	switch {
 	case in.kind == reading:
-		return fine, value
+		return applied, value
 	case in.kind == setting || in.kind == inserting && value == 0:
-		return fine, in.value
+		return applied, in.value
 	case in.kind == inserting:
 		return exists, value
 	case value == 0:
 		return missing, value
 	case in.kind == removing || in.kind == updating || value == in.old:
-		return fine, in.value
+		return applied, in.value
 	}
 	return conflict, value
 }
 
-// model is one register. An operation of unknown outcome has no end: if it was
-// never made, it stands behind all others.
+// model is one register. An indeterminate operation never returns, so one that was not applied can
+// be ordered last.
 var model = porcupine.Model{
 	Init: func() any { return 0 },
 	Step: func(state, in, out any) (bool, any) {
 		got := out.(output)
 		result, value := in.(input).apply(state.(int))
 		read := in.(input).kind == reading
-		ok := got.result == unclear || got.result == result && (!read || got.value == value)
+		ok := got.result == unknownOutcome || got.result == result && (!read || got.value == value)
 		return ok, value
 	},
 }
 
-// judge looks for an order of the operations of each register.
-func (r *registers) judge() (findings []string, done int) {
+// check checks that each register is linearizable.
+func (r *registers) check() (findings []string, done int) {
 	byName := map[string][]porcupine.Operation{}
 	for _, op := range r.history {
 		name := op.Input.(input).name
 		byName[name] = append(byName[name], op)
-		if op.Output.(output).result != unclear {
+		if op.Output.(output).result != unknownOutcome {
 			done++
 		}
 	}
 	for i := range r.names {
 		name := fmt.Sprint("r", i+1)
 		if verdict := decide(byName[name]); verdict != porcupine.Ok {
-			findings = append(findings, fmt.Sprintf("register %s is %s: %s", name, verdict, show(byName[name])))
+			findings = append(findings, fmt.Sprintf("register %s is not linearizable, or the search timed out (Porcupine: %s): %s", name, verdict, show(byName[name])))
 		}
 	}
 	return findings, done
 }
 
-// decide looks for an order. What is not decided in time must not pass.
+// decide searches for a linearization. A timeout must not count as a pass.
 func decide(history []porcupine.Operation) porcupine.CheckResult {
 	return porcupine.CheckOperationsTimeout(model, history, 30*time.Second)
 }
 
-// shownMax is how many operations are shown: the last of them is the first
-// that leaves no order.
+// shownMax is the number of operations shown. The last is the first that cannot be linearized.
 const shownMax = 15
 
-// show prints the end of the shortest beginning that has no order.
+// show formats the end of the shortest prefix that is not linearizable.
 func show(history []porcupine.Operation) string {
 	slices.SortFunc(history, func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) })
 	last := history[len(history)-1]
@@ -133,8 +131,8 @@ func show(history []porcupine.Operation) string {
 	return text.String()
 }
 
-// until returns what was known at an instant: what had not ended yet had an
-// unknown outcome. The beginnings of a history that has an order have one, too.
+// until returns the history up to an instant, with pending operations as indeterminate. Every such
+// prefix of a linearizable history is linearizable.
 func until(history []porcupine.Operation, instant int64) []porcupine.Operation {
 	var past []porcupine.Operation
 	for _, op := range history {
@@ -142,7 +140,7 @@ func until(history []porcupine.Operation, instant int64) []porcupine.Operation {
 			break
 		}
 		if op.Return > instant {
-			op.Return, op.Output = math.MaxInt64, output{result: unclear}
+			op.Return, op.Output = math.MaxInt64, output{result: unknownOutcome}
 		}
 		past = append(past, op)
 	}

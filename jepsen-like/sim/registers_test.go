@@ -20,29 +20,27 @@ func TestRegistersAreLinearizable(t *testing.T) {
 	holds(t, "registers")
 }
 
-// A search for an order takes for ever with many operations, and above all
-// with many of unknown outcome: a register that has so many is left alone, and
-// another one used in its place.
+// The search for a linearization is exponential, above all in the number of unknown outcomes, so a
+// register is replaced when it reaches these limits.
 const (
 	registersInUse  = 4
 	registerOps     = 180
 	registerUnknown = 5
 )
 
-// registers is the workload of values that are read and written, some under a
-// condition.
+// registers is the workload of reads, writes and conditional writes of single values.
 type registers struct {
 	mu      sync.Mutex
 	slots   [registersInUse]register
 	history []porcupine.Operation
-	// names counts the registers that were ever used, last is the value that
-	// was written last. No value is written twice, so that a register that was
-	// not modified is one that has the same value.
+	// names counts the registers so far, and last is the last value written. No value is written
+	// twice, so Unmodified and Equals are equivalent. A workload that repeats values needs another
+	// model.
 	names, last int
 }
 
-// register is one in use: how many operations it has had, how many of them had
-// an unknown outcome, and how many writes are on their way.
+// register is a register in use, with its counts of operations, unknown outcomes and writes in
+// flight.
 type register struct {
 	name               string
 	ops, unknown, busy int
@@ -65,7 +63,7 @@ func registerPath(name string) tree.Path { return tree.Path{"registers", name} }
 
 func (r *registers) step(c *client, n node) {
 	slot := c.random.IntN(registersInUse)
-	ctx, cancel := c.patience()
+	ctx, cancel := c.timeout()
 	defer cancel()
 	if c.random.IntN(3) == 0 {
 		r.read(ctx, c, n, r.takeForRead(slot))
@@ -77,7 +75,7 @@ func (r *registers) step(c *client, n node) {
 	}
 	in, op := r.draw(ctx, c, n, name, value)
 	output := r.write(ctx, c, n, in, op)
-	r.giveBack(slot, name, output == unclear)
+	r.giveBack(slot, name, output == unknownOutcome)
 }
 
 func (r *registers) takeForRead(slot int) string {
@@ -87,8 +85,8 @@ func (r *registers) takeForRead(slot int) string {
 	return r.slots[slot].name
 }
 
-// takeForWrite returns the register and a new value for it. It is false when
-// the writes on their way might turn out to be too many of unknown outcome.
+// takeForWrite returns the register and a new value for it. It returns false if the writes in
+// flight could exceed the limit of unknown outcomes.
 func (r *registers) takeForWrite(slot int) (name string, value int, free bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -102,8 +100,7 @@ func (r *registers) takeForWrite(slot int) (name string, value int, free bool) {
 	return now.name, r.last, true
 }
 
-// giveBack notes how a write has ended, and takes a new register where the
-// old one has had enough.
+// giveBack records a write's outcome, and replaces a register that has reached its limits.
 func (r *registers) giveBack(slot int, name string, unknown bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -120,18 +117,18 @@ func (r *registers) giveBack(slot int, name string, unknown bool) {
 	}
 }
 
-// read notes a linearizable read; one that fails says nothing.
+// read records a linearizable read, unless it fails.
 func (r *registers) read(ctx context.Context, c *client, n node, name string) bool {
 	call := c.now()
 	state, err := n.Read(ctx)
 	if err != nil {
 		if !expected(err) {
-			c.find("a read ends with %v", err)
+			c.find("a read failed unexpectedly: %v", err)
 		}
 		return false
 	}
 	in := input{name: name, kind: reading}
-	r.add(c, call, c.now(), in, output{fine, valueIn(state, name)})
+	r.add(c, call, c.now(), in, output{applied, valueIn(state, name)})
 	return true
 }
 
@@ -141,8 +138,8 @@ func valueIn(state *tree.Tree, name string) int {
 	return int(item.Value().Int())
 }
 
-// draw draws a write. What it is conditioned on comes from the local tree,
-// which may be behind, or from a linearizable read.
+// draw draws a write. Its condition comes from the local tree, which may be stale, or from a
+// linearizable read.
 func (r *registers) draw(ctx context.Context, c *client, n node, name string, value int) (input, cluster.Op) {
 	state, path := n.Tree(), registerPath(name)
 	if c.random.IntN(2) == 0 {
@@ -170,22 +167,22 @@ func (r *registers) draw(ctx context.Context, c *client, n node, name string, va
 	return in, cluster.Set(path, value)
 }
 
-// write makes a write and notes it, unless it was certainly not made for a
-// reason that is none of the register's: then its value must never be seen.
+// write performs a write and records it, unless a fault certainly prevented it. In that case its
+// value must never be read.
 func (r *registers) write(ctx context.Context, c *client, n node, in input, op cluster.Op) result {
 	call := c.now()
 	made, err := n.Apply(ctx, op)
 	got := resultOf(err)
-	if now := n.Tree().Revision(); got == fine && now < made.Revision {
-		c.find("a write has returned with revision %d on a node that has %d", made.Revision, now)
+	if now := n.Tree().Revision(); got == applied && now < made.Revision {
+		c.find("read-your-writes violated: a write returned revision %d on a node that is at revision %d", made.Revision, now)
 	}
 	switch got {
-	case unclear:
-		r.add(c, call, math.MaxInt64, in, output{result: unclear})
+	case unknownOutcome:
+		r.add(c, call, math.MaxInt64, in, output{result: unknownOutcome})
 		c.next()
-	case absent:
+	case notApplied:
 		if !expected(err) {
-			c.find("a write ends with %v", err)
+			c.find("a write failed unexpectedly: %v", err)
 		}
 	default:
 		r.add(c, call, c.now(), in, output{result: got})
@@ -196,9 +193,9 @@ func (r *registers) write(ctx context.Context, c *client, n node, in input, op c
 func resultOf(err error) result {
 	switch {
 	case err == nil:
-		return fine
+		return applied
 	case errors.Is(err, cluster.ErrOutcomeUnknown):
-		return unclear
+		return unknownOutcome
 	case errors.Is(err, cluster.ErrConflict):
 		return conflict
 	case errors.Is(err, cluster.ErrNotFound):
@@ -206,7 +203,7 @@ func resultOf(err error) result {
 	case errors.Is(err, cluster.ErrExists):
 		return exists
 	}
-	return absent
+	return notApplied
 }
 
 func (r *registers) add(c *client, call, end int64, in input, out output) {
@@ -221,12 +218,12 @@ func (r *registers) readBack(c *client, n node) {
 	for i := range r.names {
 		done := false
 		for try := 0; try < 20 && !done; try++ {
-			ctx, cancel := c.patience()
+			ctx, cancel := c.timeout()
 			done = r.read(ctx, c, n, fmt.Sprint("r", i+1))
 			cancel()
 		}
 		if !done {
-			c.find("%s serves no read when all is healed", c.home)
+			c.find("node %s serves no read after the faults were healed", c.home)
 		}
 	}
 }

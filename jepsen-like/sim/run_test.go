@@ -27,43 +27,40 @@ var (
 
 func seedCount() int { return cmp.Or(*seeds, tier.Pick(1, 3)) }
 
-// workload is what clients do, and what must be true of it. It is used for one
-// run.
+// workload generates and checks the operations of one run.
 type workload interface {
-	// step makes one operation of a client.
+	// step performs one operation of a client.
 	step(c *client, n node)
-	// readBack looks at one of the nodes when all is healed, and no client
-	// writes any more.
+	// readBack reads one node's final state, after healing and after the last write.
 	readBack(c *client, n node)
-	// judge returns what is wrong, and how many operations say so. It is
-	// called outside of the bubble, where time is real.
-	judge() (findings []string, done int)
+	// check returns the violations and the number of checked operations. It is called outside the
+	// bubble, because virtual time would not advance during a search.
+	check() (findings []string, done int)
 }
 
-// clientsOfNode are the clients that have the same home.
+// clientsOfNode is the number of clients per home node.
 const clientsOfNode = 3
 
-// runLoad runs a workload, and returns what is wrong.
+// runLoad runs a workload and returns the violations.
 func runLoad(t *testing.T, run swarm.Run, load workload, b bug) (findings []string, done int) {
 	synctest.Test(t, func(t *testing.T) {
 		seedBubble(t, run)
 		w := newWorld(t, run, b, tuning(load))
 		findings = w.through(load)
 	})
-	judged, done := load.judge()
-	return append(findings, judged...), done
+	checked, done := load.check()
+	return append(findings, checked...), done
 }
 
-// seedBubble lets all that is drawn in the bubble follow from the seed, if the
-// binary can do that.
+// seedBubble seeds the bubble, if the binary supports that.
 func seedBubble(t *testing.T, run swarm.Run) {
 	if err := seeded.Bubble(run.Seed); err != nil {
 		t.Log(err)
 	}
 }
 
-// through runs a workload from the start of the nodes to their end, and returns
-// what was wrong on the way.
+// through starts the nodes, runs a workload, stops them, and returns the violations found on the
+// way.
 func (w *world) through(load workload) (findings []string) {
 	defer w.stopAll()
 	w.startAll()
@@ -71,7 +68,7 @@ func (w *world) through(load workload) (findings []string) {
 	return w.findings()
 }
 
-// tuning returns how a workload wants nodes to be opened, nil when it does not care.
+// tuning returns the workload's adjustment of the node configuration, or nil.
 func tuning(load workload) func(*cluster.Config) {
 	if load, cares := load.(interface{ tune(*cluster.Config) }); cares {
 		return load.tune
@@ -79,7 +76,7 @@ func tuning(load workload) func(*cluster.Config) {
 	return nil
 }
 
-// play lets clients work while the nemesis does, and for a second more.
+// play runs the clients during the faults, and for one more second.
 func (w *world) play(load workload) {
 	ctx, stop := context.WithCancel(context.Background())
 	var clients sync.WaitGroup
@@ -94,13 +91,13 @@ func (w *world) play(load workload) {
 	stop()
 	clients.Wait()
 	if slices.ContainsFunc(w.mirrors, func(id string) bool { return w.node(id) == nil || w.node(id).Err() != nil }) {
-		return // the reason is a finding
+		return // the reason is already a finding
 	}
 	w.recover()
 	for i, id := range w.nodeIDs() {
 		c := w.client(500 + i)
 		c.home = id
-		load.readBack(c, w.bug(sound{w.node(id)}))
+		load.readBack(c, w.bug(correct{w.node(id)}))
 	}
 }
 
@@ -116,11 +113,10 @@ func (w *world) client(number int) *client {
 	}
 }
 
-// runKind is a workload as runs are made of it.
+// runKind is a kind of run that calls the Go API.
 type runKind struct {
 	load func() workload
-	// enough is how many operations a short run must have made: with fewer it says
-	// nothing.
+	// enough is the number of operations that a short run needs to be conclusive.
 	enough int
 }
 
@@ -135,16 +131,16 @@ var kinds = map[string]runKind{
 	"watches":   {func() workload { return newWatches() }, 300},
 }
 
-// holds runs a workload with all seeds, and wants nothing to be wrong.
+// holds runs a workload with all seeds, and fails on any violation.
 func holds(t *testing.T, name string) {
 	for i := range uint64(seedCount()) {
 		seed := *first + i
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
 			findings, done := runLoad(t, shortRun(seed), kinds[name].load(), none)
-			t.Logf("%d operations were made", done)
+			t.Logf("%d operations were checked", done)
 			if done < kinds[name].enough {
-				findings = append(findings, fmt.Sprintf("only %d operations were made: the run says nothing", done))
+				findings = append(findings, fmt.Sprintf("inconclusive: only %d operations were checked", done))
 			}
 			if len(findings) > 0 {
 				explain(t, seed, findings)
@@ -153,10 +149,10 @@ func holds(t *testing.T, name string) {
 	}
 }
 
-// explain prints the seed, what is wrong, and what the nemesis did.
+// explain prints the seed, the violations and the faults.
 func explain(t *testing.T, seed uint64, findings []string) {
 	test, _, _ := strings.Cut(t.Name(), "/")
-	t.Errorf("seed %d has failed; to see it again:\n\tgo test ./jepsen-like/sim -run %s -first %d -seeds 1 -log", seed, test, seed)
+	t.Errorf("seed %d failed; to reproduce it:\n\tgo test ./jepsen-like/sim -run %s -first %d -seeds 1 -log", seed, test, seed)
 	for _, finding := range findings[:min(len(findings), 10)] {
 		t.Log(finding)
 	}

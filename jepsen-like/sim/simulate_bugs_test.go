@@ -13,19 +13,19 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// playWith makes a run of nodes that have a bug.
+// playWith performs a run on nodes with an injected bug.
 func playWith(t *testing.T, bug string, run swarm.Run) simulate.Attempt {
 	s := simulation{run: run, bug: bug, trace: newTrace(nil)}
 	return simulate.Attempt{Result: s.play(t)}
 }
 
-// busy is a run with much that is not needed to find a bug.
+// busy is a run that is larger than needed to find a bug.
 var busy = swarm.Run{
 	Virtual: 6 * time.Second, Nodes: 5, Clients: 10, Rate: 200, Period: 2 * time.Second,
 	Workloads: []string{"six-steps", "registers"}, SnapshotEntries: 50, TrailingLogs: 10,
 }
 
-func TestASimulationFindsPlantedBugs(t *testing.T) {
+func TestSimulationFindsInjectedBugs(t *testing.T) {
 	tier.Slow(t)
 	for _, test := range []struct{ bug, kind, faults, rule string }{
 		{"stale-reads", swarm.Service, "kill,deception", "revisions"},
@@ -41,14 +41,13 @@ func TestASimulationFindsPlantedBugs(t *testing.T) {
 					return
 				}
 			}
-			t.Errorf("%d seeds break no rule %s", seedsForBug, test.rule)
+			t.Errorf("none of %d seeds violates the rule %s", seedsForBug, test.rule)
 		})
 	}
 }
 
-// TestAFailedSimulationIsMadeSmaller: each conditional write shows the bug, so
-// that nothing else is needed.
-func TestAFailedSimulationIsMadeSmaller(t *testing.T) {
+// Every conditional write shows the bug, so nothing else is needed.
+func TestFailedSimulationShrinks(t *testing.T) {
 	tier.Slow(t)
 	const bug = "ignored-conflicts"
 	run := busy
@@ -62,11 +61,11 @@ func TestAFailedSimulationIsMadeSmaller(t *testing.T) {
 	}
 	got := small.Run
 	if got.Virtual > 3*time.Second || got.Nodes != 3 || got.Clients > 4 || len(got.Workloads) != 1 || len(got.Faults()) > 0 {
-		t.Errorf("it comes down to no more than\n%s", got.Command())
+		t.Errorf("the run shrank only to\n%s", got.Command())
 	}
 }
 
-func TestALivelockEndsTheRun(t *testing.T) {
+func TestLivelockEndsRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		trace := newTrace(nil)
 		for range 3 * mostAtOnce {
@@ -88,7 +87,7 @@ func TestALivelockEndsTheRun(t *testing.T) {
 	})
 }
 
-func TestTheTraceTellsRunsApart(t *testing.T) {
+func TestTraceHashDependsOnOrder(t *testing.T) {
 	of := func(records ...string) string {
 		trace := newTrace(nil)
 		for _, record := range records {
@@ -103,6 +102,6 @@ func TestTheTraceTellsRunsApart(t *testing.T) {
 		t.Errorf("%s, and then %s", one, other)
 	}
 	if one, other := of("a", "b"), of("b", "a"); one == other {
-		t.Error("another order is not seen")
+		t.Error("another order has the same hash")
 	}
 }

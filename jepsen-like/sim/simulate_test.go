@@ -24,21 +24,21 @@ import (
 	service "example.com/gstate/jepsen-like/workload"
 )
 
-// given is what the flags say of each run; the seed draws the rest.
+// given holds the parameters that flags set. The seed draws the rest.
 var given = swarm.Run{Virtual: 10 * time.Second}
 
 func init() { given.Bind(flag.CommandLine) }
 
-// What a process is told that makes one run.
+// The flags with which package simulate starts a run.
 var (
-	resultTo = flag.String("result", "", "the file that the result of a simulation is written to")
-	traceTo  = flag.String("trace", "", "the file that all is written to that a simulation records")
-	recordTo = flag.String("record", "", "the folder that is made for what a simulation of the kind service has recorded, if it fails")
-	storeIn  = flag.String("folder", "", "the folder in which simulated nodes store their files; empty: they store in memory")
-	planted  = flag.String("plant", "", "the bug that the nodes of a simulation have")
+	resultTo = flag.String("result", "", "write the simulation's result to this file")
+	traceTo  = flag.String("trace", "", "write the simulation's trace to this file")
+	recordTo = flag.String("record", "", "if a run of kind service fails, create this directory with its history and report")
+	storeIn  = flag.String("folder", "", "directory for the simulated nodes' files; empty stores in memory")
+	planted  = flag.String("plant", "", "inject this bug into the nodes")
 )
 
-// TestSimulate makes whole runs, each of another kind, size and mix of faults.
+// TestSimulate performs one run per seed, each with its own kind, size and faults.
 func TestSimulate(t *testing.T) {
 	if err := menu().Check(given); err != nil {
 		t.Fatal(err)
@@ -58,13 +58,13 @@ func TestSimulate(t *testing.T) {
 			store(t, result)
 			t.Logf("%v: %v, %v of virtual time, %d records, trace %s", run, result.Outcome, result.Virtual, result.Records, result.Trace)
 			if result.Outcome != swarm.Pass {
-				t.Errorf("seed %d: %s\n%s\nto see it again:\n\t%s", run.Seed, result.Outcome, strings.Join(result.Findings, "\n"), run.Command())
+				t.Errorf("seed %d: %s\n%s\nto reproduce it:\n\t%s", run.Seed, result.Outcome, strings.Join(result.Findings, "\n"), run.Command())
 			}
 		})
 	}
 }
 
-// store writes the result where it is wanted.
+// store writes the result to the file of -result, if any.
 func store(t *testing.T, result swarm.Result) {
 	if *resultTo == "" {
 		return
@@ -74,7 +74,7 @@ func store(t *testing.T, result swarm.Result) {
 	}
 }
 
-// openTrace opens the file for the trace, or returns nil when none is wanted.
+// openTrace opens the file of -trace, or returns nil.
 func openTrace(t *testing.T) io.Writer {
 	if *traceTo == "" {
 		return nil
@@ -87,8 +87,7 @@ func openTrace(t *testing.T) io.Writer {
 	return file
 }
 
-// menu returns what runs are drawn from: half of them are those that real
-// processes have, too.
+// menu returns the choices for runs. Half of the runs are of the kind service.
 func menu() swarm.Menu {
 	names := slices.Sorted(maps.Keys(kinds))
 	m := swarm.Menu{
@@ -121,12 +120,10 @@ func menu() swarm.Menu {
 	return m
 }
 
-// longest is how long runs within the process may be: what proves them right
-// grows faster than they do.
+// longest limits runs of the Go API kinds, because checking them takes superlinear time.
 const longest = 30 * time.Second
 
-// longestLists is shorter: each read of a list is as long as the list has become,
-// and the history keeps them all.
+// longestLists is shorter, because the history keeps every read of the growing lists.
 const longestLists = 10 * time.Second
 
 // serviceFaults are all faults of the kind swarm.Service.
@@ -134,12 +131,12 @@ func serviceFaults(f *fleet, l *links, operator *outside.Operator) []nemesis.Nem
 	return slices.Concat(nodeAndNetworkFaults(f, l), diskFaults(f), nemesis.OfClocks(f), memberFaults(f, operator), nemesis.OfMirrors(f, l.ZonedLinks))
 }
 
-// diskFaults are those of nodes that store in files.
+// diskFaults returns the faults that need files.
 func diskFaults(f *fleet) []nemesis.Nemesis {
 	return slices.Concat(nemesis.OfDisks(f), nemesis.OfFiles(f))
 }
 
-// nodeAndNetworkFaults are those that need no disks.
+// nodeAndNetworkFaults returns the faults that need no files.
 func nodeAndNetworkFaults(f *fleet, l *links) []nemesis.Nemesis {
 	return slices.Concat(nemesis.OfNodes(f), nemesis.OfServices(f), nemesis.OfNetwork(l), ownFaults(f, l))
 }
@@ -148,12 +145,12 @@ func nodeAndNetworkFaults(f *fleet, l *links) []nemesis.Nemesis {
 type simulation struct {
 	run   swarm.Run
 	trace *trace
-	// bug names the planted one; empty: there is none.
+	// bug, if not empty, names the injected bug.
 	bug    string
 	result swarm.Result
 }
 
-// play makes the run and judges it.
+// play performs and checks the run.
 func (s *simulation) play(t *testing.T) swarm.Result {
 	s.result = swarm.Result{Run: s.run, Outcome: swarm.Pass}
 	if s.run.Kind == swarm.Service {
@@ -165,7 +162,7 @@ func (s *simulation) play(t *testing.T) swarm.Result {
 	return s.result
 }
 
-// inBubble lets virtual time pass for a run, and counts it.
+// inBubble runs a function in a seeded bubble, and records its virtual time.
 func (s *simulation) inBubble(t *testing.T, run func(t *testing.T)) {
 	synctest.Test(t, func(t *testing.T) {
 		seedBubble(t, s.run)
@@ -181,15 +178,14 @@ func (s *simulation) inBubble(t *testing.T, run func(t *testing.T)) {
 		<-done
 		s.result.Virtual = time.Since(began)
 	})
-	// Judging need not repeat but in what is found.
+	// Checking need not be deterministic, except in its findings.
 	debug.SetGCPercent(100)
 }
 
-// collectPeriod is how often garbage is looked for. A busy second leaves some ten
-// megabytes.
+// collectPeriod is the interval between checks for garbage. A busy second leaves about 10 MB.
 const collectPeriod = time.Second
 
-// collect collects garbage at moments at which nothing else runs, until ctx ends.
+// collect collects garbage while nothing else runs, until ctx is done.
 func collect(ctx context.Context) {
 	ticks := time.NewTicker(collectPeriod)
 	defer ticks.Stop()
@@ -204,7 +200,7 @@ func collect(ctx context.Context) {
 	}
 }
 
-// playKind makes a run whose clients are within the process.
+// playKind performs a run whose clients call the Go API.
 func (s *simulation) playKind(t *testing.T, k runKind) {
 	load := k.load()
 	var findings []string
@@ -214,15 +210,15 @@ func (s *simulation) playKind(t *testing.T, k runKind) {
 		findings = w.through(load)
 		s.addRaftViolations(w)
 	})
-	judged, done := load.judge()
-	fmt.Fprintln(s.trace, findings, judged, done)
-	s.add(s.run.Kind, append(findings, judged...)...)
+	checked, done := load.check()
+	fmt.Fprintln(s.trace, findings, checked, done)
+	s.add(s.run.Kind, append(findings, checked...)...)
 	if enough := k.enough * int(s.run.Virtual/time.Second) / int(shortRun(0).Virtual/time.Second); done < enough {
-		s.void(fmt.Sprintf("%d operations were made, want %d at least", done, enough))
+		s.void(fmt.Sprintf("only %d operations were checked, want at least %d", done, enough))
 	}
 }
 
-// playService makes a run as real processes have it.
+// playService performs a run with the HTTP clients of package harness.
 func (s *simulation) playService(t *testing.T) {
 	var record harness.Record
 	var err error
@@ -236,7 +232,7 @@ func (s *simulation) playService(t *testing.T) {
 		s.addRaftViolations(w)
 	})
 	if err != nil {
-		t.Fatalf("the harness is broken: %v\n%s", err, strings.Join(s.result.Findings, "\n"))
+		t.Fatalf("the harness failed: %v\n%s", err, strings.Join(s.result.Findings, "\n"))
 	}
 	verdict, err := record.Judge()
 	if err != nil {
@@ -244,7 +240,7 @@ func (s *simulation) playService(t *testing.T) {
 	}
 	record.Print(s.trace, verdict)
 	if verdict.Outcome() == harness.Broken {
-		t.Fatalf("the harness is broken: %s\n%s", verdict.Failure, strings.Join(s.result.Findings, "\n"))
+		t.Fatalf("the harness failed: %s\n%s", verdict.Failure, strings.Join(s.result.Findings, "\n"))
 	}
 	for _, finding := range verdict.Violations {
 		s.add(finding.Rule, finding.String())
@@ -255,7 +251,7 @@ func (s *simulation) playService(t *testing.T) {
 	s.void(verdict.Void...)
 }
 
-// keep writes to a folder what the harness keeps of a run of real processes.
+// keep writes the history and the report to dir, as for real processes.
 func keep(t *testing.T, dir string, record harness.Record, verdict harness.Verdict) {
 	err := os.Mkdir(dir, 0o755)
 	if err == nil {
@@ -266,10 +262,10 @@ func keep(t *testing.T, dir string, record harness.Record, verdict harness.Verdi
 	}
 }
 
-// calm is how long the clients go on when the faults are over, as in real runs.
+// calm is how long the clients continue after the faults, as in real runs.
 const calm = 4 * time.Second
 
-// serve lets the harness run on the nodes, and returns what it has recorded.
+// serve runs the harness on the nodes and returns its record.
 func (s *simulation) serve(ctx context.Context, f *fleet) (harness.Record, error) {
 	if s.run.Disks == swarm.Files && *storeIn != "" {
 		if err := f.storeIn(*storeIn); err != nil {
@@ -297,8 +293,8 @@ func (s *simulation) serve(ctx context.Context, f *fleet) (harness.Record, error
 	return h.Record(), nil
 }
 
-// possible returns the faults of the run but for those that cannot be made: a ring
-// needs more than three nodes, and a disk the overlay.
+// possible returns the run's faults except the unavailable ones. A ring needs more than three
+// nodes, and disk faults need the overlay.
 func (s *simulation) possible(all []nemesis.Nemesis) []string {
 	return slices.DeleteFunc(s.run.Faults(), func(name string) bool {
 		at := slices.IndexFunc(all, func(fault nemesis.Nemesis) bool { return fault.Name() == name })
@@ -317,7 +313,7 @@ func (s *simulation) addRaftViolations(w *world) {
 	fmt.Fprintf(s.trace, "checked Raft's invariants on %d elections and %d committed entries\n", elections, commits)
 }
 
-// add notes that a rule was broken.
+// add records violations of a rule.
 func (s *simulation) add(rule string, findings ...string) {
 	if len(findings) == 0 {
 		return
@@ -329,7 +325,7 @@ func (s *simulation) add(rule string, findings ...string) {
 	s.result.Findings = append(s.result.Findings, findings...)
 }
 
-// void notes why the run says nothing. A violation says something.
+// void records why the run is inconclusive, unless it found a violation.
 func (s *simulation) void(reasons ...string) {
 	if len(reasons) > 0 && s.result.Outcome == swarm.Pass {
 		s.result.Outcome = swarm.Void

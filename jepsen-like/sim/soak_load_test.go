@@ -13,21 +13,20 @@ import (
 	"example.com/gstate/tree"
 )
 
-// loadTTL is the longest lease whose item is left to it.
+// loadTTL is the longest TTL of an item that is left to expire.
 const loadTTL = 20 * time.Second
 
-// load is what clients do in a soak. All that they write has bounds: what grows
-// is not theirs.
+// load is the soak test's workload. Its data is bounded, so any growth is a leak.
 type load struct {
 	writes, unknown, transactions, leases, locks, reads, events atomic.Int64
 }
 
-// loads are what there is to do.
+// loads are the clients' activities.
 var loads = []func(l *load, ctx context.Context, c *client, n *cluster.Node) error{
 	(*load).write, (*load).lease, (*load).abandon, (*load).transact, (*load).lock, (*load).watch,
 }
 
-// run does one thing again and again, on any node, until ctx ends.
+// run repeats one activity on random nodes until ctx is done.
 func (l *load) run(ctx context.Context, c *client, do func(l *load, ctx context.Context, c *client, n *cluster.Node) error) {
 	for ctx.Err() == nil {
 		time.Sleep(time.Duration(c.random.IntN(2000)) * time.Millisecond)
@@ -46,12 +45,11 @@ func (l *load) run(ctx context.Context, c *client, do func(l *load, ctx context.
 }
 
 const (
-	// loadItems are written again and again, and loadLists have so many elements.
+	// The load overwrites loadItems items and loadLists lists of loadElements elements.
 	loadItems, loadLists, loadElements = 300, 5, 50
 )
 
-// fill writes all that the load writes anew later, so that there is as much
-// from the beginning.
+// fill writes everything that the load overwrites later, so that the size is constant.
 func (l *load) fill(ctx context.Context, n *cluster.Node) error {
 	var ops []cluster.Op
 	for i := range loadItems {
@@ -71,7 +69,7 @@ func itemPath(i int) tree.Path { return tree.Path{"load", fmt.Sprint(i)} }
 
 func loadList(i int) tree.Path { return tree.Path{"list", fmt.Sprint(i)} }
 
-// write writes one of some items, and counts itself.
+// write overwrites an item and increments the total.
 func (l *load) write(ctx context.Context, c *client, n *cluster.Node) error {
 	text := strings.Repeat(fmt.Sprint(c.random.IntN(10)), 100)
 	_, err := n.Apply(ctx, cluster.Set(itemPath(c.random.IntN(loadItems)), text), cluster.Add(totalPath(), 1))
@@ -84,7 +82,7 @@ func (l *load) write(ctx context.Context, c *client, n *cluster.Node) error {
 	return err
 }
 
-// lease leaves an item to its lease, which it may refresh.
+// lease creates an item that expires, and may renew its lease.
 func (l *load) lease(ctx context.Context, c *client, n *cluster.Node) error {
 	path := tree.Path{"leased", fmt.Sprint(c.process, "-", c.instant.Add(1))}
 	ttl := time.Duration(1+c.random.IntN(int(loadTTL.Seconds()))) * time.Second
@@ -98,10 +96,10 @@ func (l *load) lease(ctx context.Context, c *client, n *cluster.Node) error {
 	return err
 }
 
-// abandonedPath is where items are removed before their leases have ended.
+// abandonedPath holds the items that are removed before their leases expire.
 var abandonedPath = tree.Path{"abandoned"}
 
-// abandon removes an item that had a lease for longer than anybody waits.
+// abandon creates an item with a very long lease and removes it.
 func (l *load) abandon(ctx context.Context, c *client, n *cluster.Node) error {
 	path := abandonedPath.Child(fmt.Sprint(c.process, "-", c.instant.Add(1)))
 	_, err := n.Apply(ctx, cluster.Insert(path, true), cluster.Expire(path, 1000*time.Hour))
@@ -112,9 +110,8 @@ func (l *load) abandon(ctx context.Context, c *client, n *cluster.Node) error {
 	return err
 }
 
-// transact appends to a list, and takes the same number off its beginning. A
-// node that has just started may have no list yet: then there is a conflict, and
-// the function runs again.
+// transact appends to a list and trims its start. A node that has just started may have no list
+// yet, which causes a conflict and a retry.
 func (l *load) transact(ctx context.Context, c *client, n *cluster.Node) error {
 	path := loadList(c.random.IntN(loadLists))
 	_, err := n.Transact(ctx, func(tx *cluster.Tx) error {
@@ -128,8 +125,8 @@ func (l *load) transact(ctx context.Context, c *client, n *cluster.Node) error {
 	return err
 }
 
-// lock takes a lock, writes under it, and gives it back or, in one case of ten,
-// waits until it is lost with its node, or for long.
+// lock acquires a lock, writes under it and releases it. One time in ten it first waits until the
+// lock is lost or loadTTL has passed.
 func (l *load) lock(ctx context.Context, c *client, n *cluster.Node) error {
 	mutex, err := recipe.NewMutex(n, tree.Path{"lock", fmt.Sprint(c.random.IntN(3))}, loadTTL/2)
 	if err != nil {
@@ -152,7 +149,7 @@ func (l *load) lock(ctx context.Context, c *client, n *cluster.Node) error {
 	return errors.Join(err, held.Unlock(ctx))
 }
 
-// watch follows what is written until ctx ends, and reads then.
+// watch follows the writes until ctx is done, and then reads.
 func (l *load) watch(ctx context.Context, _ *client, n *cluster.Node) error {
 	for _, err := range n.Watch(ctx, tree.Subtree(tree.Path{"load"})) {
 		if err != nil {

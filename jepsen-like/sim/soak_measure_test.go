@@ -8,25 +8,24 @@ import (
 	"example.com/gstate/tree"
 )
 
-// measure is what there is at rest.
+// measure is the resource usage of an idle cluster.
 type measure struct {
-	// starts is how many sessions may have been opened: one for each start of an
-	// instance, and another should the answer be lost, with a change of leader.
+	// starts bounds the sessions opened: one per start of a node, and one per leader change, which
+	// may lose the response.
 	starts int
-	// kept is the most that any node keeps.
+	// kept is the maximum over all nodes.
 	kept                     fsm.Kept
 	items, goroutines, conns int
 	heap                     uint64
 }
 
-// String returns the measure as text, such as "3 sessions, 2 answers...".
+// String formats the measurement.
 func (m measure) String() string {
-	return fmt.Sprintf("%d sessions, %d answers, %d lives, %d items, %d goroutines, %d connections, %d KiB",
+	return fmt.Sprintf("%d sessions, %d stored responses, %d lifetimes, %d items, %d goroutines, %d connections, %d KiB",
 		m.kept.Sessions, m.kept.Answers, m.kept.Lives, m.items, m.goroutines, m.conns, m.heap>>10)
 }
 
-// measure measures a cluster at rest: each node has a snapshot of its present
-// state.
+// measure measures an idle cluster, in which each node has a snapshot of its current state.
 func (s *soak) measure() measure {
 	m := measure{starts: len(s.peers) + s.restarts + s.changes}
 	for _, peer := range s.peers {
@@ -42,7 +41,7 @@ func (s *soak) measure() measure {
 	}
 	m.goroutines, m.conns = runtime.NumGoroutine(), s.net.Conns()
 	runtime.GC()
-	runtime.GC() // what the first one has only made ready to be freed
+	runtime.GC() // frees what the first collection only finalized
 	var memory runtime.MemStats
 	runtime.ReadMemStats(&memory)
 	m.heap = memory.HeapAlloc
@@ -50,33 +49,31 @@ func (s *soak) measure() measure {
 	return m
 }
 
-// left is where nothing may stand at rest: its items have leases, or stand in
-// line for a lock.
+// left are the paths that must be empty when idle, because they hold leased items or lock queues.
 var left = []tree.Path{{"leased"}, {"abandoned"}, {"lock", "0"}, {"lock", "1"}, {"lock", "2"}}
 
-// judge wants each measure to have its bounds, and the second half of them not
-// to be above the first.
-func (s *soak) judge() {
+// check checks that each measurement is within its bounds, and that the second half does not exceed
+// the first.
+func (s *soak) check() {
 	for _, m := range s.measures {
 		if m.kept.Sessions > min(m.starts, fsm.MaxSessions) || m.kept.Answers > 4*m.kept.Sessions || m.kept.Lives > 0 {
-			s.find("too much is kept of %d sessions: %v", m.starts, m)
+			s.find("too much state is retained for %d sessions: %v", m.starts, m)
 		}
 	}
 	half := len(s.measures) / 2
 	before, after := mostOf(s.measures[:half]), mostOf(s.measures[half:])
-	// The table of sessions grows until it is full, or a day is over.
+	// The session table grows until it is full or a day has passed.
 	heap := before.heap + before.heap/33 + uint64(max(0, after.kept.Sessions-before.kept.Sessions))*bytesOfSession
 	if after.heap > heap || after.goroutines > before.goroutines+4 || after.conns > before.conns+4 || after.items > before.items {
-		s.find("there is more in the second half than in the first: %v, after %v", after, before)
+		s.find("leak: the second half peaks at %v, the first at %v", after, before)
 	}
-	s.judgeLoad()
+	s.checkLoad()
 }
 
-// bytesOfSession is what a session takes on three nodes, with its answers and
-// with their snapshots.
+// bytesOfSession is the memory of a session on three nodes, with its responses and snapshots.
 const bytesOfSession = 1 << 10
 
-// mostOf returns the greatest of each number.
+// mostOf returns the maximum of each field.
 func mostOf(measures []measure) (most measure) {
 	for _, m := range measures {
 		most.kept.Sessions = max(most.kept.Sessions, m.kept.Sessions)
@@ -87,8 +84,8 @@ func mostOf(measures []measure) (most measure) {
 	return most
 }
 
-// judgeLoad wants there to have been load, and all of it to be done once.
-func (s *soak) judgeLoad() {
+// checkLoad checks that there was enough load, and that each write was applied once.
+func (s *soak) checkLoad() {
 	l := &s.load
 	writes, unknown := l.writes.Load(), l.unknown.Load()
 	s.t.Logf("%d writes, %d of unknown outcome, %d transactions, %d leases, %d locks, %d events, %d reads",
@@ -96,16 +93,16 @@ func (s *soak) judgeLoad() {
 	state := s.node(s.awaitLeader()).Tree()
 	total, _ := state.Get(totalPath())
 	if n := total.Value().Int(); n < writes || n > writes+unknown {
-		s.find("%d writes were made, of %d and %d of unknown outcome", n, writes, unknown)
+		s.find("%d writes were applied, want %d acknowledged ones plus at most %d indeterminate ones", n, writes, unknown)
 	}
 	for _, path := range left {
 		if item, _ := state.Get(path); item.Len() > 0 {
-			s.find("%d are left at %v", item.Len(), path)
+			s.find("%d items remain at %v, want none", item.Len(), path)
 		}
 	}
 	for _, n := range []int64{writes, l.transactions.Load(), l.leases.Load(), l.locks.Load(), l.reads.Load()} {
 		if n < 10*int64(s.changes) {
-			s.find("only %d of something were made: the run says nothing", n)
+			s.find("inconclusive: one activity succeeded only %d times", n)
 		}
 	}
 }

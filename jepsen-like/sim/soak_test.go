@@ -13,11 +13,11 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-var soakTime = flag.Duration("soak", 10*time.Minute, "for how long, in virtual time, the soak has load")
+var soakTime = flag.Duration("soak", 10*time.Minute, "duration of the soak test's load, in virtual time")
 
-// TestSoakLeavesNothingBehind puts a cluster under load for long, with another
-// leader each minute and restarts of instances, and measures it at rest after
-// each tenth of the time: whatever piles up shows.
+// TestSoakLeavesNothingBehind looks for leaks. It loads a cluster that has production timeouts,
+// changes the leader and restarts two nodes every minute, and measures the idle cluster after each
+// tenth of the time. It measures the whole process, so it must not run beside other tests.
 func TestSoakLeavesNothingBehind(t *testing.T) {
 	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -29,7 +29,7 @@ func TestSoakLeavesNothingBehind(t *testing.T) {
 		began := time.Now()
 		s.run(*soakTime / soakRounds)
 		t.Logf("%v of virtual time, %d changes of leader, %d restarts", time.Since(began), s.changes, s.restarts)
-		s.judge()
+		s.check()
 		s.outliveSessions()
 		for _, finding := range w.findings() {
 			t.Error(finding)
@@ -38,13 +38,13 @@ func TestSoakLeavesNothingBehind(t *testing.T) {
 }
 
 const (
-	// soakRounds is how often the cluster is measured.
+	// soakRounds is the number of measurements.
 	soakRounds = 10
-	// soakAge is the age of snapshots: from them it is read what there is.
+	// soakAge is the snapshot interval. The measurements read the snapshots.
 	soakAge = 10 * time.Second
 )
 
-// soakConfig has the timeouts that services have, and a short log.
+// soakConfig selects the default timeouts and a short log.
 func soakConfig(cfg *cluster.Config) {
 	cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderWait = 0, 0, 0
 	cfg.SnapshotEntries, cfg.SnapshotAge, cfg.TrailingLogs = 1024, soakAge, 256
@@ -59,10 +59,10 @@ type soak struct {
 	measures []measure
 }
 
-// run alternates load and rest.
+// run alternates load and idle periods.
 func (s *soak) run(round time.Duration) {
 	if err := s.load.fill(s.t.Context(), s.node("a")); err != nil {
-		s.find("no load: %v", err)
+		s.find("writing the initial data: %v", err)
 	}
 	for range soakRounds {
 		ctx, stop := context.WithCancel(context.Background())
@@ -99,7 +99,7 @@ func (s *soak) minute() {
 	}
 	leader := s.awaitLeader()
 	if s.node(leader).Status().Term <= term {
-		s.find("%s leads on, although it was stopped or cut off", leader)
+		s.find("%s still leads although it was stopped or cut off", leader)
 	}
 	s.changes++
 	for _, peer := range s.others(leader)[:2] {
@@ -109,8 +109,7 @@ func (s *soak) minute() {
 	time.Sleep(time.Until(end))
 }
 
-// again ends a node, before which something is done to it, and starts it again
-// after a pause.
+// again calls before on a node, stops the node, and restarts it after a pause.
 func (s *soak) again(id string, pause time.Duration, before func(id string)) {
 	before(id)
 	s.stop(id)
@@ -119,19 +118,19 @@ func (s *soak) again(id string, pause time.Duration, before func(id string)) {
 	s.restarts++
 }
 
-// rest waits until nothing happens any more: all leases have ended, so that the
-// clock of the cluster stands still, and each node has a snapshot of its state.
+// rest waits until the log stops growing: all leases have expired, so the cluster's clock has
+// stopped, and each node has a snapshot of its state.
 func (s *soak) rest() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	if _, err := s.node(s.awaitLeader()).Apply(ctx, cluster.Delete(abandonedPath)); err != nil {
-		s.find("at rest: %v", err)
+		s.find("while idle: %v", err)
 	}
 	s.recover()
 	began, before := time.Now(), uint64(0)
 	for now := s.applied(); now != before; now = s.applied() {
 		if time.Since(began) > restMax {
-			s.find("after %v without load there is still something to do: entry %d", restMax, now)
+			s.find("the log still grows after %v without load: entry %d", restMax, now)
 			return
 		}
 		before = now
@@ -139,8 +138,8 @@ func (s *soak) rest() {
 	}
 }
 
-// restMax is time for the last leases to end, and for those of a thousand gone
-// items to be found, of which each tick finds some.
+// restMax allows for the last leases to expire, and for the ticks to clean up those of a thousand
+// removed items, a few at a time.
 const restMax = 5 * time.Minute
 
 // applied returns the newest entry that a node has applied.
@@ -151,9 +150,8 @@ func (s *soak) applied() (index uint64) {
 	return index
 }
 
-// outliveSessions lets all instances be silent for two days, with nothing but
-// heartbeats, and those are few, so that it takes no time. The sessions of
-// all that were ever started end, and those that still run take new ones.
+// outliveSessions leaves the cluster idle for two days, with rare heartbeats to keep that cheap.
+// The sessions of all earlier processes must expire, and the running nodes open new ones.
 func (s *soak) outliveSessions() {
 	s.tune = func(cfg *cluster.Config) {
 		soakConfig(cfg)
@@ -171,11 +169,11 @@ func (s *soak) outliveSessions() {
 	time.Sleep(2*fsm.SessionTTL*time.Millisecond + time.Hour)
 	s.rest()
 	if kept := s.measure().kept; kept.Sessions > len(s.peers) {
-		s.find("%d sessions are kept after two silent days, of %d instances", kept.Sessions, len(s.peers))
+		s.find("%d sessions remain after two idle days, want at most %d", kept.Sessions, len(s.peers))
 	}
 }
 
-// kept returns what the newest snapshot of a node keeps beside the tree.
+// kept returns what a node's newest snapshot holds in addition to the tree.
 func (s *soak) kept(id string) (fsm.Kept, error) {
 	list, err := s.disk(id).snapshots.List()
 	if err != nil || len(list) == 0 {

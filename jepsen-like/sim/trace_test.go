@@ -13,22 +13,21 @@ import (
 	"example.com/gstate/jepsen-like/overlay/skew"
 )
 
-// mostAtOnce is how much a run may record in one instant of virtual time. The
-// busiest honest instants have some hundreds. A run that goes round in circles
-// without any time passing would go on until the memory of the machine is full.
+// mostAtOnce limits the records in one instant of virtual time. A busy instant has a few hundred.
+// Without the limit, a livelock would run until the machine's memory is full.
 const mostAtOnce = 20_000
 
-// trace takes all that a run records, its events and the nodes' logs, in the
-// order in which they come. Two runs with one hash were one run.
+// trace hashes a run's events and the nodes' logs in order. Two runs with the same hash are
+// identical.
 type trace struct {
-	// copy takes the same; it may be nil.
+	// copy, if not nil, also receives the records.
 	copy io.Writer
 	mu   struct {
 		sync.Mutex
 		hash    hash.Hash
 		records int
-		// instant is the virtual time of the last record, whatever the clock of the
-		// node shows that wrote it, and atOnce counts those that came at it.
+		// instant is the unskewed virtual time of the last record, and atOnce counts the records at
+		// that instant.
 		instant time.Time
 		atOnce  int
 	}
@@ -40,8 +39,7 @@ func newTrace(to io.Writer) *trace {
 	return t
 }
 
-// Write takes a record. It panics when the run has come to a livelock: nothing
-// else would end it.
+// Write adds a record. It panics on a livelock, which nothing else would end.
 func (t *trace) Write(record []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -59,7 +57,7 @@ func (t *trace) Write(record []byte) (int, error) {
 	return len(record), nil
 }
 
-// sum returns how many records there were, and the hash of them all.
+// sum returns the number of records and their hash.
 func (t *trace) sum() (records int, sum string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -12,8 +12,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// entries are all that nodes have stored. Of two with one index the one of the
-// later term is there: the other one was never committed.
+// entries holds the log entries that any node stored. Of two with the same index it keeps the one
+// with the later term, because the other was never committed.
 type entries struct {
 	mu *sync.Mutex
 	at map[uint64]*raft.Log
@@ -21,7 +21,7 @@ type entries struct {
 
 func newEntries() entries { return entries{new(sync.Mutex), map[uint64]*raft.Log{}} }
 
-// seen is a log store whose entries are noted.
+// seen is a log store that records its entries.
 type seen struct {
 	raft.LogStore
 	entries entries
@@ -50,8 +50,7 @@ type moment struct {
 	fsm.Change
 }
 
-// replay applies the entries one command at a time, and returns every state that
-// there was, by its revision.
+// replay applies the entries one command at a time, and returns the state at every revision.
 func (e entries) replay() (moments []moment, err error) {
 	machine := fsm.New(nil)
 	moments = []moment{{tree: machine.State().Tree}}
@@ -73,7 +72,7 @@ func (e entries) replay() (moments []moment, err error) {
 	return moments, nil
 }
 
-// single returns an entry as entries of one command each.
+// single splits an entry into entries of one command each.
 func single(log *raft.Log) (logs []*raft.Log) {
 	commands, err := fsm.DecodeEntry(log.Data)
 	if log.Type != raft.LogCommand || err != nil {

@@ -16,7 +16,6 @@ func TestWatchesAgree(t *testing.T) {
 	holds(t, "watches")
 }
 
-// watchedQueries are what is watched.
 var watchedQueries = []tree.Query{
 	tree.Subtree(tree.Path{"watched"}),
 	tree.Subtree(watchedPath(0)),
@@ -28,10 +27,10 @@ var watchedQueries = []tree.Query{
 	watchedQuery(`{"2": {"#": {"beside": 1}}}`),
 }
 
-// readsAll is how many of the queries, the first ones, read all at their path.
+// The first readsAll queries read everything at their path.
 const readsAll = 6
 
-// itemsWatched are so few that most writes concern most queries.
+// itemsWatched is small, so that most writes affect most queries.
 const itemsWatched = 6
 
 func watchedPath(i int) tree.Path { return tree.Path{"watched", fmt.Sprint(i)} }
@@ -45,54 +44,53 @@ func watchedQuery(text string) tree.Query {
 	return query.At(tree.Path{"watched"})
 }
 
-// watches is the workload of readers that follow queries from node to node, while
-// everybody writes what they read. Its nodes store no history, so resets are frequent.
+// watches is the workload of watchers that move between nodes while all clients write the watched
+// items. Its nodes store no history, so resets are frequent.
 type watches struct {
 	entries entries
 	streams []*stream
 	mu      sync.Mutex
-	// free are the streams that nobody reads at the moment.
+	// free are the streams that no client is reading.
 	free []*stream
 	ends []end
 }
 
-// manner is how a stream is to be told.
-type manner int
+// delivery is a stream's delivery mode.
+type delivery int
 
 const (
-	latest manner = iota // perhaps in wider steps
-	every                // each change, or an event with Reset set
-	strict               // each change, or the end of the watch
+	latest delivery = iota // may skip intermediate results
+	every                  // each change, or an event with Reset set
+	strict                 // each change, or the end of the watch
 )
 
-// stream is one reader of a query, on whatever nodes it reads. One client has it at
-// a time.
+// stream is one watcher of a query, across all nodes that it connects to. One client uses it at a
+// time.
 type stream struct {
-	query  int
-	manner manner
-	told   []told
-	// lost says that the stream has to begin anew.
+	query    int
+	delivery delivery
+	received []received
+	// lost is set if the stream must start afresh.
 	lost bool
 	// gaps has the resets, and the watches that ended with ErrSlow.
 	gaps []gap
 }
 
-// told is one event, and what the reader knows beside.
-type told struct {
+// received is an event with its context.
+type received struct {
 	cluster.Event
 	on string
-	// begins says that the event is the first of a watch, and anew that it is one
-	// without Since.
-	begins, anew bool
-	// floor is what the node had before the watch.
+	// begins is set for the first event of a connection, and fresh if that connection has no Since.
+	begins, fresh bool
+	// floor is the node's revision before the watch began.
 	floor uint64
 }
 
 func newWatches() *watches {
 	w := &watches{entries: newEntries()}
 	for query := range watchedQueries {
-		for _, manner := range []manner{latest, every, every, strict} {
-			w.streams = append(w.streams, &stream{query: query, manner: manner})
+		for _, delivery := range []delivery{latest, every, every, strict} {
+			w.streams = append(w.streams, &stream{query: query, delivery: delivery})
 		}
 	}
 	w.free = append(w.free, w.streams...)
@@ -119,7 +117,7 @@ func (w *watches) step(c *client, n node) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(c.random.IntN(1000))*time.Millisecond)
 	defer cancel()
 	events := 1 + c.random.IntN(60)
-	s.follow(ctx, c, n, func(told) bool {
+	s.follow(ctx, c, n, func(received) bool {
 		if c.random.IntN(4) == 0 {
 			time.Sleep(time.Duration(c.random.IntN(40)) * time.Millisecond)
 		}
@@ -128,7 +126,7 @@ func (w *watches) step(c *client, n node) {
 	})
 }
 
-// take returns a stream that nobody reads.
+// take returns a stream that no client is reading.
 func (w *watches) take(c *client) *stream {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -145,12 +143,12 @@ func (w *watches) put(s *stream) {
 	w.free = append(w.free, s)
 }
 
-// follow reads the stream on a node, from where it stands, for as long as more says.
-func (s *stream) follow(ctx context.Context, c *client, n node, more func(told) bool) {
-	next := told{on: n.Status().ID, begins: true, anew: s.lost || len(s.told) == 0, floor: n.Tree().Revision()}
+// follow resumes the stream on a node, and reads while more returns true.
+func (s *stream) follow(ctx context.Context, c *client, n node, more func(received) bool) {
+	next := received{on: n.Status().ID, begins: true, fresh: s.lost || len(s.received) == 0, floor: n.Tree().Revision()}
 	asked := c.clock()
-	for event, err := range n.Watch(ctx, watchedQueries[s.query], s.options(c, n, next.anew)...) {
-		if s.lost = errors.Is(err, cluster.ErrSlow) && s.manner == strict; s.lost || event.Reset {
+	for event, err := range n.Watch(ctx, watchedQueries[s.query], s.options(c, n, next.fresh)...) {
+		if s.lost = errors.Is(err, cluster.ErrSlow) && s.delivery == strict; s.lost || event.Reset {
 			s.gaps = append(s.gaps, c.gapSince(asked, fmt.Sprintf("a watch on %s after revision %d", next.on, s.revision())))
 		}
 		if s.lost {
@@ -158,36 +156,36 @@ func (s *stream) follow(ctx context.Context, c *client, n node, more func(told) 
 		}
 		if err != nil {
 			if !expected(err) {
-				c.find("a watch ends with %v", err)
+				c.find("a watch failed unexpectedly: %v", err)
 			}
 			return
 		}
 		next.Event = event
-		s.told = append(s.told, next)
+		s.received = append(s.received, next)
 		if !more(next) {
 			return
 		}
-		next.begins, next.anew, asked = false, false, c.clock()
+		next.begins, next.fresh, asked = false, false, c.clock()
 	}
 }
 
 // revision returns that of the stream's last event, or 0.
 func (s *stream) revision() uint64 {
-	if len(s.told) == 0 {
+	if len(s.received) == 0 {
 		return 0
 	}
-	return s.told[len(s.told)-1].Revision
+	return s.received[len(s.received)-1].Revision
 }
 
-// options are those of the next watch.
-func (s *stream) options(c *client, n node, anew bool) (options []cluster.WatchOption) {
-	switch s.manner {
+// options returns the options of the next connection.
+func (s *stream) options(c *client, n node, fresh bool) (options []cluster.WatchOption) {
+	switch s.delivery {
 	case every:
 		options = append(options, cluster.EveryChange())
 	case strict:
 		options = append(options, cluster.EndWhenSlow())
 	}
-	if !anew {
+	if !fresh {
 		options = append(options, n.Since(s.revision()))
 	}
 	if c.random.IntN(2) == 0 {
@@ -196,8 +194,7 @@ func (s *stream) options(c *client, n node, anew bool) (options []cluster.WatchO
 	return options
 }
 
-// write makes one write: of one operation, of several, or one that takes back what
-// it has done.
+// write sends a write of one operation, of several, or one that undoes its own change.
 func (w *watches) write(c *client, n node) {
 	var ops []cluster.Op
 	item := watchedPath(c.random.IntN(itemsWatched))
@@ -213,15 +210,15 @@ func (w *watches) write(c *client, n node) {
 	default:
 		ops = []cluster.Op{cluster.Set(tree.Path{"beside", fmt.Sprint(c.random.IntN(3))}, c.random.IntN(3))}
 	}
-	ctx, cancel := c.patience()
+	ctx, cancel := c.timeout()
 	defer cancel()
 	_, err := n.Apply(ctx, ops...)
-	if outcome := resultOf(err); outcome == absent && !expected(err) {
-		c.find("a write ends with %v", err)
+	if outcome := resultOf(err); outcome == notApplied && !expected(err) {
+		c.find("a write failed unexpectedly: %v", err)
 	}
 }
 
-// ops draws operations on one item. Values are so few that some change nothing.
+// ops draws operations on one item. There are few values, so some change nothing.
 func (w *watches) ops(c *client) []cluster.Op {
 	i := c.random.IntN(itemsWatched)
 	item, other := watchedPath(i), watchedPath((i+1)%itemsWatched)
@@ -263,14 +260,14 @@ func (w *watches) readBack(c *client, n node) {
 	defer cancel()
 	state, err := n.Read(ctx)
 	if err != nil {
-		c.find("%s serves no read when all is healed: %v", c.home, err)
+		c.find("node %s serves no read after the faults were healed: %v", c.home, err)
 		return
 	}
 	w.ends = append(w.ends, end{c.home, state})
 	for _, s := range w.streams {
-		s.follow(ctx, c, n, func(e told) bool { return !e.Synced })
-		if s.lost { // it begins anew, with the end
-			s.follow(ctx, c, n, func(told) bool { return false })
+		s.follow(ctx, c, n, func(e received) bool { return !e.Synced })
+		if s.lost { // restart it at the final revision
+			s.follow(ctx, c, n, func(received) bool { return false })
 		}
 	}
 }

@@ -13,29 +13,28 @@ import (
 	"example.com/gstate/jepsen-like/overlay/seeded"
 )
 
-// simPackage has the runs.
+// simPackage is the package whose tests perform the runs.
 const simPackage = "example.com/gstate/jepsen-like/sim"
 
-// Program makes runs. Make one with Build.
+// Program is a compiled simulation. It is safe for concurrent use. Create one with Build.
 type Program struct {
-	// Path is that of the executable, and Dir the folder for what it leaves behind.
+	// Path is the executable, and Dir the directory for its files.
 	Path, Dir string
-	// Repeats says that a run is the same each time. Else WhyNot says why not.
+	// Repeats is set if runs are deterministic. Otherwise WhyNot gives the reason.
 	Repeats bool
 	WhyNot  error
-	// Environment is what processes need beside what there is.
+	// Environment is the environment of the processes.
 	Environment []string
-	// Limit is how long a run may take, in real time.
+	// Limit is the timeout of a run, in real time.
 	Limit time.Duration
-	// Traces is the folder in which what each run records is kept; empty: nobody
-	// wants it.
+	// Traces, if not empty, is the directory that receives each run's trace.
 	Traces string
-	// Keep is the folder in which failed runs are kept that real processes could have
-	// made, as theirs are; empty: nobody wants them.
+	// Keep, if not empty, is the directory that receives the history and report of each failed
+	// service run.
 	Keep string
-	// Extra are further flags of all processes.
+	// Extra are additional flags for all processes.
 	Extra []string
-	// runs counts the runs: each has a folder of its own.
+	// runs numbers the runs' directories.
 	runs *atomic.Int64
 }
 

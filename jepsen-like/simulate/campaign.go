@@ -7,42 +7,40 @@ import (
 	"sync"
 	"time"
 
+	"example.com/gstate/jepsen-like/internal/rules"
 	"example.com/gstate/jepsen-like/swarm"
 )
 
-// Campaign is many runs.
+// Campaign is a range of seeds to run.
 type Campaign struct {
-	// First and Last are the seeds, both included.
+	// First and Last are the first and the last seed.
 	First, Last uint64
-	// Given is what all runs have in common; the seeds draw the rest.
+	// Given holds the parameters that all runs share. The seeds draw the rest.
 	Given swarm.Run
-	// Processes is how many runs are made at a time.
+	// Processes is the number of parallel runs.
 	Processes int
-	// Twice makes each run twice, and compares what they recorded.
+	// Twice runs each seed twice and compares the traces.
 	Twice bool
-	// Shrunk is how many failed runs are made smaller, and Most how many runs
-	// that may take for each of them.
+	// Shrunk is the number of failed runs to shrink, and Most limits the runs spent on each.
 	Shrunk, Most int
 }
 
-// Summary is what has come of a campaign.
+// Summary is the result of a campaign.
 type Summary struct {
-	// Passed, Failed, Void and Differing are numbers of seeds: of the last kind
-	// are those that did not repeat themselves.
+	// These fields count seeds. Differing counts those whose second run had another trace.
 	Passed, Failed, Void, Differing int
-	// Virtual is the time of all runs together, and Took the real one from the
-	// start to the end.
+	// Virtual is the total virtual time of the runs, and Took the campaign's real time.
 	Virtual, Took time.Duration
 }
 
-// String tells it in one line.
+// String formats the summary in one line.
 func (s Summary) String() string {
 	speed := s.Virtual.Minutes() / max(s.Took.Seconds(), 1e-3)
 	return fmt.Sprintf("%d seeds passed, %d failed, %d void, %d did not repeat: %v of virtual time in %v, %.1f virtual minutes per second",
 		s.Passed, s.Failed, s.Void, s.Differing, s.Virtual.Round(time.Second), s.Took.Round(time.Second), speed)
 }
 
-// work is a campaign that goes on.
+// work is a campaign in progress.
 type work struct {
 	Campaign
 	program Program
@@ -50,16 +48,15 @@ type work struct {
 	mu      struct {
 		sync.Mutex
 		summary Summary
-		// next is the seed that nobody has begun.
+		// next is the next seed to start.
 		next   uint64
 		failed []Attempt
 		err    error
 	}
 }
 
-// Run makes all runs, and prints a line for each as it ends, then those that
-// have failed as small as they can be made. The error says that a run could not
-// be made, or that ctx has ended.
+// Run runs all seeds and prints a line for each, and then shrinks and prints the failed runs. An
+// error means that a run could not be started or ctx is done.
 func (c Campaign) Run(ctx context.Context, program Program, out io.Writer) (Summary, error) {
 	w := &work{Campaign: c, program: program, out: out}
 	w.mu.next = c.First
@@ -76,7 +73,7 @@ func (c Campaign) Run(ctx context.Context, program Program, out io.Writer) (Summ
 	return w.mu.summary, w.mu.err
 }
 
-// run makes one run after the other until none is left.
+// run runs seeds until none is left.
 func (w *work) run(ctx context.Context) {
 	for {
 		seed, ok := w.take()
@@ -90,7 +87,7 @@ func (w *work) run(ctx context.Context) {
 	}
 }
 
-// take returns the next seed, or false if there is none, or something is wrong.
+// take returns the next seed, or false if there is none or an error has occurred.
 func (w *work) take() (uint64, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -101,7 +98,7 @@ func (w *work) take() (uint64, bool) {
 	return w.mu.next - 1, true
 }
 
-// stop lets nobody begin another run.
+// stop records an error, which prevents further runs.
 func (w *work) stop(err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -110,7 +107,7 @@ func (w *work) stop(err error) {
 	}
 }
 
-// seed makes the run of a seed, once or twice.
+// seed runs a seed once or twice.
 func (w *work) seed(ctx context.Context, seed uint64) error {
 	run := w.Given
 	run.Seed = seed
@@ -130,7 +127,7 @@ func (w *work) seed(ctx context.Context, seed uint64) error {
 	return nil
 }
 
-// compare says how two runs of one seed differ, nothing if they do not.
+// compare describes how two runs of one seed differ, or returns "".
 func compare(one, other Attempt) string {
 	if one.Trace == other.Trace && one.Outcome == other.Outcome {
 		return ""
@@ -164,10 +161,21 @@ func (w *work) add(a Attempt, differs string) {
 	}
 }
 
-// shownFindings is how many findings of a run are printed.
+// shownFindings limits the printed findings of a run.
 const shownFindings = 5
 
+// printFindings prints the violated guarantees and the first findings.
 func printFindings(out io.Writer, a Attempt) {
+	for _, rule := range a.Rules {
+		switch guarantee := rules.Guarantee(rule); {
+		case guarantee == "":
+		case rule == a.Run.Kind:
+			// A kind that calls the Go API reports all its findings under its own name.
+			fmt.Fprintf(out, "    the kind %s checks that the cluster recovers, and this guarantee: %s\n", rule, guarantee)
+		default:
+			fmt.Fprintf(out, "    violated guarantee (%s): %s\n", rule, guarantee)
+		}
+	}
 	for _, finding := range a.Findings[:min(len(a.Findings), shownFindings)] {
 		fmt.Fprintf(out, "    %s\n", finding)
 	}
@@ -176,11 +184,10 @@ func printFindings(out io.Writer, a Attempt) {
 	}
 }
 
-// triesOfUnrepeatable is how often a smaller run is made that may pass now and
-// then.
+// triesOfUnrepeatable is how often a smaller run is tried if runs are not deterministic.
 const triesOfUnrepeatable = 3
 
-// shrink makes the first failed runs smaller, and prints the command of each.
+// shrink shrinks the first failed runs, and prints the command that reproduces each.
 func (w *work) shrink(ctx context.Context) error {
 	shrinker := Shrinker{Again: w.program.Run, Tries: 1, Most: w.Most}
 	if !w.program.Repeats {

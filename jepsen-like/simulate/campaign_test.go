@@ -14,25 +14,25 @@ import (
 // few is a campaign of four seeds.
 var few = Campaign{First: 5, Last: 8, Given: swarm.Run{Kind: "lists", Virtual: time.Minute}, Processes: 2, Shrunk: 1, Most: 2}
 
-func TestACampaignCountsItsRuns(t *testing.T) {
+func TestCampaignCountsRuns(t *testing.T) {
 	for _, test := range []struct {
-		guest string
-		twice bool
-		want  Summary
-		says  []string
+		behavior string
+		twice    bool
+		want     Summary
+		says     []string
 	}{
 		{"pass", false, Summary{Passed: 4}, []string{"seed 5: PASS", "seed 8: PASS"}},
 		{"void", false, Summary{Void: 4}, []string{"seed 6: VOID"}},
-		{"fail", false, Summary{Failed: 4}, []string{"seed 7: FAIL", "go run ./jepsen-like simulate -seeds "}},
+		{"fail", false, Summary{Failed: 4}, []string{"seed 7: FAIL", "violated guarantee (items): Each write", "go run ./jepsen-like simulate -seeds "}},
 		{"panic", false, Summary{Failed: 4}, []string{"seed 7: CRASH", "livelock: 17 records"}},
 		{"pass", true, Summary{Passed: 4}, []string{"seed 5: PASS"}},
 		{"unlike", true, Summary{Passed: 4, Differing: 4}, []string{"second run differs: PASS, 3 records, trace"}},
 	} {
-		t.Run(test.guest, func(t *testing.T) {
+		t.Run(test.behavior, func(t *testing.T) {
 			c := few
 			c.Twice = test.twice
 			var out bytes.Buffer
-			got, err := c.Run(t.Context(), program(t, test.guest), &out)
+			got, err := c.Run(t.Context(), program(t, test.behavior), &out)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -52,7 +52,7 @@ func TestACampaignCountsItsRuns(t *testing.T) {
 	}
 }
 
-func TestACampaignThatCannotMakeARunEnds(t *testing.T) {
+func TestCampaignStopsOnStartError(t *testing.T) {
 	c := few
 	c.Last = 1 << 40
 	if got, err := c.Run(t.Context(), program(t, "silent"), new(bytes.Buffer)); !errors.Is(err, os.ErrNotExist) {

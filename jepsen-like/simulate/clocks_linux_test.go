@@ -10,13 +10,12 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// TestSimulatedNodesHaveClocksOfTheirOwn runs the test of that in a program that has
-// them. Then a node that trusts in its wall clock is found, and by no other fault
-// than that of its clock.
-func TestSimulatedNodesHaveClocksOfTheirOwn(t *testing.T) {
+// TestSimulatedNodesHaveOwnClocks runs that test of package sim with the overlay. A node
+// that trusts its wall clock must then be detected under a clock fault, and under no other.
+func TestSimulatedNodesHaveOwnClocks(t *testing.T) {
 	tier.Slow(t)
 	program := buildReal(t)
-	command := exec.CommandContext(t.Context(), program.Path, "-test.run", "^TestANodeHasItsOwnClocks$")
+	command := exec.CommandContext(t.Context(), program.Path, "-test.run", "^TestNodeHasOwnClocks$")
 	if output, err := command.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, output)
 	}

@@ -18,26 +18,24 @@ import (
 	"example.com/gstate/jepsen-like/swarm"
 )
 
-// memoryLimit is how much memory a run may take. One of ten minutes takes a
-// tenth of it.
+// memoryLimit is the memory limit of a run. A run of ten minutes uses a tenth of it.
 const memoryLimit = 4 << 30
 
-// endGrace is how long a process that is to end may take to say where it stood.
+// endGrace is how long a timed-out process may take to print its goroutines.
 const endGrace = 5 * time.Second
 
-// ErrTooLong is the cause of the end of a run that took more than its limit.
+// ErrTooLong is the reason why a run that exceeded its time limit was stopped.
 var ErrTooLong = errors.New("the run timed out")
 
-// Attempt is one run that was made.
+// Attempt is the result of one run.
 type Attempt struct {
 	swarm.Result
-	// Took is the real time that it took.
+	// Took is the run's real time.
 	Took time.Duration
 }
 
-// Run makes a run in a process of its own, and waits for it. A process that
-// breaks is a result, too; the error says that there is none, since it could not
-// be started or ctx has ended.
+// Run performs a run in its own process and waits for it. A crash is a result. An error means that
+// the process could not be started or ctx is done.
 func (p Program) Run(ctx context.Context, run swarm.Run) (Attempt, error) {
 	dir := filepath.Join(p.Dir, fmt.Sprintf("run-%09d", p.runs.Add(1)))
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -69,16 +67,14 @@ func (p Program) Run(ctx context.Context, run swarm.Run) (Attempt, error) {
 	return Attempt{Result: result, Took: took}, nil
 }
 
-// resultName, traceName and recordName are in the folder of a run. The last one is
-// a folder, which is there if the run has failed.
+// The files in a run's directory. recordName is a directory, which exists if the run failed.
 const (
 	resultName = "result.json"
 	traceName  = "trace.log"
 	recordName = "record"
 )
 
-// process runs the process and returns all that it has printed. The error says
-// how it ended, if that was not as it should be.
+// process runs the process and returns its output, with an error if it did not exit normally.
 func (p Program) process(ctx context.Context, run swarm.Run, dir string) ([]byte, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, p.Limit, ErrTooLong)
 	defer cancel()
@@ -86,7 +82,7 @@ func (p Program) process(ctx context.Context, run swarm.Run, dir string) ([]byte
 	command.Env, command.Dir = p.Environment, dir
 	var output bytes.Buffer
 	command.Stdout, command.Stderr = &output, &output
-	// A Go process that gets this signal says what all its goroutines do.
+	// SIGQUIT makes a Go process print all its goroutines.
 	command.Cancel = func() error {
 		if command.Process.Signal(syscall.SIGQUIT) == nil {
 			return nil
@@ -94,7 +90,7 @@ func (p Program) process(ctx context.Context, run swarm.Run, dir string) ([]byte
 		return command.Process.Kill()
 	}
 	command.WaitDelay = endGrace
-	// The pipe breaks when this process is gone. Nothing is written to it.
+	// The pipe closes when this process exits. Nothing is written to it.
 	pipe, err := command.StdinPipe()
 	if err != nil {
 		return nil, err
@@ -107,8 +103,7 @@ func (p Program) process(ctx context.Context, run swarm.Run, dir string) ([]byte
 	return output.Bytes(), err
 }
 
-// keepTrace copies what the run has recorded to where it is kept, if it is wanted.
-// A run that was not made has recorded nothing.
+// keepTrace copies the run's trace to p.Traces. A run that did not start has none.
 func (p Program) keepTrace(run swarm.Run, dir string) error {
 	if p.Traces == "" {
 		return nil
@@ -123,8 +118,7 @@ func (p Program) keepTrace(run swarm.Run, dir string) error {
 	return os.WriteFile(filepath.Join(p.Traces, fmt.Sprintf("seed-%d.log", run.Seed)), text, 0o644)
 }
 
-// keepRecord copies the record of a failed run to where it is kept, if it is wanted.
-// That of a smaller run takes the place of the former.
+// keepRecord copies a failed run's record to p.Keep. A shrunk run replaces the earlier record.
 func (p Program) keepRecord(run swarm.Run, dir string) error {
 	record := filepath.Join(dir, recordName)
 	if _, err := os.Stat(record); p.Keep == "" || errors.Is(err, fs.ErrNotExist) {
@@ -137,8 +131,8 @@ func (p Program) keepRecord(run swarm.Run, dir string) error {
 	return os.CopyFS(kept, os.DirFS(record))
 }
 
-// arguments returns the command line of a run: the same each time, since where
-// its strings lie in memory is a part of what is to repeat.
+// arguments returns the command line of a run. It must not vary, because the memory layout of its
+// strings affects determinism.
 func (p Program) arguments(run swarm.Run) []string {
 	args := []string{
 		"-test.run", "^TestSimulate$", "-test.timeout", "0", "-seeds", "1", "-first", strconv.FormatUint(run.Seed, 10),
@@ -150,10 +144,10 @@ func (p Program) arguments(run swarm.Run) []string {
 	return slices.Concat(args, p.Extra, run.Args())
 }
 
-// crash is how Go begins to say why a process breaks.
+// crash matches the first line of a Go crash.
 var crash = regexp.MustCompile(`(?m)^(panic|fatal error|runtime): ([^\n:0-9]*)`)
 
-// crashRule says in a few words how a process has ended, alike for alike ends.
+// crashRule summarizes how a process ended, so that similar crashes have the same rule.
 func crashRule(output []byte, ended error) string {
 	if errors.Is(ended, ErrTooLong) {
 		return ErrTooLong.Error()
@@ -167,8 +161,7 @@ func crashRule(output []byte, ended error) string {
 	return "the process exited without a result"
 }
 
-// tail returns what was printed from the crash on, or else the end of it, not
-// more than a screen.
+// tail returns about a screen of output, from the crash on or else from the end.
 func tail(output []byte) string {
 	const most = 4000
 	if at := crash.FindIndex(output); at != nil {

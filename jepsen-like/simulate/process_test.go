@@ -13,10 +13,10 @@ import (
 	"example.com/gstate/jepsen-like/swarm"
 )
 
-func TestARunHasTheResultThatItsProcessWrote(t *testing.T) {
-	for guest, want := range map[string]swarm.Outcome{"pass": swarm.Pass, "fail": swarm.Violation, "void": swarm.Void} {
-		t.Run(guest, func(t *testing.T) {
-			p := program(t, guest)
+func TestRunReturnsProcessResult(t *testing.T) {
+	for behavior, want := range map[string]swarm.Outcome{"pass": swarm.Pass, "fail": swarm.Violation, "void": swarm.Void} {
+		t.Run(behavior, func(t *testing.T) {
+			p := program(t, behavior)
 			got, err := p.Run(t.Context(), swarm.Run{Seed: 7, Kind: "lists"})
 			if err != nil || got.Outcome != want || got.Run.Kind != "lists" || got.Trace != "abc" || got.Took <= 0 {
 				t.Errorf("got %+v, %v, want %v", got, err, want)
@@ -28,9 +28,9 @@ func TestARunHasTheResultThatItsProcessWrote(t *testing.T) {
 	}
 }
 
-func TestTheRecordOfAFailedRunIsKept(t *testing.T) {
-	for guest, want := range map[string]int{"pass": 0, "fail": 1} {
-		p := program(t, guest)
+func TestFailedRunKeepsRecord(t *testing.T) {
+	for behavior, want := range map[string]int{"pass": 0, "fail": 1} {
+		p := program(t, behavior)
 		p.Keep = t.TempDir()
 		for range 2 {
 			if _, err := p.Run(t.Context(), swarm.Run{Seed: 7}); err != nil {
@@ -39,18 +39,18 @@ func TestTheRecordOfAFailedRunIsKept(t *testing.T) {
 		}
 		kept, err := os.ReadDir(p.Keep)
 		if err != nil || len(kept) != want {
-			t.Fatalf("%s: kept %v, %v", guest, kept, err)
+			t.Fatalf("%s: kept %v, %v", behavior, kept, err)
 		}
 		if _, err := os.Stat(filepath.Join(p.Keep, "seed-7", "report.html")); (err == nil) != (want == 1) {
-			t.Errorf("%s: %v", guest, err)
+			t.Errorf("%s: %v", behavior, err)
 		}
 	}
 }
 
-func TestAProcessThatBreaksIsACrash(t *testing.T) {
-	for guest, rule := range map[string]string{"panic": "panic: livelock", "early panic": "panic: in init", "exit": "exit status 7"} {
-		t.Run(guest, func(t *testing.T) {
-			got, err := program(t, guest).Run(t.Context(), swarm.Run{Seed: 7, Kind: "lists"})
+func TestProcessFailureIsCrash(t *testing.T) {
+	for behavior, rule := range map[string]string{"panic": "panic: livelock", "early panic": "panic: in init", "exit": "exit status 7"} {
+		t.Run(behavior, func(t *testing.T) {
+			got, err := program(t, behavior).Run(t.Context(), swarm.Run{Seed: 7, Kind: "lists"})
 			if err != nil || got.Outcome != swarm.Crash || !slices.Equal(got.Rules, []string{rule}) || got.Run.Kind != "lists" {
 				t.Errorf("got %+v, %v, want the crash %q", got, err, rule)
 			}
@@ -58,7 +58,7 @@ func TestAProcessThatBreaksIsACrash(t *testing.T) {
 	}
 }
 
-func TestAProcessThatSaysNothingIsABrokenHarness(t *testing.T) {
+func TestMissingResultIsHarnessError(t *testing.T) {
 	p := program(t, "silent")
 	p.Traces = t.TempDir()
 	got, err := p.Run(t.Context(), swarm.Run{Seed: 7})
@@ -67,7 +67,7 @@ func TestAProcessThatSaysNothingIsABrokenHarness(t *testing.T) {
 	}
 }
 
-func TestARunThatTakesTooLongIsEnded(t *testing.T) {
+func TestRunTimesOut(t *testing.T) {
 	p := program(t, "hang")
 	p.Limit = time.Second
 	got, err := p.Run(t.Context(), swarm.Run{Seed: 7})
@@ -79,9 +79,8 @@ func TestARunThatTakesTooLongIsEnded(t *testing.T) {
 	}
 }
 
-// TestAnInterruptedRunLeavesNoProcess: the run returns only when its process has
-// ended, and this one ends by nothing but a signal.
-func TestAnInterruptedRunLeavesNoProcess(t *testing.T) {
+// Run must wait for its process, which only a signal can stop.
+func TestInterruptedRunLeavesNoProcess(t *testing.T) {
 	interrupted := errors.New("interrupted")
 	ctx, cancel := context.WithCancelCause(t.Context())
 	p := program(t, "hang")

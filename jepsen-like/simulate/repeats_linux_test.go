@@ -10,11 +10,9 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// TestARunUnderFaultsOfDisksClocksAndMembersRepeats makes a run of the real simulation twice:
-// nodes lose what they have not flushed, fill their disks, find them hung and dead,
-// see their clocks jump and go wrong, are replaced and move, and nobody notices but in the
-// time that it takes.
-func TestARunUnderFaultsOfDisksClocksAndMembersRepeats(t *testing.T) {
+// TestRunIsDeterministicUnderFaults runs the real simulation twice under disk,
+// clock and membership faults. Both runs must pass and have the same trace.
+func TestRunIsDeterministicUnderFaults(t *testing.T) {
 	tier.Slow(t)
 	program := buildReal(t)
 	run := swarm.Run{
@@ -35,7 +33,7 @@ func TestARunUnderFaultsOfDisksClocksAndMembersRepeats(t *testing.T) {
 	}
 }
 
-// buildReal makes the program of the real simulation.
+// buildReal compiles the real simulation.
 func buildReal(t *testing.T) Program {
 	t.Helper()
 	program, err := Build(t.Context(), t.TempDir())

@@ -7,21 +7,20 @@ import (
 	"example.com/gstate/jepsen-like/swarm"
 )
 
-// Shrinker makes runs that fail smaller.
+// Shrinker shrinks failed runs.
 type Shrinker struct {
-	// Again makes a run.
+	// Again performs a run.
 	Again func(ctx context.Context, run swarm.Run) (Attempt, error)
-	// Tries is how often a smaller run is made before it is believed that it
-	// passes. One is enough for runs that repeat themselves.
+	// Tries is how often a smaller run must pass before it counts as passing. Deterministic runs
+	// need one try.
 	Tries int
-	// Most is how many runs are made in all.
+	// Most limits the total number of runs.
 	Most int
 }
 
-// Shrink leaves out of a failed run, one after the other, what is not needed to
-// fail in the same way, until nothing is left or Most is used up. It returns the
-// smallest run that has failed. The error is that of ctx, or of a run that could
-// not be made: what was found until then is returned with it.
+// Shrink repeatedly removes parts of a failed run while it fails in the same way, until nothing can
+// be removed or Most runs are spent. It returns the smallest failed run, even with an error, which
+// comes from ctx or from a run that could not be started.
 func (s Shrinker) Shrink(ctx context.Context, failed Attempt) (Attempt, error) {
 	for made := 0; ; {
 		next, err := s.smaller(ctx, failed, &made)
@@ -32,7 +31,7 @@ func (s Shrinker) Shrink(ctx context.Context, failed Attempt) (Attempt, error) {
 	}
 }
 
-// smaller returns the first of the smaller runs that fails, nil if none does.
+// smaller returns the first smaller run that fails, or nil.
 func (s Shrinker) smaller(ctx context.Context, failed Attempt, made *int) (*Attempt, error) {
 	for _, run := range failed.Run.Smaller() {
 		for range s.Tries {
@@ -51,8 +50,7 @@ func (s Shrinker) smaller(ctx context.Context, failed Attempt, made *int) (*Atte
 	return nil, nil
 }
 
-// alike reports whether two runs have failed in the same way: they have broken
-// one rule both.
+// alike reports whether two runs failed with the same outcome and a common rule.
 func alike(a, b swarm.Result) bool {
 	return a.Outcome == b.Outcome && a.Failed() &&
 		slices.ContainsFunc(a.Rules, func(rule string) bool { return slices.Contains(b.Rules, rule) })

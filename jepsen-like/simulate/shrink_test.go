@@ -10,18 +10,18 @@ import (
 	"example.com/gstate/jepsen-like/swarm"
 )
 
-// large is a run with much that can be left out.
+// large is a run with much to remove.
 var large = swarm.Run{
 	Seed: 7, Kind: swarm.Service, Virtual: 10 * time.Minute, Nodes: 5, Clients: 20,
 	Workloads: []string{"inserts", "registers", "six-steps"}, Nemeses: []string{"kill", "pause", "cut", "slow"},
 }
 
-// failing returns an attempt that has broken the rule.
+// failing returns an attempt that violated the rule.
 func failing(run swarm.Run, rule string) Attempt {
 	return Attempt{Result: swarm.Result{Run: run, Outcome: swarm.Violation, Rules: []string{rule}}}
 }
 
-// shrinker makes runs that fail when the condition holds, and else pass.
+// shrinker returns a shrinker whose runs fail if the condition holds.
 func shrinker(fails func(swarm.Run) bool) Shrinker {
 	return Shrinker{Tries: 1, Most: 1000, Again: func(_ context.Context, run swarm.Run) (Attempt, error) {
 		if fails(run) {
@@ -31,7 +31,7 @@ func shrinker(fails func(swarm.Run) bool) Shrinker {
 	}}
 }
 
-func TestShrinkingLeavesOutWhatIsNotNeeded(t *testing.T) {
+func TestShrinkRemovesUnneededParts(t *testing.T) {
 	s := shrinker(func(run swarm.Run) bool {
 		return run.Virtual >= 40*time.Second && slices.Contains(run.Nemeses, "kill") && slices.Contains(run.Nemeses, "cut") &&
 			slices.Contains(run.Workloads, "registers") && run.Clients >= 5
@@ -43,11 +43,11 @@ func TestShrinkingLeavesOutWhatIsNotNeeded(t *testing.T) {
 	run := got.Run
 	if run.Virtual < 40*time.Second || run.Virtual > 60*time.Second || run.Nodes != 3 || run.Clients < 5 || run.Clients > 10 ||
 		!slices.Equal(run.Nemeses, []string{"kill", "cut"}) || !slices.Equal(run.Workloads, []string{"registers"}) {
-		t.Errorf("it comes down to %v", run.Command())
+		t.Errorf("shrunk to %v", run.Command())
 	}
 }
 
-func TestShrinkingKeepsTheFailure(t *testing.T) {
+func TestShrinkKeepsFailure(t *testing.T) {
 	other := func(_ context.Context, run swarm.Run) (Attempt, error) { return failing(run, "agreement"), nil }
 	crash := func(_ context.Context, run swarm.Run) (Attempt, error) {
 		return Attempt{Result: swarm.Result{Run: run, Outcome: swarm.Crash, Rules: []string{"items"}}}, nil
@@ -59,13 +59,13 @@ func TestShrinkingKeepsTheFailure(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			got, err := Shrinker{Again: again, Tries: 1, Most: 100}.Shrink(t.Context(), failing(large, "items"))
 			if err != nil || got.Run.Virtual != large.Virtual || len(got.Run.Nemeses) != len(large.Nemeses) {
-				t.Errorf("it comes down to %v, %v", got.Run.Command(), err)
+				t.Errorf("shrunk to %v, %v", got.Run.Command(), err)
 			}
 		})
 	}
 }
 
-func TestShrinkingTriesAgainWhatMayNotRepeat(t *testing.T) {
+func TestShrinkRetriesNondeterministicRuns(t *testing.T) {
 	made := 0
 	s := shrinker(func(swarm.Run) bool {
 		made++
@@ -74,11 +74,11 @@ func TestShrinkingTriesAgainWhatMayNotRepeat(t *testing.T) {
 	s.Tries = 3
 	got, err := s.Shrink(t.Context(), failing(large, "items"))
 	if err != nil || len(got.Run.Smaller()) > 0 {
-		t.Errorf("it comes down to %v, %v", got.Run.Command(), err)
+		t.Errorf("shrunk to %v, %v", got.Run.Command(), err)
 	}
 }
 
-func TestShrinkingEndsAfterSoManyRuns(t *testing.T) {
+func TestShrinkStopsAtRunLimit(t *testing.T) {
 	made := 0
 	s := shrinker(func(swarm.Run) bool { made++; return true })
 	s.Most = 4
@@ -87,7 +87,7 @@ func TestShrinkingEndsAfterSoManyRuns(t *testing.T) {
 	}
 }
 
-func TestShrinkingKeepsWhatItHasWhenItIsInterrupted(t *testing.T) {
+func TestInterruptedShrinkKeepsProgress(t *testing.T) {
 	stopped := errors.New("stopped")
 	made := 0
 	s := Shrinker{Tries: 1, Most: 100, Again: func(_ context.Context, run swarm.Run) (Attempt, error) {
@@ -98,6 +98,6 @@ func TestShrinkingKeepsWhatItHasWhenItIsInterrupted(t *testing.T) {
 	}}
 	got, err := s.Shrink(t.Context(), failing(large, "items"))
 	if !errors.Is(err, stopped) || got.Run.Virtual >= large.Virtual {
-		t.Errorf("it comes down to %v, %v", got.Run.Command(), err)
+		t.Errorf("shrunk to %v, %v", got.Run.Command(), err)
 	}
 }

@@ -39,4 +39,16 @@ var guarantees = map[string]string{
 		"A gap is reported, and the last event matches the final state.",
 	"witness": "The change feeds of all nodes form one history. Replayed on a model, it contains each " +
 		"acknowledged write once and no rejected write, and explains every read, rejection and backup.",
+
+	// Kinds of simulated runs that call the Go API. The other kinds share a name with a rule above.
+	"bookings":  "A transaction that decides by a listing or a query sees no phantoms.",
+	"counter":   "Each increment is applied exactly once, and a reported outcome stays true.",
+	"history":   "Reads of earlier revisions and resumed watches match a replay of the Raft log.",
+	"registers": "The history of each register is linearizable.",
+
+	// Raft's invariants.
+	"committed-entries":   "A committed entry never changes.",
+	"election-safety":     "A term has at most one leader.",
+	"leader-completeness": "A leader has every entry that was committed in its term or earlier.",
+	"log-matching":        "Logs that share an entry's index and term are identical up to that entry.",
 }

@@ -7,14 +7,13 @@ import (
 	"time"
 )
 
-// endTimeout is how long a node waits for its requests when it is asked to end,
-// as the command does.
+// endTimeout is how long a graceful shutdown waits for requests, as in cmd/node.
 const endTimeout = 8 * time.Second
 
 // CanEnd returns nil.
 func (f *fleet) CanEnd() error { return nil }
 
-// End asks a node to end, and waits until it has.
+// End shuts a node down gracefully and waits for it.
 func (f *fleet) End(id string) error {
 	f.endJoining(id)
 	server, node := f.release(id)
@@ -28,17 +27,17 @@ func (f *fleet) End(id string) error {
 	var draining sync.WaitGroup
 	draining.Go(func() {
 		if server.Shutdown(ctx) != nil {
-			_ = server.Close() // what has not ended is broken off
+			_ = server.Close() // abort the remaining requests
 		}
 	})
-	// The node's end is what ends the streams that the server waits for.
+	// The node's shutdown ends the streams that the server waits for.
 	err := node.Shutdown(ctx)
 	draining.Wait()
 	return errors.Join(resumed, err)
 }
 
-// Succeed starts a node as soon as its predecessor has ended. Two on one folder
-// are a matter of real processes.
+// Succeed restarts a node as soon as it has shut down. Only real processes can overlap on one
+// directory.
 func (f *fleet) Succeed(id string) error {
 	if err := f.End(id); err != nil {
 		return err
@@ -46,8 +45,7 @@ func (f *fleet) Succeed(id string) error {
 	return f.Start(id)
 }
 
-// Open starts a node, and says whether it has opened its folder. What was damaged
-// there is its own from then on.
+// Open starts a node and reports whether it opened. Any damage to its files then stays.
 func (f *fleet) Open(id string) (opened bool, err error) {
 	err = f.Start(id)
 	if opened = f.node(id) != nil; opened {

@@ -12,23 +12,23 @@ import (
 	"example.com/gstate/jepsen-like/overlay"
 )
 
-// ownTestLimit is how long a test of the library may take. They are in virtual
-// time and take a second; with its bug one of them goes round in circles.
+// ownTestLimit limits a library test. They use virtual time and take about 1 s, but one loops
+// forever with its bug.
 const ownTestLimit = time.Minute
 
-// OwnTestFails runs the test of the library that is named for the bug, with the
-// bug, and reports whether it fails as it must. dir is for what that leaves
-// behind. The working directory must be inside of the module.
+// OwnTestFails runs the library test that the patch names, with the patch applied, and reports
+// whether it fails. dir receives the build's files. The working directory must be inside the
+// module.
 func (p Patch) OwnTestFails(ctx context.Context, dir string) (bool, error) {
-	folder, name, _ := strings.Cut(p.Test, ".")
+	pkg, name, _ := strings.Cut(p.Test, ".")
 	changed, err := overlay.Make(ctx, dir, p.Set)
 	if err != nil {
 		return false, err
 	}
 	binary := filepath.Join(dir, "own.test")
-	output, err := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-overlay", changed, "-o", binary, module+folder).CombinedOutput()
+	output, err := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-overlay", changed, "-o", binary, module+pkg).CombinedOutput()
 	if err != nil {
-		return false, fmt.Errorf("building the tests of %s: %w\n%s", folder, err, output)
+		return false, fmt.Errorf("building the tests of %s: %w\n%s", pkg, err, output)
 	}
 	limited, cancel := context.WithTimeout(ctx, ownTestLimit)
 	defer cancel()

@@ -8,7 +8,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// gap is a report by a node that it cannot get a part of the history.
+// gap is a node's report that it cannot get a part of the history.
 type gap struct {
 	of     string
 	waited time.Duration
@@ -24,24 +24,24 @@ func (w *world) gapSince(asked time.Duration, of string) gap {
 	return gap{of, waited, !w.recovered && waited >= 3*w.run.Heartbeat}
 }
 
-// judge compares the streams and the reads of the past with a replay of the log.
-func (p *past) judge() (findings []string, done int) {
+// check compares the streams and the reads of the past with a replay of the log.
+func (p *past) check() (findings []string, done int) {
 	moments, err := p.entries.replay()
 	if err != nil {
-		return []string{fmt.Sprintf("the entries cannot be replayed: %v", err)}, 0
+		return []string{fmt.Sprintf("cannot replay the Raft log: %v", err)}, 0
 	}
-	findings, done = p.judgeStreams(moments)
+	findings, done = p.checkStreams(moments)
 	gaps := slices.Clone(p.gaps)
 	for _, s := range p.streams {
 		gaps = append(gaps, s.gaps...)
 	}
 	for _, read := range p.trees {
-		if problem := read.judge(moments[read.revision].tree); problem != "" {
+		if problem := read.check(moments[read.revision].tree); problem != "" {
 			findings = append(findings, fmt.Sprintf("revision %d, read on %s: %s", read.revision, read.on, problem))
 		}
 	}
 	for _, l := range p.listings {
-		problem, more := l.judge(moments)
+		problem, more := l.check(moments)
 		if problem != "" {
 			findings = append(findings, fmt.Sprintf("the history of %v before revision %d on %s: %s", l.path, l.before, l.on, problem))
 		}
@@ -51,32 +51,32 @@ func (p *past) judge() (findings []string, done int) {
 	}
 	for _, g := range gaps {
 		if !g.excused {
-			findings = append(findings, fmt.Sprintf("%s reports a gap after %v, but a member has the changes", g.of, g.waited))
+			findings = append(findings, fmt.Sprintf("%s reported a gap after %v, although a member retains the changes", g.of, g.waited))
 		}
 	}
 	return findings, done + len(p.trees) + len(p.listings)
 }
 
-func (read pastTree) judge(want *tree.Tree) string {
+func (read pastTree) check(want *tree.Tree) string {
 	if read.tree.Revision() != read.revision {
 		return fmt.Sprintf("the tree has revision %d", read.tree.Revision())
 	}
 	if read.query < 0 {
 		if read.tree.Digest() != want.Digest() {
-			return "the tree has other items or metadata than the log gives"
+			return "the tree's items or metadata differ from a replay of the log"
 		}
 		return ""
 	}
 	query := watchedQueries[read.query]
 	got, exists := query.Eval(read.tree)
 	if value, wanted := query.Eval(want); !(outcome{value: value, exists: wanted}).equal(got, exists) {
-		return fmt.Sprintf("%v gives %v, want %v", query, got, value)
+		return fmt.Sprintf("%v returns %v, want %v", query, got, value)
 	}
 	return ""
 }
 
-// judge says what is wrong with the listed changes, and whether there are older ones.
-func (l listing) judge(moments []moment) (problem string, more bool) {
+// check describes any error in the listed changes, and reports whether there are older ones.
+func (l listing) check(moments []moment) (problem string, more bool) {
 	rest := l.changes
 	for revision := l.before - 1; revision > 0; revision-- {
 		before, _ := moments[revision-1].tree.Get(l.path)
@@ -94,7 +94,7 @@ func (l listing) judge(moments []moment) (problem string, more bool) {
 		rest = rest[1:]
 	}
 	if len(rest) > 0 {
-		return fmt.Sprintf("revision %d has not changed the item", rest[0].Revision), false
+		return fmt.Sprintf("revision %d did not change the item", rest[0].Revision), false
 	}
 	return "", false
 }

@@ -10,10 +10,9 @@ import (
 	"example.com/gstate/tree"
 )
 
-// plantedBug is a bug that a simulation can be told to have.
+// plantedBug is a bug that the flag -plant can inject.
 type plantedBug struct {
-	// inside plants it for clients within the process, and service for those that
-	// speak HTTP.
+	// inside injects it for clients of the Go API, and service for HTTP clients.
 	inside  bug
 	service func(*cluster.Node) web.Node
 }
@@ -21,26 +20,25 @@ type plantedBug struct {
 var plantedBugs = map[string]plantedBug{
 	"":                  {none, func(n *cluster.Node) web.Node { return n }},
 	"stale-reads":       {readStale, func(n *cluster.Node) web.Node { return staleNode{n} }},
-	"ignored-conflicts": {forgetConditions, func(n *cluster.Node) web.Node { return boldNode{n} }},
-	// Clients within the process have the clock of all.
+	"ignored-conflicts": {forgetConditions, func(n *cluster.Node) web.Node { return unconditionalNode{n} }},
+	// Clients of the Go API have no skewed clock.
 	"remembered-reads": {none, func(n *cluster.Node) web.Node { return &rememberingNode{Node: n} }},
 }
 
-// staleNode is staleReader for the handler.
+// staleNode is like staleReader, for the HTTP handler.
 type staleNode struct{ *cluster.Node }
 
 func (n staleNode) Read(context.Context) (*tree.Tree, error) { return n.Tree(), nil }
 
-// boldNode makes writes without their conditions.
-type boldNode struct{ *cluster.Node }
+// unconditionalNode drops the conditions of writes.
+type unconditionalNode struct{ *cluster.Node }
 
-func (n boldNode) Decide(ctx context.Context, transaction cluster.Transaction) (cluster.Result, error) {
+func (n unconditionalNode) Decide(ctx context.Context, transaction cluster.Transaction) (cluster.Result, error) {
 	transaction.If = nil
 	return n.Node.Decide(ctx, transaction)
 }
 
-// rememberingNode has the last tree that it has read count for as long as, by its
-// wall clock, no time has passed since.
+// rememberingNode caches the last tree that it read until its wall clock has advanced.
 type rememberingNode struct {
 	*cluster.Node
 	mu   sync.Mutex

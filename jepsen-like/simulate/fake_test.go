@@ -14,20 +14,19 @@ import (
 	"example.com/gstate/jepsen-like/swarm"
 )
 
-// guestVariable makes this test program behave as one that makes runs: its value
-// says how the run goes.
-const guestVariable = "GSTATE_SIMULATE_GUEST"
+// behaviorVariable makes this test binary act as a simulation. Its value selects the behavior.
+const behaviorVariable = "GSTATE_SIMULATE_GUEST"
 
 func TestMain(m *testing.M) {
-	if play, ok := guests[os.Getenv(guestVariable)]; ok {
+	if play, ok := behaviors[os.Getenv(behaviorVariable)]; ok {
 		play(argument("-result"))
 		return
 	}
 	os.Exit(m.Run())
 }
 
-// guests are the ways in which a run can go.
-var guests = map[string]func(result string){
+// behaviors are the behaviors of the fake simulation.
+var behaviors = map[string]func(result string){
 	"pass": func(result string) { finish(result, swarm.Pass) },
 	"fail": func(result string) {
 		if err := errors.Join(os.Mkdir(argument("-record"), 0o700), os.WriteFile(argument("-record")+"/report.html", nil, 0o600)); err != nil {
@@ -38,7 +37,7 @@ var guests = map[string]func(result string){
 	"void": func(result string) { finish(result, swarm.Void) },
 	"hang": func(result string) {
 		finish(result, swarm.Begun)
-		_, _ = io.Copy(io.Discard, os.Stdin) // ends with whoever has started this
+		_, _ = io.Copy(io.Discard, os.Stdin) // exits with the parent
 	},
 	"panic": func(result string) {
 		finish(result, swarm.Begun)
@@ -83,10 +82,10 @@ func argument(name string) string {
 	return os.Args[at+1]
 }
 
-// program returns one whose runs go as the guest of this name.
-func program(t *testing.T, guest string) Program {
+// program returns a program with the named behavior.
+func program(t *testing.T, behavior string) Program {
 	return Program{
 		Path: os.Args[0], Dir: t.TempDir(), Limit: time.Minute, runs: new(atomic.Int64),
-		Environment: []string{guestVariable + "=" + guest},
+		Environment: []string{behaviorVariable + "=" + behavior},
 	}
 }

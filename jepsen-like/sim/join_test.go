@@ -10,24 +10,24 @@ import (
 	outside "example.com/gstate/jepsen-like/client"
 )
 
-// joinPatience is how long the start of a node that joins is waited for. After that it
-// goes on by itself: the cluster may have no leader.
-const joinPatience = time.Second
+// joinWait is how long Start waits for a joining node. After that the start continues in the
+// background, because the cluster may have no leader.
+const joinWait = time.Second
 
-// joining is the start of a node. ended is closed when that has.
+// joining is the start of a joining node. ended is closed when it has finished.
 type joining struct {
 	giveUp context.CancelFunc
 	ended  chan struct{}
 }
 
-// admit starts a node that joins. It returns when that is done, but waits no longer than
-// joinPatience for it: then the start goes on until it has ended, or Kill.
+// admit starts a joining node and waits for at most joinWait. The start continues until it finishes
+// or the node is killed.
 func (f *fleet) admit(id string) error {
 	ctx, giveUp := context.WithCancel(f.t.Context())
 	start := &joining{giveUp, make(chan struct{})}
-	f.fate.Lock()
-	f.fate.members.joining[id] = start
-	f.fate.Unlock()
+	f.state.Lock()
+	f.state.members.joining[id] = start
+	f.state.Unlock()
 	f.serving.Go(func() {
 		defer close(start.ended)
 		defer giveUp()
@@ -37,12 +37,12 @@ func (f *fleet) admit(id string) error {
 	})
 	select {
 	case <-start.ended:
-	case <-time.After(joinPatience):
+	case <-time.After(joinWait):
 	}
 	return nil
 }
 
-// isJoining reports whether the start of a node still goes on.
+// isJoining reports whether a node's start is still in progress.
 func (f *fleet) isJoining(id string) bool {
 	start := f.joining(id)
 	if start == nil {
@@ -56,7 +56,7 @@ func (f *fleet) isJoining(id string) bool {
 	}
 }
 
-// endJoining ends the start of a node, if it still goes on.
+// endJoining cancels a node's start if it is still in progress.
 func (f *fleet) endJoining(id string) {
 	if start := f.joining(id); start != nil {
 		start.giveUp()
@@ -65,14 +65,13 @@ func (f *fleet) endJoining(id string) {
 }
 
 func (f *fleet) joining(id string) *joining {
-	f.fate.Lock()
-	defer f.fate.Unlock()
-	return f.fate.members.joining[id]
+	f.state.Lock()
+	defer f.state.Unlock()
+	return f.state.members.joining[id]
 }
 
-// TestANodeThatJoinsWaitsForALeader: also where it takes the place of a voter, and it can be
-// killed meanwhile.
-func TestANodeThatJoinsWaitsForALeader(t *testing.T) {
+// This also holds if the node replaces a voter, and it can be killed meanwhile.
+func TestJoiningNodeWaitsForLeader(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet, clients *http.Client) {
 		operator := f.operator(clients.Transport)
 		for _, step := range []error{
