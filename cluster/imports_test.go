@@ -36,7 +36,7 @@ var allowed = map[string][]string{
 	"jepsen-like/network": {"golang.org/x/sys/unix"},
 	// An independent linearizability checker.
 	"jepsen-like/checker": {"github.com/anishathalye/porcupine"},
-
+	// The checker of Raft's invariants observes Raft's log and stores.
 	"jepsen-like/internal/raftcheck": {"github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"},
 	// Injected bugs are patch files.
 	"jepsen-like/mutants":      {"github.com/bluekeyes/go-gitdiff/gitdiff"},

@@ -38,7 +38,7 @@ func buildClockProcess(t *testing.T) (binary string) {
 	changed := newOverlay(t, overlay.Clocks(), overlay.Set{
 		Name:  "printclocks",
 		Files: []overlay.File{{Package: program, Name: "printclocks.go", Content: string(source)}},
-		Edits: []overlay.Edit{{Package: program, File: "main.go", Anchor: "func main() {\n", New: "func main() {\n	printClocks()\n"}},
+		Edits: []overlay.Edit{{Package: program, File: "main.go", Anchor: "func main() {", New: "func main() { printClocks();"}},
 	})
 	binary = filepath.Join(dir, "printclocks")
 	if err := changed.Go(t.Context(), "build", "-o", binary, program); err != nil {

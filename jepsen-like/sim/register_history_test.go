@@ -49,7 +49,7 @@ func TestRegisterChecker(t *testing.T) {
 		"nothing to remove":                {ops(op(1, 2, remove, missing, 0), op(3, 4, insert(1), applied, 0)), porcupine.Ok},
 		"removed twice": {
 			ops(op(1, 2, insert(1), applied, 0), op(3, 4, remove, applied, 0), op(5, 6, remove, applied, 0)), porcupine.Illegal},
-		"inserted twice":             {ops(op(1, 2, insert(1), applied, 0), op(3, 4, insert(2), applied, 0)), porcupine.Illegal},
+		"inserted twice":              {ops(op(1, 2, insert(1), applied, 0), op(3, 4, insert(2), applied, 0)), porcupine.Illegal},
 		"an insert rejected too late": {ops(op(1, 2, insert(1), exists, 0)), porcupine.Illegal},
 	} {
 		t.Run(name, func(t *testing.T) {
