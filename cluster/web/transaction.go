@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"net/http"
 
-	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/web/api"
 )
 
