@@ -15,8 +15,10 @@ type Session struct {
 	done func()
 	// Live marks a watch that has caught up once. Up to liveBytes it never waits for memory.
 	Live bool
-	// reserved is the sum of the session's reservations.
+	// reserved is the sum of the session's reservations. queued reports that a part of it was
+	// reserved in turn, so that the job may be the overdrawn one.
 	reserved int64
+	queued   bool
 	// stall is the time for which one call of the consumer may hold up other jobs, and consuming is
 	// the time that all calls have taken since the session last gave way.
 	stall, consuming time.Duration
@@ -49,7 +51,7 @@ func (s *Session) End() { s.done() }
 // await calls a consumer. Nothing can interrupt one, or free what it was given. If it is slow, the
 // session therefore stays charged, but lets the next job exceed the capacity.
 func (s *Session) await(consume func()) {
-	if s.reserved == 0 || s.Live && s.reserved <= liveBytes {
+	if s.queued = s.queued && s.reserved > 0; !s.queued {
 		consume()
 		return
 	}
@@ -89,8 +91,11 @@ func (r *Reservation) Grow(ctx context.Context, total int64) error {
 	s, more := r.session, total+min(total/2, maxSlack)-r.bytes
 	if s.Live && s.reserved+more <= liveBytes {
 		s.job.Charge(account.History, more)
-	} else if err := s.job.Reserve(ctx, account.History, more); err != nil {
-		return err
+	} else {
+		if err := s.job.Reserve(ctx, account.History, more); err != nil {
+			return err
+		}
+		s.queued = true
 	}
 	r.bytes, s.reserved = r.bytes+more, s.reserved+more
 	return nil
