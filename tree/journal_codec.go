@@ -1,6 +1,7 @@
 package tree
 
 import (
+	"slices"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -21,18 +22,25 @@ type EncodedWrite []byte
 // proportional to the items that w wrote and removed. It gives up, and complete is
 // false, if these would make the result longer than about limit bytes.
 func AppendWrite(dst []byte, w Write, limit int) (result []byte, complete bool) {
-	size := int64(len(dst))
+	size, items := int64(len(dst)), int64(0)
 	for _, old := range w.undo.old {
 		size += int64(old.totals().bytes) + int64(old.size())*encodedItemBytes
+		items += int64(old.size())
 	}
 	if size > int64(limit) {
 		return dst, false
 	}
+	begin := len(dst)
 	dst = appendString(AppendPath(dst, w.Path), w.undo.steps)
 	start := len(dst) + lengthBytes
 	dst = append(dst, 0, 0, 0, 0, byte(w.form), byte(w.existingDepth))
 	dst = AppendValue(binary.AppendUvarint(dst, uint64(w.from)), w.Value)
 	binary.BigEndian.PutUint32(dst[start-lengthBytes:], uint32(len(dst)-start))
+	// Growing a large buffer in append's small steps would leave five times its size in holes that
+	// the next step cannot use. Each item also has a revision, of up to 8 bytes.
+	if needs := size + int64(len(dst)-begin) + 8*items; needs > int64(cap(dst)) {
+		dst = slices.Grow(dst, int(min(max(needs, 2*int64(cap(dst))), int64(max(limit, len(dst)))))-len(dst))
+	}
 	e := encoder{buf: dst}
 	for _, old := range w.undo.old {
 		e.record(old)

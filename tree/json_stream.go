@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// WriteTo writes the JSON of [Value.MarshalJSON] to w in pieces, so memory use depends
-// on the largest leaf and not on the size of v. It stops at the first error from w.
+// WriteTo writes the JSON of [Value.MarshalJSON] to w in pieces, so memory use does not
+// depend on the size of v. It stops at the first error from w.
 func (v Value) WriteTo(w io.Writer) (int64, error) {
 	return stream(w, func(out *jsonWriter) { out.value(v) })
 }

@@ -58,7 +58,7 @@ func (w *jsonWriter) value(v Value) {
 	case Float:
 		w.float(v.Float())
 	case String:
-		w.buf = appendQuoted(w.buf, v.Str())
+		w.quoted(v.Str())
 	case Bytes:
 		w.bytes(v.rawBytes())
 	case Link:
@@ -88,13 +88,36 @@ func (w *jsonWriter) float(f float64) {
 	}
 }
 
+// pieceBytes is how much of a long leaf is encoded between two flushes. It is a multiple of 3, so
+// that base64 needs no padding.
+const pieceBytes = 1536
+
+// quoted appends s as appendQuoted does.
+func (w *jsonWriter) quoted(s string) {
+	w.buf = append(w.buf, '"')
+	for len(s) > pieceBytes && w.spill() {
+		// A piece must not end within a character.
+		n := pieceBytes
+		for end := min(len(s), n+utf8.UTFMax-1); n < end && !utf8.RuneStart(s[n]); {
+			n++
+		}
+		w.buf, s = appendEscaped(w.buf, s[:n]), s[n:]
+	}
+	if w.failed == nil {
+		w.buf = append(appendEscaped(w.buf, s), '"')
+	}
+}
+
 // bytes appends the special form of bytes.
 func (w *jsonWriter) bytes(content string) {
 	if !w.plain {
 		w.buf = append(w.buf, `{"_":"`+bytesForm+`","`+bytesContent+`":`...)
 	}
 	w.buf = append(w.buf, '"')
-	w.buf = base64.StdEncoding.AppendEncode(w.buf, []byte(content))
+	for len(content) > 0 && w.spill() {
+		n := min(len(content), pieceBytes)
+		w.buf, content = base64.StdEncoding.AppendEncode(w.buf, []byte(content[:n])), content[n:]
+	}
 	w.buf = append(w.buf, '"')
 	if !w.plain {
 		w.buf = append(w.buf, '}')
@@ -104,11 +127,12 @@ func (w *jsonWriter) bytes(content string) {
 // link appends the special form of a link.
 func (w *jsonWriter) link(p Path) {
 	if w.plain {
-		w.buf = appendQuoted(w.buf, p.String())
+		w.quoted(p.String())
 		return
 	}
 	w.buf = append(w.buf, `{"_":"`+linkForm+`","`+linkContent+`":`...)
-	w.buf = append(appendQuoted(w.buf, p.String()), '}')
+	w.quoted(p.String())
+	w.buf = append(w.buf, '}')
 }
 
 func (w *jsonWriter) array(elements []Value) {
@@ -141,8 +165,12 @@ func (w *jsonWriter) object(members []member) {
 // appendQuoted appends s as a canonical JSON string, escaping only quotes, backslashes and ASCII
 // control characters. Invalid UTF-8 becomes U+FFFD.
 func appendQuoted(dst []byte, s string) []byte {
+	return append(appendEscaped(append(dst, '"'), s), '"')
+}
+
+// appendEscaped is appendQuoted without the quotes.
+func appendEscaped(dst []byte, s string) []byte {
 	const hex = "0123456789abcdef"
-	dst = append(dst, '"')
 	for _, r := range s {
 		switch {
 		case r == '"' || r == '\\':
@@ -153,5 +181,5 @@ func appendQuoted(dst []byte, s string) []byte {
 			dst = utf8.AppendRune(dst, r)
 		}
 	}
-	return append(dst, '"')
+	return dst
 }

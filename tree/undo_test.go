@@ -258,3 +258,19 @@ func FuzzEncodedWrite(f *testing.F) {
 		}
 	})
 }
+
+func TestEncodingALargeRemovalAllocatesOnce(t *testing.T) {
+	edit := New().Edit()
+	if err := edit.Set(Path{"list"}, ArrayValue(make([]Value, 50_000)...)); err != nil {
+		t.Fatal(err)
+	}
+	edit = edit.Tree().Edit()
+	edit.KeepJournal()
+	if err := edit.Remove(Path{"list"}); err != nil {
+		t.Fatal(err)
+	}
+	edit.Tree()
+	if allocations := testing.AllocsPerRun(1, func() { AppendWrite(make([]byte, 0, 100), edit.Journal()[0], 1<<30) }); allocations > 4 {
+		t.Errorf("%v allocations", allocations)
+	}
+}

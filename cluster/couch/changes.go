@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/web"
 )
 
@@ -171,7 +172,7 @@ func (c *call) parseFeedFilter(a *feedOptions) error {
 		err = decode([]byte(c.query.Get("doc_ids")), &body.IDs)
 	}
 	a.ids = make(map[string]bool)
-	bytes := 0
+	bytes := int(c.memory.Held(account.Watches))
 	for _, id := range body.IDs {
 		a.ids[id], bytes = true, bytes+len(id)+idBytes
 	}

@@ -137,6 +137,9 @@ func (c *call) writeError(err error) {
 
 // serve handles a request. If it returns an error, no response has been sent.
 func (h *handler) serve(c *call) error {
+	if err := c.memory.AdmitHeader(c.r); err != nil {
+		return err
+	}
 	resource, err := h.locate(c)
 	if err != nil {
 		return err

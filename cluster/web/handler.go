@@ -238,6 +238,9 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	c.memory, c.r = h.gate.Begin(w, r)
 	defer c.memory.End()
+	if err := c.memory.AdmitHeader(r); err != nil {
+		return err
+	}
 	if c.head || r.Method == http.MethodGet {
 		c.memory.Repeatable()
 	}

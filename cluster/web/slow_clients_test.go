@@ -1,6 +1,7 @@
 package web_test
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"io"
@@ -119,6 +120,26 @@ func TestStalledUploadsDoNotStarveOtherRequests(t *testing.T) {
 					}
 				}
 			})
+		})
+	}
+}
+
+func TestWatchesWithLongHeadersAreCharged(t *testing.T) {
+	for _, target := range []string{"/v1/watch?path=a", "/db/_changes?feed=continuous"} {
+		smallServer(t, func(t *testing.T, _ *cluster.Node, dial func() net.Conn) {
+			statuses := map[int]int{}
+			for range 10 {
+				conn := dial()
+				fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: server\r\n%s\r\n", target, strings.Repeat("A: b\r\n", 4000))
+				response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+				if err != nil {
+					t.Fatal(err)
+				}
+				statuses[response.StatusCode]++
+			}
+			if statuses[http.StatusOK] != 4 || statuses[http.StatusTooManyRequests] != 6 {
+				t.Errorf("%s: the responses by status are %v", target, statuses)
+			}
 		})
 	}
 }

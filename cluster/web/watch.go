@@ -17,7 +17,8 @@ var errWatches = errors.New("busy: too many watches are open")
 // watch streams the results of the query in the URL.
 func (h *handler) watch(ctx context.Context, c *call) error {
 	// The stream holds the parsed query until it ends.
-	if err := c.memory.Retain(parsedMemory(c.options.query) + parsedMemory([]byte(c.text))); err != nil {
+	parsed := parsedMemory(c.options.query) + parsedMemory([]byte(c.text))
+	if err := c.memory.Retain(c.memory.Held(account.Watches) + parsed); err != nil {
 		return err
 	}
 	query, err := c.watched()

@@ -4,6 +4,7 @@ package intake
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"net/http"
 	"time"
@@ -70,6 +71,22 @@ func (g *Gate) Begin(w http.ResponseWriter, r *http.Request) (*Request, *http.Re
 	q.Job = account.JobOf(ctx)
 	ctx, q.cancel = context.WithCancelCause(ctx)
 	return q, r.WithContext(ctx)
+}
+
+// AdmitHeader charges the header of r, which is parsed already and lasts as long as the request. It
+// does not block, and fails with [cluster.ErrBusy] if the header is long and the node has no room.
+func (q *Request) AdmitHeader(r *http.Request) error {
+	const fieldBytes = 128
+	bytes := 3 * len(r.RequestURI) // also decoded and parsed
+	for name, values := range r.Header {
+		for _, value := range values {
+			bytes += fieldBytes + len(name) + len(value)
+		}
+	}
+	if bytes > account.SmallJob && q.Retain(int64(bytes)) != nil {
+		return fmt.Errorf("%w: this node has no memory free for a URL and header this long; retry later", cluster.ErrBusy)
+	}
+	return nil
 }
 
 // End releases all memory of the request.

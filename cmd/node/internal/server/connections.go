@@ -29,7 +29,8 @@ const (
 // A connection is either waiting for its client, to send a request or more of a
 // request body, or busy. At the limit, a new connection displaces the one that has
 // waited longest. An eighth of the connections is never allowed to become busy, so
-// there always is one to displace: further requests get status 429 instead.
+// there always is one to displace: further requests get status 429 instead. Reads, which
+// can wait for long, leave another eighth to writes, so that locks can be renewed and released.
 type connectionLimiter struct {
 	limit int
 	mu    struct {
@@ -38,6 +39,8 @@ type connectionLimiter struct {
 		open map[net.Conn]bool
 		// waiting holds the time at which each waiting connection last made progress.
 		waiting map[net.Conn]time.Time
+		// streams counts the HTTP/2 requests in progress. Each takes as much memory as a busy connection.
+		streams int
 	}
 }
 
@@ -59,10 +62,15 @@ func limitConnections(server *http.Server, limit int) *connectionLimiter {
 
 func (l *connectionLimiter) serve(next http.Handler, w http.ResponseWriter, r *http.Request) {
 	conn := r.Context().Value(connectionKey{}).(net.Conn)
-	if l.saturated() && r.URL.Path != "/healthz" && r.URL.Path != "/readyz" {
+	expectHeader(conn, false)
+	if l.saturated(r.Method == http.MethodGet) && r.URL.Path != "/healthz" && r.URL.Path != "/readyz" {
 		w.Header().Set("Connection", "close")
 		web.RejectBusy(w, "the node is serving too many requests")
 		return
+	}
+	if r.ProtoMajor == 2 {
+		l.addStreams(1)
+		defer l.addStreams(-1)
 	}
 	// A request with a body is waiting until the handler has read all of it. If the
 	// handler does not, the server reads the rest afterwards.
@@ -88,10 +96,17 @@ func (b *trackedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (l *connectionLimiter) saturated() bool {
+func (l *connectionLimiter) saturated(forReads bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.saturatedLocked()
+	busy := max(len(l.mu.open)-len(l.mu.waiting), l.mu.streams)
+	return busy >= l.limit-l.limit/8 || forReads && busy >= l.limit-l.limit/4
+}
+
+func (l *connectionLimiter) addStreams(n int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.mu.streams += n
 }
 
 func (l *connectionLimiter) saturatedLocked() bool {
@@ -111,6 +126,9 @@ func (l *connectionLimiter) setWaiting(c net.Conn, waiting bool) {
 }
 
 func (l *connectionLimiter) stateChanged(c net.Conn, state http.ConnState) {
+	if state == http.StateIdle {
+		expectHeader(c, true)
+	}
 	displaced := l.record(c, state)
 	if encrypted, ok := displaced.(*tls.Conn); ok {
 		displaced = encrypted.NetConn() // closing TLS sends an alert, which can block

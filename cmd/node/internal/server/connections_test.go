@@ -6,7 +6,10 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -81,6 +84,13 @@ func probeBeside(t *testing.T, sent string, other int) {
 	time.Sleep(time.Millisecond)
 	get("/healthz", 200)
 	get("/", other)
+	if strings.HasPrefix(sent, "GET") {
+		if response, err := client.Post("http://server/", "", nil); err != nil || response.StatusCode != http.StatusOK {
+			t.Errorf("a write beside the reads: %v, %v", response, err)
+		} else {
+			response.Body.Close()
+		}
+	}
 	close(release)
 	time.Sleep(time.Second)
 	_ = server.Close()
@@ -140,4 +150,27 @@ func TestWatchOutlastsBodyTimeout(t *testing.T) {
 	if !bytes.HasSuffix(answer, []byte("event")) {
 		t.Errorf("%q, %v", answer, err)
 	}
+}
+
+func TestHTTP2RequestsCountLikeConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		release := make(chan struct{})
+		server := &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-release })}
+		limitConnections(server, 16)
+		conn, _ := net.Pipe()
+		var rejected atomic.Int32
+		for range 20 {
+			go func() {
+				r, w := httptest.NewRequestWithContext(server.ConnContext(t.Context(), conn), "GET", "/", nil), httptest.NewRecorder()
+				r.ProtoMajor = 2
+				if server.Handler.ServeHTTP(w, r); w.Code == http.StatusTooManyRequests {
+					rejected.Add(1)
+				}
+			}()
+			synctest.Wait()
+		}
+		if close(release); rejected.Load() != 8 {
+			t.Errorf("%d of 20 requests were rejected, want 8", rejected.Load())
+		}
+	})
 }

@@ -407,7 +407,7 @@ func closePorts(ports []*port) {
 // accept serves connections until the server is shut down.
 func (p *port) accept() error {
 	if p.server.TLSConfig != nil {
-		return p.server.ServeTLS(p, "", "") // TLSConfig has the certificate
+		return p.server.ServeTLS(limitHeaders(p), "", "") // TLSConfig has the certificate
 	}
-	return p.server.Serve(p)
+	return p.server.Serve(limitHeaders(p))
 }
