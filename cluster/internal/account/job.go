@@ -122,7 +122,7 @@ func (j *Job) Retain(total int64) error {
 	more := total - j.held[Watches]
 	if more > 0 && total > SmallJob && a.mu.used[Watches]+more > a.watchShare() {
 		a.mu.rejected++
-		return fmt.Errorf("%w: the watch needs %d bytes of memory, and this node's watches use %d of %d; retry later, use another node or watch less",
+		return fmt.Errorf("%w: the watch needs %d bytes of memory, and this node's watches use %d of %d; use another node, or watch less",
 			errs.ErrBusy, total, a.mu.used[Watches], a.watchShare())
 	}
 	a.add(j, Watches, more)

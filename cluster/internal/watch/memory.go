@@ -137,9 +137,9 @@ func (r *Registry) whileRunning(ctx context.Context) (context.Context, context.C
 func (r *Registry) endShed() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for key, o := range r.mu.orders {
+	for _, o := range r.mu.orders {
 		if o.err = o.takeShed(); o.err != nil {
-			delete(r.mu.orders, key)
+			r.dropOrder(o)
 		}
 	}
 	for _, q := range r.mu.queries {
@@ -156,7 +156,7 @@ func (r *Registry) endShed() {
 // takeShed returns the cause with which the account has shed h since the last call, unless h has
 // become exempt meanwhile.
 func (h *holding) takeShed() error {
-	if cause := h.shed.Swap(nil); cause != nil && h.sheddable {
+	if cause := h.shed.Swap(nil); cause != nil && h.sheddable && h.owned == 0 {
 		return *cause
 	}
 	return nil

@@ -275,3 +275,24 @@ func BenchmarkPages(b *testing.B) {
 		})
 	}
 }
+
+// TestListsThatNoLongerFitAreFreedAtOnce keeps the subscribers, as slow consumers do.
+func TestListsThatNoLongerFitAreFreedAtOnce(t *testing.T) {
+	h := newFixtureWithin(t, 3<<20)
+	h.addUsers(0, 100)
+	var pages []*Subscriber
+	for i := range 10 {
+		pages = append(pages, h.subscribe(h.query(`users[order f%d, score limit 20]`, i), Options{}))
+	}
+	h.addUsers(100, 15_000)
+	before := heapBytes()
+	h.registry.Advance()
+	if grown := heapBytes() - before; grown > 3<<20 {
+		t.Errorf("the heap has grown by %d bytes, and the account has %d", grown, h.used())
+	}
+	for _, s := range pages {
+		if err := h.ended(s); !errors.Is(err, errs.ErrBusy) {
+			t.Errorf("a page has the error %v", err)
+		}
+	}
+}

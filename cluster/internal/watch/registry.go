@@ -3,6 +3,7 @@
 package watch
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -248,7 +249,8 @@ func (r *Registry) advance(q *watchedQuery, old, new *tree.Tree) error {
 			return o.err
 		}
 	}
-	if err := checkGrowth(&q.holding, q.query, old, new); err != nil {
+	// A pass over large changes can take seconds, and must not grow what the account has shed meanwhile.
+	if err := cmp.Or(q.takeShed(), checkGrowth(&q.holding, q.query, old, new)); err != nil {
 		return err
 	}
 	before := q.last.Load()
@@ -273,17 +275,17 @@ func (r *Registry) advance(q *watchedQuery, old, new *tree.Tree) error {
 
 // advanceOrder updates o once in each pass, and sets its error if it no longer fits.
 func (r *Registry) advanceOrder(o *sharedOrder, old, new *tree.Tree) {
-	if o.pass == r.mu.pass {
+	if o.pass == r.mu.pass || o.err != nil && o.owned == 0 {
 		return
 	}
 	o.pass = r.mu.pass
-	err := checkGrowth(&o.holding, o.Query(), old, new)
+	err := cmp.Or(o.takeShed(), checkGrowth(&o.holding, o.Query(), old, new))
 	if err == nil {
 		o.Update(new)
 		err = r.chargeOrder(o, o.owned > 0)
 	}
-	if o.err = err; err != nil && r.mu.orders[o.key] == o {
-		delete(r.mu.orders, o.key) // its queries end in this pass
+	if o.err = err; err != nil {
+		r.dropOrder(o) // its queries end in this pass
 	}
 }
 

@@ -254,12 +254,20 @@ func (r *Registry) useOrder(ctx context.Context, fresh *tree.Order, role Role) (
 // releaseOrders removes one user from each order.
 func (r *Registry) releaseOrders(orders []*sharedOrder) {
 	for _, o := range orders {
-		if o.users--; o.users > 0 {
-			continue
+		if o.users--; o.users == 0 {
+			o.job.End()
+			r.dropOrder(o)
 		}
-		if o.job.End(); r.mu.orders[o.key] == o {
-			delete(r.mu.orders, o.key)
-		}
+	}
+}
+
+// noItems empties an order.
+var noItems = tree.New()
+
+// dropOrder unregisters o and frees its list, which the queries of slow consumers would keep alive.
+func (r *Registry) dropOrder(o *sharedOrder) {
+	if o.Update(noItems); r.mu.orders[o.key] == o {
+		delete(r.mu.orders, o.key)
 	}
 }
 

@@ -62,7 +62,11 @@ and writes that do not increase usage, are always allowed.`,
 				return "", err
 			}
 			status, err := nodes.Status(ctx)
-			return strings.TrimSuffix(quotaTable(quotas)+"\n"+memoryText(status.Memory), "\n"), err
+			memory := memoryText(status.Memory)
+			if isSmallMirror(status) {
+				memory = smallMirrorText(status)
+			}
+			return strings.TrimSuffix(quotaTable(quotas)+"\n"+memory, "\n"), err
 		})
 	}
 	return cmd

@@ -59,9 +59,8 @@ func printNotes(out io.Writer, reports []report) error {
 			notes.WriteString(note + "\n")
 		}
 		work.WriteString(workText(s))
-		if m := s.Memory; s.Role == mirrorRole && m.LimitedBy == s.ID {
-			fmt.Fprintf(&notes, "%s has less memory than the members: the state uses %s, and the mirror stops following at %s\n",
-				s.ID, term.ByteSize(m.State), term.ByteSize(2*m.Limit))
+		if m := s.Memory; isSmallMirror(s) {
+			notes.WriteString(smallMirrorText(s))
 		} else if m.Limit > 0 && (fullest.Limit == 0 || cluster.Memory(m).Share() > cluster.Memory(fullest).Share()) {
 			fullest = m
 		}
@@ -72,6 +71,14 @@ func printNotes(out io.Writer, reports []report) error {
 	notes.WriteString(oldestText(reports) + memoryText(fullest) + work.String())
 	_, err := io.WriteString(out, notes.String())
 	return err
+}
+
+// isSmallMirror reports whether a status has the limit of a mirror with less memory than the members.
+func isSmallMirror(s api.Status) bool { return s.Role == mirrorRole && s.Memory.LimitedBy == s.ID }
+
+func smallMirrorText(s api.Status) string {
+	return fmt.Sprintf("%s has less memory than the members: its state uses %s; it stops following at %s, and resumes at %s\n",
+		term.EscapeUnprintable(s.ID), term.ByteSize(s.Memory.State), term.ByteSize(2*s.Memory.Limit), term.ByteSize(s.Memory.Limit))
 }
 
 // workText returns a line with a node's memory beside the state by kind, or "" if it uses none.

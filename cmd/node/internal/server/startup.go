@@ -29,7 +29,7 @@ type startupHandler struct {
 func newStartupHandler(couch, mirror bool) *startupHandler {
 	detail := "not ready: the node is starting; it is reading its data directory or waiting to join the cluster"
 	if mirror {
-		detail = "not ready: the mirror is starting; it is looking for a ready member at its --join addresses, or loading the state from one"
+		detail = "not ready: the mirror is starting; it is looking for a ready member at its --join addresses, or loading the state from one; its log says if the state is too large for it"
 	}
 	return &startupHandler{couch: couch, detail: detail, opened: make(chan struct{})}
 }
