@@ -74,6 +74,8 @@ func (n *Node) Restore(ctx context.Context, b Backup, progress func(arrived, tot
 	if err != nil {
 		return 0, &Error{Operation: "restore", Err: err}
 	}
+	// b must not be used after it is staged, so that its memory is free while the restore is applied.
+	origin := backupOrigin{b.Cluster, b.Time, b.Tree.Revision()}
 	parts, err := n.stage(ctx, b, func(arrived int64) {
 		if progress != nil {
 			progress(arrived, total)
@@ -82,7 +84,7 @@ func (n *Node) Restore(ctx context.Context, b Backup, progress func(arrived, tot
 	if err != nil {
 		return 0, &Error{Operation: "restore", Err: err}
 	}
-	kind, body, err := n.restoreCommand(b, parts, command.Conditions)
+	kind, body, err := n.restoreCommand(origin, parts, command.Conditions)
 	if err != nil {
 		return 0, &Error{Operation: "restore", Err: err}
 	}
@@ -109,10 +111,17 @@ func (n *Node) checkFits(b Backup) error {
 		needs, m.LimitedBy, &QuotaError{What: fsm.QuotaMemory, Would: uint64(needs), Limit: uint64(m.Limit)})
 }
 
+// backupOrigin says where and when a backup was taken.
+type backupOrigin struct {
+	cluster  string
+	time     time.Time
+	revision uint64
+}
+
 // restoreCommand returns the command that applies the staged backup b. A new cluster
 // goes from level 0 to the highest level in one step, so only a cluster with members
 // of an earlier release gets KindRestore.
-func (n *Node) restoreCommand(b Backup, parts fsm.Parts, conditions []fsm.Condition) (fsm.Kind, []byte, error) {
+func (n *Node) restoreCommand(b backupOrigin, parts fsm.Parts, conditions []fsm.Condition) (fsm.Kind, []byte, error) {
 	state := n.applied.State()
 	if state.Level < fsm.KindRestoreAt.Level() {
 		body, err := fsm.EncodeRestore(parts, conditions)
@@ -120,8 +129,8 @@ func (n *Node) restoreCommand(b Backup, parts fsm.Parts, conditions []fsm.Condit
 	}
 	// A cluster that replaces a lost one usually has the same name and ID, but its nodes
 	// were started after the backup was taken.
-	own := b.Cluster == n.cfg.Cluster && b.Time.After(n.opened) && b.Tree.Revision() <= state.Tree.Revision()
-	point := fsm.RestorePoint{Floor: revisionFloor(time.Now(), b.Time, b.Tree.Revision()), Foreign: !own}
+	own := b.cluster == n.cfg.Cluster && b.time.After(n.opened) && b.revision <= state.Tree.Revision()
+	point := fsm.RestorePoint{Floor: revisionFloor(time.Now(), b.time, b.revision), Foreign: !own}
 	body, err := fsm.EncodeRestoreAt(parts, point, conditions)
 	return fsm.KindRestoreAt, body, err
 }

@@ -1,6 +1,7 @@
 package tree
 
 import (
+	"slices"
 	"encoding/base64"
 	"fmt"
 	"strconv"
@@ -139,6 +140,10 @@ func (j *jsonReader) array(depth int) (Value, error) {
 	var elements []Value
 	err := j.list(']', func() error {
 		v, err := j.value(depth + 1)
+		if len(elements) == cap(elements) {
+			// append's smaller steps would leave five times the size of a long array in holes of the heap.
+			elements = slices.Grow(elements, len(elements))
+		}
 		elements = append(elements, v)
 		return err
 	})

@@ -59,7 +59,7 @@ func (s *selection) of(e *evaluation, r *record) iter.Seq[*record] {
 	return func(yield func(*record) bool) {
 		items, sorted := s.source(e, r)
 		if !sorted {
-			for _, c := range s.sorted(e, items) {
+			for _, c := range s.sorted(e, items, s.expected(e, r)) {
 				if !yield(c.record) {
 					return
 				}
@@ -120,8 +120,8 @@ const sortBatch = 256
 
 // sorted returns the window of the selected items, in order. With a limit it keeps
 // only the candidates that can still reach the window.
-func (s *selection) sorted(e *evaluation, items iter.Seq2[Path, *record]) []ranked {
-	var list []ranked
+func (s *selection) sorted(e *evaluation, items iter.Seq2[Path, *record], expected int) []ranked {
+	list := make([]ranked, 0, expected)
 	sort := func() (from, to int) {
 		slices.SortFunc(list, func(a, b ranked) int {
 			if !e.running() {
@@ -149,6 +149,17 @@ func (s *selection) sorted(e *evaluation, items iter.Seq2[Path, *record]) []rank
 	}
 	from, to := sort()
 	return list[from:to]
+}
+
+// expected returns how many candidates sorted will hold for r, or 0 if that is not known. A long list
+// that append grows in small steps leaves five times its size in holes of the heap.
+func (s *selection) expected(e *evaluation, r *record) int {
+	const most = 1 << 16 // the work limit may stop the query long before the end
+	if s.where != nil || s.match != nil || s.after != nil || !e.running() {
+		return 0
+	}
+	_, to := s.window(r.children.length)
+	return min(r.children.length, to+max(to, sortBatch), most)
 }
 
 // source returns the candidates of s, and reports whether they are already in result order.

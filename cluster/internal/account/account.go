@@ -90,6 +90,8 @@ type Account struct {
 		queue []*waiter
 		// overdrawn is the job that may exceed the capacity, or nil.
 		overdrawn *Job
+		// restoring reports that a restore is imminent. It needs the memory that an overdraft would take.
+		restoring bool
 		// rejected and shed count jobs.
 		rejected, shed uint64
 	}
@@ -169,7 +171,7 @@ func (a *Account) admit(j *Job, bytes int64) bool {
 		return true
 	case a.mu.used.Total()+bytes <= a.mu.capacity:
 		return true
-	case a.mu.overdrawn == nil:
+	case a.mu.overdrawn == nil && !a.mu.restoring:
 		a.mu.overdrawn = j
 		return true
 	}

@@ -84,7 +84,7 @@ func (m *monitor) check(state fsm.State) (again bool) {
 	m.mu.Lock()
 	// Some work must always be possible, or a node could not even be backed up or drained.
 	m.mu.capacity = max(capacity, m.fullCapacity/8)
-	m.mu.used[OldTrees] = 0
+	m.mu.restoring, m.mu.used[OldTrees] = restoring, 0
 	for t, cost := range costs {
 		m.mu.used[OldTrees] += cost
 		costs[t] = cost / int64(kept[t])
@@ -168,7 +168,7 @@ func (a *Account) shedJobs(treeCosts map[*tree.Tree]int64) (shed int) {
 			excess -= c.bytes
 		case j.shed != nil && starving && !waiting[j] && j.reserved() > SmallJob && time.Since(j.reservedAt) >= maxTurn:
 			end(c)
-		case j == a.mu.overdrawn:
+		case j == a.mu.overdrawn && !a.mu.restoring:
 			excess -= j.reserved()
 		case j.shed != nil && c.bytes > SmallJob:
 			candidates = append(candidates, c)

@@ -169,3 +169,18 @@ func TestOldTreesMatchTheMeasuredHeap(t *testing.T) {
 		runtime.KeepAlive(current)
 	}
 }
+
+func TestStagedRestoreTakesThePlaceOfTheOverdraft(t *testing.T) {
+	monitored(t, 3*mib, 2*mib, func(t *testing.T, a *Account, log *appliedtest.Log) {
+		overdrawn := sheddable(mustReserve(t, a.Begin(), 4*mib))
+		log.Entry(fsm.EncodeRaise(fsm.KnownLevel))
+		log.Stage(make([]byte, 100<<10))
+		if time.Sleep(time.Second); overdrawn.Err() == nil {
+			t.Errorf("the overdrawn job was not shed: %+v", a.Stats())
+		}
+		began := time.Now()
+		if mustReserve(t, a.Begin(), 4*mib); time.Since(began) < maxTurn/2 || time.Since(began) > maxTurn {
+			t.Errorf("beside a restore that was abandoned, a large job waited %v", time.Since(began))
+		}
+	})
+}

@@ -71,3 +71,14 @@ func (l *Log) Command(operations ...fsm.Operation) []byte {
 	header := fsm.Header{Session: l.session, Sequence: l.sequence, Floor: l.sequence}
 	return fsm.AppendCommand(nil, fsm.KindApply, header, body)
 }
+
+// Stage applies an entry with the first part of a backup.
+func (l *Log) Stage(part []byte) {
+	l.tb.Helper()
+	body, err := fsm.EncodePart(fsm.Part{Restore: 1, Bytes: part})
+	if err != nil {
+		l.tb.Fatal(err)
+	}
+	l.sequence++
+	l.Entry(fsm.AppendCommand(nil, fsm.KindStage, fsm.Header{Session: l.session, Sequence: l.sequence, Floor: l.sequence}, body))
+}
