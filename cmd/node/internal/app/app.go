@@ -122,6 +122,9 @@ func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 // Main runs the program and exits. A shutdown signal cancels the command's context, so that a node
 // or the demo stops gracefully.
 func Main() {
+	if len(os.Args) > 1 && os.Args[1] == "run" { // the children of other commands would inherit the limit
+		proc.ShrinkThreadStacks()
+	}
 	ctx, release := signal.NotifyContext(context.Background(), proc.ShutdownSignals(signal.Ignored)...)
 	// Restore the default action after the first signal, so that a second one exits immediately.
 	context.AfterFunc(ctx, release)
