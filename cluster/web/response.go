@@ -41,6 +41,9 @@ func send(w http.ResponseWriter, status int, mediaType string, body any) error {
 // bufferBytes is the most that a streamed response or event holds in memory.
 const bufferBytes = 32 << 10
 
+// streamingBytes covers that buffer and the encoder's, which last as long as the client takes.
+const streamingBytes = 2 * bufferBytes
+
 // respondStreamed sends body as one line of JSON with status 200. A long body is produced
 // twice, first to find its Content-Length. Nothing has been sent if there is an error.
 func respondStreamed(ctx context.Context, w http.ResponseWriter, body content) error {
@@ -57,8 +60,7 @@ func respondStreamed(ctx context.Context, w http.ResponseWriter, body content) e
 		_, _ = w.Write(size.kept)
 		return nil
 	}
-	// This buffer, and that of the value's encoder, last as long as the client takes.
-	if err := account.JobOf(ctx).Reserve(ctx, account.Queries, 2*bufferBytes); err != nil {
+	if err := account.JobOf(ctx).Reserve(ctx, account.Queries, streamingBytes); err != nil {
 		return err
 	}
 	writeHeader(w, http.StatusOK, jsonType, size.length)

@@ -143,3 +143,19 @@ func TestWatchesWithLongHeadersAreCharged(t *testing.T) {
 		})
 	}
 }
+
+func TestBuffersOfStalledReadersAreCharged(t *testing.T) {
+	for _, target := range []string{"/v1/state/a", "/v1/watch?path=a"} {
+		smallServer(t, func(t *testing.T, node *cluster.Node, dial func() net.Conn) {
+			if _, err := node.Set(t.Context(), tree.Path{"a"}, strings.Repeat("x", 1<<20)); err != nil {
+				t.Fatal(err)
+			}
+			for range 10 {
+				fmt.Fprintf(dial(), "GET %s HTTP/1.1\r\nHost: server\r\n\r\n", target)
+			}
+			if time.Sleep(time.Second); node.WorkMemory().Queries < 10*64<<10 {
+				t.Errorf("%s: %+v", target, node.WorkMemory())
+			}
+		})
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web/api"
 )
@@ -128,6 +129,13 @@ func (s *stream) comment() error {
 func (s *stream) send(ctx context.Context, frame content) error {
 	small := measure{ctx: ctx, limit: bufferBytes, keep: bufferBytes}
 	err := frame.writeTo(&small)
+	if errors.Is(err, errTooLong) {
+		job := account.JobOf(ctx)
+		if err := job.Reserve(ctx, account.Queries, streamingBytes); err != nil {
+			return err
+		}
+		defer job.Release(account.Queries, streamingBytes)
+	}
 	s.turn <- struct{}{}
 	defer s.endTurn()
 	switch {
