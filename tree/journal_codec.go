@@ -1,10 +1,10 @@
 package tree
 
 import (
-	"slices"
 	"encoding/binary"
 	"fmt"
 	"math"
+	"slices"
 )
 
 // EncodedWrite is a [Write] as [AppendWrite] encodes it. It includes what the write

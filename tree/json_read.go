@@ -1,9 +1,9 @@
 package tree
 
 import (
-	"slices"
 	"encoding/base64"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf16"

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/web/api"
 )
 
