@@ -98,7 +98,7 @@ func TestStalledUploadsDoNotStarveOtherRequests(t *testing.T) {
 					}
 					go fmt.Fprintf(dial(), "%s?timeout=1m HTTP/1.1\r\nHost: server\r\nContent-Length: %d\r\n\r\n%s", request, 3<<20, start)
 				}
-				time.Sleep(time.Second)
+				time.Sleep(3 * time.Second)
 				if work := node.WorkMemory(); work.Bodies+work.Snapshots <= work.Limit {
 					t.Fatalf("the uploads hold %+v", work)
 				}

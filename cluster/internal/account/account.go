@@ -90,6 +90,8 @@ type Account struct {
 		queue []*waiter
 		// overdrawn is the job that may exceed the capacity, or nil.
 		overdrawn *Job
+		// releasedAt is when a job last released more than SmallJob.
+		releasedAt time.Time
 		// restoring reports that a restore is imminent. It needs the memory that an overdraft would take.
 		restoring bool
 		// rejected and shed count jobs.
@@ -171,25 +173,35 @@ func (a *Account) admit(j *Job, bytes int64) bool {
 		return true
 	case a.mu.used.Total()+bytes <= a.mu.capacity:
 		return true
-	case a.mu.overdrawn == nil && !a.mu.restoring:
+	case a.mu.overdrawn == nil && !a.mu.restoring && a.waitingIsFutile(j):
 		a.mu.overdrawn = j
 		return true
 	}
 	return false
 }
 
+// waitingIsFutile reports whether j would gain little by waiting for other jobs to end: those that
+// are running hold little, or no large job has finished for a while. An overdraft on top of a full
+// account would otherwise be the rule under load, and not the exception.
+func (a *Account) waitingIsFutile(j *Job) bool {
+	running := a.mu.used.Total() - a.mu.used[Watches] - a.mu.used[OldTrees] - j.reserved()
+	for _, w := range a.mu.queue {
+		if w.job != j {
+			running -= w.job.reserved()
+		}
+	}
+	return running <= a.mu.capacity/4 ||
+		len(a.mu.queue) > 0 && time.Since(a.mu.queue[0].since) >= maxWait && time.Since(a.mu.releasedAt) >= maxWait
+}
+
 // serveQueue grants the waiting reservations in order, until one does not fit.
 func (a *Account) serveQueue() {
-	served := 0
-	for _, w := range a.mu.queue {
-		if !a.admit(w.job, w.bytes) {
-			break
-		}
+	for len(a.mu.queue) > 0 && a.admit(a.mu.queue[0].job, a.mu.queue[0].bytes) {
+		w := a.mu.queue[0]
+		a.mu.queue[0], a.mu.queue = nil, a.mu.queue[1:]
 		a.add(w.job, w.kind, w.bytes)
 		close(w.granted)
-		served++
 	}
-	a.mu.queue = slices.Delete(a.mu.queue, 0, served)
 }
 
 // add changes what j holds by bytes, which may be negative.
@@ -201,9 +213,16 @@ func (a *Account) add(j *Job, kind Kind, bytes int64) {
 	j.held[kind] += bytes
 	a.mu.used[kind] += bytes
 	if bytes < 0 {
+		a.noteRelease(kind, -bytes)
 		a.released()
 	} else if j.reserved() > SmallJob {
 		j.reservedAt = time.Now()
+	}
+}
+
+func (a *Account) noteRelease(kind Kind, bytes int64) {
+	if kind != Watches && bytes > SmallJob {
+		a.mu.releasedAt = time.Now()
 	}
 }
 

@@ -83,10 +83,20 @@ func TestWaitingJobsAreServedByAgeAndSmallOnesAtOnce(t *testing.T) {
 	})
 }
 
+func TestJobWaitsForRunningOnesInsteadOfOverdrawing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, began := New(4*mib, nil), time.Now()
+		time.AfterFunc(time.Second, mustReserve(t, a.Begin(), 3*mib).End)
+		if mustReserve(t, a.Begin(), 5*mib); time.Since(began) != time.Second || a.Stats().Used.Total() != 5*mib {
+			t.Errorf("after %v: %+v", time.Since(began), a.Stats())
+		}
+	})
+}
+
 func TestCancelledWaitIsBusyAndLetsTheNextJobPass(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := New(4*mib, nil)
-		first := mustReserve(t, a.Begin(), 3*mib)
+		first := mustReserve(t, a.Begin(), 2*mib)
 		mustReserve(t, a.Begin(), 2*mib)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()

@@ -200,6 +200,7 @@ func (j *Job) End() {
 	}
 	for kind, bytes := range j.held {
 		a.mu.used[kind] -= bytes
+		a.noteRelease(Kind(kind), bytes)
 	}
 	if j.element != nil {
 		a.mu.jobs.Remove(j.element)

@@ -184,3 +184,13 @@ func TestStagedRestoreTakesThePlaceOfTheOverdraft(t *testing.T) {
 		}
 	})
 }
+
+func TestJobOverdrawsIfTheOthersNeverEnd(t *testing.T) {
+	monitored(t, 4*mib, mib, func(t *testing.T, a *Account, _ *appliedtest.Log) {
+		mustReserve(t, a.Begin(), 3*mib)
+		began := time.Now()
+		if mustReserve(t, a.Begin(), 2*mib); time.Since(began) > maxWait+2*checkInterval {
+			t.Errorf("the job waited %v", time.Since(began))
+		}
+	})
+}
