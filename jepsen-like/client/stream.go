@@ -65,7 +65,7 @@ type Stream struct {
 }
 
 // ErrForgotten means that a watch that must skip no change cannot resume, because the node no
-// longer has the changes after its revision. The watch can start afresh.
+// longer has the changes after its revision. The watch can start from scratch.
 var ErrForgotten = errors.New("the node no longer has the changes to resume from")
 
 // errIdle is the cause with which an idle stream ends.

@@ -95,7 +95,7 @@ func (f *feeds) readFrom(ctx context.Context, one *feedReader, node string) (rec
 		return false
 	}
 	defer stream.Close()
-	// A stream that has seen only the empty tree also starts afresh.
+	// A stream that has seen only the empty tree also starts from scratch.
 	fresh := one.seen == 0
 	for one.seen < f.target.Load() {
 		event, err := stream.Next()

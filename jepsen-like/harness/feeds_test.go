@@ -21,7 +21,7 @@ func (s *streams) RoundTrip(request *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(text)), Request: request}, nil
 }
 
-// Resuming from revision 0 is the same as starting afresh, so the next node's first event is a
+// Resuming from revision 0 is the same as starting from scratch, so the next node's first event is a
 // whole tree and not a change.
 func TestFeedRestartsAfterEmptyTree(t *testing.T) {
 	received := streams{

@@ -70,7 +70,7 @@ type stream struct {
 	query    int
 	delivery delivery
 	received []received
-	// lost is set if the stream must start afresh.
+	// lost is set if the stream must start from scratch.
 	lost bool
 	// gaps has the resets, and the watches that ended with ErrSlow.
 	gaps []gap

@@ -16,7 +16,7 @@ import (
 
 // Nodes is what a Follower reads from.
 type Nodes interface {
-	// Watch opens a watch on a node that resumes after the revision since, or starts afresh if it
+	// Watch opens a watch on a node that resumes after the revision since, or starts from scratch if it
 	// is 0.
 	Watch(ctx context.Context, node string, parameters url.Values, since uint64) (*client.Stream, error)
 	// Query returns the current result of a watch's query on a node.

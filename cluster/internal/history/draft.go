@@ -23,7 +23,7 @@ type Draft struct {
 	origin *past
 	// recent has the next changes, if Rewind has found them in memory.
 	recent []applied.Segment
-	// estimate bounds the memory of edit and given beyond base. It counts every write anew, so it is
+	// estimate bounds the memory of edit and given beyond base. It counts every write separately, so it is
 	// replaced by a measurement whenever it has grown by a quarter since the last one, measured.
 	estimate, measured int64
 	memory, page       Reservation
