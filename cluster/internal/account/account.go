@@ -9,7 +9,8 @@
 //   - Work that cannot wait, such as a committed restore, calls [Job.Record].
 //
 // Invariant: the reservations exceed the capacity by at most what one job, the overdrawn one, has
-// reserved, and by [SmallJob] for each other job. Without the overdrawn job, half-served jobs could wait for each other forever, and a job
+// reserved, by [SmallJob] for each other job, and by the bodies' share. Without the
+// overdrawn job, half-served jobs could wait for each other forever, and a job
 // larger than the capacity could never run.
 //
 // Recorded work, and old trees that readers keep alive, can also push the total above the
@@ -136,9 +137,14 @@ func (a *Account) Stats() Stats {
 // watchShare is the most that watches may retain. The rest is always left to requests.
 func (a *Account) watchShare() int64 { return a.mu.capacity / 3 * 2 }
 
+// bodyShare is what request bodies may hold without waiting, so that ordinary writes do not queue
+// behind a storm of expensive reads.
+func (a *Account) bodyShare() int64 { return a.fullCapacity / 8 }
+
 func (a *Account) reserve(ctx context.Context, j *Job, kind Kind, bytes int64) error {
 	a.mu.Lock()
-	if j.reserved()+bytes <= SmallJob || (len(a.mu.queue) == 0 || a.mu.overdrawn == j) && a.admit(j, bytes) {
+	exempt := j.reserved()+bytes <= SmallJob || kind == Bodies && a.mu.used[Bodies]+bytes <= a.bodyShare()
+	if exempt || (len(a.mu.queue) == 0 || a.mu.overdrawn == j) && a.admit(j, bytes) {
 		a.add(j, kind, bytes)
 		a.mu.Unlock()
 		return nil

@@ -135,3 +135,16 @@ func TestEndedJobHoldsNothing(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 }
+
+func TestBodiesHaveAShareThatReadersCannotTake(t *testing.T) {
+	a := New(8*mib, nil)
+	mustReserve(t, a.Begin(), 9*mib)
+	expired, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := a.Begin().Reserve(expired, Bodies, mib); err != nil {
+		t.Errorf("within the share: %v", err)
+	}
+	if err := a.Begin().Reserve(expired, Bodies, mib); !errors.Is(err, errs.ErrBusy) {
+		t.Errorf("beyond the share: %v", err)
+	}
+}

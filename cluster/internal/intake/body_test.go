@@ -60,7 +60,7 @@ func TestConcurrentBodiesStayWithinTheCapacityAndAllFinish(t *testing.T) {
 				if got, err := body.ReadBody(t.Context(), strings.NewReader(text), int64(len(text))); err != nil || string(got) != text {
 					t.Errorf("read %d bytes, error %v", len(got), err)
 				}
-				if s := gate.fallback.Stats(); s.Used.Total() > s.Capacity+body.body+40*account.SmallJob {
+				if s := gate.fallback.Stats(); s.Used.Total() > s.Capacity*9/8+body.body+40*account.SmallJob {
 					t.Errorf("%d bytes are reserved, the capacity is %d", s.Used.Total(), s.Capacity)
 				}
 				time.Sleep(time.Second)
