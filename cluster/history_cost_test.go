@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -65,6 +66,13 @@ func (f *pastFixture) leaveMemory() {
 	f.Advance(2 * time.Second) // the node verifies its files
 }
 
+// pauseCollector stops automatic garbage collections until the test ends. Readers share their work
+// through weak pointers, so what they allocate would otherwise depend on when a collection runs.
+func pauseCollector(t *testing.T) {
+	percent := debug.SetGCPercent(-1)
+	t.Cleanup(func() { debug.SetGCPercent(percent) })
+}
+
 // allocatedBy returns the bytes that the process allocates during work.
 func allocatedBy(work func()) int64 {
 	var before, after runtime.MemStats
@@ -110,6 +118,9 @@ func TestReconnectStormIsServedInTurn(t *testing.T) {
 			{"every change", true, true, all, 0},
 		} {
 			t.Run(where+"/"+s.name, func(t *testing.T) {
+				if s.treesAllocated > 0 {
+					pauseCollector(t)
+				}
 				withPast(t, users, func(f *pastFixture) {
 					revisions := 10
 					if s.spread {
@@ -207,6 +218,7 @@ func TestResumeFromMemoryReservesItsChanges(t *testing.T) {
 
 // TestOldLeafCostsLittleAfterItsParentWasReloaded reads and lists one item among many that were removed.
 func TestOldLeafCostsLittleAfterItsParentWasReloaded(t *testing.T) {
+	pauseCollector(t)
 	withPast(t, tier.Pick(60_000, 300_000), func(f *pastFixture) {
 		old := f.setUsers(0, 10)
 		f.apply(cluster.Remove(usersPath))
@@ -221,7 +233,7 @@ func TestOldLeafCostsLittleAfterItsParentWasReloaded(t *testing.T) {
 				most int64
 			}{
 				{fmt.Sprint("/v1/state/users/u7?rev=", old), `"value":0`, oneTree},
-				{"/v1/history?path=users.u7", `{"path":"users.u7","old":0}`, oneTree * 3 / 2},
+				{"/v1/history?path=users.u7", `{"path":"users.u7","old":0}`, 3 * oneTree}, // without sharing, 8 times
 			} {
 				free := node.OccupyAccount(2 * oneTree)
 				var clients sync.WaitGroup
