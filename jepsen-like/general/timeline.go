@@ -71,17 +71,22 @@ func (t *timeline) write(writes []Write) error {
 		if !w.Reply.succeeded() {
 			continue
 		}
-		var outcome oracle.Outcome
+		var matching []oracle.Outcome
 		var err error
-		for _, outcome = range w.outcomes(t.state, max(w.Reply.revision(), t.known+1)) {
+		for _, outcome := range w.outcomes(t.state, max(w.Reply.revision(), t.known+1)) {
 			if err = checkSuccess(w, outcome, t.known); err == nil {
-				break
+				matching = append(matching, outcome)
 			}
 		}
-		if err != nil {
+		switch {
+		case len(matching) == 0:
 			return err
+		case len(matching) > 1 && !t.sameEffect(matching[0], matching[1]):
+			// The response does not show by the rules of which feature level the write was applied.
+			t.indeterminate += len(writes)
+			return nil
 		}
-		t.advance(outcome, w.Reply.revision())
+		t.advance(matching[0], w.Reply.revision())
 		states = append(states, t.state)
 	}
 	for _, w := range writes {
@@ -103,6 +108,15 @@ func (t *timeline) write(writes []Write) error {
 		}
 	}
 	return nil
+}
+
+// sameEffect reports whether two outcomes leave the episode with the same value and revision.
+func (t *timeline) sameEffect(a, b oracle.Outcome) bool {
+	x, y := a.State.Get(t.root), b.State.Get(t.root)
+	if x == nil || y == nil {
+		return x == y
+	}
+	return a.Changed == b.Changed && oracle.Equal(x.Value(), y.Value())
 }
 
 func checkSuccess(w Write, want oracle.Outcome, known uint64) error {
