@@ -19,7 +19,11 @@ type nodeWithBudget int64
 func (n nodeWithBudget) Memory() cluster.Memory { return cluster.Memory{Budget: int64(n)} }
 
 // smallGate returns a gate with 1 MiB.
-func smallGate() *Gate { return &Gate{nodeWithBudget(16 << 20), account.New(1<<20, nil)} }
+func smallGate() *Gate {
+	g := NewGate(nodeWithBudget(16 << 20))
+	g.fallback = account.New(1<<20, nil)
+	return g
+}
 
 func begin(g *Gate) *Request {
 	q, _ := g.Begin(httptest.NewRecorder(), httptest.NewRequest("PUT", "/", nil))

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"sync"
 	"time"
 
 	"example.com/gstate/cluster"
@@ -28,18 +29,19 @@ const fallbackCapacity = 256 << 20
 type Gate struct {
 	node     any
 	fallback *account.Account
+	// maxValues returns the most JSON values that a body may have, which is more than the state can hold.
+	maxValues func() int64
 }
 
 // NewGate returns a gate that uses the methods BeginRequest and Memory of [cluster.Node], if node has
 // them. It does not call node: a handler may be created before it is used, with a node that is still nil.
-func NewGate(node any) *Gate { return &Gate{node, account.New(fallbackCapacity, nil)} }
-
-// maxValues returns the most JSON values that a body may have, which is more than the state can hold.
-func (g *Gate) maxValues() int64 {
-	if node, ok := g.node.(interface{ Memory() cluster.Memory }); ok {
-		return node.Memory().Budget / 4 / tree.EstimateMemory(1, 0)
-	}
-	return math.MaxInt64
+func NewGate(node any) *Gate {
+	return &Gate{node, account.New(fallbackCapacity, nil), sync.OnceValue(func() int64 {
+		if node, ok := node.(interface{ Memory() cluster.Memory }); ok {
+			return node.Memory().Budget / 4 / tree.EstimateMemory(1, 0)
+		}
+		return math.MaxInt64
+	})}
 }
 
 // Request is the memory of one request. It is not safe for concurrent use.
