@@ -47,7 +47,7 @@ func (o *opener) assemble() {
 	checker := &checkpoint.Checker{Applied: o.applied, Members: o.members, Leaders: o.leaders, Peers: o.peers, Propose: o.proposer.Propose, Log: o.log}
 	o.handleRPCs(notices, detector, checker)
 
-	n, notifier := o.Node, o.notifier
+	n, notifier := o.memberPart, o.notifier
 	n.tasks.GoOnRaft(func(context.Context) { n.proposer.Collect() })
 	n.tasks.GoOnRaft(snapshotter.New(snapshotter.Options{
 		SnapshotEntries: cfg.SnapshotEntries, SnapshotBytes: cfg.SnapshotBytes, SnapshotAge: cfg.SnapshotAge, TrailingBytes: cfg.TrailingBytes,
@@ -86,37 +86,39 @@ func (o *opener) assembleWritePath(notices *commitnotice.Receiver) {
 			return limiter.Propose(ctx, commands)
 		},
 	})
-	o.assembleOutbox()
+	o.assembleOutbox(o.disk.Err)
 }
 
 // assembleLimits builds the components that know the memory limit and the feature level.
 func (o *opener) assembleLimits() {
 	cfg := o.cfg
 	o.memory = memory.NewMonitor(memory.Options{
-		Self: cfg.ID, Mirror: cfg.Mirror, Budget: cfg.MemoryBudget, Applied: o.applied, Members: o.members, Leaders: o.leaders, Peers: o.peers, Log: o.log,
+		Self: cfg.ID, Budget: cfg.MemoryBudget, Applied: o.applied, Members: o.members, Leaders: o.leaders, Peers: o.peers, Log: o.log,
 	})
 	o.levels = featurelevel.New(featurelevel.Options{
-		Self: o.memberID(), Known: o.known, Applied: o.applied, Members: o.members, Leaders: o.leaders, Peers: o.peers,
-		Check: o.memory.CheckUpgrade, Propose: o.proposer.Propose, LeaderWait: cfg.LeaderWait, Tasks: o.tasks, Log: o.log,
+		Self: cfg.ID, Known: o.known, Applied: o.applied, Members: o.members, Leaders: o.leaders, Peers: o.peers,
+		Mirrors: func() fsm.Level { return o.mirrors.KnownLevel() }, // the server needs the router, which needs the raiser
+		Check:   o.memory.CheckUpgrade, Propose: o.proposer.Propose, LeaderWait: cfg.LeaderWait, Tasks: o.tasks, Log: o.log,
 	})
 }
 
 // assembleOutbox builds the components that send this node's own commands through the router.
-func (o *opener) assembleOutbox() {
-	cfg := o.cfg
-	o.outbox = outbox.New(outbox.Options{
-		Leaders: o.leaders, Router: o.router, LeaderWait: cfg.LeaderWait, CheckDisk: o.disk.Err, Trace: cfg.tracer(),
+// checkApply returns the reason that the node could not apply them, or nil.
+func (n *Node) assembleOutbox(checkApply func() error) {
+	cfg := n.cfg
+	n.outbox = outbox.New(outbox.Options{
+		Leaders: n.leaders, Router: n.router, LeaderWait: cfg.LeaderWait, CheckDisk: checkApply, Trace: cfg.tracer(),
 		UnknownOutcome: func(id outbox.ID, cause error) error { return &UnknownOutcome{ID: WriteID(id), Err: cause} },
 		MaxBytes:       cfg.memoryShare(32, 2*fsm.MaxCommandBytes, outbox.QueuedBytes),
 	})
-	o.keepalive = keepalive.New(keepalive.Options{
-		Session: o.outbox.Session, Applied: o.applied, Leaders: o.leaders, Router: o.router, ElectionTimeout: cfg.ElectionTimeout, Tasks: o.tasks, Log: o.log,
+	n.keepalive = keepalive.New(keepalive.Options{
+		Session: n.outbox.Session, Applied: n.applied, Leaders: n.leaders, Router: n.router, ElectionTimeout: cfg.ElectionTimeout, Tasks: n.tasks, Log: n.log,
 	})
 }
 
 // assembleHistory builds the reader of the history, and starts the store if the node has one.
 func (o *opener) assembleHistory() {
-	n := o.Node
+	n := o.memberPart
 	n.history = history.NewReader(history.ReaderOptions{Applied: n.applied, Account: n.account, Store: n.recorded, Peers: n.peers, Others: n.historySources})
 	if n.recorded != nil {
 		// Like Raft, these can block on a hung disk, for which Close waits only so long.

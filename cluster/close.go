@@ -41,42 +41,39 @@ func (n *Node) Shutdown(ctx context.Context) error {
 func (n *Node) Close() error {
 	n.outbox.Close(ErrClosed)
 	n.keepalive.TryRevoke()
-	if !n.cfg.Mirror {
-		n.reconfig.StepDown()
-	}
+	n.part.stepDown()
 	_ = n.tasks.Stop() // logs its error
 	return nil
 }
 
-// teardown closes whatever was opened, from the outside in. The network goes first, so that no more
-// entries are committed and a leader steps down. Then Raft shuts down, once its futures have
-// completed, and the stores are closed. Finally it waits for the node's goroutines.
+// teardown rejects new work, and then closes whatever was opened.
 func (n *Node) teardown() error {
-	n.raftLogger.Quiet()
 	n.applied.Close(ErrClosed)
-	if n.outbox != nil {
+	if n.outbox != nil { // nil if Open failed early
 		n.outbox.Close(ErrClosed)
+		defer n.outbox.RejectQueued(ErrClosed)
 	}
+	return n.part.close()
+}
+
+// close works from the outside in. The network goes first, so that no more entries are committed and
+// a leader steps down. Then Raft shuts down, once its futures have completed, and the stores are closed.
+func (n *memberPart) close() error {
+	n.raftLogger.Quiet()
 	var problems []error
 	if n.raftTransport != nil {
 		problems = append(problems, n.raftTransport.Close())
-	}
-	if n.link != nil {
-		problems = append(problems, n.link.Close())
 	}
 	if n.transport != nil {
 		problems = append(problems, n.transport.Close())
 	}
 	problems = append(problems, n.stopRaft())
 	n.tasks.Wait()
-	if n.outbox != nil {
-		n.outbox.RejectQueued(ErrClosed)
-	}
 	return errors.Join(append(problems, n.saveDiverged())...)
 }
 
 // saveDiverged dumps the state if the node stopped because it diverged.
-func (n *Node) saveDiverged() error {
+func (n *memberPart) saveDiverged() error {
 	diverged, ok := errors.AsType[*fsm.DivergedError](n.Err())
 	if !ok || n.cfg.Dir == "" || n.applier == nil {
 		return nil
@@ -86,7 +83,7 @@ func (n *Node) saveDiverged() error {
 
 // stopRaft waits for pending futures, shuts Raft down and closes the stores. If Raft is blocked
 // on a hung disk, stopRaft times out and the shutdown completes when the disk responds.
-func (n *Node) stopRaft() error {
+func (n *memberPart) stopRaft() error {
 	stopped := make(chan error, 1)
 	go func() {
 		var problems []error
@@ -111,7 +108,7 @@ func (n *Node) stopRaft() error {
 
 // awaitRaftFutures waits up to raftStopTimeout for all pending Raft futures. A leader without a network
 // steps down when its lease expires, which completes them. Entries committed earlier are applied.
-func (n *Node) awaitRaftFutures() {
+func (n *memberPart) awaitRaftFutures() {
 	completed := make(chan struct{})
 	go func() {
 		n.tasks.WaitOnRaft()
@@ -129,6 +126,6 @@ func (n *Node) awaitRaftFutures() {
 // raftStopTimeout is the time allowed for Raft to complete its futures, and again to shut down: a few
 // heartbeat timeouts to step down (the leader lease is half of one), plus time to sync a slow disk
 // or finish a snapshot.
-func (n *Node) raftStopTimeout() time.Duration {
+func (n *memberPart) raftStopTimeout() time.Duration {
 	return 4*n.cfg.HeartbeatTimeout + 10*time.Second
 }

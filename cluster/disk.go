@@ -12,7 +12,7 @@ import (
 const diskCheckInterval, lowDiskCheckInterval = time.Second, 250 * time.Millisecond
 
 // watchDisk checks the disk periodically until ctx is done.
-func (n *Node) watchDisk(ctx context.Context) {
+func (n *memberPart) watchDisk(ctx context.Context) {
 	for ctx.Err() == nil {
 		if n.checkDisk() != nil {
 			n.suspendWrites(ctx)
@@ -27,7 +27,7 @@ func (n *Node) watchDisk(ctx context.Context) {
 
 // checkDisk examines the disk, and tells the leader if it is full. It returns the reason that this
 // node cannot store entries, or nil.
-func (n *Node) checkDisk() error {
+func (n *memberPart) checkDisk() error {
 	err := n.disk.Refresh()
 	if n.disk.Full() {
 		n.tasks.Go(n.diskQuorum.Report)
@@ -37,7 +37,7 @@ func (n *Node) checkDisk() error {
 
 // suspendWrites blocks proposals and tries to transfer leadership for as long as this
 // node cannot store entries.
-func (n *Node) suspendWrites(ctx context.Context) {
+func (n *memberPart) suspendWrites(ctx context.Context) {
 	n.log.Error("member stopped accepting writes", "error", n.disk.Err(),
 		"folder", n.cfg.Dir, "free_bytes", n.Status().DiskFree, "limit", n.disk.Floor())
 	release := n.proposer.Hold(ctx, 0)

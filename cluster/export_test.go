@@ -14,6 +14,9 @@ import (
 // OpenRelease is like Open, but simulates a release that supports feature levels up to known.
 var OpenRelease = openAt
 
+// member returns the part of a node that is a member.
+func (n *Node) member() *memberPart { return n.part.(*memberPart) }
+
 // AwaitLevel waits for a feature level, as a write that needs it does.
 func (n *Node) AwaitLevel(ctx context.Context, level fsm.Level) error {
 	return n.levels.Await(ctx, level)
@@ -24,18 +27,18 @@ func (n *Node) Compared() bool { return n.applied.State().Compared }
 
 // Alter applies commands to this node's state only. Raft must be idle.
 func (n *Node) Alter(commands ...[]byte) {
-	state := n.applier.Machine.State()
-	n.applier.Machine.Apply(&raft.Log{Index: state.Index, Term: state.Term, Type: raft.LogCommand, Data: fsm.EncodeEntry(commands)})
+	state := n.member().applier.Machine.State()
+	n.member().applier.Machine.Apply(&raft.Log{Index: state.Index, Term: state.Term, Type: raft.LogCommand, Data: fsm.EncodeEntry(commands)})
 }
 
 // ReadByVerifyLeader reads with Raft's VerifyLeader, a common recipe that is not actually
 // linearizable; see readindex.go.
 func (n *Node) ReadByVerifyLeader() (*tree.Tree, error) {
-	index := n.raft.CommitIndex()
-	if err := n.raft.VerifyLeader().Error(); err != nil {
+	index := n.member().raft.CommitIndex()
+	if err := n.member().raft.VerifyLeader().Error(); err != nil {
 		return nil, err
 	}
-	state, err := n.applied.AwaitIndex(n.tasks.Context(), min(index, n.raft.AppliedIndex()))
+	state, err := n.applied.AwaitIndex(n.tasks.Context(), min(index, n.member().raft.AppliedIndex()))
 	return state.Tree, err
 }
 
@@ -52,19 +55,19 @@ func (e Event) Result() *tree.Result { return e.result }
 
 // BeginTransfer starts a leadership transfer without checking that the target is reachable.
 func (n *Node) BeginTransfer(to string) {
-	n.tasks.Go(func(ctx context.Context) { _ = n.reconfig.Yield(ctx, to) })
+	n.tasks.Go(func(ctx context.Context) { _ = n.member().reconfig.Yield(ctx, to) })
 }
 
 // BeginAddMember proposes a configuration change and does not wait for it.
 func (n *Node) BeginAddMember(id, address string) {
 	n.tasks.GoOnRaft(func(context.Context) {
-		_ = n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(address), 0, 0).Error()
+		_ = n.member().raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(address), 0, 0).Error()
 	})
 }
 
 // Forward forwards a command to another node, whether or not that node is the leader.
 func (n *Node) Forward(ctx context.Context, to string, command []byte) error {
-	_, err := n.transport.Call(ctx, to, peer.KindForward, fsm.AppendList(nil, [][]byte{command}))
+	_, err := n.member().transport.Call(ctx, to, peer.KindForward, fsm.AppendList(nil, [][]byte{command}))
 	return err
 }
 
@@ -72,18 +75,18 @@ func (n *Node) Forward(ctx context.Context, to string, command []byte) error {
 // notification.
 func (n *Node) ClaimTerm(ctx context.Context, to string, term uint64) {
 	claim := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.cfg.ID), Addr: []byte(n.cfg.ID)}, Term: term, PrevLogTerm: term}
-	_ = n.raftTransport.NetworkTransport.AppendEntries(raft.ServerID(to), raft.ServerAddress(to), claim, new(raft.AppendEntriesResponse))
-	_, _ = n.transport.Call(ctx, to, peer.KindCommitted, peer.EncodeNumbers(1, term))
+	_ = n.member().raftTransport.NetworkTransport.AppendEntries(raft.ServerID(to), raft.ServerAddress(to), claim, new(raft.AppendEntriesResponse))
+	_, _ = n.member().transport.Call(ctx, to, peer.KindCommitted, peer.EncodeNumbers(1, term))
 }
 
 // TakeSnapshot takes a snapshot immediately.
-func (n *Node) TakeSnapshot() error { return n.raft.Snapshot().Error() }
+func (n *Node) TakeSnapshot() error { return n.member().raft.Snapshot().Error() }
 
 // LoseTransfer makes this node campaign as after a leadership transfer, and then lose to winner.
 func (n *Node) LoseTransfer(ctx context.Context, winner string) {
-	term := n.raft.CurrentTerm() + 1
-	n.raftTransport.Campaign(ctx)
-	n.raftTransport.InjectCommit(ctx, winner, 0, term)
+	term := n.member().raft.CurrentTerm() + 1
+	n.member().raftTransport.Campaign(ctx)
+	n.member().raftTransport.InjectCommit(ctx, winner, 0, term)
 }
 
 // MeasureDiskBy replaces the measurement of free disk space.

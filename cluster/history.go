@@ -148,7 +148,7 @@ func (n *Node) historySources() []string {
 	}
 	var ids []string
 	for _, server := range n.members.Latest().Servers {
-		if id := string(server.ID); id != n.memberID() {
+		if id := string(server.ID); id != n.part.memberID() {
 			ids = append(ids, id)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/mirror"
 	"example.com/gstate/cluster/internal/reconfig"
 )
 
@@ -48,12 +47,10 @@ func (n *Node) Members() []Member {
 			Address: address,
 			Voter:   server.Suffrage == raft.Voter,
 			Leader:  id == leader,
-			Self:    id == n.memberID(),
+			Self:    id == n.part.memberID(),
 		}
-		if !n.cfg.Mirror && leader == n.cfg.ID && !member.Self {
-			commit := n.raft.CommitIndex()
-			lastResponse, last := n.raftTransport.Progress(id)
-			member.LastContact, member.Behind = lastResponse, commit-min(last, commit)
+		if leader == n.cfg.ID && !member.Self {
+			n.part.addProgress(&member)
 		}
 		members = append(members, member)
 	}
@@ -79,7 +76,7 @@ func (n *Node) AddMember(ctx context.Context, member Peer) error {
 	if n.cfg.Dev {
 		return &Error{Operation: "add member", Err: errDevPeers}
 	}
-	return n.changeMember(ctx, "add member", reconfig.Change{Action: reconfig.Add, Member: member.ID, Address: member.Address})
+	return n.requestChange(ctx, "add member", reconfig.Change{Action: reconfig.Add, Member: member.ID, Address: member.Address})
 }
 
 // RemoveMember permanently removes a member, whether or not it is running. A
@@ -92,7 +89,7 @@ func (n *Node) AddMember(ctx context.Context, member Peer) error {
 // remaining voters responds and has stored all committed entries within the
 // election timeout. See [Node.AddMember] for blocking and other errors.
 func (n *Node) RemoveMember(ctx context.Context, id string) error {
-	return n.changeMember(ctx, "remove member", reconfig.Change{Action: reconfig.Remove, Member: id})
+	return n.requestChange(ctx, "remove member", reconfig.Change{Action: reconfig.Remove, Member: id})
 }
 
 // PromoteMember makes a non-voter a voter, after waiting for it to catch up. It
@@ -103,7 +100,7 @@ func (n *Node) RemoveMember(ctx context.Context, id string) error {
 // The leader also promotes non-voters automatically, once they have been caught up
 // for 10 s, while there are fewer voters than Settings.Voters.
 func (n *Node) PromoteMember(ctx context.Context, id string) error {
-	return n.changeMember(ctx, "promote member", reconfig.Change{Action: reconfig.Promote, Member: id})
+	return n.requestChange(ctx, "promote member", reconfig.Change{Action: reconfig.Promote, Member: id})
 }
 
 // DemoteMember makes a voter a non-voter. If that leaves fewer voters than
@@ -112,7 +109,7 @@ func (n *Node) PromoteMember(ctx context.Context, id string) error {
 // with [ErrMajority] as [Node.RemoveMember] does. See [Node.AddMember] for blocking
 // and other errors.
 func (n *Node) DemoteMember(ctx context.Context, id string) error {
-	return n.changeMember(ctx, "demote member", reconfig.Change{Action: reconfig.Demote, Member: id})
+	return n.requestChange(ctx, "demote member", reconfig.Change{Action: reconfig.Demote, Member: id})
 }
 
 // ReplaceMember promotes successor and then removes old. It blocks and fails as
@@ -132,7 +129,7 @@ func (n *Node) ReplaceMember(ctx context.Context, old, successor string) error {
 // reachable voter. It fails with [ErrNotFound] if id is not a voter. It retries
 // until leadership has moved or ctx is done. See [Node.AddMember] for other errors.
 func (n *Node) TransferLeadership(ctx context.Context, id string) error {
-	return n.changeMember(ctx, "transfer leadership", reconfig.Change{Action: reconfig.Transfer, Member: id})
+	return n.requestChange(ctx, "transfer leadership", reconfig.Change{Action: reconfig.Transfer, Member: id})
 }
 
 // Leave permanently removes this node from the cluster and closes it. Its data
@@ -143,28 +140,15 @@ func (n *Node) Leave(ctx context.Context) error {
 	if err := n.keepalive.Revoke(ctx); err != nil {
 		return &Error{Operation: "leave", Err: err}
 	}
-	if n.cfg.Mirror {
-		return n.Close()
-	}
-	if err := n.RemoveMember(ctx, n.cfg.ID); err != nil {
+	if err := n.part.leave(ctx); err != nil {
 		return err
-	}
-	if err := n.joins.RecordRemoval(); err != nil {
-		return &Error{Operation: "leave", Err: err}
 	}
 	return n.Close()
 }
 
-func (n *Node) changeMember(ctx context.Context, operation string, c reconfig.Change) error {
-	if n.cfg.Mirror {
-		return &Error{Operation: operation, Err: mirror.ErrMembership}
-	}
-	result, err := n.reconfig.Request(ctx, c)
-	if err != nil {
+func (n *Node) requestChange(ctx context.Context, operation string, c reconfig.Change) error {
+	if err := n.part.changeMember(ctx, c); err != nil {
 		return &Error{Operation: operation, Err: err}
-	}
-	if c.Action != reconfig.Remove || c.Member != n.cfg.ID { // a removed member never learns of the commit
-		n.reconfig.AwaitCommitted(ctx, result.Index)
 	}
 	return nil
 }

@@ -69,8 +69,8 @@ func FuzzRequestOfAMember(f *testing.F) {
 	f.Fuzz(func(t *testing.T, kind byte, body []byte) {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 		defer cancel()
-		_, _ = node.transport.Call(ctx, "a", transport.Kind(kind), body)
-		_, _ = node.joins.ServeJoin(ctx, "b", body)
+		_, _ = node.member().transport.Call(ctx, "a", transport.Kind(kind), body)
+		_, _ = node.member().joins.ServeJoin(ctx, "b", body)
 		if err := node.Err(); err != nil {
 			t.Errorf("the node has stopped: %v", err)
 		}

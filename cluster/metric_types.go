@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"math"
 	"runtime/metrics"
 	"time"
@@ -103,7 +104,9 @@ func runtimeMetrics() []Metric {
 func durations(h *histogram.Histogram) Sample { return buckets(h, 6, 24, 1e-6) }
 
 // buckets returns cumulative buckets with upper bounds from 2^first to 2^last, scaled by unit.
+// A nil histogram is empty.
 func buckets(h *histogram.Histogram, first, last int, unit float64) (s Sample) {
+	h = cmp.Or(h, new(histogram.Histogram))
 	for exponent := first; exponent <= last; exponent++ {
 		s.Buckets = append(s.Buckets, Bucket{UpTo: math.Ldexp(unit, exponent), Count: h.Cumulative(exponent)})
 	}

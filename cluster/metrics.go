@@ -8,6 +8,7 @@ import (
 
 	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/histogram"
+	"example.com/gstate/cluster/internal/history"
 	"example.com/gstate/cluster/internal/mirror"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/transport"
@@ -17,17 +18,51 @@ import (
 // docs/metrics.md lists them. It does not contact other members, and may be called
 // after the node has stopped. Package cluster/web serves the metrics to Prometheus.
 func (n *Node) Metrics() []Metric {
-	return slices.Concat(n.writeMetrics(), n.clusterMetrics(), n.stateMetrics(), n.memoryMetrics(), n.diskMetrics(), n.historyMetrics(), n.mirrorMetrics(), n.networkMetrics(), runtimeMetrics())
+	status, part := n.Status(), n.part.stats()
+	return slices.Concat(n.writeMetrics(part), n.clusterMetrics(status), n.stateMetrics(part), n.memoryMetrics(),
+		diskMetrics(status, part), n.historyMetrics(part.history), mirrorMetrics(status, part), n.networkMetrics(part.network), runtimeMetrics())
 }
 
-func (n *Node) writeMetrics() []Metric {
+// partStats has the figures that come from a node's part. Those that it lacks are zero or nil.
+type partStats struct {
+	commits, entrySizes, applies, logWrites *histogram.Histogram
+
+	logEntries   uint64
+	logFileBytes int64
+	snapshot     storage.SnapshotStats
+	history      history.Stats
+	network      transport.Stats
+
+	mirrors              []mirror.Report
+	snapshotsSent, moves uint64
+	mirroring            bool
+}
+
+func (n *memberPart) stats() partStats {
+	s := partStats{
+		commits: &n.proposer.Commits, entrySizes: &n.proposer.Sizes, applies: &n.applier.Applies,
+		logFileBytes: n.logFileBytes(), history: n.recorded.Stats(), network: n.transport.Stats(), mirrors: n.mirrors.Reports(),
+	}
+	s.logEntries, s.logWrites, s.snapshot = n.stores.Stats()
+	s.snapshotsSent, _ = n.mirrors.SnapshotsSent()
+	return s
+}
+
+func (n *mirrorPart) stats() partStats {
+	return partStats{
+		applies: &n.follower.Applies, snapshot: storage.SnapshotStats{At: n.opened}, network: n.link.Stats(),
+		moves: n.follower.State().Moves, mirroring: true,
+	}
+}
+
+func (n *Node) writeMetrics(part partStats) []Metric {
 	o := n.outbox
 	writes, bytes := o.Waiting()
 	var failures []Sample
 	for reason, count := range o.Failures() {
 		failures = append(failures, Sample{Label: reason, Value: float64(count)})
 	}
-	stages := []Sample{durations(&o.Waits), durations(&o.Forwards), durations(&n.proposer.Commits), durations(&o.Applies)}
+	stages := []Sample{durations(&o.Waits), durations(&o.Forwards), durations(part.commits), durations(&o.Applies)}
 	for i, stage := range []string{"queue", "forward", "commit", "apply"} {
 		stages[i].Label = stage
 	}
@@ -37,19 +72,18 @@ func (n *Node) writeMetrics() []Metric {
 		{Name: "gstate_write_failures_total", Help: "Writes submitted on this node that failed, by reason.", Kind: Counter, Label: "reason", Samples: failures},
 		gauge("gstate_queue_writes", "Writes queued on this node to be sent to the leader.", writes),
 		gauge("gstate_queue_bytes", "Size in bytes of the writes queued on this node.", bytes),
-		distribution("gstate_entry_writes", "Writes per batch proposed by this node as leader. A batch is one log entry unless it exceeds 128 KiB.", buckets(&n.proposer.Sizes, 0, 13, 1)),
+		distribution("gstate_entry_writes", "Writes per batch proposed by this node as leader. A batch is one log entry unless it exceeds 128 KiB.", buckets(part.entrySizes, 0, 13, 1)),
 	}
 }
 
-func (n *Node) clusterMetrics() []Metric {
-	status := n.Status()
+func (n *Node) clusterMetrics(status Status) []Metric {
 	leaders, candidacies := n.leaders.Counts()
 	lag := Metric{Name: "gstate_member_lag_entries", Kind: Gauge, Label: "member",
 		Help: "Committed log entries that a member has not stored yet. Reported by the leader only."}
 	silence := Metric{Name: "gstate_member_silence_seconds", Kind: Gauge, Label: "member",
 		Help: "Time since a member last responded to the leader. Reported by the leader only."}
 	for _, member := range n.Members() {
-		if member.Self || status.Leader != n.cfg.ID || n.cfg.Mirror {
+		if member.Self || status.Role != RoleLeader {
 			continue
 		}
 		silent := min(time.Since(member.LastContact), n.leaders.SinceChange())
@@ -68,15 +102,9 @@ func (n *Node) clusterMetrics() []Metric {
 	}
 }
 
-func (n *Node) stateMetrics() []Metric {
+func (n *Node) stateMetrics(part partStats) []Metric {
 	state := n.applied.State()
 	watches, queries := n.watches.Counts()
-	var applies *histogram.Histogram
-	if n.cfg.Mirror {
-		applies = &n.follower.Applies
-	} else {
-		applies = &n.applier.Applies
-	}
 	taken := 0.0
 	for _, quota := range n.Quotas() {
 		taken = max(taken, quota.Share())
@@ -90,7 +118,7 @@ func (n *Node) stateMetrics() []Metric {
 		gauge("gstate_sessions", "Client sessions in the replicated state.", state.Sessions),
 		gauge("gstate_watches", "Active watches, views and indexes on this node.", watches),
 		gauge("gstate_watched_queries", "Distinct queries among the watches, views and indexes on this node.", queries),
-		distribution("gstate_apply_seconds", "Time to apply a batch of committed log entries.", durations(applies)),
+		distribution("gstate_apply_seconds", "Time to apply a batch of committed log entries.", durations(part.applies)),
 	}
 }
 
@@ -112,16 +140,12 @@ func (n *Node) memoryMetrics() []Metric {
 	}
 }
 
-func (n *Node) diskMetrics() []Metric {
-	status := n.Status()
-	entries, writes, snapshot := uint64(0), new(histogram.Histogram), storage.SnapshotStats{At: n.opened}
-	if !n.cfg.Mirror {
-		entries, writes, snapshot = n.stores.Stats()
-	}
+func diskMetrics(status Status, part partStats) []Metric {
+	snapshot := part.snapshot
 	return []Metric{
-		distribution("gstate_log_write_seconds", "Time to append entries to the Raft log, including fsync.", durations(writes)),
-		gauge("gstate_log_entries", "Entries in the Raft log.", entries),
-		gauge("gstate_log_file_bytes", "Size of the Raft log on disk.", n.logFileBytes()),
+		distribution("gstate_log_write_seconds", "Time to append entries to the Raft log, including fsync.", durations(part.logWrites)),
+		gauge("gstate_log_entries", "Entries in the Raft log.", part.logEntries),
+		gauge("gstate_log_file_bytes", "Size of the Raft log on disk.", part.logFileBytes),
 		gauge("gstate_disk_free_bytes", "Free space on the file system of the data directory, or 0 if unknown.", status.DiskFree),
 		boolGauge("gstate_disk_low", "1 if free disk space is below the warning threshold, otherwise 0.", status.DiskLow),
 		gauge("gstate_commit_index", "Index of the last log entry that this node knows to be committed.", status.CommitIndex),
@@ -134,7 +158,7 @@ func (n *Node) diskMetrics() []Metric {
 }
 
 // logFileBytes returns the size of the log's files, or 0 if Tune supplied the store.
-func (n *Node) logFileBytes() (size int64) {
+func (n *memberPart) logFileBytes() (size int64) {
 	if n.cfg.Dir == "" {
 		return 0
 	}
@@ -151,13 +175,7 @@ func (n *Node) logFileBytes() (size int64) {
 	return size
 }
 
-func (n *Node) networkMetrics() []Metric {
-	var stats transport.Stats
-	if n.cfg.Mirror {
-		stats = n.link.Stats()
-	} else {
-		stats = n.transport.Stats()
-	}
+func (n *Node) networkMetrics(stats transport.Stats) []Metric {
 	certificate := Metric{Name: "gstate_certificate_expiry_timestamp_seconds", Kind: Gauge,
 		Help: "Unix time at which this node's TLS certificate expires. Absent without TLS."}
 	if secure, ok := n.cfg.Network.(transport.TLS); ok {
@@ -171,8 +189,8 @@ func (n *Node) networkMetrics() []Metric {
 	}
 }
 
-func (n *Node) historyMetrics() []Metric {
-	state, stats := n.applied.State(), n.recorded.Stats()
+func (n *Node) historyMetrics(stats history.Stats) []Metric {
+	state := n.applied.State()
 	lag := Metric{Name: "gstate_history_cursor_lag_revisions", Kind: Gauge, Label: "cursor",
 		Help: "Revisions between a cursor, such as that of a reaction, and this node's tree."}
 	for _, cursor := range state.Cursors() {
@@ -188,26 +206,19 @@ func (n *Node) historyMetrics() []Metric {
 	}
 }
 
-func (n *Node) mirrorMetrics() []Metric {
-	var own mirror.State
-	var snapshots, behind uint64
+func mirrorMetrics(status Status, part partStats) []Metric {
+	var behind uint64
 	var delay time.Duration
-	if n.cfg.Mirror {
-		own = n.follower.State()
-	} else {
-		snapshots, _ = n.mirrors.SnapshotsSent()
-	}
-	mirrors := n.mirrors.Reports()
-	for _, report := range mirrors {
+	for _, report := range part.mirrors {
 		behind, delay = max(behind, report.Behind), max(delay, report.Delay)
 	}
 	return []Metric{
-		gauge("gstate_mirrors", "Mirrors that follow this member.", len(mirrors)),
+		gauge("gstate_mirrors", "Mirrors that follow this member.", len(part.mirrors)),
 		gauge("gstate_mirror_lag_entries", "Log entries by which the slowest mirror of this member is behind it.", behind),
 		gauge("gstate_mirror_lag_seconds", "Delay of the slowest mirror of this member.", delay.Seconds()),
-		counter("gstate_mirror_snapshots_total", "Snapshots that this member sent to new or slow mirrors.", snapshots),
-		boolGauge("gstate_mirroring", "1 if this node is a mirror, otherwise 0.", n.cfg.Mirror),
-		gauge("gstate_mirror_staleness_seconds", "Time since this mirror last had all changes of a ready member, or 0 if it has them or is a member.", own.Staleness.Seconds()),
-		counter("gstate_mirror_moves_total", "Times this mirror reconnected or moved to another member.", own.Moves),
+		counter("gstate_mirror_snapshots_total", "Snapshots that this member sent to new or slow mirrors.", part.snapshotsSent),
+		boolGauge("gstate_mirroring", "1 if this node is a mirror, otherwise 0.", part.mirroring),
+		gauge("gstate_mirror_staleness_seconds", "Time since this mirror last had all changes of a ready member, or 0 if it has them or is a member.", status.Staleness.Seconds()),
+		counter("gstate_mirror_moves_total", "Times this mirror reconnected or moved to another member.", part.moves),
 	}
 }

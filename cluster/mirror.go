@@ -12,14 +12,18 @@ import (
 	"strings"
 	"time"
 
-	"example.com/gstate/cluster/internal/datadir"
+	"example.com/gstate/cluster/internal/featurelevel"
 	"example.com/gstate/cluster/internal/forward"
+	"example.com/gstate/cluster/internal/history"
 	"example.com/gstate/cluster/internal/leadership"
 	"example.com/gstate/cluster/internal/membership"
+	"example.com/gstate/cluster/internal/memory"
 	"example.com/gstate/cluster/internal/mirror"
 	"example.com/gstate/cluster/internal/peer"
-	"example.com/gstate/cluster/internal/propose"
+	"example.com/gstate/cluster/internal/raftstate"
 	"example.com/gstate/cluster/internal/readindex"
+	"example.com/gstate/cluster/internal/reconfig"
+	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
 )
 
@@ -63,15 +67,6 @@ func (n *Node) Mirrors(ctx context.Context) []MirrorReport {
 	return reports
 }
 
-// memberID returns this node's ID if it is a member, and "" if it is a mirror. A mirror's ID may
-// equal that of a member.
-func (n *Node) memberID() string {
-	if n.cfg.Mirror {
-		return ""
-	}
-	return n.cfg.ID
-}
-
 // mirrorProblems validates the fields of a mirror. It must see c before withDefaults does.
 func (c Config) mirrorProblems() []error {
 	var problems []error
@@ -107,49 +102,68 @@ func defaultMirrorID() string {
 	return fmt.Sprintf("%.50s-%06x", cmp.Or(host, "mirror"), rand.Uint32()>>8)
 }
 
-// startMirror opens a mirror and waits until it is ready.
-func (o *opener) startMirror(ctx context.Context) (*Node, error) {
-	err := o.openMirror(ctx)
-	if err == nil {
-		o.tasks.MarkStarted()
-		err = o.WaitReady(ctx)
-	}
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("opening mirror %q: %w", o.cfg.ID, cmp.Or(o.Err(), err)), o.tasks.Stop())
-	}
-	o.log.Info("mirror started", "id", o.cfg.ID, "cluster", o.identity.Initial().ClusterID, "revision", o.Tree().Revision())
-	return o.Node, nil
+// mirrorPart is the part of a node that follows a member, and has no log and no port.
+type mirrorPart struct {
+	*Node
+	link     *transport.Mirror
+	follower *mirror.Follower
 }
 
-// openMirror builds the components of a mirror, and connects it to a member. They are those of a
-// follower, except that every request goes through that member.
-func (o *opener) openMirror(ctx context.Context) (err error) {
-	cfg := o.cfg
-	o.link, err = transport.OpenMirror(transport.MirrorConfig{
-		Network: cfg.Network, Cluster: cfg.Cluster, ID: cfg.ID, Token: cmp.Or(cfg.MirrorToken, cfg.JoinToken), Logger: o.log.Named("transport"),
+// startMirror makes n a running mirror, and waits until it is ready. After an error nothing is left running.
+func startMirror(ctx context.Context, n *Node, known fsm.Level) error {
+	cfg := n.cfg
+	n.tasks.Subject = "mirror"
+	link, err := transport.OpenMirror(transport.MirrorConfig{
+		Network: cfg.Network, Cluster: cfg.Cluster, ID: cfg.ID, Token: cmp.Or(cfg.MirrorToken, cfg.JoinToken), Logger: n.log.Named("transport"),
 	})
 	if err != nil {
-		return err
+		return fmt.Errorf("opening mirror %q: %w", cfg.ID, err)
 	}
-	o.disk, o.voting = datadir.NewSpace(datadir.SpaceOptions{}), new(membership.Eligibility)
-	o.leaders = leadership.NewTracker(leadership.Options{ElectionTimeout: cfg.ElectionTimeout, LeaderWait: cfg.LeaderWait, Tasks: o.tasks, Log: o.log})
-	o.follower = mirror.NewFollower(mirror.FollowerOptions{
-		Transport: o.link, Addresses: o.joiner.FindAddresses, Machine: o.machine, Known: o.known, Members: o.members, Leaders: o.leaders,
-		Account: o.account, Limits: func(budgets map[string]int64) (own, cluster int64) { return o.memory.Limits(budgets) },
-		SetBudgets: func(budgets map[string]int64) { o.memory.SetBudgets(budgets) }, ElectionTimeout: cfg.ElectionTimeout, Tasks: o.tasks, Log: o.log,
+	m := &mirrorPart{Node: n, link: link}
+	n.part = m
+	m.assemble(known)
+	if err = m.follower.Start(ctx); err == nil {
+		m.run()
+		n.tasks.MarkStarted()
+		err = n.WaitReady(ctx)
+	}
+	if err != nil {
+		return errors.Join(fmt.Errorf("opening mirror %q: %w", cfg.ID, cmp.Or(n.Err(), err)), n.tasks.Stop())
+	}
+	n.log.Info("mirror started", "id", cfg.ID, "cluster", m.follower.State().ClusterID, "revision", n.Tree().Revision())
+	return nil
+}
+
+// assemble builds the components of a follower, except that every request goes through the followed member.
+func (n *mirrorPart) assemble(known fsm.Level) {
+	cfg, machine := n.cfg, n.newMachine(known, n.publish)
+	n.members = membership.NewView(nil, new(raftstate.Ref))
+	n.leaders = leadership.NewTracker(leadership.Options{ElectionTimeout: cfg.ElectionTimeout, LeaderWait: cfg.LeaderWait, Tasks: n.tasks, Log: n.log})
+	n.peers = peer.NewClient(peer.Options{Caller: n, Timeout: cfg.ElectionTimeout, Tasks: n.tasks})
+	n.memory = memory.NewMonitor(memory.Options{
+		Self: cfg.ID, Mirror: true, Budget: cfg.MemoryBudget, Applied: n.applied, Members: n.members, Leaders: n.leaders, Peers: n.peers, Log: n.log,
 	})
-	o.peers = peer.NewClient(peer.Options{Caller: o.follower, Timeout: cfg.ElectionTimeout, Tasks: o.tasks})
-	o.reads = readindex.New(readindex.Options{Applied: o.applied, Voting: o.voting, Leaders: o.leaders, Peers: o.peers, Tasks: o.tasks})
-	o.proposer = propose.New(nil, nil) // a mirror never leads, so only its empty metrics are used
-	o.router = forward.NewRouter(forward.Options{Applied: o.applied, Leaders: o.leaders, Peers: o.peers, OnCommit: func(string, uint64, uint64) {}})
-	o.assembleLimits()
-	o.assembleOutbox()
-	o.assembleHistory()
-	if err := o.follower.Start(ctx); err != nil {
-		return err
-	}
-	o.identity = datadir.NewIdentityStore(cfg.identity().WithMembers(o.follower.State().InitialMembers), "", nil)
-	n := o.Node
+	n.follower = mirror.NewFollower(mirror.FollowerOptions{
+		Transport: n.link, Addresses: n.newJoinClient().FindAddresses, Machine: machine, Known: known, Members: n.members, Leaders: n.leaders,
+		Account: n.account, Limits: n.memory.Limits, SetBudgets: n.memory.SetBudgets, ElectionTimeout: cfg.ElectionTimeout, Tasks: n.tasks, Log: n.log,
+	})
+	n.reads = readindex.New(readindex.Options{Applied: n.applied, Leaders: n.leaders, Peers: n.peers, Tasks: n.tasks})
+	n.router = forward.NewRouter(forward.Options{Applied: n.applied, Leaders: n.leaders, Peers: n.peers, OnCommit: func(string, uint64, uint64) {}})
+	n.levels = featurelevel.New(featurelevel.Options{
+		Known: known, Applied: n.applied, Members: n.members, Leaders: n.leaders, Peers: n.peers,
+		Check: n.memory.CheckUpgrade, LeaderWait: cfg.LeaderWait, Tasks: n.tasks, Log: n.log,
+	})
+	n.assembleOutbox(func() error { return nil })
+	n.history = history.NewReader(history.ReaderOptions{Applied: n.applied, Account: n.account, Peers: n.peers, Others: n.historySources})
+}
+
+// Call implements peer.Caller for the components that are built before the follower.
+func (n *mirrorPart) Call(ctx context.Context, id string, kind transport.Kind, body []byte) ([]byte, error) {
+	return n.follower.Call(ctx, id, kind, body)
+}
+
+// run starts the mirror's background tasks.
+func (n *mirrorPart) run() {
 	n.tasks.Go(n.watches.Run)
 	n.tasks.Go(n.runAccount)
 	n.tasks.Go(n.memory.Run)
@@ -162,34 +176,27 @@ func (o *opener) openMirror(ctx context.Context) (err error) {
 		}
 	})
 	n.tasks.Go(func(ctx context.Context) { n.outbox.Run(ctx, n.tasks.Go) })
+}
+
+func (n *mirrorPart) memberID() string            { return "" }
+func (n *mirrorPart) initialMembers() []string    { return n.follower.State().InitialMembers }
+func (n *mirrorPart) addProgress(*Member)         {}
+func (n *mirrorPart) caughtUp() error             { return nil }
+func (n *mirrorPart) leave(context.Context) error { return nil }
+func (n *mirrorPart) stepDown()                   {}
+
+func (n *mirrorPart) changeMember(context.Context, reconfig.Change) error {
+	return mirror.ErrMembership
+}
+
+func (n *mirrorPart) checkWrite(command fsm.Transaction) error {
+	if command.SetsVoters() {
+		return mirror.ErrMembership
+	}
 	return nil
 }
 
-// serveMirrors lets mirrors follow this member.
-func (o *opener) serveMirrors() {
-	n, cfg := o.Node, o.cfg
-	n.mirrors = mirror.NewServer(mirror.ServerOptions{
-		Feed: o.feed, Account: n.account, Applied: n.applied, Logs: n.stores.Logs(), Freeze: n.applier.Freeze, SharedBytes: cfg.memoryShare(64, 1<<20, 64<<20),
-		Status: n.statusForMirrors, Heartbeat: cfg.HeartbeatTimeout, Members: n.members, Leaders: n.leaders,
-		Router: n.router, Reads: n.reads, Peers: n.history.Relay(), Log: n.log,
-	})
-	n.levels.Mirrors = n.mirrors.KnownLevel
-	n.transport.ServeMirrors(transport.MirrorService{
-		Cluster: cfg.Cluster, Tokens: []string{cfg.MirrorToken, cfg.JoinToken}, Feed: n.mirrors.ServeFeed, Call: n.mirrors.Relay,
-	})
-	n.tasks.Go(n.mirrors.Run)
-}
-
-func (n *Node) statusForMirrors() mirror.Status {
-	own, identity := n.Status(), n.identity.Initial()
-	status := mirror.Status{
-		ID: own.ID, ClusterID: identity.ClusterID, Leader: own.Leader, Term: own.Term, InitialMembers: identity.Members, Budgets: n.memory.Budgets(),
-	}
-	if own.NotReady != nil {
-		status.NotReady = own.NotReady.Error()
-	}
-	for _, member := range n.Members() {
-		status.Members = append(status.Members, mirror.Member{ID: member.ID, Address: member.Address, Voter: member.Voter})
-	}
-	return status
+func (n *mirrorPart) close() error {
+	defer n.tasks.Wait()
+	return n.link.Close()
 }

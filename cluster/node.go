@@ -2,18 +2,13 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/applied"
-	"example.com/gstate/cluster/internal/bootstrap"
-	"example.com/gstate/cluster/internal/datadir"
-	"example.com/gstate/cluster/internal/diskquorum"
 	"example.com/gstate/cluster/internal/featurelevel"
 	"example.com/gstate/cluster/internal/forward"
 	"example.com/gstate/cluster/internal/history"
@@ -23,19 +18,12 @@ import (
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/memory"
-	"example.com/gstate/cluster/internal/mirror"
 	"example.com/gstate/cluster/internal/outbox"
 	"example.com/gstate/cluster/internal/peer"
-	"example.com/gstate/cluster/internal/propose"
-	"example.com/gstate/cluster/internal/raftfsm"
-	"example.com/gstate/cluster/internal/raftlog"
-	"example.com/gstate/cluster/internal/raftnet"
 	"example.com/gstate/cluster/internal/readindex"
 	"example.com/gstate/cluster/internal/reconfig"
-	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/cluster/internal/watch"
 	"example.com/gstate/fsm"
-	"example.com/gstate/transport"
 )
 
 // Node is a running member or mirror of a cluster, created by [Open]. All methods are
@@ -46,31 +34,11 @@ type Node struct {
 	// opened is when Open was called.
 	opened time.Time
 	tasks  *lifecycle.Group
+	part   part
 
-	// A mirror has these instead of the transport, the stores, Raft, and the components
-	// that change the membership. See mirror.go.
-	link     *transport.Mirror
-	follower *mirror.Follower
-
-	// Storage and Raft. See open.go.
-	identity      *datadir.IdentityStore
-	disk          *datadir.Space
-	stores        *storage.Stores
-	transport     *transport.Transport
-	peers         *peer.Client
-	raftTransport *raftnet.Transport
-	raftLogger    *raftlog.Logger
-	raft          *raft.Raft
-	applier       *raftfsm.FSM
-
-	// Membership.
-	members  *membership.View
-	voting   *membership.Eligibility
-	leaders  *leadership.Tracker
-	starter  *bootstrap.Starter
-	reconfig *reconfig.Manager
-	joins    *join.Service
-	mirrors  *mirror.Server
+	peers   *peer.Client
+	members *membership.View
+	leaders *leadership.Tracker
 
 	// Writes, in the order in which they pass.
 	contention contention
@@ -78,8 +46,6 @@ type Node struct {
 	outbox     *outbox.Outbox
 	router     *forward.Router
 	memory     *memory.Monitor
-	diskQuorum *diskquorum.Tracker
-	proposer   *propose.Proposer
 	keepalive  *keepalive.Keeper
 
 	// Reads and watches.
@@ -88,8 +54,31 @@ type Node struct {
 	reads   *readindex.Reader
 	watches *watch.Registry
 	history *history.Reader
-	// recorded is nil if the node stores no history.
-	recorded *history.Store
+}
+
+// part is all that differs between a member (memberPart) and a mirror (mirrorPart).
+type part interface {
+	// memberID returns the node's ID in the Raft configuration. It returns "" for a mirror, whose
+	// ID may equal that of a member.
+	memberID() string
+	// initialMembers returns the members with which the cluster was bootstrapped.
+	initialMembers() []string
+	// addStatus sets Role, NotReady and the other fields that Node.Status cannot know.
+	addStatus(*Status)
+	// addProgress sets the fields of another member that only the leader knows.
+	addProgress(*Member)
+	stats() partStats
+	// caughtUp is called after the node has applied all entries that were committed before its start.
+	caughtUp() error
+	// checkWrite returns the reason that the node may not send a command, or nil.
+	checkWrite(fsm.Transaction) error
+	changeMember(context.Context, reconfig.Change) error
+	// leave removes the node from the cluster for good. Its error is an *Error.
+	leave(context.Context) error
+	// stepDown transfers leadership if the node has it.
+	stepDown()
+	// close closes whatever the part has opened, and waits for the node's goroutines.
+	close() error
 }
 
 // Open starts a node and returns once it is running. It does not wait for a quorum,
@@ -132,37 +121,43 @@ func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("opening member %q: %w", cfg.ID, context.Cause(ctx))
 	}
-	o := newOpener(cfg, known)
+	n := &Node{cfg: cfg, log: cfg.Logger.Named("gstate"), opened: time.Now(), contention: make(contention, 1)}
+	n.tasks = lifecycle.NewGroup(n.log.With("id", cfg.ID), n.teardown)
+	start := startMember
 	if cfg.Mirror {
-		return o.startMirror(ctx)
+		start = startMirror
 	}
-	if err := o.open(ctx); err != nil {
-		return nil, errors.Join(fmt.Errorf("opening member %q: %w", cfg.ID, err), o.tasks.Stop())
+	if err := start(ctx, n, known); err != nil {
+		return nil, err
 	}
-	o.tasks.MarkStarted()
-	o.log.Info("member started", "id", cfg.ID, "cluster", o.identity.Initial().ClusterID, "address", o.transport.Addr())
-	if !cfg.Dev {
-		o.awaitSoleVoter(ctx)
-	} else if err := o.WaitReady(ctx); err != nil {
-		return nil, errors.Join(fmt.Errorf("opening member %q: %w", cfg.ID, err), o.Close())
-	}
-	return o.Node, nil
+	return n, nil
 }
 
-// awaitSoleVoter gives the only voter of a cluster one election timeout to catch up.
-// It depends on no other node, so its local reads normally work when Open returns.
-func (n *Node) awaitSoleVoter(ctx context.Context) {
-	if !n.isSoleVoter() {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.ElectionTimeout)
-	defer cancel()
-	_ = n.awaitServing(ctx) // after a timeout, reads report ErrNotReady as on any node
+// newMachine returns the node's state machine, and builds the components that read its state.
+// The machine calls publish on the apply goroutine, which must call Node.publish.
+func (n *Node) newMachine(known fsm.Level, publish func(fsm.State)) *fsm.Machine {
+	machine := fsm.NewAt(known, publish)
+	machine.LimitChanges(int64(n.cfg.memoryShare(16, 8<<20, history.MaxChangeBytes)))
+	n.applied = applied.NewPublisher(machine.State(), n.cfg.memoryShare(32, 4<<20, applied.HistoryBytes))
+	n.account = account.New(memory.WorkLimit(int64(n.cfg.MemoryBudget)), n.applied)
+	n.watches = watch.NewRegistry(n.applied, n.account)
+	return machine
 }
 
-func (n *Node) isSoleVoter() bool {
-	voters := n.members.Voters()
-	return len(voters) == 1 && voters[0] == n.cfg.ID
+// publish makes a state visible to readers.
+func (n *Node) publish(state fsm.State) {
+	n.applied.Publish(state)
+	if state.Err != nil {
+		n.tasks.Fail(state.Err)
+	}
+}
+
+func (n *Node) newJoinClient() *join.Client {
+	cfg := n.cfg
+	return &join.Client{
+		Self: cfg.ID, Cluster: cfg.Cluster, Advertise: cfg.Advertise, JoinToken: cfg.JoinToken,
+		Addresses: cfg.Join, Discover: cfg.Discover, Network: cfg.Network, Log: n.log,
+	}
 }
 
 // WaitReady blocks until a leader is known and this node has applied everything
@@ -172,14 +167,9 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	if _, err := n.Read(ctx); err != nil {
 		return err
 	}
-	if err := n.voting.CaughtUp(n.recordLog); err != nil {
+	if err := n.part.caughtUp(); err != nil {
 		n.tasks.Fail(err)
 		return &Error{Operation: "wait until ready", Err: err}
 	}
 	return nil
-}
-
-// recordLog records that this member has a log, and must not start without it.
-func (n *Node) recordLog() error {
-	return n.identity.Update(func(i *datadir.Identity) { i.Bootstrapped, i.Rejoins = true, false })
 }

@@ -11,17 +11,13 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/account"
-	"example.com/gstate/cluster/internal/applied"
 	"example.com/gstate/cluster/internal/bootstrap"
 	"example.com/gstate/cluster/internal/commitnotice"
 	"example.com/gstate/cluster/internal/datadir"
 	"example.com/gstate/cluster/internal/history"
 	"example.com/gstate/cluster/internal/join"
-	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/logfile"
 	"example.com/gstate/cluster/internal/membership"
-	"example.com/gstate/cluster/internal/memory"
 	"example.com/gstate/cluster/internal/mirror"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/raftfsm"
@@ -30,15 +26,14 @@ import (
 	"example.com/gstate/cluster/internal/raftstate"
 	"example.com/gstate/cluster/internal/reconfig"
 	"example.com/gstate/cluster/internal/storage"
-	"example.com/gstate/cluster/internal/watch"
 	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
 )
 
-// opener builds a node from the bottom up: storage, transport and Raft in this file, and the
+// opener builds a member from the bottom up: storage, transport and Raft in this file, and the
 // components that need a running Raft in assemble.go. Its own fields are needed only for that.
 type opener struct {
-	*Node
+	*memberPart
 	known     fsm.Level
 	machine   *fsm.Machine
 	raftState *raftstate.Ref
@@ -49,34 +44,18 @@ type opener struct {
 	elected chan bool
 }
 
-func newOpener(cfg Config, known fsm.Level) *opener {
-	n := &Node{cfg: cfg, log: cfg.Logger.Named("gstate"), opened: time.Now(), contention: make(contention, 1)}
-	o := &opener{Node: n, known: known, raftState: new(raftstate.Ref), feed: new(mirror.Feed), elected: make(chan bool, 1)}
-	n.tasks = lifecycle.NewGroup(n.log.With("id", cfg.ID), n.teardown)
-	if cfg.Mirror {
-		n.tasks.Subject = "mirror"
+func newOpener(n *Node, known fsm.Level) *opener {
+	member := &memberPart{Node: n, raftLogger: raftlog.New(n.log.Named("raft"))}
+	o := &opener{
+		memberPart: member, known: known, raftState: new(raftstate.Ref), joiner: n.newJoinClient(),
+		feed: new(mirror.Feed), elected: make(chan bool, 1),
 	}
-	n.raftLogger = raftlog.New(n.log.Named("raft"))
-	n.members = membership.NewView(cfg.addresses(), o.raftState)
-	o.machine = fsm.NewAt(known, n.publish)
-	o.machine.LimitChanges(int64(cfg.memoryShare(16, 8<<20, history.MaxChangeBytes)))
-	n.applied = applied.NewPublisher(o.machine.State(), cfg.memoryShare(32, 4<<20, applied.HistoryBytes))
-	n.account = account.New(memory.WorkLimit(int64(cfg.MemoryBudget)), n.applied)
-	n.watches = watch.NewRegistry(n.applied, n.account)
-	o.joiner = &join.Client{
-		Self: cfg.ID, Cluster: cfg.Cluster, Advertise: cfg.Advertise, JoinToken: cfg.JoinToken,
-		Addresses: cfg.Join, Discover: cfg.Discover, Network: cfg.Network, Log: n.log,
-	}
+	n.part, n.members = member, membership.NewView(n.cfg.addresses(), o.raftState)
+	o.machine = n.newMachine(known, func(state fsm.State) {
+		member.recorded.Add(state)
+		n.publish(state)
+	})
 	return o
-}
-
-// publish is the state machine's callback. It runs on the apply goroutine.
-func (n *Node) publish(state fsm.State) {
-	n.recorded.Add(state)
-	n.applied.Publish(state)
-	if state.Err != nil {
-		n.tasks.Fail(state.Err)
-	}
 }
 
 // open opens and starts all components. After an error, teardown closes those that were opened.
@@ -279,8 +258,9 @@ func (o *opener) startRaft(cfg *raft.Config, admission *reconfig.Result) error {
 		Self: o.cfg.ID, Raft: o.raftState, Members: o.members, Peers: o.peers, Pipeline: o.raftTransport.NotifyCommit,
 		HeartbeatTimeout: o.cfg.HeartbeatTimeout, Tasks: o.tasks, Log: o.log,
 	})
-	o.applier = raftfsm.New(o.machine, o.stores, o.members, o.notifier.Notify)
-	o.applier.History, o.applier.Feed, o.applier.Account = o.recorded, o.feed, o.account
+	o.applier = raftfsm.New(o.machine, o.stores, raftfsm.Options{
+		Members: o.members, Committed: o.notifier.Notify, History: o.recorded, Feed: o.feed, Account: o.account,
+	})
 	err = logfile.CatchFaults(func() (err error) {
 		o.raft, err = raft.NewRaft(cfg, o.applier, o.members.ObserveStartup(o.stores.Logs()), o.stores.Stable(), o.stores.Snapshots(), o.raftTransport)
 		return err

@@ -27,7 +27,7 @@ func TestJoinRecordsAdmissionAfterAStaleLogIsDeleted(t *testing.T) {
 		defer a.Close()
 		_, err = a.Set(t.Context(), []string{"key"}, 1)
 		must(err)
-		taken := a.raft.Snapshot()
+		taken := a.member().raft.Snapshot()
 		must(taken.Error())
 		meta, content, err := taken.Open()
 		must(err)
@@ -49,7 +49,7 @@ func TestJoinRecordsAdmissionAfterAStaleLogIsDeleted(t *testing.T) {
 		must(err)
 		defer b.Close()
 		must(b.WaitReady(t.Context()))
-		if b.voting.CheckVote(meta.Term, meta.Index) == nil {
+		if b.member().voting.CheckVote(meta.Term, meta.Index) == nil {
 			t.Error("b may vote for a log that lacks the entry which admitted it")
 		}
 	})

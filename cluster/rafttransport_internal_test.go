@@ -55,9 +55,9 @@ func withFakePeer(t *testing.T, test func(t *testing.T, a *Node, b fakePeer), tu
 		}
 		defer a.Close()
 		synctest.Wait()
-		a.voting.Admit() // as if b had responded to the log query
+		a.member().voting.Admit() // as if b had responded to the log query
 		peer, err := transport.Open(t.Context(), transport.Config{
-			Network: network.Host("b"), Listen: "b:7000", Cluster: a.identity.Initial().ClusterID, ID: "b", Resolve: a.members.Address,
+			Network: network.Host("b"), Listen: "b:7000", Cluster: a.member().identity.Initial().ClusterID, ID: "b", Resolve: a.members.Address,
 			Known: func(string) bool { return true },
 		})
 		if err != nil {
@@ -113,7 +113,7 @@ func TestTermDoesNotGoBackAfterAVote(t *testing.T) {
 		go func() { vote <- b.elected(9, 1) }()
 		time.Sleep(flushTime / 2)
 		b.send(raft.AppendEntriesRequest{Term: 8})
-		if granted, term := <-vote, a.raft.CurrentTerm(); !granted || term != 9 {
+		if granted, term := <-vote, a.member().raft.CurrentTerm(); !granted || term != 9 {
 			t.Errorf("voted in term 9: %v, and is in term %d", granted, term)
 		}
 	})
@@ -124,14 +124,14 @@ func TestTermDoesNotGoBackAfterAVote(t *testing.T) {
 func TestDeposedLeaderWritesNoEntryInTheTermOfItsSuccessor(t *testing.T) {
 	withFakePeer(t, func(t *testing.T, a *Node, b fakePeer) {
 		go b.agree()
-		a.raftTransport.Campaign(t.Context())
+		a.member().raftTransport.Campaign(t.Context())
 		time.Sleep(5 * flushTime)
-		if a.raft.State() != raft.Leader {
+		if a.member().raft.State() != raft.Leader {
 			t.Fatal("it was not elected")
 		}
 		b.send(raft.AppendEntriesRequest{Term: 9})
-		refusal := a.raft.Apply(fsm.EncodeEntry([][]byte{fsm.EncodeTick(1)}), 0).Error()
-		if index, term, err := a.stores.LastEntry(); term == 9 || err != nil || refusal != raft.ErrNotLeader {
+		refusal := a.member().raft.Apply(fsm.EncodeEntry([][]byte{fsm.EncodeTick(1)}), 0).Error()
+		if index, term, err := a.member().stores.LastEntry(); term == 9 || err != nil || refusal != raft.ErrNotLeader {
 			t.Errorf("entry %d is of term %d (%v), and the write ended with %v", index, term, err, refusal)
 		}
 	})
@@ -145,11 +145,11 @@ func TestDeposedLeaderSendsNothingThatItMayHaveFromItsSuccessor(t *testing.T) {
 		b.send(raft.AppendEntriesRequest{Term: 9})
 		for term, want := range map[uint64]bool{8: false, 9: true} {
 			var answer raft.AppendEntriesResponse
-			if err := a.raftTransport.AppendEntries("b", "b", &raft.AppendEntriesRequest{Term: term}, &answer); answer.Success != want {
+			if err := a.member().raftTransport.AppendEntries("b", "b", &raft.AppendEntriesRequest{Term: term}, &answer); answer.Success != want {
 				t.Errorf("in term 9 a message of term %d has arrived: %v, error %v", term, answer.Success, err)
 			}
 		}
-		err := a.raftTransport.InstallSnapshot("b", "b", &raft.InstallSnapshotRequest{Term: 8}, new(raft.InstallSnapshotResponse), new(bytes.Buffer))
+		err := a.member().raftTransport.InstallSnapshot("b", "b", &raft.InstallSnapshotRequest{Term: 8}, new(raft.InstallSnapshotResponse), new(bytes.Buffer))
 		if err != raft.ErrLeadershipLost {
 			t.Errorf("in term 9 a snapshot of term 8 was sent, error %v", err)
 		}
@@ -162,7 +162,7 @@ func TestVoteThatACrashHasTornElectsNobodyWithAnOlderLog(t *testing.T) {
 			t.Fatal("no vote for an equal log")
 		}
 		b.send(raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 1, PrevLogTerm: 1, Entries: []*raft.Log{{Index: 2, Term: 3, Type: raft.LogNoop}}})
-		if err := a.stores.Stable().SetUint64(storage.KeyVoteTerm, 9); err != nil { // the first half of a vote for another candidate
+		if err := a.member().stores.Stable().SetUint64(storage.KeyVoteTerm, 9); err != nil { // the first half of a vote for another candidate
 			t.Fatal(err)
 		}
 		if older, newer := b.elected(9, 1), b.elected(9, 4); older || !newer {
@@ -175,7 +175,7 @@ func TestLateSnapshotTakesNoChangeOfTheMembersBack(t *testing.T) {
 	withFakePeer(t, func(t *testing.T, a *Node, b fakePeer) {
 		tick := &raft.Log{Index: 2, Term: 9, Data: fsm.EncodeEntry([][]byte{fsm.EncodeTick(1)})}
 		b.send(raft.AppendEntriesRequest{Term: 9, PrevLogEntry: 1, PrevLogTerm: 1, Entries: []*raft.Log{tick}, LeaderCommitIndex: 2})
-		taken := a.raft.Snapshot()
+		taken := a.member().raft.Snapshot()
 		if err := taken.Error(); err != nil {
 			t.Fatal(err)
 		}
@@ -212,8 +212,8 @@ func (b fakePeer) halfSnapshot() {
 func TestMemberVotesDuringAStalledSnapshotTransfer(t *testing.T) {
 	withFakePeer(t, func(t *testing.T, a *Node, b fakePeer) {
 		b.halfSnapshot()
-		if a.raft.CurrentTerm() != 8 || !b.elected(9, 8) {
-			t.Errorf("no vote within a minute, in term %d", a.raft.CurrentTerm())
+		if a.member().raft.CurrentTerm() != 8 || !b.elected(9, 8) {
+			t.Errorf("no vote within a minute, in term %d", a.member().raft.CurrentTerm())
 		}
 	})
 }
@@ -239,7 +239,7 @@ func TestOwnSnapshotDoesNotEndAfterANewerOneOfTheLeader(t *testing.T) {
 		time.Sleep(a.cfg.SnapshotAge + snapshotter.SnapshotCheck)
 		b.halfSnapshot()
 		atOnce := store.begun.Load()
-		if b.send(raft.AppendEntriesRequest{Term: 8}); a.raft.State() != raft.Follower {
+		if b.send(raft.AppendEntriesRequest{Term: 8}); a.member().raft.State() != raft.Follower {
 			t.Error("it hears no heartbeat meanwhile")
 		}
 		close(store.let)
@@ -254,10 +254,10 @@ func TestOwnSnapshotDoesNotEndAfterANewerOneOfTheLeader(t *testing.T) {
 func TestCandidateAfterTimeoutNowYieldsToItsLeader(t *testing.T) {
 	withFakePeer(t, func(t *testing.T, a *Node, b fakePeer) {
 		time.Sleep(3 * a.cfg.HeartbeatTimeout)
-		before := a.raft.State()
-		a.raftTransport.Campaign(t.Context())
+		before := a.member().raft.State()
+		a.member().raftTransport.Campaign(t.Context())
 		b.send(raft.AppendEntriesRequest{Term: 1})
-		if after := a.raft.State(); before != raft.Candidate || after != raft.Follower {
+		if after := a.member().raft.State(); before != raft.Candidate || after != raft.Follower {
 			t.Errorf("%v, and then %v", before, after)
 		}
 	})

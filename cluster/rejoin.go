@@ -32,7 +32,7 @@ import (
 func Rejoin(dir string) error { return datadir.SetAsideDiverged(dir) }
 
 // rejoin has this member readmitted after Rejoin, so that it starts like a newly joined one.
-func (n *Node) rejoin(ctx context.Context) (*reconfig.Result, error) {
+func (n *memberPart) rejoin(ctx context.Context) (*reconfig.Result, error) {
 	readmitted, err := n.starter.AwaitReadmission(ctx, n.formerMembers())
 	if err != nil {
 		return nil, err
@@ -43,7 +43,7 @@ func (n *Node) rejoin(ctx context.Context) (*reconfig.Result, error) {
 
 // formerMembers returns the IDs of the other members in Config.Peers and in the log that Rejoin
 // moved away, and records their addresses.
-func (n *Node) formerMembers() []string {
+func (n *memberPart) formerMembers() []string {
 	known := n.cfg.addresses()
 	previous, err := Inspect(filepath.Join(n.cfg.Dir, datadir.PreviousDivergenceDir), n.cfg.Storage, nil)
 	if err != nil {

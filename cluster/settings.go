@@ -45,6 +45,6 @@ func (n *Node) Settings() Settings {
 		Operations:   cmp.Or(chosen.Operations, fsm.MaxOperations),
 		Sessions:     cmp.Or(chosen.Sessions, sessions),
 		Watches:      chosen.Watches,
-		Voters:       cmp.Or(chosen.Voters, max(3, len(n.identity.Initial().Members))),
+		Voters:       cmp.Or(chosen.Voters, max(3, len(n.part.initialMembers()))),
 	}
 }

@@ -83,7 +83,6 @@ func (n *Node) Status() Status {
 	status := Status{
 		ID:           n.cfg.ID,
 		Cluster:      n.cfg.Cluster,
-		Role:         n.role(),
 		Leader:       leader,
 		Revision:     state.Tree.Revision(),
 		Digest:       state.Tree.Digest(),
@@ -94,10 +93,11 @@ func (n *Node) Status() Status {
 		AppliedIndex: state.Index,
 		Err:          n.Err(),
 	}
-	if n.cfg.Mirror {
-		n.addMirrorStatus(&status)
-	} else {
-		n.addMemberStatus(&status)
+	n.part.addStatus(&status)
+	select {
+	case <-n.tasks.Done():
+		status.Role = RoleStopped
+	default:
 	}
 	switch {
 	case status.Role == RoleStopped && status.Err != nil:
@@ -109,15 +109,16 @@ func (n *Node) Status() Status {
 	return status
 }
 
-func (n *Node) addMemberStatus(s *Status) {
+func (n *memberPart) addStatus(s *Status) {
+	s.Role = n.role()
 	s.Term, s.CommitIndex, s.SnapshotIndex = n.raft.CurrentTerm(), n.stores.DurableCommitIndex(n.raft.CommitIndex()), n.stores.SnapshotIndex()
 	s.DiskFree, s.DiskLow = n.disk.Free()
 	s.NotReady = n.unready(*s)
 }
 
-func (n *Node) addMirrorStatus(s *Status) {
+func (n *mirrorPart) addStatus(s *Status) {
 	state := n.follower.State()
-	s.Term, s.CommitIndex, s.Staleness = state.Term, state.Committed, state.Staleness
+	s.Role, s.Term, s.CommitIndex, s.Staleness = RoleMirror, state.Term, state.Committed, state.Staleness
 	if state.Connected {
 		s.Upstream = state.ID
 	}
@@ -126,15 +127,7 @@ func (n *Node) addMirrorStatus(s *Status) {
 	}
 }
 
-func (n *Node) role() Role {
-	select {
-	case <-n.tasks.Done():
-		return RoleStopped
-	default:
-	}
-	if n.cfg.Mirror {
-		return RoleMirror
-	}
+func (n *memberPart) role() Role {
 	switch n.raft.State() {
 	case raft.Leader:
 		return RoleLeader
@@ -147,7 +140,7 @@ func (n *Node) role() Role {
 }
 
 // unready returns why a running member with this status should get no traffic, or nil.
-func (n *Node) unready(s Status) error {
+func (n *memberPart) unready(s Status) error {
 	switch disk, mismatch := n.disk.Err(), n.starter.Mismatch(); {
 	case errors.Is(disk, datadir.ErrDiskFull):
 		return fmt.Errorf("%w: %w (%d bytes free, %d required)", ErrNotReady, disk, s.DiskFree, n.disk.Floor())

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"example.com/gstate/cluster/internal/mirror"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -153,8 +152,8 @@ func (n *Node) Decide(ctx context.Context, transaction Transaction) (Result, err
 
 // admit checks that this node may send a command, and waits for the feature level that it needs.
 func (n *Node) admit(ctx context.Context, command fsm.Transaction) error {
-	if n.cfg.Mirror && command.SetsVoters() {
-		return mirror.ErrMembership
+	if err := n.part.checkWrite(command); err != nil {
+		return err
 	}
 	return n.levels.Await(ctx, command.Level())
 }

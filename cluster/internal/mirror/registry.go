@@ -80,11 +80,8 @@ func (r *registry) silence(s *subscriber) time.Duration {
 	return time.Since(s.heard)
 }
 
-// Reports returns the connected mirrors, sorted by ID. A nil server has none.
+// Reports returns the connected mirrors, sorted by ID.
 func (s *Server) Reports() (reports []Report) {
-	if s == nil {
-		return nil
-	}
 	s.registry.mu.Lock()
 	defer s.registry.mu.Unlock()
 	for mirror := range s.registry.mirrors {

@@ -18,19 +18,25 @@ import (
 	"example.com/gstate/tree"
 )
 
+// Options configures an FSM.
+type Options struct {
+	Members *membership.View
+	// Committed is called with the last entry of each batch, before it is applied.
+	Committed func(*raft.Log)
+	// History, if not nil, is synced before each snapshot.
+	History *history.Store
+	// Feed gets the committed entries for mirrors.
+	Feed Feed
+	// Account is charged for the snapshots that are written and installed.
+	Account *account.Account
+}
+
 // FSM wraps the state machine for Raft. It reports restored snapshots to the stores, and committed
 // configurations to the membership view.
 type FSM struct {
 	*fsm.Machine
-	stores    *storage.Stores
-	members   *membership.View
-	committed func(*raft.Log)
-	// History, if not nil, is synced before each snapshot.
-	History *history.Store
-	// Feed, if not nil, gets the committed entries for mirrors.
-	Feed Feed
-	// Account, if not nil, is charged for the snapshots that are written and installed.
-	Account *account.Account
+	Options
+	stores *storage.Stores
 	// machine serializes the use of Machine, so that any goroutine can take a snapshot.
 	machine sync.Mutex
 	// Applies records the time to apply each batch.
@@ -43,9 +49,9 @@ type Feed interface {
 	Installed(index uint64)
 }
 
-// New wraps machine. committed is called with the last entry of each batch, before it is applied.
-func New(machine *fsm.Machine, stores *storage.Stores, members *membership.View, committed func(*raft.Log)) *FSM {
-	return &FSM{Machine: machine, stores: stores, members: members, committed: committed}
+// New wraps machine.
+func New(machine *fsm.Machine, stores *storage.Stores, opt Options) *FSM {
+	return &FSM{Machine: machine, Options: opt, stores: stores}
 }
 
 // ApplyBatch implements raft.BatchingFSM. It also records the committed configurations in the
@@ -57,10 +63,8 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 		f.machine.Unlock()
 	}
 	if f.Machine.State().Err == nil {
-		f.committed(logs[len(logs)-1])
-		if f.Feed != nil {
-			f.Feed.Committed(logs)
-		}
+		f.Committed(logs[len(logs)-1])
+		f.Feed.Committed(logs)
 	}
 	began := time.Now()
 	f.machine.Lock()
@@ -69,7 +73,7 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 	f.Applies.ObserveDuration(time.Since(began), 1)
 	for _, log := range logs {
 		if log.Type == raft.LogConfiguration {
-			f.members.SetCommitted(log.Index, raft.DecodeConfiguration(log.Data))
+			f.Members.SetCommitted(log.Index, raft.DecodeConfiguration(log.Data))
 		}
 	}
 	return responses
@@ -115,11 +119,9 @@ func (f *FSM) Restore(source io.ReadCloser) error {
 		f.machine.Lock()
 		err := f.Machine.Take(state)
 		f.machine.Unlock()
-		if err == nil && f.Feed != nil {
-			f.Feed.Installed(state.Index)
-		}
 		if err == nil {
-			f.members.SetCommitted(meta.ConfigurationIndex, meta.Configuration)
+			f.Feed.Installed(state.Index)
+			f.Members.SetCommitted(meta.ConfigurationIndex, meta.Configuration)
 		}
 		return err
 	})

@@ -41,10 +41,11 @@ type Raft interface {
 
 // Options configures a Reader.
 type Options struct {
-	Self            string
-	Raft            Raft
-	Applied         *applied.Publisher
-	Members         *membership.View
+	Self    string
+	Raft    Raft
+	Applied *applied.Publisher
+	Members *membership.View
+	// Voting is nil on a mirror, as are Raft and Members.
 	Voting          *membership.Eligibility
 	Leaders         *leadership.Tracker
 	Peers           *peer.Client
@@ -104,7 +105,7 @@ func (r *Reader) readIndexFrom(ctx context.Context, leader string) (uint64, erro
 	ctx, cancel := r.Leaders.WhileLeader(ctx, leader)
 	defer cancel()
 	kind, request := peer.KindReadIndex, []byte(nil)
-	if r.Voting.MayVote() { // otherwise this node's term proves nothing
+	if r.Voting != nil && r.Voting.MayVote() { // otherwise this node's term proves nothing
 		kind, request = peer.KindReadInTerm, peer.EncodeNumbers(r.Raft.CurrentTerm())
 	}
 	var index uint64

@@ -1,0 +1,146 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/bootstrap"
+	"example.com/gstate/cluster/internal/datadir"
+	"example.com/gstate/cluster/internal/diskquorum"
+	"example.com/gstate/cluster/internal/history"
+	"example.com/gstate/cluster/internal/join"
+	"example.com/gstate/cluster/internal/membership"
+	"example.com/gstate/cluster/internal/mirror"
+	"example.com/gstate/cluster/internal/propose"
+	"example.com/gstate/cluster/internal/raftfsm"
+	"example.com/gstate/cluster/internal/raftlog"
+	"example.com/gstate/cluster/internal/raftnet"
+	"example.com/gstate/cluster/internal/reconfig"
+	"example.com/gstate/cluster/internal/storage"
+	"example.com/gstate/fsm"
+	"example.com/gstate/transport"
+)
+
+// memberPart is the part of a node that is in the Raft configuration. open.go and assemble.go build it.
+type memberPart struct {
+	*Node
+
+	// Storage and Raft.
+	identity      *datadir.IdentityStore
+	disk          *datadir.Space
+	stores        *storage.Stores
+	transport     *transport.Transport
+	raftTransport *raftnet.Transport
+	raftLogger    *raftlog.Logger
+	raft          *raft.Raft
+	applier       *raftfsm.FSM
+	diskQuorum    *diskquorum.Tracker
+	proposer      *propose.Proposer
+	// recorded is nil under Config.NoHistory.
+	recorded *history.Store
+
+	// Membership.
+	voting   *membership.Eligibility
+	starter  *bootstrap.Starter
+	reconfig *reconfig.Manager
+	joins    *join.Service
+	mirrors  *mirror.Server
+}
+
+// startMember makes n a running member. After an error nothing is left running.
+func startMember(ctx context.Context, n *Node, known fsm.Level) error {
+	o, cfg := newOpener(n, known), n.cfg
+	if err := o.open(ctx); err != nil {
+		return errors.Join(fmt.Errorf("opening member %q: %w", cfg.ID, err), o.tasks.Stop())
+	}
+	o.tasks.MarkStarted()
+	o.log.Info("member started", "id", cfg.ID, "cluster", o.identity.Initial().ClusterID, "address", o.transport.Addr())
+	if !cfg.Dev {
+		o.awaitSoleVoter(ctx)
+	} else if err := o.WaitReady(ctx); err != nil {
+		return errors.Join(fmt.Errorf("opening member %q: %w", cfg.ID, err), o.Close())
+	}
+	return nil
+}
+
+// awaitSoleVoter gives the only voter of a cluster one election timeout to catch up.
+// It depends on no other node, so its local reads normally work when Open returns.
+func (n *memberPart) awaitSoleVoter(ctx context.Context) {
+	if !n.isSoleVoter() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.ElectionTimeout)
+	defer cancel()
+	_ = n.awaitServing(ctx) // after a timeout, reads report ErrNotReady as on any node
+}
+
+func (n *memberPart) isSoleVoter() bool {
+	voters := n.members.Voters()
+	return len(voters) == 1 && voters[0] == n.cfg.ID
+}
+
+// recordLog records that this member has a log, and must not start without it.
+func (n *memberPart) recordLog() error {
+	return n.identity.Update(func(i *datadir.Identity) { i.Bootstrapped, i.Rejoins = true, false })
+}
+
+func (n *memberPart) memberID() string                 { return n.cfg.ID }
+func (n *memberPart) initialMembers() []string         { return n.identity.Initial().Members }
+func (n *memberPart) caughtUp() error                  { return n.voting.CaughtUp(n.recordLog) }
+func (n *memberPart) checkWrite(fsm.Transaction) error { return nil }
+func (n *memberPart) stepDown()                        { n.reconfig.StepDown() }
+
+func (n *memberPart) addProgress(member *Member) {
+	commit := n.raft.CommitIndex()
+	lastResponse, last := n.raftTransport.Progress(member.ID)
+	member.LastContact, member.Behind = lastResponse, commit-min(last, commit)
+}
+
+func (n *memberPart) changeMember(ctx context.Context, c reconfig.Change) error {
+	result, err := n.reconfig.Request(ctx, c)
+	if err == nil && (c.Action != reconfig.Remove || c.Member != n.cfg.ID) { // a removed member never learns of the commit
+		n.reconfig.AwaitCommitted(ctx, result.Index)
+	}
+	return err
+}
+
+func (n *memberPart) leave(ctx context.Context) error {
+	if err := n.RemoveMember(ctx, n.cfg.ID); err != nil {
+		return err
+	}
+	if err := n.joins.RecordRemoval(); err != nil {
+		return &Error{Operation: "leave", Err: err}
+	}
+	return nil
+}
+
+// serveMirrors lets mirrors follow this member.
+func (o *opener) serveMirrors() {
+	n, cfg := o.memberPart, o.cfg
+	n.mirrors = mirror.NewServer(mirror.ServerOptions{
+		Feed: o.feed, Account: n.account, Applied: n.applied, Logs: n.stores.Logs(), Freeze: n.applier.Freeze, SharedBytes: cfg.memoryShare(64, 1<<20, 64<<20),
+		Status: n.statusForMirrors, Heartbeat: cfg.HeartbeatTimeout, Members: n.members, Leaders: n.leaders,
+		Router: n.router, Reads: n.reads, Peers: n.history.Relay(), Log: n.log,
+	})
+	n.transport.ServeMirrors(transport.MirrorService{
+		Cluster: cfg.Cluster, Tokens: []string{cfg.MirrorToken, cfg.JoinToken}, Feed: n.mirrors.ServeFeed, Call: n.mirrors.Relay,
+	})
+	n.tasks.Go(n.mirrors.Run)
+}
+
+func (n *memberPart) statusForMirrors() mirror.Status {
+	own, identity := n.Status(), n.identity.Initial()
+	status := mirror.Status{
+		ID: own.ID, ClusterID: identity.ClusterID, Leader: own.Leader, Term: own.Term, InitialMembers: identity.Members, Budgets: n.memory.Budgets(),
+	}
+	if own.NotReady != nil {
+		status.NotReady = own.NotReady.Error()
+	}
+	for _, member := range n.Members() {
+		status.Members = append(status.Members, mirror.Member{ID: member.ID, Address: member.Address, Voter: member.Voter})
+	}
+	return status
+}
