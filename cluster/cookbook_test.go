@@ -20,44 +20,6 @@ import (
 	"example.com/gstate/tree"
 )
 
-// openInstances opens a three-node cluster in one process, with an in-memory
-// network and stores. A real service has one node per process, a data directory and
-// TCP; see Example.
-func openInstances() (nodes [3]*cluster.Node, closeAll func()) {
-	peers := []cluster.Peer{{ID: "a", Address: "a:7000"}, {ID: "b", Address: "b:7000"}, {ID: "c", Address: "c:7000"}}
-	network, ctx := memnet.New(), context.Background()
-	for i, peer := range peers {
-		disk := raft.NewInmemStore()
-		nodes[i] = must(cluster.Open(ctx, cluster.Config{
-			ID:               peer.ID,
-			Peers:            peers,
-			Network:          network.Host(peer.ID),
-			HeartbeatTimeout: 200 * time.Millisecond, // the first election begins sooner
-			Tune: func(e *cluster.Engine) {
-				e.Logs, e.Stable, e.Snapshots = disk, disk, raft.NewInmemSnapshotStore()
-			},
-		}))
-	}
-	for _, node := range nodes {
-		if err := node.WaitReady(ctx); err != nil {
-			log.Fatal(err)
-		}
-	}
-	return nodes, func() {
-		for _, node := range nodes {
-			node.Close()
-		}
-	}
-}
-
-// must returns result, and exits if err is not nil.
-func must[T any](result T, err error) T {
-	if err != nil {
-		log.Fatal(err)
-	}
-	return result
-}
-
 // Feature flags: every instance watches one struct and keeps the last valid value
 // for its requests. A change made on any instance reaches all of them without a
 // restart. A malformed value is reported as ErrWrongKind; the watch continues, and
@@ -68,15 +30,20 @@ func Example_featureFlags() {
 		NewCheckout bool `json:"newCheckout"`
 		UploadLimit int  `json:"uploadLimit"`
 	}
-	nodes, closeAll := openInstances()
-	defer closeAll()
+	node, err := cluster.Open(context.Background(), cluster.Config{Dev: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer node.Close()
 	ctx := context.Background()
-	admin := cluster.NewRef[features](nodes[0], tree.Path{"features"})
-	must(admin.Set(ctx, features{UploadLimit: 10}))
+	admin := cluster.NewRef[features](node, tree.Path{"features"})
+	if _, err := admin.Put(ctx, features{UploadLimit: 10}); err != nil {
+		log.Fatal(err)
+	}
 
 	var live [3]atomic.Pointer[features] // one in each instance, read by its requests
 	follow := func(instance int) {
-		for event, err := range cluster.NewRef[features](nodes[instance], tree.Path{"features"}).Watch(ctx) {
+		for event, err := range cluster.NewRef[features](node, tree.Path{"features"}).Watch(ctx) {
 			if errors.Is(err, cluster.ErrWrongKind) {
 				continue // and report it
 			}
@@ -91,15 +58,17 @@ func Example_featureFlags() {
 		}
 	}
 	var instances sync.WaitGroup
-	for i := range nodes {
+	for i := range live {
 		instances.Go(func() { follow(i) })
 	}
-	must(admin.Update(ctx, func(f features) (features, error) {
+	if _, err := admin.Update(ctx, func(f features) (features, error) {
 		f.NewCheckout = true
 		return f, nil
-	}))
+	}); err != nil {
+		log.Fatal(err)
+	}
 	instances.Wait()
-	for i := range nodes {
+	for i := range live {
 		fmt.Printf("%+v\n", *live[i].Load())
 	}
 	// Output:
@@ -118,17 +87,36 @@ func Example_presence() {
 		Instance string `json:"instance"`
 		Device   string `json:"device"`
 	}
-	nodes, closeAll := openInstances()
-	defer closeAll()
+	// Three instances in one process. A real service has one node per process, with a Dir and TCP.
+	peers := []cluster.Peer{{ID: "a", Address: "a:7000"}, {ID: "b", Address: "b:7000"}, {ID: "c", Address: "c:7000"}}
+	network := memnet.New()
+	var nodes []*cluster.Node
+	for _, peer := range peers {
+		node, err := cluster.Open(context.Background(), cluster.Config{
+			ID: peer.ID, Peers: peers, Network: network.Host(peer.ID), HeartbeatTimeout: 200 * time.Millisecond,
+			Tune: func(e *cluster.Engine) {
+				e.Logs, e.Stable, e.Snapshots = raft.NewInmemStore(), raft.NewInmemStore(), raft.NewInmemSnapshotStore()
+			},
+		})
+		if err != nil {
+			log.Fatal(err)
+		}
+		defer node.Close()
+		nodes = append(nodes, node)
+	}
 	ctx := context.Background()
 	online := cluster.NewMap[presence](nodes[0], tree.Path{"online"})
 	connected := func(on *cluster.Node, user string, as presence) {
 		entry := online.Ref(user).Path()
-		must(on.Apply(ctx, cluster.Set(entry, as), cluster.Ephemeral(entry, 10*time.Second)))
+		if _, err := on.Apply(ctx, cluster.Set(entry, as), cluster.Ephemeral(entry, 10*time.Second)); err != nil {
+			log.Fatal(err)
+		}
 	}
 	disconnected := func(on *cluster.Node, user string, as presence) {
 		entry := online.Ref(user).Path()
-		must(on.Remove(ctx, entry, cluster.Equals(entry, as)))
+		if _, err := on.Remove(ctx, entry, cluster.Equals(entry, as)); err != nil {
+			log.Fatal(err)
+		}
 	}
 	traffic := func() {
 		connected(nodes[1], "anna", presence{"b", "phone"})
@@ -172,12 +160,18 @@ func Example_configuration() {
 		Min int `json:"min"`
 		Max int `json:"max"`
 	}
-	node, closeNode := exampleNode()
-	defer closeNode()
+	node, err := cluster.Open(context.Background(), cluster.Config{Dev: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer node.Close()
 	ctx := context.Background()
 	current := cluster.NewRef[pool](node, tree.Path{"config", "pool"})
 	former := cluster.NewRef[pool](node, tree.Path{"config", "formerPool"})
-	opened := must(current.Set(ctx, pool{Min: 2, Max: 10}))
+	opened, err := current.Put(ctx, pool{Min: 2, Max: 10})
+	if err != nil {
+		log.Fatal(err)
+	}
 
 	save := func(seen uint64, edited pool) error {
 		_, err := node.Transact(ctx, func(tx *cluster.Tx) error {
@@ -185,7 +179,7 @@ func Example_configuration() {
 				if edited.Min > edited.Max {
 					return was, fmt.Errorf("at least %d and at most %d", edited.Min, edited.Max)
 				}
-				return edited, former.SetIn(tx, was)
+				return edited, former.PutIn(tx, was)
 			}, cluster.Unmodified(current.Path(), seen))
 		})
 		return err
@@ -194,14 +188,20 @@ func Example_configuration() {
 	fmt.Println("saved:", save(opened, pool{Min: 2, Max: 50}))
 	fmt.Println("stale:", errors.Is(save(opened, pool{Min: 5, Max: 10}), cluster.ErrConflict))
 
-	must(node.Transact(ctx, func(tx *cluster.Tx) error {
+	if _, err := node.Transact(ctx, func(tx *cluster.Tx) error {
 		was, exists, err := former.GetIn(tx)
 		if err != nil || !exists {
 			return errors.Join(err, errors.New("there is nothing to go back to"))
 		}
-		return current.SetIn(tx, was)
-	}))
-	fmt.Printf("rolled back: %+v\n", must(current.Get()).Value)
+		return current.PutIn(tx, was)
+	}); err != nil {
+		log.Fatal(err)
+	}
+	now, err := current.Get()
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Printf("rolled back: %+v\n", now.Value)
 	// Output:
 	// invalid: at least 20 and at most 10
 	// saved: <nil>
@@ -214,20 +214,28 @@ func Example_configuration() {
 // query prevents deleting a service that is still needed. A link is only a path: if
 // its target is deleted without that condition, it reads as missing.
 func Example_serviceCatalogue() {
-	node, closeNode := exampleNode()
-	defer closeNode()
+	node, err := cluster.Open(context.Background(), cluster.Config{Dev: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer node.Close()
 	ctx := context.Background()
 	services := tree.Path{"services"}
 	payments := services.Child("payments")
-	must(node.Apply(ctx,
+	if _, err := node.Apply(ctx,
 		cluster.Insert(payments, map[string]any{"address": "10.0.0.7:443"}),
 		cluster.Insert(services.Child("search"), map[string]any{"address": "10.0.0.8:443"}),
 		cluster.Insert(services.Child("shop"), map[string]any{"needs": map[string]any{
 			"payments": payments, // a path is stored as a link
 			"search":   services.Child("search"),
-		}})))
+		}})); err != nil {
+		log.Fatal(err)
+	}
 
-	needs := must(tree.Subtree(services.Child("shop").Child("needs")).Select(tree.Each(tree.Fields("address")).Keyed()))
+	needs, err := tree.Subtree(services.Child("shop").Child("needs")).Select(tree.Each(tree.Fields("address")).Keyed())
+	if err != nil {
+		log.Fatal(err)
+	}
 	for event, err := range node.Watch(ctx, needs) {
 		if err != nil {
 			log.Fatal(err)
@@ -236,12 +244,17 @@ func Example_serviceCatalogue() {
 		if !event.Synced {
 			break
 		}
-		must(node.Update(ctx, payments, map[string]any{"address": "10.0.1.7:443"}))
+		if _, err := node.Update(ctx, payments, map[string]any{"address": "10.0.1.7:443"}); err != nil {
+			log.Fatal(err)
+		}
 	}
 
-	dependents := must(tree.Subtree(services).Select(tree.Keys().Where(tree.Field("needs.payments").Equals(payments))))
+	dependents, err := tree.Subtree(services).Select(tree.Keys().Where(tree.Field("needs.payments").Equals(payments)))
+	if err != nil {
+		log.Fatal(err)
+	}
 	who, _ := dependents.Eval(node.Tree())
-	_, err := node.Remove(ctx, payments, cluster.Matches(dependents, []string{}))
+	_, err = node.Remove(ctx, payments, cluster.Matches(dependents, []string{}))
 	fmt.Println("needed by", who, errors.Is(err, cluster.ErrConflict))
 	// Output:
 	// {"payments":{"address":"10.0.0.7:443"},"search":{"address":"10.0.0.8:443"}}

@@ -29,14 +29,24 @@ func Example_routingTable() {
 		Backend string `json:"backend"`
 	}
 	type table map[string][]route // by host, longest prefix first
-	node, closeNode := exampleNode()
-	defer closeNode()
+	node, err := cluster.Open(context.Background(), cluster.Config{Dev: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer node.Close()
 	ctx := context.Background()
 	routes := cluster.NewMap[route](node, tree.Path{"routes"})
-	must(routes.Insert(ctx, "shop", route{"shop.example.com", "/", "10.0.0.1"}))
-	must(routes.Insert(ctx, "api", route{"shop.example.com", "/api/", "10.0.0.2"}))
+	if _, err := routes.Insert(ctx, "shop", route{"shop.example.com", "/", "10.0.0.1"}); err != nil {
+		log.Fatal(err)
+	}
+	if _, err := routes.Insert(ctx, "api", route{"shop.example.com", "/api/", "10.0.0.2"}); err != nil {
+		log.Fatal(err)
+	}
 
-	whole := must(tree.Subtree(routes.Path()).Select(tree.Each(tree.Whole()).Keyed()))
+	whole, err := tree.Subtree(routes.Path()).Select(tree.Each(tree.Whole()).Keyed())
+	if err != nil {
+		log.Fatal(err)
+	}
 	view := cluster.NewView(node, whole, func(compiled table, e cluster.Event) table {
 		next := table{}
 		maps.Copy(next, compiled)
@@ -65,7 +75,9 @@ func Example_routingTable() {
 	}
 
 	fmt.Println(backend("shop.example.com", "/cart"), backend("shop.example.com", "/api/cart"))
-	must(routes.Set(ctx, "api", route{"api.example.com", "/", "10.0.0.3"}))
+	if _, err := routes.Put(ctx, "api", route{"api.example.com", "/", "10.0.0.3"}); err != nil {
+		log.Fatal(err)
+	}
 	fmt.Println(backend("shop.example.com", "/api/cart"), backend("api.example.com", "/cart"))
 	// Output:
 	// 10.0.0.1 10.0.0.2
@@ -83,8 +95,11 @@ func Example_webSessions() {
 		Device string `json:"device"`
 	}
 	const idle = 30 * time.Minute
-	nodes, closeAll := openInstances()
-	defer closeAll()
+	node, err := cluster.Open(context.Background(), cluster.Config{Dev: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer node.Close()
 	ctx := context.Background()
 	at := func(token string) tree.Path { // store only a hash of the token
 		sum := sha256.Sum256([]byte(token))
@@ -92,14 +107,25 @@ func Example_webSessions() {
 	}
 	open := func(node *cluster.Node, user, device string) (token string) {
 		token = rand.Text()
-		must(node.Apply(ctx, cluster.Insert(at(token), session{user, device}), cluster.Expire(at(token), time.Minute)))
+		if _, err := node.Apply(ctx, cluster.Insert(at(token), session{user, device}), cluster.Expire(at(token), time.Minute)); err != nil {
+			log.Fatal(err)
+		}
 		return token
 	}
 	use := func(node *cluster.Node, token string) (session, bool) {
 		ref := cluster.NewRef[session](node, at(token))
-		found := must(ref.Get())
+		found, err := ref.Get()
+		if err != nil {
+			log.Fatal(err)
+		}
 		if !found.Exists {
-			found = must(ref.GetFrom(must(node.Read(ctx))))
+			latest, err := node.Read(ctx)
+			if err != nil {
+				log.Fatal(err)
+			}
+			if found, err = ref.GetFrom(latest); err != nil {
+				log.Fatal(err)
+			}
 		}
 		if left, _ := node.Lease(at(token)); found.Exists && left < idle/2 {
 			_, err := node.Apply(ctx, cluster.Expire(at(token), idle))
@@ -110,18 +136,25 @@ func Example_webSessions() {
 		return found.Value, found.Exists
 	}
 
-	token := open(nodes[0], "anna", "phone")
-	open(nodes[2], "anna", "laptop")
-	fmt.Println(use(nodes[1], token))
-	left, _ := nodes[1].Lease(at(token))
+	token := open(node, "anna", "phone")
+	open(node, "anna", "laptop")
+	fmt.Println(use(node, token))
+	left, _ := node.Lease(at(token))
 	fmt.Println(left.Round(time.Minute))
 
 	ofAnna := tree.Field("user").Equals("anna")
 	sessions := tree.Subtree(tree.Path{"sessions"})
-	devices, _ := must(sessions.Select(tree.Each(tree.Fields("device")).Where(ofAnna).OrderBy("device"))).Eval(must(nodes[1].Read(ctx)))
+	query, err := sessions.Select(tree.Each(tree.Fields("device")).Where(ofAnna).OrderBy("device"))
+	if err != nil {
+		log.Fatal(err)
+	}
+	devices, _ := query.Eval(node.Tree())
 	fmt.Println(devices)
-	keys := must(sessions.Select(tree.Keys().Where(ofAnna)))
-	must(nodes[1].Transact(ctx, func(tx *cluster.Tx) error {
+	keys, err := sessions.Select(tree.Keys().Where(ofAnna))
+	if err != nil {
+		log.Fatal(err)
+	}
+	if _, err := node.Transact(ctx, func(tx *cluster.Tx) error {
 		open, _ := tx.Query(keys)
 		for _, key := range open.Elements() {
 			if err := tx.Do(cluster.Remove(sessions.Path().Child(key.Str()))); err != nil {
@@ -129,8 +162,10 @@ func Example_webSessions() {
 			}
 		}
 		return nil
-	}))
-	fmt.Println(use(nodes[1], token))
+	}); err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(use(node, token))
 	// Output:
 	// {anna phone} true
 	// 30m0s
@@ -148,13 +183,22 @@ func Example_changeFeed() {
 	type product struct {
 		Name string `json:"name"`
 	}
-	nodes, closeAll := openInstances()
-	defer closeAll()
+	node, err := cluster.Open(context.Background(), cluster.Config{Dev: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer node.Close()
 	ctx := context.Background()
-	shop := cluster.NewMap[product](nodes[0], tree.Path{"products"})
-	must(shop.Insert(ctx, "7", product{"Tent"}))
-	must(shop.Insert(ctx, "8", product{"Stove"}))
-	must(shop.Set(ctx, "7", product{"Tent for two"}))
+	shop := cluster.NewMap[product](node, tree.Path{"products"})
+	if _, err := shop.Insert(ctx, "7", product{"Tent"}); err != nil {
+		log.Fatal(err)
+	}
+	if _, err := shop.Insert(ctx, "8", product{"Stove"}); err != nil {
+		log.Fatal(err)
+	}
+	if _, err := shop.Put(ctx, "7", product{"Tent for two"}); err != nil {
+		log.Fatal(err)
+	}
 
 	type index struct { // stands in for the other system
 		revision uint64
@@ -187,9 +231,11 @@ func Example_changeFeed() {
 			}
 		}
 	}
-	feed(nodes[0], 2)
-	must(shop.Remove(ctx, "8"))
-	feed(nodes[1], 4)
+	feed(node, 2)
+	if _, err := shop.Remove(ctx, "8"); err != nil {
+		log.Fatal(err)
+	}
+	feed(node, 4)
 	fmt.Println(search)
 	// Output:
 	// 1 7 true

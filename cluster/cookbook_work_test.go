@@ -9,7 +9,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"example.com/gstate/cluster"
+	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
 )
 
@@ -20,15 +23,35 @@ import (
 // this suits hundreds of jobs. Without priorities, use recipe.Queue, which also
 // counts deliveries.
 func Example_jobBoard() {
-	nodes, closeAll := openInstances()
-	defer closeAll()
+	// Three instances in one process. A real service has one node per process, with a Dir and TCP.
+	peers := []cluster.Peer{{ID: "a", Address: "a:7000"}, {ID: "b", Address: "b:7000"}, {ID: "c", Address: "c:7000"}}
+	network := memnet.New()
+	var nodes []*cluster.Node
+	for _, peer := range peers {
+		node, err := cluster.Open(context.Background(), cluster.Config{
+			ID: peer.ID, Peers: peers, Network: network.Host(peer.ID), HeartbeatTimeout: 200 * time.Millisecond,
+			Tune: func(e *cluster.Engine) {
+				e.Logs, e.Stable, e.Snapshots = raft.NewInmemStore(), raft.NewInmemStore(), raft.NewInmemSnapshotStore()
+			},
+		})
+		if err != nil {
+			log.Fatal(err)
+		}
+		defer node.Close()
+		nodes = append(nodes, node)
+	}
 	ctx := context.Background()
 	jobs := tree.Path{"jobs"}
 	for job, priority := range map[string]int{"invoices": 9, "thumbnails": 1, "digest": 5} {
-		must(nodes[0].Insert(ctx, jobs.Child(job), map[string]any{"priority": priority}))
+		if _, err := nodes[0].Insert(ctx, jobs.Child(job), map[string]any{"priority": priority}); err != nil {
+			log.Fatal(err)
+		}
 	}
-	next := must(tree.Subtree(jobs).Select(
-		tree.Keys().Where(tree.Field("by").Missing()).OrderByDescending("priority").Limit(1)))
+	next, err := tree.Subtree(jobs).Select(
+		tree.Keys().Where(tree.Field("by").Missing()).OrderByDescending("priority").Limit(1))
+	if err != nil {
+		log.Fatal(err)
+	}
 
 	take := func(node *cluster.Node, worker string) (job string, token uint64) {
 		for job == "" {
@@ -42,7 +65,7 @@ func Example_jobBoard() {
 					break
 				}
 			}
-			token = must(node.Transact(ctx, func(tx *cluster.Tx) error {
+			claim, err := node.Transact(ctx, func(tx *cluster.Tx) error {
 				waiting, _ := tx.Query(next)
 				first, _ := waiting.Get("0")
 				if job = first.Str(); job == "" {
@@ -50,7 +73,11 @@ func Example_jobBoard() {
 				}
 				by := jobs.Child(job).Child("by")
 				return tx.Do(cluster.Insert(by, worker), cluster.Ephemeral(by, 10*time.Second))
-			})).Revision
+			})
+			if err != nil {
+				log.Fatal(err)
+			}
+			token = claim.Revision
 		}
 		return job, token
 	}
@@ -67,7 +94,9 @@ func Example_jobBoard() {
 
 	nodes[1].Close() // or it crashes
 	job, token := take(nodes[0], "a")
-	must(nodes[0].Remove(ctx, jobs.Child(job), cluster.Held(jobs.Child(job).Child("by"), token)))
+	if _, err := nodes[0].Remove(ctx, jobs.Child(job), cluster.Held(jobs.Child(job).Child("by"), token)); err != nil {
+		log.Fatal(err)
+	}
 	fmt.Println("a has done", job)
 	// Output:
 	// b has invoices
@@ -81,13 +110,20 @@ func Example_jobBoard() {
 // operations run on any deletion, so payment clears them before it deletes the
 // reservation.
 func Example_inventory() {
-	node, closeNode := exampleNode()
-	defer closeNode()
+	node, err := cluster.Open(context.Background(), cluster.Config{Dev: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer node.Close()
 	ctx := context.Background()
 	stock := cluster.NewMap[int](node, tree.Path{"stock"})
 	reservations, orders := tree.Path{"reservations"}, tree.Path{"orders"}
-	must(stock.Insert(ctx, "tent", 2))
-	must(stock.Insert(ctx, "stove", 5))
+	if _, err := stock.Insert(ctx, "tent", 2); err != nil {
+		log.Fatal(err)
+	}
+	if _, err := stock.Insert(ctx, "stove", 5); err != nil {
+		log.Fatal(err)
+	}
 
 	reserve := func(order string, articles map[string]int, hold time.Duration) error {
 		_, err := node.Transact(ctx, func(tx *cluster.Tx) error {
@@ -128,7 +164,11 @@ func Example_inventory() {
 			break // order 7003 has expired
 		}
 	}
-	fmt.Println(errors.Is(pay("7003", one), cluster.ErrNotFound), must(stock.Get("stove")).Value)
+	stoves, err := stock.Get("stove")
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(errors.Is(pay("7003", one), cluster.ErrNotFound), stoves.Value)
 	// Output:
 	// <nil> <nil>
 	// 1 of tent left
@@ -145,22 +185,32 @@ func Example_leaderboard() {
 		Name   string `json:"name"`
 		Points int    `json:"points"`
 	}
-	node, closeNode := exampleNode()
-	defer closeNode()
+	node, err := cluster.Open(context.Background(), cluster.Config{Dev: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer node.Close()
 	ctx := context.Background()
 	players := cluster.NewMap[player](node, tree.Path{"players"})
 	for key, name := range map[string]string{"p1": "Anna", "p2": "Bert", "p3": "Carl", "p4": "Dora"} {
-		must(players.Insert(ctx, key, player{Name: name}))
+		if _, err := players.Insert(ctx, key, player{Name: name}); err != nil {
+			log.Fatal(err)
+		}
 	}
 	score := func(key string, points int) {
 		path := players.Ref(key).Path().Child("points")
-		must(node.Apply(ctx, cluster.Add(path, points).If(cluster.Exists(path)))) // without it, Add would create the player
+		if _, err := node.Apply(ctx, cluster.Add(path, points).If(cluster.Exists(path))); err != nil { // without it, Add would create the player
+			log.Fatal(err)
+		}
 	}
 	score("p1", 40)
 	score("p2", 30)
 
-	top := must(tree.Subtree(players.Path()).Select(
-		tree.Each(tree.Fields("name", "points")).OrderByDescending("points").Limit(2)))
+	top, err := tree.Subtree(players.Path()).Select(
+		tree.Each(tree.Fields("name", "points")).OrderByDescending("points").Limit(2))
+	if err != nil {
+		log.Fatal(err)
+	}
 	for event, err := range node.Watch(ctx, top) {
 		if err != nil {
 			log.Fatal(err)

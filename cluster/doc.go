@@ -12,7 +12,7 @@
 //	defer node.Close()
 //
 //	users := cluster.NewMap[User](node, tree.Path{"users"})
-//	if _, err := users.Set(ctx, "anna", User{Name: "Anna", Age: 41}); err != nil {
+//	if _, err := users.Put(ctx, "anna", User{Name: "Anna", Age: 41}); err != nil {
 //		return err
 //	}
 //	anna, err := users.Get("anna") // a local read; anna.Value is a User
@@ -49,6 +49,8 @@
 //   - [Node.ReadAt] waits for a revision, and [Node.ReadWithin] bounds staleness.
 //   - [Node.Watch] yields the result of a query whenever it changes. [View] and
 //     [Node.AddIndex] maintain derived data incrementally.
+//   - [Node.TreeAt] reads a past revision and [Node.History] lists changes, by default
+//     those of the last day.
 //
 // # Membership and operations
 //
@@ -57,6 +59,9 @@
 // quorum is a majority of the voters: three voters tolerate one failure, five
 // tolerate two. See [Node.Members], [Node.RemoveMember], [Node.Status],
 // [Node.Backup], and [Recover] for a permanently lost quorum.
+//
+// An instance that comes and goes should be a mirror (see [Config].Mirror): it has the
+// whole state and API, but no disk and no vote.
 //
 // By default members connect in plaintext, and only within one machine. Set
 // Config.Network to a [transport.TLS] to connect machines. A Node does not

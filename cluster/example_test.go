@@ -77,8 +77,11 @@ func Example() {
 
 // A watch yields the current result first, and then each new result.
 func ExampleNode_Watch() {
-	node, closeNode := exampleNode()
-	defer closeNode()
+	node, err := cluster.Open(context.Background(), cluster.Config{Dev: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer node.Close()
 	ctx := context.Background()
 
 	keys, err := tree.ParseQuery([]byte(`{"items": {"_": "$key"}}`))
@@ -107,8 +110,11 @@ func ExampleNode_Watch() {
 // Compare-and-swap: the write is rejected if any node has changed the item since it
 // was read.
 func ExampleUnmodified() {
-	node, closeNode := exampleNode()
-	defer closeNode()
+	node, err := cluster.Open(context.Background(), cluster.Config{Dev: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer node.Close()
 	ctx := context.Background()
 
 	stock := tree.Path{"stock"}
@@ -127,35 +133,18 @@ func ExampleUnmodified() {
 	// true
 }
 
-// exampleNode opens a single-member cluster.
-func exampleNode() (node *cluster.Node, closeNode func()) {
-	dir, err := os.MkdirTemp("", "gstate")
-	if err != nil {
-		log.Fatal(err)
-	}
-	node, err = cluster.Open(context.Background(), cluster.Config{
-		ID:    "a",
-		Dir:   dir,
-		Peers: []cluster.Peer{{ID: "a", Address: "127.0.0.1:0"}},
-	})
-	if err != nil {
-		log.Fatal(err)
-	}
-	return node, func() {
-		node.Close()
-		os.RemoveAll(dir)
-	}
-}
-
 // An instance registers itself for as long as it runs, and claims a job that is
 // released when it stops. A counter records the departures.
 func ExampleEphemeral() {
-	node, closeNode := exampleNode()
-	defer closeNode()
+	node, err := cluster.Open(context.Background(), cluster.Config{Dev: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer node.Close()
 	ctx := context.Background()
 
 	me, job := tree.Path{"instances", "a"}, tree.Path{"jobs", "report", "by"}
-	_, err := node.Apply(ctx,
+	_, err = node.Apply(ctx,
 		cluster.Set(me, "10.0.0.1"),
 		cluster.Ephemeral(me, 10*time.Second),
 		cluster.OnLeave(me, cluster.Add(tree.Path{"left"}, 1)),
@@ -182,11 +171,14 @@ func ExampleEphemeral() {
 	// {"report":{}} [{jobs.report.by 2 keeper}]
 }
 
-// A Ref reads and writes one value as a Go type. A conditional Set fails after a
+// A Ref reads and writes one value as a Go type. A conditional Put fails after a
 // concurrent write, whereas Update retries and never loses one.
 func ExampleRef() {
-	node, closeNode := exampleNode()
-	defer closeNode()
+	node, err := cluster.Open(context.Background(), cluster.Config{Dev: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer node.Close()
 	ctx := context.Background()
 
 	type limits struct {
@@ -194,7 +186,7 @@ func ExampleRef() {
 		Burst     int `json:"burst"`
 	}
 	ref := cluster.NewRef[limits](node, tree.Path{"limits"})
-	if _, err := ref.Set(ctx, limits{PerSecond: 100, Burst: 20}); err != nil {
+	if _, err := ref.Put(ctx, limits{PerSecond: 100, Burst: 20}); err != nil {
 		log.Fatal(err)
 	}
 	seen, err := ref.Get()
@@ -208,7 +200,7 @@ func ExampleRef() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	_, err = ref.Set(ctx, limits{}, cluster.Unmodified(ref.Path(), seen.Revision))
+	_, err = ref.Put(ctx, limits{}, cluster.Unmodified(ref.Path(), seen.Revision))
 	now, _ := ref.Get()
 	fmt.Printf("%v, then %+v at revision %d\n", errors.Is(err, cluster.ErrConflict), now.Value, now.Revision)
 
@@ -224,8 +216,11 @@ func ExampleRef() {
 
 // A watch of a Map yields all entries first, and then the puts and deletions.
 func ExampleMap_Watch() {
-	node, closeNode := exampleNode()
-	defer closeNode()
+	node, err := cluster.Open(context.Background(), cluster.Config{Dev: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer node.Close()
 	ctx := context.Background()
 
 	type job struct {
@@ -272,8 +267,11 @@ func ExampleMap_Watch() {
 // The leader cleans up for the whole cluster. The deletion is conditional, so a
 // deposed leader cannot delete an item that is in use again.
 func ExampleNode_WhileLeading() {
-	node, closeNode := exampleNode()
-	defer closeNode()
+	node, err := cluster.Open(context.Background(), cluster.Config{Dev: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer node.Close()
 	ctx := context.Background()
 	job := tree.Path{"jobs", "a"}
 	seen, err := node.Set(ctx, job, "done")
@@ -325,4 +323,86 @@ func ExampleWriteTrace() {
 	// Output:
 	// true <nil>
 	// true item exists
+}
+
+// Put overwrites an item, whereas Set merges into it.
+func ExampleNode_Put() {
+	node, err := cluster.Open(context.Background(), cluster.Config{Dev: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer node.Close()
+	ctx, anna := context.Background(), tree.Path{"users", "anna"}
+
+	for _, value := range []map[string]any{{"name": "Anna", "age": 41}, {"age": 42}} {
+		if _, err := node.Put(ctx, anna, value); err != nil {
+			log.Fatal(err)
+		}
+	}
+	item, _ := node.Tree().Get(anna)
+	fmt.Println(item.Value())
+	// Output: {"age":42}
+}
+
+// The function runs again if another write changes what it has read.
+func ExampleNode_Transact() {
+	node, err := cluster.Open(context.Background(), cluster.Config{Dev: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer node.Close()
+	ctx, accounts := context.Background(), cluster.NewMap[int](node, tree.Path{"accounts"})
+	if _, err := accounts.Put(ctx, "anna", 100); err != nil {
+		log.Fatal(err)
+	}
+
+	_, err = node.Transact(ctx, func(tx *cluster.Tx) error {
+		return errors.Join(
+			accounts.Ref("anna").UpdateIn(tx, func(balance int) (int, error) { return balance - 30, nil }),
+			accounts.Ref("bert").UpsertIn(tx, func(balance int, _ bool) (int, error) { return balance + 30, nil }))
+	})
+	fmt.Println(node.Tree().Root().Value(), err)
+	// Output: {"accounts":{"anna":70,"bert":30}} <nil>
+}
+
+// TreeAt reads the state as it was at a revision.
+func ExampleNode_TreeAt() {
+	node, err := cluster.Open(context.Background(), cluster.Config{Dev: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer node.Close()
+	ctx, mode := context.Background(), tree.Path{"mode"}
+	before, err := node.Put(ctx, mode, "normal")
+	if err != nil {
+		log.Fatal(err)
+	}
+	if _, err := node.Put(ctx, mode, "maintenance"); err != nil {
+		log.Fatal(err)
+	}
+
+	past, err := node.TreeAt(ctx, before)
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(past.Root().Value())
+	// Output: {"mode":"normal"}
+}
+
+// A mirror has the whole state and API, but no disk and no vote. The members set the same MirrorToken.
+func Example_mirror() {
+	ctx := context.Background()
+	node, err := cluster.Open(ctx, cluster.Config{
+		Mirror:      true,
+		Join:        []string{"127.0.0.1:7001"},
+		MirrorToken: os.Getenv("MIRROR_TOKEN"),
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer node.Close()
+	if err := node.WaitReady(ctx); err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(node.Tree().Revision())
 }

@@ -15,3 +15,11 @@ func TestMain(m *testing.M) {
 	}
 	tier.Main(m)
 }
+
+// must returns result, and panics if err is not nil.
+func must[T any](result T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return result
+}

@@ -74,7 +74,9 @@ func (m Map[T]) Put(ctx context.Context, key string, value T, conditions ...Cond
 	return m.Ref(key).Put(ctx, value, conditions...)
 }
 
-// Set is the same as [Map.Put]. Unlike [Node.Set], it does not merge.
+// Set is the same as [Map.Put].
+//
+// Deprecated: Use [Map.Put]. The name suggests that it merges, as [Node.Set] does.
 func (m Map[T]) Set(ctx context.Context, key string, value T, conditions ...Condition) (uint64, error) {
 	return m.Put(ctx, key, value, conditions...)
 }
@@ -98,6 +100,12 @@ func (m Map[T]) Create(ctx context.Context, value T, conditions ...Condition) (k
 // exist. See [Ref.Update] for details.
 func (m Map[T]) Update(ctx context.Context, key string, change func(T) (T, error), conditions ...Condition) (uint64, error) {
 	return m.Ref(key).Update(ctx, change, conditions...)
+}
+
+// Upsert is like [Map.Update], but creates the entry if it is missing. In that case change gets the
+// zero value and false. See [Ref.Upsert].
+func (m Map[T]) Upsert(ctx context.Context, key string, change func(value T, exists bool) (T, error), conditions ...Condition) (uint64, error) {
+	return m.Ref(key).Upsert(ctx, change, conditions...)
 }
 
 // Remove deletes the entry for key, and fails with [ErrNotFound] if it does not

@@ -43,7 +43,7 @@ func (r Ref[T]) Path() tree.Path { return slices.Clone(r.path) }
 
 // WithTTL returns a handle for the same item whose writes also start or renew the
 // item's lease, atomically: the item is deleted ttl after the last such write. This
-// applies to Put, Set, Insert, Update and their transactional forms, which fail with
+// applies to Put, Insert, Update, Upsert and their transactional forms, which fail with
 // [ErrInvalid] if ttl is not positive. See [Expire] for the precision of a TTL.
 //
 //	session.WithTTL(30*time.Minute).Put(ctx, value)
@@ -128,13 +128,16 @@ func (r Ref[T]) GetIn(tx *Tx) (value T, exists bool, err error) {
 }
 
 // Put creates or overwrites the item, if all conditions hold. Stored fields that
-// value lacks are deleted. It blocks and returns as [Node.Put] does.
+// value lacks are deleted, also those that another release of the service wrote; [Ref.Update]
+// and [Ref.Upsert] keep them. It blocks and returns as [Node.Put] does.
 func (r Ref[T]) Put(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
 	result, err := r.store(ctx, Put(r.path, readable[T]{value}).If(conditions...))
 	return result.Revision, err
 }
 
-// Set is the same as [Ref.Put]. Unlike [Node.Set], it does not merge.
+// Set is the same as [Ref.Put].
+//
+// Deprecated: Use [Ref.Put]. The name suggests that it merges, as [Node.Set] does.
 func (r Ref[T]) Set(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
 	return r.Put(ctx, value, conditions...)
 }
@@ -146,6 +149,8 @@ func (r Ref[T]) PutIn(tx *Tx, value T, conditions ...Condition) error {
 }
 
 // SetIn is the same as [Ref.PutIn].
+//
+// Deprecated: Use [Ref.PutIn].
 func (r Ref[T]) SetIn(tx *Tx, value T, conditions ...Condition) error {
 	return r.PutIn(tx, value, conditions...)
 }
@@ -163,8 +168,11 @@ func (r Ref[T]) Insert(ctx context.Context, value T, conditions ...Condition) (u
 // repeat. If change returns an error, nothing is written and Update returns that
 // error unchanged. Update fails with [ErrNotFound] if the item does not exist.
 //
-// Stored fields that T lacks are preserved, except inside array elements, so that
-// an older release of a service does not delete what a newer one wrote.
+// Unlike [Node.Update], it takes a function and not a value to merge. It writes only what change
+// changed: stored fields that T lacks remain, and absent fields remain absent. In an array, such
+// fields follow their element when change edits, moves, adds or removes elements. An element is
+// recognized by its content, then by a string or number that no other element has, such as a name,
+// and then by its position.
 //
 // Update blocks and fails as [Node.Transact] does.
 func (r Ref[T]) Update(ctx context.Context, change func(T) (T, error), conditions ...Condition) (uint64, error) {
@@ -195,7 +203,29 @@ func (r Ref[T]) UpdateIn(tx *Tx, change func(T) (T, error), conditions ...Condit
 	if err != nil {
 		return r.failed("update", tx.Revision(), err)
 	}
-	return r.storeIn(tx, Put(r.path, keepUnknown[T](stored, known, written)).If(conditions...))
+	return r.storeIn(tx, Put(r.path, keepUnchanged[T](stored, known, written)).If(conditions...))
+}
+
+// Upsert is like [Ref.Update], but creates the item if it is missing. In that case change gets
+// the zero value and false. Of several concurrent calls, one creates the item and the others
+// update it.
+func (r Ref[T]) Upsert(ctx context.Context, change func(value T, exists bool) (T, error), conditions ...Condition) (uint64, error) {
+	result, err := r.node.Transact(ctx, func(tx *Tx) error { return r.UpsertIn(tx, change, conditions...) })
+	return result.Revision, err
+}
+
+// UpsertIn is like [Ref.Upsert], but runs as part of a transaction. It calls change once, and
+// returns the error of change, [ErrWrongKind] or an error of [Tx.Do].
+func (r Ref[T]) UpsertIn(tx *Tx, change func(value T, exists bool) (T, error), conditions ...Condition) error {
+	if _, exists := tx.Get(r.path); exists {
+		return r.UpdateIn(tx, func(value T) (T, error) { return change(value, true) }, conditions...)
+	}
+	var zero T
+	value, err := change(zero, false)
+	if err != nil {
+		return err
+	}
+	return r.PutIn(tx, value, conditions...)
 }
 
 // Remove deletes the item, and fails with [ErrNotFound] if it does not exist. It

@@ -414,3 +414,58 @@ func TestRefWatchContinuesAfterADecodeError(t *testing.T) {
 		}
 	})
 }
+
+func TestUpdateChangesOnlyWhatItsFunctionChanged(t *testing.T) {
+	type route struct {
+		Up bool `json:"up"`
+	}
+	type config struct {
+		Burst  int     `json:"burst"`
+		Routes []route `json:"routes"`
+	}
+	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
+		node, ctx := v.nodes[v.leader()], within(t, time.Minute)
+		stored := map[string]any{"up": true, "auth": true}
+		if _, err := node.Put(ctx, path("c", "routes"), []any{stored, stored}); err != nil {
+			t.Fatal(err)
+		}
+		_, err := cluster.NewRef[config](node, path("c")).Update(ctx, func(c config) (config, error) {
+			c.Routes[0].Up = false
+			return c, nil
+		})
+		const want = `{"routes":[{"auth":true,"up":false},{"auth":true,"up":true}]}`
+		if got, _ := node.Tree().Get(path("c")); got.Value().String() != want || err != nil {
+			t.Errorf("got %v, %v, want %v", got.Value(), err, want)
+		}
+	})
+}
+
+func TestConcurrentUpsertsCreateOnceAndLoseNothing(t *testing.T) {
+	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
+		const each = 10
+		var group sync.WaitGroup
+		for _, node := range v.nodes {
+			for range each {
+				group.Go(func() {
+					visits := cluster.NewMap[int](node, path("visits")).WithTTL(time.Hour)
+					_, err := visits.Upsert(within(t, time.Minute), "home", func(n int, exists bool) (int, error) {
+						if !exists {
+							n = 100
+						}
+						return n + 1, nil
+					})
+					if err != nil {
+						t.Error(err)
+					}
+				})
+			}
+		}
+		group.Wait()
+		node := v.nodes[v.leader()]
+		home := cluster.NewRef[int](node, path("visits", "home"))
+		entry, err := home.GetFrom(must(node.Read(within(t, time.Minute))))
+		if _, expires := home.TTL(); entry.Value != 100+3*each || !expires || err != nil {
+			t.Errorf("got %d, %v, with a TTL: %v; want %d with a TTL", entry.Value, err, expires, 100+3*each)
+		}
+	})
+}

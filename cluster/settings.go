@@ -8,9 +8,15 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Settings holds the cluster-wide limits and the target number of voters; see
-// [fsm.Settings] for the fields. Settings are replicated to every member, including
-// those that join later, but are not part of a [Backup].
+// Settings holds the cluster-wide limits and the target number of voters. They are replicated
+// to every member, including those that join later, but are not part of a [Backup]. Each field
+// is an int, and 0 selects its default; [fsm.Settings] gives the ranges.
+//
+//   - KeyBytes, Depth, ValueBytes: the longest key, deepest item, and longest string or bytes value.
+//   - CommandBytes, Operations: the encoded size of a write, and its number of operations.
+//   - Sessions: the number of sessions, of which each node that writes has one.
+//   - Watches: the number of HTTP watch streams on each member.
+//   - Voters: the number of voters that the leader maintains: 3, 5 or 7.
 type Settings = fsm.Settings
 
 // SetSettings returns an operation that changes the non-zero fields of settings and

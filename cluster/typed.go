@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 
+	"example.com/gstate/cluster/internal/preserve"
 	"example.com/gstate/tree"
 )
 
@@ -83,37 +84,12 @@ func takesNull[T any]() bool {
 	return unmarshals
 }
 
-// keepUnknown returns written plus the fields of stored that T lacks, which a newer
-// release may have written. known is stored after a round trip through T, so these
-// are the fields missing from known. They are dropped if they would change how T
-// decodes the result.
-func keepUnknown[T any](stored, known, written tree.Value) tree.Value {
-	kept := withUnknown(stored, known, written)
-	value, err := decode[T](kept)
-	again, failed := tree.ValueOf(value)
-	if errors.Join(err, failed) != nil || !again.Equal(written) {
-		return written
-	}
-	return kept
-}
-
-func withUnknown(stored, known, written tree.Value) tree.Value {
-	if written.Equal(known) {
-		return stored // keeps what the round trip lost: T decodes a link as a string
-	}
-	if stored.Kind() != tree.Object || known.Kind() != tree.Object || written.Kind() != tree.Object {
-		return written
-	}
-	members := make(map[string]tree.Value, written.Len())
-	for key, value := range stored.Members() {
-		if _, knows := known.Get(key); !knows {
-			members[key] = value
-		}
-	}
-	for key, value := range written.Members() {
-		was, _ := stored.Get(key)
-		knew, _ := known.Get(key)
-		members[key] = withUnknown(was, knew, value)
-	}
-	return tree.ObjectValue(members)
+// keepUnchanged returns stored with the differences between known and written applied to it.
+// known is stored after a round trip through T.
+func keepUnchanged[T any](stored, known, written tree.Value) tree.Value {
+	return preserve.Merge(stored, known, written, func(merged tree.Value) bool {
+		value, err := decode[T](merged)
+		again, failed := tree.ValueOf(value)
+		return errors.Join(err, failed) == nil && again.Equal(written)
+	})
 }

@@ -29,6 +29,8 @@ type Growth struct {
 func CommandGrowth(command []byte) Growth { return estimateCommand(command).growth }
 
 // BodyGrowth is like [CommandGrowth] for a body returned by [EncodeBody].
+//
+// Deprecated: Use [CommandGrowth].
 func BodyGrowth(body []byte) Growth { return estimateBody(body).growth }
 
 // estimate is what the encoding of a command reveals without decoding it.

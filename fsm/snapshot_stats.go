@@ -23,6 +23,8 @@ type Kept struct {
 
 // CountKept reads a whole snapshot into memory and counts its bookkeeping records.
 // It fails like [VerifySnapshot]. It exists for tests and is not meant for users.
+//
+// Deprecated: It serves only gstate's own tests.
 func CountKept(source io.Reader) (Kept, error) {
 	state, table, err := readSnapshot(source, nil)
 	if err != nil {

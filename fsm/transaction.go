@@ -113,6 +113,7 @@ func (d *Draft) EvalWithin(q tree.Query, work int) (tree.Value, bool, error) {
 	if _, _, err := d.edit.EvalBounded(q, new(work)); err != nil {
 		return tree.Value{}, false, err
 	}
+	//lint:ignore SA1019 an earlier feature level requires it
 	return d.edit.EvalWithin(q, &work)
 }
 
@@ -270,9 +271,11 @@ func (d *Draft) evalResultCondition(c Condition, item tree.Item) (code Code, det
 		d.work = MaxQueryWork
 	}
 	if level < 3 {
+		//lint:ignore SA1019 an earlier feature level requires it
 		eval = d.edit.EvalWithin
 	}
 	if level < 2 {
+		//lint:ignore SA1019 an earlier feature level requires it
 		eval = d.edit.EvalWithinItems
 	}
 	result, exists, err := eval(c.Query, &d.work)

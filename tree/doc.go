@@ -14,10 +14,14 @@
 //
 // # Types
 //
-// A [Tree] is a snapshot of all items at one revision. An [Item] is the node at a
-// [Path], with its revision metadata. A [Value] is content without metadata. An
-// [Edit] produces new trees from an old one. A [Query] selects and projects items,
-// and a [Result] maintains a query's result incrementally as the tree changes.
+// A service needs five types. A [Tree] is a snapshot of all items at one revision. An [Item] is
+// the node at a [Path], with its revision metadata. A [Value] is content without metadata. A
+// [Query] selects and projects items.
+//
+// The rest serves packages fsm and cluster. An [Edit] produces new trees from an old one, with its
+// [Mark] and journal ([Write], [EncodedWrite]). A [Result] maintains a query's result as the tree
+// changes, and a [Matcher] finds the queries that a write affects. The Append, Consume and Skip
+// functions and [Workers] belong to the binary encoding.
 //
 // # Guarantees
 //

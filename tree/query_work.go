@@ -32,6 +32,8 @@ func (e *Edit) EvalBounded(q Query, work *int) (v Value, exists bool, err error)
 // not bound the time that a long query takes. It also compares timestamps as plain
 // strings, and ignores the other equivalences of [Item.Equivalent] except between two
 // top-level numbers. It exists to replay log entries written at feature level 2.
+//
+// Deprecated: Use [Edit.EvalBounded].
 func (e *Edit) EvalWithin(q Query, work *int) (v Value, exists bool, err error) {
 	return e.evalWithin(q, work, countBytes)
 }
@@ -39,6 +41,8 @@ func (e *Edit) EvalWithin(q Query, work *int) (v Value, exists bool, err error) 
 // EvalWithinItems is like [Edit.EvalWithin], but counts every item as one unit
 // regardless of its size, so it does not bound the size of the result. It exists to
 // replay log entries written below feature level 2.
+//
+// Deprecated: Use [Edit.EvalBounded].
 func (e *Edit) EvalWithinItems(q Query, work *int) (v Value, exists bool, err error) {
 	return e.evalWithin(q, work, countItems)
 }

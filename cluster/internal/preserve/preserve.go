@@ -1,0 +1,119 @@
+// Package preserve applies a change that was made through a Go type to the stored value, without
+// losing what the type cannot represent: the fields of another release, links, and the difference
+// between an absent field and a zero one.
+//
+// It is a three-way merge of stored, known (stored after a round trip through the type) and written
+// (known after the change).
+package preserve
+
+import (
+	"strings"
+
+	"example.com/gstate/tree"
+)
+
+// Merge returns stored with the differences between known and written applied to it. readsBack
+// reports whether the type decodes a value as written. If no merged value passes that check, which
+// takes a type with unusual marshal methods, Merge returns written.
+func Merge(stored, known, written tree.Value, readsBack func(tree.Value) bool) tree.Value {
+	for _, m := range []merger{{keepOmitted: true}, {}} {
+		if merged := m.value(stored, known, written); readsBack(merged) {
+			return merged
+		}
+	}
+	return written
+}
+
+type merger struct {
+	// keepOmitted assumes that an object that has disappeared is a struct that became zero under
+	// omitzero, and keeps its unknown fields. Otherwise it was deleted, as a map's entry can be.
+	keepOmitted bool
+}
+
+// value merges one value. An absent stored or known value is null.
+func (m merger) value(stored, known, written tree.Value) tree.Value {
+	switch {
+	case written.Equal(known):
+		return stored
+	case written.Kind() == tree.Array && known.Kind() == tree.Array:
+		return m.array(stored, known, written)
+	case written.Kind() != tree.Object:
+		return written
+	case stored.Kind() == tree.Object, stored.Kind() == tree.Null && known.Kind() == tree.Object:
+		return m.object(stored, known, written)
+	}
+	return written
+}
+
+func (m merger) object(stored, known, written tree.Value) tree.Value {
+	members := make(map[string]tree.Value, max(stored.Len(), written.Len()))
+	// Field names match regardless of case, so a stored key may be a known field in another spelling.
+	spellings := make(map[string]string)
+	for key, value := range stored.Members() {
+		members[key] = value
+		if _, knows := known.Get(key); !knows {
+			spellings[strings.ToLower(key)] = key
+		}
+	}
+	// take removes the stored form of a changed field, and returns it with its key.
+	take := func(key string) (string, tree.Value) {
+		value, exists := members[key]
+		delete(members, key)
+		if other, ok := spellings[strings.ToLower(key)]; ok && other != key {
+			if !exists {
+				key, value = other, members[other]
+			}
+			delete(members, other)
+		}
+		return key, value
+	}
+	for key, old := range known.Members() {
+		if _, remains := written.Get(key); remains {
+			continue
+		}
+		if key, was := take(key); m.keepOmitted && was.Kind() == tree.Object && old.Kind() == tree.Object {
+			if rest := m.object(was, old, tree.Value{}); rest.Len() > 0 {
+				members[key] = rest
+			}
+		}
+	}
+	for key, value := range written.Members() {
+		old, knows := known.Get(key)
+		switch {
+		case knows && value.Equal(old):
+		case !knows && value.Kind() == tree.Null:
+			key, _ := take(key)
+			members[key] = value
+		default:
+			key, was := take(key)
+			members[key] = m.value(was, old, value)
+		}
+	}
+	return tree.ObjectValue(members)
+}
+
+func (m merger) array(stored, known, written tree.Value) tree.Value {
+	was, old, elements := children(stored), children(known), children(written)
+	if len(was) < len(old) {
+		// A Go array is padded with zeros.
+		was = append(was, old[len(was):]...)
+	}
+	for i, origin := range origins(old, elements) {
+		if origin != none {
+			elements[i] = m.value(was[origin], old[origin], elements[i])
+		}
+	}
+	// A Go array that is too short has not seen the last elements.
+	return tree.ArrayValue(append(elements, was[len(old):]...)...)
+}
+
+// children returns the elements of an array, which is an object if it has gaps.
+func children(v tree.Value) (list []tree.Value) {
+	for _, element := range v.Elements() {
+		list = append(list, element)
+	}
+	for _, element := range v.Members() {
+		list = append(list, element)
+	}
+	return list
+}
