@@ -57,18 +57,19 @@ type Recovery struct {
 // ".former" or, if that is impossible, in its subdirectory "former". If Recover is
 // interrupted, nothing is lost: run it again. Recover blocks until it finishes or ctx
 // is done. It fails with [ErrCorrupt] if the directory is damaged, and can also return
-// the errors of Inspect and [Open].
+// the errors of Inspect and [Open]. It fails with [ErrInvalid] if the data belongs to
+// another user, who could not read the new files.
 func Recover(ctx context.Context, cfg Config, dry bool) (Recovery, error) {
 	var r Recovery
 	if err := cfg.Validate(); err != nil {
 		return r, err
 	}
 	cfg = cfg.withDefaults()
-	if datadir.Swapping(cfg.Dir) && !dry {
-		return r, r.resume(cfg)
-	}
 	if err := datadir.CheckRecoverable(cfg.Dir, dry); err != nil {
 		return r, err
+	}
+	if datadir.Swapping(cfg.Dir) {
+		return r, r.resume(cfg)
 	}
 	if err := r.read(cfg); err != nil {
 		return r, err

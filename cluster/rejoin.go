@@ -27,8 +27,9 @@ import (
 // [ErrExists] if another node with the same ID is running.
 //
 // The error matches [ErrNotFound] if dir is not a data directory or the member has
-// not diverged, and [ErrInvalid] if the log or the snapshots are symbolic links; dir
-// itself may be one. After any other error, Rejoin can be retried.
+// not diverged, and [ErrInvalid] if the data belongs to another user, or if the log or
+// the snapshots are symbolic links; dir itself may be one. After any other error,
+// Rejoin can be retried.
 func Rejoin(dir string) error { return datadir.SetAsideDiverged(dir) }
 
 // rejoin has this member readmitted after Rejoin, so that it starts like a newly joined one.

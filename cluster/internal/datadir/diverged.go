@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -92,7 +93,7 @@ func SetAsideDiverged(dir string) error {
 	if _, err := os.Stat(dump); errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w: %s: this member has not diverged", tree.ErrNotFound, dump)
 	}
-	err := checkMovable(dir)
+	err := cmp.Or(checkOwner(dir), checkMovable(dir))
 	if err == nil {
 		err = markRejoining(dir, dump)
 	}

@@ -60,6 +60,9 @@ func Claim(dir, logName string, want Identity) (Identity, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return Identity{}, fmt.Errorf("data directory: %w", err)
 	}
+	if err := checkOwnerAtStart(dir); err != nil {
+		return Identity{}, err
+	}
 	if Swapping(dir) {
 		return Identity{}, errInterrupted(dir)
 	}

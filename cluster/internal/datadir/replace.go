@@ -54,7 +54,7 @@ func formerBeside(dir string) string {
 	return dir + formerSuffix
 }
 
-// CheckRecoverable reports why the directory cannot be read for a recovery. The first
+// CheckRecoverable reports why the directory cannot be recovered. The first
 // release renamed the directory itself; if it was interrupted, that is undone.
 func CheckRecoverable(dir string, dry bool) error {
 	former := formerBeside(dir)
@@ -63,9 +63,11 @@ func CheckRecoverable(dir string, dry bool) error {
 		return fmt.Errorf("%w: %w", errInterrupted(dir), fs.ErrNotExist)
 	}
 	if renamed {
-		return os.Rename(former, dir)
+		if err := os.Rename(former, dir); err != nil {
+			return err
+		}
 	}
-	return nil
+	return checkOwner(dir)
 }
 
 // checkMovable rejects a data directory with symbolic links to parts of its data. Their
