@@ -97,10 +97,10 @@ func TestDeployedSettingsAreThoseOfTheProgram(t *testing.T) {
 	}
 }
 
-// The Go runtime exits with status 2 after a panic, so no failure status may prevent a restart.
-func TestSystemdRestartsACrashedNode(t *testing.T) {
+// A node exits with status 0 after SIGHUP and with 2 after a panic, so no status may prevent a restart.
+func TestSystemdRestartsANodeAfterAnyExit(t *testing.T) {
 	unit := deployed(t)["gstate.service"]
-	if restart := matched(`(?m)^Restart=(.*)`, unit); !slices.Equal(restart, []string{"on-failure"}) {
+	if restart := matched(`(?m)^Restart=(.*)`, unit); !slices.Equal(restart, []string{"always"}) {
 		t.Errorf("Restart is %q", restart)
 	}
 	if exempt := matched(`(?m)^((?:RestartPrevent|Success)ExitStatus=.*)`, unit); len(exempt) > 0 {

@@ -18,6 +18,13 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Node {{ $labels.instance }} is down or cannot be scraped.
+      # Service discovery drops the series of a target that is gone, which silences all other rules.
+      - alert: GstateMembersAbsent
+        expr: absent(up{job="gstate"} unless on (job, instance) last_over_time(gstate_mirroring[1d]) == 1)
+        for: 2m
+        labels: { severity: critical, job: gstate }
+        annotations:
+          summary: Prometheus has no member among the targets of the job gstate.
       - alert: GstateMemberNotReady
         expr: gstate_ready == 0 unless on (job, instance) gstate_mirroring == 1
         for: 2m

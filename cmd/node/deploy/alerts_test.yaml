@@ -36,6 +36,21 @@ tests:
           - exp_labels: { severity: critical, job: gstate, instance: a, member: b }
             exp_annotations: { summary: The leader has had no contact with b for 5m 0s. }
 
+  - name: all members vanish from service discovery, and a mirror remains
+    interval: 15s
+    input_series:
+      - { series: 'up{job="gstate", instance="a"}', values: '1x4 stale' }
+      - { series: 'up{job="gstate", instance="b"}', values: '1x20 stale' }
+      - { series: 'up{job="gstate", instance="m"}', values: '1x40' }
+      - { series: 'gstate_mirroring{job="gstate", instance="m"}', values: '1x40' }
+    alert_rule_test:
+      - { eval_time: 5m, alertname: GstateMembersAbsent }
+      - eval_time: 8m
+        alertname: GstateMembersAbsent
+        exp_alerts:
+          - exp_labels: { severity: critical, job: gstate }
+            exp_annotations: { summary: Prometheus has no member among the targets of the job gstate. }
+
   - name: one node restarts and another stays down
     interval: 15s
     input_series:

@@ -26,7 +26,7 @@ spec:
   ports:
     - { name: http, port: 8000 }
 ---
-# Draining machines evicts one pod at a time and waits until it is ready again.
+# Draining machines and kubernetes-update.sh evict a ready pod only if all are ready.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -43,9 +43,11 @@ metadata:
 spec:
   serviceName: gstate
   replicas: 3
-  # Start all pods at once, because none is ready until two are running. A rolling
-  # update still replaces one pod at a time and waits until it is ready.
+  # Start all pods at once, because none is ready until two are running.
   podManagementPolicy: Parallel
+  # With that policy, a rolling update deletes a ready pod even while another is not
+  # ready, which loses the quorum. Run kubernetes-update.sh after changing the template.
+  updateStrategy: { type: OnDelete, rollingUpdate: null }
   selector:
     matchLabels: { app: gstate }
   template:
@@ -59,6 +61,7 @@ spec:
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
+        seccompProfile: { type: RuntimeDefault }
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -71,8 +74,11 @@ spec:
           env:
             - name: GSTATE_ID
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            # The initial members. Do not change the list: further pods join through it.
             - name: GSTATE_PEERS
               value: gstate-0=gstate-0.gstate:7000,gstate-1=gstate-1.gstate:7000,gstate-2=gstate-2.gstate:7000
+            - name: GSTATE_ADVERTISE
+              value: $(GSTATE_ID).gstate:7000
             - name: GSTATE_CERTS
               value: /certs/$(GSTATE_ID)
             - name: GSTATE_JOIN_TOKEN
@@ -113,10 +119,14 @@ spec:
             - { name: certs-0, mountPath: /certs/gstate-0, readOnly: true }
             - { name: certs-1, mountPath: /certs/gstate-1, readOnly: true }
             - { name: certs-2, mountPath: /certs/gstate-2, readOnly: true }
+            - { name: certs-3, mountPath: /certs/gstate-3, readOnly: true }
+            - { name: certs-4, mountPath: /certs/gstate-4, readOnly: true }
       volumes:
         - { name: certs-0, secret: { secretName: gstate-certs-0, defaultMode: 0440 } }
         - { name: certs-1, secret: { secretName: gstate-certs-1, defaultMode: 0440 } }
         - { name: certs-2, secret: { secretName: gstate-certs-2, defaultMode: 0440 } }
+        - { name: certs-3, secret: { secretName: gstate-certs-3, defaultMode: 0440, optional: true } }
+        - { name: certs-4, secret: { secretName: gstate-certs-4, defaultMode: 0440, optional: true } }
   volumeClaimTemplates:
     - metadata:
         name: data

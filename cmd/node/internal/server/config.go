@@ -130,6 +130,7 @@ func (c *runConfig) fill(cmd *cobra.Command, settings []string) error {
 	if err := c.defaultHosts(); err != nil {
 		return cli.Usagef(cmd, "%w", err)
 	}
+	c.joinUnlessListed()
 	if err := c.check(cmd); err != nil {
 		return err
 	}
@@ -191,6 +192,21 @@ func (c *runConfig) defaultHosts() error {
 	return nil
 }
 
+// joinUnlessListed makes a node that is not in --peers join through them, so that all nodes can
+// share their settings, as the pods of a StatefulSet must. The node needs the token and an address
+// of its own, which a member with a mistyped ID does not have.
+func (c *runConfig) joinUnlessListed() {
+	node := &c.node
+	listed := slices.ContainsFunc(node.Peers, func(p cluster.Peer) bool { return p.ID == node.ID || p.Address == node.Advertise })
+	if listed || len(node.Join) > 0 || node.Advertise == "" || node.JoinToken == "" || node.Dev || node.Mirror {
+		return
+	}
+	for _, peer := range node.Peers {
+		node.Join = append(node.Join, peer.Address)
+	}
+	node.Peers = nil
+}
+
 // isLoopback reports whether the host of address is localhost or a loopback IP address.
 func isLoopback(address string) bool {
 	host, _, _ := net.SplitHostPort(address)
@@ -228,7 +244,7 @@ func (c *runConfig) check(cmd *cobra.Command) error {
 	case len(c.node.Peers) == 0:
 		return cli.Usagef(cmd, "--peers or --join is required: list all initial members, such as --peers %s=127.0.0.1:7001", c.node.ID)
 	case !slices.ContainsFunc(c.node.Peers, func(p cluster.Peer) bool { return p.ID == c.node.ID }):
-		return cli.Usagef(cmd, "--id %s is not listed in --peers %s: correct one of them", c.node.ID, (*cli.PeerList)(&c.node.Peers))
+		return cli.Usagef(cmd, "--id %s is not listed in --peers %s: correct one of them, or join with a new --advertise address and GSTATE_JOIN_TOKEN", c.node.ID, (*cli.PeerList)(&c.node.Peers))
 	}
 	node := c.node
 	if c.security.certs != "" {

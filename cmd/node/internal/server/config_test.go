@@ -131,6 +131,15 @@ func TestLogTimesHaveOneWidth(t *testing.T) {
 	}
 }
 
+func TestNodeThatIsNotInPeersJoinsThroughThem(t *testing.T) {
+	for id, want := range map[string]string{"a": "", "c": "a:1,b:1"} {
+		config, err := parseRunConfig(t, "--data=d", "--peers=a=a:1,b=b:1", "--join-token=t", "--id="+id, "--advertise="+id+":1")
+		if got := strings.Join(config.node.Join, ","); err != nil || got != want {
+			t.Errorf("%s joins %q, want %q: %v", id, got, want, err)
+		}
+	}
+}
+
 func TestWrongSettingsAreNamed(t *testing.T) {
 	const good = "--data=d --id=a --peers=a=127.0.0.1:7001"
 	tests := []struct{ name, args, file, environment, want string }{
@@ -138,6 +147,8 @@ func TestWrongSettingsAreNamed(t *testing.T) {
 		{"no folder", "--id=a --peers=a=h:1", "", "", "--data is required"},
 		{"no peers", "--id=a --data=d", "", "", "--peers or --join is required: list all initial members, such as --peers a=127.0.0.1:7001"},
 		{"a member that is no peer", "--id=x --data=d --peers=a=h:1,b=h:2", "", "", "--id x is not listed in --peers a=h:1,b=h:2"},
+		{"a mistyped member with the token", "--id=x --data=d --peers=a=h:1,b=h:2 --advertise=h:1 --join-token=t", "", "", "--id x is not listed"},
+		{"a new node without the token", "--id=x --data=d --peers=a=h:1,b=h:2 --advertise=h:3", "", "", "GSTATE_JOIN_TOKEN"},
 		{"a peer without address", "--id=a --data=d --peers=a", "", "", `"a": want id=host:port`},
 		{"a peer twice", "--id=a --data=d --peers=a=h:1,a=h:2", "", "", "member a is listed twice"},
 		{"a peer at no host", "--id=a --data=d --peers=a=0.0.0.0:7001", "", "", "has no host that other members can dial"},

@@ -61,7 +61,8 @@ func NewRunCommand() *cobra.Command {
 it transfers leadership and exits with status 0. To bootstrap a cluster,
 start every node with the same --peers, in any order. Use the same command
 for every restart. Changing --peers does not change a cluster: add nodes
-with --join.
+with --join. A node that is not in --peers joins through them, if it has the
+join token and its own --advertise address.
 
 With --dev, run needs no other flag. It starts a single node without a peer
 port, whose data is lost at exit unless --data is set.
@@ -363,7 +364,7 @@ func explainStart(err error, config *runConfig) error {
 		{cluster.ErrWrongIdentity, "use the --id and --cluster that created the data directory, or choose another --data"},
 		{cluster.ErrVersion, version},
 		{cluster.ErrCorrupt, "leave the node stopped and preserve its data directory; the cluster continues while the other nodes have a quorum"},
-		{fs.ErrPermission, "give this user write permission on --data " + config.node.Dir},
+		{fs.ErrPermission, "give this user write permission on --data " + config.node.Dir + " and all files in it"},
 	} {
 		if errors.Is(err, known.err) {
 			return &cli.HintedError{Err: err, Hint: known.hint}
