@@ -57,7 +57,7 @@ func (o *opener) assemble() {
 		n.raftTransport.Run, n.leaders.Run, n.proposer.Run, notices.Run, n.watches.Run,
 		n.levels.Run, n.memory.Run, n.runAccount, n.keepalive.Run, checker.Run, detector.Run,
 		n.joins.WatchRemoval, n.joins.RunAdvertiser, n.starter.WatchRival, n.reconfig.RunAutopilot, n.watchQuotas, n.watchDisk,
-		(&clock.Ticker{Applied: n.applied, Leaders: n.leaders, Propose: n.proposer.Propose}).Run,
+		n.yieldOnSlowDisk, (&clock.Ticker{Applied: n.applied, Leaders: n.leaders, Propose: n.proposer.Propose}).Run,
 		func(ctx context.Context) { n.outbox.Run(ctx, n.tasks.Go) },
 		func(ctx context.Context) { notifier.Run(ctx, n.leaders) },
 		func(ctx context.Context) { n.starter.Probe(ctx, n.raftTransport.InjectCommit) },

@@ -51,3 +51,38 @@ func (n *memberPart) suspendWrites(ctx context.Context) {
 	}
 	n.log.Info("member resumed accepting writes", "folder", n.cfg.Dir, "free_bytes", n.Status().DiskFree)
 }
+
+// slowDiskTimeouts is for how many election timeouts a quorum may wait for the leader's disk.
+const slowDiskTimeouts = 3
+
+// yieldOnSlowDisk transfers leadership whenever only this node's disk delays a commit for too long,
+// until ctx is done. Raft would keep this leader, because heartbeats need no disk. If the other
+// disks are as slow, an election would only add to the delay.
+func (n *memberPart) yieldOnSlowDisk(ctx context.Context) {
+	var awaited uint64
+	for waited := 0; ctx.Err() == nil; lifecycle.Sleep(ctx, n.cfg.ElectionTimeout) {
+		previous := awaited
+		if awaited = n.entryAwaitingDisk(); awaited == 0 || awaited != previous {
+			waited = 0
+		} else if waited++; waited >= slowDiskTimeouts {
+			n.log.Warn("transferring leadership because this member's disk is slow", "entry", awaited, "folder", n.cfg.Dir)
+			n.reconfig.StepDown()
+		}
+	}
+}
+
+// entryAwaitingDisk returns the first entry that this leader has not stored yet, if a quorum of
+// other voters has. Otherwise it returns 0.
+func (n *memberPart) entryAwaitingDisk() uint64 {
+	last, voters, stored := n.raft.LastIndex(), n.members.Voters(), 0
+	next := n.stores.DurableCommitIndex(last) + 1
+	for _, id := range voters {
+		if _, index := n.raftTransport.Progress(id); id != n.cfg.ID && index >= next {
+			stored++
+		}
+	}
+	if _, own, _ := n.leaders.Current(); own.Term == 0 || next > last || stored <= len(voters)/2 {
+		return 0
+	}
+	return next
+}

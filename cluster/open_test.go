@@ -361,12 +361,33 @@ func TestLeaderWhoseDiskHangsIsReplaced(t *testing.T) {
 		if _, err := v.nodes[other].Set(within(t, time.Hour), path("a"), 2); err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(began); took > time.Minute {
+		if took := time.Since(began); took > 5*time.Second {
 			t.Errorf("no write for %v", took)
 		}
-		<-v.nodes[old].Done()
-		mustSay(t, v.nodes[old].Err(), diskFaults["a disk that hangs"])
+		select {
+		case <-v.nodes[old].Done():
+			mustSay(t, v.nodes[old].Err(), diskFaults["a disk that hangs"])
+		case <-time.After(time.Minute):
+			t.Error("the node still runs after a minute")
+		}
 		close(hang) // lets Raft shut down
+	})
+}
+
+// An election would not help, and needs more writes to those disks.
+func TestLeaderStaysIfNoQuorumHasFasterDisks(t *testing.T) {
+	tune, disks := onFailingDisks()
+	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
+		leader, follower := v.leader(), v.follower()
+		v.set(leader, 1)
+		term, hang := v.nodes[leader].Status().Term, make(chan struct{})
+		disks[leader].hang.Store(&hang)
+		disks[follower].hang.Store(&hang)
+		time.AfterFunc(10*time.Second, func() { close(hang) })
+		v.set(leader, 2)
+		if now := v.nodes[leader].Status(); now.Term != term || now.Leader != leader {
+			t.Errorf("%q leads in term %d, want %q in term %d", now.Leader, now.Term, leader, term)
+		}
 	})
 }
 
