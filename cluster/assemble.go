@@ -124,6 +124,7 @@ func (o *opener) assembleHistory() {
 		// Like Raft, these can block on a hung disk, for which Close waits only so long.
 		n.tasks.GoOnRaft(n.recorded.Run)
 		n.tasks.GoOnRaft(n.history.Repair)
+		n.tasks.Go(n.history.Survey)
 	}
 }
 

@@ -242,3 +242,87 @@ func TestCompactHistoryReachesAMemberThatWasDown(t *testing.T) {
 		}
 	}, quickSnapshots)
 }
+
+func TestCursorRegisteredAfterTheLastSnapshotSurvivesRestarts(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		node, cursor := c.Node("a"), tree.Path{"cursor"}
+		before, want := writeOrders(t, node)
+		c.Advance(90 * time.Second) // a snapshot
+		if _, err := node.Apply(t.Context(), cluster.Put(cursor, before), cluster.HoldHistory(cursor)); err != nil {
+			t.Fatal(err)
+		}
+		c.Advance(20 * time.Second) // the orders pass the age limit
+		for _, id := range c.IDs() {
+			if status := c.Node(id).Status(); status.SnapshotIndex == 0 || status.SnapshotIndex >= status.AppliedIndex {
+				t.Fatalf("the snapshot must precede the cursor: %+v", status)
+			}
+			c.Kill(id)
+			c.Restart(id)
+			c.Converged()
+		}
+		for _, id := range c.IDs() {
+			expectOrders(t, c.Node(id), before, want)
+		}
+	}, func(cfg *cluster.Config) { cfg.SnapshotAge, cfg.HistoryAge = time.Minute, 100*time.Second })
+}
+
+// expectOldest checks that a node serves the oldest revision that it reports, and none before it.
+func expectOldest(t *testing.T, node *cluster.Node, want uint64) {
+	t.Helper()
+	status := node.Status()
+	if _, err := node.TreeAt(t.Context(), status.Remembered); err != nil || status.Remembered != want {
+		t.Errorf("%s reports %d as its oldest revision, want %d: %v", status.ID, status.Remembered, want, err)
+	}
+	if want == 0 {
+		return
+	}
+	_, err := node.TreeAt(t.Context(), want-1, tree.Subtree(ordersPath))
+	if gone, ok := errors.AsType[*cluster.CompactedError](err); !ok || gone.Oldest != want {
+		t.Errorf("%s reads revision %d: %v", status.ID, want-1, err)
+	}
+}
+
+func TestNodesReportTheOldestRevisionThatTheyServe(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		_, revisions := writeOrders(t, c.Node("a"))
+		c.Advance(5 * time.Minute)
+		c.Restart("c") // which has dropped its own history, and now loses its recent changes
+		c.Advance(3 * time.Second)
+		nodes := []*cluster.Node{c.Node("a"), c.Node("c"), c.Node(c.AddMirror())}
+		for _, node := range nodes {
+			expectOldest(t, node, 0)
+		}
+		if err := nodes[0].CompactHistory(t.Context(), revisions[2]); err != nil {
+			t.Fatal(err)
+		}
+		c.Converged()
+		for _, node := range nodes {
+			expectOldest(t, node, revisions[2])
+		}
+	}, quickSnapshots, func(cfg *cluster.Config) {
+		if cfg.ID == "c" {
+			cfg.HistoryAge = time.Minute
+		}
+	})
+}
+
+func TestSlowWatchDoesNotDeliverCompactedChanges(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node := c.Node("a")
+		for event, err := range node.Watch(t.Context(), tree.Subtree(ordersPath), cluster.EveryChange()) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !event.Synced {
+				if !event.Reset {
+					t.Errorf("the watch delivers revision %d", event.Revision)
+				}
+				return
+			}
+			_, revisions := writeOrders(t, node)
+			if err := node.CompactHistory(t.Context(), revisions[2]); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+}

@@ -197,7 +197,7 @@ func (n *Node) historyMetrics(stats history.Stats) []Metric {
 		lag.Samples = append(lag.Samples, Sample{Label: cursor.Path.String(), Value: float64(state.Tree.Revision() - cursor.Revision)})
 	}
 	return []Metric{
-		gauge("gstate_history_oldest_revision", "Oldest revision in this node's history.", n.history.Oldest()),
+		gauge("gstate_history_oldest_revision", "Oldest revision that this node serves.", n.history.Oldest()),
 		gauge("gstate_history_bytes", "Size of this node's stored history.", stats.Bytes),
 		lag,
 		gauge("gstate_history_held_ratio", "Size of the history after the slowest cursor, as a fraction of the hard limit. Changes are lost at 1.", stats.Held),

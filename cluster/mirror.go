@@ -143,9 +143,11 @@ func (n *mirrorPart) assemble(known fsm.Level) {
 	n.memory = memory.NewMonitor(memory.Options{
 		Self: cfg.ID, Mirror: true, Budget: cfg.MemoryBudget, Applied: n.applied, Members: n.members, Leaders: n.leaders, Peers: n.peers, Log: n.log,
 	})
+	n.history = history.NewReader(history.ReaderOptions{Applied: n.applied, Account: n.account, Peers: n.peers, Others: n.historySources})
 	n.follower = mirror.NewFollower(mirror.FollowerOptions{
 		Transport: n.link, Addresses: n.newJoinClient().FindAddresses, Machine: machine, Known: known, Members: n.members, Leaders: n.leaders,
-		Account: n.account, Limits: n.memory.Limits, SetBudgets: n.memory.SetBudgets, ElectionTimeout: cfg.ElectionTimeout, Tasks: n.tasks, Log: n.log,
+		Account: n.account, Limits: n.memory.Limits, SetBudgets: n.memory.SetBudgets, SetOldest: n.history.SetRemoteOldest,
+		ElectionTimeout: cfg.ElectionTimeout, Tasks: n.tasks, Log: n.log,
 	})
 	n.reads = readindex.New(readindex.Options{Applied: n.applied, Leaders: n.leaders, Peers: n.peers, Tasks: n.tasks})
 	n.router = forward.NewRouter(forward.Options{Applied: n.applied, Leaders: n.leaders, Peers: n.peers, OnCommit: func(string, uint64, uint64) {}})
@@ -154,7 +156,6 @@ func (n *mirrorPart) assemble(known fsm.Level) {
 		Check: n.memory.CheckUpgrade, LeaderWait: cfg.LeaderWait, Tasks: n.tasks, Log: n.log,
 	})
 	n.assembleOutbox(func() error { return nil })
-	n.history = history.NewReader(history.ReaderOptions{Applied: n.applied, Account: n.account, Peers: n.peers, Others: n.historySources})
 }
 
 // Call implements peer.Caller for the components that are built before the follower.

@@ -46,9 +46,9 @@ type Status struct {
 	// Digest is the hash of this node's tree. Nodes at the same revision have the
 	// same digest.
 	Digest tree.Digest
-	// Remembered is the oldest revision in this node's history, like etcd's compact
+	// Remembered is the oldest revision that this node serves, like etcd's compact
 	// revision. A watch can resume from it without a gap (see Since), and Node.TreeAt can
-	// read it. Other members may reach further back.
+	// read it. It includes what the node fetches from other members, as they reported a second or so ago.
 	Remembered uint64
 	// Level is the cluster's feature level, and KnownLevel is the highest level that
 	// this release supports. The leader raises Level, irreversibly, once all members

@@ -19,7 +19,7 @@ func liveHeap() int {
 // TestScatteredBulkWritesStayWithinTheLimit writes to every page of a map in each change.
 func TestScatteredBulkWritesStayWithinTheLimit(t *testing.T) {
 	const limit, items, changes = 2 << 20, 40_000, 60
-	p := NewPublisher(fsm.State{Tree: tree.New()}, limit)
+	p := NewPublisher(fsm.State{Settings: tree.New(), Tree: tree.New()}, limit)
 	for change := range changes {
 		members := make(map[string]tree.Value)
 		for i := change; i < items; i += changes {
@@ -31,7 +31,7 @@ func TestScatteredBulkWritesStayWithinTheLimit(t *testing.T) {
 			t.Fatal(err)
 		}
 		after := edit.Tree()
-		p.Publish(fsm.State{Tree: after, Changes: []fsm.Change{{Revision: after.Revision(), Writes: edit.Journal()}}})
+		p.Publish(fsm.State{Settings: tree.New(), Tree: after, Changes: []fsm.Change{{Revision: after.Revision(), Writes: edit.Journal()}}})
 	}
 	with, current := liveHeap(), p.Tree()
 	runtime.KeepAlive(p)

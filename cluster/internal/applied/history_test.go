@@ -17,7 +17,7 @@ type historyFixture struct {
 }
 
 func newHistoryFixture(t *testing.T) *historyFixture {
-	w := &historyFixture{T: t, state: fsm.State{Tree: tree.New()}}
+	w := &historyFixture{T: t, state: fsm.State{Settings: tree.New(), Tree: tree.New()}}
 	w.history.add(w.state, 0)
 	return w
 }
@@ -165,7 +165,7 @@ func TestWatcherReplayIsBounded(t *testing.T) {
 	var h history
 	revision, most := uint64(0), 0
 	edit := tree.New().Edit()
-	h.add(fsm.State{Tree: edit.Tree()}, 0)
+	h.add(fsm.State{Settings: tree.New(), Tree: edit.Tree()}, 0)
 	for range 3000 {
 		batch := 1 + random.IntN(8)
 		most = max(most, batch)
@@ -179,7 +179,7 @@ func TestWatcherReplayIsBounded(t *testing.T) {
 			changes[i].Revision = revision
 		}
 		before := h.tree.Revision()
-		h.add(fsm.State{Tree: edit.Tree(), Changes: changes}, batch*changeBytes)
+		h.add(fsm.State{Settings: tree.New(), Tree: edit.Tree(), Changes: changes}, batch*changeBytes)
 		if segments, _ := h.since(before); len(segments) != 1 || len(segments[0].Changes) != batch {
 			t.Fatalf("after revision %d: %d segments", before, len(segments))
 		}

@@ -22,6 +22,8 @@ type Publisher struct {
 	// before Open. Raft does not persist its commit index, so until then the state
 	// can be any prefix of the log, and must not be served as the cluster's.
 	behind atomic.Bool
+	// floor is stored under mu, before state, and read without it.
+	floor atomic.Uint64
 
 	mu struct {
 		sync.Mutex
@@ -61,8 +63,9 @@ func (p *Publisher) Publish(state fsm.State) {
 	bytes := memoryOf(before, state)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.state.Store(&state)
 	p.mu.history.add(state, bytes)
+	p.floor.Store(max(p.mu.history.barrier, state.Compacted()))
+	p.state.Store(&state)
 	p.mu.changed.Fire()
 }
 
@@ -102,11 +105,7 @@ func (p *Publisher) OldestTree() *tree.Tree {
 
 // Floor returns the revision before which no node serves the history, because it was compacted or
 // a backup was restored.
-func (p *Publisher) Floor() uint64 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return max(p.mu.history.barrier, p.State().Compacted())
-}
+func (p *Publisher) Floor() uint64 { return p.floor.Load() }
 
 // Close makes all current and future waits fail with err.
 func (p *Publisher) Close(err error) {

@@ -175,9 +175,16 @@ func (d *Draft) undoTo(ctx context.Context, revision uint64) (err error) {
 			gone.Revision = revision
 		}
 	}()
-	if oldest := s.Applied.OldestTree(); revision >= oldest.Revision() || revision >= s.Oldest() && d.scope.unchanged(oldest, revision) {
+	retained := s.Oldest()
+	if oldest := s.Applied.OldestTree(); revision >= oldest.Revision() || revision >= retained && d.scope.unchanged(oldest, revision) {
 		d.start(oldest)
 		return nil
+	}
+	if revision < retained {
+		// The shortcuts below could pass a gap, and serve what the node reports as gone.
+		if _, err := d.read(ctx, retained, retained, retained); err != nil {
+			return err
+		}
 	}
 	end := func() {}
 	if d.nearestTree(key, revision) != revision {

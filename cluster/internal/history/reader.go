@@ -2,8 +2,10 @@ package history
 
 import (
 	"fmt"
+	"math"
 	"runtime"
 	"sync"
+	"sync/atomic"
 
 	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/applied"
@@ -54,20 +56,36 @@ type Reader struct {
 	rewinding turns[string]
 	loading   turns[uint64]
 	bookmarks bookmarks
+	// remote is the oldest revision that other members are known to have.
+	remote atomic.Uint64
 }
 
 // NewReader returns a reader.
 func NewReader(opt ReaderOptions) *Reader {
 	r := &Reader{ReaderOptions: opt, scans: make(chan struct{}, max(runtime.GOMAXPROCS(0)/2, 1))}
 	r.buffers.New = func() any { return new(segmentBuffer) }
+	r.remote.Store(math.MaxUint64)
 	return r
 }
 
-// Oldest returns the oldest revision that this node can serve without its peers. It does not block.
+// Oldest returns the oldest revision that this node serves, if necessary with the changes of other
+// members. It does not block.
 func (r *Reader) Oldest() uint64 {
+	return max(min(r.ownOldest(), r.remote.Load()), r.Applied.Floor())
+}
+
+// SetRemoteOldest records the oldest revision that a mirror's member reports. A member runs Survey instead.
+func (r *Reader) SetRemoteOldest(revision uint64) {
+	if len(r.Others()) > 0 {
+		r.remote.Store(revision)
+	}
+}
+
+// ownOldest returns the oldest revision that this node can serve without its peers.
+func (r *Reader) ownOldest() uint64 {
 	oldest := r.Applied.OldestRevision()
-	if stats := r.Store.Stats(); stats.Newest >= oldest && r.Store != nil {
-		oldest = min(oldest, stats.Oldest)
+	if r.Store != nil {
+		oldest = min(oldest, r.Store.oldest())
 	}
 	return max(oldest, r.Applied.Floor())
 }

@@ -3,6 +3,7 @@ package history
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"example.com/gstate/fsm"
@@ -29,6 +30,8 @@ const (
 type queue struct {
 	// wake has capacity 1.
 	wake chan struct{}
+	// gap is the revision of the last jump.
+	gap atomic.Uint64
 
 	mu      sync.Mutex
 	batches []batch
@@ -55,10 +58,14 @@ func (s *Store) Add(state fsm.State) {
 		s.flush()
 		s.unlock()
 	case bytes >= wakeBytes:
-		select {
-		case s.queue.wake <- struct{}{}:
-		default:
-		}
+		signal(s.queue.wake)
+	}
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
 }
 
@@ -76,6 +83,7 @@ func (q *queue) add(state fsm.State) (bytes int) {
 	}
 	if q.revision+uint64(len(next.changes)) != next.revision {
 		next.changes = nil
+		q.gap.Store(next.revision)
 	}
 	before := q.bytes
 	q.batches, q.revision, q.bytes = append(q.batches, next), next.revision, q.bytes+bytes
@@ -179,4 +187,5 @@ func (s *Store) seal() {
 func (s *Store) jump(revision uint64) {
 	s.seal()
 	s.mu.open.span = span{after: revision, last: revision}
+	signal(s.gaps)
 }

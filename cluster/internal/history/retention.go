@@ -12,9 +12,10 @@ const HoldFactor = 4
 
 // trim drops the history that is beyond its limits or was compacted. mu must be held.
 func (s *Store) trim() {
+	// Until the node has replayed its log, the state may lack cursors, so only the hard limits apply.
+	behind := s.opt.Applied.IsBehind()
 	state := s.opt.Applied.State()
-	// A compaction is no overrun. It usually passes the cursor of an idle consumer, which misses nothing.
-	cursors, oldFloor := state.Cursors(), max(s.mu.floor, state.Compacted())
+	cursors := state.Cursors()
 	s.dropUpTo(min(max(s.opt.Applied.Floor(), s.mu.floor), s.mu.open.last))
 	if s.mu.open.last > s.mu.open.after && (span{at: s.mu.opened.UnixMilli()}).age() > s.opt.Age/segmentsPerLimit {
 		s.seal()
@@ -22,7 +23,7 @@ func (s *Store) trim() {
 	for shortage := s.opt.Shortage(); len(s.mu.files) > 0; {
 		oldest := s.mu.files[0]
 		forced := shortage > 0 || s.mu.bytes > HoldFactor*s.opt.Bytes
-		expired := s.mu.bytes > s.opt.Bytes || oldest.age() > s.opt.Age
+		expired := !behind && (s.mu.bytes > s.opt.Bytes || oldest.age() > s.opt.Age)
 		if !forced && (!expired || oldest.last > slowest(cursors, s.mu.floor)) {
 			break
 		}
@@ -30,7 +31,9 @@ func (s *Store) trim() {
 		s.mu.floor = oldest.last
 		s.remove(0)
 	}
-	s.reportOverruns(cursors, oldFloor)
+	if !behind {
+		s.reportOverruns(cursors, state.Compacted())
+	}
 	s.mu.held = s.heldBytes(cursors)
 }
 
@@ -46,8 +49,11 @@ func slowest(cursors []fsm.Cursor, floor uint64) uint64 {
 	return revision
 }
 
-// reportOverruns reports the cursors that the floor has passed since it was at oldFloor.
-func (s *Store) reportOverruns(cursors []fsm.Cursor, oldFloor uint64) {
+// reportOverruns reports the cursors that the floor has passed since the last call. A compaction is no
+// overrun: it usually passes the cursor of an idle consumer, which misses nothing.
+func (s *Store) reportOverruns(cursors []fsm.Cursor, compacted uint64) {
+	oldFloor := max(s.mu.reportedFloor, compacted)
+	s.mu.reportedFloor = s.mu.floor
 	for _, cursor := range cursors {
 		if oldFloor <= cursor.Revision && cursor.Revision < s.mu.floor {
 			s.mu.overruns++
@@ -75,9 +81,8 @@ func (s *Store) dropUpTo(revision uint64) {
 func (s *Store) giveUp(revision uint64) {
 	s.mu.Lock()
 	defer s.unlock()
-	oldFloor := s.mu.floor
 	s.dropUpTo(revision)
-	s.reportOverruns(s.opt.Applied.State().Cursors(), oldFloor)
+	s.trim()
 }
 
 // heldBytes returns the size of the files after the slowest cursor. mu must be held.

@@ -37,6 +37,8 @@ type Store struct {
 	queue queue
 	// stats is replaced after each change of mu, so that reading it never waits for the disk.
 	stats atomic.Pointer[Stats]
+	// gaps is signalled when the store skips revisions. Its capacity is 1.
+	gaps chan struct{}
 	// syncing serializes Sync, which does not hold mu while it waits for the disk.
 	syncing sync.Mutex
 
@@ -56,6 +58,8 @@ type Store struct {
 		// floor is the revision up to which changes were dropped on purpose or are lost on all
 		// members. It is not stored, because a restarted node soon arrives at it again.
 		floor uint64
+		// reportedFloor is the floor up to which overruns were reported.
+		reportedFloor uint64
 		// started is set once the files beyond the node's snapshot are removed.
 		started bool
 		// failing suppresses repeated messages about failed writes.
@@ -81,7 +85,7 @@ type Stats struct {
 
 // Open returns a store with the segments in opt.Files. The node's state must still be empty.
 func Open(opt Options) *Store {
-	s := &Store{opt: opt}
+	s := &Store{opt: opt, gaps: make(chan struct{}, 1)}
 	s.queue.wake = make(chan struct{}, 1)
 	s.mu.Lock()
 	defer s.unlock()
@@ -128,6 +132,15 @@ func (s *Store) Stats() Stats {
 		return Stats{}
 	}
 	return *s.stats.Load()
+}
+
+// oldest returns the revision from which the files and the queue have every change. It does not block.
+func (s *Store) oldest() uint64 {
+	stats := s.Stats()
+	if gap := s.queue.gap.Load(); gap > stats.Newest {
+		return gap
+	}
+	return stats.Oldest
 }
 
 // search returns the position of the first file that does not end before revision.

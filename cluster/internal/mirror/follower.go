@@ -26,6 +26,8 @@ type FollowerOptions struct {
 	Addresses func(ctx context.Context) ([]string, error)
 	Machine   *fsm.Machine
 	Known     fsm.Level
+	// SetOldest, if not nil, is called with the oldest revision in the member's status.
+	SetOldest func(revision uint64)
 	// Members and Leaders are kept up to date from the member's status, and SetBudgets is called with it.
 	Members    *membership.View
 	Leaders    *leadership.Tracker
@@ -132,6 +134,9 @@ func (f *Follower) setStatus(up *upstream, status Status) {
 	}
 	f.Members.SetCommitted(f.mu.updates, configuration)
 	f.SetBudgets(status.Budgets)
+	if status.Oldest != nil && f.SetOldest != nil {
+		f.SetOldest(*status.Oldest)
+	}
 	if status.NotReady != "" {
 		status.Leader = ""
 	}

@@ -62,6 +62,8 @@ type Status struct {
 	Members        []Member         `json:"members"`
 	InitialMembers []string         `json:"initial_members"`
 	Budgets        map[string]int64 `json:"budgets,omitempty"`
+	// Oldest is the oldest revision that the member serves. Members of release c75bdd97 omit it.
+	Oldest *uint64 `json:"oldest,omitempty"`
 	// State is set only in the first status of a feed. Members of release c75bdd97 omit it.
 	State stateSize `json:"state,omitzero"`
 	// Heartbeat is the interval between heartbeats.

@@ -179,6 +179,10 @@ func (r *Replayer) replay(ctx context.Context, goal Goal, each func(Step) error)
 			return false, err
 		}
 		step := Step{Change: change.Change, Result: r.result, Concerned: slices.ContainsFunc(change.Writes, r.concerns)}
+		// A slow watch may still have changes in memory that a compaction has discarded since.
+		if step.Concerned && change.Revision < r.session.Applied.Floor() {
+			return false, r.session.CheckFloor(change.Revision)
+		}
 		if change.Revision == goal.Revision {
 			step.Result = goal.Result
 		} else if step.Concerned {
