@@ -15,6 +15,19 @@ type Condition struct {
 	condition fsm.Condition
 	// err is the error from converting the caller's value, if any.
 	err error
+	// failure is the error set by FailWith, if any.
+	failure error
+}
+
+// FailWith returns a copy of the condition whose failure also matches err, so that
+// the caller can tell it from a failed operation with the same error, such as
+// [ErrNotFound]. A write evaluates such conditions before all others. The conditions
+// of package recipe fail with recipe.ErrLost.
+//
+// err is not replicated, so an error from [Node.Outcome] does not match it.
+func (c Condition) FailWith(err error) Condition {
+	c.failure = err
+	return c
 }
 
 // Exists returns a condition that holds if an item exists at path. Otherwise the

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"sync"
@@ -106,9 +107,24 @@ func (tx *Tx) Query(query tree.Query) (value tree.Value, exists bool) {
 // The effects of [KeepWhile] and [OnLeave] follow all operations of the
 // transaction, and are not visible in the view.
 func (tx *Tx) Do(ops ...Op) error {
-	for _, op := range ops {
+	for i, op := range ops {
 		if err := tx.do(op); err != nil {
-			return err
+			return cmp.Or(tx.checkFirst(Transaction{Then: ops[i+1:]}.conditions()), err)
+		}
+	}
+	return nil
+}
+
+// checkFirst evaluates the conditions from [Condition.FailWith], whose failure takes
+// precedence over any other.
+func (tx *Tx) checkFirst(conditions []Condition) error {
+	for _, c := range conditions {
+		check := Transaction{If: []Condition{c}}
+		if command, err := check.command(); c.failure != nil && err == nil && command.Validate() == nil {
+			tx.readCondition(c.condition)
+			if _, err := check.result(tx.draft.Apply(command), command); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -124,7 +140,8 @@ func (tx *Tx) do(op Op) error {
 	if op.operation.OfWritten() {
 		resolved.operation.Path = tx.written
 	}
-	command, err := Transaction{Then: []Op{resolved}}.command()
+	step := Transaction{Then: []Op{resolved}}
+	command, err := step.command()
 	if err == nil {
 		err = command.Validate()
 	}
@@ -134,7 +151,7 @@ func (tx *Tx) do(op Op) error {
 	for _, condition := range command.Conditions {
 		tx.readCondition(condition)
 	}
-	result, err := resultOf(tx.draft.Apply(command), command)
+	result, err := step.result(tx.draft.Apply(command), command)
 	if err != nil {
 		tx.readItem(resolved.operation.Path, fsm.CondUnmodified)
 		if errors.Is(err, ErrWrongKind) {

@@ -184,6 +184,9 @@ func (r Ref[T]) Update(ctx context.Context, change func(T) (T, error), condition
 // once, and returns the error of change, [ErrNotFound], [ErrWrongKind] or an error
 // of [Tx.Do].
 func (r Ref[T]) UpdateIn(tx *Tx, change func(T) (T, error), conditions ...Condition) error {
+	if err := tx.checkFirst(conditions); err != nil {
+		return err
+	}
 	stored, exists := tx.Get(r.path)
 	if !exists {
 		return r.failed("update", tx.Revision(), ErrNotFound)

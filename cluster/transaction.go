@@ -62,8 +62,42 @@ func (t Transaction) Try(on *tree.Tree) (*tree.Tree, Result, error) {
 		return on, Result{}, writeError(command.Operations, err)
 	}
 	draft := fsm.NewDraft(on)
-	result, err := resultOf(draft.Apply(command), command)
+	result, err := t.result(draft.Apply(command), command)
 	return draft.Tree(), result, err
+}
+
+// conditions returns all conditions in the order of their evaluation.
+func (t Transaction) conditions() []Condition {
+	var first, rest []Condition
+	add := func(conditions []Condition) {
+		for _, c := range conditions {
+			if c.failure != nil {
+				first = append(first, c)
+			} else {
+				rest = append(rest, c)
+			}
+		}
+	}
+	add(t.If)
+	for _, op := range t.Then {
+		add(op.conditions)
+	}
+	if first == nil {
+		return rest
+	}
+	return append(first, rest...)
+}
+
+// result is like resultOf for the transaction's command, and adds the error of [Condition.FailWith].
+func (t Transaction) result(answer fsm.Answer, command fsm.Transaction) (Result, error) {
+	result, err := resultOf(answer, command)
+	at := int(answer.At) - 1
+	if failed, ok := err.(*Error); ok && at >= 0 && at < len(command.Conditions) && answer.Code != fsm.CodeTooLarge {
+		if failure := t.conditions()[at].failure; failure != nil {
+			failed.Err = fmt.Errorf("%w: %w", failure, failed.Err)
+		}
+	}
+	return result, err
 }
 
 // command converts the transaction to its form in the log. The error lists the
@@ -75,19 +109,13 @@ func (t Transaction) command() (command fsm.Transaction, err error) {
 			problems = append(problems, problem)
 		}
 	}
-	add := func(c Condition) {
+	for _, c := range t.conditions() {
 		command.Conditions = append(command.Conditions, c.condition)
 		note(c.err)
-	}
-	for _, c := range t.If {
-		add(c)
 	}
 	for _, op := range t.Then {
 		command.Operations = append(command.Operations, op.operation)
 		note(op.err)
-		for _, c := range op.conditions {
-			add(c)
-		}
 	}
 	command.HasElse = t.Else != nil
 	for _, op := range t.Else {

@@ -147,7 +147,7 @@ func (n *Node) Decide(ctx context.Context, transaction Transaction) (Result, err
 	if err != nil {
 		return Result{}, writeError(original.Operations, err)
 	}
-	return resultOf(collapsePuts(answer, command, original), original)
+	return transaction.result(collapsePuts(answer, command, original), original)
 }
 
 // admit checks that this node may send a command, and waits for the feature level that it needs.

@@ -57,7 +57,7 @@ func (e *Election) Campaign(ctx context.Context, value any) (*Leadership, error)
 }
 
 // Resign cancels the leadership's context and lets the next candidate lead. It
-// blocks until that is committed or ctx is done, and returns [ErrLost] if the
+// waits as [Held.Unlock] does, also if ctx is canceled, and returns [ErrLost] if the
 // leadership had already ended. After any other error it is safe to call Resign
 // again.
 func (l *Leadership) Resign(ctx context.Context) error {
@@ -107,8 +107,20 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 	}
 }
 
+// Condition returns a write condition that is true while the leader with the given
+// fencing token leads, like [Held.Condition]. Use it in the function passed to
+// [Election.RunWhileLeader]. The condition is never true if that token does not lead
+// according to the local node.
+func (e *Election) Condition(token uint64) cluster.Condition {
+	if entries := e.queue.all(e.queue.node.Tree()); len(entries) > 0 && entries[0].created == token {
+		return fence(e.queue.path.Child(entries[0].key), token)
+	}
+	return fence(e.queue.path.Child("no-leader"), token)
+}
+
 // RunWhileLeader campaigns with value and, once elected, calls run with the fencing
-// token. run's context is canceled when ctx is done or the leadership is lost, and
+// token, which [Election.Condition] turns into a write condition.
+// run's context is canceled when ctx is done or the leadership is lost, and
 // run must then return promptly.
 //
 // If the leadership was lost, RunWhileLeader discards run's result and campaigns

@@ -24,9 +24,9 @@ func (h *Held) Token() uint64 { return h.lease.token }
 func (h *Held) Path() tree.Path { return h.lease.path }
 
 // Condition returns a write condition that is true while the lock is held. Once the
-// lock is released or lost, a write with this condition fails with
-// [cluster.ErrNotFound] or [cluster.ErrConflict], however long the write was
-// delayed.
+// lock is released or lost, a write with this condition fails with [ErrLost], however
+// long the write was delayed. The error also matches [cluster.ErrNotFound] or
+// [cluster.ErrConflict], so test for ErrLost first.
 func (h *Held) Condition() cluster.Condition { return h.lease.held() }
 
 // Context returns a context that is canceled before the lock can pass to another
@@ -39,8 +39,11 @@ func (h *Held) Condition() cluster.Condition { return h.lease.held() }
 func (h *Held) Context() context.Context { return heldContext{h.lease.ctx, h.lease} }
 
 // Unlock cancels [Held.Context], stops refreshing the lease and releases the lock.
-// It blocks until the release is committed or ctx is done. It returns [ErrLost] if
-// the lock had already expired or been released.
+// It returns [ErrLost] if the lock had already expired or been released.
+//
+// Unlock blocks until the release is committed or the deadline of ctx passes. It also
+// works if ctx is canceled or has already expired, and then waits for up to 5 s. With
+// the lock's own context, it waits at least for the rest of the lease.
 //
 // After any other error, including [cluster.ErrOutcomeUnknown], it is safe to call
 // Unlock again. Otherwise the lock is released when its lease expires.

@@ -132,10 +132,23 @@ func (l *lease) extend(ctx context.Context) error {
 }
 
 // held returns the condition that the item exists and belongs to this lease.
-func (l *lease) held() cluster.Condition { return cluster.Held(l.path, l.token) }
+func (l *lease) held() cluster.Condition { return fence(l.path, l.token) }
+
+// fence returns the condition that the item at path was created at revision token.
+func fence(path tree.Path, token uint64) cluster.Condition {
+	return cluster.Held(path, token).FailWith(ErrLost)
+}
 
 // lose marks the lease as lost, because the cluster has deleted it or the node has stopped.
-func (l *lease) lose(cause error) { l.End(fmt.Errorf("%w: %w", ErrLost, cause)) }
+func (l *lease) lose(cause error) { l.End(lost(cause)) }
+
+// lost returns an error that matches both ErrLost and cause.
+func lost(cause error) error {
+	if errors.Is(cause, ErrLost) {
+		return cause
+	}
+	return fmt.Errorf("%w: %w", ErrLost, cause)
+}
 
 // stopRefresh ends the lease locally and waits for the refresh goroutine to exit.
 func (l *lease) stopRefresh() {
@@ -143,19 +156,45 @@ func (l *lease) stopRefresh() {
 	<-l.refreshDone
 }
 
+// releaseGrace is how long a release may take after its context is done.
+const releaseGrace = 5 * time.Second
+
+// releaseContext returns the context for the write that releases something. Callers release on their way
+// out, often because ctx was cancelled, and others wait for the release. The result therefore outlives
+// the cancellation of ctx by grace. It keeps a deadline that has not passed yet.
+func releaseContext(ctx context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
+	detached, stopDeadline := context.WithoutCancel(ctx), context.CancelFunc(func() {})
+	if deadline, ok := ctx.Deadline(); ok && time.Now().Before(deadline) {
+		detached, stopDeadline = context.WithDeadline(detached, deadline)
+	}
+	detached, cancel := context.WithCancelCause(detached)
+	stop := context.AfterFunc(ctx, func() {
+		wait(detached, grace)
+		cancel(context.Cause(ctx))
+	})
+	return detached, func() {
+		stop()
+		cancel(nil)
+		stopDeadline()
+	}
+}
+
 // release calls stopRefresh, then atomically deletes the item and applies ops. It returns ErrLost if the item is no
 // longer held. After an error it may be called again with the same kind.
 func (l *lease) release(ctx context.Context, kind string, ops ...cluster.Op) error {
+	grace, live := releaseGrace, ctx.Err() == nil
 	l.stopRefresh()
+	if live && ctx.Err() != nil { // ctx is the lease's own, so the caller has set no limit but the lease
+		grace = max(grace, l.Left())
+	}
+	ctx, cancel := releaseContext(ctx, grace)
+	defer cancel()
 	if done, err := l.resolve(ctx, kind); done {
 		return err
 	}
 	_, err := l.node.Apply(ctx, append(ops, cluster.Remove(l.path).If(l.held()))...)
 	if unknown, ok := errors.AsType[*cluster.UnknownOutcome](err); ok {
 		l.setPendingRelease(&pendingRelease{unknown.ID, kind})
-	}
-	if at, ok := errors.AsType[*cluster.Error](err); ok && rejected(err) && at.Path.Equal(l.path) {
-		return fmt.Errorf("%w: %w", ErrLost, err)
 	}
 	return err
 }

@@ -143,11 +143,13 @@ func (s *Membership) refreshLoop() {
 }
 
 // Leave stops refreshing the registration and deletes it, unless another instance
-// has taken over the name. It blocks until the deletion is committed or ctx is
-// done. If it fails, the entry expires with its lease. Leave is idempotent.
+// has taken over the name. It waits as [Held.Unlock] does, also if ctx is
+// canceled. If it fails, the entry expires with its lease. Leave is idempotent.
 func (s *Membership) Leave(ctx context.Context) error {
 	s.cancel(nil)
 	<-s.refreshDone
+	ctx, cancel := releaseContext(ctx, releaseGrace)
+	defer cancel()
 	_, err := s.registry.node.Apply(ctx, cluster.Remove(s.path).If(s.own()))
 	if rejected(err) {
 		return nil

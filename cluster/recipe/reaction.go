@@ -35,25 +35,6 @@ type Reaction struct {
 	failed   func(Change, error)
 }
 
-// Change is the event passed to a [Reaction]'s handler. Normally it describes one
-// change to the query's result, with that change's own Revision. If Synced or Reset
-// is set, it holds the whole result at Revision instead, and the handler must
-// reconcile against it.
-type Change struct {
-	cluster.Event
-	leadership *Leadership
-}
-
-// Token returns the active instance's fencing token. It stays the same until the
-// instance loses its lease or stops, and is greater than that of every previously
-// active instance.
-func (c Change) Token() uint64 { return c.leadership.Token() }
-
-// Condition returns a write condition that is true while this instance is the
-// active one. Afterwards, a write with the condition fails with
-// [cluster.ErrNotFound] or [cluster.ErrConflict].
-func (c Change) Condition() cluster.Condition { return c.leadership.Condition() }
-
 // NewReaction returns the reaction to query stored at path, which must not be used
 // for anything else. All instances must pass the same query.
 //

@@ -103,7 +103,7 @@ func (s *reactionRun) process(ctx context.Context, event cluster.Event) error {
 		if s.handled == 0 {
 			s.since = time.Now()
 		}
-		if err := s.handle(ctx, Change{event, s.leadership}); err != nil {
+		if err := s.handle(ctx, Change{event, s.leadership, s.query.Path()}); err != nil {
 			return err
 		}
 		s.handled++

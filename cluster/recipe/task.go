@@ -2,7 +2,6 @@ package recipe
 
 import (
 	"context"
-	"fmt"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/tree"
@@ -42,8 +41,7 @@ func (t *Task) Deliveries() int { return int(t.deliveries) }
 func (t *Task) Token() uint64 { return t.lease.token }
 
 // Condition returns a write condition that is true while this worker owns the task.
-// Afterwards, a write with the condition fails with [cluster.ErrNotFound] or
-// [cluster.ErrConflict].
+// Afterwards, a write with the condition fails with [ErrLost]; see [Held.Condition].
 func (t *Task) Condition() cluster.Condition { return t.lease.held() }
 
 // Context returns a context that is canceled before another worker can take the
@@ -57,20 +55,19 @@ func (t *Task) Context() context.Context { return heldContext{t.lease.ctx, t.lea
 // again.
 func (t *Task) Extend(ctx context.Context) error {
 	if t.Context().Err() != nil {
-		return wrap("extend", t.queue.path, fmt.Errorf("%w: %w", ErrLost, context.Cause(t.lease.ctx)))
+		return wrap("extend", t.queue.path, lost(context.Cause(t.lease.ctx)))
 	}
 	err := t.lease.extend(ctx)
 	if rejected(err) {
 		t.lease.lose(err)
-		err = fmt.Errorf("%w: %w", ErrLost, err)
 	}
 	return wrap("extend", t.queue.path, err)
 }
 
 // Ack cancels the task's context and deletes the task, so that it is never
 // delivered again. Any ops are committed atomically with the deletion, so their
-// effect on the tree happens exactly once. Ack blocks until the write is committed
-// or ctx is done.
+// effect on the tree happens exactly once. Ack waits as [Held.Unlock] does, so ctx
+// may be canceled or be the task's own.
 //
 // It returns [ErrLost], and applies nothing, if the worker no longer owns the task.
 // After any other error, including [cluster.ErrOutcomeUnknown], it is safe to call
@@ -81,8 +78,8 @@ func (t *Task) Ack(ctx context.Context, ops ...cluster.Op) error {
 }
 
 // Nack cancels the task's context and makes the task available again immediately.
-// The delivery still counts toward [QueueConfig.Deliveries]. Nack blocks until the
-// write is committed or ctx is done. It returns [ErrLost] if the worker no longer
+// The delivery still counts toward [QueueConfig.Deliveries]. Nack waits as
+// [Task.Ack] does. It returns [ErrLost] if the worker no longer
 // owns the task. After any other error it is safe to call Nack again.
 func (t *Task) Nack(ctx context.Context) error {
 	return wrap("nack", t.queue.path, t.lease.release(ctx, "nack"))

@@ -128,9 +128,9 @@ func (e exchange) checkProblem(t *testing.T, header http.Header, body string) {
 
 // problem is an error response as a client decodes it.
 type problem struct {
-	Type, Title, Code, Detail, Path, Write string
-	Status                                 int
-	Revision, Oldest                       uint64
+	Type, Title, Code, Detail, Path, Condition, Write string
+	Status                                            int
+	Revision, Oldest                                  uint64
 }
 
 // decode decodes exactly one JSON value of type T.

@@ -1,9 +1,13 @@
 package web_test
 
 import (
+	"encoding/json"
+	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/api"
 )
 
 // heldWrites are writes with an if-held condition. users.bert was created at revision 2, and "a/b" at 1.
@@ -42,5 +46,29 @@ func TestKeyOfALockMayHaveAColon(t *testing.T) {
 		handler := web.Handler(node, web.Config{})
 		exchange{request: "POST /v1/state/locks/a:1 true", status: 201, want: `{"revision":4}`}.check(t, handler)
 		exchange{request: "PUT /v1/state/report?if-held=locks.%22a:1%22:4 1", status: 200, want: `{"revision":5}`}.check(t, handler)
+	})
+}
+
+func TestErrorNamesTheFailedCondition(t *testing.T) {
+	onFake(t, func(t *testing.T, node web.Node) {
+		handler := web.Handler(node, web.Config{})
+		for request, want := range map[string]string{
+			`DELETE /v1/state/job?if-held=users.carl:2 `:                                         "held",
+			`DELETE /v1/state/job?if-held=users.bert:1 `:                                         "held",
+			`DELETE /v1/state/job?if-held=users.bert:2 `:                                         "",
+			`POST /v1/transaction {"if":[{"exists":"job"}]}`:                                     "exists",
+			`POST /v1/transaction {"if":[{"missing":"users"}]}`:                                  "missing",
+			`POST /v1/transaction {"if":[{"equals":"users","value":1}]}`:                         "equals",
+			`POST /v1/transaction {"if":[{"unmodified":"job","since":1}]}`:                       "unmodified",
+			`POST /v1/transaction {"if":[{"item-unmodified":"job","since":1}]}`:                  "item-unmodified",
+			`POST /v1/transaction {"if":[{"matches":{"_":"$key"},"path":"users","result":[1]}]}`: "matches",
+		} {
+			parts, response := strings.SplitN(request, " ", 3), httptest.NewRecorder()
+			handler.ServeHTTP(response, httptest.NewRequest(parts[0], parts[1], strings.NewReader(parts[2])))
+			var problem api.Problem
+			if err := json.Unmarshal(response.Body.Bytes(), &problem); err != nil || problem.Code == "" || problem.Condition != want {
+				t.Errorf("%s: %s, want the condition %q", request, response.Body, want)
+			}
+		}
 	})
 }

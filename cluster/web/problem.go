@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web/api"
@@ -80,6 +81,12 @@ func problemOf(err error) api.Problem {
 	}
 	if rejected, ok := errors.AsType[*cluster.Error](err); ok {
 		body.Path, body.Revision = rejected.Path.String(), rejected.Revision
+		if condition, failed := strings.CutPrefix(rejected.Operation, "condition "); failed {
+			body.Condition, _, _ = strings.Cut(condition, " ")
+			if body.Condition == "result" {
+				body.Condition = "matches" // as requests spell it
+			}
+		}
 	}
 	if unknown, ok := errors.AsType[*cluster.UnknownOutcome](err); ok {
 		body.Write = unknown.ID.String()

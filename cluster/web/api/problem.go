@@ -49,6 +49,9 @@ type Problem struct {
 	Detail string `json:"detail"`
 	// Path is the path that the error refers to, if any.
 	Path string `json:"path,omitempty"`
+	// Condition is the kind of the condition that failed at Path, such as "held" or
+	// "unmodified". It is empty if the error is not that of a condition.
+	Condition string `json:"condition,omitempty"`
 	// Revision is the revision at which the request was rejected, or that of the
 	// change that made a condition fail. It is 0 if the request did not reach the tree.
 	Revision uint64 `json:"revision,omitempty"`
