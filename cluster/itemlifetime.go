@@ -82,11 +82,13 @@ const MinSessionTTL = time.Second
 // ttl is less than [MinSessionTTL], and with [ErrNotFound] if the item does not
 // exist.
 //
-// A session has one TTL, set by its latest Ephemeral. Expiry only deletes the
-// items: the node keeps working, and its next Ephemeral starts a new lease. Another
-// session, such as that of a restarted node, takes an item over by applying
-// Ephemeral to it. If a write is still in flight when the node closes, its item may
-// be deleted only after ttl.
+// Each item has its own ttl, which counts from this write or a later keepalive. Below
+// feature level 4, all items of a node share the ttl of its latest Ephemeral.
+//
+// Expiry only deletes the items: the node keeps working, and its next Ephemeral
+// starts a new lease. Another session, such as that of a restarted node, takes an item
+// over by applying Ephemeral to it. If a write is still in flight when the node
+// closes, its item may be deleted only after ttl.
 //
 // A partitioned node does not see that its items have expired. For locks, where the
 // holder must stop before others take over, use package recipe.

@@ -46,6 +46,8 @@ const (
 	// CodeQuota means that the write would exceed a quota. [Answer].Results has the
 	// details; see [QuotaError].
 	CodeQuota Code = 10
+	// CodeKeyReused means that the command's [Key] belongs to another request.
+	CodeKeyReused Code = 11
 )
 
 // Errors for command outcomes, in addition to those of package tree.
@@ -61,6 +63,8 @@ var (
 	// ErrGivenUp means that the command was cancelled before it arrived and will never
 	// be applied.
 	ErrGivenUp = errors.New("cancelled: the write was not applied and never will be")
+	// ErrKeyReused means that the command's [Key] belongs to another request.
+	ErrKeyReused = errors.New("the idempotency key was already used for a different request")
 )
 
 // sentinels maps each code to its sentinel error.
@@ -75,6 +79,7 @@ var sentinels = map[Code]error{
 	CodeWrongKind:      ErrWrongKind,
 	CodeGivenUp:        ErrGivenUp,
 	CodeQuota:          ErrQuota,
+	CodeKeyReused:      ErrKeyReused,
 }
 
 // Err returns the sentinel error for c, or nil for CodeOK. For an unknown code the

@@ -154,10 +154,7 @@ func (b *batch) decode(data []byte) (Command, error) {
 
 // openSession opens a session, first evicting others if there are too many.
 func (b *batch) openSession(index uint64) Answer {
-	ownsItems := func(session uint64) bool {
-		_, owns := b.draft.lifetimes.get(sessionKey(session))
-		return owns
-	}
+	ownsItems := func(session uint64) bool { return len(b.draft.lifetimes.leasesOf(session, 1)) > 0 }
 	capacity := MaxSessions
 	if b.state.Level >= 3 {
 		capacity = MaxSessionsAtLevel3
@@ -176,6 +173,9 @@ func (b *batch) openSession(index uint64) Answer {
 func (b *batch) execute(command Command) Answer {
 	if err := b.draft.cost.spend(0); err != nil {
 		return b.answer(Answer{Code: CodeTooLarge, Results: limitValue(err)})
+	}
+	if command.Key != nil {
+		return b.executeOnce(command)
 	}
 	switch command.Kind {
 	case KindStage:

@@ -132,6 +132,8 @@ type Command struct {
 	Header Header
 	// Transaction is the body of KindApply. KindRestore uses only its conditions.
 	Transaction
+	// Key is the idempotency key of a command with a Transaction, or nil.
+	Key *Key
 	// Elapsed is the duration of a KindTick in milliseconds.
 	Elapsed uint64
 	// Raise is the target feature level of a KindRaise.

@@ -171,7 +171,7 @@ func (c *commandDecoder) decode(data []byte) (Command, error) {
 	command.Header = d.header()
 	switch command.Kind {
 	case KindApply:
-		command.Transaction = c.transaction()
+		command.Transaction, command.Key = c.transaction(), d.key()
 	case KindTick:
 		command.Elapsed = d.uvarint()
 	case KindRaise:
@@ -183,7 +183,7 @@ func (c *commandDecoder) decode(data []byte) (Command, error) {
 		fallthrough
 	case KindRestore:
 		command.Parts = Parts{Restore: d.uvarint(), Count: d.uvarint()}
-		command.Transaction = c.transaction()
+		command.Transaction, command.Key = c.transaction(), d.key()
 	case KindCheckpoint:
 		command.Agreed = decodeCheckpoint(d)
 	}

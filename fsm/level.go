@@ -35,6 +35,8 @@ type Level uint64
 //	        the small steps of a query count in MaxQueryWork
 //	4       a removal frees the lifetime records of the removed items, and their
 //	        cursors if there are many;
+//	        a session has a lease for each TTL of its ephemeral items;
+//	        a command may have an idempotency Key;
 //	        coordination may exceed a quota by a bounded room
 const KnownLevel Level = 4
 
@@ -63,7 +65,13 @@ func checkLevel(level, known Level) error {
 }
 
 // Level returns the lowest feature level at which c may be written.
-func (c Command) Level() Level { return max(c.Kind.Level(), c.Transaction.Level()) }
+func (c Command) Level() Level {
+	needed := max(c.Kind.Level(), c.Transaction.Level())
+	if c.Key != nil {
+		return max(needed, KeyLevel)
+	}
+	return needed
+}
 
 // Level returns the lowest feature level that supports all conditions and
 // operations of t.

@@ -43,7 +43,7 @@ import (
 //	sweep-again       null: another collection must follow the unfinished one
 //
 // KEY is the hash of a path, which may be too long for a key, or "s" and a session
-// ID.
+// ID, which from level 4 on is followed by "-" and a TTL.
 type lifetimeIndex struct {
 	edit *tree.Edit
 	cost *meter

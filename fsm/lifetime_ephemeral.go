@@ -1,7 +1,10 @@
 package fsm
 
 import (
+	"fmt"
 	"math"
+	"math/bits"
+	"strings"
 
 	"example.com/gstate/tree"
 )
@@ -12,6 +15,16 @@ import (
 // sequence numbers and stored results (session.go) remain, and the next ephemeral
 // write starts a new lease. A node that was unreachable for too long thus loses its
 // ephemeral items but can still learn the outcome of its writes.
+//
+// From leasePerTTLLevel on, a session has one record and lease for each TTL among its items, and
+// a refresh renews them all. Below that level it has one, with the TTL of its latest OpEphemeral.
+
+const (
+	leasePerTTLLevel Level = 4
+	// maxExactTTLs bounds the cost of a refresh. A session with that many leases rounds further TTLs
+	// up to roundedTTLBits significant bits, which adds at most an eighth to a TTL.
+	maxExactTTLs, roundedTTLBits = 64, 4
+)
 
 // sessionPrefix starts the key of a session's lifetime record. Item keys are
 // hexadecimal, so they cannot collide with it.
@@ -24,23 +37,61 @@ func (d *Draft) makeEphemeral(o Operation) error {
 	if err != nil {
 		return err
 	}
+	key, ttl := sessionKey(d.session), uint64(o.Value.Int())
+	if d.level >= leasePerTTLLevel {
+		key, ttl = d.leaseFor(ttl)
+	}
 	// Session keys sort after all item keys.
 	for _, owner := range d.lifetimes.keysFrom(tree.Path{indexRecords, dependent.key, fieldOwners}, sessionPrefix, math.MaxInt) {
-		if owner != sessionKey(d.session) {
+		if owner != key {
 			d.lifetimes.detachFrom(dependent, owner)
 		}
 	}
-	session := d.lifetimes.ofSession(d.session)
-	if ttl := uint64(o.Value.Int()); session.ttl != ttl {
+	session := d.lifetimes.ofSession(key)
+	// A lease that has seen a tick would end less than ttl after this write.
+	_, fresh := d.lifetimes.edit.Get(tree.Path{indexNew, key})
+	if session.ttl != ttl || d.level >= leasePerTTLLevel && !fresh {
 		d.lifetimes.grantLease(session, ttl)
 	}
 	d.lifetimes.addOwner(dependent, session)
 	return nil
 }
 
-// ofSession returns the session's lifetime record, creating it if necessary.
-func (l lifetimeIndex) ofSession(session uint64) lifetime {
-	key := sessionKey(session)
+// leaseFor returns the record key and the TTL of the current session's lease for an item with ttl.
+func (d *Draft) leaseFor(ttl uint64) (key string, granted uint64) {
+	// The fixed width makes the shortest TTL sort first.
+	keyOf := func(ttl uint64) string { return fmt.Sprintf("%s-%014d", sessionKey(d.session), ttl) }
+	if _, exists := d.lifetimes.get(keyOf(ttl)); !exists {
+		d.cost.charge(2 * recordCost)
+		if len(d.lifetimes.leasesOf(d.session, maxExactTTLs)) == maxExactTTLs {
+			step := uint64(1) << max(bits.Len64(ttl)-roundedTTLBits, 0)
+			ttl = min((ttl+step-1)/step*step, MaxLease)
+		}
+	}
+	return keyOf(ttl), ttl
+}
+
+// sessionRecords returns the keys of a session's first n records among all records: the one from below
+// leasePerTTLLevel if there is one, and then the others by ascending TTL.
+func sessionRecords(all tree.Item, session uint64, n int) (keys []string) {
+	first := sessionKey(session)
+	for key := range all.ChildrenFrom(all.Position(first)) {
+		if owner, _, _ := strings.Cut(key, "-"); owner != first || len(keys) == n {
+			break
+		}
+		keys = append(keys, key)
+	}
+	return keys
+}
+
+// leasesOf is sessionRecords for the current state of the index.
+func (l lifetimeIndex) leasesOf(session uint64, n int) []string {
+	all, _ := l.edit.Get(atRecords)
+	return sessionRecords(all, session, n)
+}
+
+// ofSession returns the lifetime record of a session with the given key, creating it if necessary.
+func (l lifetimeIndex) ofSession(key string) lifetime {
 	if existing, ok := l.get(key); ok {
 		return existing
 	}
@@ -51,28 +102,30 @@ func (l lifetimeIndex) ofSession(session uint64) lifetime {
 	return made
 }
 
-// refreshSession renews a session's lease and reports whether it has one. The lease
-// ends once the session owns no items.
-func (d *Draft) refreshSession(session uint64) bool {
-	key := sessionKey(session)
-	for _, dependent := range d.lifetimes.first(tree.Path{indexRecords, key, fieldDependents}, maxStaleChecks) {
-		if item, ok := d.lifetimes.get(dependent); ok && !d.alive(item) {
-			d.lifetimes.end(item, ReasonKeeper)
+// refreshSession renews a session's leases and reports whether it has one. A lease
+// ends once it covers no items.
+func (d *Draft) refreshSession(session uint64) (leased bool) {
+	for _, key := range d.lifetimes.leasesOf(session, math.MaxInt) {
+		for _, dependent := range d.lifetimes.first(tree.Path{indexRecords, key, fieldDependents}, maxStaleChecks) {
+			if item, ok := d.lifetimes.get(dependent); ok && !d.alive(item) {
+				d.lifetimes.end(item, ReasonKeeper)
+			}
+		}
+		if held, ok := d.lifetimes.get(key); ok {
+			d.lifetimes.grantLease(held, held.ttl)
+			leased = true
 		}
 	}
-	held, ok := d.lifetimes.get(key)
-	if ok {
-		d.lifetimes.grantLease(held, held.ttl)
-	}
 	d.finishChange()
-	return ok
+	return leased
 }
 
-// endSession revokes a session's lease and removes the items that it owns.
+// endSession revokes a session's leases and removes the items that it owns.
 func (d *Draft) endSession(session uint64) {
 	d.created, d.reasons = 0, 0
 	backlog := d.hasBacklog()
-	if held, ok := d.lifetimes.get(sessionKey(session)); ok {
+	for _, key := range d.lifetimes.leasesOf(session, math.MaxInt) {
+		held, _ := d.lifetimes.get(key)
 		d.lifetimes.end(held, ReasonSession)
 	}
 	if !backlog {

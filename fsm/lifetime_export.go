@@ -68,6 +68,7 @@ func (s State) exportLifetime(item tree.Item, of lifetime) portableLifetime {
 		case !owner.Exists() || by.created != uint64(created.Value().Int()) || !isSession && !s.alive(by):
 			h.orphan = true
 		case isSession:
+			id, _, _ = strings.Cut(id, "-")
 			h.session, _ = strconv.ParseUint(id, 10, 64) // written by sessionKey
 			h.sessionTTL = by.ttl
 		default:

@@ -170,28 +170,31 @@ func (s State) Lease(path tree.Path) (left uint64, ok bool) {
 	return decodeLifetime(held).remaining(s.Clock)
 }
 
-// SessionLease returns the remaining time of a session's lease, in milliseconds on
+// SessionLease returns the remaining time of a session's shortest lease, in milliseconds on
 // the replicated clock. A session has a lease only while it owns ephemeral items;
 // otherwise ok is false. SessionLease exists for tests and is not meant for users.
 func (s State) SessionLease(session uint64) (left uint64, ok bool) {
 	return s.session(session).remaining(s.Clock)
 }
 
-// SessionTTL returns the full duration of a session's lease in milliseconds: how
-// long its ephemeral items survive without a refresh. If the session has no lease,
+// SessionTTL returns the full duration of a session's shortest lease in milliseconds: how
+// long all its ephemeral items survive without a refresh. If the session has no lease,
 // ok is false.
 func (s State) SessionTTL(session uint64) (ttl uint64, ok bool) {
 	ttl = s.session(session).ttl
 	return ttl, ttl > 0
 }
 
-// session returns a session's lifetime record, or the zero record if it has none.
-func (s State) session(session uint64) lifetime {
-	held, ok := s.Lives.Get(tree.Path{indexRecords, sessionKey(session)})
-	if !ok {
-		return lifetime{}
+// session returns the lifetime record of a session's shortest lease, or the zero record if it has none.
+func (s State) session(session uint64) (shortest lifetime) {
+	all, _ := s.Lives.Get(atRecords)
+	for _, key := range sessionRecords(all, session, 2) {
+		item, _ := all.Child(key)
+		if held := decodeLifetime(item); shortest.ttl == 0 || held.ttl < shortest.ttl {
+			shortest = held
+		}
 	}
-	return decodeLifetime(held)
+	return shortest
 }
 
 // remaining returns the remaining time of the lease and reports whether there is a lease.
@@ -207,6 +210,7 @@ func (l lifetime) remaining(now uint64) (left uint64, ok bool) {
 func (d *Draft) tick(now uint64) {
 	d.created, d.reasons = 0, 0
 	d.lifetimes.dropStaged(now)
+	d.lifetimes.expireKeys(now)
 	d.cost.phase()
 	d.lifetimes.startLeases(now)
 	d.cost.phase()

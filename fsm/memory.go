@@ -12,7 +12,7 @@ import (
 
 // Memory returns the approximate heap size in bytes of the items, their lifetimes, the quotas and the
 // cursors, by [tree.EstimateMemory]. On-leave operations count with what they will build, so the
-// result does not grow when they run, or when a lease starts. Memory excludes sessions and staged
+// result does not grow when they run, or when a lease starts. Memory excludes sessions, keys and staged
 // backup parts (see [State.Staged]), takes constant time, and is the same on every replica.
 func (s State) Memory() int64 {
 	return s.Tree.Root().Memory() + indexMemory(s.Lives.Root()) + rulesMemory(s.Settings) + s.implied.onLeave + s.implied.quotas
@@ -76,7 +76,7 @@ func encodedPathBytes(path tree.Path) int {
 func indexMemory(root tree.Item) (memory int64) {
 	for name, list := range root.Children() {
 		switch name {
-		case indexStaged:
+		case indexStaged, indexKeys:
 		case indexNew, indexNext:
 			memory += int64(list.Len()) * (dueFieldMemory + scheduleMemory)
 		case indexDue:

@@ -68,6 +68,8 @@ func (b *batch) raise(level Level) {
 		b.draft.writeSetting(tree.Path{settingLevel}, tree.IntValue(int64(level)))
 		if b.state.Level < removalLevel && level >= removalLevel {
 			b.draft.requestSweep() // earlier levels leave the records of removed items behind
+			// Nodes of earlier releases have applied writes and ignored their keys.
+			b.draft.lifetimes.forgetKeysUpTo(b.draft.edit.Revision())
 			b.draft.lifetimes.edit.Commit()
 		}
 		b.state.Level = level

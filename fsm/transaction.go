@@ -44,6 +44,8 @@ type Draft struct {
 	// MaxQueryWork budget of its conditions.
 	size, work int
 	cost       meter
+	// level is the feature level whose rules apply.
+	level Level
 	// queryLevel is the lowest feature level by whose rules result conditions are evaluated.
 	queryLevel Level
 	// journalLimit is 0 unless the edit keeps a journal.
@@ -88,6 +90,7 @@ func (s State) draft() *Draft {
 // setLevel selects the rules of a feature level.
 func (d *Draft) setLevel(level Level) {
 	d.cost.enforced, d.removed.tracked = level >= costLevel, level >= removalLevel
+	d.level = level
 }
 
 // with returns s with the content of d, which remains usable.

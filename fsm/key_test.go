@@ -1,0 +1,222 @@
+package fsm
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"reflect"
+	"testing"
+
+	"example.com/gstate/tree"
+)
+
+// replica applies one command per entry to a machine, each in a new sequence number of its session.
+type replica struct {
+	t *testing.T
+	*Machine
+	session uint64
+}
+
+func newReplica(t *testing.T, level Level) *replica {
+	r := &replica{t: t, Machine: New(nil)}
+	r.run(EncodeRaise(level))
+	r.reopen()
+	return r
+}
+
+func (r *replica) run(command []byte) Answer {
+	r.t.Helper()
+	return applied(r.t, r.Machine, commandLog(r.State().Index+1, command))[0]
+}
+
+// reopen continues from a snapshot, in a new session.
+func (r *replica) reopen() {
+	r.Machine = restored(r.t, persist(r.t, r.Machine))
+	r.session = r.run(openCommand()).Detail
+}
+
+func (r *replica) write(key *Key, operations ...Operation) Answer {
+	r.t.Helper()
+	body, err := EncodeBody(Transaction{Operations: operations})
+	if err == nil && key != nil {
+		body, err = AppendKey(body, *key)
+	}
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	sequence := r.State().Index
+	return r.run(AppendCommand(nil, KindApply, Header{r.session, sequence, sequence}, body))
+}
+
+func (r *replica) has(key string) bool {
+	_, ok := r.State().Tree.Get(tree.Path{key})
+	return ok
+}
+
+var increment = Operation{Kind: OpAdd, Path: tree.Path{"n"}, Value: tree.IntValue(1)}
+
+func testKey(caller uint8, id int) *Key {
+	return &Key{Caller: caller, ID: [16]byte{caller, byte(id), byte(id >> 8)}, Earliest: math.MaxUint64, Capacity: 32 << 10}
+}
+
+func TestKeyReturnsTheFirstAnswerInAnySession(t *testing.T) {
+	r, remove := newReplica(t, KeyLevel), Operation{Kind: OpRemove, Path: tree.Path{"n"}}
+	rejected, added := r.write(testKey(0, 1), remove), r.write(testKey(0, 2), increment)
+	r.write(nil, increment)
+	r.reopen()
+	before := r.State()
+	if got := r.write(testKey(0, 1), remove); got.Code != CodeNotFound || !reflect.DeepEqual(got, rejected) {
+		t.Errorf("got %+v, want %+v", got, rejected)
+	}
+	if got := r.write(testKey(0, 2), increment); got.Revision != added.Revision || got.Results[0].Int() != 1 {
+		t.Errorf("got %+v, want %+v", got, added)
+	}
+	other, lookup := testKey(0, 2), testKey(0, 3)
+	other.Request[15], lookup.Earliest = 1, 0
+	if got := r.write(other, increment); !errors.Is(got.Code.Err(), ErrKeyReused) {
+		t.Errorf("another request: %+v", got)
+	}
+	if got := r.write(lookup, increment); got.Code != CodeNotFound {
+		t.Errorf("lookup of an unknown key: %+v", got)
+	}
+	if after := r.State(); after.Tree.Revision() != before.Tree.Revision() || after.Lives.Digest() != before.Lives.Digest() {
+		t.Error("the state has changed")
+	}
+}
+
+func TestBusyCallerDisplacesOnlyItsOwnKeys(t *testing.T) {
+	r := newReplica(t, KeyLevel)
+	r.write(testKey(1, 0), increment)
+	memory := r.State().Memory()
+	var last Answer
+	for id := range 1000 {
+		last = r.write(testKey(2, id), increment)
+		if s := r.State(); s.KeyMemory() > 32<<10 || s.Memory() != memory {
+			t.Fatalf("the keys take %d bytes, and the state %d instead of %d", s.KeyMemory(), s.Memory(), memory)
+		}
+	}
+	if s := r.State(); !s.HasKey(*testKey(1, 0)) || s.HasKey(*testKey(2, 0)) || !s.HasKey(*testKey(2, 950)) {
+		t.Error("the wrong keys were discarded")
+	}
+	displaced, unsent := testKey(2, 0), testKey(2, 1000)
+	displaced.Earliest, unsent.Earliest = 2, last.Revision+1
+	if got := r.write(displaced, increment); got.Code != CodeAnswered {
+		t.Errorf("retry with a displaced key: %+v", got)
+	}
+	if got := r.write(unsent, increment); got.Revision != last.Revision+1 {
+		t.Errorf("retry of a write that never arrived: %+v", got)
+	}
+	tiny := testKey(3, 0)
+	tiny.Capacity = 0
+	for range 500 {
+		tiny.ID[5]++
+		r.write(tiny, increment)
+	}
+	if left := r.State().KeyMemory(); left != 0 {
+		t.Errorf("%d bytes are left without any capacity", left)
+	}
+}
+
+func TestKeyLivesForOneToTwoDays(t *testing.T) {
+	r := newReplica(t, KeyLevel)
+	r.write(testKey(0, 1), increment)
+	r.run(EncodeTick(SessionTTL - 1)) // this time may have passed before the write
+	r.write(testKey(0, 2), increment)
+	for i, step := range []struct {
+		elapsed       uint64
+		first, second bool
+	}{{SessionTTL - 1, true, true}, {1, false, true}, {SessionTTL, false, false}} {
+		r.run(EncodeTick(step.elapsed))
+		if s := r.State(); s.HasKey(*testKey(0, 1)) != step.first || s.HasKey(*testKey(0, 2)) != step.second {
+			t.Errorf("step %d: %v", i, s.Lives.Root().Value())
+		}
+	}
+}
+
+func TestKeysBeginWithTheirLevel(t *testing.T) {
+	r := newReplica(t, KeyLevel-1)
+	if got := r.write(testKey(0, 1), increment); got.Code != CodeInvalid {
+		t.Errorf("below the level: %+v", got)
+	}
+	ignored := r.write(nil, increment) // as an earlier release would send it
+	r.run(EncodeRaise(KeyLevel))
+	retry := testKey(0, 1)
+	retry.Earliest = ignored.Revision
+	if got := r.write(retry, increment); got.Code != CodeAnswered {
+		t.Errorf("retry of a write from before the raise: %+v", got)
+	}
+}
+
+func (r *replica) ephemeral(key string, ttl int64) {
+	r.t.Helper()
+	if got := r.write(nil, set(r.t, key, "1"), Operation{Kind: OpEphemeral, Value: tree.IntValue(ttl)}); got.Code != CodeOK {
+		r.t.Fatalf("%+v", got)
+	}
+}
+
+// elapse starts the leases, and then lets time pass.
+func (r *replica) elapse(milliseconds uint64) {
+	for _, elapsed := range []uint64{0, 0, milliseconds} {
+		r.run(EncodeTick(elapsed))
+	}
+}
+
+func TestEachEphemeralItemKeepsItsOwnTTL(t *testing.T) {
+	r := newReplica(t, leasePerTTLLevel-1)
+	r.ephemeral("old", 5000)
+	r.run(EncodeRaise(leasePerTTLLevel))
+	r.ephemeral("long", 600_000)
+	r.ephemeral("short", 1000)
+	r.ephemeral("middle", 3000)
+	r.elapse(900)
+	if ttl, _ := r.State().SessionTTL(r.session); ttl != 1000 {
+		t.Errorf("the node would refresh for a TTL of %d ms", ttl)
+	}
+	r.run(AppendCommand(nil, KindRefresh, Header{Session: r.session}, nil))
+	r.elapse(0)
+	r.Machine = restored(t, persist(t, r.Machine))
+	now := uint64(0)
+	for _, item := range []struct {
+		key string
+		ttl uint64
+	}{{"short", 1000}, {"middle", 3000}, {"old", 5000}, {"long", 600_000}} {
+		r.elapse(item.ttl - now)
+		early := !r.has(item.key)
+		if r.elapse(1); early || r.has(item.key) {
+			t.Errorf("%s: gone at its TTL: %t, present after it: %t", item.key, early, r.has(item.key))
+		}
+		now = item.ttl + 1
+	}
+}
+
+func TestEphemeralTTLCountsFromTheWrite(t *testing.T) {
+	r := newReplica(t, leasePerTTLLevel)
+	r.ephemeral("first", 1000)
+	r.elapse(900)
+	r.ephemeral("second", 1000)
+	if r.elapse(900); !r.has("second") {
+		t.Error("the item inherited a lease that had almost expired")
+	}
+}
+
+func TestManyEphemeralTTLsShareBoundedLeases(t *testing.T) {
+	r := newReplica(t, leasePerTTLLevel)
+	const items, step = 500, 100
+	for i := 1; i <= items; i++ {
+		r.ephemeral(fmt.Sprint("k", i), int64(i*step))
+	}
+	all, _ := r.State().Lives.Get(atRecords)
+	if leases := len(sessionRecords(all, r.session, items)); leases > 2*maxExactTTLs {
+		t.Errorf("%d leases", leases)
+	}
+	for now := 1; now < items/2; now++ {
+		r.elapse(step)
+		if overdue := now*8/9 - 1; !r.has(fmt.Sprint("k", now)) || r.has(fmt.Sprint("k", overdue)) {
+			t.Fatalf("at %d ms, item %d is gone or item %d is left", now*step, now, overdue)
+		}
+	}
+	r.run(AppendCommand(nil, KindLeave, Header{Session: r.session}, nil))
+	if r.elapse(0); r.State().Tree.Len() != 0 {
+		t.Errorf("%d items outlive the session", r.State().Tree.Len())
+	}
+}
