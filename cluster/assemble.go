@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 
+	"example.com/gstate/cluster/internal/bootid"
 	"example.com/gstate/cluster/internal/checkpoint"
 	"example.com/gstate/cluster/internal/clock"
 	"example.com/gstate/cluster/internal/commitnotice"
@@ -28,10 +29,12 @@ import (
 // assemble builds the components that need a running Raft, registers their RPCs and starts them.
 func (o *opener) assemble() {
 	cfg := o.cfg
+	keeper := &bootid.Keeper{Store: o.bootID, Raft: o.raft, Applied: o.applied, Members: o.members, Peers: o.peers, Tasks: o.tasks}
 	o.leaders = leadership.NewTracker(leadership.Options{
-		Self: cfg.ID, Raft: o.raft, Elected: o.elected, NewerTerms: o.raftTransport.NewerTerms(), Members: o.members,
+		Self: cfg.ID, Raft: o.raft, Elected: o.elected, NewerTerms: o.raftTransport.NewerTerms(), Members: o.members, Prepare: keeper.Establish,
 		LastContact: o.raftTransport.LastContact, ElectionTimeout: cfg.ElectionTimeout, LeaderWait: cfg.LeaderWait, Tasks: o.tasks, Log: o.log,
 	})
+	keeper.Leaders = o.leaders
 	o.reads = readindex.New(readindex.Options{
 		Self: cfg.ID, Raft: o.raft, Applied: o.applied, Members: o.members, Voting: o.voting, Leaders: o.leaders, Peers: o.peers,
 		ElectionTimeout: cfg.ElectionTimeout, Tasks: o.tasks,
@@ -49,13 +52,14 @@ func (o *opener) assemble() {
 
 	n, notifier := o.memberPart, o.notifier
 	n.tasks.GoOnRaft(func(context.Context) { n.proposer.Collect() })
+	n.tasks.GoOnRaft(keeper.Acquire)
 	n.tasks.GoOnRaft(snapshotter.New(snapshotter.Options{
 		SnapshotEntries: cfg.SnapshotEntries, SnapshotBytes: cfg.SnapshotBytes, SnapshotAge: cfg.SnapshotAge, TrailingBytes: cfg.TrailingBytes,
 		Raft: n.raft, Applied: n.applied, Stores: n.stores, CheckDisk: n.disk.Err, DiskFull: n.disk.Full, Log: n.log,
 	}).Run)
 	for _, run := range []func(context.Context){
 		n.raftTransport.Run, n.leaders.Run, n.proposer.Run, notices.Run, n.watches.Run,
-		n.levels.Run, n.memory.Run, n.runAccount, n.keepalive.Run, checker.Run, detector.Run,
+		n.levels.Run, n.memory.Run, n.runAccount, n.keepalive.Run, checker.Run, detector.Run, keeper.StopIfForeign,
 		n.joins.WatchRemoval, n.joins.RunAdvertiser, n.starter.WatchRival, n.reconfig.RunAutopilot, n.watchQuotas, n.watchDisk,
 		n.yieldOnSlowDisk, (&clock.Ticker{Applied: n.applied, Leaders: n.leaders, Propose: n.proposer.Propose}).Run,
 		func(ctx context.Context) { n.outbox.Run(ctx, n.tasks.Go) },
@@ -131,7 +135,7 @@ func (o *opener) assembleHistory() {
 func (o *opener) assembleMembership() {
 	cfg := o.cfg
 	o.reconfig = reconfig.New(reconfig.Options{
-		Self: cfg.ID, Raft: o.raft, Proposer: o.proposer, Followers: o.raftTransport, Members: o.members, Voting: o.voting,
+		Self: cfg.ID, Raft: o.raft, Proposer: o.proposer, Followers: o.raftTransport, Members: o.members, Voting: o.voting, Identity: o.bootID,
 		Leaders: o.leaders, Peers: o.peers, ConfirmLeadership: o.reads.ConfirmLeadership, CheckDisk: o.disk.Err,
 		WantedVoters: func() int { return o.Settings().Voters }, Nonvoter: cfg.Nonvoter, ReplaceAfter: cfg.ReplaceAfter,
 		HeartbeatTimeout: cfg.HeartbeatTimeout, ElectionTimeout: cfg.ElectionTimeout, Tasks: o.tasks, Log: o.log,

@@ -93,6 +93,12 @@ type Config struct {
 	// does not add a member: use Join. A list that could create a second cluster is
 	// refused with ErrPeersMismatch. Peers may be empty if Join or Discover is set.
 	Peers []Peer
+	// NoBootstrap forbids this node to bootstrap a cluster, which a majority of Peers with
+	// empty data directories otherwise does. Set it on all members after the cluster's first
+	// start. A node without a log then waits, not ready, until the existing cluster readmits
+	// it. If it is the only entry of Peers, Open fails with ErrInvalid. Joining and Recover
+	// are not affected.
+	NoBootstrap bool
 	// Join lists addresses of members of a running cluster; one reachable address is
 	// enough. If it is set, the node joins that cluster on its first start instead
 	// of bootstrapping a new one. Later starts can use the same Config. Join

@@ -110,7 +110,8 @@ var (
 	// ErrAddressInUse means that the listen address is already in use.
 	ErrAddressInUse = transport.ErrAddressInUse
 	// ErrWrongIdentity means that the data directory belongs to another member ID or
-	// another cluster. Node.Err returns it for a mirror whose cluster was recovered or replaced.
+	// another cluster. Node.Err returns it for a member or mirror whose state is from another
+	// bootstrap than the running cluster (see Node.Identity). Such a node keeps its data.
 	ErrWrongIdentity = errs.ErrWrongIdentity
 	// ErrPeersMismatch means that Config.Peers describes a different cluster than
 	// the existing one, so that using it could create two clusters. Add members with

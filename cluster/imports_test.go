@@ -99,7 +99,7 @@ var allowed = map[string][]string{
 var components = []string{
 	"errs", "preserve", "lifecycle", "histogram", "raftlog", "applied", "appliedtest", "account",
 	"raftstate", "datadir", "journal", "logfile", "storage", "storagetest",
-	"peer", "history", "watch", "membership", "leadership", "pipeline", "raftnet", "raftfsm", "commitnotice", "readindex",
+	"peer", "history", "watch", "membership", "leadership", "bootid", "pipeline", "raftnet", "raftfsm", "commitnotice", "readindex",
 	"propose", "peertest", "memory", "featurelevel", "forward", "outbox", "keepalive", "clock", "checkpoint", "snapshotter",
 	"diskquorum", "reconfig", "join", "bootstrap", "failover", "mirror",
 }

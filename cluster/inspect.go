@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/bootid"
 	"example.com/gstate/cluster/internal/datadir"
 	"example.com/gstate/cluster/internal/errs"
 	"example.com/gstate/cluster/internal/history"
@@ -25,6 +26,8 @@ type Folder struct {
 	// ID, Cluster and ClusterID identify the member and its cluster. They are empty
 	// if the identity file cannot be read.
 	ID, Cluster, ClusterID string
+	// Identity is that of the cluster, or empty; see Node.Identity.
+	Identity string
 	// Founders are the IDs of the initial members that bootstrapped the cluster.
 	Founders []string
 	// Term is the last Raft term that the member stored.
@@ -184,6 +187,8 @@ func (f *Folder) readLog(dir string, backend *logfile.Backend, machine *fsm.Mach
 		defer store.Close()
 		f.Term, f.VotedFor, f.VotedIn, err = storage.ReadVote(store)
 		f.addDamage(err)
+		f.Identity, err = storage.ReadIdentity(store)
+		f.addDamage(err)
 		return f.readEntries(store, machine, entry)
 	}))
 }
@@ -253,6 +258,10 @@ func readEntry(store raft.LogStore, index uint64) (*raft.Log, FolderEntry) {
 		return log, read
 	}
 	if read.Kind = entryKinds[log.Type]; log.Type != raft.LogCommand {
+		return log, read
+	}
+	if identity := bootid.In(log); identity != "" {
+		read.Commands = []string{"identity " + identity}
 		return log, read
 	}
 	commands, err := fsm.DecodeEntry(log.Data)

@@ -135,7 +135,7 @@ func (n *memberPart) statusForMirrors() mirror.Status {
 	own, identity := n.Status(), n.identity.Initial()
 	status := mirror.Status{
 		ID: own.ID, ClusterID: identity.ClusterID, Leader: own.Leader, Term: own.Term, InitialMembers: identity.Members, Budgets: n.memory.Budgets(),
-		Oldest: &own.Remembered,
+		Identity: own.Identity, Oldest: &own.Remembered,
 	}
 	if own.NotReady != nil {
 		status.NotReady = own.NotReady.Error()

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"example.com/gstate/cluster/internal/bootid"
 	"example.com/gstate/cluster/internal/featurelevel"
 	"example.com/gstate/cluster/internal/forward"
 	"example.com/gstate/cluster/internal/history"
@@ -112,9 +113,10 @@ type mirrorPart struct {
 // startMirror makes n a running mirror, and waits until it is ready. After an error nothing is left running.
 func startMirror(ctx context.Context, n *Node, known fsm.Level) error {
 	cfg := n.cfg
-	n.tasks.Subject = "mirror"
+	n.tasks.Subject, n.bootID = "mirror", new(bootid.Store)
 	link, err := transport.OpenMirror(transport.MirrorConfig{
-		Network: cfg.Network, Cluster: cfg.Cluster, ID: cfg.ID, Token: cmp.Or(cfg.MirrorToken, cfg.JoinToken), Logger: n.log.Named("transport"),
+		Network: cfg.Network, Cluster: cfg.Cluster, ID: cfg.ID, Token: cmp.Or(cfg.MirrorToken, cfg.JoinToken),
+		Identity: n.bootID, Logger: n.log.Named("transport"),
 	})
 	if err != nil {
 		return fmt.Errorf("opening mirror %q: %w", cfg.ID, err)
@@ -147,7 +149,7 @@ func (n *mirrorPart) assemble(known fsm.Level) {
 	n.follower = mirror.NewFollower(mirror.FollowerOptions{
 		Transport: n.link, Addresses: n.newJoinClient().FindAddresses, Machine: machine, Known: known, Members: n.members, Leaders: n.leaders,
 		Account: n.account, Limits: n.memory.Limits, SetBudgets: n.memory.SetBudgets, SetOldest: n.history.SetRemoteOldest,
-		ElectionTimeout: cfg.ElectionTimeout, Tasks: n.tasks, Log: n.log,
+		Identity: n.bootID, ElectionTimeout: cfg.ElectionTimeout, Tasks: n.tasks, Log: n.log,
 	})
 	n.reads = readindex.New(readindex.Options{Applied: n.applied, Leaders: n.leaders, Peers: n.peers, Tasks: n.tasks})
 	n.router = forward.NewRouter(forward.Options{Applied: n.applied, Leaders: n.leaders, Peers: n.peers, OnCommit: func(string, uint64, uint64) {}})

@@ -9,6 +9,7 @@ import (
 
 	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/applied"
+	"example.com/gstate/cluster/internal/bootid"
 	"example.com/gstate/cluster/internal/featurelevel"
 	"example.com/gstate/cluster/internal/forward"
 	"example.com/gstate/cluster/internal/history"
@@ -39,6 +40,7 @@ type Node struct {
 	peers   *peer.Client
 	members *membership.View
 	leaders *leadership.Tracker
+	bootID  *bootid.Store
 
 	// Writes, in the order in which they pass.
 	contention contention

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/bootid"
 	"example.com/gstate/cluster/internal/bootstrap"
 	"example.com/gstate/cluster/internal/commitnotice"
 	"example.com/gstate/cluster/internal/datadir"
@@ -86,6 +87,11 @@ func (o *opener) open(ctx context.Context) error {
 	}
 	if o.voting, err = membership.NewEligibility(o.stores, admission != nil || identity.Rejoins, len(identity.Members)); err != nil {
 		return err
+	}
+	if o.cfg.NoBootstrap && !o.cfg.joins() && len(identity.Members) == 1 && !identity.Rejoins {
+		if tookPart, err := o.stores.TookPart(); !tookPart { // the only initial member has no peer to wait for
+			return cmp.Or(err, fmt.Errorf("%w: %w", ErrInvalid, bootstrap.ErrForbidden))
+		}
 	}
 	if err := o.openTransport(ctx, o.cfg.Dir != "" && engine.Logs == nil); err != nil {
 		return err
@@ -190,11 +196,22 @@ func (o *opener) openHistory(engine *Engine) {
 // most a few MiB, and usually a few KiB.
 const cachedEntries = 128
 
+// identityLevel is the highest feature level of the first release that has identities. They do not
+// depend on the level of the cluster.
+const identityLevel fsm.Level = 4
+
 // openTransport listens, and serves the RPCs that other nodes need while this one starts.
 func (o *opener) openTransport(ctx context.Context, ownsLog bool) (err error) {
 	cfg := o.cfg
+	var identity transport.Identity
+	if o.known >= identityLevel {
+		if o.bootID, err = bootid.Open(o.stores, func() { o.transport.CloseConflicting() }); err != nil {
+			return err
+		}
+		identity = o.bootID
+	}
 	o.transport, err = transport.Open(ctx, transport.Config{
-		Network: cfg.Network, Listen: cfg.Listen, Cluster: o.identity.Initial().ClusterID, ID: cfg.ID,
+		Network: cfg.Network, Listen: cfg.Listen, Cluster: o.identity.Initial().ClusterID, Identity: identity, ID: cfg.ID,
 		// Non-members may connect, and are authorized per RPC.
 		Known: func(string) bool { return true }, Heeded: o.members.Authorized,
 		Resolve: o.members.Address, Alternatives: o.members.Addresses, Logger: o.log.Named("transport"),
@@ -206,8 +223,11 @@ func (o *opener) openTransport(ctx context.Context, ownsLog bool) (err error) {
 	o.starter = bootstrap.New(bootstrap.Options{
 		Self: cfg.ID, Advertise: cfg.Advertise, PeerList: cfg.addresses(), Joins: cfg.joins(), OwnsLog: ownsLog,
 		Identity: o.identity, Raft: o.raftState, Stores: o.stores, Members: o.members, Voting: o.voting, Peers: o.peers,
-		ElectionTimeout: cfg.ElectionTimeout, Tasks: o.tasks, Log: o.log,
+		BootID: o.bootID, NoBootstrap: cfg.NoBootstrap, ElectionTimeout: cfg.ElectionTimeout, Tasks: o.tasks, Log: o.log,
 	})
+	if identity != nil {
+		o.transport.Handle(peer.KindIdentity, o.bootID.Serve)
+	}
 	o.transport.HandleGuests(peer.KindInstance, o.starter.ServeInstance)
 	o.transport.HandleGuests(peer.KindOrigin, o.starter.ServeOrigin)
 	return nil
@@ -235,12 +255,15 @@ func (o *opener) startRaft(cfg *raft.Config, admission *reconfig.Result) error {
 	o.raftTransport = raftnet.New(raftnet.Options{
 		Stream: o.transport.StreamLayer(), Raft: o.raftState, Stores: o.stores, Members: o.members, Voting: o.voting,
 		MayPipeline:  func() bool { return o.applied.State().Level >= pipelineLevel },
-		DialPipeline: o.transport.DialReplication, Tasks: o.tasks,
+		DialPipeline: o.transport.DialReplication, Identity: o.bootID, Peers: o.peers, Tasks: o.tasks,
 		CheckDisk: o.disk.Err, WarnAfter: o.cfg.HeartbeatTimeout, Log: o.log, RaftLogger: o.raftLogger,
 	})
 	o.transport.HandleReplication(o.raftTransport.ServePipeline)
 	identity := o.identity.Initial()
 	last, err := o.stores.Logs().LastIndex()
+	if err == nil && admission != nil {
+		err = o.bootID.Adopt(admission.Identity)
+	}
 	if err == nil && last == 0 && admission != nil {
 		err = o.voting.RecordAdmission(admission.Leader, admission.Term, admission.Index)
 	} else if err == nil {
@@ -259,7 +282,7 @@ func (o *opener) startRaft(cfg *raft.Config, admission *reconfig.Result) error {
 		HeartbeatTimeout: o.cfg.HeartbeatTimeout, Tasks: o.tasks, Log: o.log,
 	})
 	o.applier = raftfsm.New(o.machine, o.stores, raftfsm.Options{
-		Members: o.members, Committed: o.notifier.Notify, History: o.recorded, Feed: o.feed, Account: o.account,
+		Members: o.members, Committed: o.notifier.Notify, History: o.recorded, Feed: o.feed, Identity: o.bootID, Account: o.account,
 	})
 	err = logfile.CatchFaults(func() (err error) {
 		o.raft, err = raft.NewRaft(cfg, o.applier, o.members.ObserveStartup(o.stores.Logs()), o.stores.Stable(), o.stores.Snapshots(), o.raftTransport)

@@ -163,6 +163,7 @@ func (r *Recovery) voterAddresses(cfg Config) (*membership.View, error) {
 // buildCluster bootstraps a single-member cluster in dir, and restores the old cluster's state into it.
 func (r *Recovery) buildCluster(ctx context.Context, cfg Config, dir string) error {
 	cfg.Dir, cfg.Peers, cfg.Join, cfg.Discover = dir, []Peer{{ID: cfg.ID, Address: cfg.Advertise}}, nil, nil
+	cfg.NoBootstrap = false
 	node, err := Open(ctx, cfg)
 	if err != nil {
 		return err

@@ -28,6 +28,8 @@ const (
 type Status struct {
 	// ID is the node's ID, and Cluster is the cluster's name.
 	ID, Cluster string
+	// Identity distinguishes this bootstrap of the cluster from all others; see Node.Identity.
+	Identity string
 	// Role is the node's Raft role.
 	Role Role
 	// Leader is the ID of the leader known to this node, or empty.
@@ -76,6 +78,14 @@ type Status struct {
 	Err error
 }
 
+// Identity returns the random, opaque string that the cluster got when it was bootstrapped.
+// Revisions, fencing tokens and write IDs are comparable only under one identity. [Node.Restore]
+// keeps it, and [Recover] creates a new one.
+//
+// A node of a new cluster has the identity by the time it is ready, and it never changes. In a
+// cluster that an earlier release bootstrapped, it is empty until all members are upgraded.
+func (n *Node) Identity() string { return n.bootID.Get() }
+
 // Status returns this node's current status. It does not contact other members.
 func (n *Node) Status() Status {
 	state := n.applied.State()
@@ -83,6 +93,7 @@ func (n *Node) Status() Status {
 	status := Status{
 		ID:           n.cfg.ID,
 		Cluster:      n.cfg.Cluster,
+		Identity:     n.Identity(),
 		Leader:       leader,
 		Revision:     state.Tree.Revision(),
 		Digest:       state.Tree.Digest(),

@@ -64,6 +64,9 @@ type Config struct {
 	// with a different cluster ID are rejected.
 	Cluster string
 
+	// Identity, if not nil, keeps this node from connecting to a node of another bootstrap.
+	Identity Identity
+
 	// ID is this node's ID, at most [MaxNameBytes] long. It is required.
 	ID string
 

@@ -3,6 +3,7 @@ package transport
 import (
 	"net"
 	"sync"
+	"sync/atomic"
 )
 
 // conn is a connection that the transport tracks, so that Transport.Close can close it even after
@@ -18,6 +19,9 @@ type conn struct {
 
 	// accepted is set if the connection counts towards Config.MaxConns. Guarded by Transport.mu.
 	accepted bool
+
+	// identity is what the peer claimed in the handshake, or nil.
+	identity atomic.Pointer[string]
 
 	// closing makes Close idempotent, and closeError is the result of the first call.
 	closing    sync.Once

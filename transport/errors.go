@@ -11,6 +11,10 @@ var (
 	// ErrWrongCluster means that the peer has a different cluster ID.
 	ErrWrongCluster = errors.New("cluster ID mismatch (check that both nodes have the same cluster name and initial peers)")
 
+	// ErrWrongIdentity means that the peer has the same cluster ID, but its state is from another
+	// bootstrap; see [Identity]. Only the dialing node reports it.
+	ErrWrongIdentity = errors.New("the peer belongs to another bootstrap of the cluster")
+
 	// ErrWrongNode means that a node with a different ID listens at the address,
 	// usually because the address is out of date.
 	ErrWrongNode = errors.New("a different node is listening at this address")

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"example.com/gstate/transport/certs"
 )
 
 // longAgo is a deadline in the past, which interrupts blocked reads and writes.
@@ -52,7 +54,7 @@ func (t *Transport) addresses(id, first string) []string {
 // waits for every dial to return.
 func (t *Transport) dialFirst(ctx context.Context, addresses []string, p handshakeRequest) (*conn, serverLimits, error) {
 	if len(addresses) == 1 {
-		return t.dialAt(ctx, addresses[0], p)
+		return t.dialAt(ctx, addresses[0], p.to, p)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -65,7 +67,7 @@ func (t *Transport) dialFirst(ctx context.Context, addresses []string, p handsha
 	var dials sync.WaitGroup
 	for _, address := range addresses {
 		dials.Go(func() {
-			c, limits, err := t.dialAt(ctx, address, p)
+			c, limits, err := t.dialAt(ctx, address, p.to, p)
 			first.Lock()
 			defer first.Unlock()
 			switch {
@@ -89,49 +91,67 @@ func (t *Transport) dialFirst(ctx context.Context, addresses []string, p handsha
 }
 
 // dialAt connects to address and performs the handshake. It registers the connection first, so that
-// Close interrupts the handshake.
-func (t *Transport) dialAt(ctx context.Context, address string, p handshakeRequest) (*conn, serverLimits, error) {
+// Close interrupts the handshake. Disconnect finds it by peer.
+func (t *Transport) dialAt(ctx context.Context, address, peer string, p handshakeRequest) (*conn, serverLimits, error) {
 	raw, err := t.cfg.Network.Dial(ctx, address)
 	if err != nil {
 		return nil, serverLimits{}, causeOr(ctx, withPOSIXErrno(err))
 	}
-	c, err := t.track(raw, p.to, p.stream)
+	c, err := t.track(raw, peer, p.stream)
 	if err != nil {
 		return nil, serverLimits{}, err
 	}
-	if err := verifyPeerID(raw, p.to); err != nil {
+	if err := verifyListener(raw, p); err != nil {
 		c.Close()
 		return nil, serverLimits{}, fmt.Errorf("%w: %s: %w", ErrWrongNode, address, err)
 	}
-	limits, err := sendHandshake(ctx, c, p)
-	if err != nil {
+	response, err := sendHandshake(ctx, c, p)
+	if err == nil {
+		p.identity, err = t.checkIdentity(c, p, response.detail)
+	}
+	switch {
+	case err != nil:
 		c.Close()
 		return nil, serverLimits{}, fmt.Errorf("handshake at %s: %w", address, markAuthenticated(raw, err))
+	case p.identity != "":
+		c.Close()
+		return t.dialAt(ctx, address, peer, p)
 	}
-	return c, limits, nil
+	return c, response.serverLimits, nil
+}
+
+// verifyListener checks the certificate of the node that p is meant for. Any member will do for a mirror.
+func verifyListener(raw net.Conn, p handshakeRequest) error {
+	if !p.stream.isMirror() {
+		return verifyPeerID(raw, p.to)
+	}
+	if certificate := peerCertificate(raw); certificate != nil && !hasRole(certificate, certs.RoleMember) {
+		return fmt.Errorf("its certificate was issued for %q, not for a member", certs.Names(certificate))
+	}
+	return nil
 }
 
 // sendHandshake sends the handshake request and waits for the response until ctx is
 // done. It fails if ctx is done just as the response arrives, because the
 // connection would be left with an expired deadline.
-func sendHandshake(ctx context.Context, c net.Conn, p handshakeRequest) (serverLimits, error) {
+func sendHandshake(ctx context.Context, c net.Conn, p handshakeRequest) (handshakeResponse, error) {
 	stop := context.AfterFunc(ctx, func() { c.SetDeadline(longAgo) })
 	defer stop()
 	if _, err := c.Write(p.encode()); err != nil {
-		return serverLimits{}, causeOr(ctx, err)
+		return handshakeResponse{}, causeOr(ctx, err)
 	}
 	a, err := readHandshakeResponse(c)
 	switch {
 	case err != nil:
-		return serverLimits{}, causeOr(ctx, err)
+		return handshakeResponse{}, causeOr(ctx, err)
 	case !stop():
-		return serverLimits{}, context.Cause(ctx)
+		return handshakeResponse{}, context.Cause(ctx)
 	case a.code != accepted:
-		return serverLimits{}, &rejection{code: a.code, detail: a.detail}
+		return handshakeResponse{}, &rejection{code: a.code, detail: a.detail}
 	case a.maxBody < 1 || a.maxRequests < 1 || a.maxRequestBytes < a.maxBody:
-		return serverLimits{}, fmt.Errorf("%w: handshake response has invalid limits", ErrMalformed)
+		return handshakeResponse{}, fmt.Errorf("%w: handshake response has invalid limits", ErrMalformed)
 	}
-	return a.serverLimits, nil
+	return a, nil
 }
 
 // causeOr returns the context's cause if ctx is done, because err may be only a consequence of
@@ -160,7 +180,7 @@ func (t *Transport) acceptHandshake(c *conn) (handshakeRequest, error) {
 		key.peer = "" // mirrors come and go, and must not use up the log's keys
 	}
 	t.stateLog.record(key, err, "address", c.RemoteAddr().String())
-	reply := handshakeResponse{code: accepted, serverLimits: t.limits(p.stream)}
+	reply := handshakeResponse{code: accepted, serverLimits: t.limits(p.stream), detail: t.acceptance(c, p)}
 	if err != nil {
 		r := rejectionOf(err)
 		if r == nil {

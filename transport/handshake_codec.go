@@ -66,6 +66,9 @@ type handshakeRequest struct {
 	// The dialing node's cluster ID and node ID, and the ID of the node that it expects to reach.
 	// A mirror knows neither ID, and sends the cluster's name and the hash of its token instead.
 	cluster, from, to string
+
+	// identity is the dialing node's. It is encoded only if it is not empty; see identity.go.
+	identity string
 }
 
 func (p handshakeRequest) encode() []byte {
@@ -73,6 +76,9 @@ func (p handshakeRequest) encode() []byte {
 	payload = appendName(payload, p.cluster)
 	payload = appendName(payload, p.from)
 	payload = appendName(payload, p.to)
+	if p.identity != "" {
+		payload = appendName(payload, p.identity)
+	}
 	return encodeHandshake(byte(p.stream), payload)
 }
 
@@ -91,6 +97,10 @@ func readHandshakeRequest(r io.Reader) (handshakeRequest, error) {
 		from:    d.name(),
 		to:      d.name(),
 	}
+	if len(d.rest) > 1 {
+		p.identity = d.name()
+		d.bad = d.bad || p.identity == ""
+	}
 	if p.stream < streamRaft || p.stream > streamReplication {
 		return handshakeRequest{}, fmt.Errorf("%w: unknown stream type %d", ErrVersion, stream)
 	}
@@ -108,7 +118,8 @@ type handshakeResponse struct {
 	code rejectionCode
 	serverLimits
 
-	// detail is a human-readable explanation of a rejection, truncated to MaxNameBytes.
+	// detail is a human-readable explanation of a rejection, truncated to MaxNameBytes. In an
+	// acceptance it reports the node's identity.
 	detail string
 }
 

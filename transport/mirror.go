@@ -6,7 +6,6 @@ import (
 	"crypto/subtle"
 	"crypto/x509"
 	"errors"
-	"fmt"
 	"net"
 	"slices"
 
@@ -97,6 +96,8 @@ type MirrorConfig struct {
 	Cluster, ID string
 	// Token is one of the member's MirrorService.Tokens. It is not needed with [TLS].
 	Token string
+	// Identity, if not nil, keeps [Mirror.Call] from reaching a member of another bootstrap.
+	Identity Identity
 	// Logger receives a line when a connection fails. Nil disables logging.
 	Logger hclog.Logger
 }
@@ -118,7 +119,7 @@ func OpenMirror(cfg MirrorConfig) (*Mirror, error) {
 	if err := wrapConfig(errors.Join(problems...)); err != nil {
 		return nil, err
 	}
-	m := &Mirror{t: newTransport(Config{Network: cfg.Network, Logger: cfg.Logger}.withDefaults())}
+	m := &Mirror{t: newTransport(Config{Network: cfg.Network, Identity: cfg.Identity, Logger: cfg.Logger}.withDefaults())}
 	m.request = handshakeRequest{maxBody: m.t.cfg.MaxBodyBytes, cluster: cfg.Cluster, from: cfg.ID, to: hashToken(cfg.Token)}
 	m.t.dialRequests = func(address string) (*conn, serverLimits, error) {
 		return m.dial(m.t.ctx, address, address, streamMirrorRequests)
@@ -131,26 +132,9 @@ func OpenMirror(cfg MirrorConfig) (*Mirror, error) {
 func (m *Mirror) dial(ctx context.Context, address, peer string, stream streamType) (*conn, serverLimits, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.t.cfg.HandshakeTimeout)
 	defer cancel()
-	raw, err := m.t.cfg.Network.Dial(ctx, address)
-	if err != nil {
-		return nil, serverLimits{}, causeOr(ctx, withPOSIXErrno(err))
-	}
-	c, err := m.t.track(raw, peer, stream)
-	if err != nil {
-		return nil, serverLimits{}, err
-	}
-	request, limits := m.request, serverLimits{}
+	request := m.request
 	request.stream = stream
-	if certificate := peerCertificate(raw); certificate != nil && !hasRole(certificate, certs.RoleMember) {
-		err = fmt.Errorf("%w: its certificate was issued for %q, not for a member", ErrWrongNode, certs.Names(certificate))
-	} else {
-		limits, err = sendHandshake(ctx, c, request)
-	}
-	if err != nil {
-		c.Close()
-		return nil, serverLimits{}, fmt.Errorf("handshake at %s: %w", address, err)
-	}
-	return c, limits, nil
+	return m.t.dialAt(ctx, address, peer, request)
 }
 
 // Subscribe opens a feed from the member at address, which MirrorService.Feed serves. It blocks

@@ -106,7 +106,7 @@ func (s *Starter) Probe(ctx context.Context, injectCommit func(ctx context.Conte
 		case bootstrapped:
 			s.readmitAfterLogLoss(ctx, injectCommit)
 			return
-		case quorumEmpty && !blocked:
+		case quorumEmpty && !blocked && !s.NoBootstrap:
 			s.Voting.Admit()
 			return
 		}
@@ -158,6 +158,9 @@ func (s *Starter) ServeHasLog(_ context.Context, from string, _ []byte) ([]byte,
 func (s *Starter) readmitAfterLogLoss(ctx context.Context, injectCommit func(ctx context.Context, leader string, index, term uint64)) {
 	s.Log.Warn("this member has no Raft log, but the cluster exists; waiting for a quorum of the other voters to readmit it")
 	readmitted, err := s.AwaitReadmission(ctx, s.Members.Others(s.Self))
+	if err == nil {
+		err = s.BootID.Adopt(readmitted.Identity)
+	}
 	if err == nil {
 		err = s.Voting.RecordAdmission(readmitted.Leader, readmitted.Term, readmitted.Index)
 	}

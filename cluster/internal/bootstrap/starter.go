@@ -4,13 +4,16 @@
 package bootstrap
 
 import (
+	"cmp"
 	"crypto/rand"
+	"errors"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"example.com/gstate/cluster/internal/bootid"
 	"example.com/gstate/cluster/internal/datadir"
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/membership"
@@ -26,9 +29,12 @@ type Options struct {
 	PeerList map[string]string
 	// Joins reports that the node is configured to join, and so never bootstraps.
 	Joins bool
+	// NoBootstrap makes a node without a log wait for a member that has one.
+	NoBootstrap bool
 	// OwnsLog reports that the log is in the data directory.
 	OwnsLog         bool
 	Identity        *datadir.IdentityStore
+	BootID          *bootid.Store
 	Raft            *raftstate.Ref
 	Stores          *storage.Stores
 	Members         *membership.View
@@ -67,5 +73,12 @@ func (s *Starter) Mismatch() error {
 	if !s.Voting.Probing() {
 		return nil
 	}
+	if exists, _ := s.probe.status(); s.NoBootstrap && !exists {
+		return cmp.Or(s.probe.mismatch(), ErrForbidden)
+	}
 	return s.probe.mismatch()
 }
+
+// ErrForbidden is why a node with Options.NoBootstrap is not ready.
+var ErrForbidden = errors.New("this member has no Raft log, no reachable member has one, and bootstrapping a new cluster is forbidden; " +
+	"check the data directory, or allow bootstrapping if this is the cluster's first start")

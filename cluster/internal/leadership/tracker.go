@@ -35,6 +35,9 @@ type Options struct {
 	// process them much later.
 	NewerTerms <-chan uint64
 	Members    *membership.View
+	// Prepare, if not nil, is called after a new leader's barrier. The leadership is established
+	// once it has succeeded.
+	Prepare func() error
 	// LastContact returns the time of a member's last response to Raft.
 	LastContact                 func(id string) time.Time
 	ElectionTimeout, LeaderWait time.Duration
@@ -162,7 +165,10 @@ func (t *Tracker) SetLeader(id string) bool {
 func (t *Tracker) establish() {
 	term := t.opt.Raft.CurrentTerm()
 	barrier := t.opt.Raft.Barrier(0)
-	if barrier.Error() != nil || t.opt.Raft.State() != raft.Leader || t.opt.Raft.CurrentTerm() != term {
+	if barrier.Error() != nil || t.opt.Prepare != nil && t.opt.Prepare() != nil {
+		return
+	}
+	if t.opt.Raft.State() != raft.Leader || t.opt.Raft.CurrentTerm() != term {
 		return
 	}
 	t.mu.Lock()

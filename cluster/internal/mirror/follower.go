@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster/internal/account"
+	"example.com/gstate/cluster/internal/bootid"
 	"example.com/gstate/cluster/internal/histogram"
 	"example.com/gstate/cluster/internal/leadership"
 	"example.com/gstate/cluster/internal/lifecycle"
@@ -28,6 +29,8 @@ type FollowerOptions struct {
 	Known     fsm.Level
 	// SetOldest, if not nil, is called with the oldest revision in the member's status.
 	SetOldest func(revision uint64)
+	// Identity is set from the first member that has one, and limits the members that may follow.
+	Identity *bootid.Store
 	// Members and Leaders are kept up to date from the member's status, and SetBudgets is called with it.
 	Members    *membership.View
 	Leaders    *leadership.Tracker
@@ -124,6 +127,7 @@ func (f *Follower) setStatus(up *upstream, status Status) {
 		f.mu.moves, f.mu.outgrown = f.mu.moves+1, nil
 	}
 	f.mu.upstream, f.mu.status, f.mu.updates = up, status, f.mu.updates+1
+	f.Identity.Follow(status.Identity)
 	var configuration raft.Configuration
 	for _, member := range status.Members {
 		server := raft.Server{ID: raft.ServerID(member.ID), Address: raft.ServerAddress(member.Address), Suffrage: raft.Nonvoter}

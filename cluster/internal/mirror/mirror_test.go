@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster/internal/applied"
+	"example.com/gstate/cluster/internal/bootid"
 	"example.com/gstate/cluster/internal/leadership"
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/membership"
@@ -84,8 +85,9 @@ func (m *member) subscribe() (f *Follower, start func()) {
 	var served sync.WaitGroup
 	served.Go(func() { m.ServeFeed(m.t.Context(), "mirror", other) })
 	f = NewFollower(FollowerOptions{
-		Limits:  func(map[string]int64) (own, cluster int64) { return 1, 1 },
-		Machine: fsm.New(nil), Members: membership.NewView(nil, new(raftstate.Ref)), SetBudgets: func(map[string]int64) {},
+		Identity: new(bootid.Store),
+		Limits:   func(map[string]int64) (own, cluster int64) { return 1, 1 },
+		Machine:  fsm.New(nil), Members: membership.NewView(nil, new(raftstate.Ref)), SetBudgets: func(map[string]int64) {},
 		Leaders: leadership.NewTracker(leadership.Options{Log: hclog.NewNullLogger()}), Tasks: lifecycle.NewGroup(hclog.NewNullLogger(), nil), Log: hclog.NewNullLogger(),
 	})
 	up := &upstream{wire: newWire(own, maxFeedBytes, 256, 256)}

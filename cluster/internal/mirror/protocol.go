@@ -55,6 +55,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 type Status struct {
 	ID        string `json:"id"`
 	ClusterID string `json:"cluster_id"`
+	// Identity is that of the member's cluster (package bootid), if it has one.
+	Identity string `json:"identity,omitempty"`
 	// NotReady is the reason that the member should get no traffic, or empty.
 	NotReady       string           `json:"not_ready,omitempty"`
 	Leader         string           `json:"leader,omitempty"`

@@ -205,6 +205,8 @@ func (f *Follower) subscribe(ctx context.Context, address, clusterID string, out
 	reload := f.isOutgrown() && state.Index > 0
 	if up.status.NotReady != "" {
 		err = up.status.problem()
+	} else if err = f.Identity.Check(up.status.Identity); err != nil {
+		err = fmt.Errorf("%w; restart this mirror", err)
 	} else if err = f.checkFits(up.status.Budgets, up.status.State, reload); err != nil {
 		outcome.hope = true
 	} else if err = up.wire.send(encodeJSON(msgSubscribe, subscription{

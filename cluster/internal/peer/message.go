@@ -38,6 +38,7 @@ import (
 //	                                             the size of the change's segment, then a part of it
 //	KindMirrors       empty                      the receiver's mirrors (mirror.Report), as JSON
 //	KindDiskFull      empty (its disk is full)   empty
+//	KindIdentity      empty                      the receiver's identity (package bootid), or empty
 //
 // cluster/assemble.go assigns each kind its handler.
 const (
@@ -63,6 +64,7 @@ const (
 	KindHistory      transport.Kind = 29
 	KindMirrors      transport.Kind = 30
 	KindDiskFull     transport.Kind = 31
+	KindIdentity     transport.Kind = 36
 )
 
 // EncodeNumbers encodes the numbers as consecutive uvarints.

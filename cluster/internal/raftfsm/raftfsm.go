@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster/internal/account"
+	"example.com/gstate/cluster/internal/bootid"
 	"example.com/gstate/cluster/internal/histogram"
 	"example.com/gstate/cluster/internal/history"
 	"example.com/gstate/cluster/internal/membership"
@@ -27,6 +28,8 @@ type Options struct {
 	History *history.Store
 	// Feed gets the committed entries for mirrors.
 	Feed Feed
+	// Identity gets the committed entries too.
+	Identity *bootid.Store
 	// Account is charged for the snapshots that are written and installed.
 	Account *account.Account
 }
@@ -65,6 +68,7 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 	if f.Machine.State().Err == nil {
 		f.Committed(logs[len(logs)-1])
 		f.Feed.Committed(logs)
+		f.Identity.Committed(logs)
 	}
 	began := time.Now()
 	f.machine.Lock()

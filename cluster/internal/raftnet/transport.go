@@ -13,8 +13,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/bootid"
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/membership"
+	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/pipeline"
 	"example.com/gstate/cluster/internal/raftstate"
 	"example.com/gstate/cluster/internal/storage"
@@ -27,6 +29,9 @@ type Options struct {
 	Stores  *storage.Stores
 	Members *membership.View
 	Voting  *membership.Eligibility
+	// Identity gets the cluster's identity before the log gets any of its state. Peers is for asking the leader.
+	Identity *bootid.Store
+	Peers    *peer.Client
 	// MayPipeline reports whether all members accept the streams that DialPipeline opens.
 	MayPipeline  func() bool
 	DialPipeline func(ctx context.Context, id string) (net.Conn, error)
@@ -150,10 +155,20 @@ func (t *Transport) checkRPC(ctx context.Context, message any) error {
 		if err := cmp.Or(checkAppend(message), t.opt.Stores.Flush(ctx)); err != nil {
 			return err
 		}
+		if message.Term >= t.opt.Raft.CurrentTerm() {
+			if err := t.opt.Identity.Received(message.Entries); err != nil {
+				return err
+			}
+		}
 		t.opt.Stores.AdjustAppend(message, t.opt.Raft.AppliedIndex())
 	case *raft.InstallSnapshotRequest:
 		if err := t.opt.CheckDisk(); err != nil {
 			return err
+		}
+		if message.Term >= t.opt.Raft.CurrentTerm() {
+			if err := t.opt.Identity.Learn(ctx, t.opt.Peers, string(message.ID)); err != nil {
+				return err
+			}
 		}
 		return storage.CheckConfiguration(message.Configuration)
 	case *raft.RequestVoteRequest:

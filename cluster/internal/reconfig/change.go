@@ -56,6 +56,8 @@ type Result struct {
 	// Leader and Term identify the leader that made the change.
 	Leader string `json:"leader,omitempty"`
 	Term   uint64 `json:"term,omitempty"`
+	// Identity is that of the leader's cluster (package bootid), if it has one.
+	Identity string `json:"identity,omitempty"`
 	// Index is the index of the committed configuration with the change.
 	Index uint64 `json:"index,omitempty"`
 }

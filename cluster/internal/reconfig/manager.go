@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/bootid"
 	"example.com/gstate/cluster/internal/leadership"
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/membership"
@@ -51,6 +52,7 @@ type Options struct {
 	Followers Followers
 	Members   *membership.View
 	Voting    *membership.Eligibility
+	Identity  *bootid.Store
 	Leaders   *leadership.Tracker
 	Peers     *peer.Client
 	// ConfirmLeadership succeeds if a quorum confirms that this node is the leader.
@@ -176,7 +178,7 @@ func (m *Manager) changeAsLeader(ctx context.Context, c Change) (Result, error) 
 		return Rejected(err), nil
 	}
 	_, index, _ := m.Members.Committed()
-	return Result{Leader: m.Self, Term: own.Term, Index: index}, err
+	return Result{Leader: m.Self, Term: own.Term, Identity: m.Identity.Get(), Index: index}, err
 }
 
 // runChangeSteps applies the steps of a change. Each is based on the configuration

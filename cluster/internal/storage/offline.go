@@ -73,3 +73,9 @@ func ReadVote(file raft.StableStore) (term uint64, votedFor string, votedIn uint
 	votedIn, err = stable.GetUint64(KeyVoteTerm)
 	return term, string(candidate), votedIn, cmp.Or(candidateErr, termErr, err)
 }
+
+// ReadIdentity returns the cluster's identity in a file that was opened read-only, or "".
+func ReadIdentity(file raft.StableStore) (string, error) {
+	identity, err := (&stableStore{StableStore: file}).Get(KeyIdentity)
+	return string(identity), err
+}

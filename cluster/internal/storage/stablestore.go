@@ -66,3 +66,7 @@ func (s *stableStore) GetUint64(key []byte) (uint64, error) {
 
 // KeyTerm, KeyVoteTerm and KeyVotedFor are the keys that hashicorp/raft uses in the stable store.
 var KeyTerm, KeyVoteTerm, KeyVotedFor = []byte("CurrentTerm"), []byte("LastVoteTerm"), []byte("LastVoteCand")
+
+// KeyIdentity is the key of the cluster's identity (package bootid). Earlier releases ignore it,
+// whereas they would reject another field in the identity file.
+var KeyIdentity = []byte("BootstrapIdentity")
