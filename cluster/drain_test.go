@@ -253,6 +253,30 @@ var recipeClients = map[string]func(ctx context.Context, node *cluster.Node, at 
 		}
 		return errors.Join(own.Update(ctx, map[string]any{"state": "running", "port": 80}), own.Leave(ctx))
 	},
+	"partitions": func(ctx context.Context, node *cluster.Node, at tree.Path, i, n int) error {
+		shards, _ := recipe.NewPartitions(node, at, recipe.PartitionsConfig{Count: 2 * n, TTL: shortTTL, Grace: -1, Data: "10.0.0.1:80"})
+		running, cancel := context.WithTimeout(ctx, 2*time.Second)
+		defer cancel()
+		var worked atomic.Bool
+		err := shards.Run(running, strconv.Itoa(i), func(context.Context, recipe.Partition) error {
+			worked.Store(true)
+			return nil
+		})
+		if !errors.Is(err, context.DeadlineExceeded) || !worked.Load() {
+			return fmt.Errorf("had a partition: %t: %w", worked.Load(), err)
+		}
+		return nil
+	},
+	"schedule": func(ctx context.Context, node *cluster.Node, at tree.Path, i, _ int) error {
+		job, _ := recipe.NewSchedule(node, at.Child(strconv.Itoa(i%4)), recipe.ScheduleConfig{When: recipe.Every(time.Second), Failed: func(time.Time, error) {}})
+		running, cancel := context.WithTimeout(ctx, 2*time.Second)
+		defer cancel()
+		err := job.Run(running, func(context.Context, recipe.Firing) error { return errors.New(strings.Repeat("x", 2000)) })
+		if status, _ := job.Status(); status.Last.Error == "" {
+			return fmt.Errorf("no result was stored: %w", err)
+		}
+		return nil
+	},
 	"IDs": func(ctx context.Context, node *cluster.Node, at tree.Path, _, _ int) error {
 		ids, _ := recipe.NewIDs(node, at, 1)
 		_, err := ids.Next(ctx)
@@ -308,6 +332,43 @@ func TestEveryRecipeWorksAtEveryLimit(t *testing.T) {
 				c.diskFree.Store(1 << 40)
 				time.Sleep(2 * time.Second)
 				c.apply(cluster.Set(path("fill"), 1))
+			})
+		})
+	}
+}
+
+func TestDelayedTasksAndRetriesWorkAtEveryLimit(t *testing.T) {
+	const clients = 8
+	prepare := func(c *fullCluster) {
+		c.together("put", clients, func(ctx context.Context, node *cluster.Node, i int) error {
+			_, err := c.queue(node, "later").PutAt(ctx, time.Now().Add(time.Second), i)
+			return err
+		})
+	}
+	for name := range limits {
+		t.Run(name, func(t *testing.T) {
+			if name != "memory" && name != "quota" {
+				tier.Slow(t)
+			}
+			atLimit(t, name, prepare, func(c *fullCluster) {
+				if _, err := c.queue(c.mirror, "later").PutAt(within(c.t, time.Minute), time.Now().Add(time.Hour), 1); !errors.Is(err, c.rejection) {
+					c.t.Errorf("PutAt: %v, want %v", err, c.rejection)
+				}
+				for _, parent := range []string{"delayed", "dead"} {
+					c.together("fail", clients, func(ctx context.Context, node *cluster.Node, _ int) error {
+						queue, _ := recipe.NewQueue(node, path("later"), recipe.QueueConfig{Deliveries: 2, Backoff: time.Minute})
+						task, err := queue.Take(ctx)
+						if err != nil {
+							return err
+						}
+						return task.Fail(ctx, errors.New(strings.Repeat("x", 500)))
+					})
+					c.converged()
+					if item, _ := c.nodes["a"].Tree().Get(path("later", parent)); item.Bytes() < clients*500 {
+						c.t.Errorf("%s is %v", parent, item.Value())
+					}
+					c.fillAgain()
+				}
 			})
 		})
 	}

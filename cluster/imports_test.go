@@ -57,7 +57,7 @@ var allowed = map[string][]string{
 	"cmd/node":                     {"cmd/node/internal/app"},
 	"cmd/node/examples/flags":      {"cluster", "cmd/node/examples/local", "tree"},
 	"cmd/node/examples/hello":      {"cluster", "tree"},
-	"cmd/node/examples/jobs":       {"cluster", "cluster/recipe", "cmd/node/examples/local", "tree"},
+	"cmd/node/examples/jobs":       {"cluster", "cluster/recipe", "cmd/node/examples/local", "tree", "github.com/robfig/cron/v3"},
 	"cmd/node/examples/local":      {"cluster"},
 	"cmd/node/examples/quickstart": {"cluster", "cluster/recipe", "tree"},
 	"cmd/node/examples/sessions":   {"cluster", "cmd/node/examples/local", "tree"},

@@ -76,6 +76,12 @@ func (t Transaction) recipeStep(i int) (step, entry bool) {
 	case o.Kind == OpInsert && next.Kind == OpRemove: // a task becomes a dead letter
 		step = keyAbove(next.Path, 0) == key && keyAbove(next.Path, 1) == "tasks" &&
 			requires(CondEquals, func(c Condition) bool { return c.Path.Equal(next.Path.Child("deliveries")) })
+	case o.Kind == OpInsert && next.Kind == OpKeepWhile: // an instance claims a partition
+		entry = next.Path.Equal(o.Path) && isClaim(o.Path, o.Value, next.Keeper)
+		return entry, entry
+	case (o.Kind == OpPut || o.Kind == OpSet || o.Kind == OpReplace) && key == "status": // a schedule records a firing
+		running := func(c Condition) bool { return c.Path.Equal(o.Path[:len(o.Path)-1].Child("running")) }
+		step = (requires(CondHeld, running) || requires(CondMissing, running)) && fitsEntry(o.Value)
 	case o.Kind == OpReplace && key == "data": // a member refreshes its entry
 		step = requires(CondEquals, func(c Condition) bool { return keyAbove(c.Path, 0) == "owner" && isToken(c.Value.Str()) }) && fitsEntry(o.Value)
 	case o.Kind == OpSet && key == "cursor" && o.Value.Kind() == tree.Int: // a reaction's active instance stores its progress
@@ -95,6 +101,13 @@ func (t Transaction) recipeStep(i int) (step, entry bool) {
 func isEntry(path tree.Path, owner tree.Value, plain bool) bool {
 	key := keyAbove(path, 0)
 	return len(path) > 1 && (plain || isToken(key) || isToken(owner.Str()) || keyAbove(path, 1) == "taken" && isCreatedKey(key))
+}
+
+// isClaim reports whether the item at path, with the given value and keeper, is the claim of a partition:
+// owners.N = NAME, kept while its sibling instances.NAME exists.
+func isClaim(path tree.Path, value tree.Value, keeper tree.Path) bool {
+	return len(path) > 2 && keyAbove(path, 1) == "owners" && value.Kind() == tree.String &&
+		keeper.Equal(path[:len(path)-2].Child("instances").Child(value.Str()))
 }
 
 func fitsEntry(v tree.Value) bool {

@@ -32,6 +32,9 @@ func TestOnlyTheWritesOfRecipesCoordinate(t *testing.T) {
 	member := tree.ObjectValue(map[string]tree.Value{"owner": tree.StringValue(key), "data": one})
 	owned, undelivered := when(CondEquals, tree.StringValue(key), "m", "host", "owner"), when(CondEquals, one, "q", "tasks", task, "deliveries")
 	move := append(op(OpInsert, member, "dead", task), op(OpRemove, one, "q", "tasks", task)...)
+	claim := func(value tree.Value, keeper ...string) []Operation {
+		return append(op(OpInsert, value, "p", "owners", "7"), Operation{Kind: OpKeepWhile, Path: tree.Path{"p", "owners", "7"}, Keeper: keeper})
+	}
 	large := tree.StringValue(strings.Repeat("x", maxEntryBytes+1))
 	for name, c := range map[string]struct {
 		conditions []Condition
@@ -50,6 +53,13 @@ func TestOnlyTheWritesOfRecipesCoordinate(t *testing.T) {
 		"claim":                     {undelivered, append(leasedInsert(one, "q", "taken", task), op(OpAdd, one, "q", "tasks", task, "deliveries")...), true},
 		"dead letter":               {undelivered, move, true},
 		"cursor":                    {when(CondHeld, one, "r", "line", key), op(OpSet, one, "r", "cursor"), true},
+		"partition":                 {nil, claim(tree.StringValue("a"), "p", "instances", "a"), true},
+		"dependent of another item": {nil, claim(tree.StringValue("a"), "p", "instances", "b"), false},
+		"dependent with data":       {nil, claim(member, "p", "instances", ""), false},
+		"start of a firing":         {when(CondMissing, one, "s", "running"), append(leasedInsert(member, "s", "running"), op(OpPut, member, "s", "status")...), true},
+		"end of a firing":           {when(CondHeld, one, "s", "running"), op(OpPut, member, "s", "status"), true},
+		"fenced status":             {when(CondHeld, one, "lock", key), op(OpPut, member, "s", "status"), false},
+		"large status":              {when(CondHeld, one, "s", "running"), op(OpPut, large, "s", "status"), false},
 		"IDs":                       {when(CondMissing, one, key), op(OpAdd, one, "ids"), true},
 		"registration of a cursor":  {nil, op(OpHoldHistory, one, "r", "cursor"), true},
 		"quota":                     {nil, op(OpQuota, one, "q"), true},

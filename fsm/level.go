@@ -37,7 +37,8 @@ type Level uint64
 //	        cursors if there are many;
 //	        a session has a lease for each TTL of its ephemeral items;
 //	        a command may have an idempotency Key;
-//	        coordination may exceed a quota by a bounded room
+//	        coordination may exceed a quota by a bounded room;
+//	        a restore preserves the claims of partitions
 const KnownLevel Level = 4
 
 // LevelError is the reason a replica stops when its release is too old for the

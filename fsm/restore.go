@@ -189,7 +189,7 @@ func join(staged tree.Item, parts Parts) (io.Reader, bool) {
 func (d *Draft) replaceState(b Backup, c Command, now uint64) {
 	var held []portableLifetime
 	if c.Kind == KindRestoreAt {
-		b, held = State{Tree: d.edit.Tree(), Lives: d.lifetimes.edit.Tree(), Clock: now}.preserveInto(b)
+		b, held = State{Tree: d.edit.Tree(), Lives: d.lifetimes.edit.Tree(), Clock: now, Level: levelIn(d.settings)}.preserveInto(b)
 	}
 	for _, branch := range []string{indexRecords, indexNew, indexNext, indexDue, indexBeneath, indexEnded} {
 		d.lifetimes.remove(tree.Path{branch})

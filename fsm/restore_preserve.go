@@ -18,6 +18,12 @@ import (
 //	a permanent item, or a leaf above it   the backup's item
 //
 // The last row lets a restore undo a lease that was put on data by mistake.
+//
+// From claimLevel on, the claims of partitions are preserved too. They have no lease of their own,
+// but their holders rely on that of their keeper.
+
+// claimLevel is the feature level from which a restore preserves the claims of partitions.
+const claimLevel Level = 4
 
 // pathSet is a set of paths.
 type pathSet map[string]bool
@@ -54,7 +60,7 @@ func (s State) preserveInto(b Backup) (Backup, []portableLifetime) {
 		saved, inBackup := b.Tree.Get(h.path)
 		switch {
 		case copied.covers(h.path): // copied with an ancestor
-		case h.orphan, h.remaining == 0 && h.session == 0, inBackup && !temporary.has(h.path):
+		case h.orphan, h.remaining == 0 && h.session == 0 && !s.preservesClaim(h), inBackup && !temporary.has(h.path):
 			continue
 		case inBackup && saved.Created() == h.created:
 			if h.remaining > 0 {
@@ -74,6 +80,12 @@ func (s State) preserveInto(b Backup) (Backup, []portableLifetime) {
 		return o.Kind != OpQuota && (carried.has(o.Path) || copied.covers(o.Path))
 	})
 	return b, held
+}
+
+// preservesClaim reports whether h is the lifetime of a partition's claim that a restore preserves.
+func (s State) preservesClaim(h portableLifetime) bool {
+	item, _ := s.Tree.Get(h.path)
+	return s.Level >= claimLevel && len(h.rules) == 1 && isClaim(h.path, leafValue(item), h.rules[0].Keeper)
 }
 
 // exportLifetimes returns the lifetimes of all items, ancestors before their descendants.

@@ -5,7 +5,9 @@
 //   - [Election]: leader election among the instances of a service.
 //   - [Barrier]: a rendezvous of n parties.
 //   - [Counter] and [IDs]: an atomic counter and a unique ID generator.
-//   - [Queue]: a work queue with at-least-once delivery and dead letters.
+//   - [Queue]: a work queue with at-least-once delivery, delayed tasks, backoff and dead letters.
+//   - [Partitions]: a balanced division of work among the live instances.
+//   - [Schedule]: a periodic job, each firing of which runs on one instance.
 //   - [Members]: a service registry.
 //   - [Reaction]: a change handler that runs on one instance at a time.
 //
@@ -24,7 +26,7 @@
 //	_, err = node.Set(held.Context(), tree.Path{"report"}, text, held.Condition())
 //
 // Each recipe stores ordinary items below the path that you give it. Store nothing
-// else there. A lock, election, barrier, queue or registry that is not in use leaves
+// else there. A lock, election, barrier, queue, registry or set of partitions that is not in use leaves
 // no items behind. All recipes are safe for concurrent use.
 //
 // Locks are leases: if the holder crashes or loses contact with the quorum, the
@@ -33,8 +35,8 @@
 // [Held.Token].
 //
 // A full cluster can be drained. At the memory limit, at a quota and on full disks, all
-// recipes keep working within a bounded room, except for [Queue.Put] and [Counter.Add].
-// The operations that you add to [Task.Ack] count as an ordinary write.
+// recipes keep working within a bounded room, except for [Queue.Put], [Queue.PutAt]
+// and [Counter.Add]. The operations that you add to [Task.Ack] or [Firing.Commit] count as an ordinary write.
 //
 // Errors wrap [ErrLost], [ErrLocked], [ErrReplaced] or an error of package cluster;
 // test them with [errors.Is]. See docs/recipes.md for each recipe's guarantees,

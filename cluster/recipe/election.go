@@ -28,9 +28,6 @@ type Leader struct {
 // token, context and write condition.
 type Leadership struct{ *Held }
 
-// resignTimeout bounds the wait for a resignation on exit. If the resignation fails, the lease expires.
-const resignTimeout = time.Second
-
 // NewElection returns the election stored at path, which must not be used for
 // anything else. If the leader crashes, the next candidate takes over after about
 // ttl; zero means [DefaultTTL].
@@ -147,7 +144,7 @@ func (e *Election) RunWhileLeader(
 func (l *Leadership) run(
 	ctx context.Context, run func(ctx context.Context, token uint64) error,
 ) (finished bool, err error) {
-	defer l.leave(ctx) // even if run panics
+	defer l.lease.leave(ctx, "resign") // even if run panics
 	work, stop := mergeContexts(ctx, l.Context())
 	defer stop()
 	err = run(work, l.Token())
@@ -158,11 +155,4 @@ func (l *Leadership) run(
 		return false, nil
 	}
 	return true, err
-}
-
-// leave resigns, even if ctx is cancelled, and waits at most resignTimeout.
-func (l *Leadership) leave(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), resignTimeout)
-	defer cancel()
-	_ = l.Resign(ctx)
 }

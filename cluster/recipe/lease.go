@@ -199,6 +199,16 @@ func (l *lease) release(ctx context.Context, kind string, ops ...cluster.Op) err
 	return err
 }
 
+// leaveTimeout bounds the wait for a release when a Run method returns. If the release fails, the lease expires.
+const leaveTimeout = time.Second
+
+// leave is a release that ignores ctx and any error, and waits at most leaveTimeout.
+func (l *lease) leave(ctx context.Context, kind string, ops ...cluster.Op) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveTimeout)
+	defer cancel()
+	_ = l.release(ctx, kind, ops...)
+}
+
 // resolve determines whether an earlier release with unknown outcome was applied. If done is true, the
 // caller must return err instead of releasing again.
 func (l *lease) resolve(ctx context.Context, kind string) (done bool, err error) {

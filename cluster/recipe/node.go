@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
 	"example.com/gstate/cluster"
@@ -80,6 +81,56 @@ func validateLeased(node Node, path tree.Path, ttl time.Duration) (time.Duration
 func rejected(err error) bool {
 	return errors.Is(err, cluster.ErrExists) || errors.Is(err, cluster.ErrNotFound) ||
 		errors.Is(err, cluster.ErrConflict)
+}
+
+// transient reports whether a write failed for a reason that says nothing about the write itself. It may
+// have been applied.
+func transient(err error) bool {
+	causes := []error{
+		cluster.ErrNoLeader, cluster.ErrBusy, cluster.ErrNotReady, cluster.ErrOutcomeUnknown, context.Canceled, context.DeadlineExceeded,
+	}
+	return !errors.Is(err, cluster.ErrClosed) && slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
+}
+
+// unchanged returns the condition that the item at path, or its absence, is still as in t.
+func unchanged(t *tree.Tree, path tree.Path) cluster.Condition {
+	if _, exists := t.Get(path); exists {
+		return cluster.Unmodified(path, t.Revision())
+	}
+	return cluster.Missing(path)
+}
+
+// clockCheck bounds a wait for a wall-clock time. Timers do not notice when that clock jumps.
+const clockCheck = time.Minute
+
+// awaitChange blocks until the local item at path is no longer as in seen. If until is not zero, it also
+// returns nil at that time, or earlier. Its watch is small however large the item is, so the node never
+// refuses it.
+func awaitChange(ctx context.Context, node Node, path tree.Path, seen *tree.Tree, until time.Time) error {
+	item, _ := seen.Get(path)
+	newest, waiting := item.Newest(), ctx // seen must not stay in memory
+	if !until.IsZero() {
+		var cancel context.CancelFunc
+		waiting, cancel = context.WithTimeout(ctx, min(time.Until(until), clockCheck))
+		defer cancel()
+	}
+	for _, err := range node.Watch(waiting, tree.Subtree(path), cluster.OnlyChanges()) {
+		if waiting.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if item, _ := node.Tree().Get(path); err != nil || item.Newest() != newest {
+			return err
+		}
+	}
+	return nil
+}
+
+// decode stores value in what dst points to. The error wraps cluster.ErrWrongKind.
+func decode(value tree.Value, dst any) error {
+	if err := value.Decode(dst); err != nil {
+		return fmt.Errorf("%w: %w", cluster.ErrWrongKind, err)
+	}
+	return nil
 }
 
 // shouldRetry reports whether *err is transient (ErrNoLeader or ErrBusy, so nothing was written) and the

@@ -1,11 +1,14 @@
 package recipe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"time"
 
 	"example.com/gstate/cluster"
@@ -14,6 +17,9 @@ import (
 
 // DefaultDeliveries is the default for [QueueConfig.Deliveries].
 const DefaultDeliveries = 10
+
+// DefaultMaxBackoff is the default for [QueueConfig.MaxBackoff].
+const DefaultMaxBackoff = time.Hour
 
 // QueueConfig configures a [Queue]. A zero field takes its default.
 type QueueConfig struct {
@@ -25,9 +31,15 @@ type QueueConfig struct {
 	// letter. The default is [DefaultDeliveries].
 	Deliveries int
 	// DeadLetters is the path under which dead letters are stored, each under its
-	// task's key as {"value": ..., "deliveries": n}. The default is the child
-	// "dead" of the queue's path.
+	// task's key as {"value": ..., "deliveries": n, "reason": ...}. The default is
+	// the child "dead" of the queue's path.
 	DeadLetters tree.Path
+	// Backoff is how long a task waits after [Task.Nack] or [Task.Fail] of its first
+	// delivery. The wait doubles with each further delivery. The default is no wait.
+	Backoff time.Duration
+	// MaxBackoff bounds that doubling. The default is [DefaultMaxBackoff], or Backoff
+	// if that is longer.
+	MaxBackoff time.Duration
 }
 
 // Queue is a work queue with at-least-once delivery. A task is owned by one worker
@@ -43,10 +55,12 @@ type Queue struct {
 	// Each task is stored under tasks, with a key that Put generates. While a worker owns the task, a
 	// leased item with the same key exists under taken.
 	tasks, taken, dead tree.Path
-	ttl                time.Duration
-	deliveries         int64
-	// changes is the query that Take watches: the keys under tasks and taken.
-	changes tree.Query
+	// A task that must wait is stored under delayed.TIME.tasks instead, where earlier releases do not
+	// look. TIME is in Unix milliseconds. Its claim moves the task back. Both moves have the shape of
+	// that to the dead letters, for which a full cluster has room; see fsm.Coordination.
+	delayed                  tree.Path
+	ttl, backoff, maxBackoff time.Duration
+	deliveries               int64
 }
 
 // NewQueue returns the queue stored at path, which must not be used for anything
@@ -60,17 +74,17 @@ func NewQueue(node Node, path tree.Path, cfg QueueConfig) (*Queue, error) {
 	if err == nil && cfg.Deliveries < 0 {
 		err = fmt.Errorf("%w: Deliveries is %d, must not be negative", cluster.ErrInvalid, cfg.Deliveries)
 	}
+	if err == nil && (cfg.Backoff < 0 || cfg.MaxBackoff != 0 && cfg.MaxBackoff < cfg.Backoff) {
+		err = fmt.Errorf("%w: Backoff is %v and MaxBackoff is %v, want 0 <= Backoff <= MaxBackoff", cluster.ErrInvalid, cfg.Backoff, cfg.MaxBackoff)
+	}
 	if err != nil {
 		return nil, wrap("new queue", path, err)
 	}
-	keys := map[string]any{"tasks": childKeys, "taken": childKeys}
 	q := &Queue{
 		node: node, path: slices.Clone(path), ttl: ttl,
 		tasks: path.Child("tasks"), taken: path.Child("taken"), dead: path.Child("dead"),
-		deliveries: DefaultDeliveries, changes: shape(keys).At(path),
-	}
-	if cfg.Deliveries > 0 {
-		q.deliveries = int64(cfg.Deliveries)
+		delayed: path.Child("delayed"), deliveries: int64(cmp.Or(cfg.Deliveries, DefaultDeliveries)),
+		backoff: cfg.Backoff, maxBackoff: cmp.Or(cfg.MaxBackoff, max(DefaultMaxBackoff, cfg.Backoff)),
 	}
 	if len(cfg.DeadLetters) > 0 {
 		q.dead = slices.Clone(cfg.DeadLetters)
@@ -85,39 +99,45 @@ func NewQueue(node Node, path tree.Path, cfg QueueConfig) (*Queue, error) {
 // After [cluster.ErrOutcomeUnknown], calling Put again could add the task twice.
 // Pass the write ID in the error to [cluster.Node.Outcome] instead.
 func (q *Queue) Put(ctx context.Context, value any, ops ...cluster.Op) (key string, err error) {
+	return q.PutAt(ctx, time.Time{}, value, ops...)
+}
+
+// PutAt is like [Queue.Put], but no worker takes the task before its own wall clock has
+// reached when. Until then the task delays no other and causes no writes. Tasks that are
+// due are offered in order of time.
+//
+// Workers of releases without PutAt do not see a delayed task.
+func (q *Queue) PutAt(ctx context.Context, when time.Time, value any, ops ...cluster.Op) (key string, err error) {
+	parent, containers := q.tasks, deleteWhenEmpty(q.tasks, q.path)
+	if when.After(time.Now()) {
+		parent, containers = q.delayedUntil(when), containers[1:] // the claim marks the others
+	}
 	task := map[string]any{"value": value, "deliveries": 0}
-	all := slices.Concat([]cluster.Op{cluster.Create(q.tasks, task)}, ops, deleteWhenEmpty(q.tasks, q.path))
-	result, err := q.node.Apply(ctx, all...)
+	result, err := q.node.Apply(ctx, slices.Concat([]cluster.Op{cluster.Create(parent, task)}, ops, containers)...)
 	return result.Value(0).Str(), wrap("put", q.path, err)
 }
 
+// delayedUntil returns the parent of the tasks that are due at when, rounded up to a millisecond.
+func (q *Queue) delayedUntil(when time.Time) tree.Path {
+	due := int64(math.MaxInt64)
+	if when.Unix() < math.MaxInt64/1000-1 {
+		due = when.Add(time.Millisecond - 1).UnixMilli()
+	}
+	return q.delayed.Child(strconv.FormatInt(due, 10)).Child("tasks")
+}
+
 // Take blocks until it has claimed an available task or ctx is done. It keeps
-// waiting while the cluster has no leader. Finish the task with [Task.Ack] or
-// [Task.Nack] within the queue's TTL.
+// waiting while the cluster has no leader. Finish the task with [Task.Ack],
+// [Task.Nack] or [Task.Fail] within the queue's TTL.
 //
 // When Take finds a task that has used up its deliveries, it moves that task to the
 // dead letters and continues. If a limit leaves no room for the dead letter, Take skips
 // the task, and returns [cluster.ErrQuota] only if no other task is available.
 func (q *Queue) Take(ctx context.Context) (*Task, error) {
 	for {
-		task, err := q.takeAny(ctx)
-		if shouldRetry(ctx, q.ttl, &err) {
-			continue
-		}
-		if task != nil || err != nil {
+		task, err := q.await(ctx)
+		if !shouldRetry(ctx, q.ttl, &err) {
 			return task, wrap("take", q.path, err)
-		}
-		// Without values the watch is small however long the queue is, so the node does not refuse it.
-		for _, err := range q.node.Watch(ctx, q.changes, cluster.OnlyChanges()) {
-			if shouldRetry(ctx, q.ttl, &err) {
-				break
-			}
-			if err != nil {
-				return nil, wrap("take", q.path, err)
-			}
-			if len(q.free(1, false)) > 0 {
-				break
-			}
 		}
 	}
 }
@@ -126,19 +146,30 @@ func (q *Queue) Take(ctx context.Context) (*Task, error) {
 // contend for the same task again.
 const spread = 16
 
-// takeAny claims an available task. It returns nil if there is none.
-func (q *Queue) takeAny(ctx context.Context) (*Task, error) {
+// await claims a task as soon as one is available.
+func (q *Queue) await(ctx context.Context) (*Task, error) {
 	var deadFull error // why the dead letters take no more tasks
-	for among := 1; ; among = spread {
-		free := q.free(among, deadFull != nil)
-		if len(free) == 0 {
-			return nil, deadFull
+	accept := func(task tree.Item) bool { return deadFull == nil || !q.exhausted(task) }
+	for among := 1; ; {
+		now := q.node.Tree()
+		offers, next := q.available(now, among, accept)
+		if len(offers) == 0 {
+			if deadFull != nil {
+				return nil, deadFull
+			}
+			if err := awaitChange(ctx, q.node, q.path, now, next); err != nil {
+				return nil, err
+			}
+			among = 1
+			continue
 		}
-		item := free[rand.IntN(len(free))]
-		switch task, err := q.take(ctx, item); {
-		case errors.Is(err, cluster.ErrQuota) && q.exhausted(item):
+		chosen := offers[rand.IntN(len(offers))]
+		switch task, err := q.take(ctx, chosen); {
+		case errors.Is(err, cluster.ErrQuota) && q.exhausted(chosen.item):
 			deadFull = err
-		case task != nil || err != nil && !rejected(err):
+		case rejected(err):
+			among = spread
+		case task != nil || err != nil:
 			return task, err
 		}
 	}
@@ -150,38 +181,36 @@ func (q *Queue) exhausted(task tree.Item) bool {
 	return deliveries.Value().Int() >= q.deliveries
 }
 
-// free returns the first unclaimed tasks in the local tree, up to limit.
-func (q *Queue) free(limit int, skipExhausted bool) (free []tree.Item) {
-	now := q.node.Tree()
-	tasks, _ := now.Get(q.tasks)
-	taken, _ := now.Get(q.taken)
-	for key, task := range tasks.Children() {
-		if _, has := taken.Child(key); !has && (!skipExhausted || !q.exhausted(task)) {
-			free = append(free, task)
-		}
-		if len(free) == limit {
-			break
-		}
-	}
-	return free
+// move returns the operations that store value under the task's key in another parent, and remove the
+// task. Every claim increments the deliveries, so an unchanged number means no claim in between.
+func move(key string, deliveries int64, from, to tree.Path, value any) []cluster.Op {
+	same := cluster.Equals(from.Child(key).Child("deliveries"), deliveries)
+	return []cluster.Op{cluster.Insert(to.Child(key), value), cluster.Remove(from.Child(key)).If(same)}
 }
 
 // take claims a task. If the task has used up its deliveries, take moves it to the dead letters and
 // returns nil.
-func (q *Queue) take(ctx context.Context, item tree.Item) (*Task, error) {
-	task := taskOf(q, item)
-	counter := q.tasks.Child(task.key).Child("deliveries")
-	// Every claim increments the counter, so an unchanged counter means no claim in between.
-	same := cluster.Equals(counter, task.deliveries)
-	if q.exhausted(item) {
-		_, err := q.node.Apply(ctx, cluster.Insert(q.dead.Child(task.key), item.Value()),
-			cluster.Remove(q.tasks.Child(task.key)).If(same))
+func (q *Queue) take(ctx context.Context, o offer) (*Task, error) {
+	task, delayed := taskOf(q, o.item), !o.parent.Equal(q.tasks)
+	var ops, containers []cluster.Op
+	if delayed {
+		containers = deleteWhenEmpty(o.parent, o.parent[:len(o.parent)-1], q.delayed)
+	}
+	if q.exhausted(o.item) {
+		_, err := q.node.Apply(ctx, append(move(task.key, task.deliveries, o.parent, q.dead, o.item.Value()), containers...)...)
 		return nil, err
 	}
+	counter := q.tasks.Child(task.key).Child("deliveries")
+	count := cluster.Add(counter, 1)
+	if delayed {
+		ops = move(task.key, task.deliveries, o.parent, q.tasks, o.item.Value())
+		containers = append(containers, cluster.DeleteWhenEmpty(q.tasks))
+	} else {
+		count = count.If(cluster.Equals(counter, task.deliveries))
+	}
 	var err error
-	task.lease, err = acquireLease(ctx, q.node, q.taken.Child(task.key), true, q.ttl,
-		cluster.Add(counter, 1).If(same), cluster.DeleteWhenEmpty(q.taken))
-	if err != nil {
+	ops = slices.Concat(ops, []cluster.Op{count}, containers, deleteWhenEmpty(q.taken))
+	if task.lease, err = acquireLease(ctx, q.node, q.taken.Child(task.key), true, q.ttl, ops...); err != nil {
 		return nil, err
 	}
 	task.lease.skipRefresh() // a hung worker must lose the task

@@ -3,7 +3,6 @@ package recipe
 import (
 	"context"
 	"fmt"
-	"runtime/debug"
 	"time"
 
 	"example.com/gstate/cluster"
@@ -25,10 +24,6 @@ const (
 	// holdTimeout bounds an attempt, which delays the handler. Below feature level 3 it would otherwise
 	// wait for any unreachable member.
 	holdTimeout = time.Second
-
-	// minRetryDelay and maxRetryDelay bound the exponential backoff after a handler fails.
-	minRetryDelay = 100 * time.Millisecond
-	maxRetryDelay = 10 * time.Second
 )
 
 // reactionRun is one period during which this instance is a reaction's active instance.
@@ -103,7 +98,8 @@ func (s *reactionRun) process(ctx context.Context, event cluster.Event) error {
 		if s.handled == 0 {
 			s.since = time.Now()
 		}
-		if err := s.handle(ctx, Change{event, s.leadership, s.query.Path()}); err != nil {
+		change := Change{event, s.leadership, s.query.Path()}
+		if err := retry(ctx, func() error { return s.react(ctx, change) }, func(err error) { s.failed(change, err) }); err != nil {
 			return err
 		}
 		s.handled++
@@ -114,31 +110,6 @@ func (s *reactionRun) process(ctx context.Context, event cluster.Event) error {
 		return s.store(ctx)
 	}
 	return nil
-}
-
-// handle calls the handler until it succeeds or ctx is done.
-func (s *reactionRun) handle(ctx context.Context, change Change) error {
-	for pause := minRetryDelay; ctx.Err() == nil; pause = min(2*pause, maxRetryDelay) {
-		err := s.attempt(ctx, change)
-		if err == nil {
-			return nil
-		}
-		if ctx.Err() == nil {
-			s.failed(change, err)
-			wait(ctx, pause)
-		}
-	}
-	return context.Cause(ctx)
-}
-
-// attempt calls the handler once, and converts a panic to an error.
-func (s *reactionRun) attempt(ctx context.Context, change Change) (err error) {
-	defer func() {
-		if cause := recover(); cause != nil {
-			err = fmt.Errorf("panic: %v\n%s", cause, debug.Stack())
-		}
-	}()
-	return s.react(ctx, change)
 }
 
 // store writes the cursor, unless another instance has taken over.
@@ -174,11 +145,9 @@ func (s *reactionRun) move() cluster.Op { return cluster.Set(s.cursor, s.done) }
 
 // leave hands over to the next instance. It stores the cursor atomically with the resignation.
 func (s *reactionRun) leave(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), resignTimeout)
-	defer cancel()
 	var ops []cluster.Op
 	if s.done > s.stored {
 		ops = append(ops, s.move())
 	}
-	_ = s.leadership.lease.release(ctx, "resign", ops...)
+	s.leadership.lease.leave(ctx, "resign", ops...)
 }

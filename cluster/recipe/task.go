@@ -1,7 +1,10 @@
 package recipe
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"time"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/tree"
@@ -15,6 +18,7 @@ type Task struct {
 	key        string
 	value      tree.Value
 	deliveries int64
+	reason     string
 	lease      *lease
 }
 
@@ -22,7 +26,8 @@ type Task struct {
 func taskOf(q *Queue, item tree.Item) *Task {
 	value, _ := item.Child("value")
 	deliveries, _ := item.Child("deliveries")
-	return &Task{queue: q, key: item.Key(), value: value.Value(), deliveries: deliveries.Value().Int()}
+	reason, _ := item.Child("reason")
+	return &Task{queue: q, key: item.Key(), value: value.Value(), deliveries: deliveries.Value().Int(), reason: reason.Value().Str()}
 }
 
 // Key returns the key that [Queue.Put] returned for this task. It is the same for
@@ -31,6 +36,13 @@ func (t *Task) Key() string { return t.key }
 
 // Value returns the value that was passed to [Queue.Put].
 func (t *Task) Value() tree.Value { return t.value }
+
+// Decode stores the task's value in what dst points to, as [tree.Value.Decode] does. It
+// returns [cluster.ErrWrongKind] if the value does not fit.
+func (t *Task) Decode(dst any) error { return wrap("decode", t.queue.path, decode(t.value, dst)) }
+
+// Reason returns the last reason that [Task.Fail] recorded for an earlier delivery, or "".
+func (t *Task) Reason() string { return t.reason }
 
 // Deliveries returns how many times the task has been delivered, including this
 // time.
@@ -45,7 +57,7 @@ func (t *Task) Token() uint64 { return t.lease.token }
 func (t *Task) Condition() cluster.Condition { return t.lease.held() }
 
 // Context returns a context that is canceled before another worker can take the
-// task: by [Task.Ack] or [Task.Nack], or with the cause [ErrLost] once four fifths
+// task: by [Task.Ack], [Task.Nack] or [Task.Fail], or with the cause [ErrLost] once four fifths
 // of the TTL have passed since the task was taken or last extended.
 func (t *Task) Context() context.Context { return heldContext{t.lease.ctx, t.lease} }
 
@@ -77,10 +89,43 @@ func (t *Task) Ack(ctx context.Context, ops ...cluster.Op) error {
 	return wrap("ack", t.queue.path, t.lease.release(ctx, "ack", all...))
 }
 
-// Nack cancels the task's context and makes the task available again immediately.
-// The delivery still counts toward [QueueConfig.Deliveries]. Nack waits as
-// [Task.Ack] does. It returns [ErrLost] if the worker no longer
-// owns the task. After any other error it is safe to call Nack again.
-func (t *Task) Nack(ctx context.Context) error {
-	return wrap("nack", t.queue.path, t.lease.release(ctx, "nack"))
+// Nack cancels the task's context and makes the task available again after
+// [QueueConfig.Backoff]. The delivery still counts toward [QueueConfig.Deliveries], and
+// after the last one the task becomes a dead letter. Nack waits as [Task.Ack] does. It
+// returns [ErrLost] if the worker no longer owns the task. After any other error it is
+// safe to call Nack again.
+func (t *Task) Nack(ctx context.Context) error { return t.Fail(ctx, nil) }
+
+// Fail is like [Task.Nack], and records the first 1,024 bytes of the text of reason, unless
+// that is nil, for [Task.Reason] and [DeadLetter.Reason]. If a limit leaves no room to record
+// the failure, Fail only makes the task available again.
+func (t *Task) Fail(ctx context.Context, reason error) error {
+	ops := t.failure(reasonOf(reason))
+	err := t.lease.release(ctx, "nack", ops...)
+	refused := rejected(err) || errors.Is(err, cluster.ErrQuota) || errors.Is(err, cluster.ErrTooLarge) || errors.Is(err, cluster.ErrBusy)
+	if len(ops) > 0 && refused && !errors.Is(err, ErrLost) {
+		err = t.lease.release(ctx, "nack")
+	}
+	return wrap("nack", t.queue.path, err)
+}
+
+// failure returns the operations that record a failed delivery.
+func (t *Task) failure(reason string) []cluster.Op {
+	q, stored := t.queue, map[string]any{"value": t.value, "deliveries": t.deliveries}
+	if last := cmp.Or(reason, t.reason); last != "" {
+		stored["reason"] = last
+	}
+	switch {
+	case t.deliveries >= q.deliveries:
+		return move(t.key, t.deliveries, q.tasks, q.dead, stored)
+	case q.backoff > 0:
+		pause := q.maxBackoff
+		if doublings := max(t.deliveries-1, 0); q.backoff <= pause>>doublings {
+			pause = q.backoff << doublings
+		}
+		return move(t.key, t.deliveries, q.tasks, q.delayedUntil(time.Now().Add(pause)), stored)
+	case reason != "":
+		return []cluster.Op{cluster.Update(q.tasks.Child(t.key), map[string]any{"reason": reason})}
+	}
+	return nil
 }

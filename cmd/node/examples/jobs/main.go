@@ -1,6 +1,6 @@
-// Command jobs produces one report per second on three instances. The elected
-// leader schedules the jobs, and every instance takes jobs from a shared queue. If
-// an instance dies, the others take over its leadership and unfinished job.
+// Command jobs is a small scheduler on three instances. A schedule orders one report per second,
+// each for a customer. The customers are divided into partitions, and each partition's owner works
+// off its queue. If an instance dies, the others take over its partitions and unfinished reports.
 //
 //	go run ./cmd/node/examples/jobs
 //
@@ -23,6 +23,9 @@ import (
 	"strconv"
 	"sync"
 	"time"
+	_ "time/tzdata" // for systems without a time zone database
+
+	"github.com/robfig/cron/v3"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
@@ -30,160 +33,105 @@ import (
 	"example.com/gstate/tree"
 )
 
-const (
-	// period is the interval between reports.
-	period = time.Second
-	// ttl is how long a dead instance keeps its leadership or its job. A report must
-	// not take longer than this.
-	ttl = 5 * time.Second
-	// kept is how long a report is retained.
-	kept = time.Hour
-)
+// ttl is how long a dead instance keeps its work. A report must not take longer than this.
+const ttl = 5 * time.Second
 
-// Paths in the tree.
-var (
-	leaderPath  = tree.Path{"leader"}
-	queuePath   = tree.Path{"queue"}
-	plannedPath = tree.Path{"planned"} // the number of the last job
-	reportsPath = tree.Path{"reports"}
-)
+var reportsPath = tree.Path{"reports"}
 
 func main() {
 	local.Main("jobs", func(id string, node *cluster.Node) local.Service {
-		r, err := newRunner(id, node)
-		if err != nil {
-			log.Fatal(err)
-		}
-		return local.Service{Handler: http.HandlerFunc(r.list), Work: r.run}
+		s := newScheduler(id, node)
+		return local.Service{Handler: s, Work: s.run}
 	})
 }
 
-// report is the result of a job.
-type report struct {
-	By string `json:"by"`
+// order is the value of a task.
+type order struct {
+	Customer string    `json:"customer"`
+	Time     time.Time `json:"time"`
 }
 
-// runner is one instance of the service.
-type runner struct {
-	id       string
-	node     *cluster.Node
-	election *recipe.Election
-	queue    *recipe.Queue
-	reports  cluster.Map[report]
+// scheduler is one instance of the service.
+type scheduler struct {
+	id     string
+	node   *cluster.Node
+	shards *recipe.Partitions
 }
 
-func newRunner(id string, node *cluster.Node) (*runner, error) {
-	election, err := recipe.NewElection(node, leaderPath, ttl)
-	if err != nil {
-		return nil, err
+func newScheduler(id string, node *cluster.Node) *scheduler {
+	cfg := recipe.PartitionsConfig{Count: 8, TTL: ttl, Grace: 3 * time.Second}
+	return &scheduler{id, node, must(recipe.NewPartitions(node, tree.Path{"shards"}, cfg))}
+}
+
+// run takes part in both schedules and in the work, until ctx is canceled.
+func (s *scheduler) run(ctx context.Context) {
+	var all sync.WaitGroup
+	schedule := func(name string, when recipe.Timetable, fire func(context.Context, recipe.Firing) error) {
+		job := must(recipe.NewSchedule(s.node, tree.Path{"schedules", name}, recipe.ScheduleConfig{When: when, TTL: ttl}))
+		all.Go(func() { log.Printf("%s: %v", s.id, job.Run(ctx, fire)) })
 	}
-	queue, err := recipe.NewQueue(node, queuePath, recipe.QueueConfig{TTL: ttl})
-	if err != nil {
-		return nil, err
-	}
-	return &runner{id, node, election, queue, cluster.NewMap[report](node, reportsPath)}, nil
-}
-
-// run schedules jobs while this instance is the leader, and processes jobs, until
-// ctx is canceled.
-func (r *runner) run(ctx context.Context) {
-	var both sync.WaitGroup
-	both.Go(func() { r.untilTheEnd(ctx, "planning", r.plan) })
-	both.Go(func() { r.untilTheEnd(ctx, "working", r.work) })
-	both.Wait()
-}
-
-// untilTheEnd retries f until ctx is canceled or the node is closed.
-func (r *runner) untilTheEnd(ctx context.Context, what string, f func(context.Context) error) {
-	for {
-		err := f(ctx)
-		if ctx.Err() != nil || errors.Is(err, cluster.ErrClosed) {
-			return
-		}
-		log.Printf("%s: %s: %v", r.id, what, err)
-	}
-}
-
-// plan enqueues one job per period while this instance is the leader. The
-// callback's context is canceled before another instance becomes the leader.
-func (r *runner) plan(ctx context.Context) error {
-	return r.election.RunWhileLeader(ctx, r.id, func(ctx context.Context, _ uint64) error {
-		log.Printf("%s is the leader", r.id)
-		ticker := time.NewTicker(period)
-		defer ticker.Stop()
-		for {
-			select {
-			case <-ticker.C:
-			case <-ctx.Done():
-				return nil
-			}
-			if err := r.planNext(ctx); err != nil {
-				return err
-			}
-		}
+	schedule("order", recipe.Every(time.Second), s.order)
+	schedule("purge", must(cron.ParseStandard("CRON_TZ=Europe/Berlin 30 3 * * *")), func(ctx context.Context, f recipe.Firing) error {
+		return f.Commit(ctx, cluster.Delete(reportsPath))
 	})
+	log.Printf("%s: %v", s.id, s.shards.Run(ctx, s.id, s.work))
+	all.Wait()
 }
 
-// planNext enqueues the next job and records its number in the same write, so that
-// the next leader skips none. After a write with an unknown outcome, a job may be
-// enqueued twice; do handles such duplicates.
-func (r *runner) planNext(ctx context.Context) error {
-	last, err := cluster.NewRef[int](r.node, plannedPath).Get()
-	if err != nil {
-		return err
-	}
-	_, err = r.queue.Put(ctx, last.Value+1, cluster.Set(plannedPath, last.Value+1))
+// queue returns the queue of a partition.
+func (s *scheduler) queue(partition int) *recipe.Queue {
+	cfg := recipe.QueueConfig{TTL: ttl, Backoff: time.Second}
+	return must(recipe.NewQueue(s.node, tree.Path{"queues", strconv.Itoa(partition)}, cfg))
+}
+
+// order queues a report that is due in two seconds. A repeated firing queues the same order again.
+func (s *scheduler) order(ctx context.Context, f recipe.Firing) error {
+	o := order{fmt.Sprint("customer-", f.Time().Unix()%20), f.Time().UTC()}
+	_, err := s.queue(s.shards.Index(o.Customer)).PutAt(ctx, o.Time.Add(2*time.Second), o)
 	return err
 }
 
-// work processes jobs one at a time. When ctx is canceled, it finishes the current
-// job first.
-func (r *runner) work(ctx context.Context) error {
-	for {
-		job, err := r.queue.Take(ctx)
+// work makes the reports of one partition, one at a time, until the partition moves.
+func (s *scheduler) work(ctx context.Context, p recipe.Partition) error {
+	for queue := s.queue(p.Index()); ; {
+		task, err := queue.Take(ctx)
 		if err != nil {
 			return err
 		}
-		if err := r.do(context.WithoutCancel(ctx), job); err != nil {
+		var o order
+		if err = errors.Join(task.Decode(&o), simulate()); err != nil {
+			err = task.Fail(ctx, err) // the task returns after the backoff
+		} else {
+			// One write stores the report and removes the task. An order that was queued twice has one key.
+			report := fmt.Sprintf("%s, made by %s", o.Customer, s.id)
+			err = task.Ack(ctx, cluster.Put(reportsPath.Child(o.Time.Format(time.RFC3339)), report).If(p.Condition()))
+		}
+		if err != nil {
 			return err
 		}
 	}
 }
 
-// do produces a report. One write both stores the report and removes the job from
-// the queue, so either both happen exactly once or neither does.
-func (r *runner) do(ctx context.Context, job *recipe.Task) error {
-	ctx, cancel := context.WithTimeout(ctx, ttl)
-	defer cancel()
-	number := strconv.FormatInt(job.Value().Int(), 10)
-	at, made := reportsPath.Child(number), r.make(job.Context())
-	err := job.Ack(ctx, cluster.Insert(at, made), cluster.Expire(at, kept))
-	if errors.Is(err, cluster.ErrExists) {
-		err = job.Ack(ctx) // a duplicate of a finished job
+// simulate stands for work that takes time and sometimes fails.
+func simulate() error {
+	if time.Sleep(rand.N(time.Second)); rand.N(10) == 0 {
+		return errors.New("the printer is jammed")
 	}
-	if err != nil {
-		return fmt.Errorf("report %s: %w", number, err)
-	}
-	log.Printf("%s finished report %s", r.id, number)
 	return nil
 }
 
-// make simulates the work. It stops early if this instance loses the job.
-func (r *runner) make(ctx context.Context) report {
-	select {
-	case <-time.After(rand.N(2 * time.Second)):
-	case <-ctx.Done():
+// ServeHTTP responds with all reports, read from this instance's local state.
+func (s *scheduler) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
+	reports, _ := s.node.Tree().Get(reportsPath)
+	for at, report := range reports.Children() {
+		fmt.Fprintf(w, "%s: %s\n", at, report.Value().Str())
 	}
-	return report{By: r.id}
 }
 
-// list responds with all reports, read from this instance's local state.
-func (r *runner) list(w http.ResponseWriter, _ *http.Request) {
-	for entry, err := range r.reports.All() {
-		if err != nil {
-			http.Error(w, err.Error(), http.StatusInternalServerError)
-			return
-		}
-		fmt.Fprintf(w, "report %s, made by %s\n", entry.Key, entry.Value.By)
+// must is for calls that fail only if their constant arguments are invalid.
+func must[T any](value T, err error) T {
+	if err != nil {
+		log.Fatal(err)
 	}
+	return value
 }

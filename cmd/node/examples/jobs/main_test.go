@@ -6,60 +6,59 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/gstate/cluster/clustertest"
 )
 
-// TestEveryReportIsMadeOnce, also when the instance dies that plans them.
-func TestEveryReportIsMadeOnce(t *testing.T) {
-	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
-		planning, stopPlanning := context.WithCancel(t.Context())
-		working, stopWorking := context.WithCancel(t.Context())
-		var instances sync.WaitGroup
-		runners := map[string]*runner{}
-		for _, id := range c.IDs() {
-			r, err := newRunner(id, c.Node(id))
-			if err != nil {
-				t.Fatal(err)
-			}
-			runners[id] = r
-			instances.Go(func() { r.untilTheEnd(planning, "planning", r.plan) })
-			instances.Go(func() { r.untilTheEnd(working, "working", r.work) })
-		}
-		c.Advance(10 * time.Second)
-		planner, _, err := runners["a"].election.Leader(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		c.Kill(planner.Value.Str())
-		c.Advance(30 * time.Second)
-		stopPlanning()
-		c.Advance(time.Minute)
-		stopWorking()
-		instances.Wait()
+// start runs a scheduler on each node until the test ends.
+func start(t *testing.T, c *clustertest.Cluster) (schedulers []*scheduler) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var instances sync.WaitGroup
+	for _, id := range c.IDs() {
+		s := newScheduler(id, c.Node(id))
+		schedulers = append(schedulers, s)
+		instances.Go(func() { s.run(ctx) })
+	}
+	t.Cleanup(instances.Wait)
+	t.Cleanup(cancel)
+	return schedulers
+}
 
-		state := c.Converged()
-		reports, _ := state.Get(reportsPath)
-		planned, _ := state.Get(plannedPath)
-		if last := int(planned.Value().Int()); reports.Len() != last || last < 25 {
-			t.Errorf("%d reports are made, and %d were planned", reports.Len(), last)
+func list(s *scheduler) string {
+	response := httptest.NewRecorder()
+	s.ServeHTTP(response, nil)
+	return response.Body.String()
+}
+
+func TestEveryOrderIsServedAlthoughAnInstanceDies(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		began, schedulers := time.Now().Truncate(time.Second), start(t, c)
+		c.Advance(30 * time.Second)
+		c.Kill("c")
+		c.Advance(2 * time.Minute)
+		reports := list(schedulers[0])
+		for i := 2; i < 29; i++ {
+			if at := began.Add(time.Duration(i) * time.Second).UTC().Format(time.RFC3339); !strings.Contains(reports, at+": customer-") {
+				t.Errorf("the report of %s is missing", at)
+			}
+		}
+		if !strings.Contains(reports, "made by c") || strings.Count(reports, "\n") < 120 {
+			t.Errorf("listed are\n%s", reports)
 		}
 	})
 }
 
-func TestReportsAreListed(t *testing.T) {
-	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		r, err := newRunner("a", c.Node("a"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		go r.run(t.Context())
+func TestReportsArePurgedAtNightInBerlin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(time.Date(2000, 1, 1, 2, 29, 30, 0, time.UTC)))
+		c := clustertest.New(t, 1)
+		s := start(t, c)[0]
 		c.Advance(20 * time.Second)
-		list := httptest.NewRecorder()
-		r.list(list, nil)
-		if !strings.HasPrefix(list.Body.String(), "report 1, made by a\nreport 2, made by a\n") {
-			t.Errorf("listed are\n%s", list.Body)
+		first, _, _ := strings.Cut(list(s), "\n")
+		if c.Advance(20 * time.Second); first == "" || strings.Contains(list(s), first) {
+			t.Errorf("%q is among\n%s", first, list(s))
 		}
 	})
 }

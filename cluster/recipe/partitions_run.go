@@ -1,0 +1,230 @@
+package recipe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/tree"
+)
+
+const (
+	// claimsPerWrite keeps a write small enough for the room that a full cluster leaves.
+	claimsPerWrite = 128
+	// maxGraces bounds, in grace periods, how long instances that keep joining and leaving can
+	// postpone a rebalance.
+	maxGraces = 3
+)
+
+// partitionsRun is one period during which an instance has its lease. After each change of the tree it
+// computes the balanced assignment, and does its own part: it stops and releases the partitions that
+// belong elsewhere, and claims its own once they are free. A claim is an insertion, so an instance
+// whose tree is stale can cause a needless move, but never a second owner.
+type partitionsRun struct {
+	*Partitions
+	entry *lease
+	name  string
+	work  func(ctx context.Context, p Partition) error
+
+	workers map[int]*worker
+	running sync.WaitGroup
+	// wake signals that the tree has changed or a worker has finished.
+	wake chan struct{}
+
+	// seen identifies the set of instances, which last changed at changed. unbalanced is since when
+	// this instance has had something to do, or zero.
+	seen                uint64
+	changed, unbalanced time.Time
+}
+
+// worker runs the function for one owned partition.
+type worker struct {
+	token uint64
+	stop  context.CancelCauseFunc
+	// done is closed when the worker has been stopped and the function has returned.
+	done chan struct{}
+}
+
+func newPartitionsRun(s *Partitions, entry *lease, work func(context.Context, Partition) error) *partitionsRun {
+	return &partitionsRun{
+		Partitions: s, entry: entry, name: entry.path[len(entry.path)-1], work: work,
+		workers: make(map[int]*worker), wake: make(chan struct{}, 1),
+	}
+}
+
+// run owns partitions until ctx is done or the lease is lost. It never returns nil.
+func (r *partitionsRun) run(ctx context.Context) error {
+	r.entry.startRefresh()
+	defer r.entry.leave(ctx, "leave") // deletes the claims too
+	defer r.running.Wait()
+	// The workers' contexts derive from the lease's, so that a loss cancels them synchronously.
+	ctx, stop := mergeContexts(r.entry.ctx, ctx)
+	defer stop()
+	r.running.Go(func() {
+		for _, err := range r.node.Watch(ctx, tree.Subtree(r.path), cluster.OnlyChanges()) {
+			if err != nil && ctx.Err() == nil {
+				r.entry.lose(err)
+			}
+			r.signal()
+		}
+	})
+	for ctx.Err() == nil {
+		var timeout <-chan time.Time
+		switch pause, err := r.step(ctx); {
+		case errors.Is(err, ErrLost):
+			r.entry.lose(err)
+		case rejected(err):
+			continue // the local tree now has the change that got in the way
+		case errors.Is(err, cluster.ErrQuota):
+			timeout = time.After(r.cfg.TTL / RefreshesPerTTL)
+		case transient(err):
+			timeout = time.After(r.cfg.TTL / RetriesPerTTL)
+		case err != nil && ctx.Err() == nil:
+			return err
+		case pause > 0:
+			timeout = time.After(pause)
+		}
+		select {
+		case <-r.wake:
+		case <-timeout:
+		case <-ctx.Done():
+		}
+	}
+	return context.Cause(ctx)
+}
+
+func (r *partitionsRun) signal() {
+	select {
+	case r.wake <- struct{}{}:
+	default:
+	}
+}
+
+// step does what the local tree calls for. If the grace period delays something, it returns for how long.
+func (r *partitionsRun) step(ctx context.Context) (pause time.Duration, err error) {
+	now := r.node.Tree()
+	o := r.ownershipIn(now, r.cfg.Count)
+	self := slices.IndexFunc(o.instances, func(entry tree.Item) bool {
+		return entry.Key() == r.name && entry.Created() == r.entry.token
+	})
+	if self < 0 {
+		return 0, fmt.Errorf("%w: the instance's entry was deleted", ErrLost)
+	}
+	if releases := r.reap(o, self); len(releases) > 0 {
+		r.signal()
+		_, err := r.node.Apply(ctx, releases...)
+		if errors.Is(err, ErrLost) {
+			err = nil // one claim is gone already; the next step finds out why
+		}
+		return 0, err
+	}
+	var surplus, wanted []int
+	for p, target := range balance(o.owners, len(o.instances)) {
+		if owned := o.owners[p] == self; owned && target != self {
+			surplus = append(surplus, p)
+		} else if !owned && target == self {
+			wanted = append(wanted, p)
+		}
+	}
+	if pause = r.grace(now, len(surplus)+len(wanted) > 0); pause <= 0 {
+		for _, p := range surplus {
+			r.workers[p].stop(nil)
+		}
+	}
+	// An instance with clearly fewer partitions than another is new. It does not wait, because it
+	// may be the replacement for which the others leave partitions unowned.
+	if counts := countOwned(o.owners, len(o.instances)); pause > 0 && counts[self] >= max(slices.Max(counts)-1, 1) {
+		return pause, nil
+	}
+	free := slices.DeleteFunc(wanted, func(p int) bool { return o.claims[p].Exists() || r.workers[p] != nil })
+	for batch := range slices.Chunk(free, claimsPerWrite) {
+		if err := r.acquire(ctx, batch); err != nil {
+			return 0, err
+		}
+	}
+	return pause, nil
+}
+
+// reap stops the workers whose claims are gone, and forgets those that have finished. It returns
+// operations that release this instance's claims without a worker. Besides the finished ones, those are
+// claims whose write had an unknown outcome, or that a restore has brought back.
+func (r *partitionsRun) reap(o ownership, self int) (releases []cluster.Op) {
+	for p, w := range r.workers {
+		select {
+		case <-w.done:
+			delete(r.workers, p)
+		default:
+			if o.owners[p] != self || o.claims[p].Created() != w.token {
+				w.stop(fmt.Errorf("%w: the partition's claim was deleted", ErrLost))
+			}
+		}
+	}
+	for p, owner := range o.owners {
+		if owner == self && r.workers[p] == nil && len(releases) < claimsPerWrite {
+			releases = append(releases, cluster.Remove(r.claim(p)).If(fence(r.claim(p), o.claims[p].Created())))
+		}
+	}
+	return releases
+}
+
+// grace returns what is left of the grace period, or 0 if the instance has nothing to do.
+func (r *partitionsRun) grace(now *tree.Tree, unbalanced bool) time.Duration {
+	if instances, _ := now.Get(r.instances); instances.Modified() != r.seen {
+		r.seen, r.changed = instances.Modified(), time.Now()
+	}
+	if !unbalanced {
+		r.unbalanced = time.Time{}
+		return 0
+	}
+	if r.unbalanced.IsZero() {
+		r.unbalanced = time.Now()
+	}
+	return min(r.cfg.Grace-time.Since(r.changed), (r.cfg.Grace-time.Since(r.unbalanced)/maxGraces)*maxGraces)
+}
+
+// acquire claims free partitions and starts their workers.
+func (r *partitionsRun) acquire(ctx context.Context, partitions []int) error {
+	var ops []cluster.Op
+	for _, p := range partitions {
+		ops = append(ops, cluster.Insert(r.claim(p), r.name), cluster.KeepWhile(r.claim(p), r.entry.path))
+	}
+	ops[0] = ops[0].If(r.entry.held())
+	result, err := r.node.Apply(ctx, append(ops, cluster.DeleteWhenEmpty(r.owners))...)
+	if errors.Is(err, cluster.ErrQuota) {
+		r.cfg.Failed(partitions[0], err)
+	}
+	if err != nil {
+		return err
+	}
+	for _, p := range partitions {
+		ctx, stop := context.WithCancelCause(ctx)
+		w := &worker{token: result.Revision, stop: stop, done: make(chan struct{})}
+		r.workers[p] = w
+		r.running.Go(func() {
+			defer r.signal()
+			defer close(w.done)
+			defer stop(nil) // if the function calls runtime.Goexit
+			r.own(heldContext{ctx, r.entry}, Partition{p, r.claim(p), w.token})
+		})
+	}
+	return nil
+}
+
+// own runs the function for a partition, and returns when ctx is done and the function has returned.
+func (r *partitionsRun) own(ctx context.Context, p Partition) {
+	active, returned := context.WithCancel(context.Background())
+	defer returned()
+	r.running.Add(1)
+	context.AfterFunc(ctx, func() {
+		defer r.running.Done()
+		if wait(active, r.cfg.TTL); active.Err() == nil {
+			r.cfg.Failed(p.index, fmt.Errorf("the function has not returned %v after its context was canceled", r.cfg.TTL))
+		}
+	})
+	_ = retry(ctx, func() error { return r.work(ctx, p) }, func(err error) { r.cfg.Failed(p.index, err) })
+	<-ctx.Done()
+}
