@@ -150,7 +150,7 @@ func leastMemory(section []byte) (memory int64) {
 		e.skipPath()
 		switch {
 		case kind.CarriesValue():
-			items, _ := e.skipValue()
+			items, _, _ := e.skipValue()
 			memory += items * decodedItemBytes
 		case kind == OpKeepWhile:
 			e.skipPath()

@@ -17,6 +17,9 @@ type Growth struct {
 	// Lifetimes covers new records of leases, owners, on-leave operations, quotas and
 	// cursors. Renewing an existing lease counts too, although it adds nothing.
 	Lifetimes int
+	// Unpacking covers the stored items whose packing the command may end; see [tree.Item.Memory].
+	// Few commands add any of it.
+	Unpacking int
 	// Shifts reports that the command may move array elements to lower indexes. That adds
 	// nothing, but it changes what a concurrent write overwrites. See [MemoryDelta].
 	Shifts bool
@@ -108,8 +111,9 @@ func (e *estimator) onLeaveMemory() (memory int64) {
 		if items > 0 {
 			written = before - len(e.rest)
 		}
+		var valueItems, parents int64
 		if kind.CarriesValue() {
-			valueItems, _ := e.skipValue()
+			valueItems, parents, _ = e.skipValue()
 			items += valueItems
 		}
 		// An item may exceed its encoding by the size of a number or a link, and by its index.
@@ -121,7 +125,7 @@ func (e *estimator) onLeaveMemory() (memory int64) {
 		case kind == OpExpire:
 			memory += recordMemory(written+createdKeyBytes) + leaseMemory
 		case kind.grows() && kind != OpDifference:
-			memory += items*tree.EstimateMemory(1, extra) + tree.EstimateMemory(0, size+createdKeyBytes)
+			memory += items*tree.EstimateMemory(1, extra) + tree.EstimateMemory(0, size+createdKeyBytes) + maxUnpacking(kind, int(parents))
 		default:
 			memory += decodedOperationBytes + items*decodedItemBytes
 		}
@@ -148,11 +152,11 @@ func (e *estimator) skipPath() int64 {
 	return keys
 }
 
-// skipValue skips a value and returns its number of items and their cost.
-func (e *estimator) skipValue() (items, cost int64) {
-	count, parents, rest := tree.SkipValue(e.rest)
+// skipValue skips a value and returns its number of items, the arrays and objects among them, and their cost.
+func (e *estimator) skipValue() (items, parents, cost int64) {
+	all, inner, rest := tree.SkipValue(e.rest)
 	e.rest = rest
-	return int64(count), int64(count)*itemCost + int64(parents)*parentCost
+	return int64(all), int64(inner), int64(all)*itemCost + int64(inner)*parentCost
 }
 
 func (e *estimator) condition() {
@@ -162,7 +166,7 @@ func (e *estimator) condition() {
 	case kind.CarriesRevision():
 		e.uvarint()
 	case kind == CondEquals:
-		_, cost := e.skipValue()
+		_, _, cost := e.skipValue()
 		e.cost += cost
 	case kind == CondResult:
 		e.cost += int64(len(e.bytes(e.uvarint()))) * queryByteCost
@@ -184,9 +188,10 @@ func (e *estimator) operations(onLeave bool) {
 			before += written
 		}
 		items, built := keys+1, (keys+1)*(itemCost+parentCost) // every key may become an item
+		unpacking := maxUnpacking(kind, 0)
 		if kind.CarriesValue() {
-			valueItems, cost := e.skipValue()
-			items, built = items+valueItems, built+cost
+			valueItems, parents, cost := e.skipValue()
+			items, built, unpacking = items+valueItems, built+cost, maxUnpacking(kind, int(parents))
 		}
 		e.cost += operationCost + built
 		if kind == OpKeepWhile && !onLeave {
@@ -214,6 +219,7 @@ func (e *estimator) operations(onLeave bool) {
 			addGrowth(&e.growth.Lifetimes, (1+maxMarkedParents)*(recordCost+encoded))
 		case kind.grows():
 			addGrowth(&e.growth.Values, built+items*itemCost/4+encoded)
+			addGrowth(&e.growth.Unpacking, unpacking)
 		}
 		if kind == OpOnLeave && !onLeave {
 			e.operations(true)

@@ -93,7 +93,7 @@ func (s State) HasKey(key Key) bool {
 // KeyMemory returns the approximate heap size of the stored keys in bytes.
 func (s State) KeyMemory() int64 {
 	all, _ := s.Lives.Get(atKeys)
-	return all.Memory()
+	return keyMemory(all)
 }
 
 // executeOnce applies a command with a key, unless the key is or may have been used.
@@ -134,7 +134,7 @@ func decodeStoredKey(stored tree.Item) (request [16]byte, answer Answer) {
 func (l lifetimeIndex) storeKey(key Key, answer Answer) {
 	size := func() int64 {
 		all, _ := l.edit.Get(atKeys)
-		return all.Memory()
+		return keyMemory(all)
 	}
 	at, before := key.path(), size()
 	l.set(at, tree.BytesValue(appendAnswer(key.Request[:], answer)))
@@ -143,8 +143,8 @@ func (l lifetimeIndex) storeKey(key Key, answer Answer) {
 		all, _ := l.edit.Get(atKeys)
 		largest, most := "", int64(0)
 		for name, group := range all.Children() {
-			if group.Memory() > most {
-				largest, most = name, group.Memory()
+			if keyMemory(group) > most {
+				largest, most = name, keyMemory(group)
 			}
 		}
 		l.forgetOldestKey(largest, l.edit.Revision()+1)
@@ -198,4 +198,13 @@ func (l lifetimeIndex) expireKeys(now uint64) {
 		l.set(atAged.Child(indexLast), tree.IntValue(int64(l.edit.Revision())))
 		l.set(atAged.Child(fieldDue), tree.IntValue(int64(now+SessionTTL)))
 	}
+}
+
+// keyMemory returns the size of stored keys. Replicas evict by it, so unlike tree.Item.Memory it must
+// not change without a new feature level.
+func keyMemory(keys tree.Item) int64 {
+	if !keys.Exists() {
+		return 0
+	}
+	return 192*int64(1+keys.Count()) + int64(keys.Bytes())*9/8
 }

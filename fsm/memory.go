@@ -11,7 +11,7 @@ import (
 // it. They play no part in applying commands, so they can change without a new feature level.
 
 // Memory returns the approximate heap size in bytes of the items, their lifetimes, the quotas and the
-// cursors, by [tree.EstimateMemory]. On-leave operations count with what they will build, so the
+// cursors, by [tree.Item.Memory]. On-leave operations count with what they will build, so the
 // result does not grow when they run, or when a lease starts. Memory excludes sessions, keys and staged
 // backup parts (see [State.Staged]), takes constant time, and is the same on every replica.
 func (s State) Memory() int64 {
@@ -72,7 +72,7 @@ func encodedPathBytes(path tree.Path) int {
 }
 
 // indexMemory returns the memory of the lifetime index, given its root. A lease counts the same
-// before and after it starts, and whether or not it shares its expiry time.
+// before and after it starts, and whether or not it shares its expiry time or is packed.
 func indexMemory(root tree.Item) (memory int64) {
 	for name, list := range root.Children() {
 		switch name {
@@ -82,7 +82,7 @@ func indexMemory(root tree.Item) (memory int64) {
 		case indexDue:
 			memory += int64(list.Count()-list.Len()) * scheduleMemory
 		default:
-			memory += list.Memory()
+			memory += list.UnpackedMemory()
 		}
 	}
 	return memory
@@ -95,7 +95,7 @@ func rulesMemory(settings *tree.Tree) int64 {
 	}
 	quotas, _ := settings.Root().Child(settingQuotas)
 	cursors, _ := settings.Root().Child(settingCursors)
-	return quotas.Memory() + cursors.Memory()
+	return quotas.UnpackedMemory() + cursors.UnpackedMemory()
 }
 
 // parsedQuotaMemory returns the memory of a quota in the trie of quotaNode, which has a map for each
@@ -116,7 +116,7 @@ func (s State) Garbage() int64 {
 	for _, item := range all.Children() {
 		if record := decodeLifetime(item); !record.isSession() && !s.alive(record) {
 			owners, _ := item.Child(fieldOwners)
-			stale += item.Memory() + int64(owners.Len())*tree.EstimateMemory(1, len(record.key)) // in their lists
+			stale += item.UnpackedMemory() + int64(owners.Len())*tree.EstimateMemory(1, len(record.key)) // in their lists
 			if record.ttl > 0 {
 				stale += scheduleMemory
 			}

@@ -26,7 +26,9 @@ type MemoryDelta struct {
 	// holds only if no other transaction that takes any credit, or that shifts an array, is applied
 	// in between.
 	Alone int64
-	// Freed is the size of the items that the transaction removes or replaces.
+	// Unpacking is the part of Gross for stored items whose packing may end; see [tree.Item.Memory].
+	Unpacking int64
+	// Freed is the unpacked size of the items that the transaction removes or replaces.
 	Freed int64
 	// Leases reports whether the transaction sets a lifetime.
 	//
@@ -40,7 +42,9 @@ func (s State) MemoryDelta(t Transaction) MemoryDelta {
 	g := s.branchGrowth(t.Operations)
 	if len(t.Else) > 0 {
 		e := s.branchGrowth(t.Else)
-		g = MemoryDelta{max(g.Gross, e.Gross), max(g.Net, e.Net), max(g.Alone, e.Alone), min(g.Freed, e.Freed), g.Leases || e.Leases}
+		written := max(g.Gross-g.Unpacking, e.Gross-e.Unpacking)
+		g.Gross, g.Net, g.Alone = max(g.Gross, e.Gross), max(g.Net, e.Net), max(g.Alone, e.Alone)
+		g.Unpacking, g.Freed, g.Leases = g.Gross-written, min(g.Freed, e.Freed), g.Leases || e.Leases
 	}
 	return g
 }
@@ -50,10 +54,12 @@ func (s State) branchGrowth(operations []Operation) MemoryDelta {
 	first.writes = slices.ContainsFunc(operations, func(o Operation) bool { return o.Kind.grows() })
 	gross, net := first.add(operations)
 	freed := outermost(first.freed)
-	g := MemoryDelta{Gross: gross, Net: net, Alone: net, Leases: first.leases}
+	written := gross - first.maxUnpacking
+	gross = max(gross, net) // a replaced value can unpack many items
+	g := MemoryDelta{Gross: gross, Net: net, Alone: net, Unpacking: gross - written, Leases: first.leases}
 	for _, path := range freed {
 		item, _ := s.Tree.Get(path)
-		g.Freed += item.Memory()
+		g.Freed += item.UnpackedMemory()
 	}
 	if net > 0 && (g.Freed > 0 || first.creditsAlone) {
 		g.Alone = min(net, max(first.alone(operations, freed), 0)) // a branch that fails frees nothing
@@ -82,10 +88,19 @@ type growthPass struct {
 	exclusive bool
 	// writes reports that the branch may create items.
 	writes bool
+	// shifts reports, in an exclusive pass, that the branch removes elements from an array.
+	shifts bool
+	// packs reports, in an exclusive pass, that no write of the branch changes what another one stores.
+	// New values then count at their packed size.
+	packs bool
 
 	// freed lists the paths of the items that the branch removes or replaces, and shifted those of
 	// the arrays from which it removes elements.
 	freed, shifted []tree.Path
+	// stored lists the paths of the operations that store a value, and maxUnpacking is the sum of its
+	// namesake over them.
+	stored       []tree.Path
+	maxUnpacking int64
 	// creditsAlone reports that the pass has withheld credit that an exclusive one gives.
 	creditsAlone bool
 	leases       bool
@@ -102,10 +117,16 @@ func (p *growthPass) alone(operations []Operation, freed []tree.Path) int64 {
 	credit := int64(0)
 	for _, path := range freed {
 		item, _ := edit.Get(path)
-		credit += item.Memory()
+		if parent, _ := p.state.Tree.Get(path[:len(path)-1]); packing(parent) > 0 {
+			credit += tree.EstimateMemory(0, item.Bytes())
+		} else {
+			// Packing that the deletion of a shifted array has brought about only lowers this.
+			credit += item.Memory()
+		}
 		_ = edit.Delete(path)
 	}
-	second := growthPass{state: p.state, exclusive: true, writes: p.writes}
+	second := growthPass{state: p.state, exclusive: true, writes: p.writes, shifts: len(p.shifted) > 0}
+	second.packs = len(outermost(p.stored)) == len(p.stored) && !second.shifts
 	second.root, _ = edit.Get(nil)
 	_, net := second.add(operations)
 	return net - credit
@@ -129,6 +150,10 @@ func (p *growthPass) add(operations []Operation) (gross, net int64) {
 			p.shifted = append(p.shifted, o.Path)
 		case o.Kind.grows():
 			g, n = p.write(o)
+			most := maxUnpacking(o.Kind, o.Value.Size().Parents)
+			gross, net = gross+g+most, net+min(n, g)+p.unpacking(o)
+			p.stored, p.maxUnpacking = append(p.stored, o.Path), p.maxUnpacking+most
+			continue
 		default:
 			if g, n = p.rule(o); generated {
 				n = g
@@ -138,6 +163,14 @@ func (p *growthPass) add(operations []Operation) (gross, net int64) {
 		gross, net = gross+g, net+min(n, g)
 	}
 	return gross, net
+}
+
+// size returns the memory of v as a new item.
+func (p *growthPass) size(key string, v tree.Value) int64 {
+	if p.packs {
+		return v.MemoryAt(key)
+	}
+	return v.UnpackedMemoryAt(key)
 }
 
 // write returns the gross and net growth of an operation that stores its value.
@@ -154,12 +187,12 @@ func (p *growthPass) write(o Operation) (gross, net int64) {
 		key = path[i]
 		item = p.child(item, key)
 	}
-	value := o.Value.MemoryAt(key)
+	value := o.Value.UnpackedMemoryAt(key)
 	switch o.Kind {
 	case OpAppend, OpCreate:
-		return gross + value, net + value
+		return gross + value, net + p.size(key, o.Value)
 	case OpInsert:
-		return gross + value, net + replaceGrowth(item, key, o.Value)
+		return gross + value, net + p.replaceGrowth(item, key, o.Value)
 	case OpUnion:
 		// The new elements may get longer keys than they have in the operand.
 		value += tree.EstimateMemory(0, maxIndexBytes*o.Value.Len())
@@ -171,7 +204,7 @@ func (p *growthPass) write(o Operation) (gross, net int64) {
 		return gross + value, net
 	case OpReplace, OpPut:
 		p.freed = append(p.freed, path)
-		return gross + value, net + replaceGrowth(item, key, o.Value)
+		return gross + value, net + p.replaceGrowth(item, key, o.Value)
 	}
 	if len(path) == 0 && o.Value.Kind() == tree.Array { // an array is merged into the root
 		return value, value
@@ -196,7 +229,7 @@ func (p *growthPass) child(parent tree.Item, key string) tree.Item {
 func (p *growthPass) merge(path tree.Path, item tree.Item, key string, v tree.Value) (net int64) {
 	if v.Kind() != tree.Object || item.Len() == 0 {
 		// Only an item that frees some of its memory is worth a second pass.
-		if net = replaceGrowth(item, key, v); len(path) > 0 && item.Exists() && v.MemoryAt(key)-item.Memory() < net {
+		if net = p.replaceGrowth(item, key, v); len(path) > 0 && item.Exists() && v.UnpackedMemoryAt(key)-item.UnpackedMemory() < net {
 			p.freed = append(p.freed, slices.Clone(path))
 		}
 		return net
@@ -208,22 +241,22 @@ func (p *growthPass) merge(path tree.Path, item tree.Item, key string, v tree.Va
 }
 
 // replaceGrowth returns the net growth from replacing item, which may be missing, with v.
-func replaceGrowth(item tree.Item, key string, v tree.Value) (net int64) {
+func (p *growthPass) replaceGrowth(item tree.Item, key string, v tree.Value) (net int64) {
 	switch {
 	case !item.Exists():
-		return v.MemoryAt(key)
+		return p.size(key, v)
 	case item.IsLeaf() && v.Kind() < tree.Array:
 		return max(v.MemoryAt(key)-item.Memory(), 0)
 	case v.Kind() == tree.Object:
 		for key, member := range v.Members() {
 			child, _ := item.Child(key)
-			net += replaceGrowth(child, key, member)
+			net += p.replaceGrowth(child, key, member)
 		}
 	case v.Kind() == tree.Array:
 		for i, element := range v.Elements() {
 			key := strconv.Itoa(i)
 			child, _ := item.Child(key)
-			net += replaceGrowth(child, key, element)
+			net += p.replaceGrowth(child, key, element)
 		}
 	default:
 		net = v.MemoryAt(key) - tree.EstimateMemory(1, len(key))

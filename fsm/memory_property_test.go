@@ -111,7 +111,7 @@ func TestAdmissionNeverChargesLessThanTheGrowth(t *testing.T) {
 				net, total = net+g.Net+rounding, total+grown
 				bound := CommandGrowth(command)
 				if g.Alone > g.Net || g.Net > g.Gross || grown > g.Gross+rounding || total > net || n == 0 && grown > g.Alone+rounding ||
-					grown > 2*int64(bound.Values+bound.Lifetimes)+rounding {
+					grown > 2*int64(bound.Values+bound.Lifetimes)+int64(bound.Unpacking)+rounding {
 					t.Fatalf("seed %d, round %d: transaction %d added %d bytes, and the group %d; estimated %+v, %+v and %d for the group\n%.3000v",
 						seed, round, n, grown, total, g, bound, net, strings.ReplaceAll(fmt.Sprint(group[i]), strings.Repeat("k", 700), "K"))
 				}
@@ -241,7 +241,7 @@ func (w memoryWorkload) shapes() []func(path tree.Path) []Operation {
 
 // The first seeds store one kind of data each, and the others a random mix. An estimate that is too low
 // endangers the node. One that is too high only wastes memory, and is expected while on-leave operations
-// have yet to run.
+// have yet to run, and for lifetimes, which count as unpacked.
 func TestEstimateFollowsTheHeap(t *testing.T) {
 	const noise = 128 << 10
 	kinds, target := len(memoryWorkload{}.shapes()), tier.Pick[int64](2<<20, 16<<20)
@@ -260,7 +260,8 @@ func TestEstimateFollowsTheHeap(t *testing.T) {
 			s := d.State()
 			heap := max(liveHeap()-base, 0)
 			t.Logf("seed %d, %s: heap %d, estimate %d, ratio %.2f", seed, stage, heap, s.Memory(), float64(heap)/float64(s.Memory()))
-			if heap > s.Memory()*3/2+noise || s.Memory()-s.implied.onLeave > 2*heap+noise {
+			reserved := s.implied.onLeave + s.Lives.Root().UnpackedMemory() - s.Lives.Root().Memory()
+			if heap > s.Memory()*3/2+noise || s.Memory()-reserved > 2*heap+noise {
 				t.Errorf("seed %d, %s: the heap has %d bytes, the estimate is %d", seed, stage, heap, s.Memory())
 			}
 		}

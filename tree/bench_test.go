@@ -147,6 +147,10 @@ func clearDigests(r *record) {
 	if r.children == nil {
 		return
 	}
+	if r.isPacked() {
+		r.children.block().setSum(digestSum{})
+		return
+	}
 	if r.children.root != nil {
 		clearSums(r.children.root)
 	}

@@ -4,19 +4,23 @@ import "iter"
 
 // children holds the child records of one record in CompareKeys order, with totals over all
 // descendants. It is copied and owned together with its record.
+//
+// At most one of root and packed is set, and neither if there are no children.
 type children struct {
-	root   *page  // nil if there are no children
-	length int    // number of direct children
-	totals        // over all descendants
-	newest uint64 // latest revision that changed the record or a descendant
-	array  bool   // written as an array; see isArray
+	root       *page
+	packed     *byte  // the start of a block; see packed.go
+	length     int    // number of direct children
+	totals            // over all descendants
+	newest     uint64 // latest revision that changed the record or a descendant
+	packedSize uint16
+	array      bool // written as an array; see isArray
 }
 
 // totals are sums over a subtree. A link weight of 0 shows in constant time that a query cannot reach a
-// link. Counts are 32 bits wide (2 billion items would take 200 GB), which keeps children in the
-// 48-byte size class.
+// link. Counts are 32 bits wide, which keeps children in the 64-byte size class.
 type totals struct {
 	bytes int    // size of keys and content; see Item.Bytes
+	saved int64  // sum of packingSaves
 	count int32  // items
 	links uint32 // sum of Value.linkWeight
 }
@@ -24,6 +28,7 @@ type totals struct {
 // add updates t for a subtree whose totals changed from before to after.
 func (t *totals) add(before, after totals) {
 	t.bytes += after.bytes - before.bytes
+	t.saved += after.saved - before.saved
 	t.count += after.count - before.count
 	t.links += after.links - before.links
 }
@@ -34,8 +39,28 @@ func (c *children) isArray() bool {
 	if !c.array || c.length == 0 {
 		return c.array
 	}
-	last, ok := parseIndex(c.root.last().key)
+	last, ok := parseIndex(c.lastKey())
 	return ok && last == c.length-1
+}
+
+// lastKey returns the greatest key. There must be a child.
+func (c *children) lastKey() (key string) {
+	if c.packed == nil {
+		return c.root.last().key
+	}
+	b := c.block()
+	for at := b.first(); at < len(b); {
+		key, at = b.key(at)
+	}
+	return key
+}
+
+// pages returns the B-tree of the children for reading, or nil if there are none.
+func (c *children) pages() *page {
+	if c.packed != nil {
+		return c.expand(nil)
+	}
+	return c.root
 }
 
 // fewChildren is the size up to which a linear scan beats binary search, because
@@ -44,6 +69,9 @@ const fewChildren = 8
 
 // get returns the child with the given key, or nil.
 func (c *children) get(key string) *record {
+	if c.packed != nil {
+		return c.item(key).record()
+	}
 	if c.root != nil && c.length <= fewChildren {
 		return c.root.scan(key)
 	}
@@ -60,12 +88,31 @@ func (c *children) get(key string) *record {
 	return nil
 }
 
-// put and remove maintain length, but not totals and newest. The caller updates those once for all
-// its changes under the parent.
+// item is like get, but does not copy a packed leaf.
+func (c *children) item(key string) Item {
+	if c.packed == nil {
+		return Item{rec: c.get(key)}
+	}
+	if at := c.block().find(key); at != 0 {
+		return Item{packed: c.packed, size: c.packedSize, at: uint16(at)}
+	}
+	return Item{}
+}
+
+// put and remove maintain length, but not totals and newest. The caller updates those after each put.
 
 // put adds r, or replaces the child with the same key. The key of r must not change afterwards.
 func (c *children) put(o *owner, r *record) {
-	if c.root == nil {
+	switch {
+	case c.packed != nil:
+		if c.putPacked(r) {
+			return
+		}
+		c.root, c.packed, c.packedSize = c.expand(o), nil, 0
+	case c.root == nil:
+		if c.pack([]*record{r}) {
+			return
+		}
 		c.root = &page{owner: o}
 	}
 	root, added := c.root.put(o, r)
@@ -76,12 +123,31 @@ func (c *children) put(o *owner, r *record) {
 	c.root = root
 	if added {
 		c.length++
+	} else if r.isLeaf() {
+		c.repack()
 	}
+}
+
+// repack packs children that a change may have made packable.
+func (c *children) repack() {
+	if c.root != nil && c.root.pages == nil {
+		c.pack(c.root.records)
+	}
+}
+
+// tracks reports whether c needs no put after its child r was modified in place.
+func (c *children) tracks(r *record) bool {
+	return c.packed == nil && (c.length > maxPackedLeaves || !r.isLeaf())
 }
 
 // remove deletes the child with the given key, which must exist. A root page left without records
 // is replaced by its only child page.
 func (c *children) remove(o *owner, key string) {
+	if c.packed != nil {
+		from, to := c.block().locate(key)
+		c.replacePacked(from, to, nil, c.length-1)
+		return
+	}
 	c.root = c.root.remove(o, key)
 	if len(c.root.records) == 0 {
 		if c.root.pages == nil {
@@ -91,6 +157,7 @@ func (c *children) remove(o *owner, key string) {
 		}
 	}
 	c.length--
+	c.repack()
 }
 
 // all returns an iterator over the children in order.
@@ -98,6 +165,8 @@ func (c *children) all() iter.Seq[*record] {
 	return func(yield func(*record) bool) {
 		if c.root != nil {
 			c.root.walk(yield)
+		} else if c.packed != nil {
+			c.block().walk(yield)
 		}
 	}
 }
@@ -105,7 +174,10 @@ func (c *children) all() iter.Seq[*record] {
 // newChildren builds children from a copy of records, which must be sorted and have distinct keys.
 // modified is the parent's own modification revision.
 func newChildren(o *owner, records []*record, modified uint64, array bool) *children {
-	c := &children{root: newPages(o, records), length: len(records), newest: modified, array: array}
+	c := &children{length: len(records), newest: modified, array: array}
+	if !c.pack(records) {
+		c.root = newPages(o, records)
+	}
 	for _, r := range records {
 		c.add(totals{}, r.totals())
 		c.newest = max(c.newest, r.newest())

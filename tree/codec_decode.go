@@ -54,9 +54,9 @@ type decoder struct {
 	path    Path // of the current item, for errors
 	workers Workers
 	leaves  []*record // not yet passed to a worker
-	// items and bytes count what has been decoded. A nonzero limit bounds its estimated memory.
+	// items, bytes and saved count what has been decoded. A nonzero limit bounds its estimated memory.
 	items, bytes int
-	limit        int64
+	saved, limit int64
 }
 
 // tree decodes the whole encoding.
@@ -70,6 +70,9 @@ func (d *decoder) tree() (*Tree, error) {
 	}
 	if root.key != "" || root.children == nil || root.children.array {
 		return nil, fmt.Errorf("%w: the root must be an object with an empty key", ErrCorrupt)
+	}
+	if d.limit > 0 && (Item{rec: root}).Memory() > d.limit {
+		return nil, ErrMemory
 	}
 	end, err := d.blocks.trailer()
 	if err != nil {
@@ -120,7 +123,6 @@ func (d *decoder) record(before *record) (*record, error) {
 		if r.value = s.leaf(tag); s.err != nil {
 			return nil, s.err
 		}
-		d.digestLater(r)
 		return r, d.count(r.totals().content())
 	}
 	n := s.uvarint()
@@ -138,6 +140,9 @@ func (d *decoder) record(before *record) (*record, error) {
 		return nil, err
 	}
 	r.children = newChildren(nil, children, r.modified, tag == tagArray)
+	if r.isPacked() {
+		d.saved += r.totals().saved
+	}
 	return r, nil
 }
 
@@ -145,7 +150,7 @@ func (d *decoder) record(before *record) (*record, error) {
 // of the remaining leaves and of all parents are computed at the end.
 const digestBatchSize = 4096
 
-// digestLater queues a leaf for a worker to compute its digest. The caller must not modify the leaf
+// digestLater queues a leaf or a packed parent for a worker to compute its digest. The caller must not modify the leaf
 // afterwards.
 func (d *decoder) digestLater(leaf *record) {
 	if d.leaves = append(d.leaves, leaf); len(d.leaves) < digestBatchSize {
@@ -181,11 +186,16 @@ func (d *decoder) metadata(s *scanner, r *record) {
 func (d *decoder) children(n uint64) ([]*record, error) {
 	var children []*record
 	var before *record
+	large := n > maxPackedLeaves
 	d.path = append(d.path, "")
 	for ; n > 0; n-- {
 		child, err := d.record(before)
 		if err != nil {
 			return nil, err
+		}
+		// The leaves of a small parent may be packed, and are then hashed with it.
+		if child.isPacked() || child.isLeaf() && large {
+			d.digestLater(child)
 		}
 		children = append(children, child)
 		before = child

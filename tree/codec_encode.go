@@ -60,6 +60,24 @@ func (e *encoder) finishBlock(length uint32) {
 
 // record encodes r and its descendants.
 func (e *encoder) record(r *record) {
+	if e.item(r); r.isLeaf() || e.err != nil {
+		return
+	}
+	if !r.isPacked() {
+		for child := range r.children.all() {
+			e.record(child)
+		}
+		return
+	}
+	var leaf record
+	for b, at := r.children.block(), r.children.block().first(); at < len(b); {
+		at = b.read(at, &leaf)
+		e.item(&leaf)
+	}
+}
+
+// item encodes r without its descendants.
+func (e *encoder) item(r *record) {
 	if e.err != nil {
 		return
 	}
@@ -68,17 +86,18 @@ func (e *encoder) record(r *record) {
 		e.flush()
 		e.begin()
 	}
-	e.buf = appendString(e.buf, r.key)
-	e.buf = binary.AppendUvarint(e.buf, r.created)
-	e.buf = binary.AppendUvarint(e.buf, r.modified-r.created)
-	e.buf = binary.AppendUvarint(e.buf, r.version)
+	e.buf = r.appendMetadata(appendString(e.buf, r.key))
 	if r.isLeaf() {
 		e.buf = AppendValue(e.buf, r.value)
 		return
 	}
 	e.buf = append(e.buf, r.children.tag())
 	e.buf = binary.AppendUvarint(e.buf, uint64(r.children.length))
-	for child := range r.children.all() {
-		e.record(child)
-	}
+}
+
+// appendMetadata appends the revisions and version of r, as decoder.metadata reads them.
+func (r *record) appendMetadata(buf []byte) []byte {
+	buf = binary.AppendUvarint(buf, r.created)
+	buf = binary.AppendUvarint(buf, r.modified-r.created)
+	return binary.AppendUvarint(buf, r.version)
 }

@@ -62,7 +62,7 @@ func (d *differ) child(a, b *record) bool {
 // item visits the item at d.path, given its old and new records. The records are distinct, and one
 // may be nil.
 func (d *differ) item(a, b *record) bool {
-	if !equalIgnoringChildren(a, b) && !d.yield(Change{Path: slices.Clone(d.path), Old: Item{a}, New: Item{b}}) {
+	if !equalIgnoringChildren(a, b) && !d.yield(Change{Path: slices.Clone(d.path), Old: Item{rec: a}, New: Item{rec: b}}) {
 		return false
 	}
 	return d.children(a, b)

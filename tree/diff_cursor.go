@@ -71,7 +71,7 @@ func (w *pairWalker) records(left, right *cursor, x, y *record) bool {
 	} else {
 		y = nil
 	}
-	more := x == y || w.visit(x, y)
+	more := sameRecord(x, y) || w.visit(x, y)
 	if x != nil {
 		w.before++
 	}
@@ -100,12 +100,13 @@ type frame struct {
 
 // start positions c before the root page of the children of r.
 func (c *cursor) start(r *record) {
-	if r == nil || r.children == nil || r.children.root == nil {
+	if r == nil || r.children == nil || r.children.length == 0 {
 		return
 	}
-	c.frames[0] = frame{pages: []*page{r.children.root}}
+	root := r.children.pages()
+	c.frames[0] = frame{pages: []*page{root}}
 	c.depth = 1
-	for p := r.children.root; ; p = p.pages[0] {
+	for p := root; ; p = p.pages[0] {
 		c.levels++
 		if p.pages == nil {
 			return

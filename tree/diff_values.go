@@ -10,7 +10,7 @@ import (
 // one for each added or removed subtree and each changed leaf, in path order. It builds
 // neither values nor a list, so its memory does not grow with the differences.
 func DiffValues(old, new Item, p Path) iter.Seq[Change] {
-	return func(yield func(Change) bool) { diffValues(old.rec, new.rec, slices.Clone(p), yield) }
+	return func(yield func(Change) bool) { diffValues(old.record(), new.record(), slices.Clone(p), yield) }
 }
 
 func diffValues(a, b *record, at Path, yield func(Change) bool) bool {
@@ -18,7 +18,7 @@ func diffValues(a, b *record, at Path, yield func(Change) bool) bool {
 	case a == b, a != nil && b != nil && a.isLeaf() && b.isLeaf() && a.value.Equal(b.value):
 		return true
 	case a == nil || b == nil || a.isLeaf() || a.kind() != b.kind():
-		return yield(Change{Path: slices.Clone(at), Old: Item{a}, New: Item{b}})
+		return yield(Change{Path: slices.Clone(at), Old: Item{rec: a}, New: Item{rec: b}})
 	}
 	return pairs(a, b, func(x, y *record) bool { return diffValues(x, y, append(at, keyOf(x, y)), yield) })
 }

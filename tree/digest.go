@@ -72,32 +72,39 @@ type digester struct {
 func (d *digester) tree(root *record, revision uint64) Digest {
 	contribution := d.record(root)
 	d.buf = binary.BigEndian.AppendUint64(append(d.buf[:0], contribution[:]...), revision)
-	return d.hash()
+	return hash(d.buf)
 }
 
-// record returns the digest of r. It hashes the key, the content (an encoded leaf, or a parent's
-// tag and the sum of its children's digests), and then created, modified and version, 8 bytes each.
+// record returns the digest of r.
 func (d *digester) record(r *record) Digest {
 	if r.digest != (Digest{}) {
 		return r.digest
 	}
 	var sum digestSum
-	if r.children != nil {
+	if r.isPacked() {
+		sum = r.children.block().digestSum()
+	} else if r.children != nil {
 		sum = d.page(r.children.root)
 	}
-	d.buf = appendString(d.buf[:0], r.key)
-	if r.children == nil {
-		d.buf = AppendValue(d.buf, r.value)
-	} else {
-		d.buf = append(d.buf, r.children.tag())
-		d.buf = binary.BigEndian.AppendUint64(d.buf, sum[0])
-		d.buf = binary.BigEndian.AppendUint64(d.buf, sum[1])
-	}
-	d.buf = binary.BigEndian.AppendUint64(d.buf, r.created)
-	d.buf = binary.BigEndian.AppendUint64(d.buf, r.modified)
-	d.buf = binary.BigEndian.AppendUint64(d.buf, r.version)
-	r.digest = d.hash()
+	d.buf = r.appendDigestInput(d.buf[:0], sum)
+	r.digest = hash(d.buf)
 	return r.digest
+}
+
+// appendDigestInput appends what the digest of r covers: the key, the content (an encoded leaf, or a
+// parent's tag and the sum of its children's digests), and then created, modified and version, 8 bytes each.
+func (r *record) appendDigestInput(buf []byte, sum digestSum) []byte {
+	buf = appendString(buf, r.key)
+	if r.children == nil {
+		buf = AppendValue(buf, r.value)
+	} else {
+		buf = append(buf, r.children.tag())
+		buf = binary.BigEndian.AppendUint64(buf, sum[0])
+		buf = binary.BigEndian.AppendUint64(buf, sum[1])
+	}
+	buf = binary.BigEndian.AppendUint64(buf, r.created)
+	buf = binary.BigEndian.AppendUint64(buf, r.modified)
+	return binary.BigEndian.AppendUint64(buf, r.version)
 }
 
 // page returns the sum of the record digests in the subtree of p, which may be nil.
@@ -134,7 +141,7 @@ func (d *digester) addEntry(p *page, i int) {
 }
 
 // hash returns the first 16 bytes of the SHA-256 of buf.
-func (d *digester) hash() Digest {
-	sum := sha256.Sum256(d.buf)
+func hash(buf []byte) Digest {
+	sum := sha256.Sum256(buf)
 	return Digest(sum[:len(Digest{})])
 }

@@ -41,6 +41,13 @@
 // a time. Nothing in this package blocks, except on a reader, writer or [Workers]
 // that the caller supplies.
 //
+// # Files
+//
+// record, children, page and packed store items. edit, merge, splice and restore change them, and
+// journal and undo record the changes. value holds values and converts Go types, and json their
+// text. query parses and evaluates queries, and result maintains their results. codec and digest
+// are the binary encoding, and memory the estimates of heap size.
+//
 // In the repository, docs/data-model.md describes merge rules and links,
 // docs/queries-and-watches.md the query language, and docs/formats.md the encoding.
 package tree

@@ -70,7 +70,7 @@ func (e *Edit) Insert(p Path, v Value) error {
 	if err := validateNonRootWrite("insert", p, v); err != nil {
 		return err
 	}
-	if e.root.descend(p) != nil {
+	if _, exists := e.Get(p); exists {
 		return errAt("insert", p, ErrExists)
 	}
 	e.write(p, v, false)
@@ -84,7 +84,7 @@ func (e *Edit) Update(p Path, v Value) error {
 	if err := validateNonRootWrite("update", p, v); err != nil {
 		return err
 	}
-	if e.root.descend(p) == nil {
+	if _, exists := e.Get(p); !exists {
 		return errAt("update", p, ErrNotFound)
 	}
 	e.write(p, v, false)
@@ -98,7 +98,7 @@ func (e *Edit) Replace(p Path, v Value) error {
 	if err := validateNonRootWrite("replace", p, v); err != nil {
 		return err
 	}
-	if e.root.descend(p) == nil {
+	if _, exists := e.Get(p); !exists {
 		return errAt("replace", p, ErrNotFound)
 	}
 	e.write(p, v, true)
@@ -148,10 +148,7 @@ func (e *Edit) Revision() uint64 { return e.revision }
 // Get returns the item at p, including the effects of uncommitted operations, and
 // reports whether it exists. The Item is valid only until the next operation on the
 // draft.
-func (e *Edit) Get(p Path) (Item, bool) {
-	r := e.root.descend(p)
-	return Item{r}, r != nil
-}
+func (e *Edit) Get(p Path) (Item, bool) { return e.root.itemAt(p) }
 
 // Eval evaluates q against the draft's current state, as [Query.Eval] does against
 // a tree. Later operations do not affect the returned value.
@@ -176,10 +173,7 @@ func (e *Edit) Mark() Mark {
 
 // Get returns the item that was at p when the mark was set, and reports whether it
 // existed. Later operations on the draft do not affect the item.
-func (m Mark) Get(p Path) (Item, bool) {
-	r := m.root.descend(p)
-	return Item{r}, r != nil
-}
+func (m Mark) Get(p Path) (Item, bool) { return m.root.itemAt(p) }
 
 // Rollback returns the draft to the savepoint m, undoing operations, commits and
 // revisions. The mark must come from the same draft. Marks may be used any number
@@ -230,7 +224,7 @@ func (e *Edit) mergeRoot(v Value) {
 
 // remove removes the item at p and reports whether it existed.
 func (e *Edit) remove(p Path) bool {
-	if e.root.descend(p) == nil {
+	if _, exists := e.Get(p); !exists {
 		return false
 	}
 	e.root, e.changed = e.writer(false).remove(e.root, p), true

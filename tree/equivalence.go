@@ -23,7 +23,7 @@ import (
 //
 // Links are not followed. The time is bounded by the size of v. Equivalent returns false if the
 // item does not exist. For an exact comparison, use [Value.Equal].
-func (i Item) Equivalent(v Value) bool { return i.rec != nil && i.rec.equivalent(v) }
+func (i Item) Equivalent(v Value) bool { return i.Exists() && i.peek(new(record)).equivalent(v) }
 
 func (r *record) equivalent(v Value) bool {
 	if r.isLeaf() {
@@ -157,9 +157,9 @@ func appendParentKey(dst []byte, object bool, length int) []byte {
 // found. Arrays with gaps in the item are looked up once as objects and once as arrays.
 func (i Item) FindEquivalent(keys map[string]bool, longest int, buf []byte) (key []byte, found bool) {
 	b := keyBuilder{key: buf[:0], limit: longest}
-	if found = b.add(i.rec) && keys[string(b.key)]; !found && b.sawGaps {
+	if found = b.add(i.record()) && keys[string(b.key)]; !found && b.sawGaps {
 		b.key, b.closeGaps = b.key[:0], true
-		found = b.add(i.rec) && keys[string(b.key)]
+		found = b.add(i.record()) && keys[string(b.key)]
 	}
 	return b.key, found
 }

@@ -42,15 +42,20 @@ func checkRecord(t testing.TB, r *record, p Path) {
 // checkChildren checks the children of r and returns the sum of their digests.
 func checkChildren(t testing.TB, r *record, p Path) (sum digestSum) {
 	t.Helper()
-	length, newest, all := 0, r.modified, totals{}
+	length, newest, all, leaves := 0, r.modified, totals{}, true
 	for child := range r.children.all() {
+		if r.isPacked() {
+			child.digest = naiveDigest(child, digestSum{})
+		}
 		checkRecord(t, child, p.Child(child.key))
+		leaves = leaves && child.isLeaf() && !child.isLink()
 		length++
 		all.count += int32(child.size())
 		all.bytes += len(child.key)
 		switch {
 		case child.children != nil:
 			all.links += child.children.links
+			all.saved += child.totals().saved
 			all.bytes += child.children.bytes
 		case child.value.Kind() == Link:
 			all.links += child.value.linkWeight()
@@ -70,6 +75,9 @@ func checkChildren(t testing.TB, r *record, p Path) (sum digestSum) {
 	if r.children.length != length || r.children.totals != all || r.children.newest != newest {
 		t.Fatalf("item %q: %d children, %+v, newest %d, want %d, %+v, %d", p,
 			r.children.length, r.children.totals, r.children.newest, length, all, newest)
+	}
+	if want := leaves && length > 0 && length <= maxPackedLeaves && all.bytes <= maxPackedBytes; r.isPacked() != want {
+		t.Fatalf("item %q with %d children of %d bytes: packed is %v, want %v", p, length, all.bytes, !want, want)
 	}
 	if root := r.children.root; root != nil {
 		if _, err := checkPage(root, true); err != nil {

@@ -1,9 +1,12 @@
 package tree
 
-import "iter"
+import (
+	"iter"
+	"unsafe"
+)
 
 // Item is a read-only handle to a node of a tree: its value, children and revision
-// metadata. It is the size of a pointer, keeps its subtree in memory, and is not
+// metadata. It is three words long, keeps its subtree in memory, and is not
 // affected by later trees. An Item returned by [Edit.Get] is valid only until the
 // next operation on the draft.
 //
@@ -12,42 +15,68 @@ import "iter"
 // are identical; false does not mean that they differ.
 type Item struct {
 	rec *record
+	// For a packed leaf, rec is nil, and the leaf is at the offset at of a block.
+	packed   *byte
+	size, at uint16
+}
+
+func (i Item) block() block { return unsafe.Slice(i.packed, i.size) }
+
+// peek returns the record of i, which is the zero record if i does not exist. If necessary it
+// uses scratch, which must be zero.
+func (i Item) peek(scratch *record) *record {
+	if i.rec != nil {
+		return i.rec
+	}
+	if i.packed != nil {
+		i.block().read(int(i.at), scratch)
+	}
+	return scratch
+}
+
+// record returns the record of i, or nil. It allocates for a packed leaf.
+func (i Item) record() *record {
+	if i.packed != nil {
+		return i.peek(new(record))
+	}
+	return i.rec
+}
+
+func (i Item) totals() totals {
+	if i.packed != nil {
+		return i.peek(new(record)).totals()
+	}
+	return i.rec.totals()
 }
 
 // Exists reports whether the item exists, that is, whether i is not the zero Item.
-func (i Item) Exists() bool { return i.rec != nil }
+func (i Item) Exists() bool { return i.rec != nil || i.packed != nil }
 
 // Key returns the last key of the item's path, or "" for the root.
-func (i Item) Key() string {
-	if i.rec == nil {
-		return ""
-	}
-	return i.rec.key
-}
+func (i Item) Key() string { return i.peek(new(record)).key }
 
 // Bytes returns the logical size of the item and its descendants: the length of all
 // keys, strings and bytes values, plus 8 for every other leaf. Quotas use this
 // size; the item takes more memory than that. Bytes takes constant time.
-func (i Item) Bytes() int { return i.rec.totals().bytes }
+func (i Item) Bytes() int { return i.totals().bytes }
 
 // Kind returns the item's kind, or Null if it does not exist. An item written as an
 // array is an Array while its keys are 0 to n-1 without gaps, and an Object
 // otherwise.
-func (i Item) Kind() Kind {
-	if i.rec == nil {
-		return Null
-	}
-	return i.rec.kind()
-}
+func (i Item) Kind() Kind { return i.peek(new(record)).kind() }
 
 // IsLeaf reports whether the item exists and is neither an array nor an object.
-func (i Item) IsLeaf() bool { return i.rec != nil && i.rec.isLeaf() }
+func (i Item) IsLeaf() bool { return i.packed != nil || i.rec != nil && i.rec.isLeaf() }
 
 // Value returns the content of the item and its descendants, or null if the item
 // does not exist. It does not allocate for a leaf. For an array or object, every
 // call builds the whole value, so use [Item.Child] to read a single child.
 func (i Item) Value() Value {
-	if i.rec == nil {
+	switch {
+	case i.packed != nil:
+		_, value, _ := i.block().member(int(i.at))
+		return value
+	case i.rec == nil:
 		return Value{}
 	}
 	return i.rec.content()
@@ -55,40 +84,20 @@ func (i Item) Value() Value {
 
 // Created returns the revision that created the item, or 0 for the root. An item
 // that is removed and inserted again gets a new creation revision.
-func (i Item) Created() uint64 {
-	if i.rec == nil {
-		return 0
-	}
-	return i.rec.created
-}
+func (i Item) Created() uint64 { return i.peek(new(record)).created }
 
 // Modified returns the last revision that changed the item itself: created it,
 // changed its leaf value or kind, or added or removed a direct child. Other changes
 // to descendants do not count; see [Item.Newest].
-func (i Item) Modified() uint64 {
-	if i.rec == nil {
-		return 0
-	}
-	return i.rec.modified
-}
+func (i Item) Modified() uint64 { return i.peek(new(record)).modified }
 
 // Version returns the number of revisions that changed the item itself, as defined
 // by [Item.Modified]. A new item has version 1.
-func (i Item) Version() uint64 {
-	if i.rec == nil {
-		return 0
-	}
-	return i.rec.version
-}
+func (i Item) Version() uint64 { return i.peek(new(record)).version }
 
 // Newest returns the last revision that changed the item or any descendant,
 // including removals.
-func (i Item) Newest() uint64 {
-	if i.rec == nil {
-		return 0
-	}
-	return i.rec.newest()
-}
+func (i Item) Newest() uint64 { return i.peek(new(record)).newest() }
 
 // Count returns the number of descendants at all levels, in constant time.
 func (i Item) Count() int { return max(i.rec.size()-1, 0) }
@@ -103,18 +112,7 @@ func (i Item) Len() int {
 
 // Children returns an iterator over the keys and items of the direct children, in
 // [CompareKeys] order.
-func (i Item) Children() iter.Seq2[string, Item] {
-	return func(yield func(string, Item) bool) {
-		if i.Len() == 0 {
-			return
-		}
-		for child := range i.rec.children.all() {
-			if !yield(child.key, Item{child}) {
-				return
-			}
-		}
-	}
-}
+func (i Item) Children() iter.Seq2[string, Item] { return i.ChildrenFrom(0) }
 
 // ChildrenFrom is like [Item.Children], but skips the first position children.
 // Skipping takes logarithmic time, which makes it suitable for pagination. A
@@ -124,7 +122,22 @@ func (i Item) ChildrenFrom(position int) iter.Seq2[string, Item] {
 		if i.Len() == 0 {
 			return
 		}
-		i.rec.children.root.walkFrom(max(position, 0), func(child *record) bool { return yield(child.key, Item{child}) })
+		c := i.rec.children
+		visit := func(child *record) bool { return yield(child.key, Item{rec: child}) }
+		switch {
+		case c.packed != nil:
+			for n, at := 0, c.block().first(); at < int(c.packedSize); n++ {
+				key, next := c.block().key(at)
+				if n >= position && !yield(key, Item{packed: c.packed, size: c.packedSize, at: uint16(at)}) {
+					return
+				}
+				at = next
+			}
+		case position <= 0:
+			c.root.walk(visit)
+		default:
+			c.root.walkFrom(position, visit)
+		}
 	}
 }
 
@@ -134,13 +147,16 @@ func (i Item) Position(key string) int {
 	if i.Len() == 0 {
 		return 0
 	}
-	return i.rec.children.root.position(key)
+	return i.rec.children.pages().position(key)
 }
 
 // Child returns the direct child with the given key and reports whether it exists.
 func (i Item) Child(key string) (Item, bool) {
-	child := i.rec.child(key)
-	return Item{child}, child != nil
+	if i.rec == nil || i.rec.children == nil {
+		return Item{}, false
+	}
+	child := i.rec.children.item(key)
+	return child, child.Exists()
 }
 
 // NextIndex returns the index that follows the last element of an array, and reports whether the

@@ -47,14 +47,14 @@ func (w EncodedWrite) DecodeMemory() int64 {
 // time proportional to their differences.
 func (i Item) MemoryBeyond(other Item) int64 {
 	switch a, b := other.rec, i.rec; {
-	case a == b || b == nil:
+	case i == other || !i.Exists():
 		return 0
-	case a == nil || a.isLeaf() || b.isLeaf():
+	case a == nil || b == nil || a.isLeaf() || b.isLeaf() || a.isPacked() || b.isPacked():
 		return i.Memory()
 	}
 	bytes := EstimateMemory(1, len(i.rec.key)) + parentMemory
 	w := pairWalker{visit: func(a, b *record) bool {
-		bytes += Item{b}.MemoryBeyond(Item{a})
+		bytes += Item{rec: b}.MemoryBeyond(Item{rec: a})
 		return true
 	}}
 	w.children(other.rec, i.rec)

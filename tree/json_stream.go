@@ -15,7 +15,7 @@ func (v Value) WriteTo(w io.Writer) (int64, error) {
 // WriteTo writes the same JSON as i.Value().WriteTo(w) without building the value.
 func (i Item) WriteTo(w io.Writer) (int64, error) {
 	if i.rec == nil {
-		return Value{}.WriteTo(w)
+		return i.Value().WriteTo(w)
 	}
 	return stream(w, func(out *jsonWriter) { out.record(i.rec) })
 }
@@ -63,11 +63,15 @@ func (w *jsonWriter) record(r *record) {
 		return
 	}
 	list := w.open(r.kind())
-	for child := range r.children.all() {
-		if !list.next(child.key) {
+	for key, child := range (Item{rec: r}).Children() {
+		if !list.next(key) {
 			break
 		}
-		w.record(child)
+		if child.IsLeaf() {
+			w.value(child.Value())
+		} else {
+			w.record(child.rec)
+		}
 	}
 	list.close()
 }

@@ -11,8 +11,8 @@ func (t *Tree) MemoryNotIn(other *Tree) int64 {
 	w.visit = func(own, theirs *record) bool {
 		switch {
 		case own == nil:
-		case theirs == nil || own.isLeaf() || theirs.isLeaf():
-			bytes += Item{own}.Memory()
+		case theirs == nil || own.isLeaf() || theirs.isLeaf() || own.isPacked() || theirs.isPacked():
+			bytes += Item{rec: own}.Memory()
 		default:
 			bytes += itemMemory
 			w.children(own, theirs)

@@ -25,6 +25,9 @@ func (w writer) write(old *record, key string, p Path, v Value) (*record, bool) 
 	if len(p) == 0 && !w.splicing {
 		return w.apply(old, key, v)
 	}
+	if len(p) == 1 && !w.splicing && old.hasPacked(p[0], v) {
+		return old, false
+	}
 	saved := w.save(old, key, false)
 	if len(p) == 0 {
 		r, changed := w.splice(old, key, v)
@@ -80,6 +83,9 @@ func (w writer) leaf(old *record, v Value) (*record, bool) {
 func (w writer) merge(old *record, v Value) (r *record, changed bool) {
 	r = old
 	for key, value := range v.children() {
+		if r.hasPacked(key, value) {
+			continue
+		}
 		child := r.children.get(key)
 		before := child.totals()
 		next, childChanged := w.apply(child, key, value)
@@ -99,9 +105,9 @@ func (w writer) replace(old *record, v Value) (*record, bool) {
 		return r, true
 	}
 	var surplus []string
-	for child := range old.children.all() {
-		if _, wanted := v.Get(child.key); !wanted {
-			surplus = append(surplus, child.key)
+	for key := range (Item{rec: old}).Children() {
+		if _, wanted := v.Get(key); !wanted {
+			surplus = append(surplus, key)
 		}
 	}
 	// With no surplus, v has every key of old, so equal lengths imply equal keys.
@@ -167,12 +173,12 @@ func (w writer) drop(parent *record, key string) {
 
 // setChild replaces a child of parent with next and updates the totals. The draft must own parent. The
 // old child may be nil, and before holds its totals from before the write. A child modified in
-// place needs no put, because a record that the draft owns is always in pages that the draft owns.
+// place usually needs no put, because a record that the draft owns is always in pages that the draft owns.
 func (w writer) setChild(parent, child *record, before totals, next *record) {
 	if child == nil {
 		parent.touch(w.revision)
 	}
-	if next != child {
+	if next != child || !parent.children.tracks(next) {
 		parent.children.put(w.owner, next)
 	}
 	parent.children.add(before, next.totals())
@@ -213,6 +219,9 @@ func (w writer) build(key string, v Value) *record {
 
 // buildChildren returns the children of a new array or object.
 func (w writer) buildChildren(v Value) *children {
+	if c := packValue(v, w.revision); c != nil {
+		return c
+	}
 	records := make([]*record, 0, v.Len())
 	for key, value := range v.children() {
 		records = append(records, w.build(key, value))

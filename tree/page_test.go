@@ -21,7 +21,7 @@ func (h *btreeFixture) put(key string) {
 	if !found {
 		h.keys = slices.Insert(slices.Clone(h.keys), i, key)
 	}
-	h.children.put(h.owner, &record{key: key})
+	h.children.put(h.owner, &record{key: key, children: new(children)})
 	h.check()
 }
 
@@ -103,7 +103,7 @@ func TestPagesOfThreeLevels(t *testing.T) {
 	h := btreeFixture{t: t, owner: new(owner)}
 	for i := range 5000 {
 		h.keys = append(h.keys, indexKey(i))
-		h.children.put(h.owner, &record{key: indexKey(i)})
+		h.children.put(h.owner, &record{key: indexKey(i), children: new(children)})
 	}
 	h.check()
 	if levels, _ := checkPage(h.children.root, true); levels != 3 {
@@ -158,7 +158,7 @@ func TestGetFindsEveryKeyAndNoOther(t *testing.T) {
 func TestNewPagesAtAllSizes(t *testing.T) {
 	var records []*record
 	for i := range 64*64*64 + 2 {
-		records = append(records, &record{key: indexKey(i)})
+		records = append(records, &record{key: indexKey(i), children: new(children)})
 	}
 	sizes := order("ascending", 400)
 	for _, edge := range []int{1024, 1056, 2016, 2048, 4095, 4096, 4097, 6000, 8191, 64 * 64 * 32, len(records) - 2, len(records)} {

@@ -237,13 +237,21 @@ func (e *evaluation) fields(r *record, fields []field) Value {
 			if v := e.anchor(f.shape); e.reserve(1) {
 				members = append(members, member{f.key, v})
 			}
-		} else if child := r.children.get(f.key); child != nil {
-			if v, exists := e.shape(child, f.shape); exists && e.weigh(f.key, Value{}) && e.reserve(1) {
+		} else if child := r.children.item(f.key); child.Exists() {
+			if v, exists := e.field(child, f.shape); exists && e.weigh(f.key, Value{}) && e.reserve(1) {
 				members = append(members, member{f.key, v})
 			}
 		}
 	}
 	return objectOf(members)
+}
+
+// field is like shape, and does not copy a packed leaf to the heap.
+func (e *evaluation) field(child Item, s *shape) (Value, bool) {
+	if child.rec == nil {
+		return e.whole(child.peek(new(record))), true
+	}
+	return e.shape(child.rec, s)
 }
 
 // anchor returns the result of s at the root, for the key "#". The result is

@@ -30,7 +30,7 @@ func partBound(s *shape, r *record) int64 {
 	case r == nil:
 		return 0
 	case r.isLeaf() || s == nil || s.form != formFields && s.plain():
-		return partMemory
+		return partMemory + r.copyMemory()
 	case s.form == formCount:
 		return partMemory + mapMemory
 	case s.form == formFields:
@@ -50,6 +50,9 @@ const builderMemory = 24
 func mapBound(s *shape, r *record) int64 {
 	which, nested := s.selection, !s.each.plain()
 	entry := which.entryMemory() + builderMemory
+	if r.isPacked() {
+		entry += recordMemory
+	}
 	// all and inner are the sizes of the entries and of their parts. largest is one entry with its part.
 	all, inner, largest := int64(r.children.length)*entry, int64(0), entry
 	add := func(child *record, match int64) {
@@ -110,8 +113,8 @@ func (p pattern) measure(r *record, at patternState, depth, text int, found func
 		}
 		return true
 	}
-	if key, only := p.onlyKey(at); !only && r.children.root != nil {
-		r.children.root.walk(visit)
+	if key, only := p.onlyKey(at); !only && r.children.length > 0 {
+		r.children.pages().walk(visit)
 	} else if child := r.child(key); child != nil {
 		visit(child)
 	}

@@ -64,8 +64,16 @@ func (o operand) find(e *evaluation, child *record) (f operandValue) {
 		return f
 	}
 	r := child
-	for _, key := range o.path {
-		if r = e.target(r).child(key); !e.step(keySteps(key)) || r == nil {
+	for i, key := range o.path {
+		if r = e.target(r); i == len(o.path)-1 && r.isPacked() {
+			if leaf := r.children.item(key); leaf.Exists() {
+				// The most common operand needs no copy on the heap.
+				e.step(keySteps(key))
+				f.set(e, leaf.peek(new(record)))
+				return f
+			}
+		}
+		if r = r.child(key); !e.step(keySteps(key)) || r == nil {
 			break
 		}
 	}
@@ -74,14 +82,18 @@ func (o operand) find(e *evaluation, child *record) (f operandValue) {
 	}
 	if r = e.target(r); r == nil {
 		e.spend(1)
-	} else if e.spendOn(r) {
-		f.value, f.exists = r.value, true
-		f.steps += r.size() + r.totals().bytes/stepBytes
-		if !r.isLeaf() {
-			f.value, f.unbuilt = arrayOf(nil), r
-		}
+	} else if f.set(e, r); f.exists && !r.isLeaf() {
+		f.value, f.unbuilt = arrayOf(nil), r
 	}
 	return f
+}
+
+// set makes r the operand's item, unless that exceeds the work limit.
+func (f *operandValue) set(e *evaluation, r *record) {
+	if e.spendOn(r) {
+		f.value, f.exists = r.value, true
+		f.steps += r.size() + r.totals().bytes/stepBytes
+	}
 }
 
 // load builds an array or object, unless it is too large to equal a value of t. Only feature

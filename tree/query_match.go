@@ -26,7 +26,7 @@ func (s *selection) items(e *evaluation, r *record) iter.Seq2[Path, *record] {
 // from is like selection.items without a pattern, but skips the first n children.
 func (c *children) from(e *evaluation, n int) iter.Seq2[Path, *record] {
 	return func(yield func(Path, *record) bool) {
-		c.root.walkFrom(n, func(child *record) bool { return e.spend(1) && yield(nil, child) })
+		c.pages().walkFrom(n, func(child *record) bool { return e.spend(1) && yield(nil, child) })
 	}
 }
 
@@ -102,7 +102,7 @@ type pairPatternWalker struct {
 func (m *pairPatternWalker) beneath(a, b *record, at patternState, path Path) {
 	path = slices.Grow(path, 1)
 	if key, only := m.pattern.onlyKey(at); only {
-		if x, y := a.child(key), b.child(key); x != y {
+		if x, y := a.child(key), b.child(key); !sameRecord(x, y) {
 			m.item(x, y, at, path)
 		}
 		return

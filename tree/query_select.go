@@ -91,7 +91,7 @@ func (s *selection) skippable(e *evaluation, r *record) (skipped, selected int) 
 	}
 	first := 0
 	if s.after != nil {
-		if first = (Item{r}).Position(s.last.record.key); r.child(s.last.record.key) != nil {
+		if first = (Item{rec: r}).Position(s.last.record.key); r.child(s.last.record.key) != nil {
 			first++
 		}
 	}

@@ -116,7 +116,7 @@ func (s keySet) has(leaf Value, parent *record) (found bool) {
 		key, fits := appendFieldKey(buf[:0], leaf, s.longest)
 		found = fits && s.keys[string(key)]
 	default:
-		_, found = Item{parent}.FindEquivalent(s.keys, s.longest, nil)
+		_, found = Item{rec: parent}.FindEquivalent(s.keys, s.longest, nil)
 	}
 	return found
 }

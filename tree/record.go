@@ -12,7 +12,7 @@ type owner struct {
 // record stores one item. It is immutable once its draft has replaced the owner token, except that
 // the draft fills in digest before it publishes the tree.
 //
-// Keep this struct small: each leaf costs a 96-byte record, a share of a page, and its key and
+// Keep this struct small: each leaf that is not packed costs a 96-byte record, a share of a page, and its key and
 // content.
 type record struct {
 	owner    *owner
@@ -79,6 +79,17 @@ func (r *record) descend(p Path) *record {
 	return r
 }
 
+// itemAt is like descend, but allocates nothing.
+func (r *record) itemAt(p Path) (item Item, exists bool) {
+	item = Item{rec: r}
+	for _, key := range p {
+		if item, exists = item.Child(key); !exists {
+			return Item{}, false
+		}
+	}
+	return item, true
+}
+
 // with returns r with item at the non-empty path p. Missing ancestors are created without revisions.
 func (r *record) with(o *owner, p Path, item *record) *record {
 	child := r.child(p[0])
@@ -122,9 +133,14 @@ func (r *record) totals() totals {
 	case r == nil:
 		return totals{}
 	case r.children != nil:
-		return totals{len(r.key) + r.children.bytes, 1 + r.children.count, r.children.links}
+		c := r.children
+		sum := totals{len(r.key) + c.bytes, c.saved, 1 + c.count, c.links}
+		if c.packed != nil {
+			sum.saved = packingSaves(c.length)
+		}
+		return sum
 	case r.isLink():
-		return totals{len(r.key) + scalarBytes, 1, r.value.linkWeight()}
+		return totals{bytes: len(r.key) + scalarBytes, count: 1, links: r.value.linkWeight()}
 	default:
 		return totals{bytes: len(r.key) + r.value.leafBytes(), count: 1}
 	}
@@ -155,6 +171,9 @@ func (r *record) kind() Kind {
 
 // content builds the value of the item and its descendants.
 func (r *record) content() Value {
+	if r.isPacked() {
+		return r.children.content()
+	}
 	switch r.kind() {
 	case Array:
 		elements := make([]Value, 0, r.children.length)
@@ -181,7 +200,7 @@ func (r *record) nextIndex() (int64, bool) {
 	if r.children.length == 0 {
 		return 0, true
 	}
-	key := r.children.root.last().key // indexes sort before all other keys
+	key := r.children.lastKey() // indexes sort before all other keys
 	if !isIndex(key) {
 		return 0, false
 	}

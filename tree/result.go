@@ -83,7 +83,7 @@ func (r *Result) Next(old, new *Tree) *Result {
 // untouched reports whether every path that r reads has the same record in both trees.
 func (r *Result) untouched(old, new *Tree) bool {
 	for _, p := range r.readPaths() {
-		if old.root.descend(p.path) != new.root.descend(p.path) {
+		if !sameRecord(old.root.descend(p.path), new.root.descend(p.path)) {
 			return false
 		}
 	}
@@ -130,7 +130,7 @@ func (r *Result) Item() Item {
 	if r.root == nil || r.query.shape != nil {
 		return Item{}
 	}
-	return Item{r.root.record}
+	return Item{rec: r.root.record}
 }
 
 // Equal reports whether r and other have equal values, both have no value, or both

@@ -64,7 +64,7 @@ func (p *part) footprint(s *shape) footprint {
 	case p == nil:
 		return footprint{}
 	case p.record != nil:
-		size.value += plainMemory(s, p.record)
+		size = size.plus(footprint{p.record.copyMemory(), plainMemory(s, p.record)})
 	case p.mapState != nil:
 		size = size.plus(p.mapState.size)
 		size.structure += mapMemory
@@ -87,6 +87,8 @@ func (one *listEntry) footprint(s *shape) footprint {
 	if !s.isPage() { // otherwise these belong to the source
 		if size.structure = s.selection.entryMemory(); one.path != nil {
 			size.structure += matchMemory(len(one.path), len(one.record.key))
+		} else if one.part == nil {
+			size.structure += one.record.copyMemory()
 		}
 	}
 	if s.selection.isKeyed() {
@@ -99,6 +101,14 @@ func (one *listEntry) footprint(s *shape) footprint {
 		size.value += valueMemory + plainMemory(s.each, one.record)
 	}
 	return size
+}
+
+// copyMemory returns what a result pays for referring to r.
+func (r *record) copyMemory() int64 {
+	if r.isCopy() {
+		return recordMemory
+	}
+	return 0
 }
 
 // entryMemory returns the size of a list entry with its sort values.
@@ -146,7 +156,7 @@ func plainMemory(s *shape, r *record) (size int64) {
 	}
 	samples, items := min(length, sampled), 0
 	for i := range samples {
-		r.children.root.walkFrom(i*(length/samples), func(child *record) bool {
+		r.children.pages().walkFrom(i*(length/samples), func(child *record) bool {
 			size, items = size+plainMemory(s.each, child), items+child.size()
 			return false
 		})

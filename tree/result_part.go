@@ -77,7 +77,7 @@ func newFields(s *shape, r *record) *part {
 // itself if no record that s reads has changed.
 func (p *part) next(s *shape, a, b *record) *part {
 	switch {
-	case a == b:
+	case sameRecord(a, b):
 		return p
 	case a == nil || b == nil || a.isLeaf() || b.isLeaf():
 		return newPart(s, b)
@@ -122,7 +122,7 @@ func (p *part) nextBasis(r *record) *basis {
 	} else if b := p.basis.Load(); b != nil && b.age < basisAge {
 		next = basis{record: b.record, value: b.value, age: b.age + 1}
 	}
-	if next.record == nil || (Item{next.record}).Memory() > 2*(Item{r}).Memory() {
+	if next.record == nil || (Item{rec: next.record}).UnpackedMemory() > 2*(Item{rec: r}).UnpackedMemory() {
 		return nil
 	}
 	return new(next)

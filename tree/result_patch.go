@@ -10,6 +10,9 @@ func patch(s *shape, was Value, a, b *record) Value {
 		return was
 	case a.isLeaf() || b.isLeaf():
 		return evalShape(s, b)
+	case a.isPacked() || b.isPacked():
+		// The strings in was would keep the old block alive.
+		return evalShape(s, b)
 	case s == nil && a.kind() != b.kind():
 		return evalShape(s, b)
 	case s == nil && b.kind() == Array:

@@ -69,7 +69,7 @@ func runScript(t testing.TB, input []byte) {
 	s.history = []published{{New(), newModel()}}
 	for len(s.input) > 0 {
 		s.step()
-		s.model.compare(t, nil, Item{s.edit.root})
+		s.model.compare(t, nil, Item{rec: s.edit.root})
 	}
 	s.publish()
 	for _, old := range s.history {

@@ -12,7 +12,7 @@ func (e *Edit) Splice(p Path, from int, tail Value) error {
 	if err := validateNonRootWrite("splice", p, tail); err != nil {
 		return err
 	}
-	array := Item{e.root.descend(p)}
+	array := Item{rec: e.root.descend(p)}
 	if array.Kind() != Array || tail.Kind() != Array || from < 0 || from > array.Len() {
 		return errAt("splice", p, fmt.Errorf("cannot put %v at index %d of %v with %d children: %w", tail.Kind(), from, array.Kind(), array.Len(), ErrInvalid))
 	}
@@ -40,9 +40,9 @@ func (w writer) splice(old *record, key string, tail Value) (r *record, changed 
 		r.children.array = true
 	}
 	last := indexKey(w.from + tail.Len())
-	for r.children.length > 0 && CompareKeys(r.children.root.last().key, last) >= 0 {
+	for r.children.length > 0 && CompareKeys(r.children.lastKey(), last) >= 0 {
 		r, changed = r.own(w.owner), true
-		w.drop(r, r.children.root.last().key)
+		w.drop(r, r.children.lastKey())
 		r.touch(w.revision)
 		r.children.newest = w.revision
 	}
@@ -56,9 +56,10 @@ func (w writer) splice(old *record, key string, tail Value) (r *record, changed 
 		elements = elements[1:]
 	}
 	// Walking the existing elements is several times faster than looking each one up. The
-	// walk stays valid, because replacing an element does not change the shape of the pages.
+	// walk stays valid, because replacing an element does not change the shape of the pages,
+	// and setChild notices if the elements have been packed meanwhile.
 	if r.children.isArray() && w.from < r.children.length {
-		r.children.root.walkFrom(w.from, func(child *record) bool {
+		r.children.pages().walkFrom(w.from, func(child *record) bool {
 			put(child, child.key)
 			return true
 		})

@@ -32,14 +32,11 @@ func (t *Tree) Len() int { return int(t.root.children.count) }
 func (t *Tree) Digest() Digest { return t.digest }
 
 // Root returns the item at the empty path. The root always exists and is an object.
-func (t *Tree) Root() Item { return Item{t.root} }
+func (t *Tree) Root() Item { return Item{rec: t.root} }
 
 // Get returns the item at p and reports whether it exists. It does not follow links
 // or allocate memory.
-func (t *Tree) Get(p Path) (Item, bool) {
-	r := t.root.descend(p)
-	return Item{r}, r != nil
-}
+func (t *Tree) Get(p Path) (Item, bool) { return t.root.itemAt(p) }
 
 // Edit returns a new draft based on t, in constant time. Changes to the draft never
 // affect t.

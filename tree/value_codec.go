@@ -113,11 +113,11 @@ func AppendItem(dst []byte, item Item, limit int) (result []byte, complete bool)
 		tag = tagArray
 	}
 	dst = binary.AppendUvarint(append(dst, tag), uint64(item.Len()))
-	for child := range item.rec.children.all() {
+	for key, child := range item.Children() {
 		if kind == Object {
-			dst = appendString(dst, child.key)
+			dst = appendString(dst, key)
 		}
-		if dst, complete = AppendItem(dst, Item{child}, limit); !complete {
+		if dst, complete = AppendItem(dst, child, limit); !complete {
 			return dst, false
 		}
 	}

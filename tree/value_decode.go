@@ -36,7 +36,7 @@ func (v Value) Decode(dst any) error { return source{value: &v}.decodeInto(dst) 
 // value.
 func (i Item) Decode(dst any) error {
 	if i.rec == nil {
-		return Value{}.Decode(dst)
+		return i.Value().Decode(dst)
 	}
 	return sourceOf(i.rec).decodeInto(dst)
 }
@@ -384,22 +384,42 @@ func decodeMapKey(name string, p *typePlan, key reflect.Value, unmarshals bool) 
 }
 
 func (s source) decodeStruct(p *typePlan, v reflect.Value, depth int) (first error) {
-	children := s.children()
 	next := 0 // fields and children have the same order, so this field usually matches
-	for i := range children.len() {
-		key, at := children.key(i), next
+	// set stores the most common values itself, and returns the field for any other.
+	set := func(key string, value *Value) *fieldPlan {
+		at := next
 		if at == len(p.fields) || p.fields[at].name != key {
 			if at = p.fieldFor(key); at < 0 {
-				continue
+				return nil
 			}
 		}
 		next = at + 1
-		f, child := &p.fields[at], children.at(i)
-		if f.plain && child.value.setScalar(child.value.Kind(), v.Field(f.index[0])) {
-			continue // a shortcut for the most common fields
+		if f := &p.fields[at]; !f.plain || !value.setScalar(value.Kind(), v.Field(f.index[0])) {
+			return f
 		}
+		return nil
+	}
+	decode := func(key string, child source, f *fieldPlan) {
 		if err := child.decodeField(f, v, depth+1); err != nil {
 			first = firstError(first, key, err)
+		}
+	}
+	if s.parent.isPacked() {
+		b := s.parent.children.block()
+		for at := b.first(); at < len(b); {
+			key, value, after := b.member(at)
+			if f := set(key, &value); f != nil {
+				decode(key, source{value: new(value)}, f)
+			}
+			at = after
+		}
+		return first
+	}
+	children := s.children()
+	for i := range children.len() {
+		key, child := children.key(i), children.at(i)
+		if f := set(key, child.value); f != nil {
+			decode(key, child, f)
 		}
 	}
 	return first

@@ -43,6 +43,9 @@ func (s source) children() sourceChildren {
 		return sourceChildren{members: s.value.members(), elements: s.value.elements()}
 	}
 	c := s.parent.children
+	if c.packed != nil {
+		return sourceChildren{members: c.members()}
+	}
 	if c.root != nil && c.root.pages == nil {
 		return sourceChildren{records: c.root.records}
 	}

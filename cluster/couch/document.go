@@ -211,7 +211,7 @@ func (d document) content() tree.Value {
 
 // memory returns what it takes to build the document's content and its JSON. The text is copied as it
 // grows and again into its row.
-func (d document) memory() int64 { return d.item.Memory() + 4*int64(d.item.Bytes()) }
+func (d document) memory() int64 { return d.item.UnpackedMemory() + 4*int64(d.item.Bytes()) }
 
 // body returns the document's JSON. It includes _revisions if revisions is set.
 func (d document) body(db database, revisions bool) (json.RawMessage, error) {

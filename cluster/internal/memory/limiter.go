@@ -174,7 +174,7 @@ func (l *Limiter) admitGrowth(ctx context.Context, commands [][]byte) (decision 
 // The factor covers the differences between the two estimates.
 func growthBound(command []byte) int64 {
 	growth := fsm.CommandGrowth(command)
-	bound := 2 * (int64(growth.Values) + int64(growth.Lifetimes))
+	bound := 2*(int64(growth.Values)+int64(growth.Lifetimes)) + int64(growth.Unpacking)
 	if growth.Shifts {
 		bound++ // the command must not overtake one that was admitted alone
 	}
@@ -207,7 +207,7 @@ func demandOf(encoded []byte, state fsm.State) memoryDemand {
 		return memoryDemand{MemoryDelta: fsm.MemoryDelta{Gross: size, Net: size, Alone: size}, header: command.Header, part: &part, produces: true}
 	default:
 		d := memoryDemand{MemoryDelta: state.MemoryDelta(command.Transaction), header: command.Header}
-		d.produces = d.Gross >= d.Freed && (d.Net > 0 || fsm.CommandGrowth(encoded).Values > 0)
+		d.produces = d.Gross-d.Unpacking >= d.Freed && (d.Net > 0 || fsm.CommandGrowth(encoded).Values > 0)
 		if coordination, ok := state.Coordination(command.Transaction); ok {
 			d.coordination = &coordination
 		}
