@@ -114,7 +114,7 @@ func TestReconnectStormIsServedInTurn(t *testing.T) {
 			{"the same query", false, false, all, 8},
 			{"different revisions", false, true, all, 20},
 			{"different pages", false, true, pages, 0},
-			{"one user each", true, true, one, 8},
+			{"one user each", true, true, one, int64(4 + watches/5)}, // each reads the changes for itself
 			{"every change", true, true, all, 0},
 		} {
 			t.Run(where+"/"+s.name, func(t *testing.T) {

@@ -161,15 +161,26 @@ func (e *evaluation) form(r *record, s *shape) Value {
 // leaves returns an object of the children of r that are leaves.
 func (e *evaluation) leaves(r *record) Value {
 	var members []member
-	for child := range r.children.all() {
+	for key, child := range (Item{rec: r}).Children() {
 		if !e.spend(1) {
 			break
 		}
-		if at := e.target(child); at != nil && at.isLeaf() && e.weigh(child.key, at.value) && e.reserve(1) {
-			members = append(members, member{child.key, at.value})
+		if value, ok := e.leaf(child); ok && e.weigh(key, value) && e.reserve(1) {
+			members = append(members, member{key, value})
 		}
 	}
 	return objectOf(members)
+}
+
+// leaf returns the value of child or of its target, and whether that is a leaf.
+func (e *evaluation) leaf(child Item) (Value, bool) {
+	if child.rec == nil {
+		return child.Value(), true
+	}
+	if at := e.target(child.rec); at != nil && at.isLeaf() {
+		return at.value, true
+	}
+	return Value{}, false
 }
 
 // keys returns an array of the keys of the selected children of r.

@@ -74,12 +74,12 @@ func (w *jsonWriter) shape(e *evaluation, r *record, s *shape) {
 		w.fields(e, r, s.fields)
 	case s.form == formLeaves:
 		list := w.open(Object)
-		for child := range r.children.all() {
-			if at := e.target(child); at != nil && at.isLeaf() {
-				if !list.next(child.key) {
+		for key, child := range (Item{rec: r}).Children() {
+			if value, ok := e.leaf(child); ok {
+				if !list.next(key) {
 					break
 				}
-				w.value(at.value)
+				w.value(value)
 			}
 		}
 		list.close()
@@ -92,17 +92,21 @@ func (w *jsonWriter) shape(e *evaluation, r *record, s *shape) {
 func (w *jsonWriter) fields(e *evaluation, r *record, fields []field) {
 	list := w.open(Object)
 	for _, f := range fields {
-		child := r.children.get(f.key)
+		child := r.children.item(f.key)
 		if f.key == anchorKey {
-			child = e.root
+			child = Item{rec: e.root}
 		}
-		if child == nil || f.shape != nil && e.target(child) == nil {
+		if !child.Exists() || f.shape != nil && child.rec.isLink() && e.target(child.rec) == nil {
 			continue
 		}
 		if !list.next(f.key) {
 			break
 		}
-		w.shape(e, child, f.shape)
+		if child.rec == nil {
+			w.value(child.Value())
+		} else {
+			w.shape(e, child.rec, f.shape)
+		}
 	}
 	list.close()
 }

@@ -40,6 +40,8 @@
 //	idle          CPU use of a cluster without clients
 //	memory        bytes per item for -items items, the time a killed node takes to recover
 //	              them, and how many of 20,000 offered writes per second succeed meanwhile
+//	records       -items records of eight fields: writes per second, a node's resident memory,
+//	              and the same restart
 //	mirrors       -mirrors processes that copy -items items, for gstate and etcd: time until
 //	              one is ready and until all are, elections and the members' peak memory
 //	              meanwhile, idle CPU use, and time from issuing a write until all have seen it

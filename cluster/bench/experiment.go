@@ -60,6 +60,7 @@ func experiments() []experiment {
 		{name: "closing", run: closing},
 		{name: "idle", run: idle},
 		{name: "memory", run: memory},
+		{name: "records", run: records},
 		{name: "mirrors", run: mirrors},
 		{name: "endurance", run: endurance},
 	}

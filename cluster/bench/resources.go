@@ -63,6 +63,39 @@ func memory(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
 	}, restarted...), err
 }
 
+// records measures the writes, the memory of a node and a restart for items with eight fields.
+func records(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
+	leader, err := f.leader(ctx)
+	if err != nil {
+		return nil, err
+	}
+	began := time.Now()
+	if err := f.call(ctx, leader, "Fill", Fill{To: o.Items, Clients: fillers}, new(struct{})); err != nil {
+		return nil, err
+	}
+	rate, resident := float64(o.Items)/time.Since(began).Seconds(), uint64(0)
+	for _, p := range f.processes[:nodes] {
+		bytes, err := residentBytes(p.command.Process.Pid)
+		if err != nil {
+			return nil, err
+		}
+		resident += bytes
+	}
+	collected, err := f.usage(ctx)
+	if err != nil {
+		return nil, err
+	}
+	restarted, err := f.restart(ctx, o)
+	for i := range restarted {
+		restarted[i].Name = "records, " + restarted[i].Name
+	}
+	return append([]Figure{
+		{Name: "records written", Value: rate, Unit: "/s"},
+		{Name: "records, resident", Value: float64(resident) / nodes / 1e6, Unit: "MB", Less: true},
+		{Name: "records, resident after a collection", Value: float64(collected.Resident) / nodes / 1e6, Unit: "MB", Less: true},
+	}, restarted...), err
+}
+
 // usage collects garbage on all nodes, and returns the sum of their usage.
 func (f *fleet) usage(ctx context.Context) (all Usage, err error) {
 	for number := range nodes {
@@ -76,7 +109,7 @@ func (f *fleet) usage(ctx context.Context) (all Usage, err error) {
 	return all, nil
 }
 
-// Fill is a range of items that a node writes.
+// Fill is a range of items that a node writes. If Bytes is 0, they are records; see [system.WriteRecord].
 type Fill struct{ From, To, Clients, Bytes int }
 
 func (f *fleet) fill(ctx context.Context, items int) error {

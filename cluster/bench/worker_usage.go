@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"example.com/gstate/cluster/bench/system"
 )
 
 // Usage collects garbage, and then returns the resource usage of the process.
@@ -61,7 +63,13 @@ func (w *Worker) Fill(fill Fill, _ *struct{}) error {
 	for range fill.Clients {
 		clients.Go(func() {
 			for number := int(next.Add(1)) - 1; number < fill.To && ctx.Err() == nil; number = int(next.Add(1)) - 1 {
-				if err := w.member.Write(ctx, keyOf(number), value); err != nil {
+				var err error
+				if fill.Bytes == 0 {
+					err = system.WriteRecord(ctx, w.member, keyOf(number), number)
+				} else {
+					err = w.member.Write(ctx, keyOf(number), value)
+				}
+				if err != nil {
 					fail(err)
 				}
 			}

@@ -55,6 +55,9 @@ func (g gstate) Local(_ context.Context, key string) (string, error) {
 
 func valueIn(t *tree.Tree, key string) string {
 	item, _ := t.Get(keyPath(key))
+	if item.Len() > 0 {
+		return item.Value().String()
+	}
 	return item.Value().Str()
 }
 
